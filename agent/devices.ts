@@ -11,11 +11,11 @@ import type * as mesos from "../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../worker/std/result.ts";
 import { DevicePool } from "./containerizer/devices/pool.ts";
 import { AMD_KIND, gpuId } from "./containerizer/devices/spec.ts";
-import { GpuMonitor } from "./discovery/gpu-monitor.ts";
-import { NvidiaSmi } from "./discovery/nvidia-smi.ts";
+import type { Log } from "./host/log.ts";
+import type { WorkDirectory } from "./host/work-directory.ts";
+import { GpuMonitor } from "./machine-resources/gpu-monitor.ts";
+import { NvidiaSmi } from "./machine-resources/nvidia-smi.ts";
 import type { Config } from "./options/config.ts";
-import type { Log } from "./shell/log.ts";
-import type { WorkDirectory } from "./shell/work-directory.ts";
 
 const POLL_MS = 10_000;
 const FAILURES_LENGTH_MAX = 2_000;

@@ -15,8 +15,8 @@ import type { RunRow } from "./core/rows.ts";
 import type { AgentState } from "./core/state.ts";
 import { decodeStored } from "./core/stored.ts";
 import type { Publisher } from "./gateway/publisher.ts";
+import { isOnTrial } from "./host/on-trial.ts";
 import type { Setup } from "./setup.ts";
-import { isOnTrial } from "./shell/on-trial.ts";
 import { type PublishedPort, probePort } from "./task-checks/published-ports.ts";
 import { digestOf } from "./upgrade/installation.ts";
 

@@ -235,11 +235,11 @@ test("only the Durable Object classes import the platform", () => {
     .filter(({ text }) => /\b(?:from|import)[ (]"cloudflare:/.test(text))
     .map(({ path }) => path);
   expect(importers).toEqual([
+    "worker/cloudflare-imitation/object.ts",
     "worker/objects/directory-object.ts",
     "worker/objects/framework-object.ts",
     "worker/objects/master-object.ts",
     "worker/objects/relay-object.ts",
-    "worker/strict/object.ts",
   ]);
 });
 

@@ -18,9 +18,9 @@ import { checkPermission, may, type Permission } from "../../worker/api/permissi
 import type { Checked } from "../../worker/api/request.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
-import { logFileName } from "../shell/log-file.ts";
-import { pageHost } from "../shell/page-host.ts";
-import { writeWholeFile } from "../shell/whole-file.ts";
+import { logFileName } from "../host/log-file.ts";
+import { pageHost } from "../host/page-host.ts";
+import { writeWholeFile } from "../host/whole-file.ts";
 import { type Named, placesOf } from "./places.ts";
 import type { AgentView } from "./view.ts";
 

@@ -17,7 +17,7 @@ import type { MessageEncoding } from "../../worker/protocol/wire/encoding.ts";
 import { RecordDecoder } from "../../worker/protocol/wire/record-io.ts";
 import { err, ok } from "../../worker/std/result.ts";
 import { terminalSize } from "../core/mesos-container.ts";
-import type { ContainerInput } from "../shell/containers/container-input.ts";
+import type { ContainerInput } from "../host/containers/container-input.ts";
 import { authorize } from "./access.ts";
 import { checked, readChain } from "./container-calls.ts";
 import type { AgentRequest } from "./exchange.ts";

@@ -18,10 +18,10 @@ import {
   type ContainerCallError,
   type ContainerChain,
   chainOf,
-} from "../shell/containers/client-container.ts";
-import type { LaunchOutcome } from "../shell/containers/client-containers.ts";
-import { FollowedOutput, type OutputReader, untilEnded } from "../shell/containers/output.ts";
-import { type ContainerRequest, readRequest } from "../shell/containers/request.ts";
+} from "../host/containers/client-container.ts";
+import type { LaunchOutcome } from "../host/containers/client-containers.ts";
+import { FollowedOutput, type OutputReader, untilEnded } from "../host/containers/output.ts";
+import { type ContainerRequest, readRequest } from "../host/containers/request.ts";
 import {
   type CallHandler,
   type CallHandlers,

@@ -13,7 +13,7 @@ import {
 import { hasOwnNetwork } from "../core/networks.ts";
 import { cniNetworks } from "../core/status.ts";
 import { decodeStored } from "../core/stored.ts";
-import { messageOf } from "../shell/containers/client-container.ts";
+import { messageOf } from "../host/containers/client-container.ts";
 import { withAllocation } from "./allocation.ts";
 import { liveExecutors, type ShownExecutor } from "./executors.ts";
 import { namedUser } from "./places.ts";

@@ -35,7 +35,7 @@ import type { Resources } from "../../worker/resources/resource.ts";
 import type { RunRow } from "../core/rows.ts";
 import { decodeStored } from "../core/stored.ts";
 import { taskWithHistory } from "../core/task.ts";
-import { sandboxPath } from "../shell/sandbox.ts";
+import { sandboxPath } from "../host/sandbox.ts";
 import { type ShownContainer, shownContainers } from "./containers.ts";
 import { type ShownExecutor, type ShownFramework, shownFrameworks } from "./executors.ts";
 import { flagsOf } from "./flags.ts";

@@ -29,8 +29,8 @@ import { customExecutors } from "../core/facts.ts";
 import type { Input } from "../core/input.ts";
 import { isOfRun, type RunRow } from "../core/rows.ts";
 import type { AgentState } from "../core/state.ts";
-import type { ExecutorStreams } from "../shell/executor-streams.ts";
-import type { ExecutorClaims, ExecutorTokens } from "../shell/executor-tokens.ts";
+import type { ExecutorStreams } from "../host/executor-streams.ts";
+import type { ExecutorClaims, ExecutorTokens } from "../host/executor-tokens.ts";
 import { bearerToken } from "./access.ts";
 import { type AgentAnswer, type AgentRequest, recordOf, type StreamAnswer } from "./exchange.ts";
 

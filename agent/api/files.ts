@@ -32,8 +32,8 @@ import {
   openSandboxFile,
   READ_BYTES_MAX,
   readSandboxFile,
-} from "../shell/files.ts";
-import { sandboxPath } from "../shell/sandbox.ts";
+} from "../host/files.ts";
+import { sandboxPath } from "../host/sandbox.ts";
 import type { AgentAnswer, Exchange, Handled } from "./exchange.ts";
 import { shownFrameworks } from "./executors.ts";
 import { type AgentView, agentId, filesRoot } from "./view.ts";

@@ -10,8 +10,8 @@ import { DOCKER_SANDBOX } from "../containerizer/docker/spec.ts";
 import { readIfReadable } from "../containerizer/host/files.ts";
 import { DEFAULT_REGISTRY, type ImageSource } from "../containerizer/images/options.ts";
 import { COMPLETED_EXECUTORS_PER_FRAMEWORK_MAX } from "../core/limits.ts";
-import { FETCH_LIMITS } from "../shell/fetcher/fetcher.ts";
-import type { ImageGcConfig } from "../shell/upkeep/sandbox-collector.ts";
+import { FETCH_LIMITS } from "../host/fetcher/fetcher.ts";
+import type { ImageGcConfig } from "../host/upkeep/sandbox-collector.ts";
 import type { AgentView } from "./view.ts";
 
 export interface Flag {

@@ -17,10 +17,10 @@ import { outputStreams } from "../../worker/protocol/task-output.ts";
 import { ok, type Result } from "../../worker/std/result.ts";
 import { ignoreErrors } from "../containerizer/host/files.ts";
 import type { AgentState } from "../core/state.ts";
-import type { FilesError, FilesRoot } from "../shell/files.ts";
-import type { CallStream } from "../shell/linked-call.ts";
-import { type LogFile, LogReader } from "../shell/output/log-reader.ts";
-import type { LogWatch } from "../shell/upkeep/upkeep.ts";
+import type { FilesError, FilesRoot } from "../host/files.ts";
+import type { CallStream } from "../host/linked-call.ts";
+import { type LogFile, LogReader } from "../host/output/log-reader.ts";
+import type { LogWatch } from "../host/upkeep/upkeep.ts";
 
 /** Half of the calls that a relay allows one agent. Further readers get one record per request. */
 export const STREAMS_MAX = 32;

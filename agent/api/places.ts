@@ -9,8 +9,8 @@ import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { ContainerId } from "../containerizer/containerizer.ts";
 import type { CompletedRunRow, ExecutorRow, RunRow } from "../core/rows.ts";
 import { decodeStored } from "../core/stored.ts";
-import { type ContainerChain, chainOf } from "../shell/containers/client-container.ts";
-import { sandboxIdsOf } from "../shell/files.ts";
+import { type ContainerChain, chainOf } from "../host/containers/client-container.ts";
+import { sandboxIdsOf } from "../host/files.ts";
 import { type AgentView, agentId, filesRoot } from "./view.ts";
 
 /** The required field of a call. */

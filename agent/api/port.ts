@@ -4,8 +4,8 @@
  */
 import { join } from "node:path";
 import { err, type Result } from "../../worker/std/result.ts";
+import { lastPort, rememberPort } from "../host/last-port.ts";
 import type { Config } from "../options/config.ts";
-import { lastPort, rememberPort } from "../shell/last-port.ts";
 import { type Listener, listen } from "./server.ts";
 
 /** The error is a sentence. */

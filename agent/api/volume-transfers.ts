@@ -17,10 +17,10 @@ import { err, type Result } from "../../worker/std/result.ts";
 import { measureFolder } from "../containerizer/disk-watch.ts";
 import { removeTree, runProgram } from "../containerizer/host/programs.ts";
 import { type VolumeName, volumeKey } from "../core/rows.ts";
-import type { LinkedRequest } from "../shell/linked-call.ts";
-import type { Log } from "../shell/log.ts";
-import { packFolder, type Unpacked, unpackArchive } from "../shell/volume-archive.ts";
-import { makeScratchFolder, makeVolume, replaceVolume, volumePath } from "../shell/volumes.ts";
+import type { LinkedRequest } from "../host/linked-call.ts";
+import type { Log } from "../host/log.ts";
+import { packFolder, type Unpacked, unpackArchive } from "../host/volume-archive.ts";
+import { makeScratchFolder, makeVolume, replaceVolume, volumePath } from "../host/volumes.ts";
 import type { AgentAnswer } from "./exchange.ts";
 
 /** An upload whose next part does not come in this time is dropped. */

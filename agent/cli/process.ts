@@ -1,8 +1,8 @@
 /** The process of the `rimrock` command. */
 import { fstatSync, writeSync } from "node:fs";
 import { isatty } from "node:tty";
-import { waitForFarHosts } from "../outward/proxy.ts";
-import { openTransport } from "../outward/transport.ts";
+import { waitForFarHosts } from "../http-client/proxy.ts";
+import { openTransport } from "../http-client/transport.ts";
 import { runCli } from "./toolkit/cli.ts";
 import type { Command, Keyboard, Terminal } from "./toolkit/command.ts";
 import { commandStart } from "./toolkit/parse.ts";

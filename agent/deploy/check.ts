@@ -7,11 +7,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { SchedulerError } from "../../worker/sdk/error.ts";
 import type { Secret } from "../../worker/std/secret.ts";
+import { waitsFor } from "../cli/cluster-check/check.ts";
+import { lineText, summaryText } from "../cli/cluster-check/report.ts";
+import { runChecks, table } from "../cli/cluster-check/run-checks.ts";
 import { connect } from "../cli/toolkit/target.ts";
-import { waitsFor } from "../cluster-check/check.ts";
-import { lineText, summaryText } from "../cluster-check/report.ts";
-import { runChecks, table } from "../cluster-check/run-checks.ts";
-import { openTransport } from "../outward/transport.ts";
+import { openTransport } from "../http-client/transport.ts";
 import { urlsOf } from "./addresses.ts";
 import { administratorTarget } from "./administrator.ts";
 import { messageOf } from "./platform.ts";

@@ -60,7 +60,7 @@ const WORKERD = {
   external: ["cloudflare:*", "node:*"],
 };
 /** `rimrock start --strict` loads this in front of the Worker's bundle, which it imports. */
-const STRICT_ENTRIES = { "strict-worker": "worker/strict/index.ts" };
+const STRICT_ENTRIES = { "strict-worker": "worker/cloudflare-imitation/index.ts" };
 const IMPORT_WORKER_BUNDLE = {
   name: "import-worker-bundle",
   setup: (build) =>

@@ -1,6 +1,6 @@
 /** Connects a local cluster to the database of DATABASE_URL. */
 import { Secret } from "../../worker/std/secret.ts";
-import type { Bridge } from "../database/bridge.ts";
+import type { Bridge } from "../cli/database/bridge.ts";
 
 /** Removes the URL from `environment`, so that no child inherits it. Waits for no database. */
 export async function bridgeHistory(
@@ -18,7 +18,7 @@ export async function bridgeHistory(
   }
   delete environment.DATABASE_URL;
   // Other commands need not load the driver.
-  const { startBridge } = await import("../database/bridge.ts");
+  const { startBridge } = await import("../cli/database/bridge.ts");
   const bridge = await startBridge(new Secret(url));
   void bridge.problem().then((problem) => problem && report(problem));
   return bridge;

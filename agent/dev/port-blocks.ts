@@ -7,7 +7,7 @@
 import { randomInt } from "node:crypto";
 import { createServer, type Server } from "node:net";
 import { errnoOf } from "../containerizer/host/files.ts";
-import { busyPorts } from "../shell/busy-ports.ts";
+import { busyPorts } from "../host/busy-ports.ts";
 
 export interface AgentPorts {
   /** The port of the agent's own API. */

@@ -2,10 +2,10 @@
 import type { AddressInfo } from "node:net";
 import { REQUEST_BYTES } from "../../worker/protocol/limits.ts";
 import { assert, unreachable } from "../../worker/std/assert.ts";
-import { createFrontDoor } from "../proxy/proxy.ts";
-import { StrictNetwork } from "../proxy/strict.ts";
-import { createUpstream } from "../proxy/upstream.ts";
-import { parseTrustedProxies } from "../shell/trusted-proxies.ts";
+import { parseTrustedProxies } from "../host/trusted-proxies.ts";
+import { createFrontDoor } from "./front-door/proxy.ts";
+import { StrictNetwork } from "./front-door/strict.ts";
+import { createUpstream } from "./front-door/upstream.ts";
 import { cleanUpWard, type Ward } from "./supervised-process.ts";
 import { removeTemporaryFolder } from "./temporary-folder.ts";
 

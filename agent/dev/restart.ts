@@ -3,7 +3,7 @@
  * retry rarely and silently. An agent that the master removed is not restarted.
  */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
-import { REMOVED_BY_MASTER } from "../shell/exit-codes.ts";
+import { REMOVED_BY_MASTER } from "../host/exit-codes.ts";
 
 /** Keeps a restart, including start-up time, within a second. */
 const LAST_DELAY_MS = 500;

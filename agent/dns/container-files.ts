@@ -17,7 +17,7 @@ import { ignoreErrors, readIfReadable, tryFile } from "../containerizer/host/fil
 import { deleteFlatDirectory } from "../containerizer/host/quick-delete.ts";
 import type { ResolverFiles } from "../containerizer/resolver-files.ts";
 import type { DnsSettings, Resolvers, RoutedNetwork } from "../containerizer/resolvers.ts";
-import type { Log } from "../shell/log.ts";
+import type { Log } from "../host/log.ts";
 import { DNS_PORT, isReachedFrom } from "./own-address.ts";
 import { remount } from "./remount.ts";
 import { HEADER, resolvConfText } from "./resolv-conf.ts";

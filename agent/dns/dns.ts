@@ -5,7 +5,7 @@ import { type Address, addressText } from "../../worker/protocol/services/endpoi
 import { defined } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { Resolvers } from "../containerizer/resolvers.ts";
-import type { Log } from "../shell/log.ts";
+import type { Log } from "../host/log.ts";
 import { ContainerFiles } from "./container-files.ts";
 import { finderOf, type Sources } from "./finder.ts";
 import { assignIp, isAssigned, routedIpOf, unassignIp } from "./own-address.ts";

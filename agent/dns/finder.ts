@@ -5,8 +5,8 @@ import type { ResponseOf } from "../../worker/protocol/http/contract.ts";
 import { pathOf } from "../../worker/sdk/paths.ts";
 import { err, ok } from "../../worker/std/result.ts";
 import { type EndpointCopy, UNKNOWN } from "../endpoints/copy.ts";
-import type { PostError, Poster } from "../shell/link/poster.ts";
-import type { Log } from "../shell/log.ts";
+import type { PostError, Poster } from "../host/link/poster.ts";
+import type { Log } from "../host/log.ts";
 import { Directory, type Found, PATIENCE_MS } from "./directory.ts";
 import type { Find } from "./zone.ts";
 

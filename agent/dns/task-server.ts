@@ -3,7 +3,7 @@
 import { type Address, addressText } from "../../worker/protocol/services/endpoints.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { RoutedNetwork } from "../containerizer/resolvers.ts";
-import type { Log } from "../shell/log.ts";
+import type { Log } from "../host/log.ts";
 import { HostResolver } from "./host-resolver.ts";
 import {
   assignIp,

@@ -17,7 +17,7 @@ import type { EndpointChanges } from "../../worker/protocol/link/messages.ts";
 import type { Peer } from "../../worker/protocol/link/peers.ts";
 import { dnsLabelOf, type ServiceEndpoints } from "../../worker/protocol/services/endpoints.ts";
 import { overlaps } from "../../worker/std/subnets.ts";
-import type { EndpointFollower } from "../shell/ports.ts";
+import type { EndpointFollower } from "../host/ports.ts";
 
 export type Service = Omit<ServiceEndpoints, "labels" | "ignoredLabels">;
 

@@ -1,6 +1,6 @@
 /**
  * The program that runs inside the members of a gang with a launcher. It is bundled on its own,
- * because containers cannot see the agent's program (`shell/gang-launcher.ts`).
+ * because containers cannot see the agent's program (`host/gang-launcher.ts`).
  *
  *   main.mjs NODE SANDBOX member PROGRAM ARGV...
  *   main.mjs NODE SANDBOX rsh HOST COMMAND...

@@ -20,15 +20,15 @@ import type { Found } from "../dns/directory.ts";
 import type { DnsHost } from "../dns/task-server.ts";
 import type { Find } from "../dns/zone.ts";
 import type { EndpointCopy } from "../endpoints/copy.ts";
-import { changeBetween, type Services } from "../router/table.ts";
 import {
   type GatewayRecord,
   gatewayFolder,
   runningGateway,
   stopGateway,
-} from "../shell/gateway-record.ts";
-import type { Log } from "../shell/log.ts";
-import { isOnTrial } from "../shell/on-trial.ts";
+} from "../host/gateway-record.ts";
+import type { Log } from "../host/log.ts";
+import { isOnTrial } from "../host/on-trial.ts";
+import { changeBetween, type Services } from "../router/table.ts";
 import {
   type AgentRequest,
   type Call,

@@ -10,8 +10,8 @@ import type { Result } from "../../worker/std/result.ts";
 import { ignoreErrors } from "../containerizer/host/files.ts";
 import type { ProcessIdentity } from "../containerizer/supervisor/records.ts";
 import type { DnsRole, TaskSettings } from "../dns/task-server.ts";
+import type { Trust } from "../host/trusted-proxies.ts";
 import type { TableChange } from "../router/table.ts";
-import type { Trust } from "../shell/trusted-proxies.ts";
 
 export const VERSION = 1;
 

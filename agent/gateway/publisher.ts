@@ -7,8 +7,8 @@ import type { PortKey } from "../../worker/protocol/services/endpoints.ts";
 import { readIfReadable, replacePrivate } from "../containerizer/host/files.ts";
 import { Semaphore } from "../containerizer/host/waiting.ts";
 import type { Listed } from "../endpoints/copy.ts";
-import { busyPorts } from "../shell/busy-ports.ts";
-import type { Log } from "../shell/log.ts";
+import { busyPorts } from "../host/busy-ports.ts";
+import type { Log } from "../host/log.ts";
 import type { Gateway } from "./gateway.ts";
 
 /** Otherwise sshd would lose its port when it restarts, or starts after the agent. */

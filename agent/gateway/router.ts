@@ -3,9 +3,9 @@
 import { join } from "node:path";
 import { DEFAULT_ROUTER_PORT, type RouterInfo } from "../../worker/protocol/router.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { lastPort, rememberPort } from "../shell/last-port.ts";
-import type { Log } from "../shell/log.ts";
-import type { Trust } from "../shell/trusted-proxies.ts";
+import { lastPort, rememberPort } from "../host/last-port.ts";
+import type { Log } from "../host/log.ts";
+import type { Trust } from "../host/trusted-proxies.ts";
 import type { Gateway } from "./gateway.ts";
 
 export interface RouterOptions extends Omit<RouterInfo, "port"> {

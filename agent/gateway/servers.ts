@@ -18,12 +18,12 @@ import { TaskQueries } from "../dns/task-queries.ts";
 import { Watchdog } from "../dns/watchdog.ts";
 import type { Prefer } from "../dns/zone.ts";
 import { type Listed, UNKNOWN } from "../endpoints/copy.ts";
+import { parseTrustedProxies, type Trust } from "../host/trusted-proxies.ts";
 import { Counts } from "../router/counts.ts";
 import type { NamedProxies } from "../router/headers.ts";
 import { limitsOfProcess } from "../router/limits.ts";
 import { RouterServer } from "../router/server.ts";
 import { changeBetween, RouteTable } from "../router/table.ts";
-import { parseTrustedProxies, type Trust } from "../shell/trusted-proxies.ts";
 import { type Handle, handOver, type Parcel } from "./handover.ts";
 import type {
   AgentRequest,

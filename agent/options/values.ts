@@ -20,9 +20,9 @@ import { Secret } from "../../worker/std/secret.ts";
 import type { ContainerizerName } from "../containerizer/composing.ts";
 import { AMD_KIND, type DeviceKind, NVIDIA_KIND } from "../containerizer/devices/spec.ts";
 import type { ImageSource } from "../containerizer/images/options.ts";
-import { type LinkMode, linkModes } from "../shell/link/socket-transport.ts";
-import { type ReconfigurationPolicy, reconfigurationPolicies } from "../shell/reconfiguration.ts";
-import type { ImageGcConfig } from "../shell/upkeep/sandbox-collector.ts";
+import { type LinkMode, linkModes } from "../host/link/socket-transport.ts";
+import { type ReconfigurationPolicy, reconfigurationPolicies } from "../host/reconfiguration.ts";
+import type { ImageGcConfig } from "../host/upkeep/sandbox-collector.ts";
 
 /** The error completes a sentence that starts with the option's name. */
 export type Parsed<T> = Result<T, string>;

@@ -24,9 +24,9 @@ import { coalesced } from "../containerizer/host/waiting.ts";
 import { MachineView } from "../containerizer/network/machine-view.ts";
 import type { Addressing } from "../containerizer/network/projects.ts";
 import type { EndpointCopy } from "../endpoints/copy.ts";
-import type { Poster } from "../shell/link/poster.ts";
-import type { Log } from "../shell/log.ts";
-import { writeWholeFile } from "../shell/whole-file.ts";
+import type { Poster } from "../host/link/poster.ts";
+import type { Log } from "../host/log.ts";
+import { writeWholeFile } from "../host/whole-file.ts";
 import { Tunnel } from "./tunnel.ts";
 import { ensureBlackhole, ensureRules, tunnelMtu } from "./wireguard.ts";
 

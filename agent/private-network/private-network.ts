@@ -19,7 +19,7 @@ import type { Addressing, Member, Projects } from "../containerizer/network/proj
 import type { Membership } from "../containerizer/network/spec.ts";
 import type { DnsHost, ProjectNames } from "../dns/task-server.ts";
 import { type EndpointCopy, UNKNOWN } from "../endpoints/copy.ts";
-import type { Log } from "../shell/log.ts";
+import type { Log } from "../host/log.ts";
 import { isolate, writeHosts, writeRules } from "./namespace-rules.ts";
 import type { OwnPeer } from "./own-peer.ts";
 import { describeProject, type Project } from "./project.ts";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { type Peer, relayOf } from "../../worker/protocol/link/peers.ts";
 import { ignoreErrors, readIfExists, readIfReadable } from "../containerizer/host/files.ts";
 import { bridgeDevice } from "../containerizer/network/default-bridge.ts";
-import { writeWholeFile } from "../shell/whole-file.ts";
+import { writeWholeFile } from "../host/whole-file.ts";
 import { changeLinks, ensureDevice, type Link, run, tearDown } from "./wireguard.ts";
 
 /** WireGuard tries a handshake every 5 s. */

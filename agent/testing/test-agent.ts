@@ -10,9 +10,9 @@ import {
 } from "../../worker/resources/text.ts";
 import type { Operator } from "../../worker/sdk/operator.ts";
 import type { Effect } from "../core/effect.ts";
-import type { LeaveReason } from "../shell/host.ts";
-import type { Session } from "../shell/link/session.ts";
-import { callPort } from "../shell/linked-call.ts";
+import type { LeaveReason } from "../host/host.ts";
+import type { Session } from "../host/link/session.ts";
+import { callPort } from "../host/linked-call.ts";
 import { badArgument, checkFields, type Duration, durationMs } from "./arguments.ts";
 import { type LinkServer, MemoryAgent } from "./hosts/agent.ts";
 import type { Environment } from "./hosts/environment.ts";

@@ -3,8 +3,8 @@ import { constants, realpathSync } from "node:fs";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { canAccess, ignoreErrors } from "../containerizer/host/files.ts";
+import { stderrLog } from "../host/log.ts";
 import type { Config } from "../options/config.ts";
-import { stderrLog } from "../shell/log.ts";
 import { Installation } from "./installation.ts";
 import type { UpgradeContext } from "./trial.ts";
 

@@ -10,7 +10,7 @@ import { readFileSync, renameSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { ignoreErrors } from "../containerizer/host/files.ts";
 import type { ProcessIdentity } from "../containerizer/supervisor/records.ts";
-import { writeWholeFile } from "../shell/whole-file.ts";
+import { writeWholeFile } from "../host/whole-file.ts";
 
 export interface TrialPlan {
   readonly sha256: string;

@@ -11,9 +11,9 @@ import { errnoOf, ignoreErrors } from "../containerizer/host/files.ts";
 import { identityOf, isAlive } from "../containerizer/supervisor/ends.ts";
 import { signalProcess } from "../containerizer/supervisor/isolation.ts";
 import type { ProcessIdentity } from "../containerizer/supervisor/records.ts";
-import { RESTART_WANTED } from "../shell/exit-codes.ts";
-import type { Log } from "../shell/log.ts";
-import { DISMISSED, REGISTERED, TRIAL_VARIABLE } from "../shell/on-trial.ts";
+import { RESTART_WANTED } from "../host/exit-codes.ts";
+import type { Log } from "../host/log.ts";
+import { DISMISSED, REGISTERED, TRIAL_VARIABLE } from "../host/on-trial.ts";
 import type { Installation, TrialPlan } from "./installation.ts";
 
 /** How this process was started. The candidate gets the same. */

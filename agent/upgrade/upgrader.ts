@@ -17,8 +17,8 @@ import { cutText } from "../../worker/std/cut-text.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
 import { captureProgram } from "../containerizer/host/programs.ts";
-import type { PostError, Poster } from "../shell/link/poster.ts";
-import { isOnTrial } from "../shell/on-trial.ts";
+import type { PostError, Poster } from "../host/link/poster.ts";
+import { isOnTrial } from "../host/on-trial.ts";
 import { digestOf } from "./installation.ts";
 import type { UpgradeContext } from "./trial.ts";
 

@@ -1,6 +1,6 @@
 /** How a machine gets its key accepted, and tokens for it. */
 import { afterEach, expect, test, vi } from "vitest";
-import { newMachineKey, signChallenge } from "../../agent/shell/link/machine-key.ts";
+import { newMachineKey, signChallenge } from "../../agent/host/link/machine-key.ts";
 import { realms } from "../../worker/api/realms.ts";
 import { newRootSecret } from "../../worker/auth/keys.ts";
 import { agentAttributes } from "../../worker/core/facts/agent.ts";

@@ -1,20 +1,20 @@
 /** A machine in memory: the agent's production login and transport, without its core. */
-import type { KeyStore, MachineKey } from "../../agent/shell/link/machine-key.ts";
-import { pollTransport } from "../../agent/shell/link/poll.ts";
-import type { Posted, Poster } from "../../agent/shell/link/poster.ts";
+import type { KeyStore, MachineKey } from "../../agent/host/link/machine-key.ts";
+import { pollTransport } from "../../agent/host/link/poll.ts";
+import type { Posted, Poster } from "../../agent/host/link/poster.ts";
 import {
   noAnswer,
   OPEN_TIMEOUT_MS,
   type SocketRuntime,
   type Wire,
-} from "../../agent/shell/link/socket.ts";
+} from "../../agent/host/link/socket.ts";
 import {
   type Dialer,
   type LinkMode,
   SocketTransport,
-} from "../../agent/shell/link/socket-transport.ts";
-import { TokenPoster } from "../../agent/shell/link/token-poster.ts";
-import type { LinkAnswer, LinkRequest, Transport, Verb } from "../../agent/shell/ports.ts";
+} from "../../agent/host/link/socket-transport.ts";
+import { TokenPoster } from "../../agent/host/link/token-poster.ts";
+import type { LinkAnswer, LinkRequest, Transport, Verb } from "../../agent/host/ports.ts";
 import { wireIn } from "../../agent/testing/hosts/sockets.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
 import type { CreateToken } from "../../worker/protocol/rimrock/operator.ts";

@@ -7,7 +7,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { isTerminal } from "../../worker/protocol/task-state.ts";
-import { FakeMaster } from "../agent/shell/fake-master.ts";
+import { FakeMaster } from "../agent/host/fake-master.ts";
 import { endEverything, newFolder, startAgent, type TestProcess, until } from "../e2e/harness.ts";
 import { requirement } from "../support/require.ts";
 import type { Benchmark, Figure, Measured } from "./figure.ts";

@@ -3,7 +3,7 @@
  * control plane and agents on virtual time. Objects sleep after ten idle seconds.
  */
 
-import type { LinkMode } from "../../agent/shell/link/socket-transport.ts";
+import type { LinkMode } from "../../agent/host/link/socket-transport.ts";
 import { STORE_BOUNDS } from "../../worker/durable/store/bounds.ts";
 import { listPrice, MONTH_MS } from "../../worker/protocol/billing.ts";
 import { assert } from "../../worker/std/assert.ts";

@@ -3,7 +3,7 @@
  * production hosts and agents run on virtual time, and objects sleep after ten idle seconds.
  */
 
-import type { LinkMode } from "../../agent/shell/link/socket-transport.ts";
+import type { LinkMode } from "../../agent/host/link/socket-transport.ts";
 import { ControlPlane } from "../../agent/testing/hosts/control-plane.ts";
 import { rpc } from "../../agent/testing/hosts/network.ts";
 import type { MasterSettings } from "../../worker/core/state/settings.ts";

@@ -1,13 +1,13 @@
 /** `rimrock cluster check` in workerd: where each assumption holds, and where it is broken. */
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import * as address from "../../agent/cluster-check/address-checks.ts";
-import { type Check, type Waits, waitsFor } from "../../agent/cluster-check/check.ts";
-import * as long from "../../agent/cluster-check/long-checks.ts";
-import * as platform from "../../agent/cluster-check/platform-checks.ts";
-import type { Line } from "../../agent/cluster-check/report.ts";
-import { runChecks, type Table, table } from "../../agent/cluster-check/run-checks.ts";
+import * as address from "../../agent/cli/cluster-check/address-checks.ts";
+import { type Check, type Waits, waitsFor } from "../../agent/cli/cluster-check/check.ts";
+import * as long from "../../agent/cli/cluster-check/long-checks.ts";
+import * as platform from "../../agent/cli/cluster-check/platform-checks.ts";
+import type { Line } from "../../agent/cli/cluster-check/report.ts";
+import { runChecks, type Table, table } from "../../agent/cli/cluster-check/run-checks.ts";
 import { checkDeployment } from "../../agent/deploy/check.ts";
-import { openTransport } from "../../agent/outward/transport.ts";
+import { openTransport } from "../../agent/http-client/transport.ts";
 import { Operator } from "../../worker/sdk/operator.ts";
 import { PASSWORD, Postgres } from "../support/postgres.ts";
 import { requirement } from "../support/require.ts";

@@ -1,9 +1,9 @@
 /** Front doors with fake workerd upstreams, within one process. */
 import { createServer, type IncomingMessage, type RequestListener, type Server } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
-import type { FrontDoorOptions } from "../../agent/proxy/exchange.ts";
-import { createFrontDoor } from "../../agent/proxy/proxy.ts";
-import { createUpstream } from "../../agent/proxy/upstream.ts";
+import type { FrontDoorOptions } from "../../agent/dev/front-door/exchange.ts";
+import { createFrontDoor } from "../../agent/dev/front-door/proxy.ts";
+import { createUpstream } from "../../agent/dev/front-door/upstream.ts";
 import { RawConnection } from "./raw-connection.ts";
 
 export const MAX_REQUEST_BYTES = 100_000;

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { createConnection } from "node:net";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
-import { createUpstream } from "../../agent/proxy/upstream.ts";
+import { createUpstream } from "../../agent/dev/front-door/upstream.ts";
 import { SMALL_BYTES } from "../../worker/runtime/reservation.ts";
 import { bodyOf, closeDoors, doorBefore, doorTo, listen, standIn, unusedPort } from "./door.ts";
 

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { request as httpRequest } from "node:http";
 import { text } from "node:stream/consumers";
 import { afterEach, describe, expect, test } from "vitest";
-import { createUpstream } from "../../agent/proxy/upstream.ts";
+import { createUpstream } from "../../agent/dev/front-door/upstream.ts";
 import { UNSEEN_PATH } from "../../worker/protocol/front-door.ts";
 import { openApp } from "../control-plane/deployment.ts";
 import { edge } from "../http/edge.ts";

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
-import { RecordChunks } from "../../agent/proxy/records.ts";
-import { createUpstream } from "../../agent/proxy/upstream.ts";
+import { RecordChunks } from "../../agent/dev/front-door/records.ts";
+import { createUpstream } from "../../agent/dev/front-door/upstream.ts";
 import { prng } from "../../worker/std/prng.ts";
 import { seeds } from "../support/search.ts";
 import {

@@ -1,7 +1,7 @@
 /** History in a real PostgreSQL, through Neon's driver and the bridge. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type Bridge, startBridge } from "../../agent/database/bridge.ts";
-import { migrate } from "../../agent/database/migrate.ts";
+import { type Bridge, startBridge } from "../../agent/cli/database/bridge.ts";
+import { migrate } from "../../agent/cli/database/migrate.ts";
 import type { HistoryDatabase } from "../../worker/history/database.ts";
 import { postgresAt } from "../../worker/history/postgres.ts";
 import { err } from "../../worker/std/result.ts";

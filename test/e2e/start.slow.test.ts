@@ -4,7 +4,7 @@ import { createServer, get } from "node:http";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { afterEach, describe, expect, test } from "vitest";
-import { outwardAddress } from "../../agent/discovery/machine.ts";
+import { outwardAddress } from "../../agent/machine-resources/machine.ts";
 import { Operator } from "../../worker/sdk/operator.ts";
 import {
   endEverything,

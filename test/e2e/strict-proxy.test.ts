@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
 import { bundleIntoCache } from "../../agent/dev/bundle.mjs";
-import { StrictNetwork } from "../../agent/proxy/strict.ts";
-import { createUpstream } from "../../agent/proxy/upstream.ts";
+import { StrictNetwork } from "../../agent/dev/front-door/strict.ts";
+import { createUpstream } from "../../agent/dev/front-door/upstream.ts";
 import { STRICT_DEFAULTS, STRICT_PATH } from "../../worker/protocol/strict.ts";
 import { bodyOf, closeDoors, connect, doorTo, listen, standIn } from "./door.ts";
 import { ROOT } from "./harness.ts";
@@ -158,6 +158,6 @@ test("the Worker that is deployed contains nothing of the strict mode", async ()
   const isStrict = (path: string) => /^worker\/(?:strict\/|protocol\/strict\.ts)/.test(path);
   expect(sourcesOf("worker.mjs")).toContain("worker/index.ts");
   expect(sourcesOf("worker.mjs").filter(isStrict)).toEqual([]);
-  expect(sourcesOf("strict-worker.mjs")).toContain("worker/strict/index.ts");
+  expect(sourcesOf("strict-worker.mjs")).toContain("worker/cloudflare-imitation/index.ts");
   expect(sourcesOf("strict-worker.mjs")).not.toContain("worker/index.ts");
 });

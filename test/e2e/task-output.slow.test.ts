@@ -3,8 +3,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { AwsClient } from "aws4fetch";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { Outward } from "../../agent/outward/outward.ts";
-import { putSigned } from "../../agent/shell/output/put.ts";
+import { putSigned } from "../../agent/host/output/put.ts";
+import { Outward } from "../../agent/http-client/outward.ts";
 import { Bucket } from "../../worker/http/bucket.ts";
 import {
   findOutput,

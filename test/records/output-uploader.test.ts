@@ -14,12 +14,12 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { readSandboxFile } from "../../agent/shell/files.ts";
-import { pollTransport } from "../../agent/shell/link/poll.ts";
-import { LogFile, logFolder } from "../../agent/shell/log-file.ts";
-import { OutputUploader } from "../../agent/shell/output/uploader.ts";
-import { sandboxPath } from "../../agent/shell/sandbox.ts";
-import { SandboxCollector } from "../../agent/shell/upkeep/sandbox-collector.ts";
+import { readSandboxFile } from "../../agent/host/files.ts";
+import { pollTransport } from "../../agent/host/link/poll.ts";
+import { LogFile, logFolder } from "../../agent/host/log-file.ts";
+import { OutputUploader } from "../../agent/host/output/uploader.ts";
+import { sandboxPath } from "../../agent/host/sandbox.ts";
+import { SandboxCollector } from "../../agent/host/upkeep/sandbox-collector.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
 import { err, ok } from "../../worker/std/result.ts";
 import { addRun, paperView } from "../agent/api/paper-view.ts";

@@ -1,7 +1,7 @@
 /** A closed deployment in memory, with one machine that keeps polling over the given transport. */
 import { onTestFinished, vi } from "vitest";
-import type { LinkMode } from "../../agent/shell/link/socket-transport.ts";
-import type { LinkError } from "../../agent/shell/ports.ts";
+import type { LinkMode } from "../../agent/host/link/socket-transport.ts";
+import type { LinkError } from "../../agent/host/ports.ts";
 import type { MasterSettings } from "../../worker/core/state/settings.ts";
 import type { RelayId } from "../../worker/protocol/ids.ts";
 import { sessionUnder } from "../../worker/protocol/link/keys.ts";

@@ -1,7 +1,7 @@
 /** Connects a simulated agent to the simulated master and relays, as the edge would. */
 import { totalResources } from "../../agent/core/operations.ts";
-import { failed } from "../../agent/shell/link/session.ts";
-import type { LinkAnswer } from "../../agent/shell/ports.ts";
+import { failed } from "../../agent/host/link/session.ts";
+import type { LinkAnswer } from "../../agent/host/ports.ts";
 import type { ControlPlane as MemoryPlane } from "../../agent/testing/hosts/control-plane.ts";
 import { wireIn } from "../../agent/testing/hosts/sockets.ts";
 import { isInService } from "../../worker/core/facts/agent.ts";

@@ -1,6 +1,6 @@
 /** The in-memory agent with the simulator's faults, scripted programs and checks. */
 import type { AgentState } from "../../agent/core/state.ts";
-import type { LeaveReason } from "../../agent/shell/host.ts";
+import type { LeaveReason } from "../../agent/host/host.ts";
 import {
   type AgentOptions,
   type LinkServer,

@@ -1,7 +1,7 @@
 /** The random simulations have too few tasks for a teardown in portions. */
 
 import { expect, test } from "vitest";
-import { linkModes } from "../../agent/shell/link/socket-transport.ts";
+import { linkModes } from "../../agent/host/link/socket-transport.ts";
 import { ControlPlane } from "../../agent/testing/hosts/control-plane.ts";
 import { rpc } from "../../agent/testing/hosts/network.ts";
 import { checkInvariants } from "../../worker/core/invariants.ts";

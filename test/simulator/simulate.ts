@@ -4,7 +4,7 @@
  * restart of the master after every turn.
  */
 
-import { linkModes } from "../../agent/shell/link/socket-transport.ts";
+import { linkModes } from "../../agent/host/link/socket-transport.ts";
 import { skippingStarting } from "../../worker/protocol/skip-starting.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { leftOver } from "../control-plane/checks.ts";

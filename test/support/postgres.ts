@@ -11,7 +11,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import pg from "pg";
-import type { Migrations } from "../../agent/database/migrate.ts";
+import type { Migrations } from "../../agent/cli/database/migrate.ts";
 import { defined } from "../../worker/std/assert.ts";
 import { Secret } from "../../worker/std/secret.ts";
 import { freePort, ROOT, until } from "../e2e/harness.ts";

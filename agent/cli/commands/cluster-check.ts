@@ -1,8 +1,8 @@
-/** `rimrock cluster check`: the command line of `agent/cluster-check`. */
+/** `rimrock cluster check`: the command line of `agent/cli/cluster-check`. */
 
 import { version } from "../../../package.json";
-import { waitsFor } from "../../cluster-check/check.ts";
-import { countResults, lineText, summaryText } from "../../cluster-check/report.ts";
+import { waitsFor } from "../cluster-check/check.ts";
+import { countResults, lineText, summaryText } from "../cluster-check/report.ts";
 import { defineCommand, EXIT_FAILED, failUsage } from "../toolkit/command.ts";
 import { EXIT_INTERRUPTED } from "../toolkit/exit-code.ts";
 import { printJson, warn } from "../toolkit/print.ts";
@@ -50,7 +50,7 @@ suits a bug report.`,
     if (addresses.some((url) => !/^https?:\/\//.test(url) || !URL.canParse(url)))
       failUsage("--address takes a URL, such as https://rimrock.example.com");
     const { target } = chooseTarget(context);
-    const { runChecks, table } = await import("../../cluster-check/run-checks.ts");
+    const { runChecks, table } = await import("../cluster-check/run-checks.ts");
     const interrupt = new AbortController();
     const offInterrupt = context.onInterrupt(() => {
       if (interrupt.signal.aborted) return;

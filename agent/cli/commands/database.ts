@@ -14,7 +14,7 @@ export const databaseMigrate = defineCommand({
       environment.DATABASE_URL ||
       failUsage("DATABASE_URL is not set; set it to postgresql://USER:PASSWORD@HOST/DATABASE");
     // Other commands need not load the driver.
-    const { migrate } = await import("../../database/migrate.ts");
+    const { migrate } = await import("../database/migrate.ts");
     const { migrations } = await import("../../../migrations/history/migrations.js");
     const applied = await migrate(new Secret(url), migrations);
     const lines = [

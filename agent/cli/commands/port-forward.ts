@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer, type Server, type Socket } from "node:net";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import { abortable } from "../../../worker/sdk/transport.ts";
-import { reset, splice } from "../../forward/splice.ts";
+import { reset, splice } from "../../port-forward/splice.ts";
 import { type CommandContext, defineCommand, fail, failUsage } from "../toolkit/command.ts";
 import { errorText } from "../toolkit/error-line.ts";
 import { ForwardTarget } from "../toolkit/forward-target.ts";

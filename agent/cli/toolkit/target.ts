@@ -17,8 +17,8 @@ import {
 } from "../../../worker/sdk/credentials.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
 import { Secret } from "../../../worker/std/secret.ts";
+import { readHeaders, revealHeaders } from "../../http-client/headers.ts";
 import { readTextFile } from "../../options/text-files.ts";
-import { readHeaders, revealHeaders } from "../../outward/headers.ts";
 import { clusterUrl, deploymentUrl, plainUrl } from "./cluster-url.ts";
 import { type CommandContext, fail, failUsage, orFail } from "./command.ts";
 import {

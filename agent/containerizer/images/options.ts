@@ -41,7 +41,7 @@ export interface ImageOptions {
   readonly pulled?: (tookMs: number) => void;
 }
 
-/** Implemented by `agent/outward`, which applies the operator's proxies and certificates. */
+/** Implemented by `agent/http-client`, which applies the operator's proxies and certificates. */
 export interface ImageOutward {
   agentFor(url: URL): Agent;
 }

@@ -17,7 +17,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ImageName } from "../../../worker/protocol/docker/image-name.ts";
 import { USER_AGENT } from "../../../worker/protocol/user-agent.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { sendRequest } from "../../outward/send.ts";
+import { sendRequest } from "../../http-client/send.ts";
 import type { RegistryLogin } from "../docker/credentials.ts";
 import { listOf, objectOf, parseJson, text } from "../docker/json.ts";
 import { describeTransferError, errnoOf } from "../host/files.ts";

@@ -1,8 +1,8 @@
 /** WebSockets, as bad as the faults have it. Frames keep their order; a loss ends the socket. */
 
 import { err, ok } from "../../../worker/std/result.ts";
-import { noAnswer, OPEN_TIMEOUT_MS, type Wire } from "../../shell/link/socket.ts";
-import type { Dialer } from "../../shell/link/socket-transport.ts";
+import { noAnswer, OPEN_TIMEOUT_MS, type Wire } from "../../host/link/socket.ts";
+import type { Dialer } from "../../host/link/socket-transport.ts";
 import type { Environment } from "./environment.ts";
 import { request } from "./network.ts";
 

@@ -23,7 +23,7 @@ import type { Input } from "../../core/input.ts";
 import { containersToRecover, NO_TRACE } from "../../core/recovery.ts";
 import { isLive, type RunRow, type StoredRows, tableNames } from "../../core/rows.ts";
 import { type AgentState, save } from "../../core/state.ts";
-import type { LocalEffect } from "../../shell/host.ts";
+import type { LocalEffect } from "../../host/host.ts";
 import type { Environment } from "./environment.ts";
 import { type ExecutorProgram, tasksOf } from "./executor.ts";
 import type { Programs, StartProgram, TaskProgram } from "./programs.ts";

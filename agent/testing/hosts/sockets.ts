@@ -4,7 +4,7 @@ import { PING, PONG } from "../../../worker/protocol/link/frames.ts";
 import type { Attachment, PlatformSocket } from "../../../worker/relay/agent-socket.ts";
 import type { RelayHost } from "../../../worker/relay/relay-host.ts";
 import type { SocketPorts } from "../../../worker/relay/sockets.ts";
-import type { Wire } from "../../shell/link/socket.ts";
+import type { Wire } from "../../host/link/socket.ts";
 import type { Clock } from "./clock.ts";
 import type { Instance, MemoryObject } from "./object.ts";
 

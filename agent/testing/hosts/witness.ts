@@ -3,7 +3,7 @@
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import type { Change } from "../../../worker/std/table.ts";
 import type { Launch } from "../../core/effect.ts";
-import type { Batch } from "../../shell/host.ts";
+import type { Batch } from "../../host/host.ts";
 
 export type ContainerEnd =
   | { readonly type: "EXITED"; readonly code: number }

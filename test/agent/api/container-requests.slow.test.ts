@@ -8,8 +8,8 @@ import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { type ImageRegistry, startImageRegistry } from "../../support/image-registry.ts";
 import { requirement } from "../../support/require.ts";
 import { busyboxLayer } from "../containerizer/images/image-lab.ts";
-import { endMasters, joined } from "../shell/agent-lab.ts";
-import { type AgentProcess, cleanUp, startAgent } from "../shell/agent-process.ts";
+import { endMasters, joined } from "../host/agent-lab.ts";
+import { type AgentProcess, cleanUp, startAgent } from "../host/agent-process.ts";
 import { callAgent, childOf, containersOf, onlyContainer, present, until } from "./ask.ts";
 
 const cgroups = requirement("cgroups");

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test, test as vitestTest } from "vitest";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { type Requirement, requirement } from "../../support/require.ts";
-import { endMasters, joined } from "../shell/agent-lab.ts";
-import { cleanUp, startAgent } from "../shell/agent-process.ts";
-import type { FakeMaster } from "../shell/fake-master.ts";
+import { endMasters, joined } from "../host/agent-lab.ts";
+import { cleanUp, startAgent } from "../host/agent-process.ts";
+import type { FakeMaster } from "../host/fake-master.ts";
 import {
   attachInput,
   callAgent,

@@ -8,9 +8,9 @@ import { encodeJson } from "../../../worker/protocol/wire/json.ts";
 import { decodeProtobuf, encodeProtobuf } from "../../../worker/protocol/wire/protobuf.ts";
 import { RecordDecoder } from "../../../worker/protocol/wire/record-io.ts";
 import { defined } from "../../../worker/std/assert.ts";
-import { endMasters, joined } from "../shell/agent-lab.ts";
-import { type AgentProcess, cleanUp } from "../shell/agent-process.ts";
-import type { FakeMaster } from "../shell/fake-master.ts";
+import { endMasters, joined } from "../host/agent-lab.ts";
+import { type AgentProcess, cleanUp } from "../host/agent-process.ts";
+import type { FakeMaster } from "../host/fake-master.ts";
 
 afterEach(endMasters);
 afterAll(() => cleanUp());

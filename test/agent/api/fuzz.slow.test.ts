@@ -15,8 +15,8 @@ import { Dice } from "../../fuzz/dice.ts";
 import { type Fields, MessageMaker } from "../../fuzz/make-message.ts";
 import { mutateBytes, mutateJson } from "../../fuzz/mutate.ts";
 import { demandsCoverage, sequences } from "../../support/search.ts";
-import { endMasters, joined } from "../shell/agent-lab.ts";
-import { cleanUp } from "../shell/agent-process.ts";
+import { endMasters, joined } from "../host/agent-lab.ts";
+import { cleanUp } from "../host/agent-process.ts";
 
 afterEach(async () => {
   await endMasters();

@@ -4,8 +4,8 @@ import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, expect, test } from "vitest";
-import { endMasters, joined } from "../shell/agent-lab.ts";
-import { cleanUp } from "../shell/agent-process.ts";
+import { endMasters, joined } from "../host/agent-lab.ts";
+import { cleanUp } from "../host/agent-process.ts";
 
 afterEach(async () => {
   await endMasters();

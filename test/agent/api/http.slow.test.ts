@@ -6,8 +6,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, describe, expect, test } from "vitest";
 import type * as agent from "../../../worker/protocol/v1/agent.ts";
 import { decodeProtobuf, encodeProtobuf } from "../../../worker/protocol/wire/protobuf.ts";
-import { endMasters, isAlive, joined, pidIn, plainArguments, waiting } from "../shell/agent-lab.ts";
-import { type AgentProcess, cleanUp, startAgent } from "../shell/agent-process.ts";
+import { endMasters, isAlive, joined, pidIn, plainArguments, waiting } from "../host/agent-lab.ts";
+import { type AgentProcess, cleanUp, startAgent } from "../host/agent-process.ts";
 
 afterEach(async () => {
   await endMasters();

@@ -11,9 +11,9 @@ import type { ContainerId } from "../../../agent/containerizer/containerizer.ts"
 import { defaultExecutorTimes } from "../../../agent/core/limits.ts";
 import type { RunRow } from "../../../agent/core/rows.ts";
 import { newSeq, newState, noRows } from "../../../agent/core/state.ts";
-import { PortForwards } from "../../../agent/forward/forward.ts";
+import { History } from "../../../agent/host/history.ts";
 import { readCommandLine } from "../../../agent/options/config.ts";
-import { History } from "../../../agent/shell/history.ts";
+import { PortForwards } from "../../../agent/port-forward/forward.ts";
 import type { AgentId, ExecutorId, FrameworkId, TaskId } from "../../../worker/protocol/ids.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import { encodeRecord } from "../../../worker/protocol/wire/record-io.ts";

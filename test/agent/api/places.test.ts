@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { linkLatest, sandboxPath } from "../../../agent/shell/sandbox.ts";
+import { linkLatest, sandboxPath } from "../../../agent/host/sandbox.ts";
 import type * as agent from "../../../worker/protocol/v1/agent.ts";
 import { addRun, answerOf, paperView, sandboxOf } from "./paper-view.ts";
 

@@ -10,7 +10,7 @@ import { answerLinkedCall } from "../../../agent/api/call-request.ts";
 import {
   FORWARDED_CONNECTIONS_PER_AGENT,
   FORWARDS_PER_AGENT,
-} from "../../../agent/forward/forward.ts";
+} from "../../../agent/port-forward/forward.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
 import {

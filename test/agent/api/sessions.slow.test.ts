@@ -5,8 +5,8 @@ import { afterEach, describe, expect, test, test as vitestTest } from "vitest";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { encodeRecord } from "../../../worker/protocol/wire/record-io.ts";
 import { type Requirement, requirement } from "../../support/require.ts";
-import { endMasters, joined } from "../shell/agent-lab.ts";
-import { cleanUp, startAgent } from "../shell/agent-process.ts";
+import { endMasters, joined } from "../host/agent-lab.ts";
+import { cleanUp, startAgent } from "../host/agent-process.ts";
 import {
   attachInput,
   callAgent,

@@ -7,7 +7,7 @@ import { buffer } from "node:stream/consumers";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
 import { VolumeTransfers } from "../../../agent/api/volume-transfers.ts";
-import { finishReplacements, makeVolume } from "../../../agent/shell/volumes.ts";
+import { finishReplacements, makeVolume } from "../../../agent/host/volumes.ts";
 import { tarOf } from "../../support/tar.ts";
 
 const NAME = { role: "a/b", persistence_id: "db#data" };

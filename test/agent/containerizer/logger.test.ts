@@ -9,8 +9,8 @@ import { instructions } from "../../../agent/containerizer/supervisor/instructio
 import { Loggers } from "../../../agent/containerizer/supervisor/logger.ts";
 import { withLoggerPaused } from "../../../agent/containerizer/supervisor/logger-pause.ts";
 import { openOutput } from "../../../agent/containerizer/supervisor/output.ts";
-import { isAlive } from "../shell/agent-lab.ts";
-import { cleanUp, temporaryDirectory } from "../shell/agent-process.ts";
+import { isAlive } from "../host/agent-lab.ts";
+import { cleanUp, temporaryDirectory } from "../host/agent-process.ts";
 import { until } from "./harness.ts";
 
 afterAll(() => cleanUp());

@@ -8,7 +8,7 @@ import {
   pluginInputs,
 } from "../../../agent/containerizer/network/plugin-messages.ts";
 import { withPrograms } from "../../../agent/containerizer/network/plugin-runner.ts";
-import { cleanUp, temporaryDirectory } from "../shell/agent-process.ts";
+import { cleanUp, temporaryDirectory } from "../host/agent-process.ts";
 
 afterAll(() => cleanUp());
 

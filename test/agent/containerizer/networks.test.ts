@@ -13,7 +13,7 @@ import { findNetwork, readNetworks } from "../../../agent/containerizer/network/
 import type { NetworkOptions } from "../../../agent/containerizer/network/options.ts";
 import { readCommandLine } from "../../../agent/options/config.ts";
 import { readJsonFile, readTextFile } from "../../../agent/options/text-files.ts";
-import { cleanUp, temporaryDirectory } from "../shell/agent-process.ts";
+import { cleanUp, temporaryDirectory } from "../host/agent-process.ts";
 
 let options: NetworkOptions;
 let programs: string;

@@ -8,9 +8,9 @@ import {
   findUser,
   homeOf,
 } from "../../../agent/containerizer/supervisor/users.ts";
-import { accountNames } from "../../../agent/shell/files.ts";
+import { accountNames } from "../../../agent/host/files.ts";
 import { requirement } from "../../support/require.ts";
-import { cleanUp, temporaryDirectory } from "../shell/agent-process.ts";
+import { cleanUp, temporaryDirectory } from "../host/agent-process.ts";
 
 let folder: string;
 beforeEach(() => {

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { withLauncher } from "../../../worker/frameworks/runs/launcher.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { unusedPort } from "../../support/unused-port.ts";
-import { type FakeMaster, taskOf } from "../shell/fake-master.ts";
+import { type FakeMaster, taskOf } from "../host/fake-master.ts";
 
 export interface GangSettings {
   readonly size?: number;

@@ -6,8 +6,8 @@ import { withConfinement } from "../../../worker/protocol/isolation.ts";
 import { startImageRegistry } from "../../support/image-registry.ts";
 import { requirement } from "../../support/require.ts";
 import { busyboxLayer } from "../containerizer/images/image-lab.ts";
-import { endMasters, joined } from "../shell/agent-lab.ts";
-import { cleanUp, startAgent } from "../shell/agent-process.ts";
+import { endMasters, joined } from "../host/agent-lab.ts";
+import { cleanUp, startAgent } from "../host/agent-process.ts";
 import { startGang } from "./gang.ts";
 
 let lab: Awaited<ReturnType<typeof joined>>;

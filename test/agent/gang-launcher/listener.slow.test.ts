@@ -11,8 +11,8 @@ import { hostFiles, mpiVariables } from "../../../agent/gang-launcher/hosts.ts";
 import { createListener, STRANGERS_MAX } from "../../../agent/gang-launcher/listener.ts";
 import { rewriteHydraJob } from "../../../agent/gang-launcher/mpi-daemons.ts";
 import { unusedPort } from "../../support/unused-port.ts";
-import { isAlive, waiting } from "../shell/agent-lab.ts";
-import { cleanUp, temporaryDirectory } from "../shell/agent-process.ts";
+import { isAlive, waiting } from "../host/agent-lab.ts";
+import { cleanUp, temporaryDirectory } from "../host/agent-process.ts";
 
 const SECRET = "the attempt's secret";
 const KEY = keyOf(SECRET, 1);

@@ -10,7 +10,7 @@ import { digestOf } from "../../../agent/upgrade/installation.ts";
 import { installScript } from "../../../worker/http/install-script.ts";
 import { SERVICE_KEY, type ServiceEntry } from "../../../worker/protocol/link/endpoint-log.ts";
 import { MIRRORED_PATH, pinned } from "../../support/node-mirror.ts";
-import { FakeMaster } from "../shell/fake-master.ts";
+import { FakeMaster } from "../host/fake-master.ts";
 import { rules } from "./rules.ts";
 
 /** Counts boots. */

@@ -9,7 +9,7 @@ import type { HttpCheck } from "../../../agent/task-checks/definition.ts";
 import { checkNetwork } from "../../../agent/task-checks/network.ts";
 import { makeAuthority } from "../../support/authority.ts";
 import { requirement } from "../../support/require.ts";
-import { agentBundle, cleanUp, temporaryDirectory } from "../shell/agent-process.ts";
+import { agentBundle, cleanUp, temporaryDirectory } from "../host/agent-process.ts";
 
 const openssl = requirement("openssl");
 

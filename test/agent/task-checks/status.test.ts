@@ -7,7 +7,7 @@ import { afterAll, afterEach, describe, expect, test } from "vitest";
 import { checkHttp } from "../../../agent/task-checks/network.ts";
 import { makeAuthority } from "../../support/authority.ts";
 import { requirement } from "../../support/require.ts";
-import { cleanUp, temporaryDirectory } from "../shell/agent-process.ts";
+import { cleanUp, temporaryDirectory } from "../host/agent-process.ts";
 
 const openssl = requirement("openssl");
 

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished, vi } from "vitest";
-import type { Posted } from "../../../agent/shell/link/poster.ts";
+import type { Posted } from "../../../agent/host/link/poster.ts";
 import { Installation } from "../../../agent/upgrade/installation.ts";
 import { Upgrader } from "../../../agent/upgrade/upgrader.ts";
 

@@ -1,6 +1,6 @@
 /** What history costs the launches, and what a crashing database costs history. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { migrate } from "../../../agent/database/migrate.ts";
+import { migrate } from "../../../agent/cli/database/migrate.ts";
 import { endEverything, newFolder, startCluster, until } from "../../e2e/harness.ts";
 import { historyMigrations, Postgres } from "../../support/postgres.ts";
 import { BenchFramework } from "../bench-framework.ts";

@@ -1,5 +1,5 @@
 /** Whole requests against a large history: front door, edge, master, bridge and PostgreSQL. */
-import { migrate } from "../../../agent/database/migrate.ts";
+import { migrate } from "../../../agent/cli/database/migrate.ts";
 import { timeOf } from "../../../worker/protocol/records/records.ts";
 import { endEverything, newFolder, startCluster } from "../../e2e/harness.ts";
 import { historyMigrations, Postgres } from "../../support/postgres.ts";

@@ -1,8 +1,8 @@
 /** An agent on paper: it speaks the link protocol, and runs nothing. */
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { linkRetryMs } from "../../../agent/shell/link/session.ts";
-import type { LinkAnswer, LinkRequest, Transport, Verb } from "../../../agent/shell/ports.ts";
+import { linkRetryMs } from "../../../agent/host/link/session.ts";
+import type { LinkAnswer, LinkRequest, Transport, Verb } from "../../../agent/host/ports.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import { withoutTaskText } from "../../../worker/protocol/link/task-text.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";

@@ -1,16 +1,17 @@
 /** The links of all paper agents in a process, made of the real agent's transports. */
-import { Outward } from "../../../agent/outward/outward.ts";
-import { createDialer, socketRuntime } from "../../../agent/shell/link/dialer.ts";
-import { pollTransport } from "../../../agent/shell/link/poll.ts";
-import { createPoster } from "../../../agent/shell/link/poster.ts";
-import { REQUEST_TIMEOUT_MS } from "../../../agent/shell/link/session.ts";
-import type { Wire } from "../../../agent/shell/link/socket.ts";
+
+import { createDialer, socketRuntime } from "../../../agent/host/link/dialer.ts";
+import { pollTransport } from "../../../agent/host/link/poll.ts";
+import { createPoster } from "../../../agent/host/link/poster.ts";
+import { REQUEST_TIMEOUT_MS } from "../../../agent/host/link/session.ts";
+import type { Wire } from "../../../agent/host/link/socket.ts";
 import {
   type Dialer,
   type LinkMode,
   SocketTransport,
-} from "../../../agent/shell/link/socket-transport.ts";
-import type { LinkAnswer, LinkRequest, Transport, Verb } from "../../../agent/shell/ports.ts";
+} from "../../../agent/host/link/socket-transport.ts";
+import type { LinkAnswer, LinkRequest, Transport, Verb } from "../../../agent/host/ports.ts";
+import { Outward } from "../../../agent/http-client/outward.ts";
 import { PING } from "../../../worker/protocol/link/frames.ts";
 import { ok } from "../../../worker/std/result.ts";
 

@@ -1,6 +1,6 @@
 /** `npm run paper-agents`: emulates thousands of agents against a local control plane. */
 import { parseArgs } from "node:util";
-import { linkModes } from "../../../agent/shell/link/socket-transport.ts";
+import { linkModes } from "../../../agent/host/link/socket-transport.ts";
 import { AGENTS_PER_SOCKET } from "../../../worker/protocol/link/frames.ts";
 import { parseDurationMs } from "../../../worker/std/duration.ts";
 import { type FleetOptions, PaperFleet } from "./fleet.ts";

@@ -1,5 +1,5 @@
 /** What idle agents cost at list price, time awake included. */
-import type { LinkMode } from "../../../agent/shell/link/socket-transport.ts";
+import type { LinkMode } from "../../../agent/host/link/socket-transport.ts";
 import { listPrice } from "../../../worker/protocol/billing.ts";
 import { hourlyFacts } from "../cost.ts";
 import type { Benchmark, Measured } from "../figure.ts";

@@ -7,7 +7,7 @@
  * was created, and nothing older; 4. the exit of every executor is reported.
  */
 import type { AgentState } from "../../../agent/core/state.ts";
-import type { LinkAnswer } from "../../../agent/shell/ports.ts";
+import type { LinkAnswer } from "../../../agent/host/ports.ts";
 import type { Answering } from "../../../agent/testing/hosts/network.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import { isTerminal } from "../../../worker/protocol/task-state.ts";

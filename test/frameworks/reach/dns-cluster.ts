@@ -1,8 +1,8 @@
 /** The production control plane and agents on virtual time. Objects sleep when they may. */
 import { finderOf } from "../../../agent/dns/finder.ts";
 import { type Find, lookUp } from "../../../agent/dns/zone.ts";
-import type { Poster } from "../../../agent/shell/link/poster.ts";
-import type { LinkMode } from "../../../agent/shell/link/socket-transport.ts";
+import type { Poster } from "../../../agent/host/link/poster.ts";
+import type { LinkMode } from "../../../agent/host/link/socket-transport.ts";
 import type { ControlPlaneOptions } from "../../../agent/testing/hosts/control-plane.ts";
 import { realms } from "../../../worker/api/realms.ts";
 import type { RelayId } from "../../../worker/protocol/ids.ts";

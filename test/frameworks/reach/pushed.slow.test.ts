@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { LinkMode } from "../../../agent/shell/link/socket-transport.ts";
+import type { LinkMode } from "../../../agent/host/link/socket-transport.ts";
 import { EndpointFeed, REPORTS_AT_ONCE } from "../../../worker/frameworks/host/endpoint-feed.ts";
 import { STEP_LENGTH } from "../../../worker/protocol/link/endpoint-log.ts";
 import { dnsLabelOf } from "../../../worker/protocol/services/endpoints.ts";

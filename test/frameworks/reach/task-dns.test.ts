@@ -16,7 +16,7 @@ import { listenOnOwnIp } from "../../../agent/dns/task-server.ts";
 import { lookUp } from "../../../agent/dns/zone.ts";
 import { EndpointCopy } from "../../../agent/endpoints/copy.ts";
 import { storeCopy } from "../../../agent/endpoints/stored-copy.ts";
-import type { Poster } from "../../../agent/shell/link/poster.ts";
+import type { Poster } from "../../../agent/host/link/poster.ts";
 import { dnsLabelOf } from "../../../worker/protocol/services/endpoints.ts";
 import { err, ok } from "../../../worker/std/result.ts";
 import { sample } from "./sample.ts";

@@ -1,6 +1,6 @@
 /** The agent's side, on virtual time. Each container takes half a core and 100 MB. */
 import { expect, test } from "vitest";
-import { Sampler } from "../../../agent/shell/usage/sampler.ts";
+import { Sampler } from "../../../agent/host/usage/sampler.ts";
 import { Clock } from "../../../agent/testing/hosts/clock.ts";
 import { MINUTE_MS } from "../../../worker/std/periods.ts";
 import { ok } from "../../../worker/std/result.ts";

@@ -1,5 +1,5 @@
 /** The machines and their processes. Machines join, reboot and die; processes crash and sicken. */
-import { linkModes } from "../../../agent/shell/link/socket-transport.ts";
+import { linkModes } from "../../../agent/host/link/socket-transport.ts";
 import { clusterLink } from "../agent-link.ts";
 import { AgentNode, agentInfo } from "../agent-node.ts";
 import type { FaultyPlane } from "../faulty-plane.ts";

@@ -3,7 +3,7 @@
 import { isIP } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import type { ServiceEndpoints } from "../../../../worker/protocol/services/endpoints.ts";
-import { readTrust } from "../../../shell/trusted-proxies.ts";
+import { readTrust } from "../../../host/trusted-proxies.ts";
 import {
   type CommandContext,
   defineCommand,

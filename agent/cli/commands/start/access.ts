@@ -10,7 +10,7 @@ import { ok } from "../../../../worker/std/result.ts";
 import { Secret } from "../../../../worker/std/secret.ts";
 import type { ClusterOptions } from "../../../dev/cluster.ts";
 import { adminTokenPath } from "../../../dev/root-secret.ts";
-import { writeWholeFile } from "../../../shell/whole-file.ts";
+import { writeWholeFile } from "../../../host/whole-file.ts";
 import { checkedAcls, putAcls, readAcls } from "../../toolkit/acl-file.ts";
 import { isLoopbackHost } from "../../toolkit/cluster-url.ts";
 import type { CommandContext, Environment } from "../../toolkit/command.ts";

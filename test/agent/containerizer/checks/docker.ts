@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { buffer, text } from "node:stream/consumers";
 import { describeTermination } from "../../../../agent/containerizer/containerizer.ts";
 import { containerizers } from "../../../../agent/containerizer/index.ts";
-import { openPipes } from "../../../../agent/shell/containers/input.ts";
+import { openPipes } from "../../../../agent/host/containers/input.ts";
 import {
   inLab,
   MEGABYTE,

@@ -4,7 +4,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import type { ContainerSpec } from "../../../../agent/containerizer/containerizer.ts";
-import { type CommandPipes, openPipes } from "../../../../agent/shell/containers/input.ts";
+import { type CommandPipes, openPipes } from "../../../../agent/host/containers/input.ts";
 import { inLab, type Lab, output, run, start, until, within } from "../harness.ts";
 import type { Checks } from "../suite.ts";
 

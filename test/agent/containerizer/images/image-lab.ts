@@ -10,7 +10,7 @@ import type {
 import { ImagedContainerizer } from "../../../../agent/containerizer/images/imaged-containerizer.ts";
 import type { ImageOptions } from "../../../../agent/containerizer/images/options.ts";
 import { containerizers } from "../../../../agent/containerizer/index.ts";
-import { Outward } from "../../../../agent/outward/outward.ts";
+import { Outward } from "../../../../agent/http-client/outward.ts";
 import { tarOf } from "../../../support/tar.ts";
 import { inLab, type Lab, specOf } from "../harness.ts";
 

@@ -5,7 +5,7 @@ import type { ImageConfig } from "../../../../agent/containerizer/images/manifes
 import type { ImageSource } from "../../../../agent/containerizer/images/options.ts";
 import { Pulls } from "../../../../agent/containerizer/images/pulls.ts";
 import { ImageStore } from "../../../../agent/containerizer/images/store.ts";
-import { Outward } from "../../../../agent/outward/outward.ts";
+import { Outward } from "../../../../agent/http-client/outward.ts";
 import type { ImageName } from "../../../../worker/protocol/docker/image-name.ts";
 import { imageName } from "../../../../worker/protocol/docker/image-name.ts";
 

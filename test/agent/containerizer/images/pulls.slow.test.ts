@@ -8,7 +8,7 @@ import type { ImageOptions } from "../../../../agent/containerizer/images/option
 import { Pulls } from "../../../../agent/containerizer/images/pulls.ts";
 import type { ImageSpec } from "../../../../agent/containerizer/images/spec.ts";
 import { ImageStore, type StoredImage } from "../../../../agent/containerizer/images/store.ts";
-import { Outward } from "../../../../agent/outward/outward.ts";
+import { Outward } from "../../../../agent/http-client/outward.ts";
 import { imageName } from "../../../../worker/protocol/docker/image-name.ts";
 import { assert } from "../../../../worker/std/assert.ts";
 import type { Result } from "../../../../worker/std/result.ts";

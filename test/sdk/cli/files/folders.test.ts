@@ -15,9 +15,9 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { pack } from "../../../../agent/cli/toolkit/files/pack.ts";
-import { Outward } from "../../../../agent/outward/outward.ts";
-import { FetchCache } from "../../../../agent/shell/fetcher/cache.ts";
-import { fetchUris } from "../../../../agent/shell/fetcher/fetcher.ts";
+import { FetchCache } from "../../../../agent/host/fetcher/cache.ts";
+import { fetchUris } from "../../../../agent/host/fetcher/fetcher.ts";
+import { Outward } from "../../../../agent/http-client/outward.ts";
 import { commandInfo } from "../../../../worker/sdk/run-task.ts";
 import { namesIn, read, tree } from "./tree.ts";
 

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { err, ok, type Result } from "../../../../../worker/std/result.ts";
 import { errnoOf } from "../../../../containerizer/host/files.ts";
-import { writeWholeFile } from "../../../../shell/whole-file.ts";
+import { writeWholeFile } from "../../../../host/whole-file.ts";
 
 const RELOAD_TIMEOUT_MS = 30_000;
 /** HAProxy's master ignores the signal while it is still reloading. */

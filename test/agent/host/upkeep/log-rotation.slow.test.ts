@@ -1,0 +1,191 @@
+import { execFileSync, spawn, spawnSync } from "node:child_process";
+import {
+  appendFileSync,
+  existsSync,
+  linkSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, describe, expect, test } from "vitest";
+import { cutEndedLogs, rotateLogs } from "../../../../agent/host/upkeep/log-rotation.ts";
+import { requirement } from "../../../support/require.ts";
+import { fill, smallDisk, unmountSmallDisks } from "../../../support/small-disk.ts";
+import { inLab, start, until } from "../../containerizer/harness.ts";
+
+const folders: string[] = [];
+afterEach(() => {
+  for (const folder of folders.splice(0)) rmSync(folder, { recursive: true, force: true });
+});
+
+function sandbox(): string {
+  const folder = mkdtempSync(join(tmpdir(), "rimrock-rotation-"));
+  folders.push(folder);
+  return folder;
+}
+
+const said: string[] = [];
+const options = { bytesMax: 100, filesMax: 2, log: (line: string) => void said.push(line) };
+const read = (folder: string, name: string): string => readFileSync(join(folder, name), "utf8");
+
+test("a log over its limit becomes .1, .1 becomes .2, and .2 is dropped", async () => {
+  const folder = sandbox();
+  const path = join(folder, "stdout");
+  for (const letter of ["a", "b", "c"]) {
+    appendFileSync(path, letter.repeat(101));
+    await rotateLogs(folder, { ...options, bytesMax: 100 });
+  }
+  expect(statSync(path).size).toBe(0);
+  expect(read(folder, "stdout.1")).toBe("c".repeat(101));
+  expect(read(folder, "stdout.2")).toBe("b".repeat(101));
+  expect(existsSync(join(folder, "stdout.3"))).toBe(false);
+});
+
+test("a log that grew far between checks keeps as much as all its files may", async () => {
+  const folder = sandbox();
+  writeFileSync(join(folder, "stdout"), `${"a".repeat(101)}${"b".repeat(200)}`);
+  writeFileSync(join(folder, "stderr"), "c".repeat(300));
+  for (const name of ["stdout.1", "stderr.1"]) writeFileSync(join(folder, name), "older");
+  await rotateLogs(folder, options);
+  expect(read(folder, "stdout.1")).toBe("b".repeat(200));
+  expect(read(folder, "stderr.1")).toBe("c".repeat(300));
+  expect(readdirSync(folder).sort()).toEqual(["stderr", "stderr.1", "stdout", "stdout.1"]);
+});
+
+test("a task that writes as fast as it can loses nothing in a rotation", () =>
+  inLab("process", async (lab) => {
+    const { sandboxDirectory: folder, containerId } = await start(
+      lab,
+      "while echo $((i += 1)); do :; done",
+    );
+    const path = join(folder, "stdout");
+    // The 50 MB that are kept must exceed what the task writes while slow rotations last.
+    for (let round = 0; round < 20; round++) {
+      await until("it writes", () => statSync(path).size > 200_000);
+      await rotateLogs(folder, { ...options, bytesMax: 200_000, filesMax: 250 });
+    }
+    await lab.containerizer.destroy(containerId);
+    const files = Array.from({ length: 20 }, (_, at) => `${path}.${20 - at}`).concat(path);
+    const compared = spawnSync(
+      "sh",
+      ["-c", 'cat "$@" >all; seq 999999999 | cmp - all', "sh", ...files],
+      { cwd: folder, env: { ...process.env, LC_ALL: "C" } },
+    );
+    expect(String(compared.stdout + compared.stderr)).toMatch(/EOF on .?all/);
+  }));
+
+test("a log at its limit is unchanged; stderr is checked too", async () => {
+  const folder = sandbox();
+  writeFileSync(join(folder, "stdout"), "x".repeat(100));
+  writeFileSync(join(folder, "stderr"), "x".repeat(101));
+  await rotateLogs(folder, options);
+  expect(existsSync(join(folder, "stdout.1"))).toBe(false);
+  expect(statSync(join(folder, "stderr")).size).toBe(0);
+});
+
+test("a task that goes on writing writes to the new file", async () => {
+  const folder = sandbox();
+  const path = join(folder, "stdout");
+  writeFileSync(path, "");
+  const script = `i=0; while [ $i -lt 60 ]; do i=$((i+1)); echo line $i; sleep 0.01; done`;
+  const task = spawn("sh", ["-c", `exec >>${path}; ${script}`]);
+  const ended = new Promise((resolve) => task.once("close", resolve));
+  const lines: string[] = [];
+  let isOver = false;
+  void ended.then(() => {
+    isOver = true;
+  });
+  let last = "";
+  while (!isOver) {
+    await rotateLogs(folder, options);
+    const older = existsSync(`${path}.1`) ? read(folder, "stdout.1") : "";
+    if (older !== last) lines.push(...older.trimEnd().split("\n"));
+    last = older;
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+  lines.push(...read(folder, "stdout").trimEnd().split("\n"));
+  const seen = lines.filter((line) => line.startsWith("line"));
+  expect(seen.at(-1)).toBe("line 60");
+  expect(new Set(seen).size).toBe(60);
+});
+
+describe("the log of a task that has ended", () => {
+  test("keeps its end as stdout, and what was before as stdout.1", async () => {
+    const folder = sandbox();
+    writeFileSync(join(folder, "stdout"), `${"a".repeat(100)}${"b".repeat(1)}`);
+    writeFileSync(join(folder, "stderr"), `${"a".repeat(100)}${"b".repeat(100)}`);
+    writeFileSync(join(folder, "stderr.1"), "older");
+    await cutEndedLogs(folder, options);
+    expect([read(folder, "stdout.1"), read(folder, "stdout")]).toEqual(["a".repeat(100), "b"]);
+    expect(read(folder, "stderr")).toBe("b".repeat(100));
+    expect(read(folder, "stderr.1")).toBe("a".repeat(100));
+    expect(read(folder, "stderr.2")).toBe("older");
+  });
+
+  test("keeps what all its files may if it is larger, and everything if at the limit", async () => {
+    const folder = sandbox();
+    writeFileSync(join(folder, "stdout"), `${"a".repeat(101)}${"b".repeat(100)}${"c".repeat(100)}`);
+    writeFileSync(join(folder, "stderr"), "x".repeat(100));
+    await cutEndedLogs(folder, options);
+    expect(read(folder, "stdout.1")).toBe("b".repeat(100));
+    expect(read(folder, "stdout")).toBe("c".repeat(100));
+    expect(read(folder, "stderr")).toBe("x".repeat(100));
+    expect(readdirSync(folder).sort()).toEqual(["stderr", "stdout", "stdout.1"]);
+  });
+});
+
+const root = requirement("root");
+test.skipIf(root.missing)(
+  root.title("a log that has filled its disk makes room for its own rotation"),
+  async () => {
+    for (const work of [rotateLogs, cutEndedLogs]) {
+      const folder = smallDisk(sandbox(), { megabytes: 8 });
+      writeFileSync(join(folder, "stderr"), "");
+      fill(folder);
+      renameSync(join(folder, "filler"), join(folder, "stdout"));
+      await work(folder, { ...options, bytesMax: 1_000_000, filesMax: 1 });
+      const left = ["stdout", "stdout.1"].filter((name) => existsSync(join(folder, name)));
+      const sizes = left.map((name) => statSync(join(folder, name)).size);
+      expect(Math.max(...sizes)).toBe(1_000_000);
+    }
+    unmountSmallDisks();
+  },
+);
+
+test("links, pipes and files with a second name are left alone", async () => {
+  const folder = sandbox();
+  const outside = join(sandbox(), "precious");
+  writeFileSync(outside, "x".repeat(1_000));
+  symlinkSync(outside, join(folder, "stdout"));
+  linkSync(outside, join(folder, "stderr"));
+  await rotateLogs(folder, options);
+  expect(statSync(outside).size).toBe(1_000);
+  rmSync(join(folder, "stdout"));
+  execFileSync("mkfifo", [join(folder, "stdout")]);
+  await rotateLogs(folder, options);
+  expect(existsSync(join(folder, "stdout.1"))).toBe(false);
+});
+
+test("a link in place of an older file is replaced, not followed", async () => {
+  const folder = sandbox();
+  const outside = join(sandbox(), "precious");
+  writeFileSync(outside, "precious");
+  symlinkSync(outside, join(folder, "stdout.1"));
+  writeFileSync(join(folder, "stdout"), "x".repeat(101));
+  await rotateLogs(folder, { ...options, filesMax: 1 });
+  expect(readFileSync(outside, "utf8")).toBe("precious");
+  expect(read(folder, "stdout.1")).toBe("x".repeat(101));
+});
+
+test("a missing sandbox is ignored", async () => {
+  said.length = 0;
+  await rotateLogs("/nowhere/at/all", options);
+  expect(said).toEqual([]);
+});

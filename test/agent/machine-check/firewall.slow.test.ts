@@ -1,0 +1,73 @@
+import { describe, expect, test } from "vitest";
+import { captureProgram } from "../../../agent/containerizer/host/programs.ts";
+import { checkFirewall, type Query } from "../../../agent/machine-check/firewall.ts";
+import { readCommandLine } from "../../../agent/options/config.ts";
+import { assert } from "../../../worker/std/assert.ts";
+import { err } from "../../../worker/std/result.ts";
+import { requirement } from "../../support/require.ts";
+
+const cni = requirement("cni");
+const nft = requirement("nftables");
+
+function check(query: Query, ...more: string[]): ReturnType<typeof checkFirewall> {
+  const args = ["check", "--containerizer", "cgroups", "--ip", "192.0.2.77", ...more];
+  const read = readCommandLine({ args, env: {}, readFile: () => err("no") });
+  assert(read.ok && read.value.type === "CHECK", "the line is in order");
+  return checkFirewall(read.value.config, query);
+}
+
+/** Runs each query in a new network namespace with these rules. */
+function withRules(rules: string): Query {
+  return async (...argv) => {
+    if (argv[0] !== "iptables" && argv[0] !== "nft") return "";
+    const script = `${rules} && "$@"`;
+    const exit = await captureProgram("unshare", ["--net", "sh", "-c", script, "sh", ...argv], {});
+    expect(exit.code, exit.stderr).toBe(0);
+    return exit.stdout;
+  };
+}
+
+describe.skipIf(cni.missing || nft.missing)(nft.title(cni.title("with real rules")), () => {
+  test.each([
+    "iptables -P INPUT DROP && iptables -A INPUT -i lo -j ACCEPT && iptables -A INPUT -p tcp --dport 31000:31999 -j ACCEPT",
+    "iptables -A INPUT -m state --state ESTABLISHED -j ACCEPT && iptables -A INPUT -p icmp -j ACCEPT && iptables -A INPUT -j REJECT",
+    "nft 'table inet f { chain in { type filter hook input priority 0; policy drop; iif lo accept; tcp dport { 22, 443 } accept; }; }'",
+  ])("the advice opens what this closes: %s", async (rules) => {
+    const closed = await check(withRules(rules), "--router", "0.0.0.0:80");
+    expect(closed.detail).toMatch(/31000-32000\/tcp.* 80\/tcp.* 53\/udp/);
+    assert(closed.state === "LACKING", "it is a warning");
+    const commands = closed.advice?.split("run: ")[1]?.replaceAll("SUBNET", "192.0.2.0/24");
+    const opened = await check(withRules(`${rules} && ${commands}`), "--router", "0.0.0.0:80");
+    expect(opened).toEqual({ state: "OK", detail: expect.stringContaining("admits") });
+  });
+
+  test("Docker's FORWARD policy is no reason to warn", async () => {
+    expect(await check(withRules("iptables -P FORWARD DROP"))).toMatchObject({ state: "OK" });
+  });
+});
+
+test.each([
+  ["22/tcp (OpenSSH)           ALLOW IN    Anywhere", "LACKING"],
+  ["31000:32000/udp            ALLOW IN    Anywhere", "LACKING"],
+  ["31000:32000/tcp            ALLOW OUT   Anywhere", "LACKING"],
+  ["Anywhere on other0         ALLOW IN    Anywhere", "LACKING"],
+  ["31000:32000/tcp            ALLOW IN    192.0.2.0/24", "OK"],
+  ["Anywhere                   ALLOW IN    192.0.2.0/24", "OK"],
+])("ufw with '%s' is %s", async (rule, state) => {
+  const status = `Status: active\nDefault: deny (incoming), allow (outgoing)\n\n${rule}\n`;
+  expect(await check(async () => status, "--no-task-dns")).toMatchObject({ state });
+});
+
+test.each([
+  ["  ports: 8080/tcp", "", "LACKING"],
+  ["  ports: ", "10.237.0.2/32", "LACKING"],
+  ["  ports: ", "192.0.2.0/24", "OK"],
+  ["  ports: 31000-31500/tcp 31501-32000/tcp", "", "OK"],
+  ['\trule family="ipv4" port port="31000-32000" protocol="tcp" accept', "", "OK"],
+])("firewalld with '%s' and the trusted sources '%s' is %s", async (line, sources, state) => {
+  const outputs: Readonly<Record<string, string>> = {
+    "--get-default-zone": "public\n",
+    "--list-all-zones": `public (active)\n  target: default\n${line}\n\ntrusted\n  target: ACCEPT\n  sources: ${sources}\n`,
+  };
+  expect(await check(async (_, option = "") => outputs[option] ?? "")).toMatchObject({ state });
+});
