@@ -3,9 +3,9 @@ import { fstatSync, writeSync } from "node:fs";
 import { isatty } from "node:tty";
 import { waitForFarHosts } from "../http-client/proxy.ts";
 import { openTransport } from "../http-client/transport.ts";
-import { runCli } from "./toolkit/cli.ts";
 import type { Command, Keyboard, Terminal } from "./toolkit/command.ts";
-import { commandStart } from "./toolkit/parse.ts";
+import { runCli } from "./toolkit/command-line/cli.ts";
+import { commandStart } from "./toolkit/command-line/parse.ts";
 
 /** Undefined: the command has nothing to clean up. */
 let cleanUp: (() => void) | undefined;

@@ -1,7 +1,8 @@
 /** Finds a line's commands without importing all others. */
-import { expandAliases } from "./toolkit/aliases.ts";
+
 import type { Command } from "./toolkit/command.ts";
-import { commandStart } from "./toolkit/parse.ts";
+import { expandAliases } from "./toolkit/command-line/aliases.ts";
+import { commandStart } from "./toolkit/command-line/parse.ts";
 
 export type Loader = () => Promise<readonly Command[]>;
 

@@ -1,9 +1,13 @@
 /** The administrator's token: where it is saved, and calls to the deployment with it. */
 import { peekClaims } from "../../worker/auth/tokens.ts";
 import { Secret } from "../../worker/std/secret.ts";
-import { deploymentUrl } from "../cli/toolkit/cluster-url.ts";
-import { readContexts, type StoredContext, saveContext } from "../cli/toolkit/contexts.ts";
-import { givenHeaders, givenLogin, type Target } from "../cli/toolkit/target.ts";
+import { deploymentUrl } from "../cli/toolkit/connection/cluster-url.ts";
+import {
+  readContexts,
+  type StoredContext,
+  saveContext,
+} from "../cli/toolkit/connection/contexts.ts";
+import { givenHeaders, givenLogin, type Target } from "../cli/toolkit/connection/target.ts";
 import { messageOf } from "./platform.ts";
 import type { Ports } from "./ports.ts";
 

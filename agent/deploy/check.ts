@@ -10,7 +10,7 @@ import type { Secret } from "../../worker/std/secret.ts";
 import { waitsFor } from "../cli/cluster-check/check.ts";
 import { lineText, summaryText } from "../cli/cluster-check/report.ts";
 import { runChecks, table } from "../cli/cluster-check/run-checks.ts";
-import { connect } from "../cli/toolkit/target.ts";
+import { connect } from "../cli/toolkit/connection/target.ts";
 import { openTransport } from "../http-client/transport.ts";
 import { urlsOf } from "./addresses.ts";
 import { administratorTarget } from "./administrator.ts";

@@ -1,8 +1,8 @@
 /** Proposes strict isolation for the cluster of a first deployment. */
 import { SchedulerError } from "../../worker/sdk/error.ts";
 import type { Secret } from "../../worker/std/secret.ts";
-import { modeOfAnswer, STRICT_PROPOSAL } from "../cli/toolkit/isolation.ts";
-import { connect } from "../cli/toolkit/target.ts";
+import { modeOfAnswer, STRICT_PROPOSAL } from "../cli/toolkit/access/isolation.ts";
+import { connect } from "../cli/toolkit/connection/target.ts";
 import { urlsOf } from "./addresses.ts";
 import { administratorTarget } from "./administrator.ts";
 import { messageOf } from "./platform.ts";

@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { createInterface } from "node:readline/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import { safeText } from "../cli/toolkit/safe-terminal.ts";
+import { safeText } from "../cli/toolkit/terminal/safe-terminal.ts";
 import { waitForFarHosts } from "../http-client/proxy.ts";
 import { openTransport } from "../http-client/transport.ts";
 import { checkDeployment } from "./check.ts";

@@ -7,8 +7,8 @@ import {
   LOCATIONS,
 } from "../../worker/protocol/deployment.ts";
 import { type Flags, type FlagValues, failUsage, orFail } from "../cli/toolkit/command.ts";
-import { flagLines } from "../cli/toolkit/help.ts";
-import { describeArgumentError, valuesOf } from "../cli/toolkit/parse.ts";
+import { flagLines } from "../cli/toolkit/command-line/help.ts";
+import { describeArgumentError, valuesOf } from "../cli/toolkit/command-line/parse.ts";
 import { spellingsOf, splitArguments } from "../options/arguments.ts";
 import type { Ports } from "./ports.ts";
 

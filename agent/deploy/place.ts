@@ -2,7 +2,7 @@
 import { JURISDICTIONS, LOCATIONS } from "../../worker/protocol/deployment.ts";
 import { Secret } from "../../worker/std/secret.ts";
 import { fail, failUsage } from "../cli/toolkit/command.ts";
-import { alignColumns } from "../cli/toolkit/print.ts";
+import { alignColumns } from "../cli/toolkit/terminal/print.ts";
 import type { Options } from "./options.ts";
 import type { Bindings, Ports } from "./ports.ts";
 import type { Deployed, Survey } from "./survey.ts";

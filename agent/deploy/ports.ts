@@ -3,7 +3,7 @@ import type { Transport } from "../../worker/sdk/transport.ts";
 import type { Result } from "../../worker/std/result.ts";
 import type { Secret } from "../../worker/std/secret.ts";
 import type { Line } from "../cli/cluster-check/report.ts";
-import type { Target } from "../cli/toolkit/target.ts";
+import type { Target } from "../cli/toolkit/connection/target.ts";
 
 export interface Ports {
   readonly environment: Readonly<Record<string, string | undefined>>;

@@ -6,10 +6,10 @@ import { generationOf, rootSecretNames } from "../../worker/protocol/deployment.
 import { SchedulerError } from "../../worker/sdk/error.ts";
 import type { Operator } from "../../worker/sdk/operator.ts";
 import { Secret } from "../../worker/std/secret.ts";
-import { clusterUrl } from "../cli/toolkit/cluster-url.ts";
 import { fail } from "../cli/toolkit/command.ts";
-import { counted, printable } from "../cli/toolkit/print.ts";
-import { connect, readToken, type Target } from "../cli/toolkit/target.ts";
+import { clusterUrl } from "../cli/toolkit/connection/cluster-url.ts";
+import { connect, readToken, type Target } from "../cli/toolkit/connection/target.ts";
+import { counted, printable } from "../cli/toolkit/terminal/print.ts";
 import { urlsOf } from "./addresses.ts";
 import { administratorTarget } from "./administrator.ts";
 import { messageOf } from "./platform.ts";

@@ -15,8 +15,8 @@ import { serviceCommands } from "../cli/commands/service/index.ts";
 import { taskCommands } from "../cli/commands/task/task.ts";
 import { volumeCommands } from "../cli/commands/volume.ts";
 import { whyCommands } from "../cli/commands/why.ts";
-import { runCli } from "../cli/toolkit/cli.ts";
 import { EXIT_USAGE } from "../cli/toolkit/command.ts";
+import { runCli } from "../cli/toolkit/command-line/cli.ts";
 
 /** These start programs, or change the agent's own files. */
 const LEFT_OUT = ["service proxy", "agent upgrade"];

@@ -15,9 +15,9 @@ import { abortable } from "../../worker/sdk/transport.ts";
 import { serviceVerdict, troubledStates } from "../../worker/sdk/views/service.ts";
 import { stateCounts, stateWord } from "../../worker/sdk/views/states.ts";
 import { formatAmounts, formatCount, formatSpan } from "../../worker/std/readable.ts";
-import { errorText } from "../cli/toolkit/error-line.ts";
-import { alignColumns, printable } from "../cli/toolkit/print.ts";
-import { reasonLines } from "../cli/toolkit/reasons.ts";
+import { errorText } from "../cli/toolkit/terminal/error-line.ts";
+import { alignColumns, printable } from "../cli/toolkit/terminal/print.ts";
+import { reasonLines } from "../cli/toolkit/terminal/reasons.ts";
 
 const SHOWN = {
   agents: 4,

@@ -1,6 +1,6 @@
 /** `rimrock secret`, and the flags of `rimrock run` that use secrets. */
 import { expect, test } from "vitest";
-import { runSecrets } from "../../agent/cli/toolkit/run-secrets.ts";
+import { runSecrets } from "../../agent/cli/toolkit/tasks/run-secrets.ts";
 import { Keys } from "../../worker/auth/keys.ts";
 import { openSecret } from "../../worker/auth/sealing.ts";
 import { SECRET_BYTES } from "../../worker/protocol/secrets.ts";

@@ -4,7 +4,7 @@ import { chmodSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { inspect } from "node:util";
 import { afterEach, expect, test, vi } from "vitest";
-import { withSignOn } from "../../agent/cli/toolkit/sign-on.ts";
+import { withSignOn } from "../../agent/cli/toolkit/connection/sign-on.ts";
 import { Keys, newRootSecret } from "../../worker/auth/keys.ts";
 import { signAdminToken } from "../../worker/auth/tokens.ts";
 import { Operator } from "../../worker/sdk/operator.ts";

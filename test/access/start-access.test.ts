@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { type AccessValues, chooseRealms } from "../../agent/cli/commands/start/realms.ts";
 import { start } from "../../agent/cli/commands/start/start.ts";
-import { parseCommandLine } from "../../agent/cli/toolkit/parse.ts";
+import { parseCommandLine } from "../../agent/cli/toolkit/command-line/parse.ts";
 import { adminTokenPath, takeRootSecrets, writeAdminToken } from "../../agent/dev/root-secret.ts";
 import { realms } from "../../worker/api/realms.ts";
 import { TestDeployment } from "../control-plane/deployment.ts";

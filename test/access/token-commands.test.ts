@@ -1,7 +1,7 @@
 /** `rimrock token`, `cluster`, `issuer` and `audit`, against the production edge. */
 
 import { expect, test } from "vitest";
-import { importPasswords, readPasswords } from "../../agent/cli/toolkit/passwords.ts";
+import { importPasswords, readPasswords } from "../../agent/cli/toolkit/access/passwords.ts";
 import { descendantsOf } from "../../worker/protocol/token-lineage.ts";
 import { Operator } from "../../worker/sdk/operator.ts";
 import { inProcessTransport } from "../../worker/sdk/transport.ts";

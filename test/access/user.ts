@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { commands } from "../../agent/cli/commands/index.ts";
-import { runCli } from "../../agent/cli/toolkit/cli.ts";
+import { runCli } from "../../agent/cli/toolkit/command-line/cli.ts";
 import { inProcessTransport } from "../../worker/sdk/transport.ts";
 import { TestDeployment } from "../control-plane/deployment.ts";
 import { FakeKeyboard } from "../sdk/cli/fake-cli.ts";

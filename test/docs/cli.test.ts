@@ -1,8 +1,8 @@
 import { test } from "vitest";
 import { commands } from "../../agent/cli/commands/index.ts";
-import { flagLines, helpOf } from "../../agent/cli/toolkit/help.ts";
-import { groupCommands } from "../../agent/cli/toolkit/help-groups.ts";
-import { GLOBAL_FLAGS } from "../../agent/cli/toolkit/parse.ts";
+import { flagLines, helpOf } from "../../agent/cli/toolkit/command-line/help.ts";
+import { groupCommands } from "../../agent/cli/toolkit/command-line/help-groups.ts";
+import { GLOBAL_FLAGS } from "../../agent/cli/toolkit/command-line/parse.ts";
 import { expectCurrent, table } from "./generated.ts";
 
 test("the CLI reference has the current help of every command", async () => {

@@ -1,6 +1,6 @@
 /** Request ids, traces, and the log lines that carry them. */
 import { afterEach, expect, test, vi } from "vitest";
-import { errorLine } from "../../agent/cli/toolkit/error-line.ts";
+import { errorLine } from "../../agent/cli/toolkit/terminal/error-line.ts";
 import { launchOf } from "../../agent/core/container-launch.ts";
 import { containerSpec } from "../../agent/core/container-spec.ts";
 import { readableLine } from "../../agent/dev/readable-log.ts";

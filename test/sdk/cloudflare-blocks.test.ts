@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { createServer, type OutgoingHttpHeaders } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { errorLine } from "../../agent/cli/toolkit/error-line.ts";
+import { errorLine } from "../../agent/cli/toolkit/terminal/error-line.ts";
 import { createDialer } from "../../agent/host/link/dialer.ts";
 import { createPoster } from "../../agent/host/link/poster.ts";
 import { Outward } from "../../agent/http-client/outward.ts";

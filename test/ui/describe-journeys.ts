@@ -4,7 +4,7 @@ import { readdirSync } from "node:fs";
 import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { commands } from "../../agent/cli/commands/index.ts";
-import { parseCommandLine } from "../../agent/cli/toolkit/parse.ts";
+import { parseCommandLine } from "../../agent/cli/toolkit/command-line/parse.ts";
 import { endEverything } from "../e2e/harness.ts";
 import { requirement } from "../support/require.ts";
 import { DESKTOP, flawsOf, launchBrowser, watchFaults } from "./browser.ts";

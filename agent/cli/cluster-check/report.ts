@@ -1,5 +1,5 @@
 /** The lines of `rimrock cluster check` as text, and what keeps secrets out of them. */
-import { readToken, type Target } from "../toolkit/target.ts";
+import { readToken, type Target } from "../toolkit/connection/target.ts";
 import type { Finding } from "./check.ts";
 
 export type Line = Finding & {

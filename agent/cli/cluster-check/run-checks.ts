@@ -8,9 +8,9 @@
 import { setMaxListeners } from "node:events";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import { abortable } from "../../../worker/sdk/transport.ts";
-import { clusterUrl, deploymentUrl } from "../toolkit/cluster-url.ts";
 import type { CommandContext } from "../toolkit/command.ts";
-import { connect, type Target } from "../toolkit/target.ts";
+import { clusterUrl, deploymentUrl } from "../toolkit/connection/cluster-url.ts";
+import { connect, type Target } from "../toolkit/connection/target.ts";
 import * as address from "./address-checks.ts";
 import {
   type Check,

@@ -6,7 +6,7 @@ import { REQUEST_BYTES } from "../../../worker/protocol/limits.ts";
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
 import { ok } from "../../../worker/std/result.ts";
 import { decodeText } from "../../options/text-files.ts";
-import { checkedAcls, putAcls, readAcls } from "../toolkit/acl-file.ts";
+import { checkedAcls, putAcls, readAcls } from "../toolkit/access/acl-file.ts";
 import { printDone } from "../toolkit/change.ts";
 import {
   type CommandContext,
@@ -15,8 +15,8 @@ import {
   failUsage,
   oneOperand,
 } from "../toolkit/command.ts";
-import { readHidden } from "../toolkit/hidden-input.ts";
-import { counted, printable, printJson, warn } from "../toolkit/print.ts";
+import { readHidden } from "../toolkit/terminal/hidden-input.ts";
+import { counted, printable, printJson, warn } from "../toolkit/terminal/print.ts";
 
 const show = defineCommand({
   name: "acl show",

@@ -20,8 +20,8 @@ import {
   nameSources,
   readEachDefinition,
   registryFlag,
-} from "../toolkit/definition-file.ts";
-import { printJson } from "../toolkit/print.ts";
+} from "../toolkit/definitions/definition-file.ts";
+import { printJson } from "../toolkit/terminal/print.ts";
 import { isCompose } from "./compose/detect.ts";
 import { saveJobs } from "./job/save.ts";
 import { anywayFlag, change, changeFlags } from "./service/changes.ts";

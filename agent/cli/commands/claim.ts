@@ -7,10 +7,10 @@ import { applicable } from "../../../worker/sdk/views/view.ts";
 import { formatAmounts } from "../../../worker/std/readable.ts";
 import { shellLine } from "../../../worker/std/shell-words.ts";
 import { type CommandContext, defineCommand, fail, oneOperand } from "../toolkit/command.ts";
-import { concernFlags } from "../toolkit/concern-flags.ts";
+import { concernFlags } from "../toolkit/command-line/concern-flags.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
-import { counted, type Page, printPage, warn } from "../toolkit/print.ts";
+import { counted, type Page, printPage, warn } from "../toolkit/terminal/print.ts";
 import { findAmong } from "./describe/find.ts";
 
 const list = defineList({

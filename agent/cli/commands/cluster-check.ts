@@ -4,9 +4,9 @@ import { version } from "../../../package.json";
 import { waitsFor } from "../cluster-check/check.ts";
 import { countResults, lineText, summaryText } from "../cluster-check/report.ts";
 import { defineCommand, EXIT_FAILED, failUsage } from "../toolkit/command.ts";
+import { chooseTarget } from "../toolkit/connection/target.ts";
 import { EXIT_INTERRUPTED } from "../toolkit/exit-code.ts";
-import { printJson, warn } from "../toolkit/print.ts";
-import { chooseTarget } from "../toolkit/target.ts";
+import { printJson, warn } from "../toolkit/terminal/print.ts";
 
 /** A second Ctrl-C exits only after this time, because under npx each one arrives twice. */
 const PROTECTED_MS = 15_000;

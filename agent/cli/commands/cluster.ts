@@ -2,8 +2,8 @@
 
 import { ISOLATION_MODES } from "../../../worker/protocol/isolation.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
+import { modeOfAnswer, STRICT_PROPOSAL } from "../toolkit/access/isolation.ts";
 import { ask, canAsk, printDone } from "../toolkit/change.ts";
-import { clusterUrl } from "../toolkit/cluster-url.ts";
 import {
   type CommandContext,
   defineCommand,
@@ -12,10 +12,10 @@ import {
   oneOperand,
   someOperands,
 } from "../toolkit/command.ts";
-import { modeOfAnswer, STRICT_PROPOSAL } from "../toolkit/isolation.ts";
+import { clusterUrl } from "../toolkit/connection/cluster-url.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
-import { timeOf, warn } from "../toolkit/print.ts";
+import { timeOf, warn } from "../toolkit/terminal/print.ts";
 import { clusterCheck } from "./cluster-check.ts";
 
 const create = defineCommand({

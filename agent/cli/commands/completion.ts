@@ -1,7 +1,6 @@
 /** Shell completion. The scripts only call back, so they never fall behind the command table. */
 
 import { spellingsOf } from "../../options/arguments.ts";
-import { expandAliases } from "../toolkit/aliases.ts";
 import {
   type Command,
   type CommandContext,
@@ -9,8 +8,9 @@ import {
   type Flags,
   failUsage,
 } from "../toolkit/command.ts";
-import { commandStart, GLOBAL_FLAGS, parseCommandLine } from "../toolkit/parse.ts";
-import { chooseTarget, connect } from "../toolkit/target.ts";
+import { expandAliases } from "../toolkit/command-line/aliases.ts";
+import { commandStart, GLOBAL_FLAGS, parseCommandLine } from "../toolkit/command-line/parse.ts";
+import { chooseTarget, connect } from "../toolkit/connection/target.ts";
 import { kinds } from "./top/view.ts";
 
 const ASK = "rimrock completion --candidates --";

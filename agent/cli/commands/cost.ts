@@ -3,7 +3,7 @@ import { COST_HOURS_MAX, type CostReport } from "../../../worker/protocol/record
 import { formatSpan } from "../../../worker/std/readable.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
-import { printJson, printPage, warn } from "../toolkit/print.ts";
+import { printJson, printPage, warn } from "../toolkit/terminal/print.ts";
 
 const LISTED_CAUSES = 8;
 

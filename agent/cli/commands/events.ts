@@ -6,10 +6,10 @@ import { describeEvent } from "../../../worker/protocol/records/event-text.ts";
 import type { ClusterEvent } from "../../../worker/protocol/records/events.ts";
 import { newsTypes } from "../../../worker/protocol/records/events.ts";
 import { type CommandContext, defineCommand, failUsage } from "../toolkit/command.ts";
-import { concernFlags } from "../toolkit/concern-flags.ts";
-import { untilInterrupted } from "../toolkit/following.ts";
+import { concernFlags } from "../toolkit/command-line/concern-flags.ts";
+import { untilInterrupted } from "../toolkit/connection/following.ts";
 import { withWholeIds } from "../toolkit/list/search.ts";
-import { type Colour, paint, printable } from "../toolkit/print.ts";
+import { type Colour, paint, printable } from "../toolkit/terminal/print.ts";
 
 const LATEST = 20;
 const PAGE_SIZE = 1_000;

@@ -16,11 +16,11 @@ import {
   type WindowSize,
 } from "../toolkit/command.ts";
 import { EXIT_INTERRUPTED, EXIT_NO_STATUS } from "../toolkit/exit-code.ts";
-import { warn } from "../toolkit/print.ts";
-import { pairs } from "../toolkit/run-command.ts";
-import { TASK_HELP, taskLabel } from "../toolkit/task-aliases.ts";
-import { lookUpTask } from "../toolkit/task-lookup.ts";
-import { containerOf } from "../toolkit/task-place.ts";
+import { TASK_HELP, taskLabel } from "../toolkit/lookup/task-aliases.ts";
+import { lookUpTask } from "../toolkit/lookup/task-lookup.ts";
+import { pairs } from "../toolkit/tasks/run-command.ts";
+import { containerOf } from "../toolkit/tasks/task-place.ts";
+import { warn } from "../toolkit/terminal/print.ts";
 
 export const exec = defineCommand({
   name: "exec",

@@ -12,7 +12,9 @@ import { defineCommand, fail, oneOperand, orFail } from "../toolkit/command.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
 import { searchAll, searchFlags, searchIn } from "../toolkit/list/search.ts";
-import { matching, type Noun, onlyOne } from "../toolkit/names.ts";
+import { matching, type Noun, onlyOne } from "../toolkit/lookup/names.ts";
+import { shownName } from "../toolkit/lookup/task-aliases.ts";
+import { allTasks, uniqueName } from "../toolkit/tasks/task-place.ts";
 import {
   firstRows,
   type Page,
@@ -23,9 +25,7 @@ import {
   resourcesText,
   scalarIn,
   span,
-} from "../toolkit/print.ts";
-import { shownName } from "../toolkit/task-aliases.ts";
-import { allTasks, uniqueName } from "../toolkit/task-place.ts";
+} from "../toolkit/terminal/print.ts";
 
 const BUILT_IN_FOR = new Map([
   [SERVICES_FRAMEWORK, "for services"],

@@ -1,7 +1,7 @@
-import { adviseOn, expandAliases, noun } from "../toolkit/aliases.ts";
 import { defineCommand, failUsage } from "../toolkit/command.ts";
-import { helpAbout, helpOfAll } from "../toolkit/help.ts";
-import { unknownCommand } from "../toolkit/parse.ts";
+import { adviseOn, expandAliases, noun } from "../toolkit/command-line/aliases.ts";
+import { helpAbout, helpOfAll } from "../toolkit/command-line/help.ts";
+import { unknownCommand } from "../toolkit/command-line/parse.ts";
 
 export const help = defineCommand({
   name: "help",

@@ -9,12 +9,12 @@ import {
   failUsage,
   oneOperand,
 } from "../toolkit/command.ts";
-import { concernFlags } from "../toolkit/concern-flags.ts";
-import { readHidden } from "../toolkit/hidden-input.ts";
+import { concernFlags } from "../toolkit/command-line/concern-flags.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
 import { withWholeIds } from "../toolkit/list/search.ts";
-import { counted, printable } from "../toolkit/print.ts";
+import { readHidden } from "../toolkit/terminal/hidden-input.ts";
+import { counted, printable } from "../toolkit/terminal/print.ts";
 
 const operands = { kind: "words", placeholder: "NAME" } as const;
 

@@ -4,7 +4,7 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { type DefinitionKind, definitionKinds } from "../../../worker/protocol/definition-kind.ts";
 import { errnoOf } from "../../containerizer/host/files.ts";
 import { defineCommand, fail, failUsage } from "../toolkit/command.ts";
-import { printJson } from "../toolkit/print.ts";
+import { printJson } from "../toolkit/terminal/print.ts";
 
 const SCHEMAS = ".rimrock-schemas";
 /** Valid for every kind, and as the name of a file. */

@@ -11,7 +11,7 @@ import {
   oneOperand,
   someOperands,
 } from "../toolkit/command.ts";
-import { alignColumns, counted, printable, warn } from "../toolkit/print.ts";
+import { alignColumns, counted, printable, warn } from "../toolkit/terminal/print.ts";
 
 const show = defineCommand({
   name: "isolation show",

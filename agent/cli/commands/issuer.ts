@@ -13,11 +13,11 @@ import {
   oneOperand,
   orFail,
 } from "../toolkit/command.ts";
-import { readHidden } from "../toolkit/hidden-input.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
-import { counted, printJson, warn } from "../toolkit/print.ts";
-import { pairs } from "../toolkit/run-command.ts";
+import { pairs } from "../toolkit/tasks/run-command.ts";
+import { readHidden } from "../toolkit/terminal/hidden-input.ts";
+import { counted, printJson, warn } from "../toolkit/terminal/print.ts";
 import { roleFlag } from "./token.ts";
 
 const RULE_FIELDS = ["claims", "kind", "principal", "roles", "cluster", "allow_unverified_email"];

@@ -9,8 +9,8 @@ import { SchedulerError } from "../../../worker/sdk/error.ts";
 import { Secret } from "../../../worker/std/secret.ts";
 import { errnoOf } from "../../containerizer/host/files.ts";
 import { decodeText } from "../../options/text-files.ts";
+import { warnIfIsolationUnset } from "../toolkit/access/isolation.ts";
 import { printDone } from "../toolkit/change.ts";
-import { clusterUrl, isLoopbackHost, plainUrl } from "../toolkit/cluster-url.ts";
 import {
   type CommandContext,
   defineCommand,
@@ -19,6 +19,8 @@ import {
   oneOperand,
   orFail,
 } from "../toolkit/command.ts";
+import { DEFAULT_MASTER } from "../toolkit/command-line/parse.ts";
+import { clusterUrl, isLoopbackHost, plainUrl } from "../toolkit/connection/cluster-url.ts";
 import {
   type Contexts,
   contextNamed,
@@ -27,15 +29,13 @@ import {
   saveContext,
   writeContexts,
   writeSession,
-} from "../toolkit/contexts.ts";
-import { readHidden } from "../toolkit/hidden-input.ts";
-import { warnIfIsolationUnset } from "../toolkit/isolation.ts";
+} from "../toolkit/connection/contexts.ts";
+import { signOff, signOnInBrowser } from "../toolkit/connection/sign-on.ts";
+import { connect, givenHeaders, givenLogin } from "../toolkit/connection/target.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
-import { DEFAULT_MASTER } from "../toolkit/parse.ts";
-import { printable, printPage, timeOf, warn } from "../toolkit/print.ts";
-import { signOff, signOnInBrowser } from "../toolkit/sign-on.ts";
-import { connect, givenHeaders, givenLogin } from "../toolkit/target.ts";
+import { readHidden } from "../toolkit/terminal/hidden-input.ts";
+import { printable, printPage, timeOf, warn } from "../toolkit/terminal/print.ts";
 
 /** Servers refuse longer headers. */
 const SECRET_BYTES = 32 * 1024;

@@ -17,14 +17,14 @@ import {
   type FlagValues,
   failUsage,
 } from "../toolkit/command.ts";
-import { errorText } from "../toolkit/error-line.ts";
-import { readMarks, type TimeChoice } from "../toolkit/log-times.ts";
-import { type LogView, lastLines, printLog, untilInterrupted } from "../toolkit/log-view.ts";
-import { printable, warn } from "../toolkit/print.ts";
-import { TASK_HELP, taskLabel } from "../toolkit/task-aliases.ts";
-import { isAlive, lookUpTask } from "../toolkit/task-lookup.ts";
-import { idsOf, outputSink } from "../toolkit/task-place.ts";
-import { failIfNamedRunWaits, failIfWaiting, untilLaunched } from "../toolkit/waiting-run.ts";
+import { TASK_HELP, taskLabel } from "../toolkit/lookup/task-aliases.ts";
+import { isAlive, lookUpTask } from "../toolkit/lookup/task-lookup.ts";
+import { readMarks, type TimeChoice } from "../toolkit/tasks/log-times.ts";
+import { type LogView, lastLines, printLog, untilInterrupted } from "../toolkit/tasks/log-view.ts";
+import { idsOf, outputSink } from "../toolkit/tasks/task-place.ts";
+import { failIfNamedRunWaits, failIfWaiting, untilLaunched } from "../toolkit/tasks/waiting-run.ts";
+import { errorText } from "../toolkit/terminal/error-line.ts";
+import { printable, warn } from "../toolkit/terminal/print.ts";
 
 /** How often to ask the master whether a followed task still runs. */
 const STATE_POLL_MS = 2_000;

@@ -20,11 +20,11 @@ import {
   orFail,
   someOperands,
 } from "../toolkit/command.ts";
-import { type KnownAgent, knownAgents } from "../toolkit/known-agents.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
-import { matching, type Noun, onlyOne } from "../toolkit/names.ts";
-import { plainTime, span, warn } from "../toolkit/print.ts";
+import { type KnownAgent, knownAgents } from "../toolkit/lookup/known-agents.ts";
+import { matching, type Noun, onlyOne } from "../toolkit/lookup/names.ts";
+import { plainTime, span, warn } from "../toolkit/terminal/print.ts";
 
 /** What MACHINE is, for the help. */
 const MACHINE_HELP =

@@ -4,11 +4,11 @@ import type * as link from "../../../worker/protocol/link/messages.ts";
 import { abortable } from "../../../worker/sdk/transport.ts";
 import { reset, splice } from "../../port-forward/splice.ts";
 import { type CommandContext, defineCommand, fail, failUsage } from "../toolkit/command.ts";
-import { errorText } from "../toolkit/error-line.ts";
-import { ForwardTarget } from "../toolkit/forward-target.ts";
-import { untilInterrupted } from "../toolkit/log-view.ts";
-import { printable, warn } from "../toolkit/print.ts";
-import { TASK_HELP } from "../toolkit/task-aliases.ts";
+import { TASK_HELP } from "../toolkit/lookup/task-aliases.ts";
+import { ForwardTarget } from "../toolkit/tasks/forward-target.ts";
+import { untilInterrupted } from "../toolkit/tasks/log-view.ts";
+import { errorText } from "../toolkit/terminal/error-line.ts";
+import { printable, warn } from "../toolkit/terminal/print.ts";
 
 export const portForward = defineCommand({
   name: "port-forward",

@@ -23,7 +23,7 @@ import {
   plainResources,
   printJson,
   scalarIn,
-} from "../toolkit/print.ts";
+} from "../toolkit/terminal/print.ts";
 
 const roleList = defineList({
   name: "role list",

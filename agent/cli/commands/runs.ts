@@ -23,13 +23,13 @@ import {
   oneOperand,
   someOperands,
 } from "../toolkit/command.ts";
-import { readDefinitions, registryFlag } from "../toolkit/definition-file.ts";
+import { readDefinitions, registryFlag } from "../toolkit/definitions/definition-file.ts";
 import { EXIT_INTERRUPTED } from "../toolkit/exit-code.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
 import { allPages } from "../toolkit/list/pages.ts";
-import { untilInterrupted } from "../toolkit/log-view.ts";
-import { labeledRows, printable, printPage, scriptLines, warn } from "../toolkit/print.ts";
+import { untilInterrupted } from "../toolkit/tasks/log-view.ts";
+import { labeledRows, printable, printPage, scriptLines, warn } from "../toolkit/terminal/print.ts";
 import { runsGet } from "./runs/get.ts";
 import { runsLogs } from "./runs/logs.ts";
 import { runsQueue } from "./runs/queue.ts";

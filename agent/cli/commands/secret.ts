@@ -18,12 +18,12 @@ import {
   failUsage,
   oneOperand,
 } from "../toolkit/command.ts";
-import { errorText } from "../toolkit/error-line.ts";
-import { readHidden } from "../toolkit/hidden-input.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
 import { allPages } from "../toolkit/list/pages.ts";
-import { counted, timeOf, warn } from "../toolkit/print.ts";
+import { errorText } from "../toolkit/terminal/error-line.ts";
+import { readHidden } from "../toolkit/terminal/hidden-input.ts";
+import { counted, timeOf, warn } from "../toolkit/terminal/print.ts";
 
 const operands = { kind: "words", placeholder: "NAME" } as const;
 const userFlags = {

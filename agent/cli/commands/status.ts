@@ -4,10 +4,10 @@ import { type Survey, survey, verdictOf } from "../../../worker/sdk/attention/su
 import { stateCounts } from "../../../worker/sdk/views/states.ts";
 import { formatAmount, formatNumber } from "../../../worker/std/readable.ts";
 import { shellLine } from "../../../worker/std/shell-words.ts";
+import { warnIfIsolationUnset } from "../toolkit/access/isolation.ts";
 import { type CommandContext, defineCommand } from "../toolkit/command.ts";
-import { warnIfIsolationUnset } from "../toolkit/isolation.ts";
 import { watchFlag, watchOutput } from "../toolkit/list/watch.ts";
-import { alignColumns, paint, printable, printJson, warn } from "../toolkit/print.ts";
+import { alignColumns, paint, printable, printJson, warn } from "../toolkit/terminal/print.ts";
 
 const CONCERNS_SHOWN = 4;
 const CHANGED_BY = ["task", "agent", "framework", "quota", "hook", "service", "job", "run"];

@@ -9,8 +9,9 @@ import { pathOf } from "../../../worker/sdk/paths.ts";
 import { parseDurationMs } from "../../../worker/std/duration.ts";
 import { Secret } from "../../../worker/std/secret.ts";
 import { shellLine } from "../../../worker/std/shell-words.ts";
+import { warnIfIsolationUnset } from "../toolkit/access/isolation.ts";
+import { importPasswords, readPasswords } from "../toolkit/access/passwords.ts";
 import { printDone } from "../toolkit/change.ts";
-import { plainUrl } from "../toolkit/cluster-url.ts";
 import {
   defineCommand,
   type Flags,
@@ -20,12 +21,11 @@ import {
   orFail,
   someOperands,
 } from "../toolkit/command.ts";
-import { warnIfIsolationUnset } from "../toolkit/isolation.ts";
+import { plainUrl } from "../toolkit/connection/cluster-url.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
-import { type Noun, onlyOne } from "../toolkit/names.ts";
-import { importPasswords, readPasswords } from "../toolkit/passwords.ts";
-import { counted, printable, printJson, timeOf } from "../toolkit/print.ts";
+import { type Noun, onlyOne } from "../toolkit/lookup/names.ts";
+import { counted, printable, printJson, timeOf } from "../toolkit/terminal/print.ts";
 
 /** Ten years. */
 const LIFETIME_SECONDS_MAX = 3_650 * 86_400;

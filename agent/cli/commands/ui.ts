@@ -1,9 +1,9 @@
 /** `rimrock ui`: opens the web UI, signed in as this command is. */
 import { pathOf } from "../../../worker/sdk/paths.ts";
-import { openBrowser } from "../toolkit/browser.ts";
 import { defineCommand, orFail } from "../toolkit/command.ts";
-import { readContexts } from "../toolkit/contexts.ts";
-import { printJson } from "../toolkit/print.ts";
+import { openBrowser } from "../toolkit/connection/browser.ts";
+import { readContexts } from "../toolkit/connection/contexts.ts";
+import { printJson } from "../toolkit/terminal/print.ts";
 
 export const ui = defineCommand({
   name: "ui",

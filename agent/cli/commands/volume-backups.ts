@@ -10,11 +10,11 @@ import type { Volume } from "../../../worker/protocol/services/volumes.ts";
 import { sleep } from "../../../worker/sdk/clock.ts";
 import { canAsk, confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
 import { type CommandContext, defineCommand, fail, oneOperand } from "../toolkit/command.ts";
-import { agentIdOf } from "../toolkit/known-agents.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
-import { warn } from "../toolkit/print.ts";
-import { copyVolume, counterpartOf, replaceVolumes } from "../toolkit/replace-volumes.ts";
+import { agentIdOf } from "../toolkit/lookup/known-agents.ts";
+import { warn } from "../toolkit/terminal/print.ts";
+import { copyVolume, counterpartOf, replaceVolumes } from "../toolkit/volumes/replace-volumes.ts";
 
 const POLL_MS = 500;
 const VERBS = { backup: "back up", list: "list the backups of", restore: "restore" };

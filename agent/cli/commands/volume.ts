@@ -19,18 +19,18 @@ import {
   oneOperand,
   someOperands,
 } from "../toolkit/command.ts";
-import { agentIdOf } from "../toolkit/known-agents.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
 import { allPages } from "../toolkit/list/pages.ts";
-import { counted, printPage, warn } from "../toolkit/print.ts";
+import { agentIdOf } from "../toolkit/lookup/known-agents.ts";
+import { counted, printPage, warn } from "../toolkit/terminal/print.ts";
 import {
   copyVolume,
   counterpartOf,
   replaceVolumes,
   untilCreated,
-} from "../toolkit/replace-volumes.ts";
-import { hostOf, verified } from "../toolkit/volume-archive.ts";
+} from "../toolkit/volumes/replace-volumes.ts";
+import { hostOf, verified } from "../toolkit/volumes/volume-archive.ts";
 import { PART_SUFFIX } from "./files/download.ts";
 import { backupCommands } from "./volume-backups.ts";
 

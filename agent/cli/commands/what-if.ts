@@ -9,9 +9,9 @@ import {
   orFail,
   type Terminal,
 } from "../toolkit/command.ts";
-import { parseEach } from "../toolkit/parse.ts";
-import { alignColumns, counted, paint, printable, tableLines } from "../toolkit/print.ts";
-import { agentText, percent, reasonLines } from "../toolkit/reasons.ts";
+import { parseEach } from "../toolkit/command-line/parse.ts";
+import { alignColumns, counted, paint, printable, tableLines } from "../toolkit/terminal/print.ts";
+import { agentText, percent, reasonLines } from "../toolkit/terminal/reasons.ts";
 import { taskRows } from "./claim.ts";
 
 const trialFlags = {

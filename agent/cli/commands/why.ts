@@ -8,8 +8,8 @@ import {
   oneOperand,
   type Terminal,
 } from "../toolkit/command.ts";
-import { counted, paint, span } from "../toolkit/print.ts";
-import { agentText, clientText, percent, reasonLines } from "../toolkit/reasons.ts";
+import { counted, paint, span } from "../toolkit/terminal/print.ts";
+import { agentText, clientText, percent, reasonLines } from "../toolkit/terminal/reasons.ts";
 import { diagnose } from "./describe/diagnose.ts";
 import { findAmong, findNamed, NAMES_HELP, namedOperands } from "./describe/find.ts";
 

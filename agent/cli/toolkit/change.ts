@@ -4,8 +4,8 @@ import type * as master from "../../../worker/protocol/v1/master.ts";
 import type { Operator } from "../../../worker/sdk/operator.ts";
 import type { CommandContext, Flags } from "./command.ts";
 import { fail, someOperands } from "./command.ts";
-import type { Named } from "./names.ts";
-import { printable } from "./print.ts";
+import type { Named } from "./lookup/names.ts";
+import { printable } from "./terminal/print.ts";
 
 interface NamedChange {
   /** The kind of thing that the operands name, such as "agent". */

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
 import { orFail } from "../../../agent/cli/toolkit/command.ts";
-import { readContexts } from "../../../agent/cli/toolkit/contexts.ts";
+import { readContexts } from "../../../agent/cli/toolkit/connection/contexts.ts";
 import { runDeploy } from "../../../agent/deploy/deploy.ts";
 import {
   type Configuration,

@@ -1,7 +1,7 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { saveContext } from "../../../agent/cli/toolkit/contexts.ts";
+import { saveContext } from "../../../agent/cli/toolkit/connection/contexts.ts";
 import { rootSecretNames } from "../../../worker/protocol/deployment.ts";
 import { ADDRESS, Checkout } from "./checkout.ts";
 

@@ -16,7 +16,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { answerLinkedCall } from "../../../agent/api/call-request.ts";
 import { LogStreams, STREAMS_MAX } from "../../../agent/api/log-streams.ts";
 import { filesRoot } from "../../../agent/api/view.ts";
-import { printLog } from "../../../agent/cli/toolkit/log-view.ts";
+import { printLog } from "../../../agent/cli/toolkit/tasks/log-view.ts";
 import { outputFolder } from "../../../agent/host/sandbox.ts";
 import { LogWatch } from "../../../agent/host/upkeep/upkeep.ts";
 import { decodeLogRecord, LOG_PIECE_BYTES } from "../../../worker/protocol/log-stream.ts";

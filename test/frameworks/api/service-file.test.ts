@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { readDefinitions } from "../../../agent/cli/toolkit/definition-file.ts";
+import { readDefinitions } from "../../../agent/cli/toolkit/definitions/definition-file.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "service file "));
 afterAll(() => rmSync(folder, { recursive: true }));

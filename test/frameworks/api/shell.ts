@@ -1,7 +1,7 @@
 /** The command `rimrock` on a cluster in this process. */
 
 import { commands } from "../../../agent/cli/commands/index.ts";
-import { runCli } from "../../../agent/cli/toolkit/cli.ts";
+import { runCli } from "../../../agent/cli/toolkit/command-line/cli.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
 import { inProcessTransport } from "../../../worker/sdk/transport.ts";
 import { FakeKeyboard } from "../../sdk/cli/fake-cli.ts";

@@ -1,6 +1,6 @@
 /** Lists, status and completion, against a cluster in memory. */
 import { expect, test } from "vitest";
-import { widthOf } from "../../../agent/cli/toolkit/print.ts";
+import { widthOf } from "../../../agent/cli/toolkit/terminal/print.ts";
 import { FakeKeyboard } from "../../sdk/cli/fake-cli.ts";
 import { Yard } from "./yard.ts";
 

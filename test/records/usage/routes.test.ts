@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { usageCsv } from "../../../agent/cli/commands/usage/table.ts";
-import { csvText } from "../../../agent/cli/toolkit/csv.ts";
+import { csvText } from "../../../agent/cli/toolkit/terminal/csv.ts";
 import { parsePrices } from "../../../worker/config/prices.ts";
 import { HOUR_MS } from "../../../worker/std/periods.ts";
 import { Lab, ROLE, TASK } from "../../access/walk/lab.ts";

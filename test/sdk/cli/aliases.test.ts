@@ -1,7 +1,7 @@
 /** What people type who know other tools. */
 import { expect, test } from "vitest";
 import { commands } from "../../../agent/cli/commands/index.ts";
-import { expandAliases, suggestCommand } from "../../../agent/cli/toolkit/aliases.ts";
+import { expandAliases, suggestCommand } from "../../../agent/cli/toolkit/command-line/aliases.ts";
 
 const names = commands.map(({ name }) => name);
 

@@ -1,6 +1,6 @@
 /** What a failure is to the user: one line, and a next step that helps. */
 import { expect, test } from "vitest";
-import { errorLine } from "../../../agent/cli/toolkit/error-line.ts";
+import { errorLine } from "../../../agent/cli/toolkit/terminal/error-line.ts";
 import { responseError, SchedulerError } from "../../../worker/sdk/error.ts";
 import { processOutput } from "../../../worker/sdk/task-io/process-stream.ts";
 

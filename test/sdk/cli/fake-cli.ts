@@ -1,7 +1,7 @@
 /** The command line on a scripted master with files: what it wrote, and its exit code. */
 
 import { commands } from "../../../agent/cli/commands/index.ts";
-import { runCli } from "../../../agent/cli/toolkit/cli.ts";
+import { runCli } from "../../../agent/cli/toolkit/command-line/cli.ts";
 import type { Transport } from "../../../worker/sdk/transport.ts";
 import { FakeFiles } from "../fake-files.ts";
 import { MASTER_URL, ScriptedMaster } from "../scripted-master.ts";

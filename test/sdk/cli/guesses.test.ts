@@ -1,8 +1,8 @@
 /** What a Docker, Kubernetes or Nomad user types first either works or names what does. */
 import { expect, test } from "vitest";
 import { commands } from "../../../agent/cli/commands/index.ts";
-import { expandAliases } from "../../../agent/cli/toolkit/aliases.ts";
-import { parseCommandLine } from "../../../agent/cli/toolkit/parse.ts";
+import { expandAliases } from "../../../agent/cli/toolkit/command-line/aliases.ts";
+import { parseCommandLine } from "../../../agent/cli/toolkit/command-line/parse.ts";
 import { FakeCli } from "./fake-cli.ts";
 
 const names = commands.map(({ name }) => name);

@@ -1,8 +1,12 @@
 import { expect, test } from "vitest";
 import { commands } from "../../../agent/cli/commands/index.ts";
-import { flagLines } from "../../../agent/cli/toolkit/help.ts";
-import { firstWord, HELP_GROUPS, NOUN_MEANINGS } from "../../../agent/cli/toolkit/help-groups.ts";
-import { parseCommandLine } from "../../../agent/cli/toolkit/parse.ts";
+import { flagLines } from "../../../agent/cli/toolkit/command-line/help.ts";
+import {
+  firstWord,
+  HELP_GROUPS,
+  NOUN_MEANINGS,
+} from "../../../agent/cli/toolkit/command-line/help-groups.ts";
+import { parseCommandLine } from "../../../agent/cli/toolkit/command-line/parse.ts";
 import { FakeCli } from "./fake-cli.ts";
 
 const names = commands.map(({ name }) => name);

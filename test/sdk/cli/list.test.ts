@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { alignColumns } from "../../../agent/cli/toolkit/print.ts";
-import { eventSink, textSink } from "../../../agent/cli/toolkit/task-place.ts";
+import { eventSink, textSink } from "../../../agent/cli/toolkit/tasks/task-place.ts";
+import { alignColumns } from "../../../agent/cli/toolkit/terminal/print.ts";
 import type * as master from "../../../worker/protocol/v1/master.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { decodeJson, encodeJson } from "../../../worker/protocol/wire/json.ts";

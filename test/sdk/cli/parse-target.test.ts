@@ -1,8 +1,8 @@
 /** Switches of one letter, and commands that are run on something. */
 import { describe, expect, test } from "vitest";
 import { type Command, defineCommand } from "../../../agent/cli/toolkit/command.ts";
-import { helpOf } from "../../../agent/cli/toolkit/help.ts";
-import { parseCommandLine } from "../../../agent/cli/toolkit/parse.ts";
+import { helpOf } from "../../../agent/cli/toolkit/command-line/help.ts";
+import { parseCommandLine } from "../../../agent/cli/toolkit/command-line/parse.ts";
 
 const on = defineCommand({
   name: "on",

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { commands } from "../../../agent/cli/commands/index.ts";
 import { type Command, defineCommand } from "../../../agent/cli/toolkit/command.ts";
-import { helpOf, helpOfAll } from "../../../agent/cli/toolkit/help.ts";
-import { DEFAULT_MASTER, parseCommandLine } from "../../../agent/cli/toolkit/parse.ts";
+import { helpOf, helpOfAll } from "../../../agent/cli/toolkit/command-line/help.ts";
+import { DEFAULT_MASTER, parseCommandLine } from "../../../agent/cli/toolkit/command-line/parse.ts";
 import { nearest } from "../../../worker/std/nearest.ts";
 
 const sample = defineCommand({

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { paint } from "../../../agent/cli/toolkit/print.ts";
-import { safeTerminal, safeText } from "../../../agent/cli/toolkit/safe-terminal.ts";
-import { drawScreen } from "../../../agent/cli/toolkit/screen.ts";
+import { paint } from "../../../agent/cli/toolkit/terminal/print.ts";
+import { safeTerminal, safeText } from "../../../agent/cli/toolkit/terminal/safe-terminal.ts";
+import { drawScreen } from "../../../agent/cli/toolkit/terminal/screen.ts";
 import { FakeCli } from "./fake-cli.ts";
 
 const NAME = "a\x1b[2J\x1b]0;title\x07\x9b8m\r\u202eb";

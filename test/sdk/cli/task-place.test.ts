@@ -5,7 +5,7 @@ import {
   pickTask,
   type Several,
   sandboxOf,
-} from "../../../agent/cli/toolkit/task-place.ts";
+} from "../../../agent/cli/toolkit/tasks/task-place.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 
 function task(id: string, over: Partial<mesos.Task> = {}): mesos.Task {

@@ -13,10 +13,17 @@ import { gpusText } from "../../../../worker/sdk/views/resources.ts";
 import type { Next } from "../../../../worker/sdk/views/view.ts";
 import { changeEach, yesFlag } from "../../toolkit/change.ts";
 import { defineCommand, oneOperand } from "../../toolkit/command.ts";
-import { AGENT_HELP, findAgent, type KnownAgent, namedAgent } from "../../toolkit/known-agents.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
 import { printListing } from "../../toolkit/list/listing.ts";
 import { searchFlags, searchIn } from "../../toolkit/list/search.ts";
+import {
+  AGENT_HELP,
+  findAgent,
+  type KnownAgent,
+  namedAgent,
+} from "../../toolkit/lookup/known-agents.ts";
+import { shownName } from "../../toolkit/lookup/task-aliases.ts";
+import { allTasks, uniqueName } from "../../toolkit/tasks/task-place.ts";
 import {
   firstRows,
   type Page,
@@ -24,9 +31,7 @@ import {
   resourcesText,
   scalarIn,
   span,
-} from "../../toolkit/print.ts";
-import { shownName } from "../../toolkit/task-aliases.ts";
-import { allTasks, uniqueName } from "../../toolkit/task-place.ts";
+} from "../../toolkit/terminal/print.ts";
 import { agentDrain } from "./drain.ts";
 import { agentLogs } from "./logs.ts";
 import { listAgents } from "./search.ts";

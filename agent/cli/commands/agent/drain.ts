@@ -19,12 +19,12 @@ import {
   failUsage,
   someOperands,
 } from "../../toolkit/command.ts";
-import { errorText } from "../../toolkit/error-line.ts";
 import { EXIT_TIMEOUT } from "../../toolkit/exit-code.ts";
-import { AGENT_HELP, findAgent, namedAgent } from "../../toolkit/known-agents.ts";
-import { untilInterrupted } from "../../toolkit/log-view.ts";
-import { lastOf, type Named } from "../../toolkit/names.ts";
-import { counted, printable, printJson, tableLines, warn } from "../../toolkit/print.ts";
+import { AGENT_HELP, findAgent, namedAgent } from "../../toolkit/lookup/known-agents.ts";
+import { lastOf, type Named } from "../../toolkit/lookup/names.ts";
+import { untilInterrupted } from "../../toolkit/tasks/log-view.ts";
+import { errorText } from "../../toolkit/terminal/error-line.ts";
+import { counted, printable, printJson, tableLines, warn } from "../../toolkit/terminal/print.ts";
 
 const POLL_MS = 500;
 const TASKS_LISTED = 1_000;

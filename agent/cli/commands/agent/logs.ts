@@ -4,10 +4,10 @@ import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import type { AgentPlace } from "../../../../worker/sdk/task-io/agent-files.ts";
 import { defineCommand, fail, oneOperand } from "../../toolkit/command.ts";
-import { AGENT_HELP, findAgent } from "../../toolkit/known-agents.ts";
-import { printLog, untilInterrupted } from "../../toolkit/log-view.ts";
-import { warn } from "../../toolkit/print.ts";
-import { eventSink, textSink } from "../../toolkit/task-place.ts";
+import { AGENT_HELP, findAgent } from "../../toolkit/lookup/known-agents.ts";
+import { printLog, untilInterrupted } from "../../toolkit/tasks/log-view.ts";
+import { eventSink, textSink } from "../../toolkit/tasks/task-place.ts";
+import { warn } from "../../toolkit/terminal/print.ts";
 
 export const agentLogs = defineCommand({
   name: "agent logs",

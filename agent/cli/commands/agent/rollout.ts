@@ -8,8 +8,8 @@ import type * as link from "../../../../worker/protocol/link/messages.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import { stateWord } from "../../../../worker/sdk/views/states.ts";
-import { errorText } from "../../toolkit/error-line.ts";
-import type { KnownAgent } from "../../toolkit/known-agents.ts";
+import type { KnownAgent } from "../../toolkit/lookup/known-agents.ts";
+import { errorText } from "../../toolkit/terminal/error-line.ts";
 
 type Agent = Pick<KnownAgent, "id" | "hostname" | "state">;
 

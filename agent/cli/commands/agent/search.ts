@@ -3,9 +3,9 @@
 import type { ListedAgent } from "../../../../worker/protocol/records/lists.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { AnyFlagValues, CommandContext } from "../../toolkit/command.ts";
-import { type KnownAgent, knownAgents } from "../../toolkit/known-agents.ts";
 import { searchAll } from "../../toolkit/list/search.ts";
-import { warn } from "../../toolkit/print.ts";
+import { type KnownAgent, knownAgents } from "../../toolkit/lookup/known-agents.ts";
+import { warn } from "../../toolkit/terminal/print.ts";
 
 const tableFields = [
   "id",

@@ -12,8 +12,8 @@ import {
   EXIT_FAILED,
   failUsage,
 } from "../../toolkit/command.ts";
-import { AGENT_HELP, agentAmong, type KnownAgent } from "../../toolkit/known-agents.ts";
-import { printable, printJson, warn } from "../../toolkit/print.ts";
+import { AGENT_HELP, agentAmong, type KnownAgent } from "../../toolkit/lookup/known-agents.ts";
+import { printable, printJson, warn } from "../../toolkit/terminal/print.ts";
 import { type Outcome, rollOut } from "./rollout.ts";
 import { listAgents } from "./search.ts";
 

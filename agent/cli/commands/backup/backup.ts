@@ -8,7 +8,6 @@ import { Operator } from "../../../../worker/sdk/operator.ts";
 import { defined } from "../../../../worker/std/assert.ts";
 import { parseDurationMs } from "../../../../worker/std/duration.ts";
 import { confirmOrFail, printDone, yesFlag } from "../../toolkit/change.ts";
-import { clusterUrl, deploymentUrl } from "../../toolkit/cluster-url.ts";
 import {
   type CommandContext,
   defineCommand,
@@ -16,7 +15,8 @@ import {
   failUsage,
   oneOperand,
 } from "../../toolkit/command.ts";
-import { counted, warn } from "../../toolkit/print.ts";
+import { clusterUrl, deploymentUrl } from "../../toolkit/connection/cluster-url.ts";
+import { counted, warn } from "../../toolkit/terminal/print.ts";
 import { type BackupSource, checkedLines, summarize, writeWhole } from "./file.ts";
 import { backupKey, passphraseFlag, readNewPassphrase, readPassphrase } from "./key.ts";
 

@@ -5,7 +5,7 @@ import { KEY_BYTES } from "../../../../worker/backup/file.ts";
 import { Secret } from "../../../../worker/std/secret.ts";
 import { readTextFile } from "../../../options/text-files.ts";
 import { type CommandContext, type Flags, fail } from "../../toolkit/command.ts";
-import { readHidden } from "../../toolkit/hidden-input.ts";
+import { readHidden } from "../../toolkit/terminal/hidden-input.ts";
 
 const PASSPHRASE_LENGTH_MIN = 12;
 /** Part of the file format. One guess takes 64 MiB. */

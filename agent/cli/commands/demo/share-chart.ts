@@ -1,7 +1,7 @@
 /** A stacked terminal chart of the CPUs that each role uses over time, with one row per CPU. */
 
 import type { Terminal } from "../../toolkit/command.ts";
-import { type Colour, paint } from "../../toolkit/print.ts";
+import { type Colour, paint } from "../../toolkit/terminal/print.ts";
 
 export interface Sample {
   readonly seconds: number;

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Operator } from "../../../../worker/sdk/operator.ts";
 import { type CommandContext, defineCommand, fail, failUsage } from "../../toolkit/command.ts";
 import { EXIT_INTERRUPTED } from "../../toolkit/exit-code.ts";
-import { counted, printJson } from "../../toolkit/print.ts";
+import { counted, printJson } from "../../toolkit/terminal/print.ts";
 import { activeAgents, waitForAgents } from "../start/start.ts";
 import type { Sample, ShareChart } from "./share-chart.ts";
 import { SharingView } from "./sharing-view.ts";

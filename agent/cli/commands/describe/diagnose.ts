@@ -14,8 +14,14 @@ import { taskReasons, taskState } from "../../../../worker/sdk/views/task.ts";
 import { applicable, type Next } from "../../../../worker/sdk/views/view.ts";
 import { formatCount } from "../../../../worker/std/readable.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
-import { counted, firstRows, type Page, printable, printPage } from "../../toolkit/print.ts";
-import { findTask } from "../../toolkit/task-lookup.ts";
+import { findTask } from "../../toolkit/lookup/task-lookup.ts";
+import {
+  counted,
+  firstRows,
+  type Page,
+  printable,
+  printPage,
+} from "../../toolkit/terminal/print.ts";
 import { poolFacts } from "../service/pool.ts";
 import { type Found, runOn } from "./find.ts";
 import { instancesNamed, type Kind, servicesOf } from "./kinds.ts";

@@ -4,7 +4,6 @@ import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { defined } from "../../../../worker/std/assert.ts";
 import { nearest } from "../../../../worker/std/nearest.ts";
 import { shellLine } from "../../../../worker/std/shell-words.ts";
-import { noun } from "../../toolkit/aliases.ts";
 import {
   type AnyFlagValues,
   type CommandContext,
@@ -14,8 +13,15 @@ import {
   failUsage,
   orFail,
 } from "../../toolkit/command.ts";
-import { valuesOf } from "../../toolkit/parse.ts";
-import { alignColumns, firstRows, printable, printJson, warn } from "../../toolkit/print.ts";
+import { noun } from "../../toolkit/command-line/aliases.ts";
+import { valuesOf } from "../../toolkit/command-line/parse.ts";
+import {
+  alignColumns,
+  firstRows,
+  printable,
+  printJson,
+  warn,
+} from "../../toolkit/terminal/print.ts";
 import { type Candidate, isKind, KINDS, type Kind } from "./kinds.ts";
 
 export interface Found extends Candidate {

@@ -14,12 +14,12 @@ import type { Operator } from "../../../../worker/sdk/operator.ts";
 import { agentWord } from "../../../../worker/sdk/views/agent.ts";
 import { runStateText } from "../../../../worker/sdk/views/run.ts";
 import { stateWord } from "../../../../worker/sdk/views/states.ts";
-import { knownAgents } from "../../toolkit/known-agents.ts";
 import { allPages } from "../../toolkit/list/pages.ts";
-import { runsNamed } from "../../toolkit/named-runs.ts";
-import { aliasesOf } from "../../toolkit/task-aliases.ts";
-import { candidatesFor } from "../../toolkit/task-lookup.ts";
-import { longName } from "../../toolkit/task-place.ts";
+import { knownAgents } from "../../toolkit/lookup/known-agents.ts";
+import { runsNamed } from "../../toolkit/lookup/named-runs.ts";
+import { aliasesOf } from "../../toolkit/lookup/task-aliases.ts";
+import { candidatesFor } from "../../toolkit/lookup/task-lookup.ts";
+import { longName } from "../../toolkit/tasks/task-place.ts";
 import { allInstances } from "../service/list.ts";
 
 export interface Candidate {

@@ -13,15 +13,15 @@ import {
   fail,
   orFail,
 } from "../../toolkit/command.ts";
-import { errorText } from "../../toolkit/error-line.ts";
-import { agentIdOf, agentLabelOf } from "../../toolkit/known-agents.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
 import { printListing } from "../../toolkit/list/listing.ts";
-import { counted, plainTime, printable, printJson, warn } from "../../toolkit/print.ts";
-import { readPieces } from "../../toolkit/read-pieces.ts";
-import { TASK_HELP } from "../../toolkit/task-aliases.ts";
-import { findTask } from "../../toolkit/task-lookup.ts";
-import { sandboxOf } from "../../toolkit/task-place.ts";
+import { agentIdOf, agentLabelOf } from "../../toolkit/lookup/known-agents.ts";
+import { TASK_HELP } from "../../toolkit/lookup/task-aliases.ts";
+import { findTask } from "../../toolkit/lookup/task-lookup.ts";
+import { readPieces } from "../../toolkit/tasks/read-pieces.ts";
+import { sandboxOf } from "../../toolkit/tasks/task-place.ts";
+import { errorText } from "../../toolkit/terminal/error-line.ts";
+import { counted, plainTime, printable, printJson, warn } from "../../toolkit/terminal/print.ts";
 import { fetchFile, makeFolder, pathIn } from "./download.ts";
 
 const filesLs = defineList({

@@ -19,10 +19,10 @@ import {
   type Flags,
   failUsage,
 } from "../../toolkit/command.ts";
-import { csvText } from "../../toolkit/csv.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
 import { printListing } from "../../toolkit/list/listing.ts";
-import { warn } from "../../toolkit/print.ts";
+import { csvText } from "../../toolkit/terminal/csv.ts";
+import { warn } from "../../toolkit/terminal/print.ts";
 import { type HistoryView, historyViews } from "./views.ts";
 
 const LATEST = 50;

@@ -9,9 +9,9 @@ import type {
   TaskRecord,
 } from "../../../../worker/protocol/records/records.ts";
 import { statusText } from "../../../../worker/protocol/records/status-text.ts";
-import type { CsvCell } from "../../toolkit/csv.ts";
-import { type Amounts, amountsText, span } from "../../toolkit/print.ts";
-import { shownName } from "../../toolkit/task-aliases.ts";
+import { shownName } from "../../toolkit/lookup/task-aliases.ts";
+import type { CsvCell } from "../../toolkit/terminal/csv.ts";
+import { type Amounts, amountsText, span } from "../../toolkit/terminal/print.ts";
 
 export interface HistoryView<K extends HistoryKind> {
   readonly summary: string;

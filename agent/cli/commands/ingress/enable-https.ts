@@ -7,7 +7,7 @@ import {
   fail,
   failUsage,
 } from "../../toolkit/command.ts";
-import { printable, timeOf, warn } from "../../toolkit/print.ts";
+import { printable, timeOf, warn } from "../../toolkit/terminal/print.ts";
 import { change, judgePlan } from "../service/changes.ts";
 import { type CaddySettings, caddyDefinition, certificatesOf } from "./caddy.ts";
 import { routedHosts } from "./state.ts";

@@ -11,10 +11,10 @@ import {
   fail,
   failUsage,
 } from "../../toolkit/command.ts";
-import { readText } from "../../toolkit/definition-file.ts";
-import { readHidden } from "../../toolkit/hidden-input.ts";
+import { readText } from "../../toolkit/definitions/definition-file.ts";
 import { searchAll } from "../../toolkit/list/search.ts";
-import { printable, warn } from "../../toolkit/print.ts";
+import { readHidden } from "../../toolkit/terminal/hidden-input.ts";
+import { printable, warn } from "../../toolkit/terminal/print.ts";
 import { anywayFlag, change, changeFlags, judgePlan } from "../service/changes.ts";
 import { CADDY_IMAGE } from "./caddy.ts";
 import { asksForHttps, enableHttps, httpsFlags } from "./enable-https.ts";

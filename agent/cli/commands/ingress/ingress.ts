@@ -3,7 +3,7 @@
 import { INGRESS_SERVICE } from "../../../../worker/protocol/router.ts";
 import { confirmOrFail, printDone, yesFlag } from "../../toolkit/change.ts";
 import { defineCommand, EXIT_FAILED } from "../../toolkit/command.ts";
-import { printPage } from "../../toolkit/print.ts";
+import { printPage } from "../../toolkit/terminal/print.ts";
 import { programOf } from "../service/show.ts";
 import { enable } from "./enable.ts";
 import { cloudflareOf, readIngress, routedHosts, setupFacts, tokenUpdated } from "./state.ts";

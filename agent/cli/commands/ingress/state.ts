@@ -4,7 +4,7 @@ import { INGRESS_SERVICE, LOCAL_DOMAIN } from "../../../../worker/protocol/route
 import type { Service } from "../../../../worker/protocol/services/answers.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
-import { timeOf } from "../../toolkit/print.ts";
+import { timeOf } from "../../toolkit/terminal/print.ts";
 import { type Settings, settingsOf, TOKEN_SECRET } from "./tunnel.ts";
 
 export async function readIngress({ operator }: CommandContext): Promise<Service | undefined> {

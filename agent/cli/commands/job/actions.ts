@@ -10,9 +10,9 @@ import {
   orFail,
   someOperands,
 } from "../../toolkit/command.ts";
-import { lastOf } from "../../toolkit/names.ts";
-import { printJson, warn } from "../../toolkit/print.ts";
-import { pairs } from "../../toolkit/run-command.ts";
+import { lastOf } from "../../toolkit/lookup/names.ts";
+import { pairs } from "../../toolkit/tasks/run-command.ts";
+import { printJson, warn } from "../../toolkit/terminal/print.ts";
 import { concludeGraph } from "./graph.ts";
 import { followOutput } from "./logs.ts";
 import { jobOperands, runIn, runOperands, wordsBeforeDashes } from "./operands.ts";

@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 import { scheduleOf } from "../../../../worker/protocol/jobs/job.ts";
 import { defineCommand, failUsage, oneOperand } from "../../toolkit/command.ts";
-import { readDefinitions, registryFlag } from "../../toolkit/definition-file.ts";
-import { printJson } from "../../toolkit/print.ts";
+import { readDefinitions, registryFlag } from "../../toolkit/definitions/definition-file.ts";
+import { printJson } from "../../toolkit/terminal/print.ts";
 import { definitionFlags, definitionOf, zoneFlag } from "./definition.ts";
 import { wordsBeforeDashes } from "./operands.ts";
 import { previewLines, saveFlags, saveJobs } from "./save.ts";

@@ -15,10 +15,16 @@ import {
   failUsage,
   orFail,
 } from "../../toolkit/command.ts";
+import { parseEach } from "../../toolkit/command-line/parse.ts";
 import { readFileFlags } from "../../toolkit/files/local-files.ts";
-import { parseEach } from "../../toolkit/parse.ts";
-import { deviceFields, imageOf, pairs, taskFlags, volumeOf } from "../../toolkit/run-command.ts";
-import { runSecrets } from "../../toolkit/run-secrets.ts";
+import {
+  deviceFields,
+  imageOf,
+  pairs,
+  taskFlags,
+  volumeOf,
+} from "../../toolkit/tasks/run-command.ts";
+import { runSecrets } from "../../toolkit/tasks/run-secrets.ts";
 import { attemptSettings, batchSettings, queueFlags } from "../run/queue-flags.ts";
 
 type Fields = Omit<JobDefinition, "name">;

@@ -1,7 +1,7 @@
 import type { GraphNode, JobGraph, JobRun } from "../../../../worker/protocol/jobs/answers.ts";
 import { type CommandContext, defineCommand, fail, failUsage } from "../../toolkit/command.ts";
 import { printListing } from "../../toolkit/list/listing.ts";
-import { printJson, warn } from "../../toolkit/print.ts";
+import { printJson, warn } from "../../toolkit/terminal/print.ts";
 import { runColumns } from "./list.ts";
 import { runIn, runOperands } from "./operands.ts";
 import { judge, poll, WAIT_HELP, type Waiting, waitFlags, waitFor } from "./wait.ts";

@@ -12,10 +12,10 @@ import {
   orFail,
   someOperands,
 } from "../../toolkit/command.ts";
-import { readText } from "../../toolkit/definition-file.ts";
+import { readText } from "../../toolkit/definitions/definition-file.ts";
 import { allPages } from "../../toolkit/list/pages.ts";
-import { lastOf } from "../../toolkit/names.ts";
-import { printable, printJson, warn } from "../../toolkit/print.ts";
+import { lastOf } from "../../toolkit/lookup/names.ts";
+import { printable, printJson, warn } from "../../toolkit/terminal/print.ts";
 import { crontabForms, type Entry, namePart, parseCrontab } from "./crontab.ts";
 import { settingFlags, settingsOf, zoneFlag } from "./definition.ts";
 import { saveFlags, saveJobs } from "./save.ts";

@@ -11,7 +11,7 @@ import { shellLine } from "../../../../worker/std/shell-words.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
 import { printListing } from "../../toolkit/list/listing.ts";
 import { allPages } from "../../toolkit/list/pages.ts";
-import { warn } from "../../toolkit/print.ts";
+import { warn } from "../../toolkit/terminal/print.ts";
 import { jobIn, jobOperand } from "./operands.ts";
 
 const stateFlag = { kind: "texts", placeholder: "STATE", help: "only in this state" } as const;

@@ -4,7 +4,6 @@ import type { SavedJob, SavedJobs } from "../../../../worker/protocol/jobs/answe
 import type { SchedulePreview } from "../../../../worker/protocol/jobs/job.ts";
 import { formatCount, formatNumber } from "../../../../worker/std/readable.ts";
 import { confirmOrFail, yesFlag } from "../../toolkit/change.ts";
-import { fieldLines, MARKS } from "../../toolkit/change-text.ts";
 import {
   type CommandContext,
   type Flags,
@@ -12,7 +11,8 @@ import {
   fail,
   type Terminal,
 } from "../../toolkit/command.ts";
-import { paint, printable, printJson } from "../../toolkit/print.ts";
+import { fieldLines, MARKS } from "../../toolkit/definitions/change-text.ts";
+import { paint, printable, printJson } from "../../toolkit/terminal/print.ts";
 
 const VERBS = { create: "Create", update: "Update", none: "No changes to" } as const;
 

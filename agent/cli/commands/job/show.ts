@@ -4,10 +4,16 @@ import { requestText } from "../../../../worker/sdk/views/resources.ts";
 import { stateWord } from "../../../../worker/sdk/views/states.ts";
 import { formatSpan } from "../../../../worker/std/readable.ts";
 import { shellText } from "../../../../worker/std/shell-words.ts";
-import { fileNames } from "../../toolkit/change-text.ts";
 import { defineCommand } from "../../toolkit/command.ts";
-import { lastOf } from "../../toolkit/names.ts";
-import { type Page, printJson, printPage, scriptLines, tableOf } from "../../toolkit/print.ts";
+import { fileNames } from "../../toolkit/definitions/change-text.ts";
+import { lastOf } from "../../toolkit/lookup/names.ts";
+import {
+  type Page,
+  printJson,
+  printPage,
+  scriptLines,
+  tableOf,
+} from "../../toolkit/terminal/print.ts";
 import { runColumns } from "./list.ts";
 import { jobIn, jobOperand } from "./operands.ts";
 import { previewLines } from "./save.ts";

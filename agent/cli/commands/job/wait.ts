@@ -6,8 +6,8 @@ import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { shellLine } from "../../../../worker/std/shell-words.ts";
 import { type CommandContext, CommandExit, type Flags } from "../../toolkit/command.ts";
 import { EXIT_INTERRUPTED, EXIT_NO_STATUS, EXIT_TIMEOUT } from "../../toolkit/exit-code.ts";
-import { untilInterrupted } from "../../toolkit/log-view.ts";
-import { printable, warn } from "../../toolkit/print.ts";
+import { untilInterrupted } from "../../toolkit/tasks/log-view.ts";
+import { printable, warn } from "../../toolkit/terminal/print.ts";
 import { timeoutFlag } from "../service/wait.ts";
 import { runColumns } from "./list.ts";
 

@@ -3,8 +3,8 @@
 import type { RunDefinition } from "../../../../worker/protocol/runs.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { type CommandContext, failUsage } from "../../toolkit/command.ts";
-import { isTaskGone } from "../../toolkit/forward-target.ts";
-import { warn } from "../../toolkit/print.ts";
+import { isTaskGone } from "../../toolkit/tasks/forward-target.ts";
+import { warn } from "../../toolkit/terminal/print.ts";
 import { forwardPorts, parsePort } from "../port-forward.ts";
 import { runningTask } from "../runs/output.ts";
 

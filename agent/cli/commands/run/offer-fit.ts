@@ -16,7 +16,7 @@ import {
 } from "../../../../worker/sdk/placement/site.ts";
 import { takeResources, type Wanted } from "../../../../worker/sdk/resources.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
-import { attributeText } from "../../toolkit/print.ts";
+import { attributeText } from "../../toolkit/terminal/print.ts";
 
 /** What a task asks of the agent that runs it. */
 export interface Demand {

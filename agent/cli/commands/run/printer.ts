@@ -14,9 +14,9 @@ import { hasValue, isHostname } from "../../../../worker/sdk/placement/site.ts";
 import { isFromOldAgent } from "../../../../worker/sdk/run-task.ts";
 import { followFile, outputPath } from "../../../../worker/sdk/task-io/sandbox.ts";
 import type { CommandContext } from "../../toolkit/command.ts";
-import { errorText } from "../../toolkit/error-line.ts";
-import { paint } from "../../toolkit/print.ts";
-import { outputSink } from "../../toolkit/task-place.ts";
+import { outputSink } from "../../toolkit/tasks/task-place.ts";
+import { errorText } from "../../toolkit/terminal/error-line.ts";
+import { paint } from "../../toolkit/terminal/print.ts";
 import type { Demand } from "./offer-fit.ts";
 import { FAILOVER_SECONDS, type RunListener, type WaitState } from "./tasks.ts";
 

@@ -2,9 +2,9 @@
 
 import type { ListedRun, Run, RunDefinition } from "../../../../worker/protocol/runs.ts";
 import type { CommandContext } from "../../toolkit/command.ts";
-import { errorText } from "../../toolkit/error-line.ts";
 import { EXIT_INTERRUPTED } from "../../toolkit/exit-code.ts";
-import { warn } from "../../toolkit/print.ts";
+import { errorText } from "../../toolkit/terminal/error-line.ts";
+import { warn } from "../../toolkit/terminal/print.ts";
 import { printOutput, runningTask } from "../runs/output.ts";
 import { createRun, exitCodeOf, failureHints, outcomeLine } from "../runs/status.ts";
 import type { Forward } from "./forward.ts";

@@ -29,6 +29,8 @@ import {
   failUsage,
   orFail,
 } from "../../toolkit/command.ts";
+import { parseEach } from "../../toolkit/command-line/parse.ts";
+import { openSpareConnections } from "../../toolkit/connection/spare-connections.ts";
 import {
   EXIT_INTERRUPTED,
   EXIT_NO_STATUS,
@@ -36,8 +38,6 @@ import {
   exitCodeOf,
 } from "../../toolkit/exit-code.ts";
 import { type LocalContent, readFileFlags } from "../../toolkit/files/local-files.ts";
-import { parseEach } from "../../toolkit/parse.ts";
-import { warn } from "../../toolkit/print.ts";
 import {
   deviceFields,
   imageOf,
@@ -45,9 +45,9 @@ import {
   taskFlags,
   taskName,
   volumeOf,
-} from "../../toolkit/run-command.ts";
-import { runSecrets } from "../../toolkit/run-secrets.ts";
-import { openSpareConnections } from "../../toolkit/spare-connections.ts";
+} from "../../toolkit/tasks/run-command.ts";
+import { runSecrets } from "../../toolkit/tasks/run-secrets.ts";
+import { warn } from "../../toolkit/terminal/print.ts";
 import { submitRun } from "../runs.ts";
 import { gangFlags, gangSettings } from "./gang-flags.ts";
 import { type RunPrinter, runPrinter } from "./printer.ts";

@@ -1,6 +1,6 @@
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { CommandExit, defineCommand, fail } from "../../toolkit/command.ts";
-import { untilInterrupted } from "../../toolkit/log-view.ts";
+import { untilInterrupted } from "../../toolkit/tasks/log-view.ts";
 import { logChoice, logFlags, showLogsOf } from "../logs.ts";
 import { printOutput } from "./output.ts";
 import { idOf, runOperand } from "./status.ts";

@@ -5,7 +5,7 @@ import type { LaunchedTask, ListedRun, RunInstance } from "../../../../worker/pr
 import { isFinal } from "../../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { type CommandContext, CommandExit } from "../../toolkit/command.ts";
-import { printable, warn } from "../../toolkit/print.ts";
+import { printable, warn } from "../../toolkit/terminal/print.ts";
 import { type LogChoice, showLogs } from "../logs.ts";
 import { locate, pollRun } from "./status.ts";
 

@@ -1,7 +1,7 @@
 import { formatNumber, formatSpan } from "../../../../worker/std/readable.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
 import { printListing } from "../../toolkit/list/listing.ts";
-import { warn } from "../../toolkit/print.ts";
+import { warn } from "../../toolkit/terminal/print.ts";
 
 const RUNS_SHOWN = 1_000;
 

@@ -13,12 +13,12 @@ import { afterFailure, runStateText } from "../../../../worker/sdk/views/run.ts"
 import { stateCounts } from "../../../../worker/sdk/views/states.ts";
 import type { Next } from "../../../../worker/sdk/views/view.ts";
 import { type CommandContext, fail, oneOperand, orFail } from "../../toolkit/command.ts";
-import { errorText } from "../../toolkit/error-line.ts";
 import { EXIT_NO_STATUS, EXIT_TIMEOUT } from "../../toolkit/exit-code.ts";
-import { runsNamed } from "../../toolkit/named-runs.ts";
-import { matching, type Noun, onlyOne } from "../../toolkit/names.ts";
-import { printable, warn } from "../../toolkit/print.ts";
-import { lookUpTask } from "../../toolkit/task-lookup.ts";
+import { runsNamed } from "../../toolkit/lookup/named-runs.ts";
+import { matching, type Noun, onlyOne } from "../../toolkit/lookup/names.ts";
+import { lookUpTask } from "../../toolkit/lookup/task-lookup.ts";
+import { errorText } from "../../toolkit/terminal/error-line.ts";
+import { printable, warn } from "../../toolkit/terminal/print.ts";
 
 const POLL_MS = { initial: 50, max: 2_000 };
 

@@ -16,10 +16,10 @@ import {
   failUsage,
   someOperands,
 } from "../../toolkit/command.ts";
-import { readDefinitions, registryFlag } from "../../toolkit/definition-file.ts";
-import { lastOf } from "../../toolkit/names.ts";
-import { printable, printJson } from "../../toolkit/print.ts";
-import { openSpareConnections } from "../../toolkit/spare-connections.ts";
+import { openSpareConnections } from "../../toolkit/connection/spare-connections.ts";
+import { readDefinitions, registryFlag } from "../../toolkit/definitions/definition-file.ts";
+import { lastOf } from "../../toolkit/lookup/names.ts";
+import { printable, printJson } from "../../toolkit/terminal/print.ts";
 import { serviceIn, serviceOperand } from "./operands.ts";
 import { printPlan } from "./plan-text.ts";
 import { savedVersionsText } from "./versions.ts";

@@ -4,7 +4,7 @@ import type { Deployment } from "../../../../worker/protocol/services/answers.ts
 import { stateWord } from "../../../../worker/sdk/views/states.ts";
 import { confirmOrFail, yesFlag } from "../../toolkit/change.ts";
 import { type CommandContext, defineCommand, fail } from "../../toolkit/command.ts";
-import { lastOf } from "../../toolkit/names.ts";
+import { lastOf } from "../../toolkit/lookup/names.ts";
 import { serviceIn } from "./operands.ts";
 import { conclude, timeoutFlag, WAIT_HELP, waitFlags } from "./wait.ts";
 

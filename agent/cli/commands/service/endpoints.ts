@@ -6,10 +6,10 @@ import {
 } from "../../../../worker/protocol/services/endpoints.ts";
 import { routeText } from "../../../../worker/protocol/services/hosts.ts";
 import { type CommandContext, defineCommand, fail } from "../../toolkit/command.ts";
-import { untilInterrupted } from "../../toolkit/following.ts";
+import { untilInterrupted } from "../../toolkit/connection/following.ts";
 import { outputFlag, withOutput } from "../../toolkit/list/list-command.ts";
 import { printListing } from "../../toolkit/list/listing.ts";
-import { printable, printJson, warn } from "../../toolkit/print.ts";
+import { printable, printJson, warn } from "../../toolkit/terminal/print.ts";
 
 export const servicesOperand = { kind: "words", placeholder: "[SERVICE|GROUP ...]" } as const;
 

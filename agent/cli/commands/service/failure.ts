@@ -5,8 +5,8 @@ import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { abortable } from "../../../../worker/sdk/transport.ts";
 import type { CommandContext } from "../../toolkit/command.ts";
 import { captured } from "../../toolkit/list/watch.ts";
-import { printable } from "../../toolkit/print.ts";
-import { taskWithId } from "../../toolkit/task-lookup.ts";
+import { taskWithId } from "../../toolkit/lookup/task-lookup.ts";
+import { printable } from "../../toolkit/terminal/print.ts";
 import { showLogs } from "../logs.ts";
 
 const LINES = 10;

@@ -1,7 +1,7 @@
 import { REQUEST_BYTES } from "../../../../worker/protocol/limits.ts";
 import type { Imported, MarathonExport } from "../../../../worker/protocol/services/answers.ts";
 import { defineCommand, fail, oneOperand } from "../../toolkit/command.ts";
-import { counted, printable, warn } from "../../toolkit/print.ts";
+import { counted, printable, warn } from "../../toolkit/terminal/print.ts";
 import { anywayFlag, change, changeFlags } from "./changes.ts";
 import { readMarathon } from "./marathon-source.ts";
 

@@ -10,7 +10,7 @@ import type { CommandContext } from "../../toolkit/command.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
 import { printListing } from "../../toolkit/list/listing.ts";
 import { allPages } from "../../toolkit/list/pages.ts";
-import { warn } from "../../toolkit/print.ts";
+import { warn } from "../../toolkit/terminal/print.ts";
 import { serviceIn, serviceOperand } from "./operands.ts";
 
 const filters = {

@@ -6,9 +6,9 @@ import { instanceName, isNamed } from "../../../../worker/protocol/services/inst
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { type CommandContext, defineCommand, fail, failUsage } from "../../toolkit/command.ts";
 import { changes } from "../../toolkit/list/changes.ts";
-import { untilInterrupted } from "../../toolkit/log-view.ts";
-import { printable, warn } from "../../toolkit/print.ts";
-import { lookUpTask } from "../../toolkit/task-lookup.ts";
+import { lookUpTask } from "../../toolkit/lookup/task-lookup.ts";
+import { untilInterrupted } from "../../toolkit/tasks/log-view.ts";
+import { printable, warn } from "../../toolkit/terminal/print.ts";
 import { type LogChoice, logChoice, logFlags, showLogs } from "../logs.ts";
 import { allInstances } from "./list.ts";
 

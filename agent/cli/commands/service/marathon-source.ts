@@ -4,7 +4,7 @@ import type { MarathonExport } from "../../../../worker/protocol/services/answer
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { MasterClient } from "../../../../worker/sdk/master-client.ts";
 import { type CommandContext, fail, failUsage } from "../../toolkit/command.ts";
-import { readText } from "../../toolkit/definition-file.ts";
+import { readText } from "../../toolkit/definitions/definition-file.ts";
 import { fieldsOf } from "../../toolkit/list/output.ts";
 
 const TIMEOUT_MS = 30_000;

@@ -2,9 +2,9 @@
 
 import type { Plan, PlannedService } from "../../../../worker/protocol/services/answers.ts";
 import { publishedText } from "../../../../worker/protocol/services/endpoints.ts";
-import { fieldLines, MARKS } from "../../toolkit/change-text.ts";
 import type { Terminal } from "../../toolkit/command.ts";
-import { counted, paint, printable } from "../../toolkit/print.ts";
+import { fieldLines, MARKS } from "../../toolkit/definitions/change-text.ts";
+import { counted, paint, printable } from "../../toolkit/terminal/print.ts";
 
 const UNCHANGED_SHOWN = 10;
 

@@ -11,7 +11,7 @@ import {
   failUsage,
   orFail,
 } from "../../toolkit/command.ts";
-import { printable, warn } from "../../toolkit/print.ts";
+import { printable, warn } from "../../toolkit/terminal/print.ts";
 import { namedEndpoints, servicesOperand, watchNamedEndpoints } from "./endpoints.ts";
 import { caddy } from "./proxy/caddy.ts";
 import { FileKeeper, install, type ProxyFile } from "./proxy/file.ts";

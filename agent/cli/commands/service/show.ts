@@ -11,8 +11,8 @@ import { requestText } from "../../../../worker/sdk/views/resources.ts";
 import { failureLine, serviceSteps, surplusText } from "../../../../worker/sdk/views/service.ts";
 import { stateWord } from "../../../../worker/sdk/views/states.ts";
 import type { Columns } from "../../../../worker/sdk/views/view.ts";
-import { fileNames } from "../../toolkit/change-text.ts";
 import { defineCommand } from "../../toolkit/command.ts";
+import { fileNames } from "../../toolkit/definitions/change-text.ts";
 import {
   firstRows,
   type Page,
@@ -20,7 +20,7 @@ import {
   printPage,
   scriptLines,
   tableOf,
-} from "../../toolkit/print.ts";
+} from "../../toolkit/terminal/print.ts";
 import { volumeColumns } from "../volume.ts";
 import { instanceColumns } from "./list.ts";
 import { serviceIn, serviceOperand } from "./operands.ts";

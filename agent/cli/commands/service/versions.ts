@@ -3,7 +3,7 @@ import type { Columns } from "../../../../worker/sdk/views/view.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
 import { printListing } from "../../toolkit/list/listing.ts";
 import { allPages } from "../../toolkit/list/pages.ts";
-import { lastOf } from "../../toolkit/names.ts";
+import { lastOf } from "../../toolkit/lookup/names.ts";
 import { serviceIn, serviceOperand } from "./operands.ts";
 
 export const versionColumns: Columns<ServiceVersion> = {

@@ -9,8 +9,8 @@ import {
   type FlagValues,
 } from "../../toolkit/command.ts";
 import { EXIT_TIMEOUT } from "../../toolkit/exit-code.ts";
-import { untilInterrupted } from "../../toolkit/log-view.ts";
-import { counted, printable, printJson, warn } from "../../toolkit/print.ts";
+import { untilInterrupted } from "../../toolkit/tasks/log-view.ts";
+import { counted, printable, printJson, warn } from "../../toolkit/terminal/print.ts";
 import { printFailure } from "./failure.ts";
 
 const EXIT_PAUSED = 3;

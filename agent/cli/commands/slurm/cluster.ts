@@ -1,8 +1,8 @@
 /** `sinfo`, `sacctmgr` and `sshare`: agents as nodes in partitions, and roles as accounts. */
 
 import { type CommandContext, fail } from "../../toolkit/command.ts";
-import { type KnownAgent, knownAgents } from "../../toolkit/known-agents.ts";
-import { scalarIn, warn } from "../../toolkit/print.ts";
+import { type KnownAgent, knownAgents } from "../../toolkit/lookup/known-agents.ts";
+import { scalarIn, warn } from "../../toolkit/terminal/print.ts";
 import { type Field, namedFormat, percentFormat } from "./columns.ts";
 import { ALL_PARTITION, HAS_FEATURE } from "./labels.ts";
 import { printLines, type Tool } from "./tool.ts";

@@ -1,7 +1,7 @@
 /** The output formats of squeue, sinfo and sacct. */
 
 import { fail } from "../../toolkit/command.ts";
-import { printable } from "../../toolkit/print.ts";
+import { printable } from "../../toolkit/terminal/print.ts";
 
 export interface Field<Row> {
   /** As `--format` of squeue or sinfo has it, after `%`. */

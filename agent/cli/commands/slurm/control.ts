@@ -4,7 +4,7 @@ import { userInfo } from "node:os";
 import { resolve } from "node:path";
 import { RUN_INSTANCES_MAX } from "../../../../worker/protocol/runs.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
-import { printable } from "../../toolkit/print.ts";
+import { printable } from "../../toolkit/terminal/print.ts";
 import { partitionLines } from "./cluster.ts";
 import { fieldNamed } from "./columns.ts";
 import { jobFields } from "./job-fields.ts";

@@ -11,8 +11,8 @@ import {
   failUsage,
   oneOperand,
 } from "../../toolkit/command.ts";
-import { errorText } from "../../toolkit/error-line.ts";
-import { printable, printJson } from "../../toolkit/print.ts";
+import { errorText } from "../../toolkit/terminal/error-line.ts";
+import { printable, printJson } from "../../toolkit/terminal/print.ts";
 import { optionLines, parseLine } from "./arguments.ts";
 import { accounts, sinfo } from "./cluster.ts";
 import { scancel, scontrol } from "./control.ts";

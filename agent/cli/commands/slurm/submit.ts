@@ -8,8 +8,8 @@ import type { Dependency, RunDefinition } from "../../../../worker/protocol/runs
 import { shellQuoted } from "../../../../worker/std/shell-words.ts";
 import { errnoOf } from "../../../containerizer/host/files.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
-import { knownAgents } from "../../toolkit/known-agents.ts";
-import { printable, scalarIn } from "../../toolkit/print.ts";
+import { knownAgents } from "../../toolkit/lookup/known-agents.ts";
+import { printable, scalarIn } from "../../toolkit/terminal/print.ts";
 import { runQueued } from "../run/queued.ts";
 import { createRun, exitCodeOf, pollRun } from "../runs/status.ts";
 import { directivesOf, type Line, parseLine, withUnixLines } from "./arguments.ts";

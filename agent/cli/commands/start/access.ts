@@ -11,14 +11,14 @@ import { Secret } from "../../../../worker/std/secret.ts";
 import type { ClusterOptions } from "../../../dev/cluster.ts";
 import { adminTokenPath } from "../../../dev/root-secret.ts";
 import { writeWholeFile } from "../../../host/whole-file.ts";
-import { checkedAcls, putAcls, readAcls } from "../../toolkit/acl-file.ts";
-import { isLoopbackHost } from "../../toolkit/cluster-url.ts";
+import { checkedAcls, putAcls, readAcls } from "../../toolkit/access/acl-file.ts";
+import { importPasswords, readPasswords } from "../../toolkit/access/passwords.ts";
 import type { CommandContext, Environment } from "../../toolkit/command.ts";
 import { fail } from "../../toolkit/command.ts";
-import { readContexts } from "../../toolkit/contexts.ts";
-import { importPasswords, readPasswords } from "../../toolkit/passwords.ts";
-import { warn } from "../../toolkit/print.ts";
-import { connect, contextFor } from "../../toolkit/target.ts";
+import { isLoopbackHost } from "../../toolkit/connection/cluster-url.ts";
+import { readContexts } from "../../toolkit/connection/contexts.ts";
+import { connect, contextFor } from "../../toolkit/connection/target.ts";
+import { warn } from "../../toolkit/terminal/print.ts";
 import { type AccessValues, chooseRealms, type Openness } from "./realms.ts";
 
 /** Long enough for the most agents to start on a slow machine. */

@@ -8,8 +8,8 @@
  */
 
 import { parseOpenRealms, type Realm, realms } from "../../../../worker/api/realms.ts";
-import { isLoopbackHost } from "../../toolkit/cluster-url.ts";
 import { type Flags, type FlagValues, failUsage, orFail } from "../../toolkit/command.ts";
+import { isLoopbackHost } from "../../toolkit/connection/cluster-url.ts";
 
 const mesosSwitch = (callers: string) =>
   ({

@@ -16,7 +16,7 @@ import { shellQuoted } from "../../../../worker/std/shell-words.ts";
 import type { Cluster, ClusterOptions } from "../../../dev/cluster.ts";
 import { adminTokenPath } from "../../../dev/root-secret.ts";
 import { type CommandContext, defineCommand, fail, failUsage } from "../../toolkit/command.ts";
-import { plainResources, scalarIn } from "../../toolkit/print.ts";
+import { plainResources, scalarIn } from "../../toolkit/terminal/print.ts";
 import { administratorAt, hasOtherLogin, planAccess, reportAccess } from "./access.ts";
 import { watchCaller, watchParent } from "./parent.ts";
 import { accessFlags, respellMesosSwitch } from "./realms.ts";

@@ -9,8 +9,8 @@ import type { AnyFlagValues } from "../../toolkit/command.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
 import { isShortForm, printListing } from "../../toolkit/list/listing.ts";
 import { searchAll, searchFlags, searchIn } from "../../toolkit/list/search.ts";
-import { cutToWidth, plainResources, printable, scalarIn } from "../../toolkit/print.ts";
-import { shownName } from "../../toolkit/task-aliases.ts";
+import { shownName } from "../../toolkit/lookup/task-aliases.ts";
+import { cutToWidth, plainResources, printable, scalarIn } from "../../toolkit/terminal/print.ts";
 import { frameworkIdOf } from "../framework.ts";
 
 const FRAMEWORK_WIDTH = 24;

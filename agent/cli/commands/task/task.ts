@@ -17,7 +17,11 @@ import {
   someOperands,
 } from "../../toolkit/command.ts";
 import { EXIT_INTERRUPTED } from "../../toolkit/exit-code.ts";
-import { agentLabelOf, unavailableAgents } from "../../toolkit/known-agents.ts";
+import { agentLabelOf, unavailableAgents } from "../../toolkit/lookup/known-agents.ts";
+import { TASK_HELP, taskLabel, withoutMember } from "../../toolkit/lookup/task-aliases.ts";
+import { findTask } from "../../toolkit/lookup/task-lookup.ts";
+import { allTasks, isSame, longName, pickTask, sandboxOf } from "../../toolkit/tasks/task-place.ts";
+import { failIfWaiting } from "../../toolkit/tasks/waiting-run.ts";
 import {
   type Page,
   plainResources,
@@ -26,11 +30,7 @@ import {
   scriptLines,
   span,
   timeOf,
-} from "../../toolkit/print.ts";
-import { TASK_HELP, taskLabel, withoutMember } from "../../toolkit/task-aliases.ts";
-import { findTask } from "../../toolkit/task-lookup.ts";
-import { allTasks, isSame, longName, pickTask, sandboxOf } from "../../toolkit/task-place.ts";
-import { failIfWaiting } from "../../toolkit/waiting-run.ts";
+} from "../../toolkit/terminal/print.ts";
 import { taskList } from "./list.ts";
 
 const taskShow = defineCommand({

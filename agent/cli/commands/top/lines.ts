@@ -3,7 +3,7 @@
 import { formatNumber } from "../../../../worker/std/readable.ts";
 import type { Terminal } from "../../toolkit/command.ts";
 import { stateColour } from "../../toolkit/list/listing.ts";
-import { cutToWidth, paint, printable, widthOf } from "../../toolkit/print.ts";
+import { cutToWidth, paint, printable, widthOf } from "../../toolkit/terminal/print.ts";
 import type { Model } from "./model.ts";
 import { TOTALS_LINES, type Totals, totalsLines } from "./totals.ts";
 import { type Column, kinds, type Query } from "./view.ts";

@@ -13,7 +13,7 @@ import { asEntered } from "../../../../worker/sdk/paths.ts";
 import { agentWord, attributesText } from "../../../../worker/sdk/views/agent.ts";
 import { taskState } from "../../../../worker/sdk/views/task.ts";
 import { formatAmount } from "../../../../worker/std/readable.ts";
-import { taskLabel } from "../../toolkit/task-aliases.ts";
+import { taskLabel } from "../../toolkit/lookup/task-aliases.ts";
 import {
   age,
   cellsOf,

@@ -2,11 +2,11 @@
 
 import { pause } from "../../../../worker/sdk/back-off.ts";
 import { type CommandContext, defineCommand, fail, failUsage } from "../../toolkit/command.ts";
-import { errorLine } from "../../toolkit/error-line.ts";
+import { parseCommandLine } from "../../toolkit/command-line/parse.ts";
 import { changes } from "../../toolkit/list/changes.ts";
-import { parseCommandLine } from "../../toolkit/parse.ts";
-import { paint, printable } from "../../toolkit/print.ts";
-import { drawScreen, takeScreen } from "../../toolkit/screen.ts";
+import { errorLine } from "../../toolkit/terminal/error-line.ts";
+import { paint, printable } from "../../toolkit/terminal/print.ts";
+import { drawScreen, takeScreen } from "../../toolkit/terminal/screen.ts";
 import { Keys } from "./keys.ts";
 import { KEYS, linesOf, type Size, tableHeight } from "./lines.ts";
 import { kindNamed, LIST, type Model, opened, pressed, withPage } from "./model.ts";

@@ -6,7 +6,7 @@ import { troubledStates } from "../../../../worker/sdk/views/service.ts";
 import { stateCounts } from "../../../../worker/sdk/views/states.ts";
 import { formatAmount } from "../../../../worker/std/readable.ts";
 import type { Terminal } from "../../toolkit/command.ts";
-import { cutToWidth, paint } from "../../toolkit/print.ts";
+import { cutToWidth, paint } from "../../toolkit/terminal/print.ts";
 import { type Kind, usedText } from "./view.ts";
 
 interface Level {

@@ -7,8 +7,8 @@ import type {
 } from "../../../../worker/protocol/records/usage.ts";
 import type { UsageReport } from "../../../../worker/protocol/records/usage-report.ts";
 import { quantityOf } from "../../../../worker/resources/quantities.ts";
-import type { CsvCell } from "../../toolkit/csv.ts";
-import { printable } from "../../toolkit/print.ts";
+import type { CsvCell } from "../../toolkit/terminal/csv.ts";
+import { printable } from "../../toolkit/terminal/print.ts";
 
 type Line = UsageGroup & Priced & { readonly isTotal?: true };
 type Column<Cell> = readonly [head: string, cell: (line: Line) => Cell];

@@ -8,10 +8,10 @@ import {
 } from "../../../../worker/protocol/records/usage-report.ts";
 import { MOMENT_FORM, parseMomentMs } from "../../../../worker/std/moment.ts";
 import { type CommandContext, failUsage } from "../../toolkit/command.ts";
-import { csvText } from "../../toolkit/csv.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
 import { printListing } from "../../toolkit/list/listing.ts";
-import { printJson, warn } from "../../toolkit/print.ts";
+import { csvText } from "../../toolkit/terminal/csv.ts";
+import { printJson, warn } from "../../toolkit/terminal/print.ts";
 import { usageColumns, usageCsv, usageLines } from "./table.ts";
 
 export const usage = defineList({

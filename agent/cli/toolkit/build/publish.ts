@@ -9,7 +9,7 @@ import { withFile } from "../../../containerizer/host/files.ts";
 import { digestOf } from "../../../containerizer/images/manifest.ts";
 import { type CommandContext, fail, failUsage } from "../command.ts";
 import type { LocalContent } from "../files/local-files.ts";
-import { printable, warn } from "../print.ts";
+import { printable, warn } from "../terminal/print.ts";
 import {
   type BuildCommand,
   type BuiltImage,

@@ -13,7 +13,7 @@ import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { megabytes } from "../../../../worker/std/readable.ts";
 import { digestOf } from "../../../containerizer/images/manifest.ts";
 import { type CommandContext, fail } from "../command.ts";
-import { warn } from "../print.ts";
+import { warn } from "../terminal/print.ts";
 
 const PARTS_AT_ONCE = 3;
 const TIMEOUT_MS = 600_000;

@@ -4,7 +4,14 @@ import { shortId } from "../../../../worker/protocol/ids.ts";
 import type { Columns } from "../../../../worker/sdk/views/view.ts";
 import { formatAge } from "../../../../worker/std/readable.ts";
 import { type CommandContext, failUsage, orFail } from "../command.ts";
-import { type Colour, cutToWidth, paint, printable, printJson, tableLines } from "../print.ts";
+import {
+  type Colour,
+  cutToWidth,
+  paint,
+  printable,
+  printJson,
+  tableLines,
+} from "../terminal/print.ts";
 import { fieldsOf, fillTemplate } from "./output.ts";
 
 export interface Listing<T> {

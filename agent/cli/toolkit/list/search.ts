@@ -7,7 +7,7 @@ import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import type { AnyFlagValues } from "../command.ts";
 import { fail, failUsage } from "../command.ts";
-import { taskFilterOf } from "../task-lookup.ts";
+import { taskFilterOf } from "../lookup/task-lookup.ts";
 
 const text = (placeholder: string, help: string) => ({ kind: "text", placeholder, help }) as const;
 const texts = (placeholder: string, help: string) =>

@@ -4,9 +4,9 @@ import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { abortable } from "../../../../worker/sdk/transport.ts";
 import { formatCount } from "../../../../worker/std/readable.ts";
 import type { CommandContext } from "../command.ts";
-import { errorText } from "../error-line.ts";
-import { paint, printable } from "../print.ts";
-import { drawScreen, takeScreen } from "../screen.ts";
+import { errorText } from "../terminal/error-line.ts";
+import { paint, printable } from "../terminal/print.ts";
+import { drawScreen, takeScreen } from "../terminal/screen.ts";
 import { changes } from "./changes.ts";
 
 export const watchFlag = {

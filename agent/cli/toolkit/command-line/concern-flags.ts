@@ -1,0 +1,13 @@
+/** The flags that choose events by what they concern. */
+import type { Flags } from "../command.ts";
+
+export const concernFlags = {
+  role: { kind: "text", placeholder: "ROLE", help: "filter by role, including its subroles" },
+  framework: { kind: "text", placeholder: "NAME", help: "filter by framework name or ID" },
+  agent: { kind: "text", placeholder: "NAME", help: "filter by agent hostname or ID" },
+  task: {
+    kind: "text",
+    placeholder: "NAME",
+    help: "filter by task name or ID, or by service or job",
+  },
+} as const satisfies Flags;

@@ -1,0 +1,78 @@
+/**
+ * Resolves a word on the command line to an agent, a framework or a task.
+ *
+ * Tries ids, then names, then aliases, then id prefixes, and stops at the first kind that matches,
+ * so that an exact word is never ambiguous with a prefix.
+ */
+import { nearest } from "../../../../worker/std/nearest.ts";
+import { err, ok, type Result } from "../../../../worker/std/result.ts";
+
+/** How many candidates an error lists. */
+const LISTED = 10;
+
+export interface Noun<T> {
+  /** "task" */
+  readonly noun: string;
+  /** The command that lists them: "rimrock task list --all". */
+  readonly list: string;
+  /** Full ids first, then short forms such as `S1`. */
+  readonly idsOf: (thing: T) => readonly string[];
+  /** Compared case-insensitively if none matches exactly. */
+  readonly namesOf: (thing: T) => readonly string[];
+  /** Other names, which count only if no id or name matches. */
+  readonly aliasesOf?: (thing: T) => readonly string[];
+  /** An unambiguous name for a candidate, which the user can type next time. */
+  readonly textOf: (thing: T) => string;
+}
+
+/** All matches in order, or an error if there are none. */
+export function matching<T>(
+  word: string,
+  things: readonly T[],
+  noun: Noun<T>,
+): Result<readonly T[], string> {
+  const { idsOf, namesOf, aliasesOf } = noun;
+  const ways: readonly ((thing: T) => boolean)[] = [
+    (thing) => idsOf(thing).includes(word),
+    (thing) => namesOf(thing).includes(word),
+    (thing) => namesOf(thing).some((name) => name.toLowerCase() === word.toLowerCase()),
+    (thing) => aliasesOf?.(thing).includes(word) ?? false,
+    (thing) => idsOf(thing).some((id) => id.startsWith(word)),
+  ];
+  for (const isMeant of word === "" ? [] : ways) {
+    const found = things.filter(isMeant);
+    if (found.length > 0) return ok(found);
+  }
+  const near = nearestName(word, things, noun);
+  const hint = near === undefined ? `see: ${noun.list}` : `did you mean "${near}"?`;
+  return err(`there is no ${noun.noun} "${word}": ${hint}`);
+}
+
+/** The name that the user probably meant. */
+export function nearestName<T>(
+  word: string,
+  things: readonly T[],
+  noun: Noun<T>,
+): string | undefined {
+  const known = things.flatMap((thing) => [...noun.idsOf(thing), ...noun.namesOf(thing)]);
+  return nearest(word, known);
+}
+
+/** The single match, or an error that lists the candidates. */
+export function onlyOne<T>(word: string, found: readonly T[], noun: Noun<T>): Result<T, string> {
+  if (found[0] !== undefined && found.length === 1) return ok(found[0]);
+  const list = lastOf(found.map(noun.textOf), LISTED);
+  return err(`"${word}" matches ${found.length} ${noun.noun}s; specify one of: ${list}`);
+}
+
+/** Lists the last `count` names and counts the rest. */
+export function lastOf(names: readonly string[], count: number): string {
+  const more = names.length > count ? `, and ${names.length - count} more` : "";
+  return `${names.slice(-count).join(", ")}${more}`;
+}
+
+/** An object's id, and how messages refer to it: "agent node-7 (S1)". */
+export interface Named {
+  readonly id: string;
+  readonly label: string;
+}

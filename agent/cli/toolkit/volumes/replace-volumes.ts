@@ -1,0 +1,189 @@
+/**
+ * Gives a service new volumes: creates and fills them, stops the writers, and attaches them. Until
+ * that last step, an error or the death of this process leaves the service with its old volumes.
+ */
+
+import type { Volume } from "../../../../worker/protocol/services/volumes.ts";
+import { sleep } from "../../../../worker/sdk/clock.ts";
+import { SchedulerError } from "../../../../worker/sdk/error.ts";
+import { type CommandContext, fail } from "../command.ts";
+import { errorText } from "../terminal/error-line.ts";
+import { printable, warn } from "../terminal/print.ts";
+import { hostOf, verified } from "./volume-archive.ts";
+
+const POLL_MS = 250;
+const CREATE_POLLS = 120;
+/** A pause lasts a minute. */
+const RENEW_MS = 10_000;
+const START_POLL_MS = 1_000;
+const START_POLLS = 600;
+
+export interface Filling {
+  /** Empty and detached. Includes the shared volumes that must be on one agent with the others. */
+  readonly volumes: readonly Volume[];
+  readonly signal: AbortSignal;
+  /** Returns the old volumes once no reachable task has them mounted. */
+  stopWriters(): Promise<readonly Volume[]>;
+}
+
+export interface Replacement {
+  readonly service: string;
+  /** An agent's id. */
+  readonly agent: string;
+  readonly member?: number | undefined;
+  /** The one to replace, if the service has several with volumes of their own. */
+  readonly instance?: string | undefined;
+  fill(filling: Filling): Promise<void>;
+}
+
+export interface Replaced {
+  readonly volumes: readonly Volume[];
+  /** They are detached, and keep their data. */
+  readonly replaced: readonly Volume[];
+}
+
+export async function replaceVolumes(
+  context: CommandContext,
+  replacement: Replacement,
+): Promise<Replaced> {
+  const { service, agent, member } = replacement;
+  const asked = await context.operator.volumes.create(service, { agent, member, temporary: true });
+  const abort = new AbortController();
+  const offInterrupt = context.onInterrupt(() => abort.abort(new Error("interrupted")));
+  let done: Replaced;
+  try {
+    done = await fillAndAttach(context, replacement, asked.volumes, abort);
+  } catch (cause) {
+    const error = abort.signal.aborted ? abort.signal.reason : cause;
+    await discard(context, asked.volumes);
+    throw error;
+  } finally {
+    abort.abort();
+    offInterrupt();
+  }
+  await untilStarted(context, done);
+  const [volumes, replaced] = await Promise.all([
+    reread(context, done.volumes),
+    reread(context, done.replaced),
+  ]);
+  return { volumes, replaced };
+}
+
+async function fillAndAttach(
+  context: CommandContext,
+  { instance, fill }: Replacement,
+  asked: readonly Volume[],
+  abort: AbortController,
+): Promise<Replaced> {
+  const { volumes: api, clock } = context.operator;
+  const { signal } = abort;
+  const volumes = await untilCreated(context, asked, signal);
+  const pending = volumes.find(({ state }) => state === "creating");
+  if (pending) fail(`volume '${pending.path}' was not created. ${pending.why}`);
+  const id = volumes[0]?.id ?? "";
+  const pause = async () => (await api.pause(id, { instance, signal })).volumes;
+  const renew = async (): Promise<void> => {
+    while (!signal.aborted) {
+      await sleep(clock, RENEW_MS, signal);
+      await pause().catch((cause) => {
+        // The pause outlasts a short outage, and attaching fails if it has expired.
+        if (!SchedulerError.is(cause) || cause.code !== "UNAVAILABLE") abort.abort(cause);
+      });
+    }
+  };
+  const stop = async (): Promise<readonly Volume[]> => {
+    let old = (await pause()).filter(({ state }) => state !== "creating");
+    void renew();
+    if (old.length > 0) progress(context, `Stopping ${usersOf(old).join(", ")}`);
+    while (old.some(({ state, why }) => state === "in-use" && !why)) {
+      await sleep(clock, POLL_MS, signal);
+      signal.throwIfAborted();
+      old = await reread(context, old);
+    }
+    return old;
+  };
+  let stopping: Promise<readonly Volume[]> | undefined;
+  const stopWriters = () => (stopping ??= stop());
+  await fill({ volumes, signal, stopWriters });
+  const replaced = await stopWriters();
+  signal.throwIfAborted();
+  return { ...(await api.attach(id, { instance })), replaced };
+}
+
+/** Some may still be in the state `creating`, if their agent has had no room for 30 s. */
+export async function untilCreated(
+  context: CommandContext,
+  asked: readonly Volume[],
+  signal?: AbortSignal,
+): Promise<readonly Volume[]> {
+  for (let polls = 1; ; polls++) {
+    signal?.throwIfAborted();
+    const volumes = await reread(context, asked);
+    if (polls === CREATE_POLLS || volumes.every((it) => it.state !== "creating")) return volumes;
+    await sleep(context.operator.clock, POLL_MS, signal);
+  }
+}
+
+/** Deleting the new volumes also ends the pause. */
+async function discard(context: CommandContext, asked: readonly Volume[]): Promise<void> {
+  try {
+    // Only the response to the last step may have been lost.
+    const volumes = await reread(context, asked);
+    if (volumes.some(({ state }) => state === "idle" || state === "in-use"))
+      return warn(context, "The new volumes are attached. See: rimrock volume list");
+    await context.operator.volumes.delete(volumes.map(({ id }) => id));
+    progress(context, "Deleted the new volumes; the old ones stay attached");
+  } catch (cause) {
+    warn(context, `Cannot delete the new volumes: ${errorText(cause)}`);
+  }
+}
+
+async function untilStarted(context: CommandContext, done: Replaced): Promise<void> {
+  const { services, clock } = context.operator;
+  const [old] = done.replaced;
+  const undo =
+    old && `; to undo that, stop the services and run: rimrock volume attach ${old.name}`;
+  progress(context, `Attached the new volumes${undo ?? ""}`);
+  for (const id of usersOf(done.volumes)) {
+    for (let polls = 1, said = ""; ; polls++) {
+      const { counts, definition, instances, why = "" } = await services.get(id);
+      // The service's other instances may be down for reasons of their own.
+      const own = instances.find((it) => done.volumes.some((each) => each.instance_id === it.id));
+      if (own?.state === "running" || own?.state === "stopped") break;
+      if (definition.rimrock.step || counts.ready >= counts.wanted) break;
+      if (polls === START_POLLS) fail(`${id} has its new volumes, but is not ready. ${why}`);
+      if (why !== said) progress(context, `Starting ${id}: ${why}`);
+      said = why;
+      await sleep(clock, START_POLL_MS);
+    }
+  }
+}
+
+/** The one of `others` that replaces `volume`, or that `volume` replaces. */
+export function counterpartOf(volume: Volume, others: readonly Volume[]): Volume | undefined {
+  return others.find((it) => it.path === volume.path && it.service === volume.service);
+}
+
+/** The data passes through this process, and is not stored here. */
+export async function copyVolume(
+  context: CommandContext,
+  { from, to, signal }: { from: Volume; to: Volume; signal: AbortSignal },
+): Promise<void> {
+  const { volumes } = context.operator;
+  progress(context, `Copying ${from.name} from ${hostOf(from)} to ${hostOf(to)}`);
+  const archive = verified(await volumes.download(from.id, { signal }), from);
+  const { warnings = [] } = await volumes.upload(to.id, archive, { signal });
+  for (const warning of warnings) warn(context, warning);
+}
+
+function reread({ operator }: CommandContext, volumes: readonly Volume[]): Promise<Volume[]> {
+  return Promise.all(volumes.map(({ id }) => operator.volumes.get(id)));
+}
+
+function usersOf(volumes: readonly Volume[]): readonly string[] {
+  return [...new Set(volumes.flatMap(({ service, shared_by }) => shared_by ?? service))];
+}
+
+function progress({ terminal }: CommandContext, line: string): void {
+  terminal.err(`  ${printable(line)}\n`);
+}
