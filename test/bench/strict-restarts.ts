@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Operator } from "../../worker/sdk/operator.ts";
 import { assert } from "../../worker/std/assert.ts";
+import { strictControl } from "../e2e/cloudflare/strict.ts";
 import { endEverything, rimrock, startCluster, succeed } from "../e2e/harness.ts";
-import { strictControl } from "../e2e/strict.ts";
 import type { Benchmark, Measured } from "./figure.ts";
 import { PaperFleet } from "./paper-agents/fleet.ts";
 

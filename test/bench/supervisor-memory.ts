@@ -1,7 +1,7 @@
 /** How much memory the control plane of `rimrock start` holds when idle, and how soon it starts. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { anonymousMegabytes } from "../e2e/anonymous-memory.ts";
 import { endEverything, rimrock, startCluster, succeed, type TestCluster } from "../e2e/harness.ts";
+import { anonymousMegabytes } from "../e2e/local-cluster/anonymous-memory.ts";
 import { type Benchmark, type Measured, PLAIN_NODE } from "./figure.ts";
 
 const ROUNDS = 3;

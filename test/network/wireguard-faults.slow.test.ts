@@ -7,7 +7,7 @@ import { db, inside, soon, spreadShop, web } from "./spread-shop.ts";
 
 const needs = requirement("wireguard");
 const GANG = "rimrock run --gang 3 --per-agent 1 --cpus 1 --mem 256 --network rimrock-private";
-/** No rank may enter MPI_Finalize before all have their sum: see e2e/allreduce.c. */
+/** No rank may enter MPI_Finalize before all have their sum: see e2e/tasks/allreduce.c. */
 const SUM = `#include <mpi.h>
 #include <stdio.h>
 #include <unistd.h>

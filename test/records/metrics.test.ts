@@ -1,4 +1,4 @@
-/** Scrapes of a cluster in memory. `test/e2e/monitoring.slow.test.ts` uses a real Prometheus. */
+/** Scrapes of a cluster in memory. `test/e2e/monitoring/` uses a real Prometheus. */
 import { afterEach, expect, test, vi } from "vitest";
 import { Exposition, gauge } from "../../worker/api/metrics/exposition.ts";
 import { hostTable } from "../../worker/durable/metrics/host-series.ts";

@@ -1,4 +1,4 @@
-/** Who may write and read the bucket. test/e2e/task-output.slow.test.ts checks the signatures. */
+/** Who may write and read the bucket. test/e2e/tasks/task-output.slow.test.ts checks signatures. */
 import { expect, test } from "vitest";
 import { Bucket } from "../../worker/http/bucket.ts";
 import { Secret } from "../../worker/std/secret.ts";

@@ -1,4 +1,4 @@
-/** R2's binding in memory, with short pages. `test/e2e/build.slow.test.ts` uses workerd's. */
+/** R2's binding in memory, with short pages. `test/e2e/tasks/build.slow.test.ts` uses workerd's. */
 import { createHash } from "node:crypto";
 
 const PAGE = 3;

@@ -109,7 +109,7 @@ export class Checkout {
     return output;
   }
 
-  /** What wrangler sends; test/e2e/wrangler.slow.test.ts runs the real one. */
+  /** What wrangler sends; test/e2e/cloudflare/wrangler.slow.test.ts runs the real one. */
   async upload({ name, variables, secrets, images }: Upload): ReturnType<Wrangler["deploy"]> {
     const { platform, configuration } = this;
     const typed = (type: string, texts: object) =>

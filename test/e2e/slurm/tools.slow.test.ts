@@ -23,7 +23,7 @@ afterAll(endEverything);
 describe.skipIf(mpi.missing)(mpi.title("mpirun starts a rank for each task"), () => {
   test.for(["openmpi 1", "openmpi 2", "mpich 1", "mpich 2"])("%s", async (text, { expect }) => {
     const [name, nodes] = text.split(" ");
-    const commands = `mpicc.${name} -o sum '${ROOT}test/e2e/allreduce.c'
+    const commands = `mpicc.${name} -o sum '${ROOT}test/e2e/tasks/allreduce.c'
       export OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1 PATH=$PWD:$PATH
       run -N${nodes} -n3 -c2 -t1 -o out --wrap 'mpirun.${name} sum' >id; sed "s#$PWD#here#" out | sort`;
     const members = nodes === "1" ? ["(null)", "(null)", "(null)"] : [0, 0, 1];

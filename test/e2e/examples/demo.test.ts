@@ -1,0 +1,14 @@
+import { afterEach, expect, test } from "vitest";
+import { endEverything, rimrock } from "../harness.ts";
+
+afterEach(endEverything);
+
+test("the demo spreads its tasks evenly, follows one, and reports how each ended", async () => {
+  const demo = rimrock(["demo"]);
+  expect(await demo.ended, demo.err.join("\n")).toBe(0);
+  const out = demo.out.join("\n");
+  expect(out.match(/^launched 10 tasks on agent /gm)).toHaveLength(2);
+  expect(out).toContain("task-20-prints | lift-off");
+  expect(out).toMatch(/^task-07-fails +TASK_FAILED +\S+ +3 +no such luck$/m);
+  expect(out).toMatch(/^task-13-killed +TASK_KILLED /m);
+});

@@ -1,0 +1,75 @@
+import { existsSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterEach, expect, test } from "vitest";
+import { brokenLinks } from "../../support/links.ts";
+import { strictControl } from "../cloudflare/strict.ts";
+import { endEverything, newFolder, ROOT, startProcess, succeed } from "../harness.ts";
+import { repository, serve, useRegistry } from "./package-steps.ts";
+import { expectWorkingTestKit } from "./package-test-kit.ts";
+
+afterEach(endEverything);
+useRegistry();
+
+test("the npm package, in an empty folder: start, run, the SDK, the test kit, the strict mode and the docs' links", async () => {
+  const folder = newFolder();
+  // In a copy: packing rebuilds dist/, which the test of `wrangler dev` may be building too.
+  const cwd = repository();
+  symlinkSync(join(ROOT, "node_modules"), join(cwd, "node_modules"));
+  await succeed(startProcess("npm", ["pack", "--pack-destination", folder], { cwd }));
+  const [tarball = ""] = readdirSync(folder);
+  const url = await serve(["npx", "--yes", `./${tarball}`], folder);
+
+  await succeed(startProcess("npm", ["install", "--no-save", `./${tarball}`], { cwd: folder }));
+  writeFileSync(
+    join(folder, "framework.mjs"),
+    `import { Scheduler } from "rimrock/sdk";
+     const framework = { user: "", name: "packed" };
+     const scheduler = new Scheduler({ master: ${JSON.stringify(url)}, framework });
+     for await (const event of scheduler.subscribe()) {
+       console.log(event.type);
+       if (event.type === "SUBSCRIBED") await scheduler.teardown();
+     }
+     process.exit();`,
+  );
+  const framework = startProcess(process.execPath, ["framework.mjs"], { cwd: folder });
+  await succeed(framework);
+  expect(framework.out[0]).toBe("SUBSCRIBED");
+  await expectWorkingTestKit(folder);
+
+  const strictUrl = await serve(
+    [join(folder, "node_modules/.bin/rimrock")],
+    newFolder(),
+    "--strict",
+  );
+  expect((await strictControl(strictUrl)).meter.calls["master>relay.fromMaster"]).toBeGreaterThan(
+    0,
+  );
+
+  const installed = join(folder, "node_modules/rimrock");
+  const pages = readdirSync(installed, { recursive: true, encoding: "utf8" }).filter(
+    (path) => path.endsWith(".md") && !path.startsWith("node_modules/"),
+  );
+  expect(pages).toEqual(expect.arrayContaining(["README.md", "docs/tutorial.md"]));
+  expect(brokenLinks(installed, pages)).toEqual([]);
+  const read = (path) => readFileSync(join(installed, path), "utf8");
+  const licenses = read("dist/THIRD-PARTY-LICENSES.txt");
+  expect(await (await fetch(`${url}/ui/assets/licenses.txt`)).text()).toBe(licenses);
+  expect(licenses).toContain(read("NOTICE"));
+  for (const name of ["rimrock-agent.mjs", "rimrock-main.js", "worker.mjs"]) {
+    const script = read(`dist/${name}`);
+    const notices = name.includes("agent") ? script.slice(script.lastIndexOf("\n/*!\n")) : licenses;
+    const libraries = script.match(
+      /(?<=^\/\/ \S*node_modules\/)(?!\S*node_modules)(?:@[^/]+\/)?[^/]+/gm,
+    );
+    expect(libraries.filter((library) => !notices.includes(`\n${library} `))).toEqual([]);
+    expect(notices).toContain("Permission is hereby granted");
+  }
+  const javaFiles = (root: string) => readdirSync(`${root}/worker/sdk/java`, { recursive: true });
+  expect(javaFiles(installed).sort()).toEqual(javaFiles(ROOT).sort());
+});
+
+test("what npm runs after `npm ci` in a checkout builds nothing, and needs nothing built", async () => {
+  const folder = repository();
+  await succeed(startProcess("npm", ["run", "prepare"], { cwd: folder }));
+  expect(existsSync(join(folder, "dist"))).toBe(false);
+});
