@@ -1,6 +1,6 @@
 /** File systems of a few megabytes, or a few inodes, that tests fill on purpose. Need root. */
-import { execFileSync } from "node:child_process";
-import { closeSync, mkdirSync, openSync, rmSync, writeSync } from "node:fs";
+import { execFileSync, spawnSync } from "node:child_process";
+import { closeSync, mkdirSync, openSync, rmSync, statfsSync, writeSync } from "node:fs";
 import { join } from "node:path";
 
 const FILLER = "filler";
@@ -37,6 +37,14 @@ export function fill(path: string): void {
   } finally {
     closeSync(file);
   }
+}
+
+/** False while there is room, or while a deleted file that is still open is about to make some. */
+export function isFullOfNamedFiles(path: string): boolean {
+  const { blocks, bsize } = statfsSync(path);
+  // du fails if a file disappears meanwhile, but still prints the total of the others.
+  const { stdout } = spawnSync("du", ["-sk", path], { encoding: "utf8" });
+  return Number.parseInt(stdout, 10) * 1024 === blocks * bsize;
 }
 
 /** Uses up every inode. */

@@ -14,6 +14,7 @@ import {
   empty,
   fill,
   fillWithFiles,
+  isFullOfNamedFiles,
   smallDisk as mountSmallDisk,
   smallDisks,
   unmountSmallDisks,
@@ -132,17 +133,24 @@ describe.skipIf(root.missing)(root.title("an agent on a full disk"), () => {
     master.send({ type: "KILL_TASK", kill_task: { ...ids, run_number: 1n } });
     await master.state("killed", "TASK_KILLED");
     expect((await master.state("ends", "TASK_FAILED")).message).toMatch(/exited with status 3/);
-    // The space that the two left behind is free again.
+    // A task's space becomes free after its last status update, and must not go to the next task.
     const records = () => readdirSync(join(workDirectory, "meta/runtime"));
     const areGone = () => records().every((name) => name.startsWith(".")) || undefined;
-    await master.until("their records go", areGone);
-    fill(workDirectory);
+    const fillAfterCleanup = async (): Promise<void> => {
+      await master.until("the records of ended tasks go", areGone);
+      // The agent closes a deleted record in the background, and only that frees its space.
+      await master.until("no deleted file holds space", () => {
+        fill(workDirectory);
+        return isFullOfNamedFiles(workDirectory) || undefined;
+      });
+    };
+    await fillAfterCleanup();
     // The first ones may find supervisors that were started while there was room.
     const messages: (string | undefined)[] = [];
     for (const id of ["new1", "new2", "new3", "new4", "new5", "new6"]) {
       master.run(id, "echo data >file || exit 9");
       messages.push((await master.state(id, "TASK_FAILED")).message);
-      fill(workDirectory);
+      await fillAfterCleanup();
     }
     for (const message of messages) expect(message).toMatch(/ENOSPC|exited with status 9/);
     // A task that ends frees room for another supervisor, so these stay until none is left.
