@@ -88,6 +88,8 @@ export class FakeFiles {
     if (this.failWith !== undefined) return new Response("no", { status: this.failWith });
     const call = decodeJson("mesos.v1.agent.Call", await request.text());
     if (call.ok && call.value.list_files !== undefined) {
+      if (this.#files.has(call.value.list_files.path))
+        return new Response("not a directory", { status: 400 });
       return new Response(this.#list(call.value.list_files.path));
     }
     if (!call.ok || call.value.read_file === undefined) return new Response("?", { status: 400 });

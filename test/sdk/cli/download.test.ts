@@ -1,5 +1,6 @@
 /** What another machine calls its files leads nowhere but where it was asked for. */
 import {
+  linkSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -16,10 +17,13 @@ import {
   PART_SUFFIX,
   pathIn,
 } from "../../../agent/cli/commands/files/download.ts";
+import { Download } from "../../../agent/cli/commands/files/files.ts";
+import type { CommandContext } from "../../../agent/cli/toolkit/command.ts";
 import { fileNameText } from "../../../worker/protocol/file-name.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
 import { FakeFiles } from "../fake-files.ts";
 import { MASTER_URL } from "../scripted-master.ts";
+import { FakeKeyboard } from "./fake-cli.ts";
 
 const folder = (): string => mkdtempSync(join(tmpdir(), "rimrock-get-"));
 
@@ -84,6 +88,31 @@ test("a file that is here and differs stays, unless it may be replaced", async (
   expect(readFileSync(to, "utf8")).toBe("mine");
   await fetch(true);
   expect(readFileSync(to, "utf8")).toBe("theirs");
+});
+
+test.each([
+  ["Result", "result"],
+  ["caf\u00e9", "cafe\u0301"],
+])("%s is not replaced by %s on a disk that takes them for one name", async (first, second) => {
+  const files = new FakeFiles();
+  for (const name of [first, second]) files.write(`/out/${name}`, name);
+  const operator = new Operator({ master: MASTER_URL, transport: files.transport });
+  const context = { operator, keyboard: new FakeKeyboard(), terminal: { err: () => {} } };
+  for (const isOneName of [false, true]) {
+    const here = folder();
+    // A download uses no other part of the context.
+    const download = new Download(context as unknown as CommandContext, { force: true });
+    const get = (name: string) =>
+      download.get({ agentId: "A1", path: `/out/${name}` }, join(here, name));
+    await get(first);
+    // As on such a disk, both names now lead to the same file.
+    if (isOneName) linkSync(join(here, first), join(here, second));
+    await get(second);
+    expect(readFileSync(join(here, second), "utf8")).toBe(isOneName ? first : second);
+    expect(download.summary.problems).toEqual(
+      isOneName ? [expect.stringContaining("are the same file")] : [],
+    );
+  }
 });
 
 test("a link in the file's place is replaced, and what it leads to stays", async () => {

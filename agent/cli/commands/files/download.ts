@@ -23,6 +23,14 @@ function localStat(path: string): fs.Stats | undefined {
   return fs.lstatSync(onDisk(path), { throwIfNoEntry: false });
 }
 
+/** Whether both paths exist and lead to one file. */
+export function isSameFile(first: string, second: string): boolean {
+  // Windows drives under WSL have inode numbers that a `number` would round.
+  const options = { bigint: true, throwIfNoEntry: false } as const;
+  const [a, b] = [first, second].map((path) => fs.lstatSync(onDisk(path), options));
+  return a !== undefined && a.ino === b?.ino && a.dev === b.dev;
+}
+
 /** The path of `name` in a folder of ours. The error is a sentence. */
 export function pathIn(folder: string, name: string): Result<string, string> {
   if (name === "" || name === "." || name === ".." || /[/\0]/.test(name)) {

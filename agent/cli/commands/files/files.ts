@@ -22,7 +22,7 @@ import { readPieces } from "../../toolkit/tasks/read-pieces.ts";
 import { sandboxOf } from "../../toolkit/tasks/task-place.ts";
 import { errorText } from "../../toolkit/terminal/error-line.ts";
 import { counted, plainTime, printable, printJson, warn } from "../../toolkit/terminal/print.ts";
-import { fetchFile, makeFolder, pathIn } from "./download.ts";
+import { fetchFile, isSameFile, makeFolder, pathIn } from "./download.ts";
 
 const filesLs = defineList({
   name: "files ls",
@@ -133,6 +133,8 @@ export class Download {
   readonly summary: Summary = { files: 0, bytes: 0, same: 0, skipped: [], problems: [] };
   readonly #context: CommandContext;
   readonly #force: boolean;
+  /** The local files so far, by their path without case or Unicode form, which macOS ignores. */
+  readonly #paths = new Map<string, string>();
   #shownMs = 0;
   #hasProgress = false;
 
@@ -212,6 +214,14 @@ export class Download {
     const request = { agentId, force: this.#force, file, to };
     const onProgress = (bytes: number, size: number) => this.#progress(file.path, bytes, size);
     try {
+      const key = to.normalize().toLowerCase();
+      const earlier = this.#paths.get(key) ?? to;
+      if (earlier !== to && isSameFile(earlier, to)) {
+        return this.problem(
+          `skipped ${to}: it and ${earlier} are the same file on this disk; download it separately under another name`,
+        );
+      }
+      this.#paths.set(key, to);
       const fetched = await fetchFile(this.#context.operator, request, onProgress);
       if (!fetched.ok) return this.problem(fetched.error);
       this.summary[fetched.value.wasHere ? "same" : "files"]++;
