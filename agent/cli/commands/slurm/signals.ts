@@ -4,7 +4,6 @@
  * carrier is a signal that stops a task.
  */
 
-import { constants } from "node:os";
 import type { TaskSignal } from "../../../../worker/protocol/signals.ts";
 import { fail } from "../../toolkit/command.ts";
 
@@ -15,9 +14,12 @@ export const CARRIERS = {
 
 export type SignalTarget = keyof typeof CARRIERS;
 
+/** The numbers on Linux, where the job runs. This computer may number its signals differently. */
+const NUMBERS = { INT: 2, KILL: 9, USR1: 10, USR2: 12, TERM: 15, URG: 23 } as const;
+
 /** `USR1` for `usr1`, `SIGUSR1` and `10`. */
 export function signalName(text: string): string {
-  const [name = text] = Object.entries(constants.signals).find(([, it]) => `${it}` === text) ?? [];
+  const [name = text] = Object.entries(NUMBERS).find(([, it]) => `${it}` === text) ?? [];
   return name.toUpperCase().replace(/^SIG/, "");
 }
 
