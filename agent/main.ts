@@ -101,6 +101,9 @@ async function main(): Promise<void> {
   const env = { ...process.env };
   // No program that the agent starts may inherit these.
   for (const name of [HEADERS_VARIABLE, variableOf("join")]) delete process.env[name];
+  const onlyPrints = read.ok && ["HELP", "VERSION"].includes(read.value.type);
+  if (process.platform !== "linux" && !onlyPrints)
+    return refuse(["the agent needs Linux; run it on a Linux server or in a virtual machine"]);
   if (!read.ok) return refuse(read.error);
   switch (read.value.type) {
     case "HELP":

@@ -208,6 +208,14 @@ export function failUsage(message: string): never {
   throw new CommandExit(message, EXIT_USAGE);
 }
 
+/** For the commands that start a cluster on this computer. */
+export function requireLinux(): void {
+  if (process.platform !== "linux")
+    fail(
+      'a local cluster needs Linux; start it in a virtual machine, or use an existing cluster with "rimrock login URL"',
+    );
+}
+
 /** Unwraps a result, or ends the command with its error. */
 export function orFail<T>(result: Result<T, string>, exit = fail): T {
   return result.ok ? result.value : exit(result.error);

@@ -15,7 +15,13 @@ import { formatCount } from "../../../../worker/std/readable.ts";
 import { shellQuoted } from "../../../../worker/std/shell-words.ts";
 import type { Cluster, ClusterOptions } from "../../../dev/cluster.ts";
 import { adminTokenPath } from "../../../dev/root-secret.ts";
-import { type CommandContext, defineCommand, fail, failUsage } from "../../toolkit/command.ts";
+import {
+  type CommandContext,
+  defineCommand,
+  fail,
+  failUsage,
+  requireLinux,
+} from "../../toolkit/command.ts";
 import { plainResources, scalarIn } from "../../toolkit/terminal/print.ts";
 import { administratorAt, hasOtherLogin, planAccess, reportAccess } from "./access.ts";
 import { watchCaller, watchParent } from "./parent.ts";
@@ -121,6 +127,7 @@ The --authenticate_* flags also accept the forms --FLAG=true, --FLAG=false and -
   ],
   isLocal: true,
   run: async (given, context) => {
+    requireLinux();
     const { temporary } = given;
     if (temporary && given.data !== undefined)
       failUsage("--temporary uses a directory of its own: remove --data, or set TMPDIR instead");
