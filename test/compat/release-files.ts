@@ -18,8 +18,8 @@ export function unpackBundle(release: string, name: "agent" | "worker"): string 
 }
 
 /** Returns a new folder with the archive's files. */
-export function unpackArchive(name: string): string {
-  const folder = newFolder();
+export function unpackArchive(name: string, parent?: string): string {
+  const folder = newFolder(parent);
   execFileSync("tar", ["-x", "-C", folder], { input: stored(`${name}.tar`) });
   return folder;
 }

@@ -20,7 +20,11 @@ afterEach(async () => {
   await endEverything();
 });
 
-const BUNDLES = { "570e928": "worker-570e928.mjs", ab29c742: "ab29c742-worker.mjs" };
+const BUNDLES = {
+  "570e928": "worker-570e928.mjs",
+  ab29c742: "ab29c742-worker.mjs",
+  "88ec2754": "88ec2754-worker.mjs",
+};
 
 async function current(): Promise<string> {
   return readFileSync(join(await bundleIntoCache(), "worker.mjs"), "utf8");
@@ -70,6 +74,8 @@ test.each([
   ["object", "570e928"],
   ["edge", "ab29c742"],
   ["object", "ab29c742"],
+  ["edge", "88ec2754"],
+  ["object", "88ec2754"],
 ] as const)(
   "while only the %s is newer than %s, frameworks, agents and operators are served",
   async (newer, release) => {
@@ -111,7 +117,7 @@ test.each([
     const kill = { framework_id: frameworks[0]?.id, task_id: "long" };
     const killed = await post("/kill-task", kill);
     const said = await killed.text();
-    if (release === "ab29c742") {
+    if (release !== "570e928") {
       expect(killed.ok, said).toBe(true);
       expect((await batch.untilEnded("long", 30_000)).state).toBe("TASK_KILLED");
       const created = await post("/runs", { command: "true", instances: 2, gang: {} });

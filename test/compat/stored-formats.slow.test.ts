@@ -56,7 +56,7 @@ async function expectOldAnswers(folder: string, except: readonly string[] = []):
     if (!except.includes(path)) expect(await read(path), path).toMatchObject(answer);
 }
 
-test.each([2, 3, 4, 5, 7, 8, 11])(
+test.each([2, 3, 4, 5, 7, 8, 11, 12])(
   "a cluster of format %i answers as its own release did",
   async (format) => {
     const folder = unpackArchive(`format-${format}`);

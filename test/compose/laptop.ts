@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { copyFileSync } from "node:fs";
 import { ROOT, says } from "../e2e/harness.ts";
 import type { TestBed } from "../network/bed.ts";
-import { PATH } from "../workloads/machine.ts";
+import { type Machine, PATH } from "../workloads/machine.ts";
 
 /** No registry is needed: the image has this host's Debian programs, and their libraries. */
 const MAKE_IMAGE = `
@@ -24,16 +24,21 @@ rm -r /run/image`;
 
 /** The folders beside this file appear in /srv. */
 export async function setUpLaptop({ control }: TestBed): Promise<void> {
-  const compose = execFileSync("which", ["docker-compose"], { encoding: "utf8" }).trim();
-  copyFileSync(compose, control.pathOf("/usr/local/bin/docker-compose"));
-  // Debian's client, which then builds with BuildKit as Compose does.
-  control.write("/usr/local/bin/docker", '#!/bin/sh\nexec /usr/bin/docker "$@"\n', 0o755);
-  control.write("/etc/docker/daemon.json", '{"features": {"buildkit": true}}');
-  await says(control.start(["dockerd", "--data-root=/run/data"], { PATH }), /API listen on/);
+  await startDocker(control);
   // This machine is also the network's switch.
   await control.sh(
     `iptables -P FORWARD ACCEPT; cp -r "${ROOT}"/test/compose/*/ /srv; ${MAKE_IMAGE}`,
   );
+}
+
+/** Gives a machine Compose and a Docker daemon of its own. */
+export async function startDocker(machine: Machine): Promise<void> {
+  const compose = execFileSync("which", ["docker-compose"], { encoding: "utf8" }).trim();
+  copyFileSync(compose, machine.pathOf("/usr/local/bin/docker-compose"));
+  // Debian's client, which then builds with BuildKit as Compose does.
+  machine.write("/usr/local/bin/docker", '#!/bin/sh\nexec /usr/bin/docker "$@"\n', 0o755);
+  machine.write("/etc/docker/daemon.json", '{"features": {"buildkit": true}}');
+  await says(machine.start(["dockerd", "--data-root=/run/data"], { PATH }), /API listen on/);
 }
 
 /** Changes one line of the shop's code. */
