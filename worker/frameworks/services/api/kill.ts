@@ -15,7 +15,6 @@ import { scaleDownRequest } from "../core/deploying/plan.ts";
 import type { InstanceRow } from "../core/rows.ts";
 import { instancesOfService } from "../core/selectors.ts";
 import { lostVolumes } from "../core/volumes/shared.ts";
-import { isShared, nameOf } from "../core/volumes/shared-rows.ts";
 import { type Asking, accepted, idOf, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
 import { currentDeployment } from "./deployments.ts";
 import { shownInstance, shownStray } from "./shapes.ts";
@@ -47,7 +46,7 @@ export function kill(asking: Asking<"POST /services/kill">): Killed {
   const lost = mode === "replace" ? rows.flatMap((it) => lostVolumes(state, visit.caller, it)) : [];
   const found = {
     ...(lost.length > 0 && {
-      shared_volumes: [...new Set(lost.flatMap((it) => nameOf(it) ?? []))],
+      shared_volumes: [...new Set(lost.map(({ name }) => name))],
     }),
     instances: rows.map((row) => shownInstance(state, row)),
     strays,
@@ -68,7 +67,7 @@ export function seenStrays(visit: ServicesVisit): readonly Stray[] {
   return visit
     .state()
     .strays.rows()
-    .filter((it) => !isShared(it) && maySee(visit.caller, { role: it.role }))
+    .filter((it) => maySee(visit.caller, { role: it.role }))
     .map(shownStray);
 }
 

@@ -6,7 +6,6 @@ import {
   instancesOf,
   isResident,
   type RunSpec,
-  sharedVolumesOf,
 } from "../../../protocol/services/run-spec.ts";
 import { PLAN_DIFFS } from "../../../sdk/definition-changes.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
@@ -18,23 +17,22 @@ import type { ChangePlan, ServiceChange } from "../core/deploying/plan.ts";
 import { nextNumber } from "../core/deploying/version-numbers.ts";
 import { rollingBounds } from "../core/placing/bounds.ts";
 import { unprotectedServices } from "../core/placing/preemption.ts";
-import type { StrayRow } from "../core/rows.ts";
 import { definitionOf, instancesOfService, ownedOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
+import type { SharedVolumeRow } from "../core/volumes/rows.ts";
 import { volumesLeftBy } from "../core/volumes/shared.ts";
-import { findShared, mounts, nameOf } from "../core/volumes/shared-rows.ts";
+import { mounts } from "../core/volumes/shared-rows.ts";
 import { ownedOfStray } from "../core/volumes/strays.ts";
 import { instancesWithData, takesVolumesOf } from "../core/volumes/volumes.ts";
 import type { Fit, Wish } from "../fit/fit.ts";
 import { differences } from "../model/difference.ts";
-import { parentOf } from "../model/ids.ts";
 import { leastInstancesOf } from "../model/pool.ts";
 import { headerWarnings } from "../model/task-checks.ts";
 import { specWarnings } from "../model/warnings.ts";
 import type { ServicesVisit } from "./asking.ts";
 import { countsOf } from "./shapes.ts";
+import { sharingWarnings } from "./sharing-warnings.ts";
 import type { ServiceUrls } from "./urls.ts";
-import { volumesBelow } from "./volumes.ts";
 import { serviceWarnings } from "./warnings.ts";
 
 const ACTIONS = {
@@ -108,27 +106,13 @@ export function shownPlan(
 
 function withShared(
   service: PlannedService,
-  left: readonly StrayRow[],
+  left: readonly SharedVolumeRow[],
   destroys = false,
 ): PlannedService {
   if (left.length === 0) return service;
-  const volumes = `${formatCount(left.length, "shared volume")} (${left.map(nameOf).join(", ")})`;
+  const volumes = `${formatCount(left.length, "shared volume")} (${left.map(({ name }) => name).join(", ")})`;
   const summary = `${service.summary.replace(/\.$/, "")}. ${destroys ? "Destroys" : "Keeps"} ${volumes}.`;
   return { ...service, summary, destroys_data: service.destroys_data || destroys };
-}
-
-function sharingWarnings(visit: ServicesVisit, spec: RunSpec): readonly string[] {
-  return sharedVolumesOf(spec).flatMap(({ name, size = 0 }) => {
-    const [known, group] = [findShared(visit.state(), spec, name), parentOf(spec.id)];
-    const other =
-      !known && volumesBelow(visit, group).find((it) => it.service === group && it.path === name);
-    if (other)
-      return `The shared volume '${name}' starts empty. Earlier data is in ${other.name}, in the role '${other.role}'.`;
-    const reserved = known?.volumes?.[0]?.sizeMb ?? size;
-    return size > reserved
-      ? `The shared volume '${name}' keeps its reservation of ${reserved} MiB: 'size' applies only to a new volume.`
-      : [];
-  });
 }
 
 function withUrls(

@@ -25,6 +25,7 @@ import { wantedCount } from "../core/placing/queue.ts";
 import type * as rows from "../core/rows.ts";
 import { containerIpOf, instancesOfService, isOutdated, lockOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
+import type { StrayRow } from "../core/volumes/rows.ts";
 import { poolStatus } from "./pool.ts";
 
 /** A deployment without a deadline may wait for ever, and must not look as if it were moving. */
@@ -131,7 +132,7 @@ export function shownFailure({ atMs, taskId, state, message, hostname }: rows.Fa
   return { at: timeOf(atMs), task_id: taskId, state, message, hostname };
 }
 
-export function shownStray({ id, kind, serviceId, agentId, sinceMs }: rows.StrayRow): Stray {
+export function shownStray({ id, kind, serviceId, agentId, sinceMs }: StrayRow): Stray {
   return {
     id,
     kind: kind === "TASK" ? "task" : "volume",

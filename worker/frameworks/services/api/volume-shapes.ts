@@ -1,4 +1,4 @@
-/** Turns the rows of instances and strays into volumes. */
+/** Turns the rows of instances, strays and shared volumes into volumes. */
 
 import { instanceName } from "../../../protocol/services/instance-name.ts";
 import type { Volume, VolumeState } from "../../../protocol/services/volumes.ts";
@@ -7,13 +7,14 @@ import type { Owned } from "../../core/rights.ts";
 import { seriesName } from "../core/backups/rows.ts";
 import { startedMsOf } from "../core/instances/instance-facts.ts";
 import { hasVolumes, memberInId } from "../core/instances/instances.ts";
-import type { InstanceRow, StrayRow, VolumeSize } from "../core/rows.ts";
+import type { InstanceRow } from "../core/rows.ts";
 import { definitionOf, instancesOfService, ownedOf, straysOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
-import { isOnLostAgent, isShared, mountedBy, usersOf } from "../core/volumes/shared-rows.ts";
+import type { SharedVolumeRow, StandaloneRow, VolumeSize } from "../core/volumes/rows.ts";
+import { isOnLostAgent, mountedBy, sharedOfGroup, usersOf } from "../core/volumes/shared-rows.ts";
+import { isShared, sizesOf } from "../core/volumes/standalone.ts";
 import { ownedOfStray } from "../core/volumes/strays.ts";
 import { heldSizesOf } from "../core/volumes/volumes.ts";
-import { parentOf } from "../model/ids.ts";
 import { timeOf } from "./shapes.ts";
 
 export interface OwnedVolume {
@@ -27,8 +28,14 @@ type Common = Omit<Volume, "id" | "name" | "path" | "size_mb">;
 export function volumesOfService(state: State, serviceId: string): readonly OwnedVolume[] {
   return [
     ...instancesOfService(state, serviceId).flatMap((it) => ofInstance(state, it)),
-    ...straysOf(state, serviceId).flatMap((it) => ofStray(state, it)),
+    ...straysOf(state, serviceId).flatMap((it) => ofStandalone(state, it)),
   ].map(({ volume, owned }) => ({ volume: withLastBackup(state, volume), owned }));
+}
+
+export function volumesOfGroup(state: State, groupId: string): readonly OwnedVolume[] {
+  return sharedOfGroup(state, groupId)
+    .flatMap((it) => ofStandalone(state, it))
+    .map(({ volume, owned }) => ({ volume: withLastBackup(state, volume), owned }));
 }
 
 function withLastBackup(state: State, volume: Volume): Volume {
@@ -64,12 +71,13 @@ function ofInstance(state: State, instance: InstanceRow): readonly OwnedVolume[]
 
 const WAITING = "Waiting for free resources on the volume's agent.";
 
-function ofStray(state: State, stray: StrayRow): readonly OwnedVolume[] {
-  const { id, serviceId, agentId, hostname, role, sinceMs, volumes = [], pending } = stray;
-  const isOfSet = state.services.get(serviceId)?.spec.rimrock.set !== undefined;
+function ofStandalone(state: State, stray: StandaloneRow): readonly OwnedVolume[] {
+  const { id, agentId, hostname, role, sinceMs, pending } = stray;
+  const serviceId = isShared(stray) ? stray.groupId : stray.serviceId;
+  const isOfSet = !isShared(stray) && state.services.get(serviceId)?.spec.rimrock.set !== undefined;
   const misfit =
     pending?.misfit && `Cannot create the volume: agent ${hostname} is ${pending.misfit}.`;
-  return shown(volumes, ownedOfStray(state, stray), {
+  return shown(sizesOf(stray), ownedOfStray(state, stray), {
     service: serviceId,
     instance_id: id,
     member: isOfSet && Number.isInteger(memberInId(id)) ? memberInId(id) : undefined,
@@ -84,14 +92,13 @@ function ofStray(state: State, stray: StrayRow): readonly OwnedVolume[] {
   });
 }
 
-function ofShared(state: State, volume: StrayRow): Partial<Common> {
+function ofShared(state: State, volume: SharedVolumeRow): Partial<Common> {
   const users = usersOf(state, volume).map(({ id }) => id);
   const atRest = users.length > 0 ? "idle" : "kept";
   return {
-    service: parentOf(volume.serviceId),
     shared_by: users,
     ...(!volume.pending &&
-      !volume.isReplaced && { state: mountedBy(state, volume).length > 0 ? "in-use" : atRest }),
+      !volume.isDetached && { state: mountedBy(state, volume).length > 0 ? "in-use" : atRest }),
     why: isOnLostAgent(state, volume) ? `Agent ${volume.hostname} is unreachable.` : undefined,
   };
 }

@@ -23,12 +23,11 @@ import { cutText } from "../../../std/cut-text.ts";
 import { mayChange, maySee } from "../../core/rights.ts";
 import { parametersOf, refuse, required } from "../../route.ts";
 import type { Command } from "../core/commands.ts";
-import { holderOf } from "../core/volumes/shared-rows.ts";
 import { absoluteId, isBelow, parentOf } from "../model/ids.ts";
 import { type Asking, accepted, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
 import { instanceNamed } from "./kill.ts";
 import { countsOf } from "./shapes.ts";
-import { type OwnedVolume, volumesOfService } from "./volume-shapes.ts";
+import { type OwnedVolume, volumesOfGroup, volumesOfService } from "./volume-shapes.ts";
 
 const NAMES_SHOWN = 10;
 
@@ -154,7 +153,7 @@ export function deleteVolumes(asking: Asking<"POST /volumes/delete">): Volumes {
 /** Of a group, or of a service with the shared volumes that it mounts. */
 export function volumesBelow(visit: ServicesVisit, id: string): readonly Volume[] {
   const isOwn = (each: string): boolean => each === id || isBelow(each, id);
-  return seenVolumes(visit, (each) => isOwn(each) || each === holderOf(parentOf(id)))
+  return seenVolumes(visit, (each) => isOwn(each) || each === parentOf(id))
     .map(({ volume }) => volume)
     .filter((it) => isOwn(it.service) || it.shared_by?.includes(id));
 }
@@ -166,21 +165,23 @@ function stopCommand({ service, shared_by: users = [] }: Volume): string {
 
 function seenVolumes(
   visit: ServicesVisit,
-  isWanted: (serviceId: string) => boolean,
+  isWanted: (serviceOrGroupId: string) => boolean,
 ): readonly OwnedVolume[] {
   const state = visit.state();
-  const { instancesOfService, straysOfService } = state.index;
-  return [...new Set([...instancesOfService.headings(), ...straysOfService.headings()])]
-    .filter(isWanted)
-    .flatMap((id) => volumesOfService(state, id))
-    .filter(({ owned }) => maySee(visit.caller, owned));
+  const { instancesOfService, straysOfService, sharedOfGroup } = state.index;
+  const services = new Set([...instancesOfService.headings(), ...straysOfService.headings()]);
+  return [
+    ...[...services].filter(isWanted).flatMap((id) => volumesOfService(state, id)),
+    ...[...sharedOfGroup.headings()].filter(isWanted).flatMap((id) => volumesOfGroup(state, id)),
+  ].filter(({ owned }) => maySee(visit.caller, owned));
 }
 
 function volumesOfInstance(visit: ServicesVisit, id: string): readonly Volume[] {
   const state = visit.state();
   const { serviceId = "" } = state.instances.get(id) ?? state.strays.get(id) ?? {};
-  const all = volumesOfService(state, serviceId).map(({ volume }) => volume);
-  return all.filter(({ instance_id }) => instance_id === id);
+  const shared = state.sharedVolumes.get(id);
+  const all = shared ? volumesOfGroup(state, shared.groupId) : volumesOfService(state, serviceId);
+  return all.map(({ volume }) => volume).filter(({ instance_id }) => instance_id === id);
 }
 
 /** A reader that names a service means its attached volume. A writer must leave no doubt. */

@@ -5,7 +5,8 @@ import type { TreeChange } from "../model/tree.ts";
 import type { BackupTaskRow, BackupWork } from "./backups/rows.ts";
 import type { CommandError } from "./errors.ts";
 import type { Remark } from "./notices.ts";
-import type { Deployment, InstanceRow, KeyedReport, StrayRow } from "./rows.ts";
+import type { Deployment, InstanceRow, KeyedReport } from "./rows.ts";
+import type { StandaloneRow } from "./volumes/rows.ts";
 
 export interface ChangeRequest {
   readonly change: TreeChange;
@@ -84,7 +85,7 @@ export interface Accepted {
   readonly killed?: readonly InstanceRow[] | undefined;
   /** The ids of the rows whose volumes were created, attached or paused. */
   readonly volumeKeys?: readonly string[] | undefined;
-  readonly killedStrays?: readonly StrayRow[] | undefined;
+  readonly killedStrays?: readonly StandaloneRow[] | undefined;
 }
 
 export type Reply = Result<Accepted, CommandError>;

@@ -28,6 +28,7 @@ import { budgetsOf, stopPreempted } from "./placing/preemption.ts";
 import { rowsOf } from "./selectors.ts";
 import { loadState, type ServicesKinds } from "./state.ts";
 import { notify, type Turn } from "./turn.ts";
+import { migrateSharedVolumes } from "./volumes/shared-rows.ts";
 
 /** In instances looked at. A service costs about as much as twenty. */
 const WORK_PER_TURN = 20_000;
@@ -47,7 +48,7 @@ export const servicesCore = scheduler<ServicesKinds, Turn>({
     const wanting = new Set([
       ...index.wantingOfRole.headings(),
       ...index.releasesOfRole.headings(),
-      ...index.unseenStraysOfRole.headings(),
+      ...index.unseenVolumesOfRole.headings(),
       ...index.pendingBackupsOfRole.headings(),
     ]);
     const roles = new Set([...index.servicesOfRole.headings(), ...wanting]);
@@ -72,7 +73,10 @@ export const servicesCore = scheduler<ServicesKinds, Turn>({
   }),
   onCommand: executeAudited,
   onTimer: takeTimers,
-  onRestart: (turn) => prolongDrains(turn, "ONCE"),
+  onRestart(turn) {
+    migrateSharedVolumes(turn.state);
+    prolongDrains(turn, "ONCE");
+  },
   onDisconnect: (turn) => notify(turn, [], { type: "DISCONNECTED" }),
   onUpdate: (turn, status) =>
     isAboutAgent(status) ? hearOfAgent(turn, status) : handleUpdate(turn, status),

@@ -34,6 +34,7 @@ import {
 } from "./selectors.ts";
 import { notify, type Turn } from "./turn.ts";
 import { replaceLostVolumes, volumesLeftBy } from "./volumes/shared.ts";
+import { findStandalone } from "./volumes/standalone.ts";
 import { endStray, ownedOfStray } from "./volumes/strays.ts";
 import { attachVolumes, createVolumes } from "./volumes/volume-commands.ts";
 import { detach } from "./volumes/volumes.ts";
@@ -165,7 +166,7 @@ function kill(
   const { state } = turn;
   const ids = [...new Set(instanceIds)];
   const killed = ids.flatMap((id) => state.instances.get(id) ?? []);
-  const strays = ids.flatMap((id) => state.strays.get(id) ?? []);
+  const strays = ids.flatMap((id) => findStandalone(state, id) ?? []);
   const scopes = [
     ...killed.map((instance) => ownedOf(definitionOf(state, instance))),
     ...strays.map((stray) => ownedOfStray(state, stray)),

@@ -14,11 +14,11 @@ import type { RunSpec } from "../../../protocol/services/run-spec.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import type { FailedLaunch } from "../../../sdk/placement/failures.ts";
 import type { Closure } from "../../../sdk/placement/maintenance.ts";
-import type { Needs } from "../../../sdk/placement/needs.ts";
 import type { Site } from "../../../sdk/placement/site.ts";
 import type { Row } from "../../../std/table.ts";
 import type { Author } from "../../core/contract.ts";
 import type { Owned } from "../../core/rights.ts";
+import type { VolumeSize } from "./volumes/rows.ts";
 
 /** When a change was accepted, as `2026-01-31T10:11:12.345Z`. No two changes share a version. */
 export type Version = string;
@@ -424,42 +424,4 @@ export interface ReleaseRow extends Row {
   readonly agentId: string;
   readonly role: string;
   readonly isSent: boolean;
-}
-
-export interface VolumeSize {
-  readonly path: string;
-  readonly sizeMb: number;
-}
-
-/** A task or volumes without an instance: shared, detached on purpose, or found after a restore. */
-export interface StrayRow extends Row {
-  /** A task's id, or for volumes their instance's. */
-  readonly id: string;
-  readonly kind: "TASK" | "VOLUME";
-  readonly serviceId: string;
-  readonly agentId: string;
-  /** `*` for a task of an unknown service. */
-  readonly role: string;
-  readonly sinceMs: number;
-  /** The rest is for volumes. A row without `volumes` gets them from its agent's next offer. */
-  readonly volumes?: readonly VolumeSize[] | undefined;
-  readonly hostname?: string | undefined;
-  /** Of the service that they came from. A later service with its id may have another owner. */
-  readonly owned?: Owned | undefined;
-  /** The number of their instance's launches. */
-  readonly incarnation?: number | undefined;
-  /** A shared volume that is detached: its group does not mount it. */
-  readonly isReplaced?: boolean | undefined;
-  /** Detached rows with the same key are attached together. */
-  readonly batch?: string | undefined;
-  /** A move or restore is filling them. The next attempt destroys them. */
-  readonly isTemporary?: boolean | undefined;
-  /** See `volumes/pause.ts`. `instanceId` is the instance that they will replace. */
-  readonly pause?:
-    | { readonly untilMs: number; readonly instanceId?: string | undefined }
-    | undefined;
-  /** They are yet to be created. `misfit` says why the agent's last offer did not fit. */
-  readonly pending?:
-    | { readonly needs: Needs; readonly author: Author; readonly misfit?: string | undefined }
-    | undefined;
 }

@@ -12,6 +12,7 @@ import { ROOT } from "../model/ids.ts";
 import type { Tree } from "../model/tree.ts";
 import type * as rows from "./rows.ts";
 import type { State } from "./state.ts";
+import type { StrayRow } from "./volumes/rows.ts";
 
 /** The root before the first change. */
 export const EMPTY_ROOT: rows.VersionedGroup = {
@@ -163,7 +164,7 @@ export function pendingTargets(state: State, deploymentId: string): readonly row
   return rowsOf(state.targets, state.index.rolloutsOfDeployment.get(deploymentId));
 }
 
-export function straysOf(state: State, serviceId: string): readonly rows.StrayRow[] {
+export function straysOf(state: State, serviceId: string): readonly StrayRow[] {
   return rowsOf(state.strays, state.index.straysOfService.get(serviceId));
 }
 

@@ -30,6 +30,7 @@ import { OfferLine } from "./placing/offer-line.ts";
 import type { OfferRecord } from "./placing/offer-record.ts";
 import type * as rows from "./rows.ts";
 import { ServiceUsage } from "./usage.ts";
+import type { SharedVolumeRow, StrayRow } from "./volumes/rows.ts";
 
 export const FRAMEWORK_NAME = "marathon";
 export const CONTACT_KEY = "master";
@@ -44,7 +45,9 @@ export interface ServicesKinds {
 }
 
 export interface State
-  extends Readonly<ReturnType<typeof openTables> & ReturnType<typeof openBackups>> {
+  extends Readonly<
+    ReturnType<typeof openTables> & ReturnType<typeof openVolumes> & ReturnType<typeof openBackups>
+  > {
   readonly tables: Tables;
   readonly index: Index;
   readonly cold: Readonly<ReturnType<typeof openCold>>;
@@ -61,6 +64,7 @@ export function loadState(stored: Stored): State {
   const session = new Session(tables, builtInPrincipal(FRAMEWORK_NAME));
   return {
     ...openTables(tables, index, session.ledger),
+    ...openVolumes(tables, index, session.ledger),
     ...openBackups(tables, index, session.ledger),
     tables,
     index,
@@ -91,8 +95,9 @@ function emptyIndex() {
     releasesOfAgent: new SetIndex(),
     releasesOfRole: new SetIndex(),
     straysOfService: new SetIndex(),
-    /** Detached volumes that no offer has shown yet. */
-    unseenStraysOfRole: new SetIndex(),
+    sharedOfGroup: new SetIndex(),
+    /** Shared and detached volumes that no offer has shown yet. */
+    unseenVolumesOfRole: new SetIndex(),
     backupsOfService: new SetIndex(),
     backupTasksOfService: new SetIndex(),
     pendingBackupsOfRole: new SetIndex(),
@@ -171,9 +176,18 @@ function openTables(tables: Tables, index: Index, ledger: TaskLedger) {
       index.releasesOfAgent.follower(({ agentId }) => [agentId]),
       index.releasesOfRole.follower(({ role }) => [role]),
     ]),
-    strays: tables.open<rows.StrayRow>("stray", idOf, [
+  };
+}
+
+function openVolumes(tables: Tables, index: Index, ledger: TaskLedger) {
+  return {
+    sharedVolumes: tables.open<SharedVolumeRow>("shared_volume", idOf, [
+      index.sharedOfGroup.follower(({ groupId }) => [groupId]),
+      index.unseenVolumesOfRole.follower(({ role, pending }) => (pending ? [role] : [])),
+    ]),
+    strays: tables.open<StrayRow>("stray", idOf, [
       index.straysOfService.follower(({ serviceId }) => [serviceId]),
-      index.unseenStraysOfRole.follower(({ kind, role, volumes, pending }) =>
+      index.unseenVolumesOfRole.follower(({ kind, role, volumes, pending }) =>
         kind === "VOLUME" && (pending || !volumes) ? [role] : [],
       ),
       (id, _, after) => after?.kind === "TASK" && ledger.add(id, after.agentId),

@@ -5,14 +5,12 @@ import { isAway } from "../../../../protocol/task-state.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import type { Site } from "../../../../sdk/placement/site.ts";
 import { isSameJson } from "../../../../std/plain-json.ts";
-import { parentOf } from "../../model/ids.ts";
 import { fleetOf } from "../instances/fleet.ts";
 import { isWaiting } from "../instances/instance-facts.ts";
 import { forgetLostAgent, hasVolumes, putInstance } from "../instances/instances.ts";
 import type { AgentRow } from "../rows.ts";
 import { definitionOf, rowsOf } from "../selectors.ts";
 import { announce, type Turn, wakeGroup } from "../turn.ts";
-import { isShared } from "../volumes/shared-rows.ts";
 import { losePeer } from "./peers.ts";
 
 /** No task of a service has such an id. */
@@ -77,8 +75,8 @@ export function loseAgent(turn: Turn, agentId: string): void {
   if (agent === undefined || agent.isLost) return;
   state.agents.put({ ...agent, isLost: true });
   state.index.line.forgetAgent(agentId);
-  for (const stray of state.strays.rows())
-    if (stray.agentId === agentId && isShared(stray)) wakeGroup(turn, parentOf(stray.serviceId));
+  for (const volume of state.sharedVolumes.values())
+    if (volume.agentId === agentId) wakeGroup(turn, volume.groupId);
   for (const instance of rowsOf(state.instances, state.index.instancesOfAgent.get(agentId))) {
     const { launch, lostSinceMs = nowMs, member, goal } = instance;
     if (launch === undefined) putInstance(turn, { ...instance, lostSinceMs, isDrained: undefined });

@@ -2,8 +2,9 @@
 
 import { type RunSpec, sharedVolumesOf } from "../../../../protocol/services/run-spec.ts";
 import { isInProject } from "../../model/project.ts";
-import type { Definition, StrayRow } from "../rows.ts";
+import type { Definition } from "../rows.ts";
 import type { State } from "../state.ts";
+import type { SharedVolumeRow } from "../volumes/rows.ts";
 import { mounts, projectVolumes, siblingsOf } from "../volumes/shared-rows.ts";
 import { spreads } from "./reach.ts";
 
@@ -26,7 +27,7 @@ export function tiedServices(state: State, spec: RunSpec): readonly Definition[]
 }
 
 /** Those that tie the service to an agent, its own first. */
-export function usedVolumes(state: State, spec: RunSpec): readonly StrayRow[] {
+export function usedVolumes(state: State, spec: RunSpec): readonly SharedVolumeRow[] {
   if (!isInProject(spec)) return [];
   const [all, tied] = [projectVolumes(state, spec), tiedServices(state, spec)];
   const used = all.filter((volume) => tied.some((it) => mounts(state, it.spec, volume)));

@@ -5,6 +5,7 @@
 
 import type { Author } from "../../../core/contract.ts";
 import type { Turn } from "../turn.ts";
+import { findStandalone } from "./standalone.ts";
 
 const KEPT_MS = 90 * 86_400_000;
 const PRUNED_PER_RECORD = 4;
@@ -27,11 +28,11 @@ function keep({ state, nowMs }: Turn, id: string): void {
 }
 
 function prune(turn: Turn): void {
-  const { cold, instances, releases, strays } = turn.state;
+  const { cold, instances, releases } = turn.state;
   for (const [key, { id, untilMs }] of cold.expiries.entries({ limit: PRUNED_PER_RECORD })) {
     if (turn.nowMs < untilMs) return;
     cold.expiries.delete(key);
-    if (instances.has(id) || releases.has(id) || strays.has(id)) keep(turn, id);
+    if (instances.has(id) || releases.has(id) || findStandalone(turn.state, id)) keep(turn, id);
     else for (const table of [cold.abandoned, cold.wiped]) table.delete(id);
   }
 }

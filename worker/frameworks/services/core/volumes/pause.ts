@@ -8,18 +8,18 @@ import { parentOf } from "../../model/ids.ts";
 import type { InstanceRow } from "../rows.ts";
 import { definitionOf, straysOf } from "../selectors.ts";
 import type { State } from "../state.ts";
-import { holderOf, nameOf } from "./shared-rows.ts";
+import { sharedOfGroup } from "./shared-rows.ts";
 
 export const PAUSE_MS = 60_000;
 
 export function pausedUntilMs(state: State, instance: InstanceRow): number {
-  if (state.strays.size === 0) return 0;
+  if (state.strays.size + state.sharedVolumes.size === 0) return 0;
   const { id, serviceId, reservation } = instance;
   const { spec } = definitionOf(state, instance);
   const own = reservation ? straysOf(state, serviceId) : [];
   const shared = sharedVolumesOf(spec).flatMap(({ name }) =>
-    straysOf(state, holderOf(parentOf(serviceId))).filter(
-      (it) => it.role === spec.role && nameOf(it) === name,
+    sharedOfGroup(state, parentOf(serviceId)).filter(
+      (it) => it.role === spec.role && it.name === name,
     ),
   );
   const rows = [...own.filter(({ pause }) => pause?.instanceId === id), ...shared];

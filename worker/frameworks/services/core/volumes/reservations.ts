@@ -9,14 +9,17 @@ import type { Holding, OfferPool } from "../../../../sdk/placement/offer-pool.ts
 import { persistenceId } from "../../../../sdk/placement/reservations.ts";
 import { isSameJson } from "../../../../std/plain-json.ts";
 import type { Author } from "../../../core/contract.ts";
-import { parentOf, parseTaskId, ROOT } from "../../model/ids.ts";
+import { parseTaskId, ROOT } from "../../model/ids.ts";
 import type { Fleet } from "../instances/fleet.ts";
 import { isWaiting } from "../instances/instance-facts.ts";
 import { createInstance, memberInId, putInstance, removeInstance } from "../instances/instances.ts";
-import type { InstanceRow, InstanceSite, Reservation, VolumeSize } from "../rows.ts";
+import type { InstanceRow, InstanceSite, Reservation } from "../rows.ts";
 import { definitionOf, instancesOfService, rowsOf, straysOf } from "../selectors.ts";
 import { type Turn, wakeGroup } from "../turn.ts";
-import { hasStoppingUsers, isShared } from "./shared-rows.ts";
+import { attachedRivalsOf } from "./replacing.ts";
+import type { StrayRow, VolumeSize } from "./rows.ts";
+import { groupInKey, hasStoppingUsers } from "./shared-rows.ts";
+import { findStandalone, putStandalone, sizesOf } from "./standalone.ts";
 import { endStray, noteStray } from "./strays.ts";
 
 type Found = Omit<Holding, "site"> & { readonly site: Omit<InstanceSite, "hostPorts"> };
@@ -92,12 +95,13 @@ function reviewOrphan(turn: Turn, pool: OfferPool<Author>, holding: Holding): vo
   const { agentId, hostname } = site;
   const serviceId = parseTaskId(id)?.specId ?? ROOT;
   const wiper = state.cold.wiped.get(id);
-  const known = state.strays.get(id);
+  const known = findStandalone(state, id);
+  const groupId = groupInKey(id);
   // The volumes of a known row may be in another offer, or yet to be created.
-  if (holding.volumeIds.length < (known?.volumes?.length ?? 0)) return;
+  if (known && holding.volumeIds.length < sizesOf(known).length) return;
   if (wiper !== undefined || holding.volumeIds.length === 0) {
     // The master does not know that the tasks of a deleted service still have it mounted.
-    if (isShared({ serviceId }) && hasStoppingUsers(state, serviceId, agentId)) return;
+    if (groupId && hasStoppingUsers(state, groupId, agentId)) return;
     const release = state.releases.get(id);
     const isSent = pool.release(holding, wiper ?? {});
     if (release !== undefined && isSent) state.releases.put({ ...release, agentId, isSent });
@@ -105,11 +109,29 @@ function reviewOrphan(turn: Turn, pool: OfferPool<Author>, holding: Holding): vo
   }
   if (adopt(turn, serviceId, holding)) return;
   const volumes = sizesIn(pool, holding);
-  const seen = { agentId, hostname, volumes, pending: undefined };
+  const seen = { agentId, hostname, pending: undefined, ...(!groupId && { volumes }) };
   if (isSameJson(known, { ...known, ...seen })) return;
-  if (isShared({ serviceId })) wakeGroup(turn, parentOf(serviceId));
-  if (known === undefined) noteStray(turn, { id, kind: "VOLUME", serviceId, role, ...seen });
-  else state.strays.put({ ...known, ...seen });
+  if (groupId) wakeGroup(turn, groupId);
+  if (known) putStandalone(state, { ...known, ...seen });
+  else noteVolumes(turn, { id, role, agentId, hostname, volumes });
+}
+
+/** Adds the row of unknown volumes. A shared one is attached, unless its group has another copy. */
+export function noteVolumes(
+  turn: Turn,
+  found: Pick<StrayRow, "id" | "role" | "agentId" | "hostname" | "volumes" | "owned">,
+): void {
+  const { state, nowMs: sinceMs } = turn;
+  const { volumes: [first] = [], ...fields } = found;
+  const groupId = groupInKey(found.id);
+  if (groupId === undefined || first === undefined) {
+    noteStray(turn, { ...found, kind: "VOLUME", serviceId: parseTaskId(found.id)?.specId ?? ROOT });
+    return;
+  }
+  const { path: name, sizeMb } = first;
+  const seq = state.tables.newSeq();
+  const row = { ...fields, kind: "SHARED", seq, sinceMs, groupId, name, sizeMb } as const;
+  state.sharedVolumes.put({ ...row, isDetached: attachedRivalsOf(state, row).length > 0 });
 }
 
 /** A stray task gives way, so that a waiting instance can start on its volumes. */

@@ -1,38 +1,52 @@
-/**
- * Finds shared volumes. Each is a persistent volume without an instance, so it has a stray row. Its
- * key names its group, so offers bring the row back after a restore from an older backup.
- */
+/** Finds shared volumes, and the services and instances that use them. */
 
 import { type RunSpec, sharedVolumesOf } from "../../../../protocol/services/run-spec.ts";
-import { absoluteId, parentOf } from "../../model/ids.ts";
-import type { InstanceRow, ServiceRow, StrayRow } from "../rows.ts";
-import { definitionOf, rowsOf, straysOf } from "../selectors.ts";
+import { defined } from "../../../../std/assert.ts";
+import { absoluteId, parentOf, parseTaskId } from "../../model/ids.ts";
+import type { InstanceRow, ServiceRow } from "../rows.ts";
+import { definitionOf, rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
+import type { SharedVolumeRow, StrayRow } from "./rows.ts";
 
 export const DEFAULT_SIZE_MB = 256;
 /** No service has capitals in its id. */
-const HOLDER = "SHARED";
+const KEY_MARK = "SHARED";
 
-/** What the rows of a group's volumes have as their `serviceId`. */
-export function holderOf(groupId: string): string {
-  return absoluteId(HOLDER, groupId);
+/** A volume's key names its group, so offers bring the row back after an import. */
+export function keyPathOf(groupId: string): string {
+  return absoluteId(KEY_MARK, groupId);
 }
 
-export function isShared({ serviceId }: Pick<StrayRow, "serviceId">): boolean {
-  return serviceId.endsWith(`/${HOLDER}`);
+/** Undefined unless it is the key of a shared volume. */
+export function groupInKey(key: string): string | undefined {
+  const path = parseTaskId(key)?.specId;
+  return path?.endsWith(`/${KEY_MARK}`) ? parentOf(path) : undefined;
 }
 
-export function nameOf({ volumes }: StrayRow): string | undefined {
-  return volumes?.[0]?.path;
+/** Format 12 stored shared volumes among the strays. */
+export function migrateSharedVolumes(state: State): void {
+  const rows: readonly (StrayRow & { isReplaced?: boolean })[] = state.strays.rows();
+  for (const { serviceId: _, volumes: [volume] = [], isReplaced: isDetached, ...row } of rows) {
+    const groupId = groupInKey(row.id);
+    if (groupId === undefined) continue;
+    const { path: name, sizeMb } = defined(volume, "a shared volume has a name");
+    state.strays.delete(row.id);
+    state.sharedVolumes.put({ ...row, kind: "SHARED", groupId, name, sizeMb, isDetached });
+  }
+}
+
+/** In all roles, with the detached ones. */
+export function sharedOfGroup(state: State, groupId: string): readonly SharedVolumeRow[] {
+  return rowsOf(state.sharedVolumes, state.index.sharedOfGroup.get(groupId));
 }
 
 /** Those of the service's group and role, oldest first. */
-export function projectVolumes(state: State, { id, role }: RunSpec): readonly StrayRow[] {
-  return straysOf(state, holderOf(parentOf(id))).filter((it) => it.role === role && !it.isReplaced);
+export function projectVolumes(state: State, { id, role }: RunSpec): readonly SharedVolumeRow[] {
+  return sharedOfGroup(state, parentOf(id)).filter((it) => it.role === role && !it.isDetached);
 }
 
-export function findShared(state: State, spec: RunSpec, name: string): StrayRow | undefined {
-  return projectVolumes(state, spec).find((it) => nameOf(it) === name);
+export function findShared(state: State, spec: RunSpec, name: string): SharedVolumeRow | undefined {
+  return projectVolumes(state, spec).find((it) => it.name === name);
 }
 
 /** The services of the same group and role. */
@@ -41,30 +55,29 @@ export function siblingsOf(state: State, { id, role }: Pick<RunSpec, "id" | "rol
   return all.filter(({ spec }) => spec.role === role);
 }
 
-export function mounts(state: State, spec: RunSpec, volume: StrayRow): boolean {
+export function mounts(state: State, spec: RunSpec, volume: SharedVolumeRow): boolean {
   return sharedVolumesOf(spec).some(({ name }) => findShared(state, spec, name)?.id === volume.id);
 }
 
 /** The services whose newest definitions name it. */
-export function usersOf(state: State, volume: StrayRow): readonly ServiceRow[] {
-  const siblings = siblingsOf(state, { id: volume.serviceId, role: volume.role });
-  return siblings.filter(({ spec }) => mounts(state, spec, volume));
+export function usersOf(state: State, volume: SharedVolumeRow): readonly ServiceRow[] {
+  const services = rowsOf(state.services, state.index.servicesOfGroup.get(volume.groupId));
+  return services.filter(({ spec }) => mounts(state, spec, volume));
 }
 
 /** The instances that have it mounted, unless its agent is lost. */
-export function mountedBy(state: State, volume: StrayRow): readonly InstanceRow[] {
+export function mountedBy(state: State, volume: SharedVolumeRow): readonly InstanceRow[] {
   return rowsOf(state.instances, state.index.instancesOfAgent.get(volume.agentId)).filter(
     (it) => it.launch && !it.lostSinceMs && mounts(state, definitionOf(state, it).spec, volume),
   );
 }
 
-export function isOnLostAgent({ agents }: State, { agentId }: StrayRow): boolean {
+export function isOnLostAgent({ agents }: State, { agentId }: SharedVolumeRow): boolean {
   return !agents.has(agentId) || agents.get(agentId)?.isLost === true;
 }
 
-export function hasStoppingUsers(state: State, holder: string, agentId: string): boolean {
+export function hasStoppingUsers(state: State, groupId: string, agentId: string): boolean {
   return rowsOf(state.instances, state.index.instancesOfAgent.get(agentId)).some(
-    (it) =>
-      !state.services.has(it.serviceId) && it.launch && parentOf(it.serviceId) === parentOf(holder),
+    (it) => !state.services.has(it.serviceId) && it.launch && parentOf(it.serviceId) === groupId,
   );
 }

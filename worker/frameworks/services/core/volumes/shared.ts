@@ -15,18 +15,19 @@ import { parentOf } from "../../model/ids.ts";
 import type { TreeChange } from "../../model/tree.ts";
 import { newInstanceId } from "../instances/instances.ts";
 import { usedVolumes } from "../placing/ties.ts";
-import type { Definition, InstanceRow, InstanceSite, StrayRow } from "../rows.ts";
-import { definitionOf, instancesOfService, ownedOf, straysOf } from "../selectors.ts";
+import type { Definition, InstanceRow, InstanceSite } from "../rows.ts";
+import { definitionOf, instancesOfService, ownedOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { type Turn, wakeGroup } from "../turn.ts";
+import type { SharedVolumeRow } from "./rows.ts";
 import {
   DEFAULT_SIZE_MB,
   findShared,
-  holderOf,
   isOnLostAgent,
+  keyPathOf,
   mountedBy,
   mounts,
-  nameOf,
+  sharedOfGroup,
   siblingsOf,
   usersOf,
 } from "./shared-rows.ts";
@@ -45,7 +46,7 @@ export function provideVolumes(
     const known = findShared(state, spec, name);
     if (known && !known.pending) return known;
     const sizeMb = sharedSizeOf(state, spec, name);
-    if (known?.agentId === agentId && known.volumes?.[0]?.sizeMb === sizeMb) return known;
+    if (known?.agentId === agentId && known.sizeMb === sizeMb) return known;
     // No task has used a pending volume, so it holds no data.
     if (known) endStray(turn, known, author);
     return requestShared(turn, definition, { agentId, hostname, name, sizeMb });
@@ -64,20 +65,19 @@ export function requestShared(
   turn: Turn,
   definition: Definition,
   asked: Omit<InstanceSite, "hostPorts"> & { name: string; sizeMb: number; needs?: Partial<Needs> },
-): StrayRow {
+): SharedVolumeRow {
   const { state, nowMs: sinceMs } = turn;
   const { agentId, hostname, name, sizeMb, needs } = asked;
   const { id, role } = definition.spec;
-  const serviceId = holderOf(parentOf(id));
+  const groupId = parentOf(id);
   const volumes = [{ containerPath: name, type: "root", sizeMb }] as const;
   state.session.revive(role);
-  return state.strays.put({
-    ...{ serviceId, agentId, hostname, role, sinceMs },
+  return state.sharedVolumes.put({
+    ...{ groupId, name, sizeMb, agentId, hostname, role, sinceMs },
     seq: state.tables.newSeq(),
-    id: newInstanceId(turn, serviceId, undefined),
-    kind: "VOLUME",
+    id: newInstanceId(turn, keyPathOf(groupId), undefined),
+    kind: "SHARED",
     owned: ownedOf(definition),
-    volumes: [{ path: name, sizeMb }],
     pending: { needs: { ...needs, role, parts: [], volumes }, author: definition.author },
   });
 }
@@ -114,10 +114,10 @@ export function sharingRefusal(state: State, caller: Identity, spec: RunSpec): s
 export function volumesLeftBy(
   state: State,
   { removedSpecs, removedGroups }: TreeChange,
-): StrayRow[] {
+): SharedVolumeRow[] {
   const groups = new Set([...removedGroups, ...removedSpecs.map(parentOf)]);
   return [...groups].flatMap((group) =>
-    straysOf(state, holderOf(group)).filter((volume) => {
+    sharedOfGroup(state, group).filter((volume) => {
       const running = mountedBy(state, volume).map(({ serviceId }) => serviceId);
       const users = [...usersOf(state, volume).map(({ id }) => id), ...running];
       const isLeft = users.length > 0 && users.every((id) => removedSpecs.includes(id));
@@ -126,7 +126,11 @@ export function volumesLeftBy(
   );
 }
 
-export function lostVolumes(state: State, caller: Identity, instance: InstanceRow): StrayRow[] {
+export function lostVolumes(
+  state: State,
+  caller: Identity,
+  instance: InstanceRow,
+): SharedVolumeRow[] {
   return usedVolumes(state, definitionOf(state, instance).spec).filter(
     (it) => isOnLostAgent(state, it) && mayChange(caller, ownedOfStray(state, it)),
   );
@@ -138,8 +142,8 @@ export function replaceLostVolumes(turn: Turn, caller: Identity, instance: Insta
   for (const volume of lostVolumes(state, caller, instance)) {
     for (const { id } of usersOf(state, volume).filter((it) => mayChange(caller, ownedOf(it))))
       for (const it of instancesOfService(state, id)) if (it.lostSinceMs) detach(turn, it);
-    state.strays.put({ ...volume, isReplaced: true, batch: instance.id });
-    wakeGroup(turn, parentOf(volume.serviceId));
+    state.sharedVolumes.put({ ...volume, isDetached: true, batch: instance.id });
+    wakeGroup(turn, volume.groupId);
   }
 }
 
@@ -151,7 +155,7 @@ export function whyNoVolumes(
   const volumes = usedVolumes(state, spec);
   for (const volume of volumes.filter((it, at) => at === 0 || mounts(state, spec, it))) {
     const { hostname, pending, agentId } = volume;
-    const subject = `The shared volume '${nameOf(volume)}' of ${parentOf(spec.id)}`;
+    const subject = `The shared volume '${volume.name}' of ${parentOf(spec.id)}`;
     if (pending?.misfit)
       return `${subject} cannot be created: agent ${hostname} is ${pending.misfit}.`;
     if (pending) continue;

@@ -9,14 +9,15 @@ import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import { ANY_ROLE } from "../../../../resources/roles.ts";
 import type { Author } from "../../../core/contract.ts";
 import type { Owned } from "../../../core/rights.ts";
-import { parentOf, parseTaskId, ROOT } from "../../model/ids.ts";
+import { parseTaskId, ROOT } from "../../model/ids.ts";
 import { askForRelease } from "../instances/instances.ts";
-import type { InstanceRow, StrayRow } from "../rows.ts";
+import type { InstanceRow } from "../rows.ts";
 import { ownedOf, straysOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { notify, type Turn, wakeGroup } from "../turn.ts";
 import { recordAbandoned, recordWiped } from "./given-up.ts";
-import { isShared } from "./shared-rows.ts";
+import type { SharedVolumeRow, StandaloneRow, StrayRow } from "./rows.ts";
+import { deleteStandalone, groupOf, isShared } from "./standalone.ts";
 
 export function unknownTask(turn: Turn, status: mesos.TaskStatus): void {
   const { state } = turn;
@@ -60,7 +61,6 @@ export function noteStray(turn: Turn, stray: Omit<StrayRow, "seq" | "sinceMs">):
   const { state } = turn;
   if (state.strays.has(stray.id)) return;
   state.strays.put({ ...stray, seq: state.tables.newSeq(), sinceMs: turn.nowMs });
-  if (isShared(stray)) return;
   const message =
     stray.kind === "TASK"
       ? `Found the orphaned task ${stray.id}, which belongs to no known instance. The task is left running. See: rimrock service orphans`
@@ -71,10 +71,10 @@ export function noteStray(turn: Turn, stray: Omit<StrayRow, "seq" | "sinceMs">):
 
 export function ownedOfStray(
   state: State,
-  stray: Pick<StrayRow, "serviceId" | "role" | "owned">,
+  stray: Pick<StrayRow, "serviceId" | "role" | "owned"> | SharedVolumeRow,
 ): Owned {
   if (stray.owned !== undefined) return stray.owned;
-  const service = state.services.get(stray.serviceId);
+  const service = "serviceId" in stray ? state.services.get(stray.serviceId) : undefined;
   return service?.spec.role === stray.role ? ownedOf(service) : { role: stray.role };
 }
 
@@ -85,7 +85,7 @@ export function killStrayTasks(turn: Turn, serviceId: string): void {
 }
 
 /** Kills the task, or destroys the volumes. */
-export function endStray(turn: Turn, stray: StrayRow, author: Author): void {
+export function endStray(turn: Turn, stray: StandaloneRow, author: Author): void {
   const { state } = turn;
   const { id, kind, agentId, role, pending } = stray;
   if (kind === "TASK") {
@@ -94,7 +94,7 @@ export function endStray(turn: Turn, stray: StrayRow, author: Author): void {
     return;
   }
   recordWiped(turn, id, author);
-  state.strays.delete(id);
+  deleteStandalone(state, stray);
   askForRelease(turn, { id, agentId, role, isSent: pending !== undefined });
-  if (isShared(stray) || stray.pause) wakeGroup(turn, parentOf(stray.serviceId));
+  if (isShared(stray) || stray.pause) wakeGroup(turn, groupOf(stray));
 }

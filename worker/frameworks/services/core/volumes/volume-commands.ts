@@ -18,7 +18,7 @@ import type { Command, Reply } from "../commands.ts";
 import type { CommandError } from "../errors.ts";
 import { memberInId, stopInstance } from "../instances/instances.ts";
 import { obstacleOf } from "../placing/reach.ts";
-import type { InstanceRow, ServiceRow, StrayRow, VolumeSize } from "../rows.ts";
+import type { InstanceRow, ServiceRow } from "../rows.ts";
 import {
   definitionOf,
   findService,
@@ -31,6 +31,7 @@ import type { State } from "../state.ts";
 import { type Turn, wakeGroup } from "../turn.ts";
 import { PAUSE_MS } from "./pause.ts";
 import {
+  attachedRivalsOf,
   batchOf,
   detachShared,
   forgetFailures,
@@ -40,7 +41,9 @@ import {
   sharedToReplace,
   writersOf,
 } from "./replacing.ts";
-import { holderOf, isShared, siblingsOf, usersOf } from "./shared-rows.ts";
+import type { SharedVolumeRow, StrayRow, VolumeSize } from "./rows.ts";
+import { sharedOfGroup, siblingsOf, usersOf } from "./shared-rows.ts";
+import { findStandalone, groupOf, isShared, putStandalone } from "./standalone.ts";
 import { endStray, ownedOfStray } from "./strays.ts";
 import { attach, instancesWithData, requestVolumes, volumeSizesOf } from "./volumes.ts";
 
@@ -95,10 +98,10 @@ export function createVolumes(turn: Turn, caller: Caller, command: Of<"CREATE_VO
     return conflict(
       `Service '${id}' is a set of ${members}. Specify the volume's member with --member N, counting from 0.`,
     );
-  const shared = isResident(spec) ? [] : straysOf(state, holderOf(parentOf(id)));
+  const shared = isResident(spec) ? [] : sharedOfGroup(state, parentOf(id));
   const waiting = [
     ...straysOf(state, id),
-    ...shared.filter((it) => it.isReplaced && it.role === spec.role),
+    ...shared.filter((it) => it.isDetached && it.role === spec.role),
   ].find((it) => it.pending && !it.isTemporary);
   if (waiting !== undefined)
     return conflict(
@@ -113,7 +116,7 @@ export function createVolumes(turn: Turn, caller: Caller, command: Of<"CREATE_VO
     const leftovers = rivalsOf(state, row).filter((it) => isTemporary && it.isTemporary);
     for (const it of leftovers.flatMap((each) => batchOf(state, each)))
       if (mayChange(caller, ownedOfStray(state, it))) endStray(turn, it, request.author);
-    state.strays.put({ ...row, batch: rows[1]?.id, isTemporary });
+    putStandalone(state, { ...row, batch: rows[1]?.id, isTemporary });
   }
   return ok({ volumeKeys: rows.map((it) => it.id) });
 }
@@ -142,7 +145,7 @@ function moveRefusal(
   return isResident(spec) ? lockRefusal(state, id) : undefined;
 }
 
-function mayReplace(state: State, caller: Caller, volumes: readonly StrayRow[]): boolean {
+function mayReplace(state: State, caller: Caller, volumes: readonly SharedVolumeRow[]): boolean {
   return volumes
     .flatMap((it) => [ownedOfStray(state, it), ...usersOf(state, it).map(ownedOf)])
     .every((owned) => mayChange(caller, owned));
@@ -150,16 +153,16 @@ function mayReplace(state: State, caller: Caller, volumes: readonly StrayRow[]):
 
 export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VOLUMES">): Reply {
   const { state, nowMs } = turn;
-  const named = state.strays.get(command.key);
+  const named = findStandalone(state, command.key);
   const rows = named ? batchOf(state, named) : [];
   const shared = rows.filter(isShared);
-  const old = shared.flatMap((it) => rivalsOf(state, it)).filter((it) => !it.isReplaced);
-  if (named?.kind !== "VOLUME" || (isShared(named) && !named.isReplaced && old.length === 0))
+  const old = shared.flatMap((it) => attachedRivalsOf(state, it));
+  if (!named || named.kind === "TASK" || (isShared(named) && !named.isDetached && old.length === 0))
     return conflict(
       "The volume is already attached to an instance. Only detached volumes can be attached.",
     );
   if (!mayReplace(state, caller, [...shared, ...old])) return NOT_ALL_USERS;
-  const stray = rows.find((it) => !isShared(it));
+  const stray = rows.find((it) => it.kind !== "SHARED");
   const own = stray && findReplaced(state, caller, stray, command);
   if (own && !own.ok) return own;
   if (rows.some(({ pending }) => pending))
@@ -180,9 +183,9 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
     const deploying = killed.map((it) => lockRefusal(state, it.serviceId)).find(Boolean);
     if (deploying) return deploying;
     const pause = { untilMs: nowMs + PAUSE_MS, instanceId: replaced[0]?.id };
-    for (const row of rows) state.strays.put({ ...row, pause });
+    for (const row of rows) putStandalone(state, { ...row, pause });
     for (const it of killed) stopInstance(turn, it);
-    wakeGroup(turn, parentOf(named.serviceId));
+    wakeGroup(turn, groupOf(named));
     return ok({ volumeKeys: oldKeys, killed });
   }
   const [writer] = running;
@@ -195,10 +198,11 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
     forgetFailures(turn, stray.serviceId);
   }
   for (const volume of old) detachShared(turn, volume, authorOf(caller));
-  for (const { isReplaced, batch, isTemporary, pause, ...row } of shared) state.strays.put(row);
-  for (const row of oldKeys.flatMap((id) => state.strays.get(id) ?? []))
-    state.strays.put({ ...row, batch: oldKeys[1] });
-  wakeGroup(turn, parentOf(named.serviceId));
+  for (const { isDetached, batch, isTemporary, pause, ...row } of shared)
+    state.sharedVolumes.put(row);
+  for (const row of oldKeys.flatMap((id) => findStandalone(state, id) ?? []))
+    putStandalone(state, { ...row, batch: oldKeys[1] });
+  wakeGroup(turn, groupOf(named));
   return ok({ volumeKeys: rows.map(({ id }) => id) });
 }
 

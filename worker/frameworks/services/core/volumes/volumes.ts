@@ -28,11 +28,13 @@ import {
   putInstance,
   removeInstance,
 } from "../instances/instances.ts";
-import type { Definition, InstanceRow, StrayRow, VolumeSize } from "../rows.ts";
-import { definitionAt, definitionOf, instancesOfService, ownedOf, rowsOf } from "../selectors.ts";
+import type { Definition, InstanceRow } from "../rows.ts";
+import { definitionAt, definitionOf, instancesOfService, ownedOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import { recordAbandoned } from "./given-up.ts";
+import type { StrayRow, VolumeSize } from "./rows.ts";
+import { findStandalone, putStandalone } from "./standalone.ts";
 import { noteStray } from "./strays.ts";
 
 export function volumeSizesOf(spec: RunSpec): readonly VolumeSize[] {
@@ -138,13 +140,14 @@ export function requestVolumes(
 }
 
 export function createRequestedVolumes({ state }: Turn, pool: OfferPool<Author>): void {
-  const ids = pool.roles().flatMap((role) => [...state.index.unseenStraysOfRole.get(role)]);
-  for (const stray of rowsOf(state.strays, ids)) {
+  const ids = pool.roles().flatMap((role) => [...state.index.unseenVolumesOfRole.get(role)]);
+  const rows = ids.flatMap((id) => findStandalone(state, id) ?? []);
+  for (const stray of rows.sort((a, b) => a.seq - b.seq)) {
     const { id: key, agentId, pending } = stray;
     if (pending === undefined) continue;
     const record = ({ misfit }: Verdict): void => {
       if (misfit?.phrase !== pending.misfit)
-        state.strays.put({ ...stray, pending: { ...pending, misfit: misfit?.phrase } });
+        putStandalone(state, { ...stray, pending: { ...pending, misfit: misfit?.phrase } });
     };
     const placement = pool
       .placer({ needs: pending.needs, spread: new Spread(), instances: 1, rejections: { record } })
