@@ -20,7 +20,14 @@ export interface SeriesRow extends Series, Row {
   readonly replacedMs?: number | undefined;
   /** Of the last backup. */
   readonly repository?: string | undefined;
-  readonly last?: { readonly atMs: number; readonly volumeIds: readonly string[] } | undefined;
+  /** The newest good backup. */
+  readonly last?:
+    | {
+        readonly id?: string | undefined;
+        readonly atMs: number;
+        readonly volumeIds: readonly string[];
+      }
+    | undefined;
   readonly failure?: { readonly atMs: number; readonly why: string } | undefined;
   readonly isOverdue?: boolean | undefined;
 }

@@ -180,7 +180,12 @@ function endTask(turn: Turn, task: BackupTaskRow, { backups, problem: why }: Bac
   const [made] = backups;
   state.backups.put({
     ...series,
-    ...(made && { sinceMs: atMs, repository, last: { atMs, volumeIds }, isOverdue: undefined }),
+    ...(made && {
+      sinceMs: atMs,
+      repository,
+      last: { id: made.id, atMs, volumeIds },
+      isOverdue: undefined,
+    }),
     failure: why ? { atMs, why } : undefined,
   });
   if (!why) announce(turn, service, "service.backed_up", `Saved backup ${made?.id} of ${name}.`);
