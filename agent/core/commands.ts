@@ -37,6 +37,7 @@ import {
   takeUpdate,
   type UpdateSubject,
 } from "./updates.ts";
+import { syncVolumeRecords } from "./volume-records.ts";
 
 type Handler = (state: AgentState, context: StepContext, command: link.Command) => void;
 
@@ -176,7 +177,7 @@ function isOfExecutor(row: ContainerOwner, ids: link.CommandShutdownExecutor): b
 /** Best effort, as in Mesos: the message is dropped unless the executor has an open stream. */
 function messageToExecutor(state: AgentState, context: StepContext, command: link.Command): void {
   const message = command.framework_message;
-  if (message === undefined) return;
+  if (message === undefined || syncVolumeRecords(state, context, message)) return;
   const id = customExecutors(state).find((row) => isOfExecutor(row, message))?.containerId;
   if (
     id === undefined &&

@@ -250,7 +250,7 @@ export function awaitReturn(state: AgentState, context: StepContext, row: Custom
 /** Queues a message to the executor's framework. Best effort, as in Mesos. */
 export function queueExecutorMessage(
   state: AgentState,
-  { frameworkId, executorId }: CustomExecutorRow,
+  { frameworkId, executorId }: { readonly frameworkId: string; readonly executorId: string },
   data: Uint8Array,
 ): void {
   const ids = { framework_id: { value: frameworkId }, executor_id: { value: executorId } };

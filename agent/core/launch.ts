@@ -35,6 +35,7 @@ import {
 import { cancelledStatus, droppedStatus, launchFailedStatus, type StatusReason } from "./status.ts";
 import { decodeStored } from "./stored.ts";
 import { addUpdate, type UpdateSubject } from "./updates.ts";
+import { admitToVolumes } from "./volume-records.ts";
 import { volumesOf } from "./volumes.ts";
 
 export function runTask(state: AgentState, context: StepContext, command: link.Command): void {
@@ -99,7 +100,8 @@ function launch(
     return { task, run, obstacle };
   });
   const [dropped] = launches.flatMap(
-    ({ task, run }) => whyDropped(state, run, task, executor) ?? [],
+    ({ task, run }) =>
+      admitToVolumes(state, run, task) ?? whyDropped(state, run, task, executor) ?? [],
   );
   if (dropped !== undefined) {
     for (const { run } of launches)

@@ -32,7 +32,8 @@ export function applyOperation(
   if (apply_operation === undefined) return;
   const { info, resources = [] } = apply_operation;
   const total = resources.map((resource) => encodeJson("mesos.v1.Resource", resource));
-  state.resources.put({ seq: state.resources.get("total")?.seq ?? newSeq(state), total });
+  const before = state.resources.get("total");
+  state.resources.put({ ...before, seq: before?.seq ?? newSeq(state), total });
   const destroyed = volumesByKey(info.destroy?.volumes);
   const created = volumesByKey(info.create?.volumes);
   for (const [key, volume] of new Map([...destroyed, ...created])) {
@@ -97,7 +98,7 @@ export function totalResources(state: AgentState): readonly mesos.Resource[] | u
   return renderResources(add(rest, normalize(promised)), { refinedReservations: true });
 }
 
-function checkpointedResources(state: AgentState): readonly mesos.Resource[] {
+export function checkpointedResources(state: AgentState): readonly mesos.Resource[] {
   const total = state.resources.get("total")?.total ?? [];
   return total.map((text) => decodeStored("mesos.v1.Resource", text));
 }

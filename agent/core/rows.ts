@@ -13,6 +13,7 @@ import type {
   GaugeResults,
   RestartPolicy,
 } from "../../worker/protocol/rimrock/checks.ts";
+import type { VolumeRecord } from "../../worker/protocol/rimrock/sharing.ts";
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { Change, Row } from "../../worker/std/table.ts";
@@ -249,6 +250,8 @@ export interface ExecutorRow extends Row, SandboxIds, Launchable {
 interface ResourcesRow extends Row {
   /** The agent's whole total after the last operation: Resources as wire JSON. */
   readonly total: readonly string[];
+  /** See `volume-records.ts`. */
+  readonly volumeRecords?: readonly VolumeRecord[] | undefined;
 }
 
 /** Names a persistent volume on its agent. */

@@ -561,8 +561,12 @@ export const messageRows: Readonly<Record<string, readonly FieldRow[]>> = {
   "rimrock.sharing.Budget": [["key",1,"string","required","",false], ["keep",2,"uint32","required","",false]],
   "rimrock.sharing.OfferTerms": [["claim_id",1,"string","optional","",false], ["claim_offers",2,"uint32","optional","",false], ["until_seconds",3,"double","optional","",false], ["guarantee_lent",9,"bool","optional","",false], ["returned_seconds",10,"double","optional","",false]],
   "rimrock.sharing.BackupTerms": [["action",1,"string","required","",false], ["repository",2,"string","required","",false], ["series",3,"string","required","",false], ["role",4,"string","required","",false], ["keep",5,"uint32","required","",false], ["volume_ids",6,"string","repeated","",false], ["command",7,"string","optional","",false], ["task_id",8,"string","optional","",false], ["snapshot",9,"string","optional","",false], ["may_create",10,"bool","optional","",false]],
-  "rimrock.sharing.TaskTerms": [["endless",1,"bool","optional","",false], ["unit",2,"string","optional","",false], ["budget",3,"string","optional","",false], ["restart",10,"message:rimrock.checks.RestartPolicy","optional","",false], ["limit_grace_seconds",11,"double","optional","",false], ["warning_signal",12,"string","optional","",false], ["warning_seconds",13,"double","optional","",false], ["author",20,"string","optional","",false], ["shared_volumes",25,"message:rimrock.sharing.SharedVolume","repeated","",false], ["backup",33,"message:rimrock.sharing.BackupTerms","optional","",false]],
+  "rimrock.sharing.TaskTerms": [["endless",1,"bool","optional","",false], ["unit",2,"string","optional","",false], ["budget",3,"string","optional","",false], ["restart",10,"message:rimrock.checks.RestartPolicy","optional","",false], ["limit_grace_seconds",11,"double","optional","",false], ["warning_signal",12,"string","optional","",false], ["warning_seconds",13,"double","optional","",false], ["author",20,"string","optional","",false], ["shared_volumes",25,"message:rimrock.sharing.SharedVolume","repeated","",false], ["backup",33,"message:rimrock.sharing.BackupTerms","optional","",false], ["volume_records",34,"message:rimrock.sharing.VolumeRecord","repeated","",false]],
   "rimrock.sharing.SharedVolume": [["role",1,"string","required","",false], ["id",2,"string","required","",false], ["path",3,"string","required","",false], ["read_only",4,"bool","required","",false]],
+  "rimrock.sharing.VolumeRecord": [["slot",1,"string","required","",false], ["generation",2,"double","required","",false], ["key",3,"string","required","",false], ["role",4,"string","required","",false], ["agent_id",5,"string","required","",false], ["hostname",6,"string","required","",false], ["volumes",7,"message:rimrock.sharing.RecordedVolume","repeated","",false], ["owner",8,"string","optional","",false], ["user",9,"string","optional","",false], ["is_of_tenant",10,"bool","optional","",false], ["local_keys",11,"string","repeated","",false]],
+  "rimrock.sharing.RecordedVolume": [["path",1,"string","required","",false], ["size_mb",2,"double","required","",false]],
+  "rimrock.sharing.VolumeWriter": [["task_id",1,"string","required","",false], ["key",2,"string","required","",false]],
+  "rimrock.sharing.VolumeSync": [["number",1,"double","required","",false], ["records",2,"message:rimrock.sharing.VolumeRecord","repeated","",false], ["writers",3,"message:rimrock.sharing.VolumeWriter","repeated","",false]],
 };
 
 /** Every enum by its full name: value name to number. */
@@ -1148,5 +1152,9 @@ export interface Messages {
   "rimrock.sharing.BackupTerms": sharing.BackupTerms;
   "rimrock.sharing.TaskTerms": sharing.TaskTerms;
   "rimrock.sharing.SharedVolume": sharing.SharedVolume;
+  "rimrock.sharing.VolumeRecord": sharing.VolumeRecord;
+  "rimrock.sharing.RecordedVolume": sharing.RecordedVolume;
+  "rimrock.sharing.VolumeWriter": sharing.VolumeWriter;
+  "rimrock.sharing.VolumeSync": sharing.VolumeSync;
 }
 export type MessageName = keyof Messages;

@@ -42,17 +42,23 @@ describe.each([
     expect(idsIn(it.cluster.agents)).toEqual([]);
   });
 
-  test.each(["cancel", "rollback"])("is kept and listed after a %s", async (verb) => {
-    const it = await gain({ proofSeconds: verb === "cancel" ? 99 : 0 });
-    const all = idsIn(it.cluster.agents);
-    expect(all.length).toBeGreaterThan(it.before.length);
-    expect(await it.run(`${verb} /shop/db`)).toMatchObject({ code: 0 });
-    await it.cluster.advance(20_000);
-    expect(await it.get("db")).toMatchObject({ state: "running", counts: { running: 2 } });
-    expect([it.mounted(), idsIn(it.cluster.agents), await it.listed()]).toEqual([
-      it.before,
-      all,
-      all,
-    ]);
-  });
+  test.each(["cancel", "rollback"])(
+    "is kept after a %s, and returns with the next update",
+    async (verb) => {
+      const it = await gain({ proofSeconds: verb === "cancel" ? 99 : 0 });
+      const all = idsIn(it.cluster.agents);
+      expect(all.length).toBeGreaterThan(it.before.length);
+      expect(await it.run(`${verb} /shop/db`)).toMatchObject({ code: 0 });
+      await it.cluster.advance(20_000);
+      expect(await it.get("db")).toMatchObject({ state: "running", counts: { running: 2 } });
+      expect([it.mounted(), idsIn(it.cluster.agents), await it.listed()]).toEqual([
+        it.before,
+        all,
+        all,
+      ]);
+      await it.apply(db(["wal", ...had]));
+      await it.cluster.advance(20_000);
+      expect(it.mounted()).toEqual(expect.arrayContaining(all));
+    },
+  );
 });

@@ -143,3 +143,24 @@ test("--keep-volumes keeps a first volume whose rollback is not finished", async
   await it.end("db", "TASK_KILLED");
   expect(await it.volumes()).toHaveLength(1);
 });
+
+test.each([6, 7.9])(
+  "a copy on the same agent needs only disk beside an instance with %d of 8 CPUs",
+  async (cpus) => {
+    const it = await setUp(user("db", [own], { cpus, ports: ["db"] }));
+    const [[old], [copy]] = [await it.inState("in-use"), await it.create({ agent: it.from.id })];
+    for (const id of [copy, old]) {
+      for (const verb of ["pause", "attach"]) await it.call(verb, id);
+      expect([await it.inState("in-use"), it.running()]).toEqual([[id], ["db"]]);
+    }
+  },
+);
+
+test("shared volumes do not go to an agent without room for their services", async () => {
+  const it = await setUp(...["db", "web"].map((name) => user(name, [shared("a")], { cpus: 3 })));
+  await it.deploy(app("other", { cpus: 4 }));
+  const [id] = await it.create();
+  expect((await it.operator.volumes.get(id)).why).toMatch(/Cannot create the volume.*CPU/);
+  await it.run("delete other");
+  expect(await it.inState("detached")).toEqual([id]);
+});

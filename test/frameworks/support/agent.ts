@@ -2,10 +2,16 @@
 
 import { gaugesIn } from "../../../agent/core/gauges.ts";
 import { agentCapabilities } from "../../../agent/core/registration.ts";
+import { isOnOutdatedCopy, mergeRecords, writtenBy } from "../../../agent/core/volume-records.ts";
 import type { ControlPlane } from "../../../agent/testing/hosts/control-plane.ts";
 import type { AgentId, RelayId } from "../../../worker/protocol/ids.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
+import {
+  decodeVolumeSync,
+  encodeVolumeSync,
+  VOLUME_SYNC,
+} from "../../../worker/protocol/volume-sync.ts";
 import { type Launch, TestTask } from "./task.ts";
 
 const RETRY_MS = 100;
@@ -30,6 +36,8 @@ export class TestAgent {
   archive: Buffer | undefined;
   /** Like an agent of an earlier release, or one whose messages are lost. */
   ignoresGauges = false;
+  /** Undefined: an agent of an earlier release, which keeps none. */
+  volumeRecords = [];
   #site: AgentSite;
   readonly #info: mesos.AgentInfo;
   readonly #unsent = new Set<TestTask>();
@@ -213,6 +221,8 @@ export class TestAgent {
     const asked = command.framework_message && gaugesIn(command.framework_message.data);
     if (asked && !this.ignoresGauges)
       this.tasks.get(asked.task_id.value)?.setGauges(asked.gauges ?? []);
+    if (command.framework_message?.executor_id.value === VOLUME_SYNC)
+      this.#syncVolumes(command.framework_message);
     if (command.drain) this.#kill(() => true);
     if (acknowledge) this.#acknowledge(acknowledge);
     if (command.resume_updates) this.#send(this.tasks.values());
@@ -220,6 +230,28 @@ export class TestAgent {
     if (command.apply_operation) this.resources = command.apply_operation.resources;
     if (command.shutdown) this.#shutDown();
     if (command.call?.volume) void this.#transfer(command.call.call_id, command.call.volume);
+  }
+
+  #keepRecords(sent = []): void {
+    this.volumeRecords &&= mergeRecords([...this.volumeRecords, ...sent], this.resources);
+  }
+
+  #syncVolumes({ data, ...ids }: link.CommandFrameworkMessage): void {
+    if (this.volumeRecords === undefined) return;
+    const { number, records } = decodeVolumeSync(data);
+    this.#keepRecords(records);
+    this.#kill(({ info }) => isOnOutdatedCopy(info, records ?? [], this.volumeRecords));
+    const writers = [...this.tasks.values()].flatMap((it) => (it.isLive ? writtenBy(it.info) : []));
+    const reply = {
+      ...ids,
+      data: encodeVolumeSync({ number, records: this.volumeRecords, writers }),
+    };
+    const report = { ...this.#sender(), report_number: ++this.#number, executor_messages: [reply] };
+    const { relayId } = this.#registered;
+    this.#site.plane.cluster
+      .relay(relayId)
+      .report(relayId, report, 0)
+      .catch(() => {});
   }
 
   async #transfer(call_id: string, { upload, measured_id }: link.VolumeCall): Promise<void> {
@@ -247,6 +279,8 @@ export class TestAgent {
     const tasks = launches.map(
       (launch) => new TestTask(this, { ...launch, run_number: this.#acknowledged }),
     );
+    const records = launches[0]?.task.rimrock_terms?.volume_records;
+    if (records) this.#keepRecords(records);
     for (const task of tasks) this.tasks.set(task.id, task);
     for (const task of tasks) this.#site.onLaunch(task);
   }

@@ -18,7 +18,9 @@ import type { CallError } from "../../api/master-errors.ts";
 import { decodeExecRights } from "../../protocol/exec-rights.ts";
 import type { ExecutorId, StreamId } from "../../protocol/ids.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
+import { VOLUME_SYNC } from "../../protocol/volume-sync.ts";
 import { err, ok, type Result } from "../../std/result.ts";
+import { runsServices } from "../facts/framework.ts";
 import { answerInverseOffers } from "../maintenance/inverse-offer.ts";
 import { endBackoff } from "../offer/repeated-declines.ts";
 import { acknowledgeOperation, reconcileOperations } from "../operation/feedback.ts";
@@ -159,6 +161,8 @@ export function messageToExecutor(
     answerExecRights(turn, framework, call, asked);
     return;
   }
+  // An agent without tasks cannot tell which framework runs the services.
+  if (call.executor_id.value === VOLUME_SYNC && !runsServices(framework)) return;
   const agent = turn.state.tables.agent.get(call.agent_id.value);
   countValidity(turn, "framework_to_executor_messages", agent?.connection.state === "CONNECTED");
   if (agent === undefined) return;

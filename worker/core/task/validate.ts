@@ -65,6 +65,8 @@ function validateSharedVolumes(
 ): string | undefined {
   if (task.rimrock_terms?.backup && !runsServices(framework))
     return "Only services can use rimrock_terms.backup";
+  if (task.rimrock_terms?.volume_records?.length && !runsServices(framework))
+    return "Only services can use rimrock_terms.volume_records";
   if (!task.rimrock_terms?.shared_volumes?.length) return undefined;
   if (!runsServices(framework))
     return "Only services can use rimrock_terms.shared_volumes; add the volume to the task's resources";

@@ -72,6 +72,7 @@ export interface TaskTerms {
   readonly author?: string;
   readonly shared_volumes?: readonly SharedVolume[];
   readonly backup?: BackupTerms;
+  readonly volume_records?: readonly VolumeRecord[];
 }
 
 /** `rimrock.sharing.SharedVolume` */
@@ -80,4 +81,38 @@ export interface SharedVolume {
   readonly id: string;
   readonly path: string;
   readonly read_only: boolean;
+}
+
+/** `rimrock.sharing.VolumeRecord` */
+export interface VolumeRecord {
+  readonly slot: string;
+  readonly generation: number;
+  readonly key: string;
+  readonly role: string;
+  readonly agent_id: string;
+  readonly hostname: string;
+  readonly volumes?: readonly RecordedVolume[];
+  readonly owner?: string;
+  readonly user?: string;
+  readonly is_of_tenant?: boolean;
+  readonly local_keys?: readonly string[];
+}
+
+/** `rimrock.sharing.RecordedVolume` */
+export interface RecordedVolume {
+  readonly path: string;
+  readonly size_mb: number;
+}
+
+/** `rimrock.sharing.VolumeWriter` */
+export interface VolumeWriter {
+  readonly task_id: string;
+  readonly key: string;
+}
+
+/** `rimrock.sharing.VolumeSync` */
+export interface VolumeSync {
+  readonly number: number;
+  readonly records?: readonly VolumeRecord[];
+  readonly writers?: readonly VolumeWriter[];
 }

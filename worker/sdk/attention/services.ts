@@ -62,10 +62,22 @@ export async function surveyServices(
       since: service.version,
     })),
     ...crashes.flat(),
+    ...divergedConcerns(troubled),
     ...budgetConcerns(troubled),
     ...backupConcerns(troubled),
   ];
   return { concerns, states: troubled.states };
+}
+
+function divergedConcerns({ diverged_volumes = [] }: ServicePage): Concern[] {
+  return diverged_volumes.map(({ id, why }) => ({
+    severity: "failed",
+    what: `A volume of ${id} has two copies with different data`,
+    why,
+    next: "List the volumes",
+    command: ["volume", "list", "--service", id],
+    about: { kind: "services" },
+  }));
 }
 
 function backupConcerns({ backup_problems = [] }: ServicePage): Concern[] {

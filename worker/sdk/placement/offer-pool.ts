@@ -11,7 +11,7 @@ import { defined } from "../../std/assert.ts";
 import { prng } from "../../std/prng.ts";
 import { closureOf } from "./maintenance.ts";
 import { type Circumstances, type Lot, type Placement, Placer, type Wish } from "./placer.ts";
-import { keyOf, releaseOperations } from "./reservations.ts";
+import { keyOf, releaseOperations, unreserved } from "./reservations.ts";
 import { type Site, siteOf } from "./site.ts";
 
 /** An instance takes up to three operations. */
@@ -121,6 +121,26 @@ export class OfferPool<Author = void> {
     return this.#lotOf(holding).resources.filter(({ disk }) =>
       holding.volumeIds.includes(disk?.persistence?.id ?? ""),
     );
+  }
+
+  /** Returns what a holding has reserved apart from its volumes, such as CPU and memory. */
+  reservedBesideVolumes(holding: Holding): readonly mesos.Resource[] {
+    return this.#lotOf(holding).resources.filter(
+      (it) => !it.disk?.persistence && keyOf(it, this.#circumstances.principal) === holding.key,
+    );
+  }
+
+  /**
+   * Releases all that a holding has reserved except its volumes. Placements on this batch can use
+   * those resources, before any other framework is offered them.
+   */
+  unreserve(holding: Holding, author: Author): void {
+    const lot = this.#lotOf(holding);
+    if (lot.room <= 1) return;
+    lot.room--;
+    const freed = this.reservedBesideVolumes(holding);
+    addOperations(lot, releaseOperations(freed), author);
+    lot.resources = lot.resources.map((it) => (freed.includes(it) ? unreserved(it) : it));
   }
 
   /**

@@ -48,6 +48,13 @@ export function reservedFor(resource: mesos.Resource, holder: Holder): mesos.Res
   return { ...resource, reservations: [...(resource.reservations ?? []), last] };
 }
 
+/** Undoes `reservedFor`. */
+export function unreserved({ reservation: _, ...resource }: mesos.Resource): mesos.Resource {
+  return resource.reservations?.length
+    ? { ...resource, reservations: resource.reservations.slice(0, -1) }
+    : { ...resource, role: ANY_ROLE };
+}
+
 export function asVolume(disk: mesos.Resource, path: string, holder: Holder): mesos.Resource {
   const persistence = { id: persistenceId(holder.key, path), principal: holder.principal };
   const volume = { mode: "RW", container_path: path } as const;

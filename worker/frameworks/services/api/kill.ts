@@ -67,7 +67,7 @@ export function seenStrays(visit: ServicesVisit): readonly Stray[] {
   return visit
     .state()
     .strays.rows()
-    .filter((it) => maySee(visit.caller, { role: it.role }))
+    .filter((it) => !it.isGivenUp && maySee(visit.caller, { role: it.role }))
     .map(shownStray);
 }
 

@@ -31,7 +31,7 @@ import { headerWarnings } from "../model/task-checks.ts";
 import { specWarnings } from "../model/warnings.ts";
 import type { ServicesVisit } from "./asking.ts";
 import { countsOf } from "./shapes.ts";
-import { sharingWarnings } from "./sharing-warnings.ts";
+import { sharingWarnings, writerWarnings } from "./sharing-warnings.ts";
 import type { ServiceUrls } from "./urls.ts";
 import { serviceWarnings } from "./warnings.ts";
 
@@ -73,10 +73,14 @@ export function shownPlan(
   const lastDeleted = plan.services.findLast(({ kind }) => kind === "DELETE");
   const changed = plan.services
     .toSorted((a, b) => (stepOf.get(a.id) ?? 0) - (stepOf.get(b.id) ?? 0))
-    .map((change) => ({
-      ...plannedService(visit, { ...change, isRollBack }),
-      misfit: misfits.get(change.id),
-    }));
+    .map((it) => {
+      const planned = {
+        ...plannedService(visit, { ...it, isRollBack }),
+        misfit: misfits.get(it.id),
+      };
+      const isEdited = it.spec && it.kind !== "SCALE";
+      return isEdited ? withWarnings(planned, writerWarnings(visit, it.spec, change)) : planned;
+    });
   const unprotected = unprotectedServices(state);
   const unchanged = specs
     .filter(({ id }) => !stepOf.has(id))

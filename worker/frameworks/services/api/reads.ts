@@ -44,7 +44,7 @@ import { seenStrays } from "./kill.ts";
 import { offlineStatus } from "./offline-status.ts";
 import { listedService, shownFailure, shownInstance, stateOf } from "./shapes.ts";
 import { readRouters, ServiceUrls } from "./urls.ts";
-import { volumesBelow } from "./volumes.ts";
+import { divergedVolumes, volumesBelow } from "./volumes.ts";
 import { oldSecretsOf, readSecrets, serviceWarnings } from "./warnings.ts";
 
 const LIST_PARAMETERS = {
@@ -116,8 +116,11 @@ export async function list(asking: Asking<"GET /services">): Promise<ServicePage
     }),
   );
   const next = rest.length > limit ? rest[limit - 1]?.key : undefined;
-  const backup_problems = backupProblemsOf(visit, seen);
-  return { services, count: matches.length, states, strays, unprotected, backup_problems, next };
+  const problems = {
+    backup_problems: backupProblemsOf(visit, seen),
+    diverged_volumes: divergedVolumes(visit),
+  };
+  return { services, count: matches.length, states, strays, unprotected, ...problems, next };
 }
 
 function backupProblemsOf(

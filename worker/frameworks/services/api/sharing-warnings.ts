@@ -1,8 +1,18 @@
 /** What a plan says about the shared volumes that a service mounts. */
 
 import { type RunSpec, sharedVolumesOf } from "../../../protocol/services/run-spec.ts";
-import { findShared } from "../core/volumes/shared-rows.ts";
+import { isAtMostOne, rollingBounds } from "../core/placing/bounds.ts";
+import {
+  exclusiveNames,
+  findShared,
+  siblingsOf,
+  usersOf,
+  writtenNames,
+} from "../core/volumes/shared-rows.ts";
+import { addedNames, isSibling } from "../core/volumes/sharing-rules.ts";
 import { parentOf } from "../model/ids.ts";
+import { mostInstancesOf } from "../model/pool.ts";
+import type { TreeChange } from "../model/tree.ts";
 import type { ServicesVisit } from "./asking.ts";
 import { volumesBelow } from "./volumes.ts";
 
@@ -18,4 +28,38 @@ export function sharingWarnings(visit: ServicesVisit, spec: RunSpec): readonly s
       ? `The shared volume '${name}' keeps its reservation of ${reserved} MiB: 'size' applies only to a new volume.`
       : [];
   });
+}
+
+/** Whose data a changed service gets, and who else writes to it. */
+export function writerWarnings(
+  visit: ServicesVisit,
+  spec: RunSpec,
+  change: TreeChange,
+): readonly string[] {
+  const state = visit.state();
+  if (sharedVolumesOf(spec).length === 0 || spec.rimrock.step) return [];
+  const together = change.specs.filter((it) => isSibling(it, spec));
+  const changed = new Set([...change.specs.map(({ id }) => id), ...change.removedSpecs]);
+  const outside = siblingsOf(state, spec).flatMap((it) => (changed.has(it.id) ? [] : it.spec));
+  const writersAmong = (specs: readonly RunSpec[], name: string): readonly string[] =>
+    specs.flatMap((it) => (writtenNames(it).includes(name) && !it.rimrock.step ? it.id : []));
+  const warnings = addedNames(state, spec).flatMap((name) => {
+    const rivals = exclusiveNames(spec).includes(name) ? together.filter(isAtMostOne) : [];
+    const writers = writersAmong([...outside, ...rivals], name);
+    if (writers.length > 0 && writtenNames(spec).includes(name))
+      return `The shared volume '${name}' is also written by ${writers.join(", ")}. For a separate volume, use another name.`;
+    const volume = findShared(state, spec, name);
+    return volume && !volume.pending && usersOf(state, volume).length === 0
+      ? `The shared volume '${name}' already exists on ${volume.hostname}, with the data of an earlier service.`
+      : [];
+  });
+  const [own] = writtenNames(spec).filter(
+    (it) => writersAmong([...outside, ...together], it).length === 0,
+  );
+  if (own && mostInstancesOf(spec) === 1 && rollingBounds(spec, { count: 1 }).maxCapacity > 1)
+    warnings.push(
+      `During an update or restart, two instances write to the shared volume '${own}' at once, which damages a database. ` +
+        "To stop the old one first, set upgradeStrategy: {minimumHealthCapacity: 0, maximumOverCapacity: 0}.",
+    );
+  return warnings;
 }

@@ -10,6 +10,7 @@ import { hasVolumes, memberInId } from "../core/instances/instances.ts";
 import type { InstanceRow } from "../core/rows.ts";
 import { definitionOf, instancesOfService, ownedOf, straysOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
+import { divergedText } from "../core/volumes/current-copy.ts";
 import type { SharedVolumeRow, StandaloneRow, VolumeSize } from "../core/volumes/rows.ts";
 import { isOnLostAgent, mountedBy, sharedOfGroup, usersOf } from "../core/volumes/shared-rows.ts";
 import { isShared, sizesOf } from "../core/volumes/standalone.ts";
@@ -88,6 +89,7 @@ function ofStandalone(state: State, stray: StandaloneRow): readonly OwnedVolume[
     agent_id: agentId,
     hostname,
     ...(stray.isTemporary && { why: "An incomplete copy from a move or restore." }),
+    ...(stray.isDiverged && { why: divergedText(stray) }),
     ...(pending && { why: misfit ?? WAITING }),
   });
 }

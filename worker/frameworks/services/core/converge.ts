@@ -39,6 +39,8 @@ import { gatheringEndMs, wantOf } from "./placing/want.ts";
 import type { Rollout } from "./rows.ts";
 import { lockOf, ownedOf } from "./selectors.ts";
 import { announce, notify, type Turn, wakeGroup } from "./turn.ts";
+import { reuseKeptVolumes } from "./volumes/kept.ts";
+import { verifyRecords } from "./volumes/records.ts";
 import { adoptFromStrayTasks } from "./volumes/reservations.ts";
 import { detachUnusable } from "./volumes/volumes.ts";
 import { whyUnfinished } from "./why.ts";
@@ -54,7 +56,9 @@ export function converge(turn: Turn, serviceId: string): void {
     detachUnusable,
     steerPool,
     keepCount,
+    reuseKeptVolumes,
     adoptFromStrayTasks,
+    verifyRecords,
     updateOld,
     setGauges,
     setRestartPolicies,

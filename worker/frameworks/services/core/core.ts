@@ -4,6 +4,8 @@
  */
 
 import { ROLES_PER_FRAMEWORK } from "../../../protocol/limits.ts";
+import { isAway } from "../../../protocol/task-state.ts";
+import { VOLUME_SYNC } from "../../../protocol/volume-sync.ts";
 import { ANY_ROLE } from "../../../resources/roles.ts";
 import { unreachable } from "../../../std/assert.ts";
 import { type OtherEvent, scheduler } from "../../core/scheduler.ts";
@@ -28,6 +30,15 @@ import { budgetsOf, stopPreempted } from "./placing/preemption.ts";
 import { rowsOf } from "./selectors.ts";
 import { loadState, type ServicesKinds } from "./state.ts";
 import { notify, type Turn } from "./turn.ts";
+import {
+  endHold,
+  holdUntilMs,
+  nextSyncMs,
+  noteContact,
+  sendDueSyncs,
+} from "./volumes/agent-sync.ts";
+import { distrustImported, hearRecords } from "./volumes/current-copy.ts";
+import { recordEarlierCopies } from "./volumes/records.ts";
 import { migrateSharedVolumes } from "./volumes/shared-rows.ts";
 
 /** In instances looked at. A service costs about as much as twenty. */
@@ -43,9 +54,13 @@ export const servicesCore = scheduler<ServicesKinds, Turn>({
     state.index.timers.nextDueMs(),
     state.index.maintenanceTimers.nextDueMs(),
     nextProbeMs(state),
+    nextSyncMs(state),
   ],
-  demand({ index, peers }) {
+  demand(state) {
+    const { index, peers } = state;
     const wanting = new Set([
+      // Offers show the agents that have joined since the export.
+      ...(holdUntilMs(state) === undefined ? [] : index.servicesOfRole.headings()),
       ...index.wantingOfRole.headings(),
       ...index.releasesOfRole.headings(),
       ...index.unseenVolumesOfRole.headings(),
@@ -73,13 +88,17 @@ export const servicesCore = scheduler<ServicesKinds, Turn>({
   }),
   onCommand: executeAudited,
   onTimer: takeTimers,
-  onRestart(turn) {
+  onRestart(turn, { isImported }) {
     migrateSharedVolumes(turn.state);
+    recordEarlierCopies(turn.state);
+    if (isImported) distrustImported(turn);
     prolongDrains(turn, "ONCE");
   },
   onDisconnect: (turn) => notify(turn, [], { type: "DISCONNECTED" }),
-  onUpdate: (turn, status) =>
-    isAboutAgent(status) ? hearOfAgent(turn, status) : handleUpdate(turn, status),
+  onUpdate(turn, status) {
+    if (status.agent_id && !isAway(status.state)) noteContact(turn, status.agent_id.value);
+    (isAboutAgent(status) ? hearOfAgent : handleUpdate)(turn, status);
+  },
   onEvent: handleEvent,
   usesOffers: "IN_ORDER",
   // A successor can use the offer that comes with the end of the task before it.
@@ -89,7 +108,9 @@ export const servicesCore = scheduler<ServicesKinds, Turn>({
   finish(turn, reply) {
     followSchedule(turn);
     answerForVacated(turn);
+    endHold(turn);
     convergeDirty(turn);
+    sendDueSyncs(turn);
     probeMaster(turn);
     return reply;
   },
@@ -115,6 +136,10 @@ function handleEvent(turn: Turn, event: OtherEvent): void {
       break;
     case "MESSAGE": {
       const [agentId, executorId] = [event.agent_id.value, event.executor_id.value];
+      if (executorId === VOLUME_SYNC) {
+        hearRecords(turn, agentId, event.data);
+        break;
+      }
       if (agentId === "") {
         hearRights(turn, executorId, event.data);
         break;

@@ -12,7 +12,7 @@ import { ROOT } from "../model/ids.ts";
 import type { Tree } from "../model/tree.ts";
 import type * as rows from "./rows.ts";
 import type { State } from "./state.ts";
-import type { StrayRow } from "./volumes/rows.ts";
+import type { RecordRow, StrayRow } from "./volumes/rows.ts";
 
 /** The root before the first change. */
 export const EMPTY_ROOT: rows.VersionedGroup = {
@@ -162,6 +162,11 @@ export function affectedIds({ steps }: Pick<rows.Deployment, "steps">): readonly
 /** The services of the current step that are not done. Each has a `rollout`. */
 export function pendingTargets(state: State, deploymentId: string): readonly rows.TargetRow[] {
   return rowsOf(state.targets, state.index.rolloutsOfDeployment.get(deploymentId));
+}
+
+/** The record that names the volumes with this key as a current copy. */
+export function recordOf(state: State, key: string): RecordRow | undefined {
+  return rowsOf(state.volumeRecords, state.index.slotsOfKey.get(key))[0];
 }
 
 export function straysOf(state: State, serviceId: string): readonly StrayRow[] {

@@ -30,10 +30,11 @@ import { OfferLine } from "./placing/offer-line.ts";
 import type { OfferRecord } from "./placing/offer-record.ts";
 import type * as rows from "./rows.ts";
 import { ServiceUsage } from "./usage.ts";
-import type { SharedVolumeRow, StrayRow } from "./volumes/rows.ts";
+import type { RecordRow, RecoveryRow, SharedVolumeRow, StrayRow, SyncRow } from "./volumes/rows.ts";
 
 export const FRAMEWORK_NAME = "marathon";
 export const CONTACT_KEY = "master";
+export const RECOVERY_KEY = "volumes";
 /** A cached definition counts once for each this many bytes, so the cache stays near 10 MB. */
 const RECENT_BYTES = 300_000;
 
@@ -96,6 +97,9 @@ function emptyIndex() {
     releasesOfRole: new SetIndex(),
     straysOfService: new SetIndex(),
     sharedOfGroup: new SetIndex(),
+    slotsOfKey: new SetIndex(),
+    strayTasksOfAgent: new SetIndex(),
+    syncTimers: new TimerQueue<string>(),
     /** Shared and detached volumes that no offer has shown yet. */
     unseenVolumesOfRole: new SetIndex(),
     backupsOfService: new SetIndex(),
@@ -181,6 +185,13 @@ function openTables(tables: Tables, index: Index, ledger: TaskLedger) {
 
 function openVolumes(tables: Tables, index: Index, ledger: TaskLedger) {
   return {
+    volumeRecords: tables.open<RecordRow>("volume_record", ({ record }) => record.slot, [
+      index.slotsOfKey.follower(({ record }) => [record.key]),
+    ]),
+    volumeSyncs: tables.open<SyncRow>("volume_sync", ({ agentId }) => agentId, [
+      dueTimes(index.syncTimers, ({ dueMs }) => dueMs),
+    ]),
+    recovery: tables.open<RecoveryRow>("recovery", () => RECOVERY_KEY),
     sharedVolumes: tables.open<SharedVolumeRow>("shared_volume", idOf, [
       index.sharedOfGroup.follower(({ groupId }) => [groupId]),
       index.unseenVolumesOfRole.follower(({ role, pending }) => (pending ? [role] : [])),
@@ -190,6 +201,7 @@ function openVolumes(tables: Tables, index: Index, ledger: TaskLedger) {
       index.unseenVolumesOfRole.follower(({ kind, role, volumes, pending }) =>
         kind === "VOLUME" && (pending || !volumes) ? [role] : [],
       ),
+      index.strayTasksOfAgent.follower(({ kind, agentId }) => (kind === "TASK" ? [agentId] : [])),
       (id, _, after) => after?.kind === "TASK" && ledger.add(id, after.agentId),
     ]),
   };

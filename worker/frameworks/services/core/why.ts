@@ -15,6 +15,7 @@ import { offerStatisticsOf } from "./placing/queue.ts";
 import type { InstanceRow, Launch } from "./rows.ts";
 import { lockOf, pendingTargets } from "./selectors.ts";
 import type { State } from "./state.ts";
+import { HOLD_TEXT } from "./volumes/agent-sync.ts";
 import { whyNoVolumes } from "./volumes/shared.ts";
 
 /** Undefined if it waits for nothing, or for an offer that fits. */
@@ -41,6 +42,7 @@ export function whyWaiting(state: State, serviceId: string, nowMs: number): stri
   const [unready] = fleet.pending;
   if (unready && fleet.pausedUntilMs(unready) > nowMs)
     return "Paused while its volumes are moved or restored.";
+  if (unready && isWaiting(unready) && fleet.whyBlocked(unready) === HOLD_TEXT) return HOLD_TEXT;
   const ofVolumes = unready && whyNoVolumes(state, fleet.definition.spec, unready);
   if (ofVolumes) return ofVolumes;
   const home = state.agents.get(fleet.home?.agentId ?? "");
@@ -111,6 +113,8 @@ function whyInFleet(fleet: Fleet, instance: InstanceRow, nowMs: number): string 
   if (launch !== undefined)
     return `${name} on ${site?.hostname} ${launchClause(instance, launch)}.`;
   if (!isWaiting(instance)) return `${name} is stopped; its volumes are kept on ${site?.hostname}.`;
+  const blocked = fleet.whyBlocked(instance);
+  if (blocked) return blocked;
   const delayMs = launchMsOf(fleet, instance) - nowMs;
   if (delayMs === Infinity) return crashLoopText(fleet.target);
   if (delayMs > 0 && nowMs + delayMs === instance.deferredUntilMs)

@@ -1,7 +1,7 @@
 /** What the tasks of one launch are made of. */
 
 import type { RestartPolicy } from "../../../protocol/rimrock/checks.ts";
-import type { SharedVolume } from "../../../protocol/rimrock/sharing.ts";
+import type { SharedVolume, VolumeRecord } from "../../../protocol/rimrock/sharing.ts";
 import type { RunSpec } from "../../../protocol/services/run-spec.ts";
 import type { Placement } from "../../../sdk/placement/placer.ts";
 
@@ -18,6 +18,7 @@ export interface Launch {
   /** HTTP checks send a name from `rimrock.hosts`. */
   readonly checksHost?: boolean | undefined;
   readonly restart?: RestartPolicy | undefined;
+  readonly volumeRecords?: readonly VolumeRecord[] | undefined;
   readonly sharedVolumes?: readonly SharedVolume[] | undefined;
   /** Of the service's top-level group. */
   readonly enforceRole?: boolean | undefined;

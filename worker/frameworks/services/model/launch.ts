@@ -34,6 +34,7 @@ export function* taskInfos(launch: Launch): Iterable<mesos.TaskInfo> {
     budget: spec.id,
     ...(restart && { restart }),
     ...(launch.sharedVolumes?.length && { shared_volumes: launch.sharedVolumes }),
+    ...(launch.volumeRecords?.length && { volume_records: launch.volumeRecords }),
   };
   if (!isPod(spec)) {
     yield { ...appTask(spec, launch, ports), rimrock_terms };

@@ -12,6 +12,7 @@ import { isServing } from "../instances/instance-facts.ts";
 import type { Definition } from "../rows.ts";
 import { instancesOfService } from "../selectors.ts";
 import type { State } from "../state.ts";
+import { holdUntilMs } from "../volumes/agent-sync.ts";
 import { findShared } from "../volumes/shared-rows.ts";
 import { mayHaveData } from "../volumes/volumes.ts";
 
@@ -61,6 +62,8 @@ export function readySourceOf(
   spec: RunSpec,
   member?: number,
 ): Result<Source, string> {
+  if (holdUntilMs(state) !== undefined)
+    return err("the agents have yet to report which copy of its volumes is current");
   const source = sourceOf(state, spec, member);
   return source.ok && spec.rimrock.backup?.command && !source.value.taskId
     ? err("the backup's command needs a ready instance")

@@ -33,7 +33,11 @@ import {
   treeOf,
 } from "../selectors.ts";
 import type { State } from "../state.ts";
-import { sharingRefusal } from "../volumes/shared.ts";
+import {
+  secondWriterRefusal,
+  sharingRefusal,
+  tenantVolumeRefusal,
+} from "../volumes/sharing-rules.ts";
 import { volumeRefusal } from "../volumes/volume-commands.ts";
 import { instancesWithData } from "../volumes/volumes.ts";
 import { overShares } from "./admission.ts";
@@ -88,6 +92,8 @@ export function planChange(
   }
   const takeover = takeoverRefusal(state, change);
   if (takeover !== undefined) return err({ code: "FORBIDDEN", reason: takeover });
+  const conflict = secondWriterRefusal(state, change);
+  if (conflict !== undefined) return err({ code: "VOLUME_CONFLICT", reason: conflict });
   const id = unshrinkable(state, request);
   if (id !== undefined) return err({ code: "CANNOT_SHRINK", id });
   const full = overShares(state, caller.value, plan);
@@ -257,7 +263,9 @@ function changeRefusal(state: State, caller: Identity, change: TreeChange): stri
       backupRefusal(state, caller, spec);
     if (ofVolumes !== undefined) return ofVolumes;
     const owner = state.services.get(spec.id)?.owner ?? caller.value;
-    const foreign = foreignProjectRefusal(state, caller, { spec, owner });
+    const foreign =
+      foreignProjectRefusal(state, caller, { spec, owner }) ??
+      tenantVolumeRefusal(state, { spec, owner });
     if (foreign !== undefined) return foreign;
     const refusal = saveRefusal(caller, {
       role: spec.role,

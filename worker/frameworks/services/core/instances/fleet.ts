@@ -10,6 +10,7 @@ import type { Definition, InstanceRow, TargetRow } from "../rows.ts";
 import { definitionAt, instancesOfService, targetOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { pausedUntilMs } from "../volumes/pause.ts";
+import { whyBlocked } from "../volumes/writers.ts";
 import { isDone, isWaiting } from "./instance-facts.ts";
 import { keepsUnreachable } from "./instances.ts";
 import { offlineModeOf } from "./offline-mode.ts";
@@ -47,6 +48,8 @@ export interface Fleet {
   /** Only an update replaces old instances. */
   readonly isUpdating: boolean;
   pausedUntilMs(instance: InstanceRow): number;
+  /** Why a waiting instance must not start on its volumes yet. */
+  whyBlocked(instance: InstanceRow): string | undefined;
 }
 
 export function fleetOf(state: State, serviceId: string, nowMs: number): Fleet {
@@ -79,6 +82,7 @@ export function fleetOf(state: State, serviceId: string, nowMs: number): Fleet {
     unreachable: all.length - unwanted.length - active.length,
     isUpdating: target.rollout?.action === "RESTART",
     pausedUntilMs: (instance) => pausedUntilMs(state, instance),
+    whyBlocked: (instance) => whyBlocked(state, instance),
   };
 }
 
@@ -136,7 +140,10 @@ export function placeableOf(fleet: Fleet, nowMs: number): readonly InstanceRow[]
     .toSorted((a, b) => isOld(a) - isOld(b))
     .filter(
       (it) =>
-        isWaiting(it) && launchMsOf(fleet, it) <= nowMs && !(it.site && memberAhead(fleet, it)),
+        isWaiting(it) &&
+        launchMsOf(fleet, it) <= nowMs &&
+        !(it.site && memberAhead(fleet, it)) &&
+        !fleet.whyBlocked(it),
     );
 }
 

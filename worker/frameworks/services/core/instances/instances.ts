@@ -4,13 +4,14 @@ import { type RunSpec, tasksOf } from "../../../../protocol/services/run-spec.ts
 import { isTerminal } from "../../../../protocol/task-state.ts";
 import { uuid } from "../../../../std/uuid.ts";
 import type { Author } from "../../../core/contract.ts";
-import { instanceIdOf, taskIdOf } from "../../model/ids.ts";
+import { instanceIdOf, parentOf, taskIdOf } from "../../model/ids.ts";
 import { waitsForUnreachable } from "../placing/bounds.ts";
 import type { Definition, InstanceRow, Launch, ReleaseRow, Stop } from "../rows.ts";
-import { definitionAt, targetOf } from "../selectors.ts";
+import { definitionAt, definitionOf, targetOf } from "../selectors.ts";
 import type { State } from "../state.ts";
-import { notifyOfAllTasks, type Turn } from "../turn.ts";
-import { recordAbandoned, recordWiped } from "../volumes/given-up.ts";
+import { notifyOfAllTasks, type Turn, wakeGroup } from "../turn.ts";
+import { forgetRecords, recordAbandoned, recordWiped } from "../volumes/given-up.ts";
+import { exclusivelyWritten } from "../volumes/shared-rows.ts";
 import { offlineModeOf } from "./offline-mode.ts";
 
 /** A member's id ends in its number, so that its volumes can be told apart without its row. */
@@ -134,9 +135,31 @@ export function removeInstance(turn: Turn, instance: InstanceRow): void {
     const { role, isConfirmed } = reservation;
     askForRelease(turn, { id, agentId: site.agentId, role, isSent: !isConfirmed });
   }
+  if (!keepsData) forgetRecords(turn, id);
   state.instances.delete(id);
+  if (launch) leaveSharedVolumes(turn, instance);
   turn.dirty.add(instance.serviceId);
   forgetLostAgent(turn, site?.agentId);
+}
+
+/** Removes the instance at once, and kills its tasks now or when they return. */
+export function abandonInstance(turn: Turn, instance: InstanceRow): void {
+  removeInstance(turn, instance);
+  for (const task of instance.launch?.tasks ?? []) turn.state.session.ledger.kill(task.id);
+}
+
+/** The next exclusive writer waits until the launch has ended (`volumes/writers.ts`). */
+export function leaveSharedVolumes(turn: Turn, instance: InstanceRow): void {
+  const { state, nowMs: sinceMs } = turn;
+  const { serviceId, site, launch } = instance;
+  if (!site || !state.index.sharedOfGroup.has(parentOf(serviceId))) return;
+  const { spec } = definitionOf(state, instance);
+  const writes = exclusivelyWritten(state, spec).map(({ id }) => id);
+  if (writes.length === 0) return;
+  wakeGroup(turn, parentOf(serviceId));
+  const fields = { serviceId, agentId: site.agentId, role: spec.role, sinceMs, writes };
+  for (const { id } of launch?.tasks.filter((task) => !isTerminal(task.state)) ?? [])
+    state.strays.put({ ...fields, seq: state.tables.newSeq(), id, kind: "TASK", isGivenUp: true });
 }
 
 /** Gives up a place whose reservation never came about. Volumes that a task may have used stay. */

@@ -5,7 +5,7 @@ import type { OfflineMode } from "../../../../protocol/services/policies.ts";
 import { type RunSpec, schedulingOf } from "../../../../protocol/services/run-spec.ts";
 import { hasCustomExecutor, mostInstancesOf } from "../../model/pool.ts";
 import { exclusiveVolumesOf } from "../../model/spec-rules.ts";
-import { waitsForUnreachable } from "../placing/bounds.ts";
+import { isAtMostOne, waitsForUnreachable } from "../placing/bounds.ts";
 
 /** A machine that boots offline cannot know whether its instances have been replaced. */
 export function offlineModeOf(spec: RunSpec): OfflineMode {
@@ -20,15 +20,11 @@ export function offlineModeOf(spec: RunSpec): OfflineMode {
 }
 
 export function mustNotRunTwice(spec: RunSpec): boolean {
-  const { set, everyAgent } = spec.rimrock;
-  const { minimumHealthCapacity, maximumOverCapacity } = schedulingOf(spec).upgrade;
-  const count = mostInstancesOf(spec);
-  const isSingle = count <= 1 && !everyAgent && minimumHealthCapacity + maximumOverCapacity === 0;
   return (
-    isSingle ||
-    set !== undefined ||
+    isAtMostOne(spec) ||
+    spec.rimrock.set !== undefined ||
     exclusiveVolumesOf(spec).length > 0 ||
-    waitsForUnreachable(spec, count)
+    waitsForUnreachable(spec, mostInstancesOf(spec))
   );
 }
 

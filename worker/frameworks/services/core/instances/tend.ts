@@ -137,7 +137,7 @@ function followTarget(turn: Turn, fleet: Fleet, instance: InstanceRow): void {
     ? reservation.role === spec.role
     : site === undefined || staysInPlace(spec);
   if (!keepsPlace) {
-    if (mayHaveData(instance)) detach(turn, instance);
+    if (mayHaveData(instance)) detach(turn, instance, { isKept: true });
     else removeInstance(turn, instance);
     return;
   }

@@ -15,7 +15,13 @@ import { notifyOfTask, type Turn } from "../turn.ts";
 import { unknownTask } from "../volumes/strays.ts";
 import { backOff, countUnhealthy, recordFailure } from "./backoff.ts";
 import { shownState, taskHealth } from "./instance-facts.ts";
-import { hasVolumes, putInstance, removeInstance, stagedLaunch } from "./instances.ts";
+import {
+  hasVolumes,
+  leaveSharedVolumes,
+  putInstance,
+  removeInstance,
+  stagedLaunch,
+} from "./instances.ts";
 import { endRun } from "./steps.ts";
 import { announceCutOff } from "./stuck.ts";
 import { withReadings, withStatus } from "./task-status.ts";
@@ -153,6 +159,7 @@ function endLaunch(
   } else if (goal === "DECOMMISSIONED" || (goal === "STOPPED" && !hasVolumes(instance))) {
     removeInstance(turn, instance);
   } else {
+    leaveSharedVolumes(turn, instance);
     const freed = stays ? {} : { site: undefined, lostSinceMs: undefined };
     putInstance(turn, { ...instance, ...freed, launch: undefined, sinceMs: turn.nowMs, retryMs });
   }

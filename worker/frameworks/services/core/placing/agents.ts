@@ -11,6 +11,8 @@ import { forgetLostAgent, hasVolumes, putInstance } from "../instances/instances
 import type { AgentRow } from "../rows.ts";
 import { definitionOf, rowsOf } from "../selectors.ts";
 import { announce, type Turn, wakeGroup } from "../turn.ts";
+import { noteContact, noteLoss } from "../volumes/agent-sync.ts";
+import { strayTasksOn } from "../volumes/standalone.ts";
 import { losePeer } from "./peers.ts";
 
 /** No task of a service has such an id. */
@@ -50,6 +52,9 @@ export function meetAgent(turn: Turn, site: Omit<AgentRow, "seq">): void {
   const known = state.agents.get(site.agentId);
   const row = { ...site, seq: known?.seq ?? state.tables.newSeq() };
   if (!isSameJson(known, row)) state.agents.put(row);
+  noteContact(turn, site.agentId);
+  if (known === undefined || known.isLost)
+    for (const { id } of strayTasksOn(state, site.agentId)) state.session.ledger.ask(id);
   for (const instance of rowsOf(state.instances, state.index.lostOfHost.get(site.hostname))) {
     const { launch, site: own } = instance;
     if (own?.agentId === site.agentId) {
@@ -72,6 +77,7 @@ export function meetAgent(turn: Turn, site: Omit<AgentRow, "seq">): void {
 export function loseAgent(turn: Turn, agentId: string): void {
   const { state, nowMs } = turn;
   const agent = state.agents.get(agentId);
+  noteLoss(turn, agentId);
   if (agent === undefined || agent.isLost) return;
   state.agents.put({ ...agent, isLost: true });
   state.index.line.forgetAgent(agentId);

@@ -6,6 +6,7 @@ import {
   type RunSpec,
   schedulingOf,
 } from "../../../../protocol/services/run-spec.ts";
+import { mostInstancesOf } from "../../model/pool.ts";
 
 /** Whether its instances stay on their agents. An update then stops each before it starts it. */
 export function staysInPlace(spec: RunSpec): boolean {
@@ -46,6 +47,13 @@ export function rollingBounds(
   const maxCapacity = staysInPlace(spec) || isAttached ? count : Math.max(most, asked + 1);
   const wanted = isRollBack || spec.rimrock.set !== undefined ? count : asked;
   return { minHealthy: Math.max(0, Math.min(wanted, maxCapacity - 1)), maxCapacity };
+}
+
+/** It has one instance, which an update stops before it starts the next. */
+export function isAtMostOne(spec: RunSpec): boolean {
+  const { minimumHealthCapacity, maximumOverCapacity } = schedulingOf(spec).upgrade;
+  const isSingle = mostInstancesOf(spec) <= 1 && !spec.rimrock.everyAgent;
+  return isSingle && minimumHealthCapacity + maximumOverCapacity === 0;
 }
 
 /** Whether an instance that is stopping must end before another starts in its place. */

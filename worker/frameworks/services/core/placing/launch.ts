@@ -25,10 +25,12 @@ import { memberSites, memberStart, replacedIp } from "../instances/sets.ts";
 import type { Definition, InstanceRow } from "../rows.ts";
 import { agentOf, definitionAt, lockOf, ownedOf } from "../selectors.ts";
 import { notify, notifyOfAllTasks, type Turn } from "../turn.ts";
+import { recordCopiesOf } from "../volumes/records.ts";
 import { newReservation } from "../volumes/reservations.ts";
 import { provideVolumes, sharedMountsOf } from "../volumes/shared.ts";
 import { siblingsOf } from "../volumes/shared-rows.ts";
 import { nextIncarnation } from "../volumes/strays.ts";
+import { inheritReservation } from "../volumes/volumes.ts";
 import { addressVariables } from "./address-variables.ts";
 import { reserves, staysInPlace } from "./bounds.ts";
 import { claimIdOf } from "./claims.ts";
@@ -167,6 +169,7 @@ function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[
       roaming ??= roamingPlacer(turn, placing, { rejections, failures });
       placer = roaming;
     } else {
+      inheritReservation(turn, pool, instance);
       // Its peers were taken into account when its agent was chosen.
       const keptPorts = member === undefined ? undefined : site.hostPorts;
       const needs = needsFor(definition.author, needsOf(spec, keptPorts));
@@ -311,6 +314,7 @@ function launch(
     placement,
     restart: restartPolicyOf(spec),
     sharedVolumes: sharedMountsOf(state, spec),
+    volumeRecords: recordCopiesOf(turn, instance),
     allowsLoopback: !definition.checksAddress,
     checksHost: definition.checksHost,
     enforceRole: state.groups.get(ancestorsOf(spec.id).at(-2) ?? "")?.enforceRole,

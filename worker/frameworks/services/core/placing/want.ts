@@ -5,6 +5,7 @@ import { textHash } from "../../../../std/text-hash.ts";
 import { parentOf } from "../../model/ids.ts";
 import { isInProject } from "../../model/project.ts";
 import { type Fleet, placeableOf } from "../instances/fleet.ts";
+import { isWaiting } from "../instances/instance-facts.ts";
 import type { Want } from "../rows.ts";
 import { definitionOf } from "../selectors.ts";
 import type { Turn } from "../turn.ts";
@@ -24,7 +25,10 @@ export function wantOf(
   const lost = fleet.unsettled.filter(
     ({ lostSinceMs, goal }) => lostSinceMs !== undefined && goal !== "STOPPED",
   );
-  const roles = new Set([...placeable, ...lost].map((it) => definitionOf(state, it).spec.role));
+  const blocked = fleet.pending.filter((it) => isWaiting(it) && fleet.whyBlocked(it));
+  const roles = new Set(
+    [...placeable, ...lost, ...blocked].map((it) => definitionOf(state, it).spec.role),
+  );
   if (definition.spec.rimrock.everyAgent && target.count > 0) roles.add(definition.spec.role);
   if (roles.size === 0) return undefined;
   const waiting = placeable.map(({ id, incarnation, version, site }) => [

@@ -19,7 +19,13 @@ export function recordAbandoned(turn: Turn, id: string): void {
 export function recordWiped(turn: Turn, id: string, author: Author): void {
   prune(turn);
   turn.state.cold.wiped.put(id, author);
+  forgetRecords(turn, id);
   keep(turn, id);
+}
+
+/** Frees the slot of volumes that are gone (`records.ts`). */
+export function forgetRecords({ state }: Turn, key: string): void {
+  for (const slot of [...state.index.slotsOfKey.get(key)]) state.volumeRecords.delete(slot);
 }
 
 function keep({ state, nowMs }: Turn, id: string): void {

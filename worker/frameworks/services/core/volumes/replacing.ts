@@ -3,7 +3,11 @@
  * volumes that they replace become a batch, so attaching one of those undoes the change.
  */
 
-import { sharedVolumesOf } from "../../../../protocol/services/run-spec.ts";
+import {
+  instancesOf,
+  isResident,
+  sharedVolumesOf,
+} from "../../../../protocol/services/run-spec.ts";
 import type { Author } from "../../../core/contract.ts";
 import { hasVolumes, memberInId, stopInstance } from "../instances/instances.ts";
 import { jointNeeds } from "../placing/home.ts";
@@ -61,13 +65,23 @@ export function requestReplacements(
   // A volume is of no use on an agent that its services cannot run on.
   const users = old.flatMap((it) => usersOf(state, it));
   const { constraints = [], abilities = [] } = jointNeeds(service, users);
+  // The instance with volumes of its own reserves its resources, and steps do not run again.
+  const [first, ...others] = [
+    ...new Set(old.flatMap((it) => (it.agentId === site.agentId ? [] : usersOf(state, it)))),
+  ].filter((it) => instancesOf(it.spec) > 0 && !isResident(it.spec) && !it.spec.rimrock.step);
+  const room = first && jointNeeds(first, others);
   const names = [...sharedVolumesOf(spec), ...old].map(({ name }) => name);
-  return [...new Set(names)].map((name) => {
+  return [...new Set(names)].map((name, at) => {
     const known = findShared(state, spec, name);
     const sizeMb = Math.max(sharedSizeOf(state, spec, name), known?.sizeMb ?? 0);
     const needs = { constraints, abilities };
-    const row = requestShared(turn, { ...service, author }, { ...site, name, sizeMb, needs });
-    return state.sharedVolumes.put({ ...row, owned: known?.owned ?? row.owned, isDetached: true });
+    const row = requestShared(
+      turn,
+      { ...service, author },
+      { ...site, name, sizeMb, needs, room: at === 0 ? room : undefined },
+    );
+    const { owned, isOfTenant } = known?.owned ? known : row;
+    return state.sharedVolumes.put({ ...row, owned, isOfTenant, isDetached: true });
   });
 }
 

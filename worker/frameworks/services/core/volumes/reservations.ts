@@ -16,11 +16,14 @@ import { createInstance, memberInId, putInstance, removeInstance } from "../inst
 import type { InstanceRow, InstanceSite, Reservation } from "../rows.ts";
 import { definitionOf, instancesOfService, rowsOf, straysOf } from "../selectors.ts";
 import { type Turn, wakeGroup } from "../turn.ts";
+import { askForRecords, holdUntilMs } from "./agent-sync.ts";
 import { attachedRivalsOf } from "./replacing.ts";
 import type { StrayRow, VolumeSize } from "./rows.ts";
 import { groupInKey, hasStoppingUsers } from "./shared-rows.ts";
 import { findStandalone, putStandalone, sizesOf } from "./standalone.ts";
 import { endStray, noteStray } from "./strays.ts";
+import { volumeSizesOf } from "./volumes.ts";
+import { orphanOnOtherCopy, orphansInTheWay } from "./writers.ts";
 
 type Found = Omit<Holding, "site"> & { readonly site: Omit<InstanceSite, "hostPorts"> };
 
@@ -107,6 +110,7 @@ function reviewOrphan(turn: Turn, pool: OfferPool<Author>, holding: Holding): vo
     if (release !== undefined && isSent) state.releases.put({ ...release, agentId, isSent });
     return;
   }
+  if (known === undefined) askForRecords(turn, agentId);
   if (adopt(turn, serviceId, holding)) return;
   const volumes = sizesIn(pool, holding);
   const seen = { agentId, hostname, pending: undefined, ...(!groupId && { volumes }) };
@@ -137,7 +141,10 @@ export function noteVolumes(
 /** A stray task gives way, so that a waiting instance can start on its volumes. */
 export function adoptFromStrayTasks(turn: Turn, { definition, active }: Fleet): void {
   const { state } = turn;
-  if (!isResident(definition.spec) || !active.some(isWaiting)) return;
+  const waiting = state.index.straysOfService.has(definition.id) && active.find(isWaiting);
+  if (!waiting || holdUntilMs(state) !== undefined) return;
+  for (const orphan of orphansInTheWay(state, waiting)) endStray(turn, orphan, {});
+  if (!isResident(definition.spec)) return;
   for (const stray of straysOf(state, definition.id)) {
     const { instanceId: id, incarnation } = parseTaskId(stray.id) ?? {};
     if (id === undefined || incarnation === undefined || state.instances.has(id)) continue;
@@ -149,7 +156,13 @@ export function adoptFromStrayTasks(turn: Turn, { definition, active }: Fleet): 
       key: id,
       site,
     });
-    if (heir === undefined) continue;
+    if (heir === undefined) {
+      // No offer shows volumes that are in use, but a person has to be able to attach these.
+      const { spec } = definition;
+      if (orphanOnOtherCopy(state, spec, waiting) === stray)
+        noteVolumes(turn, { ...site, id, role: spec.role, volumes: volumeSizesOf(spec) });
+      continue;
+    }
     putInstance(turn, { ...heir, incarnation });
     endStray(turn, stray, {});
   }
@@ -159,6 +172,7 @@ export function adoptFromStrayTasks(turn: Turn, { definition, active }: Fleet): 
 function adopt(turn: Turn, serviceId: string, found: Found): InstanceRow | undefined {
   const { state } = turn;
   const { key: id } = found;
+  if (holdUntilMs(state) !== undefined || state.strays.get(id)?.isKept) return undefined;
   const blank = instancesOfService(state, serviceId).find(
     (it) => isWaiting(it) && !it.site && (it.member === undefined || it.member === memberInId(id)),
   );

@@ -1,5 +1,6 @@
 /** What is stored about volumes, apart from the reservation in an instance's row. */
 
+import type { VolumeRecord } from "../../../../protocol/rimrock/sharing.ts";
 import type { Needs } from "../../../../sdk/placement/needs.ts";
 import type { Row } from "../../../../std/table.ts";
 import type { Author } from "../../../core/contract.ts";
@@ -25,14 +26,23 @@ interface StandaloneFields extends Row {
   readonly batch?: string | undefined;
   /** A move or restore is filling them. The next attempt destroys them. */
   readonly isTemporary?: boolean | undefined;
+  /** It has data that the attached copy lacks: see `current-copy.ts`. */
+  readonly isDiverged?: boolean | undefined;
   /** See `pause.ts`. `instanceId` is the instance that they will replace. */
   readonly pause?:
     | { readonly untilMs: number; readonly instanceId?: string | undefined }
     | undefined;
-  /** They are yet to be created. `misfit` says why the agent's last offer did not fit. */
-  readonly pending?:
-    | { readonly needs: Needs; readonly author: Author; readonly misfit?: string | undefined }
-    | undefined;
+  /** They are yet to be created. */
+  readonly pending?: PendingVolumes | undefined;
+}
+
+interface PendingVolumes {
+  readonly needs: Needs;
+  /** What their services need on the agent. It is checked, but not reserved. */
+  readonly room?: Needs | undefined;
+  readonly author: Author;
+  /** Why the agent's last offer did not fit. */
+  readonly misfit?: string | undefined;
 }
 
 /** A task or volumes without their instance: detached on purpose, or found after a restore. */
@@ -43,6 +53,12 @@ export interface StrayRow extends StandaloneFields {
   readonly volumes?: readonly VolumeSize[] | undefined;
   /** The number of their instance's launches. */
   readonly incarnation?: number | undefined;
+  /** No other copy has replaced the volumes, so the service's next instance gets them back. */
+  readonly isKept?: boolean | undefined;
+  /** For a task: the keys of the shared volumes that it writes to, once they are known. */
+  readonly writes?: readonly string[] | undefined;
+  /** The task is not an orphan: it was given up, and its successor waits for it (`writers.ts`). */
+  readonly isGivenUp?: boolean | undefined;
 }
 
 /** One copy of a volume that the services of a group and role mount by name. */
@@ -51,9 +67,40 @@ export interface SharedVolumeRow extends StandaloneFields {
   readonly groupId: string;
   readonly name: string;
   readonly sizeMb: number;
+  readonly isOfTenant?: boolean | undefined;
   /** Its group does not mount it. */
   readonly isDetached?: boolean | undefined;
 }
 
 /** What an agent has that belongs to no instance. */
 export type StandaloneRow = StrayRow | SharedVolumeRow;
+
+/** Which copy of a volume is current: see `records.ts`. */
+export interface RecordRow extends Row {
+  readonly record: VolumeRecord;
+  /** It comes from an export or an agent, and no task has run on its copy since. */
+  readonly isUnverified?: boolean | undefined;
+}
+
+/** An exchange of records that an agent has yet to answer: see `agent-sync.ts`. */
+export interface SyncRow extends Row {
+  readonly agentId: string;
+  /** Grows with each change, so that a late response does not count. */
+  readonly number: number;
+  /** The slots to send, by the key of the agent's copy. */
+  readonly slots: Readonly<Record<string, string>>;
+  /** The agent may know more than we do. */
+  readonly isAwaited?: boolean | undefined;
+  /** The agent has been in contact since this row was made, and has not been lost since. */
+  readonly isHeard: boolean;
+  readonly tries: number;
+  readonly dueMs: number;
+}
+
+/** The one row exists once our rows have turned out to be older than the agents' state. */
+export interface RecoveryRow extends Row {
+  /** While it is set, nothing starts on a volume. */
+  readonly holdUntilMs?: number | undefined;
+  /** Records with a generation in between were made after the last import's export. */
+  readonly lostTime?: { readonly fromMs: number; readonly toMs: number } | undefined;
+}

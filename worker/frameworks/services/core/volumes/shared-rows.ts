@@ -1,8 +1,10 @@
 /** Finds shared volumes, and the services and instances that use them. */
 
+import { isTenant } from "../../../../api/identity.ts";
 import { type RunSpec, sharedVolumesOf } from "../../../../protocol/services/run-spec.ts";
 import { defined } from "../../../../std/assert.ts";
 import { absoluteId, parentOf, parseTaskId } from "../../model/ids.ts";
+import { isAtMostOne } from "../placing/bounds.ts";
 import type { InstanceRow, ServiceRow } from "../rows.ts";
 import { definitionOf, rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
@@ -31,7 +33,18 @@ export function migrateSharedVolumes(state: State): void {
     if (groupId === undefined) continue;
     const { path: name, sizeMb } = defined(volume, "a shared volume has a name");
     state.strays.delete(row.id);
-    state.sharedVolumes.put({ ...row, kind: "SHARED", groupId, name, sizeMb, isDetached });
+    const isOfTenant = state.services
+      .rows()
+      .some((it) => it.owner === row.owned?.owner && isTenant(it.author));
+    state.sharedVolumes.put({
+      ...row,
+      kind: "SHARED",
+      groupId,
+      name,
+      sizeMb,
+      isDetached,
+      isOfTenant,
+    });
   }
 }
 
@@ -57,6 +70,23 @@ export function siblingsOf(state: State, { id, role }: Pick<RunSpec, "id" | "rol
 
 export function mounts(state: State, spec: RunSpec, volume: SharedVolumeRow): boolean {
   return sharedVolumesOf(spec).some(({ name }) => findShared(state, spec, name)?.id === volume.id);
+}
+
+/** The shared volumes that the service mounts for writing. */
+export function writtenNames(spec: RunSpec): readonly string[] {
+  return [
+    ...new Set(sharedVolumesOf(spec).flatMap(({ name, mode }) => (mode === "RO" ? [] : name))),
+  ];
+}
+
+/** An at-most-one service, such as a database, expects to be alone on what it writes to. */
+export function exclusiveNames(spec: RunSpec): readonly string[] {
+  const names = writtenNames(spec);
+  return names.length > 0 && isAtMostOne(spec) && !spec.rimrock.step ? names : [];
+}
+
+export function exclusivelyWritten(state: State, spec: RunSpec): readonly SharedVolumeRow[] {
+  return exclusiveNames(spec).flatMap((name) => findShared(state, spec, name) ?? []);
 }
 
 /** The services whose newest definitions name it. */

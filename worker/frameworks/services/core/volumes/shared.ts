@@ -4,6 +4,7 @@
  */
 
 import type { Identity } from "../../../../api/identity.ts";
+import { isTenant } from "../../../../api/identity.ts";
 import type { SharedVolume } from "../../../../protocol/rimrock/sharing.ts";
 import { instanceName } from "../../../../protocol/services/instance-name.ts";
 import { type RunSpec, sharedVolumesOf } from "../../../../protocol/services/run-spec.ts";
@@ -64,10 +65,15 @@ export function sharedSizeOf(state: State, spec: RunSpec, name: string): number 
 export function requestShared(
   turn: Turn,
   definition: Definition,
-  asked: Omit<InstanceSite, "hostPorts"> & { name: string; sizeMb: number; needs?: Partial<Needs> },
+  asked: Omit<InstanceSite, "hostPorts"> & {
+    name: string;
+    sizeMb: number;
+    needs?: Partial<Needs>;
+    room?: Needs | undefined;
+  },
 ): SharedVolumeRow {
   const { state, nowMs: sinceMs } = turn;
-  const { agentId, hostname, name, sizeMb, needs } = asked;
+  const { agentId, hostname, name, sizeMb, needs, room } = asked;
   const { id, role } = definition.spec;
   const groupId = parentOf(id);
   const volumes = [{ containerPath: name, type: "root", sizeMb }] as const;
@@ -78,7 +84,8 @@ export function requestShared(
     id: newInstanceId(turn, keyPathOf(groupId), undefined),
     kind: "SHARED",
     owned: ownedOf(definition),
-    pending: { needs: { ...needs, role, parts: [], volumes }, author: definition.author },
+    isOfTenant: isTenant(definition.author),
+    pending: { needs: { ...needs, role, parts: [], volumes }, room, author: definition.author },
   });
 }
 
@@ -87,27 +94,6 @@ export function sharedMountsOf(state: State, spec: RunSpec): readonly SharedVolu
     const { id, role } = defined(findShared(state, spec, name), "a launch waits for its volumes");
     return { role, id: persistenceId(id, name), path: containerPath, read_only: mode === "RO" };
   });
-}
-
-/** A message, if the service names a volume whose data the caller may not use. */
-export function sharingRefusal(state: State, caller: Identity, spec: RunSpec): string | undefined {
-  const rows = sharedVolumesOf(spec).flatMap(({ name }) => findShared(state, spec, name) ?? []);
-  const kept = rows.filter(({ pending }) => !pending);
-  const isNew = kept.some((it) => !usersOf(state, it).some(({ id }) => id === spec.id));
-  if (isNew && new Set(kept.map(({ agentId }) => agentId)).size > 1)
-    return `${spec.id} mounts shared volumes on different agents. Bring them together with: rimrock volume move`;
-  const foreign = sharedVolumesOf(spec).find(({ name }) => {
-    const row = findShared(state, spec, name);
-    const users = siblingsOf(state, spec).filter((it) =>
-      sharedVolumesOf(it.spec).some((volume) => volume.name === name),
-    );
-    const scopes = row ? [ownedOfStray(state, row)] : users.map(ownedOf);
-    return !scopes.every((owned) => mayChange(caller, owned));
-  });
-  return (
-    foreign &&
-    `Not authorized to mount the shared volume '${foreign.name}' of ${parentOf(spec.id)}, which belongs to another principal.`
-  );
 }
 
 /** The volumes of the removed groups, and those that only the removed services use. */

@@ -1,8 +1,9 @@
 /** Shared volumes and strays are created, attached and destroyed alike, but have a table each. */
 
 import { parentOf } from "../../model/ids.ts";
+import { rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
-import type { SharedVolumeRow, StandaloneRow, VolumeSize } from "./rows.ts";
+import type { SharedVolumeRow, StandaloneRow, StrayRow, VolumeSize } from "./rows.ts";
 
 export function isShared(row: StandaloneRow): row is SharedVolumeRow {
   return row.kind === "SHARED";
@@ -31,4 +32,8 @@ export function groupOf(row: StandaloneRow): string {
 
 export function sizesOf(row: StandaloneRow): readonly VolumeSize[] {
   return isShared(row) ? [{ path: row.name, sizeMb: row.sizeMb }] : (row.volumes ?? []);
+}
+
+export function strayTasksOn(state: State, agentId: string): readonly StrayRow[] {
+  return rowsOf(state.strays, state.index.strayTasksOfAgent.get(agentId));
 }

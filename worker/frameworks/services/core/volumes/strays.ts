@@ -9,12 +9,13 @@ import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import { ANY_ROLE } from "../../../../resources/roles.ts";
 import type { Author } from "../../../core/contract.ts";
 import type { Owned } from "../../../core/rights.ts";
-import { parseTaskId, ROOT } from "../../model/ids.ts";
+import { parentOf, parseTaskId, ROOT } from "../../model/ids.ts";
 import { askForRelease } from "../instances/instances.ts";
 import type { InstanceRow } from "../rows.ts";
 import { ownedOf, straysOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { notify, type Turn, wakeGroup } from "../turn.ts";
+import { askForRecords } from "./agent-sync.ts";
 import { recordAbandoned, recordWiped } from "./given-up.ts";
 import type { SharedVolumeRow, StandaloneRow, StrayRow } from "./rows.ts";
 import { deleteStandalone, groupOf, isShared } from "./standalone.ts";
@@ -35,8 +36,12 @@ export function unknownTask(turn: Turn, status: mesos.TaskStatus): void {
         state: status.state,
       });
     }
+    const known = state.strays.get(id);
+    // When its agent returns, the next writer's offer may come before the news that it still runs.
+    if (known?.writes?.length && status.state === "TASK_UNREACHABLE") return;
     state.session.ledger.forget(id);
     state.strays.delete(id);
+    if (known) wakeGroup(turn, parentOf(serviceId));
     return;
   }
   const instance = state.instances.get(instanceId);
@@ -45,7 +50,10 @@ export function unknownTask(turn: Turn, status: mesos.TaskStatus): void {
     state.session.ledger.kill(id);
     return;
   }
-  noteStray(turn, { id, kind: "TASK", serviceId, agentId: status.agent_id?.value ?? "", role });
+  if (state.strays.has(id)) return;
+  const agentId = status.agent_id?.value ?? "";
+  noteStray(turn, { id, kind: "TASK", serviceId, agentId, role });
+  askForRecords(turn, agentId);
 }
 
 /** A launch must not reuse the id of a stray task. */
@@ -80,7 +88,7 @@ export function ownedOfStray(
 
 export function killStrayTasks(turn: Turn, serviceId: string): void {
   for (const stray of straysOf(turn.state, serviceId)) {
-    if (stray.kind === "TASK") endStray(turn, stray, {});
+    if (stray.kind === "TASK" && !stray.isGivenUp) endStray(turn, stray, {});
   }
 }
 

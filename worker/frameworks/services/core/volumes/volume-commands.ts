@@ -28,8 +28,11 @@ import {
   straysOf,
 } from "../selectors.ts";
 import type { State } from "../state.ts";
+import { RECOVERY_KEY } from "../state.ts";
 import { type Turn, wakeGroup } from "../turn.ts";
+import { HOLD_TEXT, holdUntilMs } from "./agent-sync.ts";
 import { PAUSE_MS } from "./pause.ts";
+import { recordAttached } from "./records.ts";
 import {
   attachedRivalsOf,
   batchOf,
@@ -54,6 +57,7 @@ const forbidden = (reason: string): Result<never, CommandError> =>
 const conflict = (reason: string): Result<never, CommandError> =>
   err({ code: "VOLUME_CONFLICT", reason });
 const NOT_ALL_USERS = forbidden("Not authorized to change all services that share these volumes.");
+const IS_HELD = conflict(`${HOLD_TEXT} Retry in a minute.`);
 
 /** A message, if the caller may not give the existing volumes of this id to `spec`. */
 export function volumeRefusal(state: State, caller: Identity, spec: RunSpec): string | undefined {
@@ -82,6 +86,7 @@ export function createVolumes(turn: Turn, caller: Caller, command: Of<"CREATE_VO
     ? saveRefusal(caller, { role: spec.role, users: [], hasPersistentVolumes: true })
     : `Not authorized to change service '${id}'.`;
   if (refusal !== undefined) return forbidden(refusal);
+  if (holdUntilMs(state) !== undefined) return IS_HELD;
   if (!mayReplace(state, caller, sharedToReplace(state, service, agentId))) return NOT_ALL_USERS;
   if (!isResident(spec) && sharedVolumesOf(spec).length === 0)
     return conflict(`Service '${id}' defines no persistent volume.`);
@@ -112,8 +117,12 @@ export function createVolumes(turn: Turn, caller: Caller, command: Of<"CREATE_VO
   const request = { agentId, hostname, member, author: authorOf(caller) };
   const own = isResident(spec) ? [requestVolumes(turn, service, request)] : [];
   const rows = [...own, ...requestReplacements(turn, service, request)];
+  // A copy that was incomplete at an export may have been attached since.
+  const importedMs = state.recovery.get(RECOVERY_KEY)?.lostTime?.toMs ?? -Infinity;
   for (const row of rows) {
-    const leftovers = rivalsOf(state, row).filter((it) => isTemporary && it.isTemporary);
+    const leftovers = rivalsOf(state, row).filter(
+      (it) => isTemporary && it.isTemporary && it.sinceMs > importedMs,
+    );
     for (const it of leftovers.flatMap((each) => batchOf(state, each)))
       if (mayChange(caller, ownedOfStray(state, it))) endStray(turn, it, request.author);
     putStandalone(state, { ...row, batch: rows[1]?.id, isTemporary });
@@ -162,6 +171,7 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
       "The volume is already attached to an instance. Only detached volumes can be attached.",
     );
   if (!mayReplace(state, caller, [...shared, ...old])) return NOT_ALL_USERS;
+  if (holdUntilMs(state) !== undefined && !named.pause) return IS_HELD;
   const stray = rows.find((it) => it.kind !== "SHARED");
   const own = stray && findReplaced(state, caller, stray, command);
   if (own && !own.ok) return own;
@@ -198,10 +208,11 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
     forgetFailures(turn, stray.serviceId);
   }
   for (const volume of old) detachShared(turn, volume, authorOf(caller));
-  for (const { isDetached, batch, isTemporary, pause, ...row } of shared)
+  for (const { isDetached, isDiverged, batch, isTemporary, pause, ...row } of shared)
     state.sharedVolumes.put(row);
   for (const row of oldKeys.flatMap((id) => findStandalone(state, id) ?? []))
     putStandalone(state, { ...row, batch: oldKeys[1] });
+  for (const { id } of rows) recordAttached(turn, id);
   wakeGroup(turn, groupOf(named));
   return ok({ volumeKeys: rows.map(({ id }) => id) });
 }

@@ -17,25 +17,26 @@ import { persistenceId } from "../../../../sdk/placement/reservations.ts";
 import { Spread } from "../../../../sdk/placement/spread.ts";
 import { isSameJson } from "../../../../std/plain-json.ts";
 import type { Author } from "../../../core/contract.ts";
+import { parseTaskId } from "../../model/ids.ts";
 import { needsOf } from "../../model/needs.ts";
 import type { Fleet } from "../instances/fleet.ts";
 import {
+  abandonInstance,
   createInstance,
   decommission,
   hasVolumes,
   memberInId,
   newInstanceId,
   putInstance,
-  removeInstance,
 } from "../instances/instances.ts";
 import type { Definition, InstanceRow } from "../rows.ts";
-import { definitionAt, definitionOf, instancesOfService, ownedOf } from "../selectors.ts";
+import { definitionAt, definitionOf, instancesOfService, ownedOf, straysOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import { recordAbandoned } from "./given-up.ts";
 import type { StrayRow, VolumeSize } from "./rows.ts";
-import { findStandalone, putStandalone } from "./standalone.ts";
-import { noteStray } from "./strays.ts";
+import { findStandalone, putStandalone, strayTasksOn } from "./standalone.ts";
+import { endStray, noteStray } from "./strays.ts";
 
 export function volumeSizesOf(spec: RunSpec): readonly VolumeSize[] {
   return persistentVolumesOf(spec).map(({ containerPath: path, size }) => ({ path, sizeMb: size }));
@@ -78,7 +79,7 @@ export function detachUnusable(turn: Turn, { definition, unsettled }: Fleet): vo
     if (!hasVolumes(instance)) continue;
     // The update that gave the service its first volume was rolled back.
     if (!isResident(definition.spec) && !instance.launch) {
-      detach(turn, instance);
+      detach(turn, instance, { isKept: true });
       continue;
     }
     if (goal !== "STOPPED" || version >= definition.createdAt) continue;
@@ -88,16 +89,19 @@ export function detachUnusable(turn: Turn, { definition, unsettled }: Fleet): vo
 }
 
 /** Gives the instance up, and keeps its volumes. A task of it is killed, now or when it returns. */
-export function detach(turn: Turn, instance: InstanceRow): void {
+export function detach(
+  turn: Turn,
+  instance: InstanceRow,
+  marks: Pick<StrayRow, "isKept"> = {},
+): void {
   const { state } = turn;
-  const { id, serviceId, site, reservation, incarnation, launch } = instance;
+  const { id, serviceId, site, reservation, incarnation } = instance;
   if (!site || !reservation || !mayHaveData(instance)) {
     decommission(turn, instance, {});
     return;
   }
   const definition = definitionOf(state, instance);
-  removeInstance(turn, instance);
-  for (const task of launch?.tasks ?? []) state.session.ledger.kill(task.id);
+  abandonInstance(turn, instance);
   noteStray(turn, {
     id,
     kind: "VOLUME",
@@ -108,6 +112,7 @@ export function detach(turn: Turn, instance: InstanceRow): void {
     owned: ownedOf(definition),
     volumes: heldSizesOf(instance, definition.spec),
     incarnation,
+    ...marks,
   });
 }
 
@@ -121,6 +126,10 @@ export function requestVolumes(
   const { agentId, hostname, member, author } = request;
   const { spec } = service;
   const id = newInstanceId(turn, service.id, member);
+  // On the same agent, the copy inherits the other resources when it is attached.
+  const replaceable = instancesWithData(state, service.id).filter((it) => it.member === member);
+  const isBeside =
+    replaceable.length > 0 && replaceable.every((it) => it.site?.agentId === agentId);
   // Otherwise a new instance could adopt them before they are filled.
   recordAbandoned(turn, id);
   state.session.revive(spec.role);
@@ -135,7 +144,10 @@ export function requestVolumes(
     sinceMs: turn.nowMs,
     owned: ownedOf(service),
     volumes: volumeSizesOf(spec),
-    pending: { needs: { ...needsOf(spec), constraints: [] }, author },
+    pending: {
+      needs: { ...needsOf(spec), constraints: [], ...(isBeside && { parts: [] }) },
+      author,
+    },
   });
 }
 
@@ -145,15 +157,41 @@ export function createRequestedVolumes({ state }: Turn, pool: OfferPool<Author>)
   for (const stray of rows.sort((a, b) => a.seq - b.seq)) {
     const { id: key, agentId, pending } = stray;
     if (pending === undefined) continue;
-    const record = ({ misfit }: Verdict): void => {
-      if (misfit?.phrase !== pending.misfit)
+    const record = ({ misfit, site }: Verdict): void => {
+      if (site.agentId === agentId && misfit?.phrase !== pending.misfit)
         putStandalone(state, { ...stray, pending: { ...pending, misfit: misfit?.phrase } });
     };
+    const wish = { spread: new Spread(), instances: 1, rejections: { record } };
+    const obstacle = (id: string) => (id === agentId ? undefined : "another agent");
+    if (pending.room && !pool.placer({ ...wish, needs: pending.room, obstacle }).peek()) continue;
     const placement = pool
-      .placer({ needs: pending.needs, spread: new Spread(), instances: 1, rejections: { record } })
+      .placer({ ...wish, needs: pending.needs })
       .next({ agentId, reservation: { key, volumes: "NEW" } });
     if (placement !== undefined) pool.prepare(placement, pending.author);
   }
+}
+
+/** An instance whose volumes have only disk takes the rest from the copy that it has replaced. */
+export function inheritReservation(
+  { state }: Turn,
+  pool: OfferPool<Author>,
+  instance: InstanceRow,
+): void {
+  const { id, serviceId, site, member } = instance;
+  const copies = straysOf(state, serviceId).filter(
+    (it) =>
+      it.agentId === site?.agentId &&
+      !it.isTemporary &&
+      (member === undefined || memberInId(it.id) === member),
+  );
+  if (copies.length === 0 || !hasVolumes(instance)) return;
+  const holdings = pool.holdings();
+  const own = holdings.find(({ key }) => key === id);
+  if (own === undefined || pool.reservedBesideVolumes(own).length > 0) return;
+  const donor = copies
+    .flatMap((copy) => holdings.filter(({ key }) => key === copy.id))
+    .findLast((it) => pool.reservedBesideVolumes(it).length > 0);
+  if (donor) pool.unreserve(donor, definitionOf(state, instance).author);
 }
 
 /** The service's instance on these volumes takes the place of `replaced`, which keeps its own. */
@@ -163,7 +201,15 @@ export function attach(
   { service, replaced }: { service: Definition; replaced: InstanceRow | undefined },
 ): void {
   const { state, nowMs } = turn;
-  const { id, agentId, hostname = agentId, role, volumes = [], incarnation = 0 } = stray;
+  const { id, agentId, hostname = agentId, role, volumes = [] } = stray;
+  let { incarnation = 0 } = stray;
+  // An orphaned task on the volumes is restarted, because we do not know its definition.
+  for (const task of strayTasksOn(state, agentId)) {
+    const parts = parseTaskId(task.id);
+    if (parts?.instanceId !== id) continue;
+    incarnation = Math.max(incarnation, parts.incarnation ?? 0);
+    endStray(turn, task, {});
+  }
   if (replaced !== undefined) detach(turn, replaced);
   state.strays.delete(id);
   const member = service.spec.rimrock.set && memberInId(id);

@@ -1,0 +1,181 @@
+/** The server is lost, and its export is older than the volumes. */
+import { describe, expect, test } from "vitest";
+import { exported, importInto } from "../support/backup.ts";
+import { openProject } from "./project.ts";
+import { app } from "./shell.ts";
+
+const single = { upgradeStrategy: { minimumHealthCapacity: 0, maximumOverCapacity: 0 } };
+const own = { name: "data", size: 10 };
+const shared = { shared: "data", path: "data" };
+
+const mountedBy = ({ info }) => [
+  ...info.resources.flatMap(({ disk }) => disk?.persistence?.id ?? []),
+  ...(info.rimrock_terms.shared_volumes ?? []).map(({ id }) => id),
+];
+
+async function setUp(db, { isOld = false } = {}) {
+  let it = await openProject();
+  const agents = [...it.cluster.agents];
+  if (isOld) for (const agent of agents) agent.volumeRecords = undefined;
+  await it.apply(app("web"));
+  const empty = await exported(it.cluster);
+  await it.apply(app("web"), db);
+  const from = it.task("db").agent;
+  const live = () => agents.flatMap(({ tasks }) => [...tasks.values()].filter((it) => it.isLive));
+  const mounted = () => live().flatMap(mountedBy);
+  const call = async (verb, ...args) => {
+    const { volumes } = await it.cluster.until(it.operator.volumes[verb](...args));
+    await it.cluster.advance(5_000);
+    return volumes[0].id;
+  };
+  const create = (agent) =>
+    call("create", "/shop/db", { agent: agent.id, temporary: true, member: db.rimrock.set && 0 });
+  const attach = async (id) => {
+    await call("pause", id);
+    return await call("attach", id);
+  };
+  const connect = async (...some) => {
+    for (const agent of some) agent.moveTo(it.cluster);
+    await it.cluster.advance(200_000);
+  };
+  const launchedOn = [];
+  const file = await exported(it.cluster);
+  return {
+    ...{ first: it, from, empty, call, create, attach, connect, mounted, launchedOn },
+    to: agents.find((each) => each !== from),
+    old: mounted()[0],
+    move: async (agent) => attach(await create(agent)),
+    async recover(text = file) {
+      for (const agent of agents) agent.disconnect();
+      const { nowMs } = it.cluster.plane.clock;
+      it = await openProject([], { seed: 2 });
+      await it.cluster.advance(nowMs - it.cluster.plane.clock.nowMs + 1_000);
+      const { onLaunch } = it.cluster;
+      it.cluster.onLaunch = (task) => {
+        launchedOn.push(...mountedBy(task));
+        expect(mounted(), "one writer for each copy").toEqual([...new Set(mounted())]);
+        onLaunch(task);
+      };
+      await importInto(it.cluster, text);
+      return it;
+    },
+  };
+}
+
+describe.each([
+  ["an instance's volume", { volumes: [own] }],
+  ["a member's volume", { volumes: [own], rimrock: { set: {} } }],
+  ["a shared volume", { volumes: [shared] }],
+])("%s", (_, fields) => {
+  const db = app("db", { cmd: "db", ...single, ...fields });
+
+  test.each(["to", "from"])("stays on the copy that was made on agent '%s'", async (agent) => {
+    const it = await setUp(db);
+    const copy = await it.move(it[agent]);
+    const next = await it.recover();
+    await it.connect(it.from, it.to);
+    expect([it.mounted(), (await next.get("db")).state]).toEqual([[copy], "running"]);
+    expect(it.launchedOn).not.toContain(it.old);
+    const states = Object.fromEntries((await next.volumes()).map(({ id, state }) => [id, state]));
+    expect(states).toEqual({ [copy]: "in-use", [it.old]: "detached" });
+  });
+
+  test("waits for the agent of the current copy", async () => {
+    const it = await setUp(db);
+    const copy = await it.move(it.to);
+    const next = await it.recover();
+    await it.connect(it.from);
+    expect(it.launchedOn).toEqual([]);
+    expect((await next.get("db")).why).toContain(`agent ${it.to.hostname}, which is unreachable`);
+    await it.connect(it.to);
+    expect([it.mounted(), (await next.get("db")).state]).toEqual([[copy], "running"]);
+  });
+
+  test("stays on the old copy once a person has attached it", async () => {
+    const it = await setUp(db);
+    await it.move(it.to);
+    const next = await it.recover();
+    await it.connect(it.from);
+    await it.attach(it.old);
+    await it.connect(it.to);
+    expect([it.mounted(), (await next.get("db")).state]).toEqual([[it.old], "running"]);
+  });
+
+  test("stays on the old copy if the move was undone", async () => {
+    const it = await setUp(db);
+    const copy = await it.move(it.to);
+    await it.attach(it.old);
+    const next = await it.recover();
+    await it.connect(it.to, it.from);
+    expect([it.mounted(), (await next.get("db")).state]).toEqual([[it.old], "running"]);
+    expect(it.launchedOn).not.toContain(copy);
+  });
+
+  test("stays on a copy that was incomplete at the export", async () => {
+    const it = await setUp(db);
+    const copy = await it.create(it.to);
+    const file = await exported(it.first.cluster);
+    await it.attach(copy);
+    await it.recover(file);
+    await it.connect(it.from, it.to);
+    await it.create(it.from);
+    expect([it.mounted(), it.launchedOn]).toEqual([[copy], [copy]]);
+  });
+
+  test("that the export lacks returns to its service", async () => {
+    const it = await setUp(db);
+    const copy = await it.move(it.to);
+    const next = await it.recover(it.empty);
+    await it.connect(it.from, it.to);
+    await next.apply(app("web"), db);
+    await next.cluster.advance(60_000);
+    expect([it.mounted(), it.launchedOn]).toEqual([[copy], [copy]]);
+  });
+
+  async function restoredElsewhere() {
+    const it = await setUp(db);
+    it.from.disconnect();
+    await it.first.cluster.advance(200_000);
+    return { ...it, copy: await it.move(it.to), next: await it.recover() };
+  }
+
+  test("stays on a restored copy when the lost machine returns", async () => {
+    const it = await restoredElsewhere();
+    await it.connect(it.to);
+    expect((await it.next.get("db")).state).toBe("running");
+    await it.connect(it.from);
+    expect(it.mounted()).toEqual([it.copy]);
+  });
+
+  test("with a restored copy that is reported too late is a problem until that is deleted", async () => {
+    const it = await restoredElsewhere();
+    await it.connect(it.from);
+    await it.connect(it.to);
+    expect(it.mounted()).toEqual([it.old]);
+    expect((await it.next.cli("status")).out).toContain("two copies with different data");
+    await it.call("delete", [it.copy]);
+    expect((await it.next.cli("status")).out).not.toContain("two copies");
+  });
+
+  test("waits for a person if the agents are too old to keep records", async () => {
+    const it = await setUp(db, { isOld: true });
+    const copy = await it.move(it.to);
+    const next = await it.recover();
+    await it.connect(it.from, it.to);
+    expect(it.launchedOn).toEqual([]);
+    expect((await next.get("db")).why).toContain("may be running on a newer copy");
+    await it.attach(copy);
+    expect([it.mounted(), (await next.get("db")).state]).toEqual([[copy], "running"]);
+  });
+});
+
+test("a service does not start beside the task that it was renamed to since the export", async () => {
+  const db = app("db", { cmd: "db", ...single, volumes: [shared] });
+  const it = await setUp(db);
+  await it.first.apply({ ...db, id: "store" });
+  const next = await it.recover();
+  await it.connect(it.from, it.to);
+  expect((await next.get("db")).why).toContain("An orphaned task of /shop/store may be writing");
+  await next.apply({ ...db, id: "store" });
+  expect([it.mounted(), (await next.get("store")).state]).toEqual([[it.old], "running"]);
+});

@@ -1,0 +1,110 @@
+/**
+ * Sends records to agents, and asks for theirs. A message may be lost, and an agent of an earlier
+ * release never responds, so it is repeated at growing intervals.
+ *
+ * While an agent that may know more has yet to respond, nothing starts on a volume. That hold has a
+ * time limit, because the agent may be dead. An agent still rejects a copy that it knows is old.
+ */
+
+import type { VolumeRecord } from "../../../../protocol/rimrock/sharing.ts";
+import {
+  isResident,
+  type RunSpec,
+  sharedVolumesOf,
+} from "../../../../protocol/services/run-spec.ts";
+import { encodeVolumeSync, VOLUME_SYNC } from "../../../../protocol/volume-sync.ts";
+import { defined } from "../../../../std/assert.ts";
+import { least } from "../../../../std/least.ts";
+import { definitionAt } from "../selectors.ts";
+import { RECOVERY_KEY, type State } from "../state.ts";
+import type { Turn } from "../turn.ts";
+import type { SyncRow } from "./rows.ts";
+
+const HOLD_MS = 30_000;
+const REPEAT_MS = 2_000;
+const REPEAT_MAX_MS = 86_400_000;
+/** About three months. */
+const TRIES_MAX = 100;
+
+export const HOLD_TEXT = "Waiting for the agents to report which copy of each volume is current.";
+
+export function holdUntilMs({ recovery }: State): number | undefined {
+  return recovery.get(RECOVERY_KEY)?.holdUntilMs;
+}
+
+export function hasAnyVolume(spec: RunSpec): boolean {
+  return isResident(spec) || sharedVolumesOf(spec).length > 0;
+}
+
+/** Sends our record of the slot to the agent that has the copy `key`. */
+export function sendRecord(turn: Turn, { agent_id, key, slot }: VolumeRecord): void {
+  const slots = { ...turn.state.volumeSyncs.get(agent_id)?.slots, [key]: slot };
+  requestSync(turn, agent_id, { slots });
+}
+
+export function askForRecords(turn: Turn, agentId: string, holdMs = HOLD_MS): void {
+  requestSync(turn, agentId, { isAwaited: true });
+  holdUntil(turn.state, Math.max(holdUntilMs(turn.state) ?? 0, turn.nowMs + holdMs));
+}
+
+/** An agent that has just returned need not wait for the next repeat. */
+export function noteContact(turn: Turn, agentId: string): void {
+  const row = turn.state.volumeSyncs.get(agentId);
+  if (row === undefined || row.isHeard) return;
+  requestSync(turn, agentId, { isHeard: true });
+  if (row.isAwaited) askForRecords(turn, agentId);
+}
+
+export function noteLoss({ state }: Turn, agentId: string): void {
+  const row = state.volumeSyncs.get(agentId);
+  if (row?.isHeard) state.volumeSyncs.put({ ...row, isHeard: false });
+}
+
+export function nextSyncMs(state: State): number | undefined {
+  const isSubscribed = state.session.frameworkId !== undefined;
+  return least([holdUntilMs(state), isSubscribed ? state.index.syncTimers.nextDueMs() : undefined]);
+}
+
+export function endHold({ state, nowMs, dirty }: Turn): void {
+  const untilMs = holdUntilMs(state);
+  if (untilMs === undefined) return;
+  if (nowMs < untilMs && state.volumeSyncs.rows().some(({ isAwaited }) => isAwaited)) return;
+  holdUntil(state, undefined);
+  for (const { id, version } of state.targets.values()) {
+    const { spec } = definitionAt(state, id, version);
+    if (!hasAnyVolume(spec)) continue;
+    dirty.add(id);
+    state.session.revive(spec.role);
+  }
+}
+
+export function sendDueSyncs({ state, nowMs, effects }: Turn): void {
+  if (state.session.frameworkId === undefined) return;
+  for (;;) {
+    const agentId = state.index.syncTimers.takeDue(nowMs);
+    if (agentId === undefined) return;
+    const row = defined(state.volumeSyncs.get(agentId), "a timer has its row");
+    const { number, slots, tries } = row;
+    const records = Object.entries(slots).flatMap(([key, slot]) => {
+      const record = state.volumeRecords.get(slot)?.record;
+      return record ? { ...record, local_keys: [key] } : [];
+    });
+    const ids = { agent_id: { value: agentId }, executor_id: { value: VOLUME_SYNC } };
+    const message = { ...ids, data: encodeVolumeSync({ number, records }) };
+    effects.push({ type: "CALL", call: { type: "MESSAGE", message } });
+    const dueMs = nowMs + Math.min(REPEAT_MS * 2 ** tries, REPEAT_MAX_MS);
+    if (tries < TRIES_MAX) state.volumeSyncs.put({ ...row, tries: tries + 1, dueMs });
+    else state.volumeSyncs.delete(agentId);
+  }
+}
+
+function requestSync({ state, nowMs }: Turn, agentId: string, change: Partial<SyncRow>): void {
+  const known = state.volumeSyncs.get(agentId);
+  const row = known ?? { seq: state.tables.newSeq(), agentId, slots: {}, isHeard: false };
+  const number = Math.max(nowMs, (known?.number ?? 0) + 1);
+  state.volumeSyncs.put({ ...row, ...change, number, tries: 0, dueMs: nowMs });
+}
+
+function holdUntil({ recovery }: State, untilMs: number | undefined): void {
+  recovery.put({ ...recovery.get(RECOVERY_KEY), seq: 0, holdUntilMs: untilMs });
+}
