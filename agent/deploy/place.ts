@@ -1,5 +1,10 @@
 /** Where a deployment's objects live. The first deployment fixes it. */
-import { JURISDICTIONS, LOCATIONS } from "../../worker/protocol/deployment.ts";
+import {
+  JURISDICTIONS,
+  jurisdictionProblem,
+  LOCATIONS,
+  SOME_JURISDICTION,
+} from "../../worker/protocol/deployment.ts";
 import { Secret } from "../../worker/std/secret.ts";
 import { fail, failUsage } from "../cli/toolkit/command.ts";
 import { alignColumns } from "../cli/toolkit/terminal/print.ts";
@@ -14,7 +19,7 @@ const SECRETS = [
   ["jurisdiction", "RIMROCK_JURISDICTION"],
   ["location", "RIMROCK_LOCATION"],
 ] as const;
-/** Repeats them in a variable, which later runs can read. The Worker ignores it. */
+/** Repeats them in a variable, which later runs can read. The Worker checks against it. */
 const RECORD = "RIMROCK_PLACE";
 
 const NAMES: Readonly<Record<string, string>> = {
@@ -45,13 +50,15 @@ export async function placeBindings(survey: Survey, ports: Ports): Promise<Bindi
   }
   if (deployed !== undefined) {
     refuseMove(options, deployed);
-    return {};
+    return recordOf(deployed.bindings);
   }
   const isGiven = (options.location ?? options.jurisdiction) !== undefined;
   if (options.location && UNSERVED.includes(options.location))
     ports.warn(`The control plane is meant for ${NAMES[options.location]}, but ${ELSEWHERE}.`);
   if (!isGiven && survey.build) {
-    if (SECRETS.some(([, variable]) => survey.placeholder?.has(variable))) return {};
+    const { placeholder } = survey;
+    if (placeholder && SECRETS.some(([, variable]) => placeholder.has(variable)))
+      return recordOf(placeholder);
     fail(
       `The Worker has no location. In Cloudflare's dashboard, add the secret RIMROCK_LOCATION (one of ${LOCATIONS.join(", ")}), and retry the build.`,
     );
@@ -70,7 +77,16 @@ export async function placeBindings(survey: Survey, ports: Ports): Promise<Bindi
   };
 }
 
-/** Undefined also if it was set in the dashboard, which leaves no record. */
+/** Checks the record, or adds one for a place that was set in the dashboard. */
+function recordOf(bindings: Deployed["bindings"]): Bindings {
+  const bound = bindings.get("RIMROCK_JURISDICTION");
+  const current = (bound && (bound.text ?? SOME_JURISDICTION)) || undefined;
+  if (!bindings.has(RECORD)) return { variables: { [RECORD]: current ?? "unrestricted" } };
+  const problem = jurisdictionProblem(current, bindings.get(RECORD)?.text);
+  return problem ? fail(`RIMROCK_JURISDICTION ${problem}`) : {};
+}
+
+/** Undefined also if it was set as a secret in the dashboard. */
 export function fixedJurisdiction(bindings: Deployed["bindings"] | undefined): string | undefined {
   const fixed = bindings?.get("RIMROCK_JURISDICTION")?.text ?? bindings?.get(RECORD)?.text;
   return fixed?.split(",").find((each) => JURISDICTIONS.includes(each));

@@ -102,6 +102,8 @@ function checkVariables({ deployed, configuration }: Survey, changed: object | u
     ...Object.fromEntries(kept.map(({ name, text }) => [name, text])),
     ...configuration.variables,
     ...changed,
+    // It must match a secret, which is not known here. `placeBindings` checks it.
+    RIMROCK_PLACE: "",
   });
   if (!config.ok)
     fail(`Correct these under [vars] in wrangler.toml:\n${describeConfigErrors(config.error)}`);

@@ -7,7 +7,12 @@ import {
   type MasterSettings,
   type PrincipalLimits,
 } from "../core/state/settings.ts";
-import { JURISDICTIONS, LOCATIONS, rootSecretNames } from "../protocol/deployment.ts";
+import {
+  JURISDICTIONS,
+  jurisdictionProblem,
+  LOCATIONS,
+  rootSecretNames,
+} from "../protocol/deployment.ts";
 import { Secret } from "../std/secret.ts";
 
 export interface AccessVariables {
@@ -41,10 +46,12 @@ export interface AccessVariables {
    */
   readonly RIMROCK_LOCATION?: string;
   /**
-   * The jurisdiction of all objects, also stored as a secret. Changing it hides every existing
-   * object.
+   * The jurisdiction of all objects, also stored as a secret. Another value would hide every
+   * existing object, so the Worker rejects all requests while it contradicts `RIMROCK_PLACE`.
    */
   readonly RIMROCK_JURISDICTION?: string;
+  /** Where the data is, as `npm run deploy` has recorded it. */
+  readonly RIMROCK_PLACE?: string;
 }
 
 interface Access extends Pick<MasterSettings, "openRealms" | "principalLimits"> {
@@ -66,6 +73,8 @@ export function readAccess(env: AccessVariables, complain: Complain): Access {
     const text = env[variable];
     if (text && !known.includes(text)) complain(variable, `must be one of ${known.join(", ")}.`);
   }
+  const moved = jurisdictionProblem(env.RIMROCK_JURISDICTION || undefined, env.RIMROCK_PLACE);
+  if (moved) complain("RIMROCK_JURISDICTION", moved);
   return {
     secrets: readSecrets(env, complain),
     openRealms: readOpenRealms(env, complain),

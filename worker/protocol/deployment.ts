@@ -17,6 +17,19 @@ export const LOCATIONS: readonly string[] = [
   "me",
 ];
 export const JURISDICTIONS: readonly string[] = ["eu", "us", "fedramp"];
+/** Stands for a jurisdiction that `npm run deploy` cannot read, because it is a secret. */
+export const SOME_JURISDICTION = "restricted";
+
+/** Follows "RIMROCK_JURISDICTION", if its value contradicts the record in `RIMROCK_PLACE`. */
+export function jurisdictionProblem(current: string | undefined, record = ""): string | undefined {
+  const first = record.split(",").find((it) => [...JURISDICTIONS, SOME_JURISDICTION].includes(it));
+  const mayMatch = first && current && [first, current].includes(SOME_JURISDICTION);
+  if (record === "" || first === current || mayMatch) return undefined;
+  return (
+    `has changed since the data was stored (RIMROCK_PLACE=${record}), which would hide all clusters. ` +
+    `${first ? "Restore its earlier value" : "Delete it"} to get them back, or delete RIMROCK_PLACE to go on without them.`
+  );
+}
 
 /**
  * The variables that hold root secrets, newest first. The platform cannot rename a secret or read

@@ -183,6 +183,7 @@ describe("an upgrade", () => {
     expect(await checkout.run("--close")).not.toContain("DISABLED");
     expect(checkout.platform.environment()).toEqual({
       RIMROCK_SECRET: expect.any(String),
+      RIMROCK_PLACE: "unrestricted",
       RIMROCK_OPEN: "no",
       RIMROCK_POLICY: "priority",
     });

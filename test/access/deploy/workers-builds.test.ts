@@ -41,7 +41,11 @@ test("builds keep the user's secret, and neither print nor save a token", async 
   expect(second).toContain("Upgraded");
   expect(tokenIn(first + second)).toBeUndefined();
   expect(existsSync(join(checkout.home, ".config"))).toBe(false);
-  expect(checkout.platform.environment()).toEqual({ ...FORM, RIMROCK_SECRET_FORMAT: "hex" });
+  expect(checkout.platform.environment()).toEqual({
+    ...FORM,
+    RIMROCK_SECRET_FORMAT: "hex",
+    RIMROCK_PLACE: "unrestricted",
+  });
 });
 
 test("the deploy command can choose a jurisdiction, at the first build only", async () => {
@@ -136,3 +140,22 @@ test("a rotation in the dashboard keeps stored secrets, and later builds working
   expect(await user.json("secret reseal")).toMatchObject({ unopened: [] });
   expect((await login(RIMROCK_SECRET)).code).toBe(1);
 });
+
+test.each([
+  [FORM, "", "eu"],
+  [FORM, "--jurisdiction eu", "us"],
+  [FORM, "--jurisdiction eu", undefined],
+  [{ ...FORM, RIMROCK_JURISDICTION: "eu" }, "", undefined],
+])(
+  "a changed jurisdiction is an error, not an empty cluster (%#)",
+  async (form, flags, changed) => {
+    const checkout = pressButton(form);
+    await checkout.run(flags);
+    await checkout.run();
+    const config = readConfig({
+      ...checkout.platform.environment(),
+      RIMROCK_JURISDICTION: changed,
+    });
+    expect(describeConfigErrors(config.error)).toContain("would hide all clusters");
+  },
+);

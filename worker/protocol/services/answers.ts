@@ -252,6 +252,8 @@ export interface Deployment {
   /** The deployment that this one takes back, and the one that takes this one back. */
   readonly rolls_back?: string | undefined;
   readonly rolled_back_by?: string | undefined;
+  /** What a cancellation would do to data. Only for a running deployment that is read by ID. */
+  readonly cancel_warnings?: readonly string[] | undefined;
 }
 
 export interface DeployedService {

@@ -5,6 +5,7 @@ import { stateWord } from "../../../../worker/sdk/views/states.ts";
 import { confirmOrFail, yesFlag } from "../../toolkit/change.ts";
 import { type CommandContext, defineCommand, fail } from "../../toolkit/command.ts";
 import { lastOf } from "../../toolkit/lookup/names.ts";
+import { printable, warn } from "../../toolkit/terminal/print.ts";
 import { serviceIn } from "./operands.ts";
 import { conclude, timeoutFlag, WAIT_HELP, waitFlags } from "./wait.ts";
 
@@ -56,6 +57,9 @@ export const cancel = defineCommand({
     const running = await runningIn(context);
     const created = running.services.flatMap(({ id, action }) => (action === "create" ? id : []));
     const lost = keep ? "" : lastOf(created, 10);
+    const { cancel_warnings: warnings = [] } = keep ? {} : await services.deployment(running.id);
+    for (const warning of warnings) warn(context, `warning: ${printable(warning)}`);
+    if (warnings.length > 0 && !lost && !yes) await confirmOrFail(context, "Roll back anyway?");
     if (lost && !yes)
       await confirmOrFail(
         context,

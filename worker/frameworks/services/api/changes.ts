@@ -8,6 +8,7 @@ import { pastDeployments } from "../core/deploying/history.ts";
 import { VERSIONS_KEPT, versionsOf } from "../core/deploying/versions.ts";
 import type { ServiceRow } from "../core/rows.ts";
 import { groupOf, treeOf } from "../core/selectors.ts";
+import { withCurrentBackup } from "../model/backup.ts";
 import { changeFile, changeSpecs } from "../model/changes.ts";
 import { changeKind } from "../model/difference.ts";
 import { ROOT } from "../model/ids.ts";
@@ -93,7 +94,8 @@ export function rollback(asking: Asking<"POST /services/rollback">): Promise<Cha
   const { id, version, ...how } = parametersOf(asking, { ...OF_ONE, version: anyText });
   return apply(visit, how, () => {
     const service = serviceNamed(visit, id);
-    const spec = version ? versionNamed(visit, service, version).spec : previous(visit, service);
+    const old = version ? versionNamed(visit, service, version).spec : previous(visit, service);
+    const spec = withCurrentBackup(old, service.spec);
     const change = valid(changeSpecs([spec], { ...readingOf(visit), isRollBack: true }));
     return { change, isRollBack: true };
   });
@@ -146,7 +148,9 @@ function previous(visit: ServicesVisit, service: ServiceRow): RunSpec {
     limit: VERSIONS_KEPT,
   });
   const unproved = new Set(
-    past.flatMap(({ outcome, version }) => (outcome === "SUCCEEDED" ? [] : version)),
+    past.flatMap(({ outcome, version, proved }) =>
+      outcome === "SUCCEEDED" || proved?.includes(service.id) ? [] : version,
+    ),
   );
   for (const version of versionsOf(state, service).filter((it) => !unproved.has(it))) {
     const old = seenVersion(visit, service, version)?.spec ?? service.spec;

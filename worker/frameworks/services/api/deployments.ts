@@ -21,6 +21,7 @@ import {
 } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import { type Asking, accepted, idOf, type ServicesVisit, serviceNamed } from "./asking.ts";
+import { cancelWarnings } from "./data-warnings.ts";
 import { engineWhy, explain } from "./explain.ts";
 import { countsOf, shownFailure, timeOf } from "./shapes.ts";
 
@@ -81,7 +82,9 @@ export async function oneDeployment(
   const slowest = slowestOf(visit.state(), deployment.id);
   if (slowest === undefined) return deployment;
   const { why } = await explain(new Explainer(visit), slowest);
-  return { ...deployment, why: why && `${slowest}: ${why}` };
+  const row = visit.state().deployments.get(deployment.id);
+  const cancel_warnings = row && cancelWarnings(visit.state(), row);
+  return { ...deployment, why: why && `${slowest}: ${why}`, cancel_warnings };
 }
 
 export function promote(

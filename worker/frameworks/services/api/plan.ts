@@ -30,6 +30,7 @@ import { leastInstancesOf } from "../model/pool.ts";
 import { headerWarnings } from "../model/task-checks.ts";
 import { specWarnings } from "../model/warnings.ts";
 import type { ServicesVisit } from "./asking.ts";
+import { dataWarnings } from "./data-warnings.ts";
 import { countsOf } from "./shapes.ts";
 import { sharingWarnings, writerWarnings } from "./sharing-warnings.ts";
 import type { ServiceUrls } from "./urls.ts";
@@ -64,6 +65,7 @@ export function shownPlan(
   const state = visit.state();
   const { specs } = change;
   const ofDependencies = dependencyWarnings(state, visit.caller, change, plan);
+  const ofData = dataWarnings(visit, plan, { isRollBack });
   const stepOf = new Map(plan.steps.flatMap((step, at) => step.map(({ id }) => [id, at] as const)));
   const left = volumesLeftBy(state, change).filter(
     (it) =>
@@ -88,7 +90,7 @@ export function shownPlan(
       (spec): PlannedService => ({
         id: spec.id,
         action: "none",
-        summary: `No changes to ${spec.id}`,
+        summary: `No changes to ${spec.id}${isRollBack && spec.rimrock.backup ? " (a rollback keeps the current rimrock.backup)" : ""}`,
         instances: realCounts(state, spec, spec),
         fields: [],
         destroys_data: false,
@@ -100,6 +102,7 @@ export function shownPlan(
     services: [...changed, ...unchanged]
       .map((it) => (it.id === lastDeleted?.id ? withShared(it, left, destroysShared) : it))
       .map((it) => ({ ...it, role: specsById.get(it.id)?.role }))
+      .map((it) => withWarnings(it, ofData.get(it.id) ?? []))
       .map((it) => withUrls(it, specsById.get(it.id), urls))
       .map((it) => withWarnings(it, ofDependencies.get(it.id) ?? [])),
     locked_by: plan.lockedBy,
@@ -146,8 +149,6 @@ function plannedService(visit: ServicesVisit, change: Described): PlannedService
   const stopped = instances.filter((it) => it.launch && it.revision !== revision).length;
   if (spec && kind !== "SCALE")
     warnings.push(...headerWarnings(spec, before?.spec), ...sharingWarnings(visit, spec));
-  if (before?.spec.rimrock.backup && spec && !spec.rimrock.backup)
-    warnings.push("This removes rimrock.backup, so the volumes will no longer be backed up.");
   const fields = before && spec ? differences(before.spec, spec, PLAN_DIFFS) : [];
   const facts = { outdated: stopped, isEdited: fields.length > 0 };
   const stops = stopped > 0 ? ` (stops ${counted(stopped)})` : "";

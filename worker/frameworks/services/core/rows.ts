@@ -391,6 +391,8 @@ export interface Ending {
 
 export interface PastDeployment extends Deployment, Ending {
   readonly endedMs: number;
+  /** Unless it succeeded: the services with data that it finished updating, and left so. */
+  readonly proved?: readonly string[] | undefined;
 }
 
 /** An agent, as its last offer described it. */

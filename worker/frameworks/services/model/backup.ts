@@ -14,6 +14,7 @@ import {
   sharedVolumesOf,
 } from "../../../protocol/services/run-spec.ts";
 import { DAY_MS } from "../../../std/periods.ts";
+import { withoutUndefined } from "../../../std/plain-json.ts";
 import { scheduleSchema } from "../../jobs/model/job-schema.ts";
 import { nextDueMs, readTimetable } from "../../jobs/model/schedule.ts";
 import type { Problems } from "../../task/refusal.ts";
@@ -59,6 +60,33 @@ export function allSecretsOf(spec: RunSpec): readonly string[] {
   return [...new Set([...secretNamesOf(spec), ...backupSecretsOf(spec)])];
 }
 
+export function volumeNamesOf(spec: RunSpec): readonly string[] {
+  return [
+    ...persistentVolumesOf(spec).map((it) => it.containerPath),
+    ...new Set(sharedVolumesOf(spec).map((it) => it.name)),
+  ];
+}
+
+export function backedUpVolumesOf(spec: RunSpec): readonly string[] {
+  return spec.rimrock.backup ? (spec.rimrock.backup.volumes ?? volumeNamesOf(spec)) : [];
+}
+
+/** What a rollback to `old` deploys. It must not end, move or delete the service's backups. */
+export function withCurrentBackup(old: RunSpec, current: RunSpec | undefined): RunSpec {
+  if (current?.rimrock.backup === undefined) return old;
+  const [now, earlier] = [current.rimrock.backup, old.rimrock.backup];
+  const isMounted = (name: string): boolean => volumeNamesOf(old).includes(name);
+  const left = now.volumes?.filter(isMounted);
+  // The current command may write its dump to a volume that the old version lacks.
+  const { command, volumes } = backedUpVolumesOf(current).every(isMounted)
+    ? now
+    : (earlier ?? (left?.length === 0 ? {} : { command: now.command, volumes: left }));
+  const keep = Math.max(now.keep, earlier?.keep ?? 0);
+  const backup = withoutUndefined({ ...now, command, volumes, keep });
+  const spec = { ...old, rimrock: { ...old.rimrock, backup } };
+  return [...backupProblems(spec)].length === 0 ? spec : old;
+}
+
 export function* backupProblems(spec: RunSpec): Problems {
   const { backup, set, step, everyAgent } = spec.rimrock;
   if (backup === undefined) return;
@@ -69,10 +97,7 @@ export function* backupProblems(spec: RunSpec): Problems {
     yield [`${path}/schedule`, "must repeat forever, but ends or never triggers"];
   for (const name of requiredSecrets(backup.repository))
     if (!backup.secrets[name]) yield [`${path}/secrets/${name}`, "is required for S3"];
-  const names = [
-    ...persistentVolumesOf(spec).map((it) => it.containerPath),
-    ...new Set(sharedVolumesOf(spec).map((it) => it.name)),
-  ];
+  const names = volumeNamesOf(spec);
   const { volumes = names } = backup;
   if (names.length === 0) yield [path, "needs a persistent or shared volume"];
   else if (volumes.length === 0 || volumes.some((it) => !names.includes(it)))

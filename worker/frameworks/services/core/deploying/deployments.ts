@@ -15,12 +15,14 @@ import {
   ownedOf,
   rowsOf,
   straysOf,
+  targetOf,
 } from "../selectors.ts";
 import { announce, notify, type Turn } from "../turn.ts";
 import { endStray, killStrayTasks } from "../volumes/strays.ts";
 import { mayHaveData } from "../volumes/volumes.ts";
 import { keepsOrder, unmetDependency } from "./awaited.ts";
 import { recordDeployment } from "./history.ts";
+import { isUpdatedWriter } from "./newer-data.ts";
 import { type ChangePlan, hasOutdated } from "./plan.ts";
 
 export function draftDeployment(
@@ -67,11 +69,22 @@ export function endDeployment(
 ): void {
   const { state } = turn;
   const { seq: _, ...deployment } = row;
-  const past = { ...deployment, ...ending, endedMs: turn.nowMs };
+  const takenOver = new Set(successor && affectedIds(successor));
+  // A later rollback must not skip the version that has written the data.
+  const proved = (ending.outcome === "SUCCEEDED" ? [] : affectedIds(row)).filter(
+    (id) => !(ending.rolledBackBy && takenOver.has(id)) && isUpdatedWriter(state, id, row),
+  );
+  for (const id of proved)
+    state.targets.put({ ...targetOf(state, id), provedVersion: row.version });
+  const past = {
+    ...deployment,
+    ...ending,
+    endedMs: turn.nowMs,
+    ...(proved.length > 0 && { proved }),
+  };
   state.deployments.delete(row.id);
   recordDeployment(state, past);
   notify(turn, row.scopes, { type: "DEPLOYMENT_ENDED", deployment: past });
-  const takenOver = new Set(successor && affectedIds(successor));
   const later = new Set(affectedIds({ steps: row.steps.slice(row.step + 1) }));
   for (const id of affectedIds(row)) {
     const target = state.targets.get(id);

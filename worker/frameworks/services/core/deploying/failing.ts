@@ -35,7 +35,7 @@ function unfinishedIds(state: State, { id, steps, step }: DeploymentRow): readon
 }
 
 /** An instance of the new version is unhealthy, or has failed and has not recovered since. */
-function isFailing(state: State, { id, version, rollout, lastFailure }: TargetRow): boolean {
+export function isFailing(state: State, { id, version, rollout, lastFailure }: TargetRow): boolean {
   if (rollout === undefined || rollout.action === "STOP") return false;
   const { revision } = definitionAt(state, id, version);
   const hasFailure = lastFailure !== undefined && lastFailure.atMs >= rollout.startedMs;

@@ -5,22 +5,34 @@ import { instancesOf } from "../../../../protocol/services/run-spec.ts";
 import { err, ok, type Result } from "../../../../std/result.ts";
 import type { Author } from "../../../core/contract.ts";
 import { refusalText } from "../../../task/refusal.ts";
+import { withCurrentBackup } from "../../model/backup.ts";
 import { changeSpecs } from "../../model/changes.ts";
 import { parentOf, ROOT } from "../../model/ids.ts";
 import { changedTree, type TreeChange } from "../../model/tree.ts";
 import { isServing } from "../instances/instance-facts.ts";
 import type { Definition, Deployment, DeploymentRow, Ending, VersionedGroup } from "../rows.ts";
-import { affectedIds, definitionAt, instancesOfService, treeOf } from "../selectors.ts";
+import {
+  affectedIds,
+  definitionAt,
+  instancesOfService,
+  pendingTargets,
+  treeOf,
+} from "../selectors.ts";
 import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import { instancesWithData } from "../volumes/volumes.ts";
 import { overTotals } from "./admission.ts";
+import { hasPassed } from "./deadlines.ts";
 import { draftDeployment, endDeployment, startDeployment } from "./deployments.ts";
 import { foreignProjectRefusal } from "./foreign-project.ts";
 import { takeoverRefusal } from "./host-claims.ts";
+import { rollbackExemptions } from "./newer-data.ts";
 import { hasOutdated, planOf, type ServiceChange } from "./plan.ts";
 import { reportSaved, savePlan } from "./save.ts";
 import { entryBefore } from "./versions.ts";
+
+/** Every service of a failed deployment gets an event with its reason. */
+const NOTES_MAX = 10;
 
 interface Undoing {
   readonly restored: readonly Definition[];
@@ -49,17 +61,26 @@ export function undoDeployment(
 
 /**
  * Ends a deployment because of one service, and goes back if that service asks for it. What the
- * deployment created stays, with its logs and volumes.
+ * deployment created stays, with its logs and volumes, and so do the writers of newer data.
  */
 export function failDeployment(
   turn: Turn,
   deployment: DeploymentRow,
   { culprit, reason }: { readonly culprit: Definition; readonly reason: string },
 ): void {
-  const ending = { outcome: "FAILED", reason } as const;
+  const { state } = turn;
   const goesBack = culprit.spec.rimrock.rollBack && deployment.rollBackOf === undefined;
   const ids = goesBack ? affectedIds(deployment) : [];
-  const restored = ids.flatMap((id) => lastGood(turn.state, id, deployment) ?? []);
+  const old = ids.flatMap((id) => lastGood(state, id, deployment) ?? []);
+  const failedIds = pendingTargets(state, deployment.id).flatMap(({ id, rollout }) =>
+    id === culprit.id || hasPassed(state, rollout?.deadlineMs) ? id : [],
+  );
+  const exempt = rollbackExemptions(state, deployment, { old, failedIds });
+  const restored = old.filter(({ id }) => !exempt.has(id));
+  const notes = [...exempt].map(([id, why]) => `${id} was not rolled back, because ${why}.`);
+  if (notes.length > NOTES_MAX)
+    notes.splice(NOTES_MAX, Infinity, `The same applies to ${notes.length - NOTES_MAX} more.`);
+  const ending = { outcome: "FAILED", reason: [reason, ...notes].join(" ") } as const;
   if (restored.length === 0) {
     endDeployment(turn, deployment, ending);
     return;
@@ -85,7 +106,11 @@ function lastGood(state: State, id: string, { version }: Deployment): Definition
 
 function rollBack(turn: Turn, undone: DeploymentRow, undoing: Undoing): Result<Deployment, string> {
   const { state } = turn;
-  const { restored, author, traceparent, ending } = undoing;
+  const { author, traceparent, ending } = undoing;
+  const restored = undoing.restored.map((old) => ({
+    ...old,
+    spec: withCurrentBackup(old.spec, state.services.get(old.id)?.spec),
+  }));
   const frame = frameOf(state, undone, undoing.removed);
   const tree = changedTree(treeOf(state), frame);
   // Others may have taken an id, or added a dependency, in the meantime.

@@ -6,6 +6,7 @@
 import type { Identity } from "../../../../api/identity.ts";
 import type { ColdTable } from "../../../core/contract.ts";
 import { maySee } from "../../../core/rights.ts";
+import { withCurrentBackup } from "../../model/backup.ts";
 import { ROOT } from "../../model/ids.ts";
 import { removeGroup, type TreeChange } from "../../model/tree.ts";
 import type { Definition, Version, VersionedGroup } from "../rows.ts";
@@ -70,7 +71,9 @@ export function groupRollBack(state: State, id: string, version: Version): TreeC
   const keptGroups = new Set(groups.map((group) => group.id));
   const { removedSpecs, removedGroups } = removeGroup(id, treeOf(state));
   return {
-    specs: past.services.map(({ spec }) => spec),
+    specs: past.services.map(({ spec }) =>
+      withCurrentBackup(spec, state.services.get(spec.id)?.spec),
+    ),
     groups,
     removedSpecs: removedSpecs.filter((each) => !keptSpecs.has(each)),
     removedGroups: removedGroups.filter((each) => !keptGroups.has(each)),

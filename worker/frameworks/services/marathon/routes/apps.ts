@@ -8,6 +8,7 @@ import { listOf } from "../../../task/schema.ts";
 import { versionsOf } from "../../core/deploying/versions.ts";
 import type { Deployment, ServiceRow } from "../../core/rows.ts";
 import { findService } from "../../core/selectors.ts";
+import { withCurrentBackup } from "../../model/backup.ts";
 import { askedVersion, changeApps, changeSpecs } from "../../model/changes.ts";
 import { ENTRIES_MAX } from "../../model/draft.ts";
 import { parentOf } from "../../model/ids.ts";
@@ -128,7 +129,7 @@ function update(exchange: Exchange, document: unknown, mode: UpdateMode): Answer
 function rollBack(exchange: Exchange, app: ServiceRow, version: string): Answered {
   const old = oldDefinition(exchange, app, version);
   if (!old.ok) return old.error;
-  const change = changeSpecs([old.value.spec], readingOf(exchange));
+  const change = changeSpecs([withCurrentBackup(old.value.spec, app.spec)], readingOf(exchange));
   if (!change.ok) return refusal(change.error);
   return deploy(exchange, { change: change.value, event: "api_post_event", isRollBack: true });
 }
