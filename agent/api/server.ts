@@ -19,6 +19,7 @@ import { err, ok, type Result } from "../../worker/std/result.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
 import { acceptsGzip, GZIP_LEAST_BYTES } from "../host/accepts-gzip.ts";
 import type { Log } from "../host/log.ts";
+import { writeChunk } from "../host/write-chunk.ts";
 import { type Access, authorize, checkAccess } from "./access.ts";
 import { agentRequest, type StreamAnswer } from "./exchange.ts";
 import type { ExecutorApiPorts } from "./executor-request.ts";
@@ -142,7 +143,7 @@ async function sendStream(answer: StreamAnswer, response: ServerResponse, signal
   response.writeHead(answer.status, answer.headers);
   response.flushHeaders();
   for await (const piece of answer.pieces(signal)) {
-    if (!response.write(piece)) await once(response, "drain", { signal });
+    if (!writeChunk(response, piece)) await once(response, "drain", { signal });
   }
   response.end();
 }

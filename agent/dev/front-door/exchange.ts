@@ -12,6 +12,7 @@
 import type { ClientRequest, IncomingMessage, ServerResponse } from "node:http";
 import type { Readable } from "node:stream";
 import { createGzip, gzip } from "node:zlib";
+import { writeChunk } from "../../host/write-chunk.ts";
 import { RequestBody } from "./body.ts";
 import { type CallMerger, type HeldCall, mergeableType } from "./call-merger.ts";
 import { type Refusal, refuse } from "./errors.ts";
@@ -292,11 +293,8 @@ export class Exchange {
   #passBody(body: Readable, records: RecordChunks | undefined): void {
     const { response } = this.#options;
     const write = (pieces: readonly Buffer[]): boolean => {
-      if (pieces.length === 1) return pieces.every((piece) => response.write(piece));
-      response.cork();
       let roomLeft = true;
-      for (const piece of pieces) roomLeft = response.write(piece);
-      response.uncork();
+      for (const piece of pieces) roomLeft = writeChunk(response, piece);
       return roomLeft;
     };
     body.on("data", (piece: Buffer) => {
