@@ -42,6 +42,8 @@ declare const process: {
 export const HOUR_MS = 3_600_000;
 /** R2's limit. */
 const DELETED_AT_ONCE = 1_000;
+/** Content up to this size may be in Node's buffer pool, which also holds unrelated data. */
+const POOLED_BYTES_MAX = 65_536;
 
 export class StoredBlob {
   readonly #bucket: BlobBucket;
@@ -100,7 +102,8 @@ export class StoredBlob {
       if (!content) return invalid(`the part ${part} is not gzip of at most ${PART_BYTES} bytes`);
       hash.update(content);
       // This frees them at once, where V8 would let 100 MB pile up. Node 20 lacks the method.
-      for (const buffer of [data, content.buffer]) Object(buffer).transfer?.(0);
+      const buffers = content.length > POOLED_BYTES_MAX ? [data, content.buffer] : [data];
+      for (const buffer of buffers) Object(buffer).transfer?.(0);
     }
     if (`sha256:${hash.digest("hex")}` !== this.#digest)
       return invalid(`the content does not have the digest ${this.#digest}`);
