@@ -22,7 +22,7 @@ import {
   rmSync,
   symlinkSync,
 } from "node:fs";
-import { readdir, rm } from "node:fs/promises";
+import { readdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { Account, ContainerSpec } from "../containerizer/containerizer.ts";
@@ -32,6 +32,7 @@ import {
   isEmptyDirectory,
   makeDirectory,
 } from "../containerizer/host/files.ts";
+import { removeTree } from "../containerizer/host/programs.ts";
 import type { VolumeName } from "../core/rows.ts";
 import type { MountedVolume } from "../core/volumes.ts";
 import { folderNames, isFolderName, makeFolders } from "./folders.ts";
@@ -62,7 +63,7 @@ export function removeVolume(workDirectory: string, volume: VolumeName): Result<
     return err(`cannot remove the volume ${path.value}: ${errnoOf(cause)}`);
   }
   // Leftovers do no harm there, and the next start deletes them.
-  void rm(removed, { recursive: true, force: true }).catch(() => {});
+  void removeTree(removed);
   return ok(undefined);
 }
 
@@ -131,7 +132,7 @@ export async function sweepRemovedVolumes(workDirectory: string): Promise<void> 
   const directory = removedPath(workDirectory);
   // Keep the folder itself: a volume may be moving into it.
   for (const name of await readdir(directory).catch(() => [])) {
-    await rm(join(directory, name), { recursive: true, force: true }).catch(() => {});
+    await removeTree(join(directory, name));
   }
 }
 

@@ -1,4 +1,5 @@
 import {
+  chmodSync,
   existsSync,
   lstatSync,
   mkdirSync,
@@ -21,7 +22,9 @@ import {
   volumeMounts,
 } from "../../../agent/host/volumes.ts";
 import { defined } from "../../../worker/std/assert.ts";
+import { requirement } from "../../support/require.ts";
 
+const root = requirement("root");
 const made: string[] = [];
 afterEach(() => {
   for (const path of made.splice(0)) rmSync(path, { recursive: true, force: true });
@@ -121,6 +124,16 @@ test("a destroyed volume is empty when it is made again, and links in it are not
   expect(lstatSync(join(sandbox, "data")).isSymbolicLink()).toBe(true);
 });
 
+test("a destroyed volume is deleted even if it has read-only folders", async () => {
+  const { work, sandbox } = folders();
+  link(work, sandbox, volume("data"));
+  mkdirSync(join(sandbox, "data/a/b/c"), { recursive: true });
+  chmodSync(join(sandbox, "data/a/b"), 0o555);
+  chmodSync(join(sandbox, "data/a"), 0o000);
+  expect(removeVolume(work, volume("data")).ok).toBe(true);
+  await expect.poll(() => readdirSync(join(work, "volumes/removed"))).toEqual([]);
+});
+
 test("what a crash left of a destroyed volume is deleted at the next start", async () => {
   const { work } = folders();
   const left = join(work, "volumes/removed/x");
@@ -129,14 +142,16 @@ test("what a crash left of a destroyed volume is deleted at the next start", asy
   expect(existsSync(left)).toBe(false);
 });
 
-test("the task's user owns a volume, unless others already use it", () => {
-  if (process.geteuid?.() !== 0) return;
-  const { work, sandbox } = folders();
-  const account = { userId: 65534, groupId: 65534 };
-  const volumes = [volume("a/mine"), volume("ours", { persistenceId: "s", isInUse: true })];
-  expect(linkVolumes(work, sandbox, { volumes, account }).ok).toBe(true);
-  const owner = (id: string) =>
-    defined(lstatSync(join(work, "volumes/roles/r", id), { throwIfNoEntry: false }), id).uid;
-  expect([owner("v"), owner("s")]).toEqual([65534, 0]);
-  expect(lstatSync(join(sandbox, "a")).uid).toBe(65534);
-});
+test.skipIf(root.missing)(
+  root.title("the task's user owns a volume, unless others already use it"),
+  () => {
+    const { work, sandbox } = folders();
+    const account = { userId: 65534, groupId: 65534 };
+    const volumes = [volume("a/mine"), volume("ours", { persistenceId: "s", isInUse: true })];
+    expect(linkVolumes(work, sandbox, { volumes, account }).ok).toBe(true);
+    const owner = (id: string) =>
+      defined(lstatSync(join(work, "volumes/roles/r", id), { throwIfNoEntry: false }), id).uid;
+    expect([owner("v"), owner("s")]).toEqual([65534, 0]);
+    expect(lstatSync(join(sandbox, "a")).uid).toBe(65534);
+  },
+);
