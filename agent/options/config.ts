@@ -130,7 +130,10 @@ function readContainerOptions(given: GivenOptions, user: { readonly isRoot: bool
   const { kind, reason } = read.ok ? read.value : ({ kind: "process", reason: "NAMED" } as const);
   const containerizers = given.value("containerizers") ?? ["mesos"];
   const unbounded = unboundedOption(given, kind, containerizers);
-  if (unbounded !== undefined) given.mistakes.push(unbounded);
+  // Invalid options select no containerizer, and an error about the default one would mislead.
+  const isChosen =
+    read.ok && (isolation.isolation !== undefined || given.text("isolation") === undefined);
+  if (isChosen && unbounded !== undefined) given.mistakes.push(unbounded);
   const docker: DockerOptions = {
     ...DOCKER_DEFAULTS,
     socketPath: given.value("docker-socket"),
