@@ -8,8 +8,15 @@ import { parseArgs } from "node:util";
 import { defined } from "../../worker/std/assert.ts";
 import recorded from "./durations.json";
 import { processesUsing } from "./leftovers.ts";
-import { runTests, type Stage } from "./run-tests.ts";
-import { affectedBy, SECOND_TIER } from "./tiers.ts";
+import { type Runtime, runTests, type Stage } from "./run-tests.ts";
+import { installerNode, ordinaryUser, recentWorkerd } from "./runtimes.ts";
+import {
+  affectedBy,
+  ON_INSTALLER_NODE,
+  ON_RECENT_WORKERD,
+  type Repeat,
+  SECOND_TIER,
+} from "./tiers.ts";
 
 /**
  * In multiples of the `fast` project's time, because machines differ. Exceeding one is reported,
@@ -20,6 +27,7 @@ const BUDGETS: Readonly<Record<string, number>> = {
   "first tier": 4.5,
   "second tier": 10,
 };
+const VITEST = ["node_modules/.bin/vitest", "run", "--config", "test/vitest.config.ts"] as const;
 const NEW_DURATIONS = "node_modules/.rimrock/durations.json";
 
 const { values, positionals } = parseArgs({
@@ -31,7 +39,10 @@ const allFiles = readdirSync("test", { recursive: true, encoding: "utf8" })
   .filter((path) => path.endsWith(".test.ts"))
   .map((path) => `test/${path}`);
 const first = allFiles.filter((file) => !SECOND_TIER.has(file));
-const second = values.full ? [...SECOND_TIER.keys()] : affectedBy(changedSince(values.since));
+const changed = changedSince(values.since);
+const second = values.full ? [...SECOND_TIER.keys()] : affectedBy(changed);
+const onInstallerNode = filesOf(ON_INSTALLER_NODE);
+const onRecentWorkerd = filesOf(ON_RECENT_WORKERD);
 
 const temporary = mkdtempSync(join(tmpdir(), "rimrock"));
 // Some tests run programs as other users.
@@ -40,17 +51,20 @@ process.env.TMPDIR = temporary;
 
 const { passed, failed, flaky, steps, files } = runTests({
   stages: [
-    { name: "npm test", command: ["npm", "test"] },
+    { name: "npm test", command: ["npm", "test"], runtime: ordinaryUser(folder) },
     // `.ci/run` holds the lock while it installs what the slow tests need.
     {
       name: "wait for the installation",
       command: ["flock", join(folder, "installing"), "test", "-e", join(folder, "installed")],
     },
+    { name: "tests that need root", command: VITEST, takesSkipped: true },
     ...slowStage("first tier", first),
     ...slowStage("second tier", second),
+    ...repeatStage(installerNode(folder), onInstallerNode),
+    ...repeatStage(recentWorkerd(folder), onRecentWorkerd),
   ],
-  vitest: ["node_modules/.bin/vitest", "run", "--config", "test/vitest.config.ts"],
-  files: [...first, ...second],
+  vitest: VITEST,
+  files: [...first, ...second, ...onInstallerNode, ...onRecentWorkerd],
   cwd: process.cwd(),
   stdio: "inherit",
 });
@@ -93,6 +107,16 @@ function slowStage(name: string, paths: readonly string[]): Stage[] {
   const slow = paths.filter((path) => path.endsWith(".slow.test.ts"));
   if (slow.length === 0) return [];
   return [{ name, command: ["npm", "run", "--silent", "test:slow", "--", ...slow] }];
+}
+
+function filesOf({ includes, covered }: Repeat): string[] {
+  const isAffected = changed.some((path) => covered.some((prefix) => path.startsWith(prefix)));
+  return values.full || isAffected ? allFiles.filter(includes) : [];
+}
+
+function repeatStage(runtime: Runtime, paths: readonly string[]): Stage[] {
+  if (paths.length === 0) return [];
+  return [{ name: `second tier, ${runtime.name}`, command: [...VITEST, ...paths], runtime }];
 }
 
 function budgetOf(name: string, seconds: number): string {

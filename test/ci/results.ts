@@ -1,5 +1,5 @@
 /** What each test file did, written by a reporter of vitest and read after vitest has exited. */
-import { appendFileSync, existsSync, readFileSync } from "node:fs";
+import { appendFileSync, readFileSync } from "node:fs";
 import { relative } from "node:path";
 import type { Reporter, SerializedError, TestModule } from "vitest/node";
 
@@ -53,7 +53,7 @@ export function resultsReporter(path: string): Reporter {
 }
 
 export function readResults(path: string): RunResult {
-  const lines = existsSync(path) ? readFileSync(path, "utf8").trimEnd().split("\n") : [];
+  const lines = readFileSync(path, "utf8").split("\n").slice(0, -1);
   const runs = lines.map((line): RunResult => JSON.parse(line));
   return { files: runs.flatMap((run) => run.files), errors: runs.flatMap((run) => run.errors) };
 }

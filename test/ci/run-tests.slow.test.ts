@@ -30,7 +30,9 @@ function run(planted: Record<string, string>, commands = [[VITEST, "run"]]) {
     writeFileSync(join(cwd, pathOf(name)), PRELUDE + text);
   }
   const files = Object.keys(planted).map(pathOf);
-  const stages = commands.map((command) => ({ name: command.join(" "), command }));
+  const stages = commands.map((command) =>
+    Array.isArray(command) ? { name: command.join(" "), command } : command,
+  );
   const summary = runTests({ stages, vitest: [VITEST, "run"], files, cwd, stdio: "ignore" });
   const runsOf = (name: string) => readFileSync(join(cwd, `${pathOf(name)}.runs`), "utf8").length;
   return { ...summary, failed: summary.failed.sort(), flaky: summary.flaky.sort(), runsOf };
@@ -101,6 +103,32 @@ test("a failed check or fast test ends the run, and a flaky file does not", () =
   const flaky = run({ "e2e/a": FLAKY, "fast/b": PASSES }, [only("e2e"), only("fast")]);
   expect([flaky.passed, flaky.failed]).toEqual([2, []]);
   expect(flaky.files.map(({ seconds }) => Number.isInteger(seconds))).toEqual([true, true]);
+});
+
+const OTHER = {
+  name: "other",
+  command: [VITEST, "run"],
+  runtime: { name: "other", options: { env: { ...process.env, IS_OTHER: "yes" } } },
+};
+
+test("a failure on another runtime is not cleared by a pass on the usual one", () => {
+  const planted = { "e2e/a": `test("t", () => process.env.IS_OTHER && fail("there"));` };
+  const { passed, failed, flaky } = run(planted, [only("e2e"), OTHER]);
+  expect([passed, failed, flaky]).toEqual([1, ["e2e/a.test.js (other) > t: there"], []]);
+});
+
+test("a later stage runs exactly the tests whose requirement was missing", () => {
+  const mixed = `
+    const { IS_OTHER } = process.env;
+    test("stays", () => IS_OTHER || fail("ran twice"));
+    describe.skipIf(IS_OTHER)(IS_OTHER ? "s (skipped: needs root)" : "s", () => {
+      test("a > (b+ [c", () => {});
+      test.skipIf(true)("never", () => {});
+    });`;
+  const rest = { name: "rest", command: [VITEST, "run"], takesSkipped: true };
+  const { passed, failed, runsOf } = run({ "e2e/a": mixed, "e2e/b": PASSES }, [OTHER, rest]);
+  expect([passed, failed]).toEqual([3, ["e2e/a.test.js > s > never: skipped"]]);
+  expect(["e2e/a", "e2e/b"].map(runsOf)).toEqual([2, 1]);
 });
 
 test("a command that fails although its tests pass is a failure", () => {

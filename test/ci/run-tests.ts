@@ -3,11 +3,12 @@
  *
  * 1. The whole file runs again, because a test may depend on earlier tests of its file.
  * 2. A test that passes in one of its two runs is flaky, and counts as passed.
- * 3. Whatever did not run has failed: a skipped test, or a file that no command reported.
+ * 3. Whatever did not run has failed: a test that no stage ran, or a file that no command reported.
  * 4. A failure that no second run could clear, such as a type error, ends the run after its stage.
+ * 5. The second run has the user and runtime of the first, which may be the cause of the failure.
  */
-import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { type SpawnSyncOptions, spawnSync } from "node:child_process";
+import { chmodSync, chownSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type FileResult, type RunResult, readResults, type TestResult } from "./results.ts";
@@ -17,20 +18,38 @@ const RETRIED_PROJECTS = ["agent", "e2e", "slow", "slow-worker", "slow-qemu"];
 /** More failed files than this are not bad luck, and none runs again. */
 export const RETRIED_FILES_MAX = 5;
 const RETRY_TIMEOUT_MS = 600_000;
+/** What `Requirement.title` adds to the name of a test or suite. */
+const SKIP_REASON = / \(skipped: [^)]*\)/g;
 
 type Command = readonly [program: string, ...args: string[]];
+
+/** Another user, checkout or environment than that of this process. */
+export interface Runtime {
+  readonly name: string;
+  readonly options: Pick<SpawnSyncOptions, "cwd" | "env" | "uid" | "gid">;
+}
 
 export interface Stage {
   readonly name: string;
   /** May be a chain that stops at its first failure. */
   readonly command: Command;
+  readonly runtime?: Runtime;
+  /** The command is vitest, and gets arguments that select what earlier stages skipped. */
+  readonly takesSkipped?: boolean;
+}
+
+interface FileRun {
+  readonly stage: Stage;
+  readonly first: FileResult;
+  /** The IDs of the file's tests that count in another stage. */
+  readonly elsewhere: Set<string>;
 }
 
 export interface TestPlan {
   readonly stages: readonly Stage[];
   /** Runs a file if its project and path are appended. */
   readonly vitest: Command;
-  /** The files that the commands must run, relative to `cwd`. */
+  /** The files that the commands must run, relative to `cwd`, once for each runtime. */
   readonly files: readonly string[];
   readonly cwd: string;
   readonly stdio: "inherit" | "ignore";
@@ -41,51 +60,92 @@ export interface Summary {
   readonly failed: string[];
   readonly flaky: string[];
   readonly steps: { readonly name: string; readonly seconds: number }[];
-  /** The first run of each file. */
+  /** The first run of each file, in the first stage that had it. */
   readonly files: FileResult[];
 }
 
 export function runTests(plan: TestPlan): Summary {
   const summary: Summary = { passed: 0, failed: [], flaky: [], steps: [], files: [] };
-  const run = (name: string, command: Command, timeoutMs?: number): readonly FileResult[] => {
+  const run = (stage: Stage, timeoutMs?: number): readonly FileResult[] => {
+    const { name } = stage;
     const startMs = performance.now();
     if (plan.stdio === "inherit") console.log(`\n== ${name}`);
-    const { files, errors } = runCommand(plan, command, timeoutMs);
+    const { files, errors } = runCommand(plan, stage, timeoutMs);
     summary.steps.push({ name, seconds: Math.round((performance.now() - startMs) / 1_000) });
     summary.failed.push(...errors.map((error) => `${name}: ${error}`));
     return files;
   };
-  const results = summary.files;
-  const isRetried = ({ project }: FileResult): boolean => RETRIED_PROJECTS.includes(project);
-  for (const { name, command } of plan.stages) {
-    results.push(...run(name, command));
-    if (summary.failed.length > 0 || !results.filter(hasFailed).every(isRetried)) break;
+  const runs: FileRun[] = [];
+  const failedRuns = (): FileRun[] => runs.filter(({ first }) => hasFailed(first));
+  const isRetried = ({ first }: FileRun): boolean => RETRIED_PROJECTS.includes(first.project);
+  for (const stage of plan.stages) {
+    if (stage.takesSkipped) runs.push(...runSkipped(stage, runs, run));
+    else runs.push(...run(stage).map((first) => ({ stage, first, elsewhere: new Set<string>() })));
+    if (summary.failed.length > 0 || !failedRuns().every(isRetried)) break;
   }
-  const missing = plan.files.filter((file) => !results.some((result) => result.file === file));
+  const missing = [...plan.files];
+  for (const { first } of runs.filter(({ stage }) => !stage.takesSkipped)) {
+    if (missing.includes(first.file)) missing.splice(missing.indexOf(first.file), 1);
+    if (!summary.files.some(({ file }) => file === first.file)) summary.files.push(first);
+  }
   if (missing.length > 0) {
     summary.failed.push(`no results for ${missing.length} test files, such as ${missing[0]}`);
   }
-  const failed = results.filter(hasFailed).filter(isRetried);
+  const failed = failedRuns().filter(isRetried);
   const retried = failed.length <= RETRIED_FILES_MAX ? failed : [];
-  for (const first of results) {
-    const { file, project } = first;
+  for (const fileRun of runs) {
+    const { file, project } = fileRun.first;
     const command: Command = [...plan.vitest, "--project", project, file];
-    const again = retried.includes(first) ? run(`again: ${file}`, command, RETRY_TIMEOUT_MS) : [];
-    count(
-      summary,
-      first,
-      again.find((second) => second.file === file),
-    );
+    const stage = { ...fileRun.stage, name: `again: ${file}`, command };
+    const again = retried.includes(fileRun) ? run(stage, RETRY_TIMEOUT_MS) : [];
+    const second = again.find((result) => result.file === file);
+    count(summary, fileRun, second);
   }
   return summary;
 }
 
-function runCommand({ cwd, stdio }: TestPlan, command: Command, timeout?: number): RunResult {
-  const [program, ...args] = command;
+/** A test that this stage does not report still counts as skipped in its earlier stage. */
+function runSkipped(
+  stage: Stage,
+  earlier: readonly FileRun[],
+  run: (stage: Stage) => readonly FileResult[],
+): FileRun[] {
+  // A test that was skipped without a requirement, as after a failed hook, stays in its stage.
+  const skippedIn = ({ first }: FileRun): TestResult[] =>
+    first.tests.filter(({ state, name }) => state === "skipped" && name.match(SKIP_REASON));
+  const partial = earlier.filter((it) => skippedIn(it).length > 0);
+  if (partial.length === 0) return [];
+  const names = partial.flatMap(skippedIn).map(namePattern).join("|");
+  const files = partial.map(({ first }) => first.file);
+  const results = run({ ...stage, command: [...stage.command, "-t", `^(?:${names})$`, ...files] });
+  return partial.flatMap((before) => {
+    const first = results.find(({ file }) => file === before.first.file);
+    if (first === undefined) return [];
+    const moved = skippedIn(before).map(({ id }) => id);
+    const elsewhere = new Set<string>();
+    for (const { id } of first.tests) (moved.includes(id) ? before.elsewhere : elsewhere).add(id);
+    return [{ stage, first, elsewhere }];
+  });
+}
+
+/** Vitest reports suites and tests joined by " > ", but matches them joined by a space. */
+function namePattern({ name }: TestResult): string {
+  return name
+    .replace(SKIP_REASON, "")
+    .replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")
+    .replaceAll(" > ", " (?:> )?");
+}
+
+function runCommand({ cwd, stdio }: TestPlan, stage: Stage, timeout?: number): RunResult {
+  const [program, ...args] = stage.command;
+  const options = { cwd, stdio, timeout, env: process.env, ...stage.runtime?.options };
   const folder = mkdtempSync(join(tmpdir(), "rimrock-results-"));
   const path = join(folder, "results");
-  const env = { ...process.env, RIMROCK_RESULTS: path };
-  const { status, signal, error } = spawnSync(program, args, { cwd, stdio, env, timeout });
+  writeFileSync(path, "");
+  chmodSync(folder, 0o711);
+  chownSync(path, options.uid ?? -1, -1);
+  const env = { ...options.env, RIMROCK_RESULTS: path };
+  const { status, signal, error } = spawnSync(program, args, { ...options, env });
   const result = readResults(path);
   rmSync(folder, { recursive: true });
   const isExplained = status === 1 && (result.errors.length > 0 || result.files.some(hasFailed));
@@ -98,14 +158,15 @@ function hasFailed({ tests, errors }: FileResult): boolean {
   return errors.length > 0 || tests.some(({ state }) => state === "failed");
 }
 
-function count(summary: Summary, first: FileResult, second: FileResult | undefined): void {
-  const { file } = first;
+function count(summary: Summary, fileRun: FileRun, second: FileResult | undefined): void {
+  const { stage, first, elsewhere } = fileRun;
+  const file = stage.runtime ? `${first.file} (${stage.runtime.name})` : first.file;
   const last = second ?? first;
   summary.failed.push(...last.errors.map((error) => `${file}: ${error}`));
   if (last.errors.length === 0) {
     summary.flaky.push(...first.errors.map((error) => `${file}: ${error}`));
   }
-  const tests = [...first.tests, ...(second?.tests ?? [])];
+  const tests = [...first.tests, ...(second?.tests ?? [])].filter(({ id }) => !elsewhere.has(id));
   for (const id of new Set(tests.map((test) => test.id))) {
     const attempts = tests.filter((test) => test.id === id);
     const failure = attempts.find(({ state }) => state === "failed");

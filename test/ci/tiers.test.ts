@@ -1,11 +1,12 @@
 import { existsSync } from "node:fs";
 import { expect, test } from "vitest";
-import { affectedBy, SECOND_TIER } from "./tiers.ts";
+import { affectedBy, ON_INSTALLER_NODE, ON_RECENT_WORKERD, SECOND_TIER } from "./tiers.ts";
 
 const QEMU = "test/agent/containerizer/cgroup-v2.slow.test.ts";
 
 test("the second tier names files and covered paths that exist", () => {
-  expect([...SECOND_TIER].flat(2).filter((path) => !existsSync(path))).toEqual([]);
+  const paths = [...SECOND_TIER, ON_INSTALLER_NODE.covered, ON_RECENT_WORKERD.covered];
+  expect(paths.flat(2).filter((path) => !existsSync(path))).toEqual([]);
 });
 
 test("compatibility and access control stay in the first tier", () => {

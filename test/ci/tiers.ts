@@ -91,3 +91,27 @@ export function affectedBy(changed: readonly string[]): string[] {
     .filter(([file, paths]) => [file, ...paths].some(isChanged))
     .map(([file]) => file);
 }
+
+/** Files that the second tier runs again on another runtime, and the paths that they cover. */
+export interface Repeat {
+  readonly includes: (file: string) => boolean;
+  readonly covered: readonly string[];
+}
+
+export const ON_INSTALLER_NODE: Repeat = {
+  includes: (file) => file.startsWith("test/agent/") && !SECOND_TIER.has(file),
+  covered: [".ci/", "agent/", "test/agent/", "worker/http/install-node.ts"],
+};
+
+const CLUSTER_CHECK = "test/e2e/cloudflare/cluster-check.slow.test.ts";
+export const ON_RECENT_WORKERD: Repeat = {
+  includes: (file) => file.startsWith("test/worker/") || file === CLUSTER_CHECK,
+  covered: [
+    ".ci/",
+    "worker/",
+    "wrangler.toml",
+    "agent/cli/cluster-check/",
+    "test/worker/",
+    CLUSTER_CHECK,
+  ],
+};

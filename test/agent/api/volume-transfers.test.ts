@@ -8,10 +8,11 @@ import { gunzipSync, gzipSync } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
 import { VolumeTransfers } from "../../../agent/api/volume-transfers.ts";
 import { finishReplacements, makeVolume } from "../../../agent/host/volumes.ts";
+import { requirement } from "../../support/require.ts";
 import { tarOf } from "../../support/tar.ts";
 
 const NAME = { role: "a/b", persistence_id: "db#data" };
-const isRoot = process.getuid() === 0;
+const root = requirement("root");
 
 function setUp() {
   const workDirectory = fs.mkdtempSync(join(tmpdir(), "rimrock-volumes-"));
@@ -51,13 +52,19 @@ function setUp() {
   return { workDirectory, facts, folder, outside, upload, download, isUntouched };
 }
 
-test("a volume comes back from its archive with owners, modes, times and links", async () => {
+test("a volume comes back from its archive with modes, times and links", () => expectRoundTrip());
+
+test.skipIf(root.missing)(root.title("a volume comes back with its owners"), () =>
+  expectRoundTrip("1234:3000000"),
+);
+
+async function expectRoundTrip(owner?: string): Promise<void> {
   const { folder, upload, download } = setUp();
   const long = "n".repeat(200);
   fs.writeFileSync(join(folder, "random"), randomBytes(1_000_000));
   const script = `mkdir -p pg/${long} empty; echo x > pg/${long}/${long}; echo y > "$(printf 'a\\377\\nb')"
     ln -s /etc/passwd absolute; ln -s ../old pg/relative; ln random hard; mkfifo pipe
-    ${isRoot ? "chown -hR 1234:3000000 pg" : ""}
+    ${owner ? `chown -hR ${owner} pg` : ""}
     chmod 700 pg .; chmod 4750 random; chmod 1777 empty; touch -d 1960-01-02 old`;
   execFileSync("sh", ["-ec", script], { cwd: folder });
   const list = `find . -printf '%p %y %m %U %G %n %l %Ts\\n' | sort; cksum random`;
@@ -70,7 +77,7 @@ test("a volume comes back from its archive with owners, modes, times and links",
   const { body } = await upload(archive.subarray(300_001), { offset: 300_001 });
   expect(JSON.parse(body)).toEqual({ received: archive.length, entries: 11, warnings: [] });
   expect(listing()).toBe(before);
-});
+}
 
 const TWO_FILES = tarOf([{ name: "a", content: Buffer.alloc(2_048) }, { name: "b" }]);
 

@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, afterEach, describe, expect, test } from "vitest";
+import { afterAll, afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { withNodeInPath } from "../../../agent/host/task-path.ts";
 import { readCommandLine } from "../../../agent/options/config.ts";
 import { assert } from "../../../worker/std/assert.ts";
@@ -64,12 +64,14 @@ describe("settings shared by all tasks", () => {
     });
   });
 
-  test("only root switches users, and not if the operator forbids it", () => {
-    expect(tasksOf().switchUser).toBe(process.geteuid?.() === 0);
+  test.each([0, 1000])("only root switches users, unless it is forbidden (user %i)", (id) => {
+    const user = vi.spyOn(process, "geteuid").mockReturnValue(id);
+    onTestFinished(() => user.mockRestore());
+    expect(tasksOf().switchUser).toBe(id === 0);
     for (const forbidden of ["--no-switch_user", "--switch_user=false"]) {
       expect(tasksOf(forbidden).switchUser, forbidden).toBe(false);
     }
-    expect(tasksOf("--switch_user").switchUser).toBe(process.geteuid?.() === 0);
+    expect(tasksOf("--switch_user").switchUser).toBe(id === 0);
   });
 
   test("only tasks of the agent's own user find a Node outside the system's directories", () => {

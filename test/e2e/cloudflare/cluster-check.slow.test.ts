@@ -1,4 +1,6 @@
 /** `rimrock cluster check` in workerd: where each assumption holds, and where it is broken. */
+import { execFileSync } from "node:child_process";
+import { createRequire } from "node:module";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import * as address from "../../../agent/cli/cluster-check/address-checks.ts";
 import { type Check, type Waits, waitsFor } from "../../../agent/cli/cluster-check/check.ts";
@@ -64,6 +66,16 @@ async function clusterNames(master: string): Promise<string[]> {
 }
 
 const like = (pattern: RegExp) => expect.stringMatching(pattern);
+
+test("the clusters run the expected release of workerd", () => {
+  const version =
+    process.env.RIMROCK_EXPECTED_WORKERD ?? createRequire(import.meta.url)("workerd").version;
+  const date = version.replace(/^1\.(\d{4})(\d\d)(\d\d)\.\d+$/, "$1-$2-$3");
+  for (const cluster of [plain, strict]) {
+    const binary = `/proc/${cluster.pidOf("control-plane")}/exe`;
+    expect(execFileSync(binary, ["--version"], { encoding: "utf8" })).toContain(`workerd ${date}`);
+  }
+});
 
 test("a local cluster passes at two addresses, with two checks at once", async () => {
   const other = await startFaultyProxy(plain.url, {});

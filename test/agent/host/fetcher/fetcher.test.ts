@@ -26,6 +26,7 @@ import { Outward } from "../../../../agent/http-client/outward.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { requirement } from "../../../support/require.ts";
 
+const root = requirement("root");
 const archivers = requirement("archivers");
 
 const made: string[] = [];
@@ -138,39 +139,50 @@ describe("files", () => {
     expect(readdirSync(sandbox)).toEqual([]);
   });
 
-  test("a file that the task's user cannot read is not fetched", async () => {
-    if (process.geteuid?.() !== 0) return;
-    const { sandbox, from } = folders();
-    const secret = join(from, "secret");
-    writeFileSync(secret, "S", { mode: 0o600 });
-    const account = { userId: 65534, groupId: 65534 };
-    const { signal } = new AbortController();
-    const request = { uris: [{ value: secret }], directory: sandbox, account, signal, ...means };
-    expect(await fetchUris(request)).toMatchObject({ ok: false });
-    expect(existsSync(join(sandbox, "secret"))).toBe(false);
-  });
+  test.skipIf(root.missing)(
+    root.title("a file that the task's user cannot read is not fetched"),
+    async () => {
+      const { sandbox, from } = folders();
+      const secret = join(from, "secret");
+      writeFileSync(secret, "S", { mode: 0o600 });
+      const account = { userId: 65534, groupId: 65534 };
+      const { signal } = new AbortController();
+      const request = { uris: [{ value: secret }], directory: sandbox, account, signal, ...means };
+      expect(await fetchUris(request)).toMatchObject({ ok: false });
+      expect(existsSync(join(sandbox, "secret"))).toBe(false);
+    },
+  );
 
-  test("the task's user owns all fetched files, even if it cannot reach the sandbox by path", async () => {
-    if (process.geteuid?.() !== 0) return;
-    const { sandbox, from } = folders();
-    const open = folder();
-    chmodSync(open, 0o755);
-    writeFileSync(join(from, "f"), "F", { mode: 0o644 });
-    execFileSync("tar", ["-czf", join(open, "a.tgz"), "f"], { cwd: from });
-    writeFileSync(join(open, "g.gz"), gzipSync("G"));
-    const url = await serve((_request, response) => response.end("H"));
-    const account = { userId: 65534, groupId: 65534 };
-    chownSync(sandbox, 65534, 65534);
-    const values = [join(open, "a.tgz"), join(open, "g.gz"), `${url}/h`];
-    const uris = [...values.map((value) => ({ value })), { value: `${url}/x`, output_file: "d/x" }];
-    const { signal } = new AbortController();
-    expect(await fetchUris({ uris, directory: sandbox, account, signal, ...means })).toEqual({
-      ok: true,
-      value: undefined,
-    });
-    const names = ["a.tgz", "d", "d/x", "f", "g", "g.gz", "h"];
-    expect(names.map((name) => statSync(join(sandbox, name)).uid)).toEqual(names.map(() => 65534));
-  });
+  test.skipIf(root.missing)(
+    root.title(
+      "the task's user owns all fetched files, even if it cannot reach the sandbox by path",
+    ),
+    async () => {
+      const { sandbox, from } = folders();
+      const open = folder();
+      chmodSync(open, 0o755);
+      writeFileSync(join(from, "f"), "F", { mode: 0o644 });
+      execFileSync("tar", ["-czf", join(open, "a.tgz"), "f"], { cwd: from });
+      writeFileSync(join(open, "g.gz"), gzipSync("G"));
+      const url = await serve((_request, response) => response.end("H"));
+      const account = { userId: 65534, groupId: 65534 };
+      chownSync(sandbox, 65534, 65534);
+      const values = [join(open, "a.tgz"), join(open, "g.gz"), `${url}/h`];
+      const uris = [
+        ...values.map((value) => ({ value })),
+        { value: `${url}/x`, output_file: "d/x" },
+      ];
+      const { signal } = new AbortController();
+      expect(await fetchUris({ uris, directory: sandbox, account, signal, ...means })).toEqual({
+        ok: true,
+        value: undefined,
+      });
+      const names = ["a.tgz", "d", "d/x", "f", "g", "g.gz", "h"];
+      expect(names.map((name) => statSync(join(sandbox, name)).uid)).toEqual(
+        names.map(() => 65534),
+      );
+    },
+  );
 
   test("the first failure ends it, and what was fetched in place of a link replaces the link", async () => {
     const { sandbox, from } = folders();
@@ -382,6 +394,8 @@ describe("archives", () => {
     writeFileSync(join(from, "in/f"), "F");
     chmodSync(join(from, "in"), 0o555);
     execFileSync("tar", ["-C", "in", "-cf", "a.tar", "."], { cwd: from });
+    // Otherwise only root could clean up.
+    chmodSync(join(from, "in"), 0o755);
     expect(await fetchInto(sandbox, [`${from}/a.tar`])).toBeUndefined();
     expect(read(sandbox, "f")).toBe("F");
     expect(statSync(sandbox).mode & 0o777).toBe(0o700);
