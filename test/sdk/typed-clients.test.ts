@@ -6,11 +6,13 @@ import openApi from "../../worker/protocol/http/openapi.json";
 import { inProcessTransport, Operator } from "../../worker/sdk/index.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
-const CLIENTS = ["cli", "deploy", "dev", "dns", "proxy", "upgrade"]
+const CLIENTS = ["cli", "deploy", "dev", "dns", "upgrade"]
   .map((name) => `agent/${name}`)
   .concat("worker/sdk", "worker/ui");
 /** It serves a path, and calls none. */
 const SERVER = "agent/dev/assets.ts";
+/** It sends raw requests, to see what a proxy or firewall does to them. */
+const PROBE = "agent/cli/cluster-check/address-checks.ts";
 
 const DEPRECATED =
   /\b(?:operator\s*\.(?:get|json|bytes|post|put|act|delete)|records\s*\.get)\s*[<(]/g;
@@ -30,7 +32,7 @@ function matchesIn(folders: readonly string[], pattern: RegExp): string[] {
     .flatMap((folder) =>
       readdirSync(root + folder, { recursive: true }).map((name) => `${folder}/${name}`),
     )
-    .filter((file) => /\.(?:tsx?|mjs)$/.test(file) && file !== SERVER)
+    .filter((file) => /\.(?:tsx?|mjs)$/.test(file) && file !== SERVER && file !== PROBE)
     .flatMap((file) => {
       const code = readFileSync(root + file, "utf8").replace(/^\s*(?:\/\/|\/?\*).*/gm, "");
       return (code.match(pattern) ?? []).map((match) => `${file}: ${match}`);
