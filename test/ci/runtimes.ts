@@ -20,6 +20,11 @@ export function installerNode(folder: string): Runtime {
 
 /** The test of `cluster check` compares the running binary with the expected version. */
 export function recentWorkerd(folder: string): Runtime {
-  const env = { ...process.env, RIMROCK_EXPECTED_WORKERD: process.env.RIMROCK_RECENT_WORKERD };
-  return { name: "recent workerd", options: { cwd: join(folder, "workerd-checkout"), env } };
+  const cwd = join(folder, "workerd-checkout");
+  const env = {
+    ...process.env,
+    PWD: cwd,
+    RIMROCK_EXPECTED_WORKERD: process.env.RIMROCK_RECENT_WORKERD,
+  };
+  return { name: "recent workerd", options: { cwd, env } };
 }

@@ -5,6 +5,7 @@
 import { execFileSync } from "node:child_process";
 import {
   chmodSync,
+  copyFileSync,
   cpSync,
   existsSync,
   mkdirSync,
@@ -37,7 +38,7 @@ export function placeNewerSetpriv(folder: string, seenAt = folder): void {
   if (loader === undefined) throw new Error(`${from} has no dynamic loader; remove ${packages}`);
   mkdirSync(folder, { recursive: true });
   for (const name of [loader, ...LIBRARIES]) {
-    cpSync(join(from, name), join(folder, name), { dereference: true });
+    copyFileSync(join(from, name), join(folder, name));
   }
   cpSync(join(packages, "usr/bin/setpriv"), join(folder, "setpriv.bin"));
   const script = `#!/bin/sh\nexec ${seenAt}/${loader} --library-path ${seenAt} ${seenAt}/setpriv.bin "$@"\n`;

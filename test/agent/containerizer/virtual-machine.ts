@@ -5,6 +5,7 @@
 
 import { execFileSync, spawn } from "node:child_process";
 import {
+  copyFileSync,
   cpSync,
   existsSync,
   mkdirSync,
@@ -110,7 +111,7 @@ async function fillRoot(root: string): Promise<void> {
     mkdirSync(join(root, directory), { recursive: true });
   }
   const busybox = execFileSync("which", ["busybox"], { encoding: "utf8" }).trim();
-  cpSync(busybox, join(root, "bin/busybox"), { dereference: true });
+  copyFileSync(busybox, join(root, "bin/busybox"));
   for (const applet of execFileSync(busybox, ["--list"], { encoding: "utf8" }).trim().split("\n")) {
     if (applet !== "busybox" && applet !== "sh") symlinkSync("busybox", join(root, "bin", applet));
   }
@@ -140,7 +141,7 @@ function install(root: string, from: string, to: string): void {
     const path = join(root, target);
     rmSync(path, { force: true });
     mkdirSync(dirname(path), { recursive: true });
-    cpSync(source, path, { dereference: true });
+    copyFileSync(source, path);
   }
 }
 

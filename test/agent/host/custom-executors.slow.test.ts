@@ -210,9 +210,10 @@ describe.skipIf(cgroups.missing)(cgroups.title("a custom executor in a cgroup"),
       const [container] = JSON.parse(body).get_containers.containers;
       return container.resource_statistics.mem_limit_bytes / 1024 ** 2;
     };
-    // The checkout may be in /tmp, and the container has its own /tmp.
+    // The checkout and this Node may be in /tmp, and the container has its own /tmp.
     const { command } = executor();
-    const value = `exec ${process.execPath} executor.mjs`;
+    const node = process.execPath.startsWith("/tmp/") ? "node" : process.execPath;
+    const value = `exec ${node} executor.mjs`;
     const of = { ...executor(), command: { ...command, value, uris: [{ value: PROGRAM }] } };
     launch(master, "t1", { memory: 100, of });
     await master.state("t1", "TASK_RUNNING");

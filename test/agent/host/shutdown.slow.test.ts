@@ -92,7 +92,9 @@ test("--shutdown does the same to the agent on a work directory, and waits for i
   await master.state("t1", "TASK_RUNNING");
   const asking = await startAgent(["--shutdown", "--work-dir", workDirectory]);
   expect(await asking.ended).toEqual([0, null]);
-  expect(agent.child.exitCode).toBe(0);
+  // This process may learn of the two exits in either order, so ask the kernel.
+  expect(isAlive(agent.child.pid)).toBe(false);
+  expect(await agent.ended).toEqual([0, null]);
   expect(master.statesOf("t1").at(-1)).toBe("TASK_FAILED");
 });
 

@@ -5,6 +5,7 @@
 
 import { execFileSync, spawn } from "node:child_process";
 import {
+  copyFileSync,
   cpSync,
   existsSync,
   linkSync,
@@ -88,7 +89,7 @@ async function makeDisk(work: string, guest: Guest): Promise<string> {
   const unwanted = ["./dev/*", "./usr/share/doc", "./usr/share/man", "./usr/share/locale"];
   const excludes = [...unwanted, "./var/cache/apt/*"].map((path) => `--exclude=${path}`);
   execFileSync("tar", ["-C", root, "-xf", debian(), ...excludes]);
-  cpSync(process.execPath, join(root, "guest/node"), { dereference: true });
+  copyFileSync(process.execPath, join(root, "guest/node"));
   if (guest.hasNode) linkSync(join(root, "guest/node"), join(root, "usr/local/bin/node"));
   await bundle(guest.program, join(root, "guest/guest.mjs"));
   await guest.prepare(root);
@@ -112,7 +113,7 @@ function makeInitrd(work: string, modules: string): string {
     mkdirSync(join(root, folder), { recursive: true });
   }
   const busybox = execFileSync("which", ["busybox"], { encoding: "utf8" }).trim();
-  cpSync(busybox, join(root, "bin/busybox"), { dereference: true });
+  copyFileSync(busybox, join(root, "bin/busybox"));
   for (const module of MODULES) {
     const found = execFileSync("find", [modules, "-name", `${module}.ko`], { encoding: "utf8" });
     cpSync(found.trim(), join(root, "modules", `${module}.ko`));
