@@ -6,6 +6,7 @@
  *   <work directory>/volumes/removed/<uuid>                 destroyed, or an unfinished upload
  *   <work directory>/volumes/incoming/<role>/<persistence id>   an upload, about to replace it
  *   <work directory>/volumes/filling/<persistence id>       an image's files, about to move in
+ *   <work directory>/volumes/established/<persistence id>   an empty file; see `markEstablished`
  *
  * A rename destroys a volume atomically. Its content is deleted afterwards, or at the next start
  * after a crash, without following links. Tasks own no folder above a volume, so they cannot plant
@@ -21,6 +22,7 @@ import {
   renameSync,
   rmSync,
   symlinkSync,
+  writeFileSync,
 } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -57,6 +59,7 @@ export function removeVolume(workDirectory: string, volume: VolumeName): Result<
   try {
     makeDirectory(removedPath(workDirectory), 0o700);
     rmSync(fillingPath(workDirectory, volume), { recursive: true, force: true });
+    rmSync(establishedPath(workDirectory, volume), { force: true });
     renameSync(path.value, removed);
   } catch (cause) {
     if (errnoOf(cause) === "ENOENT" && !existsSync(path.value)) return ok(undefined);
@@ -65,6 +68,26 @@ export function removeVolume(workDirectory: string, volume: VolumeName): Result<
   // Leftovers do no harm there, and the next start deletes them.
   void removeTree(removed);
   return ok(undefined);
+}
+
+/**
+ * Records that the volume was uploaded, restored or in a good backup, unlike an empty replacement.
+ * If that fails, a later backup is at worst reported as suspect.
+ */
+export function markEstablished(workDirectory: string, volume: VolumeName): void {
+  const path = establishedPath(workDirectory, volume);
+  ignoreErrors(() => {
+    makeDirectory(dirname(path), 0o700);
+    writeFileSync(path, "");
+  });
+}
+
+export function isEstablished(workDirectory: string, volume: VolumeName): boolean {
+  return existsSync(establishedPath(workDirectory, volume));
+}
+
+function establishedPath(workDirectory: string, { persistenceId }: VolumeName): string {
+  return join(workDirectory, "volumes", "established", persistenceId);
 }
 
 /** A private folder on the volumes' file system, which the next start deletes. */
@@ -96,6 +119,7 @@ export function replaceVolume(
     const swapped = swapIn(workDirectory, volume, incoming.value);
     // Left there, it would replace newer data at the next start.
     if (!swapped.ok) renameSync(incoming.value, folder);
+    else markEstablished(workDirectory, volume);
     return swapped;
   } catch (cause) {
     return err(`cannot replace the volume '${volume.persistenceId}': ${errnoOf(cause)}`);

@@ -6,7 +6,7 @@
  *   const cgroups = requirement("cgroups");
  *   describe.skipIf(cgroups.missing)(cgroups.title("the cgroups containerizer"), () => { ... });
  */
-import { accessSync, constants, existsSync, readdirSync } from "node:fs";
+import { accessSync, constants, existsSync, readdirSync, realpathSync } from "node:fs";
 
 export type RequirementName =
   | "root"
@@ -40,6 +40,7 @@ export type RequirementName =
   | "workloads"
   | "minio"
   | "restic"
+  | "two-restics"
   | "chromium"
   | "python"
   | "python-marathon"
@@ -163,6 +164,10 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
     existsSync("/usr/bin/chromium") ? undefined : "Chromium missing; apt-get install chromium",
   minio: () => (onPath("minio") ? undefined : "minio missing; conda-forge has it as minio-server"),
   restic: () => (onPath("restic") ? undefined : "restic missing; apt-get install restic"),
+  "two-restics": () =>
+    resticPrograms().length > 1
+      ? undefined
+      : "a second restic is missing; append conda-forge's to PATH",
   python: () => (onPath("python3") ? undefined : "python3 missing; apt-get install python3"),
   "python-marathon": () =>
     existsSync("/usr/lib/python3/dist-packages/marathon")
@@ -235,4 +240,10 @@ function onPath(name: string): boolean {
   return [...directories, "/usr/sbin", "/sbin"].some((directory) =>
     existsSync(`${directory}/${name}`),
   );
+}
+
+/** In CI, Debian's old release and conda-forge's recent one. */
+export function resticPrograms(): readonly string[] {
+  const paths = (process.env.PATH ?? "").split(":").map((folder) => `${folder}/restic`);
+  return [...new Set(paths.filter(existsSync).map((path) => realpathSync(path)))];
 }

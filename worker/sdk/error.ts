@@ -17,7 +17,7 @@ export type SchedulerErrorCode =
   | "NOT_SUBSCRIBED"
   /** The master does not know the framework (any more). Subscribe again. */
   | "FRAMEWORK_UNKNOWN"
-  /** The master rejected the subscription, for example because of invalid roles. */
+  /** The master rejected the subscription, or a move, backup or restore cannot be done. */
   | "REFUSED"
   /** Another scheduler instance has subscribed with this framework's ID. */
   | "FAILED_OVER"

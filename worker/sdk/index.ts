@@ -12,6 +12,7 @@ export type * as sharing from "../protocol/rimrock/sharing.ts";
 export type * as runs from "../protocol/runs.ts";
 export type * as services from "../protocol/services/answers.ts";
 export type { App, AppFile } from "../protocol/services/app.ts";
+export type { VolumeBackup } from "../protocol/services/backups.ts";
 export type { ServiceEndpoints } from "../protocol/services/endpoints.ts";
 export type { GroupFile } from "../protocol/services/group.ts";
 export type { Pod, PodFile } from "../protocol/services/pod.ts";
@@ -110,3 +111,8 @@ export {
   type RequestHandler,
   type Transport,
 } from "./transport.ts";
+export { backUpService, listBackups } from "./volume-operations/backups.ts";
+export { moveVolume } from "./volume-operations/move.ts";
+export type { VolumeCallbacks, VolumeQuestion } from "./volume-operations/operation.ts";
+export type { Replaced } from "./volume-operations/replace.ts";
+export { type Restored, type RestoreOptions, restoreService } from "./volume-operations/restore.ts";

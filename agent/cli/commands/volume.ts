@@ -8,6 +8,10 @@ import type { Volume } from "../../../worker/protocol/services/volumes.ts";
 import { statesHelp } from "../../../worker/sdk/views/states.ts";
 import { applicable, type Columns } from "../../../worker/sdk/views/view.ts";
 import { volumeStateViews } from "../../../worker/sdk/views/volume.ts";
+import { verified } from "../../../worker/sdk/volume-operations/archive.ts";
+import { moveVolume } from "../../../worker/sdk/volume-operations/move.ts";
+import { described, hostOf } from "../../../worker/sdk/volume-operations/operation.ts";
+import { counterpartOf, untilCreated } from "../../../worker/sdk/volume-operations/replace.ts";
 import { type MeasuredVolume, usedText, withUsage } from "../../../worker/sdk/volume-usage.ts";
 import { formatAmount } from "../../../worker/std/readable.ts";
 import { confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
@@ -24,13 +28,7 @@ import { printListing } from "../toolkit/list/listing.ts";
 import { allPages } from "../toolkit/list/pages.ts";
 import { agentIdOf } from "../toolkit/lookup/known-agents.ts";
 import { counted, printPage, warn } from "../toolkit/terminal/print.ts";
-import {
-  copyVolume,
-  counterpartOf,
-  replaceVolumes,
-  untilCreated,
-} from "../toolkit/volumes/replace-volumes.ts";
-import { hostOf, verified } from "../toolkit/volumes/volume-archive.ts";
+import { withPrompts } from "../toolkit/volume-callbacks.ts";
 import { PART_SUFFIX } from "./files/download.ts";
 import { backupCommands } from "./volume-backups.ts";
 
@@ -207,7 +205,7 @@ an archive, upload it to the new volume, and attach that.`,
         context,
         "Attaching one of these empty volumes attaches all, so upload to each of them.",
       );
-    const volumes = await untilCreated(context, asked);
+    const volumes = await untilCreated({ operator }, asked);
     const pending = volumes.find(({ state }) => state === "creating");
     if (pending === undefined) return printDone(context, names.join("\n"), { volumes });
     return fail(
@@ -235,32 +233,12 @@ ${NAMING}`,
     const { operator } = context;
     const name = oneOperand(context, "specify one volume");
     const agent = await agentIdOf(operator, word ?? failUsage("specify an agent with --agent"));
-    const volume = await operator.volumes.get(name, { use: "download-live" });
-    const { state, shared_by, member, why } = volume;
-    if (state === "kept" || state === "detached")
-      fail(`${described(volume)} is ${state}, so no service uses it; see: rimrock volume list`);
-    if (volume.agent_id === agent) {
-      const done = `Volume ${volume.name} is already on ${hostOf(volume)}.`;
-      return printDone(context, done, { volumes: [volume], replaced: [] });
-    }
-    if (why) fail(`cannot copy ${volume.name}. ${why} Wait for it, or restore a backup.`);
-    const [measured] = await withUsage(operator, [volume]);
-    if (measured?.used_mb && measured.used_mb > volume.size_mb) {
-      const over = `${volume.name} holds ${usedText(measured)}, which exceeds its size`;
-      if (shared_by) warn(context, `${over}; only an operator can move it unless you raise 'size'`);
-      else fail(`${over}; raise 'size' in the definition of ${volume.service} first`);
-    }
-    if (!yes) await confirmOrFail(context, `Stop its instances, and move ${described(volume)}?`);
-    const moved = await replaceVolumes(context, {
-      ...{ agent, member, service: shared_by?.[0] ?? volume.service },
-      instance: shared_by ? undefined : volume.instance_id,
-      async fill({ volumes, signal, stopWriters }) {
-        for (const from of await stopWriters()) {
-          const to = counterpartOf(from, volumes);
-          if (to) await copyVolume(context, { from, to, signal });
-        }
-      },
-    });
+    const moved = await withPrompts(context, { yes }, (callbacks) =>
+      moveVolume(operator, name, { ...callbacks, agent }),
+    );
+    const [volume] = moved.volumes;
+    if (volume && moved.replaced.length === 0)
+      return printDone(context, `Volume ${volume.name} is already on ${hostOf(volume)}.`, moved);
     const lines = moved.volumes.map((it) => `Attached ${described(it)}.`);
     const old = moved.replaced.map((it) => it.name).join(" ");
     const left = moved.replaced.filter((it) => !counterpartOf(it, moved.volumes));
@@ -323,10 +301,6 @@ export const volumeCommands = [
   ...[list, show, download, upload, move, create, attach, remove],
   ...backupCommands,
 ];
-
-function described(volume: Volume): string {
-  return `volume ${volume.name} of ${volume.service} on ${hostOf(volume)}`;
-}
 
 function volumeAndFileIn({ operands }: CommandContext, dash: string): readonly [string, string] {
   const [name, file, extra] = operands.words;

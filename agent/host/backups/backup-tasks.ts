@@ -7,23 +7,41 @@ import { existsSync, lstatSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { confinementOf } from "../../../worker/protocol/isolation.ts";
 import type { BackupTerms } from "../../../worker/protocol/rimrock/sharing.ts";
-import { type BackupReport, requiredSecrets } from "../../../worker/protocol/services/backups.ts";
+import {
+  BACKUPS_MAX,
+  type BackupReport,
+  newestGood,
+  requiredSecrets,
+  seriesOperands,
+  type VolumeBackup,
+} from "../../../worker/protocol/services/backups.ts";
 import type { Result } from "../../../worker/std/result.ts";
 import type { ContainerId, ContainerTermination } from "../../containerizer/containerizer.ts";
 import { isEmptyDirectory } from "../../containerizer/host/files.ts";
-import { removeTree, runProgram } from "../../containerizer/host/programs.ts";
+import { BARE_ENVIRONMENT, removeTree, runProgram } from "../../containerizer/host/programs.ts";
 import type { CheckResult } from "../../core/check-plan.ts";
 import { commandEnvironment } from "../../core/container-spec.ts";
 import type { Launch } from "../../core/effect.ts";
 import { volumeState } from "../../core/operations.ts";
 import { isLive, type VolumeName } from "../../core/rows.ts";
 import type { AgentState } from "../../core/state.ts";
-import { makeScratchFolder, replaceVolume, volumePath } from "../volumes.ts";
+import {
+  isEstablished,
+  makeScratchFolder,
+  markEstablished,
+  replaceVolume,
+  volumePath,
+} from "../volumes.ts";
+import { checkedHistory, expiredBy, suspicionOf } from "./history.ts";
 import { Repository } from "./repository.ts";
-import { prepareRestic, volumeNameOf } from "./restic.ts";
+import { prepareRestic, runModestly, volumeNameOf } from "./restic.ts";
+import { Sizes } from "./sizes.ts";
 
 const WATCH_MS = 1_000;
 const REPORT_LENGTH = 200_000;
+const MEASURED_FOR_LIST = 14;
+/** How many suspect backups, and how many other series, a list has. */
+const LISTED_EXTRAS = 100;
 const RESTORED = "restored";
 
 interface BackupTasksOptions {
@@ -120,25 +138,109 @@ async function perform(work: Work): Promise<BackupReport> {
     if (!terms.may_create) throw new Error(missing);
     await repository.initialize();
   }
-  if (terms.action === "list") return { backups: await repository.list() };
-  if (terms.action === "restore") {
-    await repository.restore(RESTORED);
-    await fillVolumes(work);
-    return { backups: [] };
-  }
+  if (terms.action === "list") return await list(repository);
+  if (terms.action === "backup") return await backUp(work, repository, folders);
+  const { hasHoles } = await repository.restore(RESTORED);
+  if (!hasHoles) await digHoles(work);
+  await fillVolumes(work);
+  return { backups: [] };
+}
+
+async function list(repository: Repository): Promise<BackupReport> {
+  const { backups, others } = await repository.list();
+  const history = await checkedHistory(backups, repository.measure, MEASURED_FOR_LIST);
+  // Suspect backups accumulate, and must not crowd out the good ones.
+  const good = history.filter((it) => !it.suspect).slice(-BACKUPS_MAX);
+  const listed = new Set([...good, ...history.filter((it) => it.suspect).slice(-LISTED_EXTRAS)]);
+  return { backups: history.filter((it) => listed.has(it)), others: others.slice(-LISTED_EXTRAS) };
+}
+
+async function backUp(
+  work: Work,
+  repository: Repository,
+  folders: readonly string[],
+): Promise<BackupReport> {
+  const { terms, volumes, workDirectory, signal } = work;
+  const { tag, measure } = repository;
   if (terms.command) await runCommand(work, terms.command);
   // restic would skip a missing directory with a warning.
   for (const folder of folders) lstatSync(folder);
-  if (folders.every(isEmptyDirectory) && (await repository.latestHasData()))
-    throw new Error(
-      "the volumes are empty, but the latest backup is not; run 'rimrock volume restore', or create a file in a volume to back up anyway",
+  const history = await checkedHistory((await repository.list()).backups, measure);
+  const good = terms.accept_shrink ? undefined : newestGood(history);
+  const startedEmpty = volumes
+    .filter((it) => !isEstablished(workDirectory, it))
+    .map((it) => volumeNameOf(it.persistenceId));
+  const check = (sizes: Sizes) => suspicionOf(history, { tag, sizes, startedEmpty }, measure);
+  const sizes = await measureFolders(folders, signal);
+  const suspect = good && (await check(sizes));
+  if (suspect && folders.every(isEmptyDirectory))
+    return { backups: [], good, problem: `the volumes are empty. ${advice(terms, good)}` };
+  const made = await repository.backUp({ bytes: sizes.total, suspect });
+  if (suspect) {
+    const problem = `backup ${made.id} was saved, but ${suspect}. ${advice(terms, good)}`;
+    return { backups: [made], good, problem };
+  }
+  const late = good && (await check(await measure(made)));
+  if (late) {
+    await repository.discard(made.id);
+    throw new Error(`${late} during the backup`);
+  }
+  for (const volume of volumes) markEstablished(workDirectory, volume);
+  const problem = await repository
+    .remove(expiredBy(made, history, terms.keep_good ?? terms.keep))
+    .then(
+      () => undefined,
+      (cause) => `backup ${made.id} was saved, but old ones were not removed: ${clauseOf(cause)}`,
     );
-  const made = await repository.backUp();
-  const problem = await repository.removeOld().then(
-    () => undefined,
-    (cause) => `backup ${made.id} was saved, but old ones were not removed: ${clauseOf(cause)}`,
-  );
   return { backups: [made], problem };
+}
+
+function advice({ series }: BackupTerms, good: VolumeBackup): string {
+  const operands = seriesOperands(series);
+  return (
+    `All earlier backups are kept, and the newest good one is ${good.id} of ${good.time}. ` +
+    `To return to it, run 'rimrock volume restore ${operands}'. ` +
+    `If the current data is right, run 'rimrock volume backup ${operands} --accept-shrink'`
+  );
+}
+
+/** Unlike a walk by path, `find` cannot be led out of a volume by a task that swaps in a link. */
+async function measureFolders(folders: readonly string[], signal: AbortSignal): Promise<Sizes> {
+  const sizes = new Sizes(folders.map(volumeNameOf));
+  for (const cwd of folders) {
+    const volume = volumeNameOf(cwd);
+    const onLine = (line: string): void => {
+      // No path has two slashes in a row, so a name with a newline cannot pass for a file.
+      const [, bytes, path] = line.split("//");
+      if (path !== undefined) sizes.add(volume, path, Number(bytes));
+    };
+    const find = ["find", ".", "-type", "f", "-printf", "//%s//%P\\n"];
+    const { stderr } = await runModestly(find, { cwd, env: BARE_ENVIRONMENT, onLine }, signal);
+    // A running service may delete files meanwhile.
+    const problem = stderr.split("\n").find((it) => it && !it.includes("No such file"));
+    if (problem) throw new Error(`the volume '${volume}' cannot be read (${problem})`);
+  }
+  return sizes;
+}
+
+/** Frees what restic 0.14 has filled with zeros. If the file system cannot, no data changes. */
+async function digHoles({ scratch, signal }: Work): Promise<void> {
+  const dig = 'touch -r "$0" stamp && fallocate --dig-holes "$0" && touch -r stamp "$0"';
+  const find = [
+    "find",
+    RESTORED,
+    "-type",
+    "f",
+    "-size",
+    "+16M",
+    "-exec",
+    "sh",
+    "-c",
+    dig,
+    "{}",
+    ";",
+  ];
+  await runModestly(find, { cwd: scratch, env: BARE_ENVIRONMENT, onLine: undefined }, signal);
 }
 
 async function runCommand(work: Work, command: string): Promise<void> {

@@ -3,9 +3,10 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { BackupTerms } from "../../../worker/protocol/rimrock/sharing.ts";
-import { BACKUPS_MAX, type VolumeBackup } from "../../../worker/protocol/services/backups.ts";
+import { tagValue, type VolumeBackup } from "../../../worker/protocol/services/backups.ts";
 import { textHash } from "../../../worker/std/text-hash.ts";
 import { type Restic, type ResticExit, volumeNameOf } from "./restic.ts";
+import { Sizes } from "./sizes.ts";
 
 /** Recent releases of restic retry an unreachable server for 15 minutes. */
 const CONTACT_MS = 45_000;
@@ -22,10 +23,19 @@ const CAUSES = [
   [/no matching ID found/, "the backup no longer exists; see 'rimrock volume backups'"],
 ] as const;
 
+interface Snapshot {
+  readonly id: string;
+  readonly time: string;
+  readonly hostname?: string;
+  readonly paths: readonly string[];
+  readonly tags?: readonly string[];
+}
+
 export class Repository {
   readonly #restic: Restic;
   readonly #terms: BackupTerms;
   readonly #signal: AbortSignal;
+  #measured: readonly { id: string; sizes: Sizes }[] = [];
 
   constructor(restic: Restic, terms: BackupTerms, signal: AbortSignal) {
     this.#restic = restic;
@@ -52,68 +62,100 @@ export class Repository {
   }
 
   /** Oldest first. Reading takes no lock, so that a locked or full repository can be restored. */
-  async list(): Promise<readonly VolumeBackup[]> {
-    const text = await this.#succeed("snapshots", "--json", "--no-lock", this.#host);
-    const found: { id: string; time: string; paths: string[]; tags?: string[] }[] =
-      JSON.parse(text) ?? [];
-    return found
-      .map(({ id, time, paths, tags }) => ({
-        id: id.slice(0, 8),
-        time: new Date(time).toISOString(),
-        tag: tags?.[0],
-        volumes: paths.map(volumeNameOf),
-      }))
-      .sort((a, b) => a.time.localeCompare(b.time))
-      .slice(-BACKUPS_MAX);
+  async list(): Promise<{ backups: readonly VolumeBackup[]; others: readonly string[] }> {
+    const { series, action } = this.#terms;
+    const filter = action === "list" ? [] : [this.#host];
+    const text = await this.#succeed("snapshots", "--json", "--no-lock", ...filter);
+    const found: Snapshot[] = JSON.parse(text) ?? [];
+    const hosts = new Set(found.map(({ hostname = "" }) => hostname));
+    return {
+      backups: found
+        .filter(({ hostname }) => hostname === series)
+        .map(backupOf)
+        .sort((a, b) => a.time.localeCompare(b.time)),
+      others: [...hosts].filter((it) => it !== series && it.startsWith("/")),
+    };
   }
 
-  async latestHasData(): Promise<boolean> {
-    const latest = (await this.list()).at(-1);
-    if (latest === undefined) return false;
-    return (
-      JSON.parse(await this.#succeed("stats", "--json", "--no-lock", latest.id)).total_size > 0
-    );
+  /** Remembers the last two results, because each backup is compared with a neighbor. */
+  readonly measure = async (backup: VolumeBackup): Promise<Sizes> => {
+    const { id } = backup;
+    const sizes = this.#measured.find((it) => it.id === id)?.sizes ?? (await this.#sizesOf(backup));
+    this.#measured = [...this.#measured.slice(-1), { id, sizes }];
+    return sizes;
+  };
+
+  async #sizesOf({ id, volumes }: VolumeBackup): Promise<Sizes> {
+    const sizes = new Sizes(volumes);
+    const exit = await this.#restic.run(["ls", "--json", "--no-lock", id], this.#signal, (line) => {
+      const node: { type?: string; path: string; size?: number } = JSON.parse(line);
+      if (node.type !== "file") return;
+      const [, folder = "", ...path] = node.path.split("/");
+      sizes.add(volumeNameOf(folder), path.join("/"), node.size ?? 0);
+    });
+    if (exit.code !== 0) throw failure(exit);
+    return sizes;
   }
 
-  async backUp(): Promise<VolumeBackup> {
+  /** Tags are set now, because changing them needs an exclusive lock and changes the ID. */
+  async backUp({ bytes, suspect }: Pick<VolumeBackup, "bytes" | "suspect">): Promise<VolumeBackup> {
     const { sources } = this.#restic;
+    const tags = [
+      // Older agents report only the first tag.
+      suspect && String(new URLSearchParams({ suspect })),
+      this.tag,
+      `bytes=${bytes}`,
+      this.#terms.manual && "manual",
+      this.#terms.accept_shrink && "accepted",
+    ].flatMap((it) => it || []);
     for (let tries = 1; ; tries++) {
       const time = new Date().toISOString();
-      const exit = await this.#withLock("backup", this.#host, this.#tag, "--", ...sources);
+      const exit = await this.#withLock("backup", this.#host, `--tag=${tags}`, "--", ...sources);
       const id = /^snapshot (\w+) saved$/m.exec(exit.stdout)?.[1];
       // A running service may delete a file between the listing and the reading.
       const stderr = exit.stderr
         .replace(/^(Warning: .*|.*no such file.*|.*, retrying after .*)$/gm, "")
         .trim();
       if (id && (exit.code === 0 || (exit.code === INCOMPLETE && stderr === "")))
-        return { id, time, volumes: sources.map(volumeNameOf) };
-      // An incomplete snapshot must not become the one that is restored.
-      if (id && (await this.#withLock("forget", id)).code !== 0)
-        throw new Error(`backup ${id} is incomplete; remove it with 'restic forget ${id}'`);
+        return backupOf({ id, time, paths: sources, tags });
+      if (id) await this.discard(id);
       if (!LOCKED.test(stderr) || tries === LOCK_WAIT.tries)
         throw failure(id ? { ...exit, stderr } : exit);
       await sleep(LOCK_WAIT.pauseMs, undefined, { signal: this.#signal });
     }
   }
 
+  /** An incomplete snapshot must not become the one that is restored. */
+  async discard(id: string): Promise<void> {
+    if ((await this.#withLock("forget", id)).code !== 0)
+      throw new Error(`backup ${id} is incomplete; remove it with 'restic forget ${id}'`);
+  }
+
   /** While another process uses the repository, this is left to the next backup. */
-  async removeOld(): Promise<void> {
-    const policy = [this.#host, this.#tag, `--keep-last=${this.#terms.keep}`];
-    const exit = await this.#withLock("forget", "--prune", "--quiet", ...policy);
+  async remove(backups: readonly VolumeBackup[]): Promise<void> {
+    if (backups.length === 0) return;
+    const exit = await this.#withLock(
+      "forget",
+      "--prune",
+      "--quiet",
+      ...backups.map((it) => it.id),
+    );
     if (exit.code !== 0 && !LOCKED.test(exit.stderr)) throw failure(exit);
   }
 
   /** `folder` is relative to the scratch directory. */
-  async restore(folder: string): Promise<void> {
+  async restore(folder: string): Promise<{ hasHoles: boolean }> {
     const target = `--target=${join(this.#restic.scratch, folder)}`;
-    await this.#succeed(
-      "restore",
-      "--no-lock",
-      "--verify",
-      target,
-      "--",
-      this.#terms.snapshot ?? "",
-    );
+    const { snapshot = "", series } = this.#terms;
+    // The caller was authorized for this series only.
+    if (!(await this.list()).backups.some(({ id }) => snapshot.startsWith(id)))
+      throw new Error(
+        `the backup no longer exists, or is not one of ${series}; see 'rimrock volume backups'`,
+      );
+    // restic has this option since 0.15.
+    const sparse = /--sparse\b/.exec(await this.#succeed("restore", "--help")) ?? [];
+    await this.#succeed("restore", "--no-lock", "--verify", ...sparse, target, "--", snapshot);
+    return { hasHoles: sparse.length > 0 };
   }
 
   get #host(): string {
@@ -121,8 +163,8 @@ export class Repository {
   }
 
   /** Keeps the backups of an empty replacement from displacing those of the lost volume. */
-  get #tag(): string {
-    return `--tag=rimrock-${textHash(String(this.#terms.volume_ids?.toSorted()))}`;
+  get tag(): string {
+    return `rimrock-${textHash(String(this.#terms.volume_ids?.toSorted()))}`;
   }
 
   /** `unlock` removes only stale locks. */
@@ -138,6 +180,20 @@ export class Repository {
     if (exit.code !== 0) throw failure(exit);
     return exit.stdout;
   }
+}
+
+function backupOf({ id, time, paths, tags = [] }: Snapshot): VolumeBackup {
+  const bytes = tagValue(tags, "bytes");
+  return {
+    id: id.slice(0, 8),
+    time: new Date(time).toISOString(),
+    tag: tags.find((it) => it.startsWith("rimrock-")),
+    volumes: paths.map(volumeNameOf),
+    bytes: bytes ? Number(bytes) : undefined,
+    manual: tags.includes("manual") || undefined,
+    accepted: tags.includes("accepted") || undefined,
+    suspect: tagValue(tags, "suspect"),
+  };
 }
 
 function failure({ code, stderr }: ResticExit): Error {

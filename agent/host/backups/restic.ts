@@ -7,6 +7,7 @@
 import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, realpathSync, statSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
+import { createInterface } from "node:readline";
 import type { Confinement } from "../../../worker/protocol/isolation.ts";
 import { allowedSource } from "../../containerizer/cgroups/space/strict.ts";
 import { ignoreErrors } from "../../containerizer/host/files.ts";
@@ -17,6 +18,7 @@ import {
   exitOf,
   SYSTEM_PATH,
 } from "../../containerizer/host/programs.ts";
+import { loaderOf } from "./loader.ts";
 
 const HOST_FILES = [
   "/dev/null",
@@ -55,11 +57,14 @@ export interface ResticExit {
   readonly stderr: string;
 }
 
+/** Receives each line of an output that may be too long to keep. */
+type OnLine = (line: string) => void;
+
 export interface Restic {
   /** `folders` and `scratch`, as restic finds them. */
   readonly sources: readonly string[];
   readonly scratch: string;
-  run(argv: readonly string[], signal: AbortSignal): Promise<ResticExit>;
+  run(argv: readonly string[], signal: AbortSignal, onLine?: OnLine): Promise<ResticExit>;
 }
 
 /** From a persistence id, or from a directory of a snapshot. */
@@ -98,7 +103,7 @@ export async function prepareRestic(options: ResticOptions): Promise<Restic> {
   return {
     scratch,
     sources: folders.map((it) => (isIsolated ? volumeNameOf(it) : basename(it))),
-    run: (argv, signal) => run([...command, ...argv], { cwd, env }, signal),
+    run: (argv, signal, onLine) => runModestly([...command, ...argv], { cwd, env, onLine }, signal),
   };
 }
 
@@ -114,8 +119,9 @@ async function isolated(program: string, options: ResticOptions): Promise<readon
     mounts.push(source, mode, target, identity);
   };
   const { stdout } = await captureProgram("ldd", [program], { env: BARE_ENVIRONMENT });
-  for (const file of [...HOST_FILES, ...(stdout.match(/\/\S+/g) ?? [])])
-    if (existsSync(file)) mount(file, file);
+  const libraries = stdout.match(/\/\S+/g) ?? [];
+  for (const file of new Set([...HOST_FILES, ...libraries, await loaderOf(program)]))
+    if (file && existsSync(file)) mount(file, file);
   mount(program, "restic");
   mkdirSync(join(scratch, "volumes"));
   for (const folder of folders) mount(folder, join("volumes", volumeNameOf(folder)));
@@ -144,13 +150,13 @@ async function isolated(program: string, options: ResticOptions): Promise<readon
   ];
 }
 
-async function run(
+/** The program ends with the agent, and yields CPU time and memory to the tasks. */
+export async function runModestly(
   argv: readonly string[],
-  options: { cwd: string; env: NodeJS.ProcessEnv },
+  { onLine, ...options }: { cwd: string; env: NodeJS.ProcessEnv; onLine: OnLine | undefined },
   signal: AbortSignal,
 ): Promise<ResticExit> {
   signal.throwIfAborted();
-  // It ends with the agent, and yields CPU time and memory to the tasks.
   const modest = ["--pdeathsig=KILL", "nice", "choom", "-n", "1000", "--", ...argv];
   const child = spawn("setpriv", modest, {
     ...options,
@@ -158,7 +164,16 @@ async function run(
     stdio: ["ignore", "pipe", "pipe"],
   });
   const output = { stdout: "", stderr: "" };
-  for (const name of ["stdout", "stderr"] as const)
+  let failure: unknown;
+  if (onLine)
+    createInterface(child.stdout).on("line", (line) => {
+      try {
+        onLine(line);
+      } catch (cause) {
+        failure ??= cause;
+      }
+    });
+  for (const name of onLine ? (["stderr"] as const) : (["stdout", "stderr"] as const))
     child[name].setEncoding("utf8").on("data", (text: string) => {
       if (output[name].length < OUTPUT_LENGTH) output[name] += text;
     });
@@ -171,6 +186,7 @@ async function run(
   signal.removeEventListener("abort", stop);
   if (exit.code === null && !signal.aborted)
     throw new Error(describeExit(exit.error ? "setpriv" : "restic", exit));
+  if (failure) throw failure;
   // Some releases exit with 0 after SIGINT.
   return { ...output, code: signal.aborted ? null : exit.code };
 }

@@ -1,5 +1,9 @@
 /** Schedules, reports and permissions of backups. The tests play the agents' part. */
+
+import { execFileSync } from "node:child_process";
 import { expect, test } from "vitest";
+import { backUpService, listBackups, Operator, restoreService } from "../../../worker/sdk/index.ts";
+import { inProcessTransport } from "../../../worker/sdk/transport.ts";
 import { machine, openProject } from "./project.ts";
 import { app } from "./shell.ts";
 
@@ -34,6 +38,33 @@ async function open(agents = [machine("a")], options = {}) {
     });
   return {
     ...project,
+    /** Runs an operation of the SDK on the cluster's time. */
+    async perform(operation, ...args) {
+      const timers = new Set();
+      const after = (ms, callback) => {
+        const timer = { dueMs: cluster.nowMs() + ms, callback };
+        timers.add(timer);
+        return () => timers.delete(timer);
+      };
+      const clock = { now: () => cluster.nowMs(), after };
+      const requests = [];
+      const transport = inProcessTransport((request) => {
+        requests.push(cluster.fetch(request));
+        return requests.at(-1);
+      });
+      const result = operation(new Operator({ master: cluster.url, transport, clock }), ...args);
+      let isOver = false;
+      void Promise.allSettled([result]).then(() => {
+        isOver = true;
+      });
+      while (!isOver) {
+        await new Promise(setImmediate);
+        await Promise.allSettled(requests.splice(0));
+        await cluster.advance(250);
+        for (const it of timers) if (it.dueMs <= clock.now() && timers.delete(it)) it.callback();
+      }
+      return await result;
+    },
     active: () => active().map(termsOf),
     status: async () => (await project.cli("status")).out,
     events: async (verb) =>
@@ -58,7 +89,7 @@ test("a scheduled backup runs without free CPUs, and a failure is reported until
   expect(active()).toEqual([]);
   await cluster.advance(60 * MINUTE);
   expect(active()).toMatchObject([
-    { series: "/shop/db", keep: 7, may_create: true, volume_ids: [(await volumes())[0].id] },
+    { series: "/shop/db", keep_good: 7, may_create: true, volume_ids: [(await volumes())[0].id] },
   ]);
   for (const _ of [1, 2]) {
     await finish({ problem: "a disk is full" });
@@ -281,6 +312,81 @@ test("a tenant reaches no host path, secret, backup or volume of others", async 
   expect(await save()).toContain('"deployment"');
   const route = "/volumes/backup-tasks?backup=abcdef01";
   expect(await post(`${route}&action=list&service=/shop/db`)).toContain("no service");
+  for (const action of ["list&from=/shop/db", "list&from=shop/db%230"])
+    expect(await post(`${route}&service=db&action=${action}`)).toContain("Not authorized");
   const { name } = (await volumes()).find(({ service }) => service === "/shop/db");
   expect(await post(`${route}&action=restore&service=db&volume=${name}`)).toContain("no volume");
+});
+
+test("a machine without free CPUs and memory is backed up and restored", async () => {
+  const { apply, respond, perform, volumes, cli } = await open();
+  await apply(db({}, { cpus: 8, mem: 4096, ...shared("data") }));
+  respond(() => SAVED);
+  expect((await cli("service show /shop/db")).out).toContain("no backup yet");
+  await perform(backUpService, "/shop/db");
+  expect((await cli("service show /shop/db")).out).not.toContain("no backup");
+  const [old] = await volumes();
+  expect((await perform(restoreService, "/shop/db")).replaced).toMatchObject([
+    { id: old.id, state: "detached" },
+  ]);
+});
+
+test("a failing dump fails its pipeline, and a shell without pipefail still runs it", async () => {
+  const { apply, cluster, active } = await open();
+  await apply(db({ ...HOURLY, command: "$0 | cat" }));
+  await cluster.advance(60 * MINUTE);
+  const [{ command }] = active();
+  expect(() => execFileSync("bash", ["-c", command, "false"])).toThrow();
+  expect(String(execFileSync("sh", ["-c", command, "echo rows"]))).toBe("rows\n");
+});
+
+test("an older agent deletes no backup, and does not restore a suspect one", async () => {
+  const { apply, respond, perform, get } = await open();
+  await apply(db());
+  const suspect = { ...SAVED.backups[0], id: "abcdef02", tag: "suspect=it+shrank" };
+  const [keeps, warnings] = [[], []];
+  respond(({ action, keep }) => {
+    keeps.push(keep);
+    return action === "list" ? { backups: [...SAVED.backups, suspect] } : SAVED;
+  });
+  await perform(backUpService, "/shop/db");
+  expect(keeps[0]).toBeGreaterThan(1e9);
+  expect((await get("db")).warnings.join()).toContain("rimrock agent upgrade");
+  const { backup } = await perform(restoreService, "/shop/db", {
+    onWarning: (it) => warnings.push(it),
+  });
+  expect([backup.id, warnings]).toEqual([
+    "abcdef01",
+    [expect.stringMatching(/abcdef02.*it shrank/)],
+  ]);
+});
+
+test("a trial restore needs no backup settings, and leaves the original alone", async () => {
+  const { apply, deploy, respond, perform, get, cli } = await open();
+  await apply(db({}, shared("data")), app("twin", shared("data")));
+  await deploy(app("/trial/db", shared("data")));
+  expect((await cli("service show /trial/db")).out).toContain("No backup is configured");
+  const asked = [];
+  respond(({ action, series }) => {
+    asked.push(`${action} ${series}`);
+    return SAVED;
+  });
+  const { instances, volumes } = await get("db");
+  const from = "/shop/db";
+  await expect(
+    perform(restoreService, "/trial/db", { from, confirm: () => false }),
+  ).rejects.toThrow("canceled");
+  await perform(restoreService, "/trial/db", { from });
+  expect(asked).toEqual(["list /shop/db", "list /shop/db", "restore /shop/db"]);
+  await expect(perform(restoreService, "/shop/twin", { from })).rejects.toThrow("another group");
+  expect(await get("db")).toMatchObject({ instances, volumes });
+});
+
+test("a renamed service points to its former backups even after its own first one", async () => {
+  const { apply, respond, perform } = await open();
+  await apply(db(), db({}, { id: "web" }));
+  respond(() => ({ ...SAVED, others: ["/old/db", "/shop/web"] }));
+  const warnings = [];
+  await perform(listBackups, "/shop/db", { onWarning: (it) => warnings.push(it) });
+  expect(warnings).toEqual([expect.stringMatching(/restore \/shop\/db --from \/old\/db$/)]);
 });

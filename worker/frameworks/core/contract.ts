@@ -41,6 +41,8 @@ export interface Demand {
   readonly roles: readonly string[];
   /** The roles with something to launch. The host suppresses offers for the others. */
   readonly wanting: readonly string[];
+  /** The wanting roles that can also use an agent without free CPUs and memory. */
+  readonly withoutMinimum?: readonly string[];
 }
 
 export interface Stored {

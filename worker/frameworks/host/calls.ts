@@ -16,18 +16,21 @@ import type { Demand, MasterEvent } from "../core/contract.ts";
 const FAILOVER_SECONDS = 200 * 365 * 86_400;
 
 /** In a fixed order. Beyond the master's limit, the roles that want nothing are left out first. */
-export function boundedDemand({ roles, wanting }: Demand): Demand {
+export function boundedDemand({ roles, wanting, withoutMinimum = [] }: Demand): Demand {
   const first = [...new Set(wanting)].slice(0, ROLES_PER_FRAMEWORK).sort();
   return {
     roles: [...new Set([...first, ...roles])].slice(0, ROLES_PER_FRAMEWORK).sort(),
     wanting: first,
+    ...(withoutMinimum.length > 0 && {
+      withoutMinimum: first.filter((role) => withoutMinimum.includes(role)),
+    }),
   };
 }
 
 export function frameworkRequest(
   name: string,
   id: mesos.FrameworkID,
-  { roles, wanting }: Demand,
+  { roles, wanting, withoutMinimum }: Demand,
 ): scheduler.CallUpdateFramework {
   const info = longLived({
     id,
@@ -43,6 +46,11 @@ export function frameworkRequest(
   return {
     framework_info: {
       ...skippingStarting(info),
+      ...(withoutMinimum && {
+        offer_filters: Object.fromEntries(
+          withoutMinimum.map((role) => [role, { min_allocatable_resources: {} }]),
+        ),
+      }),
       capabilities: [
         ...(info.capabilities ?? []),
         { type: "GPU_RESOURCES" },

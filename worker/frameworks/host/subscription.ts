@@ -108,10 +108,10 @@ export class Subscription {
   /** The call that new work in the role will cause, while no call waits. */
   earlyCallFor(role: string): EarlyCall | undefined {
     if (!this.isStanding || this.#current === undefined || this.hasCalls) return undefined;
-    const { roles, wanting } = this.#current.demand;
+    const { wanting, ...rest } = this.#current.demand;
     const call: scheduler.Call = wanting.includes(role)
       ? { type: "REVIVE", revive: { roles: [role] } }
-      : this.#update(boundedDemand({ roles, wanting: [...wanting, role] }));
+      : this.#update(boundedDemand({ ...rest, wanting: [...wanting, role] }));
     return { subscription: this.#current.name, call: { ...call, framework_id: this.#id() } };
   }
 

@@ -58,6 +58,9 @@ export interface BackupTerms {
   readonly task_id?: string;
   readonly snapshot?: string;
   readonly may_create?: boolean;
+  readonly keep_good?: number;
+  readonly manual?: boolean;
+  readonly accept_shrink?: boolean;
 }
 
 /** `rimrock.sharing.TaskTerms` */

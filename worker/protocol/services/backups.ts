@@ -19,7 +19,7 @@ export interface BackupOptions {
   readonly repository: string;
   /** The names of the stored secrets that restic gets. Required. */
   readonly secrets: BackupSecrets;
-  /** How many backups to keep. Default: 7. */
+  /** How many scheduled backups to keep, and how many manual ones. Default: 7. */
   readonly keep: number;
   /** A shell command that runs first in the service's container, such as `pg_dump -f FILE`. */
   readonly command?: string | undefined;
@@ -40,6 +40,10 @@ export interface BackupRequest {
   readonly member?: number | undefined;
   /** For `backup`: initialize a missing repository, even if the service has used it before. */
   readonly init?: boolean | undefined;
+  /** For `backup`: count it as good, even if the data has shrunk or was replaced. */
+  readonly accept_shrink?: boolean | undefined;
+  /** For `list` and `restore`: the service that made the backups, as `ID` or `ID#MEMBER`. */
+  readonly from?: string | undefined;
   /** For `list`: the ID of the agent that reads the repository. Default: the volume's, or any. */
   readonly agent?: string | undefined;
   /** For `restore`: the backup's ID. */
@@ -48,6 +52,7 @@ export interface BackupRequest {
   readonly volume?: readonly string[] | undefined;
 }
 
+/** One backup of a service's volumes. */
 export interface VolumeBackup {
   /** The short ID of restic's snapshot. */
   readonly id: string;
@@ -56,6 +61,14 @@ export interface VolumeBackup {
   readonly tag?: string | undefined;
   /** The names of its volumes. */
   readonly volumes: readonly string[];
+  /** The size of its files. Older agents do not report it. */
+  readonly bytes?: number | undefined;
+  /** A user asked for it, rather than the schedule. */
+  readonly manual?: boolean | undefined;
+  /** It was made with `accept_shrink`. */
+  readonly accepted?: boolean | undefined;
+  /** Why it seems to lack data. Such a backup deletes no other, and is restored only by its ID. */
+  readonly suspect?: string | undefined;
 }
 
 export interface BackupTask {
@@ -65,12 +78,37 @@ export interface BackupTask {
   readonly why?: string | undefined;
   /** The new backup, or the listed ones from oldest to newest. */
   readonly backups?: readonly VolumeBackup[] | undefined;
+  /** For `list`: values for `from`. If there are backups, only services that no longer exist. */
+  readonly others?: readonly string[] | undefined;
 }
 
 /** The `data` of a backup task's last status, as JSON. A backup may exist despite a problem. */
 export interface BackupReport {
   readonly backups: readonly VolumeBackup[];
   readonly problem?: string | undefined;
+  /** The newest good backup, if the new one is suspect. */
+  readonly good?: VolumeBackup | undefined;
+  /** For a list: the other series in the repository. */
+  readonly others?: readonly string[] | undefined;
+}
+
+/** `backups` are ordered from oldest to newest. */
+export function newestGood(backups: readonly VolumeBackup[]): VolumeBackup | undefined {
+  return backups.findLast(({ suspect }) => !suspect);
+}
+
+/** A snapshot's tags have the form `NAME=VALUE`, URL-encoded because restic splits at commas. */
+export function tagValue(tags: readonly string[], name: string): string | undefined {
+  return new URLSearchParams(tags.join("&")).get(name) ?? undefined;
+}
+
+/** The words that name a series, which is `ID` or `ID#MEMBER`, in a command. */
+export function seriesOperands(series: string): string {
+  return series.replace("#", " --member ");
+}
+
+export function serviceOfSeries(series: string): string {
+  return series.replace(/#.*/, "");
 }
 
 /** Without S3's keys, restic would use the machine's own cloud credentials. */

@@ -7,6 +7,7 @@ import type {
 import { publishedText } from "../../../../worker/protocol/services/endpoints.ts";
 import { isPod, type RunSpec } from "../../../../worker/protocol/services/run-spec.ts";
 import { hostLabels } from "../../../../worker/sdk/placement/failure-text.ts";
+import { missingBackupText } from "../../../../worker/sdk/views/backup.ts";
 import { requestText } from "../../../../worker/sdk/views/resources.ts";
 import { failureLine, serviceSteps, surplusText } from "../../../../worker/sdk/views/service.ts";
 import { stateWord } from "../../../../worker/sdk/views/states.ts";
@@ -94,6 +95,7 @@ function factsOf(service: Service): Page["facts"] {
       ? service.definition.containers.map(({ artifacts }) => fileNames(artifacts)).filter(Boolean)
       : fileNames(service.definition.fetch),
     "per instance": requestText({ ...service.definition, ...resources }),
+    backup: missingBackupText(service),
     offline: service.offline?.summary,
     role,
     labels: Object.entries(labels)

@@ -1,13 +1,19 @@
 /** `/volumes/backup-tasks`. */
 
 import { anyText, oneOf, truth, wholeNumber } from "../../../api/parameters.ts";
-import { type BackupTask, backupActions } from "../../../protocol/services/backups.ts";
+import {
+  type BackupTask,
+  backupActions,
+  serviceOfSeries,
+} from "../../../protocol/services/backups.ts";
 import { defined } from "../../../std/assert.ts";
 import { parametersOf, refuse, required } from "../../route.ts";
+import { seriesName } from "../core/backups/rows.ts";
 import { findService } from "../core/selectors.ts";
 import { type Asking, accepted, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
 import { checkUse, volumeNamed } from "./volumes.ts";
 
+const SERIES = /^[\w./-]{1,1000}(#\d{1,5})?$/;
 const PARAMETERS = {
   service: anyText,
   action: oneOf(backupActions),
@@ -16,6 +22,8 @@ const PARAMETERS = {
   backup: anyText,
   volume: texts,
   init: truth,
+  accept_shrink: truth,
+  from: anyText,
 };
 
 export function startBackupTask(asking: Asking<"POST /volumes/backup-tasks">): BackupTask {
@@ -28,6 +36,8 @@ export function startBackupTask(asking: Asking<"POST /volumes/backup-tasks">): B
     backup = "",
     volume,
     init,
+    accept_shrink,
+    from,
   } = parametersOf(asking, PARAMETERS);
   const { id: serviceId, spec } = serviceNamed(visit, required(service, "service"));
   if (action === "restore" && !/^[\da-f]{8,64}$/.test(backup))
@@ -36,10 +46,25 @@ export function startBackupTask(asking: Asking<"POST /volumes/backup-tasks">): B
     action === "restore"
       ? { snapshot: backup, ...targetsOf(visit, required(volume, "volume"), spec.role) }
       : { agentId: agent?.slice(0, 255), mayCreate: init };
-  const work = { serviceId, action: required(action, "action"), member, ...place };
+  if (from !== undefined && (action === "backup" || !SERIES.test(from)))
+    refuse(
+      400,
+      "Only a list or a restore takes 'from', which must be like /shop/db or /shop/db#0.",
+    );
+  const terms =
+    action === "backup"
+      ? { isManual: true, acceptsShrink: accept_shrink || undefined }
+      : { from: from && seriesNamed(from, member) };
+  const work = { serviceId, action: required(action, "action"), member, ...place, ...terms };
   const { backupTask } = accepted(visit.command({ type: "START_BACKUP_TASK", work }));
   const { id, state } = defined(backupTask, "an accepted request has a task");
   return { id, state };
+}
+
+/** A member of a set reads the same member's backups, unless `from` names another. */
+function seriesNamed(from: string, member: number | undefined): string {
+  const serviceId = from.replace(/^\/?/, "/");
+  return from.includes("#") ? serviceId : seriesName({ serviceId, member });
 }
 
 function targetsOf(
@@ -68,5 +93,11 @@ export function oneBackupTask(asking: Asking<"GET /volumes/backup-tasks">): Back
   const task = state.backupTasks.get(id);
   if (!task || !findService(state, visit.caller, task.serviceId))
     refuse(404, "There is no such backup task. Results are kept for two minutes.");
-  return { id, state: task.state, why: task.why, backups: state.cold.backupResults.get(id) };
+  const backups = state.cold.backupResults.get(id);
+  const others = task.others?.filter((series) => {
+    const origin = serviceOfSeries(series);
+    if (!state.services.has(origin)) return SERIES.test(series);
+    return backups?.length === 0 && findService(state, visit.caller, origin);
+  });
+  return { id, state: task.state, why: task.why, backups, others };
 }

@@ -75,6 +75,12 @@ export const servicesCore = scheduler<ServicesKinds, Turn>({
     return {
       roles: [...roles].sort(),
       wanting: isCut ? index.usage.roles.inFairOrder(first) : first,
+      // Backups, and volumes that are created or deleted, need at most disk space.
+      withoutMinimum: first.filter((role) =>
+        [index.pendingBackupsOfRole, index.unseenVolumesOfRole, index.releasesOfRole].some((it) =>
+          it.has(role),
+        ),
+      ),
     };
   },
   wishes: (state, nowMs) => ({ ...pendingServices(state, nowMs), budgets: budgetsOf(state) }),

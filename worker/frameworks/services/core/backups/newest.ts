@@ -9,6 +9,9 @@ export function newestGoodBackup(
   serviceId: string,
   member: number | undefined,
 ): { readonly id?: string | undefined; readonly atMs: number } | undefined {
-  const last = state.backups.get(seriesName({ serviceId, member }))?.last;
-  return last && { id: last.id, atMs: last.atMs };
+  const { last, repository } = state.backups.get(seriesName({ serviceId, member })) ?? {};
+  // A restore reads only the repository that the definition names now.
+  if (repository !== state.services.get(serviceId)?.spec.rimrock.backup?.repository)
+    return undefined;
+  return last && last.bytes !== 0 ? { id: last.id, atMs: last.atMs } : undefined;
 }

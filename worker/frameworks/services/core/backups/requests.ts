@@ -3,13 +3,15 @@
 import { isAuthorized } from "../../../../api/authorizer.ts";
 import { type Identity, isTenant } from "../../../../api/identity.ts";
 import { forbidden, hostPathProblem } from "../../../../protocol/isolation.ts";
+import { serviceOfSeries } from "../../../../protocol/services/backups.ts";
 import { instancesOf, type RunSpec } from "../../../../protocol/services/run-spec.ts";
 import { isSameJson } from "../../../../std/plain-json.ts";
-import { err, ok } from "../../../../std/result.ts";
+import { err, ok, type Result } from "../../../../std/result.ts";
 import { mayChange, saveRefusal } from "../../../core/rights.ts";
 import { nextAuthor } from "../../../core/tenants.ts";
 import { backupSecretsOf } from "../../model/backup.ts";
 import type { Reply } from "../commands.ts";
+import type { Definition } from "../rows.ts";
 import { findService, ownedOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
@@ -25,7 +27,13 @@ export function backupRefusal(state: State, caller: Identity, spec: RunSpec): st
   const { backup } = spec.rimrock;
   const before = state.services.get(spec.id);
   const isStopped = instancesOf(spec) === 0 && isSameJson(backup, before?.spec.rimrock.backup);
-  if (backup === undefined || isStopped) return undefined;
+  return isStopped ? undefined : accessRefusal(state, caller, spec);
+}
+
+function accessRefusal(state: State, caller: Identity, spec: RunSpec): string | undefined {
+  const { backup } = spec.rimrock;
+  if (backup === undefined) return undefined;
+  const before = state.services.get(spec.id);
   const { repository: path, command } = backup;
   const { owner, user = "" } = ownedOf({ spec, owner: before ? before.owner : caller.value });
   if (!isAuthorized(caller, { type: "ACCESS_SANDBOX", owner, user }))
@@ -42,6 +50,25 @@ export function backupRefusal(state: State, caller: Identity, spec: RunSpec): st
   return saveRefusal(caller, { role: spec.role, users: [], secrets: backupSecretsOf(spec) });
 }
 
+/**
+ * The service whose repository and secrets lead to the series `from`: the one that writes the
+ * series if it still does, or else `service`. The caller must be allowed to define those backups.
+ */
+function readerOf(
+  state: State,
+  caller: Identity,
+  service: Definition,
+  from: string,
+): Result<Definition, string> {
+  const id = serviceOfSeries(from);
+  const origin = state.services.get(id);
+  if (origin && !(findService(state, caller, id) && mayChange(caller, ownedOf(origin))))
+    return err(`Not authorized to use the backups of '${id}'.`);
+  const reader = origin?.spec.rimrock.backup ? origin : service;
+  const refusal = accessRefusal(state, caller, reader.spec);
+  return refusal ? err(refusal) : ok(reader);
+}
+
 /** The API has checked the volumes of a restore. */
 export function requestBackupTask(turn: Turn, caller: Identity, work: BackupWork): Reply {
   const { state } = turn;
@@ -51,7 +78,9 @@ export function requestBackupTask(turn: Turn, caller: Identity, work: BackupWork
   if (service === undefined) return err({ code: "SERVICE_NOT_FOUND", id });
   if (!mayChange(caller, ownedOf(service)))
     return err({ code: "FORBIDDEN", reason: `Not authorized to use the backups of '${id}'.` });
-  if (!service.spec.rimrock.backup)
+  const reader = work.from ? readerOf(state, caller, service, work.from) : ok(service);
+  if (!reader.ok) return err({ code: "FORBIDDEN", reason: reader.error });
+  if (!reader.value.spec.rimrock.backup)
     return conflict(`Service '${id}' has no backups. Add rimrock.backup to its definition.`);
   const members = membersOf(service);
   if (!members.includes(member))
@@ -75,11 +104,17 @@ export function requestBackupTask(turn: Turn, caller: Identity, work: BackupWork
   if (action === "restore" && running) state.session.ledger.kill(running.id);
   // One that has begun may lack the caller's latest data.
   const pending = tasks.filter(
-    (it) => it.action === action && it.mayCreate === mayCreate && it.state === "pending",
+    (it) =>
+      it.action === action &&
+      it.mayCreate === mayCreate &&
+      it.acceptsShrink === work.acceptsShrink &&
+      it.state === "pending",
   );
   const agentId = work.agentId ?? (source.ok ? source.value.agentId : undefined);
+  const optionsOf = work.from && reader.value.id;
   return ok({
     backupTask:
-      activeBackup(pending, member) ?? addTask(turn, service, { ...work, agentId, mayCreate }),
+      activeBackup(pending, member) ??
+      addTask(turn, service, { ...work, agentId, mayCreate, optionsOf }),
   });
 }

@@ -9,6 +9,15 @@ export interface Series {
   readonly member?: number | undefined;
 }
 
+/** The newest good backup of a series, as an agent last reported it. */
+export interface GoodBackup {
+  readonly id?: string | undefined;
+  readonly atMs: number;
+  /** Empty if the backup was only found in the repository. */
+  readonly volumeIds: readonly string[];
+  readonly bytes?: number | undefined;
+}
+
 export interface SeriesRow extends Series, Row {
   /** The first scheduled time after this is due. */
   readonly sinceMs: number;
@@ -20,14 +29,9 @@ export interface SeriesRow extends Series, Row {
   readonly replacedMs?: number | undefined;
   /** Of the last backup. */
   readonly repository?: string | undefined;
-  /** The newest good backup. */
-  readonly last?:
-    | {
-        readonly id?: string | undefined;
-        readonly atMs: number;
-        readonly volumeIds: readonly string[];
-      }
-    | undefined;
+  readonly last?: GoodBackup | undefined;
+  /** An agent that cannot check backups made the last one, and has deleted none. */
+  readonly isUnchecked?: boolean | undefined;
   readonly failure?: { readonly atMs: number; readonly why: string } | undefined;
   readonly isOverdue?: boolean | undefined;
 }
@@ -40,6 +44,12 @@ export interface BackupWork extends Series {
   readonly snapshot?: string | undefined;
   /** The backup may initialize a missing repository. */
   readonly mayCreate?: boolean | undefined;
+  readonly isManual?: boolean | undefined;
+  readonly acceptsShrink?: boolean | undefined;
+  /** The series to read instead of the service's own. */
+  readonly from?: string | undefined;
+  /** The service whose repository and secrets are used, if not its own. */
+  readonly optionsOf?: string | undefined;
 }
 
 export interface BackupTaskRow extends BackupWork, Omit<BackupTask, "backups">, Row {

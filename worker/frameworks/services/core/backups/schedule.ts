@@ -16,6 +16,7 @@ import {
   activeBackup,
   addTask,
   awaitsRepository,
+  backupOptionsOf,
   backupTasksOf,
   failTask,
   failureText,
@@ -36,7 +37,7 @@ export function hasNewRepository(state: State, { id, spec }: Definition): boolea
 export function scheduleBackups(turn: Turn, { target: { id: serviceId } }: Fleet): void {
   const { state } = turn;
   const service = state.services.get(serviceId);
-  const members = new Set(service && membersOf(service));
+  const members = new Set(service?.spec.rimrock.backup && membersOf(service));
   for (const row of seriesOf(state, serviceId))
     if (!members.has(row.member)) state.backups.delete(seriesName(row));
   for (const task of backupTasksOf(state, serviceId)) reviewTask(turn, task, service);
@@ -78,7 +79,7 @@ function reviewTask(turn: Turn, task: BackupTaskRow, service: Definition | undef
   const { id, action, member, role, why } = task;
   const isWaiting = service && task.state === "pending" && action === "backup";
   const source = isWaiting ? readySourceOf(state, service.spec, member) : undefined;
-  if (task.state === "pending" && task.repository !== service?.spec.rimrock.backup?.repository)
+  if (task.state === "pending" && task.repository !== backupOptionsOf(state, task)?.repository)
     failTask(turn, task, "its repository was changed before it started");
   else if (service && nowMs < task.dueMs) {
     // Its instance may have started since the last offer.
@@ -96,7 +97,7 @@ function reviewTask(turn: Turn, task: BackupTaskRow, service: Definition | undef
     failTask(
       turn,
       task,
-      why ?? `the agent is down or drained, or has no 32 MiB of memory free for the role '${role}'`,
+      why ?? `the agent is down or drained, or is not offered to the role '${role}'`,
     );
 }
 

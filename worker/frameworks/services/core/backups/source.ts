@@ -23,9 +23,8 @@ export interface Source {
   readonly taskId?: string | undefined;
 }
 
-/** One entry for each series of the service. */
+/** One entry for each series that the service has, or would have with backups. */
 export function membersOf({ spec, stoppedCount = 0 }: Definition): readonly (number | undefined)[] {
-  if (!spec.rimrock.backup) return [];
   if (!spec.rimrock.set || !isResident(spec)) return [undefined];
   return [...Array(instancesOf(spec) || stoppedCount).keys()];
 }

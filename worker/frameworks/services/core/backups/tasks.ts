@@ -7,6 +7,9 @@ import {
   type BackupOptions,
   type BackupReport,
   isBackupTask,
+  newestGood,
+  tagValue,
+  type VolumeBackup,
 } from "../../../../protocol/services/backups.ts";
 import { isAway, isTerminal } from "../../../../protocol/task-state.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
@@ -29,14 +32,23 @@ import {
   type BackupWork,
   isActive,
   repositoryKey,
+  type SeriesRow,
   seriesName,
 } from "./rows.ts";
 import { readySourceOf, type Source } from "./source.ts";
 
 /** For a launch, and for the caller to read the result. */
 export const WAIT_MS = 2 * MINUTE_MS;
-/** Without CPUs, so that a machine whose CPUs are all allocated is still backed up. */
-const PARTS = [{ scalars: { mem: 32 } }];
+/** No resources, so that a machine that is entirely allocated is still backed up. */
+const PARTS = [{ scalars: {} }];
+/** Older agents read only `keep`, and would delete good backups in favor of collapsed ones. */
+const KEEP_ALL = 2 ** 31 - 1;
+/** Makes `dump | gzip` fail with the dump. A shell without the option would exit on it. */
+const PIPEFAIL = "(set -o pipefail) 2>/dev/null && set -o pipefail; ";
+
+export function backupOptionsOf(state: State, work: BackupWork): BackupOptions | undefined {
+  return state.services.get(work.optionsOf ?? work.serviceId)?.spec.rimrock.backup;
+}
 
 export function backupTasksOf(state: State, serviceId: string): readonly BackupTaskRow[] {
   return rowsOf(state.backupTasks, state.index.backupTasksOfService.get(serviceId));
@@ -52,7 +64,7 @@ export function addTask(turn: Turn, { spec }: Definition, work: BackupWork): Bac
     seq,
     id: `backup-${nowMs}-${seq}`,
     role: spec.role,
-    repository: spec.rimrock.backup?.repository ?? "",
+    repository: backupOptionsOf(state, work)?.repository ?? "",
     state: "pending",
     dueMs: nowMs + WAIT_MS,
   });
@@ -69,7 +81,7 @@ export function launchBackupTasks({ state, nowMs, dirty }: Turn, pool: OfferPool
   for (const task of rowsOf(state.backupTasks, ids)) {
     const { serviceId, role, member, action } = task;
     const service = state.services.get(serviceId);
-    const options = service?.spec.rimrock.backup;
+    const options = backupOptionsOf(state, task);
     if (!service || options?.repository !== task.repository || awaitsRepository(state, task))
       continue;
     const source = action === "backup" ? readySourceOf(state, service.spec, member) : ok(task);
@@ -104,7 +116,14 @@ function taskBody(
   { service, options, source }: { service: Definition; options: BackupOptions; source: Source },
 ): Omit<mesos.TaskInfo, "agent_id"> {
   const { id, action, role, repository, snapshot, mayCreate: may_create } = task;
-  const { secrets, keep, command } = options;
+  const { secrets } = options;
+  const command = options.command && PIPEFAIL + options.command;
+  const retention = {
+    keep: KEEP_ALL,
+    keep_good: options.keep,
+    manual: task.isManual,
+    accept_shrink: task.acceptsShrink,
+  };
   const variables = Object.entries(secrets).map(
     ([name, source]): mesos.EnvironmentVariable => ({
       name,
@@ -114,7 +133,7 @@ function taskBody(
   );
   // Only for the master's check of the author. Strict isolation would refuse root by name.
   const { user } = ownedOf(service);
-  const series = seriesName(task);
+  const series = task.from ?? seriesName(task);
   const access = { role, volume_ids: source.volumeIds, task_id: source.taskId, may_create };
   return {
     name: `${action === "list" ? "backups" : action} of ${series}`,
@@ -124,7 +143,9 @@ function taskBody(
       environment: { variables },
       ...(user && user !== "root" && { user }),
     },
-    rimrock_terms: { backup: { action, repository, series, keep, command, snapshot, ...access } },
+    rimrock_terms: {
+      backup: { action, repository, series, command, snapshot, ...retention, ...access },
+    },
   };
 }
 
@@ -151,8 +172,10 @@ export function handleBackupUpdate(turn: Turn, status: mesos.TaskStatus): boolea
 
 function readReport(data: Uint8Array): BackupReport {
   try {
-    const { backups, problem }: BackupReport = JSON.parse(decodeUtf8(data) ?? "");
-    return { backups: [...backups], problem };
+    const { backups, problem, good, others }: BackupReport = JSON.parse(decodeUtf8(data) ?? "");
+    // An older agent passes on a newer one's verdict without understanding it.
+    const read = backups.map((it) => ({ suspect: tagValue([it.tag ?? ""], "suspect"), ...it }));
+    return { backups: read, problem, good, others: others?.map(String) };
   } catch {
     return { backups: [], problem: "the agent's report is malformed" };
   }
@@ -162,13 +185,15 @@ export function failTask(turn: Turn, task: BackupTaskRow, problem: string): void
   endTask(turn, task, { backups: [], problem });
 }
 
-function endTask(turn: Turn, task: BackupTaskRow, { backups, problem: why }: BackupReport): void {
+function endTask(turn: Turn, task: BackupTaskRow, report: BackupReport): void {
+  const { backups, problem: why, others } = report;
   const { state, nowMs: atMs } = turn;
   const { id, serviceId, role, action, repository, volumeIds = [] } = task;
   state.backupTasks.put({
     ...task,
     state: why ? "failed" : "succeeded",
     why,
+    others,
     dueMs: atMs + WAIT_MS,
   });
   state.cold.backupResults.put(id, backups);
@@ -176,21 +201,36 @@ function endTask(turn: Turn, task: BackupTaskRow, { backups, problem: why }: Bac
   if (state.index.pendingBackupsOfRole.has(role)) state.session.revive(role);
   const name = seriesName(task);
   const [series, service] = [state.backups.get(name), state.services.get(serviceId)];
-  if (action !== "backup" || !series || !service) return;
+  if (!series || !service || task.from) return;
+  const good = report.good ?? newestGood(backups);
+  const found = good &&
+    good.id !== series.last?.id && {
+      repository,
+      last: { id: good.id, atMs: Date.parse(good.time), volumeIds: [], bytes: good.bytes },
+    };
+  // After an import or on a new cluster, the repository knows better than the row.
+  if (action === "list" && found && correctsRow(series, backups))
+    state.backups.put({ ...series, ...found });
+  if (action !== "backup") return;
   const [made] = backups;
+  const isUnchecked = made?.bytes === undefined || undefined;
   state.backups.put({
     ...series,
-    ...(made && {
-      sinceMs: atMs,
-      repository,
-      last: { id: made.id, atMs, volumeIds },
-      isOverdue: undefined,
-    }),
+    ...found,
+    ...(made && { sinceMs: atMs, repository, isOverdue: undefined, isUnchecked }),
+    ...(made && made === good && { last: { id: made.id, atMs, volumeIds, bytes: made.bytes } }),
     failure: why ? { atMs, why } : undefined,
   });
   if (!why) announce(turn, service, "service.backed_up", `Saved backup ${made?.id} of ${name}.`);
   else if (!series.failure)
     announce(turn, service, "service.backup_failed", failureText(name, why));
+}
+
+/** False for a list that may have been read before the row's backup was saved. */
+function correctsRow({ last }: SeriesRow, listed: readonly VolumeBackup[]): boolean {
+  if (last === undefined) return true;
+  if (last.id === undefined && listed.at(-1)?.suspect) return true;
+  return listed.some(({ id, time }) => id === last.id || Date.parse(time) > last.atMs);
 }
 
 export function failureText(series: string, why: string): string {

@@ -3,13 +3,11 @@
  * that last step, an error or the death of this process leaves the service with its old volumes.
  */
 
-import type { Volume } from "../../../../worker/protocol/services/volumes.ts";
-import { sleep } from "../../../../worker/sdk/clock.ts";
-import { SchedulerError } from "../../../../worker/sdk/error.ts";
-import { type CommandContext, fail } from "../command.ts";
-import { errorText } from "../terminal/error-line.ts";
-import { printable, warn } from "../terminal/print.ts";
-import { hostOf, verified } from "./volume-archive.ts";
+import type { Volume } from "../../protocol/services/volumes.ts";
+import { sleep } from "../clock.ts";
+import { SchedulerError } from "../error.ts";
+import { verified } from "./archive.ts";
+import { type Context, fail, failIfAborted, hostOf, reasonOf } from "./operation.ts";
 
 const POLL_MS = 250;
 const CREATE_POLLS = 120;
@@ -36,22 +34,26 @@ export interface Replacement {
   fill(filling: Filling): Promise<void>;
 }
 
+/** The result of a move or a restore. */
 export interface Replaced {
+  /** The volumes that are attached now. */
   readonly volumes: readonly Volume[];
   /** They are detached, and keep their data. */
   readonly replaced: readonly Volume[];
 }
 
 export async function replaceVolumes(
-  context: CommandContext,
+  context: Context,
   replacement: Replacement,
 ): Promise<Replaced> {
   const { service, agent, member } = replacement;
   const asked = await context.operator.volumes.create(service, { agent, member, temporary: true });
   const abort = new AbortController();
-  const offInterrupt = context.onInterrupt(() => abort.abort(new Error("interrupted")));
+  const interrupt = (): void => abort.abort(new SchedulerError("ABORTED", "interrupted"));
+  context.signal?.addEventListener("abort", interrupt);
   let done: Replaced;
   try {
+    failIfAborted(context.signal);
     done = await fillAndAttach(context, replacement, asked.volumes, abort);
   } catch (cause) {
     const error = abort.signal.aborted ? abort.signal.reason : cause;
@@ -59,7 +61,7 @@ export async function replaceVolumes(
     throw error;
   } finally {
     abort.abort();
-    offInterrupt();
+    context.signal?.removeEventListener("abort", interrupt);
   }
   await untilStarted(context, done);
   const [volumes, replaced] = await Promise.all([
@@ -70,7 +72,7 @@ export async function replaceVolumes(
 }
 
 async function fillAndAttach(
-  context: CommandContext,
+  context: Context,
   { instance, fill }: Replacement,
   asked: readonly Volume[],
   abort: AbortController,
@@ -94,7 +96,7 @@ async function fillAndAttach(
   const stop = async (): Promise<readonly Volume[]> => {
     let old = (await pause()).filter(({ state }) => state !== "creating");
     void renew();
-    if (old.length > 0) progress(context, `Stopping ${usersOf(old).join(", ")}`);
+    if (old.length > 0) context.onProgress?.(`Stopping ${usersOf(old).join(", ")}`);
     while (old.some(({ state, why }) => state === "in-use" && !why)) {
       await sleep(clock, POLL_MS, signal);
       signal.throwIfAborted();
@@ -112,7 +114,7 @@ async function fillAndAttach(
 
 /** Some may still be in the state `creating`, if their agent has had no room for 30 s. */
 export async function untilCreated(
-  context: CommandContext,
+  context: Context,
   asked: readonly Volume[],
   signal?: AbortSignal,
 ): Promise<readonly Volume[]> {
@@ -125,25 +127,25 @@ export async function untilCreated(
 }
 
 /** Deleting the new volumes also ends the pause. */
-async function discard(context: CommandContext, asked: readonly Volume[]): Promise<void> {
+async function discard(context: Context, asked: readonly Volume[]): Promise<void> {
   try {
     // Only the response to the last step may have been lost.
     const volumes = await reread(context, asked);
     if (volumes.some(({ state }) => state === "idle" || state === "in-use"))
-      return warn(context, "The new volumes are attached. See: rimrock volume list");
+      return context.onWarning?.("The new volumes are attached. See: rimrock volume list");
     await context.operator.volumes.delete(volumes.map(({ id }) => id));
-    progress(context, "Deleted the new volumes; the old ones stay attached");
+    context.onProgress?.("Deleted the new volumes; the old ones stay attached");
   } catch (cause) {
-    warn(context, `Cannot delete the new volumes: ${errorText(cause)}`);
+    context.onWarning?.(`Cannot delete the new volumes: ${reasonOf(cause)}`);
   }
 }
 
-async function untilStarted(context: CommandContext, done: Replaced): Promise<void> {
+async function untilStarted(context: Context, done: Replaced): Promise<void> {
   const { services, clock } = context.operator;
   const [old] = done.replaced;
   const undo =
     old && `; to undo that, stop the services and run: rimrock volume attach ${old.name}`;
-  progress(context, `Attached the new volumes${undo ?? ""}`);
+  context.onProgress?.(`Attached the new volumes${undo ?? ""}`);
   for (const id of usersOf(done.volumes)) {
     for (let polls = 1, said = ""; ; polls++) {
       const { counts, definition, instances, why = "" } = await services.get(id);
@@ -152,9 +154,10 @@ async function untilStarted(context: CommandContext, done: Replaced): Promise<vo
       if (own?.state === "running" || own?.state === "stopped") break;
       if (definition.rimrock.step || counts.ready >= counts.wanted) break;
       if (polls === START_POLLS) fail(`${id} has its new volumes, but is not ready. ${why}`);
-      if (why !== said) progress(context, `Starting ${id}: ${why}`);
+      if (why !== said) context.onProgress?.(`Starting ${id}: ${why}`);
       said = why;
-      await sleep(clock, START_POLL_MS);
+      await sleep(clock, START_POLL_MS, context.signal);
+      failIfAborted(context.signal);
     }
   }
 }
@@ -166,24 +169,20 @@ export function counterpartOf(volume: Volume, others: readonly Volume[]): Volume
 
 /** The data passes through this process, and is not stored here. */
 export async function copyVolume(
-  context: CommandContext,
+  context: Context,
   { from, to, signal }: { from: Volume; to: Volume; signal: AbortSignal },
 ): Promise<void> {
   const { volumes } = context.operator;
-  progress(context, `Copying ${from.name} from ${hostOf(from)} to ${hostOf(to)}`);
+  context.onProgress?.(`Copying ${from.name} from ${hostOf(from)} to ${hostOf(to)}`);
   const archive = verified(await volumes.download(from.id, { signal }), from);
   const { warnings = [] } = await volumes.upload(to.id, archive, { signal });
-  for (const warning of warnings) warn(context, warning);
+  for (const warning of warnings) context.onWarning?.(warning);
 }
 
-function reread({ operator }: CommandContext, volumes: readonly Volume[]): Promise<Volume[]> {
+function reread({ operator }: Context, volumes: readonly Volume[]): Promise<Volume[]> {
   return Promise.all(volumes.map(({ id }) => operator.volumes.get(id)));
 }
 
 function usersOf(volumes: readonly Volume[]): readonly string[] {
   return [...new Set(volumes.flatMap(({ service, shared_by }) => shared_by ?? service))];
-}
-
-function progress({ terminal }: CommandContext, line: string): void {
-  terminal.err(`  ${printable(line)}\n`);
 }
