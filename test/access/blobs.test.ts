@@ -1,6 +1,8 @@
 /** Who may store and read built images, what the store accepts, and when it deletes them. */
+import * as fs from "node:fs";
+import { tmpdir } from "node:os";
 import { gzipSync } from "node:zlib";
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { PART_BYTES, STORED_IMAGE } from "../../worker/protocol/blobs.ts";
 import { Operator } from "../../worker/sdk/operator.ts";
 import { inProcessTransport } from "../../worker/sdk/transport.ts";
@@ -44,6 +46,9 @@ test("a team can neither find, read nor replace another team's layers", async ()
   await expect(blue.put("other", { role: "blue/../red" })).rejects.toThrow("not a valid role");
   const path = `/agent-link/v1/blob?role=red&digest=${digest}`;
   expect(await site.status(path, { as: blue.token })).toBe(403);
+  await expect(blue.blobs.read({ digest, role: "red", signal })).rejects.toMatchObject({
+    status: 403,
+  });
 
   const index = bucket.objects.get(`default/red/${digest}/index`).data;
   await red.put("other", { digest });
@@ -149,4 +154,52 @@ test.each([
   });
   expect(result).toMatchObject({ code: 1, err: expect.stringContaining(message) });
   expect((await services.list()).services).toEqual([]);
+});
+
+test("an export brings images and files to a new cluster, or names what cannot start", async () => {
+  const folder = fs.mkdtempSync(`${tmpdir()}/rimrock-export-`);
+  onTestFinished(() => fs.rmSync(folder, { recursive: true }));
+  const { put, deploy, operator, start, cluster } = await openStore();
+  const layers = [await put("layer", { role: "red" })];
+  const config = await put(JSON.stringify({ rootfs: { diff_ids: layers } }), {
+    layers,
+    role: "red",
+  });
+  const [image, file] = [STORED_IMAGE + config, await put("file")];
+  await deploy(app("/web", { image, role: "red" }));
+  await operator.call("POST /jobs", {}, { name: "foreign", image, role: "blue" });
+  await cluster.until(operator.secrets.set("key", { value: Buffer.from("x") }));
+  await operator.runs.create({
+    command: "a",
+    files: [{ name: "a", digest: file }],
+    secrets: { A: "key" },
+  });
+  const lacking = [
+    "job foreign cannot start without its built image",
+    expect.stringMatching(/^run a-\w+ cannot start without the secret 'key'$/),
+  ];
+  const missing = async (command) => {
+    const { code, out, err } = await command.end();
+    expect(code, err).toBe(0);
+    return JSON.parse(out).missing;
+  };
+  for (const name of ["1", "2"])
+    expect(await missing(start(`cluster export --json ${folder}/${name}`))).toEqual(lacking);
+  const saved = fs.readdirSync(`${folder}/2.blobs`).map((name) => `${folder}/2.blobs/${name}`);
+  expect(saved.map((path) => fs.statSync(path).nlink)).toEqual([2, 2, 2]);
+
+  const next = await openStore({ agents: 0 });
+  expect(await missing(next.start(`cluster import --json ${folder}/2`))).toEqual(lacking);
+  expect(await next.blobs.check([config, ...layers], { role: "red" })).toEqual([]);
+  expect(await next.blobs.check([file])).toEqual([]);
+
+  fs.writeFileSync(
+    saved.find((path) => path.includes(layers[0].slice(7))),
+    gzipSync("damaged"),
+  );
+  const last = await openStore({ agents: 0 });
+  for (const command of ["import --check", "import"])
+    expect((await last.start(`cluster ${command} ${folder}/2`).end()).err).toContain(
+      "service /web cannot start without its built image",
+    );
 });

@@ -230,6 +230,7 @@ export const masterEndpoints = {
   "/blobs/part": upload,
   "/blobs/commit": upload,
   "/blobs/prune": upload,
+  "/blobs/content": { kind: "READ", permission: may("MANAGE_ACCESS"), errors: [blobErrors] },
   "/runs/*": definitions("runs"),
   "/jobs/*": definitions("jobs"),
   "/ping": open,

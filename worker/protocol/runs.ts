@@ -240,6 +240,8 @@ export interface ListedRun {
   readonly priority?: number;
   /** Set for a gang. Until the run has ended, members that have ended may start again. */
   readonly gang?: Gang;
+  /** Why its pending instances wait for a retry after an import. */
+  readonly held?: string;
   /** Set while one of its instances waits for an unreachable agent. */
   readonly unreachable?: UnreachableAttempt;
 }
@@ -318,7 +320,7 @@ export interface InstancePage {
 }
 
 export interface RunFilter {
-  /** `live`: all that have not ended. `stuck`: those that wait for an agent without a limit. */
+  /** `live`: all that have not ended. `stuck`: held, or waiting for an agent without a limit. */
   readonly state?: RunState | "live" | "stuck";
   /** An ID or a name. */
   readonly run?: string;

@@ -30,6 +30,11 @@ export class Blobs extends RouteGroup {
     await (await this.routes.open("POST /blobs/commit", options, contents)).text();
   }
 
+  /** For operators: returns a gzipped part or, without `part`, a JSON list of the blob's parts. */
+  read(options: OfBlob & { part?: string | undefined } & Slow): Promise<Response> {
+    return this.routes.open("GET /blobs/content", options);
+  }
+
   /** Deletes the blobs that no definition names and that no `check` has kept in the last day. */
   async prune(options: OfRole & Slow): Promise<{ readonly deleted: number }> {
     return JSON.parse(await (await this.routes.open("POST /blobs/prune", options)).text());

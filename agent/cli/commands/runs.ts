@@ -268,12 +268,13 @@ const retry = defineCommand({
   name: "runs retry",
   summary: "Run the failed and killed instances of a finished run again",
   description: `The run returns to the queue under the same ID. Instances that succeeded are not repeated; the
-others keep their numbers and parameters. --retries and --timeout count from the start again.`,
+others keep their numbers and parameters. --retries and --timeout count from the start again.
+For a run that is held after an import, this starts its pending instances.`,
   operands,
   examples: ["rimrock runs retry align", "rimrock runs retry align-5f3a9c1e --json"],
   run: async (_values, context) => {
     const run = await context.operator.runs.retry(await idOf(context, runOperand(context)));
-    const count = formatCount(run.instances - run.counts.FINISHED, "instance");
+    const count = formatCount(run.counts.WAITING, "instance");
     printDone(context, `Queued ${count} of ${run.id} again`, run);
     if (!context.json) context.terminal.err(hintLines(runSteps({ ...run, tasks: [] })));
     return 0;

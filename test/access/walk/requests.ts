@@ -145,6 +145,7 @@ const builtInRequests: Requests = {
   "/blobs/check": [post({ digests: [EMPTY] }, `?role=${ROLE}`)],
   "/blobs/part": [put("", `${BLOB}&part=${EMPTY}`)],
   "/blobs/commit": [post({ parts: [], layers: [] }, BLOB)],
+  "/blobs/content": [get(BLOB)],
   "/blobs/prune": [post({}, `?role=${ROLE}`)],
   "/volumes/usage": [get("?id=none")],
   "/volumes/archive": [get("?id=none"), put("", "?id=none")],

@@ -1,4 +1,5 @@
 /** The files of docs/self-hosting, with real proxies. Only names, ports and paths are replaced. */
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import {
   chmodSync,
@@ -196,9 +197,17 @@ describe.skipIf(tools.missing)(tools.title("the self-hosting guide"), () => {
     const folder = local("/var/backups/rimrock/default");
     const old = Array.from({ length: 28 }, (_, at) => `200001${at + 10}T000000Z.backup`);
     for (const name of old) server.write(`var/backups/rimrock/default/${name}`, "");
+    server.write(`var/backups/rimrock/default/${old[0]}.blobs/layer`, "");
+    server.write("model.bin", randomBytes(1_500_000).toString("base64"));
+    const job = { name: "score", command: "wc -c model.bin", cpus: 0.1, files: ["model.bin"] };
+    await cli(`job apply ${server.write("job.json", JSON.stringify(job))}`);
     await succeed(runUnit("rimrock-export.service"));
     const kept = readdirSync(folder).sort();
-    expect(kept).toEqual([...old.slice(1), expect.stringMatching(/^2\d+T\d+Z\.backup$/)]);
+    expect(kept).toEqual([
+      ...old.slice(1),
+      expect.stringMatching(/^2\d+T\d+Z\.backup$/),
+      `${kept.at(-2)}.blobs`,
+    ]);
     expect(readdirSync(local("/var/backups/rimrock/blue"))).toHaveLength(1);
     const failing = server.run(`rimrock-export ${join(folder, "..")} /missing 1`, {
       RIMROCK_MASTER: `http://127.0.0.1:${server.port}`,
@@ -215,10 +224,11 @@ describe.skipIf(tools.missing)(tools.title("the self-hosting guide"), () => {
     const guide = readFileSync(join(ROOT, "docs/guides/self-hosting.md"), "utf8");
     const restore = local(/^ +export RIMROCK_MASTER.*\n.*/m.exec(guide)?.[0] ?? "false")
       .replace("PASSPHRASE_FILE", local("/etc/rimrock-server/passphrase"))
-      .replace("EXPORT_FILE", `${folder}/${kept.at(-1)}`);
+      .replace("EXPORT_FILE", `${folder}/${kept.at(-2)}`);
     await succeed(server.run(`sh -e ${server.write("restore", restore)}`));
     await server.startProxy();
     expect(await cli("run --secret DB=db -- printenv DB")).toContain("hunter2");
+    await cli("job run score --wait");
     expect(await tasks()).toContain(running);
     expect(await cli("service list -o name")).toBe("/web");
   });

@@ -70,6 +70,9 @@ async function busyCluster() {
       shell = await openShell({ agents: 0, nowMs: cluster.nowMs() });
       watch(shell);
       await importInto(shell.cluster, file);
+      for (const { id } of [gang, array]) {
+        if ((await shell.operator.runs.get(id)).held) await shell.operator.runs.retry(id);
+      }
       for (const agent of cluster.agents) agent.moveTo(shell.cluster);
       await shell.cluster.advance(20_000);
     },

@@ -13,7 +13,7 @@ import { Explainer } from "../fit/explainer.ts";
 import { launchableCount } from "./core/instances.ts";
 import type { RunsKinds } from "./core/kinds.ts";
 import { claimIdOf } from "./core/offers.ts";
-import { unreachableOf } from "./core/outlook.ts";
+import { unreachableOf, whyHeld } from "./core/outlook.ts";
 import { type RunRow, tasksPerInstance } from "./core/rows.ts";
 import { earlierTasksOf, listedRun } from "./core/selectors.ts";
 import type { State } from "./core/state.ts";
@@ -96,6 +96,7 @@ function queuedBehind(ahead: number): string {
 }
 
 function heldBack(state: State, run: RunRow): string | undefined {
+  if (run.imported === "HELD") return whyHeld(state, run);
   if (run.after) {
     const [first, ...others] = new Set(run.after.map((it) => it.run));
     const more = others.length > 0 ? ` and ${formatCount(others.length, "other run")}` : "";

@@ -1,6 +1,7 @@
 /**
  * Built images and large files. Callers upload to the roles in which they may run tasks, and only
- * agents download. The master authorizes each request, but no content passes a Durable Object.
+ * agents and exports download. The master authorizes each request, but no content passes a Durable
+ * Object.
  */
 
 import * as v from "valibot";
@@ -77,22 +78,38 @@ export const blobRoutes = {
       const deleted = await pruneBlobs(bucket, { id: entry.id, cluster, nowMs });
       return reply(context, { deleted });
     }),
+  "GET /blobs/content": async (context) => {
+    const { cluster, principal } = context.var;
+    const { permission } = masterEndpoints["/blobs/content"];
+    const caller = await cluster.master.admit(principal, "EXPORT_BLOB", permission);
+    if (!caller.ok) return refusedCall(caller.error);
+    const query = readQuery(context, { ...OF_BLOB, part: anyText });
+    if (!query.ok) return query.error;
+    const read = await readBlob(context, {
+      ...query.value,
+      role: query.value.role ?? defaultRoleOf(caller.value),
+    });
+    return read.ok ? read.value : read.error;
+  },
 } satisfies Partial<Handlers>;
 
-/** Without `part`, the response lists the blob's parts. */
 export async function downloadBlob(context: EdgeContext): Promise<EdgeAnswer> {
-  const { blobs, entry } = context.var;
   const allowed = await queryMaster(context, "DOWNLOAD_BLOB", context.req.query().role ?? "");
-  if (!allowed.ok) return linkError(allowed.error);
-  if (blobs === undefined) return linkError(blobErrors.NO_BLOB_STORE());
-  const schema = v.object({ role: v.string(), digest, part: v.optional(digest) });
-  const query = valid(schema, context.req.query());
-  if (!query.ok) return linkError(query.error);
+  const read = allowed.ok ? await readBlob(context, context.req.query()) : allowed;
+  return read.ok ? read.value : linkError(read.error);
+}
+
+/** Without `part`, the response lists the blob's parts. */
+async function readBlob(context: EdgeContext, given: unknown): Promise<Checked<Response>> {
+  const { blobs, entry } = context.var;
+  if (blobs === undefined) return err(blobErrors.NO_BLOB_STORE());
+  const query = valid(v.object({ role: v.string(), digest, part: v.optional(digest) }), given);
+  if (!query.ok) return query;
   const { part = "index", ...name } = query.value;
   const body = await new StoredBlob(blobs, { ...name, cluster: entry.id }).read(part);
-  if (body === undefined) return linkError(blobErrors.BLOB_NOT_FOUND(name.digest, name.role));
+  if (body === undefined) return err(blobErrors.BLOB_NOT_FOUND(name.digest, name.role));
   const headers = { "Content-Type": "application/octet-stream", ...NO_STORE };
-  return new Response(body, { headers });
+  return ok(new Response(body, { headers }));
 }
 
 async function asUploader<T>(

@@ -101,6 +101,11 @@ export interface ClusterRoutes {
   "POST /blobs/commit": { query: OfBlob; body: BlobContents };
   /** Delete the unused blobs of all roles, at most once an hour */
   "POST /blobs/prune": { query: OfRole; response: { readonly deleted: number } };
+  /** Download a gzipped part of a blob for a backup; without `part`, a JSON list of its parts */
+  "GET /blobs/content": {
+    query: OfBlob & { readonly part?: string | undefined };
+    file: "application/octet-stream";
+  };
   /** List webhooks */
   "GET /hooks": { response: HookList };
   /** Add a webhook */

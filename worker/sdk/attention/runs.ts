@@ -1,4 +1,4 @@
-/** The runs that are stuck on an unreachable agent. */
+/** The runs that are stuck on an unreachable agent, or held after an import. */
 
 import type { UnreachableAttempt } from "../../protocol/batch.ts";
 import type { ListPage } from "../../protocol/records/lists.ts";
@@ -23,12 +23,22 @@ export async function surveyRuns(
       throw error;
     },
   );
-  return runs.flatMap(({ id, unreachable }, at) => {
+  return runs.flatMap(({ id, unreachable, held }, at): Concern | [] => {
     const isLast = at === NAMED - 1 && count > NAMED;
     const subject = isLast
       ? `Run ${id}, like ${formatCount(count - NAMED, "more run")},`
       : `Run ${id}`;
-    return stuckConcern(subject, { kind: "run", id }, unreachable) ?? [];
+    const [about, command] = [{ kind: "run", id } as const, ["runs", "show", id]];
+    if (held)
+      return {
+        severity: "failed",
+        what: `${subject} is held`,
+        why: held,
+        next: "View the run",
+        command,
+        about,
+      };
+    return stuckConcern(subject, about, unreachable) ?? [];
   });
 }
 

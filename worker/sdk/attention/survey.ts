@@ -68,7 +68,7 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
     surveyServices(get, { frameworks, tasks: faulty, nowMs }).catch(note("services")),
     surveyJobs(get, frameworks).catch(note("jobs")),
     surveyAccess(get, metrics ?? {}, nowMs).catch(note("webhooks and tokens")),
-    agents.count > 0 ? surveyRuns(get, frameworks).catch(note("runs")) : [],
+    surveyRuns(get, frameworks).catch(note("runs")),
     surveyGpus(get, metrics ?? {}).catch(note("GPUs")),
   ]);
   const explained = async (concern: Concern, at: number): Promise<Concern> => {

@@ -16,9 +16,11 @@ import {
   oneOperand,
 } from "../../toolkit/command.ts";
 import { clusterUrl, deploymentUrl } from "../../toolkit/connection/cluster-url.ts";
-import { counted, warn } from "../../toolkit/terminal/print.ts";
+import { counted, printable, warn } from "../../toolkit/terminal/print.ts";
 import { type BackupSource, checkedLines, summarize, writeWhole } from "./file.ts";
+import { type Inventory, missingParts } from "./inventory.ts";
 import { backupKey, passphraseFlag, readNewPassphrase, readPassphrase } from "./key.ts";
+import { SavedBlobs } from "./saved-blobs.ts";
 
 /** A call may wait for a large master to restart. An export may stall for as long. */
 const CALL_TIMEOUT_MS = 120_000;
@@ -28,7 +30,10 @@ const exportFile = defineCommand({
   summary: "Back up the cluster's state to a file",
   description: `Writes a consistent snapshot while the cluster keeps running. With --secrets, which requires the
 administrator token, the file also contains task secrets and password hashes, and is encrypted
-with a passphrase.`,
+with a passphrase.
+
+Built images and uploaded files are saved, unencrypted, in the directory FILE.blobs. The command
+names each definition that could not start from this backup alone.`,
   flags: {
     secrets: { kind: "switch", help: "include secrets, and encrypt the file with a passphrase" },
     ...passphraseFlag,
@@ -46,7 +51,7 @@ with a passphrase.`,
       ? { salt, key: backupKey(await readNewPassphrase(context, passphraseFile), salt) }
       : {};
     const refuse = (why: string) => fail(`the export failed, and ${file} was not changed: ${why}`);
-    const { records, unopened } = await writeWhole(context, file, (write, signal) =>
+    const { records, unopened, inventory } = await writeWhole(context, file, (write, signal) =>
       summarize(
         {
           bytes: download(context, message, { signal, refuse }),
@@ -62,8 +67,21 @@ with a passphrase.`,
         `secret ${name} is not in the backup: it was encrypted with a root secret ` +
           `(the master key) that is no longer valid; store it again with: rimrock secret set ${name}`,
       );
+    const saved = new SavedBlobs(context, file);
+    const missing = await missingParts(inventory, inventory.secrets, (it) => saved.save(it));
+    warnOfMissing(context, missing, "the backup");
+    const blobs = saved.removeUnused();
+    const beside =
+      blobs > 0 ? `; keep it with ${saved.directory}, which has the built images and uploads` : "";
     const sentence = `exported ${counted(records, "record")} to ${file}, ${secrets ? "with" : "without"} secrets`;
-    return printDone(context, sentence, { file, records, secrets, unopened });
+    return printDone(context, sentence + beside, {
+      file,
+      records,
+      secrets,
+      unopened,
+      blobs,
+      missing,
+    });
   },
 });
 
@@ -72,8 +90,15 @@ const importFile = defineCommand({
   summary: "Replace the cluster's state with a backup file",
   description: `Requires the administrator token. The file can be an export of any cluster, even from another
 Rimrock installation. Running tasks keep running, and valid credentials stay valid. Agents and
-frameworks (schedulers) are disconnected and must register again; agents do so automatically.`,
+frameworks (schedulers) are disconnected and must register again; agents do so automatically.
+
+Uploads the images and files in FILE.blobs, and names each definition that cannot start. Runs with
+pending instances are held, because those may have run since the export.`,
   flags: {
+    "resume-runs": {
+      kind: "switch",
+      help: "start pending run instances, even if they may run twice",
+    },
     check: { kind: "switch", help: "verify the file without importing it" },
     ...passphraseFlag,
     ...yesFlag,
@@ -83,7 +108,10 @@ frameworks (schedulers) are disconnected and must register again; agents do so a
     "rimrock cluster import --cluster green blue.backup",
     "rimrock cluster import --check today.backup",
   ],
-  run: async ({ check, yes, "passphrase-file": passphraseFile }, context) => {
+  run: async (
+    { check, yes, "resume-runs": resumes, "passphrase-file": passphraseFile },
+    context,
+  ) => {
     const file = fileOperand(context);
     if (!statSync(file, { throwIfNoEntry: false })?.isFile()) fail(`there is no file ${file}`);
     let key: Uint8Array | undefined;
@@ -95,19 +123,45 @@ frameworks (schedulers) are disconnected and must register again; agents do so a
       },
       refuse: (why) => fail(`cannot import ${file}: ${why}`),
     });
-    const { header, records } = await summarize(open());
+    const { header, records, inventory } = await summarize(open());
     const { cluster, created } = defined(header, "a verified file has its header");
     const origin = `the backup of cluster ${cluster} from ${created}`;
-    if (check)
+    const saved = new SavedBlobs(context, file);
+    if (check) {
+      const missing = await missingParts(inventory, inventory.secrets, (it) => saved.has(it));
+      warnOfMissing(context, missing, "the backup");
       return printDone(context, `${file} is valid: it contains ${origin}`, {
         file,
         cluster,
         created,
         records,
+        missing,
       });
+    }
+    if (inventory.has("service"))
+      warn(
+        context,
+        `unless the cluster already has services, they return to their versions of ${created}, while ` +
+          "volumes keep their newer data; apply any newer definitions before the agents reconnect",
+      );
     if (!yes)
       await confirmOrFail(context, `Replace the state of ${context.master.url} with ${origin}?`);
-    return printCensus(context, `imported ${origin}`, await upload(context, open()));
+    const census = await upload(context, open());
+    const { secrets = [] } = await patientOperator(context).secrets.list();
+    const names = new Set(secrets.map(({ name }) => name));
+    const missing = await missingParts(inventory, names, (it) => saved.upload(it));
+    warnOfMissing(context, missing, "the cluster");
+    if (missing.length > 0)
+      warn(
+        context,
+        "store missing secrets with 'rimrock secret set'; for anything else, apply the definition's file again",
+      );
+    const result = {
+      ...census,
+      missing,
+      held_runs: await settleRuns(context, inventory, { resumes }),
+    };
+    return printCensus(context, `imported ${origin}`, result);
   },
 });
 
@@ -213,6 +267,34 @@ async function upload(context: CommandContext, source: BackupSource): Promise<ri
   for await (const { part, ...line } of checkedLines(source))
     census = await backups.importLine(line);
   return defined(census, "a verified file has its end");
+}
+
+function warnOfMissing(context: CommandContext, missing: readonly string[], place: string): void {
+  for (const message of missing) warn(context, `${printable(message)}, which ${place} lacks`);
+}
+
+/** Returns the IDs of the runs that stay held. */
+async function settleRuns(
+  context: CommandContext,
+  inventory: Inventory,
+  { resumes }: { readonly resumes: boolean },
+): Promise<readonly string[]> {
+  if (!inventory.has("run")) return [];
+  const operator = patientOperator(context);
+  const ids: string[] = [];
+  let cursor: string | undefined;
+  do {
+    const page = await operator.call("GET /runs", { state: "stuck", cursor });
+    for (const { id, held } of page.runs.filter((it) => it.held)) {
+      if (resumes || inventory.wasDeactivated) await operator.runs.retry(id);
+      else {
+        ids.push(id);
+        warn(context, `run ${id} is held. ${held}`);
+      }
+    }
+    cursor = page.next;
+  } while (cursor);
+  return ids;
 }
 
 function printCensus(context: CommandContext, done: string, census: rimrock.Census): number {

@@ -5,6 +5,7 @@ import * as fs from "node:fs";
 import { type Header, type Link, type Part, readLine } from "../../../../worker/backup/file.ts";
 import { linesOf } from "../../../../worker/backup/lines.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
+import { Inventory } from "./inventory.ts";
 
 export interface CheckedLine extends Link {
   readonly line: string;
@@ -47,6 +48,7 @@ export async function* checkedLines(source: BackupSource): AsyncGenerator<Checke
 export interface Summary {
   header?: Header;
   records: number;
+  readonly inventory: Inventory;
   unopened: readonly string[];
 }
 
@@ -55,12 +57,14 @@ export async function summarize(
   source: BackupSource,
   onLine: (line: string) => void = () => {},
 ): Promise<Summary> {
-  const summary: Summary = { records: 0, unopened: [] };
+  const summary: Summary = { records: 0, unopened: [], inventory: new Inventory() };
   for await (const { line, part } of checkedLines(source)) {
     onLine(line);
     if (part.type === "HEADER") summary.header = part;
-    else if (part.type === "RECORDS") summary.records += part.records.length;
-    else summary.unopened = part.unopened ?? [];
+    else if (part.type === "RECORDS") {
+      summary.records += part.records.length;
+      for (const record of part.records) summary.inventory.add(record);
+    } else summary.unopened = part.unopened ?? [];
   }
   return summary;
 }

@@ -144,6 +144,11 @@ export function retryRun(turn: RunsTurn, caller: Caller, given: string): RunsKin
     : `Not authorized to retry the run '${id}'.`;
   if (forbidden !== undefined) return err({ status: 403, message: forbidden });
   const conflict = (message: string) => err({ status: 409 as const, message });
+  if (endedMs === undefined && before.imported === "HELD") {
+    state.session.revive(before.role);
+    audit(turn, caller, "CREATE_RUN", [{ subject: `run ${id}`, field: "held", after: "false" }]);
+    return ok(state.runs.put({ ...found.value, imported: undefined }));
+  }
   if (endedMs === undefined)
     return conflict(`Run '${id}' is still in progress. Wait for it with: rimrock runs wait ${id}`);
   const failed = before.instances - state.countsOf(found.value).FINISHED;
@@ -165,6 +170,7 @@ export function retryRun(turn: RunsTurn, caller: Caller, given: string): RunsKin
   const run = {
     ...before,
     gangEnd: undefined,
+    imported: undefined,
     after,
     unmet,
     author,

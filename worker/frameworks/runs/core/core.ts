@@ -7,6 +7,7 @@
 import { scheduler } from "../../core/scheduler.ts";
 import { createRun, killInstance, killRun, retryRun } from "./commands.ts";
 import { killLaunch, killTasks, stopOverdue, stopUnmet } from "./endings.ts";
+import { holdImported } from "./import.ts";
 import { endBackoffs } from "./instances.ts";
 import { interrupt } from "./interruptions.ts";
 import type { RunsKinds } from "./kinds.ts";
@@ -49,7 +50,8 @@ export const runsCore = scheduler<RunsKinds>({
     stopUnmet(turn);
     turn.state.archive.sweep();
   },
-  onRestart(turn) {
+  onRestart(turn, { isImported }) {
+    if (isImported) holdImported(turn);
     for (const run of turn.state.runs.values()) if (run.stop || run.gangEnd) killTasks(turn, run);
     for (const it of turn.state.instances.rows())
       if (it.launch?.isKilled ?? it.launch?.isRequeued) killLaunch(turn.state, it);

@@ -16,6 +16,15 @@ export function actionAfterAbsence(run: RunRow, instance: Instance): Action {
   return actionAfter(run.gang ? "gang" : "run", "UNREACHABLE", run, history);
 }
 
+export function whyHeld(state: State, run: RunRow): string | undefined {
+  if (run.imported !== "HELD" || (state.countsOf(run).WAITING === 0 && !state.overdue.has(run.id)))
+    return undefined;
+  return (
+    "The run was imported from a backup, and its pending instances may have run since the export. " +
+    `To start them anyway, run: rimrock runs retry ${run.id}`
+  );
+}
+
 /** Describes the first unreachable instance, if there is one. */
 export function unreachableOf(state: State, run: RunRow): UnreachableAttempt | undefined {
   const [instance] = state.indexed(state.absent, run);

@@ -71,6 +71,8 @@ export interface RunRow extends Row, Owned, QueueSettings {
   readonly failedOn?: { readonly launches: readonly FailedLaunch[]; readonly sinceMs: number };
   /** Set from the moment that a gang's members are stopped until it is queued again. */
   readonly gangEnd?: GangEnd | undefined;
+  /** It was in progress in an imported backup. While it is held, no instance starts. */
+  readonly imported?: "RUNNING" | "HELD" | undefined;
   readonly stop?: Stop;
   readonly endedMs?: number;
 }

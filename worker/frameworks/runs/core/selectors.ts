@@ -21,7 +21,7 @@ import { mayChange, maySee } from "../../core/rights.ts";
 import { withoutContents } from "../launch.ts";
 import type { RunRefusal } from "./kinds.ts";
 import { instancesIn } from "./listing.ts";
-import { unreachableOf } from "./outlook.ts";
+import { unreachableOf, whyHeld } from "./outlook.ts";
 import {
   hasFailed,
   type Instance,
@@ -55,7 +55,8 @@ export function listRuns(state: State, caller: Identity, filter: RunFilter): Run
     if (filter.run !== undefined && filter.run !== run.id && filter.run !== run.name) return false;
     if (filter.number !== undefined && filter.number !== run.number) return false;
     if (!maySee(caller, run)) return false;
-    if (filter.state === "stuck") return unreachableOf(state, run)?.command !== undefined;
+    if (filter.state === "stuck")
+      return (whyHeld(state, run) ?? unreachableOf(state, run)?.command) !== undefined;
     if (filter.state === "live") return run.endedMs === undefined;
     return filter.state === undefined || filter.state === stateOf(state, run);
   });
@@ -90,6 +91,7 @@ export function listedRun(state: State, run: RunRow): ListedRun {
     message: run.stop?.message ?? firstFailure(state, run),
     priority: run.priority || undefined,
     gang: run.gang,
+    held: whyHeld(state, run),
     unreachable: unreachableOf(state, run),
   };
 }

@@ -152,7 +152,7 @@ export class State {
 
   /** The pending instances that `parallel` and their backoff allow to start, and the overdue. */
   wantedCount(run: RunRow): number {
-    if (run.after) return 0;
+    if (run.after || run.imported === "HELD") return 0;
     const { WAITING, RUNNING } = this.countsOf(run);
     const allowed = Math.min(WAITING, (run.parallel ?? Infinity) - RUNNING);
     // A gang can start again only with room for every unreachable member.

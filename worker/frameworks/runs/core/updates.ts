@@ -14,6 +14,7 @@ import {
 } from "../../core/launches.ts";
 import { announceIfStuck, endIfDone } from "./endings.ts";
 import { updateMember } from "./gangs.ts";
+import { holdIfUnseen } from "./import.ts";
 import { noteFailure, repeated, saveInstance } from "./instances.ts";
 import type { RunsTurn } from "./kinds.ts";
 import { isStopping } from "./outlook.ts";
@@ -67,6 +68,7 @@ export function applyUpdate(turn: RunsTurn, status: mesos.TaskStatus): void {
       : after.launch && avoidsAgent(causeOfLaunch(after.launch));
     if (isFailure) noteFailure(turn, run.id, after.launch ?? launch);
   } else saveInstance(state, after);
+  holdIfUnseen(turn, state.run(run.id), status);
   if (!wasAbsent) announceIfStuck(turn, run);
   endIfDone(turn, state.run(run.id));
 }
