@@ -116,7 +116,9 @@ describe.each([
     const copy = await it.create(it.to);
     const file = await exported(it.first.cluster);
     await it.attach(copy);
-    await it.recover(file);
+    const next = await it.recover(file);
+    await expect(it.call("delete", [copy])).rejects.toThrow("Waiting for the agents");
+    expect(await next.run(`kill /shop/db ${copy.split("#")[0]} --wipe`)).toMatchObject({ code: 1 });
     await it.connect(it.from, it.to);
     await it.create(it.from);
     expect([it.mounted(), it.launchedOn]).toEqual([[copy], [copy]]);
@@ -153,8 +155,54 @@ describe.each([
     await it.connect(it.to);
     expect(it.mounted()).toEqual([it.old]);
     expect((await it.next.cli("status")).out).toContain("two copies with different data");
+    const again = await it.recover();
+    await it.connect(it.from, it.to);
+    expect((await again.cli("status")).out).toContain("two copies with different data");
     await it.call("delete", [it.copy]);
-    expect((await it.next.cli("status")).out).not.toContain("two copies");
+    expect((await again.cli("status")).out).not.toContain("two copies");
+  });
+
+  test("with a restored copy that is reported only after a second import is a problem", async () => {
+    const it = await restoredElsewhere();
+    await it.connect(it.from);
+    await it.next.deploy(app("other", { volumes: [own] }));
+    const again = await it.recover(await exported(it.next.cluster));
+    await it.connect(it.from);
+    await it.connect(it.to);
+    expect(it.mounted()).not.toContain(it.copy);
+    expect((await again.cli("status")).out).toContain("two copies with different data");
+  });
+
+  test.each(["before", "after"])(
+    "that was destroyed %s the export does not return as an old copy",
+    async (when) => {
+      const it = await setUp(db);
+      const copies = [it.old, await it.move(it.to)];
+      if (when === "before") copies.push(await it.move(it.to));
+      await it.first.run("delete /shop/db --volumes");
+      const next = await it.recover(
+        when === "before" ? await exported(it.first.cluster) : it.empty,
+      );
+      await it.connect(it.from, it.to);
+      await next.apply(app("web"), db);
+      expect((await next.get("db")).state).toBe("running");
+      expect(copies).not.toContain(it.mounted()[0]);
+    },
+  );
+
+  test("that the export still has, but its agent does not, is not replaced by an empty one", async () => {
+    const it = await setUp(db);
+    await it.first.run("delete /shop/db --volumes");
+    const next = await it.recover();
+    await it.connect(it.from, it.to);
+    expect([it.launchedOn, (await next.get("db")).why]).toEqual([
+      [],
+      expect.stringContaining("no longer exists"),
+    ]);
+    await next.run("stop /shop/db");
+    await it.call("delete", [it.old]);
+    await next.run("start /shop/db");
+    expect((await next.get("db")).state).toBe("running");
   });
 
   test("waits for a person if the agents are too old to keep records", async () => {
@@ -162,8 +210,10 @@ describe.each([
     const copy = await it.move(it.to);
     const next = await it.recover();
     await it.connect(it.from, it.to);
+    expect((await next.get("db")).why).toContain("may be a newer copy");
+    it.to.reboot();
+    await next.cluster.advance(200_000);
     expect(it.launchedOn).toEqual([]);
-    expect((await next.get("db")).why).toContain("may be running on a newer copy");
     await it.attach(copy);
     expect([it.mounted(), (await next.get("db")).state]).toEqual([[copy], "running"]);
   });
@@ -178,4 +228,15 @@ test("a service does not start beside the task that it was renamed to since the 
   expect((await next.get("db")).why).toContain("An orphaned task of /shop/store may be writing");
   await next.apply({ ...db, id: "store" });
   expect([it.mounted(), (await next.get("store")).state]).toEqual([[it.old], "running"]);
+});
+
+test("a service keeps its volume if a successor with other volumes has taken its name since", async () => {
+  const db = app("db", { cmd: "db", volumes: [own] });
+  const it = await setUp(db);
+  await it.first.run("delete /shop/db --keep-volumes");
+  await it.first.apply({ ...db, volumes: [{ ...own, name: "other" }] });
+  const next = await it.recover();
+  await it.connect(it.from, it.to);
+  expect(it.mounted()).toEqual([it.old]);
+  expect((await next.cli("status")).out).toContain("two copies");
 });

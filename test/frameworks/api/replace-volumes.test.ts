@@ -164,3 +164,12 @@ test("shared volumes do not go to an agent without room for their services", asy
   await it.run("delete other");
   expect(await it.inState("detached")).toEqual([id]);
 });
+
+test("a volume moves back to an agent that its old copy has reserved", async () => {
+  const it = await setUp(user("db", [own], { cpus: 6 }));
+  for (const agent of [it.to, it.from]) {
+    const [id] = await it.create({ agent: agent.id });
+    for (const verb of ["pause", "attach"]) await it.call(verb, id);
+    expect(it.hosts()).toEqual([agent.hostname]);
+  }
+});

@@ -36,6 +36,8 @@ test("a plan says when a volume's only writer would overlap itself, or gets earl
   expect(said(await it.deploy(db("a")))).not.toContain("shared volume");
   await it.run("delete a");
   expect(said(await it.deploy(db("b")))).toContain("with the data of an earlier service");
+  for (const second of [app("c", { volumes }), db("c")])
+    expect(said(await it.deploy(second))).toContain("also written by /b");
 });
 
 test.each([
@@ -44,7 +46,7 @@ test.each([
   ["unreachable", "orders", true],
 ])("a deleted writer that is %s ends before '%s' starts", async (_, name, isCut) => {
   const it = await openProject();
-  await it.deploy(db("orders", { cmd: "first" }));
+  await it.deploy(app("orders", { cmd: "first", volumes }));
   const { agent } = it.task("first");
   it.cluster.onKill = () => {};
   if (isCut) agent.disconnect();

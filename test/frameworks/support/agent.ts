@@ -282,6 +282,11 @@ export class TestAgent {
     const records = launches[0]?.task.rimrock_terms?.volume_records;
     if (records) this.#keepRecords(records);
     for (const task of tasks) this.tasks.set(task.id, task);
+    const isOutdated = records?.some(({ key }) =>
+      this.volumeRecords?.every((it) => it.key !== key),
+    );
+    if (isOutdated)
+      this.#site.plane.clock.fail(`${tasks[0].id} was launched on an outdated or missing copy`);
     for (const task of tasks) this.#site.onLaunch(task);
   }
 

@@ -99,6 +99,7 @@ export interface VolumeRecord {
   readonly user?: string;
   readonly is_of_tenant?: boolean;
   readonly local_keys?: readonly string[];
+  readonly diverged_keys?: readonly string[];
 }
 
 /** `rimrock.sharing.RecordedVolume` */

@@ -43,7 +43,11 @@ export function writerWarnings(
   const outside = siblingsOf(state, spec).flatMap((it) => (changed.has(it.id) ? [] : it.spec));
   const writersAmong = (specs: readonly RunSpec[], name: string): readonly string[] =>
     specs.flatMap((it) => (writtenNames(it).includes(name) && !it.rimrock.step ? it.id : []));
-  const warnings = addedNames(state, spec).flatMap((name) => {
+  const stored = state.services.get(spec.id)?.spec;
+  const newlyExclusive = exclusiveNames(spec).filter(
+    (it) => stored && !exclusiveNames(stored).includes(it),
+  );
+  const warnings = [...new Set([...addedNames(state, spec), ...newlyExclusive])].flatMap((name) => {
     const rivals = exclusiveNames(spec).includes(name) ? together.filter(isAtMostOne) : [];
     const writers = writersAmong([...outside, ...rivals], name);
     if (writers.length > 0 && writtenNames(spec).includes(name))

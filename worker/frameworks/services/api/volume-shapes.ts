@@ -89,7 +89,7 @@ function ofStandalone(state: State, stray: StandaloneRow): readonly OwnedVolume[
     agent_id: agentId,
     hostname,
     ...(stray.isTemporary && { why: "An incomplete copy from a move or restore." }),
-    ...(stray.isDiverged && { why: divergedText(stray) }),
+    ...(state.index.slotsOfDivergedKey.has(id) && { why: divergedText(stray) }),
     ...(pending && { why: misfit ?? WAITING }),
   });
 }

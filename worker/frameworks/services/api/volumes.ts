@@ -24,9 +24,8 @@ import { cutText } from "../../../std/cut-text.ts";
 import { mayChange, maySee } from "../../core/rights.ts";
 import { parametersOf, refuse, required } from "../../route.ts";
 import type { Command } from "../core/commands.ts";
-import { HOLD_TEXT, holdUntilMs } from "../core/volumes/agent-sync.ts";
 import { divergedText } from "../core/volumes/current-copy.ts";
-import { allStandalone } from "../core/volumes/standalone.ts";
+import { findStandalone } from "../core/volumes/standalone.ts";
 import { ownedOfStray } from "../core/volumes/strays.ts";
 import { absoluteId, isBelow, parentOf } from "../model/ids.ts";
 import { type Asking, accepted, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
@@ -150,8 +149,6 @@ export function deleteVolumes(asking: Asking<"POST /volumes/delete">): Volumes {
         `All volumes of an instance must be deleted together. Specify all of them: ${namesOf(siblings)}`,
       );
   }
-  // A copy that is listed as detached may be about to turn out as the current one.
-  if (holdUntilMs(visit.state()) !== undefined) refuse(409, `${HOLD_TEXT} Retry in a minute.`);
   const instanceIds = named.map(({ volume }) => volume.instance_id);
   if (!plan) accepted(visit.command({ type: "KILL", instanceIds, wipe: true }));
   return { volumes: [...volumes.values()] };
@@ -167,8 +164,9 @@ export function volumesBelow(visit: ServicesVisit, id: string): readonly Volume[
 
 export function divergedVolumes(visit: ServicesVisit): ServicePage["diverged_volumes"] {
   const state = visit.state();
-  const problems = allStandalone(state)
-    .filter((it) => it.isDiverged && maySee(visit.caller, ownedOfStray(state, it)))
+  const problems = [...state.index.slotsOfDivergedKey.headings()]
+    .flatMap((key) => findStandalone(state, key) ?? [])
+    .filter((it) => maySee(visit.caller, ownedOfStray(state, it)))
     .map((it) => ({ id: it.kind === "SHARED" ? it.groupId : it.serviceId, why: divergedText(it) }));
   return problems.length > 0 ? problems.slice(0, 100) : undefined;
 }

@@ -4,7 +4,6 @@
  */
 
 import { ROLES_PER_FRAMEWORK } from "../../../protocol/limits.ts";
-import { isAway } from "../../../protocol/task-state.ts";
 import { VOLUME_SYNC } from "../../../protocol/volume-sync.ts";
 import { ANY_ROLE } from "../../../resources/roles.ts";
 import { unreachable } from "../../../std/assert.ts";
@@ -34,7 +33,7 @@ import {
   endHold,
   holdUntilMs,
   nextSyncMs,
-  noteContact,
+  noteStatus,
   sendDueSyncs,
 } from "./volumes/agent-sync.ts";
 import { distrustImported, hearRecords } from "./volumes/current-copy.ts";
@@ -102,7 +101,7 @@ export const servicesCore = scheduler<ServicesKinds, Turn>({
   },
   onDisconnect: (turn) => notify(turn, [], { type: "DISCONNECTED" }),
   onUpdate(turn, status) {
-    if (status.agent_id && !isAway(status.state)) noteContact(turn, status.agent_id.value);
+    noteStatus(turn, status);
     (isAboutAgent(status) ? hearOfAgent : handleUpdate)(turn, status);
   },
   onEvent: handleEvent,
@@ -138,7 +137,11 @@ function handleEvent(turn: Turn, event: OtherEvent): void {
       if (!event.agent_id || event.executor_id) break;
       loseAgent(turn, event.agent_id.value);
       // The event does not say whether the agent is unreachable or removed.
-      if (turn.state.peers.has(event.agent_id.value)) askAboutAgents(turn, [event.agent_id.value]);
+      if (
+        turn.state.peers.has(event.agent_id.value) ||
+        turn.state.volumeSyncs.has(event.agent_id.value)
+      )
+        askAboutAgents(turn, [event.agent_id.value]);
       break;
     case "MESSAGE": {
       const [agentId, executorId] = [event.agent_id.value, event.executor_id.value];

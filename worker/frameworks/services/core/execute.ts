@@ -33,10 +33,11 @@ import {
   targetOf,
 } from "./selectors.ts";
 import { notify, type Turn } from "./turn.ts";
+import { holdUntilMs } from "./volumes/agent-sync.ts";
 import { replaceLostVolumes, volumesLeftBy } from "./volumes/shared.ts";
 import { findStandalone } from "./volumes/standalone.ts";
 import { endStray, ownedOfStray } from "./volumes/strays.ts";
-import { attachVolumes, createVolumes } from "./volumes/volume-commands.ts";
+import { attachVolumes, createVolumes, IS_HELD } from "./volumes/volume-commands.ts";
 import { detach } from "./volumes/volumes.ts";
 
 const FORBIDDEN = err<CommandError>({
@@ -172,6 +173,9 @@ function kill(
     ...strays.map((stray) => ownedOfStray(state, stray)),
   ];
   if (!mayChangeAll(caller, scopes)) return FORBIDDEN;
+  // A copy that is listed as detached may be about to turn out as the current one.
+  const wipesVolumes = wipe && strays.some(({ kind }) => kind !== "TASK");
+  if (wipesVolumes && holdUntilMs(state) !== undefined) return IS_HELD;
   const author = authorOf(caller);
   for (const instance of killed) {
     if (wipe && keepsVolumes) detach(turn, instance);

@@ -98,6 +98,7 @@ function emptyIndex() {
     straysOfService: new SetIndex(),
     sharedOfGroup: new SetIndex(),
     slotsOfKey: new SetIndex(),
+    slotsOfDivergedKey: new SetIndex(),
     strayTasksOfAgent: new SetIndex(),
     syncTimers: new TimerQueue<string>(),
     /** Shared and detached volumes that no offer has shown yet. */
@@ -187,6 +188,7 @@ function openVolumes(tables: Tables, index: Index, ledger: TaskLedger) {
   return {
     volumeRecords: tables.open<RecordRow>("volume_record", ({ record }) => record.slot, [
       index.slotsOfKey.follower(({ record }) => [record.key]),
+      index.slotsOfDivergedKey.follower(({ record }) => record.diverged_keys ?? []),
     ]),
     volumeSyncs: tables.open<SyncRow>("volume_sync", ({ agentId }) => agentId, [
       dueTimes(index.syncTimers, ({ dueMs }) => dueMs),

@@ -3,6 +3,7 @@
 import type { Announcement } from "../../core/contract.ts";
 import type { Owned } from "../../core/rights.ts";
 import type { Turn as CoreTurn } from "../../core/turn.ts";
+import { parentOf } from "../model/ids.ts";
 import type { NoticeBody } from "./notices.ts";
 import type { Definition, InstanceRow, Task } from "./rows.ts";
 import { definitionOf, ownedOf } from "./selectors.ts";
@@ -23,6 +24,12 @@ export interface Turn extends CoreTurn<ServicesKinds> {
 /** A project's agent or volumes have changed. */
 export function wakeGroup({ state, dirty }: Turn, groupId: string): void {
   for (const id of [...state.index.servicesOfGroup.get(groupId)].sort()) dirty.add(id);
+}
+
+/** A task of the service has ended or changed, and may have kept others from their volumes. */
+export function wakeWriters(turn: Turn, serviceId: string): void {
+  turn.dirty.add(serviceId);
+  if (turn.state.index.sharedOfGroup.has(parentOf(serviceId))) wakeGroup(turn, parentOf(serviceId));
 }
 
 export function notify(turn: Turn, scopes: readonly Owned[], body: NoticeBody): void {

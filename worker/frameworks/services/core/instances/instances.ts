@@ -11,7 +11,7 @@ import { definitionAt, definitionOf, targetOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { notifyOfAllTasks, type Turn, wakeGroup } from "../turn.ts";
 import { forgetRecords, recordAbandoned, recordWiped } from "../volumes/given-up.ts";
-import { exclusivelyWritten } from "../volumes/shared-rows.ts";
+import { writtenVolumes } from "../volumes/shared-rows.ts";
 import { offlineModeOf } from "./offline-mode.ts";
 
 /** A member's id ends in its number, so that its volumes can be told apart without its row. */
@@ -154,7 +154,7 @@ export function leaveSharedVolumes(turn: Turn, instance: InstanceRow): void {
   const { serviceId, site, launch } = instance;
   if (!site || !state.index.sharedOfGroup.has(parentOf(serviceId))) return;
   const { spec } = definitionOf(state, instance);
-  const writes = exclusivelyWritten(state, spec).map(({ id }) => id);
+  const writes = writtenVolumes(state, spec).map(({ id }) => id);
   if (writes.length === 0) return;
   wakeGroup(turn, parentOf(serviceId));
   const fields = { serviceId, agentId: site.agentId, role: spec.role, sinceMs, writes };

@@ -12,6 +12,8 @@ import {
   type RunSpec,
   sharedVolumesOf,
 } from "../../../../protocol/services/run-spec.ts";
+import { isAway } from "../../../../protocol/task-state.ts";
+import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import { encodeVolumeSync, VOLUME_SYNC } from "../../../../protocol/volume-sync.ts";
 import { defined } from "../../../../std/assert.ts";
 import { least } from "../../../../std/least.ts";
@@ -43,7 +45,9 @@ export function sendRecord(turn: Turn, { agent_id, key, slot }: VolumeRecord): v
 }
 
 export function askForRecords(turn: Turn, agentId: string, holdMs = HOLD_MS): void {
-  requestSync(turn, agentId, { isAwaited: true });
+  const isTooOld = turn.state.volumeSyncs.get(agentId)?.isTooOld;
+  requestSync(turn, agentId, { isAwaited: !isTooOld });
+  if (isTooOld) return;
   holdUntil(turn.state, Math.max(holdUntilMs(turn.state) ?? 0, turn.nowMs + holdMs));
 }
 
@@ -53,6 +57,12 @@ export function noteContact(turn: Turn, agentId: string): void {
   if (row === undefined || row.isHeard) return;
   requestSync(turn, agentId, { isHeard: true });
   if (row.isAwaited) askForRecords(turn, agentId);
+}
+
+export function noteStatus(turn: Turn, { agent_id, state }: mesos.TaskStatus): void {
+  if (agent_id === undefined || isAway(state)) return;
+  if (state === "TASK_GONE_BY_OPERATOR") turn.state.volumeSyncs.delete(agent_id.value);
+  else noteContact(turn, agent_id.value);
 }
 
 export function noteLoss({ state }: Turn, agentId: string): void {
@@ -70,6 +80,9 @@ export function endHold({ state, nowMs, dirty }: Turn): void {
   if (untilMs === undefined) return;
   if (nowMs < untilMs && state.volumeSyncs.rows().some(({ isAwaited }) => isAwaited)) return;
   holdUntil(state, undefined);
+  for (const row of state.volumeSyncs.rows())
+    if (row.isAwaited && row.isHeard)
+      state.volumeSyncs.put({ ...row, isAwaited: false, isTooOld: true });
   for (const { id, version } of state.targets.values()) {
     const { spec } = definitionAt(state, id, version);
     if (!hasAnyVolume(spec)) continue;

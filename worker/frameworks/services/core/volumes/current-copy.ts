@@ -8,21 +8,21 @@
  */
 
 import type { VolumeRecord } from "../../../../protocol/rimrock/sharing.ts";
-import { instanceName } from "../../../../protocol/services/instance-name.ts";
 import { decodeVolumeSync } from "../../../../protocol/volume-sync.ts";
 import { defined } from "../../../../std/assert.ts";
 import { parseTaskId } from "../../model/ids.ts";
 import { abandonInstance, hasVolumes } from "../instances/instances.ts";
 import { recordOf } from "../selectors.ts";
 import { RECOVERY_KEY } from "../state.ts";
-import { type Turn, wakeGroup } from "../turn.ts";
+import { type Turn, wakeGroup, wakeWriters } from "../turn.ts";
 import { askForRecords, noteLoss, sendRecord } from "./agent-sync.ts";
-import { recordAbandoned } from "./given-up.ts";
+import { forgetRecords, recordAbandoned } from "./given-up.ts";
 import { takeOver } from "./kept.ts";
 import { putRecord } from "./records.ts";
 import { attachedRivalsOf, detachShared, writersOf } from "./replacing.ts";
 import { noteVolumes } from "./reservations.ts";
-import type { StandaloneRow } from "./rows.ts";
+import type { RecordRow, StandaloneRow } from "./rows.ts";
+import { usersOf } from "./shared-rows.ts";
 import {
   allStandalone,
   deleteStandalone,
@@ -30,8 +30,8 @@ import {
   groupOf,
   isShared,
   putStandalone,
-  sizesOf,
   strayTasksOn,
+  volumeNameOf,
 } from "./standalone.ts";
 import { ownedOfStray } from "./strays.ts";
 
@@ -40,12 +40,12 @@ const IMPORT_HOLD_MS = 90_000;
 
 export function distrustImported(turn: Turn): void {
   const { state, nowMs } = turn;
-  let fromMs = 0;
   for (const row of state.volumeRecords.rows()) {
-    fromMs = Math.max(fromMs, row.record.generation);
     state.volumeRecords.put({ ...row, isUnverified: true });
+    sendRecord(turn, row.record);
   }
-  state.recovery.put({ seq: 0, lostTime: { fromMs, toMs: nowMs } });
+  const { generation = 0 } = state.recovery.get(RECOVERY_KEY) ?? {};
+  state.recovery.put({ seq: 0, generation, lostTime: { fromMs: generation, toMs: nowMs } });
   for (const { agentId } of [...state.agents.values(), ...allStandalone(state)]) {
     askForRecords(turn, agentId, IMPORT_HOLD_MS);
     noteLoss(turn, agentId);
@@ -57,25 +57,50 @@ export function distrustImported(turn: Turn): void {
 export function hearRecords(turn: Turn, agentId: string, data: Uint8Array): void {
   const { state } = turn;
   const { number = 0, records = [], writers = [] } = decodeVolumeSync(data) ?? {};
-  if (state.volumeSyncs.get(agentId)?.number === number) state.volumeSyncs.delete(agentId);
+  const asked = state.volumeSyncs.get(agentId);
+  if (asked?.number === number) {
+    state.volumeSyncs.delete(agentId);
+    const present = new Set(records.flatMap(({ local_keys = [] }) => local_keys));
+    for (const key of Object.keys(asked.slots)) if (!present.has(key)) noteMissing(turn, key);
+  }
   for (const task of strayTasksOn(state, agentId)) {
     const writes = writers.filter(({ task_id }) => task_id === task.id).map(({ key }) => key);
     if (task.writes !== undefined) continue;
     state.strays.put({ ...task, writes });
-    wakeGroup(turn, groupOf(task));
+    wakeWriters(turn, task.serviceId);
   }
   for (const { local_keys = [], ...record } of records) {
     if (!isWellFormed(record)) continue;
-    // Otherwise a new instance could adopt an outdated copy when an offer shows it.
-    for (const key of local_keys)
-      if (
-        key !== record.key &&
-        !state.instances.has(key) &&
-        state.cold.abandoned.get(key) === undefined
-      )
-        recordAbandoned(turn, key);
-    if (state.cold.wiped.get(record.key) === undefined) compare(turn, agentId, record);
+    for (const key of local_keys) if (key !== record.key) noteOutdated(turn, key);
+    compare(turn, agentId, record);
   }
+}
+
+/** Keeps services from adopting the copy when an offer shows it, or has shown it already. */
+function noteOutdated(turn: Turn, key: string): void {
+  const { state } = turn;
+  if (state.instances.has(key) || state.cold.abandoned.get(key) !== undefined) return;
+  recordAbandoned(turn, key);
+  const shared = state.sharedVolumes.get(key);
+  if (shared && !recordOf(state, key)) state.sharedVolumes.put({ ...shared, isDetached: true });
+}
+
+/** It was deleted in the lost time. A service that uses it must not start empty by itself. */
+function noteMissing(turn: Turn, key: string): void {
+  const { state } = turn;
+  const [row, copy, instance] = [
+    recordOf(state, key),
+    findStandalone(state, key),
+    state.instances.get(key),
+  ];
+  if (!row?.isUnverified || instance?.reservation?.isConfirmed === false) return;
+  if (copy && (!isShared(copy) || usersOf(state, copy).length === 0)) {
+    deleteStandalone(state, copy);
+    forgetRecords(turn, key);
+    recordAbandoned(turn, key);
+  } else state.volumeRecords.put({ ...row, isMissing: true });
+  if (copy) wakeGroup(turn, groupOf(copy));
+  if (instance) turn.dirty.add(instance.serviceId);
 }
 
 function isWellFormed({ slot, role, key, volumes = [], generation }: VolumeRecord): boolean {
@@ -84,30 +109,31 @@ function isWellFormed({ slot, role, key, volumes = [], generation }: VolumeRecor
 }
 
 function compare(turn: Turn, agentId: string, theirs: VolumeRecord): void {
-  const { state, nowMs } = turn;
+  const { state } = turn;
   const row = state.volumeRecords.get(theirs.slot);
   const { fromMs = 0, toMs = 0 } = state.recovery.get(RECOVERY_KEY)?.lostTime ?? {};
   const wasLost = fromMs < theirs.generation && theirs.generation <= toMs;
+  // A copy has an owner once we have attached it. If it is detached now, a person has chosen that.
+  const wasReplaced = findStandalone(state, theirs.key)?.owned !== undefined;
+  const isWiped = state.cold.wiped.get(theirs.key) !== undefined;
   if (row === undefined) {
-    // Otherwise we have replaced this copy, and have destroyed its successor.
-    const isReplaced = findStandalone(state, theirs.key)?.owned !== undefined;
-    if (wasLost || !isReplaced) switchTo(turn, theirs, undefined);
+    // Other agents keep naming a copy that its own agent has reported as missing.
+    const isDenied =
+      agentId !== theirs.agent_id && state.cold.abandoned.get(theirs.key) !== undefined;
+    if (!isWiped && !isDenied && (wasLost || !wasReplaced)) switchTo(turn, theirs, undefined);
     return;
   }
   const ours = row.record;
   const isNewer = theirs.generation > ours.generation;
-  if (isNewer && (agentId === ours.agent_id || row.isUnverified)) {
+  const isTrusted = agentId === ours.agent_id || row.isUnverified;
+  // A service of the same name may have had other volumes.
+  const fits = theirs.volumes?.some(({ path }) => ours.volumes?.some((it) => it.path === path));
+  if (isNewer && isTrusted && fits && !isWiped) {
     switchTo(turn, theirs, ours);
     return;
   }
-  if (theirs.key === ours.key || theirs.agent_id !== agentId || (isNewer && !wasLost)) return;
-  if (isNewer) {
-    putRecord(state, { record: { ...ours, generation: nowMs } });
-    sendRecord(turn, ours);
-  }
-  // If we have followed this record before, a person has since chosen another copy.
-  const isUnseen = isNewer || findStandalone(state, theirs.key)?.owned === undefined;
-  if (wasLost && isUnseen && (isNewer || ours.generation > toMs)) reportDiverged(turn, theirs);
+  if (theirs.key === ours.key || (agentId !== theirs.agent_id && !(isNewer && isTrusted))) return;
+  if (isNewer || (wasLost && !wasReplaced && ours.generation > toMs)) overrule(turn, row, theirs);
   sendRecord(turn, theirs);
 }
 
@@ -119,7 +145,8 @@ function switchTo(turn: Turn, record: VolumeRecord, old: VolumeRecord | undefine
   }
   putRecord(state, { record, isUnverified: true });
   if (old) sendRecord(turn, old);
-  // The copy may have been replaced in turn.
+  // The copy may have been replaced in turn, or deleted.
+  sendRecord(turn, record);
   askForRecords(turn, record.agent_id);
   const copy = rowOfCopy(turn, record);
   if (copy === undefined) return;
@@ -151,10 +178,18 @@ function rowOfCopy(turn: Turn, record: VolumeRecord): StandaloneRow | undefined 
   return { ...row, owned: { role, owner, user } };
 }
 
-function reportDiverged(turn: Turn, record: VolumeRecord): void {
-  const copy = rowOfCopy(turn, record);
-  if (copy === undefined || copy.isDiverged) return;
-  putStandalone(turn.state, { ...copy, isDiverged: true });
+/** Our copy stays current. The record names the other, so that a later import reports it too. */
+function overrule(turn: Turn, row: RecordRow, theirs: VolumeRecord): void {
+  const { state, nowMs } = turn;
+  const { diverged_keys: known = [] } = row.record;
+  const isNew = !known.includes(theirs.key) && state.cold.wiped.get(theirs.key) === undefined;
+  const copy = isNew ? rowOfCopy(turn, theirs) : undefined;
+  const generation = Math.max(nowMs, theirs.generation + 1, row.record.generation + 1);
+  const record = { ...row.record, generation, diverged_keys: known.concat(copy?.id ?? []) };
+  putRecord(state, { ...row, record });
+  sendRecord(turn, record);
+  if (copy === undefined) return;
+  putStandalone(state, copy);
   recordAbandoned(turn, copy.id);
   const id = isShared(copy) ? copy.groupId : copy.serviceId;
   const about = { id, message: divergedText(copy), ...ownedOfStray(turn.state, copy) };
@@ -162,10 +197,10 @@ function reportDiverged(turn: Turn, record: VolumeRecord): void {
 }
 
 export function divergedText(copy: StandaloneRow): string {
-  const name = `${instanceName({ id: copy.id })}/${sizesOf(copy)[0]?.path}`;
+  const name = volumeNameOf(copy);
   return (
-    `Volume ${name} on ${copy.hostname} was the current copy before the cluster's import, but its agent reported that too late. ` +
-    "The attached copy lacks its data, and has been in use since. " +
+    `Volume ${name} on ${copy.hostname} was the current copy before the control plane returned to an older state. ` +
+    "The attached copy lacks its data, and may have newer data of its own. " +
     `Save it with 'rimrock volume download ${name} FILE', and then attach or delete it.`
   );
 }

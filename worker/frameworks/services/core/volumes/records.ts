@@ -18,6 +18,7 @@ import { isInformed } from "../instances/scale.ts";
 import type { InstanceRow } from "../rows.ts";
 import { definitionOf, ownedOf, recordOf, straysOf } from "../selectors.ts";
 import type { State } from "../state.ts";
+import { RECOVERY_KEY } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import { hasAnyVolume, holdUntilMs, sendRecord } from "./agent-sync.ts";
 import type { RecordRow, SharedVolumeRow } from "./rows.ts";
@@ -70,17 +71,22 @@ export function verifyRecords({ state }: Turn, { definition, all }: Fleet): void
 export function putRecord(state: State, row: Omit<RecordRow, "seq">): void {
   const seq = state.volumeRecords.get(row.record.slot)?.seq ?? state.tables.newSeq();
   state.volumeRecords.put({ ...row, seq });
+  const [{ generation }, recovery] = [row.record, state.recovery.get(RECOVERY_KEY)];
+  if (generation > (recovery?.generation ?? 0))
+    state.recovery.put({ ...recovery, seq: 0, generation });
 }
 
 function recordCopy(turn: Turn, copy: Copy): VolumeRecord {
   const { state, nowMs } = turn;
   const row = state.volumeRecords.get(copy.slot);
   if (row?.record.key === copy.key) {
-    const record = { ...copy, generation: row.record.generation };
+    const record = { ...row.record, ...copy };
     if (!isSameJson(record, row.record)) putRecord(state, { ...row, record });
     return record;
   }
-  const record = { ...copy, generation: Math.max(nowMs, (row?.record.generation ?? 0) + 1) };
+  const generation = Math.max(nowMs, (row?.record.generation ?? 0) + 1);
+  const diverged_keys = row?.record.diverged_keys?.filter((key) => key !== copy.key);
+  const record = { ...copy, generation, diverged_keys };
   putRecord(state, { record });
   if (row) for (const each of [row.record, record]) sendRecord(turn, each);
   return record;

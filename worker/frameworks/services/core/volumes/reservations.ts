@@ -14,7 +14,7 @@ import type { Fleet } from "../instances/fleet.ts";
 import { isWaiting } from "../instances/instance-facts.ts";
 import { createInstance, memberInId, putInstance, removeInstance } from "../instances/instances.ts";
 import type { InstanceRow, InstanceSite, Reservation } from "../rows.ts";
-import { definitionOf, instancesOfService, rowsOf, straysOf } from "../selectors.ts";
+import { definitionOf, instancesOfService, recordOf, rowsOf, straysOf } from "../selectors.ts";
 import { type Turn, wakeGroup } from "../turn.ts";
 import { askForRecords, holdUntilMs } from "./agent-sync.ts";
 import { attachedRivalsOf } from "./replacing.ts";
@@ -23,7 +23,7 @@ import { groupInKey, hasStoppingUsers } from "./shared-rows.ts";
 import { findStandalone, putStandalone, sizesOf } from "./standalone.ts";
 import { endStray, noteStray } from "./strays.ts";
 import { volumeSizesOf } from "./volumes.ts";
-import { orphanOnOtherCopy, orphansInTheWay } from "./writers.ts";
+import { orphansInTheWay } from "./writers.ts";
 
 type Found = Omit<Holding, "site"> & { readonly site: Omit<InstanceSite, "hostPorts"> };
 
@@ -135,7 +135,11 @@ export function noteVolumes(
   const { path: name, sizeMb } = first;
   const seq = state.tables.newSeq();
   const row = { ...fields, kind: "SHARED", seq, sinceMs, groupId, name, sizeMb } as const;
-  state.sharedVolumes.put({ ...row, isDetached: attachedRivalsOf(state, row).length > 0 });
+  const isOutdated = state.cold.abandoned.get(row.id) !== undefined;
+  state.sharedVolumes.put({
+    ...row,
+    isDetached: isOutdated || attachedRivalsOf(state, row).length > 0,
+  });
 }
 
 /** A stray task gives way, so that a waiting instance can start on its volumes. */
@@ -159,7 +163,7 @@ export function adoptFromStrayTasks(turn: Turn, { definition, active }: Fleet): 
     if (heir === undefined) {
       // No offer shows volumes that are in use, but a person has to be able to attach these.
       const { spec } = definition;
-      if (orphanOnOtherCopy(state, spec, waiting) === stray)
+      if (recordOf(state, waiting.id)?.isUnverified && !stray.isGivenUp)
         noteVolumes(turn, { ...site, id, role: spec.role, volumes: volumeSizesOf(spec) });
       continue;
     }

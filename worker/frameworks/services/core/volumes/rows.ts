@@ -26,8 +26,6 @@ interface StandaloneFields extends Row {
   readonly batch?: string | undefined;
   /** A move or restore is filling them. The next attempt destroys them. */
   readonly isTemporary?: boolean | undefined;
-  /** It has data that the attached copy lacks: see `current-copy.ts`. */
-  readonly isDiverged?: boolean | undefined;
   /** See `pause.ts`. `instanceId` is the instance that they will replace. */
   readonly pause?:
     | { readonly untilMs: number; readonly instanceId?: string | undefined }
@@ -80,6 +78,8 @@ export interface RecordRow extends Row {
   readonly record: VolumeRecord;
   /** It comes from an export or an agent, and no task has run on its copy since. */
   readonly isUnverified?: boolean | undefined;
+  /** Its agent has reported that it no longer has the copy. */
+  readonly isMissing?: boolean | undefined;
 }
 
 /** An exchange of records that an agent has yet to answer: see `agent-sync.ts`. */
@@ -91,14 +91,18 @@ export interface SyncRow extends Row {
   readonly slots: Readonly<Record<string, string>>;
   /** The agent may know more than we do. */
   readonly isAwaited?: boolean | undefined;
+  /** It was connected, but did not respond in time, so it is not awaited again. */
+  readonly isTooOld?: boolean | undefined;
   /** The agent has been in contact since this row was made, and has not been lost since. */
   readonly isHeard: boolean;
   readonly tries: number;
   readonly dueMs: number;
 }
 
-/** The one row exists once our rows have turned out to be older than the agents' state. */
+/** One row, for catching up when our rows are older than the agents' state. */
 export interface RecoveryRow extends Row {
+  /** The highest of all records so far, also of deleted ones. */
+  readonly generation?: number | undefined;
   /** While it is set, nothing starts on a volume. */
   readonly holdUntilMs?: number | undefined;
   /** Records with a generation in between were made after the last import's export. */

@@ -33,9 +33,9 @@ export function migrateSharedVolumes(state: State): void {
     if (groupId === undefined) continue;
     const { path: name, sizeMb } = defined(volume, "a shared volume has a name");
     state.strays.delete(row.id);
-    const isOfTenant = state.services
-      .rows()
-      .some((it) => it.owner === row.owned?.owner && isTenant(it.author));
+    const isOfTenant = rowsOf(state.services, state.index.servicesOfGroup.get(groupId)).some(
+      (it) => it.owner === row.owned?.owner && isTenant(it.author),
+    );
     state.sharedVolumes.put({
       ...row,
       kind: "SHARED",
@@ -86,7 +86,11 @@ export function exclusiveNames(spec: RunSpec): readonly string[] {
 }
 
 export function exclusivelyWritten(state: State, spec: RunSpec): readonly SharedVolumeRow[] {
-  return exclusiveNames(spec).flatMap((name) => findShared(state, spec, name) ?? []);
+  return exclusiveNames(spec).length > 0 ? writtenVolumes(state, spec) : [];
+}
+
+export function writtenVolumes(state: State, spec: RunSpec): readonly SharedVolumeRow[] {
+  return writtenNames(spec).flatMap((name) => findShared(state, spec, name) ?? []);
 }
 
 /** The services whose newest definitions name it. */

@@ -3,8 +3,7 @@
  * them as resources, so any offer of the agent will do, and a task can mount one at several paths.
  */
 
-import type { Identity } from "../../../../api/identity.ts";
-import { isTenant } from "../../../../api/identity.ts";
+import { type Identity, isTenant } from "../../../../api/identity.ts";
 import type { SharedVolume } from "../../../../protocol/rimrock/sharing.ts";
 import { instanceName } from "../../../../protocol/services/instance-name.ts";
 import { type RunSpec, sharedVolumesOf } from "../../../../protocol/services/run-spec.ts";

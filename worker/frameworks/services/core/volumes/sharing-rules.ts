@@ -75,7 +75,7 @@ export function secondWriterRefusal(state: State, change: TreeChange): string | 
       if (other)
         return (
           `${spec.id} and ${other.id} would both write to the shared volume '${name}', but each runs as a single copy, as a database does. ` +
-          "Give the volume another name, or mount it read-only. To share it on purpose, apply both services in one group file."
+          "Give the volume another name, mount it read-only, or delete the other service. To share it on purpose, apply both in the file of a named group."
         );
     }
   }

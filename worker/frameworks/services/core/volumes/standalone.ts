@@ -1,5 +1,6 @@
 /** Shared volumes and strays are created, attached and destroyed alike, but have a table each. */
 
+import { instanceName } from "../../../../protocol/services/instance-name.ts";
 import { parentOf } from "../../model/ids.ts";
 import { rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
@@ -36,4 +37,9 @@ export function sizesOf(row: StandaloneRow): readonly VolumeSize[] {
 
 export function strayTasksOn(state: State, agentId: string): readonly StrayRow[] {
   return rowsOf(state.strays, state.index.strayTasksOfAgent.get(agentId));
+}
+
+/** Of its first volume, as commands take it. */
+export function volumeNameOf(row: StandaloneRow): string {
+  return `${instanceName({ id: row.id })}/${sizesOf(row)[0]?.path}`;
 }

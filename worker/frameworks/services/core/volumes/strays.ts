@@ -9,12 +9,12 @@ import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import { ANY_ROLE } from "../../../../resources/roles.ts";
 import type { Author } from "../../../core/contract.ts";
 import type { Owned } from "../../../core/rights.ts";
-import { parentOf, parseTaskId, ROOT } from "../../model/ids.ts";
+import { parseTaskId, ROOT } from "../../model/ids.ts";
 import { askForRelease } from "../instances/instances.ts";
 import type { InstanceRow } from "../rows.ts";
 import { ownedOf, straysOf } from "../selectors.ts";
 import type { State } from "../state.ts";
-import { notify, type Turn, wakeGroup } from "../turn.ts";
+import { notify, type Turn, wakeGroup, wakeWriters } from "../turn.ts";
 import { askForRecords } from "./agent-sync.ts";
 import { recordAbandoned, recordWiped } from "./given-up.ts";
 import type { SharedVolumeRow, StandaloneRow, StrayRow } from "./rows.ts";
@@ -41,7 +41,7 @@ export function unknownTask(turn: Turn, status: mesos.TaskStatus): void {
     if (known?.writes?.length && status.state === "TASK_UNREACHABLE") return;
     state.session.ledger.forget(id);
     state.strays.delete(id);
-    if (known) wakeGroup(turn, parentOf(serviceId));
+    if (known) wakeWriters(turn, serviceId);
     return;
   }
   const instance = state.instances.get(instanceId);
@@ -54,6 +54,7 @@ export function unknownTask(turn: Turn, status: mesos.TaskStatus): void {
   const agentId = status.agent_id?.value ?? "";
   noteStray(turn, { id, kind: "TASK", serviceId, agentId, role });
   askForRecords(turn, agentId);
+  turn.dirty.add(serviceId);
 }
 
 /** A launch must not reuse the id of a stray task. */
@@ -105,4 +106,5 @@ export function endStray(turn: Turn, stray: StandaloneRow, author: Author): void
   deleteStandalone(state, stray);
   askForRelease(turn, { id, agentId, role, isSent: pending !== undefined });
   if (isShared(stray) || stray.pause) wakeGroup(turn, groupOf(stray));
+  else turn.dirty.add(stray.serviceId);
 }

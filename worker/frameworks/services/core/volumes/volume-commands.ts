@@ -27,8 +27,7 @@ import {
   ownedOf,
   straysOf,
 } from "../selectors.ts";
-import type { State } from "../state.ts";
-import { RECOVERY_KEY } from "../state.ts";
+import { RECOVERY_KEY, type State } from "../state.ts";
 import { type Turn, wakeGroup } from "../turn.ts";
 import { HOLD_TEXT, holdUntilMs } from "./agent-sync.ts";
 import { PAUSE_MS } from "./pause.ts";
@@ -57,7 +56,7 @@ const forbidden = (reason: string): Result<never, CommandError> =>
 const conflict = (reason: string): Result<never, CommandError> =>
   err({ code: "VOLUME_CONFLICT", reason });
 const NOT_ALL_USERS = forbidden("Not authorized to change all services that share these volumes.");
-const IS_HELD = conflict(`${HOLD_TEXT} Retry in a minute.`);
+export const IS_HELD = conflict(`${HOLD_TEXT} That takes up to 90 s; retry then.`);
 
 /** A message, if the caller may not give the existing volumes of this id to `spec`. */
 export function volumeRefusal(state: State, caller: Identity, spec: RunSpec): string | undefined {
@@ -208,7 +207,7 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
     forgetFailures(turn, stray.serviceId);
   }
   for (const volume of old) detachShared(turn, volume, authorOf(caller));
-  for (const { isDetached, isDiverged, batch, isTemporary, pause, ...row } of shared)
+  for (const { isDetached, batch, isTemporary, pause, ...row } of shared)
     state.sharedVolumes.put(row);
   for (const row of oldKeys.flatMap((id) => findStandalone(state, id) ?? []))
     putStandalone(state, { ...row, batch: oldKeys[1] });

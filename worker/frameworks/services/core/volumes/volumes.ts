@@ -164,6 +164,8 @@ export function createRequestedVolumes({ state }: Turn, pool: OfferPool<Author>)
     const wish = { spread: new Spread(), instances: 1, rejections: { record } };
     const obstacle = (id: string) => (id === agentId ? undefined : "another agent");
     if (pending.room && !pool.placer({ ...wish, needs: pending.room, obstacle }).peek()) continue;
+    if (stray.kind === "VOLUME" && stray.isTemporary && pending.needs.parts.length > 0)
+      unreserveOldCopy(state, pool, stray, pending.author);
     const placement = pool
       .placer({ ...wish, needs: pending.needs })
       .next({ agentId, reservation: { key, volumes: "NEW" } });
@@ -177,21 +179,32 @@ export function inheritReservation(
   pool: OfferPool<Author>,
   instance: InstanceRow,
 ): void {
-  const { id, serviceId, site, member } = instance;
-  const copies = straysOf(state, serviceId).filter(
-    (it) =>
-      it.agentId === site?.agentId &&
-      !it.isTemporary &&
-      (member === undefined || memberInId(it.id) === member),
-  );
-  if (copies.length === 0 || !hasVolumes(instance)) return;
-  const holdings = pool.holdings();
-  const own = holdings.find(({ key }) => key === id);
-  if (own === undefined || pool.reservedBesideVolumes(own).length > 0) return;
-  const donor = copies
-    .flatMap((copy) => holdings.filter(({ key }) => key === copy.id))
+  const { id, serviceId, site } = instance;
+  if (!site || !hasVolumes(instance) || !state.index.straysOfService.has(serviceId)) return;
+  const own = pool.holdings().find(({ key }) => key === id);
+  if (own && pool.reservedBesideVolumes(own).length === 0)
+    unreserveOldCopy(
+      state,
+      pool,
+      { id, serviceId, agentId: site.agentId },
+      definitionOf(state, instance).author,
+    );
+}
+
+/** Two copies of one volume never run at once, so they need one reservation between them. */
+function unreserveOldCopy(
+  state: State,
+  pool: OfferPool<Author>,
+  { id, serviceId, agentId }: Pick<StrayRow, "id" | "serviceId" | "agentId">,
+  author: Author,
+): void {
+  const isSet = state.services.get(serviceId)?.spec.rimrock.set !== undefined;
+  const donor = straysOf(state, serviceId)
+    .filter((it) => it.agentId === agentId && !it.isTemporary && !it.pending)
+    .filter((it) => !isSet || memberInId(it.id) === memberInId(id))
+    .flatMap((copy) => pool.holdings().filter(({ key }) => key === copy.id))
     .findLast((it) => pool.reservedBesideVolumes(it).length > 0);
-  if (donor) pool.unreserve(donor, definitionOf(state, instance).author);
+  if (donor) pool.unreserve(donor, author);
 }
 
 /** The service's instance on these volumes takes the place of `replaced`, which keeps its own. */
