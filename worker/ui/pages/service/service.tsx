@@ -9,6 +9,7 @@ import { Time } from "../../parts/time.tsx";
 import { kindText } from "../../text/service-definition.ts";
 import { mainUrl } from "../../text/services.ts";
 import { serviceActions } from "./actions.tsx";
+import { Backups } from "./backups.tsx";
 import { Endpoints } from "./endpoints.tsx";
 import { History } from "./history.tsx";
 import { Logs } from "./logs.tsx";
@@ -46,6 +47,14 @@ const views: readonly TabView<Service>[] = [
   },
 ];
 
+const backupsView: TabView<Service> = {
+  tab: "backups",
+  title: "Backups",
+  key: "b",
+  words: ["show"],
+  show: (service) => <Backups service={service} />,
+};
+
 export function ServicePage({ ids }: { readonly ids: readonly string[] }) {
   const id = `/${ids.join("/")}`;
   const read = useServices("GET /services/service", { id }, 10_000);
@@ -54,7 +63,9 @@ export function ServicePage({ ids }: { readonly ids: readonly string[] }) {
       noun="service"
       name={id}
       read={read}
-      views={views}
+      views={
+        read.data?.volumes || read.data?.definition.rimrock.backup ? [...views, backupsView] : views
+      }
       badgeOf={(service) => <ServiceState service={service} />}
       propertiesOf={propertiesOf}
       actionsOf={serviceActions}

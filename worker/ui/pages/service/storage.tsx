@@ -3,11 +3,13 @@
 import type { Service } from "../../../protocol/services/answers.ts";
 import { secretUsesOf } from "../../../protocol/services/secret-uses.ts";
 import type { Volume } from "../../../protocol/services/volumes.ts";
+import { missingBackupText } from "../../../sdk/views/backup.ts";
 import { formatAmount } from "../../../std/readable.ts";
 import { agentLink, pageLink } from "../../client/links.ts";
 import { Facts, Section } from "../../parts/page.tsx";
 import { State } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
+import { Time } from "../../parts/time.tsx";
 import { otherMountsOf } from "../../text/service-definition.ts";
 
 const columns: readonly Column<Volume>[] = [
@@ -30,15 +32,19 @@ const columns: readonly Column<Volume>[] = [
     cell: ({ agent_id, hostname = agent_id }) => <a href={agentLink(agent_id)}>{hostname}</a>,
   },
   { head: "Size", kind: "number", cell: ({ size_mb }) => formatAmount("disk", size_mb) },
+  { head: "Last backup", cell: ({ last_backup: at }) => at && <Time at={at} /> },
   { head: "Reason", kind: "text", cell: ({ why }) => why },
 ];
 
-export function Volumes({ service: { volumes, definition } }: { readonly service: Service }) {
+export function Volumes({ service }: { readonly service: Service }) {
+  const { volumes, definition } = service;
+  const missing = missingBackupText(service);
   const mounts = otherMountsOf(definition);
   if (volumes === undefined && mounts.length === 0) return <div />;
   return (
     <Section title="Volumes">
       {volumes && <Table label="Volumes" rows={volumes} keyOf={({ id }) => id} columns={columns} />}
+      {missing && <p class="warning">{missing}</p>}
       {mounts.length > 0 && <Facts facts={Object.fromEntries(mounts)} />}
     </Section>
   );

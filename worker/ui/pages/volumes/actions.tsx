@@ -1,9 +1,11 @@
-/** The dialogs that create, attach, copy and delete volumes. */
+/** The dialogs that create, attach, move, copy and delete volumes. */
 import { useState } from "hono/jsx/dom";
 import { instanceName } from "../../../protocol/services/instance-name.ts";
 import type { Volume } from "../../../protocol/services/volumes.ts";
 import { pathOf } from "../../../sdk/paths.ts";
 import { stateWord } from "../../../sdk/views/states.ts";
+import { moveVolume } from "../../../sdk/volume-operations/move.ts";
+import { hostOf } from "../../../sdk/volume-operations/operation.ts";
 import { formatAmount, formatCount } from "../../../std/readable.ts";
 import { get, search, send } from "../../client/api.ts";
 import { PREFIX } from "../../client/links.ts";
@@ -14,6 +16,7 @@ import { Confirm, fieldValue, openDialog } from "../../parts/dialog.tsx";
 import { Field, FileField } from "../../parts/field.tsx";
 import { Problem } from "../../parts/loaded.tsx";
 import type { RowAction } from "../../parts/row-actions.tsx";
+import { AgentChoice, useVolumeOperation } from "../../parts/volume-operation.tsx";
 
 /** Counts this tab's changes, so that the list follows them at once. */
 export const changes = new Store(0);
@@ -27,10 +30,6 @@ interface OfVolume {
   readonly volume: Volume;
 }
 
-export function hostOf({ hostname, agent_id }: Volume): string {
-  return hostname ?? agent_id;
-}
-
 function described(volume: Volume): string {
   const size = formatAmount("disk", volume.size_mb);
   return `${volume.name} (${size}) of ${volume.service} on ${hostOf(volume)}`;
@@ -40,6 +39,7 @@ export function actionsOf(volume: Volume): readonly RowAction[] {
   const { state } = volume;
   const offered = [
     ["Attach", Attach, state === "detached" && !volume.why],
+    ["Move", Move, (state === "in-use" || state === "idle") && !volume.why],
     ["Download", Download, state !== "creating"],
     ["Restore", Restore, state !== "creating" && state !== "in-use"],
     ["Delete", Delete, state !== "in-use"],
@@ -51,6 +51,32 @@ export function actionsOf(volume: Volume): readonly RowAction[] {
       isDestructive: verb === "Delete",
       run: () => openDialog(`${verb} volume ${volume.name}`, <Dialog volume={volume} />),
     }));
+}
+
+function Move({ volume }: OfVolume) {
+  const { run, log } = useVolumeOperation();
+  const [agent, setAgent] = useState("");
+  const act = () =>
+    run(async (callbacks) => {
+      await moveVolume(operator, volume.id, { ...callbacks, agent });
+      return changed(`Moved ${volume.name}.`);
+    });
+  return (
+    <Confirm
+      label="Move"
+      isReady={agent !== ""}
+      command={["volume", "move", volume.name, "--agent", agent || "AGENT"]}
+      act={act}
+    >
+      <p>
+        Stops the instances that use {described(volume)}, copies their volumes, and starts them on
+        the other agent. The old copies are kept, detached. The data passes through your browser, so
+        keep this dialog open and this tab visible.
+      </p>
+      <AgentChoice placeholder="Choose an agent" exceptId={volume.agent_id} onAgent={setAgent} />
+      {log}
+    </Confirm>
+  );
 }
 
 function Download({ volume }: OfVolume) {
@@ -226,9 +252,9 @@ function NewVolume() {
   return (
     <Confirm label="Create" isReady={service !== "" && agent !== ""} act={act}>
       <p>
-        Creates an empty, detached copy of a service's volumes on another agent. To move the service
-        there, stop it, download the old volume, restore the archive into the new one, and attach
-        it.
+        Creates an empty, detached copy of a service's volumes on an agent, into which you can
+        restore an archive. To move a service with its data, choose Move in its volume's row
+        instead.
       </p>
       <Field label="Service" hint="/shop/db" onText={set("service")} />
       <Field label="Agent" hint="hostname or ID" onText={set("agent")} />

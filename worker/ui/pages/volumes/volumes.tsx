@@ -4,6 +4,7 @@ import { HardDrive } from "lucide";
 import type { VolumeState } from "../../../protocol/services/volumes.ts";
 import { stateMark } from "../../../sdk/views/states.ts";
 import { volumeStateViews } from "../../../sdk/views/volume.ts";
+import { hostOf } from "../../../sdk/volume-operations/operation.ts";
 import { type MeasuredVolume, usedText, withUsage } from "../../../sdk/volume-usage.ts";
 import { formatAmount, formatCount } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
@@ -21,7 +22,7 @@ import { State } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
 import { type FilterNames, filterFlags, filtersIn } from "../../text/filters.ts";
-import { actionsOf, changes, hostOf, openNewVolume } from "./actions.tsx";
+import { actionsOf, changes, openNewVolume } from "./actions.tsx";
 
 const FILTERS: FilterNames<"GET /volumes"> = ["text", "state", "service", "agent"];
 /** Creating, attaching and deleting a volume make no event. */
