@@ -60,6 +60,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "frameworks/limits/jobs": ["worker/frameworks/jobs/"],
   "frameworks/limits/services": ["worker/frameworks/services/"],
   "frameworks/marathon/many-apps": ["worker/frameworks/services/"],
+  "network/backup-recipes": ["docs/guides/volume-backups.md", "agent/host/backups/"],
   "network/backups": ["agent/host/backups/", "worker/frameworks/services/core/backups/"],
   "network/names": ["agent/dns/", "agent/endpoints/", "agent/containerizer/"],
   "simulator/built-ins": ["worker/frameworks/", "agent/core/", "test/simulator/"],

@@ -32,6 +32,8 @@ const DATA = "/var/lib/rimrock";
 export interface BedOptions {
   /** More flags for the agent of a machine. */
   readonly agentFlags?: (machine: Machine) => readonly string[];
+  /** What each agent offers. */
+  readonly resources?: string;
   /** Runs before the machine's agent first starts after a boot. */
   readonly prepare?: (machine: Machine) => void | Promise<void>;
   /** Keeps the agents' work directories on the host, for `powerOn`. */
@@ -148,7 +150,12 @@ export class TestBed {
       join(this.#options.agentRoot ?? ROOT, "agent/bin/rimrock-agent.mjs"),
     ];
     // Each machine would otherwise offer what this host has.
-    argv.push("--master", this.master, "--resources", "cpus:4;mem:4096;disk:4096");
+    argv.push(
+      "--master",
+      this.master,
+      "--resources",
+      this.#options.resources ?? "cpus:4;mem:4096;disk:4096",
+    );
     argv.push(...(this.#options.agentFlags?.(node) ?? []), ...flags);
     if (this.#disks.has(node)) argv.push("--work-dir", `${this.#disks.get(node)}/agent`);
     const agent = node.start(argv, { PATH });

@@ -40,6 +40,7 @@ export type RequirementName =
   | "workloads"
   | "minio"
   | "restic"
+  | "databases"
   | "two-restics"
   | "chromium"
   | "python"
@@ -168,6 +169,10 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
     resticPrograms().length > 1
       ? undefined
       : "a second restic is missing; append conda-forge's to PATH",
+  databases: () =>
+    onPath("mariadb-install-db") && onPath("sqlite3")
+      ? probes.postgres()
+      : "MariaDB or SQLite missing; apt-get install mariadb-server sqlite3",
   python: () => (onPath("python3") ? undefined : "python3 missing; apt-get install python3"),
   "python-marathon": () =>
     existsSync("/usr/lib/python3/dist-packages/marathon")

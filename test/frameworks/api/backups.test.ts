@@ -267,7 +267,7 @@ test("a change of volumes delays a due backup by an hour", async () => {
   ]);
 });
 
-test("the plan of a change or rollback that ends the backups has a warning", async () => {
+test("the plan of a change that ends the backups has a warning, and a rollback keeps them", async () => {
   const { apply, cluster, operator } = await open();
   const plain = app("/shop/db", { volumes: [{ name: "data", size: 10 }] });
   const plan = async (verb, what) =>
@@ -275,7 +275,7 @@ test("the plan of a change or rollback that ends the backups has a warning", asy
   await apply(plain);
   await apply(db());
   expect(await plan("deploy", plain)).toContain("no longer be backed up");
-  expect(await plan("rollback", "/shop/db")).toContain("no longer be backed up");
+  expect(await plan("rollback", "/shop/db")).toContain("keeps the current rimrock.backup");
   expect(await plan("deploy", db(HOURLY, { id: "/shop/db" }))).not.toContain("no longer");
 });
 
