@@ -195,12 +195,13 @@ async function backUp(
   return { backups: [made], problem };
 }
 
-function advice({ series }: BackupTerms, good: VolumeBackup): string {
+function advice({ series, command }: BackupTerms, good: VolumeBackup): string {
   const operands = seriesOperands(series);
   return (
     `All earlier backups are kept, and the newest good one is ${good.id} of ${good.time}. ` +
-    `To return to it, run 'rimrock volume restore ${operands}'. ` +
-    `If the current data is right, run 'rimrock volume backup ${operands} --accept-shrink'`
+    (command ? "First check that the backup's command works. " : "") +
+    `If data was lost, run 'rimrock volume restore ${operands}'. ` +
+    `If it was removed on purpose, run 'rimrock volume backup ${operands} --accept-shrink'`
   );
 }
 

@@ -318,18 +318,21 @@ test("a tenant reaches no host path, secret, backup or volume of others", async 
   expect(await post(`${route}&action=restore&service=db&volume=${name}`)).toContain("no volume");
 });
 
-test("a machine without free CPUs and memory is backed up and restored", async () => {
-  const { apply, respond, perform, volumes, cli } = await open();
-  await apply(db({}, { cpus: 8, mem: 4096, ...shared("data") }));
-  respond(() => SAVED);
-  expect((await cli("service show /shop/db")).out).toContain("no backup yet");
-  await perform(backUpService, "/shop/db");
-  expect((await cli("service show /shop/db")).out).not.toContain("no backup");
-  const [old] = await volumes();
-  expect((await perform(restoreService, "/shop/db")).replaced).toMatchObject([
-    { id: old.id, state: "detached" },
-  ]);
-});
+test.each([shared("data"), {}])(
+  "a machine without free CPUs and memory is backed up and restored: %j",
+  async (fields) => {
+    const { apply, respond, perform, volumes, cli } = await open();
+    await apply(db({}, { cpus: 8, mem: 4096, ...fields }));
+    respond(() => SAVED);
+    expect((await cli("service show /shop/db")).out).toContain("no backup yet");
+    await perform(backUpService, "/shop/db");
+    expect((await cli("service show /shop/db")).out).not.toContain("no backup");
+    const [old] = await volumes();
+    expect((await perform(restoreService, "/shop/db")).replaced).toMatchObject([
+      { id: old.id, state: "detached" },
+    ]);
+  },
+);
 
 test("a failing dump fails its pipeline, and a shell without pipefail still runs it", async () => {
   const { apply, cluster, active } = await open();
@@ -389,4 +392,31 @@ test("a renamed service points to its former backups even after its own first on
   const warnings = [];
   await perform(listBackups, "/shop/db", { onWarning: (it) => warnings.push(it) });
   expect(warnings).toEqual([expect.stringMatching(/restore \/shop\/db --from \/old\/db$/)]);
+});
+
+test("a suspect backup is a problem until a restore", async () => {
+  const { apply, respond, perform, status } = await open();
+  await apply(db());
+  const [good] = SAVED.backups;
+  const backups = [{ ...good, id: "abcdef02", suspect: "it shrank" }];
+  respond(({ action }) => (action === "backup" ? { backups, good, problem: "it shrank" } : SAVED));
+  await expect(perform(backUpService, "/shop/db")).rejects.toThrow("it shrank");
+  expect(await status()).toContain("it shrank");
+  await perform(restoreService, "/shop/db");
+  expect(await status()).not.toContain("it shrank");
+});
+
+test("two databases on a private network without a tunnel are restored one by one", async () => {
+  const { apply, respond, perform, task, cluster, get } = await open([machine("a"), machine("b")]);
+  const networks = [{ name: "rimrock-private" }];
+  await apply(db({}, { networks }), db({}, { id: "wiki", networks }));
+  respond(() => SAVED);
+  const dead = task("serve").agent;
+  const agent = cluster.agents.find((it) => it !== dead).id;
+  dead.disconnect();
+  await cluster.advance(2 * MINUTE);
+  for (const name of ["db", "wiki"]) {
+    await perform(restoreService, `/shop/${name}`, { agent });
+    expect((await get(name)).counts.ready).toBe(1);
+  }
 });

@@ -50,7 +50,7 @@ const views: readonly TabView<Service>[] = [
 const backupsView: TabView<Service> = {
   tab: "backups",
   title: "Backups",
-  key: "b",
+  key: "v",
   words: ["show"],
   show: (service) => <Backups service={service} />,
 };

@@ -32,7 +32,9 @@ export interface SeriesRow extends Series, Row {
   readonly last?: GoodBackup | undefined;
   /** An agent that cannot check backups made the last one, and has deleted none. */
   readonly isUnchecked?: boolean | undefined;
-  readonly failure?: { readonly atMs: number; readonly why: string } | undefined;
+  readonly failure?:
+    | { readonly atMs: number; readonly why: string; readonly isSuspect?: boolean | undefined }
+    | undefined;
   readonly isOverdue?: boolean | undefined;
 }
 

@@ -55,6 +55,8 @@ function reviewSeries(turn: Turn, service: Definition, member: number | undefine
   const row: SeriesRow = {
     ...(known ?? { serviceId, member, sinceMs: nowMs, seq: state.tables.newSeq() }),
     volumes,
+    // Following its advice to restore a second time would set aside newer data.
+    failure: isReplaced && known.failure?.isSuspect ? undefined : known?.failure,
     replacedMs: isReplaced ? nowMs : known?.replacedMs,
     startedMs: instancesOf(spec) > 0 ? (known?.startedMs ?? nowMs) : undefined,
   };

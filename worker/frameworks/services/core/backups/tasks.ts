@@ -219,7 +219,7 @@ function endTask(turn: Turn, task: BackupTaskRow, report: BackupReport): void {
     ...found,
     ...(made && { sinceMs: atMs, repository, isOverdue: undefined, isUnchecked }),
     ...(made && made === good && { last: { id: made.id, atMs, volumeIds, bytes: made.bytes } }),
-    failure: why ? { atMs, why } : undefined,
+    failure: why ? { atMs, why, isSuspect: report.good && true } : undefined,
   });
   if (!why) announce(turn, service, "service.backed_up", `Saved backup ${made?.id} of ${name}.`);
   else if (!series.failure)
