@@ -1,4 +1,5 @@
-/** Finds the machine's GPUs and other devices, and keeps the agent's offer in line with them. */
+/** Finds the machine's GPUs and other devices, and reports changes in them and in its disk. */
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
@@ -7,6 +8,7 @@ import {
   GPU_MEMORY_ATTRIBUTE,
   GPU_MODEL_ATTRIBUTE,
 } from "../worker/protocol/gpu-attributes.ts";
+import { DISK_PRESSURE_ATTRIBUTE } from "../worker/protocol/records/agent-state.ts";
 import type * as mesos from "../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../worker/std/result.ts";
 import { DevicePool } from "./containerizer/devices/pool.ts";
@@ -32,6 +34,7 @@ export class AgentDevices {
   #nextPoll: Promise<void> | undefined;
   #base: mesos.AgentInfo = { hostname: "" };
   #described: mesos.AgentInfo | undefined;
+  #diskPressure: number | undefined;
   #onChange: ((info: mesos.AgentInfo) => void) | undefined;
 
   constructor(config: Config, { metaDirectory, runtimeDirectory }: WorkDirectory, log: Log) {
@@ -106,6 +109,11 @@ export class AgentDevices {
     void tick();
   }
 
+  setDiskPressure(percent: number | undefined): void {
+    this.#diskPressure = percent;
+    this.#announce();
+  }
+
   get #wantsGpus(): boolean {
     const { isolation, resources } = this.#config;
     return (
@@ -159,6 +167,8 @@ export class AgentDevices {
     const { gpus, problem } = this.#monitor;
     const text = (name: string, value: string | undefined): mesos.Attribute[] =>
       value ? [{ name, type: "TEXT", text: { value } }] : [];
+    const scalar = (name: string, value: number | undefined): mesos.Attribute[] =>
+      value ? [{ name, type: "SCALAR", scalar: { value } }] : [];
     // A machine with mixed GPUs reports its smallest, since a task may get any of them.
     const named = gpus.filter(({ model }) => model !== undefined);
     const { model, memory } = named.sort((a, b) => (a.memory ?? 0) - (b.memory ?? 0))[0] ?? {};
@@ -167,10 +177,9 @@ export class AgentDevices {
     const failure = failures.join("; ") || (isExpected ? problem : undefined);
     return [
       ...text(GPU_MODEL_ATTRIBUTE, model),
-      ...(memory
-        ? [{ name: GPU_MEMORY_ATTRIBUTE, type: "SCALAR", scalar: { value: memory } } as const]
-        : []),
+      ...scalar(GPU_MEMORY_ATTRIBUTE, memory),
       ...text(GPU_FAILURES_ATTRIBUTE, failure?.slice(0, FAILURES_LENGTH_MAX)),
+      ...scalar(DISK_PRESSURE_ATTRIBUTE, this.#diskPressure),
     ];
   }
 }

@@ -72,8 +72,8 @@ import { whyNoWireGuard } from "./private-network/wireguard.ts";
 /** The Mesos version whose agent this one behaves like. */
 export const MESOS_VERSION = "1.12.0";
 
-/** Every deployment adds a built image, so these are collected without `--image-gc-config` too. */
-const BUILT_IMAGE_COLLECTION = { headroom: 0.15, everyMs: 300_000, excluded: [] };
+/** The default of `--image-gc-config`. */
+const IMAGE_COLLECTION = { headroom: 0.2, everyMs: 300_000, excluded: [] };
 
 /** What the parts have in common. */
 export interface Setup {
@@ -404,15 +404,22 @@ export function makeUpkeep(
     nowMs,
     isHeld: (id, disk) => uploader.holds(id, disk),
   });
-  const { isEnabled, collection = BUILT_IMAGE_COLLECTION } = config.images;
-  const only = collection === BUILT_IMAGE_COLLECTION ? "BUILT" : undefined;
+  const { isEnabled, collection = IMAGE_COLLECTION } = config.images;
+  // Images must be gone by the time that all sandboxes are deleted.
+  const headroom = Math.max(collection.headroom, config.collection.headroom);
   const prune = (excluded: readonly string[]) =>
-    containerizer.pruneImages([...excluded, ...imagesToRestart(state)], only);
+    containerizer.pruneImages([...excluded, ...imagesToRestart(state)]);
   const images =
     isEnabled && config.containerizer === "cgroups"
-      ? new ImageCollector({ config: collection, log, directory: imageStore(setup), prune })
+      ? new ImageCollector({
+          config: { ...collection, headroom },
+          log,
+          directory: imageStore(setup),
+          prune,
+        })
       : undefined;
-  return new Upkeep({ ...common, collector, rotation: config.rotation, images });
+  const onDiskPressure = (percent: number | undefined) => setup.devices.setDiskPressure(percent);
+  return new Upkeep({ ...common, collector, rotation: config.rotation, images, onDiskPressure });
 }
 
 /** Like "containerizer cgroups, as the agent runs as root; API at http://127.0.0.1:5051". */

@@ -231,8 +231,8 @@ export class ComposingContainerizer extends ForwardingContainerizer implements C
   }
 
   /** Deletes unused images, except those named. Docker's images are left alone. */
-  async pruneImages(excluded: readonly string[], only?: "BUILT"): Promise<Pruned> {
-    return (await this.#composed.images?.prune(excluded, only)) ?? { images: [], bytes: 0 };
+  async pruneImages(excluded: readonly string[]): Promise<Pruned> {
+    return (await this.#composed.images?.prune(excluded)) ?? { images: [], bytes: 0 };
   }
 
   /** Returns a clause for each container whose CNI network stays broken. */

@@ -338,7 +338,7 @@ export const agentOptions = {
   "image-gc-config": {
     placeholder: "JSON",
     help: 'Remove unused images from --docker-store-dir to keep a fraction of its disk free, like {"image_disk_headroom": 0.1}',
-    otherwise: "images are kept until the agent API call PRUNE_IMAGES",
+    otherwise: "a fraction of 0.2; never less than --gc-disk-headroom",
     parse: values.imageGcConfig,
   },
   "image-provisioner-backend": {

@@ -74,7 +74,9 @@ const restore = defineCommand({
   summary: "Restart a service from a backup",
   description: `Restores into new volumes, stops the services that use the old ones, and starts them on the
 new ones. The old volumes are detached and keep their data. Volumes of the service that the
-backup omits start empty.`,
+backup omits start empty.
+
+"--agent auto" uses the current agent if it is active, and otherwise chooses one that has room.`,
   flags: {
     backup: {
       kind: "text",
@@ -95,7 +97,7 @@ backup omits start empty.`,
   run: async ({ backup: id, agent: word, member, from, yes }, context) => {
     const { operator } = context;
     const name = oneOperand(context, "specify one service");
-    const agent = word ? await agentIdOf(operator, word) : undefined;
+    const agent = word === "auto" ? word : word ? await agentIdOf(operator, word) : undefined;
     const { service, superseded, ...result } = await withPrompts(context, { yes }, (callbacks) =>
       restoreService(operator, name, { ...callbacks, backup: id, agent, member, from }),
     );

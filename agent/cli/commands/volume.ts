@@ -88,7 +88,7 @@ const show = defineCommand({
     const size = formatAmount("disk", volume.size_mb);
     const host = hostOf(volume);
     const facts = {
-      reason: why,
+      reason: why ?? volume.recovery,
       service,
       member: member?.toString(),
       path,

@@ -15,6 +15,8 @@ interface NamedChange {
   readonly resolve?: (operator: Operator, name: string) => Promise<Named>;
   /** The confirmation prompt, if the change needs one. */
   readonly question?: (labels: readonly string[]) => string;
+  /** Prints the consequences for one ID, before the prompt and also without it. */
+  readonly warnOf?: (id: string) => Promise<void>;
   /** Skips the prompt. */
   readonly yes?: boolean;
   /** Printed after each label: "is deactivated". */
@@ -36,6 +38,7 @@ export async function changeEach(context: CommandContext, change: NamedChange): 
     };
     labels.set(id, printable(label));
   }
+  for (const id of labels.keys()) await change.warnOf?.(id);
   if (question !== undefined && !yes) await confirmOrFail(context, question([...labels.values()]));
   for (const [id, label] of labels) {
     await operator.change(call(id));

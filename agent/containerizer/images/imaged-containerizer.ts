@@ -119,11 +119,10 @@ export class ImagedContainerizer extends ForwardingContainerizer implements Cont
   }
 
   /** Deletes unused images, except those named, and the layers that only they used. */
-  async prune(excluded: readonly string[], only?: "BUILT"): Promise<Pruned> {
+  async prune(excluded: readonly string[]): Promise<Pruned> {
     const used = this.#folders.used();
     return await this.#store.prune({
-      images: ({ name, role }) =>
-        (only && role === undefined) || excluded.includes(name) || used.images.has(name),
+      images: ({ name }) => excluded.includes(name) || used.images.has(name),
       layers: used.layers,
     });
   }

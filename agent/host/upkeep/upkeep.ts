@@ -2,6 +2,7 @@
  * The agent's periodic work: collects sandboxes and images, rotates and samples logs, and detects
  * when tasks cannot launch. A failure is logged and retried at the next interval.
  */
+
 import { setImmediate } from "node:timers/promises";
 import type { Change } from "../../../worker/std/table.ts";
 import { errnoOf } from "../../containerizer/host/files.ts";
@@ -10,6 +11,7 @@ import type { AgentState } from "../../core/state.ts";
 import { decodeStored } from "../../core/stored.ts";
 import type { Log } from "../log.ts";
 import { outputFolder, sandboxPath } from "../sandbox.ts";
+import { diskPressure } from "./disk-pressure.ts";
 import { LaunchWatch, roomOn } from "./launch-watch.ts";
 import { cutEndedLogs, type LogDrop, type LogRotationOptions, rotateLogs } from "./log-rotation.ts";
 import { LogTimes } from "./log-times.ts";
@@ -21,6 +23,8 @@ export interface UpkeepOptions extends LogWatchOptions {
   readonly images?: ImageCollector | undefined;
   /** Interval between disk checks. */
   readonly diskWatchMs: number;
+  /** Called when the result of `diskPressure` changes. */
+  readonly onDiskPressure: (percent: number | undefined) => void;
 }
 
 export class Upkeep {
@@ -28,6 +32,8 @@ export class Upkeep {
   readonly collector: SandboxCollector;
   readonly logs: LogWatch;
   #launches: LaunchWatch | undefined;
+  #pressure: number | undefined;
+  #pruning: Promise<void> | undefined;
   readonly #timers: NodeJS.Timeout[] = [];
 
   constructor(options: UpkeepOptions) {
@@ -40,9 +46,10 @@ export class Upkeep {
   start(reportObstacle: (obstacle: string | undefined) => void): void {
     const { diskWatchMs, images, workDirectory, log } = this.#options;
     const { collector, logs } = this;
-    void this.#guarded(() => collector.scan().then(() => collector.collect()));
-    this.#every(diskWatchMs, () => collector.collect());
-    if (images !== undefined) this.#every(images.everyMs, () => images.collect());
+    void this.#guarded(() => collector.scan().then(() => this.#makeRoom()));
+    this.#every(diskWatchMs, () => this.#makeRoom());
+    this.#every(PRESSURE_WATCH_MS, () => this.#checkPressure());
+    if (images !== undefined) this.#every(images.everyMs, () => this.#collectImages());
     logs.cutEnded();
     this.#every(LOG_WATCH_MS, () => logs.rotateAll());
     this.#every(GROWTH_WATCH_MS, () => logs.checkGrowth());
@@ -73,9 +80,24 @@ export class Upkeep {
     await this.logs.idle();
   }
 
+  /** Images go first, because they can be downloaded again. */
   async #makeRoom(): Promise<void> {
+    await this.#collectImages();
     await this.#guarded(() => this.collector.collect());
-    await this.#guarded(async () => this.#options.images?.collect());
+  }
+
+  /** Concurrent calls share one run, so that none returns before the space is free. */
+  #collectImages(): Promise<void> {
+    this.#pruning ??= this.#guarded(async () => this.#options.images?.collect()).finally(() => {
+      this.#pruning = undefined;
+    });
+    return this.#pruning;
+  }
+
+  async #checkPressure(): Promise<void> {
+    const pressure = await diskPressure(this.#options.workDirectory, this.#pressure);
+    if (pressure !== this.#pressure) this.#options.onDiskPressure(pressure);
+    this.#pressure = pressure;
   }
 
   /** Skips a tick while the previous run is still busy. */
@@ -128,6 +150,7 @@ interface LogWatchOptions {
 const SLICE_SANDBOXES = 200;
 const LOG_WATCH_MS = 10_000;
 const GROWTH_WATCH_MS = 1_000;
+const PRESSURE_WATCH_MS = 10_000;
 const SAMPLE_MS = 1_000;
 
 export interface LogListener {

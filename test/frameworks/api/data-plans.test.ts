@@ -96,3 +96,11 @@ test("a plan remembers the volumes and backups of a deleted group", async () => 
   expect(again).toContain("keep from 7 to 1");
   expect(again).not.toContain("starts empty");
 });
+
+test("a plan reattaches the volume that a rollback has detached", async () => {
+  const { apply, run } = await open();
+  await apply(version("db 1"));
+  await apply(version("db 2", OWN));
+  await run("rollback /shop/db --wait");
+  expect(await apply(version("db 3", OWN))).toContain("Reattaches 1 persistent volume");
+});

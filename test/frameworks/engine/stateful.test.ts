@@ -127,7 +127,7 @@ test("a dead machine holds its member until the time limit, and its data is kept
   first.agent.disconnect();
   await cluster.advance(120_000);
   expect(engine.why()).toMatch(
-    /Member 0 is assigned to agent agent-\d, which is unreachable. The instance is replaced in/,
+    /Member 0 is assigned to agent agent-\d, which is unreachable. There is no backup of 'data'. The instance is replaced, with empty volumes, in/,
   );
   await cluster.advance(60_000);
   first.agent.reconnect();

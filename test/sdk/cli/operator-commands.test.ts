@@ -12,6 +12,7 @@ function operated(answers: { readonly [T in master.CallType]?: master.Response }
   const cli = new FakeCli();
   const changes: master.Call[] = [];
   cli.master.other = async (request) => {
+    if (request.url.includes("/volumes?")) return Response.json({ volumes: [] });
     const call = decodeJson("mesos.v1.master.Call", await request.text());
     if (!call.ok) return new Response("no call", { status: 400 });
     const answer = answers[call.value.type ?? "UNKNOWN"];

@@ -1,5 +1,8 @@
 /** An agent's state as people read it. */
 
+/** Scalar: the percentage that the work directory's disk has reached. Absent while it has room. */
+export const DISK_PRESSURE_ATTRIBUTE = "disk.pressure";
+
 /** The `obstacle` of an agent that has no connection, and is not yet marked unreachable. */
 export const LOST_CONNECTION = "it has lost its connection to the master";
 

@@ -372,6 +372,8 @@ export interface Stray {
 }
 
 export interface Killed {
+  /** Sentences about the backups of the volumes that are replaced or wiped. */
+  readonly recovery?: readonly string[] | undefined;
   /** The names of the shared volumes on a lost machine that `replace` detaches. */
   readonly shared_volumes?: readonly string[] | undefined;
   readonly strays: readonly Stray[];

@@ -39,6 +39,8 @@ export interface Volume {
   readonly hostname?: string | undefined;
   /** When its last backup ended. */
   readonly last_backup?: Time | undefined;
+  /** Its newest good backup and the restore command, if its agent is lost or the list's filter. */
+  readonly recovery?: string | undefined;
   /** Why it cannot be reached or created now. */
   readonly why?: string | undefined;
 }

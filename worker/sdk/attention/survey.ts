@@ -22,6 +22,7 @@ import {
   runConcerns,
   taskConcerns,
 } from "./concerns.ts";
+import { surveyDisks } from "./disks.ts";
 import { GPUS_ALLOCATED_METRIC, surveyGpus } from "./gpus.ts";
 import { surveyJobs } from "./jobs.ts";
 import { surveyRuns } from "./runs.ts";
@@ -53,30 +54,27 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
   const [tasks, agents, frameworks, roles, metrics, claims = []] = await Promise.all([
     searchList(get, "tasks", { state: ["faulty"], sort: "-since", limit: 300, fields: FIELDS }),
     searchList(get, "agents", { state: ["faulty", "away"], sort: "since", limit: 3 }),
-    searchList(get, "frameworks", {
-      state: ["live"],
-      sort: "last_offer",
-      limit: 300,
-    }),
+    searchList(get, "frameworks", { state: ["live"], sort: "last_offer", limit: 300 }),
     get("GET /roles", {}),
     get("GET /metrics/snapshot", METRICS).catch(note("history and webhooks")),
     surveyClaims(get).catch(note("the queue of claims")),
   ]);
   const nowMs = clock.now();
   const faulty = await currentFaults(get, tasks, nowMs);
-  const [services, jobs, access = [], stuckRuns = [], gpus = []] = await Promise.all([
+  const [services, jobs, access = [], stuckRuns = [], gpus = [], disks = []] = await Promise.all([
     surveyServices(get, { frameworks, tasks: faulty, nowMs }).catch(note("services")),
     surveyJobs(get, frameworks).catch(note("jobs")),
     surveyAccess(get, metrics ?? {}, nowMs).catch(note("webhooks and tokens")),
     surveyRuns(get, frameworks).catch(note("runs")),
     surveyGpus(get, metrics ?? {}).catch(note("GPUs")),
+    surveyDisks(get).catch(note("disks")),
   ]);
   const explained = async (concern: Concern, at: number): Promise<Concern> => {
     if (at >= EXPLAINED || concern.severity !== "waiting" || !("id" in concern.about))
       return concern;
-    const answer = await get("GET /why", {
-      framework: concern.about.id,
-    }).catch(note("why a framework gets no offers"));
+    const answer = await get("GET /why", { framework: concern.about.id }).catch(
+      note("why a framework gets no offers"),
+    );
     return { ...concern, why: (answer && mainReason(answer)?.text) ?? concern.why };
   };
   const known = [...(services?.concerns ?? []), ...(jobs?.concerns ?? [])];
@@ -87,7 +85,7 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
     (task) => !serviceOf(task) && !jobOf(task) && !runOf(task) && !isBackupTask(task.id),
   );
   const concerns = [
-    ...agentConcerns(agents.agents, agents.count).concat(gpus),
+    ...agentConcerns(agents.agents, agents.count).concat(gpus, disks),
     ...known,
     ...stuckRuns,
     ...runConcerns(

@@ -12,6 +12,7 @@ import { formatCount } from "../../std/readable.ts";
 import { SchedulerError } from "../error.ts";
 import type { Operator } from "../operator.ts";
 import { runBackupTask } from "./backups.ts";
+import { chooseAgent } from "./choose-agent.ts";
 import { type Context, confirmOrFail, fail, type VolumeCallbacks } from "./operation.ts";
 import { copyVolume, counterpartOf, type Replaced, replaceVolumes } from "./replace.ts";
 
@@ -19,7 +20,7 @@ import { copyVolume, counterpartOf, type Replaced, replaceVolumes } from "./repl
 export interface RestoreOptions extends Pick<BackupRequest, "member" | "from">, VolumeCallbacks {
   /** The backup's ID. Default: the newest good one. */
   readonly backup?: string | undefined;
-  /** The ID of the agent for the new volumes. Default: that of the current ones. */
+  /** The ID of the agent for the new volumes, or "auto". Default: that of the current ones. */
   readonly agent?: string | undefined;
 }
 
@@ -40,11 +41,13 @@ export async function restoreService(
 ): Promise<Restored> {
   const context = { ...options, operator };
   const { backup: id, member, from } = options;
-  const { id: service, definition, volumes = [] } = await operator.services.get(name);
+  const shown = await operator.services.get(name);
+  const { id: service, definition, volumes = [] } = shown;
   const own = volumes.filter(
     (it) => it.state !== "detached" && (member === undefined || (it.member ?? member) === member),
   );
-  const agent = options.agent ?? currentAgent(service, own);
+  const given = options.agent === "auto" ? await chooseAgent(operator, shown, own) : options.agent;
+  const agent = given ?? currentAgent(service, own);
   const all = await runBackupTask(context, { service, member, agent, from, action: "list" });
   const wanted = id ? `backup '${id}'` : all.length > 0 ? "good backup" : "backup";
   const list = `rimrock volume backups ${service}${from ? ` --from ${from}` : ""}`;

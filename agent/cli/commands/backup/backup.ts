@@ -156,10 +156,11 @@ pending instances are held, because those may have run since the export.`,
         context,
         "store missing secrets with 'rimrock secret set'; for anything else, apply the definition's file again",
       );
+    const held_runs = await settleRuns(context, inventory, { resumes });
     const result = {
       ...census,
-      missing,
-      held_runs: await settleRuns(context, inventory, { resumes }),
+      ...(missing.length > 0 && { missing }),
+      ...(held_runs.length > 0 && { held_runs }),
     };
     return printCensus(context, `imported ${origin}`, result);
   },

@@ -1,8 +1,8 @@
 import type { KillMode } from "../../../../worker/protocol/services/answers.ts";
 import { instanceName } from "../../../../worker/protocol/services/instance-name.ts";
-import { canAsk, confirmOrFail, yesFlag } from "../../toolkit/change.ts";
+import { confirmOrFail, yesFlag } from "../../toolkit/change.ts";
 import { defineCommand, failUsage } from "../../toolkit/command.ts";
-import { counted } from "../../toolkit/terminal/print.ts";
+import { counted, printable, warn } from "../../toolkit/terminal/print.ts";
 import { changeFlags } from "./changes.ts";
 import { conclude, waitFlags } from "./wait.ts";
 
@@ -39,8 +39,13 @@ instance is restarted and keeps its persistent volumes.`,
     if (other !== undefined) failUsage(`use --${mode} or --${other}, not both`);
     if (mode !== "scale" && (values.wait || values.timeout))
       failUsage("--wait and --timeout require --scale");
-    if (values.wipe && !values.yes && canAsk(context)) {
-      const { instances, strays } = await services.kill(id, names, { mode, plan: true });
+    const plan =
+      values.wipe || values.replace
+        ? await services.kill(id, names, { mode, plan: true })
+        : undefined;
+    for (const advice of plan?.recovery ?? []) warn(context, printable(advice));
+    if (plan && values.wipe && !values.yes) {
+      const { instances, strays } = plan;
       const { length } = [
         ...instances.flatMap(({ volumes }) => volumes),
         ...strays.filter(({ kind }) => kind === "volume"),
@@ -51,8 +56,8 @@ instance is restarted and keeps its persistent volumes.`,
           `Permanently destroy ${counted(length, "persistent volume")} of ${id}?`,
         );
     }
-    if (values.replace && !values.yes && canAsk(context)) {
-      const { instances, shared_volumes } = await services.kill(id, names, { mode, plan: true });
+    if (plan && values.replace && !values.yes) {
+      const { instances, shared_volumes } = plan;
       const shared = shared_volumes
         ? ` The group's shared volumes (${shared_volumes.join(", ")}) are replaced with empty ones for all its services.`
         : "";

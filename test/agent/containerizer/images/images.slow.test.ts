@@ -439,7 +439,8 @@ describe.skipIf(docker.missing)(docker.title("after the agent exits"), () => {
         digest: "x",
         config,
       });
-      expect(await next.prune([], "BUILT")).toEqual({ images: ["built"], bytes: 0 });
+      const pulled = ["other", "shell"].map((name) => `${registry.host}/public/${name}:1`);
+      expect(await next.prune(pulled)).toEqual({ images: ["built"], bytes: 0 });
       const pruned = await next.prune([`${registry.host}/public/other:1`]);
       expect(pruned.images).toEqual([`${registry.host}/public/shell:1`]);
       expect(readdirSync(join(lab.images.storeDirectory, "l"))).toEqual([]);

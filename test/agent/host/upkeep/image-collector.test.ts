@@ -1,5 +1,8 @@
+import { tmpdir } from "node:os";
+import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { ImageCollector } from "../../../../agent/host/upkeep/sandbox-collector.ts";
+import { Upkeep } from "../../../../agent/host/upkeep/upkeep.ts";
 
 function collector(free: number, images: readonly string[]) {
   const pruned: (readonly string[])[] = [];
@@ -30,4 +33,21 @@ test("images are kept until space runs low, then all but the excluded ones are r
   const used = collector(0, []);
   await used.made.collect();
   expect(used.lines).toEqual([]);
+});
+
+test("unused images are gone before any sandbox is collected", async () => {
+  const order: string[] = [];
+  const upkeep = new Upkeep({
+    workDirectory: tmpdir(),
+    state: { run: new Map(), executor: new Map() },
+    log: (line) => order.push(line),
+    diskWatchMs: 60_000,
+    images: { everyMs: 60_000, collect: () => setImmediate().then(() => order.push("images")) },
+    collector: { scan: async () => {}, collect: async () => order.push("sandboxes") },
+  });
+  upkeep.start(() => {});
+  await expect
+    .poll(() => order)
+    .toEqual(["images", "sandboxes"])
+    .finally(() => upkeep.stop());
 });

@@ -13,10 +13,9 @@ import { findShared } from "../core/volumes/shared-rows.ts";
 import { instancesWithData } from "../core/volumes/volumes.ts";
 import { backedUpVolumesOf, volumeNamesOf, withCurrentBackup } from "../model/backup.ts";
 import { changeKind } from "../model/difference.ts";
-import { parentOf, ROOT } from "../model/ids.ts";
+import { parentOf } from "../model/ids.ts";
 import { type Mount, mountLabel, mountsOf } from "../model/mounts.ts";
 import type { ServicesVisit } from "./asking.ts";
-import { volumesBelow } from "./volumes.ts";
 
 const VOLUMES_NAMED = 3;
 
@@ -24,7 +23,10 @@ const VOLUMES_NAMED = 3;
 export function dataWarnings(
   visit: ServicesVisit,
   plan: ChangePlan,
-  { isRollBack }: { readonly isRollBack?: boolean | undefined },
+  {
+    isRollBack,
+    listVolumes,
+  }: { isRollBack: boolean | undefined; listVolumes(): readonly Volume[] },
 ): ReadonlyMap<string, readonly string[]> {
   const state = visit.state();
   let unused: readonly UnusedVolume[] | undefined;
@@ -36,7 +38,7 @@ export function dataWarnings(
     const backedUp = before?.spec.rimrock.backup ? before.spec : lastBackedUp(visit, spec);
     if (backedUp) yield* backupWarnings(backedUp, spec);
     for (const mount of newVolumes(state, before?.spec, spec)) {
-      unused ??= unusedVolumes(visit, plan);
+      unused ??= unusedVolumes(listVolumes(), plan);
       yield* emptyWarnings(spec, mount, unused);
     }
   }
@@ -90,7 +92,8 @@ function* scalingWarnings(state: State, before: RunSpec, after: RunSpec): Iterab
   if (count === 0 || count >= instancesOf(before)) return;
   const idle = instancesWithData(state, after.id).length - count;
   if (idle > 0)
-    yield `The volumes of ${formatCount(idle, "instance")} are kept, but their data will not be served${after.rimrock.backup ? " or backed up" : ""} until you scale up again.`;
+    yield `The volumes of ${formatCount(idle, "instance")} are kept, ` +
+      `but their data will not be served${after.rimrock.backup ? " or backed up" : ""} until you scale up again.`;
 }
 
 function* backupWarnings(before: RunSpec, after: RunSpec): Iterable<string> {
@@ -130,9 +133,9 @@ function newVolumes(state: State, before: RunSpec | undefined, spec: RunSpec): r
 /** `isLeft`: this plan takes away its last user. */
 type UnusedVolume = Volume & { readonly isLeft: boolean };
 
-function unusedVolumes(visit: ServicesVisit, { services }: ChangePlan): readonly UnusedVolume[] {
+function unusedVolumes(all: readonly Volume[], { services }: ChangePlan): readonly UnusedVolume[] {
   const names = new Map(services.map(({ id, spec }) => [id, spec ? volumeNamesOf(spec) : []]));
-  return volumesBelow(visit, ROOT).flatMap((volume) => {
+  return all.flatMap((volume) => {
     const { service, shared_by: users = [service], path, state } = volume;
     const isLeft = users.length > 0 && users.every((id) => names.get(id)?.includes(path) === false);
     return isLeft || (state !== "in-use" && state !== "creating") ? { ...volume, isLeft } : [];

@@ -7,6 +7,7 @@ import { needsFor } from "../../core/tenants.ts";
 import { FitCheck } from "../../fit/fit.ts";
 import { parametersOf, required } from "../../route.ts";
 import { wasLastSeenBusy } from "../core/autoscaling/pool-readings.ts";
+import { instanceAdvice } from "../core/backups/advice.ts";
 import { type Fleet, fleetOf } from "../core/instances/fleet.ts";
 import { isServing } from "../core/instances/instance-facts.ts";
 import { canMove } from "../core/instances/moves.ts";
@@ -21,6 +22,7 @@ import { type Asking, texts } from "./asking.ts";
 
 interface Planning {
   readonly state: State;
+  readonly nowMs: number;
   /** The services compete for what is free, in the order of their ids. */
   readonly check: FitCheck;
   readonly drained: ReadonlySet<string | undefined>;
@@ -35,13 +37,13 @@ export async function drainPlan(asking: Asking<"GET /services/drain-plan">): Pro
   const { env: visit } = asking;
   const drained = new Set(required(parametersOf(asking, { agent: texts }).agent, "agent"));
   const check = await FitCheck.read(visit, "all");
-  const state = visit.state();
+  const [state, nowMs] = [visit.state(), visit.nowMs()];
   const instanceIds = [...drained].flatMap((id) => [...state.index.instancesOfAgent.get(id)]);
   const ids = new Set(rowsOf(state.instances, instanceIds).map(({ serviceId }) => serviceId));
   const services = [...ids]
     .filter((id) => findService(state, visit.caller, id))
     .sort()
-    .flatMap((id) => planOf({ state, check, drained }, fleetOf(state, id, visit.nowMs())) ?? []);
+    .flatMap((id) => planOf({ state, nowMs, check, drained }, fleetOf(state, id, nowMs)) ?? []);
   return { services };
 }
 
@@ -57,9 +59,13 @@ function planOf(planning: Planning, fleet: Fleet): DrainedService | undefined {
     const message = "The drain waits for this step until its deadline.";
     return { ...subject, action: "stop", disrupted: false, message };
   }
+  const advice = new Set(
+    here.flatMap((it) => instanceAdvice(planning.state, spec, it, planning.nowMs) ?? []),
+  );
+  const advised = (message: string): string => [message, ...advice].join(" ");
   if (fleet.home?.isPinned) {
     const message = `${homeText(planning.state, spec)}They are stopped until the agent is reactivated.`;
-    return { ...subject, action: "stop", disrupted: true, message };
+    return { ...subject, action: "stop", disrupted: true, message: advised(message) };
   }
   const { keep = 0 } = spec.rimrock;
   const isMoved = canMove(spec, target.count);
@@ -70,10 +76,12 @@ function planOf(planning: Planning, fleet: Fleet): DrainedService | undefined {
       `Stopping an instance would leave fewer than ${formatCount(keep, "healthy instance")} ` +
       "(the field 'rimrock.keep'), so the drain waits until its deadline.";
     const action = staysInPlace(spec) ? "stop" : "restart";
-    return { ...subject, action, disrupted: true, message };
+    return { ...subject, action, disrupted: true, message: advised(message) };
   }
-  if (staysInPlace(spec))
-    return { ...subject, action: "stop", ...pinned(spec, { here, elsewhere }) };
+  if (staysInPlace(spec)) {
+    const { disrupted, message } = pinned(spec, { here, elsewhere });
+    return { ...subject, action: "stop", disrupted, message: advised(message) };
+  }
   const shortage = takeRoom(planning, spec, { here, elsewhere });
   const busy = here.filter(wasLastSeenBusy).length;
   const wait =

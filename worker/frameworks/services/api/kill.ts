@@ -11,9 +11,10 @@ import { instanceName, isNamed } from "../../../protocol/services/instance-name.
 import { cutText } from "../../../std/cut-text.ts";
 import { maySee } from "../../core/rights.ts";
 import { parametersOf, refuse, required } from "../../route.ts";
+import { instanceAdvice } from "../core/backups/advice.ts";
 import { scaleDownRequest } from "../core/deploying/plan.ts";
 import type { InstanceRow } from "../core/rows.ts";
-import { instancesOfService } from "../core/selectors.ts";
+import { definitionOf, instancesOfService } from "../core/selectors.ts";
 import { lostVolumes } from "../core/volumes/shared.ts";
 import { type Asking, accepted, idOf, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
 import { currentDeployment } from "./deployments.ts";
@@ -44,7 +45,11 @@ export function kill(asking: Asking<"POST /services/kill">): Killed {
         "An orphaned volume can only be wiped (--wipe), which deletes its data.",
     );
   const lost = mode === "replace" ? rows.flatMap((it) => lostVolumes(state, visit.caller, it)) : [];
+  const recovery = (mode === "replace" || mode === "wipe" ? rows : [])
+    .filter((it) => lost.length > 0 || it.reservation?.volumeIds.length)
+    .flatMap((it) => instanceAdvice(state, definitionOf(state, it).spec, it, visit.nowMs()) ?? []);
   const found = {
+    ...(recovery.length > 0 && { recovery: [...new Set(recovery)] }),
     ...(lost.length > 0 && {
       shared_volumes: [...new Set(lost.map(({ name }) => name))],
     }),

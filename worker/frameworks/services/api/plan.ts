@@ -10,7 +10,7 @@ import {
 import { PLAN_DIFFS } from "../../../sdk/definition-changes.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { formatCount, formatNumber, formatSpan } from "../../../std/readable.ts";
-import { maySee } from "../../core/rights.ts";
+import { authorOf, maySee } from "../../core/rights.ts";
 import type { ChangeRequest } from "../core/commands.ts";
 import { dependencyWarnings } from "../core/deploying/awaited.ts";
 import type { ChangePlan, ServiceChange } from "../core/deploying/plan.ts";
@@ -19,6 +19,7 @@ import { rollingBounds } from "../core/placing/bounds.ts";
 import { unprotectedServices } from "../core/placing/preemption.ts";
 import { definitionOf, instancesOfService, ownedOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
+import { keptVolumesOf } from "../core/volumes/kept.ts";
 import type { SharedVolumeRow } from "../core/volumes/rows.ts";
 import { volumesLeftBy } from "../core/volumes/shared.ts";
 import { mounts } from "../core/volumes/shared-rows.ts";
@@ -26,6 +27,7 @@ import { ownedOfStray } from "../core/volumes/strays.ts";
 import { instancesWithData, takesVolumesOf } from "../core/volumes/volumes.ts";
 import type { Fit, Wish } from "../fit/fit.ts";
 import { differences } from "../model/difference.ts";
+import { ROOT } from "../model/ids.ts";
 import { leastInstancesOf } from "../model/pool.ts";
 import { headerWarnings } from "../model/task-checks.ts";
 import { specWarnings } from "../model/warnings.ts";
@@ -34,7 +36,11 @@ import { dataWarnings } from "./data-warnings.ts";
 import { countsOf } from "./shapes.ts";
 import { sharingWarnings, writerWarnings } from "./sharing-warnings.ts";
 import type { ServiceUrls } from "./urls.ts";
+import { volumesBelow } from "./volumes.ts";
 import { serviceWarnings } from "./warnings.ts";
+
+const KEEPS_BACKUP =
+  " (a rollback keeps the current rimrock.backup; choose an older version with --to)";
 
 const ACTIONS = {
   CREATE: "create",
@@ -65,7 +71,10 @@ export function shownPlan(
   const state = visit.state();
   const { specs } = change;
   const ofDependencies = dependencyWarnings(state, visit.caller, change, plan);
-  const ofData = dataWarnings(visit, plan, { isRollBack });
+  const ofData = dataWarnings(visit, plan, {
+    isRollBack,
+    listVolumes: () => volumesBelow(visit, ROOT),
+  });
   const stepOf = new Map(plan.steps.flatMap((step, at) => step.map(({ id }) => [id, at] as const)));
   const left = volumesLeftBy(state, change).filter(
     (it) =>
@@ -90,7 +99,7 @@ export function shownPlan(
       (spec): PlannedService => ({
         id: spec.id,
         action: "none",
-        summary: `No changes to ${spec.id}${isRollBack && spec.rimrock.backup ? " (a rollback keeps the current rimrock.backup)" : ""}`,
+        summary: `No changes to ${spec.id}${isRollBack && spec.rimrock.backup ? KEEPS_BACKUP : ""}`,
         instances: realCounts(state, spec, spec),
         fields: [],
         destroys_data: false,
@@ -144,7 +153,7 @@ function plannedService(visit: ServicesVisit, change: Described): PlannedService
   const state = visit.state();
   const { id, before, spec, kind, revision } = change;
   const instances = instancesOfService(state, id);
-  const data = volumeEffects(state, change);
+  const data = volumeEffects(visit, change);
   const warnings = [...(spec && kind !== "SCALE" ? specWarnings(spec) : []), ...data.warnings];
   const stopped = instances.filter((it) => it.launch && it.revision !== revision).length;
   if (spec && kind !== "SCALE")
@@ -170,12 +179,19 @@ function plannedService(visit: ServicesVisit, change: Described): PlannedService
 
 /** `notes` are sentences of the summary, without their periods. */
 function volumeEffects(
-  state: State,
+  visit: ServicesVisit,
   { id, before, spec, keepsVolumes }: ServiceChange,
 ): { notes: readonly string[]; destroys: boolean; warnings: readonly string[] } {
   const none = { notes: [], destroys: false, warnings: [] };
+  const state = visit.state();
   const holders = instancesWithData(state, id);
   const [first] = holders;
+  const [author, owner] = [authorOf(visit.caller), before ? before.owner : visit.caller.value];
+  const kept = (spec ? keptVolumesOf(state, { spec, author, owner }) : [])
+    .slice(0, Math.max(0, countOf(spec) - holders.length))
+    .flatMap(({ volumes = [] }) => volumes);
+  if (kept.length > 0 && (before || !first))
+    return { ...none, notes: [`Reattaches ${formatCount(kept.length, "persistent volume")}`] };
   if (first === undefined || (before && spec)) return none;
   const { length } = holders.flatMap(({ reservation }) => reservation?.volumeIds ?? []);
   const volumes = formatCount(length, "persistent volume");

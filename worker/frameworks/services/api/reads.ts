@@ -44,6 +44,7 @@ import { seenStrays } from "./kill.ts";
 import { offlineStatus } from "./offline-status.ts";
 import { listedService, shownFailure, shownInstance, stateOf } from "./shapes.ts";
 import { readRouters, ServiceUrls } from "./urls.ts";
+import { withRecovery } from "./volume-shapes.ts";
 import { divergedVolumes, volumesBelow } from "./volumes.ts";
 import { oldSecretsOf, readSecrets, serviceWarnings } from "./warnings.ts";
 
@@ -174,7 +175,9 @@ export async function oneService(asking: Asking<"GET /services/service">): Promi
   const state = visit.state();
   const failure = state.targets.get(service.id)?.lastFailure;
   const [deployment] = recentDeployments(visit, { serviceId: service.id, limit: 1 });
-  const volumes = volumesBelow(visit, service.id).slice(0, DEFAULT_PAGE_SIZE);
+  const volumes = volumesBelow(visit, service.id)
+    .slice(0, DEFAULT_PAGE_SIZE)
+    .map((it) => withRecovery(visit, it));
   const known = {
     ...listedService(state, service, visit.nowMs()),
     ...withUrls(urls, service.spec, serviceWarnings(visit, secrets, service.spec)),

@@ -4,6 +4,7 @@ import { instanceName } from "../../../protocol/services/instance-name.ts";
 import type { Volume, VolumeState } from "../../../protocol/services/volumes.ts";
 import { persistenceId } from "../../../sdk/placement/reservations.ts";
 import type { Owned } from "../../core/rights.ts";
+import { restoreAdvice } from "../core/backups/advice.ts";
 import { seriesName } from "../core/backups/rows.ts";
 import { startedMsOf } from "../core/instances/instance-facts.ts";
 import { hasVolumes, memberInId } from "../core/instances/instances.ts";
@@ -16,6 +17,7 @@ import { isOnLostAgent, mountedBy, sharedOfGroup, usersOf } from "../core/volume
 import { isShared, sizesOf } from "../core/volumes/standalone.ts";
 import { ownedOfStray } from "../core/volumes/strays.ts";
 import { heldSizesOf } from "../core/volumes/volumes.ts";
+import type { ServicesVisit } from "./asking.ts";
 import { timeOf } from "./shapes.ts";
 
 export interface OwnedVolume {
@@ -37,6 +39,24 @@ export function volumesOfGroup(state: State, groupId: string): readonly OwnedVol
   return sharedOfGroup(state, groupId)
     .flatMap((it) => ofStandalone(state, it))
     .map(({ volume, owned }) => ({ volume: withLastBackup(state, volume), owned }));
+}
+
+/** Adds the way back to its data, if its agent is lost or the caller may be about to remove it. */
+export function withRecovery(
+  visit: ServicesVisit,
+  volume: Volume,
+  { isAtRisk = false } = {},
+): Volume {
+  const { service, shared_by: users = [service], path: name, member, state, why } = volume;
+  const agent = visit.state().agents.get(volume.agent_id);
+  const isLost = agent === undefined || agent.isLost === true;
+  const isObsolete = state === "detached" && !volume.last_backup;
+  if (!(isLost || isAtRisk) || state === "creating" || isObsolete) return volume;
+  const recovery =
+    state === "kept"
+      ? "No service uses it, so no backup is on record; a repository may still have some."
+      : restoreAdvice(visit.state(), [{ name, users, member }], visit.nowMs());
+  return { ...volume, recovery, why: why && `${why} ${recovery}` };
 }
 
 function withLastBackup(state: State, volume: Volume): Volume {

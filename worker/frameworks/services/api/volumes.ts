@@ -31,7 +31,12 @@ import { absoluteId, isBelow, parentOf } from "../model/ids.ts";
 import { type Asking, accepted, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
 import { instanceNamed } from "./kill.ts";
 import { countsOf } from "./shapes.ts";
-import { type OwnedVolume, volumesOfGroup, volumesOfService } from "./volume-shapes.ts";
+import {
+  type OwnedVolume,
+  volumesOfGroup,
+  volumesOfService,
+  withRecovery,
+} from "./volume-shapes.ts";
 
 const NAMES_SHOWN = 10;
 
@@ -64,7 +69,7 @@ export function listVolumes(asking: Asking<"GET /volumes">): VolumePage {
   const matches = seen.filter(({ state }) => filter.state?.includes(state) ?? true);
   const rest = matches.filter(({ id }) => id > cursor).sort((a, b) => (a.id < b.id ? -1 : 1));
   return {
-    volumes: rest.slice(0, limit),
+    volumes: rest.slice(0, limit).map((it) => withRecovery(asking.env, it, { isAtRisk: !!agent })),
     next: rest[limit] && rest[limit - 1]?.id,
     count: matches.length,
     size_mb: matches.reduce((sum, { size_mb }) => sum + size_mb, 0),
@@ -77,7 +82,7 @@ export function oneVolume(asking: Asking<"GET /volumes/volume">): Volume {
   const { id, use } = parametersOf(asking, { id: anyText, use: oneOf(volumeUses) });
   const found = volumeNamed(visit, id, { isReading: use !== "upload" });
   if (use !== undefined) checkUse(visit, found, use);
-  return found.volume;
+  return withRecovery(visit, found.volume);
 }
 
 export async function createVolumes(asking: Asking<"POST /volumes/create">): Promise<Volumes> {

@@ -2,6 +2,7 @@
 
 import { shortId } from "../../../protocol/ids.ts";
 import { formatSpan } from "../../../std/readable.ts";
+import { instanceAdvice } from "./backups/advice.ts";
 import { crashLoopText, failureClause } from "./instances/backoff.ts";
 import { type Fleet, fleetOf, launchMsOf, memberAhead } from "./instances/fleet.ts";
 import { isDone, isRunning, isWaiting } from "./instances/instance-facts.ts";
@@ -43,7 +44,7 @@ export function whyWaiting(state: State, serviceId: string, nowMs: number): stri
   if (unready && fleet.pausedUntilMs(unready) > nowMs)
     return "Paused while its volumes are moved or restored.";
   if (unready && isWaiting(unready) && fleet.whyBlocked(unready) === HOLD_TEXT) return HOLD_TEXT;
-  const ofVolumes = unready && whyNoVolumes(state, fleet.definition.spec, unready);
+  const ofVolumes = unready && whyNoVolumes(state, fleet.definition.spec, unready, nowMs);
   if (ofVolumes) return ofVolumes;
   const home = state.agents.get(fleet.home?.agentId ?? "");
   if (home?.isLost && unready && !unready.site)
@@ -56,7 +57,7 @@ export function whyWaiting(state: State, serviceId: string, nowMs: number): stri
     (it) => !isDone(it),
   );
   const first = behind.find((it) => !it.site || !memberAhead(fleet, it));
-  const why = first && whyInFleet(fleet, first, nowMs);
+  const why = first && whyInFleet(state, fleet, first, nowMs);
   if (why !== undefined || isInformed(state) || (!first && !lock)) return why;
   return "The service scheduler is synchronizing task states with the master.";
 }
@@ -86,7 +87,9 @@ export function whyInstancesWait(
   nowMs: number,
 ): readonly (string | undefined)[] {
   const fleet = instances[0] && fleetOf(state, instances[0].serviceId, nowMs);
-  return instances.map((it) => (fleet && !isDone(it) ? whyInFleet(fleet, it, nowMs) : undefined));
+  return instances.map((it) =>
+    fleet && !isDone(it) ? whyInFleet(state, fleet, it, nowMs) : undefined,
+  );
 }
 
 /** For an instance whose agent an operator has taken out of service. */
@@ -96,10 +99,15 @@ export function pinnedText(instance: InstanceRow, agentState: string): string {
   return `${pinned}, and that agent is ${agentState}. Run: rimrock agent reactivate ${shortId(instance.site?.agentId ?? "")}`;
 }
 
-function whyInFleet(fleet: Fleet, instance: InstanceRow, nowMs: number): string | undefined {
+function whyInFleet(
+  state: State,
+  fleet: Fleet,
+  instance: InstanceRow,
+  nowMs: number,
+): string | undefined {
   const { site, launch, goal } = instance;
   const name = instanceLabel(instance);
-  const stuck = whyStuck(fleet, instance);
+  const stuck = whyStuck({ state, nowMs }, fleet, instance);
   if (stuck !== undefined) return stuck;
   if (instance.lostSinceMs !== undefined && goal === "RUNNING") {
     const leftMs = expungeMsOf(fleet, instance) - nowMs;
@@ -108,7 +116,11 @@ function whyInFleet(fleet: Fleet, instance: InstanceRow, nowMs: number): string 
     const host = site?.hostname;
     if (instance.isDrained) return pinnedText(instance, "drained");
     const waits = `${name} is assigned to agent ${host}, which is unreachable`;
-    return `${waits}. The instance is replaced in ${formatSpan(leftMs)} unless the agent returns.`;
+    const advice = instanceAdvice(state, fleet.definition.spec, instance, nowMs);
+    return (
+      `${waits}. ${advice ? `${advice} ` : ""}` +
+      `The instance is replaced${hasVolumes(instance) ? ", with empty volumes," : ""} in ${formatSpan(leftMs)} unless the agent returns.`
+    );
   }
   if (launch !== undefined)
     return `${name} on ${site?.hostname} ${launchClause(instance, launch)}.`;

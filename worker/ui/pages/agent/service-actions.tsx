@@ -1,10 +1,12 @@
 /** Takes an agent out of service and back. Every action asks first. */
+
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
 import { formatCount } from "../../../std/readable.ts";
-import { call } from "../../client/api.ts";
+import { call, get } from "../../client/api.ts";
 import { useRead } from "../../client/read.ts";
 import { Confirm, openDialog } from "../../parts/dialog.tsx";
 import type { PageAction } from "../../parts/page.tsx";
+import { Warnings } from "../../parts/warnings.tsx";
 import { DrainDialog } from "./drain-dialog.tsx";
 import { EvictionPreview, readEviction } from "./eviction.tsx";
 
@@ -72,6 +74,10 @@ function Reactivate({ id, hostname }: Agent) {
 }
 
 function Gone({ id, hostname }: Agent) {
+  const stored = useRead(() => get("GET /volumes", { agent: id, limit: 1_000 }));
+  const advice = stored.data?.volumes.flatMap(({ name, service, recovery }) =>
+    recovery ? `Volume ${name} of ${service}: ${recovery}` : [],
+  );
   const read = useRead(() => readEviction((agent) => agent.id === id), { on: { agent: id } });
   const count = read.data?.count ?? 0;
   const act = async (): Promise<string> => {
@@ -87,6 +93,7 @@ function Gone({ id, hostname }: Agent) {
       command={["agent", "gone", id]}
       act={act}
     >
+      <Warnings texts={advice} />
       <p>
         This permanently removes the agent from the cluster and cannot be undone. The agent shuts
         down and cannot reconnect. The cluster deletes its records of the agent's reservations and

@@ -4,12 +4,14 @@ import { useState } from "hono/jsx/dom";
 import type { Deployment, Service } from "../../../protocol/services/answers.ts";
 import { instancesOf, isResident } from "../../../protocol/services/run-spec.ts";
 import { asEntered } from "../../../sdk/paths.ts";
-import { send } from "../../client/api.ts";
+import { get, send } from "../../client/api.ts";
 import { pageLink, serviceLink } from "../../client/links.ts";
 import { navigate } from "../../client/location.ts";
+import { useRead } from "../../client/read.ts";
 import { Confirm, openDialog } from "../../parts/dialog.tsx";
 import { Field } from "../../parts/field.tsx";
 import type { PageAction } from "../../parts/page.tsx";
+import { Warnings } from "../../parts/warnings.tsx";
 import { openEditor } from "./editor.tsx";
 import { Planned } from "./planned.tsx";
 
@@ -145,6 +147,7 @@ function Promote({ serviceId, deployment: { id } }: OfDeployment) {
 }
 
 function Cancel({ serviceId, deployment: { id, services } }: OfDeployment) {
+  const { data } = useRead(() => get("GET /services/deployments/:deployment", { deployment: id }));
   const [keep, setKeep] = useState(false);
   const act = () =>
     send("POST /services/deployments/:deployment/cancel", { deployment: id, keep }).then(
@@ -164,6 +167,7 @@ function Cancel({ serviceId, deployment: { id, services } }: OfDeployment) {
           ? "The deployment stops, and the services keep their new definitions."
           : "Every service that this deployment changed is rolled back to its previous definition."}
       </p>
+      <Warnings texts={keep ? [] : data?.cancel_warnings} />
       <div>
         {!keep && created.length > 0 && (
           <p class="warning">{`The services that this deployment created are deleted, but their volumes are kept: ${created.join(", ")}`}</p>

@@ -7,6 +7,7 @@ import { instanceMarks } from "../../../sdk/views/service.ts";
 import { useActions } from "../../client/actions.ts";
 import { send } from "../../client/api.ts";
 import { agentLink, pageLink, taskLink } from "../../client/links.ts";
+import { useRead } from "../../client/read.ts";
 import { useServices } from "../../client/services.ts";
 import { Confirm, openDialog } from "../../parts/dialog.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
@@ -15,6 +16,7 @@ import { usePager } from "../../parts/pager.tsx";
 import { State } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
+import { Warnings } from "../../parts/warnings.tsx";
 import { taskFilter } from "./logs.tsx";
 
 const SHOWN_AT_FIRST = 8;
@@ -179,7 +181,15 @@ function Kill({
   const modes = modesOf(service, instance);
   const [mode, setMode] = useState(modes[0]);
   const name = instanceName(instance);
-  const startsEmpty = instance.volumes.length > 0 && (mode === "wipe" || mode === "replace");
+  const replaces = mode === "wipe" || mode === "replace";
+  const startsEmpty = instance.volumes.length > 0 && replaces;
+  const plan = useRead(
+    async () =>
+      replaces
+        ? await send("POST /services/kill", { id, instance: [instance.id], mode, plan: true })
+        : undefined,
+    { keys: [mode] },
+  );
   return (
     <Confirm
       label="Kill 1 instance"
@@ -192,6 +202,7 @@ function Kill({
         )
       }
     >
+      <Warnings texts={plan.data?.recovery} />
       {modes.map((each) => (
         <p key={each}>
           <label>

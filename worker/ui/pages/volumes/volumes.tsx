@@ -56,7 +56,11 @@ const columns: readonly Column<MeasuredVolume>[] = [
   { head: "Size", kind: "number", cell: ({ size_mb }) => formatAmount("disk", size_mb) },
   { head: "Used", kind: "number", cell: usedText },
   { head: "Last backup", cell: ({ last_backup: at }) => at && <Time at={at} /> },
-  { head: "Note", kind: "text", cell: ({ why, state }) => why ?? NOTES[state] },
+  {
+    head: "Note",
+    kind: "text",
+    cell: ({ why, recovery, state }) => why ?? recovery ?? NOTES[state],
+  },
   {
     head: "Actions",
     kind: "actions",

@@ -2,9 +2,11 @@
 
 import { shortId } from "../../../../protocol/ids.ts";
 import { instanceName } from "../../../../protocol/services/instance-name.ts";
+import { instanceAdvice } from "../backups/advice.ts";
 import type { InstanceRow } from "../rows.ts";
 import { definitionOf } from "../selectors.ts";
 import { announce, type Turn } from "../turn.ts";
+import { whyNoVolumes } from "../volumes/shared.ts";
 import type { Fleet } from "./fleet.ts";
 import { hasVolumes, putInstance } from "./instances.ts";
 import { expungeMsOf } from "./tend.ts";
@@ -13,7 +15,7 @@ import { expungeMsOf } from "./tend.ts";
 export function announceStuck(turn: Turn, fleet: Fleet): void {
   for (const instance of fleet.unsettled) {
     if (instance.lostSinceMs === instance.announcedLossMs) continue;
-    const text = whyStuck(fleet, instance);
+    const text = whyStuck(turn, fleet, instance);
     if (text === undefined) continue;
     announce(turn, fleet.definition, "service.stuck", text);
     putInstance(turn, { ...instance, announcedLossMs: instance.lostSinceMs });
@@ -28,27 +30,34 @@ export function announceCutOff(turn: Turn, instance: InstanceRow, why: string): 
 }
 
 /** Ends with the command that frees the instance. Undefined unless it is stuck. */
-export function whyStuck(fleet: Fleet, instance: InstanceRow): string | undefined {
+export function whyStuck(
+  { state, nowMs }: Pick<Turn, "state" | "nowMs">,
+  fleet: Fleet,
+  instance: InstanceRow,
+): string | undefined {
   const { lostSinceMs, isDrained, launch, goal, site, serviceId } = instance;
   if (lostSinceMs === undefined || isDrained) return undefined;
   const name = instanceLabel(instance);
-  const ifDown = `If the machine is permanently down${launch ? " and powered off" : ""}`;
+  const advice = instanceAdvice(state, fleet.definition.spec, instance, nowMs);
+  const loss = advice ? " with empty volumes" : "";
+  const ifDown = `${advice ? `${advice} ` : ""}If the machine is permanently down${launch ? " and powered off" : ""}`;
   // `agent gone` alone may leave an instance waiting for its volumes.
   const isPinned = goal === "RUNNING" && hasVolumes(instance);
   if (fleet.keepsUnreachable && launch !== undefined && !isPinned) {
     return (
       `${name} may still be running on ${site?.hostname}, which is unreachable. ` +
-      `${ifDown}, run: rimrock agent gone ${shortId(site?.agentId ?? "")}`
+      `${ifDown}, ${advice ? "give it up without its data" : "run"}: rimrock agent gone ${shortId(site?.agentId ?? "")}`
     );
   }
-  if (goal !== "RUNNING" || expungeMsOf(fleet, instance) < Infinity) return undefined;
-  const [data, loss] = hasVolumes(instance)
-    ? [" and has the instance's volumes", " with empty volumes"]
-    : ["", ""];
+  if (goal !== "RUNNING") return undefined;
+  // Its replacement cannot start without the shared volumes.
+  if (expungeMsOf(fleet, instance) < Infinity)
+    return whyNoVolumes(state, fleet.definition.spec, instance, nowMs);
+  const data = hasVolumes(instance) ? " and has the instance's volumes" : "";
   return (
     `${name} is assigned to agent ${site?.hostname}, which is unreachable${data}. ` +
     `The instance ${launch ? "may still be running" : "starts when the agent returns"}. ` +
-    `${ifDown}, start it elsewhere${loss}: ` +
+    `${ifDown}, ${advice ? "you can " : ""}start it elsewhere${loss}: ` +
     `rimrock service kill ${serviceId} ${instanceName(instance)} --replace`
   );
 }

@@ -13,6 +13,7 @@ import { defined } from "../../../../std/assert.ts";
 import { mayChange } from "../../../core/rights.ts";
 import { parentOf } from "../../model/ids.ts";
 import type { TreeChange } from "../../model/tree.ts";
+import { instanceAdvice } from "../backups/advice.ts";
 import { newInstanceId } from "../instances/instances.ts";
 import { usedVolumes } from "../placing/ties.ts";
 import type { Definition, InstanceRow, InstanceSite } from "../rows.ts";
@@ -136,6 +137,7 @@ export function whyNoVolumes(
   state: State,
   spec: RunSpec,
   instance: InstanceRow,
+  nowMs: number,
 ): string | undefined {
   const volumes = usedVolumes(state, spec);
   for (const volume of volumes.filter((it, at) => at === 0 || mounts(state, spec, it))) {
@@ -146,8 +148,9 @@ export function whyNoVolumes(
     if (pending) continue;
     if (isOnLostAgent(state, volume))
       return (
-        `${subject} is on agent ${hostname}, which is unreachable. If the machine is permanently down, ` +
-        `start the group elsewhere with empty volumes: rimrock service kill ${spec.id} ${instanceName(instance)} --replace`
+        `${subject} is on agent ${hostname}, which is unreachable. ${instanceAdvice(state, spec, instance, nowMs)} ` +
+        `If the machine is permanently down, you can start the group elsewhere with empty volumes: ` +
+        `rimrock service kill ${spec.id} ${instanceName(instance)} --replace`
       );
     if (!instance.launch && agentId !== (instance.site ?? volumes[0])?.agentId)
       return `${subject} is on agent ${hostname}, but other volumes tie the service to another agent. See: rimrock volume list`;

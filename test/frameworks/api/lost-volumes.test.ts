@@ -1,0 +1,72 @@
+/** Every message about a lost volume leads to its backup. The tests play restic's part. */
+import { expect, test } from "vitest";
+import { machine, openProject } from "./project.ts";
+import { app } from "./shell.ts";
+
+const backup = { schedule: "0 0 29 2 *", repository: "/a", secrets: { RESTIC_PASSWORD: "key" } };
+const backups = [{ id: "abcdef01", time: "2026-01-01T00:00:00.000Z", volumes: ["data"] }];
+const OWN = { volumes: [{ name: "data", size: 10 }] };
+const SHARED = { volumes: [{ shared: "data", path: "data" }] };
+const ONE = { upgradeStrategy: { minimumHealthCapacity: 0, maximumOverCapacity: 0 } };
+
+async function loseMachine(apps, backedUp?: string) {
+  const project = await openProject([machine("a")]);
+  const { cluster, operator, apply, cli, start, get } = project;
+  await cluster.until(operator.secrets.set("key", { value: Buffer.from("x") }));
+  const data = Buffer.from(JSON.stringify({ backups }));
+  cluster.onLaunch = (task) =>
+    task.info.rimrock_terms.backup ? task.report({ state: "TASK_FINISHED", data }) : task.run();
+  await apply(...apps);
+  if (backedUp) expect(await cli(`volume backup ${backedUp}`)).toMatchObject({ code: 0 });
+  await cluster.advance(3_600_000);
+  const texts = { drain: (await cli("agent drain a --plan")).out };
+  cluster.agents[0].disconnect();
+  await cluster.advance(600_000);
+  for (const agent of [machine("tiny", 0.5), machine("b")]) await cluster.addAgent(agent);
+  const kill = `service kill /shop/db ${(await get("db")).instances[0].id} --replace`;
+  for (const line of [
+    "status",
+    "why /shop/db",
+    "describe /shop/db",
+    "volume list",
+    "agent gone a",
+    kill,
+  ]) {
+    const { out, err } = await start(line, { answer: "n\n" }).end();
+    texts[line] = out + err;
+  }
+  texts.event = (await cluster.request("GET", "/events/search?types=service.stuck")).text;
+  return { ...project, texts };
+}
+
+test.each([
+  ["/shop/db", [app("db", { ...OWN, rimrock: { backup } })]],
+  ["/shop/db", [app("db", { ...SHARED, ...ONE, rimrock: { backup } })]],
+  ["/shop/db --member 0", [app("db", { ...OWN, rimrock: { backup, set: {} } })]],
+  ["/shop/saver", [app("db", SHARED), app("saver", { ...SHARED, rimrock: { backup } })]],
+])("all advice names the restore of %s first, and it works (%#)", async (target, apps) => {
+  const { texts, cli, get, cluster } = await loseMachine(apps, target);
+  const command = `volume restore ${target} --agent auto`;
+  for (const [where, text] of Object.entries(texts))
+    expect
+      .soft(text.split(/empty volumes|agent gone/)[0], where)
+      .toMatch(new RegExp(`abcdef01\\) is [^;]+ old;.*${command}`));
+  const { code, err } = await cli(command);
+  expect(code, err).toBe(0);
+  await cluster.advance(10_000);
+  expect((await get("db")).instances).toMatchObject([{ hostname: "b", state: "running" }]);
+});
+
+test("all advice says so if there is no backup", async () => {
+  const { texts } = await loseMachine([app("db", OWN)]);
+  for (const [where, text] of Object.entries(texts))
+    expect(text, where).toContain("There is no backup of 'data'");
+});
+
+test("status warns of a disk that is filling up", async () => {
+  const { cli } = await openProject([
+    machine("a"),
+    machine("b", 1, { attributes: "disk.pressure:90" }),
+  ]);
+  expect((await cli("status")).out).toMatch(/1 problem.*agent b is filling up.*90 %/s);
+});

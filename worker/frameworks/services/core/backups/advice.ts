@@ -1,0 +1,76 @@
+/** What every message about a lost volume says first: its newest good backup, if it has one. */
+
+import { persistentVolumesOf, type RunSpec } from "../../../../protocol/services/run-spec.ts";
+import { formatSpan } from "../../../../std/readable.ts";
+import { usedVolumes } from "../placing/ties.ts";
+import { rowsOf } from "../selectors.ts";
+import type { State } from "../state.ts";
+import { usersOf } from "../volumes/shared-rows.ts";
+import { newestGoodBackup } from "./newest.ts";
+import type { Series, SeriesRow } from "./rows.ts";
+
+interface LostVolume {
+  readonly name: string;
+  /** The services that mount it. */
+  readonly users: readonly string[];
+  readonly member?: number | undefined;
+}
+
+/** For an instance's own volumes and the shared ones that tie it to its agent, if it has any. */
+export function instanceAdvice(
+  state: State,
+  spec: RunSpec,
+  { member }: Pick<Series, "member">,
+  nowMs: number,
+): string | undefined {
+  const volumes = [
+    ...persistentVolumesOf(spec).map((it) => ({
+      name: it.containerPath,
+      users: [spec.id],
+      member,
+    })),
+    ...usedVolumes(state, spec).map((it) => ({
+      name: it.name,
+      users: usersOf(state, it).map(({ id }) => id),
+    })),
+  ];
+  return volumes.length > 0 ? restoreAdvice(state, volumes, nowMs) : undefined;
+}
+
+/** Names one restore, which also fills other services' shared volumes from their backups. */
+export function restoreAdvice(state: State, volumes: readonly LostVolume[], nowMs: number): string {
+  const seriesOf = ({ users, member }: LostVolume): SeriesRow[] =>
+    rowsOf(
+      state.backups,
+      users.flatMap((id) => [...state.index.backupsOfService.get(id)]),
+    )
+      .filter((it) => member === undefined || it.member === member)
+      .sort((a, b) => (b.last?.atMs ?? 0) - (a.last?.atMs ?? 0));
+  const holdersOf = (volume: LostVolume): SeriesRow[] =>
+    seriesOf(volume).filter(({ last }) =>
+      last?.volumeIds.some((id) => id.endsWith(`#${volume.name}`)),
+    );
+  // A backup without the volume may have a dump of it.
+  const [series] = [...volumes.flatMap(holdersOf), ...volumes.flatMap(seriesOf)];
+  const omitted = volumes
+    .flatMap((it) => (holdersOf(it).length > 0 ? [] : `'${it.name}'`))
+    .join(", ");
+  if (series === undefined) return `There is no backup of ${omitted}.`;
+  const { serviceId, member, repository } = series;
+  const target = `${serviceId}${member === undefined ? "" : ` --member ${member}`}`;
+  // It names no backup, because after an import the repository has newer ones than we know of.
+  const command = `"rimrock volume restore ${target} --agent auto"`;
+  const backup = state.services.get(serviceId)?.spec.rimrock.backup;
+  if (repository && repository !== backup?.repository)
+    return `The backups of ${serviceId} are in its earlier repository; set rimrock.backup.repository to ${repository} again, and run ${command}.`;
+  const good = newestGoodBackup(state, serviceId, member);
+  if (good === undefined)
+    return `There is no backup of ${serviceId} on record; if its repository has one, restore it with ${command}.`;
+  const rest = backup?.command
+    ? ` It has what the backup command wrote, but not the files of ${omitted}.`
+    : ` There is no backup of ${omitted}.`;
+  return (
+    `The newest good backup of ${serviceId}${good.id ? ` (${good.id})` : ""} is ${formatSpan(nowMs - good.atMs)} old; ` +
+    `if the data is lost, restore it with ${command}.${omitted && rest}`
+  );
+}
