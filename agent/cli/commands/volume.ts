@@ -43,7 +43,7 @@ export const volumeColumns = {
   SIZE: ({ size_mb }) => formatAmount("disk", size_mb),
   MEMBER: ({ member }) => String(member ?? ""),
   BACKUP: ({ last_backup = "" }) => last_backup,
-  REASON: ({ why = "" }) => why,
+  REASON: ({ why, recovery }) => why ?? recovery ?? "",
 } satisfies Columns<Volume>;
 
 const list = defineList({
