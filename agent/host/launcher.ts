@@ -1,6 +1,6 @@
 /** Performs FETCH and LAUNCH: creates a sandbox, fetches into it, then starts a container in it. */
 
-import { closeSync, rmSync } from "node:fs";
+import { closeSync, existsSync } from "node:fs";
 import { storedDigestOf } from "../../worker/protocol/blobs.ts";
 import { busyPortsText } from "../../worker/protocol/busy-ports.ts";
 import { UNPRIVILEGED_USER } from "../../worker/protocol/isolation.ts";
@@ -17,6 +17,7 @@ import {
 } from "../containerizer/containerizer.ts";
 import { handOver } from "../containerizer/hand-over.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
+import { removeTree } from "../containerizer/host/programs.ts";
 import { Semaphore } from "../containerizer/host/waiting.ts";
 import type { ImageFetcher } from "../containerizer/images/options.ts";
 import type { ImageSpec, RoleBlobs } from "../containerizer/images/spec.ts";
@@ -228,7 +229,7 @@ export class Launcher {
     const account = isLent ? ownerOf(UNPRIVILEGED_USER, undefined) : owner;
     if (!account.ok) return err(describeLaunchError(account.error));
     // An earlier process may have left a partial fetch.
-    const cleared = clear(this.#options.specs.sandboxPath(launch));
+    const cleared = await clear(this.#options.specs.sandboxPath(launch));
     const sandbox = cleared.ok ? this.#makeSandbox(launch) : cleared;
     if (!sandbox.ok) return sandbox;
     this.#linkLatest(launch);
@@ -326,11 +327,7 @@ async function giveSandbox(
   }
 }
 
-function clear(path: string): Result<void, string> {
-  try {
-    rmSync(path, { recursive: true, force: true });
-    return ok(undefined);
-  } catch (cause) {
-    return err(`cannot clear the sandbox ${path}: ${errnoOf(cause)}`);
-  }
+async function clear(path: string): Promise<Result<void, string>> {
+  const removed = existsSync(path) ? await removeTree(path) : ok(undefined);
+  return removed.ok ? removed : err(`cannot clear the sandbox ${path}: ${removed.error}`);
 }
