@@ -292,13 +292,15 @@ describe("the volume commands", () => {
   test("a new volume takes over from a dead machine, or says why it does not fit", async () => {
     const { cluster, operator, volume, ...shell } = await setUp(db({ cpus: 5 }));
     const [{ agent }] = cluster.tasks();
-    const [misfit] = (await operator.volumes.create("/t/db", { agent: agent.id })).volumes;
+    const other = cluster.agents.find((it) => it !== agent);
+    await shell.deploy(app("/filler", { cpus: 5 }));
+    const [misfit] = (await operator.volumes.create("/t/db", { agent: other.id })).volumes;
     await cluster.advance(3_000);
     expect((await volume(`show ${misfit.id}`)).out).toMatch(/creating.*short of CPU \(needs 5\)/s);
     await volume(`delete ${misfit.id}`);
+    await shell.run("delete /filler");
     agent.disconnect();
     await cluster.advance(100_000);
-    const other = cluster.agents.find((it) => it !== agent);
     const [{ id }] = (await operator.volumes.create("/t/db", { agent: other.id })).volumes;
     await cluster.advance(3_000);
     expect((await volume(`attach ${id}`)).code).toBe(0);
