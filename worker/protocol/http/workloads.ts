@@ -145,6 +145,7 @@ export interface ServiceRoutes {
   "POST /volumes/create": {
     query: {
       readonly service: string;
+      /** An agent's ID, or `auto` for the current agent if it is active, and else one with room. */
       readonly agent: string;
       readonly member?: number | undefined;
       /** Unless they are attached by then, the next such request for the service deletes them. */

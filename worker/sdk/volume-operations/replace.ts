@@ -26,7 +26,7 @@ export interface Filling {
 
 export interface Replacement {
   readonly service: string;
-  /** An agent's id. */
+  /** An agent's id, or "auto". */
   readonly agent: string;
   readonly member?: number | undefined;
   /** The one to replace, if the service has several with volumes of their own. */

@@ -12,7 +12,6 @@ import { formatCount } from "../../std/readable.ts";
 import { SchedulerError } from "../error.ts";
 import type { Operator } from "../operator.ts";
 import { runBackupTask } from "./backups.ts";
-import { chooseAgent } from "./choose-agent.ts";
 import { type Context, confirmOrFail, fail, type VolumeCallbacks } from "./operation.ts";
 import { copyVolume, counterpartOf, type Replaced, replaceVolumes } from "./replace.ts";
 
@@ -46,9 +45,15 @@ export async function restoreService(
   const own = volumes.filter(
     (it) => it.state !== "detached" && (member === undefined || (it.member ?? member) === member),
   );
-  const given = options.agent === "auto" ? await chooseAgent(operator, shown, own) : options.agent;
-  const agent = given ?? currentAgent(service, own);
-  const all = await runBackupTask(context, { service, member, agent, from, action: "list" });
+  const agent = options.agent ?? currentAgent(service, own);
+  const reader = agent === "auto" ? undefined : agent;
+  const all = await runBackupTask(context, {
+    service,
+    member,
+    agent: reader,
+    from,
+    action: "list",
+  });
   const wanted = id ? `backup '${id}'` : all.length > 0 ? "good backup" : "backup";
   const list = `rimrock volume backups ${service}${from ? ` --from ${from}` : ""}`;
   const chosen =

@@ -29,6 +29,7 @@ import { findStandalone } from "../core/volumes/standalone.ts";
 import { ownedOfStray } from "../core/volumes/strays.ts";
 import { absoluteId, isBelow, parentOf } from "../model/ids.ts";
 import { type Asking, accepted, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
+import { chooseAgent } from "./choose-agent.ts";
 import { instanceNamed } from "./kill.ts";
 import { countsOf } from "./shapes.ts";
 import {
@@ -92,8 +93,13 @@ export async function createVolumes(asking: Asking<"POST /volumes/create">): Pro
     ...table,
     temporary: truth,
   });
-  const { id: serviceId } = serviceNamed(visit, required(service, "service"));
-  const agentId = required(agent, "agent");
+  const definition = serviceNamed(visit, required(service, "service"));
+  const serviceId = definition.id;
+  const replaced = volumesBelow(visit, serviceId).filter(
+    (it) => it.state !== "detached" && (it.member ?? member) === member,
+  );
+  const agentId =
+    agent === "auto" ? await chooseAgent(visit, definition, replaced) : required(agent, "agent");
   const fields = ["id", "hostname", "state"] as const;
   const { agents } = await visit.operator.records.search("agents", { id: agentId, fields });
   const { hostname, state } =

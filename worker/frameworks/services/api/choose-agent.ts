@@ -1,0 +1,61 @@
+/** Chooses the agent for new volumes, as for `volume restore --agent auto`. */
+
+import type { ListedAgent } from "../../../protocol/records/lists.ts";
+import { isResident, withInstances } from "../../../protocol/services/run-spec.ts";
+import type { Volume } from "../../../protocol/services/volumes.ts";
+import { admits } from "../../../sdk/placement/constraints.ts";
+import { totalScalars } from "../../../sdk/placement/needs.ts";
+import { fieldOf } from "../../../sdk/placement/site.ts";
+import { refuse } from "../../route.ts";
+import { jointNeeds } from "../core/placing/home.ts";
+import type { Definition } from "../core/rows.ts";
+import { instancesOfService, rowsOf } from "../core/selectors.ts";
+import type { ServicesVisit } from "./asking.ts";
+
+/**
+ * The agent of the `replaced` volumes if it is active. Otherwise one that suits all services that
+ * mount them, preferably without other members, and with the most free memory.
+ */
+export async function chooseAgent(
+  visit: ServicesVisit,
+  service: Definition,
+  replaced: readonly Volume[],
+): Promise<string> {
+  const filter = { state: ["active"], limit: 1_000 };
+  const { agents } = await visit.operator.records.search("agents", filter);
+  const current = agents.find(({ id }) => id === replaced[0]?.agent_id);
+  if (current) return current.id;
+  const state = visit.state();
+  const others = rowsOf(
+    state.services,
+    new Set(replaced.flatMap(({ shared_by = [] }) => shared_by)),
+  ).filter(({ id, spec }) => id !== service.id && !spec.rimrock.step);
+  // Only one instance follows volumes of its own.
+  const spec = isResident(service.spec) ? withInstances(service.spec, 1) : service.spec;
+  const needs = jointNeeds({ ...service, spec }, others);
+  const free = ({ total, allocated }: ListedAgent, name: string): number =>
+    (total[name] ?? 0) - (allocated[name] ?? 0);
+  const fits = (agent: ListedAgent): boolean =>
+    [...totalScalars(needs)].every(([name, amount]) => free(agent, name) - amount > -0.001) &&
+    (needs.constraints ?? []).every((it) =>
+      admits(it, fieldOf({ ...agent, agentId: agent.id }, it.field)),
+    );
+  const instances = instancesOfService(state, service.id);
+  const membersOn = ({ id }: ListedAgent): number =>
+    instances.filter(({ site }) => site?.agentId === id).length;
+  const [best] = agents
+    .filter(fits)
+    .sort(
+      (a, b) =>
+        membersOn(a) - membersOn(b) ||
+        (a.lacks?.length ?? 0) - (b.lacks?.length ?? 0) ||
+        free(b, "mem") - free(a, "mem"),
+    );
+  return (
+    best?.id ??
+    refuse(
+      409,
+      `There is no active agent that has room for ${service.id} and meets its constraints. Add one, or choose one with --agent.`,
+    )
+  );
+}
