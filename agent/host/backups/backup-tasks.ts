@@ -39,7 +39,6 @@ import { Sizes } from "./sizes.ts";
 
 const WATCH_MS = 1_000;
 const REPORT_LENGTH = 200_000;
-const MEASURED_FOR_LIST = 14;
 /** How many suspect backups, and how many other series, a list has. */
 const LISTED_EXTRAS = 100;
 const RESTORED = "restored";
@@ -93,6 +92,8 @@ export class BackupTasks {
         signal,
         scratch: orThrow(scratch),
       });
+      // An interrupted list would report the backups that it did not measure as suspect.
+      if (terms.action === "list") signal.throwIfAborted();
       if (JSON.stringify(report).length > REPORT_LENGTH)
         throw new Error("the list of backups is too long; read it with 'restic snapshots'");
     } catch (cause) {
@@ -148,7 +149,7 @@ async function perform(work: Work): Promise<BackupReport> {
 
 async function list(repository: Repository): Promise<BackupReport> {
   const { backups, others } = await repository.list();
-  const history = await checkedHistory(backups, repository.measure, MEASURED_FOR_LIST);
+  const history = await checkedHistory(backups, repository.measure, "list");
   // Suspect backups accumulate, and must not crowd out the good ones.
   const good = history.filter((it) => !it.suspect).slice(-BACKUPS_MAX);
   const listed = new Set([...good, ...history.filter((it) => it.suspect).slice(-LISTED_EXTRAS)]);
@@ -165,7 +166,7 @@ async function backUp(
   if (terms.command) await runCommand(work, terms.command);
   // restic would skip a missing directory with a warning.
   for (const folder of folders) lstatSync(folder);
-  const history = await checkedHistory((await repository.list()).backups, measure);
+  const history = await checkedHistory((await repository.list()).backups, measure, "backup");
   const good = terms.accept_shrink ? undefined : newestGood(history);
   const startedEmpty = volumes
     .filter((it) => !isEstablished(workDirectory, it))

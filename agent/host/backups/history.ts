@@ -10,17 +10,20 @@
 import { newestGood, type VolumeBackup } from "../../../worker/protocol/services/backups.ts";
 import { collapseOf, hasHalved, type Sizes, shrinkText } from "./sizes.ts";
 
+const MEASURED_FOR_LIST = 14;
+
 export type Measure = (backup: VolumeBackup) => Promise<Sizes>;
 
 /**
  * Measures and checks the backups that earlier releases made since the last checked, good one.
- * Each takes a run of restic, so older ones are left as they are, except among the last `recent`.
+ * Each takes a run of restic, so older ones are left as they are, except at the end of a list.
  */
 export async function checkedHistory(
   backups: readonly VolumeBackup[],
   measure: Measure,
-  recent = 0,
+  action: "backup" | "list",
 ): Promise<readonly VolumeBackup[]> {
+  const recent = action === "list" ? MEASURED_FOR_LIST : 0;
   const checked = backups.findLastIndex((it) => it.bytes !== undefined && !it.suspect);
   const history: VolumeBackup[] = [];
   for (const [at, backup] of backups.entries()) {
@@ -29,9 +32,15 @@ export async function checkedHistory(
       continue;
     }
     const good = newestGood(history);
-    const before = good && (await measure(good));
-    const sizes = await measure(backup);
-    history.push({ ...backup, bytes: sizes.total, suspect: before && collapseOf(before, sizes) });
+    try {
+      const before = good && (await measure(good));
+      const sizes = await measure(backup);
+      history.push({ ...backup, bytes: sizes.total, suspect: before && collapseOf(before, sizes) });
+    } catch (cause) {
+      // Every restore needs the list, so one damaged backup must not fail it.
+      if (action !== "list" || !(cause instanceof Error)) throw cause;
+      history.push({ ...backup, suspect: cause.message });
+    }
   }
   return history;
 }

@@ -3,8 +3,7 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { BackupTerms } from "../../../worker/protocol/rimrock/sharing.ts";
-import { tagValue, type VolumeBackup } from "../../../worker/protocol/services/backups.ts";
-import { textHash } from "../../../worker/std/text-hash.ts";
+import { copyTag, tagValue, type VolumeBackup } from "../../../worker/protocol/services/backups.ts";
 import { type Restic, type ResticExit, volumeNameOf } from "./restic.ts";
 import { Sizes } from "./sizes.ts";
 
@@ -93,7 +92,7 @@ export class Repository {
       const [, folder = "", ...path] = node.path.split("/");
       sizes.add(volumeNameOf(folder), path.join("/"), node.size ?? 0);
     });
-    if (exit.code !== 0) throw failure(exit);
+    if (exit.code !== 0) throw new Error(`backup ${id} cannot be read: ${failure(exit).message}`);
     return sizes;
   }
 
@@ -164,7 +163,7 @@ export class Repository {
 
   /** Keeps the backups of an empty replacement from displacing those of the lost volume. */
   get tag(): string {
-    return `rimrock-${textHash(String(this.#terms.volume_ids?.toSorted()))}`;
+    return copyTag(this.#terms.volume_ids ?? []);
   }
 
   /** `unlock` removes only stale locks. */

@@ -30,6 +30,14 @@ test.each([
   ["a missing dump", { "a/x.sql": 900 }, {}, "a/x.sql"],
   ["a dump of any name", { "a/x": 9_000 }, { "a/x": 20 }, "a/x"],
   ["a dated dump", { "a/2026-01-01.sql": 900 }, { "a/2026-01-02.sql": 20 }, "a/*.sql"],
+  ["a dump in a subdirectory", { "a/x/y/z.sql.gz": 9_000 }, { "a/x/y/z.sql.gz": 20 }, "z.sql.gz"],
+  [
+    "the newest of several dumps",
+    { "a/2026-01-01.sql": 900 },
+    { "a/2026-01-02.sql": 20, "a/2026-01-01.sql": 900 },
+    "a/*.sql",
+  ],
+  ["one of two renamed dumps", { "a/x1.sql": 900, "a/y1.sql": 900 }, { "a/x2.sql": 900 }, "y1.sql"],
 ])("the collapse of %s is found beside a large file", (_, before, now, text) => {
   const large = { "a/large": 1e9 };
   expect(collapseOf(sizesOf({ ...large, ...before }), sizesOf({ ...large, ...now }))).toContain(
@@ -42,6 +50,21 @@ test("truncated logs, deleted uploads and the next day's dump are not a collapse
   const now = { "a/x.db-wal": 0, "a/x.log": 0, "b/20260102.sql": 800 };
   expect(
     collapseOf(sizesOf({ "a/x.db": 1e7, ...before }), sizesOf({ "a/x.db": 1e7, ...now })),
+  ).toBeUndefined();
+});
+
+test.each([
+  [{ "a/31.01.2026.sql": 900 }, { "a/01.02.2026.sql": 900 }],
+  [
+    { "a/x-Mon.sql": 900, "a/y-Mon.sql": 9_000 },
+    { "a/y-Tue.sql": 9_000, "a/x-Tue.sql": 900 },
+  ],
+  [{ "a/20260101.db": 9_000 }, { "a/20260101.db": 9_000, "a/20260102.db": 20 }],
+  [{ "a/users/ann/upload.sql": 9_000 }, {}],
+])("%j may become %j", (before, now) => {
+  const large = { "a/large": 1e9 };
+  expect(
+    collapseOf(sizesOf({ ...large, ...before }), sizesOf({ ...large, ...now })),
   ).toBeUndefined();
 });
 
@@ -75,10 +98,22 @@ test("collapsed backups of an earlier release are recognized", async () => {
   const history = await checkedHistory(
     [900, 20, 20].map((size) => ({ size })),
     measure,
+    "backup",
   );
   expect(history.map(({ bytes, suspect }) => [bytes, !suspect])).toEqual([
     [900, true],
     [20, false],
     [20, false],
   ]);
+});
+
+test("a damaged backup of an earlier release does not keep the others from being listed", async () => {
+  const backups = [{ size: 900 }, {}, { size: 901 }];
+  const read = (it) => (it.size ? measure(it) : Promise.reject(new Error("a tree is missing")));
+  expect((await checkedHistory(backups, read, "list")).map(({ suspect }) => suspect)).toEqual([
+    undefined,
+    expect.stringContaining("a tree is missing"),
+    undefined,
+  ]);
+  await expect(checkedHistory(backups, read, "backup")).rejects.toThrow("a tree is missing");
 });

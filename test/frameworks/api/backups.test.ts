@@ -4,6 +4,7 @@ import { execFileSync } from "node:child_process";
 import { expect, test } from "vitest";
 import { backUpService, listBackups, Operator, restoreService } from "../../../worker/sdk/index.ts";
 import { inProcessTransport } from "../../../worker/sdk/transport.ts";
+import { textHash } from "../../../worker/std/text-hash.ts";
 import { machine, openProject } from "./project.ts";
 import { app } from "./shell.ts";
 
@@ -15,7 +16,7 @@ const BACKUP = {
 };
 const HOURLY = { schedule: "0 * * * *" };
 const SAVED = {
-  backups: [{ id: "abcdef01", time: "2026-01-01T00:00:00.000Z", volumes: ["data"] }],
+  backups: [{ id: "abcdef01", time: "2026-01-01T00:00:00.000Z", volumes: ["data"], bytes: 900 }],
 };
 const shared = (...names) => ({ volumes: names.map((name) => ({ shared: name, path: name })) });
 const db = (backup = {}, { rimrock, ...more } = {}) =>
@@ -335,26 +336,30 @@ test.each([shared("data"), {}])(
 );
 
 test("a failing dump fails its pipeline, and a shell without pipefail still runs it", async () => {
-  const { apply, cluster, active } = await open();
+  const { apply, cluster, active, finish, status } = await open();
   await apply(db({ ...HOURLY, command: "$0 | cat" }));
   await cluster.advance(60 * MINUTE);
   const [{ command }] = active();
   expect(() => execFileSync("bash", ["-c", command, "false"])).toThrow();
   expect(String(execFileSync("sh", ["-c", command, "echo rows"]))).toBe("rows\n");
+  await finish({ problem: "on a, the backup's command exited with status 141" });
+  expect(await status()).toContain("|| true");
 });
 
 test("an older agent deletes no backup, and does not restore a suspect one", async () => {
-  const { apply, respond, perform, get } = await open();
+  const { apply, respond, perform, get, status } = await open();
   await apply(db());
-  const suspect = { ...SAVED.backups[0], id: "abcdef02", tag: "suspect=it+shrank" };
+  const unchecked = { ...SAVED.backups[0], bytes: undefined };
+  const suspect = { ...unchecked, id: "abcdef02", tag: "suspect=it+shrank" };
   const [keeps, warnings] = [[], []];
   respond(({ action, keep }) => {
     keeps.push(keep);
-    return action === "list" ? { backups: [...SAVED.backups, suspect] } : SAVED;
+    return { backups: action === "list" ? [unchecked, suspect] : [unchecked] };
   });
   await perform(backUpService, "/shop/db");
   expect(keeps[0]).toBeGreaterThan(1e9);
   expect((await get("db")).warnings.join()).toContain("rimrock agent upgrade");
+  expect(await status()).toContain("too old");
   const { backup } = await perform(restoreService, "/shop/db", {
     onWarning: (it) => warnings.push(it),
   });
@@ -394,8 +399,8 @@ test("a renamed service points to its former backups even after its own first on
   expect(warnings).toEqual([expect.stringMatching(/restore \/shop\/db --from \/old\/db$/)]);
 });
 
-test("a suspect backup is a problem until a restore", async () => {
-  const { apply, respond, perform, status } = await open();
+test("a suspect backup is a problem until a restore, and advice names the good one", async () => {
+  const { apply, respond, perform, status, task, cluster } = await open();
   await apply(db());
   const [good] = SAVED.backups;
   const backups = [{ ...good, id: "abcdef02", suspect: "it shrank" }];
@@ -404,6 +409,34 @@ test("a suspect backup is a problem until a restore", async () => {
   expect(await status()).toContain("it shrank");
   await perform(restoreService, "/shop/db");
   expect(await status()).not.toContain("it shrank");
+  task("serve").agent.disconnect();
+  await cluster.advance(20 * MINUTE);
+  expect(await status()).toContain(good.id);
+  expect(await status()).not.toMatch(/no\s+backup/);
+});
+
+test("a backup that is only found in the repository counts for the volumes that it copied", async () => {
+  const { apply, respond, perform, volumes } = await open();
+  await apply(db());
+  const tag = `rimrock-${textHash((await volumes())[0].id)}`;
+  const other = { ...SAVED.backups[0], id: "abcdef00", tag: "rimrock-1" };
+  respond(() => ({ backups: [other] }));
+  await perform(listBackups, "/shop/db");
+  expect((await volumes())[0].last_backup).toBeUndefined();
+  respond(() => ({ backups: [other, { ...SAVED.backups[0], tag }] }));
+  await perform(listBackups, "/shop/db");
+  expect((await volumes())[0].last_backup).toBeDefined();
+});
+
+test("a member of a set is led to the backups from before its service was a set", async () => {
+  const { apply, respond, perform } = await open();
+  await apply(db({}, { rimrock: { set: {} } }));
+  respond(({ series }) => (series === "/shop/db" ? SAVED : { others: ["/shop/db"] }));
+  const warnings = [];
+  await perform(listBackups, "/shop/db", { member: 0, onWarning: (it) => warnings.push(it) });
+  const from = warnings[0].split(" ").at(-1);
+  const { backup } = await perform(restoreService, "/shop/db", { member: 0, from });
+  expect(backup.id).toBe("abcdef01");
 });
 
 test("two databases on a private network without a tunnel are restored one by one", async () => {

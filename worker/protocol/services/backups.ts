@@ -1,5 +1,6 @@
 /** Backups of services' volumes, which agents make with restic. */
 
+import { textHash } from "../../std/text-hash.ts";
 import type { Schedule } from "../jobs/job.ts";
 
 /** No other variable reaches restic: some would make it run commands or read the host's files. */
@@ -95,6 +96,11 @@ export interface BackupReport {
 /** `backups` are ordered from oldest to newest. */
 export function newestGood(backups: readonly VolumeBackup[]): VolumeBackup | undefined {
   return backups.findLast(({ suspect }) => !suspect);
+}
+
+/** The `tag` of the backups of these volumes. */
+export function copyTag(volumeIds: readonly string[]): string {
+  return `rimrock-${textHash(String(volumeIds.toSorted()))}`;
 }
 
 /** A snapshot's tags have the form `NAME=VALUE`, URL-encoded because restic splits at commas. */

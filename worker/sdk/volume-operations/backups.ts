@@ -58,8 +58,10 @@ export async function runBackupTask(
 
 function othersText({ service, member }: BackupRequest, others: readonly string[]): string {
   const operands = seriesOperands(member === undefined ? service : `${service}#${member}`);
+  // Without `#`, a member would look for its own number under that name.
+  const sources = others.map((it) => (member === undefined || it.includes("#") ? it : `${it}#`));
   const names =
-    others.slice(0, OTHERS_NAMED).join(", ") + (others.length > OTHERS_NAMED ? " and others" : "");
+    sources.slice(0, OTHERS_NAMED).join(", ") + (others.length > OTHERS_NAMED ? " and others" : "");
   const from = others.length === 1 ? names : "NAME";
-  return `the repository has backups of ${names}; to use them, run: rimrock volume restore ${operands} --from ${from}`;
+  return `the repository has backups of ${names}; if they hold this service's data, run: rimrock volume restore ${operands} --from ${from}`;
 }

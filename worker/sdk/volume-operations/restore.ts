@@ -55,7 +55,8 @@ export async function restoreService(
     action: "list",
   });
   const wanted = id ? `backup '${id}'` : all.length > 0 ? "good backup" : "backup";
-  const list = `rimrock volume backups ${service}${from ? ` --from ${from}` : ""}`;
+  const operands = member === undefined ? service : `${service} --member ${member}`;
+  const list = `rimrock volume backups ${operands}${from ? ` --from ${from}` : ""}`;
   const chosen =
     (id === undefined ? newestGood(all) : all.findLast((it) => id.startsWith(it.id))) ??
     fail(`${from ?? service} has no ${wanted}; see: ${list}`);

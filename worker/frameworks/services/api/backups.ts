@@ -13,7 +13,7 @@ import { findService } from "../core/selectors.ts";
 import { type Asking, accepted, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
 import { checkUse, volumeNamed } from "./volumes.ts";
 
-const SERIES = /^[\w./-]{1,1000}(#\d{1,5})?$/;
+const SERIES = /^[\w./-]{1,1000}(#\d{0,5})?$/;
 const PARAMETERS = {
   service: anyText,
   action: oneOf(backupActions),
@@ -61,10 +61,10 @@ export function startBackupTask(asking: Asking<"POST /volumes/backup-tasks">): B
   return { id, state };
 }
 
-/** A member of a set reads the same member's backups, unless `from` names another. */
+/** A set's member reads the same member's backups, unless `from` names another or ends in `#`. */
 function seriesNamed(from: string, member: number | undefined): string {
   const serviceId = from.replace(/^\/?/, "/");
-  return from.includes("#") ? serviceId : seriesName({ serviceId, member });
+  return from.includes("#") ? serviceId.replace(/#$/, "") : seriesName({ serviceId, member });
 }
 
 function targetsOf(

@@ -4,7 +4,7 @@ import type { RunSpec } from "../../../protocol/services/run-spec.ts";
 import { formatBytes, formatCount } from "../../../std/readable.ts";
 import { KnownSecrets } from "../../fit/secrets.ts";
 import { secretNamesOf } from "../../task/secrets.ts";
-import { backupWarning, seriesOf } from "../core/backups/schedule.ts";
+import { backupWarning } from "../core/backups/schedule.ts";
 import { budgetBytesMax, unprotectedServices } from "../core/placing/preemption.ts";
 import { reachWarnings } from "../core/placing/reach.ts";
 import type { InstanceRow } from "../core/rows.ts";
@@ -55,10 +55,6 @@ export function serviceWarnings(
   }
   const backup = backupWarning(state, spec.id);
   if (backup) warnings.push(backup);
-  if (seriesOf(state, spec.id).some((it) => it.isUnchecked))
-    warnings.push(
-      "Its agent is too old to check backups for lost data, so no old backup is deleted. Run 'rimrock agent upgrade'.",
-    );
   const local = instances.filter(({ launch }) =>
     launch?.tasks.some(({ health }) => health.some(({ isOnlyOnLoopback }) => isOnlyOnLoopback)),
   );

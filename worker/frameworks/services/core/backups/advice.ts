@@ -47,8 +47,10 @@ export function restoreAdvice(state: State, volumes: readonly LostVolume[], nowM
       .filter((it) => member === undefined || it.member === member)
       .sort((a, b) => (b.last?.atMs ?? 0) - (a.last?.atMs ?? 0));
   const holdersOf = (volume: LostVolume): SeriesRow[] =>
-    seriesOf(volume).filter(({ last }) =>
-      last?.volumeIds.some((id) => id.endsWith(`#${volume.name}`)),
+    seriesOf(volume).filter(
+      ({ last }) =>
+        last?.names?.includes(volume.name) ??
+        last?.volumeIds.some((id) => id.endsWith(`#${volume.name}`)),
     );
   // A backup without the volume may have a dump of it.
   const [series] = [...volumes.flatMap(holdersOf), ...volumes.flatMap(seriesOf)];

@@ -13,8 +13,10 @@ export interface Series {
 export interface GoodBackup {
   readonly id?: string | undefined;
   readonly atMs: number;
-  /** Empty if the backup was only found in the repository. */
+  /** Empty if the backup was only found in the repository, and is not of the current volumes. */
   readonly volumeIds: readonly string[];
+  /** The names of its volumes, if it was only found in the repository. */
+  readonly names?: readonly string[] | undefined;
   readonly bytes?: number | undefined;
 }
 

@@ -128,8 +128,11 @@ function overdueText(row: SeriesRow): string {
   return `The backup of ${seriesName(row)} is more than an hour overdue.`;
 }
 
-/** A sentence, if a backup of the service has failed or is overdue. */
+/** A sentence, if a backup of the service has failed, is overdue or was not checked. */
 export function backupWarning(state: State, serviceId: string): string | undefined {
-  const row = seriesOf(state, serviceId).find((it) => it.failure || it.isOverdue);
+  const rows = seriesOf(state, serviceId);
+  const row = rows.find((it) => it.failure || it.isOverdue);
+  if (!row && rows.some((it) => it.isUnchecked))
+    return "Its agent was too old to check the last backup for lost data, so no old backup is deleted. Run 'rimrock agent upgrade', and back up again.";
   return row?.failure ? failureText(seriesName(row), row.failure.why) : row && overdueText(row);
 }

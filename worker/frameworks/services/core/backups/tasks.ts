@@ -6,6 +6,7 @@
 import {
   type BackupOptions,
   type BackupReport,
+  copyTag,
   isBackupTask,
   newestGood,
   tagValue,
@@ -30,6 +31,7 @@ import { announce, type Turn } from "../turn.ts";
 import {
   type BackupTaskRow,
   type BackupWork,
+  type GoodBackup,
   isActive,
   repositoryKey,
   type SeriesRow,
@@ -45,6 +47,8 @@ const PARTS = [{ scalars: {} }];
 const KEEP_ALL = 2 ** 31 - 1;
 /** Makes `dump | gzip` fail with the dump. A shell without the option would exit on it. */
 const PIPEFAIL = "(set -o pipefail) 2>/dev/null && set -o pipefail; ";
+const PIPE_ADVICE =
+  ". Any part of a pipeline can fail the command, so write '(PART || true)' where that is harmless";
 
 export function backupOptionsOf(state: State, work: BackupWork): BackupOptions | undefined {
   return state.services.get(work.optionsOf ?? work.serviceId)?.spec.rimrock.backup;
@@ -186,8 +190,11 @@ export function failTask(turn: Turn, task: BackupTaskRow, problem: string): void
 }
 
 function endTask(turn: Turn, task: BackupTaskRow, report: BackupReport): void {
-  const { backups, problem: why, others } = report;
+  const { backups, problem, others } = report;
   const { state, nowMs: atMs } = turn;
+  // Agents do not know about PIPEFAIL, which also fails a pipeline such as `ls | head -1`.
+  const hasPipe = /[^|]\|[^|]/.test(backupOptionsOf(state, task)?.command ?? "");
+  const why = hasPipe && problem?.includes("command exited") ? problem + PIPE_ADVICE : problem;
   const { id, serviceId, role, action, repository, volumeIds = [] } = task;
   state.backupTasks.put({
     ...task,
@@ -204,10 +211,7 @@ function endTask(turn: Turn, task: BackupTaskRow, report: BackupReport): void {
   if (!series || !service || task.from) return;
   const good = report.good ?? newestGood(backups);
   const found = good &&
-    good.id !== series.last?.id && {
-      repository,
-      last: { id: good.id, atMs: Date.parse(good.time), volumeIds: [], bytes: good.bytes },
-    };
+    good.id !== series.last?.id && { repository, last: foundBackup(series, good) };
   // After an import or on a new cluster, the repository knows better than the row.
   if (action === "list" && found && correctsRow(series, backups))
     state.backups.put({ ...series, ...found });
@@ -224,6 +228,13 @@ function endTask(turn: Turn, task: BackupTaskRow, report: BackupReport): void {
   if (!why) announce(turn, service, "service.backed_up", `Saved backup ${made?.id} of ${name}.`);
   else if (!series.failure)
     announce(turn, service, "service.backup_failed", failureText(name, why));
+}
+
+function foundBackup(series: SeriesRow, backup: VolumeBackup): GoodBackup {
+  const { id, time, tag, bytes, volumes: names } = backup;
+  const current = series.volumes?.split(",") ?? [];
+  const volumeIds = tag === copyTag(current) ? current : [];
+  return { id, atMs: Date.parse(time), volumeIds, names, bytes };
 }
 
 /** False for a list that may have been read before the row's backup was saved. */
