@@ -188,6 +188,10 @@ test("an export brings images and files to a new cluster, or names what cannot s
   const saved = fs.readdirSync(`${folder}/2.blobs`).map((name) => `${folder}/2.blobs/${name}`);
   expect(saved.map((path) => fs.statSync(path).nlink)).toEqual([2, 2, 2]);
 
+  fs.writeFileSync(`${folder}/key`, "a passphrase that is long enough", { mode: 0o600 });
+  const encrypted = start(`cluster export --secrets --passphrase-file ${folder}/key ${folder}/1`);
+  expect((await encrypted.end()).err).toContain("1.blobs are not encrypted");
+
   const next = await openStore({ agents: 0 });
   expect(await missing(next.start(`cluster import --json ${folder}/2`))).toEqual(lacking);
   expect(await next.blobs.check([config, ...layers], { role: "red" })).toEqual([]);

@@ -73,7 +73,7 @@ export function readAccess(env: AccessVariables, complain: Complain): Access {
     const text = env[variable];
     if (text && !known.includes(text)) complain(variable, `must be one of ${known.join(", ")}.`);
   }
-  const moved = jurisdictionProblem(env.RIMROCK_JURISDICTION || undefined, env.RIMROCK_PLACE);
+  const moved = jurisdictionProblem(env.RIMROCK_JURISDICTION, env.RIMROCK_PLACE);
   if (moved) complain("RIMROCK_JURISDICTION", moved);
   return {
     secrets: readSecrets(env, complain),

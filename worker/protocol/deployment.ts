@@ -23,8 +23,9 @@ export const SOME_JURISDICTION = "restricted";
 /** Follows "RIMROCK_JURISDICTION", if its value contradicts the record in `RIMROCK_PLACE`. */
 export function jurisdictionProblem(current: string | undefined, record = ""): string | undefined {
   const first = record.split(",").find((it) => [...JURISDICTIONS, SOME_JURISDICTION].includes(it));
-  const mayMatch = first && current && [first, current].includes(SOME_JURISDICTION);
-  if (record === "" || first === current || mayMatch) return undefined;
+  // A secret that could not be read may have been empty all along.
+  const mayMatch = first && current !== undefined && [first, current].includes(SOME_JURISDICTION);
+  if (record === "" || first === (current || undefined) || mayMatch) return undefined;
   return (
     `has changed since the data was stored (RIMROCK_PLACE=${record}), which would hide all clusters. ` +
     `${first ? "Restore its earlier value" : "Delete it"} to get them back, or delete RIMROCK_PLACE to go on without them.`

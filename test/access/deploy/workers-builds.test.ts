@@ -159,3 +159,9 @@ test.each([
     expect(describeConfigErrors(config.error)).toContain("would hide all clusters");
   },
 );
+
+test("an empty jurisdiction secret does not lock a deployment out", async () => {
+  const checkout = pressButton({ ...FORM, RIMROCK_JURISDICTION: "" });
+  await checkout.run();
+  expect(readConfig(checkout.platform.environment()).error).toBeUndefined();
+});

@@ -38,6 +38,39 @@ test.each([OWN, SHARED])("a healthy writer stays when another service fails: %j"
   expect(running()).toEqual(["db 2"]);
 });
 
+/** Another service fails while the first of two instances is starting. */
+async function interruptUpdate() {
+  const project = await open();
+  const { apply, cluster, missDeadline, running, task } = project;
+  await apply(version("db 1", OWN, { instances: 2 }), version("web 1"));
+  const { onLaunch } = cluster;
+  cluster.onLaunch = (it) => it.info.command.value === "db 2" || onLaunch(it);
+  const web = version("web hangs", { rimrock: { deadlineSeconds: 60 } });
+  await apply(version("db 2", OWN, { instances: 2 }), web);
+  await cluster.advance(100_000);
+  cluster.onLaunch = onLaunch;
+  task("db 2").run();
+  await missDeadline();
+  expect(running()).toEqual(["db 1", "db 2", "web 1"]);
+  return project;
+}
+
+test("status names a writer that is left half updated, and its advice works", async () => {
+  const { cli, running } = await interruptUpdate();
+  expect((await cli("status")).out).toContain("rimrock service restart /shop/db");
+  await cli("service restart /shop/db --wait");
+  expect(running()).toEqual(["db 2", "db 2", "web 1"]);
+  expect((await cli("status")).out).toContain("Nothing needs attention");
+});
+
+test("the next failed deployment does not downgrade a half updated writer", async () => {
+  const { apply, missDeadline, running } = await interruptUpdate();
+  const db = version("db 3", OWN, { instances: 2, dependencies: ["/shop/web"] });
+  await apply(db, version("web hangs"));
+  await missDeadline();
+  expect(running()).toEqual(["db 1", "db 2", "web 1"]);
+});
+
 test("a renamed writer and the readers of its volume stay too", async () => {
   const { apply, missDeadline, running } = await open();
   const volumes = [{ containerPath: "data", mode: "RO", shared: { name: "data" } }];

@@ -47,7 +47,8 @@ test.each([QUEUE, { retries: 1 }])("a run is held until it is retried: %j", asyn
 test.each([{ flag: "--resume-runs" }, { before: "agent deactivate agent-1" }])(
   "a planned move resumes the runs: %j",
   async (how) => {
-    const { cli, launched } = await importRun(QUEUE, how);
+    const { said, cli, launched } = await importRun(QUEUE, how);
+    expect(said.includes("all agents were deactivated")).toBe("before" in how);
     await cli("agent reactivate agent-1");
     expect(launched).toHaveLength(1);
   },

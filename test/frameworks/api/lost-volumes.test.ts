@@ -1,5 +1,6 @@
 /** Every message about a lost volume leads to its backup. The tests play restic's part. */
 import { expect, test } from "vitest";
+import { exported, importInto } from "../support/backup.ts";
 import { machine, openProject } from "./project.ts";
 import { app } from "./shell.ts";
 
@@ -9,9 +10,9 @@ const OWN = { volumes: [{ name: "data", size: 10 }] };
 const SHARED = { volumes: [{ shared: "data", path: "data" }] };
 const ONE = { upgradeStrategy: { minimumHealthCapacity: 0, maximumOverCapacity: 0 } };
 
-async function loseMachine(apps, backedUp?: string) {
+async function open(apps, backedUp?: string) {
   const project = await openProject([machine("a")]);
-  const { cluster, operator, apply, cli, start, get } = project;
+  const { cluster, operator, apply, cli } = project;
   await cluster.until(operator.secrets.set("key", { value: Buffer.from("x") }));
   const data = Buffer.from(JSON.stringify({ backups }));
   cluster.onLaunch = (task) =>
@@ -19,6 +20,12 @@ async function loseMachine(apps, backedUp?: string) {
   await apply(...apps);
   if (backedUp) expect(await cli(`volume backup ${backedUp}`)).toMatchObject({ code: 0 });
   await cluster.advance(3_600_000);
+  return project;
+}
+
+async function loseMachine(apps, backedUp?: string) {
+  const project = await open(apps, backedUp);
+  const { cluster, cli, start, get } = project;
   const texts = { drain: (await cli("agent drain a --plan")).out };
   cluster.agents[0].disconnect();
   await cluster.advance(600_000);
@@ -55,6 +62,32 @@ test.each([
   expect(code, err).toBe(0);
   await cluster.advance(10_000);
   expect((await get("db")).instances).toMatchObject([{ hostname: "b", state: "running" }]);
+});
+
+test.each([OWN, SHARED])("a volume deleted after the export is restored: %j", async (data) => {
+  const old = await open([app("db", { ...data, rimrock: { backup } })], "/shop/db");
+  const file = await exported(old.cluster);
+  await old.run("delete /shop/db --volumes --wait");
+  await old.cluster.advance(10_000);
+  const [agent] = old.cluster.agents;
+  agent.disconnect();
+  const { cluster, operator, cli, get } = await openProject([], {
+    seed: 2,
+    nowMs: old.cluster.nowMs(),
+  });
+  cluster.onLaunch = old.cluster.onLaunch;
+  await importInto(cluster, file);
+  await cluster.until(operator.secrets.set("key", { value: Buffer.from("x") }));
+  agent.moveTo(cluster);
+  await cluster.advance(200_000);
+  const command = "volume restore /shop/db --agent auto";
+  expect
+    .soft((await cli("status")).out)
+    .toMatch(new RegExp(`no longer exists.*abcdef01.*${command}`));
+  const { code, err } = await cli(command);
+  expect(code, err).toBe(0);
+  await cluster.advance(10_000);
+  expect((await get("db")).state).toBe("running");
 });
 
 test("all advice says so if there is no backup", async () => {

@@ -419,6 +419,8 @@ export type ServicePage = Page<"services", ListedService> & {
    * them. `ids` has the first few. It ignores the filter `state`.
    */
   readonly unprotected?: { readonly count: number; readonly ids: readonly string[] } | undefined;
+  /** Up to 100 services with data that still have old instances after a deployment. */
+  readonly half_updated?: readonly { readonly id: string; readonly why: string }[] | undefined;
   /** Up to 100 detached volumes with data that the attached copy lacks, by service or group. */
   readonly diverged_volumes?: readonly { readonly id: string; readonly why: string }[] | undefined;
   /** Up to 100 services in any state whose backup has failed or is overdue. */

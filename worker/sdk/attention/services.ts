@@ -62,11 +62,23 @@ export async function surveyServices(
       since: service.version,
     })),
     ...crashes.flat(),
+    ...(troubled.half_updated ?? []).filter(({ id }) => !named.has(id)).map(halfUpdatedConcern),
     ...divergedConcerns(troubled),
     ...budgetConcerns(troubled),
     ...backupConcerns(troubled),
   ];
   return { concerns, states: troubled.states };
+}
+
+function halfUpdatedConcern({ id, why }: { id: string; why: string }): Concern {
+  return {
+    severity: "waiting",
+    what: `The update of service ${id} is unfinished`,
+    why,
+    next: "View the service",
+    command: ["service", "show", id],
+    about: { kind: "service", id },
+  };
 }
 
 function divergedConcerns({ diverged_volumes = [] }: ServicePage): Concern[] {

@@ -71,6 +71,8 @@ names each definition that could not start from this backup alone.`,
     const missing = await missingParts(inventory, inventory.secrets, (it) => saved.save(it));
     warnOfMissing(context, missing, "the backup");
     const blobs = saved.removeUnused();
+    if (secrets && blobs > 0)
+      warn(context, `the built images and uploads in ${saved.directory} are not encrypted`);
     const beside =
       blobs > 0 ? `; keep it with ${saved.directory}, which has the built images and uploads` : "";
     const sentence = `exported ${counted(records, "record")} to ${file}, ${secrets ? "with" : "without"} secrets`;
@@ -287,6 +289,13 @@ async function settleRuns(
   do {
     const page = await operator.call("GET /runs", { state: "stuck", cursor });
     for (const { id, held } of page.runs.filter((it) => it.held)) {
+      // The export cannot tell a planned move from maintenance after which the agents went on.
+      if (!resumes && inventory.wasDeactivated)
+        warn(
+          context,
+          `run ${id} is resumed, because all agents were deactivated at the export; ` +
+            `if it has made progress since, cancel it before you reactivate them: rimrock runs kill ${id}`,
+        );
       if (resumes || inventory.wasDeactivated) await operator.runs.retry(id);
       else {
         ids.push(id);

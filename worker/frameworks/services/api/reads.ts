@@ -26,6 +26,7 @@ import { Explainer, type Explanation } from "../../fit/explainer.ts";
 import type { KnownSecrets } from "../../fit/secrets.ts";
 import { parametersOf, refuse } from "../../route.ts";
 import { backupWarning } from "../core/backups/schedule.ts";
+import { isHalfUpdated } from "../core/deploying/newer-data.ts";
 import { numberOf, versionNumbers } from "../core/deploying/version-numbers.ts";
 import { findVersion, versionsOf } from "../core/deploying/versions.ts";
 import { isServing } from "../core/instances/instance-facts.ts";
@@ -117,7 +118,14 @@ export async function list(asking: Asking<"GET /services">): Promise<ServicePage
     }),
   );
   const next = rest.length > limit ? rest[limit - 1]?.key : undefined;
+  const halfUpdated = seen
+    .filter((it) => isHalfUpdated(state, it))
+    .map(({ id }) => ({
+      id,
+      why: `Its deployment ended while instances still ran an older version. To update them, run: rimrock service restart ${id}`,
+    }));
   const problems = {
+    half_updated: halfUpdated.length > 0 ? halfUpdated.slice(0, 100) : undefined,
     backup_problems: backupProblemsOf(visit, seen),
     diverged_volumes: divergedVolumes(visit),
   };

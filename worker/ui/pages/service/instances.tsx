@@ -202,7 +202,6 @@ function Kill({
         )
       }
     >
-      <Warnings texts={plan.data?.recovery} />
       {modes.map((each) => (
         <p key={each}>
           <label>
@@ -216,6 +215,7 @@ function Kill({
           </label>
         </p>
       ))}
+      <Warnings texts={plan.data?.recovery} />
     </Confirm>
   );
 }

@@ -5,9 +5,10 @@ import { beforeIdOf } from "../../model/steps.ts";
 import { isDone } from "../instances/instance-facts.ts";
 import { runStateOf } from "../instances/steps.ts";
 import type { Definition, Deployment, InstanceRow } from "../rows.ts";
-import { affectedIds, definitionAt, instancesOfService } from "../selectors.ts";
+import { affectedIds, definitionAt, instancesOfService, lockOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { isFailing } from "./failing.ts";
+import { hasOutdated } from "./plan.ts";
 
 /** By ID, why an automatic rollback must not return to some of the `old` definitions. */
 export function rollbackExemptions(
@@ -19,7 +20,9 @@ export function rollbackExemptions(
   const successors = affectedIds(deployment)
     .flatMap((id) => state.services.get(id) ?? [])
     .filter((it) => it.revision !== revisions.get(it.id) && !failedIds.includes(it.id))
-    .filter((it) => mountsOf(it.spec).length > 0 && hasStartedWell(state, it));
+    .filter(
+      (it) => mountsOf(it.spec).length > 0 && hasStartedWell(state, it, revisions.get(it.id)),
+    );
   const writers = new Map(
     successors.flatMap((it) => writableMounts(it).map(({ key }) => [key, it.id] as const)),
   );
@@ -46,12 +49,23 @@ export function isUpdatedWriter(state: State, id: string, { version }: Deploymen
   return !definition.spec.rimrock.step && writableMounts(definition).length > 0;
 }
 
+/** Whether a service with data runs an old version that no deployment is going to replace. */
+export function isHalfUpdated(state: State, service: Definition): boolean {
+  const { id, spec } = service;
+  if (spec.rimrock.step || lockOf(state, id) || state.targets.get(id)?.awaits) return false;
+  return mountsOf(spec).length > 0 && hasOutdated(state, service);
+}
+
 function writableMounts({ spec }: Definition): readonly Mount[] {
   return mountsOf(spec).filter(({ isWritable }) => isWritable);
 }
 
 /** An instance that is not ready yet counts, because it may be converting the data right now. */
-function hasStartedWell(state: State, service: Definition): boolean {
+function hasStartedWell(
+  state: State,
+  service: Definition,
+  oldRevision = service.revision,
+): boolean {
   const { id, revision, spec } = service;
   const target = state.targets.get(id);
   if (target === undefined) return false;
@@ -59,5 +73,9 @@ function hasStartedWell(state: State, service: Definition): boolean {
   const hasRun = (it: InstanceRow): boolean =>
     it.revision === revision && (it.launch !== undefined || !target.rollout);
   const started = instancesOfService(state, id).filter(hasRun);
+  // An earlier deployment may have left some instances on a version between the two.
+  const isBetween = (it: InstanceRow): boolean =>
+    oldRevision !== revision && it.revision !== oldRevision;
+  if (instancesOfService(state, id).filter(isBetween).some(isDone)) return true;
   return started.some(isDone) || (started.length > 0 && !isFailing(state, target));
 }

@@ -82,7 +82,7 @@ export function fleetOf(state: State, serviceId: string, nowMs: number): Fleet {
     unreachable: all.length - unwanted.length - active.length,
     isUpdating: target.rollout?.action === "RESTART",
     pausedUntilMs: (instance) => pausedUntilMs(state, instance),
-    whyBlocked: (instance) => whyBlocked(state, instance),
+    whyBlocked: (instance) => whyBlocked(state, instance, nowMs),
   };
 }
 

@@ -3,6 +3,7 @@
 import { instanceName } from "../../../../protocol/services/instance-name.ts";
 import type { RunSpec } from "../../../../protocol/services/run-spec.ts";
 import { sharedVolumesOf } from "../../../../protocol/services/run-spec.ts";
+import { instanceAdvice } from "../backups/advice.ts";
 import { memberInId } from "../instances/instances.ts";
 import type { InstanceRow } from "../rows.ts";
 import { recordOf, straysOf } from "../selectors.ts";
@@ -12,7 +13,12 @@ import { findShared, sharedOfGroup } from "./shared-rows.ts";
 import { volumeNameOf } from "./standalone.ts";
 
 /** A message that asks a person to decide. */
-export function whyInDoubt(state: State, spec: RunSpec, instance: InstanceRow): string | undefined {
+export function whyInDoubt(
+  state: State,
+  spec: RunSpec,
+  instance: InstanceRow,
+  nowMs: number,
+): string | undefined {
   const shared = sharedVolumesOf(spec).flatMap(({ name }) => findShared(state, spec, name) ?? []);
   for (const copy of [instance, ...shared]) {
     const row = recordOf(state, copy.id);
@@ -22,7 +28,8 @@ export function whyInDoubt(state: State, spec: RunSpec, instance: InstanceRow): 
     if (row.isMissing)
       return (
         `Volume ${name} no longer exists on ${hostname}: it was deleted after the export. ` +
-        `Restore a backup, or attach another copy. To start empty, stop the service and run: rimrock volume delete ${name}`
+        `${instanceAdvice(state, spec, instance, nowMs)} If there is another copy, you can attach it. ` +
+        `To start empty, stop the service and run: rimrock volume delete ${name}`
       );
     const rival = otherCopies(state, copy).find((it) => isUnexplained(state, row, it));
     if (rival)

@@ -147,7 +147,7 @@ export function adoptFromStrayTasks(turn: Turn, { definition, active }: Fleet): 
   const { state } = turn;
   const waiting = state.index.straysOfService.has(definition.id) && active.find(isWaiting);
   if (!waiting || holdUntilMs(state) !== undefined) return;
-  for (const orphan of orphansInTheWay(state, waiting)) endStray(turn, orphan, {});
+  for (const orphan of orphansInTheWay(state, waiting, turn.nowMs)) endStray(turn, orphan, {});
   if (!isResident(definition.spec)) return;
   for (const stray of straysOf(state, definition.id)) {
     const { instanceId: id, incarnation } = parseTaskId(stray.id) ?? {};

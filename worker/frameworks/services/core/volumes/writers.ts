@@ -15,12 +15,12 @@ import { exclusivelyWritten, writtenNames, writtenVolumes } from "./shared-rows.
 import { strayTasksOn } from "./standalone.ts";
 
 /** Why a waiting instance must not start on its volumes yet. */
-export function whyBlocked(state: State, instance: InstanceRow): string | undefined {
+export function whyBlocked(state: State, instance: InstanceRow, nowMs: number): string | undefined {
   if (state.recovery.size + state.volumeRecords.size === 0) return undefined;
   const { spec } = definitionOf(state, instance);
   if (!hasAnyVolume(spec)) return undefined;
   if (holdUntilMs(state) !== undefined) return HOLD_TEXT;
-  const doubt = whyInDoubt(state, spec, instance);
+  const doubt = whyInDoubt(state, spec, instance, nowMs);
   if (doubt) return doubt;
   for (const volume of exclusivelyWritten(state, spec)) {
     const writer = otherWriter(state, spec, volume);
@@ -35,9 +35,14 @@ export function whyBlocked(state: State, instance: InstanceRow): string | undefi
 }
 
 /** The orphans of the service that have to end before the waiting instance can start. */
-export function orphansInTheWay(state: State, instance: InstanceRow): readonly StrayRow[] {
+export function orphansInTheWay(
+  state: State,
+  instance: InstanceRow,
+  nowMs: number,
+): readonly StrayRow[] {
   const { spec } = definitionOf(state, instance);
-  if (exclusivelyWritten(state, spec).length === 0 || whyInDoubt(state, spec, instance)) return [];
+  if (exclusivelyWritten(state, spec).length === 0 || whyInDoubt(state, spec, instance, nowMs))
+    return [];
   return orphansOf(state, spec.id);
 }
 
