@@ -78,6 +78,9 @@ export async function restoreService(
         fail(`${service} has none of the backup's volumes: ${chosen.volumes.join(", ")}`);
       const rest = volumes.filter((it) => !filled.includes(it));
       const old = await stopWriters();
+      // The machine may have become unreachable only now.
+      const lost = lostMachineRisk(old);
+      if (lost && lost !== lostMachineRisk(own)) context.onWarning?.(lost);
       if (!(await fillOthers({ ...context, signal }, rest, { service, old, signal }))) return;
       const text = "This affects other services. Switch to the new volumes?";
       await confirmOrFail(context, { text, affectsOthers: true });
@@ -123,7 +126,6 @@ function risksOf(
   const newest = skipped.at(-1);
   const older = all.slice(0, at).findLast(({ tag, suspect }) => !suspect && tag !== chosen.tag);
   const omitted = own.map(({ path }) => path).filter((it) => !chosen.volumes.includes(it));
-  const lost = own.find(({ state, why }) => why && state !== "creating");
   return [
     newest &&
       `skipping ${formatCount(skipped.length, "newer, suspect backup")}; in ${newest.id} of ${newest.time}, ${newest.suspect}. ` +
@@ -132,9 +134,13 @@ function risksOf(
     older && `the volumes were moved or replaced after backup ${older.id} of ${older.time}`,
     omitted[0] &&
       `volumes that the backup omits start empty, unless other services mount them: ${omitted.join(", ")}`,
-    lost &&
-      `make sure that ${lost.hostname} is off; otherwise its instances run until it reconnects`,
+    lostMachineRisk(own),
   ].flatMap((it) => it ?? []);
+}
+
+function lostMachineRisk(volumes: readonly Volume[]): string | undefined {
+  const host = volumes.find(({ state, why }) => why && state !== "creating")?.hostname;
+  return host && `make sure that ${host} is off; otherwise its instances run until it reconnects`;
 }
 
 function mounts(spec: RunSpec, { path, shared_by }: Volume): boolean {

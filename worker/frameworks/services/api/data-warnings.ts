@@ -38,7 +38,7 @@ export function dataWarnings(
     const backedUp = before?.spec.rimrock.backup ? before.spec : lastBackedUp(visit, spec);
     if (backedUp) yield* backupWarnings(backedUp, spec);
     for (const mount of newVolumes(state, before?.spec, spec)) {
-      unused ??= unusedVolumes(listVolumes(), plan);
+      unused ??= unusedVolumes(listVolumes(), plan).filter((it) => !isReplaced(state, it));
       yield* emptyWarnings(spec, mount, unused);
     }
   }
@@ -140,6 +140,11 @@ function unusedVolumes(all: readonly Volume[], { services }: ChangePlan): readon
     const isLeft = users.length > 0 && users.every((id) => names.get(id)?.includes(path) === false);
     return isLeft || (state !== "in-use" && state !== "creating") ? { ...volume, isLeft } : [];
   });
+}
+
+/** No new instance starts on such a copy. */
+function isReplaced({ strays, cold }: State, { instance_id: id }: Volume): boolean {
+  return strays.has(id) && !strays.get(id)?.isKept && cold.abandoned.get(id) !== undefined;
 }
 
 /** A rename keeps the volume's name or its group, or leaves the old volume in the same plan. */

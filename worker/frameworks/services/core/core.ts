@@ -95,7 +95,7 @@ export const servicesCore = scheduler<ServicesKinds, Turn>({
   onTimer: takeTimers,
   onRestart(turn, { isImported }) {
     migrateSharedVolumes(turn.state);
-    recordEarlierCopies(turn.state);
+    recordEarlierCopies(turn.state, { isImported });
     if (isImported) distrustImported(turn);
     prolongDrains(turn, "ONCE");
   },

@@ -21,8 +21,11 @@ import { definitionAt } from "../selectors.ts";
 import { RECOVERY_KEY, type State } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import type { SyncRow } from "./rows.ts";
+import { findShared } from "./shared-rows.ts";
 
 const HOLD_MS = 30_000;
+/** A little longer than the master waits for an agent. */
+export const IMPORT_HOLD_MS = 90_000;
 const REPEAT_MS = 2_000;
 const REPEAT_MAX_MS = 86_400_000;
 /** About three months. */
@@ -79,6 +82,9 @@ export function endHold({ state, nowMs, dirty }: Turn): void {
   const untilMs = holdUntilMs(state);
   if (untilMs === undefined) return;
   if (nowMs < untilMs && state.volumeSyncs.rows().some(({ isAwaited }) => isAwaited)) return;
+  // The data may be on an agent that has joined since the export, so that we cannot ask it yet.
+  const importedMs = state.recovery.get(RECOVERY_KEY)?.lostTime?.toMs ?? -Infinity;
+  if (nowMs < Math.min(untilMs, importedMs + IMPORT_HOLD_MS) && wouldStartEmpty(state)) return;
   holdUntil(state, undefined);
   for (const row of state.volumeSyncs.rows())
     if (row.isAwaited && row.isHeard)
@@ -89,6 +95,15 @@ export function endHold({ state, nowMs, dirty }: Turn): void {
     dirty.add(id);
     state.session.revive(spec.role);
   }
+}
+
+function wouldStartEmpty(state: State): boolean {
+  return state.instances.rows().some((it) => {
+    if (it.launch || it.goal !== "RUNNING") return false;
+    const { spec } = definitionAt(state, it.serviceId, it.version);
+    if (isResident(spec) && !it.reservation) return true;
+    return sharedVolumesOf(spec).some(({ name }) => !findShared(state, spec, name));
+  });
 }
 
 export function sendDueSyncs({ state, nowMs, effects }: Turn): void {

@@ -11,11 +11,11 @@ import type { VolumeRecord } from "../../../../protocol/rimrock/sharing.ts";
 import { decodeVolumeSync } from "../../../../protocol/volume-sync.ts";
 import { defined } from "../../../../std/assert.ts";
 import { parseTaskId } from "../../model/ids.ts";
-import { abandonInstance, hasVolumes } from "../instances/instances.ts";
-import { recordOf } from "../selectors.ts";
+import { abandonInstance, hasVolumes, newInstanceId, putInstance } from "../instances/instances.ts";
+import { definitionOf, recordOf } from "../selectors.ts";
 import { RECOVERY_KEY } from "../state.ts";
 import { type Turn, wakeGroup, wakeWriters } from "../turn.ts";
-import { askForRecords, noteLoss, sendRecord } from "./agent-sync.ts";
+import { askForRecords, hasAnyVolume, IMPORT_HOLD_MS, noteLoss, sendRecord } from "./agent-sync.ts";
 import { forgetRecords, recordAbandoned } from "./given-up.ts";
 import { takeOver } from "./kept.ts";
 import { putRecord } from "./records.ts";
@@ -35,9 +35,6 @@ import {
 } from "./standalone.ts";
 import { ownedOfStray } from "./strays.ts";
 
-/** A little longer than the master waits for an agent. */
-const IMPORT_HOLD_MS = 90_000;
-
 export function distrustImported(turn: Turn): void {
   const { state, nowMs } = turn;
   for (const row of state.volumeRecords.rows()) {
@@ -45,13 +42,24 @@ export function distrustImported(turn: Turn): void {
     sendRecord(turn, row.record);
   }
   const { generation = 0 } = state.recovery.get(RECOVERY_KEY) ?? {};
-  state.recovery.put({ seq: 0, generation, lostTime: { fromMs: generation, toMs: nowMs } });
+  const lostTime = { fromMs: generation, toMs: nowMs };
+  state.recovery.put({ seq: 0, generation, lostTime, holdUntilMs: nowMs + IMPORT_HOLD_MS });
   for (const { agentId } of [...state.agents.values(), ...allStandalone(state)]) {
     askForRecords(turn, agentId, IMPORT_HOLD_MS);
     noteLoss(turn, agentId);
   }
   // A pending volume counts as empty, and may be destroyed. These may have been used since.
   for (const row of allStandalone(state)) if (row.pending) deleteStandalone(state, row);
+  // So may the ID of an instance that had never run. With a new ID, it adopts what is found.
+  for (const instance of state.instances.rows()) {
+    const { id, serviceId, member, incarnation, reservation } = instance;
+    const { spec } = definitionOf(state, instance);
+    if (incarnation > 0 || reservation?.isConfirmed) continue;
+    if (!hasAnyVolume(spec) || spec.rimrock.everyAgent) continue;
+    const blank = { ...instance, site: undefined, reservation: undefined, lostSinceMs: undefined };
+    state.instances.delete(id);
+    putInstance(turn, { ...blank, id: newInstanceId(turn, serviceId, member) });
+  }
 }
 
 export function hearRecords(turn: Turn, agentId: string, data: Uint8Array): void {

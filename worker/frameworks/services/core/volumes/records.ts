@@ -23,7 +23,7 @@ import type { Turn } from "../turn.ts";
 import { hasAnyVolume, holdUntilMs, sendRecord } from "./agent-sync.ts";
 import type { RecordRow, SharedVolumeRow } from "./rows.ts";
 import { findShared, keyPathOf } from "./shared-rows.ts";
-import { heldSizesOf } from "./volumes.ts";
+import { heldSizesOf, mayHaveData } from "./volumes.ts";
 
 type Copy = Omit<VolumeRecord, "generation">;
 
@@ -40,8 +40,11 @@ export function recordAttached(turn: Turn, key: string): void {
   if (volume) recordCopy(turn, sharedCopyOf(volume));
 }
 
-/** Any agent's record beats that of a copy which an earlier release attached. */
-export function recordEarlierCopies(state: State): void {
+/**
+ * Any agent's record beats that of a copy which an earlier release attached, or which had not been
+ * launched on at the time of an export.
+ */
+export function recordEarlierCopies(state: State, { isImported = false }): void {
   const add = (copy: Copy | undefined): void => {
     if (copy === undefined || state.volumeRecords.has(copy.slot)) return;
     putRecord(state, { record: { ...copy, generation: 0 }, isUnverified: true });
@@ -49,7 +52,8 @@ export function recordEarlierCopies(state: State): void {
   for (const it of state.sharedVolumes.values())
     if (!it.pending && !it.isDetached) add(sharedCopyOf(it));
   for (const it of state.instances.values())
-    if (it.incarnation > 0 && !state.index.slotsOfKey.has(it.id)) add(ownCopyOf(state, it));
+    if ((isImported ? mayHaveData(it) : it.incarnation > 0) && !state.index.slotsOfKey.has(it.id))
+      add(ownCopyOf(state, it));
 }
 
 /** Once a task has run on a copy, a record that arrives late must not switch to another. */

@@ -17,11 +17,12 @@ import type { InstanceRow, InstanceSite, Reservation } from "../rows.ts";
 import { definitionOf, instancesOfService, recordOf, rowsOf, straysOf } from "../selectors.ts";
 import { type Turn, wakeGroup } from "../turn.ts";
 import { askForRecords, holdUntilMs } from "./agent-sync.ts";
+import { orphansOf } from "./doubts.ts";
 import { attachedRivalsOf } from "./replacing.ts";
 import type { StrayRow, VolumeSize } from "./rows.ts";
 import { groupInKey, hasStoppingUsers } from "./shared-rows.ts";
 import { findStandalone, putStandalone, sizesOf } from "./standalone.ts";
-import { endStray, noteStray } from "./strays.ts";
+import { endStray, nextIncarnation, noteStray } from "./strays.ts";
 import { volumeSizesOf } from "./volumes.ts";
 import { orphansInTheWay } from "./writers.ts";
 
@@ -149,6 +150,14 @@ export function adoptFromStrayTasks(turn: Turn, { definition, active }: Fleet): 
   if (!waiting || holdUntilMs(state) !== undefined) return;
   for (const orphan of orphansInTheWay(state, waiting, turn.nowMs)) endStray(turn, orphan, {});
   if (!isResident(definition.spec)) return;
+  // Such a task was found while its instance was stopped, and holds the instance's reservation.
+  for (const orphan of orphansOf(state, definition.id)) {
+    const owner = state.instances.get(parseTaskId(orphan.id)?.instanceId ?? "");
+    if (owner && isWaiting(owner) && owner.site?.agentId === orphan.agentId) {
+      putInstance(turn, { ...owner, incarnation: nextIncarnation(state, owner) - 1 });
+      endStray(turn, orphan, {});
+    }
+  }
   for (const stray of straysOf(state, definition.id)) {
     const { instanceId: id, incarnation } = parseTaskId(stray.id) ?? {};
     if (id === undefined || incarnation === undefined || state.instances.has(id)) continue;

@@ -9,7 +9,7 @@ import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import { ANY_ROLE } from "../../../../resources/roles.ts";
 import type { Author } from "../../../core/contract.ts";
 import type { Owned } from "../../../core/rights.ts";
-import { parseTaskId, ROOT } from "../../model/ids.ts";
+import { parentOf, parseTaskId, ROOT } from "../../model/ids.ts";
 import { askForRelease } from "../instances/instances.ts";
 import type { InstanceRow } from "../rows.ts";
 import { ownedOf, straysOf } from "../selectors.ts";
@@ -46,13 +46,22 @@ export function unknownTask(turn: Turn, status: mesos.TaskStatus): void {
   }
   const instance = state.instances.get(instanceId);
   const isReplaced = instance && incarnation <= instance.incarnation && !state.strays.has(id);
-  if (isAbandoned || isReplaced) {
+  const agentId = status.agent_id?.value ?? "";
+  const task = { id, kind: "TASK", serviceId, agentId, role } as const;
+  if (isAbandoned || isReplaced || state.strays.get(id)?.isGivenUp) {
+    // Until it has ended, it keeps the next exclusive writer from a shared volume.
+    if (!state.strays.has(id) && state.index.sharedOfGroup.has(parentOf(serviceId)))
+      state.strays.put({
+        ...task,
+        seq: state.tables.newSeq(),
+        sinceMs: turn.nowMs,
+        isGivenUp: true,
+      });
     state.session.ledger.kill(id);
     return;
   }
   if (state.strays.has(id)) return;
-  const agentId = status.agent_id?.value ?? "";
-  noteStray(turn, { id, kind: "TASK", serviceId, agentId, role });
+  noteStray(turn, task);
   askForRecords(turn, agentId);
   turn.dirty.add(serviceId);
 }
