@@ -131,7 +131,7 @@ export class TestEdge {
   }
 }
 
-function runtimeOf(world: Environment): Runtime {
+export function runtimeOf(world: Environment): Runtime {
   const { clock } = world;
   const log = (message: string): void => world.trace("edge", () => message);
   return {

@@ -23,6 +23,14 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 600009, bug: "an instance waited forever for an agent whose FAILURE was lost" },
     { seed: 600027, bug: "the checker did not count a deleted job's task as an earlier run" },
   ],
+  "test/simulator/data/data.slow.test.ts": [
+    { seed: 8, bug: "a restore did not warn of a machine that became unreachable meanwhile" },
+    { seed: 57, bug: "after an import, a launch reused the ID of a task on another agent" },
+    { seed: 120, bug: "an orphaned task kept its own instance from starting" },
+    { seed: 131, bug: "a member that had not started at the export returned to its old copy" },
+    { seed: 204, bug: "a writer started beside a task that was being killed after an import" },
+    { seed: 305, bug: "a service started empty before an agent that the export lacked returned" },
+  ],
   "test/simulator/simulator.slow.test.ts": [
     {
       seed: 5053,

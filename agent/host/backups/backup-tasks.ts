@@ -32,7 +32,7 @@ import {
   replaceVolume,
   volumePath,
 } from "../volumes.ts";
-import { checkedHistory, expiredBy, suspicionOf } from "./history.ts";
+import { type Candidate, checkedHistory, expiredBy, suspicionOf } from "./history.ts";
 import { Repository } from "./repository.ts";
 import { prepareRestic, runModestly, volumeNameOf } from "./restic.ts";
 import { Sizes } from "./sizes.ts";
@@ -147,7 +147,7 @@ async function perform(work: Work): Promise<BackupReport> {
   return { backups: [] };
 }
 
-async function list(repository: Repository): Promise<BackupReport> {
+export async function list(repository: Repository): Promise<BackupReport> {
   const { backups, others } = await repository.list();
   const history = await checkedHistory(backups, repository.measure, "list");
   // Suspect backups accumulate, and must not crowd out the good ones.
@@ -162,19 +162,41 @@ async function backUp(
   folders: readonly string[],
 ): Promise<BackupReport> {
   const { terms, volumes, workDirectory, signal } = work;
-  const { tag, measure } = repository;
   if (terms.command) await runCommand(work, terms.command);
   // restic would skip a missing directory with a warning.
   for (const folder of folders) lstatSync(folder);
+  return await saveAndExpire(repository, terms, {
+    startedEmpty: volumes
+      .filter((it) => !isEstablished(workDirectory, it))
+      .map((it) => volumeNameOf(it.persistenceId)),
+    measure: () => measureFolders(folders, signal),
+    isEmpty: () => folders.every(isEmptyDirectory),
+    markEstablished() {
+      for (const volume of volumes) markEstablished(workDirectory, volume);
+    },
+  });
+}
+
+/** The volumes of a backup. */
+interface Source extends Pick<Candidate, "startedEmpty"> {
+  measure(): Promise<Sizes>;
+  isEmpty(): boolean;
+  markEstablished(): void;
+}
+
+/** Saves a backup and, if it is good, removes those that have expired. */
+export async function saveAndExpire(
+  repository: Repository,
+  terms: BackupTerms,
+  { startedEmpty, ...source }: Source,
+): Promise<BackupReport> {
+  const { tag, measure } = repository;
   const history = await checkedHistory((await repository.list()).backups, measure, "backup");
   const good = terms.accept_shrink ? undefined : newestGood(history);
-  const startedEmpty = volumes
-    .filter((it) => !isEstablished(workDirectory, it))
-    .map((it) => volumeNameOf(it.persistenceId));
   const check = (sizes: Sizes) => suspicionOf(history, { tag, sizes, startedEmpty }, measure);
-  const sizes = await measureFolders(folders, signal);
+  const sizes = await source.measure();
   const suspect = good && (await check(sizes));
-  if (suspect && folders.every(isEmptyDirectory))
+  if (suspect && source.isEmpty())
     return { backups: [], good, problem: `the volumes are empty. ${advice(terms, good)}` };
   const made = await repository.backUp({ bytes: sizes.total, suspect });
   if (suspect) {
@@ -186,7 +208,7 @@ async function backUp(
     await repository.discard(made.id);
     throw new Error(`${late} during the backup`);
   }
-  for (const volume of volumes) markEstablished(workDirectory, volume);
+  source.markEstablished();
   const problem = await repository
     .remove(expiredBy(made, history, terms.keep_good ?? terms.keep))
     .then(

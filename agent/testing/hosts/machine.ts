@@ -321,7 +321,8 @@ export class Machine {
     const world = this.#world;
     const command = task.command?.value ?? "";
     const end = this.#enderOf(id);
-    const exit = (code: number) => end({ kind: "EXITED", code, waitStatus: code << 8 });
+    const exit = (code: number, data?: string) =>
+      end({ kind: "EXITED", code, waitStatus: code << 8, ...(data && { data }) });
     const program = this.startProgram(task, exit, launch);
     const { runMs, code, intent } = program;
     this.#witness?.started(run, intent);

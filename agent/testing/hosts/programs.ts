@@ -24,7 +24,7 @@ export type CheckEffect = Effect & { readonly type: "CHECK" };
 
 export type StartProgram = (
   task: mesos.TaskInfo,
-  exit: (code: number) => void,
+  exit: (code: number, statusData?: string) => void,
   launch: Launch,
 ) => TaskProgram;
 

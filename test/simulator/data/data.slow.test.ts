@@ -1,0 +1,11 @@
+import { expect, test } from "vitest";
+import { seeds } from "../../support/search.ts";
+import { runDataModel } from "./user.ts";
+
+test.each(seeds(10))("no record vanishes without a warning (seed %i)", async (seed) => {
+  expect((await runDataModel(seed)).join()).toContain("starts with");
+});
+
+test("a seed always gives the same trace", async () => {
+  expect(await runDataModel(1)).toEqual(await runDataModel(1));
+});

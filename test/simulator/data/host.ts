@@ -1,0 +1,60 @@
+/** A machine with the production agent core. A volume's content is a list of record numbers. */
+import { volumeState } from "../../../agent/core/operations.ts";
+import { type LinkServer, MemoryAgent } from "../../../agent/testing/hosts/agent.ts";
+import type { StartProgram } from "../../../agent/testing/hosts/programs.ts";
+import type { DataWorld } from "./world.ts";
+
+const resources = [
+  ...["cpus", "mem", "disk"].map((name) => ({ name, type: "SCALAR", scalar: { value: 16_384 } })),
+  { name: "ports", type: "RANGES", ranges: { range: [{ begin: 31_000n, end: 31_999n }] } },
+];
+
+export class Host extends MemoryAgent {
+  /** The volumes that were uploaded, restored or in a good backup. */
+  readonly established = new Set<string>();
+  readonly #world: DataWorld;
+
+  constructor(world: DataWorld, name: string, link: () => LinkServer, task: StartProgram) {
+    const controlPlane = {
+      serve: new Proxy({}, { get: (_, verb) => link().serve[verb] }),
+      acceptSocket: (path: string) => link().acceptSocket(path),
+    };
+    const info = { hostname: name, port: 5051, resources };
+    super(world, { name, info, controlPlane, link: "auto", programs: { task } });
+    this.#world = world;
+  }
+
+  read(volume: string): number[] {
+    return (this.machine.volumes.get(volume)?.match(/\d+/g) ?? []).map(Number);
+  }
+
+  stateOf(role: string, persistenceId: string) {
+    return this.state && volumeState(this.state, { role, persistenceId });
+  }
+
+  fill(volume: string, content: string): void {
+    this.machine.volumes.set(volume, content);
+    this.established.add(volume);
+  }
+
+  /** Stands in for the agent's tar archives, with the same conditions. */
+  async transfer({ role, persistence_id: id, measured_id, upload }, body?: ReadableStream) {
+    if (measured_id) return Response.json({ used_mb: 1 });
+    const content = await new Response(body).text();
+    await this.#world.sleep(this.#world.between("transfer", 100, 2_000));
+    if (this.isCut() || !this.state) return undefined;
+    const state = this.stateOf(role, id);
+    if (state !== "IDLE") return new Response(`the volume is ${state}`, { status: 409 });
+    if (!upload) return new Response(` ${this.read(id)}`);
+    this.fill(id, content);
+    return Response.json({ received: content.length });
+  }
+
+  protected exited(reason): void {
+    throw new Error(`agent ${this.name} exited: ${JSON.stringify(reason)}`);
+  }
+
+  protected serveCall(): void {
+    throw new Error("the server passes calls to `transfer`");
+  }
+}

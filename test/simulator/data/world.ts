@@ -1,0 +1,82 @@
+/** Virtual time that stands still during real work, and the trace that a failure prints. */
+import { Environment } from "../../../agent/testing/hosts/environment.ts";
+import { afterPromises } from "../../../agent/testing/real-work.ts";
+
+const START_MS = Date.parse("2026-01-01T00:00:00Z");
+const CRYPTO_METHODS = ["digest", "importKey", "deriveKey", "sign", "verify", "encrypt", "decrypt"];
+
+export class DataWorld extends Environment {
+  readonly lines: string[] = [];
+  readonly #realWork: (() => Promise<void>)[] = [];
+
+  readonly timing = {
+    random: () => this.dice("client").next(),
+    clock: {
+      now: () => this.clock.nowMs,
+      after: (ms: number, action: () => void) => {
+        const timer = this.clock.after(ms, action);
+        return () => void Object.assign(timer, { cancelled: true });
+      },
+    },
+  };
+
+  fault = () => false;
+  delayMs = (name: string) => this.between(name, 1, 40);
+  wallMs = () => this.clock.nowMs;
+  /** The hosts' own lines would bury those of the user. */
+  trace(): void {}
+
+  note(text: string): void {
+    this.lines.push(`${((this.clock.nowMs - START_MS) / 1_000).toFixed(1).padStart(7)} ${text}`);
+  }
+
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.clock.after(ms, resolve));
+  }
+
+  /** Lets time pass until `main` has ended. */
+  async run(main: () => Promise<void>): Promise<void> {
+    const { clock } = this;
+    const restoreGlobals = this.#captureRealWork();
+    let isDone = false;
+    clock.nowMs = START_MS;
+    main().then(
+      () => (isDone = true),
+      (thrown) => clock.fail(thrown),
+    );
+    try {
+      for (await undefined; !isDone; ) {
+        await afterPromises();
+        const failure = clock.takeFailure();
+        if (failure) throw failure.thrown;
+        if (this.#realWork.length > 0) await this.#realWork.shift()();
+        else {
+          clock.nowMs = clock.nextMs;
+          if (clock.nowMs > START_MS + 6 * 3_600_000) throw new Error("a command never ended");
+          clock.runDue();
+        }
+      }
+    } finally {
+      restoreGlobals();
+    }
+  }
+
+  /** WebCrypto and gzip run in other threads, whose speed must not change the order of events. */
+  #captureRealWork(): () => void {
+    const { DecompressionStream } = globalThis;
+    globalThis.DecompressionStream = class extends TransformStream {
+      constructor(_format: string) {
+        super();
+      }
+    };
+    for (const name of CRYPTO_METHODS) {
+      const real = crypto.subtle[name].bind(crypto.subtle);
+      crypto.subtle[name] = (...args) =>
+        new Promise((...settle) => this.#realWork.push(() => real(...args).then(...settle)));
+    }
+    return () => {
+      globalThis.DecompressionStream = DecompressionStream;
+      for (const name of CRYPTO_METHODS) delete crypto.subtle[name];
+    };
+  }
+}
