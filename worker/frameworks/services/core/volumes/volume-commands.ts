@@ -48,6 +48,7 @@ import { sharedOfGroup, siblingsOf, usersOf } from "./shared-rows.ts";
 import { findStandalone, groupOf, isShared, putStandalone } from "./standalone.ts";
 import { endStray, ownedOfStray } from "./strays.ts";
 import { attach, instancesWithData, requestVolumes, volumeSizesOf } from "./volumes.ts";
+import { orphanRefusal } from "./writers.ts";
 
 type Of<Type> = Extract<Command, { readonly type: Type }>;
 
@@ -181,6 +182,8 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
     return conflict(
       "The move or restore that created this volume did not finish, so its data may be outdated or incomplete. Repeat that command.",
     );
+  const orphaned = old.map((it) => orphanRefusal(state, it)).find(Boolean);
+  if (orphaned) return conflict(orphaned);
   const replaced = own?.value.replaced ? [own.value.replaced] : [];
   const oldKeys = [...replaced, ...old].map(({ id }) => id);
   const running = [...new Set([...replaced, ...old.flatMap((it) => writersOf(state, it))])].filter(

@@ -11,7 +11,7 @@ import type { State } from "../state.ts";
 import { HOLD_TEXT, hasAnyVolume, holdUntilMs } from "./agent-sync.ts";
 import { orphansOf, whyInDoubt } from "./doubts.ts";
 import type { SharedVolumeRow, StrayRow } from "./rows.ts";
-import { exclusivelyWritten, writtenNames, writtenVolumes } from "./shared-rows.ts";
+import { exclusivelyWritten, isOnLostAgent, writtenNames, writtenVolumes } from "./shared-rows.ts";
 import { strayTasksOn } from "./standalone.ts";
 
 /** Why a waiting instance must not start on its volumes yet. */
@@ -32,6 +32,18 @@ export function whyBlocked(state: State, instance: InstanceRow, nowMs: number): 
           `Apply the current definitions again, or run: ${killCommand(writer)}`;
   }
   return undefined;
+}
+
+/** A pause stops only instances, so such a task would keep writing to the replaced copy. */
+export function orphanRefusal(state: State, volume: SharedVolumeRow): string | undefined {
+  if (isOnLostAgent(state, volume)) return undefined;
+  const orphan = strayTasksOn(state, volume.agentId).find(
+    (it) => !it.isGivenUp && it.writes?.includes(volume.id),
+  );
+  return (
+    orphan &&
+    `An orphaned task of ${orphan.serviceId} is writing to the shared volume '${volume.name}'. Stop it first: ${killCommand(orphan)}`
+  );
 }
 
 /** The orphans of the service that have to end before the waiting instance can start. */
