@@ -30,6 +30,8 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 131, bug: "a member that had not started at the export returned to its old copy" },
     { seed: 204, bug: "a writer started beside a task that was being killed after an import" },
     { seed: 305, bug: "a service started empty before an agent that the export lacked returned" },
+    { seed: 569, bug: "a restore replaced a volume that an orphaned task was writing to" },
+    { seed: 968, bug: "the same, on an agent that had just been cut off" },
   ],
   "test/simulator/simulator.slow.test.ts": [
     {

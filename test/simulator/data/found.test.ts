@@ -75,3 +75,11 @@ test("a rename says that it starts empty, although the name has a replaced copy"
     ...["apply", () => move(user), () => user.run("service delete /shop/db -y")],
     ...[() => site.oracle.release(() => true), "rename", "rename"],
   ]));
+
+test("a restore does not replace a volume that an orphaned task writes to", async () => {
+  const trace = await expectRecovery("shared", (user) => [
+    ...["apply", () => user.run("volume backup /shop/db"), "export", "rename", "import"],
+    ...[() => user.run("volume restore /shop/db -y"), "apply"],
+  ]);
+  expect(trace).toContain("An orphaned task of /shop/store is writing");
+});
