@@ -32,6 +32,8 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 305, bug: "a service started empty before an agent that the export lacked returned" },
     { seed: 569, bug: "a restore replaced a volume that an orphaned task was writing to" },
     { seed: 968, bug: "the same, on an agent that had just been cut off" },
+    { seed: 1282, bug: "the checker expected a failed first dump to be recognized" },
+    { seed: 1645, bug: "a plan did not mention the orphaned volumes that it would adopt" },
   ],
   "test/simulator/simulator.slow.test.ts": [
     {

@@ -240,3 +240,16 @@ test("a service keeps its volume if a successor with other volumes has taken its
   expect(it.mounted()).toEqual([it.old]);
   expect((await next.cli("status")).out).toContain("two copies");
 });
+
+test("a plan says that it reattaches an orphaned volume without a record", async () => {
+  const db = app("db", { cmd: "db", volumes: [own] });
+  const it = await setUp(db, { isOld: true });
+  await it.first.run("stop /shop/db");
+  const next = await it.recover(it.empty);
+  await it.connect(it.from, it.to);
+  // Only an offer for the role shows the volume.
+  await next.deploy(app("other", { volumes: [own] }));
+  await next.cluster.advance(60_000);
+  expect(await next.apply(app("web"), db)).toContain("Reattaches 1 persistent volume");
+  expect(it.mounted()).toContain(it.old);
+});

@@ -140,7 +140,9 @@ class User {
       code === 0 ? "" : (await this.site.server.cli(`volume show ${nameOf(volume)}`)).text;
     if (shown.includes("is detached")) return code;
     const isOlder = snapshot.id < newest?.id && !/skipping \d+ newer/.test(text);
-    if (newest && (isOlder || snapshot.records.length === 0))
+    // A failed dump can only be recognized by comparing it with an earlier backup.
+    const isFailed = snapshot.records.length === 0 && backups.intact(series)[0]?.id < snapshot.id;
+    if (isOlder || isFailed)
       throw new Error(`RESTORE: it chose backup ${snapshot.id} instead of ${newest.id}`);
     const dataset = this.kind === "shared" ? "shared" : series;
     const isReplaced = (it: Writer) => it.dataset === dataset && it.volume !== volume;

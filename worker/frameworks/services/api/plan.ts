@@ -19,7 +19,7 @@ import { rollingBounds } from "../core/placing/bounds.ts";
 import { unprotectedServices } from "../core/placing/preemption.ts";
 import { definitionOf, instancesOfService, ownedOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
-import { keptVolumesOf } from "../core/volumes/kept.ts";
+import { adoptableVolumesOf, keptVolumesOf } from "../core/volumes/kept.ts";
 import type { SharedVolumeRow } from "../core/volumes/rows.ts";
 import { volumesLeftBy } from "../core/volumes/shared.ts";
 import { mounts } from "../core/volumes/shared-rows.ts";
@@ -188,6 +188,7 @@ function volumeEffects(
   const [first] = holders;
   const [author, owner] = [authorOf(visit.caller), before ? before.owner : visit.caller.value];
   const kept = (spec ? keptVolumesOf(state, { spec, author, owner }) : [])
+    .concat(spec ? adoptableVolumesOf(state, spec) : [])
     .slice(0, Math.max(0, countOf(spec) - holders.length))
     .flatMap(({ volumes = [] }) => volumes);
   if (kept.length > 0 && (before || !first))

@@ -1,6 +1,7 @@
 /** Gives a service back the volumes that it lost through a rollback or an import. */
 
 import { isTenant } from "../../../../api/identity.ts";
+import { isResident, type RunSpec } from "../../../../protocol/services/run-spec.ts";
 import type { Fleet } from "../instances/fleet.ts";
 import { isWaiting } from "../instances/instance-facts.ts";
 import { hasVolumes, memberInId } from "../instances/instances.ts";
@@ -25,6 +26,18 @@ export function keptVolumesOf(
       it.role === spec.role &&
       it.volumes?.some(({ path }) => paths.includes(path)) &&
       (!isTenant(author) || it.owned?.owner === owner),
+  );
+}
+
+/** Orphaned volumes without a record, which new instances adopt when an offer shows them. */
+export function adoptableVolumesOf(state: State, spec: RunSpec): readonly StrayRow[] {
+  if (!isResident(spec)) return [];
+  return straysOf(state, spec.id).filter(
+    ({ id, isKept, role, volumes = [] }) =>
+      !isKept &&
+      role === spec.role &&
+      state.cold.abandoned.get(id) === undefined &&
+      volumeSizesOf(spec).every(({ path }) => volumes.some((it) => it.path === path)),
   );
 }
 
