@@ -34,6 +34,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 968, bug: "the same, on an agent that had just been cut off" },
     { seed: 1282, bug: "the checker expected a failed first dump to be recognized" },
     { seed: 1645, bug: "a plan did not mention the orphaned volumes that it would adopt" },
+    { seed: 1708, bug: "after an import, a service started on an incomplete copy" },
   ],
   "test/simulator/simulator.slow.test.ts": [
     {

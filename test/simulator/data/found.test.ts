@@ -83,3 +83,14 @@ test("a restore does not replace a volume that an orphaned task writes to", asyn
   ]);
   expect(trace).toContain("An orphaned task of /shop/store is writing");
 });
+
+test("a service does not start on the incomplete copy of a move that the export lacks", () =>
+  expectRecovery("shared", (user, site) => {
+    for (const host of site.hosts) host.losePower(55_000);
+    const interruptMove = async () => {
+      const { host } = writerOf(site);
+      await Promise.all([move(user), site.world.sleep(500).then(() => site.server.killCommand())]);
+      host.restart("restarts", 60_000);
+    };
+    return ["apply", "export", "check", interruptMove, "import"];
+  }));

@@ -17,7 +17,7 @@ import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import { encodeVolumeSync, VOLUME_SYNC } from "../../../../protocol/volume-sync.ts";
 import { defined } from "../../../../std/assert.ts";
 import { least } from "../../../../std/least.ts";
-import { definitionAt } from "../selectors.ts";
+import { definitionAt, recordOf } from "../selectors.ts";
 import { RECOVERY_KEY, type State } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import type { SyncRow } from "./rows.ts";
@@ -102,7 +102,9 @@ function wouldStartEmpty(state: State): boolean {
     if (it.launch || it.goal !== "RUNNING") return false;
     const { spec } = definitionAt(state, it.serviceId, it.version);
     if (isResident(spec) && !it.reservation) return true;
-    return sharedVolumesOf(spec).some(({ name }) => !findShared(state, spec, name));
+    // A copy without a record may be what an interrupted move has left.
+    const copies = sharedVolumesOf(spec).map(({ name }) => findShared(state, spec, name));
+    return copies.some((copy) => !copy || !recordOf(state, copy.id));
   });
 }
 
