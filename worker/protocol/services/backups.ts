@@ -105,7 +105,13 @@ export function copyTag(volumeIds: readonly string[]): string {
 
 /** A snapshot's tags have the form `NAME=VALUE`, URL-encoded because restic splits at commas. */
 export function tagValue(tags: readonly string[], name: string): string | undefined {
-  return new URLSearchParams(tags.join("&")).get(name) ?? undefined;
+  const encoded = tags.find((tag) => tag.startsWith(`${name}=`))?.slice(name.length + 1);
+  try {
+    return encoded && decodeURIComponent(encoded.replaceAll("+", " "));
+  } catch {
+    // A tag that was added with restic itself need not be encoded.
+    return encoded;
+  }
 }
 
 /** The words that name a series, which is `ID` or `ID#MEMBER`, in a command. */
