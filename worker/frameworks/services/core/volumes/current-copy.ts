@@ -193,7 +193,9 @@ function overrule(turn: Turn, row: RecordRow, theirs: VolumeRecord): void {
   const isNew = !known.includes(theirs.key) && state.cold.wiped.get(theirs.key) === undefined;
   const copy = isNew ? rowOfCopy(turn, theirs) : undefined;
   const generation = Math.max(nowMs, theirs.generation + 1, row.record.generation + 1);
-  const record = { ...row.record, generation, diverged_keys: known.concat(copy?.id ?? []) };
+  const keys = new Set(known.concat(theirs.diverged_keys ?? [], copy?.id ?? []));
+  keys.delete(row.record.key);
+  const record = { ...row.record, generation, diverged_keys: [...keys] };
   putRecord(state, { ...row, record });
   sendRecord(turn, record);
   if (copy === undefined) return;
