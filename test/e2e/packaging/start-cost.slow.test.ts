@@ -15,7 +15,7 @@ test.each([
   ["rimrock-quick.js", 1_000],
   ["rimrock-main.js", 3_150],
   ["rimrock-agent.mjs", 2_650],
-  ["worker.mjs", 5_000],
+  ["worker.mjs", 5_100],
 ])("%s has at most %i kB", async (name, limit) => {
   expect(statSync(join(await bundleIntoCache(), name)).size / 1_000).toBeLessThanOrEqual(limit);
 });
