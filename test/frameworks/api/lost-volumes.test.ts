@@ -103,3 +103,14 @@ test("status warns of a disk that is filling up", async () => {
   ]);
   expect((await cli("status")).out).toMatch(/1 problem.*agent b is filling up.*90 %/s);
 });
+
+test("--agent auto leaves a deactivated agent for one that can run the service", async () => {
+  const apps = [app("db", { ...SHARED, rimrock: { backup } })];
+  const { cluster, cli, get } = await open(apps, "/shop/db");
+  await cluster.addAgent(machine("old", 8, { lacks: ["shared_volumes"] }));
+  await cluster.addAgent(machine("b", 8, { lacks: ["cgroups", "images"] }));
+  await cli("agent deactivate a");
+  const { code, err } = await cli("volume restore /shop/db --agent auto");
+  expect(code, err).toBe(0);
+  expect((await get("db")).instances).toMatchObject([{ hostname: "b" }]);
+});

@@ -46,7 +46,7 @@ export async function restoreService(
     (it) => it.state !== "detached" && (member === undefined || (it.member ?? member) === member),
   );
   const agent = options.agent ?? currentAgent(service, own);
-  const reader = agent === "auto" ? undefined : agent;
+  const reader = agent === "auto" ? await activeReader(operator, own) : agent;
   const all = await runBackupTask(context, {
     service,
     member,
@@ -107,6 +107,17 @@ async function protectOriginal(
     fail(
       `restoring ${service} would also replace the volume '${touched.path}' of ${original.id}; put ${service} in another group`,
     );
+}
+
+/** By default, the volumes' agent lists the backups, but a drained one runs no task. */
+async function activeReader(
+  operator: Operator,
+  [volume]: readonly Volume[],
+): Promise<string | undefined> {
+  if (volume === undefined || volume.why) return undefined;
+  const { agents } = await operator.records.search("agents", { state: ["active"], limit: 1_000 });
+  const able = agents.filter(({ lacks }) => !lacks?.includes("shared_volumes"));
+  return (able.find(({ id }) => id === volume.agent_id) ?? able[0])?.id;
 }
 
 function currentAgent(service: string, [volume]: readonly Volume[]): string {

@@ -36,6 +36,7 @@ export async function chooseAgent(
   const free = ({ total, allocated }: ListedAgent, name: string): number =>
     (total[name] ?? 0) - (allocated[name] ?? 0);
   const fits = (agent: ListedAgent): boolean =>
+    !agent.lacks?.some((it) => needs.abilities?.includes(it)) &&
     [...totalScalars(needs)].every(([name, amount]) => free(agent, name) - amount > -0.001) &&
     (needs.constraints ?? []).every((it) =>
       admits(it, fieldOf({ ...agent, agentId: agent.id }, it.field)),

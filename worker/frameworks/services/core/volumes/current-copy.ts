@@ -190,7 +190,8 @@ function rowOfCopy(turn: Turn, record: VolumeRecord): StandaloneRow | undefined 
 function overrule(turn: Turn, row: RecordRow, theirs: VolumeRecord): void {
   const { state, nowMs } = turn;
   const { diverged_keys: known = [] } = row.record;
-  const isNew = !known.includes(theirs.key) && state.cold.wiped.get(theirs.key) === undefined;
+  const isReported = known.includes(theirs.key) && findStandalone(state, theirs.key)?.owned;
+  const isNew = !isReported && state.cold.wiped.get(theirs.key) === undefined;
   const copy = isNew ? rowOfCopy(turn, theirs) : undefined;
   const generation = Math.max(nowMs, theirs.generation + 1, row.record.generation + 1);
   const keys = new Set(known.concat(theirs.diverged_keys ?? [], copy?.id ?? []));
