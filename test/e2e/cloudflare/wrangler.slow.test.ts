@@ -134,7 +134,11 @@ test("`npm run deploy` with the real wrangler saves the token at Ctrl-C, and lea
   expect(await subdomain).toEqual({ enabled: true, previews_enabled: false });
 
   const { RIMROCK_SECRET = "", ...variables } = platform.environment();
-  expect(variables).toEqual({ RIMROCK_POLICY: "priority", RIMROCK_OPEN: "agents" });
+  expect(variables).toEqual({
+    RIMROCK_POLICY: "priority",
+    RIMROCK_OPEN: "agents",
+    RIMROCK_PLACE: "unrestricted",
+  });
   expect(platform.buckets).toEqual(["rimrock-images"]);
   expect(platform.workers.get("rimrock").bindings).toContainEqual({
     name: "IMAGES",
@@ -183,7 +187,11 @@ test("a deploy button's build logs no secret, and its owner logs in with the roo
   expect(log).not.toContain("unchecked");
   for (const secret of [form.RIMROCK_SECRET, API_TOKEN, "eyJ"]) expect(log).not.toContain(secret);
   // Nothing of .dev.vars is among them.
-  expect(platform.environment("mine")).toEqual({ ...form, RIMROCK_SECRET_FORMAT: "hex" });
+  expect(platform.environment("mine")).toEqual({
+    ...form,
+    RIMROCK_SECRET_FORMAT: "hex",
+    RIMROCK_PLACE: "unrestricted",
+  });
   expect([...platform.workers]).toMatchObject([["mine", { migrationTag: "v2" }]]);
 
   const stranger = rimrock(["agent", "list", "--master", `https://${host}`], { env: network });
