@@ -1,5 +1,5 @@
 # For `promtool test rules`. Each alert must fire for the instance "bad", and not for "good".
-rule_files: [../../docs/monitoring/alerts.yml]
+rule_files: [../../../docs/monitoring/alerts.yml]
 tests:
   - interval: 1m
     input_series:
