@@ -332,6 +332,9 @@ async function blobs(checker: OpenApiChecker) {
   await operator.blobs.putPart(data, { digest, part: digestOf(data), signal });
   const [{ parts }] = await operator.blobs.check([digest]);
   await operator.blobs.commit({ parts, layers: [] }, { digest, signal });
+  expect(await (await operator.blobs.read({ digest, signal })).text()).toContain(digestOf(data));
+  const part = await operator.blobs.read({ digest, part: digestOf(data), signal });
+  expect(Buffer.from(await part.arrayBuffer())).toEqual(data);
   await operator.blobs.prune({ signal });
 }
 
