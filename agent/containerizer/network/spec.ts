@@ -35,6 +35,8 @@ export interface PreparedNetwork {
   readonly holder: { readonly bootId: string; readonly pid: number; readonly startTicks: number };
   /** Files like /etc/hosts, as pairs of the container's path and the host's. */
   readonly files: readonly (readonly [string, string])[];
+  /** The machine keeps projects isolated even if this namespace forges packets. */
+  readonly isGuarded?: true;
 }
 
 /** A container's addresses in one network, without prefix lengths. */
