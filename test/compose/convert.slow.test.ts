@@ -79,6 +79,35 @@ secrets: {key: {file: key}}`,
     expect((await apply()).err).toContain("asks for devices other than GPUs");
   });
 
+  test("CDI names of GPUs count as GPUs, and other kinds get their own advice", async () => {
+    const cdi = (ids) =>
+      `deploy: {resources: {reservations: {devices: [{driver: cdi, capabilities: [gpu], device_ids: [${ids}]}]}}}`;
+    const { apply, printed, write } = await open(
+      web(
+        "devices: [nvidia.com/gpu=all]",
+        `  two: {image: two, ${cdi("nvidia.com/gpu=0, nvidia.com/gpu=1")}}
+  twice: {image: twice, devices: [nvidia.com/gpu=0], ${cdi("nvidia.com/gpu=0, nvidia.com/gpu=all")}}
+  both: {image: both, devices: [nvidia.com/gpu=all], gpus: [{count: 3}]}
+  amd: {image: amd, network_mode: host, devices: [amd.com/gpu=0, /dev/fuse]}`,
+      ),
+    );
+    const apps = await printed();
+    const each = (read) => Object.fromEntries(Object.values(apps).map((it) => [it.id, read(it)]));
+    expect(each((it) => it.gpus)).toEqual({ web: 1, two: 2, twice: 1, both: 3, amd: 1 });
+    expect(
+      each((it) => it.container.docker.parameters.filter(({ key }) => key === "device")),
+    ).toMatchObject({ web: [], amd: [{ value: "/dev/fuse:/dev/fuse:rwm" }] });
+    expect((await apply("--print")).err).toContain("services.web.devices: it gets 1 free GPU");
+    for (const keys of ["devices: [example.com/fuse=0]", cdi("example.com/fuse=0")]) {
+      write("compose.yaml", web(keys));
+      expect((await apply()).err.match(/error: services.*/g)).toEqual([
+        expect.stringContaining("replace it with x-rimrock: {devices: {example.com/fuse: 1}}"),
+      ]);
+    }
+    write("compose.yaml", web(cdi("'0'")));
+    expect((await apply()).err).toContain("'0' is not a CDI name");
+  });
+
   test("keys without an effect, and data that would be lost, get a warning", async () => {
     const { apply, cluster } = await open(
       web(

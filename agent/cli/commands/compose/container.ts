@@ -2,6 +2,7 @@
 
 import { DEFAULT_CAPABILITIES } from "../../../../worker/protocol/isolation.ts";
 import { isObject } from "../../../../worker/protocol/wire/descriptor.ts";
+import { hostDevicesOf } from "./devices.ts";
 import { type Conversion, idOf, replicasOf, type Service } from "./model.ts";
 import { type Mounts, secretNameOf } from "./mounts.ts";
 
@@ -18,7 +19,7 @@ export function containerOf(
   const siblings = Object.values(project.services).filter((it) => image && it.image === image);
   const builder = [service, ...siblings].find(({ build }) => build);
   if (builder || service.network_mode !== "host") {
-    const asked = { privileged, devices: service.devices[0], pid: service.pid };
+    const asked = { privileged, devices: hostDevicesOf(service)[0], pid: service.pid };
     const advice = "remove it, or use network_mode: host and an image from a registry";
     for (const [key, value] of Object.entries(asked))
       if (value) reject(key, `needs Docker, which cannot join the project's network; ${advice}`);
@@ -73,7 +74,7 @@ function parametersOf(conversion: Conversion, mounts: Mounts): object[] {
     "security-opt": service.security_opt?.filter((option) => !SECURITY_LABEL.test(option)),
     ipc: service.ipc,
     pid: service.pid,
-    device: service.devices.map((it) => (isObject(it) ? Object.values(it).join(":") : it)),
+    device: hostDevicesOf(service),
     // A changed parameter restarts the service, which then gets the new value.
     label: versions.length > 0 ? `rimrock.secret-versions=${versions.join()}` : undefined,
   };

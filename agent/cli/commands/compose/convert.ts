@@ -1,8 +1,8 @@
 /** Converts a Compose project to an ordinary group of services. */
 
 import { parseDurationMs } from "../../../../worker/std/duration.ts";
-import { formatCount } from "../../../../worker/std/readable.ts";
 import { containerOf, withoutUnset } from "./container.ts";
+import { gpusOf } from "./devices.ts";
 import {
   type Conversion,
   idOf,
@@ -144,26 +144,6 @@ function sizesOf({ deploy, cpus, mem_limit, mem_reservation }: Service): object 
     mem: Math.min(mem, limit.mem || Infinity),
     resourceLimits: { cpus: limit.cpus || "unlimited", mem: limit.mem || "unlimited" },
   };
-}
-
-/** The machine is chosen later, so neither all of its GPUs nor particular ones can be requested. */
-function gpusOf({ service, warn, reject }: Conversion): number {
-  const reserved = service.deploy?.resources?.reservations?.devices ?? [];
-  const key = reserved.length > 0 ? "deploy.resources.reservations.devices" : "gpus";
-  let total = 0;
-  for (const { count, device_ids: ids, driver, capabilities } of [...reserved, ...service.gpus]) {
-    if (driver === "cdi" || (capabilities && driver !== "nvidia" && !capabilities.includes("gpu")))
-      reject(key, "asks for devices other than GPUs; use x-rimrock: {devices: {KIND: COUNT}}");
-    const isCounted = Number(count) >= 0 && !ids?.length;
-    const number = isCounted ? Number(count) : ids?.length || 1;
-    if (!isCounted)
-      warn(
-        key,
-        `it gets ${formatCount(number, "free GPU")}; to choose how many, set count to a number`,
-      );
-    total += number;
-  }
-  return total;
 }
 
 /** The defaults are Docker's. As there, a failing check kills nothing. */
