@@ -12,6 +12,7 @@ import { unpackArchive, unpackBundle } from "./release-files.ts";
 const VOLATILE = /^(offered_resources.*|active|cursor)$/;
 const GROUPS = 7;
 const ROLES_PER_GROUP = 100;
+const PATIENT = { timeout: 60_000 };
 
 let plane: ControlPlane | undefined;
 let url = "";
@@ -52,8 +53,13 @@ async function expectOldAnswers(folder: string, except: readonly string[] = []):
     readFileSync(join(folder, "answers.json"), "utf8"),
     (key, value) => (VOLATILE.test(key) ? undefined : (REWORDED.get(value) ?? value)),
   );
-  for (const [path, answer] of Object.entries(answers))
-    if (!except.includes(path)) expect(await read(path), path).toMatchObject(answer);
+  for (const [path, answer] of Object.entries(answers)) {
+    if (except.includes(path)) continue;
+    // A start records the usage of each hour since the recording, and a hook skips those events
+    // in the background.
+    if (path === "/hooks") await expect.poll(() => read(path), PATIENT).toMatchObject(answer);
+    else expect(await read(path), path).toMatchObject(answer);
+  }
 }
 
 test.each([2, 3, 4, 5, 7, 8, 11, 12])(
@@ -100,7 +106,7 @@ test.each([6, 10])(
       await (await fetch(`${url}/health`)).text();
       process.kill(defined(plane?.identity(), "workerd runs").pid, "SIGKILL");
       if ((await last) === 200) answered++;
-      await expect.poll(() => starts, { timeout: 60_000 }).toBeGreaterThan(before);
+      await expect.poll(() => starts, PATIENT).toBeGreaterThan(before);
       await expectWeights(answered);
     }
 
