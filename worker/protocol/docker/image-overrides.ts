@@ -3,8 +3,9 @@
  * carries them in `docker.parameters`, behind `AS_DOCKER`; without that, the field has no effect.
  */
 
-import { err, ok, type Result } from "../../std/result.ts";
+import { ok, type Result } from "../../std/result.ts";
 import type * as mesos from "../v1/mesos.ts";
+import { type DockerDefaults, dockerDefaults, matchParameters } from "./docker-defaults.ts";
 
 export const AS_DOCKER: mesos.Parameter = { key: "rimrock.as-docker", value: "" };
 
@@ -21,6 +22,8 @@ export interface ImageOverrides {
   readonly volumes: readonly string[];
   readonly hosts: readonly { readonly name: string; readonly address: string }[];
   readonly tmpfs: readonly { readonly path: string; readonly options: string }[];
+  /** Set if it is to run with Docker's defaults. */
+  readonly dockerDefaults?: DockerDefaults | undefined;
 }
 
 const TMPFS_OPTION = /rw|(?:no)?exec|nosuid|nodev|noatime|size=\d+[kmgKMG%]?|(?:mode|uid|gid)=\d+/;
@@ -50,15 +53,11 @@ export function imageOverrides(
   parameters: readonly mesos.Parameter[] = [],
 ): Result<ImageOverrides | undefined, string> {
   if (parameters[0]?.key !== AS_DOCKER.key) return ok(undefined);
-  const found = new Map<string, RegExpExecArray[]>();
-  for (const { key, value } of parameters.filter(isImageOverride)) {
-    const [pattern, example] = FORMS[key] ?? [];
-    const match = pattern?.exec(value);
-    if (!match)
-      return err(`the Docker parameter '${key}' cannot be '${value}'; write one like ${example}`);
-    found.set(key, [...(found.get(key) ?? []), match]);
-  }
-  const all = (key: string): RegExpExecArray[] => found.get(key) ?? [];
+  const found = matchParameters(parameters, FORMS);
+  if (!found.ok) return found;
+  const defaults = dockerDefaults(parameters);
+  if (!defaults.ok) return defaults;
+  const all = found.value;
   const last = (key: string): string | undefined => all(key).at(-1)?.[0];
   const pids = Number(last("pids-limit"));
   return ok({
@@ -71,6 +70,7 @@ export function imageOverrides(
     volumes: all("volume").map(([path]) => path),
     hosts: all("add-host").map(([, name = "", address = ""]) => ({ name, address })),
     tmpfs: all("tmpfs").map(([, path = "", options = ""]) => ({ path, options })),
+    dockerDefaults: defaults.value,
   });
 }
 
