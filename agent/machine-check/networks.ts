@@ -1,6 +1,7 @@
 /** Checks the networks that containers can join. */
 
 import { describeNetworks } from "../../worker/protocol/networks.ts";
+import { whyNoGuard } from "../containerizer/network/guard.ts";
 import { MachineView } from "../containerizer/network/machine-view.ts";
 import { deviceMtu, machineMtu, networkMtu } from "../containerizer/network/mtu.ts";
 import {
@@ -22,6 +23,9 @@ export const networksCheck: Check = {
     const found = readNetworks(config.networks);
     const networks = reportedNetworks(found);
     const problems = [...found.skipped, ...(await mtuProblems(found.byName))];
+    const unguarded = [...found.byName.values()].some((it) => it.ok) && (await whyNoGuard());
+    if (unguarded)
+      problems.push(`Containers on a bridge cannot have NET_RAW or NET_ADMIN: ${unguarded}`);
     const isFine = problems.length === 0 && networks.every(({ problem }) => !problem);
     const detail = [describeNetworks(networks), ...problems].join(". ");
     if (networks.some(({ maps_ports }) => maps_ports) && !findProgram("conntrack")) {

@@ -15,7 +15,8 @@ import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { ContainerId } from "../containerizer/containerizer.ts";
 import { tryFile } from "../containerizer/host/files.ts";
 import { coalesced } from "../containerizer/host/waiting.ts";
-import type { Addressing, Member, Projects } from "../containerizer/network/projects.ts";
+import { admitPeers } from "../containerizer/network/guard.ts";
+import type { Addressing, Member, Projects, Recovered } from "../containerizer/network/projects.ts";
 import type { Membership } from "../containerizer/network/spec.ts";
 import type { DnsHost, ProjectNames } from "../dns/task-server.ts";
 import { type EndpointCopy, UNKNOWN } from "../endpoints/copy.ts";
@@ -39,7 +40,10 @@ interface Joined {
   isRestarting?: boolean;
   /** What its rules say. Undefined: unknown. */
   written?: Project | undefined;
-  /** A clause, while they are outdated. */
+  guardedDevice?: string | undefined;
+  /** The addresses that its guard admits. Undefined: unknown. */
+  admitted?: string | undefined;
+  /** A clause, while its rules or its guard are outdated. */
   problem?: string | undefined;
 }
 
@@ -79,8 +83,8 @@ export class PrivateNetwork implements Projects {
     return this.#hosted.has(service);
   }
 
-  async recover(members: readonly Member[]): Promise<void> {
-    for (const member of members) this.#add(member);
+  async recover(members: readonly Recovered[]): Promise<void> {
+    for (const { member, guardedDevice } of members) this.#add(member, guardedDevice);
     this.#isRecovered = true;
     await this.#update();
   }
@@ -108,6 +112,17 @@ export class PrivateNetwork implements Projects {
     return problem === undefined ? ok(undefined) : err(problem);
   }
 
+  async guard(id: ContainerId, device: string): Promise<Result<void, string>> {
+    const joined = this.#joined.get(id);
+    if (joined === undefined) return err("its network namespace has left the project");
+    joined.guardedDevice = device;
+    await this.#update();
+    // Other problems must not keep a user from debugging the container.
+    return joined.admitted === undefined
+      ? err(joined.problem ?? "it has no packet filter")
+      : ok(undefined);
+  }
+
   async leave(id: ContainerId): Promise<void> {
     const member = this.#joined.get(id)?.member;
     if (member?.name) {
@@ -126,8 +141,8 @@ export class PrivateNetwork implements Projects {
     return this.#joined.get(id)?.problem;
   }
 
-  #add(member: Member): void {
-    const joined = { member, isRestarting: member.isRestart };
+  #add(member: Member, guardedDevice?: string): void {
+    const joined = { member, guardedDevice, isRestarting: member.isRestart };
     this.#joined.set(member.id, joined);
     if (!member.isRestart) return;
     let wasReady = false;
@@ -237,13 +252,23 @@ export class PrivateNetwork implements Projects {
 
   async #write(joined: Joined, now: Project): Promise<void> {
     const { member, written: before } = joined;
+    // First, because such a container can make its own rules fail or wait.
+    const unguarded = await updateGuard(joined, now);
     const rules = await writeRules(member, { before, now });
     const hosts = tryFile("write to", member.folder, () => writeHosts(member, now));
     const unwritten = hosts.ok ? undefined : `cannot write its hosts file: ${hosts.error.errno}`;
-    const problem = rules.ok ? unwritten : rules.error;
+    const problem = unguarded ?? (rules.ok ? unwritten : rules.error);
     if (problem && problem !== joined.problem)
       this.#options.log(`the private network of container ${member.id} is outdated: ${problem}`);
     joined.written = rules.ok ? now : undefined;
     joined.problem = problem;
   }
+}
+
+/** Returns a clause if it fails. */
+async function updateGuard(joined: Joined, { peers }: Project): Promise<string | undefined> {
+  if (joined.guardedDevice === undefined || joined.admitted === peers.join()) return undefined;
+  const written = await admitPeers(joined.guardedDevice, peers);
+  joined.admitted = written.ok ? peers.join() : undefined;
+  return written.ok ? undefined : written.error;
 }

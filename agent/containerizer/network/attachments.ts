@@ -21,6 +21,7 @@ import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../host/programs
 import { Semaphore } from "../host/waiting.ts";
 import type { ProcessIdentity } from "../supervisor/records.ts";
 import { admitMappedPorts, forgetUdpFlows, mayLeaveRules, removeRules } from "./firewall-rules.ts";
+import type { BridgePort } from "./guard.ts";
 import { MachineView } from "./machine-view.ts";
 import { withMachineMtu } from "./mtu.ts";
 import { endHolder, namespacePath, startHolder } from "./namespace-holder.ts";
@@ -49,6 +50,8 @@ export interface AttachmentRecord {
   rules?: KeptRules;
   /** Set on the private network, before a container starts. */
   member?: Member;
+  /** Set once its ports have the filters of `guardPort`. */
+  guardedPorts?: readonly BridgePort[];
 }
 
 interface Attachment {

@@ -10,8 +10,9 @@ import { networkInterfaces } from "node:os";
 import { BRIDGE_NETWORK } from "../../../worker/protocol/networks.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { addressIn, overlaps, rangeOf } from "../../../worker/std/subnets.ts";
+import { objectOf } from "../docker/json.ts";
 import { readIfReadable } from "../host/files.ts";
-import { type PluginList, PORTMAP } from "./network-file.ts";
+import { type PluginConfig, type PluginList, PORTMAP } from "./network-file.ts";
 import type { NetworkOptions } from "./options.ts";
 
 /** Outside the default ranges of Docker, Podman, Kubernetes, Nomad and the large clouds. */
@@ -21,6 +22,7 @@ export const DEFAULT_PRIVATE_RANGE = "10.238.0.0/15";
 export const TUNNEL_DEVICE = "rimrock-wg";
 /** Not WireGuard's usual port, which the machine's own VPN may have. */
 export const TUNNEL_PORT = 51_837;
+const POOLS = "/run/rimrock/cni/";
 
 /** The error completes a sentence that starts with the option's name. */
 export function parseSubnet(text: string, longest = 30): Result<string, string> {
@@ -49,7 +51,7 @@ export function bridgeDevice(subnet: string): string {
 
 /** Under /run, so that a reboot releases every address. A bridge belongs to one namespace. */
 export function addressPoolDirectory(subnet: string): string {
-  return `/run/rimrock/cni/${statSync("/proc/self/ns/net").ino}/${bridgeDevice(subnet)}`;
+  return `${POOLS}${statSync("/proc/self/ns/net").ino}/${bridgeDevice(subnet)}`;
 }
 
 /** Without `mtu`, a launch adds the machine's. */
@@ -66,6 +68,11 @@ export function defaultBridge(subnet: string, mtu?: number): PluginList {
   // 0.4.0 is the first version that the firewall plugin supports.
   const plugins = [bridge, PORTMAP, { type: "firewall" }];
   return { name: BRIDGE_NETWORK, cniVersion: "0.4.0", plugins, followsMachineMtu: !mtu };
+}
+
+/** Whether the plugin is one from `defaultBridge`. A file's network may have the same name. */
+export function isBuiltInBridge({ type, ipam }: PluginConfig): boolean {
+  return type === "bridge" && String(objectOf(ipam).dataDir).startsWith(POOLS);
 }
 
 /** A clause, if the bridge would take over addresses that the machine reaches another way. */

@@ -6,6 +6,7 @@
  * 2. The last member's `wait` includes the first attempt to release it. So its host ports are free
  *    when its end is reported, and an agent that shuts down leaves nothing behind.
  * 3. A release is tried until it succeeds, by this agent process and by later ones.
+ * 4. On a built-in bridge, a container that can forge packets starts only behind a guard.
  */
 
 import { readdirSync, readlinkSync } from "node:fs";
@@ -16,6 +17,7 @@ import { isOnPrivateNetwork, PRIVATE_NETWORK } from "../../../worker/protocol/ne
 import { defined } from "../../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type {
+  CapabilityName,
   ContainerId,
   Containerizer,
   ContainerizerOptions,
@@ -31,12 +33,13 @@ import { errnoOf, fileError, ignoreErrors } from "../host/files.ts";
 import { KeyedQueue } from "../host/waiting.ts";
 import type { WithResolvers } from "../resolvers.ts";
 import { type AttachmentRecord, Attachments, failed, PLUGIN_TIMEOUT_MS } from "./attachments.ts";
+import { guardPort, mayForgePackets, needsGuard, portsToGuard } from "./guard.ts";
 import type { MachineView } from "./machine-view.ts";
 import { withResolver, writeNameFiles } from "./name-files.ts";
 import type { NetworkOptions } from "./options.ts";
 import { addressesIn } from "./plugin-messages.ts";
-import type { Member, WithProjects } from "./projects.ts";
-import type { NetworkAddresses, NetworkSpec } from "./spec.ts";
+import type { Member, Recovered, WithProjects } from "./projects.ts";
+import type { NetworkAddresses, NetworkSpec, PreparedNetwork } from "./spec.ts";
 
 /** In the runtime directory. */
 const FOLDER = "networks";
@@ -53,13 +56,15 @@ interface Namespace {
   readonly attached: Promise<Result<AttachmentRecord, LaunchError>>;
 }
 
+type Guarded = Pick<PreparedNetwork, "isGuarded">;
+
 interface Launching {
   readonly abort: AbortController;
   readonly done: Promise<Result<Launched, LaunchError>>;
 }
 
 export interface NetworkedOptions
-  extends Pick<ContainerizerOptions, "runtimeDirectory" | "log">,
+  extends Pick<ContainerizerOptions, "runtimeDirectory" | "log" | "allowedCapabilities">,
     WithProjects,
     WithResolvers {
   readonly networks: NetworkOptions;
@@ -71,6 +76,8 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
   readonly #log: (line: string) => void;
   readonly #resolvers: WithResolvers["resolvers"];
   readonly #projects: WithProjects["projects"];
+  readonly #networks: NetworkOptions;
+  readonly #allowed: readonly CapabilityName[];
   /** Those that have members. */
   readonly #namespaces = new Map<ContainerId, Namespace>();
   /** By member. */
@@ -91,6 +98,8 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
     this.#log = log;
     this.#resolvers = options.resolvers;
     this.#projects = options.projects;
+    this.#networks = options.networks;
+    this.#allowed = options.allowedCapabilities ?? [];
   }
 
   async recover(known: readonly ContainerRecord[]): Promise<Recovery> {
@@ -100,7 +109,7 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
     );
     const addresses = new Map<ContainerId, Addresses>();
     const unused: ContainerId[] = [];
-    const joined: Member[] = [];
+    const joined: Recovered[] = [];
     for (const id of this.#attachments.list()) {
       // The release reports an unreadable record, and keeps it.
       const record = ignoreErrors(() => this.#attachments.read(id));
@@ -109,7 +118,8 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
         unused.push(id);
         continue;
       }
-      if (record.member) joined.push(record.member);
+      if (record.member)
+        joined.push({ member: record.member, guardedDevice: privateDevice(record) });
       const namespace = { id, members, attached: Promise.resolve(ok(record)) };
       this.#namespaces.set(id, namespace);
       for (const member of members) {
@@ -133,7 +143,9 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
     const outer = inside === undefined ? undefined : this.#memberships.get(inside);
     if (outer !== undefined) {
       const record = await outer.attached;
-      return record.ok ? await this.#inner.launch(withAddress(spec, record.value)) : record;
+      if (!record.ok) return record;
+      const guarded = await this.#guard(record.value, spec);
+      return guarded.ok ? await this.#inner.launch(withAddress(spec, record.value)) : guarded;
     }
     if (network === undefined) return await this.#inner.launch(spec);
     if (this.#launching.has(id) || this.#ends.has(id))
@@ -275,9 +287,12 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
     const files = writeNameFiles(folder, resolving.value, record);
     if (!files.ok) return files;
     const joined = await this.#joinProject(record, resolving.value, signal);
+    const guarded = joined.ok
+      ? await this.#guard(record, spec)
+      : failed({ name: PRIVATE_NETWORK }, joined.error);
     if (signal.aborted) return err({ code: "LAUNCH_CANCELLED" });
-    if (!joined.ok) return failed({ name: PRIVATE_NETWORK }, joined.error);
-    const prepared = { holder: record.holder, files: files.value };
+    if (!guarded.ok) return guarded;
+    const prepared = { holder: record.holder, files: files.value, ...guarded.value };
     const joining = { ...withAddress(resolving.value, record), network: { ...network, prepared } };
     const launched = await this.#inner.launch(joining);
     if (!launched.ok) return launched;
@@ -321,6 +336,40 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
     return await this.#turns
       .run(id, join)
       .catch((cause) => err(`cannot write to ${folder}: ${errnoOf(cause)}`));
+  }
+
+  async #guard(
+    record: AttachmentRecord,
+    spec: ContainerSpec,
+  ): Promise<Result<Guarded, LaunchError>> {
+    if (!mayForgePackets(spec, this.#allowed)) return ok({});
+    return await this.#turns
+      .run(record.id, () => this.#guardPorts(record, spec))
+      .catch((cause) => err(fileError("write to", this.#attachments.folderOf(record.id), cause)));
+  }
+
+  /** Throws file system errors. */
+  async #guardPorts(
+    record: AttachmentRecord,
+    spec: ContainerSpec,
+  ): Promise<Result<Guarded, LaunchError>> {
+    const ports = record.guardedPorts ?? portsToGuard(record.networks, this.#networks);
+    for (const port of record.guardedPorts ? [] : ports) {
+      const guarded = await guardPort(port);
+      if (guarded.ok) continue;
+      const why = `this agent cannot isolate a container with NET_RAW or NET_ADMIN: ${guarded.error}`;
+      if (needsGuard(spec, this.#allowed)) return failed({ name: port.network }, why);
+      this.#log(`container ${spec.containerId} starts without NET_RAW, because ${why}`);
+      return ok({});
+    }
+    // First, because the next agent must update a list of peers that this one has written.
+    record.guardedPorts = ports;
+    await this.#attachments.save(record);
+    const device = privateDevice(record);
+    const limited =
+      device === undefined ? undefined : await this.#projects?.guard(record.id, device);
+    if (limited?.ok === false) return failed({ name: PRIVATE_NETWORK }, limited.error);
+    return ok(ports.length === record.networks.length ? { isGuarded: true } : {});
   }
 
   #recordMembers({ members }: Namespace, record: AttachmentRecord, id: ContainerId): Promise<void> {
@@ -392,6 +441,10 @@ function addressesOf(record: AttachmentRecord): Addresses {
     addresses: addressesIn(result),
   }));
   return { networks, ipAddresses: networks.flatMap(({ addresses }) => addresses) };
+}
+
+function privateDevice({ guardedPorts }: AttachmentRecord): string | undefined {
+  return guardedPorts?.find(({ network }) => network === PRIVATE_NETWORK)?.device;
 }
 
 function withAddress(spec: ContainerSpec, record: AttachmentRecord): ContainerSpec {

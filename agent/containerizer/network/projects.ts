@@ -18,6 +18,12 @@ export interface Member extends Membership {
   readonly openPorts: readonly { readonly port: number; readonly protocol: "tcp" | "udp" }[];
 }
 
+export interface Recovered {
+  readonly member: Member;
+  /** As given to `Projects.guard`. */
+  readonly guardedDevice: string | undefined;
+}
+
 export interface Addressing {
   readonly privateSubnet: string;
   readonly bridgeMtu: number;
@@ -30,9 +36,11 @@ export interface Projects {
   admit(membership: Membership): Promise<Result<string, string>>;
   /** Before each of its containers starts, which must not happen after an error (a clause). */
   join(member: Member, signal: AbortSignal): Promise<Result<void, string>>;
+  /** Limits a member's guarded port to its project, from now on. The error is a clause. */
+  guard(id: ContainerId, device: string): Promise<Result<void, string>>;
   /** Before its address is released. */
   leave(id: ContainerId): Promise<void>;
-  recover(members: readonly Member[]): Promise<void>;
+  recover(members: readonly Recovered[]): Promise<void>;
 }
 
 export interface WithProjects {
