@@ -1,6 +1,7 @@
 /** Checks the networks that containers can join. */
 
 import { describeNetworks } from "../../worker/protocol/networks.ts";
+import type { CapabilityName } from "../containerizer/containerizer.ts";
 import { whyNoGuard } from "../containerizer/network/guard.ts";
 import { MachineView } from "../containerizer/network/machine-view.ts";
 import { deviceMtu, machineMtu, networkMtu } from "../containerizer/network/mtu.ts";
@@ -23,9 +24,8 @@ export const networksCheck: Check = {
     const found = readNetworks(config.networks);
     const networks = reportedNetworks(found);
     const problems = [...found.skipped, ...(await mtuProblems(found.byName))];
-    const unguarded = [...found.byName.values()].some((it) => it.ok) && (await whyNoGuard());
-    if (unguarded)
-      problems.push(`Containers on a bridge cannot have NET_RAW or NET_ADMIN: ${unguarded}`);
+    if ([...found.byName.values()].some((it) => it.ok))
+      problems.push(...(await guardProblems(config.isolation.allowedCapabilities)));
     const isFine = problems.length === 0 && networks.every(({ problem }) => !problem);
     const detail = [describeNetworks(networks), ...problems].join(". ");
     if (networks.some(({ maps_ports }) => maps_ports) && !findProgram("conntrack")) {
@@ -37,6 +37,17 @@ export const networksCheck: Check = {
     return isFine ? { state: "OK", detail } : { state: "LACKING", detail };
   },
 };
+
+/** A sentence if projects are not isolated from containers that can forge packets. */
+async function guardProblems(allowed: readonly CapabilityName[] = []): Promise<string[]> {
+  const lack = await whyNoGuard();
+  if (lack) return [`Containers on a bridge cannot have NET_RAW or NET_ADMIN: ${lack}`];
+  if (!allowed.includes("NET_ADMIN")) return [];
+  return [
+    "With NET_ADMIN, a hostile container can change the machine's interfaces and reach other " +
+      "projects; remove it from --allowed-capabilities unless you trust such containers",
+  ];
+}
 
 /** A sentence for each network whose packets may not fit the machine's link. */
 async function mtuProblems(networks: Networks["byName"]): Promise<string[]> {
