@@ -134,7 +134,8 @@ describe.skipIf(needs.missing)(needs.title("containers that can forge packets"),
     expect(await run(blog, `ip neighbor show ${blogPeer.ip}`)).toContain(blogPeer.mac);
     const portOfBlog = () => near.sh(`bridge fdb show | grep ${blog.mac}`);
     const before = await portOfBlog();
-    await run(shop, `ip link set eth0 address ${blog.mac}; ${ping(web.ip)}`);
+    // A broadcast needs no ARP request, which a filter could drop for another reason.
+    await run(shop, `ip link set eth0 address ${blog.mac}; ${ping("255.255.255.255")}`);
     const after = await portOfBlog();
     await run(shop, `ip link set eth0 address ${shop.mac}`);
     expect(after).toBe(before);
