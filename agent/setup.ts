@@ -157,6 +157,7 @@ export async function makeContainerizer(
     storeDirectory: imageStore(setup),
     owner: realpathSync(work.path),
     source: config.images.source,
+    runtimeChoice: config.images.runtimeChoice,
     outward,
     dockerConfig: config.docker.config,
     stallMs: config.docker.pullStallMs,

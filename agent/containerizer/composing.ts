@@ -5,6 +5,7 @@
 
 import { defined } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
+import { describeRuntime, findRuntime } from "./cgroups/oci/find-runtime.ts";
 import {
   type ContainerId,
   type Containerizer,
@@ -23,8 +24,8 @@ import { DockerRecords } from "./docker/records.ts";
 import { ForwardingContainerizer } from "./forwarding.ts";
 import { errnoOf } from "./host/files.ts";
 import { ImagedContainerizer } from "./images/imaged-containerizer.ts";
-import type { ImageOptions, ImageRequest } from "./images/options.ts";
-import type { Pruned } from "./images/store.ts";
+import type { ImageOptions, ImageRequest, RuntimeChoice } from "./images/options.ts";
+import { ImageStore, type Pruned } from "./images/store.ts";
 import { type ContainerizerKind, containerizers, type MesosContainerizerKind } from "./index.ts";
 import type { MachineView } from "./network/machine-view.ts";
 import { NetworkedContainerizer } from "./network/networked-containerizer.ts";
@@ -36,6 +37,8 @@ const CPUS_LIMIT_MIN = 10;
 
 /** The values of `--containerizers`, as in Mesos. */
 export type ContainerizerName = "mesos" | "docker";
+
+type ImageSettings = ImageOptions & { readonly runtimeChoice: RuntimeChoice };
 
 /** Advice for when a containerizer fails its check. `process` works wherever any does. */
 const ADVICE: { readonly [K in ContainerizerKind]: string } = {
@@ -54,7 +57,7 @@ export async function composeContainerizers(
     readonly capsCpus?: boolean;
   },
   options: ContainerizerOptions & WithResolvers & WithProjects & { devices?: DevicePool },
-  images?: ImageOptions,
+  images?: ImageSettings,
 ): Promise<Result<ComposingContainerizer, string>> {
   const made: { [N in ContainerizerName]?: Containerizer } = {};
   for (const name of choice.containerizers) {
@@ -67,13 +70,8 @@ export async function composeContainerizers(
     made[name] = containerizers[kind].create(options);
   }
   const { mesos } = made;
-  const imaged =
-    mesos === undefined || images === undefined || choice.containerizer !== "cgroups"
-      ? undefined
-      : withImages(mesos, {
-          ...images,
-          pulled: (tookMs) => options.imagePulled?.("MESOS", tookMs),
-        });
+  const hasImages = mesos && images && choice.containerizer === "cgroups";
+  const imaged = hasImages ? await withImages(mesos, options, images) : undefined;
   if (imaged?.ok === false) return imaged;
   if (imaged !== undefined) made.mesos = imaged.value;
   const { networks } = options;
@@ -96,12 +94,17 @@ export async function composeContainerizers(
 }
 
 /** Only the store must work at startup. Other obstacles refuse the launch that meets them. */
-function withImages(
+async function withImages(
   mesos: Containerizer,
-  images: ImageOptions,
-): Result<ImagedContainerizer, string> {
+  options: ContainerizerOptions,
+  images: ImageSettings,
+): Promise<Result<ImagedContainerizer, string>> {
   try {
-    return ok(new ImagedContainerizer(mesos, images));
+    const { temporaryDirectory } = new ImageStore(images.storeDirectory);
+    const runtime = await findRuntime(images.runtimeChoice, options, temporaryDirectory);
+    options.log?.(describeRuntime(runtime));
+    const pulled = (tookMs: number): void => options.imagePulled?.("MESOS", tookMs);
+    return ok(new ImagedContainerizer(mesos, { ...images, runtime, pulled }));
   } catch (cause) {
     const where = `--docker-store-dir ${images.storeDirectory}`;
     return err(`cannot store images in ${where}: ${errnoOf(cause)}; choose another directory`);
@@ -113,7 +116,7 @@ export interface Composed {
   readonly mesos?: Containerizer;
   readonly docker?: Containerizer;
   /** The image functions of `mesos`. */
-  readonly images?: Pick<ImagedContainerizer, "prune" | "fetchImage">;
+  readonly images?: Pick<ImagedContainerizer, "prune" | "fetchImage" | "runtime">;
   readonly capsCpus?: boolean;
   readonly resolvers?: Resolvers | undefined;
   readonly devices?: DevicePool;
@@ -132,6 +135,11 @@ export class ComposingContainerizer extends ForwardingContainerizer implements C
     super();
     this.#composed = composed;
     if (composed.devices) composed.devices.onFailure = (id) => void this.destroy(id);
+  }
+
+  /** Undefined if this agent runs no images itself. */
+  get runtime(): ImageOptions["runtime"] {
+    return this.#composed.images?.runtime;
   }
 
   async recover(known: readonly ContainerRecord[]): Promise<Recovery> {

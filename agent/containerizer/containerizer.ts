@@ -22,7 +22,7 @@ import type { ContainerId } from "./container-id.ts";
 import type { AssignedDevices, GpuUse } from "./devices/spec.ts";
 import { type DockerError, describeDockerError } from "./docker/errors.ts";
 import type { DockerOptions, DockerSpec } from "./docker/spec.ts";
-import type { ImageSpec, StopSignal } from "./images/spec.ts";
+import type { ImageSpec, OciRuntime, StopSignal } from "./images/spec.ts";
 import type { Isolator } from "./isolators.ts";
 import type { NetworkOptions } from "./network/options.ts";
 import type { NetworkAddresses, NetworkError, NetworkSpec } from "./network/spec.ts";
@@ -148,6 +148,8 @@ export interface RootFileSystem {
   readonly workingDirectory: string;
   /** Default: the agent's. */
   readonly account?: Required<Account>;
+  /** Starts the command. Default: the host's shell and util-linux do. */
+  readonly runtime?: OciRuntime | undefined;
 }
 
 export interface Account {

@@ -185,7 +185,7 @@ export class ContainerFiles implements Resolvers {
       groupId: group?.id,
       network,
       seesHost: docker === undefined && image === undefined,
-      isReadOnly: docker === undefined,
+      isReadOnly: docker === undefined && image?.overrides?.dockerDefaults === undefined,
       search: Array.isArray(DnsSearch) ? DnsSearch.map(String) : undefined,
       options: Array.isArray(DnsOptions) ? DnsOptions.map(String) : undefined,
     };

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { DEFAULT_CAPABILITIES } from "../../worker/protocol/isolation.ts";
 import { parseMounts } from "../containerizer/cgroups/hierarchy.ts";
+import { describeRuntime, findRuntime } from "../containerizer/cgroups/oci/find-runtime.ts";
 import { readFilter, whyNoFilters } from "../containerizer/cgroups/seccomp/filters.ts";
 import { reportIsolation, whyNoUserNamespaces } from "../containerizer/cgroups/space/host-facts.ts";
 import { delegatedRoot } from "../containerizer/cgroups/systemd-scope.ts";
@@ -128,7 +129,8 @@ export const seccompCheck: Check = {
     const lacking = whyNoFilters();
     if (lacking !== undefined) {
       const state = seccomp?.defaultProfile === undefined ? "LACKING" : "FAILED";
-      return { state, detail: `tasks that request a seccomp profile are rejected: ${lacking}` };
+      const tasks = "tasks that request a seccomp profile are rejected, unless crun starts them";
+      return { state, detail: `${tasks}: ${lacking}` };
     }
     if (seccomp === undefined) {
       return {
@@ -215,6 +217,30 @@ export const imagesCheck: Check = {
       return { state: "OK", detail: `stored in ${wanted}; default registry: ${from}` };
     } finally {
       rmSync(directory, { recursive: true, force: true });
+    }
+  },
+};
+
+export const runtimeCheck: Check = {
+  title: "OCI runtime",
+  run: async ({ config }): Promise<Finding> => {
+    const { isEnabled, runtimeChoice, storeDirectory } = config.images;
+    if (config.containerizer !== "cgroups" || !isEnabled)
+      return { state: "OK", detail: "not needed, because the agent does not run images itself" };
+    const wanted = storeDirectory ?? join(config.workDirectory, "images");
+    const runtimeDirectory = mkdtempSync(join(existing(wanted), "rimrock-check-"));
+    try {
+      const root = await delegatedRoot({ unit: `rimrock-check-oci-${process.pid}.scope` });
+      const cgroupRoot = (root.ok && root.value) || "rimrock-check";
+      const options = { ...config.isolation, runtimeDirectory, cgroupRoot };
+      const runtime = await findRuntime(runtimeChoice, options, runtimeDirectory);
+      const detail = describeRuntime(runtime);
+      if (!runtime.ok) return { state: "LACKING", detail };
+      if (runtime.value.init) return { state: "OK", detail };
+      const init = "`init: true` uses the agent's own init, whose /proc/1/fd no container can open";
+      return { state: "OK", detail: `${detail}; without tini or catatonit, ${init}` };
+    } finally {
+      rmSync(runtimeDirectory, { recursive: true, force: true });
     }
   },
 };

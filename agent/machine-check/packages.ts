@@ -6,10 +6,11 @@ const RED_HAT: Readonly<Record<string, string>> = {
   conntrack: "conntrack-tools",
   iproute2: "iproute",
   iptables: "iptables-nft",
+  "perl-base": "perl-interpreter",
   "xz-utils": "xz",
 };
 const SAME =
-  "bash bzip2 containernetworking-plugins coreutils gzip tar unzip util-linux wireguard-go wireguard-tools zstd";
+  "bash bzip2 containernetworking-plugins coreutils crun gzip runc tar unzip util-linux wireguard-go wireguard-tools zstd";
 const PACKAGE = `(?:${[...Object.keys(RED_HAT), ...SAME.split(" ")].join("|")})`;
 /** Advice that names a version asks for more than the distribution has. */
 const ADVICE = new RegExp(`\\binstall (${PACKAGE}(?: and ${PACKAGE})*)\\b(?! \\d)`, "g");

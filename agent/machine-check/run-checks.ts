@@ -11,6 +11,7 @@ import {
   imagesCheck,
   isolationCheck,
   namespacesCheck,
+  runtimeCheck,
   seccompCheck,
   selinuxCheck,
 } from "./isolation.ts";
@@ -45,6 +46,7 @@ export const checks: readonly Check[] = [
   ...containerizerChecks,
   isolationCheck,
   imagesCheck,
+  runtimeCheck,
   networksCheck,
   wireGuardCheck,
   dnsCheck,

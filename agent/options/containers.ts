@@ -100,6 +100,7 @@ export function readImageOptions(given: GivenOptions) {
   return {
     isEnabled: given.value("image-providers") && given.value("image-provisioner-backend"),
     source: given.value("docker-registry") ?? defaultSource,
+    runtimeChoice: given.value("oci-runtime"),
     storeDirectory: given.value("docker-store-dir"),
     collection: given.value("image-gc-config"),
   };

@@ -321,6 +321,12 @@ export const agentOptions = {
     fallback: "DOCKER",
     parse: values.imageProviders,
   },
+  "oci-runtime": {
+    placeholder: "NAME",
+    help: "The program that starts images without a Docker daemon: crun, runc, auto (the first of those that works), or none (no seccomp filter, and none of Docker's defaults)",
+    fallback: "auto",
+    parse: values.ociRuntime,
+  },
   "docker-registry": {
     placeholder: "URL",
     help: "Default registry for images that run without a Docker daemon, or a directory of `docker save` archives",
@@ -348,7 +354,7 @@ export const agentOptions = {
     parse: values.imageBackend,
   },
   "docker-allow-privileged": {
-    help: "Allow Docker tasks to use options that weaken isolation, such as privileged, cap-add and devices",
+    help: "Allow Docker tasks and Compose services to use options that weaken isolation, such as privileged, cap-add and devices",
   },
   "docker-allow-vulnerable": {
     help: "Use Docker even if its version or runc's has a known container escape vulnerability",

@@ -19,7 +19,11 @@ import { err, ok, type Result } from "../../worker/std/result.ts";
 import { Secret } from "../../worker/std/secret.ts";
 import type { ContainerizerName } from "../containerizer/composing.ts";
 import { AMD_KIND, type DeviceKind, NVIDIA_KIND } from "../containerizer/devices/spec.ts";
-import type { ImageSource } from "../containerizer/images/options.ts";
+import {
+  type ImageSource,
+  RUNTIME_CHOICES,
+  type RuntimeChoice,
+} from "../containerizer/images/options.ts";
 import { type LinkMode, linkModes } from "../host/link/socket-transport.ts";
 import { type ReconfigurationPolicy, reconfigurationPolicies } from "../host/reconfiguration.ts";
 import type { ImageGcConfig } from "../host/upkeep/sandbox-collector.ts";
@@ -247,6 +251,11 @@ export function imageProviders(text: string): Parsed<boolean> {
   const other = names.find((name) => name !== "DOCKER");
   if (other === undefined) return ok(true);
   return err(`has the unsupported image type '${other}'; use DOCKER or NONE`);
+}
+
+export function ociRuntime(text: string): Parsed<RuntimeChoice> {
+  const choice = RUNTIME_CHOICES.find((name) => name === text);
+  return choice ? ok(choice) : err(`'${text}' is unknown; choose ${RUNTIME_CHOICES.join(", ")}`);
 }
 
 export function imageBackend(text: string): Parsed<true> {

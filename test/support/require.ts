@@ -12,6 +12,7 @@ export type RequirementName =
   | "root"
   | "cgroups"
   | "docker"
+  | "oci-runtimes"
   | "podman"
   | "compose"
   | "pebble"
@@ -80,6 +81,10 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
     }
     return probes.cgroups();
   },
+  "oci-runtimes": () =>
+    ["crun", "runc", "perl", "tini-static", "s6-svscan"].every(onPath)
+      ? probes.docker()
+      : "crun, runc, tini or s6 missing; apt-get install crun runc tini s6",
   podman: () => (onPath("podman") ? probes.docker() : "Podman missing; apt-get install podman"),
   compose: () =>
     onPath("docker-compose") ? undefined : "Compose missing; conda-forge has it as docker-compose",

@@ -1,7 +1,8 @@
 /**
  * Confines a container in its own namespaces and in the cgroup `<root>/<container id>`, in the v2
  * tree or in every v1 tree. That cgroup holds the limits, and its child `LEAF` the processes. A
- * nested container gets a cgroup without limits under its parent's, and no new namespaces.
+ * nested container gets a cgroup without limits under its parent's, and no new namespaces. An OCI
+ * runtime may do without the leaf, and accepts a nested cgroup only below that of the processes.
  */
 
 import { chmodSync, existsSync, mkdirSync, rmSync } from "node:fs";
@@ -37,9 +38,10 @@ import { killAllIn, processesIn } from "./controllers/freezer.ts";
 import { controllers } from "./controllers/index.ts";
 import { OutOfMemoryWatch, outOfMemory, raisedLimit } from "./controllers/memory.ts";
 import { GroupProcesses } from "./group-processes.ts";
-import { controllersOf, directoryOf, type Hierarchy, joinFilesOf } from "./hierarchy.ts";
+import { controllersOf, directoryOf, type Hierarchy, joinFilesOf, LEAF } from "./hierarchy.ts";
 import { joinedNamespaces } from "./joined-space.ts";
 import { LimitWatch } from "./limit-watch.ts";
+import { RuntimeLaunches, type RuntimeRoot } from "./oci/runtime-launch.ts";
 import { filterPath } from "./seccomp/filters.ts";
 import { deviceFilesOf } from "./space/cdi-edits.ts";
 import type { DeviceFile } from "./space/device-folder.ts";
@@ -61,6 +63,7 @@ import { checkHeld } from "./systemd-scope.ts";
 import { cgroupTotals } from "./totals.ts";
 import {
   applyLimits,
+  countChildren,
   createCgroup,
   createInnerCgroup,
   createLeaf,
@@ -90,6 +93,9 @@ export class CgroupIsolation implements Isolation {
   readonly #groups = new GroupMemory();
   readonly #groupProcesses: GroupProcesses;
   readonly #users: UserRange | undefined;
+  readonly #runtimes: RuntimeLaunches;
+  /** The nested containers whose cgroup is below their parent's `LEAF`. */
+  readonly #belowLeaf = new Set<ContainerId>();
   readonly #present = new Set<ContainerId>();
   #exceeded: Exceeded | undefined;
 
@@ -109,6 +115,7 @@ export class CgroupIsolation implements Isolation {
       allowedCapabilities: options.allowedCapabilities ?? DEFAULT_CAPABILITIES,
     };
     this.#users = this.#has("namespaces/user") ? options.users : undefined;
+    this.#runtimes = new RuntimeLaunches(this.#space, hierarchy.version, options);
     this.#groupProcesses = new GroupProcesses(runtimeDirectory);
     const look = (containerId: ContainerId): void => this.#checkForKills({ containerId });
     this.#memory = hierarchy.version === 1 ? new OutOfMemoryWatch(look) : undefined;
@@ -125,10 +132,13 @@ export class CgroupIsolation implements Isolation {
   recovered({ containerId, inside, groupId }: Place): void {
     this.#present.add(containerId);
     if (groupId !== undefined) this.#groups.add(groupId, containerId);
-    if (inside !== undefined) return;
-    const former = this.#formerRoots.find((root) =>
-      existsSync(directoryOf(this.#hierarchy, "freezer", `${root}/${containerId}`)),
-    );
+    if (inside !== undefined) {
+      const isBelow = (root: string): boolean =>
+        this.#exists(`${root}/${inside}/${LEAF}/${containerId}`);
+      if ([this.#root, ...this.#formerRoots].some(isBelow)) this.#belowLeaf.add(containerId);
+      return;
+    }
+    const former = this.#formerRoots.find((root) => this.#exists(`${root}/${containerId}`));
     if (former !== undefined) this.#formerRootOf.set(containerId, former);
     this.#memory?.add(containerId);
     this.#limits.keep(this.#name({ containerId }));
@@ -144,6 +154,10 @@ export class CgroupIsolation implements Isolation {
     const made = outer === undefined ? this.#prepareOwn(preparation) : this.#prepareIn(outer, spec);
     if (!made.ok) return made;
     const { filter, users, groupProcess } = made.value;
+    if (spec.root?.runtime !== undefined) {
+      const root = { ...spec.root, runtime: spec.root.runtime };
+      return this.#entryByRuntime({ ...preparation, ...made.value }, root);
+    }
     const devices = [...made.value.devices];
     if (filter !== undefined) devices.push({ ...FILTER_FILE, path: filter });
     if (users !== undefined) devices.push(USERS_FILE);
@@ -166,14 +180,33 @@ export class CgroupIsolation implements Isolation {
     });
   }
 
+  #entryByRuntime(container: NewContainer, root: RuntimeRoot): Result<Entry, LaunchError> {
+    const { spec, outer } = container;
+    const isLeaf = outer === undefined && this.#runtimes.needsLeaf(spec);
+    const name = this.#name(spec);
+    const joinFiles = joinFilesOf(this.#hierarchy, name, { hasLimits: isLeaf });
+    if (outer !== undefined) {
+      const call = this.#runtimes.enter(outer, spec, root);
+      if (!call.ok) return call;
+      const space = joinedNamespaces(outer);
+      return space.ok ? ok({ joinFiles, space: space.value, runtime: call.value }) : space;
+    }
+    const cgroup = { name: isLeaf ? `${name}/${LEAF}` : name, isLeaf };
+    const oomScoreAdjust = outOfMemoryScore(spec.limits, totalmem());
+    const start = this.#runtimes.start({ ...container, root, cgroup, oomScoreAdjust });
+    if (!start.ok) return start;
+    const space = newNamespaces(this.#space, container, start.value.setup);
+    return space.ok ? ok({ joinFiles, space: space.value, runtime: start.value.call }) : space;
+  }
+
   #prepareOwn({ spec, account }: Preparation): Result<Confinement, LaunchError> {
     const shared = spec.group && this.#groups.add(spec.group.id, spec.containerId);
     if (shared?.ok === false) return shared;
-    const refused = firstRefusal(this.#space.facts, spec);
+    const refused = firstRefusal(this.#space, spec);
     if (refused !== undefined) return err(refused);
     const files = this.#confine(spec, account);
     if (!files.ok) return files;
-    const filter = filterOf(this.#space, { spec, account });
+    const filter = spec.root?.runtime ? ok(undefined) : filterOf(this.#space, { spec, account });
     if (!filter.ok) return filter;
     const holder = this.#joinProcesses(spec);
     if (!holder.ok) return holder;
@@ -185,6 +218,8 @@ export class CgroupIsolation implements Isolation {
 
   /** A nested container has the limits, seccomp filter and users of the outer one. */
   #prepareIn({ containerId }: Place, spec: ContainerSpec): Result<Confinement, LaunchError> {
+    if (spec.root?.runtime && this.#exists(`${this.#name({ containerId })}/${LEAF}`))
+      this.#belowLeaf.add(spec.containerId);
     const created = createInnerCgroup(this.#hierarchy, this.#name(spec));
     if (!created.ok) return created;
     if (spec.seccomp !== undefined) {
@@ -273,6 +308,8 @@ export class CgroupIsolation implements Isolation {
     const former = this.#formerRootOf.get(containerId);
     if (former !== undefined) removeEmptyParents(this.#hierarchy, former);
     this.#formerRootOf.delete(containerId);
+    this.#belowLeaf.delete(containerId);
+    this.#runtimes.release(containerId);
     this.#present.delete(containerId);
     if (this.#present.size === 0) removeEmptyParents(this.#hierarchy, this.#root);
   }
@@ -291,6 +328,8 @@ export class CgroupIsolation implements Isolation {
     const applied = this.#applyLimits(spec, spec.limits);
     if (!applied.ok) return applied;
     if (spec.limits.memoryLimitBytes !== undefined) this.#memory?.add(spec.containerId);
+    // An OCI runtime restricts the devices itself, also in v2.
+    const hasRuntime = spec.root?.runtime !== undefined;
     const hasController =
       controllersOf(this.#hierarchy).includes("devices") && this.#has("cgroups/devices");
     const { runtimeDirectory } = this.#space;
@@ -298,9 +337,11 @@ export class CgroupIsolation implements Isolation {
     const files = deviceFilesOf(spec, { runtimeDirectory, owner, hasController });
     if (!files.ok) return files;
     const directory = (): string => directoryOf(this.#hierarchy, "devices", this.#name(spec));
-    const restricted = hasController ? allowDevices(directory(), files.value) : files;
+    const restricted =
+      hasController && !hasRuntime ? allowDevices(directory(), files.value) : files;
     if (!restricted.ok) return restricted;
-    const leaf = createLeaf(this.#hierarchy, this.#name(spec));
+    const hasLeaf = !hasRuntime || this.#runtimes.needsLeaf(spec);
+    const leaf = (hasLeaf ? createLeaf : countChildren)(this.#hierarchy, this.#name(spec));
     if (!leaf.ok) return leaf;
     const watched = this.#has("disk/du") ? this.#disk.add(spec) : ok(undefined);
     return watched.ok ? files : watched;
@@ -335,7 +376,12 @@ export class CgroupIsolation implements Isolation {
 
   #name({ containerId, inside }: Place): string {
     const root = this.#formerRootOf.get(inside ?? containerId) ?? this.#root;
-    return [root, ...(inside === undefined ? [] : [inside]), containerId].join("/");
+    const leaf = this.#belowLeaf.has(containerId) ? [LEAF] : [];
+    return [root, ...(inside === undefined ? [] : [inside]), ...leaf, containerId].join("/");
+  }
+
+  #exists(name: string): boolean {
+    return existsSync(directoryOf(this.#hierarchy, "freezer", name));
   }
 
   #processDirectory(place: Place): string {

@@ -10,6 +10,7 @@ import { err, ok } from "../../../worker/std/result.ts";
 import {
   type ContainerizerModule,
   type ContainerizerOptions,
+  type ContainerSpec,
   describeLaunchError,
   describeTermination,
   type FileError,
@@ -20,7 +21,7 @@ import { type Check, checkSupervisor, runTrial } from "../supervisor/self-test.t
 import { SupervisedContainerizer } from "../supervisor/supervised-containerizer.ts";
 import { SPARE_SUPERVISORS } from "../supervisor/supervisors.ts";
 import { CgroupIsolation } from "./cgroup-isolation.ts";
-import { detectHierarchy, type Hierarchy } from "./hierarchy.ts";
+import { detectHierarchy } from "./hierarchy.ts";
 import { readFilter, whyNoFilters } from "./seccomp/filters.ts";
 import { describeReport, type IsolationReport, reportIsolation } from "./space/host-facts.ts";
 import { applyLimits, createCgroup, removeCgroup, removeEmptyParents } from "./tree.ts";
@@ -102,9 +103,7 @@ export const cgroupsContainerizer: ContainerizerModule = {
     }
     const seccomp = checkDefaultProfile(options);
     if (!seccomp.ok) return seccomp;
-    const hierarchy = detectHierarchy();
-    if (!hierarchy.ok) return hierarchy;
-    const tried = await tryContainer(hierarchy.value, options);
+    const tried = await tryContainer(options);
     return tried.ok ? tried : err({ why: `${tried.error.why}; ${LEAVE_OUT}` });
   },
   create: (options) => {
@@ -121,18 +120,23 @@ export const cgroupsContainerizer: ContainerizerModule = {
 };
 
 /** Runs a trial container with these options. The runtime directory must exist. */
-async function tryContainer(hierarchy: Hierarchy, options: ContainerizerOptions): Promise<Check> {
+export async function tryContainer(
+  options: ContainerizerOptions,
+  more: Partial<ContainerSpec> = {},
+): Promise<Check> {
+  const hierarchy = detectHierarchy();
+  if (!hierarchy.ok) return hierarchy;
   const directory = mkdtempSync(join(options.runtimeDirectory, "check-"));
   const [runtimeDirectory, sandbox] = [join(directory, "run"), join(directory, "box")];
   for (const path of [runtimeDirectory, sandbox]) mkdirSync(path);
   const { disk: _disk, ...rest } = options;
   const cgroupRoot = `${options.cgroupRoot}/${trialName()}`;
   const own = { ...rest, runtimeDirectory, cgroupRoot, hiddenDirectory: directory };
-  const isolation = new CgroupIsolation(hierarchy, own);
+  const isolation = new CgroupIsolation(hierarchy.value, own);
   const containerizer = new SupervisedContainerizer(runtimeDirectory, isolation);
   try {
     const id = generatedId("trial");
-    const end = await runTrial(containerizer, id, { command: "exit 7", sandbox });
+    const end = await runTrial(containerizer, id, { command: "exit 7", sandbox, more });
     if (!end.ok) return end;
     await containerizer.remove(id);
     if (end.value.kind === "EXITED" && end.value.code === 7) return ok(undefined);

@@ -79,7 +79,7 @@ function inheritDownTo(root: string, name: string): Result<void, FileError> {
 
 /** Call this after setting limits: v1's devices controller rejects changes once it has children. */
 export function createLeaf(hierarchy: Hierarchy, name: string): Result<void, FileError> {
-  const counted = hierarchy.version === 1 ? useHierarchy(hierarchy, name) : ok(undefined);
+  const counted = countChildren(hierarchy, name);
   return counted.ok ? makeDirectories(leavesOf(hierarchy, name)) : counted;
 }
 
@@ -92,7 +92,8 @@ function makeDirectories(directories: readonly string[]): Result<void, FileError
 }
 
 /** Before Linux 5.11, v1 counts the memory of child cgroups only on request. */
-function useHierarchy(hierarchy: Hierarchy, name: string): Result<void, FileError> {
+export function countChildren(hierarchy: Hierarchy, name: string): Result<void, FileError> {
+  if (hierarchy.version === 2) return ok(undefined);
   const directory = directoryOf(hierarchy, "memory", name);
   const counts = readCgroupFile(directory, USE_HIERARCHY);
   if (!counts.ok || counts.value.trim() === "1") return ok(undefined);

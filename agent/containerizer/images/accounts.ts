@@ -60,9 +60,23 @@ export function imageAccount(tree: AccountFiles, text: string): Result<ImageAcco
   }
   const account = entry ?? { name: "", userId: number ?? 0, groupId: 0 };
   if (!group) return ok(withGroups(tree, account, account.name));
-  const named = groupEntries(tree).find(({ name }) => name === group)?.groupId ?? idOf(group);
-  if (named === undefined) return err(`group '${group}' was not found in the image's /etc/group`);
-  return ok({ userId: account.userId, groupId: named, supplementaryGroupIds: [] });
+  const named = groupIdsIn(tree, [group]);
+  if (!named.ok) return named;
+  return ok({ userId: account.userId, groupId: named.value[0] ?? 0, supplementaryGroupIds: [] });
+}
+
+/** Resolves names or numbers. The error is a clause. */
+export function groupIdsIn(
+  tree: AccountFiles,
+  groups: readonly string[],
+): Result<readonly number[], string> {
+  const ids: number[] = [];
+  for (const group of groups) {
+    const id = groupEntries(tree).find(({ name }) => name === group)?.groupId ?? idOf(group);
+    if (id === undefined) return err(`group '${group}' was not found in the image's /etc/group`);
+    ids.push(id);
+  }
+  return ok(ids);
 }
 
 /** As in Docker, `/` for an account that the image does not know. */

@@ -2,7 +2,7 @@
  * A container's directory in the store, `<store>/containers/<id>/`:
  *
  *   upper, work   overlayfs' writable layer and work directory
- *   box, run      see `root-change.ts`
+ *   box, run      see `root-change.ts`; with an OCI runtime, `run` is its bundle
  *   root.json     the layers in use and the image's settings for commands; written first
  */
 
@@ -12,11 +12,12 @@ import { join } from "node:path";
 import { isWithin } from "../../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type {
-  ContainerCommand,
   ContainerId,
   ContainerSpec,
   ContainerTermination,
+  ImageLayer,
   LaunchError,
+  RootFileSystem,
 } from "../containerizer.ts";
 import { parseJson, strings, text } from "../docker/json.ts";
 import { DOCKER_SANDBOX } from "../docker/spec.ts";
@@ -24,12 +25,15 @@ import { handOver } from "../hand-over.ts";
 import { fileError, ignoreErrors, readIfExists } from "../host/files.ts";
 import { SYSTEM_PATH } from "../host/programs.ts";
 import { tellTask } from "../supervisor/output.ts";
-import { BOX_FOLDERS, makeToolbox } from "../supervisor/root-change.ts";
-import { accountIn, homeIn } from "./accounts.ts";
+import { BOX_FOLDERS, makeToolbox, rootOf } from "../supervisor/root-change.ts";
+import { accountIn, groupIdsIn, homeIn, type ImageAccount } from "./accounts.ts";
+import { commandOf, forRuntime } from "./command.ts";
+import { addDockerFiles, asInDocker, runtimeFor, withWritableVolumes } from "./docker-defaults.ts";
 import { withFilledVolumes } from "./fill-volumes.ts";
 import { LayeredTree, makeImplied, makeMountPoint } from "./layered-tree.ts";
 import type { ImageConfig } from "./manifest.ts";
-import type { StopSignal } from "./spec.ts";
+import type { ImageOptions } from "./options.ts";
+import type { OciRuntime, StopSignal } from "./spec.ts";
 import type { ImageStore, StoredImage } from "./store.ts";
 
 /** The content of root.json. */
@@ -42,14 +46,20 @@ interface RootRecord {
   readonly env: readonly string[];
   readonly stopSignal?: string | undefined;
   readonly sparesChildren: boolean;
+  /** The one that started it, which nested commands must use too. */
+  readonly runtime?: OciRuntime | undefined;
+  /** Set if it runs with Docker's defaults: the groups that each of its commands gets. */
+  readonly dockerGroupIds?: readonly number[] | undefined;
 }
 
 export class ContainerFolders {
   readonly #store: ImageStore;
+  readonly #runtime: Result<OciRuntime, string>;
   #toolbox: string | undefined;
 
-  constructor(store: ImageStore) {
+  constructor(store: ImageStore, runtime: ImageOptions["runtime"]) {
     this.#store = store;
+    this.#runtime = runtime ?? err("the agent has no OCI runtime");
   }
 
   /** Creates the container's root, and returns the spec to launch it with. */
@@ -60,9 +70,14 @@ export class ContainerFolders {
       err({ code: "IMAGE_FAILED", image: image.name, why });
     if (layers === undefined)
       return unusable("a layer was removed from the agent's image store; try again");
+    const runtime = runtimeFor(spec, this.#runtime);
+    if (!runtime.ok) return runtime;
+    const defaults = runtime.value && spec.image?.overrides?.dockerDefaults;
     const command = commandOf(spec, config);
     if (!command.ok) return unusable(command.error);
     const tree = new LayeredTree(layers);
+    const groups = defaults && groupIdsIn(tree, defaults.groups);
+    if (groups?.ok === false) return unusable(groups.error);
     const account = accountIn({ user: spec.user, imageUser: config.user, tree });
     if (!account.ok) return unusable(account.error);
     const { containerId } = spec;
@@ -71,7 +86,11 @@ export class ContainerFolders {
     if (existsSync(folder)) return err({ code: "CONTAINER_EXISTS", containerId });
     const workingDirectory =
       config.workingDirectory || spec.image?.defaultDirectory || DOCKER_SANDBOX;
-    const record = recordOf(spec, image.name, { ...config, workingDirectory });
+    const record = {
+      ...recordOf(spec, image.name, { ...config, workingDirectory }),
+      runtime: runtime.value,
+      dockerGroupIds: groups?.value,
+    };
     try {
       this.#fill(folder, record);
       this.#toolbox ??= makeToolbox(this.#store.directory);
@@ -79,31 +98,19 @@ export class ContainerFolders {
     } catch (cause) {
       return err(fileError("make", folder, cause));
     }
-    const filled = await withFilledVolumes(tree, spec, folder);
+    const { volumes: imageVolumePaths = [] } = config;
+    const mounted = defaults ? withWritableVolumes(spec, imageVolumePaths) : spec;
+    const filled = await withFilledVolumes(tree, mounted, folder);
     if (!filled.ok) return filled;
     const place = { tree, upper: join(folder, "upper") };
-    const implied = makeImplied(place, layers);
-    if (!implied.ok) return unusable(implied.error);
-    const resolved = tree.resolve(config.workingDirectory);
-    // A copy in the writable layer would hide the directory's extended attributes.
-    const exists = !("why" in resolved) && resolved.found?.kind === "FOLDER";
-    if (config.workingDirectory !== "" && !exists) {
-      const made = makeMountPoint(place, workingDirectory, { kind: "FOLDER" });
-      if (!made.ok) return unusable(`cannot create the working directory: ${made.error}`);
-    }
-    const { volumes: imageVolumePaths = [] } = config;
+    const made = makeUpper(place, { layers, directory: config.workingDirectory });
+    if (!made.ok) return unusable(made.error);
+    if (defaults) addDockerFiles(place);
     if (spec.image?.overrides) reportUnkept(spec, imageVolumePaths);
-    const toolbox = this.#toolbox;
-    const root = {
-      folder,
-      toolbox,
-      layers,
-      workingDirectory,
-      imageVolumePaths,
-      account: account.value,
-    };
+    const root = { folder, toolbox: this.#toolbox, layers, workingDirectory, imageVolumePaths };
     const environment = environmentOf(spec.environment, config, homeIn(tree, account.value));
-    return ok({ ...filled.value, command: command.value, environment, root });
+    const given = { ...filled.value, command: command.value, environment };
+    return inRoot(given, { ...root, account: account.value }, { record, tree });
   }
 
   /** Adapts a nested container's spec to its parent's root, if the parent has an image. */
@@ -124,7 +131,7 @@ export class ContainerFolders {
       return [name, seen ? own : value] as const;
     });
     const root = { folder, toolbox: "", layers: [], workingDirectory, account: account.value };
-    return ok({ ...spec, environment: Object.fromEntries(mapped), root });
+    return inRoot({ ...spec, environment: Object.fromEntries(mapped) }, root, { record, tree });
   }
 
   /** It has a name only if the container's image names a signal that Node can send. */
@@ -134,7 +141,8 @@ export class ContainerFolders {
     const found = Object.entries(constants.signals).find(([name, number]) =>
       [name, name.slice("SIG".length), String(number)].includes(given),
     );
-    return { name: found?.[0], sparesChildren: record?.sparesChildren };
+    const isMainOnly = record?.dockerGroupIds !== undefined;
+    return { name: found?.[0], sparesChildren: record?.sparesChildren, isMainOnly };
   }
 
   /** Removes the folder when the container has ended. */
@@ -164,11 +172,47 @@ export class ContainerFolders {
     const path = join(folder, "root.json");
     writeFileSync(`${path}.new`, JSON.stringify(record), { mode: 0o600 });
     renameSync(`${path}.new`, path);
-    for (const name of ["upper", "work", "box", BOX_FOLDERS.run]) mkdirSync(join(folder, name));
-    // `upper` sets the mode of the container's root, so override the agent's umask.
-    chmodSync(join(folder, "upper"), 0o755);
-    chmodSync(join(folder, BOX_FOLDERS.run), 0o700);
+    makeRootFolder(folder);
   }
+}
+
+/** Creates the directories in a container's `folder`. Throws file system errors. */
+export function makeRootFolder(folder: string): void {
+  for (const name of ["upper", "work", "box", BOX_FOLDERS.run]) mkdirSync(join(folder, name));
+  mkdirSync(rootOf({ folder }));
+  // `upper` sets the mode of the container's root, so override the agent's umask.
+  chmodSync(join(folder, "upper"), 0o755);
+  chmodSync(join(folder, BOX_FOLDERS.run), 0o700);
+}
+
+/** Prepares the writable layer. `directory`: the working directory, or empty. */
+function makeUpper(
+  place: { readonly tree: LayeredTree; readonly upper: string },
+  { layers, directory }: { readonly layers: readonly ImageLayer[]; readonly directory: string },
+): Result<void, string> {
+  const implied = makeImplied(place, layers);
+  if (!implied.ok || directory === "") return implied;
+  const resolved = place.tree.resolve(directory);
+  // A copy in the writable layer would hide the directory's extended attributes.
+  if (!("why" in resolved) && resolved.found?.kind === "FOLDER") return ok(undefined);
+  const made = makeMountPoint(place, directory, { kind: "FOLDER" });
+  return made.ok ? ok(undefined) : err(`cannot create the working directory: ${made.error}`);
+}
+
+/** Completes the spec of a container, or of a nested one, with what its record says. */
+function inRoot(
+  spec: ContainerSpec,
+  root: RootFileSystem & { readonly account: ImageAccount },
+  { record, tree }: { readonly record: RootRecord; readonly tree: LayeredTree },
+): Result<ContainerSpec, LaunchError> {
+  const { runtime, dockerGroupIds, sandboxDirectory, image } = record;
+  if (runtime === undefined) return ok({ ...spec, root });
+  if (dockerGroupIds !== undefined)
+    return ok(asInDocker(spec, { ...root, runtime }, dockerGroupIds));
+  const { workingDirectory } = root;
+  const command = forRuntime(spec, { tree, sandboxDirectory, workingDirectory });
+  if (!command.ok) return err({ code: "IMAGE_FAILED", image, why: command.error });
+  return ok({ ...spec, command: command.value, root: { ...root, runtime } });
 }
 
 /** The image's settings as `docker run` would change them. */
@@ -229,26 +273,10 @@ function readRecord(folder: string): RootRecord | undefined {
     env: strings(record.env),
     stopSignal: text(record.stopSignal),
     sparesChildren: record.sparesChildren === true,
+    // Written by `#fill`, and renamed into place.
+    runtime: record.runtime as RootRecord["runtime"],
+    dockerGroupIds: record.dockerGroupIds as RootRecord["dockerGroupIds"],
   };
-}
-
-/**
- * Combines the task's command with the image's entrypoint and cmd. The error is a clause. Source:
- * the table in Mesos' docs/container-image.md, "Docker Runtime Isolator".
- */
-function commandOf(
-  { command: asked, image }: ContainerSpec,
-  { entrypoint, cmd }: Pick<ImageConfig, "entrypoint" | "cmd">,
-): Result<ContainerCommand, string> {
-  if (asked.shell || asked.value !== "") return ok(asked);
-  // The task's arguments replace cmd.
-  const given = asked.arguments;
-  // Unlike Docker, Mesos keeps the program of cmd if there is no entrypoint.
-  const kept = entrypoint.length > 0 || image?.overrides ? entrypoint : cmd.slice(0, 1);
-  const [first, ...words] = given.length > 0 ? [...kept, ...given] : [...entrypoint, ...cmd];
-  if (first === undefined || (kept.length === 0 && !image?.overrides))
-    return err("neither the image nor the task specifies a command");
-  return ok({ shell: false, value: first, arguments: [first, ...words] });
 }
 
 /** The task's variables override the image's. */

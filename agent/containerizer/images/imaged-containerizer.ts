@@ -37,6 +37,7 @@ interface Launching {
 }
 
 export class ImagedContainerizer extends ForwardingContainerizer implements Containerizer {
+  readonly runtime: ImageOptions["runtime"];
   readonly #inner: Containerizer;
   readonly #store: ImageStore;
   readonly #pulls: Pulls;
@@ -48,11 +49,12 @@ export class ImagedContainerizer extends ForwardingContainerizer implements Cont
   /** Throws if the store's directory is unusable. */
   constructor(inner: Containerizer, options: ImageOptions) {
     super();
+    this.runtime = options.runtime;
     this.#inner = inner;
     this.#store = new ImageStore(options.storeDirectory);
     this.#store.claim(options.owner);
     this.#pulls = new Pulls(this.#store, options);
-    this.#folders = new ContainerFolders(this.#store);
+    this.#folders = new ContainerFolders(this.#store, options.runtime);
   }
 
   async recover(known: readonly ContainerRecord[]): Promise<Recovery> {

@@ -2,10 +2,14 @@
 import type { Agent } from "node:http";
 import type { Result } from "../../../worker/std/result.ts";
 import type { LaunchError } from "../containerizer.ts";
-import type { ImageSpec } from "./spec.ts";
+import type { ImageSpec, OciRuntime } from "./spec.ts";
 
 /** For image names without a registry. */
 export const DEFAULT_REGISTRY = "https://registry-1.docker.io";
+
+/** The values of `--oci-runtime`. */
+export const RUNTIME_CHOICES = ["auto", "crun", "runc", "none"] as const;
+export type RuntimeChoice = (typeof RUNTIME_CHOICES)[number];
 
 export type ImageSource =
   /** The registry for names without one. Default: Docker Hub. */
@@ -37,6 +41,8 @@ export interface ImageOptions {
   readonly outward: ImageOutward;
   /** A pull fails after this long without a byte. */
   readonly stallMs: number;
+  /** The error says why this machine has none, as a clause. Default: none. */
+  readonly runtime?: Result<OciRuntime, string>;
   /** Called after each download. */
   readonly pulled?: (tookMs: number) => void;
 }

@@ -18,6 +18,16 @@ export interface ImageSpec {
   readonly overrides?: ImageOverrides;
 }
 
+/** The programs with which an agent starts images. */
+export interface OciRuntime {
+  readonly name: "crun" | "runc";
+  readonly path: string;
+  /** See `supervisor/waiter.ts`. */
+  readonly perl: string;
+  /** For Docker's `init`. Without it, such a container gets the waiter's. */
+  readonly init?: string | undefined;
+}
+
 export interface StopSignal {
   /** Like "SIGQUIT". Default: SIGTERM. */
   readonly name?: string | undefined;

@@ -5,12 +5,19 @@
  *
  * nsenter is used only for nested containers, and stays as the parent. setpriv is used only if the
  * user or privileges change. The command shell starts under setsid, so that a task's `kill 0`
- * cannot reach its supervisor. Containers with an image take another route: see `root-change.ts`.
+ * cannot reach its supervisor. Containers with an image take another route: see `waiter.ts`,
+ * or `root-change.ts` for a machine without an OCI runtime.
  */
 import { spawnSync } from "node:child_process";
 import { basename } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import type { Account, ContainerSpec, LaunchError, RootFileSystem } from "../containerizer.ts";
+import type {
+  Account,
+  ContainerSpec,
+  LaunchError,
+  ProcessLimit,
+  RootFileSystem,
+} from "../containerizer.ts";
 import { needsLockedMemory } from "../devices/spec.ts";
 import { BARE_ENVIRONMENT, SYSTEM_PATH } from "../host/programs.ts";
 import { findProgram, type HostTools } from "./host-tools.ts";
@@ -19,6 +26,7 @@ import { CONTAINER_MARK } from "./process-table.ts";
 import { changeRoot, throughGate } from "./root-change.ts";
 import { BECOME_SCRIPT, INSIDE_SCRIPT } from "./script.ts";
 import { atTerminal } from "./terminal.ts";
+import { type RuntimeCall, waiterArgv } from "./waiter.ts";
 
 export interface CommandLine {
   /** NAME=value pairs that the shell exports before it execs `argv`. */
@@ -54,6 +62,7 @@ export function commandLine(plan: CommandPlan): Result<CommandLine, LaunchError>
   const { spec, tools } = plan;
   const invalid = spec.command.value === "" ? EMPTY_COMMAND : invalidText(spec);
   if (invalid !== undefined) return err({ code: "COMMAND_INVALID", why: invalid });
+  if (plan.entry.runtime !== undefined) return throughRuntime(plan, plan.entry.runtime);
   if (spec.root !== undefined) return commandInRoot(plan, spec.root);
 
   const home = plan.home !== undefined && { HOME: plan.home };
@@ -92,6 +101,17 @@ function isInert(variable: string, { account, home }: CommandPlan): boolean {
   // Modules of the C library read files in HOME, so only the agent's own is safe.
   if (account === undefined && home !== undefined && variable === `HOME=${home}`) return true;
   return variable === `PATH=${SYSTEM_PATH}` || INERT_NAME.test(variable);
+}
+
+/** The runtime finds the command and its environment in its configuration. */
+function throughRuntime(plan: CommandPlan, call: RuntimeCall): Result<CommandLine, LaunchError> {
+  const { command, environment } = plan.spec;
+  const exported = Object.entries(environment).map((variable) => variable.join("="));
+  if (isTooLong({ exported, argv: command.shell ? [command.value] : command.arguments }))
+    return err({ code: "SPAWN_FAILED", path: call.argv[0] ?? "", errno: "E2BIG" });
+  const argv = waiterArgv(call, plan);
+  if (!argv.ok) return err({ code: "COMMAND_INVALID", why: argv.error });
+  return ok({ exported: [`PATH=${SYSTEM_PATH}`], argv: [...joinNamespaces(plan), ...argv.value] });
 }
 
 /** The host's programs are unreachable after the root changes, so the last shell does the rest. */
@@ -230,11 +250,16 @@ function hostGroupsOf(account: Account | undefined): readonly number[] {
   return (listed.match(/\d+/g) ?? []).map(Number);
 }
 
-/** A prlimit(1) command line without `--pid`. */
-export function processLimits(spec: ContainerSpec): string | undefined {
+export function processLimitsOf(spec: ContainerSpec): readonly ProcessLimit[] {
   const limits = [...(spec.processLimits ?? [])];
   if (needsLockedMemory(spec.devices) && !limits.some(({ name }) => name === "memlock"))
     limits.push({ name: "memlock" });
+  return limits;
+}
+
+/** A prlimit(1) command line without `--pid`. */
+export function processLimits(spec: ContainerSpec): string | undefined {
+  const limits = processLimitsOf(spec);
   if (limits.length === 0) return undefined;
   const options = limits.map(({ name, amounts }) => {
     const amount = amounts === undefined ? "unlimited" : `${amounts.soft}:${amounts.hard}`;

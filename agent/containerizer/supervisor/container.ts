@@ -11,6 +11,7 @@ import type {
 import { ignoreErrors } from "../host/files.ts";
 import { deferred } from "../host/waiting.ts";
 import type { StopSignal } from "../images/spec.ts";
+import { isAlive } from "./ends.ts";
 import { type Confined, signalProcess } from "./isolation.ts";
 import { readProcess } from "./process-table.ts";
 import type { Records, StartedRecord } from "./records.ts";
@@ -115,6 +116,13 @@ export function killBehindGateway(pids: readonly number[], container: Confined):
   if (gateway === undefined) return false;
   for (const pid of pids) if (pid !== gateway) signalProcess(pid, "SIGKILL");
   return true;
+}
+
+/** Also kills the command shell's group: a stuck OCI runtime must not start the command later. */
+export function killSupervisor({ started }: Confined): void {
+  if (started === undefined || !isAlive(started.supervisor)) return;
+  if (started.commandPid) signalProcess(-started.commandPid, "SIGKILL");
+  signalProcess(started.supervisor.pid, "SIGKILL");
 }
 
 function programOf(pid: number): string | undefined {

@@ -8,6 +8,7 @@ import type { Confined } from "./isolation.ts";
 import { bootId, readProcess } from "./process-table.ts";
 import type { ProcessIdentity, Records, StartedRecord } from "./records.ts";
 import { REFUSED_STATUS, waitStatusOf } from "./script.ts";
+import { runtimeFailure } from "./waiter.ts";
 
 const NO_INSTRUCTIONS = "The agent exited before it sent the command to the container";
 
@@ -22,6 +23,7 @@ export function recordedEnd(records: Records, id: ContainerId): ContainerTermina
   }
   const refusal = end.code === REFUSED_STATUS ? records.refusal(id) : undefined;
   if (refusal !== undefined) return { kind: "NOT_STARTED", message: refusal };
+  if (records.awaitsRuntime(id)) return runtimeFailure(records.runtimeErrors(id));
   // A shell exits with 0 at the end of its input, even if that was empty.
   if (!records.isReady(id)) return { kind: "NOT_STARTED", message: NO_INSTRUCTIONS };
   return { kind: "EXITED", code: end.code, waitStatus };

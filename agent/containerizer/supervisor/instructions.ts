@@ -33,7 +33,7 @@ export function preparation(mountProgram: string, mountsFile: string): string {
 
 export function instructions(launch: Instructions): string {
   const { entry, sandboxDirectory, mountsFile, command, openFiles } = launch;
-  const { space, joinFiles, resourceLimits, oomScoreAdjust } = entry;
+  const { space, joinFiles, resourceLimits, oomScoreAdjust, runtime } = entry;
   const setup = space?.kind === "NEW" ? space.setup : undefined;
   const machine = setup === undefined ? "" : `/proc/self/fd/${MACHINE_DESCRIPTOR}`;
   return compound([
@@ -41,7 +41,7 @@ export function instructions(launch: Instructions): string {
     "trap - EXIT",
     `machine=${machine}`,
     ...(setup === undefined ? [] : setUp(setup, mountsFile)),
-    ...joinFiles.map((file) => `join ${shellQuoted(file)}`),
+    ...(runtime ? ["echo runtime >&3"] : joinFiles.map((file) => `join ${shellQuoted(file)}`)),
     `go_to ${shellQuoted(setup?.directory ?? sandboxDirectory)}`,
     "echo ready >&3",
     ...(oomScoreAdjust === undefined
@@ -54,7 +54,7 @@ export function instructions(launch: Instructions): string {
     // Variables that this shell or its parent added.
     "unset LC_ALL PWD OLDPWD SHLVL _",
     ...(command.exported.length === 0 ? [] : [`export ${quotedAll(command.exported)}`]),
-    `exec <&4 3>&- 4<&- ${closed(entry)} 9<&-`,
+    `exec <&4 ${runtime ? "" : "3>&-"} 4<&- ${closed(entry)} 9<&-`,
     `exec ${quotedAll(command.argv)}`,
   ]);
 }
@@ -73,6 +73,7 @@ function setUp(setup: Setup, mountsFile: string | undefined): readonly string[] 
       : [`mount_all ${quotedAll([mountProgram, baseDirectory, mountsFile])}`]),
     ...(users === undefined ? [] : [ownUsers(users, mountProgram)]),
     ...expected.map(({ path, identity }) => `expect ${quotedAll([statProgram, path, identity])}`),
+    ...(setup.files ?? []).map(({ path, content }) => `put ${quotedAll([path, content])}`),
     ...hooks.map(({ name, state, argv }) => `hook ${quotedAll([name, state, ...argv])}`),
   ];
 }

@@ -17,6 +17,7 @@ import type {
 } from "../containerizer.ts";
 import { ignoreErrors } from "../host/files.ts";
 import type { Place, StartedRecord } from "./records.ts";
+import type { RuntimeCall } from "./waiter.ts";
 
 /** A container as its isolation sees it. */
 export interface Confined extends Place {
@@ -45,6 +46,8 @@ export interface Entry {
   readonly resourceLimits?: string;
   /** -1000 to 1000. */
   readonly oomScoreAdjust?: number;
+  /** If set, the runtime enters the cgroups and drops the privileges. */
+  readonly runtime?: RuntimeCall;
 }
 
 /** New namespaces. */
@@ -77,6 +80,8 @@ export interface Setup {
   readonly users?: UserRange & { readonly file: string; readonly unshareProgram: string };
   /** Mount targets, with the device and inode that their sources had when checked. */
   readonly expected: readonly { readonly path: string; readonly identity: string }[];
+  /** Written after the mounts, with the agent's privileges. */
+  readonly files?: readonly { readonly path: string; readonly content: string }[];
   /** They run after the mounts, with the agent's privileges, before the root changes. */
   readonly hooks?: readonly Hook[];
 }

@@ -3,6 +3,7 @@
  * that use select(2), or that loop over all possible descriptors, fail or stall with such a limit.
  */
 import { readFileSync, readlinkSync } from "node:fs";
+import type { ProcessLimit } from "../containerizer.ts";
 import { ignoreErrors } from "../host/files.ts";
 
 export interface ProcessLimits {
@@ -25,6 +26,16 @@ export function originalOpenFiles(
   while (starter?.isNode) starter = read(starter.parent);
   if (own === undefined || starter === undefined) return undefined;
   return starter.hard === own.hard && starter.soft < own.soft ? starter.soft : undefined;
+}
+
+type Amounts = NonNullable<ProcessLimit["amounts"]>;
+
+/** The limit as Node has it, and with `originalOpenFiles`. Undefined if there is none. */
+export function openFilesLimit(): { raised: Amounts; original: Amounts } | undefined {
+  const own = readLimits(process.pid);
+  if (own === undefined) return undefined;
+  const raised = { soft: BigInt(own.soft), hard: BigInt(own.hard) };
+  return { raised, original: { ...raised, soft: BigInt(originalOpenFiles() ?? own.soft) } };
 }
 
 function readLimits(pid: number): ProcessLimits | undefined {

@@ -5,6 +5,7 @@
  *   <id>.inside    its parent, if it is nested; written before it starts
  *   <id>.group     the group whose IPC namespace it shares
  *   <id>.mounts    its table for mount(8)
+ *   <id>.pid, .errors   written by its OCI runtime: see `waiter.ts`
  *   <id>.limited   the limit that ended it; written before its cgroup is removed
  *   <id>.disk, .seccomp, .processes, .users   state that its isolation recovers
  *
@@ -62,6 +63,8 @@ const SUFFIXES = [
   ".inside",
   ".group",
   ".mounts",
+  ".pid",
+  ".errors",
   ".limited",
   ".disk",
   ".gpus",
@@ -196,7 +199,17 @@ export class Records {
 
   /** Whether the container's setup is complete. */
   isReady(id: ContainerId): boolean {
-    return /^ready$/m.test(this.#read(id, ".ended") ?? "");
+    return /^ready$/m.test(this.#read(id, ".ended") ?? "") && !this.awaitsRuntime(id);
+  }
+
+  /** Whether it has an OCI runtime that has not started the command. */
+  awaitsRuntime(id: ContainerId): boolean {
+    const hasRuntime = /^runtime$/m.test(this.#read(id, ".ended") ?? "");
+    return hasRuntime && !existsSync(`${this.pathOf(id)}.pid`);
+  }
+
+  runtimeErrors(id: ContainerId): string {
+    return this.#read(id, ".errors") ?? "";
   }
 
   place(id: ContainerId): Place {

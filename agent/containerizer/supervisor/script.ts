@@ -5,8 +5,9 @@
  * container. It writes two files in the runtime directory:
  *
  *   <id>.started   line 1: boot id and its own /proc/<pid>/stat; line 2: the command's process id
- *   <id>.ended     `refused <why>` if the command was never started, the shell's own report of the
- *                  job, the output of `times`, then `<status> end`
+ *   <id>.ended     `refused <why>` if the command was never started, or else `ready` (after
+ *                  `runtime`, if one starts it); the shell's own report of the job; the output of
+ *                  `times`; then `<status> end`
  *
  * `.ended` is not renamed into place, because running `mv` costs a millisecond. Readers ignore it
  * until it has its `end` line, and the boot id reveals a crash of the host. An empty first line
@@ -104,6 +105,9 @@ hook() {
 name_host() {
   echo "$1" 2>/dev/null >"$machine/proc/sys/kernel/hostname" ||
     refuse "Failed to set the host name"
+}
+put() {
+  printf %s "$2" 2>/dev/null >"$1" || refuse "Failed to write $1"
 }
 own_users() {
   holder=$("$4" --user sleep 60 >/dev/null 2>&1 & echo "$!")

@@ -39,7 +39,7 @@ import { makePrivateDirectory } from "../host/files.ts";
 import { KeyedQueue } from "../host/waiting.ts";
 import type { StopSignal } from "../images/spec.ts";
 import { type CommandPlan, commandLine } from "./command-line.ts";
-import { Container, killBehindGateway, signalCommands } from "./container.ts";
+import { Container, killBehindGateway, killSupervisor, signalCommands } from "./container.ts";
 import {
   EndWatch,
   isAlive,
@@ -52,7 +52,7 @@ import {
 } from "./ends.ts";
 import { findHostTools, type HostTools } from "./host-tools.ts";
 import { instructions } from "./instructions.ts";
-import { type Entry, type Isolation, signalProcess } from "./isolation.ts";
+import type { Entry, Isolation } from "./isolation.ts";
 import { loggerDrained } from "./logger.ts";
 import { NOT_ABSOLUTE } from "./output.ts";
 import { Records } from "./records.ts";
@@ -190,7 +190,7 @@ export class SupervisedContainerizer implements Containerizer {
     for (let pauseMs = 1; performance.now() < deadlineMs; pauseMs = Math.min(2 * pauseMs, 50)) {
       const container = this.#running(id);
       if (!container.ok) return container;
-      const pids = await this.#ownProcesses(container.value);
+      const pids = this.#records.awaitsRuntime(id) ? [] : await this.#ownProcesses(container.value);
       if (pids.length > 0 && container.value.state === "RUNNING") {
         before(container.value);
         signalCommands(pids, container.value, signal);
@@ -225,7 +225,8 @@ export class SupervisedContainerizer implements Containerizer {
       if (!container.ok) return container;
       const { terminalSize = size, awaitsTerminal } = container.value;
       const pids = await this.#isolation.processes(container.value);
-      const terminal = terminalOf(pids, { isNew: awaitsTerminal });
+      const isStarting = awaitsTerminal && this.#records.awaitsRuntime(id);
+      const terminal = isStarting ? undefined : terminalOf(pids, { isNew: awaitsTerminal });
       const isSet =
         tools.ok && terminal && (await setTerminalSize(terminal, terminalSize, tools.value));
       if (isSet) {
@@ -254,7 +255,7 @@ export class SupervisedContainerizer implements Containerizer {
       const isLate = performance.now() - startMs > GATEWAY_TIMEOUT_MS;
       await retryIfExhausted(() => this.#killAll(container, isLate));
       // The supervisor has nothing left to wait for, so if it still runs it is stuck.
-      if (performance.now() - startMs > SUPERVISOR_TIMEOUT_MS) this.#killSupervisor(container);
+      if (performance.now() - startMs > SUPERVISOR_TIMEOUT_MS) killSupervisor(container);
       await Promise.race([container.ended, sleep(pauseMs)]);
       this.#inspect(id);
     }
@@ -418,11 +419,6 @@ export class SupervisedContainerizer implements Containerizer {
     }
     container.supervisorPid = undefined;
     void this.#finish(container, supervisorExited("killed"));
-  }
-
-  #killSupervisor(container: Container): void {
-    const supervisor = container.started?.supervisor;
-    if (supervisor !== undefined && isAlive(supervisor)) signalProcess(supervisor.pid, "SIGKILL");
   }
 
   /** Cleans up after the command has ended. `unseen`: the message if no end was recorded. */

@@ -4,6 +4,7 @@ import type {
   ContainerSpec,
 } from "../../../agent/containerizer/containerizer.ts";
 import { type ContainerizerKind, containerizers } from "../../../agent/containerizer/index.ts";
+import { useRuntime } from "./in-runtime.ts";
 
 interface Launch {
   readonly kind: ContainerizerKind;
@@ -14,6 +15,7 @@ interface Launch {
 setInterval(() => {}, 1_000);
 // Written by the check that started this process.
 const { kind, options, specs } = JSON.parse(process.env.RIMROCK_LAUNCH ?? "") as Launch;
+useRuntime(process.env.RIMROCK_TEST_RUNTIME);
 const containerizer = containerizers[kind].create(options);
 for (const spec of specs) {
   const launched = await containerizer.launch(spec);

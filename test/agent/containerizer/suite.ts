@@ -51,3 +51,13 @@ export const suites: { readonly [K in ContainerizerKind]: Checks } = {
   },
   docker: dockerSuite(common),
 };
+
+/** Run as `cgroups`, after `useRuntime`. The other checks of `cgroups` look at the machine's files. */
+export const runtimeSuite: Checks = {
+  ...common,
+  ...graceChecks,
+  ...timeLimitChecks,
+  ...cgroupChecks,
+  ...groupChecks,
+  ...resourceChecks,
+};

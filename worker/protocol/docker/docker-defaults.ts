@@ -5,10 +5,18 @@
  */
 
 import { err, ok, type Result } from "../../std/result.ts";
+import { DEFAULT_CAPABILITIES } from "../isolation.ts";
 import type * as mesos from "../v1/mesos.ts";
 
 /** Follows `AS_DOCKER`. Without it, none of the parameters below has an effect. */
 export const DOCKER_DEFAULTS: mesos.Parameter = { key: "rimrock.docker-defaults", value: "" };
+
+/** Under strict isolation, a tenant's container has only `DEFAULT_CAPABILITIES`. */
+export const DOCKER_CAPABILITIES: typeof DEFAULT_CAPABILITIES = [
+  ...DEFAULT_CAPABILITIES,
+  "NET_RAW",
+  "MKNOD",
+];
 
 export interface HostDevice {
   /** A device, or a directory of devices. */
@@ -87,7 +95,7 @@ export function dockerDefaults(
   });
 }
 
-/** Checks the parameters that have a form, and finds their matches by key. The error is a clause. */
+/** Checks the parameters that have a form, and finds them by key. The error is a clause. */
 export function matchParameters(
   parameters: readonly mesos.Parameter[],
   forms: typeof FORMS,

@@ -27,22 +27,32 @@ export function writeFilter(
     runtimeDirectory,
     seccomp: options,
   }: Pick<ContainerizerOptions, "runtimeDirectory" | "seccomp">,
-  { containerId, seccomp }: ContainerSpec,
+  spec: ContainerSpec,
   capabilities: readonly CapabilityName[],
 ): Result<string | undefined, LaunchError> {
+  const compiled = compiledFilter(options, spec, capabilities);
+  if (!compiled.ok) return compiled;
+  const [path, program] = [filterPath(runtimeDirectory, spec.containerId), compiled.value];
+  if (program === undefined) return ok(undefined);
+  return tryFile("write", path, () => {
+    // The container's user must be able to read it; only that container has it mounted.
+    writeFileSync(path, program, { mode: 0o644 });
+    return path;
+  });
+}
+
+/** Undefined if none of the operator's profiles applies. */
+export function compiledFilter(
+  options: ContainerizerOptions["seccomp"],
+  { seccomp }: ContainerSpec,
+  capabilities: readonly CapabilityName[],
+): Result<Uint8Array | undefined, LaunchError> {
   const asked = seccomp?.kind === "PROFILE" ? seccomp.name : undefined;
   const name = seccomp === undefined ? options?.defaultProfile : asked;
   if (options === undefined || name === undefined) return ok(undefined);
   const filter = readFilter(options.configDirectory, name, capabilities);
-  if (!filter.ok) {
-    return err({ code: "NOT_SUPPORTED", what: `the seccomp profile '${name}'`, why: filter.error });
-  }
-  const path = filterPath(runtimeDirectory, containerId);
-  return tryFile("write", path, () => {
-    // The container's user must be able to read it; only that container has it mounted.
-    writeFileSync(path, encode(filter.value.instructions), { mode: 0o644 });
-    return path;
-  });
+  if (filter.ok) return ok(encode(filter.value.instructions));
+  return err({ code: "NOT_SUPPORTED", what: `the seccomp profile '${name}'`, why: filter.error });
 }
 
 export function filterPath(runtimeDirectory: string, id: ContainerId): string {

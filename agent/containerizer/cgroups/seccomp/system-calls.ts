@@ -117,6 +117,13 @@ const ELSEWHERE = `
   utimensat_time64 utrap_install vm86 vm86old waitpid
 `;
 
+/** What 32-bit programs on x86 and ARM use in place of the calls above. */
+export const THIRTY_TWO_BIT_CALLS: readonly string[] = [
+  ...ELSEWHERE.split(/\s+/).filter((name) => /(?:id|own|groups)32$|64$/.test(name)),
+  ...["_llseek", "_newselect", "arm_sync_file_range", "breakpoint", "cacheflush", "ipc", "mmap2"],
+  ...["recv", "send", "set_tls", "sigprocmask", "sigreturn", "socketcall", "ugetrlimit", "waitpid"],
+];
+
 export const systemCalls: { readonly [A in Architecture]: ReadonlyMap<string, number> } = {
   x64: numbered(X64),
   arm64: numbered(ARM64),

@@ -11,6 +11,7 @@ import {
   mkdirSync,
   openSync,
   readlinkSync,
+  readSync,
   symlinkSync,
 } from "node:fs";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
@@ -65,6 +66,19 @@ export function linkBeneath(
     // A restarted task has the link already.
     if (ignoreErrors(() => readlinkSync(path)) !== target) symlinkSync(target, path);
   });
+}
+
+const START_BYTES = 128;
+
+/** The first bytes of the file at `names` under `folder`, if it is there and is executable. */
+export function startBeneath(folder: string, names: readonly string[]): string | undefined {
+  const read = withOpened(folder, names, undefined, (at) => {
+    const stat = fstatSync(at);
+    if (!stat.isFile() || (stat.mode & 0o111) === 0) return undefined;
+    const buffer = Buffer.alloc(START_BYTES);
+    return buffer.toString("latin1", 0, readSync(at, buffer));
+  });
+  return read.ok ? read.value : undefined;
 }
 
 function withOpened<Value>(

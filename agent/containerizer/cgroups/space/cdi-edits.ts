@@ -18,7 +18,7 @@ import { numbersOf } from "../controllers/devices.ts";
 import type { DeviceFile } from "./device-folder.ts";
 import type { Bind } from "./mount-table.ts";
 
-const HOOK_TIMEOUT_SECONDS = 120;
+export const HOOK_TIMEOUT_SECONDS = 120;
 const OCI_VERSION = "1.0.2";
 
 export interface NodeContext {

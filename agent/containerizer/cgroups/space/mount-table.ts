@@ -84,9 +84,7 @@ function systemLines(plan: MountPlan): string {
   const lines = [
     ...systemMounts.map((mount) => systemReadOnly(mount, systemMounts)),
     plan.ownNetwork && systemMounts.length > 0 ? interfaceLines() : "",
-    ...plan.fixedFolders.map((path) => bind({ source: path, target: path, readOnly: false })),
-    ...plan.readOnlyFiles.map(readOnly),
-    ...plan.ownFiles.map(cover),
+    protectingLines(plan),
     ...devices.map((device) => bind(device)),
     bind({ source: plan.deviceFolder, target: "/dev", readOnly: false }),
     line("rimrock-pts", "/dev/pts", "devpts", "newinstance,ptmxmode=0666,mode=620,nosuid,noexec"),
@@ -95,6 +93,16 @@ function systemLines(plan: MountPlan): string {
     line("rimrock", "/dev", "none", "remount,bind,ro,nosuid,noexec"),
   ];
   return lines.join("");
+}
+
+export type ProtectedFiles = Pick<MountPlan, "fixedFolders" | "readOnlyFiles" | "ownFiles">;
+
+export function protectingLines({ fixedFolders, readOnlyFiles, ownFiles }: ProtectedFiles): string {
+  return [
+    ...fixedFolders.map((path) => bind({ source: path, target: path, readOnly: false })),
+    ...readOnlyFiles.map(readOnly),
+    ...ownFiles.map(cover),
+  ].join("");
 }
 
 /** sysfs shows the interfaces of the namespace that mounted it. The last line covers the first. */

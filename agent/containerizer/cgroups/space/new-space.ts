@@ -56,21 +56,27 @@ export interface NewContainer extends Preparation {
   readonly users?: UserRange | undefined;
 }
 
-/** Undefined if the container shares every namespace with the host. */
+/**
+ * Undefined if the container shares every namespace with the host. `forRuntime`: the setup of one
+ * that an OCI runtime starts, which also provides its PID namespace.
+ */
 export function newNamespaces(
   context: SpaceContext,
   container: NewContainer,
+  forRuntime?: Setup,
 ): Result<NewNamespaces | undefined, LaunchError> {
   const { spec, peer } = container;
   const { isolators, unshare } = context.facts;
-  const setup = isolators.has("filesystem/linux") ? makeSetup(context, container) : ok(undefined);
+  const needsSetup = forRuntime === undefined && isolators.has("filesystem/linux");
+  const setup = needsSetup ? makeSetup(context, container) : ok(forRuntime);
   if (!setup.ok) return setup;
   const ownsIpc = isolators.has("namespaces/ipc") && !usesHostIpc(spec);
   // Opens descriptors, so nothing may fail after this: the caller closes them.
-  const group = joinGroup(container, ownsIpc ? peer : undefined);
+  const groupProcess = forRuntime ? undefined : container.groupProcess;
+  const group = joinGroup({ ...container, groupProcess }, ownsIpc ? peer : undefined);
   if (!group.ok) return group;
   const joined = group.value;
-  const hasInit = isolators.has("namespaces/pid") && spec.sharesProcesses !== true;
+  const hasInit = !forRuntime && isolators.has("namespaces/pid") && spec.sharesProcesses !== true;
   const ownsHostname = isolators.has("namespaces/uts") || spec.network !== undefined;
   const options = [
     ...(isolators.has("filesystem/linux") ? [NAMESPACE_OPTIONS["filesystem/linux"]] : []),
@@ -138,7 +144,7 @@ function joinGroup(
 }
 
 /** Whether it uses the host's IPC namespace. */
-function usesHostIpc({ sharedMemory, group }: ContainerSpec): boolean {
+export function usesHostIpc({ sharedMemory, group }: ContainerSpec): boolean {
   return sharedMemory?.mode === "SHARED" && group === undefined;
 }
 
@@ -150,7 +156,10 @@ const VOLUME_ISOLATOR = {
 } as const;
 
 /** The isolators that a spec needs, each with the feature's name for a refusal. */
-function needsOf(spec: ContainerSpec): readonly (readonly [Isolator, string])[] {
+function needsOf(
+  spec: ContainerSpec,
+  { hasProfiles }: { readonly hasProfiles: boolean },
+): readonly (readonly [Isolator, string])[] {
   const needs: (readonly [Isolator, string])[] = [];
   for (const { source, containerPath } of spec.volumes ?? []) {
     needs.push([VOLUME_ISOLATOR[source.kind], `the volume at '${containerPath}'`]);
@@ -163,7 +172,9 @@ function needsOf(spec: ContainerSpec): readonly (readonly [Isolator, string])[] 
     }
   }
   if (spec.capabilities !== undefined) needs.push(["linux/capabilities", "capabilities"]);
-  if (spec.seccomp?.kind === "PROFILE") {
+  // crun needs no help from setpriv(1).
+  const isLoadable = spec.root?.runtime !== undefined && hasProfiles;
+  if (spec.seccomp?.kind === "PROFILE" && !isLoadable) {
     needs.push(["linux/seccomp", `the seccomp profile '${spec.seccomp.name}'`]);
   }
   if (spec.processLimits !== undefined) needs.push(["posix/rlimits", "rlimits"]);
@@ -186,7 +197,7 @@ function needsOf(spec: ContainerSpec): readonly (readonly [Isolator, string])[] 
 
 /** The first requested feature that this host cannot provide. */
 export function firstRefusal(
-  { isolators, lacking }: HostFacts,
+  { facts: { isolators, lacking }, seccomp }: SpaceContext,
   spec: ContainerSpec,
 ): LaunchError | undefined {
   if (spec.image !== undefined && isolators.has("namespaces/user")) {
@@ -199,7 +210,9 @@ export function firstRefusal(
     const why = "images are disabled; start the agent with --image-providers DOCKER";
     return { code: "NOT_SUPPORTED", what, why };
   }
-  const need = needsOf(spec).find(([isolator]) => !isolators.has(isolator));
+  const isAsked = isolators.has("linux/seccomp") || lacking.has("linux/seccomp");
+  const hasProfiles = isAsked && seccomp !== undefined;
+  const need = needsOf(spec, { hasProfiles }).find(([isolator]) => !isolators.has(isolator));
   if (need === undefined) return undefined;
   const [isolator, what] = need;
   const why = lacking.get(isolator) ?? whyLeftOut(isolator);
@@ -299,25 +312,23 @@ function systemPlan(
 
 function setupInRoot(
   context: SpaceContext,
-  { spec, account, devices: more }: NewContainer,
+  container: NewContainer,
   root: RootFileSystem,
 ): Result<Setup, LaunchError> {
-  const { facts, runtimeDirectory, hidden } = context;
   // Hooks may create links in /dev.
-  const own = spec.devices?.edits.hooks.length ? join(root.folder, "dev") : undefined;
-  const devices = deviceFolder(runtimeDirectory, more, own);
-  if (!devices.ok) return devices;
-  const sharedMemory = sharedMemoryOf(facts, spec);
-  return makeRootSetup({
-    facts,
-    hidden,
-    ownFiles: ownFilesOf(context),
-    spec,
-    account,
-    root,
-    sharedMemory,
-    devices: devices.value,
-  });
+  const own = container.spec.devices?.edits.hooks.length ? join(root.folder, "dev") : undefined;
+  const devices = deviceFolder(context.runtimeDirectory, container.devices, own);
+  return devices.ok ? makeRootSetup(rootPlanOf(context, container, root), devices.value) : devices;
+}
+
+export function rootPlanOf(
+  context: SpaceContext,
+  { spec, account }: NewContainer,
+  root: RootFileSystem,
+): RootPlan {
+  const { facts, hidden } = context;
+  const [ownFiles, sharedMemory] = [ownFilesOf(context), sharedMemoryOf(facts, spec)];
+  return { facts, hidden, ownFiles, spec, account, root, sharedMemory };
 }
 
 /** /dev/shm is either a private tmpfs or a directory of the host. */

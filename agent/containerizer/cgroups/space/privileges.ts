@@ -28,25 +28,30 @@ export function possibleCapabilities({
   return isRoot ? (asked?.effective ?? bounding) : bounding;
 }
 
-/** The error is a clause. */
-export function capabilityOptions(facts: PrivilegeFacts): Result<readonly string[], string> {
-  const { allowed, asked, isRoot, lastNumber } = facts;
+/** A clause, if the container may not have what it asks for. */
+export function capabilityProblem({
+  allowed,
+  asked,
+}: Pick<PrivilegeFacts, "allowed" | "asked">): string | undefined {
   const bounding = asked?.bounding ?? allowed;
   const excess = bounding.find((name) => !allowed.includes(name));
-  if (excess !== undefined) return err(notAllowed(excess));
-  const effective = asked?.effective;
-  const beyond = effective?.find((name) => !bounding.includes(name));
-  if (beyond !== undefined) {
-    if (!allowed.includes(beyond)) return err(notAllowed(beyond));
-    return err(
-      `${beyond} is in the effective capabilities, but not in the bounding capabilities; add it to \`bounding_capabilities\` too`,
-    );
-  }
+  if (excess !== undefined) return notAllowed(excess);
+  const beyond = asked?.effective?.find((name) => !bounding.includes(name));
+  if (beyond === undefined) return undefined;
+  if (!allowed.includes(beyond)) return notAllowed(beyond);
+  return `${beyond} is in the effective capabilities, but not in the bounding capabilities; add it to \`bounding_capabilities\` too`;
+}
+
+/** The error is a clause. */
+export function capabilityOptions(facts: PrivilegeFacts): Result<readonly string[], string> {
+  const { asked, isRoot, lastNumber } = facts;
+  const problem = capabilityProblem(facts);
+  if (problem !== undefined) return err(problem);
   const kept = possibleCapabilities(facts);
   const dropped = Array.from({ length: lastNumber + 1 }, (_, number) => number).filter(
     (number) => !kept.some((name) => capabilityNames.indexOf(name) === number),
   );
-  const handed = isRoot ? [] : (effective ?? []).map((name) => `+${word(name)}`);
+  const handed = isRoot ? [] : (asked?.effective ?? []).map((name) => `+${word(name)}`);
   return ok([
     ...(dropped.length === 0
       ? []

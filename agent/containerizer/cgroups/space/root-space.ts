@@ -1,20 +1,21 @@
 /**
  * The fstab(5) lines for a container with an image: an overlay of its layers and, as in Mesos, its
  * sandbox, /proc, /sys, /dev, the host's name resolution files and its volumes. They are assembled
- * inside the toolbox (`root-change.ts`). Source: Mesos' `filesystem/linux` and `network/cni`.
+ * inside the toolbox (`root-change.ts`), unless an OCI runtime adds the system mounts and changes
+ * the root. Source: Mesos' `filesystem/linux` and `network/cni`.
  *
  * Every target is created in the container's top layer, which has no symlinks (`makeMountPoint`). A
  * volume inside another volume is only as safe as the outer one's content.
  */
 import { chmodSync, existsSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
 import { hostname as machineName } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { hostsLines } from "../../../../worker/protocol/docker/image-overrides.ts";
 import { isWithin } from "../../../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type { Account, ContainerSpec, LaunchError, RootFileSystem } from "../../containerizer.ts";
 import { DOCKER_SANDBOX } from "../../docker/spec.ts";
-import { fileError, tryFile } from "../../host/files.ts";
+import { tryFile } from "../../host/files.ts";
 import { LayeredTree, makeMountPoint } from "../../images/layered-tree.ts";
 import { foldersAbove, type OwnFile } from "../../own-files.ts";
 import type { Setup } from "../../supervisor/isolation.ts";
@@ -22,7 +23,14 @@ import { BOX_FOLDERS, boxOf, rootOf, systemFolders } from "../../supervisor/root
 import { deviceHooks, deviceMounts } from "./cdi-edits.ts";
 import type { DeviceFolder } from "./device-folder.ts";
 import type { HostFacts } from "./host-facts.ts";
-import { type Bind, bind, line, mountTables } from "./mount-table.ts";
+import {
+  type Bind,
+  bind,
+  line,
+  mountTables,
+  type ProtectedFiles,
+  protectingLines,
+} from "./mount-table.ts";
 import { resolveVolumes } from "./volumes.ts";
 
 export interface RootPlan {
@@ -32,7 +40,6 @@ export interface RootPlan {
   readonly spec: ContainerSpec;
   readonly account: Account | undefined;
   readonly root: RootFileSystem;
-  readonly devices: DeviceFolder;
   /** /dev/shm: a tmpfs of this size, or a directory of the host. */
   readonly sharedMemory: {
     readonly own?: { readonly bytes: number | undefined };
@@ -44,7 +51,15 @@ export interface RootPlan {
 const OPTIONS_BYTES_MAX = 4_000;
 const READ_ONLY = "remount,bind,ro,nodev";
 
-export function makeRootSetup(space: RootPlan): Result<Setup, LaunchError> {
+interface RootParts {
+  /** Without `mounts`. */
+  readonly setup: Omit<Setup, "mounts">;
+  readonly overlay: string;
+  /** The lines of the mounts in the overlay. */
+  readonly content: string;
+}
+
+function rootParts(space: RootPlan): Result<RootParts, LaunchError> {
   const { facts, spec, root } = space;
   if (spec.sharesProcesses === true && spec.group === undefined) {
     const why =
@@ -55,12 +70,41 @@ export function makeRootSetup(space: RootPlan): Result<Setup, LaunchError> {
   if (!mounted.ok) return mounted;
   const temporary = tmpfsLines(space, mounted.value.binds);
   if (!temporary.ok) return temporary;
-  const layers = layersOf(root);
+  const layers = layersOf(root, { hasDevices: isAsInDocker(spec) });
   if (layers.options.length > OPTIONS_BYTES_MAX) {
     const why =
       "the layer paths exceed the length limit for mount options; use a shorter --docker-store-dir";
     return err({ code: "NOT_SUPPORTED", what: `${root.layers.length} layers`, why });
   }
+  return ok({
+    setup: {
+      mountProgram: facts.mount,
+      statProgram: facts.stat,
+      commonMounts: "",
+      hostname: spec.hostname,
+      baseDirectory: layers.base,
+      directory: spec.sandboxDirectory,
+      expected: mounted.value.expected,
+    },
+    overlay: line("rimrock-root", rootOf(root), "overlay", layers.options),
+    content: [...temporary.value, ...mounted.value.binds.map((each) => bind(each))].join(""),
+  });
+}
+
+export function setupForRuntime(space: RootPlan): Result<Setup, LaunchError> {
+  const parts = rootParts(space);
+  if (!parts.ok) return parts;
+  const { setup, overlay, content } = parts.value;
+  // Only a volume can lead to the agent's files.
+  const seesHost = space.spec.volumes?.some(({ source }) => source.kind === "HOST");
+  const protection = seesHost ? protectingLines(protectedFiles(space)) : "";
+  return ok({ ...setup, mounts: protection + overlay + content });
+}
+
+export function makeRootSetup(space: RootPlan, devices: DeviceFolder): Result<Setup, LaunchError> {
+  const { facts, spec, root } = space;
+  const parts = rootParts(space);
+  if (!parts.ok) return parts;
   const hooks = deviceHooks(spec, root);
   if (!hooks.ok) return hooks;
   const hasHooks = hooks.value.length > 0;
@@ -73,10 +117,9 @@ export function makeRootSetup(space: RootPlan): Result<Setup, LaunchError> {
     ...systemFolders().map((path) => bind({ source: path, target: inBox(path), readOnly: true })),
     ...["/proc", "/dev"].map((path) => both(path, inBox(path))),
     both(join(root.folder, BOX_FOLDERS.run), inBox(BOX_FOLDERS.run)),
-    line("rimrock-root", at, "overlay", layers.options),
+    parts.value.overlay,
     ...["/proc", "/dev", "/sys"].map((path) => both(path, join(at, path))),
-    ...temporary.value,
-    ...mounted.value.binds.map((each) => bind(each)),
+    parts.value.content,
     hasHooks ? line("rimrock", join(at, "dev"), "none", "remount,bind,rw,nosuid,nodev,noexec") : "",
     isReadOnly && !hasHooks ? line("rimrock", at, "none", READ_ONLY) : "",
   ];
@@ -84,14 +127,8 @@ export function makeRootSetup(space: RootPlan): Result<Setup, LaunchError> {
   const argv = [facts.mount, "-n", "-o", READ_ONLY, "rimrock", at];
   const last = isReadOnly && hasHooks ? [{ name: "Making / read-only", state: "{}", argv }] : [];
   return ok({
-    mountProgram: facts.mount,
-    statProgram: facts.stat,
-    commonMounts: "",
-    mounts: outerTable(space) + lines.join(""),
-    hostname: spec.hostname,
-    baseDirectory: layers.base,
-    directory: spec.sandboxDirectory,
-    expected: mounted.value.expected,
+    ...parts.value.setup,
+    mounts: outerTable(space, devices) + lines.join(""),
     hooks: [...hooks.value, ...last],
   });
 }
@@ -128,17 +165,24 @@ function both(source: string, target: string): string {
   return bind({ source, target, readOnly: false });
 }
 
+function protectedFiles({ facts, hidden, ownFiles }: RootPlan): ProtectedFiles {
+  return {
+    readOnlyFiles: facts.readOnlyFiles.filter((path) => !isWithin(path, hidden)),
+    ownFiles,
+    fixedFolders: foldersAbove(ownFiles).filter((path) => !isWithin(hidden, path)),
+  };
+}
+
 /** The mounts outside the new root: /proc, /dev and a read-only /sys, to be bound into it. */
-function outerTable({ facts, hidden, ownFiles, devices, sharedMemory, spec }: RootPlan): string {
+function outerTable(space: RootPlan, devices: DeviceFolder): string {
+  const { facts, sharedMemory, spec } = space;
   const target = join(devices.path, "shm");
   const { folder, own } = sharedMemory;
   const shm = folder === undefined ? [] : [{ source: folder, target, readOnly: false }];
   return mountTables({
     isOrdinary: false,
     systemMounts: facts.systemMounts,
-    readOnlyFiles: facts.readOnlyFiles.filter((path) => !isWithin(path, hidden)),
-    ownFiles,
-    fixedFolders: foldersAbove(ownFiles).filter((path) => !isWithin(hidden, path)),
+    ...protectedFiles(space),
     devices: [...devices.devices, ...shm],
     deviceFolder: devices.path,
     sharedMemory: own,
@@ -162,13 +206,21 @@ interface RootMounts {
 }
 
 /** Uses paths relative to the image store, to keep the options short. */
-function layersOf({ folder, layers }: RootFileSystem): { base: string; options: string } {
+function layersOf(
+  { folder, layers }: RootFileSystem,
+  { hasDevices }: { readonly hasDevices: boolean },
+): { base: string; options: string } {
   const base = join(folder, "..", "..");
   const short = (path: string): string =>
     isWithin(path, base) ? path.slice(base.length + 1) : path;
   const lower = layers.map(({ path }) => short(path)).join(":");
   const upper = `upperdir=${short(join(folder, "upper"))},workdir=${short(join(folder, "work"))}`;
-  return { base, options: `nodev,lowerdir=${lower},${upper}` };
+  return { base, options: `${hasDevices ? "" : "nodev,"}lowerdir=${lower},${upper}` };
+}
+
+/** The runtime then restricts the devices that it can open, wherever their nodes are. */
+function isAsInDocker({ image, root }: ContainerSpec): boolean {
+  return root?.runtime !== undefined && image?.overrides?.dockerDefaults !== undefined;
 }
 
 function mountsInRoot(space: RootPlan): Result<RootMounts, LaunchError> {
@@ -191,9 +243,8 @@ function mountsInRoot(space: RootPlan): Result<RootMounts, LaunchError> {
   const wanted: (readonly [Bind, "FOLDER" | "FILE"])[] = [];
   const shown = new Map(files.value);
   if (spec.resolver) shown.set("/etc/resolv.conf", join(spec.resolver.directory, "resolv.conf"));
-  for (const [target, source] of shown) {
-    wanted.push([{ source, target, readOnly: true }, "FILE"]);
-  }
+  const readOnly = !isAsInDocker(spec) || spec.image?.overrides?.isReadOnly === true;
+  for (const [target, source] of shown) wanted.push([{ source, target, readOnly }, "FILE"]);
   const sandbox = { source: spec.sandboxDirectory, target: DOCKER_SANDBOX, readOnly: false };
   wanted.push([sandbox, "FOLDER"]);
   for (const { path, readOnly } of spec.agentFolders ?? []) {
@@ -236,27 +287,34 @@ function refused(containerPath: string, why: string): LaunchError {
 
 /** The name resolution files, as pairs of target and source. */
 function hostFiles(
-  { hostname: own, network, image }: ContainerSpec,
+  spec: ContainerSpec,
   folder: string,
 ): Result<readonly (readonly [string, string])[], LaunchError> {
+  const { hostname: own, network, image } = spec;
   if (network?.prepared !== undefined) return ok(network.prepared.files);
-  const found = ["/etc/resolv.conf", "/etc/hosts", "/etc/hostname"].flatMap((path) =>
-    existsSync(path) ? [[path, realpathSync(path)] as const] : [],
-  );
+  const paths = ["/etc/resolv.conf", "/etc/hosts", "/etc/hostname"].filter(existsSync);
+  const files = new Map(paths.map((path) => [path, realpathSync(path)]));
   const added = hostsLines(image?.overrides);
-  if (own === undefined && added === "") return ok(found);
   const hostname = own ?? machineName();
-  const [hosts, name] = [join(folder, "hosts"), join(folder, "hostname")];
-  try {
-    const known = existsSync("/etc/hosts") ? readFileSync("/etc/hosts", "utf8") : "";
-    writeFileSync(hosts, `${known.trimEnd()}\n127.0.0.1 ${hostname}\n${added}`, { mode: 0o644 });
-    writeFileSync(name, `${hostname}\n`, { mode: 0o644 });
-  } catch (cause) {
-    return err(fileError("write", hosts, cause));
-  }
-  return ok([
-    ...found.filter(([path]) => path === "/etc/resolv.conf"),
-    ["/etc/hosts", hosts],
-    ["/etc/hostname", name],
-  ]);
+  return tryFile("write to", folder, () => {
+    const read = (path: string): string => (files.has(path) ? readFileSync(path, "utf8") : "");
+    const copies = new Map<string, string>();
+    // It may write to these files, so it must not get the machine's.
+    if (isAsInDocker(spec)) {
+      for (const path of paths) copies.set(path, read(path));
+      copies.set("/etc/hostname", `${hostname}\n`);
+    }
+    if (own !== undefined || added !== "") {
+      copies.set("/etc/hosts", `${read("/etc/hosts").trimEnd()}\n127.0.0.1 ${hostname}\n${added}`);
+      copies.set("/etc/hostname", `${hostname}\n`);
+    }
+    for (const [path, content] of copies) {
+      const copy = join(folder, basename(path));
+      writeFileSync(copy, content);
+      // Override the agent's umask.
+      chmodSync(copy, 0o644);
+      files.set(path, copy);
+    }
+    return [...files];
+  });
 }

@@ -1,0 +1,89 @@
+/** Chooses the OCI runtime. A version may reject this machine, so each has to run a container. */
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { DOCKER_DEFAULTS } from "../../../../worker/protocol/docker/docker-defaults.ts";
+import { AS_DOCKER, imageOverrides } from "../../../../worker/protocol/docker/image-overrides.ts";
+import { err, ok, type Result } from "../../../../worker/std/result.ts";
+import type { ContainerizerOptions, ContainerSpec } from "../../containerizer.ts";
+import { errnoOf } from "../../host/files.ts";
+import { makeRootFolder } from "../../images/container-folders.ts";
+import type { RuntimeChoice } from "../../images/options.ts";
+import type { OciRuntime } from "../../images/spec.ts";
+import { findProgram } from "../../supervisor/host-tools.ts";
+import { makeToolbox, systemFolders } from "../../supervisor/root-change.ts";
+import { tryContainer } from "../cgroups.ts";
+import { architectureHere } from "../seccomp/filters.ts";
+
+/** Static programs that can be PID 1 in any image. */
+const INITS = ["docker-init", "tini-static", "catatonit"];
+
+/** `directory` exists, and is on the image store's file system. The error is a clause with advice. */
+export async function findRuntime(
+  choice: RuntimeChoice,
+  options: ContainerizerOptions,
+  directory: string,
+): Promise<Result<OciRuntime, string>> {
+  if (choice === "none") return err("the agent was started with --oci-runtime none");
+  if (architectureHere() === undefined) return err(`OCI runtimes are not used on ${process.arch}`);
+  const names = choice === "auto" ? (["crun", "runc"] as const) : [choice];
+  const installed = names.flatMap((name) => {
+    const path = findProgram(name);
+    return path === undefined ? [] : { name, path };
+  });
+  const perl = findProgram("perl");
+  if (installed.length === 0 || perl === undefined) {
+    const missing = [...(installed.length === 0 ? [names[0]] : []), ...(perl ? [] : ["perl-base"])];
+    const what = installed.length === 0 ? names.join(" or ") : "perl";
+    return err(`the machine has no ${what}; install ${missing.join(" and ")}`);
+  }
+  const init = INITS.map((name) => findProgram(name)).find(Boolean);
+  const problems: string[] = [];
+  for (const program of installed) {
+    const runtime = { ...program, perl, init };
+    const why =
+      program.name === "runc" && options.seccomp?.defaultProfile !== undefined
+        ? "it cannot load the filter of --seccomp-profile-name; install crun"
+        : await whyUnusable(runtime, options, directory);
+    if (why === undefined) return ok(runtime);
+    problems.push(`${program.path} does not work: ${why}`);
+  }
+  return err(problems.join("; "));
+}
+
+export function describeRuntime(runtime: Result<OciRuntime, string>): string {
+  return runtime.ok
+    ? `images are started by ${runtime.value.path}`
+    : `images run without Docker's defaults and its seccomp filter, because ${runtime.error}`;
+}
+
+/** Runs the host's shell with Docker's defaults, in an image that has only mount points. */
+async function whyUnusable(
+  runtime: OciRuntime,
+  options: ContainerizerOptions,
+  directory: string,
+): Promise<string | undefined> {
+  let store: string | undefined;
+  try {
+    store = mkdtempSync(join(directory, "runtime-trial-"));
+    for (const name of ["tmp", "containers"]) mkdirSync(join(store, name));
+    const folder = join(store, "containers", "trial");
+    mkdirSync(folder);
+    makeRootFolder(folder);
+    const toolbox = makeToolbox(store);
+    const layers = [{ path: toolbox, opaque: [], implied: [] }];
+    const overrides = imageOverrides([AS_DOCKER, DOCKER_DEFAULTS]);
+    const more: Partial<ContainerSpec> = {
+      image: { name: "trial", cached: true, overrides: overrides.ok ? overrides.value : undefined },
+      root: { folder, toolbox, layers, workingDirectory: "/", runtime },
+      volumes: systemFolders().map((path) => {
+        return { containerPath: path, readOnly: true, source: { kind: "AGENT", path } };
+      }),
+    };
+    const tried = await tryContainer(options, more);
+    return tried.ok ? undefined : tried.error.why;
+  } catch (cause) {
+    return `the test container cannot be prepared in ${directory} (${errnoOf(cause)})`;
+  } finally {
+    if (store !== undefined) rmSync(store, { recursive: true, force: true });
+  }
+}
