@@ -122,7 +122,7 @@ function takeRegistration(
     if (link.state === "UNREGISTERED") state.link = { ...link, isOutdated: true };
   }
   if (input.type === "REGISTERED") registered(state, context, input.agentId);
-  if (input.type !== "REGISTERED" || "isOutdated" in link) registerAgain(state, context);
+  if (input.type !== "REGISTERED" || "isOutdated" in link) registerAgain(state, context, input);
   else poll(state, context);
 }
 
@@ -174,12 +174,16 @@ function takeCommands(
   context: StepContext,
   { commands, pollStands }: Input & { readonly type: "COMMANDS" },
 ): void {
-  // The session has ended: the master will resend the commands to the next one.
-  if (state.link.state === "UNREGISTERED") return;
   // An exiting agent takes no commands unless it is waiting for acknowledgements. Then it takes all
   // of them, because the relay would answer every later poll at once with a skipped command.
   const ending = state.exitWhenEmpty?.type;
   if (ending !== undefined && ending !== "ASKED") return;
+  if (state.link.state === "UNREGISTERED") {
+    // The master resends numbered commands after the registration, but a call comes only once.
+    const calls = commands.filter(({ type }) => type === "CALL");
+    runCommands(state, context, calls);
+    return;
+  }
   runCommands(state, context, commands);
   noteContact(state, context);
   if (!pollStands) poll(state, context);
@@ -190,10 +194,11 @@ function poll(state: AgentState, context: StepContext): void {
   context.effects.push({ type: "POLL", acknowledgedCommand: BigInt(lastCommand) });
 }
 
-function registerAgain(state: AgentState, context: StepContext): void {
+function registerAgain(state: AgentState, context: StepContext, cause: Input): void {
   if (state.link.state === "UNREGISTERED") return;
   state.link = { state: "UNREGISTERED" };
-  context.effects.push({ type: "REGISTER" });
+  const keepsLink = cause.type !== "REGISTER_AGAIN";
+  context.effects.push({ type: "REGISTER", ...(keepsLink && { keepsLink }) });
 }
 
 function exitWhenEmpty(state: AgentState, context: StepContext): void {

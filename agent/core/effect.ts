@@ -115,8 +115,11 @@ export type Effect =
   | { readonly type: "MAKE_VOLUME"; readonly volume: VolumeName }
   /** Deletes a persistent volume's directory. Lost: its row remains, so recovery retries. */
   | { readonly type: "REMOVE_VOLUME"; readonly volume: VolumeName }
-  /** Registers, with a fresh `registerRequest` for each attempt. Lost: the next start does it. */
-  | { readonly type: "REGISTER" }
+  /**
+   * Registers, with a fresh `registerRequest` for each attempt. Lost: the next start does it.
+   * `keepsLink`: the master still knows the session, and only the agent's info has changed.
+   */
+  | { readonly type: "REGISTER"; readonly keepsLink?: true }
   /** Poll (from now on) with this number. Lost: the next start registers and polls. */
   | { readonly type: "POLL"; readonly acknowledgedCommand: bigint }
   /** Lost: updates and exits are rows and are reported again after the next registration. */

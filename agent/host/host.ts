@@ -210,7 +210,7 @@ export class AgentHost {
     if (this.#hasEnded) return;
     switch (effect.type) {
       case "REGISTER":
-        this.session.register(() => registerRequest(this.#state));
+        this.session.register(() => registerRequest(this.#state), effect);
         return;
       case "POLL":
         this.session.poll(effect.acknowledgedCommand);

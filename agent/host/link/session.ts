@@ -3,7 +3,8 @@
  * requests, and their answers into inputs.
  *
  * 1. At most one registration or poll is in flight, apart from a poll that was replaced.
- * 2. Answers and retries that belong to an earlier registration are dropped.
+ * 2. Answers and retries that belong to an earlier registration are dropped, except for the calls
+ *    in a poll's answer: the relay sends those only once.
  * 3. The session retries registrations, polls and standings; the core retries reports.
  */
 import type { AgentId } from "../../../worker/protocol/ids.ts";
@@ -56,7 +57,7 @@ export class Session {
   readonly #usage: UsageSource | undefined;
   readonly #endpoints: EndpointFollower | undefined;
   #acceptsUsage = false;
-  /** Rises whenever a registration ends. */
+  /** Rises whenever a registration ends or is updated. */
   #epoch = 0;
   #registration: Registration | undefined;
   #everRegistered = false;
@@ -89,9 +90,16 @@ export class Session {
     return this.#registration;
   }
 
-  /** Calls `makeRequest` for each attempt. */
-  register(makeRequest: () => link.RegisterRequest): void {
-    this.#endRegistration();
+  /**
+   * Calls `makeRequest` for each attempt. With `keepsLink`, the connection and `registration` stay,
+   * so relayed calls such as `logs` and `exec` go on.
+   */
+  register(
+    makeRequest: () => link.RegisterRequest,
+    { keepsLink }: { readonly keepsLink?: true },
+  ): void {
+    if (keepsLink) this.#nextEpoch();
+    else this.#endRegistration();
     this.#retry((done) => {
       const message = makeRequest();
       this.#send("register", message, (answer) => {
@@ -120,8 +128,7 @@ export class Session {
       };
       this.#polled = acknowledgedCommand;
       this.#send("poll", message, (answer) => {
-        // The relay sends a replaced poll's commands again.
-        if (message.poll_number !== this.#pollNumber) return;
+        if (message.poll_number !== this.#pollNumber) return this.#deliverCalls(answer);
         this.#polled = undefined;
         if (answer.ok) return done(this.#deliver(answer.value));
         if (answer.error.code !== "REFUSED") return done(answer);
@@ -195,7 +202,10 @@ export class Session {
     const { agent_id, relay_id } = answer;
     this.#acceptsUsage = answer.accepts_usage === true;
     if (!answer.pushes_endpoints) this.#endpoints?.drop();
-    this.#registration = { relayId: relay_id, sender: { agent_id, session_id } };
+    // Calls last as long as this object does.
+    const kept = this.#registration;
+    if (kept?.relayId !== relay_id || kept.sender.agent_id.value !== agent_id.value)
+      this.#registration = { relayId: relay_id, sender: { agent_id, session_id } };
     this.outputTailBytes = answer.output_tail_bytes ?? 0;
     if (!this.#everRegistered) {
       this.#trouble = undefined;
@@ -225,9 +235,20 @@ export class Session {
     return ok(undefined);
   }
 
-  #endRegistration(): void {
+  /** For an answer that was overtaken. The relay sends a poll's numbered commands again. */
+  #deliverCalls(answer: LinkAnswer<Verb>): void {
+    if (!answer.ok || !("commands" in answer.value)) return;
+    const calls = answer.value.commands?.filter(({ type }) => type === "CALL");
+    if (calls?.length) this.#submit({ type: "COMMANDS", commands: calls, pollStands: true });
+  }
+
+  #nextEpoch(): void {
     this.#epoch++;
     this.#polled = undefined;
+  }
+
+  #endRegistration(): void {
+    this.#nextEpoch();
     this.#registration = undefined;
     this.transport.abort();
   }
@@ -242,13 +263,15 @@ export class Session {
     done: (answer: LinkAnswer<V>) => void,
   ): void {
     const epoch = this.#epoch;
-    const relayId = this.#registration?.relayId;
+    // A registration goes to the master, even while the link to a relay is open.
+    const relayId = verb === "register" ? undefined : this.#registration?.relayId;
     const onPush = ({ commands = [] }: link.PollResponse): void => {
       if (epoch === this.#epoch) this.#submit({ type: "COMMANDS", commands, pollStands: true });
     };
     const request = { verb, relayId, message, timeoutMs: REQUEST_TIMEOUT_MS, onPush };
     this.transport.send(request, (answer) => {
       if (epoch === this.#epoch) done(answer);
+      else this.#deliverCalls(answer);
     });
   }
 

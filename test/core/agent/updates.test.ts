@@ -205,6 +205,19 @@ describe("registration", () => {
     expect(effects[0]).toEqual({ type: "POLL", acknowledgedCommand: 1n });
   });
 
+  test("changed info is registered over the open link, which goes on serving calls", () => {
+    const bench = new Bench();
+    const changed = { type: "INFO_CHANGED", agentInfo: { hostname: "other" } } as const;
+    const update = [{ type: "REGISTER", keepsLink: true }];
+    expect(bench.input(changed)).toEqual(update);
+    const commands = [{ type: "CALL", call: { call_id: "c1" } }] as const;
+    expect(types(bench.input({ type: "COMMANDS", commands }))).toEqual(["CALL"]);
+    expect(bench.run(1)).toEqual([]);
+    expect(bench.input(changed)).toEqual([]);
+    expect(bench.register()).toEqual(update);
+    expect(types(bench.register())).toEqual(["POLL"]);
+  });
+
   test("commands of a session that has ended are left to the next one", () => {
     const bench = new Bench();
     bench.input({ type: "REGISTER_AGAIN" });
