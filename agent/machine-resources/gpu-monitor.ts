@@ -120,6 +120,11 @@ function judged(
     const isBroken = brokenIn(failure) !== undefined || (hasResponse && gpu.isSuspect);
     return { ...facts, failure, isBroken, isSuspect: hasResponse };
   }
+  // It is not broken, so a task that runs on one of its slices may finish.
+  if (reading?.hasMig) {
+    const advice = `run \`nvidia-smi -i ${uuid} -mig 0\`, or leave it out with --nvidia-gpu-devices`;
+    return { ...facts, failure: `MIG is enabled, but tasks get only whole GPUs (${advice})` };
+  }
   const goodPolls = (gpu.goodPolls ?? 0) + Number(counts);
   return gpu.failure && goodPolls < GOOD_POLLS
     ? { ...facts, failure: gpu.failure, goodPolls }

@@ -3,8 +3,8 @@ import { spawn } from "node:child_process";
 import { errnoOf } from "../containerizer/host/files.ts";
 
 const TIMEOUT_MS = 20_000;
-const FIELDS = "index,uuid,name,memory.total,memory.used,utilization.gpu,temperature.gpu";
-const QUERY = [`--query-gpu=${FIELDS}`, "--format=csv,noheader,nounits"];
+const FIELDS = "uuid,name,memory.total,memory.used,utilization.gpu,temperature.gpu";
+const MIG_FIELD = "mig.mode.current";
 
 /** What nvidia-smi prints about a GPU that cannot compute any more. */
 const BROKEN =
@@ -24,6 +24,8 @@ export interface GpuReading {
   readonly memoryUsed: number | undefined;
   /** The share of time in which it computed, from 0 to 1. */
   readonly utilization: number | undefined;
+  /** It is split into Multi-Instance GPU slices, and cannot compute as a whole. */
+  readonly hasMig: boolean;
   readonly failure: string | undefined;
 }
 
@@ -32,6 +34,8 @@ export class NvidiaSmi {
   readonly #timeoutMs: number;
   /** A process that hangs in the driver survives SIGKILL. More of them would only pile up. */
   #isRunning = false;
+  /** A driver that predates MIG rejects its field. `index` then fills the column. */
+  #firstField = MIG_FIELD;
 
   /** `program`: a path, or a name to look up in PATH. */
   constructor(program = "nvidia-smi", timeoutMs = TIMEOUT_MS) {
@@ -71,7 +75,12 @@ export class NvidiaSmi {
 
   /** Reads one GPU, or all. */
   async read(uuid?: string): Promise<SmiOutput & { readonly readings: readonly GpuReading[] }> {
-    const output = await this.run(uuid === undefined ? QUERY : [...QUERY, "-i", uuid]);
+    const query = [`--query-gpu=${this.#firstField},${FIELDS}`, "--format=csv,noheader,nounits"];
+    const output = await this.run(uuid === undefined ? query : [...query, "-i", uuid]);
+    if (this.#firstField === MIG_FIELD && output.text.includes("is not a valid field")) {
+      this.#firstField = "index";
+      return await this.read(uuid);
+    }
     return { ...output, readings: output.text.split("\n").flatMap(readingOf) };
   }
 }
@@ -93,7 +102,7 @@ export function brokenIn(text: string): string | undefined {
 }
 
 function readingOf(line: string): readonly GpuReading[] {
-  const [, uuid = "", ...rest] = line.trim().split(", ");
+  const [migMode, uuid = "", ...rest] = line.trim().split(", ");
   if (!uuid.startsWith("GPU-") || rest.length < 5) return [];
   // A name may contain the separator.
   const [memory, memoryUsed, percent] = rest
@@ -102,5 +111,6 @@ function readingOf(line: string): readonly GpuReading[] {
   const name = rest.join(", ");
   const model = name.startsWith("[") ? undefined : name;
   const utilization = percent === undefined ? undefined : percent / 100;
-  return [{ uuid, model, memory, memoryUsed, utilization, failure: brokenIn(line) }];
+  const hasMig = migMode === "Enabled";
+  return [{ uuid, model, memory, memoryUsed, utilization, hasMig, failure: brokenIn(line) }];
 }

@@ -12,17 +12,21 @@ export interface FakeGpu {
   readonly memory?: number | "[N/A]";
   readonly percent?: number | "[N/A]";
   /** `lost` and `hung` also fail the calls that ask about all GPUs. */
-  readonly state?: "ok" | "reset" | "lost" | "hung";
+  readonly state?: "ok" | "reset" | "lost" | "hung" | "mig";
 }
 
-export type Driver = "ok" | "unloaded" | "hung";
+/** `old` predates MIG. */
+export type Driver = "ok" | "old" | "unloaded" | "hung";
 
 const NVIDIA_SMI = `#!/bin/sh
 here=\${0%/*}
 echo "$*" 2>/dev/null >>"$here/calls"
 read -r driver <"$here/driver"
 [ "$driver" = hung ] && exec sleep 600
-[ "$driver" = ok ] || { echo "NVIDIA-SMI has failed: the driver is not loaded"; exit 9; }
+case "$driver $*" in old*mig.mode*)
+  echo 'Field "mig.mode.current" is not a valid field to query.'; exit 2 ;;
+esac
+[ "$driver" = ok ] || [ "$driver" = old ] || { echo "NVIDIA-SMI has failed: the driver is not loaded"; exit 9; }
 case "$*" in *"-i "*) eval "only=\\\${$#}" ;; esac
 out=
 while IFS='|' read -r index uuid minor name memory percent state; do
@@ -33,6 +37,9 @@ while IFS='|' read -r index uuid minor name memory percent state; do
     exit 255
   }
   [ "$state" = reset ] && percent="[GPU requires reset]"
+  mig=Disabled
+  [ "$state" = mig ] && mig=Enabled percent="[N/A]"
+  case $1 in --query-gpu=mig.mode.current,*) index=$mig ;; esac
   case $1 in
     -q) line="GPU 0000:0$index:00.0\\n    GPU UUID  : $uuid\\n    Minor Number  : $minor" ;;
     -L) [ -c "/dev/nvidia$minor" ] || continue; line="GPU $index: $name (UUID: $uuid)" ;;
@@ -56,6 +63,11 @@ mount --rbind "$dev" /dev
 mount -t tmpfs -o mode=755 run /run
 mkdir /run/cdi
 mount --bind "$1/cdi" /run/cdi
+if [ -e "$1/uptime" ]; then
+  mount --bind "$1/uptime" /proc/uptime
+  mount -t tmpfs units /etc/systemd
+  mkdir -p /etc/systemd/system/multi-user.target.wants/nvidia-cdi-refresh.service
+fi
 shift
 exec "$@"`;
 
@@ -77,6 +89,11 @@ export class GpuMachine {
     for (const name of ["dev", "cdi"]) mkdirSync(join(folder, name));
     writeFileSync(this.program, NVIDIA_SMI, { mode: 0o755 });
     this.set(gpus);
+  }
+
+  /** Later programs find that it has just booted, with NVIDIA's service for CDI specs enabled. */
+  boot(): void {
+    writeFileSync(join(this.folder, "uptime"), "20.00 20.00\n");
   }
 
   /** Their order gives their indexes. */

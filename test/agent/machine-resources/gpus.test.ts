@@ -154,3 +154,23 @@ test("a missing GPU is remembered across restarts, but not across reboots", asyn
   writeFileSync(file, '{"bootId');
   expect(await polled(restart())).toEqual({ "GPU-b": "ok" });
 });
+
+test("a GPU in MIG mode is withdrawn until the mode ends, and stops no task", async () => {
+  const { machine, monitor } = machineWith([A, B]);
+  await monitor.poll();
+  machine.set([{ ...A, state: "mig" }, B]);
+  for (let poll = 0; poll < 3; poll++)
+    expect(await polled(monitor)).toEqual({ "GPU-a": "withdrawn", "GPU-b": "ok" });
+  expect(monitor.gpus[0]?.failure).toMatch(/^MIG is enabled.*nvidia-smi -i GPU-a -mig 0/);
+  machine.set([A, B]);
+  for (let poll = 0; poll < 2; poll++) await monitor.poll();
+  expect(await polled(monitor)).toEqual({ "GPU-a": "ok", "GPU-b": "ok" });
+});
+
+test("a driver that predates MIG is asked about it only once", async () => {
+  const { machine, monitor, folder } = machineWith([]);
+  machine.set([A], "old");
+  for (let poll = 0; poll < 2; poll++) expect(await polled(monitor)).toEqual({ "GPU-a": "ok" });
+  expect(monitor.gpus[0]?.utilization).toBe(0.4);
+  expect(readFileSync(join(folder, "calls"), "utf8").match(/mig\.mode/g)).toHaveLength(1);
+});
