@@ -15,6 +15,7 @@ import { DevicePool } from "./containerizer/devices/pool.ts";
 import { AMD_KIND, gpuId } from "./containerizer/devices/spec.ts";
 import type { Log } from "./host/log.ts";
 import type { WorkDirectory } from "./host/work-directory.ts";
+import { awaitCdiRefresh } from "./machine-resources/cdi-refresh.ts";
 import { GpuMonitor } from "./machine-resources/gpu-monitor.ts";
 import { NvidiaSmi } from "./machine-resources/nvidia-smi.ts";
 import type { Config } from "./options/config.ts";
@@ -60,6 +61,7 @@ export class AgentDevices {
     if (isolation.deviceKinds.length > 0 && !isIsolating)
       return err("--devices needs --containerizer cgroups or Docker; run the agent as root");
     if (isolation.gpuDevices?.length !== 0) await this.#poll({ counts: true });
+    if (isIsolating && this.#monitor.gpus.length > 0) await awaitCdiRefresh(this.#log);
     this.#missingKinds = await this.pool.findDevices();
     const { gpus, problem, listed = [] } = this.#monitor;
     const lacks = this.#missingKinds.map(

@@ -6,7 +6,14 @@ import { err, ok, type Result } from "../../worker/std/result.ts";
 import { delegatedRoot } from "../containerizer/cgroups/systemd-scope.ts";
 import { composeContainerizers } from "../containerizer/composing.ts";
 import { describeTermination, generatedId } from "../containerizer/containerizer.ts";
-import { CDI_DIRECTORIES, distinctDevices, readCdi } from "../containerizer/devices/cdi.ts";
+import {
+  CDI_DIRECTORIES,
+  distinctDevices,
+  editsOf,
+  GENERATE_NVIDIA_SPEC,
+  readCdi,
+} from "../containerizer/devices/cdi.ts";
+import { outdatedIn } from "../containerizer/devices/outdated.ts";
 import { DevicePool, type GpuState } from "../containerizer/devices/pool.ts";
 import { gpuId, NVIDIA_KIND } from "../containerizer/devices/spec.ts";
 import { readIfReadable } from "../containerizer/host/files.ts";
@@ -40,8 +47,8 @@ export const gpusCheck: Check = {
     if (hasSpec || config.containerizer !== "cgroups") return { state: "OK", detail: listed.value };
     return {
       state: "LACKING",
-      detail: `${listed.value}; without a CDI spec, only Docker gives images the driver's libraries`,
-      advice: "run: nvidia-ctk cdi generate --output=/etc/cdi/nvidia.yaml",
+      detail: `${listed.value}; without a CDI spec, tasks with a GPU and an image start only in Docker`,
+      advice: `run: ${GENERATE_NVIDIA_SPEC}`,
     };
   },
 };
@@ -91,11 +98,14 @@ export const devicesCheck: Check = {
       const isOffered = kind === NVIDIA_KIND || offered.includes(kind);
       return `${count(kind)} of ${kind}${isOffered ? "" : " (not in --devices)"}`;
     });
-    const detail = [...found, ...registry.problems].join("; ") || "none";
-    const advice = `correct the specs in ${CDI_DIRECTORIES.join(" and ")}`;
+    const outdated = [NVIDIA_KIND, ...offered].flatMap((kind) => {
+      const clauses = outdatedIn(editsOf(distinctDevices(registry, kind)));
+      return clauses.length > 0 ? `the spec of ${kind} is out of date: ${clauses.join("; ")}` : [];
+    });
+    const problems = [...registry.problems, ...outdated];
+    const detail = [...found, ...problems].join("; ") || "none";
+    const advice = `correct the specs in ${CDI_DIRECTORIES.join(" and ")}, or generate them again`;
     if (offered.some((kind) => count(kind) === 0)) return { state: "FAILED", detail, advice };
-    return registry.problems.length > 0
-      ? { state: "LACKING", detail, advice }
-      : { state: "OK", detail };
+    return problems.length > 0 ? { state: "LACKING", detail, advice } : { state: "OK", detail };
   },
 };

@@ -10,6 +10,7 @@ import { errnoOf, tryFile } from "../host/files.ts";
 import type { ContainerEdits, GpuDevice } from "./spec.ts";
 
 export const CDI_DIRECTORIES = ["/etc/cdi", "/var/run/cdi"];
+export const GENERATE_NVIDIA_SPEC = "nvidia-ctk cdi generate --output=/etc/cdi/nvidia.yaml";
 
 export interface CdiDevice {
   readonly kind: string;
@@ -152,6 +153,11 @@ export function distinctDevices({ devices }: CdiRegistry, kind: string): readonl
   return distinct;
 }
 
+/** A slice has its GPU's node too, and the nodes that grant access to its instance. */
+export function isMigSlice(device: CdiDevice): boolean {
+  return nodesOf(device).some((path) => path.includes("/nvidia-caps/"));
+}
+
 /** By its node: a name may be an index, and the minor number of a UUID can change at a reboot. */
 export function deviceOfGpu(
   devices: readonly CdiDevice[],
@@ -161,4 +167,16 @@ export function deviceOfGpu(
     const gpus = nodesOf(device).filter((path) => /\/nvidia\d+$/.test(path));
     return gpus.length === 1 && gpus[0]?.endsWith(`/nvidia${minor}`);
   });
+}
+
+export function editsOf(devices: readonly CdiDevice[]): ContainerEdits {
+  const all = [...new Set(devices.flatMap(({ common, edits }) => [common, edits]))];
+  return {
+    env: all.flatMap((it) => it.env),
+    deviceNodes: all.flatMap((it) => it.deviceNodes),
+    mounts: all.flatMap((it) => it.mounts),
+    hooks: all.flatMap((it) => it.hooks),
+    additionalGids: all.flatMap((it) => it.additionalGids),
+    unknown: all.flatMap((it) => it.unknown),
+  };
 }

@@ -20,20 +20,27 @@ import {
   type CdiRegistry,
   deviceOfGpu,
   distinctDevices,
+  editsOf,
+  GENERATE_NVIDIA_SPEC,
+  isMigSlice,
   readCdi,
 } from "./cdi.ts";
+import { staleNumbers } from "./outdated.ts";
 import {
   AMD_KIND,
-  type ContainerEdits,
+  type AssignedDevices,
   type DeviceKind,
   type GpuDevice,
   type GpuUse,
   gpuId,
+  hasCdiGpus,
   NVIDIA_KIND,
 } from "./spec.ts";
 
 /** How long the end of a failed container waits for a look at its GPUs. */
 const CHECK_TIMEOUT_MS = 5_000;
+/** A task sets this variable to 1 if its image needs no libraries from the machine. */
+const OWN_DRIVER = "RIMROCK_GPU_DRIVER_IN_IMAGE";
 
 export interface GpuState extends GpuDevice {
   /** A clause. Set while the GPU is withdrawn. */
@@ -151,6 +158,10 @@ export class DevicePool {
     const devices = describe(described, registry);
     if (!devices.ok) return devices;
     const edits = editsOf(devices.value);
+    const gpus = slots.value.flatMap(({ gpu }) => gpu ?? []);
+    const assigned = { gpus, cdiNames: devices.value.map(({ name }) => name), edits };
+    const unusable = isIsolated ? whyUnusable(spec, assigned, registry) : undefined;
+    if (unusable !== undefined) return err(unusable);
     const gpuIds = slots.value.flatMap((it) => (it.resource === "gpus" ? it.id : [])).join(",");
     const environment = {
       ...Object.fromEntries(edits.env.map((it) => it.split(/=(.*)/s, 2))),
@@ -160,7 +171,6 @@ export class DevicePool {
     };
     const groupIds = edits.additionalGids.filter((gid) => gid !== 0);
     const holding = { ids: slots.value.map((it) => it.id), environment, groupIds };
-    const gpus = slots.value.flatMap(({ gpu }) => gpu ?? []);
     // After a rollback, an earlier release reads this file.
     const minors = gpus.map(({ minor }) => minor).join(",");
     const legacy = minors ? replacePrivate(this.#pathOf(id, ".gpus"), minors, ".new") : undefined;
@@ -168,8 +178,7 @@ export class DevicePool {
     this.#accrue();
     const written = this.#record(id, holding);
     if (!written.ok) return written;
-    const cdiNames = devices.value.map(({ name }) => name);
-    return ok({ ...withHolding(spec, holding), devices: { gpus, cdiNames, edits } });
+    return ok({ ...withHolding(spec, holding), devices: assigned });
   }
 
   /** Call it before the containerizers recover, which may delete records. */
@@ -326,13 +335,16 @@ function describe(
   registry: CdiRegistry,
 ): Result<readonly CdiDevice[], LaunchError> {
   const nvidia = distinctDevices(registry, NVIDIA_KIND);
+  const whole = nvidia.filter((device) => !isMigSlice(device));
   const devices = new Set<CdiDevice>();
   for (const { id, gpu } of slots) {
     if (gpu && nvidia.length === 0) continue;
-    const device = gpu ? deviceOfGpu(nvidia, gpu) : registry.devices.find((it) => it.name === id);
+    const device = gpu ? deviceOfGpu(whole, gpu) : registry.devices.find((it) => it.name === id);
     if (device === undefined) {
       const next = gpu ? "run `nvidia-ctk cdi generate` again" : "restore it, or restart the agent";
-      const why = [`no CDI spec describes it; ${next}`, ...registry.problems].join("; ");
+      const isSliced = gpu && deviceOfGpu(nvidia, gpu);
+      const lack = isSliced ? "the CDI spec has only its MIG slices" : "no CDI spec describes it";
+      const why = [lack, next, ...registry.problems].join("; ");
       return err({ code: "NOT_SUPPORTED", what: `the device ${id}`, why });
     }
     devices.add(device);
@@ -340,14 +352,25 @@ function describe(
   return ok([...devices]);
 }
 
-function editsOf(devices: readonly CdiDevice[]): ContainerEdits {
-  const all = [...new Set(devices.flatMap(({ common, edits }) => [common, edits]))];
-  return {
-    env: all.flatMap((it) => it.env),
-    deviceNodes: all.flatMap((it) => it.deviceNodes),
-    mounts: all.flatMap((it) => it.mounts),
-    hooks: all.flatMap((it) => it.hooks),
-    additionalGids: all.flatMap((it) => it.additionalGids),
-    unknown: all.flatMap((it) => it.unknown),
-  };
+/** Catches the containers that would start, but could not use their devices. */
+function whyUnusable(
+  { docker, image, environment }: ContainerSpec,
+  devices: AssignedDevices,
+  { problems }: CdiRegistry,
+): LaunchError | undefined {
+  if (docker !== undefined) {
+    // The daemon reads the specs itself, so the agent cannot correct their numbers.
+    const stale = staleNumbers(devices.edits);
+    if (stale.length === 0) return undefined;
+    const why = `the CDI spec is out of date: ${stale.join("; ")}; generate it again`;
+    return { code: "NOT_SUPPORTED", what: devices.cdiNames.join(", "), why };
+  }
+  const lacksDriver = image !== undefined && devices.gpus.length > 0 && !hasCdiGpus(devices);
+  if (!lacksDriver || environment[OWN_DRIVER] === "1") return undefined;
+  const why = [
+    `the machine has no CDI spec of ${NVIDIA_KIND}`,
+    `run \`${GENERATE_NVIDIA_SPEC}\` on it, or set ${OWN_DRIVER}=1 in the task if its image contains the driver`,
+    ...problems,
+  ].join("; ");
+  return { code: "NOT_SUPPORTED", what: "the NVIDIA driver", why };
 }

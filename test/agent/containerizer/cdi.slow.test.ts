@@ -131,6 +131,21 @@ describe.skipIf(docker.missing)(docker.title("a container with a CDI device"), (
       2,
     ));
 
+  test.each([
+    ["the host's numbers over stale ones", { path: "/dev/fuse", major: 1, minor: 5 }, "a:e5"],
+    ["those of hostPath", { path: "/dev/x", hostPath: "/dev/fuse", type: "c", major: 1 }, "a:e5"],
+    [
+      "its own where the host has no node",
+      { path: "/dev/x", type: "c", major: 1, minor: 5 },
+      "1:5",
+    ],
+    ["the disk that it renames", { path: "/dev/loop0", type: "b", major: 7, minor: 99 }, "7:63"],
+  ])("gets %s", (_, node, numbers) =>
+    withSpec(single({ deviceNodes: [node] }), async (lab) => {
+      expect((await run(lab, `stat -c %t:%T ${node.path}`, ONE)).stdout).toBe(`${numbers}\n`);
+    }),
+  );
+
   const library = () => ({
     mounts: [
       {

@@ -81,6 +81,56 @@ test("a spec that lacks the assigned GPU fails the launch", async () => {
   });
 });
 
+test("an image gets no GPU without a spec, unless its task says that it has the driver", async () => {
+  const { write, assign, take, runtimeDirectory } = machine();
+  const imaged = { gpus: 1, image: { name: "cuda", cached: true } };
+  write("etc/n.json", "no-slash", {});
+  for (const environment of [{}, { RIMROCK_GPU_DRIVER_IN_IMAGE: "0" }]) {
+    const assigned = await assign({ ...imaged, environment });
+    expect(assigned.ok ? "" : describeLaunchError(assigned.error)).toMatch(
+      /NVIDIA driver.*nvidia-ctk cdi generate.*RIMROCK_GPU_DRIVER_IN_IMAGE=1.*n.json is not a valid/,
+    );
+  }
+  expect(readdirSync(runtimeDirectory)).toEqual([]);
+  const own = await take({ ...imaged, environment: { RIMROCK_GPU_DRIVER_IN_IMAGE: "1" } });
+  expect(own.devices).toMatchObject({ gpus: [A], cdiNames: [] });
+  write("var/n.json", "nvidia.com/gpu", { 0: ["nvidia0"] });
+  expect((await take(imaged)).devices.cdiNames).toEqual(["nvidia.com/gpu=0"]);
+});
+
+test("a MIG slice in a spec is not taken for its GPU", async () => {
+  const { write, assign, take } = machine([B]);
+  const slice = (n: number) => ["nvidia0", `nvidia-caps/nvidia-cap${n}`];
+  const slices = { "0:0": slice(12), "0:1": slice(21) };
+  write("etc/n.json", "nvidia.com/gpu", slices);
+  expect(await assign({ gpus: 1 })).toMatchObject({
+    error: {
+      what: "the device GPU-b",
+      why: expect.stringMatching(/only its MIG slices.*generate/),
+    },
+  });
+  write("var/n.json", "nvidia.com/gpu", { 0: ["nvidia0", "dri/card1", "dri/renderD128"] });
+  expect((await take({ gpus: 1 })).devices.cdiNames).toEqual(["nvidia.com/gpu=0"]);
+});
+
+/** A spec for GPU-b. */
+function withEdits(directory: string, containerEdits: object) {
+  const devices = [{ name: "0", containerEdits: { deviceNodes: [{ path: "/dev/nvidia0" }] } }];
+  const spec = { kind: "nvidia.com/gpu", devices, containerEdits };
+  writeFileSync(join(directory, "etc/n.json"), JSON.stringify(spec));
+}
+
+test("Docker, which reads the spec itself, gets no device with stale numbers", async () => {
+  const { directory, assign } = machine([B]);
+  const docker = dockerSpec({ gpus: 1 });
+  withEdits(directory, { deviceNodes: [{ path: "/dev/zero", major: 1, minor: 3 }] });
+  expect(await assign({ docker })).toMatchObject({
+    error: { why: expect.stringContaining("/dev/zero is 1:5 on this machine, not 1:3") },
+  });
+  withEdits(directory, { deviceNodes: [{ path: "/dev/zero", major: 1, minor: 5 }] });
+  expect((await assign({ docker })).ok).toBe(true);
+});
+
 test("AMD's devices count as GPUs, and Docker gets their CDI names", async () => {
   const { write, pool, take } = machine([], { kinds: [{ kind: "amd.com/gpu", shares: 1 }] });
   expect(await pool.findDevices()).toEqual(["amd.com/gpu"]);

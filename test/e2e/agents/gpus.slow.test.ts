@@ -1,9 +1,11 @@
 /** Real agents on machines with stand-in GPUs. No test repairs anything with a command. */
-import { chmodSync, writeFileSync } from "node:fs";
+import { appendFileSync, chmodSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { busyboxLayer } from "../../agent/containerizer/images/image-lab.ts";
 import { type Driver, type FakeGpu, GpuMachine } from "../../support/gpu-machine.ts";
+import { startImageRegistry } from "../../support/image-registry.ts";
 import { requirement } from "../../support/require.ts";
 import {
   endEverything,
@@ -104,10 +106,7 @@ async function machineOf(name: string, count: number, ...args: string[]) {
         driver,
       );
     },
-    /**
-     * Waits for `count` running tasks, and returns their IDs and run numbers by GPU. Call `offers`
-     * first: the agent registers again when a GPU changes, which drops the calls under way.
-     */
+    /** Waits for `count` running tasks, and returns their IDs and run numbers by GPU. */
     holders: (count: number, without = "") =>
       until(
         async () => {
@@ -154,6 +153,89 @@ describe.skipIf(cgroups.missing).concurrent(cgroups.title("machines with GPUs"),
     expect(await status()).not.toContain("Agent alpha");
     await post("/runs", { ...SMALL, command: HOLD, gpus: 1, gpuModel: "alpha" });
     expect(await it.holders(3)).toEqual({ ...after, "GPU-alpha-0": expect.any(String) });
+  });
+
+  test.for(["socket", "poll"])("logs and exec outlast a GPU's failure, by %s", async (link) => {
+    const it = await machineOf(link, 2, "--containerizer", "process", "--link", link);
+    it.start();
+    await it.offers(2);
+    const news = join(it.machine.folder, "news");
+    writeFileSync(news, "start\n");
+    await post("/runs", { ...SMALL, command: `exec tail -f ${news}`, gpus: 1, gpuModel: link });
+    await it.holders(1);
+    const [{ id }] = await it.tasks("TASK_RUNNING");
+    const program = [join(ROOT, "agent/bin/rimrock.mjs"), "exec", "-i", id, "--", "cat"];
+    const env = { RIMROCK_MASTER: cluster.url };
+    const exec = startProcess(process.execPath, program, { env, stdio: "pipe" });
+    const logs = rimrock(["logs", "--follow", id], { env });
+    const passes = async (line: string) => {
+      appendFileSync(news, `${line}\n`);
+      exec.child.stdin?.write(`${line}\n`);
+      await until(async () => [exec, logs].every(({ out }) => out.includes(line)), {
+        what: () => `both print ${line}:\n${textOf(exec)}\n${textOf(logs)}`,
+        withinMs: 60_000,
+        unless: () => exec.child.exitCode !== null,
+      });
+    };
+    await passes("healthy");
+    it.set({ [`GPU-${link}-1`]: "reset" });
+    await it.offers(1);
+    await passes("withdrawn");
+    it.set({});
+    await it.offers(2);
+    await passes("returned");
+    exec.child.stdin?.end();
+    expect([await exec.ended, exec.err, logs.err]).toEqual([0, [], []]);
+  });
+
+  test("an image waits for the spec after a boot, and never lacks the driver silently", async (t) => {
+    const registry = await startImageRegistry();
+    t.onTestFinished(() => registry.close());
+    registry.push("public/shell:1", { layers: [busyboxLayer()], config: { Env: ["PATH=/bin"] } });
+    const it = await machineOf(
+      "iota",
+      1,
+      "--containerizer",
+      "cgroups",
+      "--containerizers",
+      "mesos",
+    );
+    it.machine.boot();
+    const agent = it.start();
+    await eventually(async () => expect(textOf(agent)).toContain("for nvidia-cdi-refresh.service"));
+    expect(await it.record()).toBeUndefined();
+    const spec = join(it.machine.cdiDirectory, "nvidia.yaml");
+    writeFileSync(spec, NVIDIA_SPEC);
+    await it.offers(1);
+    const flags = ["--gpu-model", "iota", "--image", `${registry.host}/public/shell:1`];
+    const run = (...more: string[]) =>
+      cli("run", ...flags, ...more, "--", "sh", "-c", "echo /dev/nvidia0* $FROM_SPEC");
+    expect(await run()).toBe("/dev/nvidia0 yes");
+    rmSync(spec);
+    await expect(run()).rejects.toThrow("the NVIDIA driver: the machine has no CDI spec");
+    expect(await run("--env", "RIMROCK_GPU_DRIVER_IN_IMAGE=1")).toBe("/dev/nvidia0");
+  });
+
+  test("`check` reports MIG, and what is out of date in a spec", async () => {
+    const it = await machineOf("theta", 3, "--containerizer", "cgroups");
+    const checked = async (spec: string) => {
+      writeFileSync(join(it.machine.cdiDirectory, "nvidia.yaml"), spec);
+      const check = it.start("check");
+      await check.ended;
+      return textOf(check).replace(/\s+/g, " ");
+    };
+    const stale = `[{path: /dev/nvidia-uvm, major: 511}, {path: /dev/nvidia-modeset, major: 195}]
+  mounts: [{hostPath: /lib/libcuda.so.1.2, containerPath: /lib/libcuda.so.1.2}]
+  hooks: [{hookName: createContainer, path: /bin/no-hook}]`;
+    const text = await checked(NVIDIA_SPEC.replace("[{path: /dev/nvidiactl}]", stale));
+    expect(text).toContain(
+      "the spec of nvidia.com/gpu is out of date: /dev/nvidia-uvm is 1:3 on this machine, not 511:0; " +
+        "/dev/nvidia-modeset, /lib/libcuda.so.1.2, /bin/no-hook not found",
+    );
+    it.set({ "GPU-theta-1": "mig" });
+    const other = await checked(NVIDIA_SPEC);
+    expect(other).toContain("GPU-theta-1: MIG is enabled");
+    expect(other).not.toContain("out of date");
   });
 
   test("a gang, and then a service, start again on the GPUs that work", async () => {

@@ -8,13 +8,13 @@ import { join, resolve } from "node:path";
 import { isWithin } from "../../../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type { Account, ContainerSpec, LaunchError, RootFileSystem } from "../../containerizer.ts";
+import { currentNumbers } from "../../devices/outdated.ts";
 import { type DeviceMount, type DeviceNode, hasCdiGpus } from "../../devices/spec.ts";
 import { ignoreErrors, makeDirectory, tryFile } from "../../host/files.ts";
 import { BARE_ENVIRONMENT } from "../../host/programs.ts";
 import { findProgram } from "../../supervisor/host-tools.ts";
 import type { Hook } from "../../supervisor/isolation.ts";
 import { rootOf } from "../../supervisor/root-change.ts";
-import { numbersOf } from "../controllers/devices.ts";
 import type { DeviceFile } from "./device-folder.ts";
 import type { Bind } from "./mount-table.ts";
 
@@ -68,7 +68,7 @@ function makeNode(node: DeviceNode, context: NodeContext): Result<DeviceFile, La
   const stat = ignoreErrors(() => statSync(hostPath));
   const found = stat?.isBlockDevice() ? "b" : stat?.isCharacterDevice() ? "c" : undefined;
   const type = node.type === "u" ? "c" : node.type || found;
-  const [major, minor] = node.major ? [node.major, node.minor ?? 0] : numbersOf(stat?.rdev ?? 0);
+  const [major, minor] = currentNumbers(node) ?? [node.major, node.minor ?? 0];
   if ((type !== "b" && type !== "c") || (!node.major && type !== found)) {
     const problem = stat ? "is not a device of the stated type" : "does not exist on this machine";
     return unsupported(path, `the node ${hostPath}, which ${problem}`);
