@@ -35,7 +35,10 @@ export interface RuntimeCall {
 
 const [PR_SET_DUMPABLE, PR_SET_CHILD_SUBREAPER, CLONE_NEWPID] = [4, 36, 0x20000000];
 
-/** Descriptor 3 is `<id>.ended`. As in `script.ts`, init stays while that has its mode bit. */
+/**
+ * Descriptor 3 is `<id>.ended`. As in `script.ts`, init stays while that has its mode bit. It cannot
+ * exit before the waiter has reaped what the runtime has left in the namespace.
+ */
 const SCRIPT = `my ($prctl, $unshare, $setns) = map { 0 + $_ } splice @ARGV, 0, 3;
 my ($pid_file, $init_link, $keeps_input, @runtime) = @ARGV;
 open my $record, ">&=", 3;
@@ -66,7 +69,7 @@ if ($pid_file && $status == 0) {
   while ((my $ended = wait) != $command) { $ended > 0 or refuse "wait for the command" }
   $status = $?;
 }
-waitpid $init, 0 if $init && !-g $record && waitpid($init, 1) == 0 && kill 9, $init;
+if ($init && !-g $record) { close $alive; 1 until grep { $_ == $init || $_ < 0 } wait }
 $SIG{FPE} = "DEFAULT";
 syscall($prctl, ${PR_SET_DUMPABLE}, 0, 0, 0, 0);
 kill $status & 127, $$;

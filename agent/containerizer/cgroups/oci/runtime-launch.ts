@@ -124,8 +124,8 @@ export class RuntimeLaunches {
     const mounts = [
       setup.value.mounts,
       line("rimrock-bundle", bundle, "tmpfs", "mode=700"),
-      // crun rejects a hybrid host, and runc would leave a cgroup there.
-      ...this.#unified.map((path) => line("rimrock", path, "tmpfs", "ro,size=4k")),
+      // crun rejects a hybrid host, and runc would leave a cgroup there. crun writes to the cover.
+      ...this.#unified.map((path) => line("rimrock", path, "tmpfs", "size=64k")),
     ].join("");
     const defaults = spec.image?.overrides?.dockerDefaults;
     const call = {
