@@ -162,7 +162,7 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   const { listener, access, tokens, endpoint } = orRefuse(await openApi(setup));
   const { port } = listener;
   const [clock, isolators] = [new SteadyClock(metaDirectory), workingIsolators(setup)];
-  const state = newState(agentFacts(setup, { port, isolators }, clock), rows);
+  const state = newState(agentFacts(setup, { port, isolators, containerizer }, clock), rows);
   checkIdentity(setup, state);
   const id = rows.agent[0]?.id ?? "(new)";
   log(`agent ${id} starting in ${work.path}, ${describeAgent(config, port)}`);

@@ -3,7 +3,8 @@
 import { randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, realpathSync } from "node:fs";
 import { join } from "node:path";
-import { UNPRIVILEGED_USER } from "../worker/protocol/isolation.ts";
+import { DOCKER_CAPABILITIES } from "../worker/protocol/docker/docker-defaults.ts";
+import { DEFAULT_CAPABILITIES, UNPRIVILEGED_USER } from "../worker/protocol/isolation.ts";
 import { PRIVATE_NETWORK } from "../worker/protocol/networks.ts";
 import type { AgentLimits } from "../worker/protocol/rimrock/checks.ts";
 import { routerAttributes } from "../worker/protocol/router.ts";
@@ -240,11 +241,18 @@ export function configuredInfo(config: Config, port: number): mesos.AgentInfo {
   return { hostname, port, resources, attributes, domain };
 }
 
+/** What the agent has found to work on this machine. */
+interface Found {
+  readonly isolators: readonly Isolator[];
+  readonly containerizer: Pick<ComposingContainerizer, "runtime">;
+}
+
 export function agentFacts(
   setup: Setup,
-  { port, isolators }: { readonly port: number; readonly isolators: readonly Isolator[] },
+  found: Found & { readonly port: number },
   clock: SteadyClock,
 ): AgentFacts {
+  const { port, isolators } = found;
   const { config, log } = setup;
   const unable = whyNotStrict(setup, isolators);
   if (unable !== undefined)
@@ -261,7 +269,7 @@ export function agentFacts(
     ip: config.ip,
     version: MESOS_VERSION,
     capabilities: agentCapabilities,
-    limits: limitsOf(setup),
+    limits: limitsOf(setup, found),
     platform: `linux/${platformsOf(machineFacts())[0]?.architecture}`,
     enforcesStrictIsolation: unable === undefined,
     keepsSecrets: config.keepsSecrets,
@@ -272,7 +280,10 @@ export function agentFacts(
 }
 
 /** Frameworks place tasks by these. */
-function limitsOf({ config, endpoints, log }: Setup): AgentLimits {
+function limitsOf(
+  { config, endpoints, log }: Setup,
+  { isolators, containerizer }: Found,
+): AgentLimits {
   const [mesos, docker] = [
     config.containerizers.includes("mesos"),
     config.containerizers.includes("docker"),
@@ -286,13 +297,22 @@ function limitsOf({ config, endpoints, log }: Setup): AgentLimits {
     reportedNetworks(networks).map((it) =>
       it.name === PRIVATE_NETWORK && !it.problem ? { ...it, tunnels } : it,
     );
+  // An image's files would belong to nobody in a user namespace.
+  const images = cgroups && config.images.isEnabled && config.isolation.users === undefined;
+  const runtime = images && containerizer.runtime?.ok === true;
+  const { allowPrivileged } = config.docker;
+  const { allowedCapabilities = runtime ? DOCKER_CAPABILITIES : DEFAULT_CAPABILITIES } =
+    config.isolation;
+  const limitsCapabilities = images && !(runtime && allowPrivileged);
   return {
     lacks_mesos: !mesos,
     lacks_cgroups: !cgroups,
-    // An image's files would belong to nobody in a user namespace.
-    lacks_images: !cgroups || !config.images.isEnabled || config.isolation.users !== undefined,
+    lacks_images: !images,
+    lacks_oci_runtime: !runtime,
+    lacks_ipc_namespaces: runtime && !isolators.includes("namespaces/ipc"),
+    ...(limitsCapabilities && { allowed_capabilities: allowedCapabilities.join() }),
     lacks_docker: !docker,
-    lacks_privileged: !docker || !config.docker.allowPrivileged,
+    lacks_privileged: !(docker || runtime) || !allowPrivileged,
     lacks_relative_uris: config.tasks.frameworksHome === undefined,
     ...(reported && { networks: reported }),
   };

@@ -106,7 +106,10 @@ export class SimulatedAgent extends MemoryAgent {
         ip: `10.0.${Math.floor(number / 256)}.${number % 256}`,
         keepsSecrets,
         enforcesStrictIsolation: true,
-        limits: { networks: [...new Set(networks)].map((name) => ({ name, maps_ports: true })) },
+        limits: {
+          lacks_oci_runtime: false,
+          networks: [...new Set(networks)].map((name) => ({ name, maps_ports: true })),
+        },
       },
     });
     this.handle = this.#handle(context);

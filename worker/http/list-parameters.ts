@@ -108,6 +108,7 @@ const forms: { readonly [K in ListKind]: ListForm<K> } = {
       "holds",
       "lacks",
       "networks",
+      "allowed_capabilities",
       "measured",
       ...held,
     ],

@@ -1,10 +1,12 @@
 /**
  * What a task needs of an agent besides resources. Agents report what they lack, so an agent of an
  * earlier release, which reports nothing, is assumed to run every kind of container.
- * Networks are the exception: an agent lists those that it has.
+ * There are two exceptions: an agent lists its networks, and must say that it has an OCI runtime.
  */
 
 import { storedDigestOf } from "./blobs.ts";
+import { runtimeNeedOf } from "./docker/docker-defaults.ts";
+import { dockerDefaultsOf } from "./docker/image-overrides.ts";
 import { readParameters } from "./docker/parameters.ts";
 import {
   BRIDGE_NETWORK,
@@ -31,6 +33,8 @@ export const AGENT_FEATURES = [
   "blobs",
   "launcher",
   "signals",
+  "oci_runtime",
+  "ipc_namespaces",
 ] as const;
 
 export type AgentFeature = (typeof AGENT_FEATURES)[number];
@@ -50,16 +54,29 @@ export const FEATURE_NAMES: { readonly [F in AgentFeature]: string } = {
   strict_isolation: "strict isolation",
   launcher: "gangs with a launcher",
   signals: "signals",
+  oci_runtime: "an OCI runtime (crun)",
+  ipc_namespaces: "IPC namespaces",
 };
 
 /**
  * `any_image` is met by `docker` as well as by `images`. So is `bridged_image`, if an agent without
- * Docker has the bridge network.
+ * Docker has the bridge network. `any_runtime` is met by `docker` as well as by `oci_runtime`.
  */
-export type Ability = AgentFeature | "any_image" | "bridged_image" | NetworkAbility;
+export type Ability =
+  | AgentFeature
+  | "any_image"
+  | "bridged_image"
+  | "any_runtime"
+  | NetworkAbility
+  | CapabilityAbility;
+
+/** The agent grants this Linux capability to a container with Docker's defaults. */
+type CapabilityAbility = `capability:${string}`;
+
+export const INSTALL_RUNTIME = "run 'apt-get install crun', and restart or upgrade the agent";
 
 /** Each completes "3 agents are …" as well as "Agent node1 is …". */
-const PHRASES: { readonly [A in AgentFeature | "any_image"]: string } = {
+const PHRASES: { readonly [A in AgentFeature | "any_image" | "any_runtime"]: string } = {
   secrets: "too old to support secrets (see rimrock agent upgrade)",
   several_checks: "too old to support these health checks (see rimrock agent upgrade)",
   shared_volumes: "too old to mount shared volumes (see rimrock agent upgrade)",
@@ -77,6 +94,9 @@ const PHRASES: { readonly [A in AgentFeature | "any_image"]: string } = {
   strict_isolation: "unable to enforce strict isolation (see rimrock isolation show)",
   launcher: "too old to run a gang with a launcher (see rimrock agent upgrade)",
   signals: "too old to send signals to tasks (see rimrock agent upgrade)",
+  oci_runtime: `without an OCI runtime, which privileged mode, devices, sysctls and added groups need (${INSTALL_RUNTIME})`,
+  any_runtime: `without Docker or an OCI runtime (with --containerizer cgroups, ${INSTALL_RUNTIME})`,
+  ipc_namespaces: "unable to set IPC sysctls (add namespaces/ipc to --isolation)",
 };
 
 const ABSOLUTE_URI = /^(?:\/|data:|[a-z][a-z0-9+.-]*:\/\/)/i;
@@ -95,6 +115,9 @@ export function lackOf(
 
 function lackOfOne(limits: AgentLimits | undefined, ability: Ability): string | undefined {
   if (isNetworkAbility(ability)) return networkLack(limits, ability);
+  if (isCapabilityAbility(ability)) return capabilityLack(limits, ability);
+  if (ability === "any_runtime")
+    return limits?.lacks_docker && !hasRuntime(limits) ? PHRASES.any_runtime : undefined;
   if (ability !== "any_image" && ability !== "bridged_image") {
     return limits?.[`lacks_${ability}`] ? PHRASES[ability] : undefined;
   }
@@ -106,6 +129,26 @@ function lackOfOne(limits: AgentLimits | undefined, ability: Ability): string | 
     : PHRASES.docker;
 }
 
+/** `limits` come from the master, which fills in what an agent of an earlier release omits. */
+export function hasRuntime(limits: AgentLimits | undefined): boolean {
+  return !limits?.lacks_images && !limits?.lacks_oci_runtime;
+}
+
+function isCapabilityAbility(ability: Ability): ability is CapabilityAbility {
+  return ability.startsWith("capability:");
+}
+
+/** An agent reports no list if it grants all, or is of an earlier release. */
+function capabilityLack(
+  limits: AgentLimits | undefined,
+  ability: CapabilityAbility,
+): string | undefined {
+  const [, name = ""] = ability.split(":");
+  if (limits?.allowed_capabilities?.split(",").includes(name) ?? true) return undefined;
+  const other = hasRuntime(limits) ? ", or use --docker-allow-privileged" : "";
+  return `not allowed to grant the capability ${name} (add it to --allowed-capabilities${other})`;
+}
+
 export function lackedFeatures(limits: AgentLimits | undefined): readonly AgentFeature[] {
   return AGENT_FEATURES.filter((feature) => limits?.[`lacks_${feature}`]);
 }
@@ -113,9 +156,13 @@ export function lackedFeatures(limits: AgentLimits | undefined): readonly AgentF
 export function limitsLacking(
   features: readonly AgentFeature[],
   networks?: readonly AgentNetwork[],
+  allowedCapabilities?: string,
 ): AgentLimits {
-  const limits = Object.fromEntries(features.map((feature) => [`lacks_${feature}`, true]));
-  return networks === undefined ? limits : { ...limits, networks };
+  return {
+    ...Object.fromEntries(features.map((feature) => [`lacks_${feature}`, true])),
+    ...(networks && { networks }),
+    ...(allowedCapabilities !== undefined && { allowed_capabilities: allowedCapabilities }),
+  };
 }
 
 export function uriAbilities(uris: readonly { readonly uri: string }[]): readonly Ability[] {
@@ -143,13 +190,27 @@ export function containerAbilities(
   }
   const networks = networkAbilities(container);
   const image = container?.mesos?.image;
-  if (image) return ["mesos", "images", ...blobAbilities([image.docker?.name]), ...networks];
+  if (image) {
+    const stored = blobAbilities([image.docker?.name]);
+    return ["mesos", "images", ...stored, ...networks, ...defaultsAbilities(container)];
+  }
   const { seccomp, ipc_mode } = container?.linux_info ?? {};
   const isIsolated =
     seccomp?.profile_name !== undefined ||
     ipc_mode === "PRIVATE" ||
     container?.volumes?.some(needsMount);
   return isIsolated ? ["mesos", "cgroups", ...networks] : ["mesos", ...networks];
+}
+
+/** Docker's defaults alone need nothing: an agent without a runtime runs the image without them. */
+function defaultsAbilities(container: mesos.ContainerInfo): readonly Ability[] {
+  const asked = dockerDefaultsOf(container);
+  if (asked === undefined) return [];
+  const abilities: Ability[] = runtimeNeedOf(asked) ? ["oci_runtime"] : [];
+  if (asked.isPrivileged || asked.devices.length > 0) abilities.push("privileged");
+  if (asked.sysctls.some(({ name }) => !name.startsWith("net."))) abilities.push("ipc_namespaces");
+  const capabilities = container.linux_info?.bounding_capabilities?.capabilities ?? [];
+  return [...abilities, ...capabilities.map((name) => `capability:${name}` as const)];
 }
 
 /** Whether a container of type DOCKER uses anything that one of type MESOS would not get. */

@@ -15,4 +15,7 @@ export interface CommonFields {
   readonly gpuMemory?: number;
   /** The number of other devices by kind, such as `{example.com/fuse: 1}`. */
   readonly devices?: Readonly<Record<string, number>>;
+  /** Runs the image as Docker would: as PID 1, and with Docker's capabilities, seccomp filter and
+   * masked paths. An agent needs Docker or an OCI runtime (crun) for that. Default: false. */
+  readonly dockerDefaults?: boolean;
 }

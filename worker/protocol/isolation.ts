@@ -4,10 +4,15 @@
  * launches share them. The agent also checks what only it can know, such as symlinks and user ids.
  */
 
+import type { DockerDefaults } from "./docker/docker-defaults.ts";
+import { imageOverrides } from "./docker/image-overrides.ts";
 import { readParameters } from "./docker/parameters.ts";
+import { DEFAULT_CAPABILITIES } from "./linux-capabilities.ts";
 import { BRIDGE_NETWORK, PRIVATE_NETWORK } from "./networks.ts";
 import { checkCommandsOf } from "./task-checks.ts";
 import type * as mesos from "./v1/mesos.ts";
+
+export { capabilityNames, DEFAULT_CAPABILITIES } from "./linux-capabilities.ts";
 
 export const ISOLATION_MODES = ["strict", "trusted"] as const;
 export type IsolationMode = (typeof ISOLATION_MODES)[number];
@@ -22,27 +27,6 @@ export interface Confinement {
 
 /** Runs a confined container that has neither an image nor a user. */
 export const UNPRIVILEGED_USER = "nobody";
-
-/**
- * Enough for programs that start as root and switch user. Not enough to mount, trace, create
- * devices or sniff: the network is the host's, and agents and executors authenticate over it.
- */
-export const DEFAULT_CAPABILITIES: readonly Exclude<mesos.CapabilityInfoCapability, "UNKNOWN">[] = [
-  ...(["CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "SETGID", "SETUID"] as const),
-  ...(["SETPCAP", "NET_BIND_SERVICE", "SYS_CHROOT", "AUDIT_WRITE", "SETFCAP"] as const),
-];
-
-/** In the kernel's order: the index is the number. */
-export const capabilityNames: typeof DEFAULT_CAPABILITIES = [
-  ...(["CHOWN", "DAC_OVERRIDE", "DAC_READ_SEARCH", "FOWNER", "FSETID", "KILL"] as const),
-  ...(["SETGID", "SETUID", "SETPCAP", "LINUX_IMMUTABLE", "NET_BIND_SERVICE"] as const),
-  ...(["NET_BROADCAST", "NET_ADMIN", "NET_RAW", "IPC_LOCK", "IPC_OWNER", "SYS_MODULE"] as const),
-  ...(["SYS_RAWIO", "SYS_CHROOT", "SYS_PTRACE", "SYS_PACCT", "SYS_ADMIN", "SYS_BOOT"] as const),
-  ...(["SYS_NICE", "SYS_RESOURCE", "SYS_TIME", "SYS_TTY_CONFIG", "MKNOD", "LEASE"] as const),
-  ...(["AUDIT_WRITE", "AUDIT_CONTROL", "SETFCAP", "MAC_OVERRIDE", "MAC_ADMIN"] as const),
-  ...(["SYSLOG", "WAKE_ALARM", "BLOCK_SUSPEND", "AUDIT_READ", "PERFMON", "BPF"] as const),
-  "CHECKPOINT_RESTORE",
-];
 
 /** With these limits raised, a process can take a CPU from every other. */
 export const PRIORITY_LIMITS: readonly string[] = ["rtprio", "nice"];
@@ -132,7 +116,7 @@ export function strictRefusal(
     linuxProblem(container, { hasImage, isInGroup }) ??
     (container?.type === "DOCKER"
       ? dockerProblem(confinement, container)
-      : networkProblem(container)) ??
+      : (networkProblem(container) ?? defaultsProblem(container))) ??
     container?.volumes
       ?.map((volume) => volumeProblem(confinement, volume, container))
       .find((found) => found !== undefined) ??
@@ -157,6 +141,31 @@ export const ROOT_PROBLEM =
   "running as root without an image; set another user, omit the user to run as " +
   `'${UNPRIVILEGED_USER}', or use an image`;
 
+const OR_TRUST = "or ask an operator to apply it or to run 'rimrock isolation set trusted'";
+
+/** Others, such as forwarding and source checks, are part of what keeps projects apart. */
+const HARMLESS_NETWORK_SYSCTL = new RegExp(
+  "^net\\.(?:core\\.somaxconn=|ipv6\\.conf\\.[\\w-]+\\.disable_ipv6=1$|" +
+    "ipv4\\.(?:tcp_\\w+|ip_local_port_range|ip_unprivileged_port_start|ping_group_range)=)",
+);
+
+function defaultsProblem(container: mesos.ContainerInfo | undefined): string | undefined {
+  const read = imageOverrides(container?.docker?.parameters);
+  if (!read.ok) return `invalid parameters: ${read.error}`;
+  const asked = read.value?.dockerDefaults && forbiddenDefault(read.value.dockerDefaults);
+  return asked && `${asked}; remove that setting, ${OR_TRUST}`;
+}
+
+/** The first of these settings that a tenant may not have, such as "the device /dev/fuse". */
+export function forbiddenDefault(asked: DockerDefaults): string | undefined {
+  if (asked.isPrivileged) return "a privileged container";
+  if (asked.devices[0]) return `the device ${asked.devices[0].hostPath}`;
+  const sysctl = asked.sysctls
+    .map(({ name, value }) => `${name}=${value}`)
+    .find((it) => it.startsWith("net.") && !HARMLESS_NETWORK_SYSCTL.test(it));
+  return sysctl && `the sysctl ${sysctl}`;
+}
+
 function linuxProblem(
   container: mesos.ContainerInfo | undefined,
   { hasImage, isInGroup }: { readonly hasImage: boolean; readonly isInGroup: boolean },
@@ -170,8 +179,8 @@ function linuxProblem(
   const limit = container?.rlimit_info?.rlimits?.find(({ type = "" }) =>
     PRIORITY_LIMITS.includes(type.replace("RLMT_", "").toLowerCase()),
   );
+  if (capability) return `the capability ${capability}; remove that setting, ${OR_TRUST}`;
   const asked = [
-    capability && `the capability ${capability}`,
     limit && `setting the ulimit ${limit.type}`,
     info.seccomp?.unconfined && "an unconfined seccomp profile",
     info.share_pid_namespace && !isInGroup && "the host's PID namespace",
@@ -187,7 +196,7 @@ function dockerProblem(
   confinement: Confinement,
   { docker }: mesos.ContainerInfo,
 ): string | undefined {
-  if (docker?.privileged) return "a privileged container; remove 'privileged'";
+  if (docker?.privileged) return `a privileged container; remove 'privileged', ${OR_TRUST}`;
   if (docker?.volume_driver) return NAMED_VOLUME_PROBLEM;
   for (const parameter of docker?.parameters ?? []) {
     const { key, value } = parameter;
@@ -196,7 +205,7 @@ function dockerProblem(
       (read.ok && read.value.privileges.length > 0) ||
       DAEMON_PARAMETERS.includes(key) ||
       (key === "ulimit" && PRIORITY_LIMITS.includes(value.split("=")[0] ?? ""));
-    if (isRefused) return `the Docker parameter '${key}=${value}'; remove it`;
+    if (isRefused) return `the Docker parameter '${key}=${value}'; remove it, ${OR_TRUST}`;
     const bind = key === "volume" ? parseBind(value) : undefined;
     if (bind === undefined) continue;
     const problem = bind.source.startsWith("/")

@@ -58,7 +58,7 @@ export interface ShortTask {
   /**
    * A container image, such as `nginx:1.27`. It runs in Docker or in the agent's own `cgroups`
    * runtime. In a service or job, a `command` list needs Docker, unless you add
-   * `container: {type: MESOS}`. A run always uses `cgroups`.
+   * `container: {type: MESOS}` or `dockerDefaults: true`. A run always uses `cgroups`.
    */
   readonly image?: string;
   /**

@@ -1,5 +1,7 @@
 /** What a run's task becomes on the wire, whether `rimrock run` or the cluster launches it. */
 
+import { DOCKER_DEFAULTS } from "../protocol/docker/docker-defaults.ts";
+import { AS_DOCKER } from "../protocol/docker/image-overrides.ts";
 import type { RunDefinition, RunTask } from "../protocol/runs.ts";
 import { SECRET_NAME } from "../protocol/secrets.ts";
 import { artifactOf } from "../protocol/task-files.ts";
@@ -109,6 +111,7 @@ export function containerInfo(task: RunTask): mesos.ContainerInfo | undefined {
       mesos: {
         image: { type: "DOCKER", docker: { name: image, config: referenceTo(imageSecret) } },
       },
+      ...(task.dockerDefaults && { docker: { image, parameters: [AS_DOCKER, DOCKER_DEFAULTS] } }),
     }),
   };
 }

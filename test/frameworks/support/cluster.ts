@@ -15,7 +15,7 @@ import type { BuiltInName } from "../../../worker/api/built-ins.ts";
 import { realms } from "../../../worker/api/realms.ts";
 import type { MasterSettings } from "../../../worker/core/state/settings.ts";
 import { type AgentFeature, limitsLacking } from "../../../worker/protocol/abilities.ts";
-import type { AgentNetwork } from "../../../worker/protocol/rimrock/checks.ts";
+import type { AgentLimits, AgentNetwork } from "../../../worker/protocol/rimrock/checks.ts";
 import type { CreateToken } from "../../../worker/protocol/rimrock/operator.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { renderResources } from "../../../worker/resources/render.ts";
@@ -34,6 +34,9 @@ export interface AgentSpec {
   readonly lacks?: readonly AgentFeature[];
   /** Reported only together with `lacks`. */
   readonly networks?: readonly AgentNetwork[];
+  readonly allowedCapabilities?: readonly string[] | undefined;
+  /** Exactly what it reports, instead of the three fields above. */
+  readonly limits?: AgentLimits;
 }
 
 export interface ClusterOptions
@@ -168,7 +171,12 @@ export class ScriptedCluster {
       resources: renderResources(resources.value, { refinedReservations: true }),
       attributes: attributes.value,
       domain: spec.domain,
-      limits: spec.lacks && limitsLacking(spec.lacks, spec.networks),
+      limits:
+        spec.limits ??
+        (spec.lacks && {
+          lacks_oci_runtime: false,
+          ...limitsLacking(spec.lacks, spec.networks, spec.allowedCapabilities?.join()),
+        }),
     });
     this.agents.push(agent);
     await this.settle();

@@ -213,7 +213,16 @@ function agentFacts(request: link.RegisterRequest, total: Resources): AgentFacts
     sendsSignals: request.sends_signals,
     enforcesStrictIsolation: request.enforces_strict_isolation,
     platform: request.platform?.slice(0, 64),
-    lacks: request.limits && lackedFeatures({ ...request.limits, lacks_strict_isolation: false }),
+    lacks:
+      request.limits &&
+      lackedFeatures({
+        ...request.limits,
+        lacks_strict_isolation: false,
+        lacks_oci_runtime: false,
+      }),
+    // An agent of an earlier release omits the field.
+    hasOciRuntime: request.limits?.lacks_oci_runtime === false || undefined,
+    allowedCapabilities: request.limits?.allowed_capabilities?.slice(0, 1_000),
     networks: boundedNetworks(request.limits?.networks),
     capabilities: [...new Set((request.capabilities ?? []).flatMap(({ type }) => type ?? []))],
     total,
@@ -227,6 +236,7 @@ function sameOffer(before: AgentRow, after: AgentFacts): boolean {
   return (
     facts.every((fact) => before[fact] === after[fact]) &&
     equals(before.total, after.total) &&
+    before.allowedCapabilities === after.allowedCapabilities &&
     lacksOf(before).join() === lacksOf(after).join() &&
     JSON.stringify(before.networks) === JSON.stringify(after.networks)
   );

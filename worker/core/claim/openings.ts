@@ -149,7 +149,13 @@ export class Fitter {
     if (avoidedAgents && lists(avoidedAgents, agent.id)) return false;
     const master = { domain: settings.domain, isStrict: strictIsolation(tables) !== undefined };
     if (mismatchOf(master, this.#framework, role, agent) !== undefined) return false;
-    if (abilities && lackOf(limitsLacking(lacksIn(tables, agent), agent.networks), abilities))
+    if (
+      abilities &&
+      lackOf(
+        limitsLacking(lacksIn(tables, agent), agent.networks, agent.allowedCapabilities),
+        abilities,
+      )
+    )
       return false;
     const general = constraintsOf(this.#framework);
     if (general && !admits(general, role, agent)) return false;

@@ -110,6 +110,7 @@ export function lacksOf({
   runsLauncher,
   sendsSignals,
   platform,
+  hasOciRuntime,
   lacks = [],
 }: Pick<
   AgentRow,
@@ -119,6 +120,7 @@ export function lacksOf({
   | "sendsSignals"
   | "mountsSharedVolumes"
   | "platform"
+  | "hasOciRuntime"
   | "lacks"
 >): readonly AgentFeature[] {
   return [
@@ -129,5 +131,7 @@ export function lacksOf({
     ...(platform ? [] : (["blobs"] as const)),
     ...(runsLauncher ? [] : (["launcher"] as const)),
     ...(sendsSignals ? [] : (["signals"] as const)),
+    // A runtime is of no use to an agent that runs no images itself.
+    ...(hasOciRuntime || lacks.includes("images") ? [] : (["oci_runtime"] as const)),
   ];
 }

@@ -110,13 +110,14 @@ function withLimits(
 ): mesos.Offer {
   if (!formOf(framework).showsLimits) return offer;
   const lacks = lacksIn(tables, agent);
-  if (lacks.length === 0 && agent.networks === undefined) return offer;
+  const { networks, allowedCapabilities } = agent;
+  if (lacks.length === 0 && (networks ?? allowedCapabilities) === undefined) return offer;
   return {
     ...offer,
     rimrock: {
       lacks_several_checks: false,
       lacks_secrets: false,
-      ...limitsLacking(lacks, agent.networks),
+      ...limitsLacking(lacks, networks, allowedCapabilities),
     },
   };
 }

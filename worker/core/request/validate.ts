@@ -10,6 +10,7 @@ import {
   CLAIM_NAME_LENGTH_MAX,
   CLAIM_PORTS_MAX,
 } from "../../protocol/claim-limits.ts";
+import { capabilityNames } from "../../protocol/linux-capabilities.ts";
 import { isNetworkAbility, TASK_NETWORKS_MAX } from "../../protocol/networks.ts";
 import type * as sharing from "../../protocol/rimrock/sharing.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
@@ -33,7 +34,11 @@ export const CLAIM_AGENTS_MAX = 1_000;
 export const NAME_LENGTH_MAX = CLAIM_NAME_LENGTH_MAX;
 const LISTED_AGENTS_MAX = 10_000;
 const CONSTRAINTS_LENGTH_MAX = 16_000;
-const ABILITIES: readonly Ability[] = [...AGENT_FEATURES, "any_image", "bridged_image"];
+const FEATURES = [...AGENT_FEATURES, "any_image", "bridged_image", "any_runtime"] as const;
+const ABILITIES: readonly Ability[] = [
+  ...FEATURES,
+  ...capabilityNames.map((name) => `capability:${name}` as const),
+];
 
 export function validateRequests(
   state: MasterState,
@@ -195,7 +200,7 @@ function readAbilities(names: readonly string[]): Result<readonly Ability[], str
     (it) => !isNetworkAbility(it) && !ABILITIES.some((each) => each === it),
   );
   if (unknown !== undefined) {
-    const known = `${ABILITIES.join(", ")}, network:NAME or mapped_ports:NAME`;
+    const known = `${FEATURES.join(", ")}, capability:NAME, network:NAME or mapped_ports:NAME`;
     return err(`has the unknown ability '${unknown.slice(0, 64)}'; use ${known}`);
   }
   const networks = [...new Set(names.filter(isNetworkAbility))].sort();

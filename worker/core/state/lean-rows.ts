@@ -44,6 +44,8 @@ function leanAgent(row: AgentRow, { shared, index }: MasterState, before?: Agent
     sendsSignals: row.sendsSignals,
     enforcesStrictIsolation: row.enforcesStrictIsolation,
     lacks: row.lacks && shared.json(row.lacks),
+    hasOciRuntime: row.hasOciRuntime,
+    allowedCapabilities: row.allowedCapabilities && shared.text(row.allowedCapabilities),
     networks: row.networks && shared.json(row.networks),
     total: sharedResources(row.total, before?.total, shared),
     relayId: shared.text(row.relayId),

@@ -155,6 +155,9 @@ export interface AgentRow extends Row {
   readonly enforcesStrictIsolation?: boolean | undefined;
   /** What else it cannot run; agents of older releases do not say. */
   readonly lacks?: readonly AgentFeature[] | undefined;
+  readonly hasOciRuntime?: boolean | undefined;
+  /** For containers with Docker's defaults, separated by commas. Absent: all, or unknown. */
+  readonly allowedCapabilities?: string | undefined;
   /** Its CNI networks. Agents of older releases have none. */
   readonly networks?: readonly AgentNetwork[] | undefined;
   /** The registered resources, as converted by offer operations since. */

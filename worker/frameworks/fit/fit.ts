@@ -111,11 +111,15 @@ export class FitCheck {
     });
   }
 
+  /** Whether one instance would fit on the machine with nothing else running. */
+  matches(machine: Machine, needs: Needs): boolean {
+    const wish = { needs, instances: 1, homeRegion: this.#homeRegion };
+    return capacityFor([emptied(machine)], wish).sites.length > 0;
+  }
+
   /** Leads the `sentence` of `place` with the agents that match but take no tasks. */
   withUnavailable(needs: Needs, sentence: string): string {
-    const matches = (machine: Machine): boolean =>
-      capacityFor([emptied(machine)], { needs, instances: 1, homeRegion: this.#homeRegion }).sites
-        .length > 0;
+    const matches = (machine: Machine): boolean => this.matches(machine, needs);
     const lead = unavailableText(
       this.survey.machines.filter((it) => it.state !== "ACTIVE" && matches(it)),
     );

@@ -24,7 +24,9 @@ const FIELDS = [
   "reserved",
   "allocated",
   "lacks",
+  // The newest fields come last.
   "networks",
+  "allowed_capabilities",
 ] as const;
 /** Only GET_AGENTS has ports and kinds of disks, and it cannot be paged. */
 const DETAILED_MAX = 1_000;
@@ -68,14 +70,15 @@ export async function surveyMachines(
 }
 
 async function searchAgents({ records }: Operator, limit: number) {
-  const asked = { state: ["live", "away"], sort: "-free.cpus", fields: FIELDS, limit } as const;
-  try {
-    return await records.search("agents", asked);
-  } catch (error) {
-    // During an upgrade, an older master rejects the field.
-    if (!(error instanceof SchedulerError) || error.status !== 400) throw error;
-    const fields = FIELDS.filter((field) => field !== "networks");
-    return await records.search("agents", { ...asked, fields });
+  const asked = { state: ["live", "away"], sort: "-free.cpus", limit } as const;
+  for (let count = FIELDS.length; ; count--) {
+    try {
+      return await records.search("agents", { ...asked, fields: FIELDS.slice(0, count) });
+    } catch (error) {
+      // During an upgrade, an older master rejects the fields that it does not know.
+      const isRejected = error instanceof SchedulerError && error.status === 400;
+      if (!isRejected || count === FIELDS.indexOf("networks")) throw error;
+    }
   }
 }
 
@@ -122,7 +125,7 @@ function agentInfo(machine: Machine, resources: readonly mesos.Resource[]): Know
   return {
     id: { value: id },
     hostname,
-    limits: limitsLacking(machine.lacks ?? [], machine.networks),
+    limits: limitsLacking(machine.lacks ?? [], machine.networks, machine.allowed_capabilities),
     resources: [...resources, ...details],
     attributes: Object.entries(machine.attributes).map(([name, text]) => ({
       name,

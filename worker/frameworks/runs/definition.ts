@@ -308,6 +308,7 @@ function* taskProblems(given: RunTask): Problems {
   }
   if ("" in secretFiles) yield ["/secretFiles", "paths must not be empty"];
   if (given.imageSecret && !given.image) yield ["/imageSecret", "needs an image"];
+  if (given.dockerDefaults && !given.image) yield ["/dockerDefaults", "needs an image"];
   yield* deviceProblems(given);
   yield* eachBelow("/fetch", given.fetch ?? [], artifactProblems);
   yield* fileProblems(given.files ?? [], []);

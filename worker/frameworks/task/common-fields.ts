@@ -9,7 +9,7 @@
 
 import * as v from "valibot";
 import { GPU_MODEL_LENGTH } from "../../protocol/claim-limits.ts";
-import { amount, filledText, mapOf, megabytes, spelled, whole } from "./schema.ts";
+import { amount, filledText, flag, mapOf, megabytes, spelled, whole } from "./schema.ts";
 
 export const commonEntries = {
   /** CPU cores. */
@@ -33,6 +33,11 @@ export const commonEntries = {
   gpuMemory: v.optional(megabytes(amount(1))),
   /** The number of other devices by kind, such as `{example.com/fuse: 1}`. */
   devices: v.optional(mapOf(whole(1))),
+  /**
+   * Runs the image as Docker would: as PID 1, and with Docker's capabilities, seccomp filter and
+   * masked paths. An agent needs Docker or an OCI runtime (crun) for that. Default: false.
+   */
+  dockerDefaults: v.optional(flag),
 } satisfies Record<string, v.OptionalSchema<v.GenericSchema, undefined>>;
 
 /** `generate.mjs` publishes this type as `CommonFields`. */

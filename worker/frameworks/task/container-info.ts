@@ -1,7 +1,13 @@
 /** From the fields of an accepted definition to a ContainerInfo. */
 
-import { type Ability, containerAbilities, uriAbilities } from "../../protocol/abilities.ts";
+import {
+  type Ability,
+  containerAbilities,
+  hasRuntime,
+  uriAbilities,
+} from "../../protocol/abilities.ts";
 import type { Confinable } from "../../protocol/isolation.ts";
+import type { AgentLimits } from "../../protocol/rimrock/checks.ts";
 import type { Port } from "../../protocol/services/run-spec.ts";
 import type {
   Docker,
@@ -16,28 +22,41 @@ import { withoutUndefined } from "../../std/plain-json.ts";
 import { DRIVER_OPTION } from "./container-rules.ts";
 import { dockerNetwork, passedParameters } from "./docker-parameters.ts";
 import { mappingsOf, networkInfos } from "./networks.ts";
-import { ownRuntimeFields, usesOwnRuntime } from "./own-runtime.ts";
+import {
+  mayUseOwnRuntime,
+  ownParameters,
+  ownRuntimeFields,
+  usesOwnRuntime,
+} from "./own-runtime.ts";
 import { type BoundPort, bindAnyPorts } from "./ports.ts";
 import { isOnHost } from "./task-rules.ts";
 
+/** `agent`: the limits of the agent that gets the task, once that is known. */
 export function containerInfo(
   task: TaskFields,
   taskId: string,
   ports: readonly BoundPort[],
+  agent?: AgentLimits,
 ): mesos.ContainerInfo | undefined {
   const { container, secrets, tty } = task;
   if (container === undefined && !tty && isOnHost(task.networks)) return undefined;
   const docker = container?.docker;
   const volumes = container?.volumes.flatMap((volume) => volumeOf(volume, secrets) ?? []);
-  if (container?.type !== "DOCKER" || docker === undefined || usesOwnRuntime(task)) {
+  const isTranslated =
+    usesOwnRuntime(task) || (agent?.lacks_docker && hasRuntime(agent) && mayUseOwnRuntime(task));
+  if (container?.type !== "DOCKER" || docker === undefined || isTranslated) {
     return withoutUndefined<mesos.ContainerInfo>({
       type: "MESOS",
       volumes,
       mesos: docker && { image: imageOf(docker, secrets) },
+      docker:
+        docker && task.dockerDefaults
+          ? { image: docker.image, parameters: ownParameters(docker, task) }
+          : undefined,
       linux_info: container?.linuxInfo && linuxInfoOf(container.linuxInfo),
       network_infos: networkInfos(task.networks, ports),
       tty_info: tty ? {} : undefined,
-      ...(docker && usesOwnRuntime(task) && ownRuntimeFields(docker)),
+      ...(docker && isTranslated && ownRuntimeFields(docker, task)),
     });
   }
   const { network, name } = dockerNetwork(task);
@@ -68,7 +87,10 @@ export function taskAbilities(
   how: { readonly isExecutor: boolean },
 ): readonly Ability[] {
   const container = containerInfo(task, "", bindAnyPorts(ports));
-  return [...containerAbilities(container, how), ...uriAbilities(task.fetch)];
+  const abilities = [...containerAbilities(container, how), ...uriAbilities(task.fetch)];
+  if (how.isExecutor || !mayUseOwnRuntime(task)) return abilities;
+  const bridged: Ability[] = container?.docker?.network === "BRIDGE" ? ["bridged_image"] : [];
+  return abilities.flatMap((it) => (it === "docker" ? ["any_runtime", ...bridged] : it));
 }
 
 /** What strict isolation checks of the task. */

@@ -16,7 +16,7 @@ import type {
 import { constraintProblems } from "./constraints.ts";
 import { dockerNetwork, passedParameters, unsupportedParameter } from "./docker-parameters.ts";
 import { networkNamesProblem } from "./networks.ts";
-import { ownRuntimeProblems, usesOwnRuntime } from "./own-runtime.ts";
+import { ownRuntimeProblems, sysctlProblems, usesOwnRuntime } from "./own-runtime.ts";
 import { below, eachBelow, hasDuplicates, isExactlyOne, type Problems } from "./refusal.ts";
 
 export function* containerProblems(container: Container, task: TaskFields): Problems {
@@ -44,6 +44,7 @@ function* dockerProblems(docker: Docker, task: TaskFields): Problems {
     if (docker.privileged) yield ["/privileged", "is only supported in a container of type DOCKER"];
     return;
   }
+  yield* sysctlProblems(docker, task);
   const read = readParameters(passedParameters(docker));
   const unsupported = unsupportedParameter(docker);
   if (unsupported !== undefined) {

@@ -81,9 +81,10 @@ export function unsupportedParameter({ parameters }: Docker): string | undefined
   return undefined;
 }
 
-export function parameterWarnings({ container }: TaskFields): string[] {
+/** `applied`: keys that take effect because the agent's own runtime runs the container. */
+export function parameterWarnings({ container }: TaskFields, applied: readonly string[]): string[] {
   const keys = new Set(container?.docker?.parameters.map(({ key }) => key));
   return [...IGNORED]
-    .filter(([key]) => keys.has(key))
+    .filter(([key]) => keys.has(key) && !applied.includes(key))
     .map(([key, why]) => `The Docker parameter '${key}' is ignored: ${why}.`);
 }

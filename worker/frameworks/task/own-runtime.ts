@@ -2,9 +2,17 @@
  * Some containers of type DOCKER need what only the agent's own runtime has. They are launched as
  * type MESOS. Parameters that Mesos has a field for become that field, so that isolation and the
  * agent's options apply as usual, and the agent applies the others to the image.
+ *
+ * A Docker daemon has Docker's defaults anyway. So `dockerDefaults` takes no container away from
+ * it, but lets an agent that has only an OCI runtime run the container too.
  */
 
 import { storedDigestOf } from "../../protocol/blobs.ts";
+import {
+  DOCKER_DEFAULTS,
+  dockerDefaults,
+  isDockerDefault,
+} from "../../protocol/docker/docker-defaults.ts";
 import {
   AS_DOCKER,
   imageOverrides,
@@ -16,7 +24,7 @@ import { PRIVATE_NETWORK } from "../../protocol/networks.ts";
 import type { Docker, TaskFields } from "../../protocol/services/task-fields.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { withoutUndefined } from "../../std/plain-json.ts";
-import { passedParameters } from "./docker-parameters.ts";
+import { dockerNetwork, passedParameters } from "./docker-parameters.ts";
 import type { Problems } from "./refusal.ts";
 
 const CAPABILITY = new RegExp(`^(?:CAP_)?(?:ALL|${capabilityNames.join("|")})$`, "i");
@@ -26,7 +34,7 @@ const ANY = /^/;
 /** RLIM_INFINITY */
 const UNLIMITED = 2n ** 64n - 1n;
 
-/** Each with its supported values. There is always an init process, and only Docker has labels. */
+/** Each with its supported values. Only Docker has labels, and `init` needs `dockerDefaults`. */
 const TRANSLATED: ReadonlyMap<string, RegExp> = new Map([
   ["cap-add", CAPABILITY],
   ["cap-drop", CAPABILITY],
@@ -46,21 +54,67 @@ export function usesOwnRuntime({ container, networks }: TaskFields): boolean {
   return isStored || networks.some(({ name }) => name === PRIVATE_NETWORK);
 }
 
-export function* ownRuntimeProblems(docker: Docker, { container }: TaskFields): Problems {
+/** Whether an agent's OCI runtime can run a container that would otherwise need Docker. */
+export function mayUseOwnRuntime(task: TaskFields): boolean {
+  const { type, docker } = task.container ?? {};
+  if (!task.dockerDefaults || type !== "DOCKER" || !docker || usesOwnRuntime(task)) return false;
+  return (
+    dockerNetwork(task).network !== "USER" && [...ownRuntimeProblems(docker, task)].length === 0
+  );
+}
+
+export function* ownRuntimeProblems(docker: Docker, task: TaskFields): Problems {
   const why = `needs Docker, which runs neither images that the cluster stores nor containers with shared volumes or on the network ${PRIVATE_NETWORK}`;
-  if (docker.privileged) yield ["/privileged", why];
-  if (container?.volumes.some(({ external }) => external)) yield ["", `an external volume ${why}`];
+  const whyOrDefaults = `${why}; or set dockerDefaults: true`;
+  if (docker.privileged && !task.dockerDefaults) yield ["/privileged", whyOrDefaults];
+  if (task.container?.volumes.some(({ external }) => external))
+    yield ["", `an external volume ${why}`];
   const networks = docker.parameters.filter(({ key }) => key === "net" || key === "network");
-  for (const { key, value } of [...passedParameters(docker), ...networks]) {
-    if (!isImageOverride({ key, value }) && !TRANSLATED.get(key)?.test(value))
-      yield ["/parameters", `'${key}=${value}' ${why}`];
+  for (const parameter of [...passedParameters(docker), ...networks]) {
+    const { key, value } = parameter;
+    const isDefault = isDockerDefault(parameter) && !TRANSLATED.has(key);
+    if (isImageOverride(parameter) || TRANSLATED.get(key)?.test(value)) continue;
+    if (!isDefault || !task.dockerDefaults)
+      yield ["/parameters", `'${key}=${value}' ${isDefault ? whyOrDefaults : why}`];
   }
-  const overrides = imageOverrides([AS_DOCKER, ...docker.parameters]);
+  const overrides = imageOverrides(ownParameters(docker, task));
   if (!overrides.ok) yield ["/parameters", overrides.error];
 }
 
+/** A sysctl of a namespace that the container shares would change the machine. */
+export function* sysctlProblems({ parameters }: Docker, task: TaskFields): Problems {
+  const asked = dockerDefaults([DOCKER_DEFAULTS, ...parameters]);
+  const usesHostIpc = parameters.findLast(({ key }) => key === "ipc")?.value === "host";
+  for (const { name } of (task.dockerDefaults && asked.ok && asked.value?.sysctls) || []) {
+    const isNetwork = name.startsWith("net.");
+    if (isNetwork ? dockerNetwork(task).network !== "HOST" : !usesHostIpc) continue;
+    const shared = `the container shares the machine's ${isNetwork ? "network" : "IPC namespace"}`;
+    yield [
+      "/parameters",
+      `cannot set the sysctl ${name}, because ${shared}; set it on the machine`,
+    ];
+  }
+}
+
+export function ownParameters(
+  { parameters, privileged }: Docker,
+  task: TaskFields,
+): readonly mesos.Parameter[] {
+  const overrides = parameters.filter(isImageOverride);
+  if (!task.dockerDefaults) return [AS_DOCKER, ...overrides];
+  const rights = privileged ? [{ key: "privileged", value: "true" }] : [];
+  return [
+    AS_DOCKER,
+    DOCKER_DEFAULTS,
+    ...overrides,
+    ...parameters.filter(isDockerDefault),
+    ...rights,
+  ];
+}
+
 /** `docker` has passed `ownRuntimeProblems`. */
-export function ownRuntimeFields({ image, parameters }: Docker): Partial<mesos.ContainerInfo> {
+export function ownRuntimeFields(docker: Docker, task: TaskFields): Partial<mesos.ContainerInfo> {
+  const { image, parameters } = docker;
   const values = (wanted: string): string[] =>
     parameters.flatMap(({ key, value }) => (key === wanted ? value : []));
   const read = readParameters(parameters.filter(({ key }) => key === "shm-size"));
@@ -69,7 +123,7 @@ export function ownRuntimeFields({ image, parameters }: Docker): Partial<mesos.C
   const capabilities = capabilitiesOf(values("cap-add"), values("cap-drop"));
   const rlimits = values("ulimit").map(rlimitOf);
   return withoutUndefined({
-    docker: { image, parameters: [AS_DOCKER, ...parameters.filter(isImageOverride)] },
+    docker: { image, parameters: ownParameters(docker, task) },
     hostname: values("hostname").at(-1),
     rlimit_info: rlimits.length > 0 ? { rlimits } : undefined,
     linux_info: {

@@ -1,6 +1,7 @@
 /** From the fields of an accepted definition to its needs and the parts of a TaskInfo. */
 
 import type { CommonFields } from "../../protocol/common-fields.ts";
+import type { AgentLimits } from "../../protocol/rimrock/checks.ts";
 import type {
   Labels,
   ResourceLimits,
@@ -19,6 +20,8 @@ export interface Surroundings {
   /** The definition's own variables win over these. */
   readonly variables: Readonly<Record<string, string>>;
   readonly ports: readonly BoundPort[];
+  /** What the chosen agent cannot run. */
+  readonly agent?: AgentLimits | undefined;
 }
 
 export type TaskBody = Pick<
@@ -26,12 +29,15 @@ export type TaskBody = Pick<
   "task_id" | "command" | "container" | "labels" | "limits" | "kill_policy"
 >;
 
-export function taskBody(task: TaskFields, { taskId, variables, ports }: Surroundings): TaskBody {
+export function taskBody(
+  task: TaskFields,
+  { taskId, variables, ports, agent }: Surroundings,
+): TaskBody {
   const grace = task.taskKillGracePeriodSeconds;
   return withoutUndefined({
     task_id: { value: taskId },
     command: commandInfo(task, variables),
-    container: containerInfo(task, taskId, ports),
+    container: containerInfo(task, taskId, ports, agent),
     labels: labelsOf(task.labels),
     limits: limitsOf(task.resourceLimits),
     kill_policy: grace === undefined ? undefined : { grace_period: durationOf(grace) },

@@ -33,6 +33,7 @@ export function* taskProblems(task: TaskFields): Problems {
   yield* below("/env", variableProblems(task.env, task.secrets));
   yield* below("/resourceLimits", limitProblems(task.resourceLimits, task));
   yield* deviceProblems(task);
+  if (task.dockerDefaults && !container?.docker) yield ["/dockerDefaults", "needs an image"];
   yield* eachBelow("/fetch", task.fetch, artifactProblems);
   yield* placementProblems(task.constraints);
   yield* networkProblems(task.networks, container?.type ?? "MESOS");

@@ -1,9 +1,11 @@
 /** What an accepted definition says without effect. A warning is a sentence. */
 
+import { isOnPrivateNetwork } from "../../protocol/networks.ts";
 import type { TaskFields } from "../../protocol/services/task-fields.ts";
 import { isObject } from "../../protocol/wire/descriptor.ts";
 import { cutText } from "../../std/cut-text.ts";
 import { parameterWarnings } from "./docker-parameters.ts";
+import { mayUseOwnRuntime, ownRuntimeFields, usesOwnRuntime } from "./own-runtime.ts";
 
 const FIELDS_NAMED = 5;
 const NAME_LENGTH = 60;
@@ -14,14 +16,35 @@ const WARNING_LENGTH = 1_000;
 export function taskWarnings(task: TaskFields): string[] {
   const { cmd, args, env, networks, container } = task;
   const hasLabels = networks.some(({ labels = {} }) => Object.keys(labels).length > 0);
+  const isOwn = task.dockerDefaults === true && usesOwnRuntime(task);
+  const mayBeOwn = mayUseOwnRuntime(task);
+  const keys = container?.docker?.parameters.map(({ key }) => key) ?? [];
+  const streams = ["tty", "interactive"].filter((key) => keys.includes(key));
   return [
-    ...parameterWarnings(task),
+    ...parameterWarnings(task, isOwn || mayBeOwn ? streams : []),
+    ...(mayBeOwn ? streams : []).map(
+      (key) => `The Docker parameter '${key}' is ignored on agents with Docker.`,
+    ),
+    ...(isOwn ? projectWarnings(task) : []),
     ...hostNameWarnings([cmd, ...args, ...Object.values(env)]),
     ...(hasLabels && container?.type === "DOCKER"
       ? [
           "The labels in 'networks' are ignored: only the CNI plugins of a MESOS container receive them.",
         ]
       : []),
+  ];
+}
+
+/** Part of what isolates projects is in each container's own network namespace (decision 37). */
+function projectWarnings(task: TaskFields): string[] {
+  const docker = task.container?.docker;
+  if (docker === undefined || !isOnPrivateNetwork(task)) return [];
+  const bounding = ownRuntimeFields(docker, task).linux_info?.bounding_capabilities;
+  if (!docker.privileged && !bounding?.capabilities?.includes("NET_ADMIN")) return [];
+  const what = docker.privileged ? "A privileged container" : "A container with NET_ADMIN";
+  return [
+    `${what} can get around the isolation from other projects on its machine. ` +
+      "Use only images that you trust, or give it a machine of its own.",
   ];
 }
 

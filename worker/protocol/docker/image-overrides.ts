@@ -74,6 +74,14 @@ export function imageOverrides(
   });
 }
 
+/** Undefined unless the agent's own runtime is to apply them, and they are valid. */
+export function dockerDefaultsOf(
+  container: mesos.ContainerInfo | undefined,
+): DockerDefaults | undefined {
+  const read = imageOverrides(container?.docker?.parameters);
+  return read.ok ? read.value?.dockerDefaults : undefined;
+}
+
 /** For /etc/hosts. `gateway` is the machine's address as the container reaches it. */
 export function hostsLines(overrides: ImageOverrides | undefined, gateway = "127.0.0.1"): string {
   const { hosts = [] } = overrides ?? {};

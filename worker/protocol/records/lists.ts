@@ -45,6 +45,11 @@ export interface ListedAgent
   readonly platform?: string | undefined;
   /** The CNI networks for containers that run without Docker. */
   readonly networks?: readonly AgentNetwork[] | undefined;
+  /**
+   * The Linux capabilities that it grants to containers with Docker's defaults, separated by
+   * commas. Absent if it grants all, runs no images itself, or is of an earlier release.
+   */
+  readonly allowed_capabilities?: string | undefined;
   /** Absent unless its tasks have recent samples. */
   readonly measured?: Measured | undefined;
 }

@@ -137,6 +137,9 @@ export interface AgentLimits {
   readonly lacks_strict_isolation?: boolean;
   readonly lacks_launcher?: boolean;
   readonly lacks_signals?: boolean;
+  readonly lacks_oci_runtime?: boolean;
+  readonly lacks_ipc_namespaces?: boolean;
+  readonly allowed_capabilities?: string;
   readonly networks?: readonly AgentNetwork[];
 }
 

@@ -175,9 +175,12 @@ export interface Docker {
   readonly image: string;
   /** Pulls the image for every launch. Default: false. */
   readonly forcePullImage: boolean;
-  /** Runs a privileged container, if the agent allows it. Only with Docker. Default: false. */
+  /**
+   * Runs a privileged container, if the agent allows it. Only with Docker or `dockerDefaults`.
+   * Default: false.
+   */
   readonly privileged: boolean;
-  /** Options of `docker run`, as `{key, value}`. Only with Docker. */
+  /** Options of `docker run`, as `{key, value}`. Only in a container of type `DOCKER`. */
   readonly parameters: readonly { readonly key: string; readonly value: string }[];
   /** `{secret: NAME}`: the secret that holds the registry login, as a Docker `config.json`. */
   readonly pullConfig?: { readonly secret: string } | undefined;

@@ -83,6 +83,8 @@ export interface Claim {
 export interface Placement extends Share {
   readonly site: Site;
   readonly role: string;
+  /** What the agent cannot run, if its offers say so. */
+  readonly limits?: mesos.Offer["rimrock"];
 }
 
 /** What is left of one agent's offers to one role. */
@@ -216,7 +218,7 @@ export class Placer {
     lot.placed++;
     lot.room--;
     spread.add(site);
-    return { ...taken.value.share, site, role: needs.role };
+    return { ...taken.value.share, site, role: needs.role, limits: lot.limits };
   }
 
   /** Passes over an agent that fits, if one with fewer failures may be about to make an offer. */

@@ -77,6 +77,7 @@ export function* searchAgents(
           lacks: entry.row && lacksIn(state.tables, entry.row),
           platform: entry.row?.platform,
           networks: entry.row?.networks,
+          allowed_capabilities: entry.row?.allowedCapabilities,
           measured: query.fields?.includes("measured") === false ? undefined : measuredOf(entry),
         },
       ),

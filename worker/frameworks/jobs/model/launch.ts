@@ -84,7 +84,7 @@ export { parseTaskId };
 
 export function taskOf(
   job: Job,
-  { site, parts: [part] }: Pick<Placement, "site" | "parts">,
+  { site, parts: [part], limits }: Pick<Placement, "site" | "parts" | "limits">,
   launch: Attempt & { readonly frameworkId: string },
 ): mesos.TaskInfo {
   const taskId = taskIdOf({ ...launch, name: job.name });
@@ -113,7 +113,7 @@ export function taskOf(
     name: taskNameOf(job.name),
     agent_id: { value: site.agentId },
     resources: part?.resources,
-    ...taskBody(fields, { taskId, variables, ports }),
+    ...taskBody(fields, { taskId, variables, ports, agent: limits }),
     ...(job.timeLimitSeconds && {
       max_completion_time: durationOf(job.timeLimitSeconds),
       rimrock_terms: { limit_grace_seconds: limitGraceSeconds(job) },

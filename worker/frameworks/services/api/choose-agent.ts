@@ -1,5 +1,6 @@
 /** Chooses the agent for new volumes, as for `volume restore --agent auto`. */
 
+import { lackOf, limitsLacking } from "../../../protocol/abilities.ts";
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
 import { isResident, withInstances } from "../../../protocol/services/run-spec.ts";
 import type { Volume } from "../../../protocol/services/volumes.ts";
@@ -36,7 +37,10 @@ export async function chooseAgent(
   const free = ({ total, allocated }: ListedAgent, name: string): number =>
     (total[name] ?? 0) - (allocated[name] ?? 0);
   const fits = (agent: ListedAgent): boolean =>
-    !agent.lacks?.some((it) => needs.abilities?.includes(it)) &&
+    !lackOf(
+      limitsLacking(agent.lacks ?? [], agent.networks, agent.allowed_capabilities),
+      needs.abilities,
+    ) &&
     [...totalScalars(needs)].every(([name, amount]) => free(agent, name) - amount > -0.001) &&
     (needs.constraints ?? []).every((it) =>
       admits(it, fieldOf({ ...agent, agentId: agent.id }, it.field)),

@@ -65,7 +65,7 @@ export function shownPlan(
   visit: ServicesVisit,
   plan: ChangePlan,
   { change, isRollBack, destroysShared }: Omit<ChangeRequest, "force">,
-  { misfits, unchecked, secrets }: Fit,
+  { misfits, warnings, unchecked, secrets }: Fit,
   urls: ServiceUrls,
 ): Plan {
   const state = visit.state();
@@ -112,6 +112,7 @@ export function shownPlan(
       .map((it) => (it.id === lastDeleted?.id ? withShared(it, left, destroysShared) : it))
       .map((it) => ({ ...it, role: specsById.get(it.id)?.role }))
       .map((it) => withWarnings(it, ofData.get(it.id) ?? []))
+      .map((it) => withWarnings(it, warnings?.get(it.id) ?? []))
       .map((it) => withUrls(it, specsById.get(it.id), urls))
       .map((it) => withWarnings(it, ofDependencies.get(it.id) ?? [])),
     locked_by: plan.lockedBy,

@@ -29,6 +29,7 @@ import { needsOf } from "../model/needs.ts";
 import { leastInstancesOf } from "../model/pool.ts";
 import { isInProject } from "../model/project.ts";
 import { noRoomToGrow } from "./growth.ts";
+import { runtimeWarnings } from "./runtimes.ts";
 
 /** Agents looked at plus instances placed, in one request. */
 const STEPS_MAX = 25_000;
@@ -45,6 +46,8 @@ export interface Wish {
 export interface Fit {
   /** By service id. */
   readonly misfits: ReadonlyMap<string, Misfit>;
+  /** By service id. */
+  readonly warnings?: ReadonlyMap<string, readonly string[]>;
   /** A sentence, if not everything could be checked. */
   readonly unchecked?: string | undefined;
   readonly secrets?: KnownSecrets | undefined;
@@ -98,17 +101,20 @@ async function checkAgents(visit: Visit<ServicesKinds>, wishes: readonly Wish[])
 function checkInOrder(visit: Visit<ServicesKinds>, check: FitCheck, wishes: readonly Wish[]): Fit {
   const state = visit.state();
   const misfits = new Map<string, Misfit>();
+  const warnings = new Map<string, readonly string[]>();
   let steps = 0;
   for (const wish of wishes) {
     const { spec } = wish;
     if (steps > STEPS_MAX)
       return {
         misfits,
+        warnings,
         unchecked: `Cluster capacity was not checked for ${spec.id} and the services after it: the change is too large.`,
       };
     steps += check.survey.machines.length + instancesOf(spec);
     const author = nextAuthor(visit.caller, state.services.get(spec.id)?.author);
     const needs = needsFor(author, checkedNeeds(check, spec));
+    warnings.set(spec.id, runtimeWarnings(check, spec, needs));
     const never =
       check.overQuota(needs, instancesOf(spec)) ??
       overCapacity(check, needs, spec) ??
@@ -124,7 +130,7 @@ function checkInOrder(visit: Visit<ServicesKinds>, check: FitCheck, wishes: read
     const misfit = { impossible: never !== undefined, why };
     misfits.set(spec.id, lacksOnlyRoom ? withPreemption(state, check, spec, misfit) : misfit);
   }
-  return { misfits };
+  return { misfits, warnings };
 }
 
 /** Adds that the service may take back a guarantee that its role has lent. */

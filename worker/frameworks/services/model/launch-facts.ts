@@ -12,7 +12,7 @@ export interface Launch {
   readonly incarnation: number;
   readonly frameworkId: string;
   /** For `needsOf(spec)`. */
-  readonly placement: Pick<Placement, "site" | "parts" | "volumes">;
+  readonly placement: Pick<Placement, "site" | "parts" | "volumes" | "limits">;
   /** Checks that go to the task's address also pass on loopback. */
   readonly allowsLoopback?: boolean | undefined;
   /** HTTP checks send a name from `rimrock.hosts`. */

@@ -50,7 +50,7 @@ export function* taskInfos(launch: Launch): Iterable<mesos.TaskInfo> {
 }
 
 function appTask(app: App, launch: Launch, ports: readonly BoundPort[]): mesos.TaskInfo {
-  const { site, parts, volumes } = launch.placement;
+  const { site, parts, volumes, limits } = launch.placement;
   const taskId = taskIdOf(launch.instanceId, APP_TASK, launch.incarnation);
   const variables = {
     MESOS_TASK_ID: taskId,
@@ -62,7 +62,7 @@ function appTask(app: App, launch: Launch, ports: readonly BoundPort[]): mesos.T
     agent_id: { value: site.agentId },
     resources: [...(parts[0]?.resources ?? []), ...volumes],
     discovery: discoveryOf(launch, ports),
-    ...taskBody(app, { taskId, variables, ports }),
+    ...taskBody(app, { taskId, variables, ports, agent: limits }),
     ...withHeaders(appChecks(app, ports, launch), ports, launch),
   };
   return executorSizesOf(app) === undefined ? task : withCustomExecutor(task, app, launch);
