@@ -4,14 +4,15 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { openProject } from "../frameworks/api/project.ts";
+import { DOCKER_CAPABILITIES } from "../../worker/protocol/docker/docker-defaults.ts";
+import { machine, openProject } from "../frameworks/api/project.ts";
 import { requirement } from "../support/require.ts";
 
 const compose = requirement("compose");
 const web = (keys, rest = "") => `services:\n  web: {image: web, ${keys}}\n${rest}`;
 
-async function open(text, files = {}) {
-  const project = await openProject();
+async function open(text, files = {}, agents = undefined) {
+  const project = await openProject(agents);
   const top = mkdtempSync(join(tmpdir(), "rimrock-compose-"));
   onTestFinished(() => rmSync(top, { recursive: true }));
   const folder = join(top, "Shop");
@@ -41,7 +42,7 @@ describe.skipIf(compose.missing)(compose.title("a Compose file"), () => {
   test("every unsupported key is named with an alternative, and nothing is stored", async () => {
     const { apply, cli } = await open(
       web(
-        "networks: {lan: {ipv4_address: 10.1.0.2}}, volumes: [nfs:/a], privileged: true, uts: host, secrets: [key]",
+        "networks: {lan: {ipv4_address: 10.1.0.2}}, volumes: [nfs:/a], pid: host, uts: host, secrets: [key]",
         `  side: {image: side, network_mode: "service:web", volumes_from: [web]}
 networks: {lan: {external: true}}
 volumes: {nfs: {driver: nfs}}
@@ -57,12 +58,54 @@ secrets: {key: {file: key}}`,
         "services.side.network_mode",
         "services.side.volumes_from",
         "services.web.networks.lan.ipv4_address",
-        "services.web.privileged",
+        "services.web.pid",
         "services.web.uts",
         "volumes.nfs.driver",
       ],
     ]);
     expect((await cli("secret list")).out + (await cli("service list")).out).toBe("");
+  });
+
+  test("Docker's settings reach the agent, with Docker's defaults", async () => {
+    const { apply, cluster } = await open(
+      web(
+        "init: true, tty: true, stdin_open: true, group_add: [video, 44], privileged: true, " +
+          "sysctls: [net.core.somaxconn=1024], devices: [/dev/fuse], cap_drop: [MKNOD]",
+        "  plain: {image: plain, tty: false}",
+      ),
+    );
+    const { code, err } = await apply();
+    expect([code, err]).toEqual([0, expect.not.stringContaining("no effect")]);
+    const launched = cluster.tasks().map(({ info: { container } }) => {
+      const { image, parameters } = container.docker;
+      return [image, parameters.slice(1).map(({ key, value }) => `${key}=${value}`)];
+    });
+    expect(Object.fromEntries(launched)).toEqual({
+      plain: ["rimrock.docker-defaults="],
+      web: [
+        ...["rimrock.docker-defaults=", "init=true", "tty=true", "interactive=true"],
+        ...["group-add=video", "group-add=44", "sysctl=net.core.somaxconn=1024", "cap-drop=MKNOD"],
+        expect.stringMatching(/^device=\/dev\/fuse/),
+        "privileged=true",
+      ],
+    });
+  });
+
+  test.for([
+    ["privileged: true", "--docker-allow-privileged"],
+    ["cap_add: [NET_ADMIN]", "--allowed-capabilities"],
+    ["network_mode: host, sysctls: {net.core.somaxconn: 9}", "set it on the machine"],
+  ])("%s is rejected where no agent allows it, and nothing is stored", async ([keys, advice]) => {
+    const agent = machine("a", 8, {
+      lacks: ["privileged"],
+      allowedCapabilities: DOCKER_CAPABILITIES,
+    });
+    const { apply, cli } = await open(web(keys), {}, [agent]);
+    for (const flags of ["--dry-run", ""]) {
+      const { code, out, err } = await apply(flags);
+      expect([code, out + err]).toEqual([1, expect.stringContaining(advice)]);
+    }
+    expect((await cli("service list")).out).toBe("");
   });
 
   test("GPUs are requested by count, and other devices are rejected", async () => {
@@ -111,7 +154,7 @@ secrets: {key: {file: key}}`,
   test("keys without an effect, and data that would be lost, get a warning", async () => {
     const { apply, cluster } = await open(
       web(
-        'tty: true, logging: {driver: none}, ports: ["127.0.0.1:5:5"], volumes: [./site:/site], user: $NOBODY',
+        'dns: 192.0.2.1, logging: {driver: none}, ports: ["127.0.0.1:5:5"], volumes: [./site:/site], user: $NOBODY',
         "  db: {image: 'postgres:17'}",
       ),
       { "site/index.html": "" },
@@ -120,7 +163,7 @@ secrets: {key: {file: key}}`,
     expect([code, cluster.tasks()]).toEqual([0, []]);
     expect(out).toContain("/shop/web");
     for (const text of [
-      "services.web.tty: has no effect",
+      "services.web.dns: has no effect",
       "services.web.logging: has no effect",
       "rimrock port-forward /shop/web 5",
       "site is copied, and writes to it are lost",

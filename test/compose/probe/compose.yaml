@@ -1,7 +1,6 @@
 x-base: &base
   build: .
   hostname: probe
-  cap_drop: [NET_RAW, MKNOD]
   ulimits: {nofile: {soft: 500, hard: 900}}
   shm_size: 32m
   stop_signal: SIGKILL

@@ -1,6 +1,5 @@
 /** Converts what a Compose service says about its image and container. */
 
-import { DEFAULT_CAPABILITIES } from "../../../../worker/protocol/isolation.ts";
 import { isObject } from "../../../../worker/protocol/wire/descriptor.ts";
 import { hostDevicesOf } from "./devices.ts";
 import { type Conversion, idOf, replicasOf, type Service } from "./model.ts";
@@ -8,7 +7,7 @@ import { type Mounts, secretNameOf } from "./mounts.ts";
 
 const SECURITY_LABEL = /^(?:apparmor|label)[:=]/;
 
-/** The fields `build`, `container` and `args` of a definition. */
+/** The fields `build`, `container`, `dockerDefaults` and `args` of a definition. */
 export function containerOf(
   conversion: Conversion,
   { imageSecret, ...mounts }: Mounts & { readonly imageSecret: unknown },
@@ -18,11 +17,9 @@ export function containerOf(
   // Services often name the image that another service builds.
   const siblings = Object.values(project.services).filter((it) => image && it.image === image);
   const builder = [service, ...siblings].find(({ build }) => build);
-  if (builder || service.network_mode !== "host") {
-    const asked = { privileged, devices: hostDevicesOf(service)[0], pid: service.pid };
+  if (service.pid && (builder || service.network_mode !== "host")) {
     const advice = "remove it, or use network_mode: host and an image from a registry";
-    for (const [key, value] of Object.entries(asked))
-      if (value) reject(key, `needs Docker, which cannot join the project's network; ${advice}`);
+    reject("pid", `needs Docker, which cannot join the project's network; ${advice}`);
   }
   if (!builder && service.platform)
     warn("platform", "has no effect: an agent pulls the image for its own platform");
@@ -30,9 +27,6 @@ export function containerOf(
     warn("pull_policy", "has no effect: an agent pulls an image that it lacks");
   if (service.security_opt?.some((option) => SECURITY_LABEL.test(option)))
     warn("security_opt", "AppArmor and SELinux options have no effect");
-  const usual: readonly string[] = DEFAULT_CAPABILITIES;
-  if (service.cap_add?.some((name) => !usual.includes(name.replace(/^CAP_/, ""))))
-    warn("cap_add", "the container starts only if its agent's --allowed-capabilities has these");
   const pulled = !builder && {
     image,
     ...(pull_policy === "always" && { forcePullImage: true }),
@@ -42,6 +36,7 @@ export function containerOf(
   return {
     build: builder && buildOf(conversion, builder),
     container: { type: "DOCKER", docker },
+    dockerDefaults: true,
     args: [...(entrypoint?.slice(1) ?? []), ...(command ?? [])],
   };
 }
@@ -69,6 +64,10 @@ function parametersOf(conversion: Conversion, mounts: Mounts): object[] {
     volume: mounts.imageFolders,
     "read-only": service.read_only,
     init: service.init,
+    tty: service.tty || undefined,
+    interactive: service.stdin_open || undefined,
+    "group-add": service.group_add,
+    sysctl: Object.entries(service.sysctls).map(([name, value]) => `${name}=${value}`),
     "cap-add": service.cap_add,
     "cap-drop": service.cap_drop,
     "security-opt": service.security_opt?.filter((option) => !SECURITY_LABEL.test(option)),

@@ -13,14 +13,12 @@ const FULFILLED = `version *.*.name networks.*.driver=bridge volumes.*.driver=lo
 
 const IGNORED: Rules = [
   [".logging .attach", "Rimrock keeps and rotates the output; read it with rimrock logs"],
-  [".tty .stdin_open", "services have no terminal; open one with rimrock exec -it"],
   [".develop", "apply the file again after a change"],
   [".depends_on.*.restart", "a service keeps running while its dependency is updated"],
   [".deploy.restart_policy", "a service is restarted whenever it exits"],
   [".deploy.update_config .deploy.rollback_config", "use x-rimrock.upgradeStrategy"],
   [".deploy.placement .deploy.mode .deploy.endpoint_mode", "use x-rimrock.constraints"],
   [".dns .dns_search .dns_opt .domainname", "containers use their agent's DNS settings"],
-  [".sysctls", "containers get the kernel's defaults"],
   [
     ".build.platforms .build.provenance .build.sbom",
     "one image is built, for the agents' platform",
@@ -63,7 +61,6 @@ const REJECTED: Rules = [
   ["configs.*.external", "use file or content"],
   [".volumes_from", "list the same named volume in both services"],
   [".volumes.*.volume.subpath", "use a separate named volume"],
-  [".group_add", "add the user to the group in the image, or write user: USER:GROUP"],
   [".post_start .pre_start .pre_stop", "run the command from the entrypoint, or as a step"],
   [".runtime=nvidia", "remove it, and ask for GPUs with gpus: [{count: 1}]"],
   [
