@@ -34,7 +34,7 @@ test("the master refuses checks that cannot run, and names them", async () => {
 });
 
 test.each([
-  ["true", { lacks_several_checks: true, lacks_secrets: false }],
+  ["true", { lacks_several_checks: true, lacks_secrets: false, lacks_oci_runtime: true }],
   ["false", undefined],
 ])(
   "an older agent gets no such task; with the label %s its offer says %j",
