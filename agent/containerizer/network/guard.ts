@@ -43,18 +43,20 @@ type Rights = Pick<ContainerSpec, "capabilities" | "confinement" | "image">;
 
 /** Whether it can have NET_RAW or NET_ADMIN, at its request or as one of Docker's defaults. */
 export function mayForgePackets(spec: Rights, allowed: readonly CapabilityName[]): boolean {
-  const hasDockersDefaults = spec.image?.overrides !== undefined && spec.confinement === undefined;
-  return hasDockersDefaults || needsGuard(spec, allowed);
+  const dropped = spec.image?.overrides?.dockerDefaults?.droppedCapabilities;
+  const isDefault = dropped?.every((name) => name !== "NET_RAW" && name !== "ALL") === true;
+  return (isDefault && spec.confinement === undefined) || needsGuard(spec, allowed);
 }
 
 /** Whether it gets one of them even without a guard, and so must not start without one. */
 export function needsGuard(
-  { capabilities = {}, confinement }: Rights,
+  { capabilities = {}, confinement, image }: Rights,
   allowed: readonly CapabilityName[],
 ): boolean {
   const { effective = [], bounding = allowed } = capabilities;
   const canForge = (name: CapabilityName): boolean => name === "NET_RAW" || name === "NET_ADMIN";
-  return confinement === undefined && [...effective, ...bounding].some(canForge);
+  const isPrivileged = image?.overrides?.dockerDefaults?.isPrivileged === true;
+  return confinement === undefined && (isPrivileged || [...effective, ...bounding].some(canForge));
 }
 
 /** Those on the built-in bridges. The operator's own networks may use any address, or tc itself. */

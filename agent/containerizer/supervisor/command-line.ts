@@ -109,9 +109,8 @@ function throughRuntime(plan: CommandPlan, call: RuntimeCall): Result<CommandLin
   const exported = Object.entries(environment).map((variable) => variable.join("="));
   if (isTooLong({ exported, argv: command.shell ? [command.value] : command.arguments }))
     return err({ code: "SPAWN_FAILED", path: call.argv[0] ?? "", errno: "E2BIG" });
-  const argv = waiterArgv(call, plan);
-  if (!argv.ok) return err({ code: "COMMAND_INVALID", why: argv.error });
-  return ok({ exported: [`PATH=${SYSTEM_PATH}`], argv: [...joinNamespaces(plan), ...argv.value] });
+  const argv = [...joinNamespaces(plan), ...waiterArgv(call)];
+  return ok({ exported: [`PATH=${SYSTEM_PATH}`], argv });
 }
 
 /** The host's programs are unreachable after the root changes, so the last shell does the rest. */

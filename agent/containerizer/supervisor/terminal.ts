@@ -22,14 +22,9 @@ const SIZING = ": rimrock sizes this terminal";
 export function atTerminal(
   argv: readonly string[],
   { rows, columns }: TerminalSize,
-  options: {
-    readonly tools: HostTools;
-    readonly shellVariable: string | undefined;
-    /** Settings for stty(1). */
-    readonly mode?: string;
-  },
+  options: { readonly tools: HostTools; readonly shellVariable: string | undefined },
 ): Result<readonly string[], string> {
-  const { tools, shellVariable, mode = "echo" } = options;
+  const { tools, shellVariable } = options;
   const { script, stty, env, sh } = tools;
   if (script === undefined) {
     return err("a terminal needs the program script; install util-linux (on Debian: bsdutils)");
@@ -37,18 +32,9 @@ export function atTerminal(
   if (stty === undefined) return err("a terminal needs the program stty; install coreutils");
   // script(1) runs its command with $SHELL, which the container may set to anything.
   const shell = shellVariable === undefined ? "unset SHELL" : `SHELL=${shellQuoted(shellVariable)}`;
-  const size = `${shellQuoted(stty)} ${mode} rows ${rows} cols ${columns}`;
+  const size = `${shellQuoted(stty)} echo rows ${rows} cols ${columns}`;
   const text = `${SIZING}; ${shell}; ${size}; exec ${quotedAll(argv)}`;
   return ok([env, `SHELL=${sh}`, script, "-qefc", text, "/dev/null"]);
-}
-
-/** An OCI runtime makes the container's terminal, but needs one itself. That one only copies. */
-export function throughTerminal(
-  argv: readonly string[],
-  size: TerminalSize,
-  tools: HostTools,
-): Result<readonly string[], string> {
-  return atTerminal(argv, size, { tools, shellVariable: undefined, mode: "raw -echo" });
 }
 
 /**

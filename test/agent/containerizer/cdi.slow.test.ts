@@ -14,16 +14,16 @@ import { DevicePool } from "../../../agent/containerizer/devices/pool.ts";
 import { type ImageRegistry, startImageRegistry } from "../../support/image-registry.ts";
 import { requirement } from "../../support/require.ts";
 import { type Lab, output, run, specOf, start, until } from "./harness.ts";
-import { busyboxLayer, inImageLab } from "./images/image-lab.ts";
+import { busyboxLayer, inImageLab, STARTERS, startImagesWith } from "./images/image-lab.ts";
 
-const docker = requirement("docker");
+const runtimes = requirement("oci-runtimes");
 const podman = requirement("podman");
 const KIND = "example.com/test";
 const ONE = { deviceCounts: { [KIND]: 1 } };
 
 /** Like NVIDIA's hooks, it finds the root in the bundle, and makes links in /usr and in /dev. */
 const HOOK = `#!/bin/sh -e
-state=$(cat)
+state=$(tr -d ' \\n')
 bundle=$(echo "$state" | sed 's/.*"bundle":"\\([^"]*\\)".*/\\1/')
 root=$(sed 's/.*"root":{"path":"\\([^"]*\\)".*/\\1/' "$bundle/config.json")
 [ -d "/proc/$(echo "$state" | sed 's/.*"pid":\\([0-9]*\\).*/\\1/')" ]
@@ -33,12 +33,14 @@ mkdir "$root/dev/by-name"
 ln -s "../$TARGET" "$root/dev/by-name/link"
 `;
 
-describe.skipIf(docker.missing)(docker.title("a container with a CDI device"), () => {
+const title = runtimes.title("a container with a CDI device, started by %s");
+describe.skipIf(runtimes.missing).each(STARTERS)(title, (starter) => {
   let registry: ImageRegistry;
   let image: Pick<ContainerSpec, "image">;
   let folder = "";
   const loops: string[] = [];
   beforeAll(async () => {
+    startImagesWith(starter);
     folder = mkdtempSync("/var/tmp/rimrock-cdi-");
     mkdirSync(join(folder, "cdi"));
     writeFileSync(join(folder, "library"), "library\n");

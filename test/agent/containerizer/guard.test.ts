@@ -27,7 +27,9 @@ afterEach(endMasters);
 afterAll(() => cleanUp());
 
 const MAC = "02:00:00:00:00:07";
-const AS_DOCKER = { image: { name: "app", cached: true, overrides: {} } };
+const AS_DOCKER = {
+  image: { name: "app", cached: true, overrides: { dockerDefaults: { droppedCapabilities: [] } } },
+};
 const RAW = { capabilities: { effective: ["NET_RAW"] } };
 
 test.each<[string, object, CapabilityName[], boolean]>([

@@ -52,12 +52,22 @@ export const suites: { readonly [K in ContainerizerKind]: Checks } = {
   docker: dockerSuite(common),
 };
 
-/** Run as `cgroups`, after `useRuntime`. The other checks of `cgroups` look at the machine's files. */
-export const runtimeSuite: Checks = {
-  ...common,
-  ...graceChecks,
-  ...timeLimitChecks,
-  ...cgroupChecks,
-  ...groupChecks,
-  ...resourceChecks,
-};
+/** These have counterparts in `images/runtime.slow.test.ts`. */
+const NOT_FOR_RUNTIMES = [
+  // A program sees another name as the last part of a path.
+  "without shell the arguments arrive untouched, argv[0] included",
+  // Its parent is outside the PID namespace.
+  "the command is in its cgroup, its supervisor is not",
+  // An image needs more isolators than these have.
+  "not even root can open a device that is not allowed",
+  "an isolator that the operator omitted is not applied, and requests for it are refused",
+  // Its GPUs are ordinary files.
+  "each container sees only its own GPUs, and never gets another's",
+];
+
+/** Run as `cgroups`, after `useRuntime`. The other checks of `cgroups` look at the host's files. */
+export const runtimeSuite: Checks = Object.fromEntries(
+  [common, graceChecks, timeLimitChecks, cgroupChecks, groupChecks, resourceChecks]
+    .flatMap((checks) => Object.entries(checks))
+    .filter(([rule]) => !NOT_FOR_RUNTIMES.includes(rule)),
+);

@@ -6,7 +6,7 @@
  * before it runs. Sources: the OCI runtime specification, and moby's oci/defaults.go.
  */
 import type { ContainerSpec, ProcessLimit, RootFileSystem } from "../../containerizer.ts";
-import type { DeviceHook } from "../../devices/spec.ts";
+import type { Hook } from "../../supervisor/isolation.ts";
 import { CONTAINER_MARK } from "../../supervisor/process-table.ts";
 import type { CgroupVersion } from "../cgroup-file.ts";
 import type { Architecture } from "../seccomp/system-calls.ts";
@@ -57,8 +57,8 @@ export interface ContainerPlan extends ProcessPlan {
     | { readonly kind: "NONE" }
     | { readonly kind: "DEFAULT"; readonly architecture: Architecture }
     | { readonly kind: "COMPILED"; readonly program: string };
-  readonly hooks: readonly DeviceHook[];
-  /** The runtime's log. */
+  readonly hooks: readonly Omit<Hook, "state">[];
+  /** The runtime's log, which also gets the error of a hook. */
   readonly errorFile: string;
 }
 
@@ -75,6 +75,13 @@ const INIT_PATH = "/dev/init";
 const UNLIMITED = 2n ** 64n - 1n;
 const NO_PROGRAMS = ["nosuid", "noexec", "nodev"];
 const TTY_GROUP = 5;
+
+/** crun drops a hook's output. Arguments: its name, the file for its error, its argv. */
+const HOOK_SCRIPT = `name=$1 errors=$2
+shift 2
+output=$("$@" 2>&1) && exit
+echo "$name failed with status $?: $output" >>"$errors"
+exit 1`;
 
 /** Through these, root could change the whole machine. */
 const READ_ONLY_PATHS = ["bus", "fs", "irq", "sys", "sysrq-trigger"].map((it) => `/proc/${it}`);
@@ -97,9 +104,15 @@ export function ociConfig(plan: ContainerPlan): object {
     root: { path: plan.rootPath, readonly: spec.image?.overrides?.isReadOnly === true },
     process: ociProcess(plan),
     mounts: [...systemMounts(plan), ...cgroupMounts(plan)],
-    hooks: { createContainer: hooks.map(({ hookName: _name, ...hook }) => hook) },
+    hooks: {
+      createContainer: hooks.map(({ name, argv }) => {
+        return {
+          path: "/bin/sh",
+          args: ["sh", "-c", HOOK_SCRIPT, "sh", name, plan.errorFile, ...argv],
+        };
+      }),
+    },
     annotations: {
-      ...(hooks.length > 0 && { "run.oci.hooks.stderr": plan.errorFile }),
       ...(filter.kind === "COMPILED" && { "run.oci.seccomp_bpf_data": filter.program }),
     },
     linux: {

@@ -5,6 +5,7 @@
  * tmpfs in the supervisor's mount namespace, together with the runtime's state. Both vanish with the
  * container, and nothing needs `runtime delete`.
  */
+import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { capabilityNames } from "../../../../worker/protocol/isolation.ts";
@@ -31,7 +32,7 @@ import type { CgroupVersion } from "../cgroup-file.ts";
 import { parseMounts } from "../hierarchy.ts";
 import { architectureHere, compiledFilter } from "../seccomp/filters.ts";
 import { systemCalls } from "../seccomp/system-calls.ts";
-import { HOOK_TIMEOUT_SECONDS } from "../space/cdi-edits.ts";
+import { hookCommand } from "../space/cdi-edits.ts";
 import { line } from "../space/mount-table.ts";
 import {
   type NewContainer,
@@ -93,14 +94,13 @@ export class RuntimeLaunches {
   }
 
   /**
-   * Whether its processes can be in the cgroup that has its limits, where programs look for them.
-   * The default filter keeps it from mounting that cgroup (see `LEAF`). A runtime that stays for a
-   * terminal removes the processes' cgroup at the end, before its counters are read.
+   * Programs look for their limits in their own cgroup, so with Docker's defaults there is no leaf.
+   * The default filter keeps the container from mounting that cgroup (see `LEAF`).
    */
-  needsLeaf({ image, terminal, confinement, seccomp }: ContainerSpec): boolean {
+  needsLeaf({ image, confinement, seccomp }: ContainerSpec): boolean {
     const hasOtherFilter = (seccomp ?? this.#space.seccomp?.defaultProfile) !== undefined;
     const isUnbound = confinement !== undefined && hasOtherFilter;
-    return image?.overrides?.dockerDefaults === undefined || terminal !== undefined || isUnbound;
+    return image?.overrides?.dockerDefaults === undefined || isUnbound;
   }
 
   start(container: RuntimeContainer): Result<{ setup: Setup; call: RuntimeCall }, LaunchError> {
@@ -208,10 +208,7 @@ export class RuntimeLaunches {
         : spec.confinement !== undefined || facts.isolators.has("cgroups/devices"),
       sharedMemory: { folder, bytes: own?.bytes },
       filter: filter.value,
-      hooks: (spec.devices?.edits.hooks ?? []).map((hook) => {
-        const args = hook.args.length > 0 ? hook.args : [hook.path];
-        return { ...hook, args, timeout: hook.timeout || HOOK_TIMEOUT_SECONDS };
-      }),
+      hooks: (spec.devices?.edits.hooks ?? []).map(hookCommand),
       errorFile: join(runtimeDirectory, `${spec.containerId}.errors`),
     });
   }
@@ -259,14 +256,13 @@ export class RuntimeLaunches {
     const record = join(this.#space.runtimeDirectory, spec.containerId);
     const pidFile = `${record}.pid`;
     const log = ["--log", `${record}.errors`, "--log-format", "json"];
-    const start = ["--pid-file", pidFile, ...(spec.terminal === undefined ? ["--detach"] : [])];
-    const numbers = systemCalls[architecture()];
-    return {
-      argv: [path, "--root", join(bundleOf(root), "state"), ...log, ...action, ...start, NAME],
-      perl,
-      systemCalls: ["prctl", "unshare", "setns"].map((it) => defined(numbers.get(it), it)),
-      pidFile,
-    };
+    const hash = createHash("sha256").update(spec.containerId).digest("hex");
+    const consoleSocket = spec.terminal && `console-${hash}`;
+    const terminal = consoleSocket ? ["--console-socket", consoleSocket] : [];
+    const start = ["--detach", "--pid-file", pidFile, ...terminal, NAME];
+    const bundle = bundleOf(root);
+    const argv = [path, "--root", join(bundle, "state"), ...log, ...action, ...start];
+    return { argv, perl, systemCalls: systemCalls[architecture()], bundle, pidFile, consoleSocket };
   }
 }
 

@@ -9,7 +9,12 @@ import { isWithin } from "../../../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type { Account, ContainerSpec, LaunchError, RootFileSystem } from "../../containerizer.ts";
 import { currentNumbers } from "../../devices/outdated.ts";
-import { type DeviceMount, type DeviceNode, hasCdiGpus } from "../../devices/spec.ts";
+import {
+  type DeviceHook,
+  type DeviceMount,
+  type DeviceNode,
+  hasCdiGpus,
+} from "../../devices/spec.ts";
 import { ignoreErrors, makeDirectory, tryFile } from "../../host/files.ts";
 import { BARE_ENVIRONMENT } from "../../host/programs.ts";
 import { findProgram } from "../../supervisor/host-tools.ts";
@@ -18,7 +23,7 @@ import { rootOf } from "../../supervisor/root-change.ts";
 import type { DeviceFile } from "./device-folder.ts";
 import type { Bind } from "./mount-table.ts";
 
-export const HOOK_TIMEOUT_SECONDS = 120;
+const HOOK_TIMEOUT_SECONDS = 120;
 const OCI_VERSION = "1.0.2";
 
 export interface NodeContext {
@@ -130,11 +135,14 @@ export function deviceHooks(
   const state = JSON.stringify({ ociVersion: OCI_VERSION, id, status: "creating", bundle });
   return tryFile("write", file, () => {
     writeFileSync(file, config);
-    return hooks.map(({ path, args, env, timeout }) => {
-      const limit = ["-v", "-s", "KILL", String(timeout || HOOK_TIMEOUT_SECONDS)];
-      const program = [findProgram("env") ?? "env", "-i", ...env, path, ...args.slice(1)];
-      const argv = [findProgram("timeout") ?? "timeout", ...limit, ...program];
-      return { name: `The CDI hook ${[path, ...args.slice(1, 2)].join(" ")}`, state, argv };
-    });
+    return hooks.map((hook) => ({ ...hookCommand(hook), state }));
   });
+}
+
+/** timeout(1) also kills the hook's children, for whose output runc would wait. */
+export function hookCommand({ path, args, env, timeout }: DeviceHook): Omit<Hook, "state"> {
+  const limit = ["-v", "-s", "KILL", String(timeout || HOOK_TIMEOUT_SECONDS)];
+  const program = [findProgram("env") ?? "env", "-i", ...env, path, ...args.slice(1)];
+  const argv = [findProgram("timeout") ?? "timeout", ...limit, ...program];
+  return { name: `The CDI hook ${[path, ...args.slice(1, 2)].join(" ")}`, argv };
 }

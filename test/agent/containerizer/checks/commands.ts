@@ -121,7 +121,7 @@ export const commandChecks: Checks = {
       const missing = { shell: false as const, value: "/no/such/file", arguments: [] };
       const absent = await run(lab, "", { command: missing });
       assert.deepEqual(absent.termination, exits(127));
-      assert.match(absent.stderr, /\/no\/such\/file.*No such file/);
+      assert.match(absent.stderr, /\/no\/such\/file.*No such file/i);
       const folder = { shell: false as const, value: "/tmp", arguments: [] };
       assert.deepEqual((await run(lab, "", { command: folder })).termination, exits(126));
       assert.deepEqual((await run(lab, "no-such-program")).termination, exits(127));

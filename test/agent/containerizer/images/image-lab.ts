@@ -13,6 +13,7 @@ import { containerizers } from "../../../../agent/containerizer/index.ts";
 import { Outward } from "../../../../agent/http-client/outward.ts";
 import { tarOf } from "../../../support/tar.ts";
 import { inLab, type Lab, specOf } from "../harness.ts";
+import { RUNTIMES, runtimeNamed } from "../in-runtime.ts";
 
 const COMMANDS = [
   ...["sh", "cat", "ls", "id", "env", "sleep", "stat", "readlink", "tty", "mount", "hostname"],
@@ -42,6 +43,16 @@ export interface ImageLab extends Lab {
 
 const outward = new Outward({ keepAlive: false });
 
+let runtime: ImageOptions["runtime"];
+
+/** Every way of starting an image. */
+export const STARTERS = ["the shell", ...RUNTIMES] as const;
+
+/** Applies to the labs created from now on. */
+export function startImagesWith(starter: (typeof STARTERS)[number]): void {
+  runtime = starter === "the shell" ? undefined : { ok: true, value: runtimeNamed(starter) };
+}
+
 export async function inImageLab(
   check: (lab: ImageLab) => Promise<void>,
   over: Partial<ImageOptions> = {},
@@ -52,7 +63,7 @@ export async function inImageLab(
     const images: ImageOptions = {
       ...{ storeDirectory: join(lab.directory, "images"), owner: lab.directory },
       source: { kind: "REGISTRY", url: undefined },
-      ...{ dockerConfig: "{}", outward, stallMs: 5_000, ...over },
+      ...{ dockerConfig: "{}", outward, stallMs: 5_000, runtime, ...over },
     };
     const containerizer = imaged(lab, images);
     assert.deepEqual(await containerizer.recover([]), { containers: [], orphans: [] });

@@ -23,9 +23,17 @@ import {
   uniqueSleep,
   until,
 } from "../harness.ts";
-import { busyboxLayer, type ImageLab, imaged, inImageLab, refusedLaunch } from "./image-lab.ts";
+import {
+  busyboxLayer,
+  type ImageLab,
+  imaged,
+  inImageLab,
+  refusedLaunch,
+  STARTERS,
+  startImagesWith,
+} from "./image-lab.ts";
 
-const docker = requirement("docker");
+const runtimes = requirement("oci-runtimes");
 let registry: ImageRegistry;
 
 beforeAll(async () => {
@@ -57,7 +65,11 @@ const shell = (over: Partial<ContainerSpec> = {}): Partial<ContainerSpec> => ({
   ...{ image: image("public/shell:1"), environment: {}, ...over },
 });
 
-describe.skipIf(docker.missing)(docker.title("a container with an image"), () => {
+const forEachStarter = describe.skipIf(runtimes.missing).each(STARTERS);
+
+forEachStarter(runtimes.title("a container with an image, started by %s"), (starter) => {
+  beforeAll(() => startImagesWith(starter));
+
   test("has the directories of its VOLUMEs, unless something else belongs there", async () => {
     const config = { Volumes: { "/var/data": {}, "/tmp": {}, "/etc/hosts": {} }, User: "app:" };
     registry.push("public/volumes:1", { layers: [busyboxLayer()], config });
@@ -334,7 +346,9 @@ describe.skipIf(docker.missing)(docker.title("a container with an image"), () =>
   });
 });
 
-describe.skipIf(docker.missing)(docker.title("inside a container with an image"), () => {
+forEachStarter(runtimes.title("inside a container with an image, started by %s"), (starter) => {
+  beforeAll(() => startImagesWith(starter));
+
   test("a command has the same files, and its user, and no way out", async () => {
     await inImageLab(async (lab) => {
       const mark = uniqueSleep();
@@ -413,7 +427,9 @@ describe.skipIf(docker.missing)(docker.title("inside a container with an image")
   });
 });
 
-describe.skipIf(docker.missing)(docker.title("after the agent exits"), () => {
+forEachStarter(runtimes.title("after the agent exits, started by %s"), (starter) => {
+  beforeAll(() => startImagesWith(starter));
+
   test("a container keeps running, can be entered, and keeps its layers; leftovers are removed", async () => {
     await inImageLab(async (lab) => {
       const spec = await start(lab, `echo up; exec sleep ${uniqueSleep()}`, shell());

@@ -1,0 +1,306 @@
+/** What only an OCI runtime provides. `test/compose/as-in-docker` compares the rest with Docker. */
+import { execFileSync } from "node:child_process";
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { findRuntime } from "../../../../agent/containerizer/cgroups/oci/find-runtime.ts";
+import { describeLaunchError } from "../../../../agent/containerizer/containerizer.ts";
+import { DOCKER_DEFAULTS } from "../../../../worker/protocol/docker/docker-defaults.ts";
+import { AS_DOCKER, imageOverrides } from "../../../../worker/protocol/docker/image-overrides.ts";
+import { type ImageRegistry, startImageRegistry } from "../../../support/image-registry.ts";
+import { requirement } from "../../../support/require.ts";
+import { tarOf } from "../../../support/tar.ts";
+import {
+  inLab,
+  MEGABYTE,
+  output,
+  processesWith,
+  run,
+  start,
+  uniqueSleep,
+  until,
+} from "../harness.ts";
+import { RUNTIMES } from "../in-runtime.ts";
+import { busyboxLayer, imaged, inImageLab, refusedLaunch, startImagesWith } from "./image-lab.ts";
+
+const runtimes = requirement("oci-runtimes");
+const TENANT = { confinement: { hostPaths: [] } };
+const RIGHTS = "echo $$ $(grep -e CapBnd -e NoNewPrivs -e Seccomp: /proc/self/status)";
+const HIDDEN = "unshare -U true 2>/dev/null || echo denied; head -c 1 /proc/timer_list | wc -c";
+let registry: ImageRegistry;
+
+/** Debian's programs, with their libraries. */
+function programsLayer(programs: readonly string[]): Buffer {
+  const libraries =
+    execFileSync("ldd", programs, { encoding: "utf8" }).match(/\/\S+(?= \()/g) ?? [];
+  const files = [...new Set([...programs, ...libraries])];
+  return tarOf(files.map((it) => ({ name: it.slice(1), content: readFileSync(it), mode: 0o755 })));
+}
+
+beforeAll(async () => {
+  if (runtimes.missing) return;
+  registry = await startImageRegistry();
+  const scripts = tarOf([
+    { name: "plain", content: "echo no first line $1\n", mode: 0o755 },
+    {
+      name: "service/app/run",
+      content: "#!/bin/sh\necho up $PPID\nexec sleep 1000\n",
+      mode: 0o755,
+    },
+    { name: "data/file", content: "of the image\n" },
+  ]);
+  const inits = programsLayer(["/usr/bin/s6-svscan", "/usr/bin/s6-supervise", "/usr/bin/tini"]);
+  const config = { Env: ["PATH=/bin:/usr/bin"], Volumes: { "/data": {} } };
+  registry.push("public/app:1", { layers: [busyboxLayer(), scripts, inits], config });
+});
+afterAll(() => registry?.close());
+
+const plain = () => ({
+  environment: {},
+  image: { name: `${registry.host}/public/app:1`, cached: true },
+});
+
+/** `flags`: like "init=true". */
+function asInDocker(...flags: readonly string[]) {
+  const given = flags.map((flag) => /^(?<key>[^=]+)=(?<value>.*)$/.exec(flag).groups);
+  const overrides = imageOverrides([AS_DOCKER, DOCKER_DEFAULTS, ...given]);
+  expect(overrides).toMatchObject({ ok: true });
+  return { ...plain(), image: { ...plain().image, overrides: overrides.value } };
+}
+
+const argv = (...words: string[]) => ({
+  command: { shell: false, value: words[0], arguments: words },
+});
+const within = ({ containerId, sandboxDirectory }) => {
+  return { inside: containerId, sandboxDirectory, environment: {} };
+};
+
+describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (name) => {
+  beforeAll(() => startImagesWith(name));
+
+  test("each kind of container has its PID, capabilities, filter and masks", () =>
+    inImageLab(async (lab) => {
+      const seen = async (over) => (await run(lab, `${RIGHTS}; ${HIDDEN}`, over)).stdout;
+      const tenants = "CapBnd: 00000000a00405fb NoNewPrivs: 1 Seccomp: 2\ndenied\n0\n";
+      expect(await seen(asInDocker())).toBe(
+        "1 CapBnd: 00000000a80425fb NoNewPrivs: 0 Seccomp: 2\ndenied\n0\n",
+      );
+      expect(await seen({ ...asInDocker(), ...TENANT })).toBe(`1 ${tenants}`);
+      expect(await seen({ ...plain(), ...TENANT })).toMatch(new RegExp(`^[2-9] ${tenants}$`));
+      expect(await seen(plain())).toMatch(
+        /^[2-9] CapBnd: 00000000a00405fb NoNewPrivs: 1 Seccomp: 0\n1\n$/,
+      );
+    }));
+
+  test("a nested command has its container's rights, also after an agent restart", () =>
+    inImageLab(async (lab) => {
+      const outer = asInDocker("cap-drop=MKNOD", "group-add=extra");
+      const processLimits = [{ name: "nofile", amounts: { soft: 77n, hard: 99n } }];
+      const own = await start(lab, "exec sleep 1000", { ...outer, processLimits });
+      const tenant = await start(lab, "exec sleep 1000", { ...plain(), ...TENANT });
+      const session = await start(lab, `exec sleep ${uniqueSleep()}`, {
+        ...within(tenant),
+        ...TENANT,
+      });
+      await run(lab, "true", within(own));
+      const next = { ...lab, containerizer: imaged(lab, { ...lab.images, runtime: undefined }) };
+      await next.containerizer.recover([own, tenant, session]);
+      expect((await run(next, `${RIGHTS}; id -G; ulimit -n`, within(own))).stdout).toMatch(
+        /^\d+ CapBnd: 00000000a00425fb NoNewPrivs: 0 Seccomp: 2\n0 1300\n77\n$/,
+      );
+      const entered = await run(next, HIDDEN, { ...within(tenant), ...TENANT });
+      expect(entered.stdout).toMatch(/denied\n0\n$/);
+      expect(await next.containerizer.usage(session.containerId)).toMatchObject({
+        value: { processes: 1 },
+      });
+    }));
+
+  test("PID 1's death by a signal differs from an exit status", () =>
+    inImageLab(async (lab) => {
+      const end = async (command, over = {}) =>
+        (await run(lab, command, { ...asInDocker(), ...over })).termination;
+      expect(await end("exit 139")).toMatchObject({ kind: "EXITED", code: 139 });
+      expect(await end("ulimit -c 0; ulimit -s 256; f() { f; }; f")).toMatchObject({
+        signal: "SIGSEGV",
+      });
+      const limits = { cpusRequest: 100, memoryLimitBytes: 32 * MEGABYTE };
+      expect(await end("exec dd if=/dev/zero of=/dev/null bs=64M", { limits })).toMatchObject({
+        kind: "LIMITED",
+        reason: "MEMORY",
+      });
+      const killed = await start(lab, "echo up; exec sleep 1000", asInDocker("tty=true"));
+      await until("it runs", () => output(killed, "stdout") === "up\r\n");
+      await lab.containerizer.destroy(killed.containerId);
+      expect(await lab.containerizer.wait(killed.containerId)).toMatchObject({ signal: "SIGKILL" });
+    }));
+
+  test("only PID 1 gets the stop signal, and an init passes it on", () =>
+    inImageLab(async (lab) => {
+      const stopped = async (script, over) => {
+        const spec = await start(lab, script, over);
+        await until("it runs", () => output(spec, "stdout").startsWith("up"));
+        await lab.containerizer.terminate(spec.containerId);
+        return [await lab.containerizer.wait(spec.containerId), output(spec, "stdout")];
+      };
+      const child = `sh -c "trap 'echo child' TERM; echo up; while sleep 0.02; do :; done"`;
+      expect(await stopped(`trap 'sleep 0.2; exit 3' TERM; ${child} & wait`, asInDocker())).toEqual(
+        [expect.objectContaining({ code: 3 }), "up\n"],
+      );
+      const sleeps = "echo up $$; exec sleep 1000";
+      const [end, printed] = await stopped(sleeps, asInDocker("init=true"));
+      expect([end.code, printed]).toEqual([143, expect.not.stringMatching(/^up 1\n/)]);
+      const tini = argv("tini", "--", "sh", "-c", "echo up $PPID; exec sleep 1000");
+      expect(await stopped("", { ...asInDocker(), ...tini })).toMatchObject([
+        { code: 143 },
+        "up 1\n",
+      ]);
+      const s6 = argv("s6-svscan", "/service");
+      expect(await stopped("", { ...asInDocker(), ...s6 })).toMatchObject([{ code: 0 }, /^up/]);
+    }));
+
+  test("`init` works on a machine without tini", () =>
+    inImageLab(async (lab) => {
+      const runtime = { ok: true, value: { ...lab.images.runtime.value, init: undefined } };
+      const containerizer = imaged(lab, { ...lab.images, runtime });
+      const script = "cat /proc/1/comm; exec sleep 1000";
+      const spec = await start({ ...lab, containerizer }, script, asInDocker("init=true"));
+      await until("it runs", () => output(spec, "stdout") === "rimrock-init\n");
+      await containerizer.terminate(spec.containerId);
+      expect(await containerizer.wait(spec.containerId)).toMatchObject({ signal: "SIGTERM" });
+    }));
+
+  test("a script without #! and another argv[0] work as in Mesos", () =>
+    inImageLab(async (lab) => {
+      const printed = async (over) => (await run(lab, "", { ...plain(), ...over })).stdout;
+      expect(await printed(argv("/plain", "x"))).toBe("no first line x\n");
+      const command = { shell: false, value: "busybox", arguments: ["echo", "named"] };
+      expect(await printed({ command })).toBe("named\n");
+    }));
+
+  test("the image's VOLUMEs are writable on a read-only root", () =>
+    inImageLab(async (lab) => {
+      const script = "echo more >>/data/file; cat /data/file; touch /new /etc/hosts 2>&1 | wc -l";
+      const ran = await run(lab, script, asInDocker("read-only=true"));
+      expect(ran.stdout).toBe("of the image\nmore\n2\n");
+    }));
+
+  test("its secrets never reach the disk, and it leaves no file or process", () =>
+    inImageLab(async (lab) => {
+      const [mark, secret] = [uniqueSleep(), { environment: { SECRET: "swordfish" } }];
+      const spec = await start(lab, `exec sleep ${mark}`, { ...asInDocker(), ...secret });
+      await run(lab, "true", { ...within(spec), ...secret });
+      expect(() => execFileSync("grep", ["-rl", "swordfish", lab.directory])).toThrow();
+      const [pid] = processesWith(mark);
+      const waiter = /^PPid:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))[1];
+      const bundle = `/proc/${waiter}/cwd`;
+      expect(readdirSync(bundle).filter((it) => it.startsWith("process-"))).toEqual([]);
+      await lab.containerizer.remove(spec.containerId);
+      expect(existsSync(bundle)).toBe(false);
+      expect(readdirSync(lab.options.runtimeDirectory).join()).not.toContain(spec.containerId);
+    }));
+
+  test("a device that it creates cannot be opened", () =>
+    inImageLab(async (lab) => {
+      const script =
+        "mknod /fuse c 10 229 && mknod /zero c 1 5 && head -c 1 /zero | wc -c; : </fuse";
+      const ran = await run(lab, script, asInDocker());
+      expect([ran.stdout, ran.stderr]).toEqual(["1\n", expect.stringContaining("not permitted")]);
+    }));
+
+  test("what the agent or the isolation does not allow is refused with the reason", async () => {
+    const why = async (lab, over) => describeLaunchError(await refusedLaunch(lab, over));
+    await inImageLab(async (lab) => {
+      for (const flag of ["privileged=true", "device=/dev/fuse"])
+        expect(await why(lab, asInDocker(flag))).toContain("--docker-allow-privileged");
+      const capabilities = { bounding: ["SYS_ADMIN"] };
+      expect(await why(lab, { ...asInDocker(), capabilities })).toContain("--allowed-capabilities");
+      expect(await why(lab, asInDocker("sysctl=net.core.somaxconn=7"))).toContain(
+        "machine's network",
+      );
+      expect(await why(lab, asInDocker("group-add=nope"))).toContain("group 'nope' was not found");
+      const invalid = await run(lab, "true", asInDocker("sysctl=kernel.msgmax=many"));
+      expect(invalid.termination.message).toBe("Failed to write /proc/sys/kernel/msgmax");
+    });
+    const allowing = async (lab) => {
+      expect(await why(lab, { ...asInDocker("privileged=true"), ...TENANT })).toMatch(/^Strict/);
+      expect(await why(lab, asInDocker("device=/dev/none"))).toContain("no such device");
+      const ran = await run(
+        lab,
+        ": </dev/other && echo opened",
+        asInDocker("device=/dev/fuse:/dev/other:r"),
+      );
+      expect(ran.stdout).toBe("opened\n");
+    };
+    await inImageLab(allowing, {}, { docker: { allowPrivileged: true } });
+  });
+
+  test("the agent finds it", () =>
+    inLab("cgroups", async ({ options, directory }) => {
+      const found = await findRuntime(name, options, directory);
+      expect(found).toMatchObject({ value: { name } });
+      expect(readdirSync(directory)).toEqual(["runtime"]);
+    }));
+});
+
+describe.skipIf(runtimes.missing)(runtimes.title("an OCI runtime"), () => {
+  test("loads the operator's seccomp profile, for nested commands too, if it is crun", async () => {
+    startImagesWith("crun");
+    await inLab("cgroups", async ({ directory, options }) => {
+      const configDirectory = join(directory, "profiles");
+      const rule = { names: ["mkdir", "mkdirat"], action: "SCMP_ACT_ERRNO", errnoRet: 28 };
+      mkdirSync(configDirectory);
+      const profile = { defaultAction: "SCMP_ACT_ALLOW", syscalls: [rule] };
+      writeFileSync(join(configDirectory, "full.json"), JSON.stringify(profile));
+      const check = async (lab) => {
+        const seccomp = { kind: "PROFILE", name: "full.json" };
+        const spec = await start(lab, "mkdir /a 2>&1; exec sleep 1000", { ...plain(), seccomp });
+        await until("it has tried", () => output(spec, "stdout").includes("No space left"));
+        const session = await run(lab, "mkdir /b 2>&1", within(spec));
+        expect(session.stdout).toMatch(/'\/b': No space left/);
+      };
+      await inImageLab(check, {}, { seccomp: { configDirectory } });
+      const seccomp = { configDirectory, defaultProfile: "full.json" };
+      expect(await findRuntime("runc", { ...options, seccomp }, directory)).toMatchObject({
+        error: expect.stringContaining("install crun"),
+      });
+    });
+  });
+
+  test("that fails is reported with its message", () =>
+    inImageLab(async (lab) => {
+      const processLimits = [{ name: "nofile", amounts: { soft: 2n ** 40n, hard: 2n ** 40n } }];
+      expect((await run(lab, "true", { ...plain(), processLimits })).termination).toEqual({
+        kind: "NOT_STARTED",
+        message: expect.stringMatching(/^The OCI runtime did not start the container: .*rlimit/i),
+      });
+    }));
+
+  test("that is missing changes nothing, but a container that needs it says so", () =>
+    inImageLab(
+      async (lab) => {
+        const ran = await run(lab, "echo $$", asInDocker());
+        expect(ran.stdout).not.toBe("1\n");
+        expect(ran.stderr).toContain("runs without Docker's defaults, because install crun");
+        expect(await refusedLaunch(lab, asInDocker("group-add=extra"))).toEqual({
+          code: "NOT_SUPPORTED",
+          what: "Docker's 'group-add'",
+          why: "install crun",
+        });
+      },
+      { runtime: { ok: false, error: "install crun" } },
+    ));
+
+  test("leaves a container alone that started without one", async () => {
+    startImagesWith("crun");
+    await inImageLab(async (lab) => {
+      const before = imaged(lab, { ...lab.images, runtime: undefined });
+      const script = "trap 'exit 5' TERM; echo up; while sleep 0.02; do :; done; exit 5";
+      const spec = await start({ ...lab, containerizer: before }, script, asInDocker());
+      await until("it runs", () => output(spec, "stdout") === "up\n");
+      await lab.containerizer.recover([spec]);
+      expect((await run(lab, "cat /data/file", within(spec))).stdout).toContain("of the image");
+      await lab.containerizer.terminate(spec.containerId);
+      expect(await lab.containerizer.wait(spec.containerId)).toMatchObject({ code: 5 });
+    });
+  });
+});

@@ -1,0 +1,4 @@
+FROM probe-programs
+COPY probe.sh /
+VOLUME /data
+ENTRYPOINT ["sh", "/probe.sh"]
