@@ -26,7 +26,9 @@ const HOOK = `#!/bin/sh -e
 state=$(tr -d ' \\n')
 bundle=$(echo "$state" | sed 's/.*"bundle":"\\([^"]*\\)".*/\\1/')
 root=$(sed 's/.*"root":{"path":"\\([^"]*\\)".*/\\1/' "$bundle/config.json")
-[ -d "/proc/$(echo "$state" | sed 's/.*"pid":\\([0-9]*\\).*/\\1/')" ]
+pid=$(echo "$state" | sed 's/.*"pid":\\([0-9]*\\).*/\\1/')
+# crun runs the hook from the container's process, and names none.
+[ "$pid" = 0 ] || [ -d "/proc/$pid" ]
 [ -s "$root/usr/lib/libtest.so.1.2" ]
 ln -s libtest.so.1.2 "$root/usr/lib/$1"
 mkdir "$root/dev/by-name"

@@ -1,11 +1,12 @@
 /**
  * Runs in the virtual machine, under plain Node: every check of the cgroups containerizer, one line
- * each.
+ * each. With RIMROCK_TEST_RUNTIME, those of an OCI runtime.
  */
 import { detectHierarchy } from "../../../agent/containerizer/cgroups/hierarchy.ts";
 import { cgroupChecks } from "./checks/cgroups.ts";
 import { seccompChecks } from "./checks/seccomp.ts";
-import { suites } from "./suite.ts";
+import { useRuntime } from "./in-runtime.ts";
+import { runtimeCgroupChecks, suites } from "./suite.ts";
 
 const LANES = 3;
 
@@ -26,7 +27,10 @@ async function run([rule, check]: (typeof rules)[number]): Promise<void> {
 }
 
 // Its setpriv(1) is newer than that of the machine.
-const rules = Object.entries({ ...suites.cgroups, ...seccompChecks });
+const usual = { ...suites.cgroups, ...seccompChecks };
+const runtime = process.env.RIMROCK_TEST_RUNTIME;
+useRuntime(runtime);
+const rules = Object.entries(runtime ? runtimeCgroupChecks : usual);
 // An emulated machine is slow and most checks wait. Checks that watch the cgroups run alone.
 const waiting = rules.filter(([rule]) => !(rule in cgroupChecks));
 await Promise.all(

@@ -6,6 +6,7 @@ import type { ContainerizerKind } from "../../../agent/containerizer/index.ts";
 import { cgroupChecks } from "./checks/cgroups.ts";
 import { commandChecks } from "./checks/commands.ts";
 import { dockerSuite } from "./checks/docker.ts";
+import { dockerDefaultChecks } from "./checks/docker-defaults.ts";
 import { endChecks } from "./checks/ends.ts";
 import { escapeChecks } from "./checks/escapes.ts";
 import { graceChecks } from "./checks/grace.ts";
@@ -65,9 +66,22 @@ const NOT_FOR_RUNTIMES = [
   "each container sees only its own GPUs, and never gets another's",
 ];
 
-/** Run as `cgroups`, after `useRuntime`. The other checks of `cgroups` look at the host's files. */
-export const runtimeSuite: Checks = Object.fromEntries(
-  [common, graceChecks, timeLimitChecks, cgroupChecks, groupChecks, resourceChecks]
-    .flatMap((checks) => Object.entries(checks))
-    .filter(([rule]) => !NOT_FOR_RUNTIMES.includes(rule)),
+function forRuntimes(...groups: readonly Checks[]): Checks {
+  const rules = groups.flatMap((checks) => Object.entries(checks));
+  return Object.fromEntries(rules.filter(([rule]) => !NOT_FOR_RUNTIMES.includes(rule)));
+}
+
+/** The part of `runtimeSuite` that depends on the version of cgroups. */
+export const runtimeCgroupChecks = forRuntimes(
+  endChecks,
+  insideChecks,
+  cgroupChecks,
+  resourceChecks,
+  dockerDefaultChecks,
 );
+
+/** Run as `cgroups`, after `useRuntime`. The other checks of `cgroups` look at the host's files. */
+export const runtimeSuite: Checks = {
+  ...forRuntimes(common, graceChecks, timeLimitChecks, groupChecks),
+  ...runtimeCgroupChecks,
+};

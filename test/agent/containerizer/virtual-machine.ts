@@ -39,6 +39,17 @@ const REAL_TOOLS = [
   "/usr/bin/stty",
 ];
 
+const RUNTIME_TOOLS = ["/usr/bin/crun", "/usr/sbin/runc", "/usr/bin/perl"];
+
+/** A runtime cannot leave the kernel's initial root, so the files are copied to another. */
+const FIRST = `#!/bin/sh
+export PATH=/usr/bin:/bin
+insmod /guest/overlay.ko
+mkdir /new && mount -t tmpfs -o mode=755 root /new
+cp -a $(ls -d /* | grep -vx /new) /new
+exec switch_root /new /guest/init
+`;
+
 const INIT = `#!/bin/sh
 export PATH=/usr/bin:/bin
 mount -t proc proc /proc; mount -t sysfs sys /sys; mount -t devtmpfs dev /dev; mount -t tmpfs tmp /tmp
@@ -50,13 +61,13 @@ node /guest/guest.mjs
 poweroff -f
 `;
 
-/** Everything the machine printed, the checks' lines among it. */
-export async function runGuest(): Promise<string> {
+/** Everything the machine printed, the checks' lines among it. `runtime`: see `guest.ts`. */
+export async function runGuest(runtime = ""): Promise<string> {
   const { image: kernel } = guestKernel();
   const work = mkdtempSync(join(tmpdir(), "rimrock-guest-"));
   try {
     const root = join(work, "root");
-    await fillRoot(root);
+    await fillRoot(root, runtime);
     const initrd = join(work, "initrd");
     execFileSync("sh", [
       "-c",
@@ -106,7 +117,7 @@ function downloadKernel(): string {
   return kernel;
 }
 
-async function fillRoot(root: string): Promise<void> {
+async function fillRoot(root: string, runtime: string): Promise<void> {
   for (const directory of ["bin", "usr/bin", "proc", "sys", "dev", "tmp", "guest", "etc"]) {
     mkdirSync(join(root, directory), { recursive: true });
   }
@@ -116,7 +127,7 @@ async function fillRoot(root: string): Promise<void> {
     if (applet !== "busybox" && applet !== "sh") symlinkSync("busybox", join(root, "bin", applet));
   }
   symlinkSync("dash", join(root, "bin/sh"));
-  for (const tool of REAL_TOOLS) install(root, tool, tool);
+  for (const tool of [...REAL_TOOLS, ...RUNTIME_TOOLS]) install(root, tool, tool);
   const setpriv = "/usr/lib/newer-setpriv";
   placeNewerSetpriv(join(root, setpriv), setpriv);
   cpSync(join(root, setpriv, "setpriv"), join(root, "usr/bin/setpriv"));
@@ -126,7 +137,12 @@ async function fillRoot(root: string): Promise<void> {
     "root:x:0:0::/:/bin/sh\nnobody:x:65534:65534::/:/bin/sh\n",
   );
   writeFileSync(join(root, "etc/group"), "root:x:0:\nnogroup:x:65534:\n");
-  writeFileSync(join(root, "init"), INIT, { mode: 0o755 });
+  const init = INIT.replace("node ", `RIMROCK_TEST_RUNTIME=${runtime} node `);
+  writeFileSync(join(root, "guest/init"), init, { mode: 0o755 });
+  writeFileSync(join(root, "init"), FIRST, { mode: 0o755 });
+  const { modules } = guestKernel();
+  const overlay = join(modules, readdirSync(modules)[0] ?? "", "kernel/fs/overlayfs/overlay.ko");
+  copyFileSync(overlay, join(root, "guest/overlay.ko"));
   await bundleTo("guest.ts", join(root, "guest/guest.mjs"));
   await bundleTo("launcher.ts", join(root, "guest/launcher.mjs"));
 }
