@@ -9,6 +9,7 @@ import { startDocker } from "./laptop.ts";
 const needs = (["test-bed", "cni", "compose", "oci-runtimes"] as const).map(requirement);
 const title = needs.reduce((text, need) => need.title(text), "a Compose service");
 
+/** Without `privileged`: Debian's Docker cannot grant it where root lacks a capability. */
 const CONFIGURATIONS = {
   plain: {},
   init: { init: true },
@@ -28,12 +29,18 @@ const CONFIGURATIONS = {
   limits: { mem_limit: "64m", shm_size: "8m", ulimits: { nofile: 999, memlock: 65536 } },
   tty: { tty: true },
   stdin: { stdin_open: true },
-  privileged: { privileged: true },
   host: { network_mode: "host", working_dir: "/tmp" },
 };
 
-/** Each is in docs/reference/containers.md. */
-const DIFFERENCES: Readonly<Record<string, (service: object) => boolean>> = {};
+/** What Rimrock has instead, if anything. docs/reference/containers.md gives the reasons. */
+const DIFFERENCES = {
+  "shared-memory": (service) => service.shm_size === undefined && /^\d{6,}$/,
+  "oom-score": () => /^9\d\d$/,
+  // crun drops the flags that mean nothing for /proc/sys.
+  "mount /proc/sys": () => /^proc ro$/,
+  // Docker masks it from version 28 on.
+  "content /proc/interrupts": () => /^0$/,
+};
 
 const MAKE_IMAGE = `
 mkdir -p /run/image && cd /run/image && mkdir -p bin etc mnt tmp data usr/local/bin && chmod 1777 tmp
@@ -53,6 +60,8 @@ function factsOf(output: string): Record<string, string> {
 
 describe.skipIf(needs.some(({ missing }) => missing))(title, () => {
   const bed = new TestBed({
+    // Puts the image stores on a file system that overlayfs accepts.
+    reboots: true,
     agentFlags: ({ name }) => ["--docker-allow-privileged", `--oci-runtime=${RUNTIME_OF[name]}`],
   });
   const names = Object.keys(CONFIGURATIONS);
@@ -90,13 +99,12 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, () => {
     afterAll(() => bed.sh("rimrock service delete /rights --volumes --wait"), 600_000);
 
     test.each(names)(`with ${RUNTIME_OF[node]}, %s is as in Docker`, async (name) => {
-      const ours = factsOf(await bed.sh(untilDone(`rimrock service logs /rights/${name}`)));
+      const ours = factsOf(await bed.sh(untilDone(`rimrock logs /rights/${name}`)));
       const theirs = docker.get(name);
       expect(Object.keys(theirs).length).toBeGreaterThan(60);
+      const isKnown = (fact) => DIFFERENCES[fact]?.(CONFIGURATIONS[name]).test?.(ours[fact]);
       const differences = Object.entries(theirs)
-        .filter(
-          ([fact]) => ours[fact] !== theirs[fact] && !DIFFERENCES[fact]?.(CONFIGURATIONS[name]),
-        )
+        .filter(([fact]) => ours[fact] !== theirs[fact] && !isKnown(fact))
         .map(([fact]) => `${fact}: '${ours[fact]}', but in Docker '${theirs[fact]}'`);
       expect(differences).toEqual([]);
     });

@@ -230,6 +230,11 @@ describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (nam
         asInDocker("device=/dev/fuse:/dev/other:r"),
       );
       expect(ran.stdout).toBe("opened\n");
+      const all = /^CapBnd:\s*(\w+)/m.exec(readFileSync("/proc/self/status", "utf8"))[1];
+      const script = `${RIGHTS}; ${HIDDEN}; : </dev/fuse && mount -t tmpfs none /mnt && echo done`;
+      expect((await run(lab, script, asInDocker("privileged=true"))).stdout).toBe(
+        `1 CapBnd: ${all} NoNewPrivs: 0 Seccomp: 0\n1\ndone\n`,
+      );
     };
     await inImageLab(allowing, {}, { docker: { allowPrivileged: true } });
   });
