@@ -42,13 +42,18 @@ export interface DockerDaemon {
   remove(): Promise<void>;
 }
 
-/** Starts a daemon with the image loaded. `flags`: extra dockerd flags; `through`: its prefix. */
+/**
+ * Starts a daemon with the image loaded. `flags`: extra dockerd flags; `through`: its prefix;
+ * `config`: its daemon.json.
+ */
 export async function startDockerDaemon(
   flags: readonly string[] = [],
   through: readonly string[] = [],
+  config: object = {},
 ): Promise<DockerDaemon> {
   const folder = mkdtempSync("/tmp/rimrock-docker-");
   const socketPath = join(folder, "sock");
+  writeFileSync(join(folder, "daemon.json"), JSON.stringify(config));
   let daemon: ChildProcess | undefined;
   const call = callOf(socketPath);
   const start = async (): Promise<void> => {
@@ -112,9 +117,8 @@ function spawnDaemon(
     // Daemons that run at the same time share docker0: each gives out addresses of its own.
     `--fixed-cidr=172.17.${1 + (process.pid % 250)}.0/24`,
     // Tests must not touch the machine's firewall or settings.
-    ...["--config-file", join(folder, "no-config.json"), "--iptables=false", "--ip-masq=false"],
+    ...["--config-file", join(folder, "daemon.json"), "--iptables=false", "--ip-masq=false"],
   ];
-  writeFileSync(join(folder, "no-config.json"), "{}");
   const [program = "", ...words] = [...through, "dockerd", ...own, ...flags];
   const child = spawn(program, words, {
     stdio: ["ignore", log, log],
