@@ -3,7 +3,13 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { gzipSync } from "node:zlib";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { PART_BYTES, STORED_IMAGE } from "../../worker/protocol/blobs.ts";
+import {
+  BLOB_BYTES,
+  PART_BYTES,
+  PARTS_MAX,
+  STEP_PARTS,
+  STORED_IMAGE,
+} from "../../worker/protocol/blobs.ts";
 import { Operator } from "../../worker/sdk/operator.ts";
 import { inProcessTransport } from "../../worker/sdk/transport.ts";
 import { app, openShell } from "../frameworks/api/shell.ts";
@@ -39,7 +45,7 @@ test("a team can neither find, read nor replace another team's layers", async ()
   const [red, blue] = [await team("red"), await team("blue")];
   const digest = await red.put("layer");
   expect(await red.blobs.check([digest])).toEqual([]);
-  expect(await blue.blobs.check([digest])).toEqual([{ digest, parts: [] }]);
+  expect(await blue.blobs.check([digest])).toEqual([{ digest, parts: [], maxBytes: BLOB_BYTES }]);
   const denied = "Not authorized to use the role 'red'";
   await expect(blue.blobs.check([digest], { role: "red" })).rejects.toThrow(denied);
   await expect(blue.put("other", { digest, role: "red" })).rejects.toThrow(denied);
@@ -72,8 +78,95 @@ test("an upload repairs a blob that has lost a part", async () => {
   const { put, blobs, bucket } = await openStore();
   const digest = await put("layer");
   await bucket.delete([...bucket.objects.keys()][0]);
-  expect(await blobs.check([digest])).toEqual([{ digest, parts: [] }]);
+  expect(await blobs.check([digest])).toEqual([{ digest, parts: [], maxBytes: BLOB_BYTES }]);
   expect(await blobs.check([await put("layer")])).toEqual([]);
+});
+
+/** Uploads parts whose lengths are not multiples of SHA-256's block. */
+async function openWithParts(count: number) {
+  const store = await openStore();
+  const pieces = Array.from({ length: count }, (_, at) => `${at % 40}`.repeat(1 + (at % 40)));
+  const blob = { digest: digestOf(pieces.join("")), signal };
+  const putPart = async (piece: string) => {
+    const data = gzipSync(piece);
+    await store.blobs.putPart(data, { ...blob, part: digestOf(data) });
+    return digestOf(data);
+  };
+  for (const piece of new Set(pieces)) await putPart(piece);
+  const contents = { parts: pieces.map((piece) => digestOf(gzipSync(piece))), layers: [] };
+  const step = (given = {}) =>
+    store.operator.call("POST /blobs/commit", blob, { ...contents, inSteps: true, ...given });
+  const exists = async () => (await store.blobs.check([blob.digest])).length === 0;
+  return { ...store, blob, contents, putPart, step, exists };
+}
+
+test.each([STEP_PARTS, STEP_PARTS + 1, 2 * STEP_PARTS, PARTS_MAX])(
+  "a blob of %i parts is verified in requests of bounded size",
+  async (count) => {
+    const { blobs, blob, contents, bucket, exists } = await openWithParts(count);
+    const [get, keys] = [vi.spyOn(bucket, "get"), [...bucket.objects.keys()]];
+    await blobs.commit(contents, blob);
+    // Each request first looks for the index.
+    const reads = get.mock.calls.map(([key]) => key.split("/")[3]).join();
+    const steps = reads.split("index").map((names) => names.split("sha256:").length - 1);
+    expect(Math.max(...steps)).toBe(STEP_PARTS);
+    expect(steps.reduce((sum, each) => sum + each)).toBe(count);
+    expect(await exists()).toBe(true);
+    expect(await (await blobs.read(blob)).json()).toEqual(contents.parts);
+    expect([...bucket.objects.keys()]).toEqual([...keys, `default/*/${blob.digest}/index`]);
+  },
+);
+
+test("a verification continues after a restart, a failed write and a concurrent one", async () => {
+  const { step, site, bucket, exists, blobs, blob, contents } = await openWithParts(
+    4 * STEP_PARTS + 1,
+  );
+  expect(await step()).toEqual({ remaining: 3 * STEP_PARTS + 1 });
+  site.newEdge();
+  vi.spyOn(bucket, "put").mockRejectedValueOnce(new Error("one write a second"));
+  await expect(step()).rejects.toMatchObject({ status: 503 });
+  expect(await step()).toEqual({ remaining: 2 * STEP_PARTS + 1 });
+  expect(await exists()).toBe(false);
+  await Promise.all([blobs.commit(contents, blob), blobs.commit(contents, blob)]);
+  expect(await exists()).toBe(true);
+});
+
+test("steps that verified some parts do not count for others, and an upload repairs", async () => {
+  const { step, putPart, contents, exists } = await openWithParts(STEP_PARTS + 1);
+  const parts = contents.parts.with(0, await putPart("wrong"));
+  expect(await step()).toEqual({ remaining: 1 });
+  expect(await step({ parts })).toEqual({ remaining: 1 });
+  await expect(step({ parts })).rejects.toThrow("does not have the digest");
+  expect(await exists()).toBe(false);
+  await step();
+  expect(await exists()).toBe(true);
+});
+
+test("a part that vanishes after its step fails the last step", async () => {
+  const { step, putPart, contents, bucket, blob, exists } = await openWithParts(STEP_PARTS + 1);
+  await step();
+  await bucket.delete(`default/*/${blob.digest}/${contents.parts[0]}`);
+  await expect(step()).rejects.toThrow(`${contents.parts[0]} is missing`);
+  await putPart("0");
+  await step();
+  expect(await exists()).toBe(true);
+});
+
+test("pruning deletes an abandoned verification", async () => {
+  const { step, bucket, blobs } = await openWithParts(STEP_PARTS + 1);
+  await step();
+  bucket.age(26);
+  expect(await blobs.prune({ signal })).toEqual({ deleted: 1 });
+  expect([...bucket.objects.keys()]).toEqual(["default/pruned"]);
+});
+
+test("a client that does not ask for steps commits up to 250 parts in one request", async () => {
+  const { step, contents, exists } = await openWithParts(250);
+  const times = (count: number) => Array(count).fill(contents.parts[0]);
+  await expect(step({ inSteps: undefined, parts: times(251) })).rejects.toThrow("need inSteps");
+  await expect(step({ parts: times(PARTS_MAX + 1) })).rejects.toThrow("parts: Invalid length");
+  expect(await step({ inSteps: undefined })).toBeUndefined();
+  expect(await exists()).toBe(true);
 });
 
 test("pruning keeps what any version, job or run names, and what was checked within a day", async () => {

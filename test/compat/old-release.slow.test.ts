@@ -4,8 +4,11 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { gzipSync } from "node:zlib";
 import { afterEach, expect, test } from "vitest";
 import { startControlPlane } from "../../agent/dev/control-plane.ts";
+import { STEP_PARTS } from "../../worker/protocol/blobs.ts";
+import { Operator } from "../../worker/sdk/index.ts";
 import {
   endEverything,
   newFolder,
@@ -15,6 +18,7 @@ import {
   startProcess,
   until,
 } from "../e2e/harness.ts";
+import { digestOf } from "../support/image-registry.ts";
 import { unusedPort } from "../support/unused-port.ts";
 import { unpackArchive, unpackBundle } from "./release-files.ts";
 
@@ -89,6 +93,33 @@ test.each(RELEASES)(
   },
   120_000,
 );
+
+test("the control plane of 88ec2754 takes today's commit in steps as a whole", async () => {
+  const folder = newFolder();
+  let master = "";
+  const controlPlane = await startControlPlane({
+    script: unpackBundle("88ec2754", "worker"),
+    agentScript: unpackBundle("88ec2754", "agent"),
+    folder,
+    variables: { RIMROCK_OPEN: "yes" },
+    logFile: join(folder, "log"),
+    report: () => {},
+    onStart: (port) => {
+      master = `http://127.0.0.1:${port}`;
+    },
+  });
+  try {
+    const { blobs } = new Operator({ master });
+    const [data, count] = [gzipSync("a"), STEP_PARTS + 1];
+    const blob = { digest: digestOf("a".repeat(count)), signal: new AbortController().signal };
+    expect(await blobs.check([blob.digest])).toEqual([{ digest: blob.digest, parts: [] }]);
+    await blobs.putPart(data, { ...blob, part: digestOf(data) });
+    await blobs.commit({ parts: Array(count).fill(digestOf(data)), layers: [] }, blob);
+    expect(await blobs.check([blob.digest])).toEqual([]);
+  } finally {
+    await controlPlane.stop();
+  }
+}, 120_000);
 
 test("a cluster that was stored by 570e928 opens whole", async () => {
   const dataDir = unpackArchive("570e928-cluster");

@@ -5,8 +5,11 @@
 
 /** Before compression. Even a part that does not compress stays within `REQUEST_BYTES`. */
 export const PART_BYTES = 8_000_000;
-/** One request verifies all parts, within the Worker's CPU limit. */
-export const PARTS_MAX = 250;
+export const PARTS_MAX = 2_500;
+/** What one request verifies of a commit in steps: about a tenth of the Worker's CPU limit. */
+export const STEP_PARTS = 32;
+/** For a client or a control plane that knows no steps, one request verifies all parts. */
+export const PARTS_WITHOUT_STEPS_MAX = 250;
 export const BLOB_BYTES = PART_BYTES * PARTS_MAX;
 /** Docker's 127 layers, and a configuration. */
 export const IMAGE_BLOBS_MAX = 128;
@@ -37,6 +40,8 @@ export interface MissingBlob {
   readonly digest: string;
   /** The digests of the parts that an interrupted upload has stored. */
   readonly parts: readonly string[];
+  /** The most that the blob may have, before compression. Absent: 2 GB. */
+  readonly maxBytes?: number;
 }
 
 export interface BlobContents {
@@ -44,4 +49,14 @@ export interface BlobContents {
   readonly parts: readonly string[];
   /** For an image's configuration: its layers, which are kept for as long as it is. */
   readonly layers: readonly string[];
+}
+
+export interface BlobCommit extends BlobContents {
+  /** Lets the request verify only some parts. Required for more than 250 parts. */
+  readonly inSteps?: boolean | undefined;
+}
+
+export interface UnfinishedCommit {
+  /** The number of parts that have yet to be verified. */
+  readonly remaining: number;
 }

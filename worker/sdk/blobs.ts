@@ -27,7 +27,9 @@ export class Blobs extends RouteGroup {
 
   /** Verifies the parts against the blob's digest, and makes the blob available to agents. */
   async commit(contents: BlobContents, options: OfBlob & Slow): Promise<void> {
-    await (await this.routes.open("POST /blobs/commit", options, contents)).text();
+    const body = { ...contents, inSteps: true };
+    // Only the response to the last step is empty.
+    while (await (await this.routes.open("POST /blobs/commit", options, body)).text());
   }
 
   /** For operators: returns a gzipped part or, without `part`, a JSON list of the blob's parts. */

@@ -3,16 +3,25 @@
  *
  *   CLUSTER/ROLE/BLOB_DIGEST/PART_DIGEST   a gzipped part, which R2 has verified
  *   CLUSTER/ROLE/BLOB_DIGEST/index         the order of the parts
+ *   CLUSTER/ROLE/BLOB_DIGEST/step-LIST     how far a commit of the parts with this hash has come
  *
  * 1. A blob exists only if its index does, which is written last and deleted first.
  * 2. An index is written only if its parts give the blob's digest, so nobody can replace content.
  * 3. The index's time is that of the last request to keep the blob, to within an hour.
+ * 4. Only a commit writes a step. Parts are named by their content, so a step is never out of date.
  */
 
 import { blobErrors } from "../../api/blob-errors.ts";
 import type { Checked } from "../../api/request.ts";
-import { type BlobContents, PART_BYTES } from "../../protocol/blobs.ts";
+import {
+  type BlobCommit,
+  PART_BYTES,
+  PARTS_WITHOUT_STEPS_MAX,
+  STEP_PARTS,
+  type UnfinishedCommit,
+} from "../../protocol/blobs.ts";
 import { err, ok } from "../../std/result.ts";
+import { type Hash, nativeHash, ResumableHash, type SavedHash } from "./hashes.ts";
 
 /** The part of R2's binding that is used. The test kit compiles the edge without its types. */
 export interface BlobBucket {
@@ -31,12 +40,17 @@ interface BucketObject {
 
 type ObjectBody = Pick<Response, "body" | "text" | "arrayBuffer">;
 
+interface Step {
+  /** The number of parts that `hash` has read. */
+  readonly verified: number;
+  readonly hash?: SavedHash;
+}
+
+type Reserve = (bytes: number) => Promise<Checked<void>>;
+
 /** Unlike the web's streams, Node's zlib can limit its output. */
 declare const process: {
   getBuiltinModule(name: "node:zlib"): { gunzipSync(data: Uint8Array, how: object): Uint8Array };
-  getBuiltinModule(name: "node:crypto"): {
-    createHash(name: "sha256"): { update(data: Uint8Array): void; digest(as: "hex"): string };
-  };
 };
 
 export const HOUR_MS = 3_600_000;
@@ -62,9 +76,7 @@ export class StoredBlob {
     if (index === null) return false;
     const [{ key, uploaded, customMetadata }, text] = [index, await index.text()];
     if (nowMs - uploaded.getTime() > HOUR_MS) await this.#bucket.put(key, text, { customMetadata });
-    // A concurrent prune, or a rule of the bucket, may have deleted parts.
-    const present = await this.uploadedParts();
-    return JSON.parse(text).every((part: string) => present.includes(part));
+    return (await this.#firstMissing(JSON.parse(text))) === undefined;
   }
 
   async uploadedParts(): Promise<readonly string[]> {
@@ -82,22 +94,55 @@ export class StoredBlob {
     } catch (cause) {
       // R2's code for BadDigest.
       if (!String(cause).includes("(10037)")) throw cause;
-      return err(blobErrors.BLOB_INVALID(`the body does not have the digest ${part}`));
+      return invalid(`the body does not have the digest ${part}`);
     }
   }
 
-  /** Holds one part in memory at a time, and calls `reserve` before each. */
-  async commit(
-    { parts, layers }: BlobContents,
-    reserve: (bytes: number) => Promise<Checked<void>>,
-  ): Promise<Checked<void>> {
-    const invalid = (problem: string) => err(blobErrors.BLOB_INVALID(problem));
-    const hash = process.getBuiltinModule("node:crypto").createHash("sha256");
+  /** Calls `reserve` before it reads each part. The blob exists once no parts remain. */
+  async commit(commit: BlobCommit, reserve: Reserve): Promise<Checked<UnfinishedCommit>> {
+    const { parts, inSteps } = commit;
+    if (inSteps && parts.length > STEP_PARTS) return await this.#step(commit, reserve);
+    if (parts.length > PARTS_WITHOUT_STEPS_MAX)
+      return invalid(`more than ${PARTS_WITHOUT_STEPS_MAX} parts need inSteps`);
+    const hash = nativeHash();
+    const read = await this.#hashParts(parts, hash, reserve);
+    return read.ok ? await this.#writeIndex(commit, hash) : read;
+  }
+
+  /** `name`: a part's digest, or "index". */
+  async read(name: string): Promise<ReadableStream | undefined> {
+    return (await this.#bucket.get(this.#prefix + name))?.body ?? undefined;
+  }
+
+  async #step(commit: BlobCommit, reserve: Reserve): Promise<Checked<UnfinishedCommit>> {
+    const { parts } = commit;
+    const list = nativeHash();
+    list.update(new TextEncoder().encode(parts.join()));
+    const key = `${this.#prefix}step-${list.hex()}`;
+    const stored = await (await this.#bucket.get(key))?.text();
+    const before: Step = stored === undefined ? { verified: 0 } : JSON.parse(stored);
+    const hash = new ResumableHash(before.hash);
+    const verified = Math.min(before.verified + STEP_PARTS, parts.length);
+    const read = await this.#hashParts(parts.slice(before.verified, verified), hash, reserve);
+    if (!read.ok) return read;
+    if (verified < parts.length) {
+      await this.#bucket.put(key, JSON.stringify({ verified, hash: hash.save() } satisfies Step));
+      return ok({ remaining: parts.length - verified });
+    }
+    const missing = await this.#firstMissing(parts);
+    if (missing !== undefined) return partMissing(missing);
+    const written = await this.#writeIndex(commit, hash);
+    await this.#bucket.delete(key);
+    return written;
+  }
+
+  /** Holds one part in memory at a time. */
+  async #hashParts(parts: readonly string[], hash: Hash, reserve: Reserve): Promise<Checked<void>> {
     for (const part of parts) {
       const reserved = await reserve(3 * PART_BYTES);
       if (!reserved.ok) return reserved;
       const data = await (await this.#bucket.get(this.#prefix + part))?.arrayBuffer();
-      if (data === undefined) return invalid(`the part ${part} is missing; upload it again`);
+      if (data === undefined) return partMissing(part);
       const content = gunzip(data);
       if (!content) return invalid(`the part ${part} is not gzip of at most ${PART_BYTES} bytes`);
       hash.update(content);
@@ -105,17 +150,30 @@ export class StoredBlob {
       const buffers = content.length > POOLED_BYTES_MAX ? [data, content.buffer] : [data];
       for (const buffer of buffers) Object(buffer).transfer?.(0);
     }
-    if (`sha256:${hash.digest("hex")}` !== this.#digest)
-      return invalid(`the content does not have the digest ${this.#digest}`);
-    const customMetadata = { layers: layers.map(shortDigest).join() };
-    await this.#bucket.put(`${this.#prefix}index`, JSON.stringify(parts), { customMetadata });
     return ok(undefined);
   }
 
-  /** `name`: a part's digest, or "index". */
-  async read(name: string): Promise<ReadableStream | undefined> {
-    return (await this.#bucket.get(this.#prefix + name))?.body ?? undefined;
+  async #writeIndex({ parts, layers }: BlobCommit, hash: Hash): Promise<Checked<UnfinishedCommit>> {
+    if (`sha256:${hash.hex()}` !== this.#digest)
+      return invalid(`the content does not have the digest ${this.#digest}`);
+    const customMetadata = { layers: layers.map(shortDigest).join() };
+    await this.#bucket.put(`${this.#prefix}index`, JSON.stringify(parts), { customMetadata });
+    return ok({ remaining: 0 });
   }
+
+  /** A concurrent prune, or a rule of the bucket, may have deleted parts. */
+  async #firstMissing(parts: readonly string[]): Promise<string | undefined> {
+    const present = new Set(await this.uploadedParts());
+    return parts.find((part) => !present.has(part));
+  }
+}
+
+function invalid(problem: string): Checked<never> {
+  return err(blobErrors.BLOB_INVALID(problem));
+}
+
+function partMissing(part: string): Checked<never> {
+  return invalid(`the part ${part} is missing; upload it again`);
 }
 
 function gunzip(part: ArrayBuffer): Uint8Array | undefined {

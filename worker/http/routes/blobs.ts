@@ -16,7 +16,13 @@ import { refusedCall } from "../../api/master-errors.ts";
 import { anyText } from "../../api/parameters.ts";
 import { type Checked, decoded } from "../../api/request.ts";
 import { linkError } from "../../ports/link-api.ts";
-import { DIGEST, IMAGE_BLOBS_MAX, type OfRole, PARTS_MAX } from "../../protocol/blobs.ts";
+import {
+  BLOB_BYTES,
+  DIGEST,
+  IMAGE_BLOBS_MAX,
+  type OfRole,
+  PARTS_MAX,
+} from "../../protocol/blobs.ts";
 import { REQUEST_BYTES, REQUEST_JSON } from "../../protocol/limits.ts";
 import { parseJson } from "../../protocol/wire/json-text.ts";
 import { NO_ROOM } from "../../runtime/reservation.ts";
@@ -32,6 +38,11 @@ const digest = v.pipe(v.string(), v.regex(DIGEST, "must be sha256: and 64 hexade
 const digests = (max: number) => v.pipe(v.array(digest), v.maxLength(max));
 const OF_ROLE = { role: anyText };
 const OF_BLOB = { ...OF_ROLE, digest: anyText };
+const COMMIT = v.object({
+  parts: digests(PARTS_MAX),
+  layers: digests(IMAGE_BLOBS_MAX),
+  inSteps: v.optional(v.boolean()),
+});
 
 export const blobRoutes = {
   "POST /blobs/check": (context) =>
@@ -40,7 +51,7 @@ export const blobRoutes = {
       if (!body.ok) return body.error;
       const missing = [...new Set(body.value.digests)].map(async (each) => {
         if (await blobOf(each).keep(context.var.nowMs)) return [];
-        return { digest: each, parts: await blobOf(each).uploadedParts() };
+        return { digest: each, parts: await blobOf(each).uploadedParts(), maxBytes: BLOB_BYTES };
       });
       return reply(context, { missing: (await Promise.all(missing)).flat() });
     }),
@@ -58,8 +69,7 @@ export const blobRoutes = {
     asUploader(context, readQuery(context, OF_BLOB), async (blobOf) => {
       const query = valid(v.object({ digest }), context.req.query());
       if (!query.ok) return query.error;
-      const contents = v.object({ parts: digests(PARTS_MAX), layers: digests(IMAGE_BLOBS_MAX) });
-      const body = await readValid(context, contents);
+      const body = await readValid(context, COMMIT);
       if (!body.ok) return body.error;
       const blob = blobOf(query.value.digest);
       if (await blob.keep(context.var.nowMs)) return EMPTY;
@@ -70,7 +80,8 @@ export const blobRoutes = {
         const isTaken = (await reservation?.take({ lane: "LARGE", bytes })) ?? true;
         return isTaken ? ok(undefined) : err(admissionErrors.OVER_LIMIT(NO_ROOM));
       });
-      return committed.ok ? EMPTY : committed.error;
+      if (!committed.ok) return committed.error;
+      return committed.value.remaining > 0 ? reply(context, committed.value) : EMPTY;
     }),
   "POST /blobs/prune": (context) =>
     asUploader(context, readQuery(context, OF_ROLE), async (_, bucket) => {

@@ -1,6 +1,6 @@
 /** The routes that operate a cluster. `contract.ts` explains the entries. */
 
-import type { BlobContents, MissingBlob, OfBlob, OfRole } from "../blobs.ts";
+import type { BlobCommit, MissingBlob, OfBlob, OfRole, UnfinishedCommit } from "../blobs.ts";
 import type * as link from "../link/messages.ts";
 import type { ProbeQuery, ProbeResult } from "../probe.ts";
 import type { AddedHook, HookAttempt, HookList, ListedHook } from "../records/hooks.ts";
@@ -97,8 +97,8 @@ export interface ClusterRoutes {
     query: OfBlob & { readonly part: string };
     upload: "application/octet-stream";
   };
-  /** Verify a blob's parts, and make it available to agents */
-  "POST /blobs/commit": { query: OfBlob; body: BlobContents };
+  /** Verify a blob's parts, and make it available to agents; repeat until the response is empty */
+  "POST /blobs/commit": { query: OfBlob; body: BlobCommit; response?: UnfinishedCommit };
   /** Delete the unused blobs of all roles, at most once an hour */
   "POST /blobs/prune": { query: OfRole; response: { readonly deleted: number } };
   /** Download a gzipped part of a blob for a backup; without `part`, a JSON list of its parts */
