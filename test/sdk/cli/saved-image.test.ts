@@ -32,3 +32,24 @@ test("Docker 25 saves blobs, which containerd compresses", () =>
 test.skipIf(!findProgram("zstd"))("a base image's layer may be compressed with zstd", () =>
   expectLayers([{ name: "blobs/sha256/a", content: execFileSync("zstd", { input: layer }) }]),
 );
+
+test("a layer that the archive omits does not hide the others", async () => {
+  const file = await openScratchFile();
+  onTestFinished(() => file.close());
+  const manifest = { name: "manifest.json", content: JSON.stringify([{ Layers: ["a", "b"] }]) };
+  await file.writeFile(tarOf([{ name: "b", content: layer }, manifest]));
+  expect(await savedLayers(file)).toMatchObject([undefined, { bytes: layer.length }]);
+});
+
+test("a layer of 8 GiB or more has its size in an extended header", async () => {
+  const file = await openScratchFile();
+  onTestFinished(() => file.close());
+  const bytes = 8 * 1024 ** 3;
+  const headers = tarOf([{ name: "a", pax: { size: String(bytes) } }]).subarray(0, -1_024);
+  await file.write(headers);
+  const manifest = { name: "manifest.json", content: JSON.stringify([{ Layers: ["a", "b"] }]) };
+  const rest = tarOf([{ name: "b", content: layer }, manifest]);
+  // The file is sparse.
+  await file.write(rest, 0, rest.length, headers.length + bytes);
+  expect(await savedLayers(file)).toMatchObject([{ bytes }, { bytes: layer.length }]);
+});

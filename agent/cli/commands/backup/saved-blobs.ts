@@ -68,7 +68,7 @@ export class SavedBlobs {
       const layers = await layersOf(blob, path);
       if (!(await allOf(layers, (it) => this.upload(it)))) return false;
       const content = { name, layers: layers.map((it) => it.digest), read: () => contentOf(path) };
-      if (missing) await uploader.upload(missing, content);
+      if (missing) await uploader.upload([missing, content]);
       return true;
     } catch (error) {
       if (!SchedulerError.is(error)) throw error;

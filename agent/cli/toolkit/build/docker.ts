@@ -1,6 +1,7 @@
 /** Builds, inspects and pushes images with the user's `docker` command. */
 
 import { spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,6 +11,7 @@ import { isObject } from "../../../../worker/protocol/wire/descriptor.ts";
 import { nearest } from "../../../../worker/std/nearest.ts";
 import { errnoOf } from "../../../containerizer/host/files.ts";
 import { type CommandContext, fail } from "../command.ts";
+import { warn } from "../terminal/print.ts";
 
 const isScalar = (value: unknown): boolean => value !== null && typeof value !== "object";
 
@@ -51,6 +53,11 @@ const FIELDS = new Map<string, readonly [keyof typeof SHAPES, string?]>(
 
 /** What decides how a container runs. The rest differs between builds and Docker's versions. */
 const SETTINGS = ["Env", "Entrypoint", "Cmd", "WorkingDir", "User", "StopSignal", "Volumes"];
+
+/** Its tags start with their time in milliseconds. */
+const TEMPORARY_REPOSITORY = "rimrock-build";
+/** An older tag belongs to a command that was killed. */
+const TAG_LIFETIME_MS = 24 * 3_600_000;
 
 export interface BuildCommand {
   readonly args: readonly string[];
@@ -99,19 +106,21 @@ export function readBuild(
   return { args: [...args, ...(input ? ["--file=-"] : []), context], cwd: resolve(folder), input };
 }
 
-export async function buildImage(
-  context: CommandContext,
-  build: BuildCommand,
-): Promise<BuiltImage> {
-  const folder = mkdtempSync(join(tmpdir(), "rimrock-build-"));
-  try {
-    const args = ["build", `--iidfile=${join(folder, "id")}`, ...build.args];
-    await docker(context, args, { ...build, stdout: "shown" });
-    const id = readFileSync(join(folder, "id"), "utf8").trim();
-    const inspected = await docker(context, ["image", "inspect", id]).catch(() =>
-      fail("the builder did not load the image into Docker; set BUILDX_BUILDER=default"),
-    );
-    const [image] = JSON.parse(inspected);
+/** Builds images, which stay in the local Docker at least until `close`. */
+export class Builder {
+  readonly #context: CommandContext;
+  readonly #tags = new Set<string>();
+
+  constructor(context: CommandContext) {
+    this.#context = context;
+  }
+
+  async build(build: BuildCommand): Promise<BuiltImage> {
+    // The build itself repeats this command's warnings and errors.
+    const help = docker(this.#context, ["build", "--help"], { stderr: "ignore" }).catch(() => "");
+    const isBuildx = (await help).includes("--load");
+    const name = await (isBuildx ? this.#buildTagged(build) : this.#buildUntagged(build));
+    const [image] = JSON.parse(await docker(this.#context, ["image", "inspect", name]));
     const layers: string[] = image.RootFS.Layers ?? [];
     const config = JSON.stringify({
       os: image.Os,
@@ -120,9 +129,50 @@ export async function buildImage(
       rootfs: { type: "layers", diff_ids: layers },
     });
     const hasHealthCheck = (image.Config?.Healthcheck?.Test?.length ?? 0) > 1;
-    return { id, config, layers, hasHealthCheck };
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
+    return { id: image.Id, config, layers, hasHealthCheck };
+  }
+
+  /** Removes the temporary tags. A failure must not stop a deployment, or hide another error. */
+  async close(): Promise<void> {
+    if (this.#tags.size === 0) return;
+    try {
+      const list = ["image", "ls", "--format={{.Tag}}", TEMPORARY_REPOSITORY];
+      const unused = (await docker(this.#context, list))
+        .split("\n")
+        .filter(
+          (tag) => this.#tags.has(tag) || Date.now() - Number.parseInt(tag, 10) > TAG_LIFETIME_MS,
+        )
+        .map((tag) => `${TEMPORARY_REPOSITORY}:${tag}`);
+      // Without --force, a container of the same image would keep its tag.
+      if (unused.length > 0)
+        await docker(this.#context, ["rmi", "--force", "--no-prune", ...unused]);
+    } catch {
+      warn(this.#context, `temporary tags remain; see: docker image ls ${TEMPORARY_REPOSITORY}`);
+    }
+  }
+
+  /** With containerd's image store, buildx before 0.36 reports an ID that Docker cannot find. */
+  async #buildTagged(build: BuildCommand): Promise<string> {
+    const tag = `${Date.now()}-${randomUUID()}`;
+    this.#tags.add(tag);
+    const name = `${TEMPORARY_REPOSITORY}:${tag}`;
+    await this.#run(build, ["--load", `--tag=${name}`]);
+    return name;
+  }
+
+  /** Other builders use their images as their cache, and removing a tag would delete its image. */
+  async #buildUntagged(build: BuildCommand): Promise<string> {
+    const folder = mkdtempSync(join(tmpdir(), "rimrock-build-"));
+    try {
+      await this.#run(build, [`--iidfile=${join(folder, "id")}`]);
+      return readFileSync(join(folder, "id"), "utf8").trim();
+    } finally {
+      rmSync(folder, { recursive: true, force: true });
+    }
+  }
+
+  async #run(build: BuildCommand, flags: readonly string[]): Promise<void> {
+    await docker(this.#context, ["build", ...flags, ...build.args], { ...build, stdout: "shown" });
   }
 }
 
@@ -140,17 +190,22 @@ export async function pushImage(
   return `${repository}@${digest ?? fail(`docker push did not print the digest of ${tagged}`)}`;
 }
 
+interface DockerOptions extends Partial<BuildCommand> {
+  readonly stdout?: number | "shown";
+  readonly stderr?: "ignore";
+}
+
 /** Returns the standard output, unless `stdout` is a file descriptor for it. */
 export async function docker(
   { terminal, environment }: CommandContext,
   args: readonly string[],
-  { cwd, input, stdout }: Partial<BuildCommand> & { readonly stdout?: number | "shown" } = {},
+  { cwd, input, stdout, stderr }: DockerOptions = {},
 ): Promise<string> {
   const child = spawn("docker", args, {
     cwd,
     // An attestation has a timestamp, which would give each build a new digest in a registry.
     env: { BUILDX_NO_DEFAULT_ATTESTATIONS: "1", ...environment },
-    stdio: ["pipe", typeof stdout === "number" ? stdout : "pipe", "pipe"],
+    stdio: ["pipe", typeof stdout === "number" ? stdout : "pipe", stderr ?? "pipe"],
   });
   // The exit code reports a program that ended before it read.
   child.stdin?.on("error", () => {}).end(input);

@@ -1,6 +1,6 @@
 /** Builds and uploads what definitions need from this computer, and writes `image` for `build`. */
 
-import { STORED_IMAGE } from "../../../../worker/protocol/blobs.ts";
+import { type MissingBlob, STORED_IMAGE } from "../../../../worker/protocol/blobs.ts";
 import { imageName } from "../../../../worker/protocol/docker/image-name.ts";
 import type { PlannedService } from "../../../../worker/protocol/services/answers.ts";
 import { isObject } from "../../../../worker/protocol/wire/descriptor.ts";
@@ -12,14 +12,14 @@ import type { LocalContent } from "../files/local-files.ts";
 import { printable, warn } from "../terminal/print.ts";
 import {
   type BuildCommand,
+  Builder,
   type BuiltImage,
-  buildImage,
   docker,
   pushImage,
   readBuild,
 } from "./docker.ts";
 import { openScratchFile, savedLayers } from "./saved-image.ts";
-import { Uploader } from "./upload.ts";
+import { type Content, Uploader } from "./upload.ts";
 
 export interface PublishOptions {
   readonly plan?: boolean | undefined;
@@ -30,6 +30,11 @@ export interface PublishOptions {
 
 const NOT_BUILT = `sha256:${"0".repeat(64)}`;
 const ADD_STORAGE = "add storage to the cluster with: npm run deploy -- --images";
+/** Docker then omits the image's other layers too (moby issue 49473). */
+const OMITTED_LAYER =
+  "Docker's containerd image store does not download layers that it has unpacked for another " +
+  "image. Build with the buildx plugin, which downloads them; or remove the base image and the " +
+  "images that share its layers, and build again";
 
 export async function publish(
   context: CommandContext,
@@ -52,27 +57,32 @@ export async function publish(
   // Only the cluster knows a service's default role. It also finds mistakes before a long build.
   const roles = new Map((await planServices()).map(({ id, role }) => [id, role]));
   const uploaders: Uploader[] = [];
-  for (const { task, origin, name, archive, build } of targets) {
-    const uploader = new Uploader(context, roles.get(origin.serviceId ?? "") ?? origin.role);
-    uploaders.push(uploader);
-    if (archive) {
-      for (const blob of await uploader.missing([archive.digest]))
-        await uploader.upload(blob, { ...archive, name: `the files of ${name}` });
+  const builder = new Builder(context);
+  try {
+    for (const { task, origin, name, archive, build } of targets) {
+      const uploader = new Uploader(context, roles.get(origin.serviceId ?? "") ?? origin.role);
+      uploaders.push(uploader);
+      if (archive) {
+        for (const blob of await uploader.missing([archive.digest]))
+          await uploader.upload([blob, { ...archive, name: `the files of ${name}` }]);
+      }
+      if (build === undefined) continue;
+      const key = JSON.stringify(build);
+      if (!built.has(key)) context.terminal.err(`Building the image of ${name}\n`);
+      const image = built.get(key) ?? (await builder.build(await forAgents(context, build)));
+      built.set(key, image);
+      const isServer = origin.serviceId && !Object(task.rimrock).step;
+      if (image.hasHealthCheck && isServer && [task.healthChecks ?? []].flat().length === 0)
+        warn(
+          context,
+          `${name}: the image's HEALTHCHECK is not used; give the service a health check`,
+        );
+      task.image = registry
+        ? await pushImage(context, image.id, registry)
+        : await uploadImage(context, image, { name, uploader });
     }
-    if (build === undefined) continue;
-    const key = JSON.stringify(build);
-    if (!built.has(key)) context.terminal.err(`Building the image of ${name}\n`);
-    const image = built.get(key) ?? (await buildImage(context, await forAgents(context, build)));
-    built.set(key, image);
-    const isServer = origin.serviceId && !Object(task.rimrock).step;
-    if (image.hasHealthCheck && isServer && [task.healthChecks ?? []].flat().length === 0)
-      warn(
-        context,
-        `${name}: the image's HEALTHCHECK is not used; give the service a health check`,
-      );
-    task.image = registry
-      ? await pushImage(context, image.id, registry)
-      : await uploadImage(context, image, { name, uploader });
+  } finally {
+    await builder.close();
   }
   await uploaders.find(({ hasUploaded }) => hasUploaded)?.prune();
 }
@@ -141,21 +151,21 @@ async function uploadImage(
   const missing = await uploader.missing([...layers, digest]);
   const newLayers = missing.filter((blob) => blob.digest !== digest);
   if (newLayers.length > 0) {
+    context.terminal.err(`Reading the layers of ${name} from Docker\n`);
     await withFile(openScratchFile(), async (file) => {
       await docker(context, ["save", id], { stdout: file.fd });
       const saved = await savedLayers(file);
-      for (const blob of newLayers) {
+      const contents = newLayers.map((blob): [MissingBlob, Content] => {
         const at = layers.indexOf(blob.digest);
-        const layer = saved[at] ?? fail(`the output of docker save lacks layer ${at + 1}`);
-        await uploader.upload(blob, {
-          ...layer,
-          name: `layer ${at + 1}/${layers.length} of ${name}`,
-        });
-      }
+        const title = `layer ${at + 1}/${layers.length} of ${name}`;
+        const layer = saved[at] ?? fail(`docker save omitted ${title}. ${OMITTED_LAYER}`);
+        return [blob, { ...layer, name: title }];
+      });
+      await uploader.upload(...contents);
     });
   }
   const own = missing.find((blob) => blob.digest === digest);
   const read = (): Buffer[] => [Buffer.from(config)];
-  if (own) await uploader.upload(own, { name: `the image of ${name}`, layers, read });
+  if (own) await uploader.upload([own, { name: `the image of ${name}`, layers, read }]);
   return STORED_IMAGE + digest;
 }

@@ -9,9 +9,14 @@ import { type FileHandle, open, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, posix } from "node:path";
 import { pipeline } from "node:stream";
-import { text } from "node:stream/consumers";
+import { buffer, text } from "node:stream/consumers";
 import { createGunzip } from "node:zlib";
-import { BLOCK_BYTES, padded, parseHeader } from "../../../containerizer/images/tar-blocks.ts";
+import {
+  BLOCK_BYTES,
+  padded,
+  parseHeader,
+  parsePax,
+} from "../../../containerizer/images/tar-blocks.ts";
 import { fail } from "../command.ts";
 
 const CHUNK_BYTES = 1024 ** 2;
@@ -36,21 +41,25 @@ export async function openScratchFile(): Promise<FileHandle> {
   return file;
 }
 
-/** Bottom layer first. */
-export async function savedLayers(file: FileHandle): Promise<readonly SavedLayer[]> {
+/** Bottom layer first. Undefined for a layer that the manifest names but the archive omits. */
+export async function savedLayers(file: FileHandle): Promise<readonly (SavedLayer | undefined)[]> {
   const [ranges, links] = [new Map<string, Range>(), new Map<string, string>()];
+  let pax: ReadonlyMap<string, string> | undefined;
   for (let start = BLOCK_BYTES; ; ) {
     const header = parseHeader(await readAt(file, start - BLOCK_BYTES, BLOCK_BYTES));
     if (header === undefined) break;
-    const { name, type, link, size } = header;
+    const { name, type, link } = header;
+    // From 8 GiB on, only the extended header before a member has its size.
+    const range = { start, bytes: Number(pax?.get("size") ?? header.size) };
+    pax = type === "x" ? parsePax(await buffer(chunksOf(file, range))) : undefined;
     if (type === "2") links.set(name, posix.join(name, "..", link));
-    else ranges.set(name, { start, bytes: size });
-    start += padded(size) + BLOCK_BYTES;
+    else ranges.set(name, range);
+    start += padded(range.bytes) + BLOCK_BYTES;
   }
-  const find = (name: string): Range =>
-    ranges.get(links.get(name) ?? name) ?? fail(`the output of docker save lacks ${name}`);
-  const [{ Layers }] = JSON.parse(await text(chunksOf(file, find("manifest.json"))));
-  return await Promise.all(Layers.map((name: string) => layerAt(file, find(name))));
+  const find = (name: string): Range | undefined => ranges.get(links.get(name) ?? name);
+  const manifest = find("manifest.json") ?? fail("the output of docker save lacks manifest.json");
+  const [{ Layers }]: [{ Layers: string[] }] = JSON.parse(await text(chunksOf(file, manifest)));
+  return await Promise.all(Layers.map(find).map((range) => range && layerAt(file, range)));
 }
 
 async function layerAt(file: FileHandle, range: Range): Promise<SavedLayer> {

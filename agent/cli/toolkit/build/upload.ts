@@ -4,10 +4,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 import {
-  BLOB_BYTES,
   type MissingBlob,
   PART_BYTES,
-  PARTS_MAX,
+  PARTS_WITHOUT_STEPS_MAX,
 } from "../../../../worker/protocol/blobs.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { megabytes } from "../../../../worker/std/readable.ts";
@@ -24,6 +23,7 @@ const PROGRESS_MS = 2_000;
 export interface Content {
   /** For messages. */
   readonly name: string;
+  /** If absent, the content is read twice. */
   readonly bytes?: number | undefined;
   readonly layers?: readonly string[];
   read(): AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
@@ -43,11 +43,21 @@ export class Uploader {
     return this.#retry((options) => this.#context.operator.blobs.check(digests, options));
   }
 
-  async upload({ digest, parts: stored }: MissingBlob, content: Content): Promise<void> {
+  /** Sends nothing if any content is too large. */
+  async upload(...blobs: readonly (readonly [MissingBlob, Content])[]): Promise<void> {
+    const measured: [MissingBlob, Content, number][] = [];
+    for (const [blob, content] of blobs)
+      measured.push([blob, content, await checkedSize(blob, content)]);
+    for (const each of measured) await this.#send(...each);
+  }
+
+  async #send(
+    { digest, parts: stored }: MissingBlob,
+    content: Content,
+    bytes: number,
+  ): Promise<void> {
     const { operator, terminal } = this.#context;
-    const { name, bytes, layers = [] } = content;
-    const tooLarge = `${name} is larger than the limit of ${BLOB_BYTES / 1e9} GB; split it in the Dockerfile, or use --registry`;
-    if (bytes !== undefined && bytes > BLOB_BYTES) fail(tooLarge);
+    const { name, layers = [] } = content;
     const [parts, known]: [string[], Set<string>] = [[], new Set(stored)];
     let [doneBytes, sentBytes, reportedMs] = [0, 0, performance.now()];
     if (stored.length > 0) terminal.err(`Resuming the upload of ${name}\n`);
@@ -55,7 +65,6 @@ export class Uploader {
     const pieces = piecesOf(content);
     const send = async (): Promise<void> => {
       for await (const [index, piece] of pieces) {
-        if (index >= PARTS_MAX) fail(tooLarge);
         // Higher levels are slower than a good uplink, and save only a tenth.
         const data = await promisify(gzip)(piece, { level: 1, chunkSize: 1024 ** 2 });
         const part = digestOf(data);
@@ -68,8 +77,7 @@ export class Uploader {
         doneBytes += piece.length;
         if (performance.now() - reportedMs < PROGRESS_MS) continue;
         reportedMs = performance.now();
-        const total = bytes === undefined ? "" : ` of ${megabytes(bytes)}`;
-        terminal.err(`Uploading ${name}: ${megabytes(doneBytes)}${total}\n`);
+        terminal.err(`Uploading ${name}: ${megabytes(doneBytes)} of ${megabytes(bytes)}\n`);
       }
     };
     await Promise.all(Array.from({ length: PARTS_AT_ONCE }, send));
@@ -110,6 +118,23 @@ export class Uploader {
       }
     }
   }
+}
+
+async function checkedSize({ maxBytes }: MissingBlob, content: Content): Promise<number> {
+  const limit = maxBytes ?? PARTS_WITHOUT_STEPS_MAX * PART_BYTES;
+  let bytes = content.bytes ?? 0;
+  if (content.bytes === undefined) {
+    for await (const chunk of content.read()) {
+      bytes += chunk.length;
+      if (bytes > limit) break;
+    }
+  }
+  if (bytes <= limit) return bytes;
+  const advice =
+    maxBytes === undefined ? "upgrade the control plane" : "split it in the Dockerfile";
+  return fail(
+    `${content.name} is larger than the limit of ${limit / 1e9} GB; ${advice}, or use --registry`,
+  );
 }
 
 /** Cuts at fixed offsets, so that a repeated upload has the same parts. */
