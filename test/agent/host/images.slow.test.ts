@@ -2,6 +2,8 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { DOCKER_CAPABILITIES } from "../../../worker/protocol/docker/docker-defaults.ts";
+import { DEFAULT_CAPABILITIES } from "../../../worker/protocol/isolation.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import {
   type ImageRegistry,
@@ -61,6 +63,25 @@ describe.skipIf(docker.missing)(docker.title("a task of type MESOS with an image
     });
     master.run("t1", "", privateTask(registry, "private/app:1", master.secrets));
     await master.state("t1", "TASK_FINISHED");
+  });
+
+  test.skipIf(requirement("oci-runtimes").missing).for([
+    ["--oci-runtime=auto", [false, true, false, DOCKER_CAPABILITIES.join()]],
+    ["--docker-allow-privileged", [false, false, false, undefined]],
+    ["--allowed-capabilities=KILL,NET_ADMIN", [false, true, false, "KILL,NET_ADMIN"]],
+    [
+      "--isolation=filesystem/linux,namespaces/pid,linux/capabilities",
+      [false, true, true, expect.any(String)],
+    ],
+    [
+      "--oci-runtime=none --docker-allow-privileged",
+      [true, true, false, DEFAULT_CAPABILITIES.join()],
+    ],
+  ] as const)("is placed by what an agent with %s reports", async ([options, expected]) => {
+    const { master } = await joined("--containerizer", "cgroups", ...options.split(" "));
+    const limits = master.registrations[0]?.limits ?? {};
+    const lacks = [limits.lacks_oci_runtime, limits.lacks_privileged, limits.lacks_ipc_namespaces];
+    expect([...lacks, limits.allowed_capabilities]).toEqual(expected);
   });
 
   test("stands in for a DOCKER container that needs nothing of Docker", async () => {

@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { requirement } from "../../support/require.ts";
@@ -98,6 +98,20 @@ test("an upgrade keeps the configuration, and --uninstall removes all but the wo
   expect(await removed.ended, textOf(removed)).toBe(0);
   expect(execFileSync("find", [root, "-type", "f"], { encoding: "utf8" })).toBe("");
 });
+
+test.skipIf(containerizer !== "cgroups")(
+  "a missing OCI runtime is shown, and stops nothing",
+  async () => {
+    const { url } = await createCluster();
+    const root = newFolder();
+    mkdirSync(join(root, "etc/rimrock"), { recursive: true });
+    const config = { master: url, containerizer, "oci-runtime": "none" };
+    writeFileSync(join(root, "etc/rimrock/agent.json"), JSON.stringify(config));
+    const installed = install(url, `--root ${root}`);
+    expect(await installed.ended, textOf(installed)).toBe(0);
+    expect(textOf(installed)).toMatch(/warning +OCI runtime +images run without Docker's defaults/);
+  },
+);
 
 test("a FAILED check or an unknown argument installs nothing", async () => {
   const { url } = await createCluster();
