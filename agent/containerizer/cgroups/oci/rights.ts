@@ -1,6 +1,10 @@
 /** What a container that an OCI runtime starts may do. Pure. */
 import { DOCKER_CAPABILITIES } from "../../../../worker/protocol/docker/docker-defaults.ts";
-import { capabilityNames, DEFAULT_CAPABILITIES } from "../../../../worker/protocol/isolation.ts";
+import {
+  capabilityNames,
+  DEFAULT_CAPABILITIES,
+  forbiddenDefault,
+} from "../../../../worker/protocol/isolation.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type { CapabilityName, ContainerSpec, LaunchError } from "../../containerizer.ts";
 import { capabilityProblem, possibleCapabilities } from "../space/privileges.ts";
@@ -31,9 +35,9 @@ export function rightsOf(spec: ContainerSpec, policy: RightsPolicy): Result<Righ
   const defaults = spec.image?.overrides?.dockerDefaults;
   const isConfined = spec.confinement !== undefined;
   const isPrivileged = defaults?.isPrivileged === true;
+  const forbidden = defaults && isConfined ? forbiddenDefault(defaults) : undefined;
+  if (forbidden) return err({ code: "FORBIDDEN", why: `${forbidden}; remove it from the task` });
   const weakens = isPrivileged ? "privileged mode" : defaults?.devices[0]?.hostPath;
-  if (weakens !== undefined && isConfined)
-    return err({ code: "FORBIDDEN", why: `${weakens}; remove it from the task` });
   if (weakens !== undefined && !policy.allowsPrivileged) {
     const why = "start the agent with --docker-allow-privileged";
     return err({ code: "NOT_SUPPORTED", what: weakens, why });
