@@ -323,7 +323,7 @@ export const agentOptions = {
   },
   "oci-runtime": {
     placeholder: "NAME",
-    help: "The program that starts images without a Docker daemon: crun, runc, auto (the first of those that works), or none (no seccomp filter, and none of Docker's defaults)",
+    help: "What starts images without a Docker daemon: crun, runc, auto (the first that works), or none (images then lack Docker's defaults)",
     fallback: "auto",
     parse: values.ociRuntime,
   },

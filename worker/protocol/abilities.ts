@@ -73,7 +73,8 @@ export type Ability =
 /** The agent grants this Linux capability to a container with Docker's defaults. */
 type CapabilityAbility = `capability:${string}`;
 
-export const INSTALL_RUNTIME = "run 'apt-get install crun', and restart or upgrade the agent";
+export const INSTALL_RUNTIME =
+  "run 'apt-get install crun' and 'rimrock-agent check', and restart or upgrade the agent";
 
 /** Each completes "3 agents are …" as well as "Agent node1 is …". */
 const PHRASES: { readonly [A in AgentFeature | "any_image" | "any_runtime"]: string } = {

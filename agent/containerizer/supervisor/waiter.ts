@@ -1,5 +1,5 @@
 /**
- * The waiter: the process that starts an OCI runtime, and then ends as the container's command does.
+ * The waiter: a process that starts an OCI runtime, and then ends as the container's command does.
  *
  *   command shell → waiter ─┬─▶ init, if the command is not to be PID 1
  *                           ├─▶ crun or runc ─▶ the command

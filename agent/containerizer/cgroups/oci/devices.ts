@@ -16,7 +16,7 @@ import type { OciDevice } from "./config.ts";
 const NOT_SHARED = ["pts", "ptmx", "console", "shm", "mqueue"].map((name) => `/dev/${name}`);
 const ALL: HostDevice = { hostPath: "/dev", path: "/dev", access: "rwm" };
 
-/** `assigned`: its GPUs and CDI devices. `asked`: those that it names by their paths on the host. */
+/** `assigned`: its GPUs and CDI devices. `asked`: those that it names by their paths. */
 export function ociDevices(
   assigned: readonly DeviceFile[],
   asked: DockerDefaults | undefined,
@@ -37,7 +37,7 @@ export function ociDevices(
   return ok([...new Map(found.map((device) => [device.path, device])).values()]);
 }
 
-/** Follows a symlink only at the top, as with /dev/serial/by-id. A device may vanish at any time. */
+/** Follows a symlink only at the top, as in /dev/serial/by-id. A device may vanish meanwhile. */
 function nodesAt({ hostPath, path, access }: HostDevice): readonly OciDevice[] {
   const stat = ignoreErrors(() => statSync(hostPath));
   if (stat?.isDirectory()) {

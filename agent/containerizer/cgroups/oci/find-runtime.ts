@@ -17,7 +17,7 @@ import { architectureHere } from "../seccomp/filters.ts";
 /** Static programs that can be PID 1 in any image. */
 const INITS = ["docker-init", "tini-static", "catatonit"];
 
-/** `directory` exists, and is on the image store's file system. The error is a clause with advice. */
+/** `directory` exists on the image store's file system. The error is a clause with advice. */
 export async function findRuntime(
   choice: RuntimeChoice,
   options: ContainerizerOptions,

@@ -2,8 +2,8 @@
  * Prepares the start of a container, or of a command in one, by an OCI runtime.
  *
  * A container's configuration has its secrets, so it stays off the disk. It is in the *bundle*, a
- * tmpfs in the supervisor's mount namespace, together with the runtime's state. Both vanish with the
- * container, and nothing needs `runtime delete`.
+ * tmpfs in the supervisor's mount namespace, together with the runtime's state. Both vanish with
+ * the container, and nothing needs `runtime delete`.
  */
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -233,7 +233,7 @@ export class RuntimeLaunches {
     return [...limits, { name: "nofile", amounts: usual }];
   }
 
-  /** The command shell writes them: it is in the namespaces, which a runtime takes for the host's. */
+  /** The command shell writes them, since a runtime takes its own namespaces for the host's. */
   #sysctls(spec: ContainerSpec): Result<NonNullable<Setup["files"]>, LaunchError> {
     const { sysctls } = spec.image?.overrides?.dockerDefaults ?? {};
     const ownsIpc = this.#space.facts.isolators.has("namespaces/ipc") && !usesHostIpc(spec);
