@@ -223,15 +223,13 @@ function changePrivileges({ spec, account, entry, tools }: CommandPlan): readonl
   // Become root of the user namespace. From here on, ids and capabilities are relative to it.
   const root = ["--setuid", "0", "--setgid", "0"];
   const users =
-    userNamespace === undefined ? [] : [findNsenter(), `--user=${userNamespace}`, ...root];
+    userNamespace === undefined
+      ? []
+      : [tools.nsenter ?? "nsenter", `--user=${userNamespace}`, ...root];
   const ids = account ? [`--reuid=${account.userId}`, `--regid=${account.groupId}`] : [];
   const user = [...ids, ...groupsOption(account, spec.groupIds)];
   if (user.length === 0 && privileges.length === 0) return [...users, ...filter];
   return [...users, setpriv, ...user, ...privileges, ...filter];
-}
-
-function findNsenter(): string {
-  return findProgram("nsenter") ?? "nsenter";
 }
 
 function groupsOption(account: Account | undefined, more: readonly number[] = []): string[] {

@@ -20,6 +20,9 @@ export interface HostTools {
   readonly envSignalOptions: readonly string[];
   /** Needed to change the user. */
   readonly setpriv: string | undefined;
+  /** Both are needed for a template of mounts. */
+  readonly unshare: string | undefined;
+  readonly nsenter: string | undefined;
   /** Needed to give a command a terminal. */
   readonly script: string | undefined;
   readonly stty: string | undefined;
@@ -56,6 +59,8 @@ export async function findHostTools(
     env,
     envSignalOptions: resets && !isBash ? ["--default-signal=INT,QUIT"] : [],
     setpriv: findProgram("setpriv"),
+    unshare: findProgram("unshare"),
+    nsenter: findProgram("nsenter"),
     script: findProgram("script"),
     stty: findProgram("stty"),
     bash,

@@ -26,11 +26,6 @@ export interface Instructions {
   readonly openFiles?: number | undefined;
 }
 
-/** The steps that a spare can take before it has a container. */
-export function preparation(mountProgram: string, mountsFile: string): string {
-  return compound(["machine=", `mount_all ${quotedAll([mountProgram, "/", mountsFile])}`]);
-}
-
 export function instructions(launch: Instructions): string {
   const { entry, sandboxDirectory, mountsFile, command, openFiles } = launch;
   const { space, joinFiles, resourceLimits, oomScoreAdjust, runtime } = entry;

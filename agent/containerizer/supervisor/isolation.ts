@@ -59,6 +59,8 @@ export interface NewNamespaces {
   readonly descriptors: readonly number[];
   /** There is a new PID namespace, which needs an init process. */
   readonly hasInit: boolean;
+  /** The host's later mounts and unmounts do not reach it. */
+  readonly isPrivate: boolean;
   /** Undefined if mounts and host name stay unchanged. */
   readonly setup: Setup | undefined;
 }
@@ -66,8 +68,10 @@ export interface NewNamespaces {
 export interface Setup {
   readonly mountProgram: string;
   readonly statProgram: string;
-  /** fstab(5) lines shared by containers of this kind; mounted first. */
+  /** fstab(5) lines shared by containers of this kind; mounted first, or once in a template. */
   readonly commonMounts: string;
+  /** The host's files that those lines refer to, and that may be replaced. */
+  readonly commonPaths?: readonly string[];
   /** fstab(5) lines for this container. */
   readonly mounts: string;
   /** Default: the host's. */

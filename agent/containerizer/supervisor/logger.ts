@@ -8,6 +8,7 @@
  *    a launch. Each gets new pipes, so none can read or write the output of the next.
  * 3. It is used again only if the last container read all of its script, and has left no writer.
  * 4. Once the agent's sockets are closed, it exits after its container's last output.
+ * 5. It may run in a template of mounts (`template.ts`), and is then used only for that template.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, constants, fchmodSync, openSync, readlinkSync, statSync } from "node:fs";
@@ -29,6 +30,7 @@ import {
   type SupervisorStart,
   supervisorArgv,
 } from "./supervisor.ts";
+import { TEMPLATE_DESCRIPTORS, type Template, Templates } from "./template.ts";
 
 export const LOGGER_NAME = "rimrock-logger";
 
@@ -89,43 +91,60 @@ export interface Logged {
   readonly logger: string;
   /** Resolves when all output is in the files. */
   readonly drained: Promise<unknown>;
+  /** The supervisor's mounts are a copy of its mounts. */
+  readonly template: Template | undefined;
 }
 
 export class Loggers {
   #kept: number;
   /** The most recently used one is last. */
   readonly #idle = new Map<Logger, NodeJS.Timeout>();
+  readonly #templates: Templates;
 
   /** `kept`: how many stay while the agent is idle. With 0, none is used twice. */
-  constructor(kept: number) {
+  constructor(kept: number, runtimeDirectory: string) {
     this.#kept = kept;
+    this.#templates = new Templates(runtimeDirectory);
   }
 
   /** `files`: open for appending. The caller closes them. */
-  async start(start: Start, files: SandboxOutput): Promise<Result<Logged, LaunchError>> {
-    const idle = [...this.#idle.keys()].pop();
+  start(start: Start, files: SandboxOutput): Promise<Result<Logged, LaunchError>> {
+    return this.#templates.use(start.kind.template, (it) => this.#start(start, files, it));
+  }
+
+  async #start(
+    start: Start,
+    files: SandboxOutput,
+    template: Template | undefined,
+  ): Promise<Result<Logged, LaunchError>> {
+    for (const logger of this.#idle.keys())
+      if (logger.template?.isRetired) this.#take(logger).close();
+    const idle = [...this.#idle.keys()].findLast((logger) => logger.template === template);
     let logger = idle && this.#take(idle);
     try {
-      logger ??= await Logger.spawn(start.tools.sh);
+      logger ??= await Logger.spawn(start.tools.sh, template);
       return ok(await logger.start(start, files, (done) => this.#keep(done)));
     } catch (cause) {
       logger?.close();
       // It may have been killed while it was idle.
-      if (idle !== undefined) return await this.start(start, files);
+      if (idle !== undefined) return await this.#start(start, files, template);
       return err({ code: "SPAWN_FAILED", path: start.tools.sh, errno: errnoOf(cause) });
     }
   }
 
   close(): void {
     this.#kept = 0;
+    this.#templates.close();
     for (const logger of this.#idle.keys()) this.#take(logger).close();
   }
 
   #keep(logger: Logger): void {
     const expire = (): void => {
-      if (this.#idle.size > this.#kept) this.#take(logger).close();
+      // The oldest goes, because it may be in a template that is no longer in demand.
+      const [oldest = logger] = this.#idle.keys();
+      if (this.#idle.size > this.#kept) this.#take(oldest).close();
     };
-    if (this.#kept === 0) logger.close();
+    if (this.#kept === 0 || logger.template?.isRetired) logger.close();
     else this.#idle.set(logger, setTimeout(expire, IDLE_MS).unref());
   }
 
@@ -137,6 +156,7 @@ export class Loggers {
 }
 
 class Logger {
+  readonly template: Template | undefined;
   readonly #record: string;
   readonly #shell: ShellSocket;
   readonly #copiers: readonly [ShellSocket, ShellSocket];
@@ -144,18 +164,23 @@ class Logger {
   readonly #child: ChildProcess;
   readonly #exited: Promise<unknown>;
 
-  static async spawn(sh: string): Promise<Logger> {
+  static async spawn(sh: string, template: Template | undefined): Promise<Logger> {
     const stdio = Array.from({ length: CONTROL_DESCRIPTOR + 1 }, (_, descriptor) =>
-      [3, 4, 5, CONTROL_DESCRIPTOR].includes(descriptor) ? "pipe" : "ignore",
+      [3, 4, 5, CONTROL_DESCRIPTOR].includes(descriptor)
+        ? "pipe"
+        : (template?.descriptors[TEMPLATE_DESCRIPTORS.indexOf(descriptor)] ?? "ignore"),
     );
     const options = { cwd: "/", detached: true, env: { LC_ALL: "C" }, stdio };
     // Node cannot read from the socket that it gives a child as stdin.
-    const child = spawn(sh, ["-c", `exec "$0" -s ${LOGGER_NAME} <&5 5<&-`, sh], options);
+    const script = `exec "$0" -s ${LOGGER_NAME} <&5 5<&- 6<&- 7<&-`;
+    const [file = sh, ...argv] = [...(template?.enter ?? []), sh, "-c", script, sh];
+    const child = spawn(file, argv, options);
     if (child.pid === undefined) throw await new Promise((failed) => child.once("error", failed));
-    return new Logger(child);
+    return new Logger(child, template);
   }
 
-  private constructor(child: ChildProcess) {
+  private constructor(child: ChildProcess, template: Template | undefined) {
+    this.template = template;
     this.#child = child;
     this.#exited = new Promise((resolve) => child.once("exit", resolve));
     this.#record = `${bootId()} ${readIfReadable(`/proc/${child.pid}/stat`)}`;
@@ -192,7 +217,7 @@ class Logger {
         await this.#exited;
       },
     );
-    return { supervisor, logger: this.#record, drained };
+    return { supervisor, logger: this.#record, drained, template: this.template };
   }
 
   close(): void {
@@ -215,10 +240,11 @@ class Logger {
         fchmodSync(pipe, 0o666);
         copier.write("opened\n");
       }
+      const hostRoot = this.template === undefined ? "/" : `/proc/${process.pid}/root`;
       const redirections = [
         ...paths.map((path, at) => `${at + 1}>${path}`),
         ...(start.descriptors ?? []).map((it, at) => `${FIRST_DESCRIPTOR + at}<${pathOf(it)}`),
-        ...(start.kind.seesMachine ? [`${MACHINE_DESCRIPTOR}</`] : []),
+        ...(start.kind.seesMachine ? [`${MACHINE_DESCRIPTOR}<${hostRoot}`] : []),
       ];
       const run = `exec ${redirections.join(" ")} && supervise ${quotedAll(supervisorArgv(start))}`;
       this.#shell.write(`(${run}); echo "status $?" >&0\n`);

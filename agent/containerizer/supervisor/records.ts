@@ -131,7 +131,7 @@ export class Records {
   }
 
   removeSpare(path: string): void {
-    for (const suffix of [...SPARE_SUFFIXES, ".mounts", ".stdout", ".stderr"])
+    for (const suffix of [...SPARE_SUFFIXES, ".stdout", ".stderr"])
       rmSync(path + suffix, { force: true });
   }
 
@@ -222,14 +222,10 @@ export class Records {
     return read.ok ? read.value : undefined;
   }
 
-  /** `record`: from `pathOf` or `spare`. Returns the file's path. */
+  /** `record`: from `pathOf`. Returns the file's path. */
   writeMounts(record: string, table: string): Result<string, FileError> {
     const written = writePrivate(`${record}.mounts`, table);
     return written.ok ? ok(`${record}.mounts`) : written;
-  }
-
-  removeMounts(record: string): void {
-    deleteFile(`${record}.mounts`);
   }
 
   #read(id: ContainerId, suffix: Suffix): string | undefined {

@@ -1,4 +1,4 @@
-/** Starts a detached supervisor, which does the common setup and then waits for instructions. */
+/** Starts a detached supervisor, which enters its namespaces and then waits for instructions. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
 import { assert } from "../../../worker/std/assert.ts";
@@ -10,6 +10,7 @@ import type { HostTools } from "./host-tools.ts";
 import { MACHINE_DESCRIPTOR } from "./instructions.ts";
 import { COMMAND_FUNCTIONS, SUPERVISOR_SCRIPT } from "./script.ts";
 import { ShellSocket } from "./shell-socket.ts";
+import type { TemplatePlan } from "./template.ts";
 
 /** Everything that must be known at its start. Supervisors of one kind are interchangeable. */
 export interface SupervisorKind {
@@ -17,10 +18,12 @@ export interface SupervisorKind {
   readonly enter: readonly string[];
   /** They include a new PID namespace. */
   readonly hasInit: boolean;
+  /** Its mounts do not follow the host's. */
+  readonly isPrivate: boolean;
   /** It gets a descriptor of the host's root directory. */
   readonly seesMachine: boolean;
-  /** Mounts that a spare can make in advance. */
-  readonly mounts: { readonly program: string; readonly table: string } | undefined;
+  /** It copies these mounts from its logger. */
+  readonly template: TemplatePlan | undefined;
 }
 
 export interface SupervisorStart {
@@ -59,10 +62,10 @@ export class Supervisor {
     control.write(COMMAND_FUNCTIONS);
   }
 
-  /** Sends setup steps. Resolves to true when they are done, or false if the shell exits. */
-  prepare(text: string): Promise<boolean> {
+  /** Resolves to true when the command shell reads its socket, or false if it exits. */
+  isWaiting(): Promise<boolean> {
     // The shell answers on the same socket.
-    this.#control.write(`${text}echo prepared >&0\n`);
+    this.#control.write("echo waiting >&0\n");
     return Promise.race([this.#control.line().then(Boolean), this.taken]);
   }
 

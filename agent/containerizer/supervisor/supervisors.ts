@@ -1,15 +1,14 @@
 /** Provides a new container's supervisor, spare or fresh, with its records and output in place. */
 import { randomUUID } from "node:crypto";
-import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
+import { closeSync, existsSync, openSync } from "node:fs";
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import type { FileError, LaunchError } from "../containerizer.ts";
-import { ignoreErrors } from "../host/files.ts";
+import type { LaunchError } from "../containerizer.ts";
 import type { CommandPlan } from "./command-line.ts";
 import { isAlive } from "./ends.ts";
+import { hostMounts, isFollowed } from "./host-state.ts";
 import type { HostTools } from "./host-tools.ts";
-import { preparation } from "./instructions.ts";
 import type { Entry, Setup } from "./isolation.ts";
 import { type Logged, Loggers } from "./logger.ts";
 import { openOutput, placeOutput } from "./output.ts";
@@ -17,6 +16,7 @@ import { readProcess } from "./process-table.ts";
 import type { Records, StartedRecord } from "./records.ts";
 import { SpareDemand } from "./spare-demand.ts";
 import { type SupervisorKind, type SupervisorStart, startSupervisor } from "./supervisor.ts";
+import type { TemplatePlan } from "./template.ts";
 
 /** Delay between a command's start and the next spare. */
 const REFILL_AFTER_MS = 10;
@@ -38,15 +38,16 @@ export class Supervisors {
   constructor(records: Records, spares: number) {
     this.#records = records;
     this.#demand = new SpareDemand(spares);
-    this.#loggers = new Loggers(spares);
+    this.#loggers = new Loggers(spares, records.directory);
     this.#spares = new Spares(records, this.#demand, this.#loggers);
   }
 
   /** The container's id must be reserved. An error leaves no supervisor behind. */
   async provide(plan: CommandPlan): Promise<Result<Provided, LaunchError>> {
     this.#starting++;
-    const spare = this.#takeSpare(plan);
-    const provided = await this.#provide(plan, spare);
+    const kind = kindOf(plan);
+    const spare = this.#takeSpare(plan, kind);
+    const provided = await this.#provide(plan, kind, spare);
     if (!provided.ok) {
       if (spare !== undefined) this.#spares.discard(spare);
       this.#starting--;
@@ -74,12 +75,12 @@ export class Supervisors {
     this.#loggers.close();
   }
 
-  #takeSpare({ spec, account, entry }: CommandPlan): Spare | undefined {
+  #takeSpare({ spec, account, entry }: CommandPlan, kind: SupervisorKind): Spare | undefined {
     const descriptors = entry.space?.descriptors ?? [];
     if (spec.streams !== undefined || descriptors.length > 0) return undefined;
     // A fetch has written to it.
     if (existsSync(`${spec.sandboxDirectory}/stderr`)) return undefined;
-    const spare = this.#spares.take(kindOf(entry));
+    const spare = this.#spares.take(kind);
     if (spare === undefined) return undefined;
     const isPlaced = placeOutput(spec.sandboxDirectory, spare.output, entry.owner ?? account);
     if (isPlaced && this.#records.adopt(spec.containerId, spare.record)) return spare;
@@ -87,14 +88,18 @@ export class Supervisors {
     return undefined;
   }
 
-  async #provide(plan: CommandPlan, spare?: Spare): Promise<Result<Provided, LaunchError>> {
+  async #provide(
+    plan: CommandPlan,
+    kind: SupervisorKind,
+    spare?: Spare,
+  ): Promise<Result<Provided, LaunchError>> {
     const record = this.#records.pathOf(plan.spec.containerId);
     const setup = setupOf(plan.entry);
-    // A spare has made the common mounts already.
-    const table = setup && (spare === undefined ? setup.commonMounts + setup.mounts : setup.mounts);
+    const table =
+      setup && (kind.template === undefined ? setup.commonMounts + setup.mounts : setup.mounts);
     const mounts = table === undefined ? ok(undefined) : this.#records.writeMounts(record, table);
     if (!mounts.ok) return mounts;
-    const started = spare === undefined ? await this.#start(plan, record) : ok(spare);
+    const started = spare === undefined ? await this.#start(plan, kind, record) : ok(spare);
     if (!started.ok) return started;
     const { supervisor, logger, drained } = started.value;
     // Without the record (a full disk), the task's end may be reported before its last output.
@@ -102,9 +107,13 @@ export class Supervisors {
     return ok({ supervisor, drained, mountsFile: mounts.value });
   }
 
-  async #start(plan: CommandPlan, record: string): Promise<Result<Started, LaunchError>> {
+  async #start(
+    plan: CommandPlan,
+    kind: SupervisorKind,
+    record: string,
+  ): Promise<Result<Started, LaunchError>> {
     const { spec, tools, account, entry } = plan;
-    const start = { kind: kindOf(entry), tools, record, descriptors: entry.space?.descriptors };
+    const start = { kind, tools, record, descriptors: entry.space?.descriptors };
     if (spec.streams !== undefined) {
       const started = await startSupervisor({ ...start, streams: spec.streams });
       return started.ok ? ok({ supervisor: started.value }) : started;
@@ -124,16 +133,24 @@ function setupOf({ space }: Entry): Setup | undefined {
   return space?.kind === "NEW" ? space.setup : undefined;
 }
 
-function kindOf(entry: Entry): SupervisorKind {
+function kindOf({ spec, entry, tools }: CommandPlan): SupervisorKind {
   const { space } = entry;
   const isNew = space?.kind === "NEW";
   const setup = setupOf(entry);
   return {
     enter: isNew ? space.enter : [],
     hasInit: isNew && space.hasInit,
+    isPrivate: isNew && space.isPrivate,
     seesMachine: setup !== undefined,
-    mounts: setup && { program: setup.mountProgram, table: setup.commonMounts },
+    // Only a logger enters a template.
+    template: setup && spec.streams === undefined ? templateOf(setup, tools) : undefined,
   };
+}
+
+function templateOf(setup: Setup, { unshare, nsenter }: HostTools): TemplatePlan | undefined {
+  const { commonMounts: table, commonPaths: paths = [], mountProgram: mount } = setup;
+  if (table === "" || unshare === undefined || nsenter === undefined) return undefined;
+  return { table, paths, programs: { unshare, nsenter, mount } };
 }
 
 // Spares are supervisors started ahead of need, which saves milliseconds per launch.
@@ -231,17 +248,14 @@ export class Spares {
     const record = this.#records.spare(randomUUID());
     const host = hostStateOf(kind);
     if (host === undefined) return false;
-    const steps = this.#stepsOf(kind, record);
     const output = { stdout: `${record}.stdout`, stderr: `${record}.stderr` };
-    const made = steps.ok ? await start(this.#loggers, { kind, tools, record, output }) : steps;
-    if (!steps.ok || !made.ok) {
+    const made = await start(this.#loggers, { kind, tools, record, output });
+    if (!made.ok) {
       this.#records.removeSpare(record);
       return false;
     }
     const { supervisor } = made.value;
-    const isPrepared = await supervisor.prepare(steps.value);
-    this.#records.removeMounts(record);
-    const started = isPrepared ? await this.#startedOf(record) : undefined;
+    const started = (await supervisor.isWaiting()) ? await this.#startedOf(record) : undefined;
     const spare = { ...made.value, record, output };
     if (started === undefined || this.#isClosed) {
       this.discard(spare);
@@ -251,12 +265,6 @@ export class Spares {
     this.#waiting.push(waiting);
     void supervisor.ended.then(() => this.#lost(waiting, tools));
     return true;
-  }
-
-  #stepsOf({ mounts }: SupervisorKind, record: string): Result<string, FileError> {
-    if (mounts === undefined) return ok("");
-    const file = this.#records.writeMounts(record, mounts.table);
-    return file.ok ? ok(preparation(mounts.program, file.value)) : file;
   }
 
   /** Polls, as the child may answer first. Undefined if the record is missing or unreadable. */
@@ -309,14 +317,16 @@ async function start(
   }
 }
 
-function keyOf({ enter, hasInit, seesMachine, mounts }: SupervisorKind): string {
-  return JSON.stringify([enter, hasInit, seesMachine, mounts?.program, mounts?.table]);
+function keyOf({ enter, hasInit, seesMachine, template }: SupervisorKind): string {
+  return JSON.stringify([enter, hasInit, seesMachine, template?.table]);
 }
 
-function isUsable({ supervisor, started, host }: Waiting, kind: SupervisorKind): boolean {
+function isUsable(spare: Waiting, kind: SupervisorKind): boolean {
+  const { supervisor, started, host, template } = spare;
   const now = hostStateOf(kind);
   if (supervisor.isGone || host.hostname !== now?.hostname) return false;
-  if (!isFollowed(host.mounts, now.mounts)) return false;
+  const isSame = kind.isPrivate ? host.mounts === now.mounts : isFollowed(host.mounts, now.mounts);
+  if (!isSame || template?.isCurrent() === false) return false;
   try {
     const child = started.commandPid === undefined ? undefined : readProcess(started.commandPid);
     return isAlive(started.supervisor) && child?.parentPid === supervisor.pid;
@@ -328,44 +338,6 @@ function isUsable({ supervisor, started, host }: Waiting, kind: SupervisorKind):
 /** The host state that a spare's namespaces copy; undefined if unreadable. */
 function hostStateOf({ enter }: SupervisorKind): HostState | undefined {
   if (enter.length === 0) return { mounts: "", hostname: "" };
-  return ignoreErrors(() => ({
-    mounts: readFileSync("/proc/self/mountinfo", "utf8"),
-    hostname: hostname(),
-  }));
-}
-
-interface Mount {
-  readonly above: string;
-  readonly text: string;
-}
-
-/**
- * Whether an older copy of the host's mounts is still current. As a slave it receives mounts and
- * unmounts under shared parents, and no other change. Pure.
- *
- * The arguments are texts of /proc/self/mountinfo:
- *   `33 25 0:28 / /sys/fs/cgroup/cpu rw,relatime shared:9 - cgroup cgroup rw,cpu`
- * The fields are id, parent id, device, root, path, options and propagation. The part after the
- * dash describes the file system and is the same in every copy.
- */
-export function isFollowed(before: string, now: string): boolean {
-  if (before === now) return true;
-  const [then, current] = [parse(before), parse(now)];
-  const isShared = (id: string): boolean =>
-    / shared:\d+/.test((then.get(id) ?? current.get(id))?.text ?? "");
-  for (const [id, mount] of then) {
-    const same = current.get(id);
-    if (same === undefined ? !isShared(mount.above) : same.text !== mount.text) return false;
-  }
-  return [...current].every(([id, { above }]) => then.has(id) || isShared(above));
-}
-
-function parse(mountinfo: string): ReadonlyMap<string, Mount> {
-  const mounts = new Map<string, Mount>();
-  for (const line of mountinfo.split("\n")) {
-    const text = line.split(" - ")[0] ?? "";
-    const [id = "", above = ""] = text.split(" ");
-    if (id !== "") mounts.set(id, { above, text });
-  }
-  return mounts;
+  const mounts = hostMounts();
+  return mounts === undefined ? undefined : { mounts, hostname: hostname() };
 }

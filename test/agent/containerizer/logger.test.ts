@@ -23,7 +23,7 @@ async function setUp(program = "/bin/sh") {
   if (program !== OLD_BASH) symlinkSync(program, shell);
   else writeFileSync(shell, '#!/bin/sh\nBASH_COMPAT=50 exec bash --posix "$@"', { mode: 0o755 });
   const { value: tools } = await findHostTools(shell);
-  const loggers = new Loggers(2);
+  const loggers = new Loggers(2, temporaryDirectory());
   onTestFinished(() => loggers.close());
   const start = async (script, joinFiles = []) => {
     const folder = temporaryDirectory();

@@ -1,6 +1,6 @@
 /** When a copy of the machine's mounts is as good as a new one. */
 import { expect, test } from "vitest";
-import { isFollowed } from "../../../agent/containerizer/supervisor/supervisors.ts";
+import { isFollowed } from "../../../agent/containerizer/supervisor/host-state.ts";
 
 const ROOT = "22 1 8:1 / / rw,relatime shared:1 - ext4 /dev/vda rw";
 const DATA = "30 22 8:2 / /data rw,relatime shared:7 - ext4 /dev/vdb rw";

@@ -48,7 +48,13 @@ const unconfined: Isolation = {
   release: async () => {},
 };
 
-const PLAIN: SupervisorKind = { enter: [], hasInit: false, seesMachine: false, mounts: undefined };
+const PLAIN: SupervisorKind = {
+  enter: [],
+  hasInit: false,
+  isPrivate: false,
+  seesMachine: false,
+  template: undefined,
+};
 
 let directory = "";
 beforeAll(() => {

@@ -1,6 +1,6 @@
 /**
  * Builds a container's mounts as fstab(5) lines, applied in order to a copy of the host's mounts.
- * Lines common to ordinary containers come first, so that a spare can mount them early. Pure.
+ * Lines common to ordinary containers come first, so that a template can hold them. Pure.
  *
  * 1. Sources are paths as they were *before* the first line. Those under the base directory are
  *    relative to it, which bypasses anything mounted over it.
@@ -65,8 +65,10 @@ export interface MountPlan {
 
 /** Mounted in this order. */
 export interface MountTables {
-  /** The same for all ordinary containers; empty for others. */
+  /** The same for all ordinary containers, which may share these mounts; empty for others. */
   readonly common: string;
+  /** The files that it protects, and the directory behind /dev. */
+  readonly commonPaths: readonly string[];
   readonly own: string;
 }
 
@@ -74,25 +76,35 @@ export function mountTables(plan: MountPlan): MountTables {
   const volumes = [...plan.volumes, ...plan.volumesInTemporaryFolder];
   // Such a source refers to the host's /proc, so it must be bound before that is covered.
   const needsProc = volumes.some(({ source }) => `${source}/`.startsWith("/proc/"));
-  const [system, own, processes] = [systemLines(plan), ownLines(plan), processLines(plan)];
-  if (!plan.isOrdinary || needsProc) return { common: "", own: system + own + processes };
-  return { common: system + processes, own };
+  const [system, devices] = [systemLines(plan), privateDeviceLines(plan)];
+  const [own, processes] = [ownLines(plan), processLines(plan)];
+  if (!plan.isOrdinary || needsProc)
+    return { common: "", commonPaths: [], own: system + devices + own + processes };
+  const { fixedFolders, readOnlyFiles, ownFiles, deviceFolder } = plan;
+  const covered = ownFiles.map(({ path }) => path);
+  const commonPaths = [...fixedFolders, ...readOnlyFiles, ...covered, deviceFolder];
+  return { common: system, commonPaths, own: devices + processes + own };
 }
 
 function systemLines(plan: MountPlan): string {
-  const { systemMounts, devices, sharedMemory } = plan;
+  const { systemMounts, devices } = plan;
   const lines = [
     ...systemMounts.map((mount) => systemReadOnly(mount, systemMounts)),
     plan.ownNetwork && systemMounts.length > 0 ? interfaceLines() : "",
     protectingLines(plan),
     ...devices.map((device) => bind(device)),
     bind({ source: plan.deviceFolder, target: "/dev", readOnly: false }),
-    line("rimrock-pts", "/dev/pts", "devpts", "newinstance,ptmxmode=0666,mode=620,nosuid,noexec"),
-    sharedMemory === undefined ? "" : sharedMemoryLine(sharedMemory.bytes),
     // All containers share the underlying directory. Mounts below it keep their own mode.
     line("rimrock", "/dev", "none", "remount,bind,ro,nosuid,noexec"),
   ];
   return lines.join("");
+}
+
+/** These are new file systems, so no two containers may copy them from one mount. */
+function privateDeviceLines({ sharedMemory }: MountPlan): string {
+  const options = "newinstance,ptmxmode=0666,mode=620,nosuid,noexec";
+  const terminals = line("rimrock-pts", "/dev/pts", "devpts", options);
+  return terminals + (sharedMemory === undefined ? "" : sharedMemoryLine(sharedMemory.bytes));
 }
 
 export type ProtectedFiles = Pick<MountPlan, "fixedFolders" | "readOnlyFiles" | "ownFiles">;

@@ -87,11 +87,12 @@ export function newNamespaces(
   if (options.length === 0 && joined.enter.length === 0) return ok(undefined);
   // A slave receives the host's later mounts and unmounts, and sends none back. They would arrive
   // writable in a host that is to be read-only.
-  const mode = isHostReadOnly(spec) ? "private" : "slave";
+  const isPrivate = isHostReadOnly(spec);
+  const mode = isPrivate ? "private" : "slave";
   const propagation = isolators.has("filesystem/linux") ? ["--propagation", mode] : [];
   const enter = [...joined.enter, unshare, ...options, ...propagation];
   const { descriptors } = joined;
-  return ok({ kind: "NEW", enter, descriptors, hasInit, setup: setup.value });
+  return ok({ kind: "NEW", enter, descriptors, hasInit, isPrivate, setup: setup.value });
 }
 
 function isHostReadOnly({ confinement, root }: ContainerSpec): boolean {
@@ -137,9 +138,9 @@ function joinGroup(
     const why = "the process that held the network namespace is gone; launch the task again";
     return err({ code: "NOT_SUPPORTED", what: "its network", why });
   }
-  const nsenter = findProgram("nsenter") ?? "nsenter";
+  if (options.length === 0) return ok({ enter: [], descriptors, hasIpc });
   // --no-fork keeps the supervisor outside the PID namespace; its children enter it.
-  const enter = options.length === 0 ? [] : [nsenter, "--no-fork", ...options];
+  const enter = [findProgram("nsenter") ?? "nsenter", "--no-fork", ...options];
   return ok({ enter, descriptors, hasIpc });
 }
 
@@ -267,6 +268,7 @@ function makeSetup(context: SpaceContext, container: NewContainer): Result<Setup
     mountProgram: facts.mount,
     statProgram: facts.stat,
     commonMounts: mounts.common,
+    commonPaths: mounts.commonPaths,
     mounts: mounts.own,
     hostname: spec.hostname,
     baseDirectory: base,
