@@ -13,7 +13,7 @@ import type { Entry, Setup } from "./isolation.ts";
 import { type Logged, Loggers } from "./logger.ts";
 import { openOutput, placeOutput } from "./output.ts";
 import { readProcess } from "./process-table.ts";
-import type { Records, StartedRecord } from "./records.ts";
+import { parseStarted, type Records, type StartedRecord } from "./records.ts";
 import { SpareDemand } from "./spare-demand.ts";
 import { type SupervisorKind, type SupervisorStart, startSupervisor } from "./supervisor.ts";
 import type { TemplatePlan } from "./template.ts";
@@ -328,6 +328,9 @@ function isUsable(spare: Waiting, kind: SupervisorKind): boolean {
   const isSame = kind.isPrivate ? host.mounts === now.mounts : isFollowed(host.mounts, now.mounts);
   if (!isSame || template?.isCurrent() === false) return false;
   try {
+    // Without its logger, the command could get SIGPIPE for its first output.
+    const logger = parseStarted(spare.logger ?? "")?.supervisor;
+    if (logger === undefined || !isAlive(logger)) return false;
     const child = started.commandPid === undefined ? undefined : readProcess(started.commandPid);
     return isAlive(started.supervisor) && child?.parentPid === supervisor.pid;
   } catch {

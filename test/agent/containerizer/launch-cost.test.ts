@@ -1,6 +1,7 @@
 /** Counts that decide what a launch costs. */
 import { basename } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { mountTables } from "../../../agent/containerizer/cgroups/space/mount-table.ts";
 import { generatedId } from "../../../agent/containerizer/containerizer.ts";
 import { commandLine } from "../../../agent/containerizer/supervisor/command-line.ts";
 import { findHostTools } from "../../../agent/containerizer/supervisor/host-tools.ts";
@@ -49,6 +50,22 @@ test.each(["LD_PRELOAD", "PATH", "HOSTALIASES", "HOME", "X_MESOS_A"])(
     expect(exported.filter((variable) => !variable.startsWith("RIMROCK_ENV_"))).toEqual([]);
   },
 );
+
+test("an ordinary task mounts only what no other task may share", () => {
+  const sandbox = { source: "s", target: "/work/s", readOnly: false };
+  const { own } = mountTables({
+    ...{ isOrdinary: true, ownProcesses: true, guarded: ["/proc/sys"] },
+    systemMounts: [{ path: "/sys", options: ["rw"] }],
+    ...{ readOnlyFiles: ["/usr/bin/mount"], fixedFolders: ["/etc"] },
+    ownFiles: [{ path: "/etc/rimrock", isFolder: true }],
+    devices: [{ source: "/dev/null", target: "/work/dev/null", readOnly: false }],
+    ...{ deviceFolder: "/work/dev", sharedMemory: { bytes: undefined } },
+    ...{ volumes: [], volumesInTemporaryFolder: [], temporaryFolder: "s/.tmp" },
+    ...{ hidden: "/work", exposed: [sandbox] },
+  });
+  const targets = own.match(/(?<=^\S+ )\S+/gm)?.map((path) => path.replace("/./", "/"));
+  expect(targets?.join(" ")).toBe("/dev/pts /dev/shm /proc /proc/sys /tmp /work /work/s");
+});
 
 test("a scan reads a known process only if one of its callers may need it", async () => {
   const table = new ProcessTable();
