@@ -36,7 +36,7 @@ import { sharesOf, weightOf } from "./controllers/cpu.ts";
 import { allowDevices } from "./controllers/devices.ts";
 import { killAllIn, processesIn } from "./controllers/freezer.ts";
 import { controllers } from "./controllers/index.ts";
-import { OutOfMemoryWatch, outOfMemory, raisedLimit } from "./controllers/memory.ts";
+import { countKills, OutOfMemoryWatch, outOfMemory, raisedLimit } from "./controllers/memory.ts";
 import { GroupProcesses } from "./group-processes.ts";
 import { controllersOf, directoryOf, type Hierarchy, joinFilesOf, LEAF } from "./hierarchy.ts";
 import { joinedNamespaces } from "./joined-space.ts";
@@ -281,11 +281,13 @@ export class CgroupIsolation implements Isolation {
   limitation(place: Place): Limitation | undefined {
     const memoryOf = (one: Place): string =>
       directoryOf(this.#hierarchy, "memory", this.#name(one));
+    // The usual case needs neither the limit nor the peak.
+    if (countKills(this.#hierarchy.version, memoryOf(place)) === 0) return undefined;
     const memory = outOfMemory(this.#hierarchy.version, {
       cgroup: memoryOf(place),
       limited: memoryOf({ containerId: place.inside ?? place.containerId }),
     });
-    if (!memory.ok || memory.value.killedProcesses === 0) return undefined;
+    if (!memory.ok) return undefined;
     const { wasAtLimit, limitBytes, peakBytes } = memory.value;
     if (!wasAtLimit) return undefined;
     const used = `limit ${megabytes(limitBytes)}, peak usage ${megabytes(peakBytes)}`;

@@ -3,9 +3,9 @@
  * on a disk mounted with `discard`. The kernel does that when the last descriptor is closed,
  * so the name goes at once, and another thread closes a descriptor later.
  */
-import { close, constants, openSync, readdirSync, rmdirSync, rmSync } from "node:fs";
+import { close, constants, openSync, readdirSync, rmdirSync, unlinkSync } from "node:fs";
 import { join } from "node:path";
-import { ignoreErrors } from "./files.ts";
+import { errnoOf, ignoreErrors } from "./files.ts";
 
 /** Beyond this, the caller waits, so that a slow disk cannot use up the descriptors. */
 const HELD_MAX = 128;
@@ -13,7 +13,11 @@ const held: number[] = [];
 
 /** Does nothing if it is missing, and throws other errors. */
 export function deleteFile(path: string): void {
-  holding(path, () => rmSync(path, { force: true }));
+  try {
+    holding(path, () => unlinkSync(path));
+  } catch (cause) {
+    if (errnoOf(cause) !== "ENOENT") throw cause;
+  }
 }
 
 /** For a directory that has only files. Throws if it is missing. */

@@ -158,6 +158,15 @@ export interface OutOfMemory {
   readonly peakBytes: number | undefined;
 }
 
+/** Kills in `cgroup` and below, whatever their cause. v1 counts one only in the victim's cgroup. */
+export function countKills(version: CgroupVersion, cgroup: string): number {
+  const killsIn = (directory: string): number => {
+    const events = readCounters(directory, version === 1 ? "memory.oom_control" : "memory.events");
+    return events.ok ? (events.value.get("oom_kill") ?? 0) : 0;
+  };
+  return (version === 1 ? cgroupsIn(cgroup) : [cgroup]).reduce((sum, it) => sum + killsIn(it), 0);
+}
+
 /**
  * Counts kills in `cgroup` and below, whatever their cause (`oom_kill`). `limited` is the cgroup
  * with the limit: the same one or an ancestor.
@@ -173,18 +182,13 @@ export function outOfMemory(
 /** A failed charge may span several pages of up to 64 KiB each. */
 const PEAK_SLACK_BYTES = 1_048_576;
 
-/** v1 counts a kill only in the victim's cgroup, and only the peak shows if the limit was hit. */
+/** In v1, only the peak shows if the limit was hit. */
 function version1(
   cgroup: string,
   limited: string,
   limitBytes: number | undefined,
 ): Result<OutOfMemory, FileError> {
-  let killedProcesses = 0;
-  for (const directory of cgroupsIn(cgroup)) {
-    const events = readCounters(directory, "memory.oom_control");
-    if (!events.ok && directory === cgroup) return events;
-    killedProcesses += events.ok ? (events.value.get("oom_kill") ?? 0) : 0;
-  }
+  const killedProcesses = countKills(1, cgroup);
   const peakBytes = optionalAmount(limited, "memory.max_usage_in_bytes");
   // Memory plus swap has the same limit, and may be what ran out.
   const peaks = [peakBytes, optionalAmount(limited, "memory.memsw.max_usage_in_bytes")];
