@@ -3,11 +3,14 @@
  * came.
  */
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
-import { Scheduler, takeResources } from "../../worker/sdk/index.ts";
+import { isTerminal, Scheduler, takeResources } from "../../worker/sdk/index.ts";
 
 interface BenchTask {
   readonly id: string;
   readonly command: string;
+  readonly container?: mesos.ContainerInfo;
+  /** In MB. Default: 1. */
+  readonly memory?: number;
 }
 
 interface Waiter {
@@ -61,6 +64,13 @@ export class BenchFramework {
     return this.#states.get(id)?.get(state) ?? Number.NaN;
   }
 
+  /** Waits for the task's end, and throws unless it has succeeded. */
+  async succeeded(id: string): Promise<void> {
+    const end = () => [...(this.#states.get(id)?.keys() ?? [])].find(isTerminal);
+    await this.#wait(() => end() !== undefined);
+    if (end() !== "TASK_FINISHED") throw new Error(`${id} ended as ${end()}`);
+  }
+
   async end(): Promise<void> {
     await this.#scheduler.teardown();
     this.#abort.abort();
@@ -102,11 +112,11 @@ export class BenchFramework {
 
 function infosOf(tasks: readonly BenchTask[]) {
   const cpus = { name: "cpus", type: "SCALAR", scalar: { value: 0.01 } } as const;
-  const mem = { name: "mem", type: "SCALAR", scalar: { value: 1 } } as const;
-  return tasks.map(({ id, command }) => ({
+  return tasks.map(({ id, command, container, memory = 1 }) => ({
     name: id,
     task_id: { value: id },
-    resources: [cpus, mem],
+    resources: [cpus, { name: "mem", type: "SCALAR", scalar: { value: memory } } as const],
     command: { value: command },
+    ...(container && { container }),
   }));
 }

@@ -14,7 +14,7 @@ import { BenchFramework } from "../bench-framework.ts";
 import type { Benchmark, Figure, Measured } from "../figure.ts";
 import { withScaleCluster } from "./cluster.ts";
 
-const BURST = 20;
+export const BURST = 20;
 const WARM_UP_ROUNDS = 4;
 const ROUNDS = 5;
 const PAUSE_MS = 1_500;
@@ -133,9 +133,12 @@ function bareRate(): number {
 }
 
 /** Of a process and all its descendants, those that have ended included. */
-function treeCpuMs(pid: number): number {
+export function treeCpuMs(pid: number): number {
   const { userTicks = 0, systemTicks = 0 } = readProcess(pid) ?? {};
-  const children = readIfReadable(`/proc/${pid}/task/${pid}/children`)?.match(/\d+/g) ?? [];
   const ownMs = (1_000 * (userTicks + systemTicks)) / TICKS_PER_SECOND;
-  return [...children].reduce((sum, child) => sum + treeCpuMs(Number(child)), ownMs);
+  return childrenOf(pid).reduce((sum, child) => sum + treeCpuMs(child), ownMs);
+}
+
+export function childrenOf(pid: number): readonly number[] {
+  return readIfReadable(`/proc/${pid}/task/${pid}/children`)?.match(/\d+/g)?.map(Number) ?? [];
 }

@@ -4,6 +4,7 @@ import { bill } from "./bill.ts";
 import { burst } from "./burst.ts";
 import { cycle } from "./cycle.ts";
 import { heapInWorkerd } from "./heap-workerd.ts";
+import { images } from "./images.ts";
 import { launches } from "./launches.ts";
 import { idling, killed } from "./links.ts";
 import { masterThread } from "./master-thread.ts";
@@ -22,6 +23,7 @@ export const scaleParts: readonly Benchmark[] = [
   ...masterThread,
   ...paperExperiment,
   burst,
+  images,
   heapInWorkerd,
   cycle,
 ];
