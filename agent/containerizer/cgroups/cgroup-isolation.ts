@@ -330,7 +330,7 @@ export class CgroupIsolation implements Isolation {
     const applied = this.#applyLimits(spec, spec.limits);
     if (!applied.ok) return applied;
     if (spec.limits.memoryLimitBytes !== undefined) this.#memory?.add(spec.containerId);
-    // An OCI runtime restricts the devices itself, also in v2.
+    // An OCI runtime writes the rules for devices itself.
     const hasRuntime = spec.root?.runtime !== undefined;
     const hasController =
       controllersOf(this.#hierarchy).includes("devices") && this.#has("cgroups/devices");

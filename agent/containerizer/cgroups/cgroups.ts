@@ -17,7 +17,7 @@ import {
   generatedId,
 } from "../containerizer.ts";
 import { type Isolator, isolatorNames } from "../isolators.ts";
-import { type Check, checkSupervisor, runTrial } from "../supervisor/self-test.ts";
+import { type Check, checkSupervisor, runNestedTrial, runTrial } from "../supervisor/self-test.ts";
 import { SupervisedContainerizer } from "../supervisor/supervised-containerizer.ts";
 import { SPARE_SUPERVISORS } from "../supervisor/supervisors.ts";
 import { CgroupIsolation } from "./cgroup-isolation.ts";
@@ -123,6 +123,7 @@ export const cgroupsContainerizer: ContainerizerModule = {
 export async function tryContainer(
   options: ContainerizerOptions,
   more: Partial<ContainerSpec> = {},
+  { isNested }: { readonly isNested: boolean } = { isNested: false },
 ): Promise<Check> {
   const hierarchy = detectHierarchy();
   if (!hierarchy.ok) return hierarchy;
@@ -136,9 +137,10 @@ export async function tryContainer(
   const containerizer = new SupervisedContainerizer(runtimeDirectory, isolation);
   try {
     const id = generatedId("trial");
-    const end = await runTrial(containerizer, id, { command: "exit 7", sandbox, more });
-    if (!end.ok) return end;
+    const trial = { command: "exit 7", sandbox, more };
+    const end = await (isNested ? runNestedTrial : runTrial)(containerizer, id, trial);
     await containerizer.remove(id);
+    if (!end.ok) return end;
     if (end.value.kind === "EXITED" && end.value.code === 7) return ok(undefined);
     return err({ why: `Failed to start a test container (${describeTermination(end.value)})` });
   } finally {

@@ -43,7 +43,7 @@ export function joinedNamespaces(
 
 /**
  * By path, because a shell has no fifth descriptor free. Should the PID be reused meanwhile, the
- * container has ended, and its PID namespace admits no new process.
+ * container has ended, and neither its PID namespace nor its OCI runtime admits a new process.
  */
 function networkOption(process: ProcessIdentity | undefined): readonly string[] {
   const path = `/proc/${process?.pid}/ns/net`;

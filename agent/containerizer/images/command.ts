@@ -1,10 +1,14 @@
 /** Decides which program a container with an image runs, and with which arguments. */
 import { createHash } from "node:crypto";
+import { lstatSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
+import { isWithin } from "../../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { linkBeneath, startBeneath } from "../cgroups/space/beneath.ts";
+import { realPath } from "../cgroups/space/volumes.ts";
 import type { ContainerCommand, ContainerSpec } from "../containerizer.ts";
 import { DOCKER_SANDBOX } from "../docker/spec.ts";
+import { ignoreErrors } from "../host/files.ts";
 import type { LayeredTree } from "./layered-tree.ts";
 import type { ImageConfig } from "./manifest.ts";
 
@@ -34,39 +38,73 @@ export interface CommandPlace {
   readonly workingDirectory: string;
 }
 
+/** Whether argv[0] is to differ from the program's name, which only the shell can do exactly. */
+export function hasOtherName(command: ContainerCommand): boolean {
+  const name = command.shell ? "" : command.arguments[0];
+  return Boolean(name) && basename(name ?? "") !== basename(command.value);
+}
+
 /**
- * Mesos runs a script that has no `#!` with the shell, and lets a task choose argv[0]. An OCI
- * runtime does neither, so this finds a command with the same effect. The error is a clause.
+ * Makes up for what a shell's `exec` does and an OCI runtime does not: it runs a script without
+ * `#!`, reports a missing interpreter with status 127, and searches relative directories in PATH.
+ * Another argv[0] becomes the last part of a path. The error is a clause.
  */
 export function forRuntime(
-  { command, environment }: Pick<ContainerSpec, "command" | "environment">,
+  spec: Pick<ContainerSpec, "command" | "environment" | "volumes">,
   place: CommandPlace,
 ): Result<ContainerCommand, string> {
+  const { command, environment } = spec;
   if (command.shell || command.value.includes("\0")) return ok(command);
-  const [name = command.value, ...rest] = command.arguments;
-  const folders = command.value.includes("/") ? [""] : (environment.PATH ?? "").split(":");
+  const [name = "", ...rest] = command.arguments;
+  const run = (file: string, ...first: readonly string[]): Result<ContainerCommand, string> =>
+    ok({ shell: false, value: file, arguments: [file, ...first, ...rest] });
+  const folders = command.value.includes("/") ? ["/"] : (environment.PATH ?? "").split(":");
   for (const folder of folders) {
-    const path = resolve(place.workingDirectory, folder, command.value);
-    const start = startOf(path, place);
-    if (start === undefined && folders.length > 1) continue;
-    if (start !== undefined && !start.startsWith("#!") && !start.includes("\0"))
-      return ok({ shell: false, value: "/bin/sh", arguments: ["/bin/sh", path, ...rest] });
-    if (start?.startsWith("#!") || basename(name) === basename(path)) break;
-    // A program sees the name of the symlink that it was started by.
-    const names = [".programs", createHash("sha256").update(path).digest("hex"), basename(name)];
+    const relative = command.value.includes("/") ? command.value : join(folder, command.value);
+    const path = resolve("/", place.workingDirectory, relative);
+    const start = startOf(path, spec, place);
+    if (start === undefined && !command.value.includes("/")) continue;
+    if (needsShell(start, place.tree)) return run("/bin/sh", "-c", 'exec "$0" "$@"', path);
+    if (!hasOtherName(command) || start?.startsWith("#!"))
+      return folder.startsWith("/") ? ok(command) : run(path);
+    const hash = createHash("sha256").update(path).digest("hex").slice(0, 16);
+    const names = [`.program-${hash}`, basename(name)];
     const linked = linkBeneath(place.sandboxDirectory, names, { target: path, account: undefined });
-    if (!linked.ok) return err(`arguments[0] '${name}' cannot be used as a name: ${linked.error}`);
-    const link = join(DOCKER_SANDBOX, ...names);
-    return ok({ shell: false, value: link, arguments: [link, ...rest] });
+    if (linked.ok) return run(join(DOCKER_SANDBOX, ...names));
+    return err(`arguments[0] '${name}' cannot be used as a program's name: ${linked.error}`);
   }
   return ok(command);
 }
 
-/** The first bytes of an executable file in the sandbox or the image. */
-function startOf(path: string, { tree, sandboxDirectory }: CommandPlace): string | undefined {
-  if (path.startsWith(`${DOCKER_SANDBOX}/`))
-    return startBeneath(sandboxDirectory, path.slice(DOCKER_SANDBOX.length + 1).split("/"));
+/** `start`: the first bytes of the program. */
+function needsShell(start: string | undefined, tree: LayeredTree): boolean {
+  const exists = (path: string): boolean => foundIn(tree, path) !== undefined;
+  if (start === undefined || start.includes("\0") || !exists("/bin/sh")) return false;
+  const [, interpreter] = /^#![ \t]*([^ \t\n]+)/.exec(start) ?? [];
+  return interpreter === undefined || !exists(interpreter);
+}
+
+function foundIn(tree: LayeredTree, path: string): string | undefined {
   const resolved = tree.resolve(path);
-  const found = "why" in resolved ? undefined : resolved.found;
-  return found && startBeneath(join(found.path, ".."), [basename(found.path)]);
+  return "why" in resolved ? undefined : resolved.found?.path;
+}
+
+/** The first bytes of an executable file in a volume, the sandbox or the image. */
+function startOf(
+  path: string,
+  { volumes = [] }: Pick<ContainerSpec, "volumes">,
+  { tree, sandboxDirectory }: CommandPlace,
+): string | undefined {
+  const mounts = volumes.map(({ containerPath, source }) => ({
+    target: resolve(DOCKER_SANDBOX, containerPath),
+    source: resolve(sandboxDirectory, source.path),
+  }));
+  const [mount] = [...mounts, { target: DOCKER_SANDBOX, source: sandboxDirectory }]
+    .filter(({ target }) => isWithin(path, target))
+    .sort((a, b) => b.target.length - a.target.length);
+  const onHost = mount ? mount.source + path.slice(mount.target.length) : foundIn(tree, path);
+  const real = onHost === undefined ? undefined : realPath(onHost);
+  // A task's symlink may lead anywhere, and opening a device can have effects.
+  if (real === undefined || !ignoreErrors(() => lstatSync(real).isFile())) return undefined;
+  return startBeneath("/", real.split("/").slice(1));
 }

@@ -8,17 +8,21 @@ import type { ContainerSpec, LaunchError, RootFileSystem } from "../containerize
 import { ignoreErrors } from "../host/files.ts";
 import { tellTask } from "../supervisor/output.ts";
 import type { ImageAccount } from "./accounts.ts";
+import { hasOtherName } from "./command.ts";
 import { type LayeredTree, makeMountPoint } from "./layered-tree.ts";
 import type { OciRuntime } from "./spec.ts";
 
 /** Undefined if the container starts without a runtime. If that changes it, its stderr says so. */
 export function runtimeFor(
-  { image, seccomp, sandboxDirectory }: ContainerSpec,
+  { image, seccomp, sandboxDirectory, command, confinement }: ContainerSpec,
   found: Result<OciRuntime, string>,
 ): Result<OciRuntime | undefined, LaunchError> {
+  const defaults = image?.overrides?.dockerDefaults;
+  // A tenant must not be able to avoid the filter.
+  if (!defaults && !confinement && command.value !== "" && hasOtherName(command))
+    return ok(undefined);
   if (found.ok && (found.value.name === "crun" || seccomp?.kind !== "PROFILE")) return found;
   const why = found.ok ? "runc cannot load the task's seccomp profile; install crun" : found.error;
-  const defaults = image?.overrides?.dockerDefaults;
   const need = runtimeNeedOf(defaults);
   if (need !== undefined) return err({ code: "NOT_SUPPORTED", what: `Docker's '${need}'`, why });
   if (defaults !== undefined)

@@ -14,7 +14,7 @@
  * 3. Nothing is deleted while a container, an image or a running pull uses it.
  */
 import { createHash, randomUUID } from "node:crypto";
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
 import { mkdir, open, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { ImageLayer } from "../containerizer.ts";
@@ -48,10 +48,11 @@ export class ImageStore {
 
   /** Creates `directory`, which must be absolute. Throws file system errors. */
   constructor(directory: string) {
-    this.directory = directory;
     for (const name of ["l", "images", "containers", "tmp"]) {
       makeDirectory(join(directory, name), 0o700);
     }
+    // runc rejects a root behind a symlink, and one would lead out of /proc/<pid>/root.
+    this.directory = realpathSync(directory);
   }
 
   /** Throws if another work directory owns the store: we would delete that agent's layers. */

@@ -8,7 +8,7 @@ import type {
   Limitation,
   TerminalSize,
 } from "../containerizer.ts";
-import { ignoreErrors } from "../host/files.ts";
+import { ignoreErrors, readIfReadable } from "../host/files.ts";
 import { deferred } from "../host/waiting.ts";
 import type { StopSignal } from "../images/spec.ts";
 import { isAlive } from "./ends.ts";
@@ -30,6 +30,7 @@ export class Container implements Confined {
   state: ContainerState = "RUNNING";
   /** Set by `terminate`: the container lasts until its last process exits. */
   hasGrace: boolean;
+  isDestroyed = false;
   /** The command asked for a terminal that has not been seen yet. */
   awaitsTerminal = false;
   /** The size most recently requested. */
@@ -118,11 +119,15 @@ export function killBehindGateway(pids: readonly number[], container: Confined):
   return true;
 }
 
-/** Also kills the command shell's group: a stuck OCI runtime must not start the command later. */
+/** With its descendants: a stuck OCI runtime must not start the command later. */
 export function killSupervisor({ started }: Confined): void {
   if (started === undefined || !isAlive(started.supervisor)) return;
-  if (started.commandPid) signalProcess(-started.commandPid, "SIGKILL");
-  signalProcess(started.supervisor.pid, "SIGKILL");
+  for (const pid of withDescendants(started.supervisor.pid)) signalProcess(pid, "SIGKILL");
+}
+
+function withDescendants(pid: number): readonly number[] {
+  const children = readIfReadable(`/proc/${pid}/task/${pid}/children`)?.match(/\d+/g) ?? [];
+  return [pid, ...children.flatMap((child) => withDescendants(Number(child)))];
 }
 
 function programOf(pid: number): string | undefined {

@@ -11,9 +11,20 @@ import { REFUSED_STATUS, waitStatusOf } from "./script.ts";
 import { runtimeFailure } from "./waiter.ts";
 
 const NO_INSTRUCTIONS = "The agent exited before it sent the command to the container";
+const KILLED = {
+  kind: "SIGNALED",
+  signal: "SIGKILL",
+  waitStatus: constants.signals.SIGKILL,
+} as const;
 
 /** The termination that the supervisor wrote; undefined if missing or incomplete. */
-export function recordedEnd(records: Records, id: ContainerId): ContainerTermination | undefined {
+export function recordedEnd(
+  records: Records,
+  {
+    containerId: id,
+    isDestroyed,
+  }: { readonly containerId: ContainerId; readonly isDestroyed: boolean },
+): ContainerTermination | undefined {
   const end = records.ended(id);
   if (end === undefined) return undefined;
   const waitStatus = waitStatusOf(end);
@@ -23,7 +34,9 @@ export function recordedEnd(records: Records, id: ContainerId): ContainerTermina
   }
   const refusal = end.code === REFUSED_STATUS ? records.refusal(id) : undefined;
   if (refusal !== undefined) return { kind: "NOT_STARTED", message: refusal };
-  if (records.awaitsRuntime(id)) return runtimeFailure(records.runtimeErrors(id));
+  // A runtime reports an error if the container is killed while it starts.
+  if (records.awaitsRuntime(id))
+    return isDestroyed ? KILLED : runtimeFailure(records.runtimeErrors(id));
   // A shell exits with 0 at the end of its input, even if that was empty.
   if (!records.isReady(id)) return { kind: "NOT_STARTED", message: NO_INSTRUCTIONS };
   return { kind: "EXITED", code: end.code, waitStatus };

@@ -58,28 +58,61 @@ export async function checkSupervisor(runtimeDirectory: string, shell?: string):
   }
 }
 
+interface Trial {
+  readonly command: string;
+  readonly sandbox: string;
+  readonly more?: Partial<ContainerSpec>;
+}
+
+type TrialEnd = Promise<Result<ContainerTermination, { readonly why: string }>>;
+
 /** Runs a shell command in a container and waits for its end. */
 export async function runTrial(
   containerizer: Containerizer,
   id: ContainerId,
-  { command, sandbox, more }: { command: string; sandbox: string; more?: Partial<ContainerSpec> },
-): Promise<Result<ContainerTermination, { readonly why: string }>> {
+  trial: Trial,
+): TrialEnd {
   // Supervisors do not keep the event loop alive, and this early nothing else may.
   const hold = setInterval(() => {}, 1_000);
   try {
-    const launched = await containerizer.launch({
-      containerId: id,
-      command: { shell: true, value: command },
-      environment: {},
-      sandboxDirectory: sandbox,
-      limits: { cpusRequest: 1_000 },
-      ...more,
-    });
+    const launched = await containerizer.launch(trialSpec(id, trial));
     if (!launched.ok) return err({ why: describeLaunchError(launched.error) });
     return ok(await containerizer.wait(id));
   } finally {
     clearInterval(hold);
   }
+}
+
+/** Runs the command inside a container that only waits, and ends that container. */
+export async function runNestedTrial(
+  containerizer: Containerizer,
+  id: ContainerId,
+  trial: Trial,
+): TrialEnd {
+  const hold = setInterval(() => {}, 1_000);
+  try {
+    const outer = await containerizer.launch(trialSpec(id, { ...trial, command: "exec sleep 30" }));
+    if (!outer.ok) return err({ why: describeLaunchError(outer.error) });
+    const [nestedId, more] = [generatedId(`${id}-nested`), { root: trial.more?.root, inside: id }];
+    const nested = await runTrial(containerizer, nestedId, { ...trial, more });
+    // If the container did not start, its own end says why.
+    const end = (await containerizer.hasEnded(id)) ? ok(await containerizer.wait(id)) : nested;
+    await containerizer.destroy(id);
+    return end;
+  } finally {
+    clearInterval(hold);
+  }
+}
+
+function trialSpec(containerId: ContainerId, { command, sandbox, more }: Trial): ContainerSpec {
+  return {
+    containerId,
+    command: { shell: true, value: command },
+    environment: {},
+    sandboxDirectory: sandbox,
+    limits: { cpusRequest: 1_000 },
+    ...more,
+  };
 }
 
 /** The trial commands leave no processes behind, so there are none to find. */

@@ -245,6 +245,7 @@ export class SupervisedContainerizer implements Containerizer {
     const container = this.#containers.get(id);
     if (container === undefined) return;
     if (container.state === "RUNNING") container.hasGrace = false;
+    container.isDestroyed = true;
     const startMs = performance.now();
     const inside = this.#inside(id).filter(({ state }) => state === "RUNNING");
     if (inside.length > 0) {
@@ -461,7 +462,7 @@ export class SupervisedContainerizer implements Containerizer {
 
   #endOf(container: Container, why: string): ContainerTermination {
     const records = this.#records;
-    return recordedEnd(records, container.containerId) ?? unrecordedEnd(records, container, why);
+    return recordedEnd(records, container) ?? unrecordedEnd(records, container, why);
   }
 
   /** As in Mesos, any OOM kill makes the container LIMITED, even if the command succeeded. */

@@ -25,6 +25,8 @@ export interface RuntimeCall {
   readonly perl: string;
   /** By name, for this machine's architecture. */
   readonly systemCalls: ReadonlyMap<string, number>;
+  /** `runc exec` ignores the one in the configuration. */
+  readonly umask: number;
   /** The runtime's working directory. */
   readonly bundle: string;
   readonly pidFile: string;
@@ -32,8 +34,13 @@ export interface RuntimeCall {
   readonly initLink?: string | undefined;
   /** Where the runtime sends the command's terminal. Relative, to stay within 107 bytes. */
   readonly consoleSocket?: string | undefined;
-  /** The command's input never ends. */
-  readonly keepsInputOpen?: boolean | undefined;
+  /** Its init lets the other processes finish if the command ends during a grace period. */
+  readonly initStays?: boolean | undefined;
+  /**
+   * Replaces /dev/null as its input by a pipe that never ends, or that has ended. Before 1.24,
+   * `crun exec` would give the machine's /dev/null to the command's user.
+   */
+  readonly emptyInput?: "OPEN" | "ENDED" | undefined;
 }
 
 const SYSTEM_CALLS = ["prctl", "unshare", "setns", "recvmsg"];
@@ -42,10 +49,11 @@ const [AF_UNIX, SOCK_STREAM] = [1, 1];
 
 /** Descriptor 3 is `<id>.ended`. */
 const START = `my ($prctl, $unshare, $setns, $recvmsg) = map { 0 + $_ } splice @ARGV, 0, 4;
-my ($bundle, $pid_file, $init_link, $console, $keeps_input, @runtime) = @ARGV;
+my ($umask, $bundle, $pid_file, $init_link, $stays, $console, $empty_input, @runtime) = @ARGV;
 my ($init, $alive, $listener, $input, $typist);
 open my $record, ">&=", 3;
 sub refuse { syswrite $record, "refused Failed to $_[0]: $!\\n"; exit ${REFUSED_STATUS} }
+umask $umask;
 chdir $bundle or refuse "change to $bundle";
 syscall($prctl, ${PR_SET_CHILD_SUBREAPER}, 1, 0, 0, 0) == 0 or refuse "become a subreaper";`;
 
@@ -59,14 +67,18 @@ const INIT = `if ($init_link) {
     $SIG{CHLD} = "IGNORE";
     close $_ for $alive, $outer, STDIN, STDOUT, STDERR;
     sysread $gone, $_, 1;
-    select undef, undef, undef, 0.02 while -g $record;
+    select undef, undef, undef, 0.02 while $stays && -g $record;
     exit;
   }
   syscall($setns, fileno $outer, 0) == 0 && symlink "/proc/$init/ns/pid", $init_link
     or refuse "set up the PID namespace";
 }`;
 
-const RUN = `if ($keeps_input) { pipe my $empty, $input; open STDIN, "<&", $empty }
+const RUN = `if ($empty_input && -c STDIN) {
+  pipe my $empty, $input;
+  open STDIN, "<&", $empty;
+  close $input if $empty_input eq "ENDED";
+}
 if ($console) {
   socket $listener, ${AF_UNIX}, ${SOCK_STREAM}, 0
     and bind $listener, pack "S Z*", ${AF_UNIX}, $console
@@ -116,11 +128,11 @@ if ($status == 0) {
   $status = $?;
 }
 kill 9, $typist if $typist;
-if ($init && !-g $record) {
+if ($init && !($stays && -g $record)) {
   close $alive;
   eval { local $SIG{ALRM} = sub { die }; alarm 1; await $init; alarm 0 };
 }
-$SIG{FPE} = "DEFAULT";
+$SIG{$_} = "DEFAULT" for FPE, INT, QUIT, PIPE, HUP;
 syscall($prctl, ${PR_SET_DUMPABLE}, 0, 0, 0, 0);
 kill $status & 127, $$;
 exit $status >> 8;`;
@@ -128,14 +140,17 @@ exit $status >> 8;`;
 const SCRIPT = [START, INIT, RUN, TERMINAL, WAIT].join("\n");
 
 export function waiterArgv(call: RuntimeCall): readonly string[] {
-  const { bundle, pidFile, initLink = "", consoleSocket = "", keepsInputOpen } = call;
+  const { bundle, pidFile, initLink = "", initStays, consoleSocket = "", emptyInput = "" } = call;
   const numbers = SYSTEM_CALLS.map((name) => String(defined(call.systemCalls.get(name), name)));
-  const settings = [bundle, pidFile, initLink, consoleSocket, keepsInputOpen ? "1" : ""];
-  return [call.perl, "-e", SCRIPT, ...numbers, ...settings, ...call.argv];
+  const settings = [bundle, pidFile, initLink, initStays ? "1" : "", consoleSocket, emptyInput];
+  return [call.perl, "-e", SCRIPT, ...numbers, String(call.umask), ...settings, ...call.argv];
 }
 
 /** How crun and runc say that they cannot execute the command. */
-const NOT_EXECUTED = /executable file|open executable|is not a regular file|\bexec: "/;
+const NOT_EXECUTED =
+  /executable file|open executable|not a regular file|not executable|^(?:cannot )?open `|\bexec: "/;
+const NOT_EXECUTABLE =
+  /permission denied|not permitted|regular file|not executable|is a directory/i;
 
 /** The end of a container whose runtime did not start the command. `errors`: the runtime's log. */
 export function runtimeFailure(errors: string): ContainerTermination {
@@ -151,6 +166,6 @@ export function runtimeFailure(errors: string): ContainerTermination {
     return { kind: "NOT_STARTED", message };
   }
   // As a shell and Docker report it. The runtime has written the reason to stderr.
-  const code = /permission denied|not permitted|regular file|is a directory/i.test(why) ? 126 : 127;
+  const code = NOT_EXECUTABLE.test(why) ? 126 : 127;
   return { kind: "EXITED", code, waitStatus: code << 8 };
 }

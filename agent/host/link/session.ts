@@ -96,7 +96,7 @@ export class Session {
    */
   register(
     makeRequest: () => link.RegisterRequest,
-    { keepsLink }: { readonly keepsLink?: true },
+    { keepsLink }: { readonly keepsLink?: true } = {},
   ): void {
     if (keepsLink) this.#nextEpoch();
     else this.#endRegistration();

@@ -5,6 +5,7 @@
  * root file system, the volumes, the cgroup's limits and the network, IPC and UTS namespaces exist
  * before it runs. Sources: the OCI runtime specification, and moby's oci/defaults.go.
  */
+import { posix } from "node:path";
 import type { ContainerSpec, ProcessLimit, RootFileSystem } from "../../containerizer.ts";
 import type { Hook } from "../../supervisor/isolation.ts";
 import { CONTAINER_MARK } from "../../supervisor/process-table.ts";
@@ -19,6 +20,7 @@ export interface ProcessPlan {
   readonly rights: Rights;
   readonly limits: readonly ProcessLimit[];
   readonly oomScoreAdjust: number;
+  readonly umask: number;
   /** A program of the host that becomes PID 1 and starts the command. */
   readonly initProgram?: string | undefined;
 }
@@ -141,7 +143,7 @@ export function ociConfig(plan: ContainerPlan): object {
 
 /** Also the whole configuration of a command that enters a running container. */
 export function ociProcess(plan: ProcessPlan): object {
-  const { spec, root, rights, limits, initProgram } = plan;
+  const { spec, root, rights, limits, umask, initProgram } = plan;
   const { command, terminal, containerId } = spec;
   const { userId = 0, groupId = 0, supplementaryGroupIds = [] } = root.account ?? {};
   const groups = [...supplementaryGroupIds, ...(spec.groupIds ?? [])];
@@ -155,8 +157,8 @@ export function ociProcess(plan: ProcessPlan): object {
   return {
     args: initProgram === undefined ? argv : [INIT_PATH, "--", ...argv],
     env: Object.entries(environment).map(([name, value]) => `${name}=${value}`),
-    cwd: root.workingDirectory,
-    user: { uid: userId, gid: groupId, additionalGids: [...new Set(groups)] },
+    cwd: posix.resolve("/", root.workingDirectory),
+    user: { uid: userId, gid: groupId, additionalGids: [...new Set(groups)], umask },
     terminal: terminal !== undefined,
     consoleSize: terminal && { height: terminal.rows, width: terminal.columns },
     capabilities: { bounding, permitted, effective: permitted, inheritable: ambient, ambient },

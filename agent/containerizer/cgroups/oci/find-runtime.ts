@@ -1,10 +1,10 @@
 /** Chooses the OCI runtime. A version may reject this machine, so each has to run a container. */
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, realpathSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { DOCKER_DEFAULTS } from "../../../../worker/protocol/docker/docker-defaults.ts";
 import { AS_DOCKER, imageOverrides } from "../../../../worker/protocol/docker/image-overrides.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
-import type { ContainerizerOptions, ContainerSpec } from "../../containerizer.ts";
+import type { ContainerizerOptions, VolumeMount } from "../../containerizer.ts";
 import { errnoOf } from "../../host/files.ts";
 import { makeRootFolder } from "../../images/container-folders.ts";
 import type { RuntimeChoice } from "../../images/options.ts";
@@ -13,6 +13,8 @@ import { findProgram } from "../../supervisor/host-tools.ts";
 import { makeToolbox, systemFolders } from "../../supervisor/root-change.ts";
 import { tryContainer } from "../cgroups.ts";
 import { architectureHere } from "../seccomp/filters.ts";
+
+const TRIALS = { plain: [], docker: [AS_DOCKER, DOCKER_DEFAULTS] };
 
 /** Static programs that can be PID 1 in any image. */
 const INITS = ["docker-init", "tini-static", "catatonit"];
@@ -56,7 +58,7 @@ export function describeRuntime(runtime: Result<OciRuntime, string>): string {
     : `images run without Docker's defaults and its seccomp filter, because ${runtime.error}`;
 }
 
-/** Runs the host's shell with Docker's defaults, in an image that has only mount points. */
+/** Runs the host's shell in an image that has only mount points, in each of the usual ways. */
 async function whyUnusable(
   runtime: OciRuntime,
   options: ContainerizerOptions,
@@ -64,23 +66,28 @@ async function whyUnusable(
 ): Promise<string | undefined> {
   let store: string | undefined;
   try {
-    store = mkdtempSync(join(directory, "runtime-trial-"));
+    store = realpathSync(mkdtempSync(join(directory, "runtime-trial-")));
     for (const name of ["tmp", "containers"]) mkdirSync(join(store, name));
-    const folder = join(store, "containers", "trial");
-    mkdirSync(folder);
-    makeRootFolder(folder);
     const toolbox = makeToolbox(store);
     const layers = [{ path: toolbox, opaque: [], implied: [] }];
-    const overrides = imageOverrides([AS_DOCKER, DOCKER_DEFAULTS]);
-    const more: Partial<ContainerSpec> = {
-      image: { name: "trial", cached: true, overrides: overrides.ok ? overrides.value : undefined },
-      root: { folder, toolbox, layers, workingDirectory: "/", runtime },
-      volumes: systemFolders().map((path) => {
-        return { containerPath: path, readOnly: true, source: { kind: "AGENT", path } };
-      }),
-    };
-    const tried = await tryContainer(options, more);
-    return tried.ok ? undefined : tried.error.why;
+    const volumes = systemFolders().map((path): VolumeMount => {
+      return { containerPath: path, readOnly: true, source: { kind: "AGENT", path } };
+    });
+    for (const [name, parameters] of Object.entries(TRIALS)) {
+      const folder = join(store, "containers", name);
+      mkdirSync(folder);
+      makeRootFolder(folder);
+      const overrides = imageOverrides(parameters);
+      const image = { name, cached: true, overrides: overrides.ok ? overrides.value : undefined };
+      const root = { folder, toolbox, layers, workingDirectory: "/", runtime };
+      const tried = await tryContainer(
+        options,
+        { image, root, volumes },
+        { isNested: name === "plain" },
+      );
+      if (!tried.ok) return tried.error.why;
+    }
+    return undefined;
   } catch (cause) {
     return `the test container cannot be prepared in ${directory} (${errnoOf(cause)})`;
   } finally {

@@ -58,6 +58,7 @@ export interface RuntimeContainer extends NewContainer {
 const NAME = "container";
 /** What its nested containers inherit. */
 const INHERITED_FILE = "inherited.json";
+const DOCKER_UMASK = 0o022;
 /** As in Docker, every user may ping. */
 const PING_GROUPS = { name: "net.ipv4.ping_group_range", value: "0 2147483647" };
 
@@ -72,6 +73,7 @@ export class RuntimeLaunches {
   readonly #version: CgroupVersion;
   readonly #policy: RightsPolicy;
   readonly #openFiles = openFilesLimit();
+  readonly #umask = Number.parseInt(ownStatus("Umask") ?? "022", 8);
   /** On a hybrid host, the unused cgroup v2 mounts. */
   readonly #unified: readonly string[];
   /** The configuration of each nested container, in its parent's bundle. */
@@ -128,10 +130,12 @@ export class RuntimeLaunches {
       ...this.#unified.map((path) => line("rimrock", path, "tmpfs", "size=64k")),
     ].join("");
     const defaults = spec.image?.overrides?.dockerDefaults;
-    const call = {
+    const call: RuntimeCall = {
       ...this.#call(spec, root, ["run", "--bundle", bundle]),
       initLink: pidNamespace === initLinkOf(root) ? pidNamespace : undefined,
-      keepsInputOpen: spec.streams === undefined && (defaults?.hasInput || defaults?.hasTerminal),
+      umask: plan.value.umask,
+      initStays: defaults === undefined,
+      emptyInput: defaults?.hasInput || defaults?.hasTerminal ? "OPEN" : undefined,
     };
     return ok({ setup: { ...setup.value, mounts, files }, call });
   }
@@ -143,7 +147,9 @@ export class RuntimeLaunches {
     const read = tryFile("read", INHERITED_FILE, (): Inherited => {
       return JSON.parse(readFileSync(join(seen, INHERITED_FILE), "utf8"));
     });
-    if (!read.ok) return err({ code: "CONTAINER_NOT_RUNNING", containerId: outer.containerId });
+    if (!read.ok && read.error.errno === "ENOENT")
+      return err({ code: "CONTAINER_NOT_RUNNING", containerId: outer.containerId });
+    if (!read.ok) return read;
     const { oomScoreAdjust, rights: parents, limits: inherited } = read.value;
     // As with `docker exec`, it has the container's rights and limits.
     const isHeir = parents.hasDockerDefaults;
@@ -155,14 +161,22 @@ export class RuntimeLaunches {
             return { name, amounts: it && { soft: BigInt(it.soft), hard: BigInt(it.hard) } };
           })
         : this.#limits(spec);
-    const process = ociProcess({ spec, root, rights: rights.value, limits, oomScoreAdjust });
+    const umask = rights.value.hasDockerDefaults ? DOCKER_UMASK : this.#umask;
+    const process = ociProcess({
+      spec,
+      root,
+      rights: rights.value,
+      limits,
+      oomScoreAdjust,
+      umask,
+    });
     const name = `process-${id}.json`;
     this.#processFiles.set(id, join(seen, name));
     const written = writePrivate(join(seen, name), ociText(process));
     if (!written.ok) return written;
     const terminal = spec.terminal === undefined ? [] : ["--tty"];
     const options = ["--process", join(bundleOf(root), name), "--cgroup", id, ...terminal];
-    return ok(this.#call(spec, root, ["exec", ...options]));
+    return ok({ ...this.#call(spec, root, ["exec", ...options]), umask, emptyInput: "ENDED" });
   }
 
   release(id: string): void {
@@ -195,6 +209,7 @@ export class RuntimeLaunches {
       rights: rights.value,
       limits: this.#limits(spec),
       oomScoreAdjust,
+      umask: defaults ? DOCKER_UMASK : this.#umask,
       initProgram,
       pidNamespace: groupProcess ? `/proc/${groupProcess.pid}/ns/pid` : ownNamespace,
       cgroup: {
@@ -251,7 +266,11 @@ export class RuntimeLaunches {
     );
   }
 
-  #call(spec: ContainerSpec, root: RuntimeRoot, action: readonly string[]): RuntimeCall {
+  #call(
+    spec: ContainerSpec,
+    root: RuntimeRoot,
+    action: readonly string[],
+  ): Omit<RuntimeCall, "umask"> {
     const { path, perl } = root.runtime;
     const record = join(this.#space.runtimeDirectory, spec.containerId);
     const pidFile = `${record}.pid`;
@@ -279,6 +298,11 @@ function architecture(): NonNullable<ReturnType<typeof architectureHere>> {
 }
 
 function ownCapabilities(): readonly CapabilityName[] {
-  const [, hex] = /^CapBnd:\s*(\w+)$/m.exec(readFileSync("/proc/self/status", "utf8")) ?? [];
-  return capabilityNames.filter((_name, number) => (BigInt(`0x${hex}`) >> BigInt(number)) & 1n);
+  const bits = BigInt(`0x${ownStatus("CapBnd")}`);
+  return capabilityNames.filter((_name, number) => (bits >> BigInt(number)) & 1n);
+}
+
+function ownStatus(field: string): string | undefined {
+  const status = readFileSync("/proc/self/status", "utf8");
+  return new RegExp(`^${field}:\\s*(\\w+)$`, "m").exec(status)?.[1];
 }

@@ -39,7 +39,7 @@ export const NAMESPACE_OPTIONS = {
 const GUARDED = ["sys", "sysrq-trigger", "irq", "bus", "fs"];
 const HELPERS = [
   ...["sh", "bash", "env", "setsid", "setpriv", "prlimit", "script", "stty", "stat"],
-  ...["unshare", "nsenter", "mount"],
+  ...["unshare", "nsenter", "mount", "perl", "crun", "runc"],
 ];
 
 /** disk/du is opt-in: on most hosts, scanning every sandbox repeatedly is not worth its cost. */

@@ -1,6 +1,14 @@
 /** What only an OCI runtime provides. `test/compose/as-in-docker` compares the rest with Docker. */
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { findRuntime } from "../../../../agent/containerizer/cgroups/oci/find-runtime.ts";
@@ -47,11 +55,14 @@ beforeAll(async () => {
       content: "#!/bin/sh\necho up $PPID\nexec sleep 1000\n",
       mode: 0o755,
     },
+    { name: "no-interpreter", content: "#!/bin/none\n", mode: 0o755 },
     { name: "data/file", content: "of the image\n" },
   ]);
   const inits = programsLayer(["/usr/bin/s6-svscan", "/usr/bin/s6-supervise", "/usr/bin/tini"]);
   const config = { Env: ["PATH=/bin:/usr/bin"], Volumes: { "/data": {} } };
   registry.push("public/app:1", { layers: [busyboxLayer(), scripts, inits], config });
+  const inData = { ...config, WorkingDir: "data" };
+  registry.push("public/relative:1", { layers: [busyboxLayer(), scripts], config: inData });
 });
 afterAll(() => registry?.close());
 
@@ -59,6 +70,8 @@ const plain = () => ({
   environment: {},
   image: { name: `${registry.host}/public/app:1`, cached: true },
 });
+
+const relative = () => ({ name: `${registry.host}/public/relative:1`, cached: true });
 
 /** `flags`: like "init=true". */
 function asInDocker(...flags: readonly string[]) {
@@ -105,8 +118,8 @@ describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (nam
       await run(lab, "true", within(own));
       const next = { ...lab, containerizer: imaged(lab, { ...lab.images, runtime: undefined }) };
       await next.containerizer.recover([own, tenant, session]);
-      expect((await run(next, `${RIGHTS}; id -G; ulimit -n`, within(own))).stdout).toMatch(
-        /^\d+ CapBnd: 00000000a00425fb NoNewPrivs: 0 Seccomp: 2\n0 1300\n77\n$/,
+      expect((await run(next, `${RIGHTS}; id -G; ulimit -Hn`, within(own))).stdout).toMatch(
+        /^\d+ CapBnd: 00000000a00425fb NoNewPrivs: 0 Seccomp: 2\n0 1300\n99\n$/,
       );
       const entered = await run(next, HIDDEN, { ...within(tenant), ...TENANT });
       expect(entered.stdout).toMatch(/denied\n0\n$/);
@@ -162,19 +175,71 @@ describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (nam
     inImageLab(async (lab) => {
       const runtime = { ok: true, value: { ...lab.images.runtime.value, init: undefined } };
       const containerizer = imaged(lab, { ...lab.images, runtime });
-      const script = "cat /proc/1/comm; exec sleep 1000";
+      const script = "sleep 1000 & cat /proc/1/comm; exec sleep 1000";
       const spec = await start({ ...lab, containerizer }, script, asInDocker("init=true"));
       await until("it runs", () => output(spec, "stdout") === "rimrock-init\n");
       await containerizer.terminate(spec.containerId);
       expect(await containerizer.wait(spec.containerId)).toMatchObject({ signal: "SIGTERM" });
     }));
 
-  test("a script without #! and another argv[0] work as in Mesos", () =>
+  test("scripts and argv[0] work as in Mesos", () =>
     inImageLab(async (lab) => {
-      const printed = async (over) => (await run(lab, "", { ...plain(), ...over })).stdout;
+      const ran = (over) => run(lab, "", { ...plain(), ...over });
+      const printed = async (over) => (await ran(over)).stdout;
       expect(await printed(argv("/plain", "x"))).toBe("no first line x\n");
-      const command = { shell: false, value: "busybox", arguments: ["echo", "named"] };
-      expect(await printed({ command })).toBe("named\n");
+      expect(
+        await printed({ ...argv("plain", "y"), image: relative(), environment: { PATH: ".." } }),
+      ).toBe("no first line y\n");
+      const path = `${lab.directory}.machine`;
+      mkdirSync(path);
+      writeFileSync(join(path, "script"), "echo in a volume\n", { mode: 0o755 });
+      const volumes = [{ containerPath: "/v", readOnly: true, source: { kind: "HOST", path } }];
+      expect(await printed({ ...argv("/v/script"), volumes })).toBe("in a volume\n");
+      expect((await ran(argv("/no-interpreter"))).termination).toMatchObject({ code: 127 });
+      const named = (...words) => ({
+        command: { shell: false, value: "busybox", arguments: words },
+      });
+      expect(await printed(named("-sh", "-c", "echo $0"))).toBe("-sh\n");
+      expect(await printed({ ...named("echo", "named"), ...TENANT, user: "app" })).toBe("named\n");
+    }));
+
+  test("the agent's umask applies, except with Docker's defaults", async () => {
+    const before = process.umask(0o027);
+    await inImageLab(async (lab) => {
+      for (const [over, umask] of [
+        [plain(), "0027\n"],
+        [asInDocker(), "0022\n"],
+      ]) {
+        const outer = await start(lab, "umask; exec sleep 1000", over);
+        await until("it runs", () => output(outer, "stdout") !== "");
+        expect((await run(lab, "umask", within(outer))).stdout).toBe(umask + umask);
+      }
+    }).finally(() => process.umask(before));
+  });
+
+  test("a nested command gets no descriptor of the machine's /dev/null", () =>
+    inImageLab(async (lab) => {
+      const outer = await start(lab, "exec sleep 1000", plain());
+      const ran = await run(lab, "cat; readlink /proc/$$/fd/0", { ...within(outer), user: "app" });
+      expect([ran.stdout, statSync("/dev/null").uid]).toEqual([expect.stringMatching(/^pipe:/), 0]);
+    }));
+
+  test("a container that is destroyed while it starts was killed", () =>
+    inImageLab(async (lab) => {
+      for (const over of [plain(), asInDocker(), plain(), asInDocker()]) {
+        const { containerId } = await start(lab, "exec sleep 1000", over);
+        await lab.containerizer.destroy(containerId);
+        expect(await lab.containerizer.wait(containerId)).toMatchObject({ signal: "SIGKILL" });
+      }
+    }));
+
+  test("the image store may be behind a symlink", () =>
+    inImageLab(async (lab) => {
+      const storeDirectory = join(lab.directory, "link");
+      symlinkSync(lab.images.storeDirectory, storeDirectory);
+      const linked = { ...lab, containerizer: imaged(lab, { ...lab.images, storeDirectory }) };
+      const outer = await start(linked, "exec sleep 1000", plain());
+      expect((await run(linked, "echo entered", within(outer))).stdout).toBe("entered\n");
     }));
 
   test("the image's VOLUMEs are writable on a read-only root", () =>
