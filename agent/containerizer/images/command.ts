@@ -1,14 +1,12 @@
 /** Decides which program a container with an image runs, and with which arguments. */
 import { createHash } from "node:crypto";
-import { lstatSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import { isWithin } from "../../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { linkBeneath, startBeneath } from "../cgroups/space/beneath.ts";
+import { linkBeneath, startOfExecutable } from "../cgroups/space/beneath.ts";
 import { realPath } from "../cgroups/space/volumes.ts";
-import type { ContainerCommand, ContainerSpec } from "../containerizer.ts";
+import type { ContainerCommand, ContainerSpec, VolumeMount } from "../containerizer.ts";
 import { DOCKER_SANDBOX } from "../docker/spec.ts";
-import { ignoreErrors } from "../host/files.ts";
 import type { LayeredTree } from "./layered-tree.ts";
 import type { ImageConfig } from "./manifest.ts";
 
@@ -36,6 +34,31 @@ export interface CommandPlace {
   /** The host's path of what the container sees as `DOCKER_SANDBOX`. */
   readonly sandboxDirectory: string;
   readonly workingDirectory: string;
+  readonly mounts: readonly HostMount[];
+}
+
+/** A path in the container that shows a path of the host. */
+export interface HostMount {
+  readonly target: string;
+  /** Without the symlinks that the operator made. Those of a task are never followed. */
+  readonly source: string;
+}
+
+/** The container's volumes and its sandbox, innermost first. */
+export function hostMountsOf(spec: ContainerSpec): readonly HostMount[] {
+  const { volumes = [], sandboxDirectory, group } = spec;
+  const sandbox = realPath(sandboxDirectory);
+  const sourceOf = ({ kind, path }: VolumeMount["source"]): string => {
+    if (kind === "HOST" || kind === "AGENT") return realPath(path);
+    return join(kind === "GROUP" && group ? realPath(group.sandboxDirectory) : sandbox, path);
+  };
+  const mounts = volumes.map(({ containerPath, source }) => ({
+    target: resolve(DOCKER_SANDBOX, containerPath),
+    source: sourceOf(source),
+  }));
+  return [...mounts, { target: DOCKER_SANDBOX, source: sandbox }].sort(
+    (a, b) => b.target.length - a.target.length,
+  );
 }
 
 /** Whether argv[0] is to differ from the program's name, which only the shell can do exactly. */
@@ -50,10 +73,9 @@ export function hasOtherName(command: ContainerCommand): boolean {
  * Another argv[0] becomes the last part of a path. The error is a clause.
  */
 export function forRuntime(
-  spec: Pick<ContainerSpec, "command" | "environment" | "volumes">,
+  { command, environment }: Pick<ContainerSpec, "command" | "environment">,
   place: CommandPlace,
 ): Result<ContainerCommand, string> {
-  const { command, environment } = spec;
   if (command.shell || command.value.includes("\0")) return ok(command);
   const [name = "", ...rest] = command.arguments;
   const run = (file: string, ...first: readonly string[]): Result<ContainerCommand, string> =>
@@ -62,9 +84,9 @@ export function forRuntime(
   for (const folder of folders) {
     const relative = command.value.includes("/") ? command.value : join(folder, command.value);
     const path = resolve("/", place.workingDirectory, relative);
-    const start = startOf(path, spec, place);
+    const start = startOf(path, place);
     if (start === undefined && !command.value.includes("/")) continue;
-    if (needsShell(start, place.tree)) return run("/bin/sh", "-c", 'exec "$0" "$@"', path);
+    if (needsShell(start, place)) return run("/bin/sh", "-c", 'exec "$0" "$@"', path);
     if (!hasOtherName(command) || start?.startsWith("#!"))
       return folder.startsWith("/") ? ok(command) : run(path);
     const hash = createHash("sha256").update(path).digest("hex").slice(0, 16);
@@ -77,8 +99,9 @@ export function forRuntime(
 }
 
 /** `start`: the first bytes of the program. */
-function needsShell(start: string | undefined, tree: LayeredTree): boolean {
-  const exists = (path: string): boolean => foundIn(tree, path) !== undefined;
+function needsShell(start: string | undefined, { tree, mounts }: CommandPlace): boolean {
+  const exists = (path: string): boolean =>
+    mounts.some(({ target }) => isWithin(path, target)) || foundIn(tree, path) !== undefined;
   if (start === undefined || start.includes("\0") || !exists("/bin/sh")) return false;
   const [, interpreter] = /^#![ \t]*([^ \t\n]+)/.exec(start) ?? [];
   return interpreter === undefined || !exists(interpreter);
@@ -90,21 +113,8 @@ function foundIn(tree: LayeredTree, path: string): string | undefined {
 }
 
 /** The first bytes of an executable file in a volume, the sandbox or the image. */
-function startOf(
-  path: string,
-  { volumes = [] }: Pick<ContainerSpec, "volumes">,
-  { tree, sandboxDirectory }: CommandPlace,
-): string | undefined {
-  const mounts = volumes.map(({ containerPath, source }) => ({
-    target: resolve(DOCKER_SANDBOX, containerPath),
-    source: resolve(sandboxDirectory, source.path),
-  }));
-  const [mount] = [...mounts, { target: DOCKER_SANDBOX, source: sandboxDirectory }]
-    .filter(({ target }) => isWithin(path, target))
-    .sort((a, b) => b.target.length - a.target.length);
+function startOf(path: string, { tree, mounts }: CommandPlace): string | undefined {
+  const mount = mounts.find(({ target }) => isWithin(path, target));
   const onHost = mount ? mount.source + path.slice(mount.target.length) : foundIn(tree, path);
-  const real = onHost === undefined ? undefined : realPath(onHost);
-  // A task's symlink may lead anywhere, and opening a device can have effects.
-  if (real === undefined || !ignoreErrors(() => lstatSync(real).isFile())) return undefined;
-  return startBeneath("/", real.split("/").slice(1));
+  return onHost === undefined ? undefined : startOfExecutable(onHost);
 }

@@ -27,7 +27,7 @@ import { SYSTEM_PATH } from "../host/programs.ts";
 import { tellTask } from "../supervisor/output.ts";
 import { BOX_FOLDERS, makeToolbox, rootOf } from "../supervisor/root-change.ts";
 import { accountIn, groupIdsIn, homeIn, type ImageAccount } from "./accounts.ts";
-import { commandOf, forRuntime } from "./command.ts";
+import { commandOf, forRuntime, type HostMount, hostMountsOf } from "./command.ts";
 import { addDockerFiles, asInDocker, runtimeFor, withWritableVolumes } from "./docker-defaults.ts";
 import { withFilledVolumes } from "./fill-volumes.ts";
 import { LayeredTree, makeImplied, makeMountPoint } from "./layered-tree.ts";
@@ -48,6 +48,8 @@ interface RootRecord {
   readonly sparesChildren: boolean;
   /** The one that started it, which nested commands must use too. */
   readonly runtime?: OciRuntime | undefined;
+  /** Where `forRuntime` looks for a command that is not in the image. */
+  readonly mounts?: readonly HostMount[] | undefined;
   /** Set if it runs with Docker's defaults: the groups that each of its commands gets. */
   readonly dockerGroupIds?: readonly number[] | undefined;
 }
@@ -89,6 +91,7 @@ export class ContainerFolders {
     const record = {
       ...recordOf(spec, image.name, { ...config, workingDirectory }),
       runtime: runtime.value,
+      mounts: runtime.value && !defaults ? hostMountsOf(spec) : undefined,
       dockerGroupIds: groups?.value,
     };
     try {
@@ -205,12 +208,12 @@ function inRoot(
   root: RootFileSystem & { readonly account: ImageAccount },
   { record, tree }: { readonly record: RootRecord; readonly tree: LayeredTree },
 ): Result<ContainerSpec, LaunchError> {
-  const { runtime, dockerGroupIds, sandboxDirectory, image } = record;
+  const { runtime, dockerGroupIds, sandboxDirectory, image, mounts = [] } = record;
   if (runtime === undefined) return ok({ ...spec, root });
   if (dockerGroupIds !== undefined)
     return ok(asInDocker(spec, { ...root, runtime }, dockerGroupIds));
   const { workingDirectory } = root;
-  const command = forRuntime(spec, { tree, sandboxDirectory, workingDirectory });
+  const command = forRuntime(spec, { tree, sandboxDirectory, workingDirectory, mounts });
   if (!command.ok) return err({ code: "IMAGE_FAILED", image, why: command.error });
   return ok({ ...spec, command: command.value, root: { ...root, runtime } });
 }
@@ -275,6 +278,7 @@ function readRecord(folder: string): RootRecord | undefined {
     sparesChildren: record.sparesChildren === true,
     // Written by `#fill`, and renamed into place.
     runtime: record.runtime as RootRecord["runtime"],
+    mounts: record.mounts as RootRecord["mounts"],
     dockerGroupIds: record.dockerGroupIds as RootRecord["dockerGroupIds"],
   };
 }

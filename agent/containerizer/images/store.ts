@@ -51,7 +51,7 @@ export class ImageStore {
     for (const name of ["l", "images", "containers", "tmp"]) {
       makeDirectory(join(directory, name), 0o700);
     }
-    // runc rejects a root behind a symlink, and one would lead out of /proc/<pid>/root.
+    // runc rejects a root behind a symlink, and an absolute link would leave /proc/<pid>/root.
     this.directory = realpathSync(directory);
   }
 

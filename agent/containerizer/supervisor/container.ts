@@ -1,5 +1,5 @@
 /** The in-memory state of a supervised container, until it is removed. */
-import { readlinkSync } from "node:fs";
+import { readdirSync, readlinkSync } from "node:fs";
 import { basename } from "node:path";
 import type {
   ContainerId,
@@ -126,7 +126,10 @@ export function killSupervisor({ started }: Confined): void {
 }
 
 function withDescendants(pid: number): readonly number[] {
-  const children = readIfReadable(`/proc/${pid}/task/${pid}/children`)?.match(/\d+/g) ?? [];
+  // Any thread of runc may have forked.
+  const children = (ignoreErrors(() => readdirSync(`/proc/${pid}/task`)) ?? []).flatMap(
+    (thread) => readIfReadable(`/proc/${pid}/task/${thread}/children`)?.match(/\d+/g) ?? [],
+  );
   return [pid, ...children.flatMap((child) => withDescendants(Number(child)))];
 }
 

@@ -57,7 +57,10 @@ umask $umask;
 chdir $bundle or refuse "change to $bundle";
 syscall($prctl, ${PR_SET_CHILD_SUBREAPER}, 1, 0, 0, 0) == 0 or refuse "become a subreaper";`;
 
-/** Init exits with the waiter or, as in `script.ts`, once `<id>.ended` loses its mode bit. */
+/**
+ * Init exits with the waiter. With `initStays` it then waits, as in `script.ts`, until `<id>.ended`
+ * loses its mode bit.
+ */
 const INIT = `if ($init_link) {
   open my $outer, "<", "/proc/self/ns/pid";
   pipe my $gone, $alive;
@@ -149,6 +152,8 @@ export function waiterArgv(call: RuntimeCall): readonly string[] {
 /** How crun and runc say that they cannot execute the command. */
 const NOT_EXECUTED =
   /executable file|open executable|not a regular file|not executable|^(?:cannot )?open `|\bexec: "/;
+/** crun uses the same words for the files that it needs itself. */
+const OWN_FILE = /open `(?:\/proc\/|\/sys\/|cgroup\.|seccomp\.|net_prio\.|[^`]*\/pid-namespace`)/;
 const NOT_EXECUTABLE =
   /permission denied|not permitted|regular file|not executable|is a directory/i;
 
@@ -161,7 +166,7 @@ export function runtimeFailure(errors: string): ContainerTermination {
     ({ entry }) => (entry?.level === "error" && text(entry.msg)) || [],
   );
   const why = [...new Set(messages)].join("; ").replaceAll("\n", " ").trim();
-  if (!NOT_EXECUTED.test(why)) {
+  if (!NOT_EXECUTED.test(why) || OWN_FILE.test(why)) {
     const message = `The OCI runtime did not start the container: ${why || "it reported no error"}`;
     return { kind: "NOT_STARTED", message };
   }

@@ -161,7 +161,7 @@ export class RuntimeLaunches {
             return { name, amounts: it && { soft: BigInt(it.soft), hard: BigInt(it.hard) } };
           })
         : this.#limits(spec);
-    const umask = rights.value.hasDockerDefaults ? DOCKER_UMASK : this.#umask;
+    const umask = isHeir ? DOCKER_UMASK : this.#umask;
     const process = ociProcess({
       spec,
       root,

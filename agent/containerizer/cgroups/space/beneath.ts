@@ -8,12 +8,14 @@ import {
   fchmodSync,
   fchownSync,
   fstatSync,
+  lstatSync,
   mkdirSync,
   openSync,
   readlinkSync,
   readSync,
   symlinkSync,
 } from "node:fs";
+import { basename, dirname } from "node:path";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type { Account } from "../../containerizer.ts";
 import { errnoOf, ignoreErrors } from "../../host/files.ts";
@@ -70,13 +72,20 @@ export function linkBeneath(
 
 const START_BYTES = 128;
 
-/** The first bytes of the file at `names` under `folder`, if it is there and is executable. */
-export function startBeneath(folder: string, names: readonly string[]): string | undefined {
-  const read = withOpened(folder, names, undefined, (at) => {
-    const stat = fstatSync(at);
+/** The first bytes of an executable file. Undefined if the absolute `path` has a symlink. */
+export function startOfExecutable(path: string): string | undefined {
+  const name = basename(path);
+  const read = withOpened("/", dirname(path).split("/").filter(Boolean), undefined, (folder) => {
+    // Opening a device can have effects.
+    const stat = lstatSync(`/proc/self/fd/${folder}/${name}`);
     if (!stat.isFile() || (stat.mode & 0o111) === 0) return undefined;
-    const buffer = Buffer.alloc(START_BYTES);
-    return buffer.toString("latin1", 0, readSync(at, buffer));
+    const at = openIn(folder, name, { isLast: true, creation: undefined });
+    try {
+      const buffer = Buffer.alloc(START_BYTES);
+      return buffer.toString("latin1", 0, readSync(at, buffer));
+    } finally {
+      closeSync(at);
+    }
   });
   return read.ok ? read.value : undefined;
 }

@@ -13,6 +13,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { findRuntime } from "../../../../agent/containerizer/cgroups/oci/find-runtime.ts";
 import { describeLaunchError } from "../../../../agent/containerizer/containerizer.ts";
+import { runtimeFailure } from "../../../../agent/containerizer/supervisor/waiter.ts";
 import { DOCKER_DEFAULTS } from "../../../../worker/protocol/docker/docker-defaults.ts";
 import { AS_DOCKER, imageOverrides } from "../../../../worker/protocol/docker/image-overrides.ts";
 import { type ImageRegistry, startImageRegistry } from "../../../support/image-registry.ts";
@@ -203,6 +204,29 @@ describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (nam
       expect(await printed({ ...named("echo", "named"), ...TENANT, user: "app" })).toBe("named\n");
     }));
 
+  test("a nested command runs a script in a volume, and no link is followed on the host", () =>
+    inImageLab(async (lab) => {
+      const path = `${lab.directory}.machine`;
+      mkdirSync(path);
+      const write = (name, content) => writeFileSync(join(path, name), content, { mode: 0o755 });
+      write("script", "echo in a volume\n");
+      write("variable", '#!/v/awk -f\nBEGIN { print ENVIRON["a.b"] }\n');
+      symlinkSync("/bin/busybox", join(path, "awk"));
+      const volumes = [{ containerPath: "/v", readOnly: true, source: { kind: "HOST", path } }];
+      // The wrapper for scripts would show up as this output.
+      const replace =
+        "rm /bin/sh; printf '#!/bin/busybox sh\\necho wrapped' >/bin/sh; chmod +x /bin/sh";
+      const outer = await start(lab, "exec sleep 1000", { ...plain(), volumes });
+      const nested = (over) => run(lab, "", { ...within(outer), ...over });
+      await nested(argv("/v/script"));
+      await run(lab, replace, within(outer));
+      await nested(argv("/v/script"));
+      await nested({ ...argv("/v/variable"), environment: { "a.b": "kept" } });
+      symlinkSync(join(path, "script"), join(outer.sandboxDirectory, "link"));
+      expect((await nested(argv("./link"))).termination).toMatchObject({ code: 127 });
+      expect(output(outer, "stdout")).toBe("in a volume\nwrapped\nkept\n");
+    }));
+
   test("the agent's umask applies, except with Docker's defaults", async () => {
     const before = process.umask(0o027);
     await inImageLab(async (lab) => {
@@ -212,7 +236,9 @@ describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (nam
       ]) {
         const outer = await start(lab, "umask; exec sleep 1000", over);
         await until("it runs", () => output(outer, "stdout") !== "");
+        const limited = { ...within(outer), capabilities: { bounding: ["CHOWN"] } };
         expect((await run(lab, "umask", within(outer))).stdout).toBe(umask + umask);
+        expect((await run(lab, "umask", limited)).stdout).toBe(umask + umask + umask);
       }
     }).finally(() => process.umask(before));
   });
@@ -344,6 +370,15 @@ describe.skipIf(runtimes.missing)(runtimes.title("an OCI runtime"), () => {
         message: expect.stringMatching(/^The OCI runtime did not start the container: .*rlimit/i),
       });
     }));
+
+  test.each(["cgroup.procs", "/proc/77/ns/pid", "/store/containers/c/run/pid-namespace"])(
+    "that cannot open %s has not failed to find the command",
+    (path) => {
+      const log = (it) => JSON.stringify({ level: "error", msg: `open \`${it}\`: No such file` });
+      expect(runtimeFailure(log(path))).toMatchObject({ kind: "NOT_STARTED" });
+      expect(runtimeFailure(log("/app/start"))).toMatchObject({ kind: "EXITED", code: 127 });
+    },
+  );
 
   test("that is missing changes nothing, but a container that needs it says so", () =>
     inImageLab(
