@@ -20,8 +20,9 @@ function read(...args: string[]) {
 test("images come from a registry or a folder, and only Docker images are supported", () => {
   expect(read().choice).toEqual({
     ...{ isEnabled: true, source: { kind: "REGISTRY", url: undefined } },
-    ...{ storeDirectory: undefined, collection: undefined },
+    ...{ storeDirectory: undefined, collection: undefined, runtimeChoice: "auto" },
   });
+  expect(read("--oci-runtime", "runc").choice.runtimeChoice).toBe("runc");
   const folder = read("--docker-registry", "/srv/images/", "--docker-store-dir", "/srv/store");
   expect(folder.choice).toMatchObject({
     ...{ source: { kind: "FOLDER", path: "/srv/images" }, storeDirectory: "/srv/store" },

@@ -326,13 +326,13 @@ describe.skipIf(root.missing)(root.title("a tree of layers"), () => {
       return made.ok ? made.value : `refused: ${made.error}`;
     };
     expect(at("/lib/modules/x")).toBe("/usr/lib/modules/x");
-    expect(at("/evil/x")).toBe("/tmp/x");
+    expect(at("/evil/escaped-mount-point")).toBe("/tmp/escaped-mount-point");
     expect(at("/file", "FILE")).toBe("/file");
     expect(at("/file")).toContain("refused");
     expect(at("/usr", "FILE")).toContain("refused");
     expect(at("/")).toContain("refused");
-    expect(existsSync(join(upper, "tmp/x"))).toBe(true);
-    expect(existsSync("/tmp/x")).toBe(false);
+    expect(existsSync(join(upper, "tmp/escaped-mount-point"))).toBe(true);
+    expect(existsSync("/tmp/escaped-mount-point")).toBe(false);
     const usr = lstatSync(join(upper, "usr"));
     expect([usr.mode & 0o7777, usr.uid]).toEqual([0o711, 7]);
   });
