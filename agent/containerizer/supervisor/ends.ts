@@ -42,6 +42,16 @@ export function recordedEnd(
   return { kind: "EXITED", code: end.code, waitStatus };
 }
 
+/** Under an OCI runtime, the container's other processes are killed before the end is recorded. */
+export function hasCommandEnded(records: Records, id: ContainerId): boolean {
+  if (records.ended(id) !== undefined) return true;
+  const pid = records.runtimePid(id);
+  if (pid === undefined) return false;
+  const command = readProcess(pid);
+  // A process whose first thread has exited looks like a zombie too.
+  return command === undefined || (command.state === "Z" && command.threads <= 1);
+}
+
 /** The termination of a container whose supervisor died without writing one. */
 export function unrecordedEnd(
   records: Records,

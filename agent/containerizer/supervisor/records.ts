@@ -208,6 +208,11 @@ export class Records {
     return hasRuntime && !existsSync(`${this.pathOf(id)}.pid`);
   }
 
+  /** The process that its OCI runtime has started, if any. */
+  runtimePid(id: ContainerId): number | undefined {
+    return Number(this.#read(id, ".pid")) || undefined;
+  }
+
   runtimeErrors(id: ContainerId): string {
     return this.#read(id, ".errors") ?? "";
   }

@@ -42,6 +42,7 @@ import { type CommandPlan, commandLine } from "./command-line.ts";
 import { Container, killBehindGateway, killSupervisor, signalCommands } from "./container.ts";
 import {
   EndWatch,
+  hasCommandEnded,
   isAlive,
   lost,
   recordedEnd,
@@ -164,7 +165,7 @@ export class SupervisedContainerizer implements Containerizer {
 
   async hasEnded(id: ContainerId): Promise<boolean> {
     if (this.#containers.get(id)?.state !== "RUNNING") return true;
-    return (await retryIfExhausted(() => this.#records.ended(id))) !== undefined;
+    return await retryIfExhausted(() => hasCommandEnded(this.#records, id));
   }
 
   async kill(id: ContainerId, signal: string, to?: "MAIN"): Promise<Result<void, KillError>> {

@@ -13,6 +13,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { findRuntime } from "../../../../agent/containerizer/cgroups/oci/find-runtime.ts";
 import { describeLaunchError } from "../../../../agent/containerizer/containerizer.ts";
+import { readProcess } from "../../../../agent/containerizer/supervisor/process-table.ts";
 import { runtimeFailure } from "../../../../agent/containerizer/supervisor/waiter.ts";
 import { DOCKER_DEFAULTS } from "../../../../worker/protocol/docker/docker-defaults.ts";
 import { AS_DOCKER, imageOverrides } from "../../../../worker/protocol/docker/image-overrides.ts";
@@ -256,6 +257,29 @@ describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (nam
         const { containerId } = await start(lab, "exec sleep 1000", over);
         await lab.containerizer.destroy(containerId);
         expect(await lab.containerizer.wait(containerId)).toMatchObject({ signal: "SIGKILL" });
+      }
+    }));
+
+  test("a command's end is known before its waiter has reported it", () =>
+    inImageLab(async (lab) => {
+      for (const over of [plain(), asInDocker()]) {
+        const mark = uniqueSleep();
+        const { containerId } = await start(lab, `exec sleep ${mark}`, over);
+        const commOf = (it) => readFileSync(`/proc/${it}/comm`, "utf8");
+        const isSleep = (it) => commOf(it) === "sleep\n";
+        await until("it runs", () => processesWith(mark).some(isSleep));
+        const pid = processesWith(mark).find(isSleep);
+        await until("it is adopted", () => commOf(readProcess(pid).parentPid) === "perl\n");
+        const waiter = readProcess(pid).parentPid;
+        process.kill(waiter, "SIGSTOP");
+        try {
+          expect(await lab.containerizer.hasEnded(containerId)).toBe(false);
+          process.kill(pid, "SIGKILL");
+          await until("it is a zombie", () => readProcess(pid).state === "Z");
+          expect(await lab.containerizer.hasEnded(containerId)).toBe(true);
+        } finally {
+          process.kill(waiter, "SIGCONT");
+        }
       }
     }));
 
