@@ -1,14 +1,12 @@
 /** Decides which program a container with an image runs, and with which arguments. */
 import { createHash } from "node:crypto";
 import { basename, join, resolve } from "node:path";
-import { isWithin } from "../../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
-import { linkBeneath, startOfExecutable } from "../cgroups/space/beneath.ts";
-import { realPath } from "../cgroups/space/volumes.ts";
-import type { ContainerCommand, ContainerSpec, VolumeMount } from "../containerizer.ts";
+import { linkBeneath } from "../cgroups/space/beneath.ts";
+import type { ContainerCommand, ContainerSpec } from "../containerizer.ts";
 import { DOCKER_SANDBOX } from "../docker/spec.ts";
-import type { LayeredTree } from "./layered-tree.ts";
 import type { ImageConfig } from "./manifest.ts";
+import { type ContainerFiles, startOfProgram } from "./program-files.ts";
 
 /**
  * Combines the task's command with the image's entrypoint and cmd. The error is a clause. Source:
@@ -29,36 +27,10 @@ export function commandOf(
   return ok({ shell: false, value: first, arguments: [first, ...words] });
 }
 
-export interface CommandPlace {
-  readonly tree: LayeredTree;
+export interface CommandPlace extends ContainerFiles {
   /** The host's path of what the container sees as `DOCKER_SANDBOX`. */
   readonly sandboxDirectory: string;
   readonly workingDirectory: string;
-  readonly mounts: readonly HostMount[];
-}
-
-/** A path in the container that shows a path of the host. */
-export interface HostMount {
-  readonly target: string;
-  /** Without the symlinks that the operator made. Those of a task are never followed. */
-  readonly source: string;
-}
-
-/** The container's volumes and its sandbox, innermost first. */
-export function hostMountsOf(spec: ContainerSpec): readonly HostMount[] {
-  const { volumes = [], sandboxDirectory, group } = spec;
-  const sandbox = realPath(sandboxDirectory);
-  const sourceOf = ({ kind, path }: VolumeMount["source"]): string => {
-    if (kind === "HOST" || kind === "AGENT") return realPath(path);
-    return join(kind === "GROUP" && group ? realPath(group.sandboxDirectory) : sandbox, path);
-  };
-  const mounts = volumes.map(({ containerPath, source }) => ({
-    target: resolve(DOCKER_SANDBOX, containerPath),
-    source: sourceOf(source),
-  }));
-  return [...mounts, { target: DOCKER_SANDBOX, source: sandbox }].sort(
-    (a, b) => b.target.length - a.target.length,
-  );
 }
 
 /** Whether argv[0] is to differ from the program's name, which only the shell can do exactly. */
@@ -84,7 +56,7 @@ export function forRuntime(
   for (const folder of folders) {
     const relative = command.value.includes("/") ? command.value : join(folder, command.value);
     const path = resolve("/", place.workingDirectory, relative);
-    const start = startOf(path, place);
+    const start = startOfProgram(path, place);
     if (start === undefined && !command.value.includes("/")) continue;
     if (needsShell(start, place)) return run("/bin/sh", "-c", 'exec "$0" "$@"', path);
     if (!hasOtherName(command) || start?.startsWith("#!"))
@@ -99,22 +71,10 @@ export function forRuntime(
 }
 
 /** `start`: the first bytes of the program. */
-function needsShell(start: string | undefined, { tree, mounts }: CommandPlace): boolean {
+function needsShell(start: string | undefined, place: CommandPlace): boolean {
   const exists = (path: string): boolean =>
-    mounts.some(({ target }) => isWithin(path, target)) || foundIn(tree, path) !== undefined;
+    startOfProgram(resolve("/", place.workingDirectory, path), place) !== undefined;
   if (start === undefined || start.includes("\0") || !exists("/bin/sh")) return false;
   const [, interpreter] = /^#![ \t]*([^ \t\n]+)/.exec(start) ?? [];
   return interpreter === undefined || !exists(interpreter);
-}
-
-function foundIn(tree: LayeredTree, path: string): string | undefined {
-  const resolved = tree.resolve(path);
-  return "why" in resolved ? undefined : resolved.found?.path;
-}
-
-/** The first bytes of an executable file in a volume, the sandbox or the image. */
-function startOf(path: string, { tree, mounts }: CommandPlace): string | undefined {
-  const mount = mounts.find(({ target }) => isWithin(path, target));
-  const onHost = mount ? mount.source + path.slice(mount.target.length) : foundIn(tree, path);
-  return onHost === undefined ? undefined : startOfExecutable(onHost);
 }

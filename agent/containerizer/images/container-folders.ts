@@ -27,12 +27,13 @@ import { SYSTEM_PATH } from "../host/programs.ts";
 import { tellTask } from "../supervisor/output.ts";
 import { BOX_FOLDERS, makeToolbox, rootOf } from "../supervisor/root-change.ts";
 import { accountIn, groupIdsIn, homeIn, type ImageAccount } from "./accounts.ts";
-import { commandOf, forRuntime, type HostMount, hostMountsOf } from "./command.ts";
+import { commandOf, forRuntime } from "./command.ts";
 import { addDockerFiles, asInDocker, runtimeFor, withWritableVolumes } from "./docker-defaults.ts";
 import { withFilledVolumes } from "./fill-volumes.ts";
 import { LayeredTree, makeImplied, makeMountPoint } from "./layered-tree.ts";
 import type { ImageConfig } from "./manifest.ts";
 import type { ImageOptions } from "./options.ts";
+import { type HostMount, hostMountsOf } from "./program-files.ts";
 import type { OciRuntime, StopSignal } from "./spec.ts";
 import type { ImageStore, StoredImage } from "./store.ts";
 

@@ -18,7 +18,7 @@ export function runtimeFor(
   found: Result<OciRuntime, string>,
 ): Result<OciRuntime | undefined, LaunchError> {
   const defaults = image?.overrides?.dockerDefaults;
-  // A runtime cannot set argv[0] exactly. Tenants get it anyway, for its seccomp filter.
+  // A runtime cannot set argv[0] exactly. Tenants use one anyway, for its seccomp filter.
   if (!defaults && !confinement && command.value !== "" && hasOtherName(command))
     return ok(undefined);
   if (found.ok && (found.value.name === "crun" || seccomp?.kind !== "PROFILE")) return found;

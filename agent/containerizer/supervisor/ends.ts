@@ -1,9 +1,9 @@
 /** Detects and interprets a container's end, from its records and the process table. */
-import { type FSWatcher, watch } from "node:fs";
+import { type FSWatcher, readdirSync, watch } from "node:fs";
 import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type ContainerId, type ContainerTermination, containerId } from "../containerizer.ts";
-import { errnoOf } from "../host/files.ts";
+import { errnoOf, ignoreErrors } from "../host/files.ts";
 import type { Confined } from "./isolation.ts";
 import { bootId, readProcess } from "./process-table.ts";
 import type { ProcessIdentity, Records, StartedRecord } from "./records.ts";
@@ -42,14 +42,19 @@ export function recordedEnd(
   return { kind: "EXITED", code: end.code, waitStatus };
 }
 
-/** Under an OCI runtime, the container's other processes are killed before the end is recorded. */
+/**
+ * Whether the command has exited, even if that is not recorded yet. Under an OCI runtime, the
+ * container's other processes are killed first, and PID 1 waits for them before it is a zombie.
+ */
 export function hasCommandEnded(records: Records, id: ContainerId): boolean {
   if (records.ended(id) !== undefined) return true;
   const pid = records.runtimePid(id);
   if (pid === undefined) return false;
-  const command = readProcess(pid);
-  // A process whose first thread has exited looks like a zombie too.
-  return command === undefined || (command.state === "Z" && command.threads <= 1);
+  const isExiting = (thread: number | string): boolean =>
+    readProcess(Number(thread))?.isExiting ?? true;
+  // A process may outlive its first thread.
+  const threads = (): string[] => ignoreErrors(() => readdirSync(`/proc/${pid}/task`)) ?? [];
+  return isExiting(pid) && threads().every(isExiting);
 }
 
 /** The termination of a container whose supervisor died without writing one. */

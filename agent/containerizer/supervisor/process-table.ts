@@ -12,6 +12,8 @@ export interface ProcessStat {
   readonly pid: number;
   /** "Z" for a zombie. */
   readonly state: string;
+  /** Of this thread. Also true for a zombie. */
+  readonly isExiting: boolean;
   readonly parentPid: number;
   readonly groupId: number;
   readonly sessionId: number;
@@ -24,6 +26,7 @@ export interface ProcessStat {
 }
 
 export const TICKS_PER_SECOND = 100;
+const PF_EXITING = 4;
 const PROCESSES_PER_SLICE = 200;
 
 /** `7825 (a) b) R 1 7825 ...`: the name may contain parentheses, so the last one ends it. */
@@ -39,6 +42,7 @@ export function parseStat(line: string): ProcessStat | undefined {
   return {
     pid,
     state: fields[0] ?? "",
+    isExiting: (field(9) & PF_EXITING) !== 0,
     parentPid: field(4),
     groupId: field(5),
     sessionId: field(6),

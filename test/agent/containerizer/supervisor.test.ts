@@ -252,6 +252,7 @@ test("a process' line is read even when its name has brackets and blanks", () =>
   assert.deepEqual(stat, {
     pid: 7825,
     state: "S",
+    isExiting: false,
     parentPid: 1,
     groupId: 7825,
     sessionId: 7825,

@@ -8,14 +8,11 @@ import {
   fchmodSync,
   fchownSync,
   fstatSync,
-  lstatSync,
   mkdirSync,
   openSync,
   readlinkSync,
-  readSync,
   symlinkSync,
 } from "node:fs";
-import { basename, dirname } from "node:path";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type { Account } from "../../containerizer.ts";
 import { errnoOf, ignoreErrors } from "../../host/files.ts";
@@ -68,26 +65,6 @@ export function linkBeneath(
     // A restarted task has the link already.
     if (ignoreErrors(() => readlinkSync(path)) !== target) symlinkSync(target, path);
   });
-}
-
-const START_BYTES = 128;
-
-/** The first bytes of an executable file. Undefined if the absolute `path` has a symlink. */
-export function startOfExecutable(path: string): string | undefined {
-  const name = basename(path);
-  const read = withOpened("/", dirname(path).split("/").filter(Boolean), undefined, (folder) => {
-    // Opening a device can have effects.
-    const stat = lstatSync(`/proc/self/fd/${folder}/${name}`);
-    if (!stat.isFile() || (stat.mode & 0o111) === 0) return undefined;
-    const at = openIn(folder, name, { isLast: true, creation: undefined });
-    try {
-      const buffer = Buffer.alloc(START_BYTES);
-      return buffer.toString("latin1", 0, readSync(at, buffer));
-    } finally {
-      closeSync(at);
-    }
-  });
-  return read.ok ? read.value : undefined;
 }
 
 function withOpened<Value>(

@@ -148,6 +148,22 @@ function findSource(context: VolumeContext, volume: VolumeMount): Result<Source,
     : sandboxSource(context, volume);
 }
 
+/** The source's path on the host, which need not exist. Undefined if a launch would refuse it. */
+export function sourcePathOf(spec: ContainerSpec, volume: VolumeMount): string | undefined {
+  const { kind, path } = volume.source;
+  if (kind === "HOST" && spec.confinement !== undefined) {
+    const asked = { path, readOnly: volume.readOnly, isDocker: false };
+    const allowed = allowedSource(spec.confinement, asked, throughTrustedLinks);
+    return allowed.ok ? allowed.value.path : undefined;
+  }
+  if (kind === "HOST" || kind === "AGENT") return ignoreErrors(() => throughTrustedLinks(path));
+  const folder = kind === "SANDBOX" ? spec.sandboxDirectory : spec.group?.sandboxDirectory;
+  const names = namesOf(path);
+  if (folder === undefined || names === undefined) return undefined;
+  const persistent = persistentVolume(spec, folder, names);
+  return join(realPath(persistent?.path ?? folder), ...(persistent?.rest ?? names));
+}
+
 /** Creates the folder if it is missing. */
 export function sandboxSource(
   { spec, account }: Pick<VolumeContext, "spec" | "account">,

@@ -90,6 +90,16 @@ const within = ({ containerId, sandboxDirectory }) => {
   return { inside: containerId, sandboxDirectory, environment: {} };
 };
 
+/** The process of `sleep <mark>`, once its waiter is its parent. */
+async function adopted(mark: string) {
+  const commOf = (pid) => readFileSync(`/proc/${pid}/comm`, "utf8");
+  const find = () => processesWith(mark).find((it) => commOf(it) === "sleep\n");
+  await until("it runs", () => find() !== undefined);
+  const pid = find();
+  await until("it is adopted", () => commOf(readProcess(pid).parentPid) === "perl\n");
+  return { pid, waiter: readProcess(pid).parentPid };
+}
+
 describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (name) => {
   beforeAll(() => startImagesWith(name));
 
@@ -225,7 +235,28 @@ describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (nam
       await nested({ ...argv("/v/variable"), environment: { "a.b": "kept" } });
       symlinkSync(join(path, "script"), join(outer.sandboxDirectory, "link"));
       expect((await nested(argv("./link"))).termination).toMatchObject({ code: 127 });
-      expect(output(outer, "stdout")).toBe("in a volume\nwrapped\nkept\n");
+      symlinkSync("/v", join(outer.sandboxDirectory, "inside"));
+      await nested(argv("inside/script"));
+      write("no-interpreter", "#!/v/none\n");
+      await nested(argv("/v/no-interpreter"));
+      expect(output(outer, "stdout")).toBe("in a volume\nwrapped\nkept\nwrapped\nwrapped\n");
+    }));
+
+  test("a volume that will be refused is not searched for the command", () =>
+    inImageLab(async (lab) => {
+      const path = `${lab.directory}.machine`;
+      mkdirSync(path);
+      writeFileSync(join(path, "program"), "\0", { mode: 0o755 });
+      // Finding the program would fail with another error, because of this name.
+      const command = { shell: false, value: "program", arguments: ["x".repeat(300)] };
+      for (const source of [
+        { kind: "HOST", path },
+        { kind: "SANDBOX", path: `${"../".repeat(20)}${path}` },
+      ]) {
+        const volumes = [{ containerPath: "/v", readOnly: true, source }];
+        const over = { ...plain(), ...TENANT, command, volumes, environment: { PATH: "/v" } };
+        expect(await refusedLaunch(lab, over)).toMatchObject({ code: "VOLUME_REFUSED" });
+      }
     }));
 
   test("the agent's umask applies, except with Docker's defaults", async () => {
@@ -265,12 +296,7 @@ describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (nam
       for (const over of [plain(), asInDocker()]) {
         const mark = uniqueSleep();
         const { containerId } = await start(lab, `exec sleep ${mark}`, over);
-        const commOf = (it) => readFileSync(`/proc/${it}/comm`, "utf8");
-        const isSleep = (it) => commOf(it) === "sleep\n";
-        await until("it runs", () => processesWith(mark).some(isSleep));
-        const pid = processesWith(mark).find(isSleep);
-        await until("it is adopted", () => commOf(readProcess(pid).parentPid) === "perl\n");
-        const waiter = readProcess(pid).parentPid;
+        const { pid, waiter } = await adopted(mark);
         process.kill(waiter, "SIGSTOP");
         try {
           expect(await lab.containerizer.hasEnded(containerId)).toBe(false);
@@ -280,6 +306,22 @@ describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (nam
         } finally {
           process.kill(waiter, "SIGCONT");
         }
+      }
+    }));
+
+  test("PID 1's end is known while it waits for the rest of its container", () =>
+    inImageLab(async (lab) => {
+      const [own, nested] = [uniqueSleep(), uniqueSleep()];
+      const outer = await start(lab, `exec sleep ${own}`, asInDocker());
+      await start(lab, `exec sleep ${nested}`, within(outer));
+      const [command, inner] = [await adopted(own), await adopted(nested)];
+      process.kill(inner.waiter, "SIGSTOP");
+      try {
+        process.kill(command.pid, "SIGKILL");
+        await until("the nested command is killed", () => readProcess(inner.pid).state === "Z");
+        expect(await lab.containerizer.hasEnded(outer.containerId)).toBe(true);
+      } finally {
+        process.kill(inner.waiter, "SIGCONT");
       }
     }));
 
