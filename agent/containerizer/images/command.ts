@@ -6,7 +6,7 @@ import { linkBeneath } from "../cgroups/space/beneath.ts";
 import type { ContainerCommand, ContainerSpec } from "../containerizer.ts";
 import { DOCKER_SANDBOX } from "../docker/spec.ts";
 import type { ImageConfig } from "./manifest.ts";
-import { type ContainerFiles, startOfProgram } from "./program-files.ts";
+import { type ContainerFiles, programReader } from "./program-files.ts";
 
 /**
  * Combines the task's command with the image's entrypoint and cmd. The error is a clause. Source:
@@ -52,13 +52,16 @@ export function forRuntime(
   const [name = "", ...rest] = command.arguments;
   const run = (file: string, ...first: readonly string[]): Result<ContainerCommand, string> =>
     ok({ shell: false, value: file, arguments: [file, ...first, ...rest] });
+  const startOf = programReader(place);
+  const exists = (path: string): boolean =>
+    startOf(resolve("/", place.workingDirectory, path)) !== undefined;
   const folders = command.value.includes("/") ? ["/"] : (environment.PATH ?? "").split(":");
   for (const folder of folders) {
     const relative = command.value.includes("/") ? command.value : join(folder, command.value);
     const path = resolve("/", place.workingDirectory, relative);
-    const start = startOfProgram(path, place);
+    const start = startOf(path);
     if (start === undefined && !command.value.includes("/")) continue;
-    if (needsShell(start, place)) return run("/bin/sh", "-c", 'exec "$0" "$@"', path);
+    if (needsShell(start, exists)) return run("/bin/sh", "-c", 'exec "$0" "$@"', path);
     if (!hasOtherName(command) || start?.startsWith("#!"))
       return folder.startsWith("/") ? ok(command) : run(path);
     const hash = createHash("sha256").update(path).digest("hex").slice(0, 16);
@@ -71,9 +74,7 @@ export function forRuntime(
 }
 
 /** `start`: the first bytes of the program. */
-function needsShell(start: string | undefined, place: CommandPlace): boolean {
-  const exists = (path: string): boolean =>
-    startOfProgram(resolve("/", place.workingDirectory, path), place) !== undefined;
+function needsShell(start: string | undefined, exists: (path: string) => boolean): boolean {
   if (start === undefined || start.includes("\0") || !exists("/bin/sh")) return false;
   const [, interpreter] = /^#![ \t]*([^ \t\n]+)/.exec(start) ?? [];
   return interpreter === undefined || !exists(interpreter);

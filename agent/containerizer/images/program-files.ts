@@ -3,7 +3,7 @@
  * these files, so symlinks are resolved in the container's view, and only regular files are read.
  */
 import { closeSync, constants, fstatSync, openSync, readlinkSync, readSync } from "node:fs";
-import { resolve } from "node:path";
+import { join, relative, resolve } from "node:path";
 import { isWithin } from "../../../worker/std/paths.ts";
 import { realPath, sourcePathOf } from "../cgroups/space/volumes.ts";
 import type { ContainerSpec } from "../containerizer.ts";
@@ -25,7 +25,8 @@ export interface ContainerFiles {
 }
 
 const START_BYTES = 128;
-const MAX_LINKS = 40;
+/** Path components. The search blocks the agent, and a task chooses its PATH and symlinks. */
+const MAX_STEPS = 2_000;
 /** Opens a name without opening its file, which can have effects if that is a device. */
 const O_PATH = 0o10000000;
 
@@ -42,17 +43,25 @@ export function hostMountsOf(spec: ContainerSpec): readonly HostMount[] {
   return mounts.sort((a, b) => b.target.length - a.target.length);
 }
 
-/** The first bytes of the executable file at an absolute path in the container. */
-export function startOfProgram(path: string, files: ContainerFiles, links = 0): string | undefined {
-  const mount = files.mounts.find(({ target }) => isWithin(path, target));
-  const onHost = mount ? mount.source + path.slice(mount.target.length) : foundIn(files.tree, path);
-  const found = onHost === undefined ? undefined : ignoreErrors(() => walk(onHost));
-  if (typeof found !== "object") return found;
-  const { link, rest } = found;
-  const linkPath = resolve(path, ...rest.map(() => ".."));
-  if (mount === undefined || !isWithin(linkPath, mount.target) || links >= MAX_LINKS)
-    return undefined;
-  return startOfProgram(resolve(linkPath, "..", link, ...rest), files, links + 1);
+/** Returns the first bytes of the executable file at an absolute path in the container. */
+export type ProgramReader = (path: string) => string | undefined;
+
+/** For one command. After `MAX_STEPS` it finds nothing, which leaves the search to the runtime. */
+export function programReader({ tree, mounts }: ContainerFiles): ProgramReader {
+  let stepsLeft = MAX_STEPS;
+  const read: ProgramReader = (path) => {
+    const mount = mounts.find(({ target }) => isWithin(path, target));
+    stepsLeft -= `${mount?.source ?? ""}${path}`.split("/").length;
+    if (stepsLeft < 0) return undefined;
+    const onHost = mount ? join(mount.source, relative(mount.target, path)) : foundIn(tree, path);
+    const found = onHost === undefined ? undefined : ignoreErrors(() => walk(onHost));
+    if (typeof found !== "object") return found;
+    const { link, rest } = found;
+    const linkPath = resolve(path, ...rest.map(() => ".."));
+    if (mount === undefined || !isWithin(linkPath, mount.target)) return undefined;
+    return read(resolve(linkPath, "..", link, ...rest));
+  };
+  return read;
 }
 
 function foundIn(tree: LayeredTree, path: string): string | undefined {

@@ -1,5 +1,5 @@
 /** The in-memory state of a supervised container, until it is removed. */
-import { readdirSync, readlinkSync } from "node:fs";
+import { readlinkSync } from "node:fs";
 import { basename } from "node:path";
 import type {
   ContainerId,
@@ -13,7 +13,7 @@ import { deferred } from "../host/waiting.ts";
 import type { StopSignal } from "../images/spec.ts";
 import { isAlive } from "./ends.ts";
 import { type Confined, signalProcess } from "./isolation.ts";
-import { readProcess } from "./process-table.ts";
+import { readProcess, threadsOf } from "./process-table.ts";
 import type { Records, StartedRecord } from "./records.ts";
 
 /** ENDING: the command has ended, and the remaining processes are being killed. */
@@ -127,7 +127,7 @@ export function killSupervisor({ started }: Confined): void {
 
 function withDescendants(pid: number): readonly number[] {
   // Any thread of runc may have forked.
-  const children = (ignoreErrors(() => readdirSync(`/proc/${pid}/task`)) ?? []).flatMap(
+  const children = (ignoreErrors(() => threadsOf(pid)) ?? []).flatMap(
     (thread) => readIfReadable(`/proc/${pid}/task/${thread}/children`)?.match(/\d+/g) ?? [],
   );
   return [pid, ...children.flatMap((child) => withDescendants(Number(child)))];

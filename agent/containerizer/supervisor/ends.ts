@@ -1,11 +1,11 @@
 /** Detects and interprets a container's end, from its records and the process table. */
-import { type FSWatcher, readdirSync, watch } from "node:fs";
+import { type FSWatcher, watch } from "node:fs";
 import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type ContainerId, type ContainerTermination, containerId } from "../containerizer.ts";
-import { errnoOf, ignoreErrors } from "../host/files.ts";
+import { errnoOf } from "../host/files.ts";
 import type { Confined } from "./isolation.ts";
-import { bootId, readProcess } from "./process-table.ts";
+import { bootId, readProcess, threadsOf } from "./process-table.ts";
 import type { ProcessIdentity, Records, StartedRecord } from "./records.ts";
 import { REFUSED_STATUS, waitStatusOf } from "./script.ts";
 import { runtimeFailure } from "./waiter.ts";
@@ -50,11 +50,9 @@ export function hasCommandEnded(records: Records, id: ContainerId): boolean {
   if (records.ended(id) !== undefined) return true;
   const pid = records.runtimePid(id);
   if (pid === undefined) return false;
-  const isExiting = (thread: number | string): boolean =>
-    readProcess(Number(thread))?.isExiting ?? true;
+  const isExiting = (thread: number): boolean => readProcess(thread)?.isExiting ?? true;
   // A process may outlive its first thread.
-  const threads = (): string[] => ignoreErrors(() => readdirSync(`/proc/${pid}/task`)) ?? [];
-  return isExiting(pid) && threads().every(isExiting);
+  return isExiting(pid) && threadsOf(pid).every(isExiting);
 }
 
 /** The termination of a container whose supervisor died without writing one. */

@@ -65,6 +65,16 @@ export function readProcess(pid: number): ProcessStat | undefined {
   }
 }
 
+/** Empty if there is no such process. Other failures throw, as in `readProcess`. */
+export function threadsOf(pid: number): readonly number[] {
+  try {
+    return readdirSync(`/proc/${pid}/task`).map(Number);
+  } catch (cause) {
+    if (["ENOENT", "ESRCH"].includes(errnoOf(cause))) return [];
+    throw cause;
+  }
+}
+
 /** The process's `CONTAINER_MARK`; undefined if unset or unreadable. */
 export function readMark(pid: number): string | undefined {
   try {

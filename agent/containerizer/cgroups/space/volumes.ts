@@ -148,7 +148,10 @@ function findSource(context: VolumeContext, volume: VolumeMount): Result<Source,
     : sandboxSource(context, volume);
 }
 
-/** The source's path on the host, which need not exist. Undefined if a launch would refuse it. */
+/**
+ * The source's path on the host, which need not exist. Undefined if it leaves the sandbox or the
+ * allowed host paths. A launch may still refuse it for other reasons.
+ */
 export function sourcePathOf(spec: ContainerSpec, volume: VolumeMount): string | undefined {
   const { kind, path } = volume.source;
   if (kind === "HOST" && spec.confinement !== undefined) {
@@ -200,7 +203,7 @@ function persistentVolume(
     const stat = ignoreErrors(() => lstatSync(path));
     if (stat === undefined) return undefined;
     if (!stat.isSymbolicLink()) continue;
-    const target = readlinkSync(path);
+    const target = ignoreErrors(() => readlinkSync(path));
     const found = agentFolders.find((each) => each.path === target);
     return found === undefined ? undefined : { ...found, rest: names.slice(length) };
   }

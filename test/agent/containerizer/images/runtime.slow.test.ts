@@ -237,6 +237,8 @@ describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (nam
       expect((await nested(argv("./link"))).termination).toMatchObject({ code: 127 });
       symlinkSync("/v", join(outer.sandboxDirectory, "inside"));
       await nested(argv("inside/script"));
+      symlinkSync("loop", join(outer.sandboxDirectory, "loop"));
+      expect((await nested(argv("./loop"))).termination).toMatchObject({ kind: "EXITED" });
       write("no-interpreter", "#!/v/none\n");
       await nested(argv("/v/no-interpreter"));
       expect(output(outer, "stdout")).toBe("in a volume\nwrapped\nkept\nwrapped\nwrapped\n");
@@ -245,16 +247,20 @@ describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (nam
   test("a volume that will be refused is not searched for the command", () =>
     inImageLab(async (lab) => {
       const path = `${lab.directory}.machine`;
-      mkdirSync(path);
-      writeFileSync(join(path, "program"), "\0", { mode: 0o755 });
+      const allowed = join(path, "team");
+      const hidden = `${allowed}-b`;
+      for (const it of [allowed, hidden]) mkdirSync(it, { recursive: true });
+      writeFileSync(join(hidden, "program"), "\0", { mode: 0o755 });
       // Finding the program would fail with another error, because of this name.
       const command = { shell: false, value: "program", arguments: ["x".repeat(300)] };
-      for (const source of [
-        { kind: "HOST", path },
-        { kind: "SANDBOX", path: `${"../".repeat(20)}${path}` },
+      const confinement = { hostPaths: [allowed] };
+      for (const [containerPath, source, PATH] of [
+        ["/v", { kind: "HOST", path: hidden }, "/v"],
+        ["/v", { kind: "SANDBOX", path: `${"../".repeat(20)}${hidden}` }, "/v"],
+        ["/", { kind: "HOST", path: allowed }, "/-b"],
       ]) {
-        const volumes = [{ containerPath: "/v", readOnly: true, source }];
-        const over = { ...plain(), ...TENANT, command, volumes, environment: { PATH: "/v" } };
+        const volumes = [{ containerPath, readOnly: true, source }];
+        const over = { ...plain(), confinement, command, volumes, environment: { PATH } };
         expect(await refusedLaunch(lab, over)).toMatchObject({ code: "VOLUME_REFUSED" });
       }
     }));
