@@ -40,6 +40,7 @@ export interface OciDevice {
 export interface ContainerPlan extends ProcessPlan {
   /** Where the root file system is mounted. */
   readonly rootPath: string;
+  readonly makesRootReadOnly: boolean;
   /** An existing one. Default: a new one. */
   readonly pidNamespace: string | undefined;
   readonly cgroup: {
@@ -96,14 +97,14 @@ const MASKED_PATHS = [
   .concat("/sys/firmware", "/sys/devices/virtual/powercap");
 
 export function ociConfig(plan: ContainerPlan): object {
-  const { spec, rights, cgroup, filter, hooks, pidNamespace } = plan;
+  const { rights, cgroup, filter, hooks, pidNamespace } = plan;
   const hasCgroupNamespace = cgroup.version === 2 && cgroup.hostMounts === undefined;
   const access = plan.devices.map(({ type, major, minor, access }) => {
     return { allow: true, type, major, minor, access };
   });
   return {
     ociVersion: OCI_VERSION,
-    root: { path: plan.rootPath, readonly: spec.image?.overrides?.isReadOnly === true },
+    root: { path: plan.rootPath, readonly: plan.makesRootReadOnly },
     process: ociProcess(plan),
     mounts: [...systemMounts(plan), ...cgroupMounts(plan)],
     hooks: {

@@ -40,7 +40,7 @@ import {
   type SpaceContext,
   usesHostIpc,
 } from "../space/new-space.ts";
-import { setupForRuntime } from "../space/root-space.ts";
+import { readOnlyHook, setupForRuntime } from "../space/root-space.ts";
 import { type ContainerPlan, ociConfig, ociProcess, ociText } from "./config.ts";
 import { ociDevices } from "./devices.ts";
 import { type Rights, type RightsPolicy, rightsOf } from "./rights.ts";
@@ -202,10 +202,15 @@ export class RuntimeLaunches {
     const hostMounts = facts.systemMounts
       .map(({ path }) => path)
       .filter((path) => isWithin(path, "/sys/fs/cgroup") && !this.#unified.includes(path));
+    const hooks = (spec.devices?.edits.hooks ?? []).map(hookCommand);
+    const isReadOnly = spec.image?.overrides?.isReadOnly === true;
+    // crun would make the root read-only before it runs the hooks.
+    const last = isReadOnly && hooks.length > 0 ? [readOnlyHook(facts.mount, root)] : [];
     return ok({
       spec,
       root,
       rootPath: rootOf(root),
+      makesRootReadOnly: isReadOnly && last.length === 0,
       rights: rights.value,
       limits: this.#limits(spec),
       oomScoreAdjust,
@@ -223,7 +228,7 @@ export class RuntimeLaunches {
         : spec.confinement !== undefined || facts.isolators.has("cgroups/devices"),
       sharedMemory: { folder, bytes: own?.bytes },
       filter: filter.value,
-      hooks: (spec.devices?.edits.hooks ?? []).map(hookCommand),
+      hooks: [...hooks, ...last],
       errorFile: join(runtimeDirectory, `${spec.containerId}.errors`),
     });
   }

@@ -18,7 +18,7 @@ import { DOCKER_SANDBOX } from "../../docker/spec.ts";
 import { tryFile } from "../../host/files.ts";
 import { LayeredTree, makeMountPoint } from "../../images/layered-tree.ts";
 import { foldersAbove, type OwnFile } from "../../own-files.ts";
-import type { Setup } from "../../supervisor/isolation.ts";
+import type { Hook, Setup } from "../../supervisor/isolation.ts";
 import { BOX_FOLDERS, boxOf, rootOf, systemFolders } from "../../supervisor/root-change.ts";
 import { deviceHooks, deviceMounts } from "./cdi-edits.ts";
 import type { DeviceFolder } from "./device-folder.ts";
@@ -123,14 +123,18 @@ export function makeRootSetup(space: RootPlan, devices: DeviceFolder): Result<Se
     hasHooks ? line("rimrock", join(at, "dev"), "none", "remount,bind,rw,nosuid,nodev,noexec") : "",
     isReadOnly && !hasHooks ? line("rimrock", at, "none", READ_ONLY) : "",
   ];
-  // Hooks write to the root file system.
-  const argv = [facts.mount, "-n", "-o", READ_ONLY, "rimrock", at];
-  const last = isReadOnly && hasHooks ? [{ name: "Making / read-only", state: "{}", argv }] : [];
+  const last = isReadOnly && hasHooks ? [{ ...readOnlyHook(facts.mount, root), state: "{}" }] : [];
   return ok({
     ...parts.value.setup,
     mounts: outerTable(space, devices) + lines.join(""),
     hooks: [...hooks.value, ...last],
   });
+}
+
+/** Hooks write to the root file system, so this one runs after them. `mount`: the program. */
+export function readOnlyHook(mount: string, root: RootFileSystem): Omit<Hook, "state"> {
+  const argv = [mount, "-n", "-o", READ_ONLY, "rimrock", rootOf(root)];
+  return { name: "Making / read-only", argv };
 }
 
 /** A tmpfs would hide the mount points inside it, so such a directory only stays writable. */
