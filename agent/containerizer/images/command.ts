@@ -27,6 +27,9 @@ export function commandOf(
   return ok({ shell: false, value: first, arguments: [first, ...words] });
 }
 
+/** Of PATH. Beyond them, only the runtime searches. */
+const MAX_FOLDERS = 200;
+
 export interface CommandPlace extends ContainerFiles {
   /** The host's path of what the container sees as `DOCKER_SANDBOX`. */
   readonly sandboxDirectory: string;
@@ -55,7 +58,9 @@ export function forRuntime(
   const startOf = programReader(place);
   const exists = (path: string): boolean =>
     startOf(resolve("/", place.workingDirectory, path)) !== undefined;
-  const folders = command.value.includes("/") ? ["/"] : (environment.PATH ?? "").split(":");
+  const folders = command.value.includes("/")
+    ? ["/"]
+    : (environment.PATH ?? "").split(":", MAX_FOLDERS);
   for (const folder of folders) {
     const relative = command.value.includes("/") ? command.value : join(folder, command.value);
     const path = resolve("/", place.workingDirectory, relative);

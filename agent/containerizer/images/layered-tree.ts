@@ -53,11 +53,15 @@ export class LayeredTree {
     this.#layers = layers;
   }
 
-  /** `path` starts at the image's root, with or without a slash. `why` is a clause. */
-  resolve(path: string): ResolvedPath | { readonly why: string } {
+  /**
+   * `path` starts at the image's root, with or without a slash. `why` is a clause. Each component,
+   * also of a symlink's target, takes one step from `budget`.
+   */
+  resolve(path: string, budget = { steps: Infinity }): ResolvedPath | { readonly why: string } {
     const rest = path.split("/").filter(Boolean);
     const way: { readonly name: string; readonly entry: Entry | undefined }[] = [];
     for (let links = 0; rest.length > 0; ) {
+      if (--budget.steps < 0) return { why: "the path is too long" };
       const name = rest.shift() ?? "";
       if (name === ".") continue;
       if (name === "..") {

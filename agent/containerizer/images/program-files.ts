@@ -26,7 +26,8 @@ export interface ContainerFiles {
 
 const START_BYTES = 128;
 /** Path components. The search blocks the agent, and a task chooses its PATH and symlinks. */
-const MAX_STEPS = 2_000;
+const MAX_STEPS = 5_000;
+const MAX_LINKS = 40;
 /** Opens a name without opening its file, which can have effects if that is a device. */
 const O_PATH = 0o10000000;
 
@@ -48,25 +49,24 @@ export type ProgramReader = (path: string) => string | undefined;
 
 /** For one command. After `MAX_STEPS` it finds nothing, which leaves the search to the runtime. */
 export function programReader({ tree, mounts }: ContainerFiles): ProgramReader {
-  let stepsLeft = MAX_STEPS;
-  const read: ProgramReader = (path) => {
+  const budget = { steps: MAX_STEPS };
+  const foundInImage = (path: string): string | undefined => {
+    const resolved = tree.resolve(path, budget);
+    return "why" in resolved ? undefined : resolved.found?.path;
+  };
+  const read = (path: string, links: number): string | undefined => {
     const mount = mounts.find(({ target }) => isWithin(path, target));
-    stepsLeft -= `${mount?.source ?? ""}${path}`.split("/").length;
-    if (stepsLeft < 0) return undefined;
-    const onHost = mount ? join(mount.source, relative(mount.target, path)) : foundIn(tree, path);
+    budget.steps -= `${mount?.source ?? ""}${path}`.split("/").length;
+    if (budget.steps < 0 || links > MAX_LINKS) return undefined;
+    const onHost = mount ? join(mount.source, relative(mount.target, path)) : foundInImage(path);
     const found = onHost === undefined ? undefined : ignoreErrors(() => walk(onHost));
     if (typeof found !== "object") return found;
     const { link, rest } = found;
     const linkPath = resolve(path, ...rest.map(() => ".."));
     if (mount === undefined || !isWithin(linkPath, mount.target)) return undefined;
-    return read(resolve(linkPath, "..", link, ...rest));
+    return read(resolve(linkPath, "..", link, ...rest), links + 1);
   };
-  return read;
-}
-
-function foundIn(tree: LayeredTree, path: string): string | undefined {
-  const resolved = tree.resolve(path);
-  return "why" in resolved ? undefined : resolved.found?.path;
+  return (path) => read(path, 0);
 }
 
 /** The start of an executable file, or the first symlink on the way. Throws file system errors. */

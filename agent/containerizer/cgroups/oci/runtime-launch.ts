@@ -205,7 +205,7 @@ export class RuntimeLaunches {
     const hooks = (spec.devices?.edits.hooks ?? []).map(hookCommand);
     const isReadOnly = spec.image?.overrides?.isReadOnly === true;
     // crun would make the root read-only before it runs the hooks.
-    const last = isReadOnly && hooks.length > 0 ? [readOnlyHook(facts.mount, root)] : [];
+    const last = isReadOnly && hooks.length > 0 ? [readOnlyHook(facts.mount, spec, root)] : [];
     return ok({
       spec,
       root,

@@ -123,7 +123,8 @@ export function makeRootSetup(space: RootPlan, devices: DeviceFolder): Result<Se
     hasHooks ? line("rimrock", join(at, "dev"), "none", "remount,bind,rw,nosuid,nodev,noexec") : "",
     isReadOnly && !hasHooks ? line("rimrock", at, "none", READ_ONLY) : "",
   ];
-  const last = isReadOnly && hasHooks ? [{ ...readOnlyHook(facts.mount, root), state: "{}" }] : [];
+  const last =
+    isReadOnly && hasHooks ? [{ ...readOnlyHook(facts.mount, spec, root), state: "{}" }] : [];
   return ok({
     ...parts.value.setup,
     mounts: outerTable(space, devices) + lines.join(""),
@@ -132,8 +133,13 @@ export function makeRootSetup(space: RootPlan, devices: DeviceFolder): Result<Se
 }
 
 /** Hooks write to the root file system, so this one runs after them. `mount`: the program. */
-export function readOnlyHook(mount: string, root: RootFileSystem): Omit<Hook, "state"> {
-  const argv = [mount, "-n", "-o", READ_ONLY, "rimrock", rootOf(root)];
+export function readOnlyHook(
+  mount: string,
+  spec: ContainerSpec,
+  root: RootFileSystem,
+): Omit<Hook, "state"> {
+  const options = isAsInDocker(spec) ? "remount,bind,ro" : READ_ONLY;
+  const argv = [mount, "-n", "-o", options, "rimrock", rootOf(root)];
   return { name: "Making / read-only", argv };
 }
 

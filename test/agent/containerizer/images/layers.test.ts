@@ -310,6 +310,7 @@ describe.skipIf(root.missing)(root.title("a tree of layers"), () => {
     expect(kindAt(tree, "/up/so")).toBe("usr/lib/so FILE");
     expect(kindAt(tree, "/../../../etc/passwd")).toBe("etc/passwd NOTHING");
     expect(kindAt(tree, "/loop")).toContain("too many levels of symlinks");
+    expect(tree.resolve("/loop", { steps: 5 })).toEqual({ why: "the path is too long" });
     expect(kindAt(tree, "/far")).toContain("is not a directory in the image");
     expect(kindAt(tree, "/lib/new/folder")).toBe("usr/lib/new/folder NOTHING");
   });

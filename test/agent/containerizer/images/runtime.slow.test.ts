@@ -238,10 +238,12 @@ describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (nam
       symlinkSync("/v", join(outer.sandboxDirectory, "inside"));
       await nested(argv("inside/script"));
       symlinkSync("loop", join(outer.sandboxDirectory, "loop"));
-      expect((await nested(argv("./loop"))).termination).toMatchObject({ kind: "EXITED" });
+      await nested({ ...argv("script"), environment: { PATH: "loop:/v" } });
       write("no-interpreter", "#!/v/none\n");
       await nested(argv("/v/no-interpreter"));
-      expect(output(outer, "stdout")).toBe("in a volume\nwrapped\nkept\nwrapped\nwrapped\n");
+      expect(output(outer, "stdout")).toBe(
+        "in a volume\nwrapped\nkept\nwrapped\nwrapped\nwrapped\n",
+      );
     }));
 
   test("a volume that will be refused is not searched for the command", () =>
