@@ -10,6 +10,7 @@ import type { ContainerSpec } from "../../../agent/containerizer/containerizer.t
 import { forRuntime } from "../../../agent/containerizer/images/command.ts";
 import { makeRootFolder } from "../../../agent/containerizer/images/container-folders.ts";
 import { LayeredTree } from "../../../agent/containerizer/images/layered-tree.ts";
+import { hostMountsOf } from "../../../agent/containerizer/images/program-files.ts";
 import type { OciRuntime } from "../../../agent/containerizer/images/spec.ts";
 import { findProgram } from "../../../agent/containerizer/supervisor/host-tools.ts";
 import { makeToolbox, systemFolders } from "../../../agent/containerizer/supervisor/root-change.ts";
@@ -58,7 +59,8 @@ function inImage(spec: ContainerSpec, lab: string, name: OciRuntime["name"]): Co
   const workingDirectory = sandboxDirectory;
   const root = { folder, toolbox, layers, workingDirectory, account, runtime: runtimeNamed(name) };
   const tree = new LayeredTree(layers);
-  const command = forRuntime(spec, { tree, sandboxDirectory, workingDirectory });
+  const mounts = hostMountsOf(spec);
+  const command = forRuntime(spec, { tree, mounts, sandboxDirectory, workingDirectory });
   assert.ok(command.ok);
   const shown = [...systemFolders(), "/etc/passwd", "/etc/group", "/etc/alternatives", lab];
   const volumes = shown.filter(existsSync).map((path) => {
