@@ -40,6 +40,7 @@ export function registerRequest(state: AgentState): link.RegisterRequest {
     runs_several_checks: true,
     runs_launcher: true,
     sends_signals: true,
+    runs_projects: true,
     ...(facts.enforcesStrictIsolation && { enforces_strict_isolation: true }),
     ...(facts.limits && { limits: facts.limits }),
     ...(resources === undefined ? {} : { resources }),

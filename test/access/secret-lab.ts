@@ -62,6 +62,7 @@ export async function addAgent(site: TestDeployment, more = {}) {
       platform: "linux/amd64",
       runs_launcher: true,
       sends_signals: true,
+      runs_projects: true,
       ...more,
     }),
   ).toBe("ok");

@@ -35,6 +35,7 @@ export const AGENT_FEATURES = [
   "signals",
   "oci_runtime",
   "ipc_namespaces",
+  "projects",
 ] as const;
 
 export type AgentFeature = (typeof AGENT_FEATURES)[number];
@@ -56,6 +57,7 @@ export const FEATURE_NAMES: { readonly [F in AgentFeature]: string } = {
   signals: "signals",
   oci_runtime: "an OCI runtime (crun)",
   ipc_namespaces: "IPC namespaces",
+  projects: "project folders and separate networks",
 };
 
 /**
@@ -98,6 +100,8 @@ const PHRASES: { readonly [A in AgentFeature | "any_image" | "any_runtime"]: str
   oci_runtime: `without an OCI runtime, which privileged mode, devices, sysctls and added groups need (${INSTALL_RUNTIME})`,
   any_runtime: `without Docker or an OCI runtime (with --containerizer cgroups, ${INSTALL_RUNTIME})`,
   ipc_namespaces: "unable to set IPC sysctls (add namespaces/ipc to --isolation)",
+  projects:
+    "too old to mount project folders and image volumes, or to separate networks (see rimrock agent upgrade)",
 };
 
 const ABSOLUTE_URI = /^(?:\/|data:|[a-z][a-z0-9+.-]*:\/\/)/i;

@@ -62,6 +62,7 @@ export class PaperAgent {
         platform: "linux/amd64",
         runs_launcher: true,
         sends_signals: true,
+        runs_projects: true,
         last_command: this.#acknowledged,
         resources: this.#resources,
         ...this.#tasks.inventory(),

@@ -150,6 +150,7 @@ export class TestAgent {
       platform: "linux/amd64",
       runs_launcher: true,
       sends_signals: true,
+      runs_projects: !this.limits?.lacks_projects,
       limits: this.limits,
       enforces_strict_isolation: !this.limits?.lacks_strict_isolation,
       last_command: this.#acknowledged,

@@ -211,6 +211,7 @@ function agentFacts(request: link.RegisterRequest, total: Resources): AgentFacts
     runsSeveralChecks: request.runs_several_checks,
     runsLauncher: request.runs_launcher,
     sendsSignals: request.sends_signals,
+    runsProjects: request.runs_projects,
     enforcesStrictIsolation: request.enforces_strict_isolation,
     platform: request.platform?.slice(0, 64),
     lacks:

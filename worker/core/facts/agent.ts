@@ -109,6 +109,7 @@ export function lacksOf({
   runsSeveralChecks,
   runsLauncher,
   sendsSignals,
+  runsProjects,
   platform,
   hasOciRuntime,
   lacks = [],
@@ -118,6 +119,7 @@ export function lacksOf({
   | "runsSeveralChecks"
   | "runsLauncher"
   | "sendsSignals"
+  | "runsProjects"
   | "mountsSharedVolumes"
   | "platform"
   | "hasOciRuntime"
@@ -131,6 +133,7 @@ export function lacksOf({
     ...(platform ? [] : (["blobs"] as const)),
     ...(runsLauncher ? [] : (["launcher"] as const)),
     ...(sendsSignals ? [] : (["signals"] as const)),
+    ...(runsProjects ? [] : (["projects"] as const)),
     // A runtime is of no use to an agent that runs no images itself.
     ...(hasOciRuntime || lacks.includes("images") ? [] : (["oci_runtime"] as const)),
   ];

@@ -42,6 +42,7 @@ function leanAgent(row: AgentRow, { shared, index }: MasterState, before?: Agent
     platform: row.platform,
     runsLauncher: row.runsLauncher,
     sendsSignals: row.sendsSignals,
+    runsProjects: row.runsProjects,
     enforcesStrictIsolation: row.enforcesStrictIsolation,
     lacks: row.lacks && shared.json(row.lacks),
     hasOciRuntime: row.hasOciRuntime,

@@ -23,6 +23,7 @@ export interface RegisterRequest {
   readonly runs_several_checks?: boolean;
   readonly runs_launcher?: boolean;
   readonly sends_signals?: boolean;
+  readonly runs_projects?: boolean;
   readonly enforces_strict_isolation?: boolean;
   readonly limits?: checks.AgentLimits;
   readonly platform?: string;

@@ -139,6 +139,7 @@ export interface AgentLimits {
   readonly lacks_signals?: boolean;
   readonly lacks_oci_runtime?: boolean;
   readonly lacks_ipc_namespaces?: boolean;
+  readonly lacks_projects?: boolean;
   readonly allowed_capabilities?: string;
   readonly networks?: readonly AgentNetwork[];
 }

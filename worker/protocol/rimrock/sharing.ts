@@ -84,6 +84,10 @@ export interface SharedVolume {
   readonly id: string;
   readonly path: string;
   readonly read_only: boolean;
+  readonly sub_path?: string;
+  readonly no_copy?: boolean;
+  readonly archive?: string;
+  readonly archive_version?: string;
 }
 
 /** `rimrock.sharing.VolumeRecord` */

@@ -3,7 +3,8 @@
 import type { Counts } from "../records/lists.ts";
 import type { Time } from "../records/records.ts";
 import type { TaskState } from "../v1/mesos.ts";
-import type { OfflineMode, PublishedPort } from "./policies.ts";
+import type { PublishedPort } from "./network-options.ts";
+import type { OfflineMode } from "./policies.ts";
 import type { RunSpec } from "./run-spec.ts";
 import type { Labels, Sizes } from "./task-fields.ts";
 import type { Volume } from "./volumes.ts";

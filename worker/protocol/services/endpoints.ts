@@ -1,5 +1,5 @@
 /** Where services can be reached: the answers of `/services/endpoints` (guides/networking.md). */
-import type { PublishedPort } from "./policies.ts";
+import type { PublishedPort } from "./network-options.ts";
 
 export interface EndpointFilter {
   /** Services or groups. Absent or empty: all services. */

@@ -1,8 +1,9 @@
 /** How a service is updated and kept running. Apps and pods share these. */
 import type { BackupOptions } from "./backups.ts";
+import type { NetworkOptions } from "./network-options.ts";
 
 /** What Marathon lacks: the block `rimrock` of a definition. */
-export interface RimrockOptions {
+export interface RimrockOptions extends NetworkOptions {
   /** A deployment that has not succeeded after this long fails; 0 means never. Default: 600. */
   readonly deadlineSeconds: number;
   /** A failed deployment rolls back to the previous version. Default: true. */
@@ -59,13 +60,6 @@ export interface RimrockOptions {
    * prefix `shop.example.com/api/`, or `*.example.com`. Default: none.
    */
   readonly hosts?: readonly (string | HostOptions)[] | undefined;
-  /** More names for the service within its project, on the private network. Default: none. */
-  readonly aliases?: readonly string[] | undefined;
-  /**
-   * Fixed ports that lead to a service on the private network. They open on its own machine and on
-   * those with a router. Default: none.
-   */
-  readonly publish?: readonly PublishedPort[] | undefined;
   /** Headers for all HTTP checks, like `{Host: shop.example.com}`. A change restarts instances. */
   readonly checkHeaders?: Readonly<Record<string, string>> | undefined;
   /**
@@ -84,15 +78,6 @@ export interface RimrockOptions {
 export type PortVariable = "container" | "host";
 
 export type OfflineMode = "always" | "crash" | "never";
-
-export interface PublishedPort {
-  /** The port on the machines. Required. */
-  readonly port: number;
-  /** The port that the program listens on, which `ports` lists with `hostPort: 0`. Required. */
-  readonly containerPort: number;
-  /** Default: `tcp`. */
-  readonly protocol: "tcp" | "udp";
-}
 
 export interface HostOptions {
   /** A hostname, or a wildcard such as `*.example.com`. Required. */

@@ -68,13 +68,14 @@ const service = v.object({
   stop_grace_period: text,
   restart: text,
   scale: number,
-  depends_on: mapOf(v.object({ condition: text })),
+  depends_on: mapOf(v.object({ condition: text, restart: flag, required: flag })),
   healthcheck: part({
     test: words,
     disable: flag,
     interval: text,
     timeout: text,
     start_period: text,
+    start_interval: text,
     retries: number,
   }),
   deploy: part({
@@ -84,6 +85,7 @@ const service = v.object({
       reservations: part({ ...sizes, devices: gpus }),
     }),
     update_config: part({ order: text }),
+    restart_policy: part({ condition: text, max_attempts: number }),
   }),
   cpus: number,
   gpus,
@@ -96,6 +98,7 @@ const service = v.object({
   networks: mapOf(part({ aliases: words })),
   container_name: text,
   hostname: text,
+  domainname: text,
   links: words,
   extra_hosts: words,
   expose: words,
@@ -130,6 +133,7 @@ export const projectSchema = v.object({
   name: v.string(),
   services: mapOf(service),
   volumes: mapOf(part({ name: text })),
+  networks: mapOf(part({ internal: flag })),
   secrets: mapOf(v.object({ ...content, name: text, external: flag })),
   configs: mapOf(v.object({ ...content, content: text })),
   "x-rimrock": settings,
@@ -164,6 +168,17 @@ export interface Surroundings {
 export interface Conversion extends Surroundings, Report {
   readonly name: string;
   readonly service: Service;
+  /** Undefined if the image has not been built, or its registry cannot be read. */
+  readonly image?: ImageFacts | undefined;
+}
+
+/** What an image's configuration adds to the file. */
+export interface ImageFacts {
+  readonly volumes: readonly string[];
+  /** From `EXPOSE`, like `80/tcp`. */
+  readonly ports: readonly string[];
+  /** In the form of a file's `healthcheck`. */
+  readonly healthcheck?: Service["healthcheck"];
 }
 
 /** Compose also allows upper case, `_` and names that are routes of Marathon's API. */

@@ -9,16 +9,15 @@ type Rules = readonly (readonly [keys: string, message: string])[];
 /** Compose has applied or added these itself, or they ask for what happens anyway. */
 const FULFILLED = `version *.*.name networks.*.driver=bridge volumes.*.driver=local .profiles .env_file
   .label_file .ports.*.mode .ports.*.name .volumes.*.bind.create_host_path .volumes.*.consistency
-  .depends_on.*.required .deploy.mode=replicated .healthcheck.start_interval`;
+  .deploy.mode=replicated`;
 
 const IGNORED: Rules = [
   [".logging .attach", "Rimrock keeps and rotates the output; read it with rimrock logs"],
   [".develop", "apply the file again after a change"],
-  [".depends_on.*.restart", "a service keeps running while its dependency is updated"],
-  [".deploy.restart_policy", "a service is restarted whenever it exits"],
+  [".deploy.restart_policy", "restarts are delayed by x-rimrock.backoffSeconds"],
   [".deploy.update_config .deploy.rollback_config", "use x-rimrock.upgradeStrategy"],
   [".deploy.placement .deploy.mode .deploy.endpoint_mode", "use x-rimrock.constraints"],
-  [".dns .dns_search .dns_opt .domainname", "containers use their agent's DNS settings"],
+  [".dns .dns_search .dns_opt", "containers use their agent's DNS settings"],
   [
     ".build.platforms .build.provenance .build.sbom",
     "one image is built, for the agents' platform",
@@ -35,11 +34,10 @@ const IGNORED: Rules = [
     "*.*.labels .annotations .deploy.labels .ports.*.app_protocol .volumes.*.volume.labels",
     "only a service's labels are kept",
   ],
-  ["networks.*.internal", "the services can reach the internet"],
   [
     "networks.*.driver=overlay networks.*.driver_opts networks.*.ipam networks.*.attachable " +
       "networks.*.enable_ipv4 networks.*.enable_ipv6 .networks.*.priority .networks.*.gw_priority",
-    "Rimrock sets up one IPv4 network for the project",
+    "Rimrock sets up the networks, with IPv4",
   ],
 ];
 

@@ -13,12 +13,12 @@ const ALIAS = /^(?=.{1,253}$)(?![\d.]+$)\w[\w-]{0,62}(?:\.[\w-]{1,63})*$/;
 const ALIAS_RULE =
   "must be a name of letters, digits, hyphens, underscores and dots, like api.local";
 
-export const aliasesSchema = listOf(
+const aliasesSchema = listOf(
   textThat((alias) => ALIAS.test(alias), ALIAS_RULE),
   32,
 );
 
-export const publishSchema = listOf(
+const publishSchema = listOf(
   fields({
     port: whole(1, 65_535),
     containerPort: whole(1, 65_535),
@@ -26,6 +26,11 @@ export const publishSchema = listOf(
   }),
   256,
 );
+
+export const networkEntries = {
+  aliases: v.optional(aliasesSchema),
+  publish: v.optional(publishSchema),
+};
 
 /** In an invalid definition, `port` may be -1. */
 export function publishedOf(spec: RunSpec): readonly PortRoute[] {

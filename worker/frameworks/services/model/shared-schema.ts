@@ -23,7 +23,7 @@ import { backupSchema } from "./backup.ts";
 import { hostsSchema } from "./hosts.ts";
 import { segmentsOf } from "./ids.ts";
 import { poolSchema } from "./pool.ts";
-import { aliasesSchema, publishSchema } from "./private-network.ts";
+import { networkEntries } from "./private-network.ts";
 
 /** A task's id has 255 bytes, and also holds a UUID, a container's name and a count. */
 export const ID_LENGTH = 180;
@@ -133,8 +133,7 @@ export const rimrock = fields({
   pool: v.optional(poolSchema(id, INSTANCES_MAX)),
   hosts: v.optional(hostsSchema),
   plainEnvironment: v.optional(flag),
-  aliases: v.optional(aliasesSchema),
-  publish: v.optional(publishSchema),
+  ...networkEntries,
   checkHeaders: v.optional(checkHeaders),
   portVariable: v.optional(oneOf("container", "host")),
 });
