@@ -65,6 +65,8 @@ export interface UnpackLimits {
   readonly sizeMb: number;
   /** Whether files keep their set-user-id and set-group-id bits. */
   readonly keepsSetId: boolean;
+  /** Everything belongs to this process's user, even if that is root. */
+  readonly dropsOwners?: boolean;
 }
 
 export interface Unpacked {
@@ -100,7 +102,7 @@ export async function unpackArchive(
   }
 }
 
-async function* uncompressed(archive: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+export async function* uncompressed(archive: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   const reader = new BlockReader(archive);
   const magic = await reader.take(2);
   if (magic === undefined) return;
@@ -212,8 +214,10 @@ class Tree {
 
   async #setFacts(path: Buffer, member: Header): Promise<void> {
     const { type, mode, userId, groupId, modifiedS } = member;
-    if (this.#setsOwners) await fs.lchown(path, userId, groupId);
-    else if (userId !== process.getuid?.()) this.#dropped.owners++;
+    if (!this.#limits.dropsOwners) {
+      if (this.#setsOwners) await fs.lchown(path, userId, groupId);
+      else if (userId !== process.getuid?.()) this.#dropped.owners++;
+    }
     const clears = type !== "5" && !this.#limits.keepsSetId && (mode & SET_ID) !== 0;
     if (clears) this.#dropped.setIds++;
     if (type !== "2") await fs.chmod(path, mode & (clears ? 0o7777 & ~SET_ID : 0o7777));
@@ -242,7 +246,7 @@ function insideName(path: string): string {
   if (path.length > 4_096) throw new LayerError(`the name '${shown(path)}…' is too long`);
   const parts = path.split("/").filter((part) => part !== "" && part !== ".");
   if (parts.includes("..") || path.includes("\0"))
-    throw new LayerError(`'${shown(path)}' points outside the volume`);
+    throw new LayerError(`'${shown(path)}' points outside the volume or folder`);
   return parts.join("/");
 }
 

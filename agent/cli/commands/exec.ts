@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { constants } from "node:os";
+import { IGNORE_IMAGE_USER } from "../../../worker/protocol/exec-variables.ts";
 import { shortId } from "../../../worker/protocol/ids.ts";
-import { isTerminal } from "../../../worker/protocol/task-state.ts";
 import type * as agent from "../../../worker/protocol/v1/agent.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { pause } from "../../../worker/sdk/back-off.ts";
@@ -16,10 +16,10 @@ import {
   type WindowSize,
 } from "../toolkit/command.ts";
 import { EXIT_INTERRUPTED, EXIT_NO_STATUS } from "../toolkit/exit-code.ts";
-import { TASK_HELP, taskLabel } from "../toolkit/lookup/task-aliases.ts";
+import { TASK_HELP } from "../toolkit/lookup/task-aliases.ts";
 import { lookUpTask } from "../toolkit/lookup/task-lookup.ts";
 import { pairs } from "../toolkit/tasks/run-command.ts";
-import { containerOf } from "../toolkit/tasks/task-place.ts";
+import { dataPart, type Place, placeOf } from "../toolkit/tasks/task-place.ts";
 import { warn } from "../toolkit/terminal/print.ts";
 
 export const exec = defineCommand({
@@ -55,6 +55,7 @@ ${TASK_HELP}`,
       warn(context, "standard input is not passed to the command; add -i to pass it");
     const place = placeOf(await lookUpTask(context, operands.words[0] ?? ""));
     const all = [...Object.entries(given), ...orFail(pairs("env", env))];
+    if (user === "root") all.push([IGNORE_IMAGE_USER, "1"]);
     const variables = all.map(([name, value]) => ({ name, value }));
     const argv = operands.argv ?? [];
     return await new ExecSession(context, {
@@ -87,25 +88,6 @@ export function terminalOf(
     size: keyboard.size() ?? { rows: 24, columns: 80 },
     variables: TERM === undefined ? {} : { TERM },
   };
-}
-
-interface Place {
-  readonly agentId: string;
-  /** The task's container. */
-  readonly container: mesos.ContainerID;
-}
-
-export function placeOf(task: mesos.Task): Place {
-  const { state, agent_id } = task;
-  const name = taskLabel(task);
-  if (isTerminal(state)) {
-    fail(`task ${name} has exited (${state}); list its files with: rimrock files ls ${name}`);
-  }
-  const container = containerOf(task);
-  if (container === undefined) {
-    fail(`task ${name} is not running yet (${state}); try again after it has started`);
-  }
-  return { agentId: agent_id.value, container };
 }
 
 interface ExecRequest extends Place {
@@ -303,10 +285,6 @@ async function readKeys(
   }
   parts.put(END_OF_INPUT);
   if (!staysOpen) parts.end();
-}
-
-export function dataPart(data: Uint8Array): Part {
-  return { type: "PROCESS_IO", process_io: { type: "DATA", data: { type: "STDIN", data } } };
 }
 
 function putSize(keyboard: Keyboard, parts: Inbox<Part>): void {

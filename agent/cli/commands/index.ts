@@ -10,6 +10,7 @@ import { claimCommands } from "./claim.ts";
 import { clusterCommands } from "./cluster.ts";
 import { completion } from "./completion.ts";
 import { cost } from "./cost.ts";
+import { cp } from "./cp/index.ts";
 import { databaseMigrate } from "./database.ts";
 import { demo } from "./demo/demo.ts";
 import { demoSharing } from "./demo/sharing.ts";
@@ -68,6 +69,7 @@ export const commands: readonly Command[] = [
   ...taskCommands,
   logs,
   exec,
+  cp,
   portForward,
   ...filesCommands,
   ...secretCommands,

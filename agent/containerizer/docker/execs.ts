@@ -7,6 +7,7 @@ import { closeSync } from "node:fs";
 import { constants } from "node:os";
 import type { Duplex } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
+import { IGNORE_IMAGE_USER } from "../../../worker/protocol/exec-variables.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type {
   ContainerId,
@@ -288,6 +289,7 @@ function execBody(spec: ContainerSpec): Json {
       ? ["/bin/sh", "-c", command.value]
       : [command.value, ...command.arguments.slice(1)],
     Env: Object.entries(all).map(([name, value]) => `${name}=${value}`),
+    ...(environment[IGNORE_IMAGE_USER] && (spec.user ?? "root") === "root" && { User: "0" }),
     AttachStdin: streams?.stdin !== undefined,
     AttachStdout: true,
     AttachStderr: true,

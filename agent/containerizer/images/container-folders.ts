@@ -9,6 +9,7 @@
 import { chmodSync, existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { constants, hostname as machineName } from "node:os";
 import { join } from "node:path";
+import { IGNORE_IMAGE_USER } from "../../../worker/protocol/exec-variables.ts";
 import { isWithin } from "../../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type {
@@ -123,7 +124,8 @@ export class ContainerFolders {
     const record = readRecord(folder);
     if (record === undefined) return ok(spec);
     const tree = new LayeredTree(this.#store.layersOf({ config: record }) ?? []);
-    const account = accountIn({ user: spec.user, imageUser: record.user, tree });
+    const imageUser = spec.environment[IGNORE_IMAGE_USER] ? "" : record.user;
+    const account = accountIn({ user: spec.user, imageUser, tree });
     if (!account.ok) return err({ code: "IMAGE_FAILED", image: record.image, why: account.error });
     const own = inContainer(record.sandboxDirectory, spec.sandboxDirectory);
     // A session starts in the parent's working directory, other containers in their sandbox.

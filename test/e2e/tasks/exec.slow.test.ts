@@ -256,6 +256,22 @@ describe("logs", () => {
   });
 });
 
+describe("cp", () => {
+  test("copies a folder into the sandbox and back, under Docker's rules for names", async () => {
+    const [from, to, content] = [newFolder(), newFolder(), randomBytes(3_000_000)];
+    writeFileSync(join(from, "-data"), content, { mode: 0o600 });
+    expect(await run(["cp", from, "web:copied"])).toMatchObject({ code: 0, err: "" });
+    expect(await run(["cp", "web:copied/.", to])).toMatchObject({ code: 0, err: "" });
+    expect(hash(readFileSync(join(to, "-data")))).toBe(hash(content));
+    expect(statSync(join(to, "-data")).mode & 0o777).toBe(0o600);
+    const { out: input } = await run(["cp", "web:copied/-data", "-"]);
+    expect(execFileSync("tar", ["t"], { input }).toString()).toBe("-data\n");
+    expect((await run(["cp", "-", "web:."], input.subarray(0, 2e6))).err).toContain("truncated");
+    expect((await run(["cp", from, "web:copied/-data"])).err).toContain("a folder to the file");
+    expect((await run(["cp", "web:missing", to])).err).toContain("missing does not exist");
+  });
+});
+
 describe("files", () => {
   test("are listed, shown and fetched; paths that escape are neither shown nor fetched", async () => {
     const make =

@@ -50,7 +50,6 @@ test.each<[string, string, object?, string[]?]>([
 
 test.each([
   ["up", "rimrock start"],
-  ["cp web:/a .", "rimrock files get TASK PATH"],
   ["rollout undo deployment/web", "rimrock service rollback"],
   ["deploy -f web.yaml", 'Did you mean "service deploy"?'],
   ["service create web", "rimrock init"],
@@ -60,7 +59,7 @@ test.each([
   ["secret create key", "rimrock secret set NAME"],
   ["create secret key", "rimrock secret set NAME"],
   ["job create backup", "rimrock job add NAME"],
-  ["files put web a", "cannot be copied into a running task"],
+  ["files put web a", "rimrock cp FILE TASK:PATH"],
   ["logs web --previous", "rimrock service logs SERVICE --failed"],
   ["run --time 1h -- a", "rimrock run --limit TIME"],
   ["run --cron @daily -- a", "rimrock job add --schedule"],

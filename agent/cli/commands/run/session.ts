@@ -6,7 +6,8 @@ import type { RunDefinition } from "../../../../worker/protocol/runs.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { commandInfo, nameOf } from "../../../../worker/sdk/run-task.ts";
 import { type CommandContext, failUsage } from "../../toolkit/command.ts";
-import { dataPart, ExecSession, placeOf, terminalOf } from "../exec.ts";
+import { dataPart, placeOf } from "../../toolkit/tasks/task-place.ts";
+import { ExecSession, terminalOf } from "../exec.ts";
 
 export interface SessionFlags {
   readonly interactive?: boolean | undefined;

@@ -9,9 +9,6 @@ const VALIDATE =
 const EDIT =
   'To change a service, edit its file and run "rimrock apply -f FILE". ' +
   'If you have no file, run "rimrock service show SERVICE --definition > FILE" first.';
-const UPLOAD =
-  'Files cannot be copied into a running task. "rimrock run --file FILE" sends a file with a new ' +
-  'task, and "rimrock volume upload VOLUME FILE" replaces the content of a persistent volume.';
 const PREVIOUS =
   'To see the output of the task that failed last, run "rimrock service logs SERVICE --failed" ' +
   'or "rimrock job logs JOB --failed".';
@@ -28,7 +25,6 @@ const ADVICE: ReadonlyMap<string, string> = new Map(
     diff: VALIDATE,
     plan: VALIDATE,
     edit: EDIT,
-    cp: `To download from a task, run "rimrock files get TASK PATH". ${UPLOAD}`,
     rollout:
       'Use "rimrock service wait", "rimrock service versions", "rimrock service rollback" or ' +
       '"rimrock service restart".',
@@ -42,7 +38,7 @@ const ADVICE: ReadonlyMap<string, string> = new Map(
       'To create a job, run "rimrock job add NAME --schedule SCHEDULE -- COMMAND" or ' +
       '"rimrock apply -f FILE".',
     "job validate": VALIDATE,
-    "files put": UPLOAD,
+    "files put": 'To copy a file into a running task, run "rimrock cp FILE TASK:PATH".',
     "job add -f": 'To create a job from a file, run "rimrock apply -f FILE".',
     "logs --previous": PREVIOUS,
     "logs -p": PREVIOUS,

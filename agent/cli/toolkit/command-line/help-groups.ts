@@ -29,7 +29,7 @@ export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
     "volume",
     "ingress",
   ],
-  Troubleshoot: ["describe", "why", "logs", "exec", "port-forward", "task", "files"],
+  Troubleshoot: ["describe", "why", "logs", "exec", "cp", "port-forward", "task", "files"],
   Monitor: ["status", "top", "ui", "events", "history", "usage", "cost", "hook"],
   "Manage machines": ["agent", "maintenance"],
   "Share resources": ["framework", "role", "quota", "weight", "policy", "claim", "what-if"],

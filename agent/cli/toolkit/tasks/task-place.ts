@@ -3,12 +3,13 @@
 import { shortId } from "../../../../worker/protocol/ids.ts";
 import type { OutputStream } from "../../../../worker/protocol/task-output.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
+import type * as agent from "../../../../worker/protocol/v1/agent.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import { sandboxPlace, type TaskIds } from "../../../../worker/sdk/task-io/task-output.ts";
 import type { Result } from "../../../../worker/std/result.ts";
 import type { CommandContext, Terminal } from "../command.ts";
-import { orFail } from "../command.ts";
+import { fail, orFail } from "../command.ts";
 import { lastOf, matching, type Noun, onlyOne } from "../lookup/names.ts";
 import { aliasesOf, taskLabel } from "../lookup/task-aliases.ts";
 import { paint, printable, warn } from "../terminal/print.ts";
@@ -204,4 +205,27 @@ export function eventSink(emit: (text: string) => void): OutputSink {
     write: (bytes) => emitSome(decoder.decode(bytes, { stream: true })),
     end: () => emitSome(decoder.decode()),
   };
+}
+
+export interface Place {
+  readonly agentId: string;
+  /** The task's container. */
+  readonly container: mesos.ContainerID;
+}
+
+export function placeOf(task: mesos.Task): Place {
+  const { state, agent_id } = task;
+  const name = taskLabel(task);
+  if (isTerminal(state)) {
+    fail(`task ${name} has exited (${state}); list its files with: rimrock files ls ${name}`);
+  }
+  const container = containerOf(task);
+  if (container === undefined) {
+    fail(`task ${name} is not running yet (${state}); try again after it has started`);
+  }
+  return { agentId: agent_id.value, container };
+}
+
+export function dataPart(data: Uint8Array): agent.CallAttachContainerInput {
+  return { type: "PROCESS_IO", process_io: { type: "DATA", data: { type: "STDIN", data } } };
 }
