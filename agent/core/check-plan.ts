@@ -34,6 +34,8 @@ export type PlannedCheck = { readonly kind: CheckKind; readonly plan: Plan } & (
       readonly check: mesos.HealthCheck;
       readonly index: number;
       readonly ignoresHttp1xx: boolean;
+      /** The consecutive failures that make a healthy task unhealthy. */
+      readonly retries: number;
     }
   | { readonly purpose: "READINESS"; readonly check: ReadinessCheck; readonly index: number }
 );
@@ -54,6 +56,7 @@ export function plannedChecks(task: mesos.TaskInfo): readonly PlannedCheck[] {
         ...(neverKills && { failuresToKill: Number.POSITIVE_INFINITY }),
       },
       ignoresHttp1xx: rimrock?.ignoring_http_1xx?.includes(index) === true,
+      retries: rimrock?.retries ?? 1,
     });
   }
   for (const [index, check] of (rimrock?.readiness_checks ?? []).entries()) {

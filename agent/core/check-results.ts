@@ -39,7 +39,7 @@ export function overallHealth({ health_checks = [] }: CheckResults): boolean | u
 }
 
 export function judgeHealth(
-  { check, index, plan, ignoresHttp1xx }: PlannedCheck & { readonly purpose: "HEALTH" },
+  { check, index, plan, ignoresHttp1xx, retries }: PlannedCheck & { readonly purpose: "HEALTH" },
   { result, runningMs, wallMs, latest, reported }: Observation,
 ): Judgement {
   if (ignoresHttp1xx && result.kind === "STATUS_CODE" && result.code < 200)
@@ -65,6 +65,8 @@ export function judgeHealth(
     return { results: updated({ last_failure_cause: cause }), action: "REPORT", message };
   }
   const failures = (before.consecutive_failures ?? 0) + 1;
+  if (before.healthy && failures < Math.min(retries, plan.failuresToKill))
+    return { results: updated({ consecutive_failures: failures }), action: "NONE" };
   const results = updated({
     healthy: false,
     consecutive_failures: failures,

@@ -241,7 +241,9 @@ export function checkDone(
   const isEager = isAwaited(context, state.run.get(containerId), check);
   if (check.purpose === "READINESS" && !isEager) return;
   const pauseMs = Math.max(check.plan.intervalMs, CHECK_PAUSE_MIN_MS);
-  const eagerMs = Math.max(Math.ceil(runningMs * EAGER_PAUSE_SHARE), EAGER_PAUSE_MIN_MS);
+  const startIntervalMs = 1_000 * (task.rimrock?.start_interval_seconds ?? Infinity);
+  const shareMs = Math.ceil(Math.min(runningMs * EAGER_PAUSE_SHARE, startIntervalMs));
+  const eagerMs = Math.max(shareMs, EAGER_PAUSE_MIN_MS);
   state.checkTimers.set(key, context.nowMs + (isEager ? Math.min(eagerMs, pauseMs) : pauseMs));
 }
 

@@ -28,6 +28,7 @@ import {
   stageOf,
 } from "./facts.ts";
 import { LAUNCHES_MAX } from "./limits.ts";
+import { isFinalSuccess } from "./restart-policy.ts";
 import { refreshPolicies } from "./restarts.ts";
 import { isLive, isRestarting } from "./rows.ts";
 import type { AgentState, StepContext } from "./state.ts";
@@ -38,6 +39,8 @@ export const NO_TRACE: ContainerTermination = {
   message: "the agent's container runtime has no record of the container",
   isUntraced: true,
 };
+
+const SHUT_DOWN: ContainerTermination = { kind: "LOST", message: "the machine was shut down" };
 
 /** The containers to ask the containerizer about. */
 export function containersToRecover(state: AgentState): readonly ContainerRecord[] {
@@ -89,7 +92,10 @@ function recoverContainer(
     return;
   }
   if (neverRan) dropUnlaunched(state, context, owner, end);
-  containerEnded(state, context, containerId, end);
+  // Most servers exit with 0 when their machine shuts down, and must start again all the same.
+  const wasShutDown =
+    state.facts.hasMachineRestarted && !isExecutor(owner) && isFinalSuccess(owner, end);
+  containerEnded(state, context, containerId, wasShutDown ? SHUT_DOWN : end);
 }
 
 /** Whether its command ran, or may have. */

@@ -3,7 +3,7 @@ import { GPU_FAILURE } from "../../worker/protocol/gpu-attributes.ts";
 import type { RestartPolicy } from "../../worker/protocol/rimrock/checks.ts";
 import { referencesOf } from "../../worker/protocol/secrets.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
-import { describeTermination } from "../containerizer/containerizer.ts";
+import { type ContainerTermination, describeTermination } from "../containerizer/containerizer.ts";
 import { heldEnd, isLive, type RestartState, type RunEnd, type RunRow } from "./rows.ts";
 import type { AgentState, StepContext } from "./state.ts";
 import { reportRunning } from "./updates.ts";
@@ -34,8 +34,19 @@ export function mayRestart({ restart }: RunRow): boolean {
   return (
     restart !== undefined &&
     !restart.isCancelled &&
-    ["crash", "always"].includes(restart.policy.mode)
+    restart.count < (restart.policy.max_restarts ?? Infinity) &&
+    ["crash", "always"].includes(modeOf(restart))
   );
+}
+
+function modeOf({ policy }: RestartState): string {
+  return policy.failure_mode ?? policy.mode;
+}
+
+/** With `failure_mode`, such an end is final. */
+export function isFinalSuccess({ restart }: RunRow, termination: ContainerTermination): boolean {
+  const isSuccess = termination.kind === "EXITED" && termination.code === 0;
+  return isSuccess && restart?.policy.failure_mode !== undefined;
 }
 
 export function cancelRestarts(state: AgentState, run: RunRow): RunRow {
@@ -83,6 +94,7 @@ export function holdEnd(
 function mayHold(state: AgentState, context: StepContext, run: RunRow, end: RunEnd): boolean {
   const { stage, restart } = run;
   if (end.cause === "MAX_COMPLETION_TIME") return false;
+  if (end.cause === undefined && isFinalSuccess(run, end.termination)) return false;
   // Its framework finds a machine with a healthy GPU.
   if (describeTermination(end.termination).includes(GPU_FAILURE)) return false;
   // An earlier release kills without setting `isCancelled`.
@@ -92,7 +104,7 @@ function mayHold(state: AgentState, context: StepContext, run: RunRow, end: RunE
   if (!group.filter(isLive).every((it) => mayRestart(it) && it.status !== undefined)) return false;
   if (!context.isRecovery) return true;
   // While no agent ran, an operator may have found the task dead and had it replaced.
-  if (restart?.policy.mode !== "always") return false;
+  if (restart === undefined || modeOf(restart) !== "always") return false;
   const awayMs = context.wallMs - (state.agent.get("agent")?.contactMs ?? Number.NEGATIVE_INFINITY);
   // Machines without a hardware clock boot with the time that they saved within the last hour.
   const isRecent = -CONTACT_INTERVAL_MS <= awayMs && awayMs <= STALE_MS;

@@ -128,6 +128,7 @@ function checkStatus(run: RunRow): Pick<StatusFacts, "check_status" | "rimrock">
         policy_number: restart.policy.number,
         forgets_secrets: restart.forgetsSecrets,
         last_end: restart.lastEnd,
+        ...(restart.policy.failure_mode !== undefined && { has_failure_mode: true }),
       },
     }),
   };

@@ -3,8 +3,9 @@
  * results. A result is dropped if the task has ended, since that may be why the check failed.
  */
 
+import { openSync } from "node:fs";
 import { isIP } from "node:net";
-import { networkInterfaces } from "node:os";
+import { devNull, networkInterfaces } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { unreachable } from "../../worker/std/assert.ts";
@@ -14,6 +15,7 @@ import {
   type ContainerSpec,
   describeLaunchError,
   describeTermination,
+  type StandardStreams,
 } from "../containerizer/containerizer.ts";
 import type { CheckKind, CheckResult } from "../core/check-plan.ts";
 import type { Effect } from "../core/effect.ts";
@@ -106,7 +108,10 @@ export class Checker {
         const { containerizer, specInside } = this.#options;
         const spec = specInside(request.containerId, definition.command);
         const { reads } = definition;
-        if (reads === undefined) return await checkCommand(containerizer, spec, signal);
+        if (reads === undefined) {
+          const streams = request.task.rimrock?.quiet && discarded();
+          return await checkCommand(containerizer, streams ? { ...spec, streams } : spec, signal);
+        }
         return await measureCommand(
           (streams, ended) => checkCommand(containerizer, { ...spec, streams }, ended),
           { reads, signal },
@@ -174,6 +179,14 @@ function isFailure(result: CheckResult): boolean {
 
 /** The argv that starts this program. */
 const OWN_PROGRAM = [process.execPath, process.argv[1] ?? ""];
+
+let nullDevice: number | undefined;
+
+/** All quiet checks share one descriptor, which stays open. */
+function discarded(): StandardStreams {
+  nullDevice ??= openSync(devNull, "w");
+  return { stdout: nullDevice, stderr: nullDevice };
+}
 
 /** `setTimeout` takes 31 bits. */
 const TIMER_MAX_MS = 2 ** 31 - 1;

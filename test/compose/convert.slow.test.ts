@@ -228,9 +228,9 @@ volumes: {data: }`,
     });
     expect(
       Object.keys(apps)
-        .filter((id) => apps[id].rimrock.step)
+        .filter((id) => apps[id].rimrock.restart === "no")
         .sort(),
-    ).toEqual(["seed", "tasks-service"]);
+    ).toEqual(["dev", "seed", "tasks-service"]);
   });
 
   test("relative paths are copied, and absolute ones are on the agent", async () => {

@@ -4,6 +4,7 @@ import type {
   Changed,
   ChangeParameters,
   Deployment,
+  DeployParameters,
   DrainPlan,
   Imported,
   ImportParameters,
@@ -92,7 +93,7 @@ export class Services extends RouteGroup {
   /** Creates or updates services and groups in one deployment. Also accepts a JSON string. */
   deploy(
     file: ServiceFile | ShortService | readonly (ServiceFile | ShortService)[] | string,
-    options: ChangeOptions = {},
+    options: DeployParameters & CallOptions = {},
   ): Promise<Changed> {
     return this.routes.call("POST /services", options, file);
   }

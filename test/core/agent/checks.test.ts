@@ -311,6 +311,23 @@ describe("several checks", () => {
     expect(next(bench, "HEALTH", connected)).toMatchObject([{ healthy: true }]);
   });
 
+  test("make a healthy task unhealthy only after `retries` failures in a row", () => {
+    const health_check = { ...health, consecutive_failures: 0 };
+    const bench = running({ health_check, rimrock: { retries: 2 } });
+    next(bench, "HEALTH", connected);
+    for (const result of [refused, connected, refused])
+      expect(next(bench, "HEALTH", result)).toEqual([]);
+    expect(next(bench, "HEALTH", refused)).toMatchObject([{ healthy: false }]);
+  });
+
+  test("pause for at most the start interval in the grace period", () => {
+    const slow = { ...health, interval_seconds: 60, grace_period_seconds: 300 };
+    const bench = running({ health_check: slow, rimrock: { start_interval_seconds: 5 } });
+    bench.pass(100_000);
+    done(bench, "HEALTH", refused);
+    expect(made(bench.pass(5_000))).toEqual(["HEALTH"]);
+  });
+
   test("retry early in the grace period, and say once why they wait", () => {
     const slow = { ...health, interval_seconds: 60, grace_period_seconds: 300 };
     const bench = running({ health_check: slow, rimrock: {} });

@@ -194,3 +194,24 @@ test.each([
   bench.ended(1, exited(1));
   expect(pending(bench).at(-1)).toBe("TASK_FAILED");
 });
+
+const ON_FAILURE = { mode: "never", failure_mode: "always" };
+
+test("with a failure mode, a task that exits with 0 ends, and one that fails restarts", () => {
+  expect(states(service(ON_FAILURE).ended(1, exited(0)))).toEqual(["TASK_FINISHED"]);
+  const bench = service({ ...ON_FAILURE, max_restarts: 1 });
+  bench.ended(1, exited(3));
+  expect(types(bench.pass(3_000))).toContain("LAUNCH");
+  bench.started(1);
+  bench.ended(1, exited(3));
+  expect(types(bench.pass(DAY_MS))).not.toContain("LAUNCH");
+  expect(pending(bench).at(-1)).toBe("TASK_FAILED");
+});
+
+test.each([true, false])("exit code 0 is a loss only after a reboot (%s)", (isReboot) => {
+  const bench = service(ON_FAILURE);
+  const found = { containerId: bench.containerOf(1), state: "ENDED", termination: exited(0) };
+  bench.crash([found], { hasMachineRestarted: isReboot });
+  expect(types(bench.pass(60_000)).includes("LAUNCH")).toBe(isReboot);
+  expect(pending(bench).includes("TASK_FINISHED")).toBe(!isReboot);
+});

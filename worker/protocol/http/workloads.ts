@@ -32,7 +32,7 @@ export interface ServiceRoutes {
   "GET /services": { query: services.ServiceFilter; response: services.ServicePage };
   /** Create or update services and groups in one deployment */
   "POST /services": {
-    query: services.ChangeParameters;
+    query: services.DeployParameters;
     body: ServiceFile | ShortService | readonly (ServiceFile | ShortService)[];
     response: services.Changed;
   };

@@ -11,6 +11,9 @@ export interface TaskChecks {
   readonly readiness_at_address?: boolean;
   readonly allows_loopback?: boolean;
   readonly http_headers?: readonly CheckHeader[];
+  readonly retries?: number;
+  readonly start_interval_seconds?: number;
+  readonly quiet?: boolean;
 }
 
 /** `rimrock.checks.CheckHeader` */
@@ -50,6 +53,8 @@ export interface RestartPolicy {
   readonly backoff_factor?: number;
   readonly max_delay_seconds?: number;
   readonly variables?: readonly mesos.Parameter[];
+  readonly failure_mode?: string;
+  readonly max_restarts?: number;
 }
 
 /** `rimrock.checks.SetRestartPolicy` */
@@ -65,6 +70,7 @@ export interface RestartStatus {
   readonly policy_number?: number;
   readonly forgets_secrets?: boolean;
   readonly last_end?: string;
+  readonly has_failure_mode?: boolean;
 }
 
 /** `rimrock.checks.SetGauges` */

@@ -21,7 +21,7 @@ export const serviceStates = [
   "deploying",
   /** An instance has no place. */
   "waiting",
-  /** A step that has ended. */
+  /** A step that has ended, or a service whose instances have all exited. */
   "failed",
   "completed",
   /** Fewer instances are ready than it wants. */
@@ -181,6 +181,8 @@ export type InstanceState =
   | "draining"
   | "stopping"
   | "unreachable"
+  /** `rimrock.restart` does not start it again. Its last task is listed. */
+  | "exited"
   /** It does not run, and keeps its volumes. */
   | "stopped";
 
@@ -202,6 +204,8 @@ export interface ServiceInstance {
   /** The ids of its persistent volumes. */
   readonly volumes: readonly string[];
   readonly tasks: readonly InstanceTask[];
+  /** Of an exited instance, unless it is unknown. */
+  readonly exit_code?: number | undefined;
   readonly why?: string | undefined;
 }
 
@@ -321,6 +325,11 @@ export interface ChangeParameters {
   readonly force?: boolean | undefined;
   /** Accepts what the present agents can never hold, instead of answering 422. */
   readonly anyway?: boolean | undefined;
+}
+
+export interface DeployParameters extends ChangeParameters {
+  /** The IDs of services in the file that are neither changed nor started again. */
+  readonly leave?: readonly string[] | undefined;
 }
 
 export interface Changed {

@@ -28,6 +28,18 @@ export interface RimrockOptions extends NetworkOptions {
    * it fails, so does the deployment. Default: false.
    */
   readonly step?: boolean | undefined;
+  /**
+   * When an instance that exits is started again: `always`, `on-failure` or `no`. An instance that
+   * stays exited runs again when its service is applied, started or restarted. Default: `always`.
+   */
+  readonly restart?: "always" | "on-failure" | "no" | undefined;
+  /** With `on-failure`: how often an instance is restarted at most. Default: no limit. */
+  readonly maxRestarts?: number | undefined;
+  /**
+   * By name, what the service waits for in each of its `dependencies` in the same group. Default:
+   * the end of that dependency's deployment.
+   */
+  readonly dependsOn?: Readonly<Record<string, Dependency>> | undefined;
   /** A shell command, such as a migration, that runs as a step before each new version starts. */
   readonly before?: string | undefined;
   /** Backs up the service's volumes with restic. Default: no backups. */
@@ -62,6 +74,8 @@ export interface RimrockOptions extends NetworkOptions {
   readonly hosts?: readonly (string | HostOptions)[] | undefined;
   /** Headers for all HTTP checks, like `{Host: shop.example.com}`. A change restarts instances. */
   readonly checkHeaders?: Readonly<Record<string, string>> | undefined;
+  /** Docker's rules for health checks. A change restarts instances. */
+  readonly checkRules?: CheckRules | undefined;
   /**
    * Omits `HOST`, the `PORT` variables and other services' addresses, which programs that were
    * written for Docker may misread. A change applies from the next launch. Default: false.
@@ -73,6 +87,24 @@ export interface RimrockOptions extends NetworkOptions {
    * the next launch.
    */
   readonly portVariable?: PortVariable | undefined;
+}
+
+export interface Dependency {
+  /** The dependency has `started`, is `healthy`, or has `completed` with exit code 0. Required. */
+  readonly condition: "started" | "healthy" | "completed";
+  /** If false, the service also starts after the dependency has failed. Default: true. */
+  readonly required?: boolean | undefined;
+  /** Restarts the service whenever the dependency is updated or restarted. Default: false. */
+  readonly restart?: boolean | undefined;
+}
+
+export interface CheckRules {
+  /** A healthy instance becomes unhealthy after this many failures in a row. Default: 1. */
+  readonly retries?: number | undefined;
+  /** The longest time between checks during the grace period. Default: the check's interval. */
+  readonly startIntervalSeconds?: number | undefined;
+  /** Keeps the output of check commands out of the logs. Default: false. */
+  readonly quiet?: boolean | undefined;
 }
 
 export type PortVariable = "container" | "host";

@@ -51,8 +51,17 @@ export const serviceStateViews: Readonly<Record<ServiceState, ServiceStateView>>
     phrase: "has pending instances",
     urgency: 2,
   },
-  failed: { mark: "failed", meaning: "a step did not complete", phrase: "has failed", urgency: 4 },
-  completed: { mark: "done", meaning: "a step has run to its end", phrase: "has completed" },
+  failed: {
+    mark: "failed",
+    meaning: "a step did not complete, or the service exited with an error",
+    phrase: "has failed",
+    urgency: 4,
+  },
+  completed: {
+    mark: "done",
+    meaning: "a step or a service has exited with code 0",
+    phrase: "has completed",
+  },
   degraded: {
     mark: "unhealthy",
     meaning: "fewer instances are ready than desired",
@@ -86,6 +95,7 @@ export const instanceMarks: Readonly<Record<InstanceState, Mark>> = {
   draining: "waiting",
   stopping: "waiting",
   unreachable: "away",
+  exited: "idle",
   stopped: "killed",
 };
 
@@ -140,7 +150,11 @@ export function serviceSteps({
     [state === "paused", `service promote ${id}`, "promote the canary deployment"],
     [deployment, `service cancel ${id}`, "cancel and roll back the deployment"],
     [state === "stopped", `service restart ${id}`, "restart after the crash loop"],
-    [state === "suspended", `service start ${id}`, "start the service again"],
+    [
+      state === "suspended" || instances.some((it) => it.state === "exited"),
+      `service start ${id}`,
+      "start the service again",
+    ],
     [last_failure, `service logs ${id} --failed`, "show the logs of the last failed task"],
     [instances.length > 0, `service logs ${id} -f`, "follow the logs"],
     [instances.length > 0, `service instances ${id} -w`, "watch all instances"],

@@ -2,7 +2,13 @@
 
 import { anyText, truth, wholeNumber } from "../../../api/parameters.ts";
 import type { Changed } from "../../../protocol/services/answers.ts";
-import { instancesOf, type RunSpec, withInstances } from "../../../protocol/services/run-spec.ts";
+import {
+  dependenciesOf,
+  instancesOf,
+  type RunSpec,
+  withInstances,
+} from "../../../protocol/services/run-spec.ts";
+import { isSameJson } from "../../../std/plain-json.ts";
 import { bodyOf, parametersOf, refuse, required, valid } from "../../route.ts";
 import { pastDeployments } from "../core/deploying/history.ts";
 import { VERSIONS_KEPT, versionsOf } from "../core/deploying/versions.ts";
@@ -14,7 +20,7 @@ import { changeKind } from "../model/difference.ts";
 import { ROOT } from "../model/ids.ts";
 import { NO_CHANGE, removeGroup, type TreeChange } from "../model/tree.ts";
 import { apply, CHANGE_PARAMETERS, readingOf } from "./apply.ts";
-import { type Asking, idOf, type ServicesVisit, serviceNamed } from "./asking.ts";
+import { type Asking, idOf, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
 import { seenVersion, versionNamed } from "./reads.ts";
 import { volumesBelow } from "./volumes.ts";
 
@@ -22,12 +28,21 @@ const OF_ONE = { ...CHANGE_PARAMETERS, id: anyText };
 
 export async function deploy(asking: Asking<"POST /services">): Promise<Changed> {
   const { env: visit } = asking;
-  const how = parametersOf(asking, CHANGE_PARAMETERS);
+  const { leave = [], ...how } = parametersOf(asking, { ...CHANGE_PARAMETERS, leave: texts });
+  const left = new Set(leave.map(idOf));
   const document = await bodyOf(asking);
-  return await apply(visit, how, () => ({
-    change: valid(changeFile(document, readingOf(visit))),
-    keepsVolumes: true,
-  }));
+  return await apply(visit, how, () => {
+    const change = valid(changeFile(document, readingOf(visit)));
+    const tree = treeOf(visit.state());
+    for (const id of left) {
+      const [sent, stored] = [change.specs.find((it) => it.id === id), tree.spec(id)];
+      // The rules of the tree were checked with the definition that was sent.
+      if (!sent || !stored || !isSameJson(dependenciesOf(sent), dependenciesOf(stored)))
+        refuse(400, `To leave '${id}' as it is, the file must contain its stored definition.`);
+    }
+    const specs = change.specs.filter(({ id }) => !left.has(id));
+    return { change: { ...change, specs }, keepsVolumes: true };
+  });
 }
 
 export function scale(asking: Asking<"POST /services/scale">): Promise<Changed> {
@@ -59,7 +74,7 @@ export function stop(asking: Asking<"POST /services/stop">): Promise<Changed> {
   }));
 }
 
-/** For a service that has instances, this only takes up what its last deployment left undone. */
+/** For a service that has instances, this starts the exited ones, and resumes its deployment. */
 export function start(asking: Asking<"POST /services/start">): Promise<Changed> {
   const { env: visit } = asking;
   const { id, ...how } = parametersOf(asking, OF_ONE);

@@ -15,13 +15,21 @@ export function offlineStatus(spec: RunSpec, instances: readonly InstanceRow[]):
   const mode = offlineModeOf(spec);
   const no = (summary: string): OfflineStatus => ({ mode, survives_reboot: false, summary });
   if (spec.rimrock.step) return no("A step runs once, so its agent never restarts it.");
+  if (spec.rimrock.restart === "no") return no("With 'restart: no', its agent never restarts it.");
   if (hasCustomExecutor(spec))
     return no(`${AWAY} it does not restart, because it has a custom executor.`);
   const hostsWhere = (holds: (task: Task) => unknown): string =>
     hostsText(
       instances.filter(({ launch }) => launch?.tasks.some((it) => it.startedMs && holds(it))),
     );
-  const unconfirmed = hostsWhere((it) => !it.restart || it.policyRequest || it.offline !== mode);
+  const needsFailureMode = spec.rimrock.restart === "on-failure" && mode !== "never";
+  const unconfirmed = hostsWhere(
+    ({ restart, policyRequest, offline }) =>
+      !restart ||
+      policyRequest ||
+      offline !== mode ||
+      (needsFailureMode && !restart.has_failure_mode),
+  );
   const forgetful = hostsWhere(() => true)
     ? hostsWhere((it) => it.restart?.forgets_secrets)
     : secretNamesOf(spec).length > 0 && "its machines";

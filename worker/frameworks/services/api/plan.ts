@@ -160,7 +160,8 @@ function plannedService(visit: ServicesVisit, change: Described): PlannedService
   if (spec && kind !== "SCALE")
     warnings.push(...headerWarnings(spec, before?.spec), ...sharingWarnings(visit, spec));
   const fields = before && spec ? differences(before.spec, spec, PLAN_DIFFS) : [];
-  const facts = { outdated: stopped, isEdited: fields.length > 0 };
+  const exited = instances.filter(({ exit }) => exit).length;
+  const facts = { outdated: stopped, exited, isEdited: fields.length > 0 };
   const stops = stopped > 0 ? ` (stops ${counted(stopped)})` : "";
   const title = spec ? titleOf(change, spec, facts) : `Delete ${id}${stops}`;
   const isRolling = spec && kind === "RESTART" && stopped > 0;
@@ -212,7 +213,7 @@ function volumeEffects(
 function titleOf(
   { id, kind, before, isRollBack, run }: Described,
   spec: RunSpec,
-  { outdated, isEdited }: { readonly outdated: number; readonly isEdited: boolean },
+  { outdated, exited, isEdited }: Record<"outdated" | "exited", number> & { isEdited: boolean },
 ): string {
   const [from, to] = [countOf(before?.spec), countOf(spec)];
   const { set, everyAgent, pool } = spec.rimrock;
@@ -221,6 +222,8 @@ function titleOf(
   if (run === "NEW" && to > 0) return `Run the step ${id} once`;
   if (run === "NONE") return `Roll back the step ${id} without running it`;
   if (kind === "CREATE") return `Create ${id} (${size})`;
+  if (exited > 0 && from === to && (kind !== "RESTART" || outdated === 0))
+    return `${isEdited ? "Update and start" : "Start"} ${id} (${counted(exited)} had exited)`;
   if (kind === "RESTART") {
     const verb = isRollBack ? "Roll back" : isEdited ? "Update" : "Restart";
     if (outdated === 0) return `${verb} ${id} (${size}, no restarts needed)`;

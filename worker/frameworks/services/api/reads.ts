@@ -157,7 +157,7 @@ function withUrls(urls: ServiceUrls, spec: RunSpec, others: readonly string[] = 
 }
 
 function isSettled(state: ServiceState): boolean {
-  return state === "running" || state === "suspended" || state === "completed";
+  return state === "running" || state === "suspended";
 }
 
 function matcher({ group = "/", text = "", role, label = [], secret }: ServiceFilter) {

@@ -11,6 +11,7 @@ import type {
   Stray,
 } from "../../../protocol/services/answers.ts";
 import { APP_TASK, instancesOf, isPod, sizesOf } from "../../../protocol/services/run-spec.ts";
+import { exitCodeOf, exitsOf, isFailure } from "../core/instances/exits.ts";
 import {
   healthOf,
   isRunning,
@@ -70,6 +71,9 @@ export function stateOf(state: State, id: string, nowMs: number): ServiceState {
     if (hasFailed(service, state.targets.get(id))) return "failed";
     return wanted > 0 ? "deploying" : "completed";
   }
+  const exits = service ? exitsOf(state, service) : [];
+  if (exits.length > 0 && ready === 0 && exits.filter(isFailure).length === wanted)
+    return wanted > 0 ? "failed" : "completed";
   if (ready < wanted) return "degraded";
   return wanted === 0 && !pool?.isOn ? "suspended" : "running";
 }
@@ -81,7 +85,8 @@ export function countsOf(state: State, id: string, isReady = isServing): Instanc
   const [service, target] = [state.services.get(id), state.targets.get(id)];
   const spec = service?.spec;
   const hasEnded = service?.spec.rimrock.step && runStateOf(service, target) !== "DUE";
-  const defined = spec && !hasEnded ? instancesOf(spec) : 0;
+  const completed = count(({ exit }) => exit && !isFailure(exit));
+  const defined = spec && !hasEnded ? Math.max(0, instancesOf(spec) - completed) : 0;
   return {
     wanted:
       target && (spec?.rimrock.everyAgent || spec?.rimrock.pool)
@@ -96,7 +101,7 @@ export function countsOf(state: State, id: string, isReady = isServing): Instanc
 }
 
 export function shownInstance(state: State, instance: rows.InstanceRow): ServiceInstance {
-  const { id, member, version, site, reservation, launch, lostSinceMs } = instance;
+  const { id, member, version, site, reservation, launch, lostSinceMs, exit } = instance;
   return {
     id,
     member,
@@ -105,22 +110,26 @@ export function shownInstance(state: State, instance: rows.InstanceRow): Service
     version,
     outdated: launch !== undefined && isOutdated(state, instance),
     agent_id: site?.agentId,
-    hostname: site?.hostname,
+    hostname: (site ?? exit)?.hostname,
     ip: containerIpOf(state, instance),
     ports: site?.hostPorts ?? [],
     volumes: reservation?.volumeIds ?? [],
-    tasks: (launch?.tasks ?? []).map((task) => ({
-      id: task.id,
-      container: task.name === APP_TASK ? undefined : task.name,
-      state: shownState(instance, task),
-      healthy: taskHealth(task),
-    })),
+    exit_code: exit && exitCodeOf(exit),
+    tasks: exit
+      ? [{ id: exit.taskId, state: exit.state }]
+      : (launch?.tasks ?? []).map((task) => ({
+          id: task.id,
+          container: task.name === APP_TASK ? undefined : task.name,
+          state: shownState(instance, task),
+          healthy: taskHealth(task),
+        })),
   };
 }
 
 function instanceState(instance: rows.InstanceRow): InstanceState {
   const { launch, lostSinceMs } = instance;
   if (lostSinceMs !== undefined) return "unreachable";
+  if (instance.exit) return "exited";
   if (launch === undefined) return isWaiting(instance) ? "waiting" : "stopped";
   if (launch.stop) return launch.stop.state === "DRAINING" ? "draining" : "stopping";
   if (isServing(instance)) return "running";

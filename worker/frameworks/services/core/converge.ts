@@ -3,15 +3,18 @@
  * what made the service dirty, or how often.
  */
 
+import { instancesOf } from "../../../protocol/services/run-spec.ts";
 import { defined } from "../../../std/assert.ts";
 import { least } from "../../../std/least.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { formatCount, formatSpan } from "../../../std/readable.ts";
 import { parentOf } from "../model/ids.ts";
+import { mayExit } from "../model/lifecycle.ts";
 import { isInProject } from "../model/project.ts";
 import { gaugeTimesOf, setGauges } from "./autoscaling/gauges.ts";
 import { poolTimesOf, steerPool } from "./autoscaling/pool.ts";
 import { backupTimesOf, scheduleBackups } from "./backups/schedule.ts";
+import { isRequiredTo, whyHopeless } from "./deploying/conditions.ts";
 import { hasPassed } from "./deploying/deadlines.ts";
 import {
   advanceDeployment,
@@ -23,7 +26,7 @@ import { failDeployment } from "./deploying/roll-back.ts";
 import { schedulePurge } from "./deploying/save.ts";
 import { crashLoopText } from "./instances/backoff.ts";
 import { awaitedOf, type Fleet, fleetOf } from "./instances/fleet.ts";
-import { isDone, isWaiting } from "./instances/instance-facts.ts";
+import { isCompleted, isDone, isWaiting } from "./instances/instance-facts.ts";
 import { retire } from "./instances/instances.ts";
 import { move } from "./instances/moves.ts";
 import { policyTimesOf, setRestartPolicies } from "./instances/restart-policies.ts";
@@ -36,8 +39,9 @@ import { needsTending, tendAll, timesOf } from "./instances/tend.ts";
 import { staysInPlace } from "./placing/bounds.ts";
 import { keepOnePerAgent } from "./placing/every-agent.ts";
 import { gatheringEndMs, wantOf } from "./placing/want.ts";
-import type { Rollout } from "./rows.ts";
-import { lockOf, ownedOf } from "./selectors.ts";
+import type { InstanceRow, Rollout } from "./rows.ts";
+import { definitionAt, lockOf, ownedOf, rowsOf } from "./selectors.ts";
+import type { State } from "./state.ts";
 import { announce, notify, type Turn, wakeGroup } from "./turn.ts";
 import { reuseKeptVolumes } from "./volumes/kept.ts";
 import { verifyRecords } from "./volumes/records.ts";
@@ -105,7 +109,8 @@ function judgeRollout(turn: Turn, fleet: Fleet): void {
   const { id, rollout } = target;
   if (rollout === undefined) return;
   const deployment = defined(state.deployments.get(rollout.deploymentId), "a rollout is deployed");
-  if (isReached(fleet) && rollout.canaries === undefined) {
+  const failure = whyHopeless(state, fleet);
+  if (isReached(state, fleet) && rollout.canaries === undefined) {
     // The update is over, so an old instance must not return from a lost agent.
     if (fleet.isUpdating) dropLostOld(turn, fleet);
     state.targets.put({ ...target, rollout: undefined });
@@ -118,7 +123,13 @@ function judgeRollout(turn: Turn, fleet: Fleet): void {
       culprit: definition,
       reason: `${id}: ${crashLoopText(target)}`,
     });
-  } else if (!rollout.isPaused && haveCanariesProved(fleet, rollout)) {
+  } else if (failure && replacesWorking(state, fleet)) {
+    failDeployment(turn, deployment, { culprit: definition, reason: `${id}: ${failure}` });
+  } else if (failure !== rollout.failure) {
+    // There is nothing to return to, so the other services finish their updates, as with Compose.
+    state.targets.put({ ...target, rollout: { ...rollout, failure } });
+    advanceDeployment(turn, deployment);
+  } else if (!rollout.isPaused && haveCanariesProved(state, fleet, rollout)) {
     state.targets.put({
       ...target,
       rollout: { ...rollout, isPaused: true, deadlineMs: undefined },
@@ -133,16 +144,24 @@ function judgeRollout(turn: Turn, fleet: Fleet): void {
     );
   } else if (hasPassed(state, rollout.deadlineMs)) {
     const span = formatSpan(definition.spec.rimrock.deadlineSeconds * 1_000);
-    const goal = definition.spec.rimrock.step
-      ? `complete within ${span}; to allow more time, raise rimrock.deadlineSeconds`
-      : `become healthy within ${span}`;
+    const goal =
+      definition.spec.rimrock.step || isRequiredTo(state, id, "completed")
+        ? `complete within ${span}; to allow more time, raise rimrock.deadlineSeconds`
+        : `become healthy within ${span}`;
     const reason = `${id} did not ${goal}. ${whyUnfinished(state, id, nowMs)}`;
     failDeployment(turn, deployment, { culprit: definition, reason });
   } else return;
   turn.dirty.add(id);
 }
 
-function isReached(fleet: Fleet): boolean {
+function replacesWorking(state: State, { target, definition }: Fleet): boolean {
+  const { id, provedVersion, provedExit, awaits } = target;
+  if (provedVersion === undefined || provedExit || awaits) return false;
+  const { revision, spec } = definitionAt(state, id, provedVersion);
+  return revision !== definition.revision && instancesOf(spec) > 0;
+}
+
+function isReached(state: State, fleet: Fleet): boolean {
   const { target, definition, old, leaving, isUpdating } = fleet;
   if (target.awaits || leaving.length > 0 || (isUpdating && old.length > 0)) return false;
   if (definition.spec.rimrock.step)
@@ -154,19 +173,21 @@ function isReached(fleet: Fleet): boolean {
     const launched = counted.filter((it) => it.incarnation > 0);
     return launched.length >= needed && launched.every(isDone);
   }
+  const mustComplete = mayExit(definition.spec) && isRequiredTo(state, target.id, "completed");
+  const isOver = (it: InstanceRow): boolean => isCompleted(it) || (!mustComplete && isDone(it));
   // The successors of displaced instances may never find room.
-  if (fleet.displaced.size > 0) return counted.filter(isDone).length === target.count;
+  if (fleet.displaced.size > 0) return counted.filter(isOver).length === target.count;
   const isOpenEnded = definition.spec.rimrock.everyAgent && target.count > 0;
   return (
-    (isOpenEnded ? counted.length > 0 : counted.length === target.count) && counted.every(isDone)
+    (isOpenEnded ? counted.length > 0 : counted.length === target.count) && counted.every(isOver)
   );
 }
 
-function haveCanariesProved(fleet: Fleet, { canaries }: Rollout): boolean {
+function haveCanariesProved(state: State, fleet: Fleet, { canaries }: Rollout): boolean {
   if (canaries === undefined) return false;
   const { target, definition, fresh } = fleet;
   const wanted = definition.spec.rimrock.everyAgent ? canaries : Math.min(canaries, target.count);
-  return fresh.filter(isDone).length >= wanted || isReached(fleet);
+  return fresh.filter(isDone).length >= wanted || isReached(state, fleet);
 }
 
 function dropLostOld(turn: Turn, { all, definition }: Fleet): void {
@@ -201,8 +222,10 @@ function rest(turn: Turn, fleet: Fleet): void {
   for (const ms of [...poolTimesOf(fleet), ...gaugeTimesOf(fleet), ...policyTimesOf(fleet)])
     times.push(ms);
   for (const ms of backupTimesOf(state, id)) times.push(ms);
-  const isProved = old.length === 0 && lockOf(state, id) === undefined && isReached(fleet);
+  const isProved = old.length === 0 && lockOf(state, id) === undefined && isReached(state, fleet);
   if (isProved && target.provedVersion !== target.version) wakeWaiters(turn, id);
+  for (const { id: waiter } of rowsOf(state.targets, state.index.waitersOfService.get(id)))
+    if (state.services.get(waiter)?.spec.rimrock.dependsOn) turn.dirty.add(waiter);
   const rested = {
     ...target,
     queuedMs,

@@ -16,6 +16,7 @@
  * 9. A service with a waiting instance wants offers, has a timer, is in a crash loop, or is a set.
  * 10. A pool stops no instance that was last seen busy in order to shrink.
  * 11. A step has at most one instance that should run.
+ * 12. An exited instance has no launch and no site.
  */
 
 import { instancesOf } from "../../../protocol/services/run-spec.ts";
@@ -95,5 +96,6 @@ function* instanceBreaches(state: State, instance: InstanceRow): Iterable<string
     yield `7: ${id} is stopped, and holds nothing`;
   if (goal === "DECOMMISSIONED" && !launch) yield `7: ${id} should be gone`;
   if (launch?.isScaledIn && wasLastSeenBusy(instance)) yield `10: ${id} was stopped while busy`;
+  if (instance.exit && (launch || instance.site)) yield `12: ${id} has exited, and has a place`;
   if (state.releases.has(id)) yield `8: the reservation of ${id} is being released`;
 }

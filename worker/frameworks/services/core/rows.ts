@@ -99,6 +99,8 @@ export interface TargetRow extends Row {
   readonly lastFailure?: Failure | undefined;
   readonly failedOn?: FailedOn | undefined;
   readonly lastRun?: StepRun | undefined;
+  /** Set if the instances of the proved version had all exited. A rollback does not run them. */
+  readonly provedExit?: Exit | undefined;
   /** In a project: its agent when the service was last looked at, or "" for none. */
   readonly home?: string | undefined;
   readonly want?: Want | undefined;
@@ -115,6 +117,9 @@ export interface StepRun {
   readonly taskId?: string | undefined;
   readonly problem?: string | undefined;
 }
+
+/** The end of an instance that `rimrock.restart` does not start again. */
+export interface Exit extends Pick<Failure, "taskId" | "state" | "message" | "hostname"> {}
 
 export interface ReadyMember {
   readonly seq: number;
@@ -182,6 +187,8 @@ export interface Rollout {
   readonly canaries?: number | undefined;
   /** The canaries have proved themselves. No deadline runs. */
   readonly isPaused?: boolean | undefined;
+  /** Why the action cannot succeed. The deployment fails once its other actions have ended. */
+  readonly failure?: string | undefined;
 }
 
 /** When the master last answered. The one row exists while a deadline runs. */
@@ -242,6 +249,10 @@ export interface InstanceRow extends Row {
   readonly site?: InstanceSite | undefined;
   readonly reservation?: Reservation | undefined;
   readonly launch?: Launch | undefined;
+  /** It has no launch and no site, and counts towards the target until the next version. */
+  readonly exit?: Exit | undefined;
+  /** With `rimrock.maxRestarts`: how often it was restarted after a failure. */
+  readonly restarts?: number | undefined;
   /** Since when its agent has been unreachable or gone. */
   readonly lostSinceMs?: number | undefined;
   /** The `lostSinceMs` for which `service.stuck` was announced. */

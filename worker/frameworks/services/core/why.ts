@@ -3,7 +3,9 @@
 import { shortId } from "../../../protocol/ids.ts";
 import { formatSpan } from "../../../std/readable.ts";
 import { instanceAdvice } from "./backups/advice.ts";
+import { isRequiredTo, unmetCondition } from "./deploying/conditions.ts";
 import { crashLoopText, failureClause } from "./instances/backoff.ts";
+import { exitsOf, exitText, isFailure } from "./instances/exits.ts";
 import { type Fleet, fleetOf, launchMsOf, memberAhead } from "./instances/fleet.ts";
 import { isDone, isRunning, isWaiting } from "./instances/instance-facts.ts";
 import { hasVolumes } from "./instances/instances.ts";
@@ -40,7 +42,7 @@ export function whyWaiting(state: State, serviceId: string, nowMs: number): stri
   if (target.count > 0 && hasFailed(fleet.definition, target)) return failedRunText(target);
   const step = fleet.definition.spec.rimrock.step && fleet.fresh.find(isRunning);
   if (step) return `The step is running on ${step.site?.hostname}.`;
-  const [unready] = fleet.pending;
+  const [unready] = fleet.pending.filter(({ exit }) => !exit);
   if (unready && fleet.pausedUntilMs(unready) > nowMs)
     return "Paused while its volumes are moved or restored.";
   if (unready && isWaiting(unready) && fleet.whyBlocked(unready) === HOLD_TEXT) return HOLD_TEXT;
@@ -54,15 +56,23 @@ export function whyWaiting(state: State, serviceId: string, nowMs: number): stri
     );
   const stranded = fleet.keepsUnreachable ? fleet.stranded : [];
   const behind = [...fleet.fresh, ...fleet.leaving, ...stranded, ...fleet.old].filter(
-    (it) => !isDone(it),
+    (it) => !isDone(it) && !it.exit,
   );
+  if (behind.length === 0) {
+    const exits = exitsOf(state, fleet.definition);
+    const exit = exits.find(isFailure) ?? exits[0];
+    if (exit) return exitText(serviceId, exit);
+    if (target.rollout && isRequiredTo(state, serviceId, "completed"))
+      return "Other services are waiting for it to exit.";
+  }
   const first = behind.find((it) => !it.site || !memberAhead(fleet, it));
   const why = first && whyInFleet(state, fleet, first, nowMs);
   if (why !== undefined || isInformed(state) || (!first && !lock)) return why;
   return "The service scheduler is synchronizing task states with the master.";
 }
 
-function awaitingText({ services }: State, id: string, awaited: string): string {
+function awaitingText(state: State, id: string, awaited: string): string {
+  const { services } = state;
   // A group among its dependencies may hold services that its owner cannot see.
   if (
     services.get(id)?.owner !== services.get(awaited)?.owner &&
@@ -71,7 +81,8 @@ function awaitingText({ services }: State, id: string, awaited: string): string 
     return "Waiting for a dependency in another role to become ready.";
   if (services.get(awaited)?.spec.rimrock.step)
     return `Waiting for the step ${awaited} to complete. See: rimrock service show ${awaited}`;
-  return `Waiting for its dependency ${awaited} to become ready. See: rimrock service show ${awaited}`;
+  const { goal = "become ready" } = unmetCondition(state, id) ?? {};
+  return `Waiting for its dependency ${awaited} to ${goal}. See: rimrock service show ${awaited}`;
 }
 
 /** As `whyWaiting`, with what the offers have shown. */
@@ -105,7 +116,8 @@ function whyInFleet(
   instance: InstanceRow,
   nowMs: number,
 ): string | undefined {
-  const { site, launch, goal } = instance;
+  const { site, launch, goal, exit } = instance;
+  if (exit) return exitText(instance.serviceId, exit);
   const name = instanceLabel(instance);
   const stuck = whyStuck({ state, nowMs }, fleet, instance);
   if (stuck !== undefined) return stuck;

@@ -122,7 +122,7 @@ export function defaultPolicies(traits: Traits, { tree, defaultRole, dialect }: 
     (rimrock.pool?.max ?? 1) === 1 &&
     upgrade.minimumHealthCapacity === 0 &&
     upgrade.maximumOverCapacity === 0;
-  const waits = staysPut || (mustNotRunTwice && dialect === "RIMROCK");
+  const waits = staysPut || rimrock.restart === "no" || (mustNotRunTwice && dialect === "RIMROCK");
   return {
     role: (staysPut || isInProject) && role === "*" ? RESERVING_ROLE : role,
     upgrade,

@@ -5,13 +5,14 @@
 
 import { dependenciesOf } from "../../../protocol/services/run-spec.ts";
 import { ancestorsOf } from "./ids.ts";
+import { conditionsOf } from "./lifecycle.ts";
 import { beforeIdOf } from "./steps.ts";
 import type { Tree } from "./tree.ts";
 
 /** Services by the length of their longest chain of dependencies, shortest first. */
 export function dependencyLevels(ids: Iterable<string>, tree: Tree): string[][] {
   const all = [...ids];
-  const { depths } = walk(all, tree);
+  const { depths } = walk(all, tree, deployedBefore);
   const levels: string[][] = [];
   for (const id of all) {
     const depth = depths.get(id) ?? 0;
@@ -24,11 +25,11 @@ export function dependencyLevels(ids: Iterable<string>, tree: Tree): string[][] 
 
 /** A cycle that can be reached from one of the ids. It ends with its first id. */
 export function findCycle(ids: readonly string[], tree: Tree): readonly string[] | undefined {
-  return walk(ids, tree).cycle;
+  return walk(ids, tree, awaitedBy).cycle;
 }
 
 /** Without recursion, because a chain may hold every service. */
-function walk(ids: readonly string[], tree: Tree) {
+function walk(ids: readonly string[], tree: Tree, edgesOf: typeof awaitedBy) {
   const depths = new Map<string, number>();
   const entered = new Set<string>();
   const path = [{ id: "", waiting: [...ids], depth: 0 }];
@@ -40,7 +41,7 @@ function walk(ids: readonly string[], tree: Tree) {
       path.pop();
     } else if (!entered.has(next)) {
       entered.add(next);
-      path.push({ id: next, waiting: awaitedBy(next, tree), depth: 0 });
+      path.push({ id: next, waiting: edgesOf(next, tree), depth: 0 });
     } else {
       if (!depths.has(next)) cycle ??= [...path.map(({ id }) => id), next];
       top.depth = Math.max(top.depth, depths.get(next) ?? 0);
@@ -57,4 +58,11 @@ export function awaitedBy(id: string, tree: Tree): string[] {
   if (spec === undefined) return [...tree.children(id), ...ofGroup(id)];
   const own = spec.rimrock.before === undefined ? [] : [beforeIdOf(id)];
   return [...own, ...dependenciesOf(spec), ...ancestorsOf(id).flatMap(ofGroup)];
+}
+
+/** Omits the dependencies with a condition, which is awaited within a step of the deployment. */
+export function deployedBefore(id: string, tree: Tree): string[] {
+  const spec = tree.spec(id);
+  const conditions = spec?.rimrock.dependsOn && conditionsOf(spec);
+  return awaitedBy(id, tree).filter((each) => !conditions?.has(each));
 }

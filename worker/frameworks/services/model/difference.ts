@@ -38,6 +38,9 @@ const IN_PLACE = [
   "upgradeStrategy",
 ];
 
+/** A task gets these at its launch. */
+const RESTARTING_OPTION = /^rimrock\.(?:checkHeaders|checkRules|restart|maxRestarts)\b/;
+
 export function differences(before: RunSpec, after: RunSpec, diffs = 0): Difference[] {
   return serviceChanges(before, after, diffs).map((change) => {
     const path = change.field.replace(/\[\d+\]/g, "[]");
@@ -46,7 +49,7 @@ export function differences(before: RunSpec, after: RunSpec, diffs = 0): Differe
     );
     if (path === "rimrock.step")
       return { ...change, restarts: !before.rimrock.step !== !after.rimrock.step };
-    return { ...change, restarts: !isInPlace || path.startsWith("rimrock.checkHeaders") };
+    return { ...change, restarts: !isInPlace || RESTARTING_OPTION.test(path) };
   });
 }
 

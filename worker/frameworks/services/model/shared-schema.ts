@@ -115,6 +115,18 @@ const checkHeaders = v.pipe(
 
 export const script = v.pipe(word, v.nonEmpty("must not be empty"));
 
+const dependency = fields({
+  condition: oneOf("started", "healthy", "completed"),
+  required: v.optional(flag),
+  restart: v.optional(flag),
+});
+
+const checkRules = fields({
+  retries: v.optional(whole(1)),
+  startIntervalSeconds: v.optional(seconds),
+  quiet: v.optional(flag),
+});
+
 export const rimrock = fields({
   deadlineSeconds: v.optional(duration(amount(0))),
   rollBack: v.optional(flag),
@@ -124,6 +136,9 @@ export const rimrock = fields({
   crashLimit: v.optional(whole(0)),
   everyAgent: v.optional(flag),
   step: v.optional(flag),
+  restart: v.optional(oneOf("always", "on-failure", "no")),
+  maxRestarts: v.optional(whole(1)),
+  dependsOn: v.optional(mapOf(dependency)),
   before: v.optional(script),
   backup: v.optional(backupSchema),
   keep: v.optional(whole(0)),
@@ -135,6 +150,7 @@ export const rimrock = fields({
   plainEnvironment: v.optional(flag),
   ...networkEntries,
   checkHeaders: v.optional(checkHeaders),
+  checkRules: v.optional(checkRules),
   portVariable: v.optional(oneOf("container", "host")),
 });
 

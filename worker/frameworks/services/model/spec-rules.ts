@@ -22,6 +22,7 @@ import { appProblems, marathonAppProblems } from "./app-rules.ts";
 import { backupProblems } from "./backup.ts";
 import { enforcedRole, isSingleInstance } from "./defaults.ts";
 import { hostProblems } from "./hosts.ts";
+import { lifecycleProblems } from "./lifecycle.ts";
 import { podProblems } from "./pod-rules.ts";
 import { hasCustomExecutor, mostInstancesOf, poolProblems } from "./pool.ts";
 import { privateNetworkProblems } from "./private-network.ts";
@@ -47,6 +48,7 @@ export function* specProblems(spec: RunSpec, reading: Reading): Problems {
   yield* roleProblems(spec, tree);
   yield* poolProblems(spec);
   yield* stepProblems(spec);
+  yield* lifecycleProblems(spec);
   yield* backupProblems(spec);
   yield* projectProblems(spec, stored);
   yield* countProblems(spec);

@@ -32,6 +32,9 @@ export function beforeStepOf(app: App): App {
     keep,
     offline,
     checkHeaders,
+    checkRules,
+    restart,
+    maxRestarts,
     ...options
   } = rimrock;
   const docker = container?.docker && {
@@ -65,7 +68,15 @@ export function* stepProblems(spec: RunSpec): Problems {
   if (isResident(spec))
     yield [path, "cannot be used with a volume of one instance; write {shared: NAME, path: PATH}"];
   if (step) {
-    for (const field of ["before", "everyAgent", "set", "pool", "canaries", "keep"] as const)
+    for (const field of [
+      "before",
+      "everyAgent",
+      "set",
+      "pool",
+      "canaries",
+      "keep",
+      "restart",
+    ] as const)
       if (spec.rimrock[field])
         yield [`/rimrock/${field}`, "cannot be used in a step, which runs once"];
     if (offline !== "never")

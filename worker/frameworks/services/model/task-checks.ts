@@ -14,6 +14,7 @@ import { isPod, portsOf, type RunSpec } from "../../../protocol/services/run-spe
 import { healthChecksOf } from "../../../protocol/task-checks.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { assert } from "../../../std/assert.ts";
+import { withoutUndefined } from "../../../std/plain-json.ts";
 import type { BoundPort } from "../../task/ports.ts";
 import { changeKind } from "./difference.ts";
 import { visitedHost } from "./hosts.ts";
@@ -30,7 +31,7 @@ const LEAST_INTERVAL_SECONDS = 0.05;
 const AT_ADDRESS: readonly HealthCheck["protocol"][] = ["HTTP", "HTTPS", "TCP"];
 
 export function appChecks(
-  { check, healthChecks, readinessChecks }: App,
+  { check, healthChecks, readinessChecks, rimrock }: App,
   ports: Ports,
   { allowsLoopback }: Pick<Launch, "allowsLoopback">,
 ): TaskChecks {
@@ -56,6 +57,7 @@ export function appChecks(
   const at_address = healthChecks.flatMap(({ protocol }, index) =>
     AT_ADDRESS.includes(protocol) ? index : [],
   );
+  const { retries, startIntervalSeconds, quiet } = rimrock.checkRules ?? {};
   return {
     ...general,
     ...(first && { health_check: first }),
@@ -66,6 +68,7 @@ export function appChecks(
       ...(at_address.length > 0 && { at_address }),
       ...(readiness_checks.length > 0 && { readiness_at_address: true }),
       ...(allowsLoopback && { allows_loopback: true }),
+      ...withoutUndefined({ retries, start_interval_seconds: startIntervalSeconds, quiet }),
     },
   };
 }

@@ -3,8 +3,9 @@
 import type { Identity } from "../../../../api/identity.ts";
 import { instancesOf } from "../../../../protocol/services/run-spec.ts";
 import { cutText } from "../../../../std/cut-text.ts";
-import { awaitedBy } from "../../model/dependencies.ts";
+import { awaitedBy, deployedBefore } from "../../model/dependencies.ts";
 import { changeKind } from "../../model/difference.ts";
+import { conditionsOf } from "../../model/lifecycle.ts";
 import { beforeIdOf } from "../../model/steps.ts";
 import { changedTree, type TreeChange } from "../../model/tree.ts";
 import { hasFailed, runStateOf } from "../instances/steps.ts";
@@ -18,13 +19,16 @@ import {
   treeOf,
 } from "../selectors.ts";
 import type { State } from "../state.ts";
+import { unmetCondition } from "./conditions.ts";
 
 const NAMES_LENGTH = 300;
 
 /** A service that this one depends on, and that has not finished deploying. */
 export function unmetDependency(state: State, id: string): string | undefined {
+  const unmet = unmetCondition(state, id);
+  if (unmet) return unmet.id;
   const tree = treeOf(state);
-  const ids = new Set(awaitedBy(id, tree));
+  const ids = new Set(deployedBefore(id, tree));
   for (const each of ids) if (tree.group(each)) for (const it of awaitedBy(each, tree)) ids.add(it);
   // Stopping the dependency that failed does not make it ready, but a step can be skipped.
   const known = state.services.get(state.targets.get(id)?.awaits ?? "");
@@ -60,9 +64,13 @@ export function keepsOrder(state: State, deployment: Deployment, { id, type }: A
   const spec = services.get(id)?.spec;
   const hasRun =
     proved && spec && instancesOf(proved.spec) > 0 && changeKind(proved.spec, spec) !== "RESTART";
+  const isManualRollBack = deployment.isRollBack && !deployment.rollBackOf;
+  if (spec?.rimrock.dependsOn && type !== "START" && !isManualRollBack) {
+    const isDeployed = (other: string) => lockOf(state, other)?.id === deployment.id;
+    if (!hasRun || [...conditionsOf(spec).keys()].some(isDeployed)) return true;
+  }
   // Steps hold back only new versions. A cancellation may return to one.
-  if (hasRun || (deployment.isRollBack && !deployment.rollBackOf))
-    return !!awaits && !services.get(awaits)?.spec.rimrock.step;
+  if (hasRun || isManualRollBack) return !!awaits && !services.get(awaits)?.spec.rimrock.step;
   if (awaits || type === "START") return !!awaits;
   return [id, ...awaitedBy(id, treeOf(state))].some((each) => {
     const service = services.get(each);
@@ -94,7 +102,12 @@ export function dependencyWarnings(
       NAMES_LENGTH,
     );
     const late =
-      deployed.has(id) && !state.targets.get(id)?.awaits && others.map(findLate).find(Boolean);
+      deployed.has(id) &&
+      !state.targets.get(id)?.awaits &&
+      deployedBefore(id, tree)
+        .filter((it) => it !== beforeIdOf(id))
+        .map(findLate)
+        .find(Boolean);
     return [
       missing &&
         `These dependencies are ignored, because no such service or group exists: ${missing}. ` +

@@ -3,9 +3,11 @@
 import { instancesOf } from "../../../../protocol/services/run-spec.ts";
 import { defined } from "../../../../std/assert.ts";
 import { uuid } from "../../../../std/uuid.ts";
+import { mayExit } from "../../model/lifecycle.ts";
 import { aimPool, releaseSource } from "../autoscaling/pool.ts";
+import { clearExits } from "../instances/exits.ts";
 import { isWaiting } from "../instances/instance-facts.ts";
-import { decommission, putInstance, retire } from "../instances/instances.ts";
+import { createInstance, decommission, putInstance, retire } from "../instances/instances.ts";
 import { recordRun, runStateOf } from "../instances/steps.ts";
 import type { Action, Definition, Deployment, DeploymentRow, Ending, TargetRow } from "../rows.ts";
 import {
@@ -13,6 +15,7 @@ import {
   definitionAt,
   instancesOfService,
   ownedOf,
+  pendingTargets,
   rowsOf,
   straysOf,
   targetOf,
@@ -50,9 +53,18 @@ export function startDeployment(turn: Turn, deployment: Deployment): void {
   beginStep(turn, row, 0);
 }
 
-/** Goes on to the next step if no service of this one is pending. */
+/** Goes on to the next step if no service of this one is pending, and fails if none can succeed. */
 export function advanceDeployment(turn: Turn, deployment: DeploymentRow): void {
-  if (turn.state.index.rolloutsOfDeployment.has(deployment.id)) return;
+  const { state } = turn;
+  for (const id of state.index.rolloutsOfDeployment.get(deployment.id))
+    if (!targetOf(state, id).rollout?.failure) return;
+  const failed = pendingTargets(state, deployment.id);
+  const culprit = failed.find(({ awaits }) => !awaits) ?? failed[0];
+  if (culprit) {
+    const reason = `${culprit.id}: ${culprit.rollout?.failure}`;
+    endDeployment(turn, deployment, { outcome: "FAILED", reason });
+    return;
+  }
   notify(turn, deployment.scopes, { type: "STEP_DONE", deployment });
   beginStep(turn, deployment, deployment.step + 1);
 }
@@ -158,6 +170,9 @@ export function beginAction(turn: Turn, deployment: Deployment, action: Action):
     state.targets.put({ ...target, count: 0, pool: undefined });
     return;
   }
+  if (deployment.rollBackOf && target.provedExit && mayExit(service.spec))
+    for (let left = target.count; left > 0; left--)
+      createInstance(turn, service, { exit: target.provedExit });
   if (type === "RESTART") handDownDelay(turn, id);
   const hasCanaries = type === "RESTART" && !isRollBack && hasOutdated(state, service);
   const canaries = (hasCanaries && service.spec.rimrock.canaries) || undefined;
@@ -204,7 +219,8 @@ function aimedAt(turn: Turn, service: Definition): TargetRow {
   const aim = { id, version, awaits: undefined, ...aimPool(turn, target, spec) };
   if (target === undefined) return { ...aim, seq: state.tables.newSeq() };
   const isSame = definitionAt(state, id, target.version).lastConfigChangeAt === lastConfigChangeAt;
-  return { ...target, ...aim, backoff: isSame ? target.backoff : undefined };
+  const provedExit = target.version === version ? target.provedExit : clearExits(turn, target);
+  return { ...target, ...aim, provedExit, backoff: isSame ? target.backoff : undefined };
 }
 
 function markDeployed(turn: Turn, service: Definition, { id, isRollBack }: Deployment): void {

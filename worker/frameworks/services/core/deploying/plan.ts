@@ -23,6 +23,7 @@ import { demandGrantOf, demandRefusal } from "../autoscaling/pool-rights.ts";
 import { backupRefusal } from "../backups/requests.ts";
 import type { ChangeRequest } from "../commands.ts";
 import type { CommandError } from "../errors.ts";
+import { exitsOf } from "../instances/exits.ts";
 import type { Action, ActionType, Definition, Version } from "../rows.ts";
 import {
   definitionAt,
@@ -221,7 +222,7 @@ function serviceChange(
   if (hasOutdated(state, before)) return { ...kept, kind: replacing };
   const target = state.targets.get(id);
   const isUndone = target?.backoff?.isCrashLoop || target?.provedVersion !== before.version;
-  return isUndone ? { ...kept, kind: "SCALE" } : undefined;
+  return isUndone || exitsOf(state, before).length > 0 ? { ...kept, kind: "SCALE" } : undefined;
 }
 
 /** Deploying an unchanged pool authorizes its demand command for a source that has changed. */

@@ -1,4 +1,4 @@
-/** Which steps a change adds, removes and runs. */
+/** Which steps a change adds, removes and runs, and which dependent services it restarts. */
 
 import type { Identity } from "../../../../api/identity.ts";
 import { instancesOf, isPod, type RunSpec } from "../../../../protocol/services/run-spec.ts";
@@ -6,11 +6,12 @@ import { mayChange } from "../../../core/rights.ts";
 import { awaitedBy } from "../../model/dependencies.ts";
 import { changeKind } from "../../model/difference.ts";
 import { parentOf } from "../../model/ids.ts";
+import { conditionsOf } from "../../model/lifecycle.ts";
 import { beforeIdOf, beforeStepOf } from "../../model/steps.ts";
 import { changedTree, type TreeChange } from "../../model/tree.ts";
 import type { ChangeRequest } from "../commands.ts";
 import { hasFailed } from "../instances/steps.ts";
-import { ownedOf, treeOf } from "../selectors.ts";
+import { ownedOf, rowsOf, treeOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 
 /** A step runs if and only if the returned request restarts it. */
@@ -33,7 +34,40 @@ export function withSteps(state: State, caller: Identity, request: ChangeRequest
       restart.add(step.id);
     }
   }
+  for (const spec of followersOf(state, caller, { ...request, change })) {
+    specs.set(spec.id, spec);
+    restart.add(spec.id);
+  }
   return { ...request, change: { ...change, specs: [...specs.values()] }, restart: [...restart] };
+}
+
+/**
+ * The services that `restart` in `rimrock.dependsOn` restarts. As in Compose, an update reaches the
+ * direct dependents that the change names, and a restart reaches all, also through others.
+ */
+function followersOf(state: State, caller: Identity, request: ChangeRequest): readonly RunSpec[] {
+  const named = new Map(request.change.specs.map((spec) => [spec.id, spec]));
+  const followed = (spec: RunSpec): readonly string[] =>
+    instancesOf(spec) > 0
+      ? [...conditionsOf(spec)].flatMap(([id, it]) => (it.restart ? id : []))
+      : [];
+  const isUpdated = (id: string): boolean => {
+    const spec = named.get(id);
+    return spec !== undefined && state.services.has(id) && kindOf(state, spec) === "RESTART";
+  };
+  const followers = [...named.values()].filter(
+    (spec) => kindOf(state, spec) !== "RESTART" && followed(spec).some(isUpdated),
+  );
+  const restarted = new Set(request.restart);
+  for (const id of restarted) {
+    for (const other of rowsOf(state.services, state.index.servicesOfGroup.get(parentOf(id)))) {
+      const spec = named.get(other.id) ?? other.spec;
+      if (!followed(spec).includes(id) || !mayChange(caller, ownedOf(other))) continue;
+      restarted.add(spec.id);
+      followers.push(spec);
+    }
+  }
+  return followers;
 }
 
 function kindOf({ services }: State, spec: RunSpec): ReturnType<typeof changeKind> {

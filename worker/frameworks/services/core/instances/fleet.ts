@@ -11,7 +11,7 @@ import { definitionAt, instancesOfService, targetOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { pausedUntilMs } from "../volumes/pause.ts";
 import { whyBlocked } from "../volumes/writers.ts";
-import { isDone, isWaiting } from "./instance-facts.ts";
+import { isCompleted, isDone, isWaiting } from "./instance-facts.ts";
 import { keepsUnreachable } from "./instances.ts";
 import { offlineModeOf } from "./offline-mode.ts";
 
@@ -98,7 +98,7 @@ function kindsOf(state: State, { id, spec, revision }: Definition, nowMs: number
     if (listed.settledAs !== mode) {
       kinds.unsettled.push(row);
       if (row.goal !== "RUNNING" || nowMs >= inactiveMsOf(spec, row)) continue;
-      if (!isDone(row)) kinds.pending.push(row);
+      if (!isDone(row) && !isCompleted(row)) kinds.pending.push(row);
     }
     kinds.active.push(row);
     (listed.revision === revision ? kinds.fresh : kinds.old).push(row);

@@ -10,8 +10,8 @@ export function shownState({ launch }: InstanceRow, { state }: Task): mesos.Task
 }
 
 /** It should run, and has no launch. */
-export function isWaiting({ goal, launch }: InstanceRow): boolean {
-  return goal === "RUNNING" && launch === undefined;
+export function isWaiting({ goal, launch, exit }: InstanceRow): boolean {
+  return goal === "RUNNING" && launch === undefined && exit === undefined;
 }
 
 /** Its tasks run, and it is not being stopped. */
@@ -43,6 +43,11 @@ export function isServing(instance: InstanceRow): boolean {
 /** What a deployment waits for. */
 export function isDone(instance: InstanceRow): boolean {
   return instance.launch?.isProved === true && isServing(instance);
+}
+
+/** It has exited with code 0, or a rollback has returned it to an earlier exit. */
+export function isCompleted({ exit, incarnation }: InstanceRow): boolean {
+  return exit !== undefined && (exit.state === "TASK_FINISHED" || incarnation === 0);
 }
 
 export function hasGauges({ launch }: InstanceRow): boolean {

@@ -5,6 +5,7 @@ import { wasLastSeenBusy } from "../autoscaling/pool-readings.ts";
 import { rollingBounds, staysInPlace } from "../placing/bounds.ts";
 import { canSpareOne } from "../placing/preemption.ts";
 import { tiedServices } from "../placing/ties.ts";
+import type { InstanceRow } from "../rows.ts";
 import { instancesOfService } from "../selectors.ts";
 import type { Turn } from "../turn.ts";
 import type { Fleet } from "./fleet.ts";
@@ -32,7 +33,7 @@ export function move(turn: Turn, fleet: Fleet): void {
   shrink(turn, fleet, staying);
   const free = [...displaced].filter((it) => !wasLastSeenBusy(it));
   const busy = [...displaced].filter(wasLastSeenBusy);
-  const kept = count - [...staying, ...busy].filter(isDone).length;
+  const kept = count - [...staying, ...busy].filter(isDoneOrExited).length;
   retireSurplus(turn, fleet, free, Math.max(0, kept));
 }
 
@@ -54,6 +55,10 @@ function moveWithoutSpare(turn: Turn, fleet: Fleet): void {
   if (fleet.home) return;
   if (active.length !== target.count || !canMove(definition.spec, target.count)) return;
   const first = [...displaced].find((it) => !wasLastSeenBusy(it));
-  const isSafe = isInformed(turn.state) && active.every(isDone);
+  const isSafe = isInformed(turn.state) && active.every(isDoneOrExited);
   if (first && isSafe && canSpareOne(turn.state, target.id)) stopInstance(turn, first);
+}
+
+function isDoneOrExited(instance: InstanceRow): boolean {
+  return isDone(instance) || instance.exit !== undefined;
 }

@@ -6,11 +6,12 @@ import { type RunSpec, schedulingOf } from "../../../../protocol/services/run-sp
 import { hasCustomExecutor, mostInstancesOf } from "../../model/pool.ts";
 import { exclusiveVolumesOf } from "../../model/spec-rules.ts";
 import { isAtMostOne, waitsForUnreachable } from "../placing/bounds.ts";
+import type { InstanceRow } from "../rows.ts";
 
 /** A machine that boots offline cannot know whether its instances have been replaced. */
 export function offlineModeOf(spec: RunSpec): OfflineMode {
   const { offline, set } = spec.rimrock;
-  if (hasCustomExecutor(spec) || spec.rimrock.step) return "never";
+  if (hasCustomExecutor(spec) || spec.rimrock.step || spec.rimrock.restart === "no") return "never";
   if (offline !== undefined) return offline;
   // It may have been restored elsewhere while its machine was down.
   if (!mustNotRunTwice(spec)) return spec.rimrock.backup ? "crash" : "always";
@@ -28,10 +29,14 @@ export function mustNotRunTwice(spec: RunSpec): boolean {
   );
 }
 
-export function restartPolicyOf(spec: RunSpec): RestartPolicy {
+export function restartPolicyOf(spec: RunSpec, { restarts = 0 }: InstanceRow): RestartPolicy {
+  const { restart, maxRestarts } = spec.rimrock;
   const { backoff, backoffFactor, maxLaunchDelay } = schedulingOf(spec).backoff;
   return {
     mode: offlineModeOf(spec),
+    // An agent of an earlier release reads only `mode`, and must not repeat a task that succeeded.
+    ...(restart === "on-failure" && { mode: "never", failure_mode: offlineModeOf(spec) }),
+    ...(maxRestarts !== undefined && { max_restarts: Math.max(0, maxRestarts - restarts) }),
     backoff_seconds: backoff,
     backoff_factor: backoffFactor,
     max_delay_seconds: maxLaunchDelay,

@@ -36,7 +36,10 @@ export function setRestartPolicies(turn: Turn, { definition: { spec }, unsettled
       const repeated = task.offline === offline ? task.policyRequest : undefined;
       const last = Math.max(task.policyRequest?.number ?? 0, task.restart?.policy_number ?? 0);
       const { number, tries } = repeated ?? { number: last + 1, tries: 0 };
-      const request = { task: { value: task.id }, policy: { ...restartPolicyOf(spec), number } };
+      const request = {
+        task: { value: task.id },
+        policy: { ...restartPolicyOf(spec, instance), number },
+      };
       const data = encodeUtf8(encodeJson("rimrock.checks.SetRestartPolicy", request));
       const message = { agent_id: { value: site.agentId }, executor_id: request.task, data };
       turn.effects.push({ type: "CALL", call: { type: "MESSAGE", message } });

@@ -14,6 +14,7 @@ import { definitionOf } from "../selectors.ts";
 import { notifyOfTask, type Turn } from "../turn.ts";
 import { unknownTask } from "../volumes/strays.ts";
 import { backOff, countUnhealthy, recordFailure } from "./backoff.ts";
+import { afterExit, isFailure } from "./exits.ts";
 import { shownState, taskHealth } from "./instance-facts.ts";
 import {
   hasVolumes,
@@ -144,9 +145,13 @@ function endLaunch(
   status: mesos.TaskStatus,
 ): void {
   const failed = failedTask(instance.launch, status);
-  if (failed !== undefined) recordFailure(turn, instance, failed);
-  else if (wasKilledUnhealthy(instance.launch, status)) countUnhealthy(turn, instance);
-  const retryMs = failed && backOff(turn, instance, instance.launch);
+  const ended = exitedTask(instance.launch, status);
+  const next = ended && afterExit(turn.state, instance, ended);
+  const hasCompleted = next?.exit && !isFailure(next.exit);
+  if (failed !== undefined && !hasCompleted) recordFailure(turn, instance, failed);
+  else if (!next?.exit && wasKilledUnhealthy(instance.launch, status))
+    countUnhealthy(turn, instance);
+  const retryMs = failed && !next?.exit ? backOff(turn, instance, instance.launch) : undefined;
   const stays = staysInPlace(definitionOf(turn.state, instance).spec);
   const { goal, incarnation, reservation } = instance;
   const wasNeverReserved =
@@ -161,8 +166,22 @@ function endLaunch(
   } else {
     leaveSharedVolumes(turn, instance);
     const freed = stays ? {} : { site: undefined, lostSinceMs: undefined };
-    putInstance(turn, { ...instance, ...freed, launch: undefined, sinceMs: turn.nowMs, retryMs });
+    putInstance(turn, {
+      ...instance,
+      ...freed,
+      ...next,
+      launch: undefined,
+      sinceMs: turn.nowMs,
+      retryMs,
+    });
   }
+}
+
+/** Unlike `failedTask`, it counts lost machines and kills by others, but no rejected launch. */
+function exitedTask({ tasks: [task], stop }: Launch, status: mesos.TaskStatus): Task | undefined {
+  if (stop || isPreempted(status) || status.reason === "REASON_AGENT_DRAINING") return undefined;
+  const hasRun = task?.startedMs !== undefined || /FINISHED|FAILED/.test(status.state);
+  return hasRun ? task : undefined;
 }
 
 function wasKilledUnhealthy({ tasks, stop }: Launch, status: mesos.TaskStatus): boolean {

@@ -312,7 +312,7 @@ function launch(
     incarnation,
     frameworkId: defined(state.session.frameworkId, "offers come with a subscription"),
     placement,
-    restart: restartPolicyOf(spec),
+    restart: restartPolicyOf(spec, instance),
     sharedVolumes: sharedMountsOf(state, spec),
     volumeRecords: recordCopiesOf(turn, instance),
     allowsLoopback: !definition.checksAddress,

@@ -99,7 +99,7 @@ export function endHold({ state, nowMs, dirty }: Turn): void {
 
 function wouldStartEmpty(state: State): boolean {
   return state.instances.rows().some((it) => {
-    if (it.launch || it.goal !== "RUNNING") return false;
+    if (it.launch || it.exit || it.goal !== "RUNNING") return false;
     const { spec } = definitionAt(state, it.serviceId, it.version);
     if (isResident(spec) && !it.reservation) return true;
     // A copy without a record may be what an interrupted move has left.
