@@ -102,6 +102,17 @@ export interface VolumeMount {
    * SANDBOX, GROUP: a directory created in the sandbox of the container or of its group.
    */
   readonly source: { readonly kind: "HOST" | "AGENT" | "SANDBOX" | "GROUP"; readonly path: string };
+  /** For a source of kind AGENT, in a container with an image: see `images/volume-parts.ts`. */
+  readonly part?: VolumePart;
+}
+
+export interface VolumePart extends Pick<NonNullable<AgentFolder["fill"]>, "scratch" | "staged"> {
+  /** What is mounted, relative to the volume. Empty: all of it. */
+  readonly subPath: string;
+  /** It is not filled from the image. */
+  readonly noCopy: boolean;
+  /** The project archive in the sandbox with which it is updated first. */
+  readonly archive?: { readonly name: string; readonly version: string } | undefined;
 }
 
 /** A persistent volume, or the folder of the container's secrets. */
@@ -245,6 +256,8 @@ export interface Launched {
   readonly networks?: readonly NetworkAddresses[];
   /** Sent to the framework as `data`. For Docker, the output of `docker inspect`. */
   readonly data?: Uint8Array;
+  /** Sentences about its data, which a service shows for as long as the container runs. */
+  readonly warning?: string | undefined;
 }
 
 /** RUNNING: re-attached. ENDED: `wait` resolves at once. */

@@ -114,9 +114,17 @@ export function containerStarted(
   if (isExecutor(owner)) {
     executorStarted(state, context, owner, launched);
   } else if (stage === "LAUNCHING") {
-    const { pid, ipAddresses = [], networks, data } = launched;
+    const { pid, ipAddresses = [], networks, data, warning } = launched;
+    // Only services show warnings.
+    const isService = taskInfo(state, owner).rimrock_terms?.endless === true;
+    // An empty text withdraws the warning of an earlier start.
+    const launchWarning = (isService && warning) || (owner.launchWarning && "");
     const known = { ...(pid > 0 && { pid }), ...(ipAddresses.length > 0 && { ipAddresses }) };
-    reportStarted(state, context, { ...owner, ...known, ...(networks && { networks }) }, data);
+    const more = {
+      ...(networks && { networks }),
+      ...(launchWarning !== undefined && { launchWarning }),
+    };
+    reportStarted(state, context, { ...owner, ...known, ...more }, data);
   }
 }
 

@@ -153,6 +153,8 @@ export interface RunRow extends Row, RunKey, SandboxIds, Launchable {
   readonly unreachable?: string;
   /** Sentences for the user. Empty: withdrawn. */
   readonly warning?: string | undefined;
+  /** Likewise, from the containerizer. */
+  readonly launchWarning?: string;
   /** Set by its framework's last message. The readings are as last reported, one for each gauge. */
   readonly gauges?: { readonly list: readonly Gauge[] } & Required<GaugeResults>;
   /** Set if its framework has given it a restart policy. */

@@ -86,7 +86,9 @@ export function aliveStatus(
   run: RunRow,
   taskState: "TASK_STARTING" | "TASK_RUNNING" | "TASK_KILLING",
 ): StatusFacts {
-  const { unreachable, warning } = run;
+  const { unreachable, launchWarning } = run;
+  const warning =
+    launchWarning === undefined ? run.warning : `${launchWarning} ${run.warning ?? ""}`.trim();
   const checks = checkStatus(run);
   return {
     state: taskState,
@@ -94,7 +96,9 @@ export function aliveStatus(
     container_status: containerStatus(state, run),
     ...(run.healthy !== undefined && { healthy: run.healthy }),
     ...checks,
-    ...(unreachable !== undefined && { rimrock: { ...checks.rimrock, unreachable, warning } }),
+    ...((unreachable ?? launchWarning) !== undefined && {
+      rimrock: { ...checks.rimrock, unreachable, warning },
+    }),
   };
 }
 

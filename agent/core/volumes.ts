@@ -2,7 +2,10 @@
  * The persistent volumes that resources name. Source: operation/reservations.ts,
  * semantics.md#sandboxes.
  */
+import { IMAGE_VOLUMES } from "../../worker/protocol/project-files.ts";
+import type { SharedVolume } from "../../worker/protocol/rimrock/sharing.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
+import type { VolumePart } from "../containerizer/containerizer.ts";
 import { type VolumeName, volumeKey } from "./rows.ts";
 
 /** A volume as one task or executor gets it. */
@@ -14,6 +17,8 @@ export interface MountedVolume extends VolumeName {
   readonly isInUse: boolean;
   /** It belongs to a group of services, and is not among the task's resources. */
   readonly isShared?: true;
+  /** Set if the container gets only a part of it, or nothing from the image. */
+  readonly part?: Pick<VolumePart, "subPath" | "noCopy" | "archive">;
 }
 
 /** In order, without duplicates. By default every volume counts as in use. */
@@ -42,9 +47,16 @@ export function volumesOfTask(
   const shared = (task.rimrock_terms?.shared_volumes ?? []).map((it): MountedVolume => {
     const name = { role: it.role, persistenceId: it.id };
     const mount = { containerPath: it.path, readOnly: it.read_only };
-    return { ...name, ...mount, isInUse: isInUse(volumeKey(name)), isShared: true };
+    return { ...name, ...mount, isInUse: isInUse(volumeKey(name)), isShared: true, ...partOf(it) };
   });
   return [...volumesOf(task.resources, isInUse), ...shared];
+}
+
+function partOf(volume: SharedVolume): Pick<MountedVolume, "part"> {
+  const { path, sub_path: subPath = "", no_copy: noCopy = false, archive: name } = volume;
+  if (subPath === "" && !noCopy && path !== IMAGE_VOLUMES) return {};
+  const archive = name === undefined ? undefined : { name, version: volume.archive_version ?? "" };
+  return { part: { subPath, noCopy, archive } };
 }
 
 /** The innermost reservation's role, in either format. */

@@ -207,27 +207,28 @@ export function volumeMounts(
     return path.ok ? [{ ...volume, path: path.value }] : [];
   });
   const elsewhere = found.filter(({ containerPath }) => containerPath.startsWith("/"));
+  const stagingOf = (volume: VolumeName) => ({
+    scratch: removedPath(workDirectory),
+    staged: fillingPath(workDirectory, volume),
+  });
+  // A container that mounts a part must not see the rest.
+  const whole = found.filter(({ part }) => part === undefined);
   return {
-    agentFolders: found.map((it) => ({
+    agentFolders: whole.map((it) => ({
       path: it.path,
       // A shared volume may be mounted twice, once for writing.
       readOnly:
         it.readOnly &&
-        !found.some((other) => other.isShared && other.path === it.path && !other.readOnly),
+        !whole.some((other) => other.isShared && other.path === it.path && !other.readOnly),
       ...(changesOwner(it, it.path) && { isHandedOver: true }),
       ...(it.isShared &&
-        elsewhere.includes(it) && {
-          fill: {
-            from: it.containerPath,
-            scratch: removedPath(workDirectory),
-            staged: fillingPath(workDirectory, it),
-          },
-        }),
+        elsewhere.includes(it) && { fill: { from: it.containerPath, ...stagingOf(it) } }),
     })),
-    volumes: elsewhere.map(({ path, containerPath, readOnly }) => ({
-      containerPath,
-      readOnly,
-      source: { kind: "AGENT", path },
+    volumes: elsewhere.map((it) => ({
+      containerPath: it.containerPath,
+      readOnly: it.readOnly,
+      source: { kind: "AGENT", path: it.path },
+      ...(it.part && { part: { ...it.part, ...stagingOf(it) } }),
     })),
   };
 }

@@ -1,42 +1,11 @@
 /** `rimrock apply` of Compose files, read by the real Compose, on a cluster in memory. */
-import { execSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { DOCKER_CAPABILITIES } from "../../worker/protocol/docker/docker-defaults.ts";
-import { machine, openProject } from "../frameworks/api/project.ts";
+import { machine } from "../frameworks/api/project.ts";
 import { requirement } from "../support/require.ts";
+import { open, web } from "./in-memory.ts";
 
 const compose = requirement("compose");
-const web = (keys, rest = "") => `services:\n  web: {image: web, ${keys}}\n${rest}`;
-
-async function open(text, files = {}, agents = undefined) {
-  const project = await openProject(agents);
-  const top = mkdtempSync(join(tmpdir(), "rimrock-compose-"));
-  onTestFinished(() => rmSync(top, { recursive: true }));
-  const folder = join(top, "Shop");
-  const write = (path, content) => {
-    mkdirSync(dirname(join(folder, path)), { recursive: true });
-    writeFileSync(join(folder, path), content);
-  };
-  for (const [path, content] of Object.entries({ "compose.yaml": text, ...files }))
-    write(path, content);
-  const run = async (line, environment = {}) => {
-    const how = { environment: { PATH: process.env.PATH, HOME: top, ...environment } };
-    const result = await project.start(line.trim(), how).end();
-    await project.cluster.advance(30_000);
-    return result;
-  };
-  const apply = (flags = "", environment = {}) =>
-    run(`apply -f ${folder}/compose.yaml ${flags}`, environment);
-  const printed = async () => {
-    const { out, err } = await apply("--print --json");
-    expect(out, err).not.toBe("");
-    return Object.fromEntries(JSON.parse(out).apps.map((app) => [app.id, app]));
-  };
-  return { ...project, folder, write, run, apply, printed };
-}
 
 describe.skipIf(compose.missing)(compose.title("a Compose file"), () => {
   test("every unsupported key is named with an alternative, and nothing is stored", async () => {
@@ -78,7 +47,10 @@ secrets: {key: {file: key}}`,
     expect([code, err]).toEqual([0, expect.not.stringContaining("no effect")]);
     const launched = cluster.tasks().map(({ info: { container } }) => {
       const { image, parameters } = container.docker;
-      return [image, parameters.slice(1).map(({ key, value }) => `${key}=${value}`)];
+      return [
+        /\/(\w+)@/.exec(image)[1],
+        parameters.slice(1).map(({ key, value }) => `${key}=${value}`),
+      ];
     });
     expect(Object.fromEntries(launched)).toEqual({
       plain: ["rimrock.docker-defaults="],
@@ -151,13 +123,9 @@ secrets: {key: {file: key}}`,
     expect((await apply()).err).toContain("'0' is not a CDI name");
   });
 
-  test("keys without an effect, and data that would be lost, get a warning", async () => {
+  test("keys without an effect get a warning", async () => {
     const { apply, cluster } = await open(
-      web(
-        'dns: 192.0.2.1, logging: {driver: none}, ports: ["127.0.0.1:5:5"], volumes: [./site:/site], user: $NOBODY',
-        "  db: {image: 'postgres:17'}",
-      ),
-      { "site/index.html": "" },
+      web('dns: 192.0.2.1, logging: {driver: none}, ports: ["127.0.0.1:5:5"], user: $NOBODY'),
     );
     const { code, out, err } = await apply("--dry-run");
     expect([code, cluster.tasks()]).toEqual([0, []]);
@@ -166,9 +134,7 @@ secrets: {key: {file: key}}`,
       "services.web.dns: has no effect",
       "services.web.logging: has no effect",
       "rimrock port-forward /shop/web 5",
-      "site is copied, and writes to it are lost",
       'The "NOBODY" variable is not set',
-      "services.db.volumes: without a volume",
     ])
       expect(err).toContain(text);
   });
@@ -184,6 +150,10 @@ secrets: {key: {file: key}}`,
     [web("tmpfs: ['/run:bind']"), /service web: .*'tmpfs' cannot be/],
     [web("secrets: [a]", "secrets: {a: {file: gone}}"), "gone cannot be read (ENOENT)"],
     [web("secrets: [a]", "secrets: {a: {environment: A}}"), "the variable A must have 1 to"],
+    [
+      web("volumes: [/var/run/docker.sock:/d:ro]"),
+      /docker.sock cannot be honored.*x-rimrock.hosts/,
+    ],
     [web("mem_reservation: 1t"), "cannot run on this cluster"],
   ])("%j is rejected", async ([text, message]) => {
     const { apply, cluster } = await open(text);
@@ -233,20 +203,6 @@ volumes: {data: }`,
     ).toEqual(["dev", "seed", "tasks-service"]);
   });
 
-  test("relative paths are copied, and absolute ones are on the agent", async () => {
-    const { printed } = await open(
-      web("volumes: [../conf:/conf, /etc/hosts:/hosts], env_file: a.env"),
-      {
-        "../conf/a": "",
-        "a.env": "",
-      },
-    );
-    expect((await printed()).web).toMatchObject({
-      files: ["../conf:mounts/0-conf"],
-      volumes: [{ hostPath: "./mounts/0-conf" }, { hostPath: "/etc/hosts" }],
-    });
-  });
-
   test("variables that look like large numbers stay text", async () => {
     const env = {
       COMMIT: "12e45678",
@@ -256,42 +212,6 @@ volumes: {data: }`,
     };
     const { printed } = await open(web(`environment: ${JSON.stringify(env)}`));
     expect((await printed()).web.env).toEqual(env);
-  });
-
-  test("a folder that Compose has filled with data is a volume, unless it is read-only", async () => {
-    const { printed } = await open(
-      web("volumes: [./pg:/var/lib/postgresql, ./state/a:/a, ./state/b:/b:ro]"),
-      { "pg/PG_VERSION": "17", "state/a/x": "", "state/b/x": "", ".gitignore": "state" },
-    );
-    expect((await printed()).web.volumes.map((it) => "shared" in it)).toEqual([true, true, false]);
-  });
-
-  test("sources and a build's output are copied, wherever they are mounted", async () => {
-    const { printed, folder } = await open(web("volumes: [./db:/app/db, ./dist:/site]"), {
-      "db/schema.rb": "",
-      "dist/index.html": "",
-      ".gitignore": "dist",
-    });
-    execSync("git init -q && git add .", { cwd: folder });
-    expect((await printed()).web.files).toHaveLength(2);
-  });
-
-  test("placeholders in git, or a name like public, do not turn data into a copy", async () => {
-    const { printed, folder, write } = await open(
-      web("volumes: [./data:/data, ./public:/app/uploads]"),
-      { "data/uploads/.gitkeep": "", "data/README.md": "" },
-    );
-    execSync("git init -q && git add .", { cwd: folder });
-    write("public/photo.jpg", "");
-    expect((await printed()).web.files).toEqual([]);
-  });
-
-  test("a missing folder stays a volume after Compose has filled it locally", async () => {
-    const { apply, write, volumes, launched } = await open(web("volumes: [./data:/kept]"));
-    await apply();
-    write("data/local.db", "other data");
-    expect((await apply()).out).toContain("No changes");
-    expect([(await volumes()).length, launched.length]).toEqual([1, 1]);
   });
 
   test("only a changed secret restarts its services, and a plan stores none", async () => {
@@ -308,6 +228,36 @@ volumes: {data: }`,
     expect(launched).toHaveLength(3);
   });
 
+  test("a file in YAML's flow style is recognized", async () => {
+    const { printed } = await open("# one line\n{name: shop, services: {web: {image: web}}}");
+    expect(Object.keys(await printed())).toEqual(["web"]);
+  });
+
+  test("services of an inactive profile, or not named by --service, are left alone", async () => {
+    const file = (version) => `x-a: &a {image: a, environment: {V: ${version}}}
+services:
+  db: *a
+  web: {<<: *a, depends_on: [db]}
+  cron: *a
+  debug: {<<: *a, profiles: [debug]}`;
+    const { apply, write, services } = await open(file(1));
+    const versions = async () => {
+      const ids = (await services.list()).services.map(({ id }) => id);
+      const all = await Promise.all(ids.map((id) => services.definition(id)));
+      return all.map(({ id, env }) => `${id.slice(6)} ${env.V}`).join();
+    };
+    await apply("--service debug");
+    expect(await versions()).toBe("debug 1");
+    await apply();
+    write("compose.yaml", file(2));
+    await apply("--service web");
+    expect(await versions()).toBe("cron 1,db 2,debug 1,web 2");
+    write("compose.yaml", file(3).replace("  cron: *a\n", ""));
+    await apply("--yes");
+    expect(await versions()).toBe("db 3,debug 1,web 3");
+    expect((await apply("--service wbe")).err).toContain("no such service: wbe");
+  });
+
   test("files are merged in order, and only a directory adds its override by itself", async () => {
     const { run, apply, folder } = await open(
       `\ufeff${web("ports: [80]").replaceAll("\n", "\r\n")}`,
@@ -315,9 +265,9 @@ volumes: {data: }`,
         "compose.override.yaml": "services: {web: {image: other, ports: !reset []}}",
       },
     );
-    expect((await apply("--print")).out).toContain("image: web");
+    expect((await apply("--print")).out).toContain("/web@sha256:");
     const merged = await apply(`-f ${folder}/compose.override.yaml --print`);
-    expect(merged.out).toMatch(/image: other.*ports: \[\]/s);
+    expect(merged.out).toMatch(/\/other@.*ports: \[\]/s);
     expect((await run(`apply -f ${folder} --print`)).out).toBe(merged.out);
   });
 });

@@ -38,6 +38,12 @@ const flags = {
     help: "a file, a directory, or - for standard input",
   },
   print: { kind: "switch", help: "only print the services that a Compose file becomes" },
+  service: {
+    kind: "texts",
+    placeholder: "NAME",
+    help: "apply only this Compose service and its dependencies",
+  },
+  pull: { kind: "switch", help: "update a Compose project's images from their registries" },
   ...changeFlags,
   ...anywayFlag,
   ...registryFlag,
@@ -67,8 +73,8 @@ the group no longer lists. Their persistent volumes are kept.
 If no field shows whether a definition is a service or a job, add "kind: service" or "kind: job".
 
 A Docker Compose file, or a directory with a compose.yaml, becomes the group of its project's
-name. Compose must be installed, and merges further files into the first. See
-docs/guides/compose.md.
+name. Compose must be installed, and merges further files into the first. The services of
+inactive profiles are left alone. See docs/guides/compose.md.
 
 ${WAIT_HELP}`,
   flags,
@@ -76,6 +82,7 @@ ${WAIT_HELP}`,
   examples: [
     "rimrock apply -f web.yaml --wait",
     "rimrock apply -f compose.yaml --wait",
+    "rimrock apply -f compose.yaml --service web --pull",
     "rimrock apply -f deploy/ --dry-run",
   ],
   run: async (values, context) => {
@@ -93,6 +100,8 @@ ${WAIT_HELP}`,
       return await applyAll([{ kind: "services", apply }], context, values);
     }
     if (values.print) failUsage("--print needs a Compose file; use --dry-run to see the plan");
+    if (values.pull || values.service.length > 0)
+      failUsage("--pull and --service need a Compose file");
     const files = [...new Set(paths.flatMap(filesAt))];
     const parts = partsOf(await readEachDefinition(context, files, undefined, values));
     if (parts.length > 1 && !values.plan) {

@@ -30,7 +30,7 @@ export interface CredentialSource {
   readonly config: string | undefined;
   /** The JSON of the task's `docker.config`, which is preferred to `config` and names no helper. */
   readonly own?: string | undefined;
-  readonly sandboxDirectory: string;
+  readonly sandboxDirectory?: string;
 }
 
 /** Docker Hub's key in these files. */
@@ -53,7 +53,7 @@ export async function findLogin(
   { config, own, sandboxDirectory }: CredentialSource,
 ): Promise<Result<RegistryLogin | undefined, DockerError>> {
   for (const names of IN_SANDBOX) {
-    const read = readOwn(sandboxDirectory, names);
+    const read = sandboxDirectory ? readOwn(sandboxDirectory, names) : ok(undefined);
     if (!read.ok) return read;
     const found = read.value && inFile(read.value, registry);
     if (found !== undefined) return ok(found);

@@ -8,6 +8,7 @@ import type { IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { imageName } from "../../../worker/protocol/docker/image-name.ts";
+import { unkeptWarning } from "../../../worker/protocol/project-files.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { findBeneath, namesOf } from "../cgroups/space/beneath.ts";
 import {
@@ -170,7 +171,8 @@ function sizeOf({ sandboxDirectory }: ContainerSpec, name: "stdout" | "stderr"):
 
 export function launchedAs(found: Inspected): Launched {
   const { pid, ipAddresses, document } = found;
-  return { pid: pid ?? 0, ipAddresses, data: Buffer.from(document) };
+  const warning = unkeptWarning(found.unkeptPaths.toSorted());
+  return { pid: pid ?? 0, ipAddresses, data: Buffer.from(document), ...(warning && { warning }) };
 }
 
 /** Tries to create before pulling, because the image is usually present. */

@@ -21,6 +21,8 @@ export interface Inspected {
   readonly memoryLimitBytes: number;
   /** Empty on the host's network. */
   readonly ipAddresses: readonly string[];
+  /** The paths of its anonymous volumes, which are removed with it. */
+  readonly unkeptPaths: readonly string[];
   /** As `docker inspect` prints it, without the variables that are secrets. */
   readonly document: string;
 }
@@ -40,6 +42,9 @@ export function inspected(container: Json): Inspected {
     user: text(config.User) ?? "",
     memoryLimitBytes: number(objectOf(container.HostConfig).Memory) ?? 0,
     ipAddresses: addressesOf(objectOf(container.NetworkSettings)),
+    unkeptPaths: listOf(container.Mounts)
+      .map(objectOf)
+      .flatMap((it) => (/^[\da-f]{64}$/.test(text(it.Name) ?? "") && text(it.Destination)) || []),
     document: JSON.stringify([withoutSecrets(container)]),
   };
 }

@@ -10,7 +10,7 @@ import { chmodSync, existsSync, mkdirSync, renameSync, writeFileSync } from "nod
 import { constants, hostname as machineName } from "node:os";
 import { join } from "node:path";
 import { IGNORE_IMAGE_USER } from "../../../worker/protocol/exec-variables.ts";
-import { isWithin } from "../../../worker/std/paths.ts";
+import { unkeptWarning, unmountedVolumes } from "../../../worker/protocol/project-files.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type {
   ContainerId,
@@ -25,7 +25,6 @@ import { DOCKER_SANDBOX } from "../docker/spec.ts";
 import { handOver } from "../hand-over.ts";
 import { fileError, ignoreErrors, readIfExists } from "../host/files.ts";
 import { SYSTEM_PATH } from "../host/programs.ts";
-import { tellTask } from "../supervisor/output.ts";
 import { BOX_FOLDERS, makeToolbox, rootOf } from "../supervisor/root-change.ts";
 import { accountIn, groupIdsIn, homeIn, type ImageAccount } from "./accounts.ts";
 import { commandOf, forRuntime } from "./command.ts";
@@ -37,6 +36,12 @@ import type { ImageOptions } from "./options.ts";
 import { type HostMount, hostMountsOf } from "./program-files.ts";
 import type { OciRuntime, StopSignal } from "./spec.ts";
 import type { ImageStore, StoredImage } from "./store.ts";
+import {
+  type Launching,
+  mountPointsOf,
+  withImageVolumes,
+  withPreparedParts,
+} from "./volume-parts.ts";
 
 /** The content of root.json. */
 interface RootRecord {
@@ -67,7 +72,13 @@ export class ContainerFolders {
   }
 
   /** Creates the container's root, and returns the spec to launch it with. */
-  async make(spec: ContainerSpec, image: StoredImage): Promise<Result<ContainerSpec, LaunchError>> {
+  async make(
+    asked: ContainerSpec,
+    image: StoredImage,
+    warn: Launching["warn"],
+  ): Promise<Result<ContainerSpec, LaunchError>> {
+    const { volumes: imageVolumePaths = [] } = image.config;
+    const spec = withImageVolumes(asked, imageVolumePaths);
     const config = overridden(image.config, spec);
     const layers = this.#store.layersOf(image);
     const unusable = (why: string): Result<never, LaunchError> =>
@@ -103,15 +114,19 @@ export class ContainerFolders {
     } catch (cause) {
       return err(fileError("make", folder, cause));
     }
-    const { volumes: imageVolumePaths = [] } = config;
-    const mounted = defaults ? withWritableVolumes(spec, imageVolumePaths) : spec;
+    const prepared = await withPreparedParts(spec, { tree, folder, account: account.value, warn });
+    if (!prepared.ok) return prepared;
+    const mounted = defaults
+      ? withWritableVolumes(prepared.value, imageVolumePaths)
+      : prepared.value;
     const filled = await withFilledVolumes(tree, mounted, folder);
     if (!filled.ok) return filled;
     const place = { tree, upper: join(folder, "upper") };
     const made = makeUpper(place, { layers, directory: config.workingDirectory });
     if (!made.ok) return unusable(made.error);
     if (defaults) addDockerFiles(place);
-    if (spec.image?.overrides) reportUnkept(spec, imageVolumePaths);
+    const unkept = unkeptWarning(unmountedVolumes(imageVolumePaths, mountPointsOf(spec)));
+    if (unkept !== undefined) warn(unkept);
     const root = { folder, toolbox: this.#toolbox, layers, workingDirectory, imageVolumePaths };
     const environment = environmentOf(spec.environment, config, homeIn(tree, account.value));
     const given = { ...filled.value, command: command.value, environment };
@@ -235,20 +250,6 @@ function overridden(config: ImageConfig, { image, hostname }: ContainerSpec): Im
     env: [`HOSTNAME=${hostname ?? machineName()}`, ...config.env],
     stopSignal,
   };
-}
-
-/** Docker keeps an image's VOLUME across restarts, and users may not know that they rely on it. */
-function reportUnkept(
-  { volumes = [], sandboxDirectory }: ContainerSpec,
-  paths: readonly string[],
-): void {
-  for (const path of paths) {
-    if (volumes.some(({ containerPath: at }) => isWithin(path, at) || isWithin(at, path))) continue;
-    tellTask(
-      sandboxDirectory,
-      `The image keeps data in ${path}; without a volume, it is lost at a restart`,
-    );
-  }
 }
 
 function recordOf(spec: ContainerSpec, image: string, config: ImageConfig): RootRecord {

@@ -174,7 +174,12 @@ export class ImagedContainerizer extends ForwardingContainerizer implements Cont
     signal: AbortSignal,
   ): Promise<Result<Launched, LaunchError>> {
     const id = spec.containerId;
-    const made = await this.#folders.make(spec, stored);
+    const warnings: string[] = [];
+    const made = await this.#folders.make(spec, stored, (warning) => {
+      warnings.push(warning);
+      // Other tasks' programs may rely on an empty stderr, as under Mesos.
+      if (spec.image?.overrides) tellTask(spec.sandboxDirectory, warning);
+    });
     let launched: Result<Launched, LaunchError> = made.ok
       ? err({ code: "LAUNCH_CANCELLED" })
       : made;
@@ -182,7 +187,8 @@ export class ImagedContainerizer extends ForwardingContainerizer implements Cont
     if (launched.ok) this.#folders.removeAfter(id, this.#inner.wait(id));
     // On CONTAINER_EXISTS the directory belongs to the other container.
     else if (launched.error.code !== "CONTAINER_EXISTS") await this.#folders.remove(id);
-    return launched;
+    if (!launched.ok || warnings.length === 0) return launched;
+    return ok({ ...launched.value, warning: warnings.join(" ") });
   }
 }
 

@@ -11,7 +11,9 @@ function convert(a, { condition, image } = {}) {
   const reports = [];
   const report = (kind) => (key, message) => reports.push(`${kind} ${key}: ${message}`);
   const [warn, reject] = [report("warning"), report("error")];
-  const conversion = { project, name: "a", service: project.services.a, image, warn, reject };
+  const images = new Map([["a", { builder: a.build && project.services.a }]]);
+  const service = project.services.a;
+  const conversion = { project, name: "a", service, image, images, warn, reject };
   return { ...lifecycleOf(conversion, undefined), reports: reports.join("\n") };
 }
 

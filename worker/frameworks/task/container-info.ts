@@ -7,8 +7,9 @@ import {
   uriAbilities,
 } from "../../protocol/abilities.ts";
 import type { Confinable } from "../../protocol/isolation.ts";
+import { isProjectArchive } from "../../protocol/project-files.ts";
 import type { AgentLimits } from "../../protocol/rimrock/checks.ts";
-import type { Port } from "../../protocol/services/run-spec.ts";
+import { isPartial, type Port } from "../../protocol/services/run-spec.ts";
 import type {
   Docker,
   LinuxInfo,
@@ -88,6 +89,8 @@ export function taskAbilities(
 ): readonly Ability[] {
   const container = containerInfo(task, "", bindAnyPorts(ports));
   const abilities = [...containerAbilities(container, how), ...uriAbilities(task.fetch)];
+  if (task.container?.volumes.some((it) => isPartial(it) || isProjectArchive(it.hostPath)))
+    abilities.push("projects");
   if (how.isExecutor || !mayUseOwnRuntime(task)) return abilities;
   const bridged: Ability[] = container?.docker?.network === "BRIDGE" ? ["bridged_image"] : [];
   return abilities.flatMap((it) => (it === "docker" ? ["any_runtime", ...bridged] : it));
@@ -95,7 +98,14 @@ export function taskAbilities(
 
 /** What strict isolation checks of the task. */
 export function confinableOf(task: TaskFields): Confinable {
-  return { command: { user: task.user }, container: containerInfo(task, "", []) };
+  const container = containerInfo(task, "", []);
+  // The agent would reject a mount inside another only at the launch.
+  const shared = (task.container?.volumes ?? []).flatMap(
+    ({ shared, containerPath, mode = "RW" }) =>
+      shared ? { container_path: containerPath, mode } : [],
+  );
+  const volumes = [...(container?.volumes ?? []), ...shared];
+  return { command: { user: task.user }, container: container && { ...container, volumes } };
 }
 
 export function secretOf(declared: string, secrets: Secrets): mesos.Secret {

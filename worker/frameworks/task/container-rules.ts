@@ -1,6 +1,8 @@
 /** Rules for a container and its volumes: Marathon's, and what the agents cannot do. */
 
 import { readParameters } from "../../protocol/docker/parameters.ts";
+import { ARCHIVE_FOLDER, isProjectArchive } from "../../protocol/project-files.ts";
+import { isPartial } from "../../protocol/services/run-spec.ts";
 import type {
   Constraint,
   Container,
@@ -114,6 +116,7 @@ function* volumeProblems(volume: Volume, { container, secrets }: TaskFields): Pr
     yield ["", "Docker cannot mount a path that contains ':'"];
   }
   yield* secretVolumeProblems(secret, secrets);
+  yield* below("/shared", partProblems(volume, container));
   if (external !== undefined) yield* below("/external", externalProblems(external, container));
   if (persistent === undefined) return;
   if (containerPath.includes("/")) yield ["/containerPath", 'value must not contain "/"'];
@@ -125,6 +128,16 @@ function* volumeProblems(volume: Volume, { container, secrets }: TaskFields): Pr
   }
   if (mode === "RO") yield ["/mode", "does not equal RW"];
   yield* below("/persistent", persistentProblems(persistent));
+}
+
+function* partProblems(volume: Volume, container: Container | undefined): Problems {
+  const { subPath, archive } = volume.shared ?? {};
+  if (isPartial(volume) && !(container?.docker && volume.containerPath.startsWith("/")))
+    yield ["", "subPath and noCopy need an image and an absolute containerPath"];
+  if (subPath !== undefined && (leadsOut(subPath) || /^\/|^[./]*$/.test(subPath)))
+    yield ["/subPath", "must be a relative path inside the volume, like data/db"];
+  if (archive !== undefined && (subPath === undefined || !isProjectArchive(archive)))
+    yield ["/archive", `needs a subPath, and must be in the sandbox's folder ${ARCHIVE_FOLDER}`];
 }
 
 export function* secretVolumeProblems(secret: string | undefined, secrets: Secrets): Problems {

@@ -21,6 +21,7 @@ import {
 import { readParameters } from "../../protocol/docker/parameters.ts";
 import { capabilityNames, DEFAULT_CAPABILITIES } from "../../protocol/isolation.ts";
 import { PRIVATE_NETWORK } from "../../protocol/networks.ts";
+import { isProjectArchive } from "../../protocol/project-files.ts";
 import type { Docker, TaskFields } from "../../protocol/services/task-fields.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { withoutUndefined } from "../../std/plain-json.ts";
@@ -49,7 +50,8 @@ const TRANSLATED: ReadonlyMap<string, RegExp> = new Map([
 
 export function usesOwnRuntime({ container, networks }: TaskFields): boolean {
   if (container?.type !== "DOCKER") return false;
-  if (container.volumes.some(({ shared }) => shared)) return true;
+  if (container.volumes.some(({ shared, hostPath }) => shared || isProjectArchive(hostPath)))
+    return true;
   const isStored = storedDigestOf(container.docker?.image) !== undefined;
   return isStored || networks.some(({ name }) => name === PRIVATE_NETWORK);
 }

@@ -153,7 +153,15 @@ const volume = fields({
   mode: v.optional(oneOf("RO", "RW")),
   hostPath: v.optional(path),
   persistent: v.optional(persistentDisk),
-  shared: v.optional(fields({ name: volumeName, size: v.optional(megabytes(whole(1))) })),
+  shared: v.optional(
+    fields({
+      name: volumeName,
+      size: v.optional(megabytes(whole(1))),
+      subPath: v.optional(path),
+      noCopy: v.optional(flag),
+      archive: v.optional(path),
+    }),
+  ),
   external: v.optional(externalDisk),
   secret: v.optional(filledText),
 });

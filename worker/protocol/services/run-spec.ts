@@ -3,6 +3,7 @@
  * `secrets`, `networks` and `rimrock`.
  */
 
+import { IMAGE_VOLUMES } from "../project-files.ts";
 import type { App, AppFile } from "./app.ts";
 import type { GroupFile } from "./group.ts";
 import type { Pod, PodFile, Scheduling } from "./pod.ts";
@@ -142,6 +143,12 @@ export function persistentVolumesOf(spec: RunSpec): readonly PersistentVolume[] 
 export function sharedVolumesOf(spec: RunSpec): readonly (Volume & SharedDisk)[] {
   const volumes = isPod(spec) ? [] : (spec.container?.volumes ?? []);
   return volumes.flatMap((it) => (it.shared ? { ...it, ...it.shared } : []));
+}
+
+/** Whether the agent has more to do than to mount the whole volume. */
+export function isPartial({ containerPath, shared }: Volume): boolean {
+  if (shared === undefined) return false;
+  return shared.subPath !== undefined || shared.noCopy === true || containerPath === IMAGE_VOLUMES;
 }
 
 /** Whether its instances keep reservations and volumes. */

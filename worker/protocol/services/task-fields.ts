@@ -137,6 +137,12 @@ export interface SharedDisk {
   readonly name: string;
   /** The MiB to reserve when the volume is created. Default: 256. */
   readonly size?: number | undefined;
+  /** Mounts only this folder or file of the volume. A missing folder is created. Needs an image. */
+  readonly subPath?: string | undefined;
+  /** Does not fill an empty volume from the image. Needs an image. Default: false. */
+  readonly noCopy?: boolean | undefined;
+  /** For Compose projects: the entry of `files` from which `subPath` is updated before a start. */
+  readonly archive?: string | undefined;
 }
 
 /** Has exactly one of `hostPath`, `persistent`, `shared`, `external` and `secret`. */

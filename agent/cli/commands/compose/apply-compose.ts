@@ -1,23 +1,43 @@
 /** Applies a Compose project. Nothing is built or stored until the cluster accepts its plan. */
 
-import { readFileSync } from "node:fs";
 import { stringify } from "yaml";
-import { SECRET_BYTES } from "../../../../worker/protocol/secrets.ts";
+import { NOT_UPDATED } from "../../../../worker/protocol/project-files.ts";
+import type { Changed } from "../../../../worker/protocol/services/answers.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
-import { errnoOf } from "../../../containerizer/host/files.ts";
+import type { BuiltImage } from "../../toolkit/build/docker.ts";
+import { publishImage, requireStore } from "../../toolkit/build/publish.ts";
+import { Uploader } from "../../toolkit/build/upload.ts";
 import { canAsk } from "../../toolkit/change.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
 import { joinedJson, resolveDefinitions } from "../../toolkit/definitions/definition-file.ts";
 import { counted, printable, printJson, warn } from "../../toolkit/terminal/print.ts";
 import { change, confirmDeletion, judgePlan } from "../service/changes.ts";
 import { printPlan } from "../service/plan-text.ts";
-import { groupOf } from "./convert.ts";
-import { idOf, type Report, type Surroundings, servicesInOrder } from "./model.ts";
-import { secretNameOf } from "./mounts.ts";
-import { type ComposeFiles, readCompose } from "./read.ts";
+import { type Converted, groupOf } from "./convert.ts";
+import { type Gathered, gather, secretVersionsOf } from "./gather.ts";
+import { factsOf } from "./images.ts";
+import { ChangedFileError } from "./local-folder.ts";
+import { type ComposeFiles, idOf, type Report, servicesInOrder } from "./model.ts";
+import { readCompose } from "./read.ts";
+import { rescueUnkept, warnOfUnknown } from "./rescue.ts";
 
-type Values = Parameters<typeof change>[1] & { print: boolean; registry: string | undefined };
-type Stored = Omit<Surroundings, keyof ComposeFiles>;
+type Values = Parameters<typeof change>[1] & {
+  print: boolean;
+  pull: boolean;
+  service: readonly string[];
+  registry: string | undefined;
+};
+type Deploy = Parameters<typeof change>[2];
+
+/** One command's work. `facts` grows as images are built and secrets are stored. */
+interface Applying {
+  readonly context: CommandContext;
+  readonly values: Values;
+  /** The files' names, for messages. */
+  readonly source: string;
+  readonly report: Report & { failIfRejected(): void };
+  readonly facts: Gathered;
+}
 
 export async function applyCompose(
   paths: readonly string[],
@@ -25,140 +45,194 @@ export async function applyCompose(
   values: Values,
 ): Promise<number> {
   const source = paths.join(", ");
-  const { files, secrets, convert } = open(context, paths);
-  if (values.print) {
-    const first = new Map([...secrets.keys()].map((name) => [name, 1]));
-    const group = convert({ volumes: new Set(), secretVersions: first });
-    if (context.json) return printJson(context, group);
-    context.terminal.out(stringify(group, { aliasDuplicateObjects: false }));
-    return 0;
+  const report = reportTo(context, source);
+  try {
+    const files = readCompose(context, { paths, services: values.service }, report);
+    const facts = await gather(context, files, { ...report, ...values });
+    const applying = { context, values, source, report, facts };
+    warnOfUnknown(facts, report);
+    if (values.print) return print(applying);
+    return await (values.plan ? plan(applying) : apply(applying));
+  } catch (cause) {
+    if (!(cause instanceof ChangedFileError)) throw cause;
+    const advice = "stop what writes to it, or list it in x-rimrock.exclude";
+    return fail(`${cause.message} changed while it was read, so nothing was changed; ${advice}`);
   }
-  const volumes = await volumesOf(context, `/${idOf(files.project.name)}`);
-  const environment = { ...context.environment };
-  // Docker reads a build's secret from its own environment, which lacks `.env`.
-  for (const { environment: name } of Object.values(files.project.secrets))
-    if (name) environment[name] = files.variable(name);
-  const options = { registry: values.registry, built: new Map() };
-  let secretVersions = await versionsOf(context, secrets);
-  const prepare = async (plan: boolean): Promise<Parameters<typeof change>[2]> => {
-    const value = convert({ volumes, secretVersions });
-    const quiet = { ...context, terminal: { ...context.terminal, err: () => {} } };
-    const resolved = await resolveDefinitions(
-      { ...(plan === values.plan ? context : quiet), environment },
-      [{ source, value, folder: files.folder }],
-      { ...options, kind: "service", plan },
-    );
-    return (how) =>
-      context.operator.services
-        .deploy(joinedJson(resolved), how)
-        .catch((error: unknown) => nameServices(error, source, files));
-  };
-  const check = await prepare(true);
-  if (values.plan) {
-    for (const name of secrets.keys())
-      warn(context, `the plan cannot show whether the secret ${name} changed`);
-    return await change(context, values, check);
-  }
-  const checked = await check({ plan: true });
+}
+
+function print(applying: Applying): number {
+  const { context } = applying;
+  const { group } = convert(applying);
+  if (context.json) return printJson(context, group);
+  context.terminal.out(stringify(group, { aliasDuplicateObjects: false }));
+  return 0;
+}
+
+async function plan(applying: Applying): Promise<number> {
+  const { context, values, facts } = applying;
+  const converted = convert(applying);
+  const check = await resolve(applying, converted, { plan: true });
+  for (const name of facts.secrets.keys())
+    warn(context, `the plan cannot show whether the secret ${name} changed`);
+  printTies(applying, converted);
+  return await change(context, values, check);
+}
+
+async function apply(applying: Applying): Promise<number> {
+  const { context, values, facts } = applying;
+  const first = convert(applying);
+  const checked = await (await resolve(applying, first, { plan: true }))({ plan: true });
   const isUnfit = !values.anyway && checked.plan.services.some((it) => it.misfit?.impossible);
   if (isUnfit && !context.json) printPlan(context.terminal, checked.plan);
   // Without the images, this plan cannot tell whether a deployment in progress is in the way.
   judgePlan(checked.plan, { ...values, force: true });
   if (!values.yes && canAsk(context))
     await confirmDeletion(context, checked, { ...values, force: true });
-  let deploy = await prepare(false);
+  await resolve(applying, first, { plan: false });
+  await sendLocalImages(applying, checked);
+  await rescueUnkept(context, { facts, group: convert(applying).group }, applying.report);
+  let converted = convert(applying);
+  await sendArchives(applying, converted, checked);
+  let deploy = await resolve(applying, converted, { plan: false });
   // Running services get a stored value at their next start, so a deployment must follow it.
-  if (secrets.size > 0) judgePlan((await deploy({ plan: true })).plan, values);
-  for (const [name, value] of secrets)
-    await context.operator.secrets.set(name, { value, if_changed: true });
-  const before = secretVersions;
-  secretVersions = await versionsOf(context, secrets);
-  if ([...secretVersions].some(([name, version]) => before.get(name) !== version))
-    deploy = await prepare(false);
-  return await change(context, { ...values, yes: true }, deploy);
+  if (facts.secrets.size > 0) {
+    judgePlan((await deploy({ plan: true })).plan, values);
+    for (const [name, value] of facts.secrets)
+      await context.operator.secrets.set(name, { value, if_changed: true });
+    facts.secretVersions = await secretVersionsOf(context, facts.secrets);
+    converted = convert(applying);
+    deploy = await resolve(applying, converted, { plan: false });
+  }
+  printTies(applying, converted);
+  const code = await change(context, { ...values, yes: true }, deploy);
+  if (code === 0 && (values.wait || values.timeout)) await failIfOutdated(applying, converted);
+  return code;
 }
 
-interface Opened {
-  readonly files: ComposeFiles;
-  /** The values that the project provides, by their names in the cluster. */
-  readonly secrets: ReadonlyMap<string, Uint8Array>;
-  /** Fails with all that was rejected. */
-  convert(stored: Stored): object;
+function convert({ facts, report }: Applying): Converted {
+  const converted = groupOf(facts, report);
+  report.failIfRejected();
+  return converted;
 }
 
-function open(context: CommandContext, paths: readonly string[]): Opened {
+/** Reads `files`. Unless it is for a plan, it also builds the images, and adds them to the facts. */
+async function resolve(
+  { context, values, source, facts }: Applying,
+  { group }: Converted,
+  { plan }: { readonly plan: boolean },
+): Promise<Deploy> {
+  const environment = { ...context.environment };
+  // Docker reads a build's secret from its own environment, which lacks `.env`.
+  for (const { environment: name } of Object.values(facts.project.secrets))
+    if (name) environment[name] = facts.variable(name);
+  const onBuilt = (id: string, reference: string, { settings }: BuiltImage): void => {
+    for (const name of facts.selected.filter((it) => id === `${group.id}/${idOf(it)}`))
+      facts.images.set(name, { reference, facts: factsOf("", settings) });
+  };
+  const quiet = { ...context, terminal: { ...context.terminal, err: () => {} } };
+  const resolved = await resolveDefinitions(
+    { ...(plan === values.plan ? context : quiet), environment },
+    [{ source, value: group, folder: facts.folder }],
+    { registry: values.registry, kind: "service", plan, onBuilt },
+  );
+  const leave = facts.kept.length > 0 ? facts.kept.map(({ id }) => id) : undefined;
+  return (how) =>
+    context.operator.services
+      .deploy(joinedJson(resolved), { ...how, leave })
+      .catch((error: unknown) => nameServices(error, source, facts));
+}
+
+async function sendLocalImages({ context, values, facts }: Applying, plan: Changed): Promise<void> {
+  for (const [name, { local, ...image }] of facts.images) {
+    if (local === undefined) continue;
+    const role = roleOf(plan, idOf(name));
+    if (!values.registry) await requireStore(context, role, `the image of ${name}`);
+    const uploader = new Uploader(context, role);
+    const reference = await publishImage(context, local, { ...values, name, uploader });
+    facts.images.set(name, { ...image, reference });
+  }
+}
+
+async function sendArchives(
+  { context }: Applying,
+  { services }: Converted,
+  plan: Changed,
+): Promise<void> {
+  for (const [id, { uploads }] of services) {
+    if (uploads.length === 0) continue;
+    const [role, name] = [roleOf(plan, id), `the files of ${id}`];
+    await requireStore(context, role, name);
+    const uploader = new Uploader(context, role);
+    for (const archive of uploads)
+      for (const blob of await uploader.missing([archive.digest]))
+        await uploader.upload([blob, { ...archive, name }]);
+    if (uploader.hasUploaded) await uploader.prune();
+  }
+}
+
+/** Only the cluster knows a service's default role. */
+function roleOf({ plan }: Changed, id: string): string | undefined {
+  return plan.services.find((it) => it.id.endsWith(`/${id}`))?.role;
+}
+
+/** A plan names them all, and a deployment the services that get a new one. */
+function printTies({ context, values, facts }: Applying, { group, services }: Converted): void {
+  const volumesOf = (id: string, apps: Converted["group"]["apps"]): string[] =>
+    apps
+      .filter((it) => it.id === id || it.id === `${group.id}/${id}`)
+      .flatMap(({ container }) => container?.volumes?.flatMap((it) => it.shared?.name ?? []) ?? []);
+  for (const [id, { ties }] of services) {
+    const before = volumesOf(id, [...facts.stored.values()]);
+    const isNews = values.plan || volumesOf(id, group.apps).some((it) => !before.includes(it));
+    if (ties.length === 0 || !isNews) continue;
+    const lines = [
+      `note: ${id} stays on one machine, which keeps:`,
+      ...ties.map((it) => `  ${it}`),
+    ];
+    warn(context, lines.map((it) => printable(it)).join("\n"));
+  }
+}
+
+/** A conflict stops no service, but a script must not take the update for done. */
+async function failIfOutdated({ context }: Applying, { group, services }: Converted) {
+  const synced = group.apps.filter(
+    ({ id, container }) => services.has(id) && container?.volumes?.some((it) => it.shared?.archive),
+  );
+  for (const id of synced.map((it) => `${group.id}/${it.id}`)) {
+    const { warnings = [] } = await context.operator.services.get(id);
+    if (warnings.some((it) => it.includes(NOT_UPDATED)))
+      fail(`${id} runs with its old files; see: rimrock service show ${id}`);
+  }
+}
+
+function reportTo(context: CommandContext, source: string): Applying["report"] {
   const [warned, rejected] = [new Set<string>(), new Set<string>()];
-  const report: Report = {
+  return {
     warn(key, message) {
       const line = printable(`warning: ${key}: ${message}`);
       if (!warned.has(line)) warn(context, line);
       warned.add(line);
     },
     reject: (key, message) => void rejected.add(printable(`error: ${key}: ${message}`)),
-  };
-  const files = readCompose(context, paths, report);
-  return {
-    files,
-    secrets: secretsOf(files, report),
-    convert(stored) {
-      const group = groupOf({ ...files, ...stored }, report);
-      if (rejected.size === 0) return group;
+    failIfRejected() {
+      if (rejected.size === 0) return;
       for (const line of rejected) warn(context, line);
-      return fail(
-        `${paths.join(", ")} has ${counted(rejected.size, "error")}; nothing was changed`,
-      );
+      fail(`${source} has ${counted(rejected.size, "error")}; nothing was changed`);
     },
   };
 }
 
-function secretsOf({ project, variable }: ComposeFiles, report: Report): Map<string, Uint8Array> {
-  const used = Object.values(project.services).flatMap(({ secrets }) => secrets);
-  const values = new Map<string, Uint8Array>();
-  for (const [key, { external, file, environment = "" }] of Object.entries(project.secrets)) {
-    if (external || !used.some(({ source }) => source === key)) continue;
-    const origin = file ?? `the variable ${environment}`;
-    const text = file === undefined ? (variable(environment) ?? "") : "";
-    try {
-      const value = file === undefined ? Buffer.from(text) : readFileSync(file);
-      if (value.length === 0 || value.length > SECRET_BYTES)
-        report.reject(`secrets.${key}`, `${origin} must have 1 to ${SECRET_BYTES} bytes`);
-      values.set(secretNameOf(project, key), value);
-    } catch (cause) {
-      report.reject(`secrets.${key}`, `${origin} cannot be read (${errnoOf(cause)})`);
-    }
-  }
-  return values;
-}
-
-async function versionsOf(
-  { operator }: CommandContext,
-  wanted: Opened["secrets"],
-): Promise<Stored["secretVersions"]> {
-  if (wanted.size === 0) return new Map();
-  const { secrets = [] } = await operator.secrets.list().catch((error: unknown) => {
-    if (!SchedulerError.is(error) || error.status !== 403) throw error;
-    const advice = "have them stored and allowed for your role, and mark them 'external: true'";
-    return fail(
-      `only an operator can store the secrets ${[...wanted.keys()].join(", ")}; ${advice}`,
-    );
-  });
-  return new Map(
-    secrets.flatMap(({ name, version }) => (wanted.has(name) ? [[name, version]] : [])),
-  );
-}
-
-async function volumesOf({ operator }: CommandContext, group: string): Promise<Set<string>> {
-  const { volumes } = await operator.volumes.list({ service: group, limit: 1_000 });
-  return new Set(volumes.flatMap(({ service, path }) => (service === group ? path : [])));
-}
-
 /** The cluster names a service by its index in the group. */
-function nameServices(error: unknown, source: string, { project }: ComposeFiles): never {
+function nameServices(error: unknown, source: string, files: ComposeFiles): never {
   const text = SchedulerError.is(error) ? (error.serverMessage ?? "") : "";
-  const names = servicesInOrder(project).map(([name]) => name);
-  const named = text.replace(/\bapps\[(\d+)\]\.?/g, (_, at: string) => `service ${names[+at]}: `);
+  const names = servicesInOrder(files).map(([name]) => name);
+  const named = text.replace(/\bapps\[(\d+)\]\.?/g, (whole, at: string) =>
+    names[+at] ? `service ${names[+at]}: ` : whole,
+  );
   if (named !== text) fail(`${source}: ${named} (--print shows the converted services)`);
   if (text.includes("use the role 'marathon'"))
     fail(`${text} Name a role of your token, other than *, with x-rimrock: {role: NAME}.`);
+  if (text.includes("inside another volume"))
+    fail(`${text} An image's VOLUME counts too; --print shows the converted services.`);
   throw error;
 }

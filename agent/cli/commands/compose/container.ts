@@ -1,5 +1,9 @@
 /** Converts what a Compose service says about its image and container. */
 
+import { storedDigestOf } from "../../../../worker/protocol/blobs.ts";
+import type { Build } from "../../../../worker/protocol/image-build.ts";
+import type { AppFile } from "../../../../worker/protocol/services/app.ts";
+import type { Docker } from "../../../../worker/protocol/services/task-fields.ts";
 import { isObject } from "../../../../worker/protocol/wire/descriptor.ts";
 import { hostDevicesOf } from "./devices.ts";
 import { type Conversion, idOf, replicasOf, type Service } from "./model.ts";
@@ -7,41 +11,43 @@ import { type Mounts, secretNameOf } from "./mounts.ts";
 
 const SECURITY_LABEL = /^(?:apparmor|label)[:=]/;
 
-/** The fields `build`, `container`, `dockerDefaults` and `args` of a definition. */
+type ContainerFields = Pick<AppFile, "container" | "dockerDefaults" | "args"> & {
+  readonly build?: Build | undefined;
+};
+type Parameters = Docker["parameters"];
+
 export function containerOf(
   conversion: Conversion,
-  { imageSecret, ...mounts }: Mounts & { readonly imageSecret: unknown },
-): object {
-  const { project, service, warn, reject } = conversion;
-  const { image, entrypoint, command, pull_policy = "missing", privileged } = service;
-  // Services often name the image that another service builds.
-  const siblings = Object.values(project.services).filter((it) => image && it.image === image);
-  const builder = [service, ...siblings].find(({ build }) => build);
-  if (service.pid && (builder || service.network_mode !== "host")) {
+  mounts: Mounts,
+  imageSecret: unknown,
+): ContainerFields {
+  const { name, service, images, warn, reject } = conversion;
+  const { entrypoint, command, privileged } = service;
+  const { builder, reference, isPulledAtStart } = images.get(name) ?? {};
+  const isStored = builder !== undefined || storedDigestOf(reference) !== undefined;
+  if (service.pid && (isStored || service.network_mode !== "host")) {
     const advice = "remove it, or use network_mode: host and an image from a registry";
     reject("pid", `needs Docker, which cannot join the project's network; ${advice}`);
   }
-  if (!builder && service.platform)
+  if (!isStored && !service.build && service.platform)
     warn("platform", "has no effect: an agent pulls the image for its own platform");
-  if (!builder && !/^(?:always|missing|if_not_present)$/.test(pull_policy))
-    warn("pull_policy", "has no effect: an agent pulls an image that it lacks");
   if (service.security_opt?.some((option) => SECURITY_LABEL.test(option)))
     warn("security_opt", "AppArmor and SELinux options have no effect");
   const pulled = !builder && {
-    image,
-    ...(pull_policy === "always" && { forcePullImage: true }),
-    ...(imageSecret !== undefined && { pullConfig: { secret: imageSecret } }),
+    image: reference,
+    ...(isPulledAtStart && { forcePullImage: true }),
+    ...(!isStored && imageSecret !== undefined && { pullConfig: { secret: String(imageSecret) } }),
   };
   const docker = { ...pulled, privileged, parameters: parametersOf(conversion, mounts) };
   return {
     build: builder && buildOf(conversion, builder),
-    container: { type: "DOCKER", docker },
+    container: { type: "DOCKER", docker, volumes: mounts.volumes },
     dockerDefaults: true,
     args: [...(entrypoint?.slice(1) ?? []), ...(command ?? [])],
   };
 }
 
-function parametersOf(conversion: Conversion, mounts: Mounts): object[] {
+function parametersOf(conversion: Conversion, mounts: Mounts): Parameters {
   const { name, project, service, secretVersions } = conversion;
   const versions = service.secrets.flatMap(
     ({ source }) => secretVersions.get(secretNameOf(project, source)) ?? [],
@@ -82,7 +88,7 @@ function parametersOf(conversion: Conversion, mounts: Mounts): object[] {
   );
 }
 
-function buildOf({ project, reject }: Conversion, { build, platform, image }: Service): object {
+function buildOf({ project, reject }: Conversion, { build, platform, image }: Service): Build {
   const { args = {}, secrets = [], tags, ssh, ...rest } = build ?? {};
   if (Object.values(build?.additional_contexts ?? {}).some((it) => it.startsWith("service:")))
     reject("build.additional_contexts", "service: is not supported; use stages of one Dockerfile");
@@ -92,8 +98,8 @@ function buildOf({ project, reject }: Conversion, { build, platform, image }: Se
   ]);
   return {
     ...Object.fromEntries(renamed),
-    platform,
-    ssh: ssh?.map((key) => key.replace(": ", "=")),
+    ...(platform && { platform }),
+    ...(ssh && { ssh: ssh.map((key) => key.replace(": ", "=")) }),
     args: withoutUnset(args),
     // Another service's Dockerfile may start from this name.
     tags: [...(tags ?? []), ...(image && !image.includes("@") ? [image] : [])],
@@ -105,6 +111,11 @@ function buildOf({ project, reject }: Conversion, { build, platform, image }: Se
 }
 
 /** Null marks a variable that is listed, but that the user's environment does not have. */
-export function withoutUnset(variables: Readonly<Record<string, string | null>>): object {
-  return Object.fromEntries(Object.entries(variables).filter(([, value]) => value !== null));
+export function withoutUnset(
+  variables: Readonly<Record<string, string | null>>,
+): Record<string, string> {
+  const all = Object.entries(variables);
+  return Object.fromEntries(
+    all.flatMap(([name, value]) => (value === null ? [] : [[name, value]])),
+  );
 }

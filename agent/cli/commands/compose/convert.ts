@@ -1,7 +1,10 @@
 /** Converts a Compose project to an ordinary group of services. */
 
+import type { Build } from "../../../../worker/protocol/image-build.ts";
+import type { AppFile } from "../../../../worker/protocol/services/app.ts";
 import { containerOf, withoutUnset } from "./container.ts";
 import { gpusOf } from "./devices.ts";
+import { IMAGE_LABEL } from "./images.ts";
 import { lifecycleOf } from "./lifecycle.ts";
 import {
   type Conversion,
@@ -12,7 +15,7 @@ import {
   type Surroundings,
   servicesInOrder,
 } from "./model.ts";
-import { isDatabase, mountsOf } from "./mounts.ts";
+import { type Mounts, mountsOf } from "./mounts.ts";
 import { networkOf } from "./network.ts";
 
 /** Few Compose files state any size, and none expects a limit that it does not state. */
@@ -24,9 +27,24 @@ const DEFINITION_FIELD = new RegExp(
     "resourceLimits|(?:health|readiness)Checks|(?:upgrade|unreachable)Strategy|backoff\\w+)$",
 );
 
-export function groupOf(surroundings: Surroundings, report: Report): object {
-  const { project } = surroundings;
-  const services = servicesInOrder(project);
+const DATABASE =
+  /(?:^|\/)(?:postgres(?:ql)?|postgis|pgvector|timescaledb|mysql|mariadb|mongo(?:db)?|mssql\/server|clickhouse-server|(?:elastic|open)search|minio)(?:[:@]|$)/;
+
+/** With the fields that the `rimrock` command resolves before it sends a definition. */
+type ServiceFile = AppFile & {
+  readonly build?: Build | undefined;
+  readonly files?: Mounts["files"];
+};
+
+export interface Converted {
+  readonly group: { readonly id: string; readonly apps: readonly ServiceFile[] };
+  /** By ID within the group, for the selected services. */
+  readonly services: ReadonlyMap<string, Pick<Mounts, "uploads" | "ties">>;
+}
+
+export function groupOf(surroundings: Surroundings, report: Report): Converted {
+  const { project, images, kept } = surroundings;
+  const services = servicesInOrder(surroundings);
   // An empty list would remove every service of the group.
   if (services.length === 0)
     report.reject("services", "none is enabled; add one, or set COMPOSE_PROFILES");
@@ -35,43 +53,51 @@ export function groupOf(surroundings: Surroundings, report: Report): object {
   for (const [key, volume] of Object.entries(project.volumes))
     if (volume?.name && volume.name !== `${project.name}_${key}`)
       report.warn(`volumes.${key}.name`, "has no effect: a volume belongs to one project");
+  const mounted = new Map<string, Mounts>();
   const apps = services.map(([name, service]) => {
     const twin = services.find(([other]) => other < name && idOf(other) === idOf(name))?.[0];
     if (twin) report.reject(`services.${name}`, `would have the same ID as ${twin}; rename one`);
-    return appOf({
+    const conversion: Conversion = {
       ...surroundings,
       name,
       service,
+      image: images.get(name)?.facts,
       warn: (key, message) => report.warn(`services.${name}.${key}`, message),
       reject: (key, message) => report.reject(`services.${name}.${key}`, message),
-    });
+    };
+    const mounts = mountsOf(conversion);
+    mounted.set(idOf(name), mounts);
+    return appOf(conversion, mounts);
   });
-  return { id: `/${idOf(project.name)}`, apps };
+  return { group: { id: `/${idOf(project.name)}`, apps: [...apps, ...kept] }, services: mounted };
 }
 
-function appOf(conversion: Conversion): object {
-  const { project, name, service } = conversion;
-  const { env, imageSecret, ...settings } = { ...project["x-rimrock"], ...service["x-rimrock"] };
+function appOf(conversion: Conversion, mounts: Mounts): ServiceFile {
+  const { project, name, service, image } = conversion;
+  const [{ exclude: _, ...common }, { ephemeral: __, ...own }] = [
+    project["x-rimrock"],
+    service["x-rimrock"],
+  ];
+  const { env, imageSecret, ...settings } = { ...common, ...own };
+  // The cluster validates these.
   const settingsOf = (isField: boolean): object =>
     Object.fromEntries(
       Object.entries(settings).filter(([key]) => DEFINITION_FIELD.test(key) === isField),
     );
   const lifecycle = lifecycleOf(conversion, settings.step);
-  const mounts = mountsOf(conversion);
-  const { volumes, files, hasData } = mounts;
+  const { files, hasData } = mounts;
   const network = networkOf(conversion, { isRouted: settings.hosts !== undefined });
   const instances = replicasOf(service);
   const isAlone = !lifecycle.rimrock.step && stopsFirst(conversion, hasData && instances <= 1);
   return {
     id: idOf(name),
     instances,
-    ...containerOf(conversion, { ...mounts, imageSecret }),
+    ...containerOf(conversion, mounts, imageSecret),
     env: { ...withoutUnset(service.environment), ...Object(env) },
-    labels: service.labels,
+    labels: { ...service.labels, ...(image && { [IMAGE_LABEL]: JSON.stringify(image) }) },
     ...sizesOf(service),
     gpus: gpusOf(conversion) || undefined,
     ...network,
-    volumes,
     files,
     ...lifecycle,
     ...(isAlone && { upgradeStrategy: STOP_FIRST }),
@@ -90,7 +116,7 @@ function appOf(conversion: Conversion): object {
 /** Two copies of a database would damage its files, and the host's ports cannot be shared. */
 function stopsFirst({ service, warn, reject }: Conversion, isOnlyWriter: boolean): boolean {
   const order = service.deploy?.update_config?.order;
-  if (order === "start-first" && isOnlyWriter && isDatabase(service))
+  if (order === "start-first" && isOnlyWriter && DATABASE.test(service.image ?? ""))
     reject("deploy.update_config.order", "would run two databases on one volume; remove it");
   if (order !== undefined) return order === "stop-first";
   if (isOnlyWriter && service.build && service.ports.length > 0) {
@@ -100,7 +126,7 @@ function stopsFirst({ service, warn, reject }: Conversion, isOnlyWriter: boolean
   return isOnlyWriter || service.network_mode === "host";
 }
 
-function sizesOf({ deploy, cpus, mem_limit, mem_reservation }: Service): object {
+function sizesOf({ deploy, cpus, mem_limit, mem_reservation }: Service): Partial<AppFile> {
   const { limits, reservations } = deploy?.resources ?? {};
   const megabytes = (bytes = 0): number => Math.ceil(Math.max(bytes, 0) / 1024 ** 2);
   const limit = { cpus: limits?.cpus ?? cpus, mem: megabytes(limits?.memory ?? mem_limit) };

@@ -9,6 +9,9 @@ import { decodeText } from "../../../options/text-files.ts";
 const NAMES = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
 /** No definition of ours has these keys at its top level. */
 const OWN_KEY = /^(["']?)(?:services|include)\1\s*:/m;
+const FLOW_START = /^(?:#.*\n|---|\s)*\{/;
+/** Such a key, a quoted text, or a bracket. */
+const FLOW_TOKEN = /["']?\b(?:services|include)["']?\s*:|"(?:[^"\\]|\\.)*"|'[^']*'|[{}[\]]/g;
 
 /** A Compose file, or a directory that has one under a default name. */
 export function isCompose(path: string): boolean {
@@ -18,5 +21,15 @@ export function isCompose(path: string): boolean {
   if (!found?.isFile() || found.size > REQUEST_BYTES || /\.[cm]?[jt]s$/.test(path)) return false;
   const text = ignoreErrors(() => decodeText(readFileSync(path))) ?? "";
   const json: unknown = ignoreErrors(() => JSON.parse(text));
-  return json === undefined ? OWN_KEY.test(text) : "services" in Object(json);
+  return json === undefined ? OWN_KEY.test(text) || hasFlowKey(text) : "services" in Object(json);
+}
+
+/** For a file that is one YAML mapping in braces. */
+function hasFlowKey(text: string): boolean {
+  let depth = 0;
+  for (const [token] of FLOW_START.test(text) ? text.matchAll(FLOW_TOKEN) : []) {
+    if (token.endsWith(":") && depth === 1) return true;
+    depth += Number("{[".includes(token)) - Number("}]".includes(token));
+  }
+  return false;
 }

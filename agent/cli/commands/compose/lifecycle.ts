@@ -145,12 +145,14 @@ function reportMissingCheck(conversion: Conversion, { isDisabled }: { isDisabled
   const { healthChecks, readinessChecks } = settingsOf(conversion);
   if (healthChecks || readinessChecks) return;
   const waiters = awaitedTo(conversion, "healthy");
+  // The build will tell.
+  if (!isDisabled && conversion.images.get(conversion.name)?.builder) return;
   if (isDisabled || image !== undefined) {
     if (waiters.some(({ required }) => required !== false))
       reject("healthcheck", "is needed for service_healthy; add a 'test', or use service_started");
     else if (!isDisabled && service.healthcheck)
       warn("healthcheck", "has no effect: neither the file nor the image has a 'test'");
-  } else if (!service.build && (waiters.length > 0 || service.healthcheck)) {
+  } else if (waiters.length > 0 || service.healthcheck) {
     const effect = "so the service counts as healthy once it has run for 2 s";
     warn("healthcheck", `the image's HEALTHCHECK is unknown, ${effect}; copy it to 'test'`);
   }

@@ -4,6 +4,9 @@
  */
 
 import * as v from "valibot";
+import type { App } from "../../../../worker/protocol/services/app.ts";
+import type { BuiltImage } from "../../toolkit/build/docker.ts";
+import type { Listing } from "./local-folder.ts";
 
 const text = v.optional(v.string());
 const flag = v.optional(v.boolean());
@@ -22,7 +25,7 @@ const gpus = listOf(
   v.object({ count: v.optional(word), device_ids: words, driver: text, capabilities: words }),
 );
 const grants = listOf(v.object({ source: v.string(), target: text }));
-const settings = mapOf(v.unknown());
+const paths = listOf(v.pipe(v.string(), v.nonEmpty()));
 
 const build = part({
   context: text,
@@ -51,6 +54,17 @@ const mount = v.object({
   target: v.string(),
   read_only: flag,
   tmpfs: part({ size: number, mode: number }),
+  volume: part({ subpath: text, nocopy: flag }),
+});
+
+export const healthcheckSchema = part({
+  test: words,
+  disable: flag,
+  interval: text,
+  timeout: text,
+  start_period: text,
+  start_interval: text,
+  retries: number,
 });
 
 const service = v.object({
@@ -69,15 +83,7 @@ const service = v.object({
   restart: text,
   scale: number,
   depends_on: mapOf(v.object({ condition: text, restart: flag, required: flag })),
-  healthcheck: part({
-    test: words,
-    disable: flag,
-    interval: text,
-    timeout: text,
-    start_period: text,
-    start_interval: text,
-    retries: number,
-  }),
+  healthcheck: healthcheckSchema,
   deploy: part({
     replicas: number,
     resources: part({
@@ -124,7 +130,7 @@ const service = v.object({
   devices: listOf(
     v.union([v.string(), v.object({ source: text, target: text, permissions: text })]),
   ),
-  "x-rimrock": settings,
+  "x-rimrock": v.optional(v.looseObject({ ephemeral: paths }), {}),
 });
 
 const content = { file: text, environment: text };
@@ -136,7 +142,7 @@ export const projectSchema = v.object({
   networks: mapOf(part({ internal: flag })),
   secrets: mapOf(v.object({ ...content, name: text, external: flag })),
   configs: mapOf(v.object({ ...content, content: text })),
-  "x-rimrock": settings,
+  "x-rimrock": v.optional(v.looseObject({ exclude: paths }), {}),
 });
 
 export type Project = v.InferOutput<typeof projectSchema>;
@@ -149,19 +155,33 @@ export interface Report {
   reject(key: string, message: string): void;
 }
 
-/** What the conversion needs to know beyond the file. */
-export interface Surroundings {
+export interface ComposeFiles {
+  /** Has the services of the active profiles, and those that the command names. */
   readonly project: Project;
+  /** The services that the command applies. */
+  readonly selected: readonly string[];
+  /** Whether the command keeps a stored service as it is. `id` is relative to the group. */
+  isLeftAlone(id: string): boolean;
   /** The folder that relative paths start from. */
   readonly folder: string;
   /** Whether the file names this source of a bind mount by a relative path. */
   isRelative(source: string): boolean;
   /** As Compose sees it, with `.env`. */
   variable(name: string): string | undefined;
+}
+
+/** What the conversion needs to know beyond the file. The maps are by service name. */
+export interface Surroundings extends ComposeFiles {
   /** The group's shared volumes in the cluster. */
   readonly volumes: ReadonlySet<string>;
-  /** The version of each stored secret that the project provides. */
+  /** The stored services that the command leaves alone. */
+  readonly kept: readonly App[];
+  /** The version of each stored secret that the project provides, by its name. */
   readonly secretVersions: ReadonlyMap<string, number>;
+  readonly images: ReadonlyMap<string, ChosenImage>;
+  readonly mounts: ReadonlyMap<string, readonly ProjectMount[]>;
+  /** By path: what a running container has where nothing has kept it so far. */
+  readonly rescues: ReadonlyMap<string, ReadonlyMap<string, Listing>>;
 }
 
 /** The conversion of one service. The keys of its reports start below the service. */
@@ -172,13 +192,39 @@ export interface Conversion extends Surroundings, Report {
   readonly image?: ImageFacts | undefined;
 }
 
+export interface ChosenImage {
+  /** By digest, if that is known. */
+  readonly reference: string;
+  readonly facts?: ImageFacts | undefined;
+  /** The service whose `build` has yet to make it. */
+  readonly builder?: Service | undefined;
+  /** Set while only the local Docker has it. */
+  readonly local?: BuiltImage | undefined;
+  readonly isPulledAtStart?: boolean | undefined;
+}
+
 /** What an image's configuration adds to the file. */
 export interface ImageFacts {
+  /** As the file names it. Empty if it was built. */
+  readonly name: string;
   readonly volumes: readonly string[];
   /** From `EXPOSE`, like `80/tcp`. */
   readonly ports: readonly string[];
   /** In the form of a file's `healthcheck`. */
   readonly healthcheck?: Service["healthcheck"];
+}
+
+/** A mount of a relative path, or of a config's file. */
+export interface ProjectMount {
+  /** From the project's folder. */
+  readonly path: string;
+  readonly target: string;
+  readonly isReadOnly: boolean;
+  /** The shared volume that holds it. Default: each container gets a copy. */
+  readonly volume?: string | undefined;
+  readonly subPath?: string | undefined;
+  /** What is sent. */
+  readonly files?: Listing | undefined;
 }
 
 /** Compose also allows upper case, `_` and names that are routes of Marathon's API. */
@@ -194,8 +240,11 @@ export function replicasOf({ deploy, scale }: Service): number {
   return deploy?.replicas ?? scale ?? 1;
 }
 
-/** Each after its dependencies, because its Dockerfile may start from their images. */
-export function servicesInOrder({ services }: Project): readonly (readonly [string, Service])[] {
+/** The selected ones. Each follows its dependencies, whose images its Dockerfile may start from. */
+export function servicesInOrder({
+  project: { services },
+  selected,
+}: ComposeFiles): readonly (readonly [string, Service])[] {
   const ordered = new Map<string, Service>();
   // Compose has rejected cycles.
   const add = (name: string): void => {
@@ -205,5 +254,5 @@ export function servicesInOrder({ services }: Project): readonly (readonly [stri
     ordered.set(name, service);
   };
   Object.keys(services).forEach(add);
-  return [...ordered];
+  return [...ordered].filter(([name]) => selected.includes(name));
 }

@@ -1,71 +1,80 @@
-/** Converts a Compose service's volumes, configs and secrets. */
+/** Converts a Compose service's volumes, configs and secrets, and its image's `VOLUME`s. */
 
-import { createHash } from "node:crypto";
-import { existsSync, readdirSync, statSync } from "node:fs";
-import { basename, dirname, posix, relative } from "node:path";
+import { basename, posix } from "node:path";
+import {
+  ARCHIVE_FOLDER,
+  IMAGE_VOLUMES,
+  unmountedVolumes,
+} from "../../../../worker/protocol/project-files.ts";
 import type { RunFile } from "../../../../worker/protocol/runs.ts";
+import type { SharedDisk, Volume } from "../../../../worker/protocol/services/task-fields.ts";
 import { isWithin } from "../../../../worker/std/paths.ts";
-import { ignoreErrors } from "../../../containerizer/host/files.ts";
-import { ignores, ignoringAt } from "../../toolkit/files/git-ignore.ts";
-import { type Conversion, idOf, type Mount, type Project, type Service } from "./model.ts";
+import { type Archive, archiveOf, type Listing } from "./local-folder.ts";
+import {
+  type Conversion,
+  idOf,
+  type Mount,
+  type Project,
+  type ProjectMount,
+  replicasOf,
+} from "./model.ts";
+import { volumeNameOf } from "./project-tree.ts";
+
+/** For each service. Larger archives are uploaded, which not every cluster supports. */
+const INLINE_BYTES = 256 * 1024;
+const SOCKET = /(?:docker|podman)\.sock$/;
+const SOCKET_ADVICE =
+  "cannot be honored, because Docker does not run this project's containers. " +
+  "Replace a reverse proxy with x-rimrock.hosts, a log viewer with 'rimrock logs', " +
+  "and an updater with 'rimrock apply --pull'; otherwise, run this container from a service file of its own";
 
 export interface Mounts {
-  readonly volumes: object[];
+  readonly volumes: Volume[];
   readonly files: (string | RunFile)[];
+  /** The archives that `files` names by their digest. */
+  readonly uploads: Archive[];
   /** As values of Docker's `--tmpfs`. */
   readonly tmpfs: string[];
   /** Paths at which each container gets its own copy of the image's directory. */
   readonly imageFolders: string[];
+  /** What keeps it on one machine, and how to avoid that. */
+  readonly ties: string[];
   /** It writes to storage that a second copy of it would write to as well. */
   hasData: boolean;
 }
 
-const DATABASE =
-  /(?:^|\/)(?:postgres(?:ql)?|postgis|pgvector|timescaledb|mysql|mariadb|mongo(?:db)?|mssql\/server|clickhouse-server|(?:elastic|open)search|minio)(?:[:@]|$)/;
-/** Where images keep what they write. */
-const DATA_PATH = /^\/var\/(?:lib|log)\/|\/(?:data|db|uploads?)(?:\/|$)/;
-const BUILD_OUTPUT = /^(?:dist|build|public|vendor|node_modules)$/;
-const PLACEHOLDER = /^\.(?:git)?(?:keep|ignore)$/;
-
-export function isDatabase({ image = "" }: Service): boolean {
-  return DATABASE.test(image);
-}
-
 export function mountsOf(conversion: Conversion): Mounts {
-  const { project, service, secretVersions, warn } = conversion;
+  const { project, service, secretVersions } = conversion;
   const mounts: Mounts = {
-    volumes: [],
-    files: [],
+    ...{ volumes: [], files: [], uploads: [], imageFolders: [], ties: [], hasData: false },
     tmpfs: [...(service.tmpfs ?? [])],
-    imageFolders: [],
-    hasData: false,
   };
   for (const mount of service.volumes) addMount(conversion, mounts, mount);
+  for (const mount of conversion.mounts.get(conversion.name) ?? []) addProjectMount(mounts, mount);
   for (const { source, target = source } of service.configs) {
     const { file, content, environment = "" } = project.configs[source] ?? {};
-    const place = { target: posix.resolve("/", target), read_only: true };
     const text = file ?? content ?? conversion.variable(environment);
     if (text === undefined) conversion.reject("configs", `set the variable ${environment}`);
-    else addCopy(mounts, place, file ? relative(conversion.folder, file) : Buffer.from(text));
+    else if (!file) addCopy(mounts, posix.resolve("/", target), Buffer.from(text));
   }
   for (const { source, target = source } of service.secrets) {
     const secret = secretNameOf(project, source);
     // A plan would report a secret that is yet to be stored as missing.
     if (project.secrets[source]?.external || secretVersions.has(secret))
-      mounts.volumes.push({ secret, path: posix.resolve("/run/secrets", target) });
+      mounts.volumes.push({ secret, containerPath: posix.resolve("/run/secrets", target) });
   }
   const covered = [
     "/dev",
     ...service.volumes.flatMap((it) => (it.type === "tmpfs" ? [] : it.target)),
   ];
+  addImageVolumes(conversion, mounts);
+  covered.push(...mounts.volumes.map(({ containerPath }) => containerPath));
   for (const [path = ""] of mounts.tmpfs.map((each) => each.split(":")))
     if (covered.some((outer) => isWithin(path, outer)))
       conversion.reject(
         "tmpfs",
         `${path} is inside another mount; remove it (for /dev/shm, use shm_size)`,
       );
-  if (!mounts.hasData && isDatabase(service))
-    warn("volumes", "without a volume, this database starts empty after every restart");
   return mounts;
 }
 
@@ -75,116 +84,150 @@ export function secretNameOf(project: Project, key: string): string {
 }
 
 function addMount(conversion: Conversion, mounts: Mounts, mount: Mount): void {
-  const { name, service, warn, reject } = conversion;
-  const { type, source, target, read_only } = mount;
+  const { warn, reject } = conversion;
+  const { type, source, target, read_only: isReadOnly = false } = mount;
   if (type === "tmpfs") {
     const { size, mode } = mount.tmpfs ?? {};
     const options = [size && `size=${size}`, mode && `mode=${mode.toString(8)}`];
     mounts.tmpfs.push(`${target}:${options.filter(Boolean).join()}`);
   } else if (type === "volume" && source === undefined) {
-    // Inside another mount, it serves to show the image's directory, such as node_modules.
-    const isInner = service.volumes.some((it) => it !== mount && isWithin(target, it.target));
-    if (isInner) mounts.imageFolders.push(target);
-    else mounts.volumes.push(sharedVolume(volumeNameOf(name + target), mount));
-    mounts.hasData ||= !isInner;
+    addAnonymous(conversion, mounts, { target, isReadOnly });
   } else if (source === undefined || (type !== "volume" && type !== "bind")) {
     reject("volumes", `the type ${type} is not supported; copy the files into the image`);
   } else if (type === "volume") {
-    mounts.volumes.push(sharedVolume(source, mount));
-    mounts.hasData ||= !read_only;
-  } else if (conversion.isRelative(source)) {
-    addLocalPath(conversion, mounts, { ...mount, source });
-  } else {
-    const isDocker = source.endsWith("docker.sock");
-    const more = isDocker ? "; Docker does not see this project's containers" : "";
+    const { subpath: subPath, nocopy: noCopy } = mount.volume ?? {};
+    addShared(mounts, { target, isReadOnly }, { name: source, subPath, noCopy });
+    mounts.ties.push(`the volume ${source}`);
+  } else if (SOCKET.test(source)) {
+    reject("volumes", `${source} ${SOCKET_ADVICE}`);
+  } else if (!conversion.isRelative(source)) {
+    const isData = !isReadOnly && !/^\/etc\/(?:localtime|timezone)$/.test(source);
+    const more = isData ? "; keep the service on that machine with x-rimrock.constraints" : "";
     warn("volumes", `${source} is mounted from the agent's machine, and must exist there${more}`);
-    mounts.volumes.push({ hostPath: source, containerPath: target, mode: modeOf(mount) });
-    mounts.hasData ||= !read_only && !isDocker && !/^\/etc\/(?:localtime|timezone)$/.test(source);
+    mounts.volumes.push({ hostPath: source, containerPath: target, mode: modeOf(isReadOnly) });
+    mounts.hasData ||= isData;
   }
 }
 
-/** A relative path is either the project's data, which is a volume, or its input, which is sent. */
-function addLocalPath(
-  { project, folder, volumes, warn, reject }: Conversion,
-  mounts: Mounts,
-  mount: Mount & { readonly source: string },
-): void {
-  const { source, read_only } = mount;
-  const path = relative(folder, source) || ".";
-  const volume = volumeNameOf(path);
-  const writers = Object.values(project.services).flatMap((service) =>
-    service.volumes.filter((it) => it.source === source && !it.read_only),
+function addProjectMount(mounts: Mounts, mount: ProjectMount): void {
+  const { path, target, isReadOnly, volume: name, subPath, files } = mount;
+  if (name !== undefined) {
+    const archive = files && addArchive(mounts, target, files);
+    addShared(mounts, mount, { name, subPath, noCopy: subPath ? true : undefined, archive });
+    const why = isReadOnly ? "a service may write there" : "add :ro if no service writes there";
+    mounts.ties.push(`${path.replace(/^(?!\.\.?(?:\/|$))/, "./")} (${why})`);
+  } else if (files && isOrdinary(files)) {
+    addCopy(mounts, target, path);
+  } else if (files) {
+    const hostPath = `./${addArchive(mounts, target, files)}`;
+    mounts.volumes.push({ hostPath, containerPath: target, mode: "RO" });
+  }
+}
+
+/** The field `files` can carry these as they are, and a plan then shows what changed in each. */
+function isOrdinary({ entries, omitted }: Listing): boolean {
+  return (
+    omitted.length === 0 &&
+    entries.every(
+      ({ content, mode }) =>
+        !content.startsWith("link:") &&
+        (mode === 0o755 || (mode === 0o644 && content !== "folder")),
+    )
   );
-  const content = contentOf(source);
-  // `docker compose up` fills such a folder on the user's computer, before or after an apply.
-  const isData = (): boolean =>
-    volumes.has(volume) ||
-    content === "NONE" ||
-    (!isInput(source, folder) &&
-      (writers.some(({ target }) => DATA_PATH.test(target)) ||
-        (!BUILD_OUTPUT.test(basename(source)) && isIgnored(source, folder))));
-  if (writers.length > 0 && content !== "FILE" && isData()) {
-    const unsent =
-      "; its local files are not sent (use rimrock volume upload, or add :ro to copy them)";
-    warn("volumes", `${path} becomes the volume ${volume}${content === "NONE" ? "" : unsent}`);
-    mounts.volumes.push(sharedVolume(volume, mount));
-    mounts.hasData ||= !read_only;
+}
+
+function addImageVolumes(conversion: Conversion, mounts: Mounts): void {
+  const { name, service, image, images, warn } = conversion;
+  const mounted = [
+    ...mounts.volumes.map(({ containerPath, mode, shared }) => ({
+      path: containerPath,
+      holdsData: mode === "RW" && !(shared?.noCopy && shared.subPath),
+    })),
+    ...mounts.tmpfs.map((it) => ({ path: it.replace(/:.*/, ""), holdsData: false })),
+    ...mounts.imageFolders.map((path) => ({ path, holdsData: true })),
+  ];
+  const ephemeral = service["x-rimrock"].ephemeral;
+  if (service.pid) {
+    // Only Docker runs it, which mounts no shared volume.
+    if (image?.volumes.length !== 0) warn("pid", "the image's VOLUMEs are lost at every restart");
+  } else if (image !== undefined) {
+    for (const target of unmountedVolumes(image.volumes, mounted))
+      addAnonymous(conversion, mounts, { target, isReadOnly: false });
+  } else if (images.get(name)?.builder || ephemeral.includes("/")) {
+    // The build will tell, or nothing is to be kept.
+  } else if (replicasOf(service) > 1) {
+    warn(
+      "image",
+      "with several replicas, its VOLUMEs are lost at every restart; use named volumes",
+    );
+  } else {
+    mounts.imageFolders.push(...unmountedVolumes(ephemeral, mounted));
+    addShared(mounts, { target: IMAGE_VOLUMES, isReadOnly: false }, { name: ownVolumeOf(name) });
+    mounts.ties.push("the image's VOLUMEs, if it has any");
+  }
+}
+
+/** A `VOLUME` of the image, or a volume without a name. */
+function addAnonymous(conversion: Conversion, mounts: Mounts, place: Place): void {
+  const { name, service, volumes, rescues, warn } = conversion;
+  const { target } = place;
+  // Format 12 had a volume for each.
+  const legacy = volumeNameOf(name + target);
+  const isLegacy = volumes.has(legacy) && service.volumes.some((it) => it.target === target);
+  const isEphemeral = service["x-rimrock"].ephemeral.some((it) => isWithin(target, it));
+  if (isEphemeral || (replicasOf(service) > 1 && !isLegacy)) {
+    mounts.imageFolders.push(target);
+    if (isEphemeral) return;
+    const advice = "use a named volume to keep and share it, or list it in x-rimrock.ephemeral";
+    warn("volumes", `each replica has its own ${target}, which is lost at a restart; ${advice}`);
     return;
   }
-  if (!existsSync(source))
-    reject("volumes", `${path} does not exist; create it, or remove the mount`);
-  else addCopy(mounts, mount, path);
-  if (read_only) return;
-  const advice = "use a named volume for data, or add :ro";
-  warn("volumes", `${path} is copied, and writes to it are lost at every restart; ${advice}`);
+  const files = rescues.get(name)?.get(target);
+  const archive = files && addArchive(mounts, target, files);
+  const part = { name: ownVolumeOf(name), subPath: target.slice(1), archive };
+  addShared(mounts, place, isLegacy ? { name: legacy } : part);
+  mounts.ties.push(`${target} (list it in x-rimrock.ephemeral if nothing there must be kept)`);
 }
 
-function contentOf(path: string): "NONE" | "FILE" | "FOLDER" {
-  const found = ignoreErrors(() => statSync(path));
-  if (found === undefined) return "NONE";
-  if (!found.isDirectory()) return "FILE";
-  // A folder that a container has made its own cannot be read.
-  const names = ignoreErrors(() => readdirSync(path));
-  return names?.every((name) => PLACEHOLDER.test(name)) ? "NONE" : "FOLDER";
-}
+type Place = Pick<ProjectMount, "target" | "isReadOnly">;
 
-/** The project itself, or a folder with sources that git tracks. */
-function isInput(path: string, project: string): boolean {
-  const { tracked = [], prefix = "" } = ignoreErrors(() => ignoringAt(path, project)) ?? {};
-  const inside = [...tracked].filter((entry) => entry.startsWith(prefix));
-  const folders = new Set(inside.map((entry) => posix.dirname(entry)));
-  const isSource = (entry: string): boolean =>
-    !folders.has(entry) && !/^(?:\.|README)/i.test(basename(entry));
-  return isWithin(project, path) || inside.some(isSource);
-}
-
-function isIgnored(path: string, project: string): boolean {
-  const entry = { name: basename(path), isFolder: true };
-  const check = (): boolean => ignores(ignoringAt(dirname(path), project), entry);
-  return (
-    !isWithin(project, path) && (ignoreErrors(check) === true || isIgnored(dirname(path), project))
-  );
+function addShared(mounts: Mounts, { target, isReadOnly }: Place, shared: SharedDisk): void {
+  mounts.volumes.push({ containerPath: target, mode: modeOf(isReadOnly), shared });
+  mounts.hasData ||= !isReadOnly;
 }
 
 /** `source`: a path from the project's folder, or the content. */
-function addCopy(mounts: Mounts, mount: Omit<Mount, "type">, source: string | Buffer): void {
-  const name = `mounts/${mounts.files.length}-${basename(mount.target).replace(/[^\w.-]/g, "-")}`;
+function addCopy(mounts: Mounts, target: string, source: string | Buffer): void {
+  const name = `mounts/${fileNameOf(mounts, target)}`;
   mounts.files.push(
     typeof source === "string" ? `${source}:${name}` : { name, base64: source.toString("base64") },
   );
-  mounts.volumes.push({ hostPath: `./${name}`, containerPath: mount.target, mode: modeOf(mount) });
+  mounts.volumes.push({ hostPath: `./${name}`, containerPath: target, mode: "RO" });
 }
 
-function sharedVolume(shared: string, mount: Mount): object {
-  return { shared, path: mount.target, mode: modeOf(mount) };
+/** Returns its path in the sandbox. */
+function addArchive(mounts: Mounts, target: string, files: Listing): string {
+  const name = `${ARCHIVE_FOLDER}/${fileNameOf(mounts, target)}`;
+  const archive = archiveOf(files);
+  const inline = mounts.files.map((it) => (typeof it === "string" ? "" : (it.base64 ?? "")));
+  if (inline.join("").length + archive.bytes <= INLINE_BYTES) {
+    mounts.files.push({ name, base64: Buffer.concat([...archive.read()]).toString("base64") });
+  } else {
+    mounts.files.push({ name, digest: archive.digest });
+    mounts.uploads.push(archive);
+  }
+  return name;
 }
 
-function modeOf({ read_only }: Pick<Mount, "read_only">): string {
-  return read_only ? "RO" : "RW";
+function fileNameOf({ files }: Mounts, target: string): string {
+  return `${files.length}-${basename(target).replace(/[^\w.-]/g, "-")}`;
 }
 
-/** The hash keeps it apart from named volumes, and from paths that differ only in punctuation. */
-function volumeNameOf(path: string): string {
-  const hash = createHash("sha256").update(path).digest("hex").slice(0, 6);
-  return `${idOf(path).slice(0, 50) || "volume"}-${hash}`;
+/** Holds each of the service's anonymous volumes under its path. */
+function ownVolumeOf(service: string): string {
+  return volumeNameOf(`${service} volumes`);
+}
+
+function modeOf(isReadOnly: boolean): "RO" | "RW" {
+  return isReadOnly ? "RO" : "RW";
 }

@@ -10,58 +10,60 @@ import * as v from "valibot";
 import { parseDocument, visit } from "yaml";
 import { isWithin } from "../../../../worker/std/paths.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
-import { type Project, projectSchema, type Report, type Surroundings } from "./model.ts";
+import { type ComposeFiles, idOf, type Project, projectSchema, type Report } from "./model.ts";
 import { reportUnread } from "./unread-keys.ts";
 
-export type ComposeFiles = Omit<Surroundings, "volumes" | "secretVersions">;
-
+const SILENT: Report = { warn: () => {}, reject: () => {} };
 const OUTPUT_BYTES = 64 * 1024 ** 2;
 const MISSING =
   "reading a Compose file needs Docker Compose 2.28 or newer, as 'docker compose' or 'docker-compose'; " +
   "install it from https://docs.docker.com/compose/install/ (the Docker daemon is needed only to build)";
 
-/** `paths`: files to merge in order, or one directory in which Compose finds its own. */
+interface Asked {
+  /** Files to merge in order, or one directory in which Compose finds its own. */
+  readonly paths: readonly string[];
+  /** As after `docker compose up`. Empty: all of the active profiles. */
+  readonly services: readonly string[];
+}
+
 export function readCompose(
   { environment }: CommandContext,
-  paths: readonly string[],
+  { paths, services }: Asked,
   report: Report,
 ): ComposeFiles {
   const [first = "."] = paths;
   const isFolder = statSync(first).isDirectory();
   const folder = resolve(isFolder ? first : dirname(first));
-  const files = isFolder
-    ? ["--project-directory", folder]
-    : paths.flatMap((it) => ["-f", resolve(it)]);
-  const envFiles = environment.COMPOSE_ENV_FILES?.replace(/[^,]+/g, (path) => resolve(path));
-  const env = { ...environment, COMPOSE_ENV_FILES: envFiles };
-  const run = ([program = "", ...words]: readonly string[], cwd = ".") =>
-    spawnSync(program, words, { cwd, env, encoding: "utf8", maxBuffer: OUTPUT_BYTES });
-  const isUsable = (program: string[]): boolean =>
-    run([...program, "config", "--help"]).stdout?.includes("--environment") === true;
-  const compose = [["docker", "compose"], ["docker-compose"]].find(isUsable) ?? fail(MISSING);
-  const config = (...flags: string[]): string => {
-    // With unresolved paths, Compose looks for each env_file in the current directory.
-    const cwd = flags.includes("--no-path-resolution") ? folder : ".";
-    const { status, stdout, stderr, error } = run([...compose, ...files, "config", ...flags], cwd);
-    const messages = messagesIn(stderr ?? "");
-    if (status !== 0) fail(`Compose cannot read ${first}: ${error?.message ?? messages.join(" ")}`);
-    for (const message of messages) report.warn("Compose", message);
-    return stdout;
-  };
+  const config = configCommand(environment, { paths, folder, isFolder }, report);
   const override = first.replace(/(?=\.ya?ml$)/, ".override");
   if (!isFolder && paths.length === 1 && override !== first && existsSync(override))
     report.warn(override, "is not used; to merge it, add it with -f");
   if (isFolder)
     report.warn(first, "only its Compose file is applied, with its override file if there is one");
   // The JSON form leaves out a service's x-rimrock.
-  const project = projectIn(config(), report);
+  const read = (more: string[], to: Report): readonly Project[] => {
+    const named = services.length > 0 ? [projectIn(config(...more, "--", ...services), to)] : [];
+    return [projectIn(config(...more), named.length > 0 ? SILENT : to), ...named];
+  };
+  const projects = read([], report);
+  const project = projects.reduce(merged);
+  const selected = Object.keys(projects.at(-1)?.services ?? {});
+  let defined: readonly string[] | undefined;
   let relative: readonly string[] | undefined;
   return {
     project,
+    selected,
+    isLeftAlone(id) {
+      if (selected.some((name) => idOf(name) === id)) return false;
+      if (services.length > 0) return true;
+      defined ??= config("--services").split("\n").map(idOf);
+      return defined.includes(id);
+    },
     folder,
     isRelative(source) {
       if (isWithin(source, folder, sep)) return true;
-      relative ??= Object.values(projectIn(config("--no-path-resolution"), report).services)
+      relative ??= read(["--no-path-resolution"], SILENT)
+        .flatMap((it) => Object.values(it.services))
         .flatMap(({ volumes }) => volumes.map(({ source = "" }) => source))
         .flatMap((written) => (written.startsWith(".") ? resolve(folder, written) : []));
       return relative.includes(resolve(source));
@@ -74,6 +76,51 @@ export function readCompose(
         .split(/\n(?=[A-Za-z_][\w.-]*=[^=\n]|[A-Z_][A-Z\d_]*=(?:\n|$))/)
         .find((line) => line.startsWith(`${name}=`))
         ?.slice(name.length + 1),
+  };
+}
+
+/** Returns a function that runs `docker compose config`, and fails if that does. */
+function configCommand(
+  environment: CommandContext["environment"],
+  { paths, folder, isFolder }: { paths: readonly string[]; folder: string; isFolder: boolean },
+  report: Report,
+): (...flags: string[]) => string {
+  const files = isFolder
+    ? ["--project-directory", folder]
+    : paths.flatMap((it) => ["-f", resolve(it)]);
+  const envFiles = environment.COMPOSE_ENV_FILES?.replace(/[^,]+/g, (path) => resolve(path));
+  const env = { ...environment, COMPOSE_ENV_FILES: envFiles };
+  const run = ([program = "", ...words]: readonly string[], cwd = ".") =>
+    spawnSync(program, words, { cwd, env, encoding: "utf8", maxBuffer: OUTPUT_BYTES });
+  const isUsable = (program: string[]): boolean =>
+    run([...program, "config", "--help"]).stdout?.includes("--environment") === true;
+  const compose = [["docker", "compose"], ["docker-compose"]].find(isUsable) ?? fail(MISSING);
+  return (...flags) => {
+    // The list of services is for finding those of inactive profiles.
+    const profiles = flags.includes("--services") ? ["--profile", "*"] : [];
+    // With unresolved paths, Compose looks for each env_file in the current directory.
+    const cwd = flags.includes("--no-path-resolution") ? folder : ".";
+    const { status, stdout, stderr, error } = run(
+      [...compose, ...files, ...profiles, "config", ...flags],
+      cwd,
+    );
+    const messages = messagesIn(stderr ?? "");
+    if (status !== 0)
+      fail(`Compose cannot read ${paths[0]}: ${error?.message ?? messages.join(" ")}`);
+    for (const message of messages) report.warn("Compose", message);
+    return stdout;
+  };
+}
+
+/** For named services, Compose leaves out the others, and what only those use. */
+function merged(active: Project, named: Project): Project {
+  return {
+    ...active,
+    services: { ...named.services, ...active.services },
+    volumes: { ...named.volumes, ...active.volumes },
+    networks: { ...named.networks, ...active.networks },
+    secrets: { ...named.secrets, ...active.secrets },
+    configs: { ...named.configs, ...active.configs },
   };
 }
 

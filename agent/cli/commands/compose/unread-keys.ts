@@ -23,7 +23,6 @@ const IGNORED: Rules = [
     "one image is built, for the agents' platform",
   ],
   [".volumes.*.bind.selinux", "files are not relabeled for SELinux"],
-  [".volumes.*.volume.nocopy", "an empty volume is filled from the image"],
   [".secrets.*.* .configs.*.*", "every user of the container can read the file"],
   [
     ".cpu_shares .cpu_count .cpu_percent .cpu_period .cpu_quota .cpuset .blkio_config " +
@@ -58,7 +57,6 @@ const REJECTED: Rules = [
   ],
   ["configs.*.external", "use file or content"],
   [".volumes_from", "list the same named volume in both services"],
-  [".volumes.*.volume.subpath", "use a separate named volume"],
   [".post_start .pre_start .pre_stop", "run the command from the entrypoint, or as a step"],
   [".runtime=nvidia", "remove it, and ask for GPUs with gpus: [{count: 1}]"],
   [

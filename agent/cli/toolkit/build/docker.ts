@@ -9,6 +9,7 @@ import { join, resolve } from "node:path";
 import type { Build } from "../../../../worker/protocol/image-build.ts";
 import { isObject } from "../../../../worker/protocol/wire/descriptor.ts";
 import { nearest } from "../../../../worker/std/nearest.ts";
+import type { Json } from "../../../containerizer/docker/json.ts";
 import { errnoOf } from "../../../containerizer/host/files.ts";
 import { type CommandContext, fail } from "../command.ts";
 import { warn } from "../terminal/print.ts";
@@ -72,7 +73,12 @@ export interface BuiltImage {
   readonly config: string;
   /** The digests of the uncompressed layers. */
   readonly layers: readonly string[];
-  readonly hasHealthCheck: boolean;
+  /** All of Docker's `Config`. */
+  readonly settings: Json;
+  /** Like `linux/amd64`. */
+  readonly platform: string;
+  /** Where it was pulled from or pushed to, like `redis@sha256:…`. */
+  readonly repoDigests: readonly string[];
 }
 
 /** Validates the field `build`. */
@@ -120,16 +126,7 @@ export class Builder {
     const help = docker(this.#context, ["build", "--help"], { stderr: "ignore" }).catch(() => "");
     const isBuildx = (await help).includes("--load");
     const name = await (isBuildx ? this.#buildTagged(build) : this.#buildUntagged(build));
-    const [image] = JSON.parse(await docker(this.#context, ["image", "inspect", name]));
-    const layers: string[] = image.RootFS.Layers ?? [];
-    const config = JSON.stringify({
-      os: image.Os,
-      architecture: image.Architecture,
-      config: Object.fromEntries(SETTINGS.map((name) => [name, image.Config?.[name] || undefined])),
-      rootfs: { type: "layers", diff_ids: layers },
-    });
-    const hasHealthCheck = (image.Config?.Healthcheck?.Test?.length ?? 0) > 1;
-    return { id: image.Id, config, layers, hasHealthCheck };
+    return imageIn(await docker(this.#context, ["image", "inspect", name]));
   }
 
   /** Removes the temporary tags. A failure must not stop a deployment, or hide another error. */
@@ -174,6 +171,28 @@ export class Builder {
   async #run(build: BuildCommand, flags: readonly string[]): Promise<void> {
     await docker(this.#context, ["build", ...flags, ...build.args], { ...build, stdout: "shown" });
   }
+}
+
+/** Undefined also if this computer has no Docker, or its daemon is not running. */
+export async function findLocalImage(
+  context: CommandContext,
+  name: string,
+): Promise<BuiltImage | undefined> {
+  const inspecting = docker(context, ["image", "inspect", name], { stderr: "ignore" });
+  return await inspecting.then(imageIn, () => undefined);
+}
+
+function imageIn(inspected: string): BuiltImage {
+  const [image] = JSON.parse(inspected);
+  const layers: string[] = image.RootFS.Layers ?? [];
+  const config = JSON.stringify({
+    os: image.Os,
+    architecture: image.Architecture,
+    config: Object.fromEntries(SETTINGS.map((name) => [name, image.Config?.[name] || undefined])),
+    rootfs: { type: "layers", diff_ids: layers },
+  });
+  const [platform, repoDigests] = [`${image.Os}/${image.Architecture}`, image.RepoDigests ?? []];
+  return { id: image.Id, config, layers, settings: image.Config ?? {}, platform, repoDigests };
 }
 
 /** Returns the image's name in the registry, by digest. */

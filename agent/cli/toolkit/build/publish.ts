@@ -5,6 +5,7 @@ import { imageName } from "../../../../worker/protocol/docker/image-name.ts";
 import type { PlannedService } from "../../../../worker/protocol/services/answers.ts";
 import { isObject } from "../../../../worker/protocol/wire/descriptor.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
+import { objectOf, strings } from "../../../containerizer/docker/json.ts";
 import { withFile } from "../../../containerizer/host/files.ts";
 import { digestOf } from "../../../containerizer/images/manifest.ts";
 import { type CommandContext, fail, failUsage } from "../command.ts";
@@ -24,8 +25,8 @@ import { type Content, Uploader } from "./upload.ts";
 export interface PublishOptions {
   readonly plan?: boolean | undefined;
   readonly registry?: string | undefined;
-  /** Shared by the calls of one command, so that it builds each image once. */
-  readonly built?: Map<string, BuiltImage>;
+  /** For a caller that applies the image's settings itself. `reference`: its name for agents. */
+  readonly onBuilt?: (serviceId: string, reference: string, image: BuiltImage) => void;
 }
 
 const NOT_BUILT = `sha256:${"0".repeat(64)}`;
@@ -39,7 +40,7 @@ const OMITTED_LAYER =
 export async function publish(
   context: CommandContext,
   contents: readonly LocalContent[],
-  { plan, registry, built = new Map() }: PublishOptions,
+  { plan, registry, onBuilt }: PublishOptions,
   planServices: () => Promise<readonly PlannedService[]>,
 ): Promise<void> {
   const repository = registry === undefined ? undefined : imageName(registry);
@@ -58,6 +59,7 @@ export async function publish(
   const roles = new Map((await planServices()).map(({ id, role }) => [id, role]));
   const uploaders: Uploader[] = [];
   const builder = new Builder(context);
+  const built = new Map<string, BuiltImage>();
   try {
     for (const { task, origin, name, archive, build } of targets) {
       const uploader = new Uploader(context, roles.get(origin.serviceId ?? "") ?? origin.role);
@@ -72,14 +74,15 @@ export async function publish(
       const image = built.get(key) ?? (await builder.build(await forAgents(context, build)));
       built.set(key, image);
       const isServer = origin.serviceId && !Object(task.rimrock).step;
-      if (image.hasHealthCheck && isServer && [task.healthChecks ?? []].flat().length === 0)
+      const hasCheck = strings(objectOf(image.settings.Healthcheck).Test).length > 1;
+      if (hasCheck && isServer && !onBuilt && [task.healthChecks ?? []].flat().length === 0)
         warn(
           context,
           `${name}: the image's HEALTHCHECK is not used; give the service a health check`,
         );
-      task.image = registry
-        ? await pushImage(context, image.id, registry)
-        : await uploadImage(context, image, { name, uploader });
+      const reference = await publishImage(context, image, { name, uploader, registry });
+      task.image = reference;
+      onBuilt?.(origin.serviceId ?? "", reference, image);
     }
   } finally {
     await builder.close();
@@ -97,14 +100,11 @@ async function prepare(context: CommandContext, content: LocalContent, registry?
   if (build && origin.isPod) refuse("build: is not supported in a pod; use 'image'");
   if (build && (task.image ?? dockerOf(task)?.image))
     refuse("give either 'build' or 'image'; to push the image to a registry, use --registry");
-  const { services, blobs } = context.operator;
+  const { services } = context.operator;
   const service = origin.serviceId && (await services.get(origin.serviceId).catch(ifNotFound));
   const saved = service ? service.definition : undefined;
   const role = origin.role ?? saved?.role;
-  // A release before the store has no such route. The role is a guess, and may be forbidden.
-  const hasStore = (error: unknown): boolean | undefined =>
-    (SchedulerError.is(error) && error.status === 403) || ifNotFound(error);
-  if ((archive || !registry) && !(await blobs.check([], { role }).catch(hasStore))) {
+  if ((archive || !registry) && !(await hasStore(context, role))) {
     if (archive) origin.refuse(`files: ${archive.problem}. Or ${ADD_STORAGE}`);
     refuse(`this cluster cannot store images; use --registry REPOSITORY, or ${ADD_STORAGE}`);
   }
@@ -113,6 +113,22 @@ async function prepare(context: CommandContext, content: LocalContent, registry?
   const image = running?.startsWith(prefix) ? running : prefix + NOT_BUILT;
   if (build) Object.assign(task, { build: undefined, image });
   return { ...content, name, build };
+}
+
+/** `what`: the thing that has to be uploaded. */
+export async function requireStore(
+  context: CommandContext,
+  role: string | undefined,
+  what: string,
+): Promise<void> {
+  if (!(await hasStore(context, role))) fail(`this cluster cannot store ${what}; ${ADD_STORAGE}`);
+}
+
+/** A release before the store has no such route. The role may be a guess, and forbidden. */
+async function hasStore({ operator }: CommandContext, role: string | undefined): Promise<boolean> {
+  const ifForbidden = (error: unknown): boolean | undefined =>
+    (SchedulerError.is(error) && error.status === 403) || ifNotFound(error);
+  return Boolean(await operator.blobs.check([], { role }).catch(ifForbidden));
 }
 
 function ifNotFound(error: unknown): undefined {
@@ -127,10 +143,7 @@ function dockerOf({ container }: LocalContent["task"]): Record<string, unknown> 
 /** A laptop often has another processor than the cluster's machines. */
 async function forAgents(context: CommandContext, build: BuildCommand): Promise<BuildCommand> {
   if (build.args.some((flag) => flag.startsWith("--platform="))) return build;
-  const { agents } = await context.operator.call("GET /agents/search");
-  const all = agents.flatMap(({ platform }) => platform ?? []);
-  const count = (platform: string): number => all.filter((each) => each === platform).length;
-  const [most, other] = [...new Set(all)].sort().sort((a, b) => count(b) - count(a));
+  const [most, other] = await agentPlatforms(context);
   if (other !== undefined)
     warn(
       context,
@@ -141,12 +154,25 @@ async function forAgents(context: CommandContext, build: BuildCommand): Promise<
   return build;
 }
 
-/** The configuration goes last, so an image that exists has all its layers. */
-async function uploadImage(
+/** The most common comes first. */
+export async function agentPlatforms({ operator }: CommandContext): Promise<readonly string[]> {
+  const { agents } = await operator.call("GET /agents/search");
+  const all = agents.flatMap(({ platform }) => platform ?? []);
+  const count = (platform: string): number => all.filter((each) => each === platform).length;
+  return [...new Set(all)].sort().sort((a, b) => count(b) - count(a));
+}
+
+/** Returns its name for agents. The configuration goes last, so a stored image has all layers. */
+export async function publishImage(
   context: CommandContext,
   { id, config, layers }: BuiltImage,
-  { name, uploader }: { readonly name: string; readonly uploader: Uploader },
+  {
+    name,
+    uploader,
+    registry,
+  }: { readonly name: string; readonly uploader: Uploader } & PublishOptions,
 ): Promise<string> {
+  if (registry) return await pushImage(context, id, registry);
   const digest = digestOf(config);
   const missing = await uploader.missing([...layers, digest]);
   const newLayers = missing.filter((blob) => blob.digest !== digest);

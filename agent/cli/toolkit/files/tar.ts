@@ -8,7 +8,7 @@ import type { Entry } from "./walk.ts";
 const BLOCK = 512;
 const NAME_BYTES = 100;
 /** The year 2000, because ZIP files, which builds make, cannot hold a time before 1980. */
-const TIME_SECONDS = 946_684_800;
+export const TIME_SECONDS = 946_684_800;
 const NOTHING = Buffer.alloc(0);
 
 export function tarOf(entries: readonly Entry[], contentOf: (file: Entry) => Buffer): Buffer {

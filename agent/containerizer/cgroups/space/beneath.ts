@@ -67,6 +67,20 @@ export function linkBeneath(
   });
 }
 
+/** Like `findBeneath`, but returns a descriptor for the caller to close, and throws errors. */
+export function openBeneath(folder: string, names: readonly string[], creation?: Creation): number {
+  let at = openSync(folder, O_RDONLY | O_DIRECTORY | O_NOFOLLOW);
+  for (const [index, name] of names.entries()) {
+    const parent = at;
+    try {
+      at = openIn(parent, name, { isLast: index === names.length - 1, creation });
+    } finally {
+      closeSync(parent);
+    }
+  }
+  return at;
+}
+
 function withOpened<Value>(
   folder: string,
   names: readonly string[],
@@ -75,13 +89,7 @@ function withOpened<Value>(
 ): Result<Value, string> {
   let at: number | undefined;
   try {
-    at = openSync(folder, O_RDONLY | O_DIRECTORY | O_NOFOLLOW);
-    for (const [index, name] of names.entries()) {
-      const isLast = index === names.length - 1;
-      const next = openIn(at, name, { isLast, creation });
-      closeSync(at);
-      at = next;
-    }
+    at = openBeneath(folder, names, creation);
     return ok(use(at));
   } catch (cause) {
     return err(errnoOf(cause));
@@ -111,6 +119,6 @@ function openIn(
     fchownSync(made, creation.account.userId, creation.account.groupId);
   }
   // Override the agent's umask.
-  if (isLast) fchmodSync(made, creation.mode);
+  fchmodSync(made, isLast ? creation.mode : 0o755);
   return made;
 }

@@ -142,10 +142,19 @@ interface Source extends Found {
 }
 
 function findSource(context: VolumeContext, volume: VolumeMount): Result<Source, Refusal> {
-  const { kind } = volume.source;
+  const { kind, path } = volume.source;
+  if (volume.part !== undefined) return partSource(path, volume.part.subPath);
   return kind === "HOST" || kind === "AGENT"
     ? hostSource(context, volume)
     : sandboxSource(context, volume);
+}
+
+function partSource(volume: string, subPath: string): Result<Source, Refusal> {
+  const names = namesOf(subPath);
+  if (names === undefined) return err(`the path '${subPath}' is outside the volume`);
+  const found = findBeneath(volume, names);
+  if (!found.ok) return err(walkError(subPath, "the volume", found.error));
+  return ok({ ...found.value, path: join(realPath(volume), ...names) });
 }
 
 /**
@@ -154,6 +163,8 @@ function findSource(context: VolumeContext, volume: VolumeMount): Result<Source,
  */
 export function sourcePathOf(spec: ContainerSpec, volume: VolumeMount): string | undefined {
   const { kind, path } = volume.source;
+  if (volume.part !== undefined)
+    return join(realPath(path), ...(namesOf(volume.part.subPath) ?? []));
   if (kind === "HOST" && spec.confinement !== undefined) {
     const asked = { path, readOnly: volume.readOnly, isDocker: false };
     const allowed = allowedSource(spec.confinement, asked, throughTrustedLinks);

@@ -50,7 +50,9 @@ export function writerWarnings(
   const warnings = [...new Set([...addedNames(state, spec), ...newlyExclusive])].flatMap((name) => {
     const rivals = exclusiveNames(spec).includes(name) ? together.filter(isAtMostOne) : [];
     const writers = writersAmong([...outside, ...rivals], name);
-    if (writers.length > 0 && writtenNames(spec).includes(name))
+    // The services of a Compose file that name the same folder mean to share it.
+    const isFolder = sharedVolumesOf(spec).some((it) => it.name === name && it.noCopy);
+    if (writers.length > 0 && !isFolder && writtenNames(spec).includes(name))
       return `The shared volume '${name}' is also written by ${writers.join(", ")}. For a separate volume, use another name.`;
     const volume = findShared(state, spec, name);
     return volume && !volume.pending && usersOf(state, volume).length === 0

@@ -313,7 +313,7 @@ function launch(
     frameworkId: defined(state.session.frameworkId, "offers come with a subscription"),
     placement,
     restart: restartPolicyOf(spec, instance),
-    sharedVolumes: sharedMountsOf(state, spec),
+    sharedVolumes: sharedMountsOf(state, definition),
     volumeRecords: recordCopiesOf(turn, instance),
     allowsLoopback: !definition.checksAddress,
     checksHost: definition.checksHost,

@@ -89,10 +89,19 @@ export function requestShared(
   });
 }
 
-export function sharedMountsOf(state: State, spec: RunSpec): readonly SharedVolume[] {
-  return sharedVolumesOf(spec).map(({ name, containerPath, mode }) => {
+export function sharedMountsOf(
+  state: State,
+  { spec, lastConfigChangeAt }: Definition,
+): readonly SharedVolume[] {
+  return sharedVolumesOf(spec).map(({ name, containerPath, mode, subPath, noCopy, archive }) => {
     const { id, role } = defined(findShared(state, spec, name), "a launch waits for its volumes");
-    return { role, id: persistenceId(id, name), path: containerPath, read_only: mode === "RO" };
+    return {
+      ...{ role, id: persistenceId(id, name), path: containerPath, read_only: mode === "RO" },
+      ...(subPath && { sub_path: subPath }),
+      ...(noCopy && { no_copy: true }),
+      // This also rises with a rollback, which so brings the old files back.
+      ...(archive && { archive, archive_version: lastConfigChangeAt }),
+    };
   });
 }
 

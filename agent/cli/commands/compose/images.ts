@@ -1,0 +1,153 @@
+/**
+ * Decides which image each service runs, and reads what its configuration adds to the file. As in
+ * Compose, an image that is in use stays until `pull_policy` or `--pull` asks for a newer one.
+ */
+
+import * as v from "valibot";
+import { STORED_IMAGE } from "../../../../worker/protocol/blobs.ts";
+import { type ImageName, imageName } from "../../../../worker/protocol/docker/image-name.ts";
+import type { App } from "../../../../worker/protocol/services/app.ts";
+import { type Json, objectOf, parseJson, strings } from "../../../containerizer/docker/json.ts";
+import { digestOf } from "../../../containerizer/images/manifest.ts";
+import { type BuiltImage, findLocalImage } from "../../toolkit/build/docker.ts";
+import { readRegistryImage } from "../../toolkit/build/registry-image.ts";
+import type { CommandContext } from "../../toolkit/command.ts";
+import {
+  type ChosenImage,
+  healthcheckSchema,
+  type ImageFacts,
+  type Project,
+  type Report,
+} from "./model.ts";
+
+/** Holds `ImageFacts`, so that applying again needs neither the registry nor the local Docker. */
+export const IMAGE_LABEL = "rimrock.image";
+/** These check the registry at every apply. */
+const PULLING = /^(?:always|daily|weekly|every_\w+)$/;
+
+const labelSchema = v.object({
+  name: v.string(),
+  volumes: v.array(v.string()),
+  ports: v.array(v.string()),
+  healthcheck: healthcheckSchema,
+});
+
+export interface ImageSearch extends Report {
+  readonly context: CommandContext;
+  readonly project: Project;
+  /** By service name. */
+  readonly stored: ReadonlyMap<string, App>;
+  /** Of most agents, like `linux/amd64`. */
+  readonly platform: string;
+  /** The flag `--pull`. */
+  readonly pulls: boolean;
+}
+
+/** By service name. Services that name the same image get the same one. */
+export async function chooseImages(
+  names: readonly string[],
+  search: ImageSearch,
+): Promise<Map<string, ChosenImage>> {
+  const { project, stored } = search;
+  const lookups = new Map<string, Promise<ChosenImage>>();
+  const chosen = names.map(async (name): Promise<[string, ChosenImage]> => {
+    const service = project.services[name];
+    const { image = "" } = service ?? {};
+    // Services often name the image that another service builds.
+    const siblings = Object.values(project.services).filter((it) => image && it.image === image);
+    const builder = [service, ...siblings].find((it) => it?.build);
+    // Until the build, the best guess is that it is like the last one.
+    if (builder)
+      return [name, { reference: image, builder, facts: inUse(stored.get(name))?.facts }];
+    const lookup = lookups.get(image) ?? chooseImage(image, name, search);
+    lookups.set(image, lookup);
+    return [name, await lookup];
+  });
+  return new Map(await Promise.all(chosen));
+}
+
+async function chooseImage(text: string, user: string, search: ImageSearch): Promise<ChosenImage> {
+  const { context, project, stored, platform, warn, reject } = search;
+  const key = `services.${user}.image`;
+  const parsed = imageName(text);
+  if (!parsed.ok) {
+    reject(key, `'${text}' is not a valid image name`);
+    return { reference: text };
+  }
+  const name = parsed.value;
+  const users = Object.entries(project.services).filter(([, { image }]) => image === text);
+  const hasPolicy = (policy: RegExp): boolean =>
+    users.some(([, { pull_policy = "" }]) => policy.test(pull_policy));
+  const asksRegistry = !hasPolicy(/^never$/);
+  const pulls = asksRegistry && (search.pulls || hasPolicy(PULLING));
+  const running = [user, ...users.map(([each]) => each)]
+    .map((each) => inUse(stored.get(each)))
+    .find((it) => it?.facts?.name === text);
+  const local = await findLocalImage(context, text);
+  const pulledAs = local && pulledDigestOf(local, name);
+  // Another computer may have pulled an older image under this tag.
+  const isNewer = local && (pulledAs === undefined || !running?.reference.startsWith(text));
+  if (running && !pulls && !isNewer) return running;
+  const version = pulls || !local ? name.version : pulledAs;
+  const read =
+    asksRegistry && version
+      ? await readRegistryImage(context, { ...name, version }, platform)
+      : undefined;
+  if (read?.ok) {
+    const reference = text.includes("@") ? text : `${text}@${read.value.digest}`;
+    if (stored.get(user)?.container?.docker?.image === text && reference !== text)
+      warn(key, `${text} is now pinned to a digest, which may be newer than the image that runs`);
+    return { reference, facts: factsOf(text, read.value.settings) };
+  }
+  const why = read ? `its registry cannot be read from here (${read.error})` : "it is never pulled";
+  if (local && (isNewer || !running) && local.platform === platform) {
+    if (pulls) warn(key, `${why}, so the local Docker's ${text} is used`);
+    const reference = STORED_IMAGE + digestOf(local.config);
+    return { reference, facts: factsOf(text, local.settings), local };
+  }
+  if (local && pulledAs === undefined)
+    reject(key, `the local ${text} is for ${local.platform}; build it for the agents' ${platform}`);
+  else if (running) warn(key, `${text} stays as it is, because ${why}`);
+  else
+    warn(
+      key,
+      `the digest, HEALTHCHECK and VOLUMEs of ${text} are unknown, because ${why}. Each agent pulls it by its tag, ` +
+        "and any VOLUME is kept, which ties the service to one machine. To avoid that, run 'docker login', or set x-rimrock: {ephemeral: [/]}",
+    );
+  return running ?? { reference: text, isPulledAtStart: pulls };
+}
+
+/** The digest under which the registry had it. An image that was built here has none. */
+function pulledDigestOf({ repoDigests }: BuiltImage, name: ImageName): string | undefined {
+  const short = (repository: string) => repository.replace(/^docker\.io\/(?:library\/)?/, "");
+  const prefix = `${short(name.repository)}@`;
+  const found = repoDigests.map(short).find((it) => it.startsWith(prefix));
+  return name.text.includes("@") ? name.version : found?.slice(prefix.length);
+}
+
+function inUse(app: App | undefined): ChosenImage | undefined {
+  const facts = v.safeParse(labelSchema, parseJson(app?.labels[IMAGE_LABEL] ?? ""));
+  const reference = app?.container?.docker?.image;
+  return facts.success && reference ? { reference, facts: facts.output } : undefined;
+}
+
+/** `settings`: the member `config` of an image's configuration. */
+export function factsOf(name: string, settings: Json): ImageFacts {
+  const check = objectOf(settings.Healthcheck);
+  // Zero stands for Docker's default.
+  const duration = (ns: unknown) => (Number(ns) > 0 ? `${Number(ns) / 1e6}ms` : undefined);
+  const healthcheck = {
+    test: strings(check.Test).slice(),
+    interval: duration(check.Interval),
+    timeout: duration(check.Timeout),
+    start_period: duration(check.StartPeriod),
+    start_interval: duration(check.StartInterval),
+    retries: Number(check.Retries) || undefined,
+  };
+  return {
+    name,
+    volumes: Object.keys(objectOf(settings.Volumes)).sort(),
+    ports: Object.keys(objectOf(settings.ExposedPorts)).sort(),
+    healthcheck: healthcheck.test.length > 0 ? healthcheck : undefined,
+  };
+}

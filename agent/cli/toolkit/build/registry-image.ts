@@ -1,0 +1,60 @@
+/** Reads an image's digest and settings from its registry, with the login of the local Docker. */
+
+import { existsSync } from "node:fs";
+import { homedir } from "node:os";
+import { join } from "node:path";
+import type { ImageName } from "../../../../worker/protocol/docker/image-name.ts";
+import { err, ok, type Result } from "../../../../worker/std/result.ts";
+import { findLogin } from "../../../containerizer/docker/credentials.ts";
+import { describeDockerError } from "../../../containerizer/docker/errors.ts";
+import { type Json, objectOf, parseJson } from "../../../containerizer/docker/json.ts";
+import { chooseImage, type ManifestSource } from "../../../containerizer/images/manifest.ts";
+import { platformsOf } from "../../../containerizer/images/platforms.ts";
+import { placeOf, Registry } from "../../../containerizer/images/registry.ts";
+import { Outward } from "../../../http-client/outward.ts";
+import type { CommandContext } from "../command.ts";
+
+const STALL_MS = 10_000;
+const TIMEOUT_MS = 30_000;
+
+export interface RegistryImage {
+  /** Of the index if there is one, so that it holds for agents of every platform. */
+  readonly digest: string;
+  /** The member `config` of its configuration. */
+  readonly settings: Json;
+}
+
+/** `platform`: like `linux/arm64`. The error is a clause. */
+export async function readRegistryImage(
+  { environment }: CommandContext,
+  name: ImageName,
+  platform: string,
+): Promise<Result<RegistryImage, string>> {
+  const place = placeOf(name, undefined);
+  const folder = environment.DOCKER_CONFIG ?? join(environment.HOME ?? homedir(), ".docker");
+  const file = join(folder, "config.json");
+  const login = await findLogin(place.registry, { config: existsSync(file) ? file : "{}" });
+  if (!login.ok) return err(describeDockerError(login.error));
+  const outward = new Outward({ keepAlive: true });
+  const signal = AbortSignal.timeout(TIMEOUT_MS);
+  const options = { ...place, outward, signal, stallMs: STALL_MS, login: login.value };
+  const registry = new Registry(options);
+  // The agent's messages go on with advice about its own options.
+  const failed = (why: string) => err(signal.aborted ? "it timed out" : why.replace(/;.*/s, ""));
+  try {
+    const first = await registry.manifest(name.version);
+    if (!first.ok) return failed(first.error);
+    const source: ManifestSource = {
+      manifest: async (version) => (version === name.version ? first : registry.manifest(version)),
+      config: (descriptor) => registry.config(descriptor),
+    };
+    const [, architecture = ""] = platform.split("/");
+    const platforms = platformsOf({ architecture, endianness: "LE", processorFlags: new Set() });
+    const chosen = await chooseImage(source, name.version, { platforms });
+    const config = chosen.ok ? await registry.config(chosen.value.config) : chosen;
+    if (!config.ok) return failed(config.error);
+    return ok({ digest: first.value.digest, settings: objectOf(parseJson(config.value)?.config) });
+  } finally {
+    outward.close();
+  }
+}

@@ -1,0 +1,183 @@
+/** Which image a Compose service gets, and where its data is kept. */
+import { chmodSync, mkdirSync, rmSync, symlinkSync, truncateSync } from "node:fs";
+import { describe, expect, test } from "vitest";
+import { volumeNameOf } from "../../agent/cli/commands/compose/project-tree.ts";
+import { machine } from "../frameworks/api/project.ts";
+import { requirement } from "../support/require.ts";
+import { open, web } from "./in-memory.ts";
+
+const compose = requirement("compose");
+
+/** Like "/var/lib/db: data/db RW files", with the volume's name without its hash. */
+const mountsOf = ({ container }) =>
+  container.volumes.map(({ containerPath, mode, shared, hostPath }) => {
+    const volume = shared && `${shared.name.replace(/-\w{6}$/, "")}:${shared.subPath ?? ""}`;
+    const copy = hostPath?.includes(".rimrock-project") ? "archive" : "copy";
+    return `${containerPath} ${volume ?? copy} ${mode}${shared?.archive ? " files" : ""}`;
+  });
+
+describe.skipIf(compose.missing)(compose.title("a Compose project's relative paths"), () => {
+  test("are views of one tree, and a service that only reads is tied to no machine", async () => {
+    const { apply, stored, folder } = await open(
+      web(
+        "volumes: [./data/db:/db, ./app.ini:/app.ini, ../outside:/outside]",
+        `  backup: {image: a, volumes: [./data:/source:ro]}
+  proxy: {image: a, volumes: [./site:/site:ro, ./tls.key:/tls.key:ro]}`,
+      ),
+      { "data/notes": "", "app.ini": "", "site/index.html": "", "tls.key": "" },
+    );
+    chmodSync(`${folder}/tls.key`, 0o600);
+    const { err } = await apply();
+    expect(mountsOf(await stored("web"))).toEqual([
+      "/db data:data/db RW",
+      "/app.ini app-ini:app.ini RW files",
+      "/outside outside:outside RW",
+    ]);
+    expect(mountsOf(await stored("backup"))).toEqual(["/source data:data RO files"]);
+    expect(mountsOf(await stored("proxy"))).toEqual(["/site copy RO", "/tls.key archive RO"]);
+    expect(err).toContain("  ./app.ini (add :ro if no service writes there)");
+    expect(err.match(/\w+(?= stays on one machine)/g).sort()).toEqual(["backup", "web"]);
+    const again = await apply();
+    expect([again.out.match(/No changes/g).length, again.err]).toEqual([3, ""]);
+  });
+
+  test("keep their data when a later file mounts a path above or below", async () => {
+    const { apply, stored, write } = await open(web("volumes: [./my_data/db.v1:/db]"));
+    await apply();
+    write("compose.yaml", web("volumes: [./my_data:/all]"));
+    await apply();
+    expect(mountsOf(await stored("web"))).toEqual([
+      "/all my-data:my_data RW",
+      "/all/db.v1 my-data-db-v1:db.v1 RW",
+    ]);
+    write("compose.yaml", web("volumes: [./my_data/logs:/logs]"));
+    await apply();
+    expect(mountsOf(await stored("web"))).toEqual(["/logs my-data:my_data/logs RW"]);
+  });
+
+  test("follow a link within the project to the same volume", async () => {
+    const { printed, folder } = await open(web("volumes: [./data:/a, ./current:/b]"), {
+      "data/v1/file": "",
+    });
+    symlinkSync("data/v1", `${folder}/current`);
+    expect(mountsOf((await printed()).web)).toEqual([
+      "/a data:data RW files",
+      "/b data:data/v1 RW files",
+    ]);
+  });
+
+  test("stay in the volumes of format 12, which get no local files", async () => {
+    const { apply, stored, deploy, cluster } = await open(
+      web("volumes: [./data:/data, ./data/app.ini:/app.ini:ro, ./data/logs:/logs, /cache]"),
+      { "data/app.ini": "", "data/local.db": "" },
+    );
+    const volumes = [
+      { shared: volumeNameOf("data"), path: "/data" },
+      { shared: volumeNameOf("web/cache"), path: "/cache" },
+    ];
+    await deploy({ id: "/shop", apps: [{ id: "web", image: "web", volumes, instances: 1 }] });
+    await cluster.advance(30_000);
+    await cluster.fetch(`${cluster.url}/services/stop?id=/shop/web`, { method: "POST" });
+    await cluster.advance(30_000);
+    const { code, err } = await apply();
+    expect([code, err]).toEqual([0, expect.stringContaining("files of data are not sent")]);
+    expect(mountsOf(await stored("web"))).toEqual([
+      "/cache web-cache: RW",
+      "/data data: RW",
+      "/app.ini data-app-ini:app.ini RO files",
+      "/logs data:logs RW",
+    ]);
+  });
+
+  test("that are too large are rejected, unless they are excluded", async () => {
+    const { apply, stored, folder, write } = await open(web("volumes: [./library:/library]"), {
+      "library/film": "",
+    });
+    truncateSync(`${folder}/library/film`, 2 * 1024 ** 3);
+    expect((await apply()).err).toMatch(/library cannot be sent: it exceeds .* x-rimrock.exclude/);
+    write("compose.yaml", web("volumes: [./library:/library]", "x-rimrock: {exclude: [library]}"));
+    await apply();
+    expect(mountsOf(await stored("web"))).toEqual(["/library library:library RW"]);
+  });
+
+  test("send nothing from a checkout in which the folder is missing or empty", async () => {
+    const { printed, folder } = await open(web("volumes: [./data:/data]"), { "data/a": "" });
+    rmSync(`${folder}/data`, { recursive: true });
+    expect(mountsOf((await printed()).web)).toEqual(["/data data:data RW"]);
+    mkdirSync(`${folder}/data`);
+    expect(mountsOf((await printed()).web)).toEqual(["/data data:data RW"]);
+  });
+
+  test("are rejected on agents that would ignore a part of the mount", async () => {
+    const old = machine("a", 8, { lacks: ["projects"] });
+    const { apply } = await open(web("volumes: [./data:/data]"), {}, [old]);
+    const { code, out } = await apply();
+    expect([code, out]).toEqual([1, expect.stringContaining("rimrock agent upgrade")]);
+  });
+});
+
+describe.skipIf(compose.missing)(compose.title("a Compose service's image"), () => {
+  const imageOf = ({ container }) => container.docker.image.replace(/.*@/, "");
+
+  test("stays at its digest until it is pulled, and a rollback returns to it", async () => {
+    const { apply, run, push, stored, registry, write } = await open(web(""));
+    const first = push("web", { Env: ["V=1"] });
+    await apply();
+    const second = push("web", { Env: ["V=2"] });
+    const asked = registry.asked.length;
+    expect((await apply()).out).toContain("No changes");
+    expect([imageOf(await stored("web")), registry.asked.length]).toEqual([first, asked]);
+    await apply("--pull");
+    expect(imageOf(await stored("web"))).toBe(second);
+    await run("service rollback /shop/web");
+    expect(imageOf(await stored("web"))).toBe(first);
+    write("compose.yaml", web("pull_policy: always"));
+    await apply();
+    expect(imageOf(await stored("web"))).toBe(second);
+  });
+
+  test("brings its HEALTHCHECK", async () => {
+    const { printed, push } = await open(web("healthcheck: {timeout: 4s}"));
+    push("web", { Healthcheck: { Test: ["CMD-SHELL", "probe"], Interval: 1_500_000_000 } });
+    expect((await printed()).web.healthChecks).toMatchObject([
+      { command: { value: "probe" }, intervalSeconds: 1.5, timeoutSeconds: 4 },
+    ]);
+  });
+
+  test.for([
+    ["", ["/data web-volumes:data RW"]],
+    ["volumes: [own:/data]", ["/data own: RW"]],
+    ["volumes: [own:/data/inner]", ["/data/inner own: RW", "/data web-volumes:data RW"]],
+    ["volumes: [/data]", ["/data web-volumes:data RW"]],
+    ["tmpfs: [/data]", []],
+    ["x-rimrock: {ephemeral: [/data]}", []],
+  ])("has its VOLUMEs kept with {%s}", async ([keys, expected]) => {
+    const { printed, push } = await open(web(keys, "volumes: {own: }"));
+    push("web", { Volumes: { "/data/": {}, "/data/db": {} } });
+    const { web: app } = await printed();
+    const inTmpfs = keys.startsWith("tmpfs") ? ["/data/db web-volumes:data/db RW"] : [];
+    expect(mountsOf(app)).toEqual([...expected, ...inTmpfs]);
+  });
+
+  test("warns that replicas do not keep their VOLUMEs", async () => {
+    const { apply, push, stored } = await open(web("scale: 2"));
+    push("web", { Volumes: { "/data": {} } });
+    expect((await apply()).err).toContain("each replica has its own /data, which is lost");
+    expect(mountsOf(await stored("web"))).toEqual([]);
+  });
+
+  test("keeps any VOLUME if its registry cannot be read, and later finds the same data", async () => {
+    const { apply, push, stored, registry } = await open(web(""));
+    push("web", { Volumes: { "/data": {} } });
+    registry.intercept = (_, response) => Boolean(response.writeHead(403).end());
+    expect((await apply()).err).toMatch(/HEALTHCHECK and VOLUMEs of .* are unknown, because/);
+    expect(mountsOf(await stored("web"))).toEqual(["/.image-volumes web-volumes: RW"]);
+    registry.intercept = undefined;
+    await apply();
+    const known = await stored("web");
+    expect(mountsOf(known)).toEqual(["/data web-volumes:data RW"]);
+    registry.intercept = (_, response) => Boolean(response.writeHead(403).end());
+    expect((await apply("--pull")).err).toContain("stays as it is, because its registry");
+    expect(await stored("web")).toEqual(known);
+  });
+});

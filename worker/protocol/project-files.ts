@@ -1,0 +1,85 @@
+/**
+ * How a Compose project's files and its images' volumes reach a container.
+ *
+ * A *project archive* holds one local file or folder. It is a line of JSON (`ArchiveIndex`), a NUL
+ * byte, and then the content of each file in the index's order. With every digest in the index, an
+ * agent finds what has changed without unpacking anything.
+ */
+
+import { isWithin } from "../std/paths.ts";
+
+/** In the sandbox. Mounting an archive from here gives the container a copy of its content. */
+export const ARCHIVE_FOLDER = ".rimrock-project";
+/** A shared volume with this container path keeps every `VOLUME` that the image turns out to have. */
+export const IMAGE_VOLUMES = "/.image-volumes";
+/** Starts an agent's warning, which the `rimrock` command looks for. */
+export const NOT_UPDATED = "The project's files were not updated";
+
+export interface ArchiveIndex {
+  /** Each folder comes before its entries. The first is the mounted file or folder itself. */
+  readonly entries: readonly ArchiveEntry[];
+  /** Paths that were left out, which does not mean that they were deleted. */
+  readonly omitted: readonly string[];
+}
+
+export interface ArchiveEntry {
+  /** Empty for the first entry, and otherwise like `/conf/app.ini`. */
+  readonly path: string;
+  readonly content: Content;
+  readonly mode: number;
+  /** Of a file. */
+  readonly bytes?: number | undefined;
+  /** User and group ID. Default: the container's. */
+  readonly owner?: readonly [number, number] | undefined;
+  /** Git ignores it. Other checkouts lack such a file, so its absence deletes nothing. */
+  readonly isIgnored?: true | undefined;
+  /** Set if it comes from a container: what the local folder has there, or null for nothing. */
+  readonly local?: Content | null | undefined;
+}
+
+/** A file's digest, or a link's target. */
+export type Content = "folder" | `sha256:${string}` | `link:${string}`;
+
+export function isProjectArchive(sandboxPath: string | undefined): boolean {
+  return sandboxPath?.replace(/^\.\//, "").startsWith(`${ARCHIVE_FOLDER}/`) === true;
+}
+
+export interface MountPoint {
+  readonly path: string;
+  /** What is written below it lands in the mount. False if it is read-only or a project folder. */
+  readonly holdsData: boolean;
+}
+
+/**
+ * The image's `VOLUME`s that need a mount of their own. One inside a writable volume stays part of
+ * that volume, where earlier releases left its data.
+ */
+export function unmountedVolumes(
+  declared: readonly string[],
+  mounted: readonly MountPoint[],
+): readonly string[] {
+  const all = mounted.map((it) => ({ ...it, path: normalPath(it.path) }));
+  return [...new Set(declared.map(normalPath))].sort().filter((path) => {
+    const [outer] = all
+      .filter((it) => isWithin(path, it.path))
+      .sort((a, b) => b.path.length - a.path.length);
+    if (path === "/" || outer?.path === path || outer?.holdsData) return false;
+    all.push({ path, holdsData: true });
+    return true;
+  });
+}
+
+/** Docker keeps an image's `VOLUME` across restarts, and users may not know that they rely on it. */
+export function unkeptWarning(paths: readonly string[]): string | undefined {
+  if (paths.length === 0) return undefined;
+  return `The image keeps data in ${paths.join(", ")}; without a volume, it is lost at a restart.`;
+}
+
+function normalPath(path: string): string {
+  const names: string[] = [];
+  for (const name of path.split("/")) {
+    if (name === "..") names.pop();
+    else if (name !== "" && name !== ".") names.push(name);
+  }
+  return `/${names.join("/")}`;
+}
