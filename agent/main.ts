@@ -148,7 +148,7 @@ async function prepare(given: Config): Promise<Setup> {
   const router = orRefuse(await openRouter(gateway, config.router, work.metaDirectory, log));
   const dns = new AgentDns({ ...config, gateway, log });
   process.on("exit", () => dns.leave());
-  const projects = new PrivateNetwork({ peer, endpoints, gateway, log });
+  const projects = new PrivateNetwork({ agentIp: config.ip, peer, endpoints, gateway, log });
   const counters = new Counters();
   const network = { endpoints, gateway, dns, projects, peer, router };
   return { config, work, devices, outward, counters, log, ...network };
@@ -232,7 +232,7 @@ async function leave(setup: Setup, uploader: OutputUploader, reason: LeaveReason
   const endsTasks = ["ASKED", "PARENT_ENDED", "MASTER_SHUTDOWN"].includes(reason.type);
   await Promise.all([setup.gateway.leave({ endsTasks }), uploader.leave(reason, () => {})]);
   if (endsTasks) await untilNetworksReleased(setup.work.runtimeDirectory);
-  if (endsTasks) await setup.peer.leave();
+  if (endsTasks) await setup.projects.redirect(new Set()).then(() => setup.peer.leave());
   exit(reason, setup.log);
 }
 

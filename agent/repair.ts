@@ -49,6 +49,7 @@ export function startRepairs(parts: Parts): void {
     // First, or the containers' restored rules would masquerade traffic between machines.
     await parts.peer.repair(machine);
     const unrepaired = await containerizer.repairNetworks(machine);
+    await parts.publisher.update(machine);
     const runs = [...state.run.values()].filter(
       (it) => it.stage.state === "RUNNING" && it.ipAddresses?.length,
     );

@@ -69,6 +69,7 @@ import { describeChoice } from "./options/containers.ts";
 import { OwnPeer } from "./private-network/own-peer.ts";
 import type { PrivateNetwork } from "./private-network/private-network.ts";
 import { whyNoWireGuard } from "./private-network/wireguard.ts";
+import { isLocal } from "./task-checks/checker.ts";
 
 /** The Mesos version whose agent this one behaves like. */
 export const MESOS_VERSION = "1.12.0";
@@ -352,6 +353,7 @@ export function makePeer({
   const { privateRange: range = DEFAULT_PRIVATE_RANGE, privateEndpoint } = config.networks;
   const lack = whyNoWireGuard() ?? rangeConflict(config.networks);
   if (!lack) endpoints.tunnelRange = range;
+  endpoints.isLocal = (agentIp) => agentIp === config.ip || isLocal(agentIp);
   const { ip, port } = privateEndpoint ?? { ip: config.ip, port: TUNNEL_PORT };
   const isRouter = config.router !== undefined;
   return new OwnPeer({

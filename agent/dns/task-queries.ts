@@ -12,7 +12,7 @@ import type { RoutedNetwork } from "../containerizer/resolvers.ts";
 import { type Forward, forwarderOf, type Transport } from "./forwarder.ts";
 import { HostResolver } from "./host-resolver.ts";
 import { HostsFile } from "./hosts-file.ts";
-import { decoded, refuseMessage, replyMessage } from "./message.ts";
+import { CODES, decoded, refuseMessage, replyMessage } from "./message.ts";
 import { resolverIps } from "./own-address.ts";
 import { typedNameOf } from "./search-domain.ts";
 import { answerTask, type Upstream } from "./task-answer.ts";
@@ -56,8 +56,8 @@ export class TaskQueries {
     find: Find,
   ): Promise<Buffer | undefined> {
     const project = this.projects.find(({ clients }) => clients.includes(from));
-    const answers = project && projectAnswers(project, bytes);
-    if (answers) return await replyMessage(bytes, transport, { flags: 0, answers });
+    const reply = project && projectReply(project, bytes);
+    if (reply) return await replyMessage(bytes, transport, reply);
     const network = this.#sources.find(([list]) => list.check(from))?.[1];
     const address = this.#address();
     return network || ["127.0.0.1", address?.ip, ...resolverIps(address)].includes(from)
@@ -78,10 +78,13 @@ export class TaskQueries {
 }
 
 /** Undefined for other names. nginx's own resolver asks without a search domain. */
-function projectAnswers({ names }: ProjectNames, query: Buffer): Answer[] | undefined {
+function projectReply(
+  { names, hidden, isInternal }: ProjectNames,
+  query: Buffer,
+): { readonly flags: number; readonly answers?: Answer[] } | undefined {
   const { name = "", type } = decoded(query).questions?.[0] ?? {};
   const typed = typedNameOf(name.toLowerCase()) ?? name.toLowerCase();
   const data = names.find(([own]) => own === typed)?.[1];
-  if (data === undefined) return undefined;
-  return type === "A" ? [{ type, name, data, ttl: 5 }] : [];
+  if (data) return { flags: 0, answers: type === "A" ? [{ type, name, data, ttl: 5 }] : [] };
+  return isInternal || hidden?.includes(typed) ? { flags: CODES.NXDOMAIN } : undefined;
 }

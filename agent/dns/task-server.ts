@@ -19,10 +19,14 @@ import type { Find } from "./zone.ts";
 /** For `--dns`, for tasks on the host's network, and for those with their own. */
 export type DnsRole = "dns" | "tasks" | "routed";
 
-/** What names mean to the members of one project of the private network. */
+/** What names mean to some members of one project of the private network. */
 export interface ProjectNames {
   readonly clients: readonly string[];
   readonly names: readonly (readonly [name: string, ip: string])[];
+  /** The services in other segments. */
+  readonly hidden?: readonly string[];
+  /** No other name exists for them. */
+  readonly isInternal?: boolean | undefined;
 }
 
 export interface TaskSettings {

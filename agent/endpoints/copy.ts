@@ -30,7 +30,7 @@ const READS =
 export interface Listed extends Pick<Service, "id" | "number" | "role" | "routes"> {
   readonly service: Service | typeof UNKNOWN;
   readonly private?: ServiceEntry["private"];
-  /** By instance: the addresses that this agent reaches through its tunnel. */
+  /** By instance: the addresses that this agent reaches on the private network. */
   readonly tunneled?: Readonly<Record<string, InstanceEntry["tunneled"]>>;
 }
 
@@ -43,6 +43,8 @@ export class EndpointCopy implements EndpointFollower {
   peers: readonly Peer[] = [];
   /** The private network's, if this agent has WireGuard. Set it before the first entries. */
   tunnelRange: string | undefined;
+  /** Whether an agent with this address is on this machine, whose members need no tunnel. */
+  isLocal: (agentIp: string) => boolean = () => false;
   readonly #log: (line: string) => void;
   /** By service and key, as of `version`. */
   readonly #entries = new Map<string, Map<string, Entry>>();
@@ -187,7 +189,7 @@ export class EndpointCopy implements EndpointFollower {
     for (const id of this.#changed) {
       const label = dnsLabelOf(id);
       const services = this.#named.get(label) ?? new Map<string, Listed>();
-      const listed = listedOf(id, this.#entries.get(id), this.tunnelRange);
+      const listed = listedOf(id, this.#entries.get(id), this);
       if (listed === undefined) services.delete(id);
       else if (this.#emptied && isEmptied(services.get(id), listed)) this.#emptied.add(id);
       else services.set(id, listed);
@@ -207,7 +209,7 @@ function isEmptied(before: Listed | undefined, { number, service }: Listed): boo
 function listedOf(
   id: string,
   entries: ReadonlyMap<string, Entry> | undefined,
-  range: string | undefined,
+  { tunnelRange: range, isLocal }: Pick<EndpointCopy, "tunnelRange" | "isLocal">,
 ): Listed | undefined {
   const own = entries?.get(SERVICE_KEY);
   if (entries === undefined || own === undefined || !("number" in own)) return undefined;
@@ -220,7 +222,9 @@ function listedOf(
   for (const [key, entry] of entries) {
     if ("number" in entry || "subnet" in entry) continue;
     const { addresses, isMember, tunneled: inner, ...host } = entry;
-    if (range && inner?.some((it) => it && overlaps(it.ip, range))) tunneled[key] = inner;
+    const isTunneled = range && inner?.some((it) => it && overlaps(it.ip, range));
+    const lacksHostPort = inner?.some((it, at) => it && !addresses?.[at]);
+    if (isTunneled || (lacksHostPort && isLocal(host.agentIp))) tunneled[key] = inner;
     if (addresses !== undefined) instances.push({ id: key, ...host, addresses });
     if (isMember) members.push({ id: key, ...host });
   }

@@ -50,7 +50,7 @@ export class PortServer {
 
   /** For TCP, 0.0.0.0 includes IPv6. The error is an errno. */
   async listen({ ip, port }: Address): Promise<Result<number, string>> {
-    if (this.#isUdp) this.adoptUdp(createSocket("udp4"));
+    if (this.#isUdp) this.adoptUdp(createSocket(ip.includes(":") ? "udp6" : "udp4"));
     const host = ip === "0.0.0.0" ? undefined : ip;
     try {
       await once(this.#udp?.bind(port, ip) ?? this.#tcp.listen(port, host), "listening");

@@ -3,9 +3,10 @@
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type Server } from "node:net";
-import type { PortKey } from "../../worker/protocol/services/endpoints.ts";
+import { type PortKey, readPortKey } from "../../worker/protocol/services/endpoints.ts";
 import { readIfReadable, replacePrivate } from "../containerizer/host/files.ts";
 import { Semaphore } from "../containerizer/host/waiting.ts";
+import type { MachineView } from "../containerizer/network/machine-view.ts";
 import type { Listed } from "../endpoints/copy.ts";
 import { busyPorts } from "../host/busy-ports.ts";
 import type { Log } from "../host/log.ts";
@@ -17,6 +18,8 @@ const ANY_IP = "0.0.0.0";
 const REASONS: Readonly<Record<string, string>> = {
   EADDRINUSE:
     "another program uses it. Publish another port, or free it and wait a minute. If the router has it, use rimrock.hosts",
+  EADDRNOTAVAIL:
+    "the machine does not have that address. Constrain the service to the machine that has it",
   EACCES: "the agent does not run as root. Publish a port above 1023",
 };
 
@@ -24,6 +27,10 @@ interface Options {
   readonly gateway: Pick<Gateway, "listen" | "publishedPorts">;
   /** Those whose ports belong here. Undefined: not known yet. */
   services(): readonly Listed[] | undefined;
+  readonly projects: {
+    hosts(service: string): boolean;
+    redirect(open: ReadonlySet<string>, machine?: MachineView): Promise<void>;
+  };
   /** A host port that is mapped to a container has no socket. */
   isMapped(port: number): boolean;
   readonly ip: string;
@@ -54,27 +61,33 @@ export class Publisher {
     return this.#warnings.get(service);
   }
 
-  /** Call it after each change, and regularly. */
-  update(): Promise<void> {
+  /** Call it after each change, and regularly with `machine`, whose rules it then repairs. */
+  update(machine?: MachineView): Promise<void> {
     return this.#turns.run(async () => {
-      const { gateway, services, file, log } = this.#options;
+      const { gateway, services, projects, file, log } = this.#options;
       const [open, listed] = [gateway.publishedPorts, services()];
       if (open === undefined || listed === undefined) return;
       const wanted = new Map(
-        listed.flatMap((it) => it.private?.published.map(({ key }) => [key, it.id] as const) ?? []),
+        listed.flatMap(({ id, private: { published = [], bound = [] } = {} }) =>
+          [...published, ...(projects.hosts(id) ? bound : [])].map(({ key }) => [key, id] as const),
+        ),
       );
       for (const key of new Set([...open, ...this.#markers.keys()]))
         if (!wanted.has(key)) await this.#close(key);
       const wasBusy = [...this.#busyMs.keys()].join(" ");
       const warnings = new Map<string, string>();
+      const served = new Set(wanted.keys());
       for (const [key, id] of wanted) {
         if (open.includes(key)) await this.#mark(key);
         const errno = open.includes(key) ? undefined : await this.#open(key);
         if (errno === undefined) continue;
+        served.delete(key);
         const first = warnings.get(id);
         const reason = `Port ${key} is not open: ${REASONS[errno] ?? errno}.`;
         warnings.set(id, first ? `${first} ${key} is closed too.` : reason);
       }
+      // Only those, because a rule would take a port from the program that has it.
+      await projects.redirect(served, machine);
       for (const [id, text] of warnings) if (text !== this.warningOf(id)) log(`${id}: ${text}`);
       this.#warnings = warnings;
       const busy = [...this.#busyMs.keys()].join(" ");
@@ -85,11 +98,11 @@ export class Publisher {
   /** Returns the errno, unless this agent or another one now serves the port. */
   async #open(key: PortKey): Promise<string | undefined> {
     const { gateway, monotonicMs, isMapped } = this.#options;
-    const [port, protocol] = [Number.parseInt(key, 10), key.slice(-3)];
+    const { hostIp, port, protocol } = readPortKey(key);
     // The agent's DNS server has port 53 on local addresses.
-    const ip = port === 53 ? this.#options.ip : ANY_IP;
+    const ip = hostIp ?? (port === 53 ? this.#options.ip : ANY_IP);
     const isMarked = await this.#mark(key);
-    if (isMapped(port) || (await busyPorts([{ port, protocol }], ip)).length > 0) {
+    if (isMapped(port) || (await busyPorts([{ port, protocol }], ip, hostIp)).length > 0) {
       if (!isMarked) return void this.#busyMs.delete(key);
       this.#busyMs.set(key, monotonicMs());
     }

@@ -44,10 +44,11 @@ export function hostPortsOf(
 export async function busyPorts(
   ports: readonly HostPort[],
   ip: string,
+  loopback = "127.0.0.1",
 ): Promise<readonly number[]> {
   const busy = new Set<number>();
   for (const { port, protocol } of ports) {
-    for (const host of new Set([ip, "127.0.0.1"])) {
+    for (const host of new Set([ip, loopback])) {
       const error = await (protocol === "udp" ? tryUdp(host, port) : tryTcp(host, port));
       if (error?.code === "EADDRINUSE") busy.add(port);
     }

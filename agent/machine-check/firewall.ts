@@ -6,9 +6,14 @@
 import { existsSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../containerizer/host/programs.ts";
-import { bridgeDevice, TUNNEL_PORT } from "../containerizer/network/default-bridge.ts";
+import {
+  bridgeDevice,
+  TUNNEL_DEVICE,
+  TUNNEL_PORT,
+} from "../containerizer/network/default-bridge.ts";
 import { readMachine, withDiscovered } from "../machine-resources/machine.ts";
 import type { Config } from "../options/config.ts";
+import { whyNoWireGuard } from "../private-network/wireguard.ts";
 import type { Check, Finding } from "./machine.ts";
 import { privateSubnetIn } from "./private-network.ts";
 
@@ -33,6 +38,8 @@ interface Firewall {
   readonly openings: readonly Opening[];
   /** Docker and CNI put their containers into a zone that accepts everything. */
   readonly admitsBridges?: boolean;
+  /** Set if it blocks what the tunnel delivers to containers: the command that allows that. */
+  readonly trustTunnel?: string | undefined;
   command(need: Need): string;
 }
 
@@ -50,11 +57,19 @@ export const firewallCheck: Check = {
   title: "firewall",
   run: ({ config }) =>
     process.geteuid?.() === 0
-      ? checkFirewall(config, queryMachine)
+      ? checkFirewall(config, queryMachine, { hasWireGuard: whyNoWireGuard() === undefined })
       : { state: "LACKING", detail: "not checked: only root can read the rules" },
 };
 
-export async function checkFirewall(config: Config, query: Query): Promise<Finding> {
+/** Redirected packets are forwarded, so no input rule sees them. */
+const UNFILTERED =
+  "its input rules do not cover containers' host ports or Compose services' published ports, which are open to every address";
+
+export async function checkFirewall(
+  config: Config,
+  query: Query,
+  { hasWireGuard = false } = {},
+): Promise<Finding> {
   const [own = ""] =
     Object.entries(networkInterfaces()).find(([, addresses]) =>
       addresses?.some(({ address }) => address === config.ip),
@@ -67,27 +82,32 @@ export async function checkFirewall(config: Config, query: Query): Promise<Findi
   if (firewall === undefined)
     return { state: "OK", detail: "none on this machine rejects connections by default" };
   const { name, openings, command } = firewall;
-  const closed = needsOf(config)
+  // Before the agent has joined too, because a second machine needs the tunnel at once.
+  const tunnels =
+    hasWireGuard && (config.containerizer === "cgroups" || config.router !== undefined);
+  const trustTunnel = tunnels ? firewall.trustTunnel : undefined;
+  const closed = needsOf(config, { tunnels })
     .filter((need) => !(need.bridge && firewall.admitsBridges))
     .filter((need) => !isOpen(need, need.bridge ?? own, openings));
-  if (closed.length === 0)
+  if (closed.length === 0 && !trustTunnel)
     return {
       state: "OK",
-      detail: `${name} admits TCP to the task ports, at least from some addresses`,
+      detail: `${name} admits TCP to the task ports, at least from some addresses; ${UNFILTERED}`,
     };
   const list = closed.map((need) => `${portsOf(need, "-")}/${need.protocol} (${need.use})`);
+  if (trustTunnel) list.push(`traffic from ${TUNNEL_DEVICE} (WireGuard)`);
   const saving = name.endsWith("tables")
     ? "new rules last only until a reboot unless you save them; "
     : "";
-  const commands = closed.map(command).join(" && ");
+  const commands = [...closed.map(command), ...(trustTunnel ? [trustTunnel] : [])].join(" && ");
   return {
     state: "LACKING",
-    detail: `${name} has no rule that admits ${list.join(", ")}`,
+    detail: `${name} has no rule that admits ${list.join(", ")}; ${UNFILTERED}`,
     advice: `tasks that serve UDP need the same rule for udp; ${saving}with your machines' network as SUBNET, run: ${commands}`,
   };
 }
 
-function needsOf(config: Config): readonly Need[] {
+function needsOf(config: Config, { tunnels }: { readonly tunnels: boolean }): readonly Need[] {
   const machine = readMachine(config.workDirectory);
   const needs = withDiscovered(config.resources, machine, config.defaultRole)
     .flatMap((it) => (it.name === "ports" && it.kind === "RANGES" ? it.ranges : []))
@@ -102,7 +122,7 @@ function needsOf(config: Config): readonly Need[] {
   }
   const subnet = privateSubnetIn(config.workDirectory);
   const port = config.networks.privateEndpoint?.port ?? TUNNEL_PORT;
-  if (subnet) needs.push({ use: "WireGuard", protocol: "udp", range: [port, port] });
+  if (tunnels) needs.push({ use: "WireGuard", protocol: "udp", range: [port, port] });
   const bridges = [
     ...(config.containerizer === "cgroups" ? [bridgeDevice(config.networks.bridgeSubnet)] : []),
     ...(subnet ? [bridgeDevice(subnet)] : []),
@@ -159,7 +179,14 @@ async function firewalld(query: Query, device: string): Promise<Firewall | undef
   const zone =
     (await query("firewall-cmd", `--get-zone-of-interface=${device}`)).trim() || fallback;
   const openings: Opening[] = [];
-  for (const text of (await query("firewall-cmd", "--list-all-zones")).split(/^(?=\S)/m)) {
+  const zones = (await query("firewall-cmd", "--list-all-zones")).split(/^(?=\S)/m);
+  const isTrusted = zones.some(
+    (text) => text.includes("target: ACCEPT") && text.split(/\s/).includes(TUNNEL_DEVICE),
+  );
+  // A reload would drop CNI's settings, and cut off the running containers.
+  const change = (option: string): string =>
+    `firewall-cmd ${option} && firewall-cmd --permanent ${option}`;
+  for (const text of zones) {
     // CNI's plugin adds each container as a single source to the trusted zone.
     if (text.split(/\s/)[0] !== zone && !/^ +sources:.* (?!\S+\/32\b)\S/m.test(text)) continue;
     if (/target: ACCEPT|source address="\S+" accept/.test(text)) openings.push({});
@@ -172,9 +199,14 @@ async function firewalld(query: Query, device: string): Promise<Firewall | undef
     name: "firewalld",
     admitsBridges: true,
     openings,
+    trustTunnel: isTrusted
+      ? undefined
+      : change(`--zone=trusted --change-interface=${TUNNEL_DEVICE}`),
     command: (need) =>
-      `firewall-cmd --permanent --zone=${zone} --add-rich-rule='rule family=ipv4 ` +
-      `source address=SUBNET port port=${portsOf(need, "-")} protocol=${need.protocol} accept' && firewall-cmd --reload`,
+      change(
+        `--zone=${zone} --add-rich-rule='rule family=ipv4 source address=SUBNET ` +
+          `port port=${portsOf(need, "-")} protocol=${need.protocol} accept'`,
+      ),
   };
 }
 

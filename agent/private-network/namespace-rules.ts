@@ -6,7 +6,9 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { halvesOf } from "../../worker/protocol/link/peers.ts";
+import type { OpenPort } from "../../worker/protocol/segments.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
+import { addressIn, rangeOf } from "../../worker/std/subnets.ts";
 import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../containerizer/host/programs.ts";
 import { namespacePath } from "../containerizer/network/namespace-holder.ts";
 import type { Member } from "../containerizer/network/projects.ts";
@@ -26,7 +28,7 @@ exec iptables-restore -w`;
 
 /** Closes a new namespace, except for its open ports. The error is a clause. */
 export function isolate(member: Member, range: string): Promise<Result<void, string>> {
-  const { openPorts, dnsIp, ip } = member;
+  const { dnsIp, ip } = member;
   const { members, services } = halvesOf(range);
   return runIn(
     member,
@@ -40,18 +42,20 @@ export function isolate(member: Member, range: string): Promise<Result<void, str
       "-A INPUT -i lo -j ACCEPT",
       "-A INPUT -d 127.0.0.0/8 -j DROP",
       "-A INPUT -j RIMROCK-PEERS",
-      ...openPorts.map(({ protocol, port }) => `-A INPUT -p ${protocol} --dport ${port} -j ACCEPT`),
+      ...portRules(member, members),
       // A new member on another machine may not be known yet, and succeeds by sending again.
       `-A INPUT -s ${ip}/24 -p tcp --syn -j REJECT --reject-with tcp-reset`,
       `-A INPUT ! -s ${members} -p tcp --syn -j REJECT --reject-with tcp-reset`,
       // The sender filters too, so that an outdated peer does not admit an address's next holder.
       "-A OUTPUT -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT",
-      `-A OUTPUT -d ${ip}/24 -j ACCEPT`,
       "-A OUTPUT -j RIMROCK-TARGETS",
+      // Neighbors filter for themselves, except on open ports. The machine is one of them.
+      `-A OUTPUT -d ${ip}/24 -j ${member.isInternal ? "REJECT" : "ACCEPT"}`,
       `-A OUTPUT -d ${members} -j DROP`,
       // A stable address that was not translated has no instance.
       `-A OUTPUT -d ${services} -p tcp --syn -j REJECT --reject-with tcp-reset`,
       `-A OUTPUT -d ${services} -j DROP`,
+      ...(member.isInternal ? internalRules(member) : []),
       "COMMIT",
       "*nat",
       ":RIMROCK-SERVICES -",
@@ -65,8 +69,33 @@ export function isolate(member: Member, range: string): Promise<Result<void, str
   );
 }
 
-/** The same for all members. Declaring a chain empties it, in one transaction with its rules. */
-function rulesOf({ peers, backends }: Project): readonly string[] {
+/** In segments, other members use a port only as their machine's clients do: masqueraded. */
+function portRules({ openPorts, ports }: Member, members: string): readonly string[] {
+  if (ports === undefined) return openPorts.map((it) => `-A INPUT ${accept(it)}`);
+  const { first, last } = rangeOf(members);
+  // Matches the first address of each agent's /24.
+  const machines = `${addressIn(members, 1)}/${addressIn("0.0.0.0/0", 2 ** 32 - (last - first) + 254)}`;
+  return [
+    ...ports.map((it) => `-A INPUT -s ${machines} ${accept(it)}`),
+    ...openPorts.map((it) => `-A INPUT ! -s ${members} ${accept(it)}`),
+  ];
+}
+
+function accept({ protocol, port }: OpenPort): string {
+  return `-p ${protocol} --dport ${port} -j ACCEPT`;
+}
+
+function internalRules({ dnsIp }: Member): readonly string[] {
+  const protocols = dnsIp ? (["udp", "tcp"] as const) : [];
+  return [
+    "-A OUTPUT -d 127.0.0.0/8 -j ACCEPT",
+    ...protocols.map((protocol) => `-A OUTPUT -d ${dnsIp} ${accept({ protocol, port: 53 })}`),
+    "-A OUTPUT -j REJECT --reject-with icmp-net-unreachable",
+  ];
+}
+
+/** Declaring a chain empties it, in one transaction with its rules. */
+function rulesOf({ peers, backends, publicPorts, range }: Project): readonly string[] {
   const balancing = [...backends].flatMap(([address, ips]) =>
     ips.map((ip, index) => {
       const left = ips.length - index;
@@ -78,6 +107,8 @@ function rulesOf({ peers, backends }: Project): readonly string[] {
     `-A RIMROCK-PEERS -s ${ip} -j ACCEPT`,
     `-A RIMROCK-TARGETS -d ${ip} -j ACCEPT`,
   ]);
+  const { members } = halvesOf(range);
+  admitting.push(...publicPorts.map((it) => `-A RIMROCK-PEERS ! -s ${members} ${accept(it)}`));
   return [
     ...["*filter", ":RIMROCK-PEERS -", ":RIMROCK-TARGETS -", ...admitting, "COMMIT"],
     ...["*nat", ":RIMROCK-SERVICES -", ...balancing, "COMMIT"],

@@ -93,6 +93,11 @@ export class OwnPeer {
     return this.#options.facts.range;
   }
 
+  /** Undefined until it has joined. */
+  get subnet(): string | undefined {
+    return this.#subnet;
+  }
+
   /** This agent as the others see it. */
   get pushed(): Peer | undefined {
     const { endpoints, facts } = this.#options;

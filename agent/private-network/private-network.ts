@@ -9,13 +9,15 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { apartText, type Peer } from "../../worker/protocol/link/peers.ts";
-import { MEMBER_NAME } from "../../worker/protocol/networks.ts";
+import { MEMBER_NAME, projectOf } from "../../worker/protocol/networks.ts";
+import { portKeyOf } from "../../worker/protocol/services/endpoints.ts";
 import { isSameJson } from "../../worker/std/plain-json.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { ContainerId } from "../containerizer/containerizer.ts";
 import { tryFile } from "../containerizer/host/files.ts";
 import { coalesced } from "../containerizer/host/waiting.ts";
 import { admitPeers } from "../containerizer/network/guard.ts";
+import type { MachineView } from "../containerizer/network/machine-view.ts";
 import type { Addressing, Member, Projects, Recovered } from "../containerizer/network/projects.ts";
 import type { Membership } from "../containerizer/network/spec.ts";
 import type { DnsHost, ProjectNames } from "../dns/task-server.ts";
@@ -24,6 +26,7 @@ import type { Log } from "../host/log.ts";
 import { isolate, writeHosts, writeRules } from "./namespace-rules.ts";
 import type { OwnPeer } from "./own-peer.ts";
 import { describeProject, type Project } from "./project.ts";
+import { type Redirect, Redirects } from "./redirects.ts";
 
 /** A launch and the endpoints travel separately. */
 const PUSH_WAIT_MS = 10_000;
@@ -51,6 +54,7 @@ interface Options {
   readonly endpoints: EndpointCopy;
   readonly gateway: Pick<DnsHost, "configure">;
   readonly peer: OwnPeer;
+  readonly agentIp: string;
   readonly log: Log;
 }
 
@@ -68,9 +72,12 @@ export class PrivateNetwork implements Projects {
   readonly #departed = new Set<Member>();
   #isRecovered = false;
   #sentNames = "[]";
+  readonly #redirects: Redirects;
+  #redirectProblem: string | undefined;
 
   constructor(options: Options) {
     this.#options = options;
+    this.#redirects = new Redirects({ range: options.peer.range, agentIp: options.agentIp });
     options.endpoints.onChange(() => void this.#update());
   }
 
@@ -81,6 +88,36 @@ export class PrivateNetwork implements Projects {
   /** Stays true between the two instances of an update that stops the old one first. */
   hosts(service: string): boolean {
     return this.#hosted.has(service);
+  }
+
+  /** Redirects the published ports that are open here to the ready members. Never throws. */
+  async redirect(open: ReadonlySet<string>, machine?: MachineView): Promise<void> {
+    const { endpoints, peer, log, agentIp } = this.#options;
+    if (peer.subnet === undefined) return;
+    const up = [...this.#joined.values()].filter((it) => it.written && !it.isRestarting);
+    const listed = (up.length > 0 && endpoints.list()) || [];
+    const wanted = listed.flatMap(({ id, private: { redirected = [], ready = [] } = {} }) =>
+      redirected.flatMap((entry): Redirect[] => {
+        const { port, protocol, containerPort, hostIp } = entry;
+        const targets = up.flatMap(({ member: { service, launch, ports, ip } }) => {
+          const listens = ports?.some(
+            (it) => it.port === containerPort && it.protocol === protocol,
+          );
+          return service === id && listens && ready.includes(launch) ? ip : [];
+        });
+        if (targets.length === 0 || !open.has(portKeyOf(entry))) return [];
+        // The agent's DNS server has port 53 on other local addresses.
+        const ip = hostIp ?? (port === 53 ? agentIp : undefined);
+        return [{ ip, port, protocol, containerPort, targets }];
+      }),
+    );
+    const problem = await this.#redirects.update(peer.subnet, wanted, machine).then(
+      () => undefined,
+      ({ message }: Error) => message,
+    );
+    if (problem && problem !== this.#redirectProblem)
+      log(`cannot redirect published ports, so services see the machine's address: ${problem}`);
+    this.#redirectProblem = problem;
   }
 
   async recover(members: readonly Recovered[]): Promise<void> {
@@ -213,9 +250,11 @@ export class PrivateNetwork implements Projects {
     const { endpoints, gateway, peer } = this.#options;
     const all = [...this.#joined.values()];
     const recent = [...this.members, ...this.#departed].slice(0, 256);
-    const reported = recent.map(({ ip, project, launch, service, name, tenant }) => {
-      return { ip, project, launch, service, name, tenant };
-    });
+    const reported = recent.map(
+      ({ ip, project, launch, service, name, tenant, segments, host }) => {
+        return { ip, project, launch, service, name, tenant, segments, host };
+      },
+    );
     if (!isSameJson(reported, peer.members)) void peer.update();
     peer.members = reported;
     const listed = (all.length + this.#hosted.size > 0 && endpoints.list()) || [];
@@ -236,14 +275,22 @@ export class PrivateNetwork implements Projects {
     const projects: ProjectNames[] = [];
     for (const key of new Set(all.map(({ member }) => member.project))) {
       const own = all.filter(({ member }) => member.project === key);
-      const project = describeProject(
-        key,
-        known.filter((it) => it.project === key),
-        listed,
-        peer.range,
-      );
-      await Promise.all(own.map((joined) => this.#write(joined, project)));
-      projects.push({ clients: own.map(({ member }) => member.ip), names: [...project.names] });
+      const members = known.filter((it) => it.project === key);
+      const services = listed.filter((it) => it.private && projectOf(it) === key);
+      // In segments, each member has names of its own.
+      const views = [
+        own.filter(({ member }) => !member.segments),
+        ...own.filter(({ member }) => member.segments).map((joined) => [joined]),
+      ];
+      const writes = views.flatMap((view) => {
+        if (view[0] === undefined) return [];
+        const viewer = view[0].member.segments && view[0].member;
+        const project = describeProject(key, members, services, peer.range, viewer);
+        const [clients, { names, hidden }] = [view.map(({ member }) => member.ip), project];
+        projects.push({ clients, names: [...names], hidden, isInternal: viewer?.isInternal });
+        return view.map((joined) => this.#write(joined, project));
+      });
+      await Promise.all(writes);
     }
     if (JSON.stringify(projects) === this.#sentNames) return;
     this.#sentNames = JSON.stringify(projects);

@@ -1,57 +1,150 @@
-/** The names, stable addresses and instances of one project's services. Pure. */
+/** A project as one of its members sees it: whom it reaches, and by which names. Pure. */
 
+import type { PrivateEntry } from "../../worker/protocol/link/endpoint-log.ts";
 import { halvesOf, type PeerMember } from "../../worker/protocol/link/peers.ts";
 import { projectOf } from "../../worker/protocol/networks.ts";
+import { NUMBERED, type OpenPort } from "../../worker/protocol/segments.ts";
 import { addressIn, rangeOf } from "../../worker/std/subnets.ts";
 import { textHash } from "../../worker/std/text-hash.ts";
+import type { Membership } from "../containerizer/network/spec.ts";
 import type { Listed } from "../endpoints/copy.ts";
 
 /** Down: it is not ready, whatever the endpoints say. */
 export type Known = PeerMember & { readonly isDown?: boolean | undefined };
+type Viewer = PeerMember & Pick<Membership, "links">;
 
 export interface Project {
   readonly range: string;
-  /** The addresses of its members. */
+  /** The addresses of the members that it reaches. */
   readonly peers: readonly string[];
   /** By stable address. */
   readonly backends: ReadonlyMap<string, readonly string[]>;
-  /** The stable address of each name, which is in lower case. */
+  /** The address of each name, which is in lower case. */
   readonly names: ReadonlyMap<string, string>;
+  /** The names of the services that it does not reach. */
+  readonly hidden: readonly string[];
+  /** Its ports to which the machine redirects clients. */
+  readonly publicPorts: readonly OpenPort[];
 }
 
-/** `listed`: all services, oldest first. It says which of the members are ready. */
+/** A service, or only one of its instances. */
+interface Target {
+  readonly service: string;
+  readonly number?: number;
+  readonly instance?: string | undefined;
+}
+
+/**
+ * `listed`: all services, oldest first. It says which of the members are ready. Members that have
+ * no segments all see the same, and need no `viewer`.
+ */
 export function describeProject(
   project: string,
-  members: readonly Known[],
+  all: readonly Known[],
   listed: readonly Listed[],
   range: string,
+  viewer?: Viewer,
 ): Project {
   const stable = halvesOf(range).services;
-  const services = listed.filter((it) => it.private && projectOf(it) === project);
-  const ready = new Set(services.flatMap((it) => it.private?.ready ?? []));
-  const running = new Set(services.flatMap((it) => it.private?.running ?? []));
+  const entries = new Map(
+    listed.flatMap((it) => (it.private && projectOf(it) === project ? [[it.id, it.private]] : [])),
+  );
+  const members = all.filter((it) => it.ip === viewer?.ip || meets(viewer, it.segments));
+  const tiers = (["ready", "running"] as const).map(
+    (tier) => new Set([...entries.values()].flatMap((it) => it[tier])),
+  );
   const backends = new Map<string, readonly string[]>();
-  const names = new Map(members.flatMap(({ name, ip }) => (name ? [[name, ip] as const] : [])));
-  // The instances of a deleted service still run for a while.
-  for (const id of new Set([
-    ...services.map((it) => it.id),
-    ...members.flatMap((it) => it.service ?? []),
-  ])) {
-    if (backends.size > rangeOf(stable).last - rangeOf(stable).first) break;
+  const addresses = new Map<string, string>();
+  const addressOf = (targets: readonly Target[]): string | undefined => {
+    const key = targets.map(({ service, number }) => [service, number].join(" ").trim()).join();
+    const isFull = backends.size > rangeOf(stable).last - rangeOf(stable).first;
+    if (addresses.has(key) || isFull) return addresses.get(key);
     // An address means something only within its project, so it needs no registry.
-    let index = textHash(id);
+    let index = textHash(key);
     while (backends.has(addressIn(stable, index))) index++;
-    const address = addressIn(stable, index);
-    const all = members.filter(({ service }) => service === id);
-    const up = all.filter(({ isDown }) => !isDown);
-    const tiers = [ready, running].map((tier) => up.filter(({ launch }) => tier.has(launch)));
+    const own = members.filter((member) => targets.some((it) => includes(it, member)));
+    const up = own.filter(({ isDown }) => !isDown);
+    const listedAs = tiers.map((tier) => up.filter(({ launch }) => tier.has(launch)));
     // A first instance may connect to its own service before it is reported as running.
-    backends.set(address, ipsOf([...tiers, up].find(({ length }) => length > 0) ?? all));
-    names.set(id.slice(id.lastIndexOf("/") + 1), address);
-    for (const alias of services.find((it) => it.id === id)?.private?.aliases ?? [])
-      if (!names.has(alias.toLowerCase())) names.set(alias.toLowerCase(), address);
+    const chosen = [...listedAs, up].find(({ length }) => length > 0) ?? own;
+    backends.set(addressIn(stable, index), ipsOf(chosen));
+    return addresses.set(key, addressIn(stable, index)).get(key);
+  };
+  const names = new Map(
+    members.flatMap(({ name, host, ip }) => [name, host].flatMap((it) => (it ? [[it, ip]] : []))),
+  );
+  for (const [name, targets] of targetsByName(entries, members, viewer)) {
+    const isOwn = viewer && targets.some((it) => includes(it, viewer));
+    const address = isOwn ? viewer.ip : addressOf(targets);
+    if (address) names.set(name, address);
   }
-  return { range, peers: ipsOf(members), backends, names };
+  return {
+    ...{ range, peers: ipsOf(members), backends, names },
+    hidden: [...entries.keys()].map(shortName).filter((name) => !names.has(name)),
+    publicPorts: (entries.get(viewer?.service ?? "")?.redirected ?? []).map((it) => ({
+      port: it.containerPort,
+      protocol: it.protocol,
+    })),
+  };
+}
+
+/** In segments, services share a name, as in Docker. Otherwise its own name wins, then its age. */
+function targetsByName(
+  entries: ReadonlyMap<string, PrivateEntry>,
+  members: readonly Known[],
+  viewer: Viewer | undefined,
+): ReadonlyMap<string, readonly Target[]> {
+  const named = new Map<string, readonly Target[]>();
+  // The instances of a deleted service still run for a while, and so do those in its old segments.
+  const running = new Set(members.flatMap((it) => it.service ?? []));
+  const services = [...new Set([...entries.keys(), ...running])].filter((id) => {
+    const segments = entries.get(id)?.segments?.map(({ name }) => name);
+    return running.has(id) || meets(viewer, segments);
+  });
+  for (const service of services) {
+    named.set(shortName(service), [{ service }]);
+    for (const alias of entries.get(service)?.aliases ?? [])
+      if (!named.has(alias.toLowerCase())) named.set(alias.toLowerCase(), [{ service }]);
+  }
+  const share = (name: string, target: Target): void => {
+    const others = named.get(name.toLowerCase())?.filter((it) => it.service !== target.service);
+    named.set(name.toLowerCase(), [...(others ?? []), target]);
+  };
+  for (const service of services) {
+    const { segments = [], numbered = [] } = entries.get(service) ?? {};
+    for (const segment of segments.filter(({ name }) => meets(viewer, [name]))) {
+      for (const alias of [shortName(service), ...(segment.aliases ?? [])]) {
+        const targets: readonly Target[] =
+          alias.endsWith(NUMBERED) && numbered.length > 1
+            ? numbered.map((instance, at) => ({ service, number: at + 1, instance }))
+            : [{ service }];
+        for (const target of targets) {
+          const name = alias.replace(NUMBERED, String(target.number ?? 1));
+          for (const each of [name, `${name}.${segment.name}`]) share(each, target);
+        }
+      }
+    }
+  }
+  for (const [name, linked] of viewer?.links ?? []) {
+    const service = services.find((id) => shortName(id) === linked);
+    if (service) named.set(name.toLowerCase(), [{ service }]);
+  }
+  return named;
+}
+
+/** Symmetric. A task without segments is in all of them. */
+function meets(viewer: Viewer | undefined, segments: readonly string[] | undefined): boolean {
+  const own = viewer?.segments;
+  return own === undefined || segments === undefined || own.some((it) => segments.includes(it));
+}
+
+function includes({ service, instance }: Target, member: PeerMember): boolean {
+  const isInstance = instance === undefined || member.launch.startsWith(`${instance}.`);
+  return member.service === service && isInstance;
+}
+
+function shortName(id: string): string {
+  return id.slice(id.lastIndexOf("/") + 1);
 }
 
 function ipsOf(members: readonly Known[]): readonly string[] {

@@ -129,7 +129,8 @@ function localClaims(services: readonly Listed[]): Map<string, Claim<Listed>> {
 }
 
 function publishedTargets(listed: Listed): [PortKey, readonly Address[]][] {
-  return listed.private?.published.map(({ key, port }) => [key, addressesOf(listed, port)]) ?? [];
+  const { published = [], bound = [] } = listed.private ?? {};
+  return [...published, ...bound].map(({ key, port }) => [key, addressesOf(listed, port)]);
 }
 
 function addressesOf({ service, tunneled }: Listed, port: number): readonly Address[] {

@@ -15,6 +15,7 @@ import { describeProject } from "../../agent/private-network/project.ts";
 import { LIMITS } from "../../agent/router/limits.ts";
 import { whyApart } from "../../worker/protocol/link/peers.ts";
 import { projectOf } from "../../worker/protocol/networks.ts";
+import { segmentationOf } from "../../worker/protocol/segments.ts";
 import type { Address, PortKey } from "../../worker/protocol/services/endpoints.ts";
 import { ok } from "../../worker/std/result.ts";
 
@@ -58,6 +59,69 @@ test("services keep their own names and addresses, despite aliases and equal has
   expect(names.get("both")).toBe(names.get("an"));
 });
 
+const inSegments = (id: string, segments: object, more = {}) =>
+  listed(id, {
+    segments: Object.entries(segments).map(([name, aliases]) => ({ name, aliases })),
+    ...more,
+  });
+const member = (service: string | undefined, ip: string, segments?: string[]) =>
+  ({ service, launch: `${ip}.1`, ip, segments }) as Member;
+
+/** Where each name leads. */
+function viewOf(viewer: Member, members: Member[], services: Listed[]) {
+  const { names, backends, ...rest } = describeProject(SHOP, members, services, RANGE, viewer);
+  const leads = [...names].map(([name, address]) => [name, backends.get(address) ?? address]);
+  return { ...rest, names: Object.fromEntries(leads) };
+}
+
+test("a member reaches the segments that it was launched in, whatever the endpoints say", () => {
+  const [web, db, job] = [
+    member("/shop/web", "w", ["front"]),
+    member("/shop/db", "d", ["back"]),
+    member(undefined, "j"),
+  ];
+  const moved = [inSegments("/shop/web", { back: [] }), inSegments("/shop/db", { back: [] })];
+  for (const services of [[], moved]) {
+    expect(viewOf(web, [web, db, job], services).peers).toEqual(["w", "j"]);
+    expect(viewOf(db, [web, db, job], services).peers).toEqual(["d", "j"]);
+  }
+  expect(viewOf(web, [web, db], moved)).toMatchObject({ hidden: ["db"], names: { web: "w" } });
+  expect(viewOf(db, [web, db], moved).names.web).toEqual([]);
+  expect(viewOf(job, [web, db, job], moved).peers).toEqual(["w", "d", "j"]);
+  const alone = [member("/shop/a", "1", []), member("/shop/a", "2", [])];
+  expect(viewOf(alone[0], alone, []).peers).toEqual(["1"]);
+});
+
+test("in segments, services share names, instances have numbers, and links are private", () => {
+  const members = [
+    { ...member("/shop/a", "a1", ["net"]), links: [["to", "b"]] },
+    ...[member("/shop/a", "a2", ["net"]), member("/shop/b", "b", ["net"])],
+    member("/shop/c", "c", ["net"]),
+  ] as Member[];
+  const services = [
+    inSegments("/shop/a", { net: ["Both", "a-*"] }, { numbered: ["a1", "a2", ""] }),
+    inSegments("/shop/b", { net: ["both", "b-*"], other: ["unseen"] }),
+    inSegments("/shop/c", { net: [] }),
+  ];
+  const [own, , , other] = members.map((it) => viewOf(it, members, services).names);
+  expect(own).toMatchObject({ a: "a1", both: "a1", "a-1": "a1", "a-2": ["a2"], to: ["b"] });
+  expect(other).toMatchObject({ "both.net": ["a1", "a2", "b"], "a-3": [], "b-1": ["b"] });
+  expect([other.to, other.unseen]).toEqual([undefined, undefined]);
+});
+
+test("malformed labels cannot get into a report, a hosts file or a rule", () => {
+  const labels = Object.entries({
+    segments: "ok a\nb",
+    links: "x\ny=db",
+    domain: "a\nb",
+    ports: "80/tcp -j/tcp",
+  }).map(([key, value]) => ({ key: `rimrock.${key}`, value }));
+  expect(segmentationOf({ labels: { labels } })).toEqual({
+    ...{ segments: ["ok"], isInternal: false, links: [] },
+    ports: [{ port: 80, protocol: "tcp" }],
+  });
+});
+
 async function program(serve: (socket: Socket) => void = () => {}) {
   const server = createServer({ allowHalfOpen: true }, serve).listen(0, "127.0.0.1");
   await once(server, "listening");
@@ -99,11 +163,13 @@ test("another program keeps its port while it or the agent restarts", async () =
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const key: PortKey = `${port}/tcp`;
   let nowMs = 0;
+  const redirected: string[] = [];
   function agent() {
     const publishedPorts: PortKey[] = [];
     const publisher = new Publisher({
       gateway: { publishedPorts, listen: async (_, at) => ok(at ? publishedPorts.push(key) : 0) },
       services: () => [listed("/web", { published: [{ key, port: 0 }] })],
+      projects: { hosts: () => true, redirect: async (open) => void redirected.push(...open) },
       isMapped: () => false,
       ip: "127.0.0.1",
       master: new URL("http://cluster.test"),
@@ -118,8 +184,10 @@ test("another program keeps its port while it or the agent restarts", async () =
   const restarted = agent();
   nowMs = 59_999;
   expect(await restarted()).toMatch(/another program uses it/);
+  expect(redirected).toEqual([]);
   nowMs = 60_000;
   expect(await restarted()).toEqual([key]);
+  expect(redirected).toEqual([key]);
   // A second agent of the cluster on this machine has nothing to open or report.
   await once(server.listen(port), "listening");
   expect(await agent()()).toEqual([]);

@@ -65,6 +65,11 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "network/backup-recipes": ["docs/guides/volume-backups.md", "agent/host/backups/"],
   "network/backups": ["agent/host/backups/", "worker/frameworks/services/core/backups/"],
   "network/guard": ["agent/private-network/", "agent/containerizer/network/"],
+  "network/segments": [
+    "agent/private-network/",
+    "agent/gateway/",
+    "agent/cli/commands/compose/network.ts",
+  ],
   "network/names": ["agent/dns/", "agent/endpoints/", "agent/containerizer/"],
   "simulator/built-ins": ["worker/frameworks/", "agent/core/", "test/simulator/"],
   "network/offline": ["agent/core/", "agent/host/", "agent/endpoints/"],

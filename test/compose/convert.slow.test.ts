@@ -125,7 +125,7 @@ secrets: {key: {file: key}}`,
 
   test("keys without an effect get a warning", async () => {
     const { apply, cluster } = await open(
-      web('dns: 192.0.2.1, logging: {driver: none}, ports: ["127.0.0.1:5:5"], user: $NOBODY'),
+      web('dns: 192.0.2.1, logging: {driver: none}, user: $NOBODY'),
     );
     const { code, out, err } = await apply("--dry-run");
     expect([code, cluster.tasks()]).toEqual([0, []]);
@@ -133,7 +133,6 @@ secrets: {key: {file: key}}`,
     for (const text of [
       "services.web.dns: has no effect",
       "services.web.logging: has no effect",
-      "rimrock port-forward /shop/web 5",
       'The "NOBODY" variable is not set',
     ])
       expect(err).toContain(text);
@@ -145,6 +144,9 @@ secrets: {key: {file: key}}`,
     [web("", "  Web: {image: a}"), "would have the same ID as Web"],
     [web("x-rimrock: {hots: []}"), /service web: .*hots/],
     [web("x-rimrock: {hosts: [a.example]}"), "needs the service's port"],
+    [web("ports: ['127.0.0.1::80']"), "needs a number, like 127.0.0.1:8080:80"],
+    [web("ports: ['9:9/sctp']"), "sctp is not supported"],
+    [web("network_mode: none, x-rimrock: {hosts: [a.example]}"), "conflicts with network_mode"],
     [web("volumes: [./a.conf:/a.conf:ro]"), "a.conf does not exist"],
     [web("cap_add: [FLY]"), /service web: .*cap-add=FLY/],
     [web("tmpfs: ['/run:bind']"), /service web: .*'tmpfs' cannot be/],
@@ -184,6 +186,7 @@ volumes: {data: }`,
       web: {
         cpus: 2,
         ports: [{ port: 80 }],
+        networks: [{ links: { pg: "my-db" } }],
         resourceLimits: { mem: "unlimited" },
         dependencies: ["my-db", "tasks-service"],
         rimrock: { hosts: ["a.example"] },
@@ -192,7 +195,8 @@ volumes: {data: }`,
         mem: 32,
         resourceLimits: { mem: 32 },
         upgradeStrategy: { minimumHealthCapacity: 0, maximumOverCapacity: 0 },
-        rimrock: { aliases: ["my_db", "main", "pg"], offline: "always" },
+        networks: [{ segments: [{ name: "shop_default", aliases: ["my_db", "main"] }] }],
+        rimrock: { offline: "always" },
       },
       dev: { rimrock: { publish: [{ port: 53, protocol: "udp" }] } },
     });

@@ -2,6 +2,7 @@
 
 import { cutText } from "../std/cut-text.ts";
 import type { AgentLimits, AgentNetwork } from "./rimrock/checks.ts";
+import { segmentationOf } from "./segments.ts";
 import type * as mesos from "./v1/mesos.ts";
 
 /** The CNI network of bridge mode. It has Marathon's default name. */
@@ -27,13 +28,15 @@ export function isNetworkAbility(name: string): name is NetworkAbility {
 }
 
 /** For a container of type MESOS. A network without a name is the host's. */
-export function networkAbilities(container: mesos.ContainerInfo | undefined): NetworkAbility[] {
-  return (container?.network_infos ?? []).flatMap(
-    ({ name, port_mappings = [] }): NetworkAbility[] => {
-      if (name === undefined) return [];
-      return [port_mappings.length > 0 ? `mapped_ports:${name}` : `network:${name}`];
-    },
-  );
+export function networkAbilities(
+  container: mesos.ContainerInfo | undefined,
+): (NetworkAbility | "projects")[] {
+  return (container?.network_infos ?? []).flatMap((info): (NetworkAbility | "projects")[] => {
+    const { name, port_mappings = [] } = info;
+    if (name === undefined) return [];
+    const joins = `${port_mappings.length > 0 ? "mapped_ports" : "network"}:${name}` as const;
+    return name === PRIVATE_NETWORK && segmentationOf(info) ? [joins, "projects"] : [joins];
+  });
 }
 
 /** Completes "3 agents are …". An agent with cgroups that reports no network is an older one. */

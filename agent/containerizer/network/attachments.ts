@@ -13,6 +13,7 @@ import { existsSync, readdirSync, rmSync } from "node:fs";
 import { open, rename } from "node:fs/promises";
 import { isIPv6 } from "node:net";
 import { join } from "node:path";
+import { segmentationOf } from "../../../worker/protocol/segments.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { type ContainerId, containerId } from "../containerizer.ts";
 import { type Json, parseJson } from "../docker/json.ts";
@@ -267,7 +268,8 @@ export class Attachments {
       return err(`its plugins assigned ${assigned} instead of the requested ${ignored}`);
     }
     const isFiltered = list.plugins.some(({ type }) => type === "firewall");
-    for (const address of isFiltered && info.port_mappings?.length ? addresses : []) {
+    const hasPorts = info.port_mappings?.length || segmentationOf(info)?.ports.length;
+    for (const address of isFiltered && hasPorts ? addresses : []) {
       const admitted = await admitMappedPorts(run, { id: record.id, address });
       if (!admitted.ok) return admitted;
     }

@@ -25,6 +25,8 @@ export interface PortIdentity {
   readonly ip: string;
   /** The subnet of all projects' members. Undefined if the machine has no private network. */
   readonly members: string | undefined;
+  /** The only addresses outside `members` that it may send to. Absent: all. */
+  readonly outside?: readonly string[];
 }
 
 /** tc sends a program in one message of 16 KiB, and an address takes 16 bytes. */
@@ -42,7 +44,8 @@ const FRAME = { destination: 0, source: 6, type: 12 };
 const IPV4 = { type: 0x0800, source: 26, destination: 30, end: 34 };
 const ARP = { type: 0x0806, senderMac: 22, sender: 28, target: 38, end: 42 };
 
-export function identityFilters({ mac, ip, members }: PortIdentity): Filters {
+export function identityFilters({ mac, ip, members, outside }: PortIdentity): Filters {
+  const allowed = outside?.flatMap((it) => when(rangeOf(it).first, PASS));
   const own = rangeOf(ip).first;
   const ingress = [
     // A load beyond the end would return 0, and so pass the frame.
@@ -60,7 +63,11 @@ export function identityFilters({ mac, ip, members }: PortIdentity): Filters {
     // Port mappings turn on `route_localnet`, which would expose the machine's loopback ports.
     ...op(LOAD_8, IPV4.destination),
     ...when(127, DROP),
-    ...byOtherEnd(IPV4.destination, members),
+    ...byOtherEnd(
+      IPV4.destination,
+      members,
+      allowed && [...op(LOAD_32, IPV4.destination), ...allowed, ...DROP],
+    ),
   ];
   const egress = [
     // A bridge floods a frame whose destination it does not know. The lowest bit means multicast.
@@ -98,14 +105,14 @@ export function peerFilters(peers: readonly string[]): Filters {
   };
 }
 
-/** Passes the frame, unless the address at `offset` may be a member's. */
-function byOtherEnd(offset: number, members: string | undefined): Program {
-  if (members === undefined) return PASS;
+/** Runs `otherwise`, unless the address at `offset` may be a member's. */
+function byOtherEnd(offset: number, members: string | undefined, otherwise = PASS): Program {
+  if (members === undefined) return otherwise;
   const { first, last } = rangeOf(members);
   // In an agent's /24, the first address is the machine's, and the last is for broadcasts.
   const inRange = [...op(LOAD_8, offset + 3), ...when(1, PASS), ...when(255, PASS), ...NEXT_FILTER];
   const mask = ~(last - first) >>> 0;
-  return [...op(LOAD_32, offset), ...op(AND, mask), ...when(first, inRange), ...PASS];
+  return [...op(LOAD_32, offset), ...op(AND, mask), ...when(first, inRange), ...otherwise];
 }
 
 function op(code: number, operand: number): Program {

@@ -23,6 +23,7 @@ import {
 import type { PluginConfig } from "./network-file.ts";
 import type { NetworkOptions } from "./options.ts";
 import { addressesIn } from "./plugin-messages.ts";
+import type { Member } from "./projects.ts";
 
 const TIMEOUT_MS = 30_000;
 const PRIORITY = { identity: 1, peers: 2 };
@@ -61,11 +62,11 @@ export function needsGuard(
 
 /** Those on the built-in bridges. The operator's own networks may use any address, or tc itself. */
 export function portsToGuard(
-  attachments: readonly Attachment[],
+  { networks, member }: { readonly networks: readonly Attachment[]; readonly member?: Member },
   options: NetworkOptions,
 ): readonly BridgePort[] {
   const { members } = halvesOf(options.privateRange ?? DEFAULT_PRIVATE_RANGE);
-  return attachments
+  return networks
     .filter(({ calls }) => calls.some(isBuiltInBridge))
     .map(({ name, result }) => {
       // The plugin lists the bridge, the machine's end, and the container's.
@@ -78,6 +79,7 @@ export function portsToGuard(
         mac: defined(text(inner?.mac), "the bridge plugin reports the hardware address"),
         ip: defined(addressesIn(result)[0], "the bridge assigns an address"),
         members: isInUse ? members : undefined,
+        ...(member?.isInternal && { outside: member.dnsIp ? [member.dnsIp] : [] }),
       };
     });
 }

@@ -4,6 +4,7 @@ import { isIPv4 } from "node:net";
 import { networkInterfaces } from "node:os";
 import { basename, join } from "node:path";
 import { hostsLines } from "../../../worker/protocol/docker/image-overrides.ts";
+import { segmentationOf } from "../../../worker/protocol/segments.ts";
 import { ok, type Result } from "../../../worker/std/result.ts";
 import type { ContainerSpec, FileError } from "../containerizer.ts";
 import { objectOf, strings, text } from "../docker/json.ts";
@@ -40,15 +41,17 @@ export async function withResolver(
 /** Each container has its own, because the tasks of a group may have different hostnames. */
 export function writeNameFiles(
   folder: string,
-  { containerId, hostname, resolver, image }: ContainerSpec,
+  { containerId, hostname, resolver, image, network }: ContainerSpec,
   record: AttachmentRecord,
 ): Result<PreparedNetwork["files"], FileError> {
   const name = hostname ?? record.id;
   const [address = "127.0.1.1"] = record.networks.flatMap(({ result }) => addressesIn(result));
   const [gateway] = record.networks.flatMap(({ result }) => defaultGatewayIn(result) ?? []);
   const added = hostsLines(image?.overrides, gateway);
+  const domain = segmentationOf(network?.networks[0])?.domain;
+  const names = domain ? `${name}.${domain} ${name}` : name;
   const contents = {
-    "/etc/hosts": `127.0.0.1 localhost\n::1 localhost ip6-localhost\n${address} ${name}\n${added}`,
+    "/etc/hosts": `127.0.0.1 localhost\n::1 localhost ip6-localhost\n${address} ${names}\n${added}`,
     "/etc/hostname": `${name}\n`,
     ...(resolver === undefined && { "/etc/resolv.conf": resolverOf(record) ?? hostResolver() }),
   };

@@ -14,6 +14,7 @@ import { isIPv4 } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isOnPrivateNetwork, PRIVATE_NETWORK } from "../../../worker/protocol/networks.ts";
+import { segmentationOf } from "../../../worker/protocol/segments.ts";
 import { defined } from "../../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type {
@@ -303,7 +304,7 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
 
   async #joinProject(
     record: AttachmentRecord,
-    { network, resolver }: ContainerSpec,
+    { network, resolver, hostname }: ContainerSpec,
     signal: AbortSignal,
   ): Promise<Result<void, string>> {
     if (network?.membership === undefined) return ok(undefined);
@@ -318,8 +319,11 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
     const projects = defined(this.#projects, "#attach has checked it");
     const project = await projects.admit(network.membership);
     if (!project.ok) return project;
+    const segmentation = segmentationOf(network.networks[0]);
     const member = {
       ...network.membership,
+      ...segmentation,
+      ...(segmentation && (hostname ?? id) === id && { host: id.toLowerCase() }),
       project: project.value,
       id,
       holder,
@@ -353,7 +357,7 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
     record: AttachmentRecord,
     spec: ContainerSpec,
   ): Promise<Result<Guarded, LaunchError>> {
-    const ports = record.guardedPorts ?? portsToGuard(record.networks, this.#networks);
+    const ports = record.guardedPorts ?? portsToGuard(record, this.#networks);
     for (const port of record.guardedPorts ? [] : ports) {
       const guarded = await guardPort(port);
       if (guarded.ok) continue;

@@ -1,5 +1,6 @@
 /** How a namespace becomes a member of the private network. See `agent/private-network`. */
 
+import type { OpenPort } from "../../../worker/protocol/segments.ts";
 import type { Result } from "../../../worker/std/result.ts";
 import type { ContainerId } from "../containerizer.ts";
 import type { ProcessIdentity } from "../supervisor/records.ts";
@@ -15,7 +16,7 @@ export interface Member extends Membership {
   readonly ip: string;
   readonly dnsIp: string | undefined;
   /** The container ports that have a host port, and so are open to everyone. */
-  readonly openPorts: readonly { readonly port: number; readonly protocol: "tcp" | "udp" }[];
+  readonly openPorts: readonly OpenPort[];
 }
 
 export interface Recovered {

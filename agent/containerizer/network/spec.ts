@@ -1,6 +1,7 @@
 /** The containerizer contract's part about networks. No Node types: the core imports it. */
 
 import type { Admission, PeerMember } from "../../../worker/protocol/link/peers.ts";
+import type { Segmentation } from "../../../worker/protocol/segments.ts";
 import type { NetworkInfo } from "../../../worker/protocol/v1/mesos.ts";
 import type { ContainerId } from "../container-id.ts";
 
@@ -22,7 +23,9 @@ export interface NetworkSpec {
   readonly prepared?: PreparedNetwork;
 }
 
-export interface Membership extends Omit<PeerMember, "ip"> {
+export interface Membership
+  extends Omit<PeerMember, "ip">,
+    Partial<Pick<Segmentation, "isInternal" | "links" | "ports">> {
   readonly role: string;
   /** For the project of a group. For a job or run, the response replaces `project`. */
   readonly admission?: Admission | undefined;

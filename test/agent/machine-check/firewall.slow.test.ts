@@ -10,10 +10,17 @@ const cni = requirement("cni");
 const nft = requirement("nftables");
 
 function check(query: Query, ...more: string[]): ReturnType<typeof checkFirewall> {
+  return checkWith({ query, hasWireGuard: false }, more);
+}
+
+function checkWith(
+  { query, hasWireGuard }: { query: Query; hasWireGuard: boolean },
+  more: string[] = [],
+) {
   const args = ["check", "--containerizer", "cgroups", "--ip", "192.0.2.77", ...more];
   const read = readCommandLine({ args, env: {}, readFile: () => err("no") });
   assert(read.ok && read.value.type === "CHECK", "the line is in order");
-  return checkFirewall(read.value.config, query);
+  return checkFirewall(read.value.config, query, { hasWireGuard });
 }
 
 /** Runs each query in a new network namespace with these rules. */
@@ -70,4 +77,24 @@ test.each([
     "--list-all-zones": `public (active)\n  target: default\n${line}\n\ntrusted\n  target: ACCEPT\n  sources: ${sources}\n`,
   };
   expect(await check(async (_, option = "") => outputs[option] ?? "")).toMatchObject({ state });
+});
+
+test("firewalld must admit and trust the tunnel, and the advice does not reload it", async () => {
+  const found = (ports: string, trusted: string) => {
+    const zones = `public\n  ports: 31000-32000/tcp ${ports}\n\ntrusted\n  target: ACCEPT\n  interfaces: ${trusted}\n`;
+    const query: Query = async (_, option) =>
+      ({ "--get-default-zone": "public", "--list-all-zones": zones })[option ?? ""] ?? "";
+    return checkWith({ query, hasWireGuard: true });
+  };
+  const closed = await found("", "");
+  expect(closed.detail).toMatch(/51837\/udp.*rimrock-wg/);
+  expect(JSON.stringify(closed)).toMatch(
+    /cmd --zone=public --add-rich.*--permanent --zone=trusted/,
+  );
+  expect(JSON.stringify(closed)).not.toContain("--reload");
+  expect((await found("51837/udp", "")).state).toBe("LACKING");
+  expect(await found("51837/udp", "rimrock-wg")).toEqual({
+    state: "OK",
+    detail: expect.stringContaining("do not cover containers' host ports"),
+  });
 });

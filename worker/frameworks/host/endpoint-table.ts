@@ -109,7 +109,8 @@ export class EndpointTable<State> {
  * place in its project.
  */
 function placeholderOf({ number, role, routes, private: own }: ServiceEntry): ServiceEntry {
-  const kept = own && { aliases: own.aliases, published: [], running: [], ready: [] };
+  const names = own && { aliases: own.aliases, segments: own.segments };
+  const kept = names && { ...names, published: [], running: [], ready: [] };
   if (!routes && !kept) return { number };
   return { number, role, routes: routes?.slice(0, PLACEHOLDER_ROUTES), private: kept };
 }

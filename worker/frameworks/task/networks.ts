@@ -1,6 +1,7 @@
 /** A definition's networks and port mappings, as Marathon passes them to Mesos. */
 
-import { BRIDGE_NETWORK, PROJECT_LABEL } from "../../protocol/networks.ts";
+import { BRIDGE_NETWORK, PRIVATE_NETWORK, PROJECT_LABEL } from "../../protocol/networks.ts";
+import { SEGMENT_NAME, segmentLabels } from "../../protocol/segments.ts";
 import type { Network } from "../../protocol/services/task-fields.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { BoundPort } from "./ports.ts";
@@ -29,6 +30,7 @@ export function networkInfos(
     const labels = Object.entries(network.labels ?? {}).map(([key, value]) => ({ key, value }));
     if (network.project) labels.unshift({ key: PROJECT_LABEL, value: network.project });
     const own = ports.filter(({ networkNames = [] }) => networkNames.every((it) => it === name));
+    labels.unshift(...segmentLabels(network, own));
     const port_mappings = own.flatMap(mappingsOf);
     return [{ name, port_mappings, ...(labels.length > 0 && { labels: { labels } }) }];
   });
@@ -42,6 +44,16 @@ export function mappingsOf({ hostPort, listening, protocols }: BoundPort) {
     container_port: listening,
     protocol,
   }));
+}
+
+/** A clause, if the fields for segments are used wrongly. */
+export function segmentsMistake(network: Network): string | undefined {
+  const { name, segments, internal, links, domain } = network;
+  if (segments && name !== PRIVATE_NETWORK) return `can have segments only on ${PRIVATE_NETWORK}`;
+  if (!segments && (internal || links || domain))
+    return "needs 'segments' for 'internal', 'links' and 'domain'; add segments: [{name: default}]";
+  const link = Object.keys(links ?? {}).find((it) => !SEGMENT_NAME.test(it));
+  return link === undefined ? undefined : `has the link '${link}', which is not a hostname`;
 }
 
 /** A clause, if a port does not say clearly which of `networks` it belongs to. */

@@ -16,6 +16,7 @@ import { utf8Length } from "../../protocol/wire/utf8.ts";
 import { deviceKindProblem } from "../../sdk/placement/gpus.ts";
 import { constraintProblems } from "./constraints.ts";
 import { containerProblems, leadsOut } from "./container-rules.ts";
+import { segmentsMistake } from "./networks.ts";
 import { below, eachBelow, hasDuplicates, type Problems } from "./refusal.ts";
 import { decimal } from "./schema.ts";
 
@@ -118,7 +119,10 @@ export function* networkProblems(
 }
 
 function networkMistake(networks: readonly Network[]): string | undefined {
-  for (const { mode, name, project, labels = {} } of networks) {
+  for (const network of networks) {
+    const { mode, name, project, labels = {} } = network;
+    const mistake = segmentsMistake(network);
+    if (mistake) return mistake;
     if (project && name !== PRIVATE_NETWORK) return `can name a project only on ${PRIVATE_NETWORK}`;
     if (name === PRIVATE_NETWORK && networks.length > 1)
       return `cannot combine ${PRIVATE_NETWORK} with other networks; remove them`;

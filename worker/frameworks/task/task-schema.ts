@@ -3,6 +3,7 @@
 import * as v from "valibot";
 import { imageName } from "../../protocol/docker/image-name.ts";
 import { SECRET_NAME, SECRET_NAME_RULE } from "../../protocol/secrets.ts";
+import { SEGMENT_NAME, SEGMENTS_MAX } from "../../protocol/segments.ts";
 import { isObject } from "../../protocol/wire/descriptor.ts";
 import { utf8Length } from "../../protocol/wire/utf8.ts";
 import {
@@ -93,6 +94,11 @@ export const constraints = listOf(
 
 export const networkName = matching(/^[a-zA-Z0-9][-\w.]{0,62}$/);
 
+const NAME_RULE = "must be a name of letters, digits, hyphens, underscores and dots";
+const segmentName = textThat((it) => SEGMENT_NAME.test(it), NAME_RULE);
+const segmentAlias = textThat((it) => SEGMENT_NAME.test(it.replace(/\*$/, "")), NAME_RULE);
+const segment = fields({ name: segmentName, aliases: v.optional(listOf(segmentAlias, 64)) });
+
 export const network = fields({
   mode: v.optional(oneOf("host", "container/bridge", "container"), "container"),
   name: v.optional(networkName),
@@ -102,6 +108,10 @@ export const network = fields({
       "must be the ID of a group, like /shop",
     ),
   ),
+  segments: v.optional(listOf(segment, SEGMENTS_MAX)),
+  internal: v.optional(flag),
+  links: v.optional(mapOf(segmentName)),
+  domain: v.optional(segmentName),
   labels: v.optional(labels),
 });
 

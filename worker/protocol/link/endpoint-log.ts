@@ -7,6 +7,8 @@
  */
 
 import type { Address, InstanceHost, PortRoute, ServiceEndpoints } from "../services/endpoints.ts";
+import type { PublishedPort } from "../services/network-options.ts";
+import type { Segment } from "../services/task-fields.ts";
 import type { EndpointChanges } from "./messages.ts";
 import type { Peer } from "./peers.ts";
 
@@ -31,6 +33,13 @@ export type ServiceEntry = Pick<ServiceEndpoints, "number" | "role" | "routes"> 
 export interface PrivateEntry {
   readonly aliases: readonly string[];
   readonly published: readonly PortRoute[];
+  /** Those with a `hostIp`. In `published`, an earlier release would open them on all addresses. */
+  readonly bound?: readonly PortRoute[] | undefined;
+  /** The published ports on which its instances see their clients' addresses. */
+  readonly redirected?: readonly PublishedPort[] | undefined;
+  readonly segments?: readonly Segment[] | undefined;
+  /** With segments: the IDs of its instances, oldest first. A missing instance's is empty. */
+  readonly numbered?: readonly string[] | undefined;
   /** The launches that have started, each as the instance's ID, a dot and its incarnation. */
   readonly running: readonly string[];
   /** The launches that its stable address prefers. */
@@ -40,7 +49,7 @@ export interface PrivateEntry {
 export interface InstanceEntry extends Omit<InstanceHost, "id"> {
   /** Set while it is an endpoint. */
   readonly addresses?: readonly (Address | null)[] | undefined;
-  /** The same ports on the private network, if its agent has WireGuard. */
+  /** The same ports on the private network, if its agent has WireGuard or it has segments. */
   readonly tunneled?: readonly (Address | null)[] | undefined;
   /** It counts among the members of a set. */
   readonly isMember?: true | undefined;

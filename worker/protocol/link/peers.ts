@@ -47,6 +47,10 @@ export interface PeerMember {
   readonly name?: string | undefined;
   /** The principal of a tenant's job or run. */
   readonly tenant?: string | undefined;
+  /** Those that it was launched in. Absent: it is in all. */
+  readonly segments?: readonly string[] | undefined;
+  /** With segments: its hostname, if that is its container's ID. */
+  readonly host?: string | undefined;
 }
 
 /** Asks whether a task may start in a project on this agent. */

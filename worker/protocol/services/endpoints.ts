@@ -52,10 +52,16 @@ export interface HostRoute {
   readonly port: number;
 }
 
-export type PortKey = `${number}/${"tcp" | "udp"}`;
+/** Like `80/tcp`, or `127.0.0.1:80/tcp` for one address. */
+export type PortKey = `${string}/${"tcp" | "udp"}`;
 
-export function portKeyOf({ port, protocol }: PublishedPort): PortKey {
-  return `${port}/${protocol}`;
+export function portKeyOf({ port, protocol, hostIp }: PublishedPort): PortKey {
+  return `${hostIp ? addressText({ ip: hostIp, port }) : port}/${protocol}`;
+}
+
+export function readPortKey(key: PortKey): Omit<PublishedPort, "containerPort"> {
+  const [, hostIp, port] = /^(?:\[?(.+?)\]?:)?(\d+)\//.exec(key) ?? [];
+  return { hostIp, port: Number(port), protocol: key.endsWith("udp") ? "udp" : "tcp" };
 }
 
 export function publishedText(ports: readonly PublishedPort[] = []): string {

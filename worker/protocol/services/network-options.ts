@@ -13,8 +13,16 @@ export interface NetworkOptions {
 export interface PublishedPort {
   /** The port on the machines. Required. */
   readonly port: number;
-  /** The port that the program listens on, which `ports` lists with `hostPort: 0`. Required. */
+  /**
+   * The port that the program listens on. `ports` must list it, with `hostPort: 0` unless the
+   * service has `segments`. Required.
+   */
   readonly containerPort: number;
+  /**
+   * With `segments`: opens it only on this address, and only on the service's own machine. Default:
+   * all addresses.
+   */
+  readonly hostIp?: string | undefined;
   /** Default: `tcp`. */
   readonly protocol: "tcp" | "udp";
 }

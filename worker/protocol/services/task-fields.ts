@@ -59,8 +59,29 @@ export interface Network {
   readonly name?: string | undefined;
   /** For a job or run on `rimrock-private`: the group whose services it reaches, like `/shop`. */
   readonly project?: string | undefined;
+  /**
+   * On `rimrock-private`: it reaches only the tasks that share one of these, or that have no
+   * `segments`. Names and ports then work as in Docker's networks. Default: the whole project.
+   */
+  readonly segments?: readonly Segment[] | undefined;
+  /** With `segments`: it can connect to nothing outside them. Default: false. */
+  readonly internal?: boolean | undefined;
+  /** With `segments`: more names that only this task has for services, like `{database: db}`. */
+  readonly links?: Labels | undefined;
+  /** With `segments`: the domain that completes its hostname in its own `/etc/hosts`. */
+  readonly domain?: string | undefined;
   /** Passed to the CNI plugins. Docker ignores them. */
   readonly labels?: Labels | undefined;
+}
+
+export interface Segment {
+  /** Every name in the segment also resolves with a dot and this name. Required. */
+  readonly name: string;
+  /**
+   * More names for a service in this segment, which others may have too. `web-*` names its
+   * instances `web-1`, `web-2` and so on.
+   */
+  readonly aliases?: readonly string[] | undefined;
 }
 
 export type PortProtocol = "tcp" | "udp" | "udp,tcp";

@@ -139,7 +139,7 @@ export const projectSchema = v.object({
   name: v.string(),
   services: mapOf(service),
   volumes: mapOf(part({ name: text })),
-  networks: mapOf(part({ internal: flag })),
+  networks: mapOf(part({ name: text, internal: flag })),
   secrets: mapOf(v.object({ ...content, name: text, external: flag })),
   configs: mapOf(v.object({ ...content, content: text })),
   "x-rimrock": v.optional(v.looseObject({ exclude: paths }), {}),

@@ -6,7 +6,7 @@ import {
   type PrivateEntry,
 } from "../../../protocol/link/endpoint-log.ts";
 import { isOnPrivateNetwork } from "../../../protocol/networks.ts";
-import { portsOf } from "../../../protocol/services/run-spec.ts";
+import { instancesOf, portsOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import type { EndpointSource } from "../../built-in.ts";
 import { bindPorts } from "../../task/ports.ts";
 import { isDone, isRunning } from "../core/instances/instance-facts.ts";
@@ -20,12 +20,14 @@ import {
 } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import { routesOf } from "../model/hosts.ts";
-import { publishedOf } from "../model/private-network.ts";
-import { endpointsOf, outlineOf } from "./endpoints-of.ts";
+import { hasSegments, publishedOf } from "../model/private-network.ts";
+import { endpointsOf, outlineOf, placesIn } from "./endpoints-of.ts";
 
 /** Typical lengths as JSON, without the service's id. */
 const ENTRY_LENGTH = 200;
 const PORT_LENGTH = 40;
+/** Each number costs every member of the project a name and a firewall rule. */
+const NUMBERED_MAX = 100;
 
 export const endpointSource: EndpointSource<State> = {
   services: (state) => [
@@ -47,7 +49,14 @@ export const endpointSource: EndpointSource<State> = {
     const entries = 1 + state.index.instancesOfService.get(id).size;
     const entryLength = ENTRY_LENGTH + 2 * id.length + PORT_LENGTH * portsOf(spec).length;
     const { aliases = [], publish = [] } = spec.rimrock;
-    const lists = JSON.stringify([...routesOf(spec), ...aliases, ...publish]);
+    const segments = spec.networks[0]?.segments ?? [];
+    const lists = JSON.stringify([
+      ...routesOf(spec),
+      ...aliases,
+      ...publish,
+      ...publish,
+      ...segments,
+    ]);
     return entries * entryLength * (isOnPrivateNetwork(spec) ? 2 : 1) + lists.length;
   },
   service(state, id) {
@@ -61,10 +70,11 @@ export const endpointSource: EndpointSource<State> = {
     for (const { id: key, ...host } of members) entries.set(key, { ...host, isMember: true });
     for (const { id: key, ...host } of instances)
       entries.set(key, { ...entries.get(key), ...host });
-    for (const { id: key, addresses } of row && isOnPrivateNetwork(row.spec) ? instances : []) {
+    if (row === undefined || !isOnPrivateNetwork(row.spec)) return entries;
+    for (const { id: key } of instances) {
       const [entry, instance] = [entries.get(key), state.instances.get(key)];
       if (entry && instance)
-        entries.set(key, { ...entry, tunneled: tunneled(state, instance, addresses) });
+        entries.set(key, { ...entry, tunneled: tunneled(state, instance, row.spec, entry) });
     }
     return entries;
   },
@@ -72,30 +82,46 @@ export const endpointSource: EndpointSource<State> = {
     id.startsWith(PEER_KEY) ? state.peers.get(id.slice(PEER_KEY.length)) : undefined,
 };
 
-/** Where the host ports in `addresses` lead. */
+/** Where routers reach each port of `newest` in the instance, which may have another version. */
 function tunneled(
   state: State,
   instance: InstanceRow,
-  addresses: InstanceEntry["addresses"],
+  newest: RunSpec,
+  { addresses }: InstanceEntry,
 ): InstanceEntry["tunneled"] {
   const [{ spec }, ip] = [definitionOf(state, instance), containerIpOf(state, instance)];
-  if (!ip || !isOnPrivateNetwork(spec) || !agentOf(state, instance)?.tunnels) return undefined;
+  const hasTunnel = agentOf(state, instance)?.tunnels;
+  if (!ip || !isOnPrivateNetwork(spec) || !(hasTunnel || hasSegments(spec))) return undefined;
   const bound = bindPorts(portsOf(spec), instance.site?.hostPorts ?? []);
-  return addresses?.map((it) => {
-    const port = it && bound.find(({ hostPort }) => hostPort === it.port)?.listening;
-    return port ? { ip, port } : null;
+  const places = spec === newest ? undefined : placesIn(spec, newest);
+  return addresses?.map((outer, index) => {
+    const port = bound[places?.[index] ?? index]?.listening;
+    return port && (outer ? hasTunnel : hasSegments(spec)) ? { ip, port } : outer;
   });
 }
 
 function privateEntry(state: State, { id, spec }: ServiceRow): PrivateEntry | undefined {
   if (!isOnPrivateNetwork(spec)) return undefined;
-  const launched = instancesOfService(state, id).filter(({ launch }) => launch);
+  const instances = instancesOfService(state, id);
+  const launched = instances.filter(({ launch }) => launch);
   const nameOf = (instance: InstanceRow): string => `${instance.id}.${instance.incarnation}`;
+  const [{ aliases = [], publish = [] }, routes] = [spec.rimrock, publishedOf(spec)];
+  const kept = instances.filter(({ goal }) => goal === "RUNNING");
+  const count = Math.min(
+    Math.max(instancesOf(spec), spec.rimrock.pool ? kept.length : 0),
+    NUMBERED_MAX,
+  );
   return {
-    aliases: spec.rimrock.aliases ?? [],
-    published: publishedOf(spec),
+    aliases,
+    published: routes.filter((_, at) => !publish[at]?.hostIp),
     running: launched.filter(isRunning).map(nameOf).sort(),
     // Unlike a router, the kernel cannot try another instance if a new one does not listen yet.
     ready: launched.filter(isDone).map(nameOf).sort(),
+    ...(hasSegments(spec) && {
+      segments: spec.networks[0]?.segments,
+      bound: routes.filter((_, at) => publish[at]?.hostIp),
+      redirected: publish.filter(({ hostIp = "" }) => !/^127\.|:/.test(hostIp)),
+      numbered: count > 1 ? Array.from({ length: count }, (_, at) => kept[at]?.id ?? "") : [],
+    }),
   };
 }

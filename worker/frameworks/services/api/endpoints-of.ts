@@ -60,7 +60,7 @@ export function outlineOf(spec: RunSpec): Pick<ServiceEndpoints, "role" | "ports
  * Finds each port of `spec` in another version: by its name, by a route that leads to it, by its
  * number, or else at its place. No port is found twice.
  */
-function placesIn(other: RunSpec, spec: RunSpec): readonly number[] {
+export function placesIn(other: RunSpec, spec: RunSpec): readonly number[] {
   const [ports, otherPorts] = [portsOf(spec), portsOf(other)];
   const routed = new Map(routesOf(other).map((route) => [routeText(route), route.port]));
   const ways: readonly ((port: Port, index: number) => number | undefined)[] = [

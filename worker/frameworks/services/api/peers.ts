@@ -9,6 +9,7 @@ import {
   REPORT_PATH,
 } from "../../../protocol/link/peers.ts";
 import { isOnPrivateNetwork, MEMBER_NAME, projectOf } from "../../../protocol/networks.ts";
+import { SEGMENT_NAME, SEGMENTS_MAX } from "../../../protocol/segments.ts";
 import { mayChange } from "../../core/rights.ts";
 import { bodyOf, type Paths, refuse } from "../../route.ts";
 import { agentsOf, obstacleOf } from "../core/placing/reach.ts";
@@ -22,7 +23,12 @@ const text = v.pipe(v.string(), v.regex(/^\P{Cc}{0,1000}$/u));
 const optional = v.optional(text);
 const name = v.optional(v.pipe(text, v.regex(MEMBER_NAME)));
 const subnets = v.pipe(v.array(address("0/24")), v.maxLength(32_768));
-const member = { ip: address(BYTE), project: text, launch: text, tenant: optional };
+const segmentName = v.pipe(text, v.regex(SEGMENT_NAME));
+const member = {
+  ...{ ip: address(BYTE), project: text, launch: text, tenant: optional },
+  segments: v.optional(v.pipe(v.array(segmentName), v.maxLength(SEGMENTS_MAX))),
+  host: v.optional(segmentName),
+};
 const reportSchema = v.object({
   hostname: text,
   machine: text,

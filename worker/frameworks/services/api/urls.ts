@@ -23,7 +23,7 @@ import { HostClaims, type LostRoute } from "../core/deploying/host-claims.ts";
 import { ownedOf } from "../core/selectors.ts";
 import { routesOf } from "../model/hosts.ts";
 import { shownPortsOf, speaksOtherProtocol } from "../model/ports.ts";
-import { isPrivatePort } from "../model/private-network.ts";
+import { isRoutablePort } from "../model/private-network.ts";
 import { NO_CHANGE, type TreeChange } from "../model/tree.ts";
 import type { ServicesVisit } from "./asking.ts";
 
@@ -73,7 +73,7 @@ function listens(spec: RunSpec): boolean {
   const ports = shownPortsOf(spec);
   const index = defaultPortOf(ports) ?? -1;
   const port = ports[index];
-  if (isPrivatePort(spec, index)) return false;
+  if (!isRoutablePort(spec, index)) return false;
   if (!port?.isHttp && speaksOtherProtocol(spec, index)) return false;
   if (port?.name !== "default" || port.isHttp || isPod(spec)) return port !== undefined;
   return spec.healthChecks.length > 0 || [spec.cmd, ...spec.args].join().includes("PORT");

@@ -8,6 +8,7 @@ import type {
 } from "../../../protocol/services/policies.ts";
 import { instancesOf, portsOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import type { Labels, Network } from "../../../protocol/services/task-fields.ts";
+import { withoutUndefined } from "../../../std/plain-json.ts";
 import { TASK_DEFAULTS } from "../../task/long-fields.ts";
 import type { Dialect } from "../../task/schema.ts";
 import { segmentsOf } from "./ids.ts";
@@ -136,8 +137,9 @@ export function withDelay<Check extends { delaySeconds?: number }>(check: Check,
 
 export function normalNetworks(networks: readonly Network[]): readonly Network[] {
   if (networks.length === 0) return TASK_DEFAULTS.networks;
-  return networks.map(({ mode, name, labels = {} }) => ({
+  return networks.map(({ mode, name, labels = {}, segments, internal, links, domain }) => ({
     mode,
+    ...withoutUndefined({ segments, internal, links, domain }),
     ...(name && { name }),
     ...(Object.keys(labels).length > 0 && { labels }),
   }));

@@ -18,10 +18,15 @@ const aliasesSchema = listOf(
   32,
 );
 
+function isOneAddress(ip: string): boolean {
+  return v.is(v.pipe(v.string(), v.ip()), ip) && /^(?!.*%).*[1-9a-f]/.test(ip);
+}
+
 const publishSchema = listOf(
   fields({
     port: whole(1, 65_535),
     containerPort: whole(1, 65_535),
+    hostIp: v.optional(textThat(isOneAddress, "must be one IP address, like 127.0.0.1")),
     protocol: v.optional(oneOf("tcp", "udp"), "tcp"),
   }),
   256,
@@ -39,15 +44,24 @@ export function publishedOf(spec: RunSpec): readonly PortRoute[] {
     port: portsOf(spec).findIndex(
       ({ containerPort, hostPort, protocols }) =>
         containerPort === entry.containerPort &&
-        hostPort === 0 &&
+        (hostPort === 0 || hasSegments(spec)) &&
         protocols.includes(entry.protocol),
     ),
   }));
 }
 
-/** Whether only the service's project can connect to the port at `index`. */
+/** Routers then reach its ports at its own address, and it needs no host ports. */
+export function hasSegments({ networks }: RunSpec): boolean {
+  return networks[0]?.segments !== undefined;
+}
+
+/** Whether the port at `index` has no address outside the private network. */
 export function isPrivatePort(spec: RunSpec, index: number): boolean {
   return isOnPrivateNetwork(spec) && portsOf(spec)[index]?.hostPort === undefined;
+}
+
+export function isRoutablePort(spec: RunSpec, index: number): boolean {
+  return hasSegments(spec) || !isPrivatePort(spec, index);
 }
 
 export function* privateNetworkProblems(spec: RunSpec): Problems {
@@ -61,15 +75,21 @@ export function* privateNetworkProblems(spec: RunSpec): Problems {
     yield ["/networks", "cannot name a project: a service joins that of its own group"];
   if (hasCustomExecutor(spec))
     yield ["/executor", `cannot join ${PRIVATE_NETWORK}; remove it, or use bridge mode`];
-  if (routesOf(spec).some(({ port }) => isPrivatePort(spec, port)))
+  if (routesOf(spec).some(({ port }) => !isRoutablePort(spec, port)))
     yield ["/rimrock/hosts", "leads to a port that routers cannot reach; give it 'hostPort: 0'"];
   const published = publishedOf(spec);
+  const hasHostPort = portsOf(spec).some(({ hostPort }) => hostPort !== undefined);
+  if (spec.networks[0]?.internal && (published.length > 0 || hasHostPort))
+    yield ["/networks", "is internal, so it cannot have host ports or published ports"];
   for (const [index, entry] of (spec.rimrock.publish ?? []).entries()) {
     const [path, key] = [`/rimrock/publish(${index})`, portKeyOf(entry)];
     if (published.findIndex((it) => it.key === key) < index) yield [path, `repeats ${key}`];
     if (entry.port >= 31_000 && entry.port <= 32_000)
       yield [path, "agents assign the ports 31000 to 32000 to tasks; publish another port"];
-    const needed = `{port: ${entry.containerPort}, hostPort: 0, protocol: ${entry.protocol}}`;
+    if (entry.hostIp && !hasSegments(spec))
+      yield [`${path}/hostIp`, "needs 'segments' in 'networks'; add segments: [{name: default}]"];
+    const hostPort = hasSegments(spec) ? "" : " hostPort: 0,";
+    const needed = `{port: ${entry.containerPort},${hostPort} protocol: ${entry.protocol}}`;
     if (published[index]?.port === -1) yield [path, `needs ${needed} in 'ports'`];
   }
 }

@@ -1,5 +1,6 @@
 /** The definitions of steps: services that run once to completion, such as migrations. */
 
+import { withoutAliases } from "../../../protocol/segments.ts";
 import type { App } from "../../../protocol/services/app.ts";
 import {
   instancesOf,
@@ -49,6 +50,7 @@ export function beforeStepOf(app: App): App {
     executor: "",
     instances: 1,
     labels: {},
+    networks: withoutAliases(app.networks),
     healthChecks: [],
     readinessChecks: [],
     check: undefined,

@@ -8,7 +8,9 @@ import {
   dnsLabelOf,
   dnsNameOf,
   type HostRoute,
+  type PortKey,
   portKeyOf,
+  readPortKey,
   teamOf,
 } from "../../../../protocol/services/endpoints.ts";
 import {
@@ -153,11 +155,14 @@ function portClash(
 ): string | undefined {
   if (!specs.some((spec) => fixedPortsOf(spec).length > 0)) return undefined;
   const kept = state.services.rows().flatMap(({ id, spec }) => (changedIds.has(id) ? [] : spec));
-  const owners = new Map<string, RunSpec>();
+  const owners = new Map<string, { spec: RunSpec; ip: string | undefined }[]>();
   for (const spec of [...kept, ...specs]) {
     for (const key of fixedPortsOf(spec)) {
-      const owner = owners.get(key);
-      owners.set(key, spec);
+      const { hostIp: ip, port, protocol } = readPortKey(key);
+      const others = owners.get(port + protocol) ?? [];
+      owners.set(port + protocol, [...others, { spec, ip }]);
+      // Placement does not keep two services with the same address apart.
+      const owner = others.find((it) => !it.ip || !ip || it.ip === ip)?.spec;
       if (owner === undefined) continue;
       const name =
         teamOf(owner.role) === teamOf(spec.role) ? owner.id : "a service in another role";
@@ -168,9 +173,10 @@ function portClash(
 }
 
 /** Caddy's machine has a router, and so opens every published port. */
-function fixedPortsOf({ id, labels, rimrock }: RunSpec): readonly string[] {
+function fixedPortsOf({ id, labels, rimrock }: RunSpec): readonly PortKey[] {
   const isCaddy = id === INGRESS_SERVICE && labels["ingress.agent"] !== undefined;
-  return [...(isCaddy ? ["80/tcp", "443/tcp"] : []), ...(rimrock.publish?.map(portKeyOf) ?? [])];
+  const caddy: readonly PortKey[] = isCaddy ? ["80/tcp", "443/tcp"] : [];
+  return [...caddy, ...(rimrock.publish?.map(portKeyOf) ?? [])];
 }
 
 /** `/db-shop` and `/shop/db` have the same DNS name. */

@@ -2,9 +2,17 @@
 
 import { apartText, whyApart } from "../../../../protocol/link/peers.ts";
 import { projectOf } from "../../../../protocol/networks.ts";
+import { ROUTER_ATTRIBUTE } from "../../../../protocol/router.ts";
 import { portsOf, type RunSpec } from "../../../../protocol/services/run-spec.ts";
+import { routesOf } from "../../model/hosts.ts";
+import {
+  hasSegments,
+  isPrivatePort,
+  isRoutablePort,
+  publishedOf,
+} from "../../model/private-network.ts";
 import { isInProject } from "../../model/project.ts";
-import { instancesOfService } from "../selectors.ts";
+import { agentOf, instancesOfService } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { projectVolumes, siblingsOf, usersOf } from "../volumes/shared-rows.ts";
 
@@ -54,7 +62,7 @@ export function obstacleOf(state: State, spec: RunSpec): (agentId: string) => st
     return undefined;
   };
   for (const id of all) if (!obstacle(id)) settled.add(id);
-  const routers = portsOf(spec).some(({ hostPort }) => hostPort !== undefined)
+  const routers = portsOf(spec).some((_, index) => isRoutablePort(spec, index))
     ? peers.filter((it) => it.isRouter && it.publicKey && !it.isLost)
     : [];
   const unrouted = (id: string): string | undefined => {
@@ -78,6 +86,27 @@ export function reachWarnings(state: State, spec: RunSpec): readonly string[] {
       it.members.some(({ project }) => project === projectOf(spec)),
   );
   const texts = own.flatMap((a) => others.flatMap((b) => apartText(a, b, all) ?? []));
-  const plain = own.some((it) => !it.publicKey) ? " Routers use unencrypted host ports." : "";
-  return texts.slice(0, 5).map((text) => `On the private network, ${text}.${plain}`);
+  const isPlain = !hasSegments(spec) && own.some((it) => !it.publicKey);
+  const plain = isPlain ? " Routers use unencrypted host ports." : "";
+  const apart = texts.slice(0, 5).map((text) => `On the private network, ${text}.${plain}`);
+  return [...apart, ...unroutedWarnings(state, spec)];
+}
+
+/** Without a host port, only the tunnel leads from another machine's router to the service. */
+function unroutedWarnings(state: State, spec: RunSpec): readonly string[] {
+  const shared = publishedOf(spec).filter((_, at) => !spec.rimrock.publish?.[at]?.hostIp);
+  const routes = hasSegments(spec) ? [...routesOf(spec), ...shared] : [];
+  if (!routes.some(({ port }) => isPrivatePort(spec, port))) return [];
+  const routers = state.agents.rows().filter(({ attributes }) => ROUTER_ATTRIBUTE in attributes);
+  const agents = new Set(instancesOfService(state, spec.id).map((it) => agentOf(state, it)));
+  const texts = [...agents].flatMap((own) =>
+    routers.flatMap(({ agentId, ip, hostname, tunnels }) =>
+      own === undefined ||
+      ip === own.ip ||
+      (own.tunnels && (tunnels || state.peers.get(agentId)?.publicKey))
+        ? []
+        : `The router on ${hostname} cannot reach ${own.hostname} without WireGuard on both. Run 'rimrock-agent check' there, or constrain the project to ${hostname}.`,
+    ),
+  );
+  return texts.slice(0, 5);
 }
