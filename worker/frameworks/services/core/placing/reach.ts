@@ -100,13 +100,12 @@ function unroutedWarnings(state: State, spec: RunSpec): readonly string[] {
   const routers = state.agents.rows().filter(({ attributes }) => ROUTER_ATTRIBUTE in attributes);
   const agents = new Set(instancesOfService(state, spec.id).map((it) => agentOf(state, it)));
   const texts = [...agents].flatMap((own) =>
-    routers.flatMap(({ agentId, ip, hostname, tunnels }) =>
-      own === undefined ||
-      ip === own.ip ||
-      (own.tunnels && (tunnels || state.peers.get(agentId)?.publicKey))
-        ? []
-        : `The router on ${hostname} cannot reach ${own.hostname} without WireGuard on both. Run 'rimrock-agent check' there, or constrain the project to ${hostname}.`,
-    ),
+    routers.flatMap(({ agentId, ip, hostname, tunnels }) => {
+      const isLinked = own?.tunnels && (tunnels || state.peers.get(agentId)?.publicKey);
+      if (own === undefined || ip === own.ip || isLinked) return [];
+      const advice = `Run 'rimrock-agent check' there, or constrain the project to ${hostname}.`;
+      return `The router on ${hostname} cannot reach ${own.hostname} without WireGuard on both. ${advice}`;
+    }),
   );
   return texts.slice(0, 5);
 }
