@@ -188,8 +188,8 @@ describe.skipIf(needs.missing)(needs.title("a Compose project's networks"), () =
       return bed.sh(`id=$(rimrock runs submit /tmp/run.json --json | jq -r .id)
         rimrock runs wait $id >&2; rimrock runs logs $id`);
     };
-    expect(await run({})).toMatch(/api\n.*db\n/);
-    expect(await run({ segments: [{ name: "custom" }] })).toMatch(/^(?!.*api).*db\n/s);
+    expect(await run({})).toBe("api\ndb");
+    expect(await run({ segments: [{ name: "custom" }] })).toBe("db");
   });
 
   test("a change of networks and ports takes effect, and an update loses no request", async () => {
