@@ -22,6 +22,14 @@ test("a service in segments takes no host port, and restarts when they change", 
   expect(launched).toEqual(["web", "web"]);
 });
 
+test("a service without ports gets none, and keeps running when it is applied again", async () => {
+  const { apply, get, launched } = await openProject();
+  await apply(service("web", {}, { ports: [], container: { type: "MESOS" } }));
+  expect((await get("web")).definition.container.portMappings).toEqual([]);
+  await apply(service("web", {}, { ports: [], container: { type: "MESOS" } }));
+  expect(launched).toEqual(["web"]);
+});
+
 test("an agent that would not separate segments gets no such task", async () => {
   const { deploy } = await openProject([machine("old", 8, { lacks: ["projects"] })]);
   const { out, err } = await deploy({ id: "/shop", apps: [service("web")] }, "--plan");

@@ -137,7 +137,9 @@ function networkingOf(
   if (base?.portDefinitions?.length && !update.portDefinitions && !update.container) {
     return refuse("", "portDefinitions are only allowed with host-networking");
   }
-  const mappings = [...(container?.portMappings ?? [{ ...ANY_MAPPING, name: "default" }])];
+  // In segments, routers would serve Marathon's default port, on which nothing listens.
+  const usual = networks[0]?.segments ? [] : [{ ...ANY_MAPPING, name: "default" }];
+  const mappings = [...(container?.portMappings ?? usual)];
   while (mappings.length < (update.portDefinitions?.length ?? 0)) mappings.push(ANY_MAPPING);
   const isBridged = networks[0]?.mode === "container/bridge";
   const portMappings = isBridged
