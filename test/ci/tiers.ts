@@ -22,6 +22,13 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "agent/host/full-disk": ["agent/host/"],
   "agent/host/networks": ["agent/containerizer/network/"],
   "bench/peers/peers": ["test/bench/peers/"],
+  "compose/as-in-compose": [
+    "agent/cli/commands/compose/",
+    "agent/containerizer/images/",
+    "agent/private-network/",
+    "worker/frameworks/services/",
+    "test/compose/",
+  ],
   "compose/as-in-docker": ["agent/containerizer/", "agent/cli/commands/compose/", "test/compose/"],
   "compose/production": ["agent/private-network/", "worker/frameworks/services/", "test/compose/"],
   "core/allocator/properties/many-agents": ["worker/core/allocator/"],
