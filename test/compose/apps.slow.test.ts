@@ -7,6 +7,7 @@ import { routerFlags } from "../network/services.ts";
 import { requirement } from "../support/require.ts";
 import { PATH } from "../workloads/machine.ts";
 import { setUpLaptop, setVersion } from "./laptop.ts";
+import { MAKE_IMAGES } from "./random-project.ts";
 
 const needs = (["test-bed", "cni", "compose", "django-app"] as const).map(requirement);
 const title = needs.reduce((text, need) => need.title(text), "Compose projects");
@@ -101,5 +102,60 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, () => {
     await bed.sh("rimrock service delete /shop --wait");
     await apply();
     expect(await page()).toBe("hello v2: tea,milk");
+  });
+
+  describe("with an image's VOLUME and a writable folder", () => {
+    const inWeb = (script) => bed.sh(`rimrock exec /blog/web -- sh -c '${script}'`);
+    const kept = () => inWeb("cd /conf; grep -r . /image-data . | sort");
+    beforeAll(async () => {
+      await bed.sh(MAKE_IMAGES);
+      for (const name of ["app.ini", "users"]) bed.control.write(`/srv/blog/conf/${name}`, "1\n");
+      bed.control.write("/srv/blog/Dockerfile", "FROM with-volume");
+      const service = "{build: ., volumes: [./conf:/conf]}";
+      bed.control.write("/srv/blog/compose.yaml", `services: {web: ${service}}`);
+    });
+
+    test("a service of format 12 is warned of, and keeps what its container has written", async () => {
+      // As 88ec2754 converted the file.
+      const web = {
+        ...{ id: "web", build: ".", cpus: 0.1, networks: [{ name: "rimrock-private" }], ports: [] },
+        container: { type: "DOCKER", docker: { parameters: [] } },
+        files: ["conf:mounts/0-conf"],
+        volumes: [{ hostPath: "./mounts/0-conf", containerPath: "/conf", mode: "RW" }],
+      };
+      bed.control.write("/srv/blog/old.json", JSON.stringify({ id: "/blog", apps: [web] }));
+      expect(await bed.sh("rimrock apply -f /srv/blog/old.json --timeout 1m")).toContain(
+        "The image keeps data in /image-data",
+      );
+      await inWeb("echo photo >/image-data/upload; echo alice >/conf/users; echo 1 >/conf/new");
+      await bed.sh("echo 2 >/srv/blog/conf/app.ini");
+      await apply("blog");
+      const expected =
+        "./app.ini:2\n./new:1\n./users:alice\n/image-data/seed:from-image\n/image-data/upload:photo";
+      expect(await kept()).toBe(expected);
+      await apply("blog");
+      expect(await kept()).toBe(expected);
+    });
+
+    test("a file that changed on both sides fails the command, and nothing is overwritten", async () => {
+      const before = await kept();
+      await bed.sh("cd /srv/blog/conf; echo bob >users; echo 3 >app.ini");
+      await expect(apply("blog")).rejects.toThrow(/not updated in \/conf.*: \/conf\/users\./s);
+      expect(await kept()).toBe(before);
+      await bed.sh("rimrock cp /blog/web:/conf/users /srv/blog/conf/users");
+      await apply("blog");
+      expect(await kept()).toBe(before.replace("app.ini:2", "app.ini:3"));
+    });
+
+    test("a rollback returns to the old files, also after a move", async () => {
+      await bed.sh("echo 4 >/srv/blog/conf/app.ini");
+      const before = await kept();
+      await apply("blog");
+      const [{ hostname }] = (await bed.operator.services.get("/blog/web")).instances;
+      const other = bed.nodes.find(({ name }) => name !== hostname).name;
+      await bed.sh(`volume=$(rimrock volume list --service /blog -o name | head -n 1)
+        rimrock volume move $volume --agent ${other}; rimrock service rollback /blog/web --wait`);
+      expect(await kept()).toBe(before);
+    });
   });
 });
