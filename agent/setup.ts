@@ -42,6 +42,7 @@ import type { Gateway } from "./gateway/gateway.ts";
 import { Publisher } from "./gateway/publisher.ts";
 import type { Router } from "./gateway/router.ts";
 import { ContainerSpecs } from "./host/container-specs.ts";
+import { AttachedTasks } from "./host/containers/attached-tasks.ts";
 import { ClientContainerRecords } from "./host/containers/client-container.ts";
 import { ClientContainers } from "./host/containers/client-containers.ts";
 import { TerminalInputs } from "./host/containers/input.ts";
@@ -334,6 +335,7 @@ export function launchParts(
     fetchCache: new FetchCache(join(workDirectory, "fetch"), config.fetchCacheBytes),
     secretFiles: new SecretFiles(workDirectory),
     inputs: new TerminalInputs(join(metaDirectory, "inputs")),
+    attached: new AttachedTasks(common.containerizer),
   };
   const containers = new ClientContainers({
     ...parts,

@@ -64,10 +64,17 @@ const openSession = onChain<agent.CallLaunchContainer>(async (chain, view, call,
   return outputAnswer(whole, exchange, () => view.containers.endSession(chain));
 });
 
-const attachOutput = onChain((chain, { containers }, _call, exchange) => {
+const attachOutput = onChain(async (chain, { containers }, _call, exchange) => {
+  const found = containers.find(chain);
+  const own = found?.kind === "TASK" && (await containers.attached.attach(found.run.containerId));
+  if (own) {
+    // The client may have left during the launch, and then nothing reads the response.
+    if (exchange.signal.aborted) own.close();
+    exchange.signal.addEventListener("abort", own.close, { once: true });
+    return outputAnswer(own, exchange);
+  }
   const ended = checked(containers.wait(chain));
   if (!ended.ok) return ended.error;
-  const found = containers.find(chain);
   const container = found?.kind === "CLIENT" ? found.container : undefined;
   if (container?.termination !== undefined) return containerErrors.CONTAINER_NOT_RUNNING({ chain });
   if (!containers.isAttachable(chain)) return containerErrors.NO_OUTPUT({ chain });

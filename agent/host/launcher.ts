@@ -40,6 +40,7 @@ import {
   userOf,
   volumesFor,
 } from "./container-specs.ts";
+import { type AttachedTasks, attachmentOf } from "./containers/attached-tasks.ts";
 import type { TerminalInputs } from "./containers/input.ts";
 import { type ExecutorApiPlace, executorEnvironment } from "./executor-tokens.ts";
 import type { FetchCache } from "./fetcher/cache.ts";
@@ -83,6 +84,7 @@ export interface LauncherOptions {
   readonly executorApi: ExecutorApiPlace;
   /** What clients type into tasks with a terminal. */
   readonly inputs: TerminalInputs;
+  readonly attached: AttachedTasks;
 }
 
 export class Launcher {
@@ -165,10 +167,11 @@ export class Launcher {
       : ok(plain);
     if (!wrapped.ok) return wrapped;
     const spec = wrapped.value;
-    const started =
-      spec.terminal !== undefined
-        ? await this.#launchAtTerminal(spec)
-        : sentence(await containerizer.launch(spec));
+    const attachment = attachmentOf(launch.task);
+    const start = async (it: ContainerSpec) => sentence(await containerizer.launch(it));
+    const started = attachment
+      ? await this.#options.attached.launch(spec, attachment, start)
+      : await (spec.terminal === undefined ? start(spec) : this.#launchAtTerminal(spec));
     // The link only helps with browsing, so it must not delay the launch.
     if (fetched === undefined) this.#linkLatest(launch);
     return started;

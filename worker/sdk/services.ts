@@ -26,6 +26,7 @@ import type {
   EndpointPage,
   ServiceEndpoints,
 } from "../protocol/services/endpoints.ts";
+import type { OneOff, OneOffRequest } from "../protocol/services/one-off.ts";
 import type { RunSpec, ServiceFile } from "../protocol/services/run-spec.ts";
 import type { ShortService } from "../protocol/short-form.ts";
 import { type FollowEventsOptions, followMessages } from "./follow-events.ts";
@@ -34,6 +35,8 @@ import { RouteGroup } from "./routes.ts";
 import { watchEndpoints } from "./watch-endpoints.ts";
 
 export type ChangeOptions = ChangeParameters & CallOptions;
+/** The IDs of services, or of groups, which stand for all services below them. */
+type Several = string | readonly string[];
 type PageOptions = PageRequest & CallOptions;
 
 /** `operator.services`: deploys and inspects services. `id` is a path such as "/shop/web". */
@@ -114,18 +117,23 @@ export class Services extends RouteGroup {
   }
 
   /** Scales a service to 0 and keeps its volumes. `start` restores the number of instances. */
-  stop(id: string, options: ChangeOptions = {}): Promise<Changed> {
+  stop(id: Several, options: ChangeOptions = {}): Promise<Changed> {
     return this.routes.call("POST /services/stop", { ...options, id });
   }
 
   /** Starts a stopped service with the number of instances that it had before. */
-  start(id: string, options: ChangeOptions = {}): Promise<Changed> {
+  start(id: Several, options: ChangeOptions = {}): Promise<Changed> {
     return this.routes.call("POST /services/start", { ...options, id });
   }
 
   /** Replaces all of a service's instances in a new deployment. */
-  restart(id: string, options: ChangeOptions = {}): Promise<Changed> {
+  restart(id: Several, options: ChangeOptions = {}): Promise<Changed> {
     return this.routes.call("POST /services/restart", { ...options, id });
+  }
+
+  /** Starts a one-off task, as `rimrock run --service` does. It waits for a client to attach. */
+  run(id: string, request: OneOffRequest, options: CallOptions = {}): Promise<OneOff> {
+    return this.routes.call("POST /services/run", { ...options, id }, request);
   }
 
   /**

@@ -91,10 +91,16 @@ export function terminalOf(
 }
 
 interface ExecRequest extends Place {
-  readonly command: mesos.CommandInfo;
+  /** A command to run inside the container, or the container's own. */
+  readonly command: mesos.CommandInfo | OwnCommand;
   readonly isInteractive: boolean;
   /** The terminal's size; undefined for no terminal. */
   readonly size: WindowSize | undefined;
+}
+
+interface OwnCommand {
+  open(signal: AbortSignal): Promise<AsyncGenerator<agent.ProcessIO, void>>;
+  exitCode(signal: AbortSignal): Promise<number>;
 }
 
 /** How long to wait for the output to end once the command refuses input. */
@@ -114,7 +120,8 @@ export class ExecSession {
   constructor(context: CommandContext, request: ExecRequest) {
     this.#context = context;
     this.#request = request;
-    this.#id = { value: randomUUID(), parent: request.container };
+    const { command, container } = request;
+    this.#id = "open" in command ? container : { value: randomUUID(), parent: container };
   }
 
   /** The exit code. */
@@ -144,6 +151,7 @@ export class ExecSession {
 
   #open(): Promise<AsyncGenerator<agent.ProcessIO, void>> {
     const { agentId, command, size } = this.#request;
+    if ("open" in command) return command.open(this.#leave.signal);
     const container: mesos.ContainerInfo = { type: "MESOS", tty_info: { window_size: size } };
     const call: agent.Call = {
       type: "LAUNCH_NESTED_CONTAINER_SESSION",
@@ -203,14 +211,16 @@ export class ExecSession {
     const kill_container = { container_id: this.#id, signal };
     const call: agent.Call = { type: "KILL_CONTAINER", kill_container };
     this.#context.operator.askAgent(this.#request.agentId, call).catch(() => {
-      // The command has not started yet, or has already ended.
+      // The command has not started yet, or has already ended. Only operators can signal a task.
+      if ("open" in this.#request.command) this.#leave.abort();
     });
   }
 
   async #exitCode(): Promise<number> {
     const wait_container = { container_id: this.#id };
     const call: agent.Call = { type: "WAIT_CONTAINER", wait_container };
-    const { agentId } = this.#request;
+    const { agentId, command } = this.#request;
+    if ("open" in command) return await command.exitCode(this.#leave.signal);
     const { wait_container: ended } = await this.#context.operator
       .askAgent(agentId, call)
       .catch((error: unknown): agent.Response => {

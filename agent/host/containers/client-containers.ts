@@ -24,6 +24,7 @@ import { type ExecutorRow, isLive, type RunRow } from "../../core/rows.ts";
 import type { Outward } from "../../http-client/outward.ts";
 import type { FetchCache } from "../fetcher/cache.ts";
 import { fetchUris } from "../fetcher/fetcher.ts";
+import { type AttachedTasks, isAttached } from "./attached-tasks.ts";
 import {
   type ClientContainer,
   type ClientContainerRecord,
@@ -54,6 +55,7 @@ const ENDED_KEPT = 200;
 export interface ClientContainersOptions extends ParentOptions {
   readonly containerizer: Containerizer;
   readonly inputs: TerminalInputs;
+  readonly attached: AttachedTasks;
   readonly records: ClientContainerRecords;
   readonly outward: Outward;
   readonly fetchCache: FetchCache;
@@ -100,6 +102,12 @@ export class ClientContainers {
       if (chain.length > 1 && this.find(chain.slice(0, -1)) === undefined) this.#destroy(id);
     }
     this.#remembered = new Map();
+    for (const run of this.#options.state.run.values())
+      if (isLive(run) && isAttached(run)) this.#destroy(run.containerId);
+  }
+
+  get attached(): AttachedTasks {
+    return this.#options.attached;
   }
 
   find(chain: ContainerChain): FoundContainer | undefined {
@@ -171,6 +179,9 @@ export class ClientContainers {
     if (found.kind === "CLIENT" && found.container.termination === undefined) {
       return ok(found.container.id);
     }
+    // Its client may hear of the start before the agent's state does.
+    if (found.kind === "TASK" && this.attached.inputOf(found.run.containerId))
+      return ok(found.run.containerId);
     const id = found.kind === "CLIENT" ? undefined : processesOf(found);
     return id === undefined ? err({ code: "CONTAINER_NOT_RUNNING", chain }) : ok(id);
   }

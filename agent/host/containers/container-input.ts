@@ -65,6 +65,8 @@ export class ContainerInputs {
       const { pipes, hasTerminal } = found.container;
       return { socket: pipes.stdin, isTerminal: hasTerminal, isShared: true };
     }
+    const attached = this.#containers.attached.inputOf(id);
+    if (attached !== undefined) return { ...attached, isShared: true };
     const socket = this.#terminals.attach(id);
     socket?.on("error", () => {});
     return socket && { socket, isTerminal: true, isShared: false };

@@ -23,6 +23,7 @@ import {
 } from "../container-specs.ts";
 import { sandboxPath } from "../sandbox.ts";
 import { volumeMounts } from "../volumes.ts";
+import { attachedNameOf, isAttached } from "./attached-tasks.ts";
 import type { ContainerChain } from "./client-container.ts";
 
 /** The settings that a container inherits from its parent. */
@@ -66,6 +67,10 @@ export function findTaskContainer(
   if (second !== undefined) return undefined;
   for (const row of state.executor.values()) {
     if (row.containerId === first) return { kind: "EXECUTOR", row };
+  }
+  for (const run of /^[\da-f]{64}$/.test(first ?? "") ? state.run.values() : []) {
+    if (isAttached(run) && attachedNameOf(run.frameworkId, run.taskId) === first)
+      return { kind: "TASK", run };
   }
   return undefined;
 }

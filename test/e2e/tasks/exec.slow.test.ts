@@ -272,6 +272,47 @@ describe("cp", () => {
   });
 });
 
+describe("a project", () => {
+  beforeAll(async () => {
+    const small = { cpus: 0.1, mem: 32, rimrock: { proofSeconds: 0, drainSeconds: 0 } };
+    const apps = [
+      { id: "api", cmd: "echo serving; exec sleep 600", env: { WORD: "stored" }, ...small },
+      { id: "seed", cmd: "echo seeded", ...small, rimrock: { step: true } },
+    ];
+    const file = Buffer.from(JSON.stringify({ id: "/shop", apps }));
+    expect(await run(["service", "deploy", "-", "--wait"], file)).toMatchObject({ code: 0 });
+  });
+
+  test("has merged logs, with those of a finished step", async () => {
+    for (const name of ["shop", "/shop"])
+      expect((await run(["logs", name])).out.toString()).toMatch(
+        /^api\/\w+ \| serving\nseed\/\w+ \| seeded\n$/,
+      );
+  });
+
+  test("runs a one-off command with a service's variables, its input and its exit code", async () => {
+    const line = ["run", "--service", "api", "-i", "echo $WORD; cat; echo bad >&2; exit 7"];
+    const { out, ...rest } = await run(line, Buffer.from("typed"));
+    expect([out.toString(), rest]).toEqual(["stored\ntyped", { code: 7, err: "bad\n" }]);
+  });
+
+  test("ends a one-off command whose client is killed", async () => {
+    const client = rimrock([
+      "run",
+      "--master",
+      cluster.url,
+      "--service",
+      "api",
+      "--",
+      "sleep",
+      "4343",
+    ]);
+    await until(() => running("sleep 4343"), { what: () => `it runs; ${client.err.join("\n")}` });
+    process.kill(client.pid, "SIGKILL");
+    await until(() => !running("sleep 4343"), { what: () => "it has ended" });
+  });
+});
+
 describe("files", () => {
   test("are listed, shown and fetched; paths that escape are neither shown nor fetched", async () => {
     const make =

@@ -50,6 +50,11 @@ test.each<[string, string, object?, string[]?]>([
 
 test.each([
   ["up", "rimrock start"],
+  ["up web", "--service NAME"],
+  ["pull", "rimrock apply -f compose.yaml --pull"],
+  ["compose up -d", "rimrock apply -f compose.yaml"],
+  ["stop shop", "rimrock service stop NAME"],
+  ["run --rm web ls", "rimrock run --service SERVICE"],
   ["rollout undo deployment/web", "rimrock service rollback"],
   ["deploy -f web.yaml", 'Did you mean "service deploy"?'],
   ["service create web", "rimrock init"],

@@ -22,6 +22,7 @@ import { readParameters } from "../../protocol/docker/parameters.ts";
 import { capabilityNames, DEFAULT_CAPABILITIES } from "../../protocol/isolation.ts";
 import { PRIVATE_NETWORK } from "../../protocol/networks.ts";
 import { isProjectArchive } from "../../protocol/project-files.ts";
+import { ATTACHED_LABEL } from "../../protocol/services/one-off.ts";
 import type { Docker, TaskFields } from "../../protocol/services/task-fields.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { withoutUndefined } from "../../std/plain-json.ts";
@@ -48,10 +49,11 @@ const TRANSLATED: ReadonlyMap<string, RegExp> = new Map([
   ["ulimit", ULIMIT],
 ]);
 
-export function usesOwnRuntime({ container, networks }: TaskFields): boolean {
+export function usesOwnRuntime({ container, networks, labels }: TaskFields): boolean {
   if (container?.type !== "DOCKER") return false;
   if (container.volumes.some(({ shared, hostPath }) => shared || isProjectArchive(hostPath)))
     return true;
+  if (ATTACHED_LABEL in labels) return true;
   const isStored = storedDigestOf(container.docker?.image) !== undefined;
   return isStored || networks.some(({ name }) => name === PRIVATE_NETWORK);
 }

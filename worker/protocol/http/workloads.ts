@@ -6,6 +6,7 @@ import type * as runs from "../runs.ts";
 import type * as services from "../services/answers.ts";
 import type { BackupRequest, BackupTask } from "../services/backups.ts";
 import type { EndpointFilter, EndpointPage } from "../services/endpoints.ts";
+import type { OneOff, OneOffRequest } from "../services/one-off.ts";
 import type { RunSpec, ServiceFile } from "../services/run-spec.ts";
 import type * as volumes from "../services/volumes.ts";
 import type { ShortJob, ShortRun, ShortService } from "../short-form.ts";
@@ -26,6 +27,10 @@ interface OfService {
 }
 
 type ServiceChange = OfService & services.ChangeParameters;
+type ChangeOfSeveral = services.ChangeParameters & {
+  /** The IDs of services, or of groups, which stand for all services below them. */
+  readonly id: string | readonly string[];
+};
 
 export interface ServiceRoutes {
   /** List services */
@@ -83,11 +88,13 @@ export interface ServiceRoutes {
     response: services.PoolStatus;
   };
   /** Stop all instances of a service, and remember the instance count */
-  "POST /services/stop": { query: ServiceChange; response: services.Changed };
+  "POST /services/stop": { query: ChangeOfSeveral; response: services.Changed };
   /** Start a stopped service with its previous instance count */
-  "POST /services/start": { query: ServiceChange; response: services.Changed };
+  "POST /services/start": { query: ChangeOfSeveral; response: services.Changed };
   /** Restart a service by replacing all of its instances */
-  "POST /services/restart": { query: ServiceChange; response: services.Changed };
+  "POST /services/restart": { query: ChangeOfSeveral; response: services.Changed };
+  /** Start a one-off task with a service's definition, which waits for a client to attach */
+  "POST /services/run": { query: OfService; body: OneOffRequest; response: OneOff };
   /** Roll a service back to an earlier version */
   "POST /services/rollback": {
     query: ServiceChange & OfVersion;

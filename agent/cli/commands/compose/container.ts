@@ -3,6 +3,7 @@
 import { storedDigestOf } from "../../../../worker/protocol/blobs.ts";
 import type { Build } from "../../../../worker/protocol/image-build.ts";
 import type { AppFile } from "../../../../worker/protocol/services/app.ts";
+import { ENTRYPOINT_ARGUMENTS } from "../../../../worker/protocol/services/one-off.ts";
 import type { Docker } from "../../../../worker/protocol/services/task-fields.ts";
 import { isObject } from "../../../../worker/protocol/wire/descriptor.ts";
 import { hostDevicesOf } from "./devices.ts";
@@ -53,6 +54,7 @@ function parametersOf(conversion: Conversion, mounts: Mounts): Parameters {
     ({ source }) => secretVersions.get(secretNameOf(project, source)) ?? [],
   );
   const isOnlyWriter = mounts.hasData && replicasOf(service) <= 1;
+  const entrypointArguments = (service.entrypoint?.length ?? 0) - 1;
   const parameters = {
     entrypoint: service.entrypoint && (service.entrypoint[0] ?? ""),
     workdir: service.working_dir,
@@ -81,7 +83,10 @@ function parametersOf(conversion: Conversion, mounts: Mounts): Parameters {
     pid: service.pid,
     device: hostDevicesOf(service),
     // A changed parameter restarts the service, which then gets the new value.
-    label: versions.length > 0 ? `rimrock.secret-versions=${versions.join()}` : undefined,
+    label: [
+      ...(versions.length > 0 ? [`rimrock.secret-versions=${versions.join()}`] : []),
+      ...(entrypointArguments > 0 ? [ENTRYPOINT_ARGUMENTS + entrypointArguments] : []),
+    ],
   };
   return Object.entries(parameters).flatMap(([key, values]) =>
     [values ?? []].flat().map((value) => ({ key, value: String(value) })),

@@ -6,7 +6,7 @@ import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { errnoOf } from "../../../containerizer/host/files.ts";
 import { LayerError } from "../../../containerizer/images/tar-members.ts";
 import { type CommandContext, fail, failUsage } from "../../toolkit/command.ts";
-import { serviceNamed, taskLabel } from "../../toolkit/lookup/task-aliases.ts";
+import { serviceNamed, taskLabel, workloadNamesOf } from "../../toolkit/lookup/task-aliases.ts";
 import { lookUpTask } from "../../toolkit/lookup/task-lookup.ts";
 import {
   type ContainerPath,
@@ -72,7 +72,8 @@ async function absolutePath({ operator }: CommandContext, task: mesos.Task, path
 }
 
 async function instancesMeant(context: CommandContext, task: mesos.Task, word: string) {
-  const service = serviceNamed(task, word);
+  const [id = ""] = workloadNamesOf(task);
+  const service = serviceNamed(task, id.endsWith(`/${word}`) ? id : word);
   if (service === undefined) return [task];
   const others = (await allInstances(context, service.id))
     .flatMap(({ tasks }) => tasks)

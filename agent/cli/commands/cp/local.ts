@@ -16,7 +16,7 @@ import { fail } from "../../toolkit/command.ts";
 
 const END = Buffer.alloc(2 * BLOCK_BYTES);
 
-/** Packs `path` under the name `as`. For "." the folder itself is left out, to keep the target's. */
+/** Packs `path` under the name `as`. For "." it omits the folder itself, to keep the target's. */
 export async function* localArchive(
   path: string,
   as: string,

@@ -19,8 +19,9 @@ import {
 import { openSpareConnections } from "../../toolkit/connection/spare-connections.ts";
 import { readDefinitions, registryFlag } from "../../toolkit/definitions/definition-file.ts";
 import { lastOf } from "../../toolkit/lookup/names.ts";
+import { serviceIdOf, serviceIdsOf } from "../../toolkit/lookup/service-names.ts";
 import { printable, printJson } from "../../toolkit/terminal/print.ts";
-import { serviceIn, serviceOperand } from "./operands.ts";
+import { exactServiceIn, serviceIn, serviceOperand } from "./operands.ts";
 import { printPlan } from "./plan-text.ts";
 import { savedVersionsText } from "./versions.ts";
 import { conclude, WAIT_HELP, waitFlags } from "./wait.ts";
@@ -157,48 +158,64 @@ An autoscaled service ("rimrock.pool") can only be scaled to 0.`,
   flags: { ...changeFlags, ...anywayFlag },
   operands: { kind: "words", placeholder: "SERVICE COUNT" },
   examples: ["rimrock service scale web 5 --wait"],
-  run: (values, context) => {
-    const [, id = "", count] =
+  run: async (values, context) => {
+    const [, word = "", count] =
       /^([^\s=]+)[ =](\d+)$/.exec(context.operands.words.join(" ")) ??
       failUsage(
         "specify a service and an instance count, for example: rimrock service scale web 5",
       );
+    const id = await serviceIdOf(context.operator, word);
     return change(context, values, (how) =>
       context.operator.services.scale(id, Number(count), how),
     );
   },
 });
 
+const servicesOperand = { kind: "words", placeholder: "SERVICE|GROUP..." } as const;
+
+async function changeAll(
+  context: CommandContext,
+  values: Values,
+  verb: "stop" | "start" | "restart",
+) {
+  const { operator } = context;
+  const ids = await serviceIdsOf(
+    operator,
+    someOperands(context, "service; see: rimrock service list"),
+  );
+  return await change(context, values, (how) => operator.services[verb](ids, how));
+}
+
 export const stop = defineCommand({
   name: "service stop",
   summary: "Stop all instances of a service, and keep its definition and volumes",
-  description: `Scales the service to 0. "rimrock service start" restores the previous instance count.`,
+  description: `Scales the service to 0. "rimrock service start" restores the previous instance count.
+A group, such as a Compose project, stands for all its services. Dependents stop first.`,
   flags: changeFlags,
-  operands: serviceOperand,
-  examples: ["rimrock service stop db --wait"],
-  run: (values, context) =>
-    change(context, values, (how) => context.operator.services.stop(serviceIn(context), how)),
+  operands: servicesOperand,
+  examples: ["rimrock service stop db --wait", "rimrock service stop /shop"],
+  run: (values, context) => changeAll(context, values, "stop"),
 });
 
 export const start = defineCommand({
   name: "service start",
   summary: "Start a stopped service with its previous instance count",
+  description: `Dependencies start first. In a group, services that never had an instance stay stopped.`,
   flags: { ...changeFlags, ...anywayFlag },
-  operands: serviceOperand,
-  examples: ["rimrock service start db --wait"],
-  run: (values, context) =>
-    change(context, values, (how) => context.operator.services.start(serviceIn(context), how)),
+  operands: servicesOperand,
+  examples: ["rimrock service start db --wait", "rimrock service start /shop"],
+  run: (values, context) => changeAll(context, values, "start"),
 });
 
 export const restart = defineCommand({
   name: "service restart",
   summary: "Replace all instances of a service with a rolling restart",
-  description: "Also starts a service that was stopped because of a crash loop.",
+  description:
+    "Also starts a service that was stopped because of a crash loop. Dependencies restart first.",
   flags: { ...changeFlags, ...anywayFlag },
-  operands: serviceOperand,
-  examples: ["rimrock service restart web --wait"],
-  run: (values, context) =>
-    change(context, values, (how) => context.operator.services.restart(serviceIn(context), how)),
+  operands: servicesOperand,
+  examples: ["rimrock service restart web --wait", "rimrock service restart /shop"],
+  run: (values, context) => changeAll(context, values, "restart"),
 });
 
 export const rollback = defineCommand({
@@ -219,8 +236,8 @@ were rolled back are skipped. To roll back a deployment that is still in progres
   operands: serviceOperand,
   examples: ["rimrock service rollback web --plan", "rimrock service rollback web --to 2"],
   run: (values, context) =>
-    change(context, values, (how) =>
-      context.operator.services.rollback(serviceIn(context), { ...how, version: values.to }),
+    change(context, values, async (how) =>
+      context.operator.services.rollback(await serviceIn(context), { ...how, version: values.to }),
     ),
 });
 
@@ -239,7 +256,7 @@ export const remove = defineCommand({
   examples: ["rimrock service delete web", "rimrock service delete /shop --plan"],
   run: async (values, context) => {
     const { services } = context.operator;
-    const id = serviceIn(context);
+    const id = exactServiceIn(context);
     const volumes = values.volumes || undefined;
     const isDecided = volumes || values["keep-volumes"] || values.yes || values.plan;
     const choice =

@@ -6,7 +6,7 @@ import { confirmOrFail, yesFlag } from "../../toolkit/change.ts";
 import { type CommandContext, defineCommand, fail } from "../../toolkit/command.ts";
 import { lastOf } from "../../toolkit/lookup/names.ts";
 import { printable, warn } from "../../toolkit/terminal/print.ts";
-import { serviceIn } from "./operands.ts";
+import { exactServiceIn, serviceIn } from "./operands.ts";
 import { conclude, timeoutFlag, WAIT_HELP, waitFlags } from "./wait.ts";
 
 const operands = { kind: "words", placeholder: "SERVICE|DEPLOYMENT" } as const;
@@ -21,7 +21,7 @@ export const wait = defineCommand({
   run: async ({ timeout }, context) => {
     const latest = await deploymentIn(context);
     // A roll-back that succeeds must not pass for the success of what it takes back.
-    const undone = latest.id === serviceIn(context) ? undefined : latest.rolls_back;
+    const undone = latest.id === exactServiceIn(context) ? undefined : latest.rolls_back;
     const deployment = undone ? await context.operator.services.deployment(undone) : latest;
     return await conclude(context, { deployment }, { wait: true, timeout });
   },
@@ -76,9 +76,9 @@ export const cancel = defineCommand({
 
 async function deploymentIn(context: CommandContext): Promise<Deployment> {
   const { services } = context.operator;
-  const word = serviceIn(context);
+  const word = exactServiceIn(context);
   if (/^[0-9a-f]{8}-[0-9a-f-]{27}$/.test(word)) return await services.deployment(word);
-  const { deployments } = await services.history(word, { limit: 1 });
+  const { deployments } = await services.history(await serviceIn(context), { limit: 1 });
   const latest = deployments[0] ?? fail(`${word} has no recorded deployments`);
   return latest.services_left_out ? await services.deployment(latest.id) : latest;
 }

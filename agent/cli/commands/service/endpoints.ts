@@ -9,6 +9,7 @@ import { type CommandContext, defineCommand, fail } from "../../toolkit/command.
 import { untilInterrupted } from "../../toolkit/connection/following.ts";
 import { outputFlag, withOutput } from "../../toolkit/list/list-command.ts";
 import { printListing } from "../../toolkit/list/listing.ts";
+import { serviceIdsOf } from "../../toolkit/lookup/service-names.ts";
 import { printable, printJson, warn } from "../../toolkit/terminal/print.ts";
 
 export const servicesOperand = { kind: "words", placeholder: "[SERVICE|GROUP ...]" } as const;
@@ -49,8 +50,9 @@ export async function namedEndpoints({
   operator,
   operands,
 }: CommandContext): Promise<readonly ServiceEndpoints[]> {
-  const services = await operator.services.endpoints({ id: operands.words });
-  for (const word of operands.words) {
+  const words = await serviceIdsOf(operator, operands.words);
+  const services = await operator.services.endpoints({ id: words });
+  for (const word of words) {
     const prefix = `/${word}/`.replace(/\/+/g, "/");
     if (!services.some(({ id }) => `${id}/`.startsWith(prefix)))
       fail(`there is no service '${printable(word)}'; see: rimrock service list`);
@@ -67,7 +69,7 @@ export function watchNamedEndpoints(
   return untilInterrupted(context, async (options) => {
     for await (const services of operator.services.watchEndpoints({
       ...options,
-      id: operands.words,
+      id: await serviceIdsOf(operator, operands.words),
     }))
       show(services);
   });

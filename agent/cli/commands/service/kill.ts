@@ -2,6 +2,7 @@ import type { KillMode } from "../../../../worker/protocol/services/answers.ts";
 import { instanceName } from "../../../../worker/protocol/services/instance-name.ts";
 import { confirmOrFail, yesFlag } from "../../toolkit/change.ts";
 import { defineCommand, failUsage } from "../../toolkit/command.ts";
+import { serviceIdOf } from "../../toolkit/lookup/service-names.ts";
 import { counted, printable, warn } from "../../toolkit/terminal/print.ts";
 import { changeFlags } from "./changes.ts";
 import { conclude, waitFlags } from "./wait.ts";
@@ -30,8 +31,8 @@ instance is restarted and keeps its persistent volumes.`,
   examples: ["rimrock service kill web 4c1f09ab", "rimrock service kill db 2 --replace"],
   run: async (values, context) => {
     const { services } = context.operator;
-    const [id, ...names] = context.operands.words;
-    if (!id || names.length === 0)
+    const [word, ...names] = context.operands.words;
+    if (!word || names.length === 0)
       failUsage("specify a service and its instances; see: rimrock service show SERVICE");
     const [mode = "restart", other] = (["scale", "replace", "wipe"] as const).filter(
       (it) => values[it],
@@ -39,6 +40,7 @@ instance is restarted and keeps its persistent volumes.`,
     if (other !== undefined) failUsage(`use --${mode} or --${other}, not both`);
     if (mode !== "scale" && (values.wait || values.timeout))
       failUsage("--wait and --timeout require --scale");
+    const id = values.wipe || values.replace ? word : await serviceIdOf(context.operator, word);
     const plan =
       values.wipe || values.replace
         ? await services.kill(id, names, { mode, plan: true })

@@ -82,7 +82,7 @@ export const instances = defineList({
   operands: serviceOperand,
   examples: ["rimrock service instances web -o wide"],
   run: async (_values, context) => {
-    const items = await allInstances(context, serviceIn(context));
+    const items = await allInstances(context, await serviceIn(context));
     return printListing(context, {
       items,
       columns: instanceColumns(items),

@@ -4,6 +4,7 @@ import type { PoolStatus } from "../../../../worker/protocol/services/answers.ts
 import { poolText } from "../../../../worker/protocol/services/pool-text.ts";
 import { formatSpan } from "../../../../worker/std/readable.ts";
 import { defineCommand, failUsage } from "../../toolkit/command.ts";
+import { serviceIdOf } from "../../toolkit/lookup/service-names.ts";
 import { printJson } from "../../toolkit/terminal/print.ts";
 
 export const demand = defineCommand({
@@ -21,7 +22,10 @@ instances become idle. The number holds until you report another.`,
       failUsage(
         "specify a service and a number of 0 or more, for example: rimrock service demand ci/worker 7",
       );
-    const pool = await context.operator.services.demand(id, Number(number));
+    const pool = await context.operator.services.demand(
+      await serviceIdOf(context.operator, id),
+      Number(number),
+    );
     if (context.json) return printJson(context, pool);
     context.terminal.out(`${id}: ${poolText(pool)} Desired instances: ${pool.desired}.\n`);
     return 0;

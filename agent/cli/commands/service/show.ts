@@ -51,7 +51,7 @@ export const show = defineCommand({
   examples: ["rimrock service show web", "rimrock service show web --definition"],
   run: async ({ definition, at, history: limit }, context) => {
     const { services } = context.operator;
-    const id = serviceIn(context);
+    const id = await serviceIn(context);
     if (definition || at !== undefined)
       return printJson(context, await services.definition(id, { version: at }));
     const [service, { versions }, { deployments }] = await Promise.all([

@@ -25,14 +25,16 @@ To print a version, run "rimrock service show SERVICE --at NUMBER". To deploy it
 "rimrock service rollback SERVICE --to NUMBER". "rimrock service history" is an alias.`,
   operands: serviceOperand,
   examples: ["rimrock service versions web"],
-  run: async (_values, context) =>
-    printListing(context, {
+  run: async (_values, context) => {
+    const id = await serviceIn(context);
+    return printListing(context, {
       items: await allPages<"versions", ServiceVersion>("versions", (page) =>
-        context.operator.services.versions(serviceIn(context), page),
+        context.operator.services.versions(id, page),
       ),
       columns: versionColumns,
       empty: "no version of this service is stored",
-    }),
+    });
+  },
 });
 
 /** The line that names the versions which an accepted change has saved, or "". */

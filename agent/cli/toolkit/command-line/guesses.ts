@@ -16,10 +16,17 @@ const PREVIOUS =
 /** The keys are a first word, a noun and a verb, or a command and a flag. */
 const ADVICE: ReadonlyMap<string, string> = new Map(
   Object.entries({
-    up: 'To start a local cluster, run "rimrock start". To deploy, run "rimrock apply -f FILE".',
+    up:
+      'To deploy, run "rimrock apply -f compose.yaml", with --service NAME for one service. ' +
+      'To start a local cluster, run "rimrock start".',
     down:
-      'To stop a service, run "rimrock service stop SERVICE". ' +
+      'To stop a project or service, run "rimrock service stop NAME"; to remove it, "rimrock service delete NAME". ' +
       'To stop a local cluster, press Ctrl-C in the terminal of "rimrock start".',
+    pull: 'To deploy the newest images of a Compose file, run "rimrock apply -f compose.yaml --pull".',
+    compose:
+      'Deploy a Compose file with "rimrock apply -f compose.yaml". Then use "rimrock service list", ' +
+      '"logs PROJECT", "exec SERVICE", "run --service SERVICE", "cp" and "service stop|start|restart PROJECT".',
+    stop: 'To stop a project or service, run "rimrock service stop NAME". For a task, run "rimrock task kill TASK".',
     create: CREATE,
     validate: VALIDATE,
     diff: VALIDATE,
@@ -47,6 +54,8 @@ const ADVICE: ReadonlyMap<string, string> = new Map(
     "issuer set --client-secret":
       "Other users of this machine can read command lines, so use --client-secret-file FILE, or " +
       "--client-secret-file - for a prompt.",
+    "run --rm":
+      'A run leaves no container. For "docker compose run", use "rimrock run --service SERVICE".',
     "run --time": 'To limit the time of each attempt, use "rimrock run --limit TIME".',
     "run --schedule": 'To run a command on a schedule, use "rimrock job add --schedule SCHEDULE".',
     "run --cron": 'To run a command on a schedule, use "rimrock job add --schedule SCHEDULE".',

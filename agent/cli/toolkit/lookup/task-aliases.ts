@@ -10,7 +10,7 @@ import type { Operator } from "../../../../worker/sdk/operator.ts";
 import { allPages } from "../list/pages.ts";
 
 /** For `--help`. */
-export const TASK_HELP = `TASK is a task ID, ID prefix or name, a service (/shop/web), a job, or a service instance as
+export const TASK_HELP = `TASK is a task ID, ID prefix or name, a service (/shop/web, or web), a job, or an instance as
 "rimrock service show" lists it (1a2b3c4d, /shop/db/0). For a pod, append /CONTAINER.`;
 
 const SERVICE_TASK = /^((.+)\.instance-([0-9a-f-]{36}))\.([^.]+)\.\d+$/;

@@ -45,10 +45,25 @@ export async function candidatesFor(
   word: string,
 ): Promise<{ readonly all: readonly mesos.Task[]; readonly alias: string }> {
   const listed = await allTasks(operator);
-  const alias = await withoutMember(operator, listed, word);
+  const alias = await spelledOut(operator, listed, word);
   if (namesAny(listed, alias)) return { all: listed, alias };
   const all = [...((await search(operator, "GET /tasks/search", {})) ?? []), ...listed];
-  return { all, alias: await withoutMember(operator, all, word) };
+  return { all, alias: await spelledOut(operator, all, word) };
+}
+
+/** A service's short name counts after the other names, but before the prefix of an id. */
+async function spelledOut(
+  operator: Operator,
+  all: readonly mesos.Task[],
+  word: string,
+): Promise<string> {
+  const isShort =
+    all.some((task) => workloadNamesOf(task)[0]?.endsWith(`/${word}`)) &&
+    !all.some((task) => [task.task_id.value, task.name, ...aliasesOf(task)].includes(word));
+  const id = isShort
+    ? await (await import("./service-names.ts")).serviceIdOf(operator, word)
+    : word;
+  return await withoutMember(operator, all, id);
 }
 
 /**

@@ -161,8 +161,8 @@ function isTemporary(error: unknown, { kind }: Source): boolean {
 }
 
 async function sourceOf(context: CommandContext, word: string): Promise<Source> {
-  const { all } = await candidatesFor(context.operator, word);
-  const service = all.map((task) => serviceNamed(task, word)).findLast((found) => found);
+  const { all, alias } = await candidatesFor(context.operator, word);
+  const service = all.map((task) => serviceNamed(task, alias)).findLast((found) => found);
   if (service !== undefined) return { kind: "SERVICE", ...service };
   return { kind: "TASK", task: await lookUpTask(context, word) };
 }

@@ -13,11 +13,12 @@ import { bodyOf, parametersOf, refuse, required, valid } from "../../route.ts";
 import { pastDeployments } from "../core/deploying/history.ts";
 import { VERSIONS_KEPT, versionsOf } from "../core/deploying/versions.ts";
 import type { ServiceRow } from "../core/rows.ts";
-import { groupOf, treeOf } from "../core/selectors.ts";
+import { groupOf, listServices, treeOf } from "../core/selectors.ts";
 import { withCurrentBackup } from "../model/backup.ts";
 import { changeFile, changeSpecs } from "../model/changes.ts";
 import { changeKind } from "../model/difference.ts";
 import { ROOT } from "../model/ids.ts";
+import { beforeIdOf } from "../model/steps.ts";
 import { NO_CHANGE, removeGroup, type TreeChange } from "../model/tree.ts";
 import { apply, CHANGE_PARAMETERS, readingOf } from "./apply.ts";
 import { type Asking, idOf, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
@@ -25,6 +26,7 @@ import { seenVersion, versionNamed } from "./reads.ts";
 import { volumesBelow } from "./volumes.ts";
 
 const OF_ONE = { ...CHANGE_PARAMETERS, id: anyText };
+const OF_SEVERAL = { ...CHANGE_PARAMETERS, id: texts };
 
 export async function deploy(asking: Asking<"POST /services">): Promise<Changed> {
   const { env: visit } = asking;
@@ -67,9 +69,9 @@ export function scale(asking: Asking<"POST /services/scale">): Promise<Changed> 
 
 export function stop(asking: Asking<"POST /services/stop">): Promise<Changed> {
   const { env: visit } = asking;
-  const { id, ...how } = parametersOf(asking, OF_ONE);
+  const { id, ...how } = parametersOf(asking, OF_SEVERAL);
   return apply(visit, how, () => ({
-    change: changeTo(visit, withInstances(serviceNamed(visit, id).spec, 0)),
+    change: changeTo(visit, ...servicesNamed(visit, id).map(({ spec }) => withInstances(spec, 0))),
     isScaling: true,
   }));
 }
@@ -77,13 +79,38 @@ export function stop(asking: Asking<"POST /services/stop">): Promise<Changed> {
 /** For a service that has instances, this starts the exited ones, and resumes its deployment. */
 export function start(asking: Asking<"POST /services/start">): Promise<Changed> {
   const { env: visit } = asking;
-  const { id, ...how } = parametersOf(asking, OF_ONE);
+  const { id, ...how } = parametersOf(asking, OF_SEVERAL);
   return apply(visit, how, () => {
-    const service = serviceNamed(visit, id);
-    const { spec } = service;
-    const count = instancesOf(spec) || (setsOwnCount(spec) ? 1 : lastCount(visit, service));
-    return { change: changeTo(visit, withInstances(spec, count)) };
+    const specs = servicesNamed(visit, id).flatMap((service) => {
+      const { spec } = service;
+      // Starting its group must not start a service that was defined without instances.
+      const least = Number(id?.map(idOf).includes(spec.id));
+      const count = instancesOf(spec) || lastCount(visit, service) || least;
+      return count > 0 ? withInstances(spec, setsOwnCount(spec) ? 1 : count) : [];
+    });
+    return { change: changeTo(visit, ...specs) };
   });
+}
+
+export function restart(asking: Asking<"POST /services/restart">): Promise<Changed> {
+  const { id, ...how } = parametersOf(asking, OF_SEVERAL);
+  return apply(asking.env, how, () => {
+    const specs = servicesNamed(asking.env, id).map(({ spec }) => spec);
+    return { change: { ...NO_CHANGE, specs }, restart: specs.map((spec) => spec.id) };
+  });
+}
+
+/** A group stands for its services, except the steps of `rimrock.before`, which follow theirs. */
+function servicesNamed(visit: ServicesVisit, given: readonly string[] | undefined): ServiceRow[] {
+  const rows = required(given, "id").flatMap((word) => {
+    // A script with an unset variable would send "/".
+    const all = idOf(word) === ROOT ? [] : listServices(visit.state(), visit.caller, idOf(word));
+    const steps = new Set(
+      all.flatMap(({ id, spec }) => (spec.rimrock.before ? beforeIdOf(id) : [])),
+    );
+    return all.length > 0 ? all.filter(({ id }) => !steps.has(id)) : serviceNamed(visit, word);
+  });
+  return [...new Set(rows)];
 }
 
 /** A definition that an earlier release has stored has no `stoppedCount`. */
@@ -93,15 +120,7 @@ function lastCount(visit: ServicesVisit, service: ServiceRow): number {
     const count = instancesOf((seenVersion(visit, service, version) ?? service).spec);
     if (count > 0) return count;
   }
-  return 1;
-}
-
-export function restart(asking: Asking<"POST /services/restart">): Promise<Changed> {
-  const { id, ...how } = parametersOf(asking, OF_ONE);
-  return apply(asking.env, how, () => {
-    const { spec } = serviceNamed(asking.env, id);
-    return { change: { ...NO_CHANGE, specs: [spec] }, restart: [spec.id] };
-  });
+  return 0;
 }
 
 export function rollback(asking: Asking<"POST /services/rollback">): Promise<Changed> {
@@ -151,8 +170,8 @@ function setsOwnCount({ rimrock }: RunSpec): boolean {
   return rimrock.everyAgent || rimrock.pool !== undefined;
 }
 
-function changeTo(visit: ServicesVisit, spec: RunSpec): TreeChange {
-  return valid(changeSpecs([spec], readingOf(visit)));
+function changeTo(visit: ServicesVisit, ...specs: readonly RunSpec[]): TreeChange {
+  return valid(changeSpecs(specs, readingOf(visit)));
 }
 
 /** The last other definition whose deployment succeeded, with today's number of instances. */

@@ -11,6 +11,7 @@ import { endpointEvents, endpoints } from "./endpoints.ts";
 import { importMarathon } from "./import.ts";
 import { kill, seenStrays } from "./kill.ts";
 import { metrics } from "./metrics.ts";
+import { runOneOff } from "./one-off.ts";
 import { peerPaths } from "./peers.ts";
 import { pushDemand } from "./pool.ts";
 import { definition, instances, list, oneService, versions } from "./reads.ts";
@@ -40,6 +41,7 @@ const ROUTES: Handlers<ServicesVisit, keyof ServiceRoutes> = {
   "POST /services/stop": stop,
   "POST /services/start": start,
   "POST /services/restart": restart,
+  "POST /services/run": runOneOff,
   "POST /services/rollback": rollback,
   "POST /services/delete": remove,
   "POST /services/kill": kill,

@@ -58,6 +58,8 @@ function entryOf(command: Command, done: Accepted, sides: readonly Sides[]): Ent
     }
     case "START_BACKUP_TASK":
       return [command.type, [action(`service ${command.work.serviceId}`, command.work.action)]];
+    case "START_ONE_OFF":
+      return [command.type, [action(`service ${command.serviceId}`, `ran ${command.spec.id}`)]];
     case "PROMOTE":
       return ["PROMOTE_DEPLOYMENT", [action(`deployment ${command.deploymentId}`, "promoted")]];
     case "KILL": {

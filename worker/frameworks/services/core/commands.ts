@@ -1,5 +1,6 @@
 /** What views ask of the core, and its answers. The core authorizes every command. */
 
+import type { RunSpec } from "../../../protocol/services/run-spec.ts";
 import type { Result } from "../../../std/result.ts";
 import type { TreeChange } from "../model/tree.ts";
 import type { BackupTaskRow, BackupWork } from "./backups/rows.ts";
@@ -73,6 +74,7 @@ export type Command =
   /** `agentId` is the caller's. */
   | { readonly type: "REPORT_PEER"; readonly agentId: string; readonly report: KeyedReport }
   | { readonly type: "START_BACKUP_TASK"; readonly work: BackupWork }
+  | { readonly type: "START_ONE_OFF"; readonly serviceId: string; readonly spec: RunSpec }
   /** Also ends a crash-loop stop. */
   | { readonly type: "RESET_DELAY"; readonly serviceId: string }
   | { readonly type: "REMARK"; readonly remark: Remark };

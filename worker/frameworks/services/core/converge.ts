@@ -29,6 +29,7 @@ import { awaitedOf, type Fleet, fleetOf } from "./instances/fleet.ts";
 import { isCompleted, isDone, isWaiting } from "./instances/instance-facts.ts";
 import { retire } from "./instances/instances.ts";
 import { move } from "./instances/moves.ts";
+import { expireOneOff, expiryMsOf, forgetOneOff } from "./instances/one-offs.ts";
 import { policyTimesOf, setRestartPolicies } from "./instances/restart-policies.ts";
 import { replace, updateInPlace } from "./instances/rolling.ts";
 import { isInformed, scale } from "./instances/scale.ts";
@@ -59,6 +60,7 @@ export function converge(turn: Turn, serviceId: string): void {
     announceStuck,
     detachUnusable,
     steerPool,
+    expireOneOff,
     keepCount,
     reuseKeptVolumes,
     adoptFromStrayTasks,
@@ -203,7 +205,8 @@ function rest(turn: Turn, fleet: Fleet): void {
   const scopes = [ownedOf(definition)];
   if (all.length === 0 && !state.services.has(id)) {
     state.targets.delete(id);
-    schedulePurge(state, id);
+    if (definition.oneOffOf) forgetOneOff(state, definition);
+    else schedulePurge(state, id);
     if (isInProject(definition.spec)) wakeGroup(turn, parentOf(id));
     // The release of a shared volume may have waited for this service's tasks.
     if (state.index.releasesOfRole.has(definition.spec.role))
@@ -218,7 +221,7 @@ function rest(turn: Turn, fleet: Fleet): void {
   const times = fleet.unsettled
     .filter(needsTending)
     .flatMap((instance) => timesOf(state, fleet, instance));
-  times.push(gatheredMs);
+  times.push(gatheredMs, expiryMsOf(definition));
   for (const ms of [...poolTimesOf(fleet), ...gaugeTimesOf(fleet), ...policyTimesOf(fleet)])
     times.push(ms);
   for (const ms of backupTimesOf(state, id)) times.push(ms);

@@ -19,6 +19,7 @@ import { undoDeployment } from "./deploying/roll-back.ts";
 import { reportSaved, savePlan } from "./deploying/save.ts";
 import type { CommandError } from "./errors.ts";
 import { decommission, retire, stopInstance } from "./instances/instances.ts";
+import { startOneOff } from "./instances/one-offs.ts";
 import type { Remark } from "./notices.ts";
 import { reportPeer } from "./placing/peers.ts";
 import type { DeploymentRow } from "./rows.ts";
@@ -67,6 +68,8 @@ export function execute(turn: Turn, caller: Caller, command: Command): Reply {
       return reportPeer(turn, command.agentId, command.report);
     case "START_BACKUP_TASK":
       return requestBackupTask(turn, caller, command.work);
+    case "START_ONE_OFF":
+      return startOneOff(turn, caller, command.serviceId, command.spec);
     case "RESET_DELAY":
       return resetDelay(turn, caller, command.serviceId);
     case "REMARK":

@@ -86,8 +86,8 @@ function* targetBreaches(state: State, target: TargetRow): Iterable<string> {
 function* instanceBreaches(state: State, instance: InstanceRow): Iterable<string> {
   const { id, serviceId, goal, launch } = instance;
   const isKept = goal === "STOPPED" && hasVolumes(instance);
-  if (!state.services.has(serviceId) && goal !== "DECOMMISSIONED" && !isKept)
-    yield `4: ${id} outlives its service`;
+  const isOwned = state.services.has(serviceId) || definitionOf(state, instance).oneOffOf;
+  if (!isOwned && goal !== "DECOMMISSIONED" && !isKept) yield `4: ${id} outlives its service`;
   if (!state.targets.has(serviceId)) yield `5: ${id} has no target`;
   if (launch && !agentOf(state, instance)) yield `6: ${id} runs on no known agent`;
   if (launch?.tasks.every((task) => isTerminal(task.state))) yield `6: ${id} has no live task`;

@@ -52,6 +52,8 @@ export interface Definition {
   readonly run?: Version | undefined;
   /** A cancellation has returned to a run that never completed. It counts as failed. */
   readonly isRunMissed?: true | undefined;
+  /** For a one-off task, which has no row among the services: the service that it copies. */
+  readonly oneOffOf?: string | undefined;
 }
 
 /** The newest definition. The row goes as soon as a deletion is accepted. */

@@ -10,9 +10,13 @@ import { beforeIdOf } from "./steps.ts";
 import type { Tree } from "./tree.ts";
 
 /** Services by the length of their longest chain of dependencies, shortest first. */
-export function dependencyLevels(ids: Iterable<string>, tree: Tree): string[][] {
+export function dependencyLevels(
+  ids: Iterable<string>,
+  tree: Tree,
+  edgesOf = deployedBefore,
+): string[][] {
   const all = [...ids];
-  const { depths } = walk(all, tree, deployedBefore);
+  const { depths } = walk(all, tree, edgesOf);
   const levels: string[][] = [];
   for (const id of all) {
     const depth = depths.get(id) ?? 0;

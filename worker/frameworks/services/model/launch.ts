@@ -198,7 +198,7 @@ function podVolume(
 }
 
 /** `/shop/web` is `web.shop`. */
-function taskName(id: string): string {
+export function taskName(id: string): string {
   return segmentsOf(id).reverse().join(".");
 }
 

@@ -2,6 +2,7 @@
 
 import { type Ability, containerAbilities, uriAbilities } from "../../../protocol/abilities.ts";
 import { networkAbilities } from "../../../protocol/networks.ts";
+import { ATTACHED_LABEL } from "../../../protocol/services/one-off.ts";
 import {
   acceptedRolesOf,
   constraintsOf,
@@ -46,6 +47,7 @@ export function needsOf(spec: RunSpec, keptPorts: readonly number[] = []): Needs
   if (shared.length > 0) abilities.push("shared_volumes");
   if (shared.some((it) => it.containerPath.startsWith("/") || it.mode === "RO"))
     abilities.push("cgroups");
+  if (ATTACHED_LABEL in spec.labels) abilities.push("projects");
   if (hasAgentChecks(spec)) abilities.push("several_checks");
   return {
     role: spec.role,

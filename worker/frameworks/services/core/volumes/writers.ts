@@ -73,6 +73,7 @@ function otherWriter(
       it.launch &&
       it.serviceId !== spec.id &&
       !isPartner(it.serviceId) &&
+      !definitionOf(state, it).oneOffOf &&
       writtenVolumes(state, definitionOf(state, it).spec).includes(volume),
   );
   // An agent of an earlier release does not report what its tasks write to.
