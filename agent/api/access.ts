@@ -9,7 +9,7 @@ import { chmodSync, readFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { join } from "node:path";
 import type { AgentEndpoint } from "../../worker/api/agent-calls.ts";
-import { agentErrors } from "../../worker/api/agent-errors.ts";
+import { agentErrors, fileErrors } from "../../worker/api/agent-errors.ts";
 import type { ErrorAnswer } from "../../worker/api/answer.ts";
 import { sightOf } from "../../worker/api/authorizer.ts";
 import { firstError } from "../../worker/api/call.ts";
@@ -21,7 +21,7 @@ import { errnoOf } from "../containerizer/host/files.ts";
 import { logFileName } from "../host/log-file.ts";
 import { pageHost } from "../host/page-host.ts";
 import { writeWholeFile } from "../host/whole-file.ts";
-import { type Named, placesOf } from "./places.ts";
+import { isConfidentialFile, type Named, placesOf } from "./places.ts";
 import type { AgentView } from "./view.ts";
 
 export interface Access {
@@ -110,6 +110,9 @@ export async function authorize(
   const places = needsPlace ? await placesOf(view, part) : [{}];
   const denied = firstError(places, (place) => checkPermission(caller, permission, place));
   if (denied !== undefined) return err(denied);
+  const isForFile = permission.kind === "CONTAINER" && permission.action === "ACCESS_SANDBOX";
+  if (isForFile && caller.kind === "viewer" && (await isConfidentialFile(view, part)))
+    return err(fileErrors.CONFIDENTIAL());
   const sees = sightOf(caller);
   return ok(sees === undefined ? view : { ...view, sees });
 }

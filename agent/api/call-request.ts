@@ -64,8 +64,9 @@ export async function answerLinkedCall(
   // Clients poll with reads, which would flood the log.
   const isTracedChange = traceparent && agentCalls[call.type ?? "UNKNOWN"].kind === "CHANGE";
   if (isTracedChange || view.verbosity.level > 0) log(`${call.type} relayed by the master`, fields);
-  const caller = relayedCaller(principal, restricted?.rights);
-  if (caller === undefined) return agentErrors.NOT_SERVED("these access lists");
+  const known = relayedCaller(principal, restricted?.rights);
+  if (known === undefined) return agentErrors.NOT_SERVED("these access lists");
+  const caller = relayed.is_viewer ? { ...known, kind: "viewer" as const } : known;
   const header = (name: string) =>
     ({ accept, "message-accept": message_accept, traceparent })[name];
   const request = agentRequest({ method: "POST", header, caller, body, signal });

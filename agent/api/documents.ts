@@ -3,6 +3,7 @@ import { availableParallelism, freemem, loadavg, totalmem } from "node:os";
 import type { ErrorAnswer } from "../../worker/api/answer.ts";
 import { checkTimeout, type Query } from "../../worker/api/request.ts";
 import { requestErrors } from "../../worker/api/request-errors.ts";
+import { shownTaskInfo } from "../../worker/protocol/confidential.ts";
 import { commandWithoutSecrets } from "../../worker/protocol/secrets.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import {
@@ -237,7 +238,7 @@ function parsed(resources: readonly mesos.Resource[]): Resources {
 }
 
 function queuedTaskText({ info, parentId, executorId, agentId: id }: RunRow): JsonText {
-  const task = decodeStored("mesos.v1.TaskInfo", info);
+  const task = shownTaskInfo(decodeStored("mesos.v1.TaskInfo", info));
   return object({
     id: string(task.task_id.value),
     name: string(task.name),

@@ -5,6 +5,7 @@
  * and for a group the executor that its framework named.
  */
 
+import { shownTaskInfo } from "../../worker/protocol/confidential.ts";
 import type { FrameworkId } from "../../worker/protocol/ids.ts";
 import { executorWithoutSecrets } from "../../worker/protocol/secrets.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
@@ -178,7 +179,7 @@ function commandExecutor(run: RunRow, facts: Facts): ShownExecutor {
  * (semantics.md#commands).
  */
 function commandExecutorInfo({ taskId, frameworkId, info }: RunRow): mesos.ExecutorInfo {
-  const task = decodeStored("mesos.v1.TaskInfo", info);
+  const task = shownTaskInfo(decodeStored("mesos.v1.TaskInfo", info));
   const { command, resources, labels, discovery, container, kill_policy } = task;
   const { uris, user } = command ?? {};
   const grace = kill_policy?.grace_period;

@@ -5,6 +5,7 @@
 
 import { sandboxOwner } from "../../worker/api/author-label.ts";
 import type { Place } from "../../worker/api/permission.ts";
+import { isConfidentialTask } from "../../worker/protocol/confidential.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { ContainerId } from "../containerizer/containerizer.ts";
 import type { CompletedRunRow, ExecutorRow, RunRow } from "../core/rows.ts";
@@ -45,6 +46,21 @@ async function sandboxPlaces(view: AgentView, path: string): Promise<readonly Pl
     return await Promise.all([...runs.values()].map((row) => executorPlace(view, row)));
   const [other] = ofFramework;
   return [{ owner: other && (await frameworkOf(view, other))?.principal }];
+}
+
+/** Whether the path leads to more than the logs, or their list, of a confidential service. */
+export async function isConfidentialFile(view: AgentView, { path = "" }: Named): Promise<boolean> {
+  const ids = sandboxIdsOf(filesRoot(view), path);
+  if (ids === undefined || /^(?:std(?:out|err)(?:\.\d+)?)?$/.test(ids.below)) return false;
+  const row = occupants(view).find(
+    ({ frameworkId, executorId }) =>
+      frameworkId === ids.frameworkId && executorId === ids.executorId,
+  );
+  if (row && outermostId(row) !== row.containerId) return false;
+  const run = row && ("info" in row ? row : await view.history.run(row.containerId));
+  // A sandbox may outlast the agent's record of its task.
+  if (run === undefined) return ids.executorId.includes(".instance-");
+  return "taskId" in run && isConfidentialTask(decodeStored("mesos.v1.TaskInfo", run.info));
 }
 
 async function containerPlace(view: AgentView, chain: ContainerChain): Promise<Place> {

@@ -1,4 +1,5 @@
 /** Renders runs as the API's tasks. */
+import { isConfidentialTask, shownTaskInfo } from "../../worker/protocol/confidential.ts";
 import {
   containerWithoutSecrets,
   healthCheckWithoutSecrets,
@@ -12,7 +13,11 @@ import { decodeStored } from "./stored.ts";
 
 /** The task for a registration, with its newest status. */
 export function taskOf(run: RunRow): mesos.Task {
-  const info = decodeStored("mesos.v1.TaskInfo", run.info);
+  return taskWith(run, decodeStored("mesos.v1.TaskInfo", run.info));
+}
+
+function taskWith(run: RunRow, whole: mesos.TaskInfo): mesos.Task {
+  const info = shownTaskInfo(whole);
   const status =
     run.status === undefined ? undefined : decodeStored("mesos.v1.TaskStatus", run.status);
   const { name, task_id, agent_id, health_check } = info;
@@ -40,11 +45,15 @@ export function taskOf(run: RunRow): mesos.Task {
 
 /** The task for the agent's API, with all statuses. `pending`: its oldest unacknowledged update. */
 export function taskWithHistory(run: RunRow, pending?: PendingUpdate): mesos.Task {
-  const task = taskOf(run);
+  const info = decodeStored("mesos.v1.TaskInfo", run.info);
+  const task = taskWith(run, info);
   const earlier = (run.earlierStatuses ?? []).map((status) =>
     decodeStored("mesos.v1.TaskStatus", status),
   );
-  const statuses = [...earlier, ...(task.statuses ?? [])].map(withoutCheckResults);
+  const statuses = [...earlier, ...(task.statuses ?? [])].map((status) =>
+    // The output of `docker inspect` has the environment.
+    withoutCheckResults(isConfidentialTask(info) ? { ...status, data: undefined } : status),
+  );
   return {
     ...task,
     ...(statuses.length > 0 && { statuses }),

@@ -216,15 +216,18 @@ export async function openedPath(file: FileHandle): Promise<string> {
   return await readlink(`/proc/self/fd/${file.fd}`, { encoding: "latin1" });
 }
 
-/** The ids of the sandbox that `path` leads into. The container's may be `latest`. */
-export function sandboxIdsOf(root: FilesRoot, path: string): SandboxPlace | undefined {
+/** The ids of the sandbox that `path` leads into, and its rest. The container may be `latest`. */
+export function sandboxIdsOf(
+  root: FilesRoot,
+  path: string,
+): (SandboxPlace & { readonly below: string }) | undefined {
   // Escaped bytes can spell a folder's name in a second way.
   const names = sandboxNames(root, path)?.map((name) =>
     Buffer.from(fileNameBytes(name)).toString(),
   );
   if (names === undefined) return undefined;
   const [agentId = "", , frameworkId = "", , executorId = "", , containerId = ""] = names;
-  return { agentId, frameworkId, executorId, containerId };
+  return { agentId, frameworkId, executorId, containerId, below: names.slice(7).join("/") };
 }
 
 /** Both paths have one character for each byte. */

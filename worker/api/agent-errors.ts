@@ -67,6 +67,10 @@ export const fileErrors = {
     // Mesos' sentence, which clients display unchanged.
     DIRECTORY_DOWNLOAD: () => "Cannot download a directory.\n",
   }),
+  ...withStatus(403, {
+    CONFIDENTIAL: () =>
+      "This service is confidential, so viewers can read only stdout and stderr in its sandbox",
+  }),
   ...withStatus(404, {
     NOT_FOUND: ({ path }: Path) =>
       `No such file in a sandbox of this agent: '${path}'; ` +

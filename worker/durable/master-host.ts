@@ -260,6 +260,8 @@ export class MasterHost implements Served<MasterRpc> {
     if (relayId && kind === "CHANGE" && (principal.proof || type === "UPGRADE_AGENT"))
       this.#turn(caller.value, { type: "AGENT_CALLED", callName: call, agentId, target });
     const rights = rightsToRelay(caller.value, type);
+    if (relayId && caller.value.kind === "viewer" && permission.kind === "CONTAINER")
+      return { relayId, rights, isViewer: true };
     return relayId && rights ? { relayId, rights } : relayId;
   }
 

@@ -81,7 +81,9 @@ export interface RefusedRead {
 /** The agent's relay, for a call that the agent has to authorize too. */
 export interface RestrictedRelay {
   readonly relayId: RelayId;
-  readonly rights: link.CallerRights;
+  readonly rights?: link.CallerRights | undefined;
+  /** An agent of an earlier release ignores it, and so still serves a viewer the logs. */
+  readonly isViewer?: boolean | undefined;
 }
 
 export interface StreamRequest {

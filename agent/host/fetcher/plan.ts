@@ -86,9 +86,9 @@ export function planFetch(
   return ok({ uri, source: source.value, names, executable, cached, archive });
 }
 
-/** Hides the password and truncates inline data. */
+/** Hides the password and inline data, because viewers read the logs. */
 export function shownUri(uri: string): string {
-  if (isDataUri(uri)) return shownDataUri(uri);
+  if (isDataUri(uri)) return `${uri.slice(0, DATA_TYPE_LENGTH).replace(/,.*/s, ",")}...`;
   return withoutUriPasswords(uri);
 }
 
@@ -168,9 +168,5 @@ function dataOf(uri: string): Buffer | undefined {
   return /^[A-Za-z0-9+/]*={0,2}$/.test(bytes) ? Buffer.from(bytes, "base64") : undefined;
 }
 
-/** Enough characters for the media type and a little data. */
-const SHOWN = 40;
-
-function shownDataUri(uri: string): string {
-  return uri.length > SHOWN ? `${uri.slice(0, SHOWN)}...` : uri;
-}
+/** Enough characters for a data URI's media type. */
+const DATA_TYPE_LENGTH = 40;

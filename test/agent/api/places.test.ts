@@ -119,3 +119,38 @@ test.each(["GET_TASKS", "GET_CONTAINERS"] as const)(
 test("an agent refuses a call whose lists it does not know", async () => {
   expect(await read(log("mine"), { of_a_later_release: [] })).toBe(501);
 });
+
+const MARKER = "hunter2";
+const variables = [{ name: "MARATHON_APP_ID", value: MARKER }];
+
+test.each([
+  ["marked", { budget: "/a", confidential: true }],
+  ["released", { budget: "/a" }],
+])("a viewer gets only the logs of a %s confidential task", async (name, rimrock_terms) => {
+  const { run, folder } = start(name, {});
+  writeFileSync(join(folder, "app.conf"), MARKER);
+  const command = { value: MARKER, environment: { variables }, uris: [{ value: MARKER }] };
+  const docker = { image: "i", parameters: [{ key: "entrypoint", value: MARKER }] };
+  const info = {
+    ...JSON.parse(run.info),
+    ...{ command, rimrock_terms, health_check: { command }, container: { type: "DOCKER", docker } },
+  };
+  const status = { task_id: { value: name }, state: "TASK_RUNNING", data: btoa(MARKER) };
+  view.state.run.put({ ...run, info: JSON.stringify(info), status: JSON.stringify(status) });
+  const ask = (call, is_viewer = true) => answerOf(view, { call_id: "c", call, is_viewer });
+  const read = async (path, isViewer) =>
+    (await ask({ type: "READ_FILE", read_file: { path, offset: 0n } }, isViewer))[0];
+  const list = async (path) => (await ask({ type: "LIST_FILES", list_files: { path } }))[0];
+  const sandbox = sandboxOf(name);
+  expect([await read(log(name)), await list(sandbox)]).toEqual([200, 200]);
+  for (const path of [`${sandbox}/app.conf`, `${folder}//app.conf`, `${sandbox}/stdout/x`])
+    expect([await read(path), await list(path)]).toEqual([403, 403]);
+  expect(await read(`${sandbox}/app.conf`, false)).toBe(200);
+  expect(await read(`${sandboxOf("mine")}/missing`)).toBe(404);
+  expect(await read(`${sandboxOf("forgotten.instance-1")}/app.conf`)).toBe(403);
+  for (const type of ["GET_STATE", "GET_TASKS", "GET_EXECUTORS", "GET_CONTAINERS"]) {
+    const [code, text] = await ask({ type, get_containers: {} });
+    expect([code, text.includes(name)], type).toEqual([200, true]);
+    expect(text, type).not.toMatch(new RegExp(`${MARKER}|${btoa(MARKER)}`));
+  }
+});

@@ -17,7 +17,6 @@ import { hasExpired } from "../../api/identity.ts";
 import { masterCalls } from "../../api/master-calls.ts";
 import type { Sight } from "../../api/rights/actions.ts";
 import type { StreamId } from "../../protocol/ids.ts";
-import { withoutCheckResults } from "../../protocol/task-checks.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
@@ -35,7 +34,7 @@ import type { AgentRow, FrameworkRow, SubscriberRow, TaskRow } from "../state/ro
 import { type MasterState, newSeq } from "../state/state.ts";
 import { taskKey } from "../state/tables.ts";
 import { nanoseconds, refuse, reply, type Turn, timestamp } from "../state/turn.ts";
-import { decodeStatus } from "../task/complete.ts";
+import { decodeStatus, shownStatus } from "../task/complete.ts";
 import { agentMessage, getAgents } from "./agents.ts";
 import { frameworkBasics, getFrameworks } from "./frameworks.ts";
 import { permissionError, stateSeenBy } from "./sight.ts";
@@ -209,7 +208,10 @@ class Events {
     const framework = this.#frameworkOf(task);
     const task_updated = {
       framework_id: { value: task.frameworkId },
-      status: { ...withoutCheckResults(status), state: shownState(framework, status.state) },
+      status: {
+        ...shownStatus(this.#turn.state, task, status),
+        state: shownState(framework, status.state),
+      },
       state: shownState(framework, state),
     };
     this.#add({ type: "TASK_UPDATED", task_updated }, { task });

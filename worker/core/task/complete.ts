@@ -6,6 +6,7 @@
  * 2. Its text begins with n, so the write position can be recovered from the ring itself.
  */
 
+import { isConfidentialTask, shownTaskInfo } from "../../protocol/confidential.ts";
 import { containerWithoutSecrets, healthCheckWithoutSecrets } from "../../protocol/secrets.ts";
 import { verdictsOf, withoutCheckResults } from "../../protocol/task-checks.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
@@ -203,7 +204,18 @@ function shownInfo({ cold }: BodyTexts, task: TaskRow): ShownInfo | undefined {
   const body = cold.get("taskBody", task.seq);
   // Searching the text is far cheaper than decoding it.
   if (body === undefined || !HAS_SHOWN.test(body)) return undefined;
-  return decodeStored("mesos.v1.TaskInfo", body);
+  return shownTaskInfo(decodeStored("mesos.v1.TaskInfo", body));
+}
+
+/** For a container of Docker, `data` is the output of `docker inspect`, with the environment. */
+export function shownStatus(
+  { cold }: BodyTexts,
+  task: TaskRow,
+  status: mesos.TaskStatus,
+): mesos.TaskStatus {
+  const body = status.data && cold.get("taskBody", task.seq);
+  const isHidden = body && isConfidentialTask(decodeStored("mesos.v1.TaskInfo", body));
+  return withoutCheckResults(isHidden ? { ...status, data: undefined } : status);
 }
 
 /** Texts read from disk at once: each may have a megabyte. */

@@ -95,7 +95,7 @@ export async function relayed(
   const found = await cluster.master.relayOf(agentId, principal, type, ...audit);
   if (found === undefined) return relayErrors.AGENT_NOT_FOUND(agentId);
   if (typeof found !== "string" && "refused" in found) return refusedCall(found.refused);
-  const { relayId, rights } = typeof found === "string" ? { relayId: found } : found;
+  const { relayId, rights, isViewer } = typeof found === "string" ? { relayId: found } : found;
   const { accept, "message-accept": message_accept } = context.req.header();
   const complete = {
     ...call,
@@ -105,6 +105,7 @@ export async function relayed(
     ...(accept !== undefined && { accept }),
     ...(message_accept !== undefined && { message_accept }),
     ...(principal.value !== undefined && { principal: principal.value }),
+    ...(isViewer && { is_viewer: true }),
   };
   const sent = rights === undefined ? complete : covered(complete, rights);
   context.set("mayHaveReachedAgent", true);

@@ -233,6 +233,7 @@ export interface CommandCall {
   readonly upgrade?: UpgradeCall;
   readonly volume?: VolumeCall;
   readonly port_forward?: PortForwardCall;
+  readonly is_viewer?: boolean;
 }
 
 /** `rimrock.link.PortForwardCall` */

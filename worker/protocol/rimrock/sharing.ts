@@ -76,6 +76,7 @@ export interface TaskTerms {
   readonly shared_volumes?: readonly SharedVolume[];
   readonly backup?: BackupTerms;
   readonly volume_records?: readonly VolumeRecord[];
+  readonly confidential?: boolean;
 }
 
 /** `rimrock.sharing.SharedVolume` */

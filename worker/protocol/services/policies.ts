@@ -82,6 +82,11 @@ export interface RimrockOptions extends NetworkOptions {
    */
   readonly plainEnvironment?: boolean | undefined;
   /**
+   * Hides the values of variables, commands and files from callers who may not change the service,
+   * and lets viewers read only the logs in its sandboxes. Default: `plainEnvironment`.
+   */
+  readonly confidential?: boolean | undefined;
+  /**
    * Which number of a mapped port `$PORT` holds. Default: `container`, on which the program must
    * listen, with the short field `ports`; otherwise `host`, as in Marathon. A change applies from
    * the next launch.

@@ -104,6 +104,7 @@ function appOf(conversion: Conversion, mounts: Mounts): ServiceFile {
     ...settingsOf(true),
     rimrock: {
       plainEnvironment: true,
+      confidential: true,
       ...network.rimrock,
       ...lifecycle.rimrock,
       // As with Docker's restart policies, it returns after a reboot, unless it can be restored.

@@ -105,7 +105,7 @@ function restartOf(conversion: Conversion): Options {
 }
 
 /**
- * As in Docker, each field that the file leaves out or sets to 0 comes from the image, and a failing
+ * As in Docker, each field that the file omits or sets to 0 comes from the image, and a failing
  * check kills nothing. The agent starts checking at once, so a long interval delays no deployment.
  */
 function healthCheckOf(

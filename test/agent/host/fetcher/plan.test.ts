@@ -46,7 +46,7 @@ test("unnamed or invalid data is refused without being echoed", () => {
   for (const value of ["data:aGk=", "data:;base64,a*k="]) {
     expect(plan(value, { output_file: "f" })).toMatch(/malformed/);
   }
-  expect(shownUri(`data:;base64,${"A".repeat(1_000)}`)).toBe(`data:;base64,${"A".repeat(27)}...`);
+  expect(shownUri(`data:;base64,${"A".repeat(1_000)}`)).toBe("data:;base64,...");
 });
 
 test("a relative path starts at the operator's folder", () => {

@@ -1,6 +1,7 @@
 /** Rimrock's own calls that read, apart from the two large ones: `why/` and `what-if/`. */
 
 import type { rimrockCalls } from "../../../api/master-calls.ts";
+import { shownTaskInfo } from "../../../protocol/confidential.ts";
 import type * as rimrock from "../../../protocol/rimrock/operator.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import { renderForDocuments } from "../../../resources/render.ts";
@@ -84,7 +85,8 @@ export function* getTaskCommand(
   if (task === undefined) return err({ code: "TASK_NOT_ALIVE", frameworkId, taskId });
   const body = cold.get("taskBody", task.seq);
   yield;
-  const { command, executor } = body === undefined ? {} : decodeStored("mesos.v1.TaskInfo", body);
+  const { command, executor } =
+    body === undefined ? {} : shownTaskInfo(decodeStored("mesos.v1.TaskInfo", body));
   const { shell = true, value, arguments: words = [] } = command ?? executor?.command ?? {};
   return ok({ task_command: { shell, ...(value !== undefined && { value }), arguments: words } });
 }

@@ -32,7 +32,13 @@ import { findVersion, versionsOf } from "../core/deploying/versions.ts";
 import { isServing } from "../core/instances/instance-facts.ts";
 import { unprotectedServices } from "../core/placing/preemption.ts";
 import type { Definition, ServiceRow } from "../core/rows.ts";
-import { instancesOfService, isOutdated, listServices, ownedOf } from "../core/selectors.ts";
+import {
+  instancesOfService,
+  isOutdated,
+  listServices,
+  ownedOf,
+  shownDefinition,
+} from "../core/selectors.ts";
 import { whyInstancesWait } from "../core/why.ts";
 import { allSecretsOf } from "../model/backup.ts";
 import { differences } from "../model/difference.ts";
@@ -186,10 +192,11 @@ export async function oneService(asking: Asking<"GET /services/service">): Promi
   const volumes = volumesBelow(visit, service.id)
     .slice(0, DEFAULT_PAGE_SIZE)
     .map((it) => withRecovery(visit, it));
+  const shown = shownDefinition(visit.caller, service);
   const known = {
     ...listedService(state, service, visit.nowMs()),
     ...withUrls(urls, service.spec, serviceWarnings(visit, secrets, service.spec)),
-    definition: service.spec,
+    definition: shown.spec,
     version_number: numberOf(state, service),
     author: savedBy(service),
     framework_id: visit.frameworkId(),
@@ -199,7 +206,7 @@ export async function oneService(asking: Asking<"GET /services/service">): Promi
       ? state.targets.get(service.id)?.lastRun?.taskId
       : undefined,
     ...(volumes.length > 0 && { volumes }),
-    checks: checkStatuses(state, service),
+    checks: checkStatuses(state, shown),
     offline: offlineStatus(service.spec, instancesOfService(state, service.id)),
     launched_versions: launchedVersions(visit, service),
   };
@@ -301,7 +308,8 @@ function savedBy({ restoredBy, author }: Definition): string | undefined {
 export function definition(asking: Asking<"GET /services/definition">): RunSpec {
   const { id, version } = parametersOf(asking, { id: anyText, version: anyText });
   const service = serviceNamed(asking.env, id);
-  return versionNamed(asking.env, service, version ?? service.version).spec;
+  const named = versionNamed(asking.env, service, version ?? service.version);
+  return shownDefinition(asking.env.caller, named, service).spec;
 }
 
 /** `name` is a version's number or its timestamp. */

@@ -3,11 +3,12 @@
 import type { Identity } from "../../../api/identity.ts";
 import { isOnPrivateNetwork } from "../../../protocol/networks.ts";
 import type { Address, InstanceHost } from "../../../protocol/services/endpoints.ts";
-import { type Port, tasksOf } from "../../../protocol/services/run-spec.ts";
+import { isPod, type Port, tasksOf } from "../../../protocol/services/run-spec.ts";
 import { defined } from "../../../std/assert.ts";
 import type { Row, Table } from "../../../std/table.ts";
-import { maySee, type Owned, seesAll } from "../../core/rights.ts";
+import { mayChange, maySee, type Owned, seesAll } from "../../core/rights.ts";
 import { bindPorts } from "../../task/ports.ts";
+import { isConfidential, withHiddenValues } from "../model/confidential.ts";
 import { ROOT } from "../model/ids.ts";
 import type { Tree } from "../model/tree.ts";
 import type * as rows from "./rows.ts";
@@ -55,6 +56,21 @@ export function findService(
 ): rows.ServiceRow | undefined {
   const service = state.services.get(id);
   return service && maySee(caller, ownedOf(service)) ? service : undefined;
+}
+
+/**
+ * A version as the caller may read it, for responses only. `service` is the newest, whose options
+ * and owner also protect the versions before it.
+ */
+export function shownDefinition<Shown extends rows.Definition>(
+  caller: Identity,
+  definition: Shown,
+  service: rows.Definition = definition,
+): Shown {
+  const { spec } = definition;
+  if (isPod(spec) || !(isConfidential(spec) || isConfidential(service.spec))) return definition;
+  if (mayChange(caller, ownedOf(service))) return definition;
+  return { ...definition, spec: withHiddenValues(spec) };
 }
 
 /** All services below a group, at any depth. */

@@ -9,8 +9,8 @@ import { scanJson } from "../../../protocol/wire/json-text.ts";
 import type { Visit } from "../../built-in.ts";
 import { excessiveWork } from "../../task/request-work.ts";
 import { parse } from "../../task/schema.ts";
-import type { ServiceRow } from "../core/rows.ts";
-import { findService, listServices } from "../core/selectors.ts";
+import type { Definition, ServiceRow } from "../core/rows.ts";
+import { findService, listServices, shownDefinition } from "../core/selectors.ts";
 import type { ServicesKinds, State } from "../core/state.ts";
 import { absoluteId } from "../model/ids.ts";
 import { failure, json, notFound, refusal } from "./answers.ts";
@@ -103,7 +103,15 @@ export function servicesOf({ state, caller, id }: Exchange, kind: Kind): readonl
 }
 
 export function snapshotsOf(exchange: Exchange, kind: Kind): readonly ServiceSnapshot[] {
-  return servicesOf(exchange, kind).map((service) => snapshotOf(exchange.state, service));
+  return servicesOf(exchange, kind).map((service) => shownSnapshot(exchange, service));
+}
+
+/** `definition` may be an old version. */
+export function shownSnapshot(
+  { state, caller }: Exchange,
+  definition: Definition,
+): ServiceSnapshot {
+  return snapshotOf(state, shownDefinition(caller, definition, state.services.get(definition.id)));
 }
 
 /** The absolute id that a document names, before the document is checked. */

@@ -4,7 +4,7 @@ import { err, ok, type Result } from "../../../std/result.ts";
 import { maySee } from "../../core/rights.ts";
 import { findVersion } from "../core/deploying/versions.ts";
 import type { Definition, Version } from "../core/rows.ts";
-import { ownedOf } from "../core/selectors.ts";
+import { ownedOf, shownDefinition } from "../core/selectors.ts";
 import { failure, json, notFound } from "./answers.ts";
 import type { Exchange } from "./exchange.ts";
 import { definitionJson, kindOf } from "./shapes/definition.ts";
@@ -33,5 +33,7 @@ export function oldDefinition(
 
 export function showVersion(exchange: Exchange, service: Definition): Response {
   const old = oldDefinition(exchange, service, exchange.part);
-  return old.ok ? json(definitionJson(old.value)) : old.error;
+  return old.ok
+    ? json(definitionJson(shownDefinition(exchange.caller, old.value, service)))
+    : old.error;
 }

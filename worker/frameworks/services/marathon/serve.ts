@@ -18,7 +18,7 @@ import { serverRoutes } from "./routes/server.ts";
 import { taskRoutes } from "./routes/tasks.ts";
 
 /** Ids hold slashes and are followed by suffixes, which routers by segments cannot express. */
-const ROUTES = Object.entries({
+export const ROUTES = Object.entries({
   ...taskRoutes,
   ...appRoutes,
   ...groupRoutes,
@@ -28,7 +28,7 @@ const ROUTES = Object.entries({
   ...serverRoutes,
   ...metricRoutes,
   ...loggingRoutes,
-}).map(([path, handlers]) => ({ pattern: patternOf(path), handlers }));
+}).map(([path, handlers]) => ({ path, pattern: patternOf(path), handlers }));
 
 export async function serveMarathon(
   request: Request,

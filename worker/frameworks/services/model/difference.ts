@@ -2,6 +2,7 @@
 
 import type { RunSpec } from "../../../protocol/services/run-spec.ts";
 import { type Change, serviceChanges } from "../../../sdk/definition-changes.ts";
+import { isConfidential } from "./confidential.ts";
 
 export interface Difference extends Change {
   readonly restarts: boolean;
@@ -49,6 +50,8 @@ export function differences(before: RunSpec, after: RunSpec, diffs = 0): Differe
     );
     if (path === "rimrock.step")
       return { ...change, restarts: !before.rimrock.step !== !after.rimrock.step };
+    if (path === "rimrock.confidential")
+      return { ...change, restarts: isConfidential(before) !== isConfidential(after) };
     return { ...change, restarts: !isInPlace || RESTARTING_OPTION.test(path) };
   });
 }

@@ -13,6 +13,7 @@ import { TASK_DEFAULTS } from "../../task/long-fields.ts";
 import { networkInfos } from "../../task/networks.ts";
 import { type BoundPort, bindPorts } from "../../task/ports.ts";
 import { labelsOf, taskBody } from "../../task/task-info.ts";
+import { isConfidential } from "./confidential.ts";
 import { segmentsOf, taskIdOf } from "./ids.ts";
 import { hostPortsOf, type Launch } from "./launch-facts.ts";
 import { appChecks, containerChecks, withHeaders } from "./task-checks.ts";
@@ -33,6 +34,9 @@ export function* taskInfos(launch: Launch): Iterable<mesos.TaskInfo> {
     endless: true,
     budget: spec.id,
     ...(restart && { restart }),
+    ...((spec.rimrock.confidential || spec.rimrock.plainEnvironment) && {
+      confidential: isConfidential(spec),
+    }),
     ...(launch.sharedVolumes?.length && { shared_volumes: launch.sharedVolumes }),
     ...(launch.volumeRecords?.length && { volume_records: launch.volumeRecords }),
   };

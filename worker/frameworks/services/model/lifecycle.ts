@@ -1,4 +1,4 @@
-/** The options `restart` and `dependsOn`, which give a service the lifecycle of a Compose service. */
+/** The options `restart` and `dependsOn`, which give a service the lifecycle of Compose. */
 
 import type { Dependency } from "../../../protocol/services/policies.ts";
 import {

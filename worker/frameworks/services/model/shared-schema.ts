@@ -148,6 +148,7 @@ export const rimrock = fields({
   pool: v.optional(poolSchema(id, INSTANCES_MAX)),
   hosts: v.optional(hostsSchema),
   plainEnvironment: v.optional(flag),
+  confidential: v.optional(flag),
   ...networkEntries,
   checkHeaders: v.optional(checkHeaders),
   checkRules: v.optional(checkRules),

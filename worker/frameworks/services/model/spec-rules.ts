@@ -20,6 +20,7 @@ import type { Problems } from "../../task/refusal.ts";
 import { decimal } from "../../task/schema.ts";
 import { appProblems, marathonAppProblems } from "./app-rules.ts";
 import { backupProblems } from "./backup.ts";
+import { confidentialProblems } from "./confidential.ts";
 import { enforcedRole, isSingleInstance } from "./defaults.ts";
 import { hostProblems } from "./hosts.ts";
 import { lifecycleProblems } from "./lifecycle.ts";
@@ -41,6 +42,7 @@ export function* specProblems(spec: RunSpec, reading: Reading): Problems {
     yield ["", "Applications and Pods may not share the same id"];
     return;
   }
+  yield* confidentialProblems(spec);
   yield* isPod(spec) ? podProblems(spec) : appProblems(spec);
   // Marathon's clients can still change an app that our own API has taken beyond its rules.
   if (dialect === "MARATHON" && marathonProblems(stored).length === 0)

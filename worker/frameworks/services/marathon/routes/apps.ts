@@ -7,7 +7,7 @@ import { invalid, refusalBelow } from "../../../task/refusal.ts";
 import { listOf } from "../../../task/schema.ts";
 import { versionsOf } from "../../core/deploying/versions.ts";
 import type { Deployment, ServiceRow } from "../../core/rows.ts";
-import { findService } from "../../core/selectors.ts";
+import { findService, shownDefinition } from "../../core/selectors.ts";
 import { withCurrentBackup } from "../../model/backup.ts";
 import { askedVersion, changeApps, changeSpecs } from "../../model/changes.ts";
 import { ENTRIES_MAX } from "../../model/draft.ts";
@@ -24,6 +24,7 @@ import {
   type Routes,
   serviceOf,
   servicesOf,
+  shownSnapshot,
   snapshotsOf,
   withBody,
   withDocument,
@@ -67,14 +68,16 @@ export const appRoutes: Routes = {
 };
 
 function list(exchange: Exchange): Response {
-  const { query, state } = exchange;
+  const { query, caller } = exchange;
   const selector = parseLabelSelector(query.get("label") ?? "");
   if (!selector.ok) return failure(422, selector.error);
   const [cmd, id] = ["cmd", "id"].map((name) => query.get(name)?.toLowerCase());
   const apps = servicesOf(exchange, "App")
     .filter(({ spec }) => spec.id.includes(id ?? "") && selector.value(spec.labels))
+    // The filter must not tell what a hidden command contains.
+    .map((app) => shownDefinition(caller, app))
     .filter(({ spec }) => !cmd || (!isPod(spec) && spec.cmd?.toLowerCase().includes(cmd)))
-    .map((app) => snapshotOf(state, app));
+    .map((app) => snapshotOf(exchange.state, app));
   const view = viewOf(exchange, LIST_EMBEDS);
   return json(lazyRecord({ apps: lazyList(apps, (app) => appJson(app, view)) }));
 }
@@ -87,7 +90,7 @@ function listGroup(exchange: Exchange): Response {
 
 function show(exchange: Exchange, app: ServiceRow): Response {
   const view = viewOf(exchange, APP_EMBEDS);
-  return json(lazyRecord({ app: appJson(snapshotOf(exchange.state, app), view) }));
+  return json(lazyRecord({ app: appJson(shownSnapshot(exchange, app), view) }));
 }
 
 function create(exchange: Exchange, document: unknown): Answered {

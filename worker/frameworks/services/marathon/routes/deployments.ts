@@ -1,7 +1,7 @@
 /** `/v2/deployments` and `/v2/queue`: the work that is under way. */
 
 import { listQueue, offerStatisticsOf, queueEntryOf } from "../../core/placing/queue.ts";
-import { findService, listDeployments } from "../../core/selectors.ts";
+import { findService, listDeployments, shownDefinition } from "../../core/selectors.ts";
 import { commandFailure, empty, failure, json } from "../answers.ts";
 import { DEPLOYMENT_HEADER, resultJson } from "../deploy.ts";
 import { type Exchange, flag, type Routes } from "../exchange.ts";
@@ -34,7 +34,8 @@ function showQueue({ state, caller, query, visit }: Exchange): Response {
   const queue = lazyList(listQueue(state, caller), (entry) => {
     // The verdicts of all services on all agents would not fit into a snapshot.
     const offers = offerStatisticsOf(visit.state(), entry.service.id);
-    const item = queueItemJson(entry, offers, visit.nowMs());
+    const service = shownDefinition(caller, entry.service);
+    const item = queueItemJson({ ...entry, service }, offers, visit.nowMs());
     return embedsOffers ? { ...item, lastUnusedOffers: unusedOffersJson(offers.latest) } : item;
   });
   return json(lazyRecord({ queue }));

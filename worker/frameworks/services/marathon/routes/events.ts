@@ -3,7 +3,7 @@
 import type { Identity } from "../../../../api/identity.ts";
 import { seesAll } from "../../../core/rights.ts";
 import type { Notice } from "../../core/notices.ts";
-import { seesScopes } from "../../core/selectors.ts";
+import { seesScopes, shownDefinition } from "../../core/selectors.ts";
 import { failure } from "../answers.ts";
 import type { Exchange, Routes } from "../exchange.ts";
 import { eventsOf, originOf } from "../shapes/events.ts";
@@ -28,7 +28,7 @@ function follow({ visit, caller, accept, query }: Exchange): Response {
     const origin = originOf(notices, visit.clusterUrl);
     return notices
       .filter((notice) => isSeen(caller, notice))
-      .map((notice) => textOf(eventsOf(notice, origin), notice.atMs))
+      .map((notice) => textOf(eventsOf(shownNotice(caller, notice), origin), notice.atMs))
       .join("");
   };
   const fields = { remoteAddress: visit.source };
@@ -44,6 +44,17 @@ function isSeen(caller: Identity, notice: Notice): boolean {
   return (
     seesAll(caller) || ("deployment" in notice && notice.deployment.author.value === caller.value)
   );
+}
+
+function shownNotice(caller: Identity, notice: Notice): Notice {
+  if (notice.type === "DEFINITION_CHANGED") {
+    const [before, after] = [notice.before, notice.after].map(
+      (it) => it && shownDefinition(caller, it),
+    );
+    return { ...notice, before, after };
+  }
+  if (!("definition" in notice) || notice.definition === undefined) return notice;
+  return { ...notice, definition: shownDefinition(caller, notice.definition) };
 }
 
 function messageOf([eventType, fields]: MarathonEvent, atMs: number): string {

@@ -22,6 +22,7 @@ import {
   type Exchange,
   flag,
   type Routes,
+  shownSnapshot,
   snapshotsOf,
   withBody,
   withDocument,
@@ -31,7 +32,6 @@ import { parseVersion } from "../old-versions.ts";
 import { type AppView, appJson, appView } from "../shapes/app.ts";
 import { stepJson } from "../shapes/deployment.ts";
 import { groupJson } from "../shapes/group.ts";
-import { snapshotOf } from "../shapes/snapshot.ts";
 import { visibleGroups, withGroup } from "../visible-groups.ts";
 
 const DEFAULT_EMBEDS = ["group.groups", "group.apps", "group.pods"];
@@ -57,7 +57,7 @@ export const groupRoutes: Routes = {
 
 function show(exchange: Exchange, tree: PastTree): Response {
   const groups = visibleGroups(exchange.caller, tree);
-  const services = tree.services.map((service) => snapshotOf(exchange.state, service));
+  const services = tree.services.map((service) => shownSnapshot(exchange, service));
   return json(groupJson({ group: tree.group, groups, services }, viewOf(exchange)));
 }
 
