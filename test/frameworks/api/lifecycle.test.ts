@@ -137,6 +137,17 @@ describe("restart", () => {
     expect(it.running()).toEqual(["v2"]);
   });
 
+  test("a service that keeps failing fails each deployment, and holds up no update", async () => {
+    const bad = service("bad", { rimrock: { maxRestarts: 1, proofSeconds: 600 } });
+    const it = await open(service("web", { cmd: "v0" }));
+    for (const cmd of ["v1", "v2", "v3"]) {
+      await it.apply(service("web", { cmd }), bad);
+      await it.exit("bad", 3);
+      await it.exit("bad", 3);
+      expect([it.running(), (await it.outcome("web")).state]).toEqual([[cmd], "failed"]);
+    }
+  });
+
   test("a broken update is rolled back without running the old version of an exited service", async () => {
     const file = (version, fields) => [
       service("seed", { cmd: `seed${version}` }),
@@ -219,6 +230,15 @@ describe("dependsOn", () => {
     await it.apply(step, web("v2"));
     await it.exit("step", 1);
     expect([it.launched, it.running()]).toEqual([["step", "v1", "step"], ["v1"]]);
+  });
+
+  test("a service does not get its turn before a dependency that has one later", async () => {
+    const it = await open(
+      service("web", { rimrock: { before: "migrate" } }),
+      service("proxy", { on: { web: "started" } }),
+    );
+    await it.exit("migrate", 0);
+    expect(it.launched).toEqual(["migrate", "web", "proxy"]);
   });
 
   test("restart follows an update directly, and a restart also through other services", async () => {

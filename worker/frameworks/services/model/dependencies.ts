@@ -9,14 +9,17 @@ import { conditionsOf } from "./lifecycle.ts";
 import { beforeIdOf } from "./steps.ts";
 import type { Tree } from "./tree.ts";
 
-/** Services by the length of their longest chain of dependencies, shortest first. */
+/**
+ * Services by the length of their longest chain of dependencies, shortest first. With
+ * `sharesLevels`, a dependency with a condition may be on the service's level, but on no later one.
+ */
 export function dependencyLevels(
   ids: Iterable<string>,
   tree: Tree,
-  edgesOf = deployedBefore,
+  { sharesLevels } = { sharesLevels: true },
 ): string[][] {
   const all = [...ids];
-  const { depths } = walk(all, tree, edgesOf);
+  const { depths } = walk(all, tree, { sharesLevels });
   const levels: string[][] = [];
   for (const id of all) {
     const depth = depths.get(id) ?? 0;
@@ -29,11 +32,11 @@ export function dependencyLevels(
 
 /** A cycle that can be reached from one of the ids. It ends with its first id. */
 export function findCycle(ids: readonly string[], tree: Tree): readonly string[] | undefined {
-  return walk(ids, tree, awaitedBy).cycle;
+  return walk(ids, tree, { sharesLevels: false }).cycle;
 }
 
 /** Without recursion, because a chain may hold every service. */
-function walk(ids: readonly string[], tree: Tree, edgesOf: typeof awaitedBy) {
+function walk(ids: readonly string[], tree: Tree, { sharesLevels }: { sharesLevels: boolean }) {
   const depths = new Map<string, number>();
   const entered = new Set<string>();
   const path = [{ id: "", waiting: [...ids], depth: 0 }];
@@ -45,10 +48,13 @@ function walk(ids: readonly string[], tree: Tree, edgesOf: typeof awaitedBy) {
       path.pop();
     } else if (!entered.has(next)) {
       entered.add(next);
-      path.push({ id: next, waiting: edgesOf(next, tree), depth: 0 });
+      path.push({ id: next, waiting: awaitedBy(next, tree), depth: 0 });
     } else {
       if (!depths.has(next)) cycle ??= [...path.map(({ id }) => id), next];
-      top.depth = Math.max(top.depth, depths.get(next) ?? 0);
+      const spec = tree.spec(top.id);
+      const isShared =
+        sharesLevels && spec?.rimrock.dependsOn !== undefined && conditionsOf(spec).has(next);
+      top.depth = Math.max(top.depth, (depths.get(next) ?? 0) - Number(isShared));
       top.waiting.pop();
     }
   }

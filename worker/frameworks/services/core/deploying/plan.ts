@@ -15,7 +15,7 @@ import { isSameJson } from "../../../../std/plain-json.ts";
 import { err, ok, type Result } from "../../../../std/result.ts";
 import { mayChange, mayWrite, saveRefusal } from "../../../core/rights.ts";
 import { isolationRefusal, nextAuthor } from "../../../core/tenants.ts";
-import { awaitedBy, dependencyLevels } from "../../model/dependencies.ts";
+import { dependencyLevels } from "../../model/dependencies.ts";
 import { changeKind } from "../../model/difference.ts";
 import { confinablesOf } from "../../model/launch.ts";
 import { changedTree, type TreeChange } from "../../model/tree.ts";
@@ -167,7 +167,7 @@ export function planOf(
   // A service may need its dependencies until it has stopped.
   const isStopping = changed.every(({ before, spec }) => before && spec && instancesOf(spec) === 0);
   const levels = isStopping
-    ? dependencyLevels(ids, after, awaitedBy).reverse()
+    ? dependencyLevels(ids, after, { sharesLevels: false }).reverse()
     : dependencyLevels(ids, after);
   const steps = [
     deleted.map((it) => actionOf(it, "STOP")),

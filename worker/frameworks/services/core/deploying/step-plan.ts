@@ -48,7 +48,7 @@ export function withSteps(state: State, caller: Identity, request: ChangeRequest
 function followersOf(state: State, caller: Identity, request: ChangeRequest): readonly RunSpec[] {
   const named = new Map(request.change.specs.map((spec) => [spec.id, spec]));
   const followed = (spec: RunSpec): readonly string[] =>
-    instancesOf(spec) > 0
+    instancesOf(spec) > 0 && !spec.rimrock.step
       ? [...conditionsOf(spec)].flatMap(([id, it]) => (it.restart ? id : []))
       : [];
   const isUpdated = (id: string): boolean => {
