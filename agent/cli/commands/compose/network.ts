@@ -56,7 +56,7 @@ function privateNetworkOf({ project, name, service }: Conversion): Network {
   const { container_name = `${project.name}-${name}-${NUMBERED}`, network_mode: mode } = service;
   const joined = Object.entries(service.networks).map(([key, settings]) => {
     const names = [name, container_name, service.hostname, ...(settings?.aliases ?? [])];
-    const unique = new Set(names.flatMap((each) => each?.toLowerCase() ?? []));
+    const unique = new Set(names.flatMap((each) => each?.toLowerCase() || []));
     return {
       name: project.networks[key]?.name ?? `${project.name}_${key}`,
       aliases: [...unique].filter((each) => each !== idOf(name)),
