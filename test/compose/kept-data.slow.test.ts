@@ -35,7 +35,7 @@ describe.skipIf(compose.missing)(compose.title("a Compose project's relative pat
     ]);
     expect(mountsOf(await stored("backup"))).toEqual(["/source data:data RO files"]);
     expect(mountsOf(await stored("proxy"))).toEqual(["/site copy RO", "/tls.key archive RO"]);
-    expect(err).toContain("  ./app.ini (add :ro if no service writes there)");
+    expect(err).toMatch(/ \.\/app.ini in the volume app-ini-\w+ \(add :ro if no service writes/);
     expect(err.match(/\w+(?= stays on one machine)/g).sort()).toEqual(["backup", "web"]);
     const again = await apply();
     expect([again.out.match(/No changes/g).length, again.err]).toEqual([3, ""]);

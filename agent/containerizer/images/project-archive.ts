@@ -7,7 +7,9 @@ import type { ArchiveEntry, Content } from "../../../worker/protocol/project-fil
 import { namesOf, openBeneath } from "../cgroups/space/beneath.ts";
 import { listOf, objectOf, parseJson, strings } from "../docker/json.ts";
 
-export const INDEX_BYTES_MAX = 64 * 1024 ** 2;
+/** Several times what the CLI's limit of 50,000 files takes. */
+export const INDEX_BYTES_MAX = 32 * 1024 ** 2;
+export const PATH_MAX = 4_096;
 const PATH = /^(?:\/(?!\.\.?(?:\/|$))[^/\0]+)*$/;
 const CONTENT = /^(?:folder|sha256:[\da-f]{64}|link:[^\0]+)$/;
 
@@ -78,6 +80,7 @@ function isEntry(value: unknown): value is ArchiveEntry {
   const isCount = (it: unknown): boolean => Number.isSafeInteger(it) && Number(it) >= 0;
   return (
     typeof path === "string" &&
+    path.length <= PATH_MAX &&
     PATH.test(path) &&
     typeof content === "string" &&
     CONTENT.test(content) &&

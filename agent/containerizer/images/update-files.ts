@@ -28,6 +28,7 @@ import {
 } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { join, posix } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Content } from "../../../worker/protocol/project-files.ts";
 import { isWithin } from "../../../worker/std/paths.ts";
 import { namesOf, openBeneath } from "../cgroups/space/beneath.ts";
@@ -38,9 +39,11 @@ import {
   type ArchivedEntry,
   digestOfFile,
   INDEX_BYTES_MAX,
+  PATH_MAX,
   type ProjectArchive,
 } from "./project-archive.ts";
 
+const FILE_BYTES_MAX = 1024 ** 3;
 const RECORD = ".rimrock-sent.json";
 export const REMOVED = ".rimrock-removed";
 
@@ -71,15 +74,16 @@ export async function updateFiles(archive: ProjectArchive, update: Update): Prom
   const { volume, subPath, version } = update;
   const { sent, versions } = readRecord(volume);
   // An instance of an older version may restart while another service has newer files.
-  const settled = [...versions].filter(([scope, at]) =>
-    scope === subPath ? at >= (version ?? "") : at > (version ?? ""),
+  const newer = new Set(
+    [...versions].flatMap(([scope, at]) => (at > (version ?? "") ? scope : [])),
   );
-  const isDue = (path: string): boolean => !settled.some(([scope]) => isWithin(path, scope));
-  if (!isDue(subPath)) return { conflicts: [], removed: [] };
+  const isDue = (path: string): boolean => !isAtOrBelow(path, newer);
+  const scopes = new Set(versions.keys());
+  const omitted = new Set(archive.omitted.map((it) => subPath + it));
   const wanted = new Map(archive.entries.map((it) => [subPath + it.path, it]));
   const changed = [...wanted].filter(([path, { content, mode, local }]) => {
     // What was saved from a container is only the volume's first content.
-    if (local !== undefined) return ![...versions.keys()].some((scope) => isWithin(path, scope));
+    if (local !== undefined) return !isAtOrBelow(path, scopes);
     const before = sent.get(path);
     return isDue(path) && (before?.content !== content || before.mode !== mode);
   });
@@ -89,8 +93,14 @@ export async function updateFiles(archive: ProjectArchive, update: Update): Prom
       !wanted.has(path) &&
       !isIgnored &&
       isDue(path) &&
-      !archive.omitted.some((it) => isWithin(path, subPath + it)),
+      !isAtOrBelow(path, omitted),
   );
+  // Most starts end here.
+  if (
+    changed.length + deleted.length === 0 &&
+    (!isDue(subPath) || versions.get(subPath) === version)
+  )
+    return { conflicts: [], removed: [] };
   const below = (path: string): string => path.slice(subPath.length);
   const conflicts = await conflictsOf(volume, changed, sent);
   if (conflicts.length > 0) return { conflicts: conflicts.map(below), removed: [] };
@@ -104,11 +114,16 @@ export async function updateFiles(archive: ProjectArchive, update: Update): Prom
   for (const [path, { content, mode, isIgnored, local = content }] of wanted)
     if (local !== null && isDue(path)) sent.set(path, { content: local, mode, isIgnored });
   if (version === undefined) return { conflicts, removed };
-  versions.set(subPath, version);
+  if (isDue(subPath)) versions.set(subPath, version);
   const record = { sent: Object.fromEntries(sent), versions: Object.fromEntries(versions) };
   const staged = await stage(update, (file) => file.writeFile(JSON.stringify(record)));
   renameSync(staged, join(volume, RECORD));
   return { conflicts, removed };
+}
+
+function isAtOrBelow(path: string, folders: ReadonlySet<string>): boolean {
+  for (let at = path; at !== "."; at = posix.dirname(at)) if (folders.has(at)) return true;
+  return false;
 }
 
 async function conflictsOf(
@@ -132,6 +147,8 @@ async function conflictsOf(
 }
 
 async function contentAt(volume: string, path: string): Promise<Found> {
+  // Most of the work is synchronous, and the agent has other tasks to look after.
+  await nextTurn();
   let stat: Stats;
   try {
     stat = at(volume, path, (it) => lstatSync(it));
@@ -142,7 +159,8 @@ async function contentAt(volume: string, path: string): Promise<Found> {
   }
   if (stat.isDirectory()) return "folder";
   if (stat.isSymbolicLink()) return `link:${at(volume, path, (it) => readlinkSync(it))}`;
-  if (!stat.isFile()) return "other";
+  // No archive has a larger file, and hashing a sparse one could take hours.
+  if (!stat.isFile() || stat.size > FILE_BYTES_MAX) return "other";
   const file = openBeneath(volume, namesOf(path) ?? []);
   try {
     return fstatSync(file).isFile() ? await digestOfFile(`/proc/self/fd/${file}`) : "other";
@@ -160,8 +178,13 @@ async function write(
   const { volume, account } = update;
   const { content, owner = [account.userId, account.groupId] } = entry;
   // A task must not put a setuid program where the machine's users could run it.
-  const mode = entry.mode & (content === "folder" ? 0o7777 : 0o777);
+  const mask = content === "folder" ? 0o7777 : 0o777;
+  await nextTurn();
   const old = ignoreErrors(() => at(volume, path, (it) => lstatSync(it)));
+  const isSameKind = content === "folder" ? old?.isDirectory() : old?.isFile();
+  // A container's chmod is one of its writes.
+  const keepsMode = old && before && isSameKind && (old.mode & mask) !== (before.mode & mask);
+  const mode = (keepsMode ? old : entry).mode & mask;
   const change = (set: (descriptor: number) => void): void => {
     const descriptor = openBeneath(volume, namesOf(path) ?? []);
     try {
@@ -171,7 +194,7 @@ async function write(
     }
   };
   if (before?.content === content) {
-    if (old?.isFile() || old?.isDirectory()) change((it) => fchmodSync(it, mode));
+    if (isSameKind) change((it) => fchmodSync(it, mode));
     return;
   }
   if (content === "folder") {
@@ -253,7 +276,11 @@ function readRecord(volume: string): { sent: Map<string, Sent>; versions: Map<st
   const entriesOf = <Value>(object: unknown): [string, Value][] =>
     // The values are only compared, so a wrong shape is at worst a conflict.
     Object.entries(objectOf(object) as Record<string, Value>).filter(
-      ([path, value]) => value !== null && namesOf(path)?.join("/") === path,
+      ([path, value]) =>
+        value !== null &&
+        path !== "" &&
+        path.length <= PATH_MAX &&
+        namesOf(path)?.join("/") === path,
     );
   const { sent, versions } = parseJson(text) ?? {};
   return { sent: new Map(entriesOf(sent)), versions: new Map(entriesOf(versions)) };

@@ -233,6 +233,8 @@ function nameServices(error: unknown, source: string, files: ComposeFiles): neve
   if (text.includes("use the role 'marathon'"))
     fail(`${text} Name a role of your token, other than *, with x-rimrock: {role: NAME}.`);
   if (text.includes("inside another volume"))
-    fail(`${text} An image's VOLUME counts too; --print shows the converted services.`);
+    fail(
+      `${text} An image's VOLUME counts too, as --print shows. Mount one named volume there, and put the inner files into the image.`,
+    );
   throw error;
 }

@@ -88,19 +88,22 @@ async function chooseImage(text: string, user: string, search: ImageSearch): Pro
   // Another computer may have pulled an older image under this tag.
   const isNewer = local && (pulledAs === undefined || !running?.reference.startsWith(text));
   if (running && !pulls && !isNewer) return running;
-  const version = pulls || !local ? name.version : pulledAs;
+  // It runs by its tag, and this computer may have pulled that long before the agents did.
+  const isUnpinned = stored.get(user)?.container?.docker?.image === text;
+  const version = pulls || !local || (isUnpinned && pulledAs) ? name.version : pulledAs;
   const read =
     asksRegistry && version
       ? await readRegistryImage(context, { ...name, version }, platform)
       : undefined;
   if (read?.ok) {
     const reference = text.includes("@") ? text : `${text}@${read.value.digest}`;
-    if (stored.get(user)?.container?.docker?.image === text && reference !== text)
+    if (isUnpinned && reference !== text)
       warn(key, `${text} is now pinned to a digest, which may be newer than the image that runs`);
     return { reference, facts: factsOf(text, read.value.settings) };
   }
   const why = read ? `its registry cannot be read from here (${read.error})` : "it is never pulled";
-  if (local && (isNewer || !running) && local.platform === platform) {
+  const mayBeOlder = isUnpinned && pulledAs !== undefined && !pulls;
+  if (local && (isNewer || !running) && !mayBeOlder && local.platform === platform) {
     if (pulls) warn(key, `${why}, so the local Docker's ${text} is used`);
     const reference = STORED_IMAGE + digestOf(local.config);
     return { reference, facts: factsOf(text, local.settings), local };

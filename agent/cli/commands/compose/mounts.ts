@@ -63,18 +63,14 @@ export function mountsOf(conversion: Conversion): Mounts {
     if (project.secrets[source]?.external || secretVersions.has(secret))
       mounts.volumes.push({ secret, containerPath: posix.resolve("/run/secrets", target) });
   }
-  const covered = [
-    "/dev",
-    ...service.volumes.flatMap((it) => (it.type === "tmpfs" ? [] : it.target)),
-  ];
   addImageVolumes(conversion, mounts);
-  covered.push(...mounts.volumes.map(({ containerPath }) => containerPath));
-  for (const [path = ""] of mounts.tmpfs.map((each) => each.split(":")))
-    if (covered.some((outer) => isWithin(path, outer)))
-      conversion.reject(
-        "tmpfs",
-        `${path} is inside another mount; remove it (for /dev/shm, use shm_size)`,
-      );
+  const covered = ["/dev", ...mounts.imageFolders, ...mounts.volumes.map((it) => it.containerPath)];
+  for (const [path = ""] of mounts.tmpfs.map((each) => each.split(":"))) {
+    const outer = covered.find((it) => isWithin(path, it));
+    const advice = outer === "/dev" ? "for /dev/shm, use shm_size" : "remove it, or move it out";
+    if (outer)
+      conversion.reject("tmpfs", `${path} is inside the mount or VOLUME ${outer}; ${advice}`);
+  }
   return mounts;
 }
 
@@ -115,7 +111,7 @@ function addProjectMount(mounts: Mounts, mount: ProjectMount): void {
     const archive = files && addArchive(mounts, target, files);
     addShared(mounts, mount, { name, subPath, noCopy: subPath ? true : undefined, archive });
     const why = isReadOnly ? "a service may write there" : "add :ro if no service writes there";
-    mounts.ties.push(`${path.replace(/^(?!\.\.?(?:\/|$))/, "./")} (${why})`);
+    mounts.ties.push(`${path.replace(/^(?!\.\.?(?:\/|$))/, "./")} in the volume ${name} (${why})`);
   } else if (files && isOrdinary(files)) {
     addCopy(mounts, target, path);
   } else if (files) {
@@ -171,7 +167,7 @@ function addImageVolumes(conversion: Conversion, mounts: Mounts): void {
 function addAnonymous(conversion: Conversion, mounts: Mounts, place: Place): void {
   const { name, service, volumes, rescues, warn } = conversion;
   const { target } = place;
-  // Format 12 had a volume for each.
+  // Earlier releases made a volume for each.
   const legacy = volumeNameOf(name + target);
   const isLegacy = volumes.has(legacy) && service.volumes.some((it) => it.target === target);
   const isEphemeral = service["x-rimrock"].ephemeral.some((it) => isWithin(target, it));
@@ -186,7 +182,8 @@ function addAnonymous(conversion: Conversion, mounts: Mounts, place: Place): voi
   const archive = files && addArchive(mounts, target, files);
   const part = { name: ownVolumeOf(name), subPath: target.slice(1), archive };
   addShared(mounts, place, isLegacy ? { name: legacy } : part);
-  mounts.ties.push(`${target} (list it in x-rimrock.ephemeral if nothing there must be kept)`);
+  const advice = "list it in x-rimrock.ephemeral if it need not be kept";
+  mounts.ties.push(`${target} in the volume ${isLegacy ? legacy : part.name} (${advice})`);
 }
 
 type Place = Pick<ProjectMount, "target" | "isReadOnly">;

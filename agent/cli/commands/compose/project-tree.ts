@@ -5,7 +5,8 @@
  *    Any other mount is a copy for each container, and ties it to no machine.
  * 2. Data never moves. A volume holds the outermost such path of the file that created it. If a
  *    later file mounts a path above it, the volume is mounted inside that mount.
- * 3. A volume of format 12 has the folder's content at its top, and gets no local files.
+ * 3. A *legacy* volume, which a release up to stored format 12 made, has the folder's content at its
+ *    top, and gets no local files.
  */
 
 import { createHash } from "node:crypto";
@@ -85,6 +86,16 @@ export function projectMounts(
       return mountOf(bind, store, { ...search, name, covered });
     });
   };
+  for (const [name, own] of binds) {
+    const volumes = kept.find(({ id }) => id.endsWith(`/${idOf(name)}`))?.container?.volumes;
+    const isCopied = ({ target }: Bind) =>
+      volumes?.some((it) => it.containerPath === target && it.hostPath);
+    for (const { source } of own.filter((it) => isLive(it) && isCopied(it)))
+      search.warn(
+        `services.${name}.volumes`,
+        `it has a copy of ${pathOf(folder, source)}, and sees other services' writes only once it is applied too`,
+      );
+  }
   return new Map(names.map((name) => [name, mountsOf(name)]));
 }
 
@@ -106,7 +117,7 @@ function bindsOf(name: string, search: TreeSearch): readonly Bind[] {
     const file = project.configs[source]?.file;
     return file ? { source: file, target: posix.resolve("/", target), isReadOnly: true } : [];
   });
-  // A link within the project is another name for its target. Format 12 went by the written name.
+  // A link within the project is another name for its target. Legacy volumes have the written one.
   return [...binds, ...configs].map((bind) => {
     const resolved = realPath(bind.source);
     const isKnown = volumes.has(volumeNameOf(pathOf(folder, bind.source)));
@@ -155,7 +166,7 @@ function mountOf(
   store: Store | undefined,
   search: TreeSearch & { readonly name: string; readonly covered: readonly string[] },
 ): ProjectMount {
-  const { project, folder, name, covered, warn, reject } = search;
+  const { project, folder, name, covered, stored, warn, reject } = search;
   const [key, path] = [`services.${name}.volumes`, pathOf(folder, source)];
   const excluded = project["x-rimrock"].exclude.map((it) => resolve(folder, it));
   const isExcluded = excluded.some((it) => contains(it, source));
@@ -165,7 +176,7 @@ function mountOf(
     const skipped = [...excluded, ...hidden.map((it) => join(source, posix.relative(target, it)))];
     const listed = listLocal(source, { project: folder, skipped });
     const advice = store
-      ? "list it in x-rimrock.exclude, and bring its data with 'rimrock volume upload'"
+      ? "list it in x-rimrock.exclude; 'Bringing existing data' in docs/guides/compose.md shows how to upload it"
       : "list what the service does not need in x-rimrock.exclude, or put the files in an image";
     if (!listed.ok) reject(key, `${path} cannot be sent: ${listed.error}; ${advice}`);
     return listed.ok ? listed.value : undefined;
@@ -189,6 +200,11 @@ function mountOf(
   }
   const top = contains(store.source, folder) ? "project" : basename(store.source);
   const files = hasFiles ? list() : undefined;
+  const wasSent = stored
+    .get(name)
+    ?.container?.volumes.some((it) => it.containerPath === target && it.shared?.archive);
+  if (wasSent && !hasFiles && !isExcluded)
+    warn(key, `${path} is missing or empty here, so the files in the cluster stay as they are`);
   return { ...mount, volume: store.volume, subPath: posix.join(top, inner), files };
 }
 

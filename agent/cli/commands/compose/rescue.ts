@@ -4,7 +4,9 @@
  * content is read from the running container, and becomes the first content of the new volume.
  */
 
-import { posix } from "node:path";
+import { appendFileSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join, posix } from "node:path";
 import { type ArchiveEntry, IMAGE_VOLUMES } from "../../../../worker/protocol/project-files.ts";
 import type { App } from "../../../../worker/protocol/services/app.ts";
 import { splitFetch } from "../../../../worker/protocol/task-files.ts";
@@ -42,18 +44,25 @@ export async function rescueUnkept(
     const [instance] = running;
     if (instance === undefined) continue;
     const key = `services.${name}.volumes`;
-    for (const { path, shared } of unkept.filter((it) => it.shared.subPath)) {
-      const entries = await save(context, { old, path, taskId: instance.tasks[0]?.id ?? "" });
+    const declared = facts.images.get(name)?.facts?.volumes ?? [];
+    for (const { path, shared } of unkept) {
+      if (!shared.subPath && !declared.some((it) => posix.resolve(it) === path)) continue;
+      const copy = join(mkdtempSync(join(tmpdir(), "rimrock-saved-")), `${idOf(name)}.tar`);
+      const entries = await save(context, { old, path, copy, taskId: instance.tasks[0]?.id ?? "" });
       const own = shared.noCopy ? changesIn(entries, old, path) : entries;
       const isFresh = ({ content, modifiedS }: Saved): boolean =>
         content !== "folder" && modifiedS * 1_000 >= Date.parse(instance.version);
       // Such a folder was a copy of the image's, like node_modules. The new image has a better one.
-      if (isImageFolder(old, path) ? !own.some(isFresh) : own.every(isFolder)) continue;
+      if (isImageFolder(old, path) ? !own.some(isFresh) : own.every(isFolder)) {
+        rmSync(dirname(copy), { recursive: true });
+        continue;
+      }
       const from = running.length > 1 ? "one of the instances" : "the running container";
-      warn(
-        key,
-        `what ${from} has written to ${path} is kept from now on, and replaces any local files`,
-      );
+      const then = shared.subPath
+        ? "The new volume starts with them, and later writes are lost"
+        : `The volume ${shared.name} starts without them; add them with 'rimrock cp'`;
+      warn(key, `the files of ${from} in ${path} are saved in ${copy}. ${then}`);
+      if (!shared.subPath) continue;
       for (const entry of shared.noCopy ? own : [])
         written.set(`${shared.name}/${shared.subPath}${entry.path}`, entry);
       if (shared.noCopy) continue;
@@ -131,10 +140,10 @@ function sent({ modifiedS: _, ...entry }: Saved, local: ArchiveEntry["local"]): 
   return { ...entry, local };
 }
 
-/** What the container has at `path`, without its other mounts. */
+/** What the container has at `path`, without its other mounts. `copy` outlasts a failed update. */
 async function save(
   context: CommandContext,
-  { old, path, taskId }: { readonly old: App; readonly path: string; readonly taskId: string },
+  { old, path, copy, taskId }: { readonly old: App } & Record<"path" | "copy" | "taskId", string>,
 ): Promise<readonly Saved[]> {
   const others = [
     ...(old.container?.volumes.map(({ containerPath }) => containerPath) ?? []),
@@ -145,7 +154,13 @@ async function save(
     Buffer.from(name, "latin1").toString().slice(posix.basename(path).length).replace(/\/$/, "");
   const entries = new Map<string, Saved>();
   const task = await lookUpTask(context, taskId);
-  const reader = new BlockReader(containerArchive(context, { task, path }));
+  async function* copied(): AsyncGenerator<Buffer> {
+    for await (const chunk of containerArchive(context, { task, path })) {
+      appendFileSync(copy, chunk);
+      yield chunk;
+    }
+  }
+  const reader = new BlockReader(copied());
   let bytes = 0;
   try {
     for (let next = await nextMember(reader); next; next = await nextMember(reader)) {
@@ -164,6 +179,7 @@ async function save(
     if (!(cause instanceof CommandExit)) throw cause;
     // The old image lacks this VOLUME.
     if (entries.size === 0 && cause.message.includes("No such file")) return [];
+    rmSync(dirname(copy), { recursive: true });
     fail(
       `the update would erase what ${old.id} has in ${path}, which cannot be saved: ${cause.message}. ` +
         `Nothing was changed. Copy what you need with 'rimrock cp', run 'rimrock service stop ${old.id}', and apply again.`,

@@ -115,6 +115,23 @@ test("what git ignores, or what was left out, is not taken for deleted", async (
   expect(read()).toEqual(files);
 });
 
+test("a mode that a container has set stays", async () => {
+  const { send, edit, local, kept } = open({ key: "1", "db/a": "" });
+  await send();
+  for (const path of ["key", "db"]) chmodSync(join(kept, path), 0o700);
+  for (const path of ["key", "db"]) chmodSync(join(local, path), 0o775);
+  edit({ key: "2" });
+  await send();
+  expect(["key", "db"].map((it) => statSync(join(kept, it)).mode & 0o777)).toEqual([0o700, 0o700]);
+});
+
+test("a service gets the files that another service of the same version leaves out", async () => {
+  const { send, read, list, local } = open({ a: "1", "static/b": "1" });
+  await send(list("", [join(local, "static")]), { version: 1 });
+  await send(list(), { version: 1 });
+  expect(read()).toEqual({ a: "1", "static/b": "1" });
+});
+
 test("an older version that restarts does not undo a newer one's files", async () => {
   const { send, read, edit, list } = open({ "conf/a": "1", b: "1" });
   const [whole, part] = [list(), list("/conf")].map((it) => ({
