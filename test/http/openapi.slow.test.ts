@@ -151,6 +151,7 @@ async function services(checker: OpenApiChecker) {
     await services.history(id);
   }
   expect(await services.endpoints({ id: ["/shop"] })).toHaveLength(1);
+  await services.run("/shop/web", { command: ["true"] });
   const [instance] = (await services.instances("/db")).instances;
   await services.kill("/db", [instance.id], { mode: "wipe" });
   await services.cancel((await services.restart("/pod")).deployment.id, { keep: true });

@@ -33,3 +33,9 @@ export function interactiveCommand(run: RunDefinition | undefined): readonly str
   const words = run && "command" in run ? [run.command].flat() : [];
   return HOLDER.every((word, at) => word === words[at]) ? words.slice(HOLDER.length) : undefined;
 }
+
+/**
+ * Set in a nested command's environment, it makes the command run as its task's user, by default
+ * root, whatever the image's `USER` says. That is the user for which the caller was authorized.
+ */
+export const IGNORE_IMAGE_USER = "RIMROCK_IGNORE_IMAGE_USER";

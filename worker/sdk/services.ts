@@ -131,7 +131,7 @@ export class Services extends RouteGroup {
     return this.routes.call("POST /services/restart", { ...options, id });
   }
 
-  /** Starts a one-off task, as `rimrock run --service` does. It waits for a client to attach. */
+  /** Starts a one-off task, as `rimrock service run` does. It waits for a client to attach. */
   run(id: string, request: OneOffRequest, options: CallOptions = {}): Promise<OneOff> {
     return this.routes.call("POST /services/run", { ...options, id }, request);
   }

@@ -59,7 +59,7 @@ export type FlagValue = boolean | string | number | readonly string[] | undefine
 export type Operands =
   | { readonly kind: "none" }
   /** One or more words, passed unchanged to a program. Flags end at `--`. */
-  | { readonly kind: "argv"; readonly placeholder: string; readonly optionalWith?: string }
+  | { readonly kind: "argv"; readonly placeholder: string }
   /** One word, then `--` and what to run on it. */
   | { readonly kind: "targetArgv"; readonly placeholder: string }
   /** Any number of plain words, such as the name of another command. */

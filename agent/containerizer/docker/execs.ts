@@ -7,7 +7,7 @@ import { closeSync } from "node:fs";
 import { constants } from "node:os";
 import type { Duplex } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
-import { IGNORE_IMAGE_USER } from "../../../worker/protocol/exec-variables.ts";
+import { IGNORE_IMAGE_USER } from "../../../worker/protocol/interactive-run.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type {
   ContainerId,

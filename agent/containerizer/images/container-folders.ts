@@ -9,7 +9,7 @@
 import { chmodSync, existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { constants, hostname as machineName } from "node:os";
 import { join } from "node:path";
-import { IGNORE_IMAGE_USER } from "../../../worker/protocol/exec-variables.ts";
+import { IGNORE_IMAGE_USER } from "../../../worker/protocol/interactive-run.ts";
 import { unkeptWarning, unmountedVolumes } from "../../../worker/protocol/project-files.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type {

@@ -291,7 +291,8 @@ describe("a project", () => {
   });
 
   test("runs a one-off command with a service's variables, its input and its exit code", async () => {
-    const line = ["run", "--service", "api", "-i", "echo $WORD; cat; echo bad >&2; exit 7"];
+    const script = "echo $WORD; cat; echo bad >&2; exit 7";
+    const line = ["service", "run", "-i", "api", "--", "sh", "-c", script];
     const { out, ...rest } = await run(line, Buffer.from("typed"));
     expect([out.toString(), rest]).toEqual(["stored\ntyped", { code: 7, err: "bad\n" }]);
   });

@@ -68,12 +68,13 @@ describe("a one-off task", () => {
     expect(it.launched).toEqual(["db", "later"]);
   });
 
-  test("is rejected for an instance's own volume, on older agents, and with other flags", async () => {
+  test("is rejected for an instance's own volume, on older agents, and without a service", async () => {
     const it = await openProject([machine("a", 8, { lacks: ["projects"] })]);
     await it.apply(app("own", { ...WITH_VOLUME, role: "shop" }), app("plain"));
-    expect((await it.cli("run --service own")).err).toContain("use a shared volume");
-    expect((await it.cli("run --service plain")).err).toContain("Cannot run a one-off task");
-    expect((await it.cli("run --service plain --cpus 3")).err).toContain("conflicts with --cpus");
+    expect((await it.cli("service run own")).err).toContain("use a shared volume");
+    expect((await it.cli("service run plain")).err).toContain("Cannot run a one-off task");
+    expect((await it.cli("run -e A=1 --service=plain")).err).toContain("task of '/shop/plain'");
+    expect((await it.cli("service run -- plain")).code).toBe(2);
   });
 });
 

@@ -104,6 +104,21 @@ test("a tenant's definition stays confined when an operator scales or saves it",
   expect(await places()).toEqual(Array(4).fill("new confined"));
 });
 
+test("a one-off task needs the right to change its service, and stays confined", async () => {
+  const { post, beStrict, places, deploy, operator, cluster, run, asTenant } = await withTenant([
+    NEW,
+  ]);
+  await beStrict();
+  await post("/services", app("web", { instances: 0 }));
+  await deploy(app("other", { instances: 0 }));
+  const viewer = { RIMROCK_TOKEN: await cluster.token({ kind: "viewer", principal: "guest" }) };
+  expect((await run("run web", { environment: viewer })).code).toBe(1);
+  expect((await run("run other", asTenant)).code).toBe(1);
+  await post("/services/run?id=/web", {});
+  await operator.services.run("/web", {});
+  expect(await places()).toEqual(["new confined", "new confined"]);
+});
+
 test("a service from before strict keeps running, cannot launch again, and can be stopped", async () => {
   const { post, beStrict, places, run, asTenant, cluster } = await withTenant([NEW]);
   await post("/services", app("web", { instances: 2, ...mounting("/etc") }));

@@ -54,7 +54,7 @@ test.each([
   ["pull", "rimrock apply -f compose.yaml --pull"],
   ["compose up -d", "rimrock apply -f compose.yaml"],
   ["stop shop", "rimrock service stop NAME"],
-  ["run --rm web ls", "rimrock run --service SERVICE"],
+  ["run --rm web ls", "rimrock service run SERVICE"],
   ["rollout undo deployment/web", "rimrock service rollback"],
   ["deploy -f web.yaml", 'Did you mean "service deploy"?'],
   ["service create web", "rimrock init"],

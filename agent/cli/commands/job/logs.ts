@@ -2,7 +2,7 @@ import type { JobAttempt, JobRun } from "../../../../worker/protocol/jobs/answer
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { type CommandContext, defineCommand, fail, failUsage } from "../../toolkit/command.ts";
 import { printable, warn } from "../../toolkit/terminal/print.ts";
-import { type LogChoice, logChoice, logFlags, showLogs } from "../task-logs.ts";
+import { type LogChoice, logChoice, logFlags, showLogs } from "../logs.ts";
 import { runIn, runOperands } from "./operands.ts";
 import { pollRun, type Waiting, waitFor } from "./wait.ts";
 

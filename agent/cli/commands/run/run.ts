@@ -23,7 +23,6 @@ import {
 import { longLived } from "../../../../worker/sdk/scheduler/long-lived.ts";
 import { formatCount } from "../../../../worker/std/readable.ts";
 import {
-  type Command,
   type CommandContext,
   defineCommand,
   fail,
@@ -68,7 +67,7 @@ const SUFFIX_LENGTH = 6;
 /** Besides the event stream: for stdout, for stderr, and for two calls to the master at once. */
 const CONNECTIONS = 4;
 
-export const run: Command = defineCommand({
+export const run = defineCommand({
   name: "run",
   summary: "Run a one-off command on the cluster and show its output",
   description: `A command after -- runs directly, without a shell. A single argument without -- runs in sh -c:
@@ -88,10 +87,6 @@ With --each, --parallel, --priority, --limit, --retries, --backoff, --max-failed
 --forward, --output, -i, -t, files over 1 MB or more than 1,000 instances, the run waits in the
 cluster's queue and appears in "rimrock runs list" even without --detach. It then continues if this
 command dies, except with -i or -t.
-
-With --service, the command gets a service's image, entrypoint, variables, secrets, volumes and
-network, as with "docker compose run". COMMAND is then optional, and only -i, -t, --env, --user,
---workdir, --entrypoint and --image apply. The task ends with this command, and keeps no logs.
 
 With -i or -t, the command runs as in "rimrock exec", so its output is not kept in the logs.
 With --forward, the command must listen on $PORT (and $PORT1, ...), because the cluster allocates
@@ -118,16 +113,6 @@ Exits with the command's exit code (with several instances, the first nonzero on
     detach: { kind: "switch", short: "d", help: "run in the background, and print the run's ID" },
     interactive: { kind: "switch", short: "i", help: "pass standard input to the command" },
     tty: { kind: "switch", short: "t", help: "allocate a terminal; use -it for a shell" },
-    service: {
-      kind: "text",
-      placeholder: "SERVICE",
-      help: "run in a new container with this service's definition",
-    },
-    entrypoint: {
-      kind: "text",
-      placeholder: "COMMAND",
-      help: "with --service, replace the entrypoint",
-    },
     forward: {
       kind: "texts",
       placeholder: "[LOCAL:]PORT",
@@ -181,13 +166,12 @@ Exits with the command's exit code (with several instances, the first nonzero on
       maximum: TIMEOUT_MAX_MS,
     },
   },
-  operands: { kind: "argv", placeholder: "COMMAND [ARGUMENT...]", optionalWith: "service" },
+  operands: { kind: "argv", placeholder: "COMMAND [ARGUMENT...]" },
   examples: [
     "rimrock run --cpus 0.5 --mem 64 -- sh -c 'echo hi; exit 3'",
     "rimrock run --instances 4 --env LEVEL=debug --file worker -- ./worker --once",
     "rimrock run --file . --output dist -- make dist",
     "rimrock run -it --gpus 1 --gpu-model a100 --mem 8G -- bash",
-    "rimrock run --service /shop/web -- ./manage.py migrate",
     "rimrock run --forward 8888 --mem 2G 'jupyter lab --port $PORT'",
     "rimrock run --image python:3 --file job.py --mem 512M --timeout 10m -- python job.py",
     "rimrock run --secret PGPASSWORD=db-password --secret-file key.pem=tls-key -- ./serve",
@@ -199,9 +183,6 @@ Exits with the command's exit code (with several instances, the first nonzero on
   run: async (values, context) => {
     const refuse = (problem: string) =>
       failUsage(`${problem}\nRun "rimrock run --help" for usage.`);
-    if (values.service !== undefined)
-      return await (await import("./one-off.ts")).runOneOff(context, values, run.flags);
-    if (values.entrypoint !== undefined) refuse("--entrypoint requires --service");
     const { cpus, disk, role, timeout, user, workdir } = values;
     const mem = values.mem ?? (values.launcher ? LAUNCHER_DEFAULT_MEM : RUN_DEFAULTS.mem);
     const { words, afterDashes } = context.operands;

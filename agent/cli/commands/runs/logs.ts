@@ -1,7 +1,7 @@
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { CommandExit, defineCommand, fail } from "../../toolkit/command.ts";
 import { untilInterrupted } from "../../toolkit/tasks/log-view.ts";
-import { logChoice, logFlags, showLogsOf } from "../task-logs.ts";
+import { logChoice, logFlags, showLogsOf } from "../logs.ts";
 import { printOutput } from "./output.ts";
 import { idOf, runOperand } from "./status.ts";
 

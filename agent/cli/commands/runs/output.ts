@@ -6,7 +6,7 @@ import { isFinal } from "../../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { type CommandContext, CommandExit } from "../../toolkit/command.ts";
 import { printable, warn } from "../../toolkit/terminal/print.ts";
-import { type LogChoice, showLogs } from "../task-logs.ts";
+import { type LogChoice, showLogs } from "../logs.ts";
 import { locate, pollRun } from "./status.ts";
 
 const PAGE_LENGTH = 200;

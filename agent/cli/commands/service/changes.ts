@@ -18,8 +18,7 @@ import {
 } from "../../toolkit/command.ts";
 import { openSpareConnections } from "../../toolkit/connection/spare-connections.ts";
 import { readDefinitions, registryFlag } from "../../toolkit/definitions/definition-file.ts";
-import { lastOf } from "../../toolkit/lookup/names.ts";
-import { serviceIdOf, serviceIdsOf } from "../../toolkit/lookup/service-names.ts";
+import { lastOf, serviceIdOf, serviceIdsOf } from "../../toolkit/lookup/names.ts";
 import { printable, printJson } from "../../toolkit/terminal/print.ts";
 import { exactServiceIn, serviceIn, serviceOperand } from "./operands.ts";
 import { printPlan } from "./plan-text.ts";

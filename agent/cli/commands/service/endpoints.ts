@@ -9,7 +9,7 @@ import { type CommandContext, defineCommand, fail } from "../../toolkit/command.
 import { untilInterrupted } from "../../toolkit/connection/following.ts";
 import { outputFlag, withOutput } from "../../toolkit/list/list-command.ts";
 import { printListing } from "../../toolkit/list/listing.ts";
-import { serviceIdsOf } from "../../toolkit/lookup/service-names.ts";
+import { serviceIdsOf } from "../../toolkit/lookup/names.ts";
 import { printable, printJson, warn } from "../../toolkit/terminal/print.ts";
 
 export const servicesOperand = { kind: "words", placeholder: "[SERVICE|GROUP ...]" } as const;

@@ -7,7 +7,7 @@ import type { CommandContext } from "../../toolkit/command.ts";
 import { captured } from "../../toolkit/list/watch.ts";
 import { taskWithId } from "../../toolkit/lookup/task-lookup.ts";
 import { printable } from "../../toolkit/terminal/print.ts";
-import { showLogs } from "../task-logs.ts";
+import { showLogs } from "../logs.ts";
 
 const LINES = 10;
 /** An unreachable agent must not hold up the progress. */

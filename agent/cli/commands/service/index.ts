@@ -9,6 +9,7 @@ import { instances, list, strays } from "./list.ts";
 import { logs } from "./logs.ts";
 import { demand } from "./pool.ts";
 import { serviceProxy } from "./proxy.ts";
+import { run } from "./run.ts";
 import { show } from "./show.ts";
 import { versions } from "./versions.ts";
 
@@ -18,6 +19,7 @@ export const serviceCommands = [
   show,
   instances,
   logs,
+  run,
   serviceEndpoints,
   serviceProxy,
   scale,

@@ -2,7 +2,7 @@ import type { KillMode } from "../../../../worker/protocol/services/answers.ts";
 import { instanceName } from "../../../../worker/protocol/services/instance-name.ts";
 import { confirmOrFail, yesFlag } from "../../toolkit/change.ts";
 import { defineCommand, failUsage } from "../../toolkit/command.ts";
-import { serviceIdOf } from "../../toolkit/lookup/service-names.ts";
+import { serviceIdOf } from "../../toolkit/lookup/names.ts";
 import { counted, printable, warn } from "../../toolkit/terminal/print.ts";
 import { changeFlags } from "./changes.ts";
 import { conclude, waitFlags } from "./wait.ts";

@@ -1,5 +1,5 @@
 import { type CommandContext, failUsage, oneOperand } from "../../toolkit/command.ts";
-import { serviceIdOf } from "../../toolkit/lookup/service-names.ts";
+import { serviceIdOf } from "../../toolkit/lookup/names.ts";
 
 export const serviceOperand = { kind: "words", placeholder: "SERVICE" } as const;
 

@@ -4,7 +4,7 @@ import type { PoolStatus } from "../../../../worker/protocol/services/answers.ts
 import { poolText } from "../../../../worker/protocol/services/pool-text.ts";
 import { formatSpan } from "../../../../worker/std/readable.ts";
 import { defineCommand, failUsage } from "../../toolkit/command.ts";
-import { serviceIdOf } from "../../toolkit/lookup/service-names.ts";
+import { serviceIdOf } from "../../toolkit/lookup/names.ts";
 import { printJson } from "../../toolkit/terminal/print.ts";
 
 export const demand = defineCommand({

@@ -97,6 +97,11 @@ export function expandAliases(
   const afterFlags = (at: number): number => at + commandStart(words.slice(at));
   const verbAt = afterFlags(1);
   const verb = words[verbAt] ?? "";
+  const serviceAt = words.findIndex((word) => /^--(?:$|service(?:=|$))/.test(word));
+  if (words[0] === "run" && words[serviceAt]?.startsWith("--service")) {
+    const named = words[serviceAt].split("=").slice(1);
+    return [...line.slice(0, start), "service", ...words.toSpliced(serviceAt, 1, ...named)];
+  }
   if (words[0] === "run" && RUNS_VERBS.includes(verb) && !words.includes("--")) {
     const others = words.slice(1).toSpliced(verbAt - 1, 1);
     return expandAliases([...line.slice(0, start), "runs", verb, ...others], names);

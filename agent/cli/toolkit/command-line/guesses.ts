@@ -25,7 +25,7 @@ const ADVICE: ReadonlyMap<string, string> = new Map(
     pull: 'To deploy the newest images of a Compose file, run "rimrock apply -f compose.yaml --pull".',
     compose:
       'Deploy a Compose file with "rimrock apply -f compose.yaml". Then use "rimrock service list", ' +
-      '"logs PROJECT", "exec SERVICE", "run --service SERVICE", "cp" and "service stop|start|restart PROJECT".',
+      '"logs PROJECT", "exec SERVICE", "service run SERVICE", "cp" and "service stop|start|restart PROJECT".',
     stop: 'To stop a project or service, run "rimrock service stop NAME". For a task, run "rimrock task kill TASK".',
     create: CREATE,
     validate: VALIDATE,
@@ -55,7 +55,7 @@ const ADVICE: ReadonlyMap<string, string> = new Map(
       "Other users of this machine can read command lines, so use --client-secret-file FILE, or " +
       "--client-secret-file - for a prompt.",
     "run --rm":
-      'A run leaves no container. For "docker compose run", use "rimrock run --service SERVICE".',
+      'A run leaves no container. For "docker compose run", use "rimrock service run SERVICE".',
     "run --time": 'To limit the time of each attempt, use "rimrock run --limit TIME".',
     "run --schedule": 'To run a command on a schedule, use "rimrock job add --schedule SCHEDULE".',
     "run --cron": 'To run a command on a schedule, use "rimrock job add --schedule SCHEDULE".',

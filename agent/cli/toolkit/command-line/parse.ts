@@ -114,12 +114,7 @@ export function parseCommandLine(
   const values = valuesOf(flags, given);
   if (!values.ok) return err({ message: values.error, command });
   const afterDashes = dashes >= 0;
-  const operands = operandsOf(
-    command,
-    given,
-    words,
-    afterDashes ? argv.slice(dashes + 1) : undefined,
-  );
+  const operands = operandsOf(command, words, afterDashes ? argv.slice(dashes + 1) : undefined);
   if (!operands.ok) return err({ message: operands.error, command });
   const master = masterOf(given.get("master")?.[0], environment);
   if (!master.ok) return err({ message: master.error, command });
@@ -218,7 +213,6 @@ export function valuesOf(flags: Flags, given: Arguments["given"]): Result<AnyFla
 /** Checks the operands against the kind that the command takes. */
 function operandsOf(
   command: Command,
-  given: ReadonlyMap<string, unknown>,
   words: readonly string[],
   argv: readonly string[] | undefined,
 ): Result<Omit<OperandValues, "afterDashes">, string> {
@@ -244,7 +238,7 @@ function operandsOf(
           `unexpected argument "${extra}" before --. Put flags first, then -- and the command.`,
         );
       }
-      if ((argv ?? words).length === 0 && !given.has(operands.optionalWith ?? "")) {
+      if (words.length === 0 && (argv === undefined || argv.length === 0)) {
         return err(
           `missing the command to run. Usage: rimrock ${name} [flags] -- ${operands.placeholder}`,
         );

@@ -1,11 +1,15 @@
 /**
- * Resolves a word on the command line to an agent, a framework or a task.
+ * Resolves a word on the command line to an agent, a framework, a task or a service.
  *
  * Tries ids, then names, then aliases, then id prefixes, and stops at the first kind that matches,
  * so that an exact word is never ambiguous with a prefix.
  */
+import type { ListedService } from "../../../../worker/protocol/services/answers.ts";
+import type { Operator } from "../../../../worker/sdk/operator.ts";
 import { nearest } from "../../../../worker/std/nearest.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
+import { fail } from "../command.ts";
+import { allPages } from "../list/pages.ts";
 
 /** How many candidates an error lists. */
 const LISTED = 10;
@@ -75,4 +79,40 @@ export function lastOf(names: readonly string[], count: number): string {
 export interface Named {
   readonly id: string;
   readonly label: string;
+}
+
+/**
+ * The ID of the only service with this short name. A word that is the whole name of a service or a
+ * group, or of nothing, stays as it is. Commands that delete must not call this.
+ */
+export async function serviceIdOf(operator: Operator, word: string): Promise<string> {
+  if (!/^[a-z\d][a-z\d.-]*$/.test(word)) return word;
+  const ids = await listedIds(operator, { text: word });
+  if (ids.some((id) => `${id}/`.startsWith(`/${word}/`))) return word;
+  const [only = word, ...others] = ids.filter((id) => id.endsWith(`/${word}`));
+  if (others.length === 0) return only;
+  const list = lastOf([only, ...others], 10);
+  return fail(`"${word}" matches ${others.length + 1} services; specify one of: ${list}`);
+}
+
+export function serviceIdsOf(operator: Operator, words: readonly string[]): Promise<string[]> {
+  return Promise.all(words.map((word) => serviceIdOf(operator, word)));
+}
+
+/** The services below a group, such as a Compose project. Empty if `word` names no group. */
+export async function servicesInGroup(
+  operator: Operator,
+  word: string,
+): Promise<readonly string[]> {
+  const group = `/${word}/`.replace(/\/+/g, "/");
+  return group === "/"
+    ? []
+    : (await listedIds(operator, { group })).filter((id) => id.startsWith(group));
+}
+
+async function listedIds({ services }: Operator, filter: { text?: string; group?: string }) {
+  const all = await allPages<"services", ListedService>("services", (page) =>
+    services.list({ ...filter, ...page }),
+  );
+  return all.map(({ id }) => id);
 }

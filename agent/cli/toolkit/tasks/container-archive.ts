@@ -5,7 +5,7 @@
 
 import { randomUUID } from "node:crypto";
 import { posix } from "node:path";
-import { IGNORE_IMAGE_USER } from "../../../../worker/protocol/exec-variables.ts";
+import { IGNORE_IMAGE_USER } from "../../../../worker/protocol/interactive-run.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { BlockReader, type Header } from "../../../containerizer/images/tar-blocks.ts";
@@ -161,7 +161,7 @@ function judge(
   if (status === 127 << 8)
     fail(
       `${subject}: its image has no tar program. To reach its volumes, use another image: ` +
-        "rimrock run --service SERVICE --image busybox -i -- tar ...",
+        "rimrock service run SERVICE --image busybox -i -- tar ...",
     );
   const isExit = status !== undefined && (status & 127) === 0;
   const why = (isExit && lines.slice(0, 3).join("; ")) || message;

@@ -1,64 +1,84 @@
-/** `rimrock run --service`. See protocol/services/one-off.ts for how it works. */
+/** `rimrock service run`. See protocol/services/one-off.ts for how it works. */
 
 import type { TaskRecord } from "../../../../worker/protocol/records/records.ts";
 import { ONE_OFF_WAIT_MS } from "../../../../worker/protocol/services/one-off.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
 import { sleep } from "../../../../worker/sdk/clock.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
-import { isSameJson } from "../../../../worker/std/plain-json.ts";
 import { attachedNameOf } from "../../../host/containers/attached-tasks.ts";
 import {
-  type AnyFlagValues,
   type CommandContext,
   CommandExit,
+  defineCommand,
   type Flags,
+  type FlagValues,
   failUsage,
   orFail,
 } from "../../toolkit/command.ts";
-import { valuesOf } from "../../toolkit/command-line/parse.ts";
 import { EXIT_NO_STATUS } from "../../toolkit/exit-code.ts";
-import { serviceIdOf } from "../../toolkit/lookup/service-names.ts";
-import { pairs } from "../../toolkit/tasks/run-command.ts";
+import { serviceIdOf } from "../../toolkit/lookup/names.ts";
+import { pairs, taskFlags } from "../../toolkit/tasks/run-command.ts";
 import { errorText } from "../../toolkit/terminal/error-line.ts";
 import { printable, warn } from "../../toolkit/terminal/print.ts";
 import { ExecSession, terminalOf } from "../exec.ts";
 
-const TEXTS = ["service", "entrypoint", "user", "workdir", "image"] as const;
 const POLL_MS = { initial: 100, max: 1_000 };
 
-type Values = AnyFlagValues &
-  Record<(typeof TEXTS)[number], string | undefined> &
-  Record<"interactive" | "tty", boolean> & { readonly env: readonly string[] };
+const flags = {
+  interactive: { kind: "switch", short: "i", help: "pass standard input to the command" },
+  tty: { kind: "switch", short: "t", help: "allocate a terminal; use -it for a shell" },
+  env: taskFlags.env,
+  entrypoint: { kind: "text", placeholder: "COMMAND", help: "replace the entrypoint and command" },
+  user: { ...taskFlags.user, help: "user to run as (default: the service's)" },
+  workdir: { kind: "text", short: "w", placeholder: "DIR", help: "working directory" },
+  image: {
+    ...taskFlags.image,
+    help: "use this image, for example for a tool that the service lacks",
+  },
+} as const satisfies Flags;
 
-export async function runOneOff(
+export const run = defineCommand({
+  name: "service run",
+  summary: "Run a one-off command in a new container of a service",
+  description: `As with "docker compose run --rm", the container has the service's image, entrypoint, variables,
+secrets, files, shared volumes and network, but not its ports, checks or name. It works while the
+service is stopped. It ends with this command, and its output is not kept in the logs.
+"rimrock run --service SERVICE" is an alias.
+
+Exits with the command's exit code: 128 + N if signal N killed it, 125 if the code is unknown.`,
+  flags,
+  operands: { kind: "words", placeholder: "SERVICE [-- COMMAND [ARGUMENT...]]" },
+  examples: [
+    "rimrock service run web -- ./manage.py migrate",
+    "rimrock service run -it --entrypoint sh /shop/db",
+  ],
+  run: runOneOff,
+});
+
+async function runOneOff(
+  values: FlagValues<typeof flags>,
   context: CommandContext,
-  values: Values,
-  flags: Flags,
 ): Promise<number> {
-  const { service = "", entrypoint, user, workdir, image, interactive } = values;
-  const usual = orFail(valuesOf(flags, new Map()));
-  const own: readonly string[] = [...TEXTS, "interactive", "tty", "env"];
-  const other = Object.keys(flags).find(
-    (it) => !own.includes(it) && !isSameJson(values[it], usual[it]),
-  );
-  if (other || context.json)
-    failUsage(`--service conflicts with --${other ?? "json"}; use only one`);
+  const { entrypoint, user, workdir, image, interactive } = values;
+  const { words, argv = [] } = context.operands;
+  const [service = "", ...command] = words;
+  if (words.length === argv.length) failUsage("specify a service; see: rimrock service list");
+  if (context.json) failUsage("--json is not supported: the output is the command's own");
   const { size, variables } = terminalOf(context, values);
   if (!interactive && context.keyboard.isRedirected)
     warn(context, "standard input is not passed to the command; add -i to pass it");
-  const { words, afterDashes } = context.operands;
   const { task_name: name, misfit } = await context.operator.services.run(
     await serviceIdOf(context.operator, service),
     {
-      command: afterDashes || words.length === 0 ? words : ["sh", "-c", ...words],
+      command,
       entrypoint: entrypoint === undefined ? undefined : wordsOf(entrypoint),
       env: { ...variables, ...Object.fromEntries(orFail(pairs("env", values.env), failUsage)) },
       ...{ user, workdir, image, terminal: size },
     },
   );
   if (misfit) warn(context, printable(`waiting for room: ${misfit.why}`));
-  const follow = new TaskWatch(context, name);
-  const { id, agent, framework } = await follow.until(async (task) => task);
+  const until = watchOf(context, name);
+  const { id, agent, framework } = await until(async (task) => task);
   const container = { value: attachedNameOf(framework.id, id) };
   const call = {
     type: "ATTACH_CONTAINER_OUTPUT",
@@ -66,7 +86,7 @@ export async function runOneOff(
   } as const;
   let refusal = "";
   const open = (signal: AbortSignal) =>
-    follow.until(async (task) => {
+    until(async (task) => {
       if (isTerminal(task.state))
         noStatus(`the command did not start: ${task.status?.message}${refusal}`);
       // The agent is not ready for a client until it has the image.
@@ -77,7 +97,7 @@ export async function runOneOff(
       });
     }, signal);
   const exitCode = async (signal: AbortSignal) => {
-    const { state, status } = await follow.until(
+    const { state, status } = await until(
       async (it) => (isTerminal(it.state) ? it : undefined),
       signal,
     );
@@ -88,23 +108,15 @@ export async function runOneOff(
   return await new ExecSession(context, { ...request, command: { open, exitCode } }).run();
 }
 
-class TaskWatch {
-  readonly #context: CommandContext;
-  readonly #name: string;
-
-  constructor(context: CommandContext, name: string) {
-    this.#context = context;
-    this.#name = name;
-  }
-
-  async until<T>(
+/** Returns a function that polls the task until `found` gives a result. */
+function watchOf({ operator: { records, clock } }: CommandContext, name: string) {
+  return async <T>(
     found: (task: TaskRecord) => Promise<T | undefined>,
     signal = new AbortController().signal,
-  ): Promise<T> {
-    const { records, clock } = this.#context.operator;
+  ): Promise<T> => {
     const startMs = clock.now();
     for (let ms = POLL_MS.initial; ; ms = Math.min(1.2 * ms, POLL_MS.max)) {
-      const [task] = (await records.search("tasks", { name: this.#name }, { signal })).tasks;
+      const [task] = (await records.search("tasks", { name }, { signal })).tasks;
       const result = task && (await found(task));
       if (result !== undefined) return result;
       if (!task && clock.now() - startMs > ONE_OFF_WAIT_MS + 5 * POLL_MS.max)
@@ -113,7 +125,7 @@ class TaskWatch {
         );
       await sleep(clock, ms, signal);
     }
-  }
+  };
 }
 
 function noStatus(message: string): never {
