@@ -22,7 +22,7 @@ import type { ContainerId } from "./container-id.ts";
 import type { AssignedDevices, GpuUse } from "./devices/spec.ts";
 import { type DockerError, describeDockerError } from "./docker/errors.ts";
 import type { DockerOptions, DockerSpec } from "./docker/spec.ts";
-import type { ImageSpec, OciRuntime, StopSignal } from "./images/spec.ts";
+import type { ImageSpec, OciRuntime, StopSignal, VolumePart } from "./images/spec.ts";
 import type { Isolator } from "./isolators.ts";
 import type { NetworkOptions } from "./network/options.ts";
 import type { NetworkAddresses, NetworkError, NetworkSpec } from "./network/spec.ts";
@@ -102,17 +102,8 @@ export interface VolumeMount {
    * SANDBOX, GROUP: a directory created in the sandbox of the container or of its group.
    */
   readonly source: { readonly kind: "HOST" | "AGENT" | "SANDBOX" | "GROUP"; readonly path: string };
-  /** For a source of kind AGENT, in a container with an image: see `images/volume-parts.ts`. */
+  /** For a source of kind AGENT, in a container with an image. */
   readonly part?: VolumePart;
-}
-
-export interface VolumePart extends Pick<NonNullable<AgentFolder["fill"]>, "scratch" | "staged"> {
-  /** What is mounted, relative to the volume. Empty: all of it. */
-  readonly subPath: string;
-  /** It is not filled from the image. */
-  readonly noCopy: boolean;
-  /** The project archive in the sandbox with which it is updated first. */
-  readonly archive?: { readonly name: string; readonly version: string } | undefined;
 }
 
 /** A persistent volume, or the folder of the container's secrets. */

@@ -5,7 +5,7 @@
 import { IMAGE_VOLUMES } from "../../worker/protocol/project-files.ts";
 import type { SharedVolume } from "../../worker/protocol/rimrock/sharing.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
-import type { VolumePart } from "../containerizer/containerizer.ts";
+import type { VolumePart } from "../containerizer/images/spec.ts";
 import { type VolumeName, volumeKey } from "./rows.ts";
 
 /** A volume as one task or executor gets it. */

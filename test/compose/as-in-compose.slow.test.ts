@@ -72,6 +72,11 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, () => {
     const inAll = (script) => Promise.all(servers.map((id) => inside(id, script)));
     for (const [path, mode] of Object.entries(FILES))
       control.write(`${folder}/${path}`, "first\n", mode);
+    // Guide: an update restarts only the dependents with `restart: true`.
+    const change = (id) => {
+      services[id].environment.VERSION++;
+      for (const [other, it] of Object.entries(services)) if (id in it.depends_on) change(other);
+    };
     const actions = {
       up,
       write: (_, at) => inAll(`sh -c "$(cat /srv/write)" ${at}`),
@@ -79,15 +84,14 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, () => {
       exit: ({ id }) => inside(id, "kill -USR2 1"),
       restart: ({ id }) => sh(`${system.restart(id)} 2>&1`),
       change({ id }) {
-        services[id].environment.VERSION++;
+        change(id);
         return up();
       },
       async edit({ path }, at) {
         await sh(`echo edit ${at} >>${path}`);
         // Guide: a changed file restarts the services that mount it.
-        for (const { volumes, environment } of Object.values(services))
-          if (volumes.some((it) => `./${path}/`.startsWith(`${it.split(":")[0]}/`)))
-            environment.VERSION++;
+        for (const [id, { volumes }] of Object.entries(services))
+          if (volumes.some((it) => `./${path}/`.startsWith(`${it.split(":")[0]}/`))) change(id);
         return up();
       },
       async down() {

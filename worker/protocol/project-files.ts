@@ -10,7 +10,7 @@ import { isWithin } from "../std/paths.ts";
 
 /** In the sandbox. Mounting an archive from here gives the container a copy of its content. */
 export const ARCHIVE_FOLDER = ".rimrock-project";
-/** A shared volume with this container path keeps every `VOLUME` that the image turns out to have. */
+/** A shared volume at this container path keeps every `VOLUME` that the image has. */
 export const IMAGE_VOLUMES = "/.image-volumes";
 /** Starts an agent's warning, which the `rimrock` command looks for. */
 export const NOT_UPDATED = "The project's files were not updated";
@@ -69,7 +69,7 @@ export function unmountedVolumes(
   });
 }
 
-/** Docker keeps an image's `VOLUME` across restarts, and users may not know that they rely on it. */
+/** Docker keeps a `VOLUME` across restarts, and users may not know that they rely on it. */
 export function unkeptWarning(paths: readonly string[]): string | undefined {
   if (paths.length === 0) return undefined;
   return `The image keeps data in ${paths.join(", ")}; without a volume, it is lost at a restart.`;

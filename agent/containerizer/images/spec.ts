@@ -54,3 +54,16 @@ export interface RoleBlobs {
     signal: AbortSignal,
   ): Promise<Result<void, string>>;
 }
+
+/** How a container mounts a part of a shared volume: see `volume-parts.ts`. */
+export interface VolumePart {
+  /** What is mounted, relative to the volume. Empty: all of it. */
+  readonly subPath: string;
+  /** It is not filled from the image. */
+  readonly noCopy: boolean;
+  /** The project archive in the sandbox with which it is updated first. */
+  readonly archive?: { readonly name: string; readonly version: string } | undefined;
+  /** As in `AgentFolder.fill`. */
+  readonly scratch: string;
+  readonly staged: string;
+}

@@ -245,7 +245,7 @@ async function stage(
   return path;
 }
 
-/** Gives `use` a path of which only the last name can be a link. `owner` creates missing parents. */
+/** Gives `use` a path in which only the last name can be a link. `owner` gets new parents. */
 function at<Value>(
   volume: string,
   path: string,

@@ -13,17 +13,12 @@ import { formatCount } from "../../../worker/std/readable.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { textHash } from "../../../worker/std/text-hash.ts";
 import { findBeneath, namesOf, openBeneath } from "../cgroups/space/beneath.ts";
-import type {
-  Account,
-  ContainerSpec,
-  LaunchError,
-  VolumeMount,
-  VolumePart,
-} from "../containerizer.ts";
+import type { Account, ContainerSpec, LaunchError, VolumeMount } from "../containerizer.ts";
 import { errnoOf, makeDirectory } from "../host/files.ts";
 import { fillVolumes } from "./fill-volumes.ts";
 import type { LayeredTree } from "./layered-tree.ts";
 import { withArchive } from "./project-archive.ts";
+import type { VolumePart } from "./spec.ts";
 import { type Outcome, REMOVED, updateFiles } from "./update-files.ts";
 
 const PATHS_SHOWN = 5;

@@ -115,7 +115,7 @@ function convert({ facts, report }: Applying): Converted {
   return converted;
 }
 
-/** Reads `files`. Unless it is for a plan, it also builds the images, and adds them to the facts. */
+/** Reads `files`. Except for a plan, it also builds the images, and adds them to the facts. */
 async function resolve(
   { context, values, source, facts }: Applying,
   { group }: Converted,

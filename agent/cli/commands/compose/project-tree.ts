@@ -5,7 +5,7 @@
  *    Any other mount is a copy for each container, and ties it to no machine.
  * 2. Data never moves. A volume holds the outermost such path of the file that created it. If a
  *    later file mounts a path above it, the volume is mounted inside that mount.
- * 3. A *legacy* volume, which a release up to stored format 12 made, has the folder's content at its
+ * 3. A *legacy* volume, from a release up to stored format 12, has the folder's content at its
  *    top, and gets no local files.
  */
 
