@@ -121,3 +121,10 @@ test("a viewer cannot search hidden commands, and reads those of other services"
   });
   expect(json.apps).toMatchObject([{ id: "/b", cmd: "serve" }]);
 });
+
+test("a custom executor is rejected only with an explicit `confidential`", async () => {
+  const { deploy } = await openShell();
+  const custom = (rimrock) => deploy(app("a", { executor: "/bin/own", rimrock }));
+  expect((await custom({ confidential: true })).err).toContain("with a custom executor");
+  expect((await custom({ plainEnvironment: true })).code).toBe(0);
+});

@@ -3,16 +3,20 @@ import { idPrefix, shortId } from "../../../worker/protocol/ids.ts";
 import { JOBS_FRAMEWORK } from "../../../worker/protocol/jobs/framework.ts";
 import { SERVICES_FRAMEWORK } from "../../../worker/protocol/services/framework.ts";
 import { isTerminal } from "../../../worker/protocol/task-state.ts";
-import type * as master from "../../../worker/protocol/v1/master.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
-import type { Operator } from "../../../worker/sdk/operator.ts";
 import type { Next } from "../../../worker/sdk/views/view.ts";
 import { confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
-import { defineCommand, fail, oneOperand, orFail } from "../toolkit/command.ts";
+import { defineCommand, fail, oneOperand } from "../toolkit/command.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
 import { searchAll, searchFlags, searchIn } from "../toolkit/list/search.ts";
-import { matching, type Noun, onlyOne } from "../toolkit/lookup/names.ts";
+import {
+  findFramework,
+  frameworkId,
+  type KnownFramework,
+  knownFrameworks,
+  shortIdOf,
+} from "../toolkit/lookup/known-frameworks.ts";
 import { shownName } from "../toolkit/lookup/task-aliases.ts";
 import { allTasks, uniqueName } from "../toolkit/tasks/task-place.ts";
 import {
@@ -145,49 +149,6 @@ FRAMEWORK is a framework name, ID, short ID (0003) or ID prefix.`,
     ]);
   },
 });
-
-interface KnownFramework {
-  readonly framework: master.ResponseGetFrameworksFramework;
-  readonly isCompleted: boolean;
-}
-
-const frameworks: Noun<KnownFramework> = {
-  noun: "framework",
-  list: "rimrock framework list --all",
-  idsOf: (known) => [frameworkId(known), shortId(frameworkId(known))],
-  namesOf: ({ framework }) => [framework.framework_info.name],
-  textOf: (known) => `${frameworkId(known)} (${known.framework.framework_info.name})`,
-};
-
-function frameworkId({ framework }: KnownFramework): string {
-  return framework.framework_info.id?.value ?? "";
-}
-
-function shortIdOf(known: KnownFramework): string {
-  return (isBuiltIn(known.framework.framework_info) ? idPrefix : shortId)(frameworkId(known));
-}
-
-/** Finds a framework by id or name, and prefers active ones to completed ones. */
-async function findFramework(operator: Operator, word: string): Promise<KnownFramework> {
-  const all = orFail(matching(word, await knownFrameworks(operator), frameworks));
-  const shown = all.filter((known) => shortIdOf(known) === word);
-  const found = shown.length > 0 ? shown : all;
-  const alive = found.filter(({ isCompleted }) => !isCompleted);
-  return orFail(onlyOne(word, alive.length > 0 ? alive : found, frameworks));
-}
-
-async function knownFrameworks(operator: Operator): Promise<readonly KnownFramework[]> {
-  const { get_frameworks: answer = {} } = await operator.ask({ type: "GET_FRAMEWORKS" });
-  return [
-    ...(answer.frameworks ?? []).map((framework) => ({ framework, isCompleted: false })),
-    ...(answer.completed_frameworks ?? []).map((framework) => ({ framework, isCompleted: true })),
-  ];
-}
-
-/** Accepts a full id even if the master no longer knows it. */
-export async function frameworkIdOf(operator: Operator, word: string): Promise<string> {
-  return /.-\d{4,}$/.test(word) ? word : frameworkId(await findFramework(operator, word));
-}
 
 const frameworkShow = defineCommand({
   name: "framework show",

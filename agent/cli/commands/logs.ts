@@ -21,7 +21,7 @@ import {
   failUsage,
 } from "../toolkit/command.ts";
 import { changes } from "../toolkit/list/changes.ts";
-import { servicesInGroup } from "../toolkit/lookup/names.ts";
+import { groupNotice, servicesInGroup, shortMatches } from "../toolkit/lookup/names.ts";
 import { TASK_HELP, taskLabel } from "../toolkit/lookup/task-aliases.ts";
 import { isAlive, lookUpTask } from "../toolkit/lookup/task-lookup.ts";
 import { readMarks, type TimeChoice } from "../toolkit/tasks/log-times.ts";
@@ -97,8 +97,8 @@ export async function showLogsOf(
     if (error instanceof CommandExit && word !== "") return error;
     throw error;
   });
-  // A group's name is also the start of its tasks' ids.
-  if (task instanceof CommandExit || taskLabel(task).startsWith(`/${word}/`)) {
+  // A group's name is also the start of its tasks' ids, and may be a service's short name.
+  if (task instanceof CommandExit || taskLabel(task).includes(`/${word}/`)) {
     const code = await showGroupLogs(context, word, choice);
     if (code !== undefined) return code;
   }
@@ -302,6 +302,8 @@ export async function showGroupLogs(
 ): Promise<number | undefined> {
   const { operator } = context;
   if ((await servicesInGroup(operator, group)).length === 0) return undefined;
+  const { ids } = await shortMatches(operator, group);
+  if (ids.length > 0) warn(context, groupNotice(group, ids));
   const base = `/${group}/`.replace(/\/+/g, "/");
   /** The tasks that had ended before the first round, except the last one of an idle service. */
   let past: ReadonlySet<string> | undefined;

@@ -86,9 +86,9 @@ export class AttachedTasks {
       output.resolve({
         next,
         close: () => {
-          if (this.#inputs.has(id)) void this.#containerizer.destroy(id);
           close();
-          leave();
+          // At the end of its input, a command might commit half of what it was sent.
+          if (this.#inputs.has(id)) void this.#containerizer.destroy(id).finally(leave);
         },
       });
       return launched;

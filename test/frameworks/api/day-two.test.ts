@@ -68,6 +68,32 @@ describe("a one-off task", () => {
     expect(it.launched).toEqual(["db", "later"]);
   });
 
+  test("does not start a second database on the volume of a running one", async () => {
+    const it = await openProject();
+    const upgradeStrategy = { minimumHealthCapacity: 0, maximumOverCapacity: 0 };
+    await it.apply({ ...db(), upgradeStrategy });
+    await expect(it.services.run("/shop/db", { command: [] })).rejects.toThrow(
+      "rimrock exec /shop/db",
+    );
+    await it.services.run("/shop/db", { command: ["dump"] });
+    await it.run("stop db --wait");
+    await it.services.run("/shop/db", {});
+    await it.cluster.advance(1_000);
+    expect(it.running()).toEqual(["db", "dump"]);
+  });
+
+  test("does not keep a volume that is deleted with its service", async () => {
+    const it = await openProject();
+    await it.apply(db(), app("other"));
+    await it.services.run("/shop/db", { command: ["dump"] });
+    await it.cluster.advance(1_000);
+    expect((await it.run("delete /shop/db --volumes -y")).code).toBe(0);
+    await it.cluster.advance(60_000);
+    await it.end("dump");
+    await it.cluster.advance(60_000);
+    expect(await it.volumes()).toEqual([]);
+  });
+
   test("is rejected for an instance's own volume, on older agents, and without a service", async () => {
     const it = await openProject([machine("a", 8, { lacks: ["projects"] })]);
     await it.apply(app("own", { ...WITH_VOLUME, role: "shop" }), app("plain"));
@@ -108,4 +134,29 @@ test("a short name counts if one service has it, but never for a deletion", asyn
   await it.deploy(app("/db", { cmd: "exact" }));
   await it.run("stop db");
   expect(it.running()).toEqual(["db", "web", "web"]);
+});
+
+test("a group wins over its service of the same name only in commands for groups", async () => {
+  const it = await openProject();
+  const site = app("shop", { cmd: "site", instances: 0 });
+  await it.apply(site);
+  for (const line of ["logs shop", "service logs shop"])
+    expect((await it.cli(line)).err).toMatch(/using the group \/shop.*: \/shop\/shop/);
+  await it.apply(db(), site);
+  for (const line of ["task show shop", "exec shop -- true", "cp shop:/a -"])
+    expect((await it.cli(line)).err).toContain('there is no task "/shop/shop"');
+  expect((await it.run("scale shop 1 --wait")).err).toContain("using /shop/shop");
+  expect((await it.run("stop shop --wait")).err).toContain("using the group /shop");
+  expect(it.running()).toEqual([]);
+});
+
+test("the name of a deleted service does not pass to another service", async () => {
+  const it = await openProject();
+  await it.apply(db());
+  expect((await it.run("restart db --wait")).err).toContain("using /shop/db");
+  await it.deploy(app("/db"));
+  await it.run("delete db -y --wait");
+  expect((await it.run("wait db --json")).out).not.toContain("/shop/db");
+  expect((await it.run("stop db --wait")).code).toBe(1);
+  expect(it.running()).toEqual(["db"]);
 });

@@ -1,17 +1,21 @@
 /** The local side of `rimrock cp`. test/e2e/tasks/exec.slow.test.ts copies through a cluster. */
 
+import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Readable } from "node:stream";
+import { PassThrough, Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import {
   localArchive,
   renamedArchive,
   unpackLocally,
+  uploadedArchive,
 } from "../../../agent/cli/commands/cp/local.ts";
+import { unpackInContainer } from "../../../agent/cli/toolkit/tasks/container-archive.ts";
 import { writeMember } from "../../../agent/containerizer/images/tar-blocks.ts";
+import { SchedulerError } from "../../../worker/sdk/error.ts";
 import { FakeCli } from "./fake-cli.ts";
 
 let root: string;
@@ -71,6 +75,40 @@ test("a link from an earlier copy is not followed, and other names are ignored",
     /cannot replace/,
   );
   expect(tree()).toEqual(["other", "target", "target/d", "target/d/l"]);
+});
+
+test("a download with a nested conflict changes nothing", async () => {
+  fs.mkdirSync(at("target/d/m"), { recursive: true });
+  const files = ["a", "m", "z"].map((name) => member(`d/${name}`, "0"));
+  await expect(unpack(Readable.from([...files, END]))).rejects.toThrow(/cannot replace/);
+  expect(tree()).toEqual(["other", "target", "target/d", "target/d/m"]);
+});
+
+test.each([
+  ["a folder", () => localArchive(at("other"), "d", expect.fail)],
+  ["an archive", () => uploadedArchive(Readable.from([member("d/x/", "5"), END]))],
+])("tar does not replace a nested file with a folder from %s", async (_what, archive) => {
+  for (const name of ["other/x", "target/d"]) fs.mkdirSync(at(name));
+  fs.writeFileSync(at("target/d/x"), "kept");
+  const input = await buffer(archive());
+  expect(spawnSync("tar", ["-xpf", "-", "-C", at("target")], { input }).status).not.toBe(0);
+  expect(fs.readFileSync(at("target/d/x"), "utf8")).toBe("kept");
+});
+
+test("an upload whose input is rejected fails, even if tar keeps waiting", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const rejection = new SchedulerError("NOT_FOUND", "no input", { status: 404 });
+  const operator = {
+    sendAgentInput: () => Promise.reject(rejection),
+    openAgentStream: async (_agent, _call, signal) => new PassThrough({ signal }),
+  };
+  const id = { value: "a" };
+  const statuses = [{ container_status: { container_id: id } }];
+  const task = { task_id: id, agent_id: id, state: "TASK_RUNNING", statuses };
+  const { signal } = new AbortController();
+  const upload = unpackInContainer({ operator }, { task, path: "/" }, Readable.from([]), signal);
+  await Promise.all([expect(upload).rejects.toBe(rejection), vi.runAllTimersAsync()]);
 });
 
 test("a transfer that fails after the archive's end reports its own error", async () => {

@@ -19,7 +19,7 @@ import { untilInterrupted } from "../../toolkit/tasks/log-view.ts";
 import { placeOf } from "../../toolkit/tasks/task-place.ts";
 import { warn } from "../../toolkit/terminal/print.ts";
 import { allInstances } from "../service/list.ts";
-import { localArchive, renamedArchive, unpackLocally } from "./local.ts";
+import { localArchive, renamedArchive, unpackLocally, uploadedArchive } from "./local.ts";
 
 const LINKS_MAX = 40;
 /** Services start with a slash too, so a local path with a colon must start with a dot. */
@@ -57,7 +57,8 @@ export function copy(context: CommandContext, how: { followsLink: boolean }): Pr
     } catch (error) {
       if (error instanceof LayerError) fail(`cannot copy ${source}: ${error.message}`);
       if (!signal.aborted) throw error;
-      warn(context, `interrupted; the copy to ${destination} is incomplete`);
+      const cut = from ? "" : ", and one file there may be truncated";
+      warn(context, `interrupted; the copy to ${destination} is incomplete${cut}`);
     }
     return 0;
   });
@@ -75,6 +76,7 @@ async function instancesMeant(context: CommandContext, task: mesos.Task, word: s
   const [id = ""] = workloadNamesOf(task);
   const service = serviceNamed(task, id.endsWith(`/${word}`) ? id : word);
   if (service === undefined) return [task];
+  if (id !== `/${word}` && id.endsWith(`/${word}`)) warn(context, `using ${id} for "${word}"`);
   const others = (await allInstances(context, service.id))
     .flatMap(({ tasks }) => tasks)
     .filter((it) => it.state === "TASK_RUNNING" && it.id !== task.task_id.value)
@@ -112,14 +114,14 @@ async function upload(copying: Copying, local: string, to: ContainerPath): Promi
   const found = await remoteKind(copying, to, { followsLink: true });
   if (local === "-") {
     if (found.kind !== "FOLDER") fail(`${to.path} must be an existing folder to take an archive`);
-    const input = renamedArchive(context.keyboard.bytes(), { from: ".", to: "." });
+    const input = uploadedArchive(context.keyboard.bytes());
     return await unpackInContainer(context, to, input, signal);
   }
   const stat = await (followsLink ? fs.stat : fs.lstat)(local).catch(ifMissing);
   if (stat === undefined) fail(`${local} does not exist`);
   const kind = stat.isDirectory() ? "FOLDER" : "FILE";
   const [folder, as] = targetOf({ name: nameOf(local), kind }, { ...found, ...to }, found.path);
-  // GNU tar would delete a file to make room for a folder.
+  // A conflict at the top can be rejected before anything is copied.
   if (found.kind === "FOLDER" && as !== ".") {
     const path = `${folder}/${as}`;
     const old = await statInContainer(context, { ...to, path }, signal);

@@ -15,6 +15,8 @@ import { uncompressed, unpackArchive } from "../../../host/volume-archive.ts";
 import { fail } from "../../toolkit/command.ts";
 
 const END = Buffer.alloc(2 * BLOCK_BYTES);
+/** GNU tar deletes a file to make room for the folder `a`, but fails for `a/.`. */
+const INSIDE = "/.";
 
 /** Packs `path` under the name `as`. For "." it omits the folder itself, to keep the target's. */
 export async function* localArchive(
@@ -38,7 +40,7 @@ export async function* localArchive(
     const inode = `${stat.dev}:${stat.ino}`;
     const first = firstNames.get(inode);
     if (stat.isDirectory()) {
-      if (name !== ".") yield* entry({ ...facts, type: "5" });
+      if (name !== ".") yield* entry({ ...facts, name: name + INSIDE, type: "5" });
       for (const child of (await fs.readdir(at, "latin1")).sort())
         yield* walk(childOf(at, child), `${name}/${child}`);
     } else if (stat.isSymbolicLink())
@@ -56,10 +58,14 @@ export async function* localArchive(
   yield END;
 }
 
+export function uploadedArchive(archive: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
+  return renamedArchive(archive, { from: ".", to: ".", folderEnd: INSIDE });
+}
+
 /** Also unzips the archive, and throws if it breaks off between two members, which tar accepts. */
 export async function* renamedArchive(
   archive: AsyncIterable<Uint8Array>,
-  { from, to }: { readonly from: string; readonly to: string },
+  { from, to, folderEnd = "" }: Readonly<{ from: string; to: string; folderEnd?: string }>,
 ): AsyncGenerator<Buffer> {
   async function* buffers(): AsyncGenerator<Buffer> {
     for await (const it of archive) yield Buffer.from(it.buffer, it.byteOffset, it.length);
@@ -74,7 +80,8 @@ export async function* renamedArchive(
     if (!"01256".includes(header.type))
       fail(`cannot copy ${header.name}, whose type '${header.type}' is not a file, folder or link`);
     const link = header.type === "1" ? renamed(header.link) : header.link;
-    yield* entry({ ...header, name: renamed(header.name), link }, contentOf(reader, next));
+    const name = renamed(header.name) + (header.type === "5" ? folderEnd : "");
+    yield* entry({ ...header, name, link }, contentOf(reader, next));
   }
   await reader.drain();
   yield END;
@@ -118,6 +125,7 @@ export async function unpackLocally(
     if (broken !== undefined) throw broken;
     if (!unpacked.ok) fail(`nothing was copied: ${unpacked.error}`);
     const [from, to] = [join(scratch, "data", member), join(folder, as)];
+    await rejectConflicts(Buffer.from(from), Buffer.from(to));
     await merge(Buffer.from(from), Buffer.from(to), { keepsFolder: as === "." });
     return unpacked.value.warnings;
   } finally {
@@ -125,11 +133,20 @@ export async function unpackLocally(
   }
 }
 
-/** Follows no link on either side, so an earlier copy cannot redirect this one. */
-async function merge(from: Buffer, to: Buffer, { keepsFolder = false } = {}): Promise<void> {
+async function rejectConflicts(from: Buffer, to: Buffer): Promise<void> {
   const [stat, old] = [await fs.lstat(from), await fs.lstat(to).catch(() => undefined)];
   if (old && old.isDirectory() !== stat.isDirectory())
     fail(`cannot replace ${to}: only one of it and its copy is a folder; move it away`);
+  if (!old?.isDirectory()) return;
+  await fs.chmod(from, 0o700);
+  for (const name of await fs.readdir(from, "latin1"))
+    await rejectConflicts(childOf(from, name), childOf(to, name));
+  await fs.chmod(from, stat.mode);
+}
+
+/** Follows no link on either side, so an earlier copy cannot redirect this one. */
+async function merge(from: Buffer, to: Buffer, { keepsFolder = false } = {}): Promise<void> {
+  const [stat, old] = [await fs.lstat(from), await fs.lstat(to).catch(() => undefined)];
   if (!stat.isDirectory()) return await fs.rename(from, to);
   // Moving a folder or its entries needs the right to write to it.
   await fs.chmod(from, 0o700);

@@ -18,9 +18,15 @@ import {
 } from "../../toolkit/command.ts";
 import { openSpareConnections } from "../../toolkit/connection/spare-connections.ts";
 import { readDefinitions, registryFlag } from "../../toolkit/definitions/definition-file.ts";
-import { lastOf, serviceIdOf, serviceIdsOf } from "../../toolkit/lookup/names.ts";
+import { lastOf } from "../../toolkit/lookup/names.ts";
 import { printable, printJson } from "../../toolkit/terminal/print.ts";
-import { exactServiceIn, serviceIn, serviceOperand } from "./operands.ts";
+import {
+  exactServiceIn,
+  serviceIdOf,
+  serviceIdsOf,
+  serviceIn,
+  serviceOperand,
+} from "./operands.ts";
 import { printPlan } from "./plan-text.ts";
 import { savedVersionsText } from "./versions.ts";
 import { conclude, WAIT_HELP, waitFlags } from "./wait.ts";
@@ -163,7 +169,7 @@ An autoscaled service ("rimrock.pool") can only be scaled to 0.`,
       failUsage(
         "specify a service and an instance count, for example: rimrock service scale web 5",
       );
-    const id = await serviceIdOf(context.operator, word);
+    const id = await serviceIdOf(context, word, { changes: true });
     return change(context, values, (how) =>
       context.operator.services.scale(id, Number(count), how),
     );
@@ -177,12 +183,9 @@ async function changeAll(
   values: Values,
   verb: "stop" | "start" | "restart",
 ) {
-  const { operator } = context;
-  const ids = await serviceIdsOf(
-    operator,
-    someOperands(context, "service; see: rimrock service list"),
-  );
-  return await change(context, values, (how) => operator.services[verb](ids, how));
+  const words = someOperands(context, "service; see: rimrock service list");
+  const ids = await serviceIdsOf(context, words, { changes: true });
+  return await change(context, values, (how) => context.operator.services[verb](ids, how));
 }
 
 export const stop = defineCommand({
@@ -236,7 +239,10 @@ were rolled back are skipped. To roll back a deployment that is still in progres
   examples: ["rimrock service rollback web --plan", "rimrock service rollback web --to 2"],
   run: (values, context) =>
     change(context, values, async (how) =>
-      context.operator.services.rollback(await serviceIn(context), { ...how, version: values.to }),
+      context.operator.services.rollback(await serviceIn(context, { changes: true }), {
+        ...how,
+        version: values.to,
+      }),
     ),
 });
 

@@ -74,17 +74,22 @@ export const cancel = defineCommand({
   },
 });
 
-async function deploymentIn(context: CommandContext): Promise<Deployment> {
+async function deploymentIn(
+  context: CommandContext,
+  { changes = false } = {},
+): Promise<Deployment> {
   const { services } = context.operator;
   const word = exactServiceIn(context);
   if (/^[0-9a-f]{8}-[0-9a-f-]{27}$/.test(word)) return await services.deployment(word);
-  const { deployments } = await services.history(await serviceIn(context), { limit: 1 });
+  const { deployments } = await services.history(await serviceIn(context, { changes }), {
+    limit: 1,
+  });
   const latest = deployments[0] ?? fail(`${word} has no recorded deployments`);
   return latest.services_left_out ? await services.deployment(latest.id) : latest;
 }
 
 async function runningIn(context: CommandContext): Promise<Deployment> {
-  const deployment = await deploymentIn(context);
+  const deployment = await deploymentIn(context, { changes: true });
   const { id, ended, state } = deployment;
   return ended
     ? fail(

@@ -9,8 +9,8 @@ import { type CommandContext, defineCommand, fail } from "../../toolkit/command.
 import { untilInterrupted } from "../../toolkit/connection/following.ts";
 import { outputFlag, withOutput } from "../../toolkit/list/list-command.ts";
 import { printListing } from "../../toolkit/list/listing.ts";
-import { serviceIdsOf } from "../../toolkit/lookup/names.ts";
 import { printable, printJson, warn } from "../../toolkit/terminal/print.ts";
+import { serviceIdsOf } from "./operands.ts";
 
 export const servicesOperand = { kind: "words", placeholder: "[SERVICE|GROUP ...]" } as const;
 
@@ -46,11 +46,11 @@ port, port_name, service_port, hostname and hosts.`,
 });
 
 /** Fails if an operand names nothing. */
-export async function namedEndpoints({
-  operator,
-  operands,
-}: CommandContext): Promise<readonly ServiceEndpoints[]> {
-  const words = await serviceIdsOf(operator, operands.words);
+export async function namedEndpoints(
+  context: CommandContext,
+): Promise<readonly ServiceEndpoints[]> {
+  const { operator, operands } = context;
+  const words = await serviceIdsOf(context, operands.words);
   const services = await operator.services.endpoints({ id: words });
   for (const word of words) {
     const prefix = `/${word}/`.replace(/\/+/g, "/");
@@ -69,7 +69,7 @@ export function watchNamedEndpoints(
   return untilInterrupted(context, async (options) => {
     for await (const services of operator.services.watchEndpoints({
       ...options,
-      id: await serviceIdsOf(operator, operands.words),
+      id: await serviceIdsOf(context, operands.words),
     }))
       show(services);
   });

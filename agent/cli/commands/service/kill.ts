@@ -2,9 +2,9 @@ import type { KillMode } from "../../../../worker/protocol/services/answers.ts";
 import { instanceName } from "../../../../worker/protocol/services/instance-name.ts";
 import { confirmOrFail, yesFlag } from "../../toolkit/change.ts";
 import { defineCommand, failUsage } from "../../toolkit/command.ts";
-import { serviceIdOf } from "../../toolkit/lookup/names.ts";
 import { counted, printable, warn } from "../../toolkit/terminal/print.ts";
 import { changeFlags } from "./changes.ts";
+import { serviceIdOf } from "./operands.ts";
 import { conclude, waitFlags } from "./wait.ts";
 
 const OUTCOMES: { readonly [M in KillMode]: string } = {
@@ -40,7 +40,8 @@ instance is restarted and keeps its persistent volumes.`,
     if (other !== undefined) failUsage(`use --${mode} or --${other}, not both`);
     if (mode !== "scale" && (values.wait || values.timeout))
       failUsage("--wait and --timeout require --scale");
-    const id = values.wipe || values.replace ? word : await serviceIdOf(context.operator, word);
+    const id =
+      values.wipe || values.replace ? word : await serviceIdOf(context, word, { changes: true });
     const plan =
       values.wipe || values.replace
         ? await services.kill(id, names, { mode, plan: true })

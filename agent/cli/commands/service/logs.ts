@@ -4,7 +4,6 @@ import type {
 } from "../../../../worker/protocol/services/answers.ts";
 import { instanceName, isNamed } from "../../../../worker/protocol/services/instance-name.ts";
 import { type CommandContext, defineCommand, fail, failUsage } from "../../toolkit/command.ts";
-import { serviceIdOf } from "../../toolkit/lookup/names.ts";
 import { lookUpTask } from "../../toolkit/lookup/task-lookup.ts";
 import { untilInterrupted } from "../../toolkit/tasks/log-view.ts";
 import { printable, warn } from "../../toolkit/terminal/print.ts";
@@ -20,6 +19,7 @@ import {
   type Tasks,
 } from "../logs.ts";
 import { allInstances } from "./list.ts";
+import { serviceIdOf } from "./operands.ts";
 
 export const logs = defineCommand({
   name: "service logs",
@@ -41,10 +41,10 @@ task of each one that has exited or is stopped.`,
     const [word, ...names] = context.operands.words;
     if (!word) failUsage("specify a service; see: rimrock service list");
     const choice = logChoice(values, context);
-    const id = await serviceIdOf(context.operator, word);
     const ofGroup =
-      names.length === 0 && !values.failed && (await showGroupLogs(context, id, choice));
+      names.length === 0 && !values.failed && (await showGroupLogs(context, word, choice));
     if (typeof ofGroup === "number") return ofGroup;
+    const id = await serviceIdOf(context, word);
     const instances = await allInstances(context, id);
     const unknown = names.find(
       (name) =>

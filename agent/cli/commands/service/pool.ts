@@ -4,8 +4,8 @@ import type { PoolStatus } from "../../../../worker/protocol/services/answers.ts
 import { poolText } from "../../../../worker/protocol/services/pool-text.ts";
 import { formatSpan } from "../../../../worker/std/readable.ts";
 import { defineCommand, failUsage } from "../../toolkit/command.ts";
-import { serviceIdOf } from "../../toolkit/lookup/names.ts";
 import { printJson } from "../../toolkit/terminal/print.ts";
+import { serviceIdOf } from "./operands.ts";
 
 export const demand = defineCommand({
   name: "service demand",
@@ -23,7 +23,7 @@ instances become idle. The number holds until you report another.`,
         "specify a service and a number of 0 or more, for example: rimrock service demand ci/worker 7",
       );
     const pool = await context.operator.services.demand(
-      await serviceIdOf(context.operator, id),
+      await serviceIdOf(context, id, { changes: true }),
       Number(number),
     );
     if (context.json) return printJson(context, pool);

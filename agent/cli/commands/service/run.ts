@@ -16,13 +16,14 @@ import {
   orFail,
 } from "../../toolkit/command.ts";
 import { EXIT_NO_STATUS } from "../../toolkit/exit-code.ts";
-import { serviceIdOf } from "../../toolkit/lookup/names.ts";
 import { pairs, taskFlags } from "../../toolkit/tasks/run-command.ts";
 import { errorText } from "../../toolkit/terminal/error-line.ts";
 import { printable, warn } from "../../toolkit/terminal/print.ts";
 import { ExecSession, terminalOf } from "../exec.ts";
+import { serviceIdOf } from "./operands.ts";
 
 const POLL_MS = { initial: 100, max: 1_000 };
+const RAN = ["TASK_RUNNING", "TASK_FINISHED"];
 
 const flags = {
   interactive: { kind: "switch", short: "i", help: "pass standard input to the command" },
@@ -68,7 +69,7 @@ async function runOneOff(
   if (!interactive && context.keyboard.isRedirected)
     warn(context, "standard input is not passed to the command; add -i to pass it");
   const { task_name: name, misfit } = await context.operator.services.run(
-    await serviceIdOf(context.operator, service),
+    await serviceIdOf(context, service, { changes: true }),
     {
       command,
       entrypoint: entrypoint === undefined ? undefined : wordsOf(entrypoint),
@@ -84,14 +85,18 @@ async function runOneOff(
     type: "ATTACH_CONTAINER_OUTPUT",
     attach_container_output: { container_id: container },
   } as const;
-  let refusal = "";
+  let [refusal, mayHaveRun] = ["", false];
   const open = (signal: AbortSignal) =>
     until(async (task) => {
+      // An attach starts the command, even if its response is lost.
+      mayHaveRun ||= RAN.includes(task.state) || task.status?.exit_code !== undefined;
+      const outcome = mayHaveRun ? "may have run in part, without its output" : "did not start";
       if (isTerminal(task.state))
-        noStatus(`the command did not start: ${task.status?.message}${refusal}`);
+        noStatus(`the command ${outcome}: ${task.status?.message}${refusal}`);
       // The agent is not ready for a client until it has the image.
       return await context.operator.openAgentStream(agent.id, call, signal).catch((error) => {
         if (!SchedulerError.is(error) || signal.aborted) throw error;
+        mayHaveRun ||= !error.hadNoEffect && (error.status === undefined || error.status > 500);
         if (error.code !== "NOT_FOUND" && error.status !== 500) refusal = ` (${errorText(error)})`;
         return undefined;
       });

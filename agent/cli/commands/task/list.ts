@@ -9,9 +9,9 @@ import type { AnyFlagValues } from "../../toolkit/command.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
 import { isShortForm, printListing } from "../../toolkit/list/listing.ts";
 import { searchAll, searchFlags, searchIn } from "../../toolkit/list/search.ts";
+import { frameworkIdOf } from "../../toolkit/lookup/known-frameworks.ts";
 import { shownName } from "../../toolkit/lookup/task-aliases.ts";
 import { cutToWidth, plainResources, printable, scalarIn } from "../../toolkit/terminal/print.ts";
-import { frameworkIdOf } from "../framework.ts";
 
 const FRAMEWORK_WIDTH = 24;
 

@@ -81,22 +81,20 @@ export interface Named {
   readonly label: string;
 }
 
-/**
- * The ID of the only service with this short name. A word that is the whole name of a service or a
- * group, or of nothing, stays as it is. Commands that delete must not call this.
- */
-export async function serviceIdOf(operator: Operator, word: string): Promise<string> {
-  if (!/^[a-z\d][a-z\d.-]*$/.test(word)) return word;
-  const ids = await listedIds(operator, { text: word });
-  if (ids.some((id) => `${id}/`.startsWith(`/${word}/`))) return word;
-  const [only = word, ...others] = ids.filter((id) => id.endsWith(`/${word}`));
-  if (others.length === 0) return only;
-  const list = lastOf([only, ...others], 10);
-  return fail(`"${word}" matches ${others.length + 1} services; specify one of: ${list}`);
+/** The services whose last part is `word`. None if it is a service's whole name. */
+export async function shortMatches(operator: Operator, word: string) {
+  const all = /^[a-z\d][a-z\d.-]*$/.test(word) ? await listedIds(operator, { text: word }) : [];
+  const ids = all.includes(`/${word}`) ? [] : all.filter((id) => id.endsWith(`/${word}`));
+  return { ids, isGroup: all.some((id) => id.startsWith(`/${word}/`)) };
 }
 
-export function serviceIdsOf(operator: Operator, words: readonly string[]): Promise<string[]> {
-  return Promise.all(words.map((word) => serviceIdOf(operator, word)));
+export function onlyService(word: string, ids: readonly string[]): string {
+  if (ids.length <= 1) return ids[0] ?? word;
+  return fail(`"${word}" matches ${ids.length} services; specify one of: ${lastOf(ids, LISTED)}`);
+}
+
+export function groupNotice(word: string, ids: readonly string[]): string {
+  return `using the group /${word}; for one service, use its full name: ${lastOf(ids, LISTED)}`;
 }
 
 /** The services below a group, such as a Compose project. Empty if `word` names no group. */

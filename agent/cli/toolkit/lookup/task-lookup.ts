@@ -10,7 +10,7 @@ import { type CommandContext, orFail } from "../command.ts";
 import { allTasks, chooseTask, isSame, longName, namesAny, pickTask } from "../tasks/task-place.ts";
 import { errorText } from "../terminal/error-line.ts";
 import { warn } from "../terminal/print.ts";
-import { serviceIdOf } from "./names.ts";
+import { onlyService, shortMatches } from "./names.ts";
 import { aliasesOf, withoutMember, workloadNamesOf } from "./task-aliases.ts";
 
 /** Bounds the search among namesakes, and through pages that hide everything from the caller. */
@@ -58,10 +58,11 @@ async function spelledOut(
   all: readonly mesos.Task[],
   word: string,
 ): Promise<string> {
+  // The service may have no task, while the ids of other services' tasks start with its name.
   const isShort =
-    all.some((task) => workloadNamesOf(task)[0]?.endsWith(`/${word}`)) &&
+    all.some((task) => workloadNamesOf(task)[0]?.includes(`/${word}`)) &&
     !all.some((task) => [task.task_id.value, task.name, ...aliasesOf(task)].includes(word));
-  const id = isShort ? await serviceIdOf(operator, word) : word;
+  const id = isShort ? onlyService(word, (await shortMatches(operator, word)).ids) : word;
   return await withoutMember(operator, all, id);
 }
 

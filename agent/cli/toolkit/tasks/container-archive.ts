@@ -7,6 +7,7 @@ import { randomUUID } from "node:crypto";
 import { posix } from "node:path";
 import { IGNORE_IMAGE_USER } from "../../../../worker/protocol/interactive-run.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
+import { pause } from "../../../../worker/sdk/back-off.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { BlockReader, type Header } from "../../../containerizer/images/tar-blocks.ts";
 import { nextMember } from "../../../containerizer/images/tar-members.ts";
@@ -28,6 +29,7 @@ const VARIABLES = { [IGNORE_IMAGE_USER]: "1", LC_ALL: "C", TAR_OPTIONS: "" };
 const CHANGED = /: (?:file changed as we read it|File removed before we read it|socket ignored)$/;
 const MISSING = /No such file or directory/;
 const ERRORS_LENGTH = 65_536;
+const EXIT_WAIT_MS = 5_000;
 
 /**
  * Streams a path with its owners, modes and times. The members of `/a/b` are named `b/…`, and those
@@ -114,7 +116,7 @@ async function* runTar(context: Context, call: TarCall): AsyncGenerator<Buffer, 
     yield dataPart(new Uint8Array());
   }
   const launch_nested_container_session = { container_id, command };
-  let [errors, inputError] = ["", undefined as unknown];
+  let [errors, inputError, hasExited] = ["", undefined as unknown, false];
   try {
     const output = await operator.openAgentStream(
       agentId,
@@ -122,10 +124,11 @@ async function* runTar(context: Context, call: TarCall): AsyncGenerator<Buffer, 
       signal,
     );
     if (call.input)
-      operator.sendAgentInput(agentId, parts(call.input), signal).catch((error: unknown) => {
+      operator.sendAgentInput(agentId, parts(call.input), signal).catch(async (error: unknown) => {
         // Once tar has exited, its own result says why it takes no more input.
         const isClosed = SchedulerError.is(error) && (error.status === 404 || error.status === 500);
-        if (signal.aborted || isClosed) return;
+        if (isClosed) await pause(EXIT_WAIT_MS, signal);
+        if (signal.aborted || (isClosed && hasExited)) return;
         inputError = error;
         over.abort();
       });
@@ -135,6 +138,7 @@ async function* runTar(context: Context, call: TarCall): AsyncGenerator<Buffer, 
       if (type === "STDOUT") yield bytes;
       else if (errors.length < ERRORS_LENGTH) errors += bytes.toString();
     }
+    hasExited = true;
     const wait = { type: "WAIT_CONTAINER", wait_container: { container_id } } as const;
     const { wait_container: ended } = await operator.askAgent(agentId, wait);
     if (inputError !== undefined) throw inputError;

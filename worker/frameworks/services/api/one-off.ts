@@ -4,6 +4,8 @@ import { anyText } from "../../../api/parameters.ts";
 import type { OneOff } from "../../../protocol/services/one-off.ts";
 import { bodyOf, parametersOf, refuse, valid } from "../../route.ts";
 import { parse } from "../../task/schema.ts";
+import { instancesOfService } from "../core/selectors.ts";
+import { exclusiveNames } from "../core/volumes/shared-rows.ts";
 import { checkFit } from "../fit/fit.ts";
 import { changeSpecs } from "../model/changes.ts";
 import { taskName } from "../model/launch.ts";
@@ -17,6 +19,16 @@ export async function runOneOff(asking: Asking<"POST /services/run">): Promise<O
   const asked = valid(parse(oneOffSchema, await bodyOf(asking), "RIMROCK"));
   const { id: serviceId, spec: stored } = serviceNamed(visit, id);
   const subject = `Cannot run a one-off task of '${serviceId}'`;
+  const [volume] = exclusiveNames(stored);
+  const isSecond =
+    !(asked.command?.length || asked.entrypoint || asked.image) &&
+    instancesOfService(visit.state(), serviceId).some(({ launch }) => launch);
+  if (volume !== undefined && isSecond)
+    refuse(
+      422,
+      `${subject}: without a command, it would be a second instance on the shared volume '${volume}'. ` +
+        `Give a command, stop the service first, or use: rimrock exec ${serviceId} -- COMMAND`,
+    );
   const made = oneOffOf(stored, `${serviceId}.run-${crypto.randomUUID().slice(0, 8)}`, asked);
   if (!made.ok) refuse(422, `${subject}: ${made.error}.`);
   const spec = made.value;

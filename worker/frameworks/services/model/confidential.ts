@@ -5,6 +5,7 @@ import type { App } from "../../../protocol/services/app.ts";
 import { isPod, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import { withoutUndefined } from "../../../std/plain-json.ts";
 import type { Problems } from "../../task/refusal.ts";
+import { hasCustomExecutor } from "./pool.ts";
 
 /** An earlier release marked the services of Compose projects only with `plainEnvironment`. */
 export function isConfidential(spec: RunSpec): boolean {
@@ -52,6 +53,8 @@ export function withHiddenValues(app: App): App {
 export function* confidentialProblems(spec: RunSpec): Problems {
   if (isPod(spec) && spec.rimrock.confidential)
     yield ["/rimrock/confidential", "is not supported for pods"];
+  if (hasCustomExecutor(spec) && spec.rimrock.confidential)
+    yield ["/rimrock/confidential", "is not supported with a custom executor"];
   for (const [field, value] of Object.entries(spec))
     if (JSON.stringify(value)?.includes(`"${HIDDEN}"`))
       yield [

@@ -113,7 +113,9 @@ export function volumesLeftBy(
   const groups = new Set([...removedGroups, ...removedSpecs.map(parentOf)]);
   return [...groups].flatMap((group) =>
     sharedOfGroup(state, group).filter((volume) => {
-      const running = mountedBy(state, volume).map(({ serviceId }) => serviceId);
+      const running = mountedBy(state, volume).map(
+        (it) => definitionOf(state, it).oneOffOf ?? it.serviceId,
+      );
       const users = [...usersOf(state, volume).map(({ id }) => id), ...running];
       const isLeft = users.length > 0 && users.every((id) => removedSpecs.includes(id));
       return isLeft || removedGroups.includes(group);
