@@ -294,7 +294,8 @@ describe("a project", () => {
     const script = "echo $WORD; cat; echo bad >&2; exit 7";
     const line = ["service", "run", "-i", "api", "--", "sh", "-c", script];
     const { out, ...rest } = await run(line, Buffer.from("typed"));
-    expect([out.toString(), rest]).toEqual(["stored\ntyped", { code: 7, err: "bad\n" }]);
+    const err = 'rimrock: using /shop/api for "api"\nbad\n';
+    expect([out.toString(), rest]).toEqual(["stored\ntyped", { code: 7, err }]);
   });
 
   test("ends a one-off command whose client is killed", async () => {

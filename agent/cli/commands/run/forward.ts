@@ -3,9 +3,9 @@
 import type { RunDefinition } from "../../../../worker/protocol/runs.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { type CommandContext, failUsage } from "../../toolkit/command.ts";
+import { forwardPorts, parsePort } from "../../toolkit/tasks/forward-ports.ts";
 import { isTaskGone } from "../../toolkit/tasks/forward-target.ts";
 import { warn } from "../../toolkit/terminal/print.ts";
-import { forwardPorts, parsePort } from "../port-forward.ts";
 import { runningTask } from "../runs/output.ts";
 
 export interface Forward {

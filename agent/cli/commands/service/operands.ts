@@ -5,10 +5,7 @@ import { warn } from "../../toolkit/terminal/print.ts";
 
 export const serviceOperand = { kind: "words", placeholder: "SERVICE" } as const;
 
-interface Use {
-  readonly takesGroup?: boolean;
-  readonly changes?: boolean;
-}
+type Use = Readonly<{ takesGroup?: boolean; changes?: boolean }>;
 
 /** Accepts a short name. */
 export function serviceIn(context: CommandContext, use: Use = {}): Promise<string> {
