@@ -232,7 +232,9 @@ async function leave(setup: Setup, uploader: OutputUploader, reason: LeaveReason
   const endsTasks = ["ASKED", "PARENT_ENDED", "MASTER_SHUTDOWN"].includes(reason.type);
   await Promise.all([setup.gateway.leave({ endsTasks }), uploader.leave(reason, () => {})]);
   if (endsTasks) await untilNetworksReleased(setup.work.runtimeDirectory);
-  if (endsTasks) await setup.projects.redirect(new Set()).then(() => setup.peer.leave());
+  // The next agent may be of a release that would never remove them. The gateway serves meanwhile.
+  await setup.projects.redirect(new Set());
+  if (endsTasks) await setup.peer.leave();
   exit(reason, setup.log);
 }
 

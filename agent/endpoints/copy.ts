@@ -221,7 +221,9 @@ function listedOf(
   const tunneled: Record<string, InstanceEntry["tunneled"]> = {};
   for (const [key, entry] of entries) {
     if ("number" in entry || "subnet" in entry) continue;
-    const { addresses, isMember, tunneled: inner, ...host } = entry;
+    const { addresses, isMember, tunneled: all, ...host } = entry;
+    const local = own.private?.local;
+    const inner = all?.map((it, at) => (local?.includes(at) && !isLocal(host.agentIp) ? null : it));
     const isTunneled = range && inner?.some((it) => it && overlaps(it.ip, range));
     const lacksHostPort = inner?.some((it, at) => it && !addresses?.[at]);
     if (isTunneled || (lacksHostPort && isLocal(host.agentIp))) tunneled[key] = inner;

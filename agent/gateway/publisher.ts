@@ -76,18 +76,17 @@ export class Publisher {
         if (!wanted.has(key)) await this.#close(key);
       const wasBusy = [...this.#busyMs.keys()].join(" ");
       const warnings = new Map<string, string>();
-      const served = new Set(wanted.keys());
       for (const [key, id] of wanted) {
         if (open.includes(key)) await this.#mark(key);
         const errno = open.includes(key) ? undefined : await this.#open(key);
         if (errno === undefined) continue;
-        served.delete(key);
         const first = warnings.get(id);
         const reason = `Port ${key} is not open: ${REASONS[errno] ?? errno}.`;
         warnings.set(id, first ? `${first} ${key} is closed too.` : reason);
       }
-      // Only those, because a rule would take a port from the program that has it.
-      await projects.redirect(served, machine);
+      // A rule would take any other port from its program, and anyone can hold a marker.
+      const served = gateway.publishedPorts?.filter((key) => wanted.has(key));
+      await projects.redirect(new Set(served), machine);
       for (const [id, text] of warnings) if (text !== this.warningOf(id)) log(`${id}: ${text}`);
       this.#warnings = warnings;
       const busy = [...this.#busyMs.keys()].join(" ");

@@ -83,8 +83,8 @@ export async function checkFirewall(
     return { state: "OK", detail: "none on this machine rejects connections by default" };
   const { name, openings, command } = firewall;
   // Before the agent has joined too, because a second machine needs the tunnel at once.
-  const tunnels =
-    hasWireGuard && (config.containerizer === "cgroups" || config.router !== undefined);
+  const volunteers = (config.router ?? config.networks.privateEndpoint) !== undefined;
+  const tunnels = hasWireGuard && (config.containerizer === "cgroups" || volunteers);
   const trustTunnel = tunnels ? firewall.trustTunnel : undefined;
   const closed = needsOf(config, { tunnels })
     .filter((need) => !(need.bridge && firewall.admitsBridges))

@@ -70,13 +70,10 @@ export function isolate(member: Member, range: string): Promise<Result<void, str
 }
 
 /** In segments, other members use a port only as their machine's clients do: masqueraded. */
-function portRules({ openPorts, ports }: Member, members: string): readonly string[] {
+function portRules({ openPorts, ports, ip }: Member, members: string): readonly string[] {
   if (ports === undefined) return openPorts.map((it) => `-A INPUT ${accept(it)}`);
-  const { first, last } = rangeOf(members);
-  // Matches the first address of each agent's /24.
-  const machines = `${addressIn(members, 1)}/${addressIn("0.0.0.0/0", 2 ** 32 - (last - first) + 254)}`;
   return [
-    ...ports.map((it) => `-A INPUT -s ${machines} ${accept(it)}`),
+    ...ports.map((it) => `-A INPUT -s ${addressIn(`${ip}/24`, 1)} ${accept(it)}`),
     ...openPorts.map((it) => `-A INPUT ! -s ${members} ${accept(it)}`),
   ];
 }
@@ -95,7 +92,7 @@ function internalRules({ dnsIp }: Member): readonly string[] {
 }
 
 /** Declaring a chain empties it, in one transaction with its rules. */
-function rulesOf({ peers, backends, publicPorts, range }: Project): readonly string[] {
+function rulesOf({ peers, backends, publicPorts, sharedPorts, range }: Project): readonly string[] {
   const balancing = [...backends].flatMap(([address, ips]) =>
     ips.map((ip, index) => {
       const left = ips.length - index;
@@ -108,6 +105,10 @@ function rulesOf({ peers, backends, publicPorts, range }: Project): readonly str
     `-A RIMROCK-TARGETS -d ${ip} -j ACCEPT`,
   ]);
   const { members } = halvesOf(range);
+  const { first, last } = rangeOf(members);
+  // Matches the first address of each agent's /24.
+  const machines = `${addressIn(members, 1)}/${addressIn("0.0.0.0/0", 2 ** 32 - (last - first) + 254)}`;
+  admitting.push(...sharedPorts.map((it) => `-A RIMROCK-PEERS -s ${machines} ${accept(it)}`));
   admitting.push(...publicPorts.map((it) => `-A RIMROCK-PEERS ! -s ${members} ${accept(it)}`));
   return [
     ...["*filter", ":RIMROCK-PEERS -", ":RIMROCK-TARGETS -", ...admitting, "COMMIT"],

@@ -93,6 +93,10 @@ export class OwnPeer {
     return this.#options.facts.range;
   }
 
+  get folder(): string {
+    return this.#options.folder;
+  }
+
   /** Undefined until it has joined. */
   get subnet(): string | undefined {
     return this.#subnet;

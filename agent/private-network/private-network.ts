@@ -111,7 +111,7 @@ export class PrivateNetwork implements Projects {
         return [{ ip, port, protocol, containerPort, targets }];
       }),
     );
-    const problem = await this.#redirects.update(peer.subnet, wanted, machine).then(
+    const problem = await this.#redirects.update(peer.folder, wanted, machine).then(
       () => undefined,
       ({ message }: Error) => message,
     );

@@ -25,6 +25,8 @@ export interface Project {
   readonly hidden: readonly string[];
   /** Its ports to which the machine redirects clients. */
   readonly publicPorts: readonly OpenPort[];
+  /** Its ports that other machines may use. */
+  readonly sharedPorts: readonly OpenPort[];
 }
 
 /** A service, or only one of its instances. */
@@ -81,6 +83,7 @@ export function describeProject(
   return {
     ...{ range, peers: ipsOf(members), backends, names },
     hidden: [...entries.keys()].map(shortName).filter((name) => !names.has(name)),
+    sharedPorts: entries.get(viewer?.service ?? "")?.shared ?? [],
     publicPorts: (entries.get(viewer?.service ?? "")?.redirected ?? []).map((it) => ({
       port: it.containerPort,
       protocol: it.protocol,
@@ -103,7 +106,9 @@ function targetsByName(
   });
   for (const service of services) {
     named.set(shortName(service), [{ service }]);
-    for (const alias of entries.get(service)?.aliases ?? [])
+    const { aliases = [], segments } = entries.get(service) ?? {};
+    // Between two tasks in segments, only the segments' own aliases count.
+    for (const alias of viewer?.segments && segments ? [] : aliases)
       if (!named.has(alias.toLowerCase())) named.set(alias.toLowerCase(), [{ service }]);
   }
   const share = (name: string, target: Target): void => {

@@ -5,6 +5,7 @@
  */
 
 import type { OpenPort } from "../../worker/protocol/segments.ts";
+import { textHash } from "../../worker/std/text-hash.ts";
 import { MachineView, type Rule } from "../containerizer/network/machine-view.ts";
 import { run } from "./wireguard.ts";
 
@@ -27,12 +28,12 @@ export class Redirects {
   }
 
   /**
-   * `subnet` tells this agent's rules from those of others on the machine. With `machine`, it also
+   * `folder` tells this agent's rules from those of others on the machine. With `machine`, it also
    * repairs them. Call it one at a time. Throws an error whose message is a clause.
    */
-  async update(subnet: string, wanted: readonly Redirect[], machine?: MachineView): Promise<void> {
+  async update(folder: string, wanted: readonly Redirect[], machine?: MachineView): Promise<void> {
     // Rules with an ID do not count as a change of the firewall.
-    const mark = `-m comment --comment "published id: ${subnet}"`;
+    const mark = `-m comment --comment "published id: ${textHash(folder)}"`;
     const rulesOf = (all: readonly Redirect[]) => all.flatMap((it) => this.#rulesOf(it, mark));
     const [before, rules] = [this.#written, rulesOf(wanted)];
     const read = async (view: MachineView): Promise<readonly Rule[]> => {

@@ -61,7 +61,8 @@ export async function ensureRules(range: string, machine: MachineView): Promise<
   if (!present.ok) throw new Error(present.error);
   const within = `-s ${members} -d ${members}`;
   for (const [table, rule] of [
-    ["nat", `POSTROUTING ${within} -m conntrack ! --ctstate DNAT -j ACCEPT`],
+    // Masqueraded, a member or a task on another bridge would pass for the machine.
+    ["nat", `POSTROUTING -d ${members} -m conntrack ! --ctstate DNAT -j ACCEPT`],
     // Only the tunnel and the bridges, whose names begin with r, carry members' addresses.
     ["mangle", `FORWARD ${within} ! -i r+ -j DROP`],
     ["filter", `FORWARD ${within} -i ${DEVICE} -j ACCEPT`],

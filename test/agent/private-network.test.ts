@@ -109,6 +109,27 @@ test("in segments, services share names, instances have numbers, and links are p
   expect([other.to, other.unseen]).toEqual([undefined, undefined]);
 });
 
+test("in segments, a service's aliases for the whole project are only for tasks without any", () => {
+  const [web, db, old] = [
+    member("/shop/web", "w", ["net"]),
+    member("/shop/db", "d", ["net"]),
+    member("/shop/old", "o"),
+  ];
+  const services = [
+    inSegments("/shop/db", { net: [] }, { aliases: ["pg"] }),
+    listed("/shop/old", { aliases: ["legacy"] }),
+  ];
+  expect(viewOf(old, [web, db, old], services).names.pg).toEqual(["d"]);
+  const { names } = viewOf(web, [web, db, old], services);
+  expect([names.pg, names.legacy]).toEqual([undefined, ["o"]]);
+});
+
+test("a label cannot make a report longer than the control plane accepts", () => {
+  const value = [..."abcde"].map((it) => it.repeat(250)).join(" ");
+  const labels = [{ key: "rimrock.segments", value }];
+  expect(segmentationOf({ labels: { labels } })?.segments).toHaveLength(4);
+});
+
 test("malformed labels cannot get into a report, a hosts file or a rule", () => {
   const labels = Object.entries({
     segments: "ok a\nb",
@@ -191,6 +212,8 @@ test("another program keeps its port while it or the agent restarts", async () =
   // A second agent of the cluster on this machine has nothing to open or report.
   await once(server.listen(port), "listening");
   expect(await agent()()).toEqual([]);
+  // Any program can hold the marker, so it must not lead to a redirect.
+  expect(redirected).toEqual([key]);
 });
 
 test("neither a dead machine nor a failed command separates peers", () => {

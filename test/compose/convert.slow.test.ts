@@ -125,7 +125,7 @@ secrets: {key: {file: key}}`,
 
   test("keys without an effect get a warning", async () => {
     const { apply, cluster } = await open(
-      web('dns: 192.0.2.1, logging: {driver: none}, user: $NOBODY'),
+      web("dns: 192.0.2.1, logging: {driver: none}, user: $NOBODY"),
     );
     const { code, out, err } = await apply("--dry-run");
     expect([code, cluster.tasks()]).toEqual([0, []]);
@@ -196,7 +196,7 @@ volumes: {data: }`,
         resourceLimits: { mem: 32 },
         upgradeStrategy: { minimumHealthCapacity: 0, maximumOverCapacity: 0 },
         networks: [{ segments: [{ name: "shop_default", aliases: ["my_db", "main"] }] }],
-        rimrock: { offline: "always" },
+        rimrock: { aliases: ["my_db", "main", "pg"], offline: "always" },
       },
       dev: { rimrock: { publish: [{ port: 53, protocol: "udp" }] } },
     });

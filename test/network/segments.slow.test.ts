@@ -156,6 +156,8 @@ describe.skipIf(needs.missing)(needs.title("a Compose project's networks"), () =
       expect(await machine.sh("iptables-save; ss -ltn")).not.toMatch(/(?:dport |:)3[12]\d{3}\s/);
     // A neighbor with a route must not get around the loopback address.
     const ip = await ipOf("My_Job");
+    expect(await get(ip, router)).toBe("My_Job");
+    expect(await get(ip, node)).toMatch(/Failed to connect|timed out/);
     await router.sh("iptables -P FORWARD ACCEPT");
     await bed.sh(`ip route add ${ip} via ${router.address}`);
     expect(await get(ip)).toMatch(/Failed to connect/);
@@ -190,6 +192,15 @@ describe.skipIf(needs.missing)(needs.title("a Compose project's networks"), () =
     };
     expect(await run({})).toBe("api\ndb");
     expect(await run({ segments: [{ name: "custom" }] })).toBe("db");
+  });
+
+  test("a task on the default bridge does not pass for its machine", async () => {
+    const command = `for to in ${await ipOf("api")} ${node.address}:8000; do curl -sm 5 $to || :; done`;
+    const networks = [{ mode: "container/bridge" }];
+    bed.control.write("/tmp/run.json", JSON.stringify({ command, networks }));
+    const output = await bed.sh(`id=$(rimrock runs submit /tmp/run.json --json | jq -r .id)
+      rimrock runs wait $id >&2; rimrock runs logs $id`);
+    expect(output).toBe("web");
   });
 
   test("a change of networks and ports takes effect, and an update loses no request", async () => {

@@ -7,6 +7,8 @@ import type { Network } from "./services/task-fields.ts";
 import type * as mesos from "./v1/mesos.ts";
 
 export const SEGMENTS_MAX = 32;
+/** Of all the names of a task's segments, which every agent gets for each member. */
+export const SEGMENTS_LENGTH_MAX = 1_024;
 /** For segments and for the names in them. */
 export const SEGMENT_NAME = /^\w[\w.-]{0,252}$/;
 /** Ends an alias that stands for one name for each instance, with its number in this place. */
@@ -56,17 +58,24 @@ export function segmentationOf({ labels }: mesos.NetworkInfo = {}): Segmentation
   const isName = (word: string): boolean => SEGMENT_NAME.test(word);
   const segments = words("segments")?.filter(isName).slice(0, SEGMENTS_MAX);
   if (segments === undefined) return undefined;
+  const fits = (_: string, at: number) =>
+    segments.slice(0, at + 1).join("").length <= SEGMENTS_LENGTH_MAX;
   return {
-    segments,
+    segments: segments.filter(fits),
     isInternal: words("internal")?.[0] === "true",
     links: (words("links") ?? []).flatMap((word) => {
       const [name = "", service = ""] = word.split("=");
       return isName(name) ? [[name, service] as const] : [];
     }),
     domain: words("domain")?.find(isName),
-    ports: (words("ports") ?? []).flatMap((word) => {
-      const [, port, protocol] = /^([1-9]\d{0,4})\/(tcp|udp)$/.exec(word) ?? [];
-      return port ? { port: Number(port), protocol: protocol === "udp" ? "udp" : "tcp" } : [];
-    }),
+    ports: openPortsIn(words("ports") ?? []),
   };
+}
+
+/** Reads words like `80/tcp`. */
+export function openPortsIn(words: readonly string[]): readonly OpenPort[] {
+  return words.flatMap((word) => {
+    const [, port, protocol] = /^([1-9]\d{0,4})\/(tcp|udp)$/.exec(word) ?? [];
+    return port ? { port: Number(port), protocol: protocol === "udp" ? "udp" : "tcp" } : [];
+  });
 }

@@ -98,3 +98,19 @@ test("firewalld must admit and trust the tunnel, and the advice does not reload 
     detail: expect.stringContaining("do not cover containers' host ports"),
   });
 });
+
+test("a relay needs the tunnel's port, even without a router or cgroups", async () => {
+  const query: Query = async (_, option) =>
+    ({ "--get-default-zone": "public", "--list-all-zones": "public\n" })[option ?? ""] ?? "";
+  const args = [
+    "check",
+    "--containerizer",
+    "process",
+    "--network-private-endpoint",
+    "192.0.2.7:4000",
+  ];
+  const read = readCommandLine({ args, env: {}, readFile: () => err("no") });
+  assert(read.ok && read.value.type === "CHECK", "the line is in order");
+  const { detail } = await checkFirewall(read.value.config, query, { hasWireGuard: true });
+  expect(detail).toContain("4000/udp (WireGuard)");
+});

@@ -12,11 +12,14 @@ export const machine = (hostname, cpus = 8, more = {}) => ({
 });
 
 export async function openProject(agents = [machine("a"), machine("b")], options = {}) {
+  let lastState: unknown;
   const shell = await openShell({
     ...options,
     agents,
     observeFramework: (name) => (state) => () => {
-      if (name === "services") expect(brokenInvariant(state)).toBeUndefined();
+      if (name !== "services") return;
+      lastState = state;
+      expect(brokenInvariant(state)).toBeUndefined();
     },
   });
   const { cluster } = shell;
@@ -31,6 +34,7 @@ export async function openProject(agents = [machine("a"), machine("b")], options
   return {
     ...shell,
     launched,
+    state: () => lastState,
     task,
     running: () => cluster.tasks().map(commandOf).sort(),
     hosts: () => [...new Set(cluster.tasks().map(({ agent }) => agent.hostname))],

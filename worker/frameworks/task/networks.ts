@@ -1,7 +1,7 @@
 /** A definition's networks and port mappings, as Marathon passes them to Mesos. */
 
 import { BRIDGE_NETWORK, PRIVATE_NETWORK, PROJECT_LABEL } from "../../protocol/networks.ts";
-import { SEGMENT_NAME, segmentLabels } from "../../protocol/segments.ts";
+import { SEGMENT_NAME, SEGMENTS_LENGTH_MAX, segmentLabels } from "../../protocol/segments.ts";
 import type { Network } from "../../protocol/services/task-fields.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { BoundPort } from "./ports.ts";
@@ -50,6 +50,8 @@ export function mappingsOf({ hostPort, listening, protocols }: BoundPort) {
 export function segmentsMistake(network: Network): string | undefined {
   const { name, segments, internal, links, domain } = network;
   if (segments && name !== PRIVATE_NETWORK) return `can have segments only on ${PRIVATE_NETWORK}`;
+  if (segments && segments.map((it) => it.name).join("").length > SEGMENTS_LENGTH_MAX)
+    return `has segments whose names exceed ${SEGMENTS_LENGTH_MAX} characters in total; shorten them`;
   if (!segments && (internal || links || domain))
     return "needs 'segments' for 'internal', 'links' and 'domain'; add segments: [{name: default}]";
   const link = Object.keys(links ?? {}).find((it) => !SEGMENT_NAME.test(it));

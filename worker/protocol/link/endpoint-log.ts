@@ -6,6 +6,7 @@
  * leads from one version to another. The whole table is just the steps from `NO_VERSION`.
  */
 
+import type { OpenPort } from "../segments.ts";
 import type { Address, InstanceHost, PortRoute, ServiceEndpoints } from "../services/endpoints.ts";
 import type { PublishedPort } from "../services/network-options.ts";
 import type { Segment } from "../services/task-fields.ts";
@@ -37,6 +38,10 @@ export interface PrivateEntry {
   readonly bound?: readonly PortRoute[] | undefined;
   /** The published ports on which its instances see their clients' addresses. */
   readonly redirected?: readonly PublishedPort[] | undefined;
+  /** With segments: the places of the ports that only an instance's own machine may use. */
+  readonly local?: readonly number[] | undefined;
+  /** The other ports, with the numbers that its instances of any version listen on. */
+  readonly shared?: readonly OpenPort[] | undefined;
   readonly segments?: readonly Segment[] | undefined;
   /** With segments: the IDs of its instances, oldest first. A missing instance's is empty. */
   readonly numbered?: readonly string[] | undefined;

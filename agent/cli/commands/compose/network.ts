@@ -48,7 +48,21 @@ export function networkOf(
     if (port > 0) ports.push({ port, protocol: "tcp" });
     else reject("x-rimrock.hosts", "needs the service's port; add one like expose: [8000]");
   }
-  return { networks: [network], ports, rimrock: publish.length > 0 ? { publish } : {} };
+  const aliases = aliasesOf(conversion, network);
+  const rimrock = {
+    ...(aliases.length > 0 && { aliases }),
+    ...(publish.length > 0 && { publish }),
+  };
+  return { networks: [network], ports, rimrock };
+}
+
+/** For tasks without segments, whose agents may not know of segments either. */
+function aliasesOf({ project, name }: Conversion, { segments = [] }: Network): string[] {
+  const links = Object.values(project.services).flatMap(({ links }) => links ?? []);
+  const linked = links.map((it) => it.split(":")).flatMap(([to, as]) => (to === name && as) || []);
+  const names = [...segments.flatMap((it) => it.aliases ?? []), ...linked];
+  const unique = new Set(names.map((it) => it.toLowerCase()));
+  return [...unique].filter((it) => it !== idOf(name) && !it.endsWith(NUMBERED));
 }
 
 /** Each of Docker's networks becomes a segment with the same name. */
@@ -80,12 +94,16 @@ function privateNetworkOf({ project, name, service }: Conversion): Network {
 function portsOf({ service, reject }: Conversion): { ports: Port[]; publish: PublishedPort[] } {
   const ports = new Map<string, Port>();
   const publish = new Map<string, PublishedPort>();
-  for (const { target, published, host_ip = "::", protocol = "tcp" } of service.ports) {
+  const ipOf = (ip = "::") => (ip === "::" || ip === "0.0.0.0" ? undefined : ip);
+  // Hostnames lead to the first port, and one that is limited to an address is not meant for all.
+  const open = service.ports.filter((it) => !ipOf(it.host_ip));
+  const listed = new Set([...open, ...service.ports]);
+  for (const { target, published, host_ip, protocol = "tcp" } of listed) {
     if (protocol !== "tcp" && protocol !== "udp") {
       reject("ports", `${protocol} is not supported; use network_mode: host`);
       continue;
     }
-    const hostIp = host_ip === "::" || host_ip === "0.0.0.0" ? undefined : host_ip;
+    const hostIp = ipOf(host_ip);
     // Of a range for one port, the first serves all instances.
     const port = Number.parseInt(published || "0", 10);
     const key = `${target}/${protocol}`;

@@ -6,6 +6,7 @@ import {
   type PrivateEntry,
 } from "../../../protocol/link/endpoint-log.ts";
 import { isOnPrivateNetwork } from "../../../protocol/networks.ts";
+import { openPortsIn } from "../../../protocol/segments.ts";
 import { instancesOf, portsOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import type { EndpointSource } from "../../built-in.ts";
 import { bindPorts } from "../../task/ports.ts";
@@ -20,7 +21,7 @@ import {
 } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import { routesOf } from "../model/hosts.ts";
-import { hasSegments, publishedOf } from "../model/private-network.ts";
+import { hasSegments, localPortsOf, publishedOf } from "../model/private-network.ts";
 import { endpointsOf, outlineOf, placesIn } from "./endpoints-of.ts";
 
 /** Typical lengths as JSON, without the service's id. */
@@ -92,12 +93,26 @@ function tunneled(
   const [{ spec }, ip] = [definitionOf(state, instance), containerIpOf(state, instance)];
   const hasTunnel = agentOf(state, instance)?.tunnels;
   if (!ip || !isOnPrivateNetwork(spec) || !(hasTunnel || hasSegments(spec))) return undefined;
-  const bound = bindPorts(portsOf(spec), instance.site?.hostPorts ?? []);
-  const places = spec === newest ? undefined : placesIn(spec, newest);
+  const bound = boundPorts(state, instance, newest);
   return addresses?.map((outer, index) => {
-    const port = bound[places?.[index] ?? index]?.listening;
+    const port = bound[index]?.listening;
     return port && (outer ? hasTunnel : hasSegments(spec)) ? { ip, port } : outer;
   });
+}
+
+/** The instance's counterpart of each port of `newest`. */
+function boundPorts(state: State, instance: InstanceRow, newest: RunSpec) {
+  const { spec } = definitionOf(state, instance);
+  const bound = bindPorts(portsOf(spec), instance.site?.hostPorts ?? []);
+  return spec === newest ? bound : placesIn(spec, newest).map((at) => bound[at]);
+}
+
+function portAccess(state: State, launched: readonly InstanceRow[], spec: RunSpec) {
+  const local = localPortsOf(spec);
+  const keys = launched
+    .flatMap((it) => boundPorts(state, it, spec).filter((_, at) => !local.includes(at)))
+    .flatMap((it) => it?.protocols.map((protocol) => `${it.listening}/${protocol}`) ?? []);
+  return { local, shared: openPortsIn([...new Set(keys)].sort()) };
 }
 
 function privateEntry(state: State, { id, spec }: ServiceRow): PrivateEntry | undefined {
@@ -119,6 +134,7 @@ function privateEntry(state: State, { id, spec }: ServiceRow): PrivateEntry | un
     ready: launched.filter(isDone).map(nameOf).sort(),
     ...(hasSegments(spec) && {
       segments: spec.networks[0]?.segments,
+      ...portAccess(state, launched, spec),
       bound: routes.filter((_, at) => publish[at]?.hostIp),
       redirected: publish.filter(({ hostIp = "" }) => !/^127\.|:/.test(hostIp)),
       numbered: count > 1 ? Array.from({ length: count }, (_, at) => kept[at]?.id ?? "") : [],

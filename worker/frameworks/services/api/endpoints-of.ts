@@ -15,7 +15,7 @@ import { addressesOf, definitionOf, hostOf, instancesOfService } from "../core/s
 import type { State } from "../core/state.ts";
 import { numberOf, routesOf } from "../model/hosts.ts";
 import { shownPortsOf } from "../model/ports.ts";
-import { isPrivatePort } from "../model/private-network.ts";
+import { isPrivatePort, publishedOf } from "../model/private-network.ts";
 
 export function endpointsOf(state: State, { id, seq, spec }: ServiceRow): ServiceEndpoints {
   const ports = portsOf(spec);
@@ -58,16 +58,20 @@ export function outlineOf(spec: RunSpec): Pick<ServiceEndpoints, "role" | "ports
 
 /**
  * Finds each port of `spec` in another version: by its name, by a route that leads to it, by its
- * number, or else at its place. No port is found twice.
+ * number, or else at its place, unless the port there was private. No port is found twice.
  */
 export function placesIn(other: RunSpec, spec: RunSpec): readonly number[] {
   const [ports, otherPorts] = [portsOf(spec), portsOf(other)];
-  const routed = new Map(routesOf(other).map((route) => [routeText(route), route.port]));
+  const leadsOf = (it: RunSpec) => [
+    ...routesOf(it).map((route) => ({ key: routeText(route), port: route.port })),
+    ...publishedOf(it),
+  ];
+  const [leads, routed] = [leadsOf(spec), new Map(leadsOf(other).map((it) => [it.key, it.port]))];
   const ways: readonly ((port: Port, index: number) => number | undefined)[] = [
     ({ name }) => (name ? otherPorts.findIndex((each) => each.name === name) : undefined),
     (_, index) =>
-      routesOf(spec)
-        .map((route) => (route.port === index ? routed.get(routeText(route)) : undefined))
+      leads
+        .map(({ key, port }) => (port === index ? routed.get(key) : undefined))
         .find((at) => at !== undefined),
     (port) =>
       otherPorts.findIndex(
@@ -75,7 +79,7 @@ export function placesIn(other: RunSpec, spec: RunSpec): readonly number[] {
           numberOf(each) === (numberOf(port) ?? -1) &&
           each.protocols.join() === port.protocols.join(),
       ),
-    (_, index) => index,
+    (_, index) => (isPrivatePort(other, index) ? undefined : index),
   ];
   const places = ports.map(() => -1);
   for (const way of ways) {

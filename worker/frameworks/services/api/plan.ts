@@ -16,7 +16,9 @@ import { dependencyWarnings } from "../core/deploying/awaited.ts";
 import type { ChangePlan, ServiceChange } from "../core/deploying/plan.ts";
 import { nextNumber } from "../core/deploying/version-numbers.ts";
 import { rollingBounds } from "../core/placing/bounds.ts";
+import { possibleAgents } from "../core/placing/home.ts";
 import { unprotectedServices } from "../core/placing/preemption.ts";
+import { unroutedWarnings } from "../core/placing/reach.ts";
 import { definitionOf, instancesOfService, ownedOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import { adoptableVolumesOf, keptVolumesOf } from "../core/volumes/kept.ts";
@@ -159,6 +161,7 @@ function plannedService(visit: ServicesVisit, change: Described): PlannedService
   const stopped = instances.filter((it) => it.launch && it.revision !== revision).length;
   if (spec && kind !== "SCALE")
     warnings.push(...headerWarnings(spec, before?.spec), ...sharingWarnings(visit, spec));
+  if (spec) warnings.push(...unroutedWarnings(state, spec, () => possibleAgents(state, spec)));
   const fields = before && spec ? differences(before.spec, spec, PLAN_DIFFS) : [];
   const exited = instances.filter(({ exit }) => exit).length;
   const facts = { outdated: stopped, exited, isEdited: fields.length > 0 };

@@ -18,8 +18,10 @@ const aliasesSchema = listOf(
   32,
 );
 
+/** An IPv4-mapped address would be a second name for the same socket. */
 function isOneAddress(ip: string): boolean {
-  return v.is(v.pipe(v.string(), v.ip()), ip) && /^(?!.*%).*[1-9a-f]/.test(ip);
+  const isOne = v.is(v.pipe(v.string(), v.ip()), ip) && /^(?!.*%).*[1-9a-f]/.test(ip);
+  return isOne && !(ip.includes(":") && URL.parse(`http://[${ip}]`)?.host.startsWith("[::ffff:"));
 }
 
 const publishSchema = listOf(
@@ -62,6 +64,15 @@ export function isPrivatePort(spec: RunSpec, index: number): boolean {
 
 export function isRoutablePort(spec: RunSpec, index: number): boolean {
   return hasSegments(spec) || !isPrivatePort(spec, index);
+}
+
+/** The places of the ports to which nothing leads but ports on a loopback address. */
+export function localPortsOf(spec: RunSpec): readonly number[] {
+  const published = publishedOf(spec);
+  const loopback = published.filter(({ key }) => /^(?:127\.|\[[0:]+1\])/.test(key));
+  const others = [...routesOf(spec), ...published.filter((it) => !loopback.includes(it))];
+  const places = loopback.map(({ port }) => port);
+  return places.filter((at) => isPrivatePort(spec, at) && !others.some(({ port }) => port === at));
 }
 
 export function* privateNetworkProblems(spec: RunSpec): Problems {

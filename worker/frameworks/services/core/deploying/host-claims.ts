@@ -161,11 +161,11 @@ function portClash(
       const { hostIp: ip, port, protocol } = readPortKey(key);
       const others = owners.get(port + protocol) ?? [];
       owners.set(port + protocol, [...others, { spec, ip }]);
-      // Placement does not keep two services with the same address apart.
-      const owner = others.find((it) => !it.ip || !ip || it.ip === ip)?.spec;
+      const isOwn = ({ role }: RunSpec): boolean => teamOf(role) === teamOf(spec.role);
+      // Placement does not keep two services apart, and `localhost` stands for several addresses.
+      const owner = others.find((it) => !it.ip || !ip || it.ip === ip || !isOwn(it.spec))?.spec;
       if (owner === undefined) continue;
-      const name =
-        teamOf(owner.role) === teamOf(spec.role) ? owner.id : "a service in another role";
+      const name = isOwn(owner) ? owner.id : "a service in another role";
       return `${spec.id} cannot publish port ${key}, because ${name} does. Choose another port, or give both services hostnames with rimrock.hosts.`;
     }
   }

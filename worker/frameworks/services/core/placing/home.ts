@@ -14,11 +14,11 @@ import { parentOf } from "../../model/ids.ts";
 import { needsOf } from "../../model/needs.ts";
 import { leastInstancesOf } from "../../model/pool.ts";
 import { isInProject } from "../../model/project.ts";
-import type { Definition, InstanceRow } from "../rows.ts";
+import type { AgentRow, Definition, InstanceRow } from "../rows.ts";
 import { agentOf, definitionOf, instancesOfService } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { DEFAULT_SIZE_MB, isOnLostAgent } from "../volumes/shared-rows.ts";
-import { spreads } from "./reach.ts";
+import { obstacleOf, spreads } from "./reach.ts";
 import { isTied, tiedServices, usedVolumes } from "./ties.ts";
 
 export interface Home {
@@ -64,6 +64,17 @@ export function homeOf(state: State, spec: RunSpec): Home | undefined {
     .sort((a, b) => (b.launch?.stagedMs ?? 0) - (a.launch?.stagedMs ?? 0))
     .find(canStay)?.site;
   return site && { agentId: site.agentId, hostname: site.hostname, isPinned: false };
+}
+
+/** The agents on which new instances may start, whatever their resources. */
+export function possibleAgents(state: State, spec: RunSpec): readonly AgentRow[] {
+  const wanted = (needsOf(spec).constraints ?? []).filter(isAboutAgent);
+  const [homeId, obstacle] = [homeOf(state, spec)?.agentId, obstacleOf(state, spec)];
+  const suited = state.agents
+    .rows()
+    .filter((agent) => wanted.every((it) => admits(it, fieldOf(agent, it.field))));
+  const home = suited.find(({ agentId }) => agentId === homeId);
+  return home ? [home] : suited.filter((it) => !it.isLost && !obstacle(it.agentId));
 }
 
 /** What `members` ask of the agent that `first` is about to choose for them. */

@@ -37,7 +37,7 @@ import { claimIdOf } from "./claims.ts";
 import { coverAgents } from "./every-agent.ts";
 import { homeOf, projectNeeds, unstartedMembers } from "./home.ts";
 import { withVerdicts } from "./offer-record.ts";
-import { agentsOf, obstacleOf, spreads } from "./reach.ts";
+import { agentsOf, obstacleOf, spreads, unroutedObstacle } from "./reach.ts";
 import { isTied, tiedServices } from "./ties.ts";
 import { gatheringEndMs, limitsNeighbors } from "./want.ts";
 
@@ -127,7 +127,10 @@ function chooseHome(turn: Turn, placing: Placing): Site | undefined {
     const spread = new Spread(coming.map(({ site }) => site));
     return (any && peek({ needs: wish.needs ?? needs, obstacle, spread })) ?? any;
   };
-  if (!spreads(state, spec)) return choose({ rejections });
+  if (!spreads(state, spec)) {
+    const obstacle = unroutedObstacle(state, spec);
+    return (obstacle && choose({ obstacle })) ?? choose({ rejections });
+  }
   const [obstacle, used] = [obstacleOf(state, spec), agentsOf(state, spec).all];
   if (used.size === 0) {
     // An agent without WireGuard takes the whole project if one of its services fits no other.

@@ -3,7 +3,7 @@
 import { apartText, whyApart } from "../../../../protocol/link/peers.ts";
 import { projectOf } from "../../../../protocol/networks.ts";
 import { ROUTER_ATTRIBUTE } from "../../../../protocol/router.ts";
-import { portsOf, type RunSpec } from "../../../../protocol/services/run-spec.ts";
+import { type Port, portsOf, type RunSpec } from "../../../../protocol/services/run-spec.ts";
 import { routesOf } from "../../model/hosts.ts";
 import {
   hasSegments,
@@ -12,6 +12,7 @@ import {
   publishedOf,
 } from "../../model/private-network.ts";
 import { isInProject } from "../../model/project.ts";
+import type { AgentRow } from "../rows.ts";
 import { agentOf, instancesOfService } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { projectVolumes, siblingsOf, usersOf } from "../volumes/shared-rows.ts";
@@ -89,23 +90,45 @@ export function reachWarnings(state: State, spec: RunSpec): readonly string[] {
   const isPlain = !hasSegments(spec) && own.some((it) => !it.publicKey);
   const plain = isPlain ? " Routers use unencrypted host ports." : "";
   const apart = texts.slice(0, 5).map((text) => `On the private network, ${text}.${plain}`);
-  return [...apart, ...unroutedWarnings(state, spec)];
+  const used = () => instancesOfService(state, spec.id).flatMap((it) => agentOf(state, it) ?? []);
+  return [...apart, ...unroutedWarnings(state, spec, used)];
 }
 
-/** Without a host port, only the tunnel leads from another machine's router to the service. */
-function unroutedWarnings(state: State, spec: RunSpec): readonly string[] {
+/** Without a host port, only the tunnel leads from another machine's router to this port. */
+function tunneledPortOf(spec: RunSpec): Port | undefined {
+  if (!hasSegments(spec)) return undefined;
   const shared = publishedOf(spec).filter((_, at) => !spec.rimrock.publish?.[at]?.hostIp);
-  const routes = hasSegments(spec) ? [...routesOf(spec), ...shared] : [];
-  if (!routes.some(({ port }) => isPrivatePort(spec, port))) return [];
-  const routers = state.agents.rows().filter(({ attributes }) => ROUTER_ATTRIBUTE in attributes);
-  const agents = new Set(instancesOfService(state, spec.id).map((it) => agentOf(state, it)));
-  const texts = [...agents].flatMap((own) =>
-    routers.flatMap(({ agentId, ip, hostname, tunnels }) => {
-      const isLinked = own?.tunnels && (tunnels || state.peers.get(agentId)?.publicKey);
-      if (own === undefined || ip === own.ip || isLinked) return [];
-      const advice = `Run 'rimrock-agent check' there, or constrain the project to ${hostname}.`;
-      return `The router on ${hostname} cannot reach ${own.hostname} without WireGuard on both. ${advice}`;
-    }),
-  );
+  const route = [...routesOf(spec), ...shared].find(({ port }) => isPrivatePort(spec, port));
+  return route && portsOf(spec)[route.port];
+}
+
+function routersOf({ agents }: State): readonly AgentRow[] {
+  return agents.rows().filter(({ attributes }) => ROUTER_ATTRIBUTE in attributes);
+}
+
+/** Like `obstacleOf`, for a project without WireGuard. Undefined if it needs no router. */
+export function unroutedObstacle(state: State, spec: RunSpec) {
+  if (!siblingsOf(state, spec).some((it) => tunneledPortOf(it.spec))) return undefined;
+  const ips = new Set<string | undefined>(routersOf(state).map(({ ip }) => ip));
+  return (id: string) => (ips.has(state.agents.get(id)?.ip) ? undefined : "without a router");
+}
+
+/** `placesOf`: where the service runs, or may run. */
+export function unroutedWarnings(
+  state: State,
+  spec: RunSpec,
+  placesOf: () => readonly AgentRow[],
+): readonly string[] {
+  const port = tunneledPortOf(spec);
+  if (port === undefined) return [];
+  const agents = placesOf();
+  const advice = `Install WireGuard, or add a host port: hostPort: 0, or in Compose ports: ["${port.containerPort}"].`;
+  const texts = routersOf(state).flatMap((router) => {
+    const hasTunnel = router.tunnels || state.peers.get(router.agentId)?.publicKey;
+    const apart = agents.filter(({ ip, tunnels }) => ip !== router.ip && !(tunnels && hasTunnel));
+    const names = [...new Set(apart.map(({ hostname }) => hostname))].slice(0, 5).join(", ");
+    const fact = `The router on ${router.hostname} cannot reach ${names} without WireGuard on both`;
+    return names ? `${fact}, so its requests fail if the service runs there. ${advice}` : [];
+  });
   return texts.slice(0, 5);
 }
