@@ -245,6 +245,7 @@ export const mayImport = {
     "agent/dev/front-door",
   ],
   "agent/cli/toolkit": [
+    "agent/port-forward",
     "worker/std",
     "worker/protocol",
     "worker/api",
@@ -266,7 +267,6 @@ export const mayImport = {
     "agent/cli/toolkit",
   ],
   "agent/cli/commands": [
-    "agent/port-forward",
     "worker/std",
     "worker/protocol",
     "worker/resources",

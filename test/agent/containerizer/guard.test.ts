@@ -106,7 +106,7 @@ describe("a launch on a bridge", () => {
   test("does not block a private range that the machine uses for something else", () => {
     const attached = [{ name: "mesos-bridge", calls: defaultBridge(bridgeSubnet).plugins, result }];
     const blocked = (privateRange: string) =>
-      guard.portsToGuard(attached, { bridgeSubnet, privateRange })[0]?.members;
+      guard.portsToGuard({ networks: attached }, { bridgeSubnet, privateRange })[0]?.members;
     expect([blocked("198.19.0.0/16"), blocked("198.18.0.0/15")]).toEqual([
       "198.19.0.0/17",
       undefined,

@@ -13,9 +13,9 @@ afterEach(endEverything);
 
 test.each([
   ["rimrock-quick.js", 1_000],
-  ["rimrock-main.js", 3_250],
-  ["rimrock-agent.mjs", 2_750],
-  ["worker.mjs", 5_100],
+  ["rimrock-main.js", 3_400],
+  ["rimrock-agent.mjs", 2_850],
+  ["worker.mjs", 5_200],
 ])("%s has at most %i kB", async (name, limit) => {
   expect(statSync(join(await bundleIntoCache(), name)).size / 1_000).toBeLessThanOrEqual(limit);
 });

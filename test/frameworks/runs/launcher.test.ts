@@ -10,6 +10,7 @@ test("a gang with a launcher avoids agents that are too old for it, and says why
     "blobs",
     "launcher",
     "signals",
+    "projects",
     "oci_runtime",
   ]);
   const { api, cluster } = await startRuns({ agents: [{ lacks: ["launcher"] }] });
