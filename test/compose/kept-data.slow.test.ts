@@ -173,7 +173,7 @@ describe.skipIf(compose.missing)(compose.title("a Compose service's image"), () 
     expect((await apply()).err).toMatch(/HEALTHCHECK and VOLUMEs of .* are unknown, because/);
     expect(mountsOf(await stored("web"))).toEqual(["/.image-volumes web-volumes: RW"]);
     registry.intercept = undefined;
-    await apply();
+    expect((await apply()).out).not.toContain("will not find its data");
     const known = await stored("web");
     expect(mountsOf(known)).toEqual(["/data web-volumes:data RW"]);
     registry.intercept = (_, response) => Boolean(response.writeHead(403).end());

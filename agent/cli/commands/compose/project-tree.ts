@@ -102,7 +102,8 @@ export function projectMounts(
 /** The hash keeps it apart from named volumes, and from paths that differ only in punctuation. */
 export function volumeNameOf(key: string): string {
   const hash = createHash("sha256").update(key).digest("hex").slice(0, 6);
-  return `${idOf(key).slice(0, 50) || "volume"}-${hash}`;
+  const words = key === "./." ? "project" : idOf(key).slice(0, 50);
+  return `${words || "volume"}-${hash}`;
 }
 
 function bindsOf(name: string, search: TreeSearch): readonly Bind[] {

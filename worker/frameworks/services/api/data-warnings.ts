@@ -1,5 +1,6 @@
 /** What a plan says about the data and backups that a change would hide or delete. */
 
+import { IMAGE_VOLUMES } from "../../../protocol/project-files.ts";
 import { instancesOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import type { Volume } from "../../../protocol/services/volumes.ts";
 import { formatCount } from "../../../std/readable.ts";
@@ -74,7 +75,8 @@ function* mountWarnings(before: RunSpec, after: RunSpec): Iterable<string> {
     const paths = mountsOf(after).flatMap(({ key, path }) => (key === old.key ? path : []));
     if (paths.length === 0)
       yield `The ${mountLabel(old)} will no longer be mounted. Its data is kept, but the service will not see it.`;
-    else if (!paths.includes(old.path))
+    // That path stands for the image's VOLUMEs while they are unknown.
+    else if (!paths.includes(old.path) && ![old.path, ...paths].includes(IMAGE_VOLUMES))
       yield `The ${mountLabel(old)} will be mounted at ${paths.join(" and ")}, so the service will not find its data at ${old.path}.`;
   }
 }
