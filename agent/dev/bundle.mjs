@@ -71,6 +71,22 @@ const IMPORT_WORKER_BUNDLE = {
 };
 /** The test kit finds the command two folders above its own file, as it does in the sources. */
 const LIBRARY_ENTRIES = { sdk: "worker/sdk/index.ts", "testing/index": "agent/testing/index.ts" };
+/**
+ * The test kit's CommonJS dependencies load Node's modules with `require`. `REQUIRE_BANNER` would
+ * also go into the SDK, so each such module gets an ES module that imports it.
+ */
+const IMPORT_REQUIRED_BUILTINS = {
+  name: "import-required-builtins",
+  setup(build) {
+    const { isBuiltin } = builtIn("node:module");
+    build.onResolve({ filter: /^\w+$/ }, ({ path, kind }) =>
+      kind === "require-call" && isBuiltin(path) ? { path, namespace: "builtin" } : undefined,
+    );
+    build.onLoad({ filter: /./, namespace: "builtin" }, ({ path }) => ({
+      contents: `export * from "node:${path}";`,
+    }));
+  },
+};
 /** One build, so that both share one copy of the SDK, which imports nothing of Node. */
 const LIBRARIES = {
   entryPoints: LIBRARY_ENTRIES,
@@ -80,6 +96,7 @@ const LIBRARIES = {
   mainFields: ["module", "main"],
   target: "es2022",
   external: ["node:*", "esbuild", "yaml"],
+  plugins: [IMPORT_REQUIRED_BUILTINS],
 };
 
 /** What every bundle depends on without importing it. */
