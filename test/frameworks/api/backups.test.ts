@@ -27,7 +27,9 @@ const db = (backup = {}, { rimrock, ...more } = {}) =>
   });
 
 async function open(agents = [machine("a")], options = {}) {
-  const project = await openProject(agents, options);
+  // An hourly schedule must not become due while a test is still deploying.
+  const nowMs = Date.now() - (Date.now() % (60 * MINUTE));
+  const project = await openProject(agents, { nowMs, ...options });
   const { cluster, operator } = project;
   await cluster.until(operator.secrets.set("key", { value: Buffer.from("x") }));
   const termsOf = (task) => task.info.rimrock_terms.backup;
