@@ -27,6 +27,8 @@ export interface Settings extends TaskSettings {
   readonly trust?: Trust;
   /** The services came from the control plane, and not from the stored copy. */
   readonly isCurrent?: boolean;
+  /** The subnets of the machines on the private network whose probes have these states. */
+  readonly down?: { readonly suspect: readonly string[]; readonly dead: readonly string[] };
   /** The agent's program, which uninstalling removes. */
   readonly agentFile?: string;
   /** For `--die-with-parent`. The identity is absent if the agent cannot see its parent. */

@@ -33,6 +33,8 @@ export class PortServer {
   #udp: UdpSocket | undefined;
   /** By the client's address. */
   readonly #flows = new Map<string, Flow>();
+  /** The open connections to instances. */
+  readonly #upstreams = new Map<Socket, Address>();
   #turn = 0;
 
   /** `port`: like `80/tcp`. */
@@ -82,6 +84,13 @@ export class PortServer {
     await Promise.race([closed, sleep(this.#limits.drainMs, undefined, { ref: false })]);
   }
 
+  /** Resets the connections to these instances, unless their clients have no other to go to. */
+  abandon(isDead: (instance: Address) => boolean): void {
+    const used = new Set(this.#targets().map(({ ip }) => ip));
+    for (const [socket, target] of this.#upstreams)
+      if (isDead(target) && !used.has(target.ip)) socket.destroy(new Error("its machine is dead"));
+  }
+
   async #serve(client: Socket): Promise<void> {
     clients++;
     client.on("error", () => {}).once("close", () => clients--);
@@ -104,7 +113,10 @@ export class PortServer {
       const target = this.#targetAt(turn);
       if (performance.now() - startMs > (target ? refusedWaitMs : emptyWaitMs)) break;
       const socket = target && connect({ ...TCP, host: target.ip, port: target.port });
-      if (socket && (await connects(socket, connectMs))) return socket;
+      if (socket && (await connects(socket, connectMs))) {
+        this.#upstreams.set(socket, target);
+        return socket.once("close", () => this.#upstreams.delete(socket));
+      }
       socket?.destroy();
       await sleep(retryEveryMs);
     }

@@ -9,6 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type Address, dnsLabelOf } from "../../worker/protocol/services/endpoints.ts";
 import { assert, defined, unreachable } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
+import { overlaps } from "../../worker/std/subnets.ts";
 import { Semaphore } from "../containerizer/host/waiting.ts";
 import type { Found } from "../dns/directory.ts";
 import { type Leader, leaderOf } from "../dns/leader.ts";
@@ -134,7 +135,17 @@ export class Servers {
       this.table.apply(services.change);
       this.#byLabel = undefined;
     }
+    if (settings.down) this.table.avoid([...settings.down.suspect, ...settings.down.dead]);
+    if (settings.down || services) this.#leaveDeadMachines();
     this.onUpdate?.(update);
+  }
+
+  /** Their clients would otherwise wait for minutes, until TCP gives up. */
+  #leaveDeadMachines(): void {
+    const { dead = [] } = this.settings.down ?? {};
+    const isDead = ({ ip }: Address): boolean => dead.some((subnet) => overlaps(ip, subnet));
+    for (const { server } of dead.length > 0 ? this.#listeners.values() : [])
+      if ("abandon" in server) server.abandon(isDead);
   }
 
   #trust({ proxies, headers }: Trust): void {

@@ -116,21 +116,41 @@ function rulesOf({ peers, backends, publicPorts, sharedPorts, range }: Project):
   ];
 }
 
-/** `before`: what the member has now, if that is known. The error is a clause. */
+interface Change {
+  /** What the member has so far, if that is known. */
+  readonly before: Project | undefined;
+  readonly now: Project;
+}
+
+/** The error is a clause. */
 export async function writeRules(
   member: Member,
-  { before, now }: { readonly before: Project | undefined; readonly now: Project },
+  { before, now }: Change,
 ): Promise<Result<void, string>> {
   const rules = rulesOf(now);
-  if (before && rulesOf(before).join() === rules.join()) return ok(undefined);
-  const written = await runIn(member, ["iptables-restore", "-w", "--noflush"], rules);
-  const kept = new Set([...now.backends.values()].flat());
-  // A UDP client that keeps sending would stay with its instance. This fails if there is none.
-  for (const ip of [...(before?.backends.values() ?? [])].flat())
-    if (!kept.has(ip)) await runIn(member, ["conntrack", "-D", "-p", "udp", "--reply-src", ip], []);
-  if (before === undefined)
-    await runIn(member, ["conntrack", "-D", "-p", "udp", "-d", halvesOf(now.range).services], []);
+  const isSame = before && rulesOf(before).join() === rules.join();
+  const written = isSame
+    ? ok(undefined)
+    : await runIn(member, ["iptables-restore", "-w", "--noflush"], rules);
+  await forgetFlows(member, { before, now });
   return written;
+}
+
+/** The kernel keeps a flow with the instance that it chose first. Without such flows, `conntrack` fails. */
+async function forgetFlows(member: Member, { before, now }: Change): Promise<void> {
+  const forget = (...filter: string[]) => runIn(member, ["conntrack", "-D", ...filter], []);
+  const stable = halvesOf(now.range).services;
+  // A repeated SYN then goes to another instance, which resets any other connection.
+  for (const [ip, state] of now.abandoned) {
+    const only = state === "SUSPECT" ? ["--state", "SYN_SENT"] : [];
+    if (before?.abandoned.get(ip) !== state)
+      await forget("-p", "tcp", ...only, "-d", stable, "--reply-src", ip);
+  }
+  const kept = new Set([...now.backends.values()].flat());
+  // A UDP client that keeps sending would stay with its instance.
+  for (const ip of [...(before?.backends.values() ?? [])].flat())
+    if (!kept.has(ip)) await forget("-p", "udp", "--reply-src", ip);
+  if (before === undefined) await forget("-p", "udp", "-d", stable);
 }
 
 /** Makes names work even where the machine's firewall blocks DNS. Throws file system errors. */

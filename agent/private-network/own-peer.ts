@@ -12,6 +12,7 @@ import {
   type Peer,
   type PeerMember,
   type PeerReport,
+  type ProbeState,
   REPORT_PATH,
   relayOf,
   whyApart,
@@ -21,6 +22,7 @@ import { err, ok, type Result } from "../../worker/std/result.ts";
 import { overlaps } from "../../worker/std/subnets.ts";
 import { readIfReadable, tryFile } from "../containerizer/host/files.ts";
 import { coalesced } from "../containerizer/host/waiting.ts";
+import { TUNNEL_DEVICE } from "../containerizer/network/default-bridge.ts";
 import { MachineView } from "../containerizer/network/machine-view.ts";
 import type { Addressing } from "../containerizer/network/projects.ts";
 import type { EndpointCopy } from "../endpoints/copy.ts";
@@ -28,7 +30,13 @@ import type { Poster } from "../host/link/poster.ts";
 import type { Log } from "../host/log.ts";
 import { writeWholeFile } from "../host/whole-file.ts";
 import { Tunnel } from "./tunnel.ts";
-import { ensureBlackhole, ensureRules, tunnelMtu } from "./wireguard.ts";
+import {
+  ensureBlackhole,
+  ensureBlackholeNow,
+  ensureRules,
+  PROBE_PORT,
+  tunnelMtu,
+} from "./wireguard.ts";
 
 /** In the meta directory. */
 export const SUBNET_FILE = "private-subnet";
@@ -52,6 +60,8 @@ export class OwnPeer {
   agentId: (() => string | undefined) | undefined;
   /** Undefined until they are recovered. */
   members: readonly PeerMember[] | undefined;
+  /** Called when the probes of a link have a new result. */
+  onProbes: (() => void) | undefined;
   /** Brings the tunnel up to date, and starts a report if one is due. */
   readonly update = coalesced(() => this.#update());
   readonly #report = coalesced(() => this.#send());
@@ -61,6 +71,8 @@ export class OwnPeer {
   #facts: Omit<PeerReport, "heard" | "silent" | "members"> | undefined;
   #isNeeded = false;
   #hasLeft = false;
+  #hasBlackhole = false;
+  #hasReported = false;
   #mtu = 0;
   #problem: string | undefined;
   /** Why the last report failed. */
@@ -72,19 +84,24 @@ export class OwnPeer {
   constructor(options: Options) {
     const { folder, endpoints, volunteers, lack, log } = options;
     this.#options = options;
-    this.#tunnel = new Tunnel(folder);
+    this.#tunnel = new Tunnel(folder, (peer, now, before) => this.#noteProbes(peer, now, before));
     const stored = readIfReadable(join(folder, SUBNET_FILE));
     if (stored && overlaps(stored, halvesOf(this.range).members)) this.#subnet = stored;
     this.#isNeeded = stored !== undefined;
     if (this.#isNeeded || volunteers) endpoints.follow();
     let known = "[]";
     endpoints.onChange(() => {
+      const { pushed } = this;
+      if (pushed && this.#facts && !lack && !this.#hasLeft)
+        this.#tunnel.watch({ ...pushed, ...this.#facts }, endpoints.peers);
       const links = JSON.stringify(endpoints.peers.map(({ members: _, ...rest }) => rest));
       if (links === known) return;
       if (known === "[]" && lack && options.facts.isRouter)
         log(`the router reaches the private network unencrypted, through host ports: ${lack}`);
       known = links;
       this.#isNeeded ||= volunteers && !lack;
+      // The gateway is the next listener, and may connect to a member at once.
+      if (this.#isNeeded && !lack && !this.#hasBlackhole) ensureBlackholeNow(this.range);
       void this.update();
     });
   }
@@ -132,7 +149,13 @@ export class OwnPeer {
   isConnecting(other: Peer): boolean {
     const [own, all] = [this.pushed, this.#options.endpoints.peers];
     if (!own || other.isLost || whyApart(own, other, all)) return false;
-    return this.#tunnel.isTrying(relayOf(own, other, all) ?? other);
+    const { handshake = "BLOCKED" } = this.#tunnel.stateOf(relayOf(own, other, all) ?? other) ?? {};
+    return handshake !== "DIRECT" && handshake !== "BLOCKED";
+  }
+
+  /** Undefined if it is not probed. */
+  probeStateOf(other: Peer): ProbeState | undefined {
+    return this.#tunnel.stateOf(other)?.probe;
   }
 
   /** Joins the network if need be. The error is a clause. */
@@ -167,6 +190,18 @@ export class OwnPeer {
       .catch((cause) => this.#options.log(`cannot remove the tunnel: ${cause}`));
   }
 
+  #noteProbes({ hostname }: Peer, now: ProbeState | undefined, before?: ProbeState): void {
+    const { log } = this.#options;
+    const wasDown = before === "SUSPECT" || before === "DEAD";
+    if (now === "SUSPECT") log(`${hostname} does not respond, so new connections avoid it`);
+    else if (wasDown && now === "UP") log(`${hostname} responds again`);
+    else if (wasDown && now === "RELAYED") log(`${hostname} responds again, through a relay`);
+    else if (wasDown && now === "UNKNOWN")
+      log(`${hostname} is up, but its firewall drops TCP port ${PROBE_PORT} on ${TUNNEL_DEVICE}`);
+    this.onProbes?.();
+    void this.#report();
+  }
+
   async #update(): Promise<void> {
     if (!this.#isNeeded || this.#hasLeft) return;
     const problem = await this.#setUp().then(
@@ -183,6 +218,7 @@ export class OwnPeer {
     const { facts, lack, linkMtu, endpoints } = this.#options;
     // First, because a router uses members' addresses even if everything below fails.
     if (!lack) await ensureBlackhole(this.range);
+    this.#hasBlackhole = true;
     const machine = this.#machine ?? (this.#facts ? undefined : new MachineView());
     this.#machine = undefined;
     this.#mtu ||= await tunnelMtu(linkMtu);
@@ -210,9 +246,12 @@ export class OwnPeer {
       problem: this.#problem,
       members,
     };
+    // A control plane of an earlier release drops these fields.
+    const dropped = this.#hasReported &&
+      !pushed?.links && { links: undefined, doubtedBy: undefined };
     // Comparing with the pushed entry also notices a control plane that was restored from a backup.
     if (
-      isSameJson(pushed, { ...pushed, ...report, isLost: undefined }) &&
+      isSameJson(pushed, { ...pushed, ...report, ...dropped, isLost: undefined }) &&
       !this.#sent &&
       !this.#failure
     )
@@ -226,6 +265,7 @@ export class OwnPeer {
     if (failure && failure !== this.#failure)
       this.#options.log(`cannot report to the private network: ${failure}`);
     this.#failure = failure;
+    this.#hasReported ||= posted.ok;
     this.#sent = failure ? undefined : { report, atMs: performance.now() };
   }
 

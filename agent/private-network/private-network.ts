@@ -8,7 +8,7 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { apartText, type Peer } from "../../worker/protocol/link/peers.ts";
+import { apartText, type Peer, type ProbeState } from "../../worker/protocol/link/peers.ts";
 import { MEMBER_NAME, projectOf } from "../../worker/protocol/networks.ts";
 import { portKeyOf } from "../../worker/protocol/services/endpoints.ts";
 import { isSameJson } from "../../worker/std/plain-json.ts";
@@ -20,8 +20,9 @@ import { admitPeers } from "../containerizer/network/guard.ts";
 import type { MachineView } from "../containerizer/network/machine-view.ts";
 import type { Addressing, Member, Projects, Recovered } from "../containerizer/network/projects.ts";
 import type { Membership } from "../containerizer/network/spec.ts";
-import type { DnsHost, ProjectNames } from "../dns/task-server.ts";
+import type { ProjectNames } from "../dns/task-server.ts";
 import { type EndpointCopy, UNKNOWN } from "../endpoints/copy.ts";
+import type { Gateway } from "../gateway/gateway.ts";
 import type { Log } from "../host/log.ts";
 import { isolate, writeHosts, writeRules } from "./namespace-rules.ts";
 import type { OwnPeer } from "./own-peer.ts";
@@ -52,7 +53,7 @@ interface Joined {
 
 interface Options {
   readonly endpoints: EndpointCopy;
-  readonly gateway: Pick<DnsHost, "configure">;
+  readonly gateway: Pick<Gateway, "configure">;
   readonly peer: OwnPeer;
   readonly agentIp: string;
   readonly log: Log;
@@ -72,6 +73,7 @@ export class PrivateNetwork implements Projects {
   readonly #departed = new Set<Member>();
   #isRecovered = false;
   #sentNames = "[]";
+  #sentDown = "";
   readonly #redirects: Redirects;
   #redirectProblem: string | undefined;
 
@@ -79,6 +81,7 @@ export class PrivateNetwork implements Projects {
     this.#options = options;
     this.#redirects = new Redirects({ range: options.peer.range, agentIp: options.agentIp });
     options.endpoints.onChange(() => void this.#update());
+    options.peer.onProbes = () => void Promise.all([this.#sendDown(), this.#update()]);
   }
 
   get members(): readonly Member[] {
@@ -268,9 +271,11 @@ export class PrivateNetwork implements Projects {
     this.#hosted = new Set([...between, ...reported.map(({ service }) => service)]);
     const known = [
       ...all.map(({ member, isRestarting }) => ({ ...member, isDown: isRestarting })),
-      ...peer.neighbors.flatMap(({ members, isLost }) =>
-        members.map((it) => ({ ...it, isDown: isLost })),
-      ),
+      ...peer.neighbors.flatMap((neighbor) => {
+        const link = peer.probeStateOf(neighbor);
+        const isDown = neighbor.isLost || link === "SUSPECT" || link === "DEAD";
+        return neighbor.members.map((it) => ({ ...it, isDown, link }));
+      }),
     ];
     const projects: ProjectNames[] = [];
     for (const key of new Set(all.map(({ member }) => member.project))) {
@@ -295,6 +300,16 @@ export class PrivateNetwork implements Projects {
     if (JSON.stringify(projects) === this.#sentNames) return;
     this.#sentNames = JSON.stringify(projects);
     await gateway.configure({ projects });
+  }
+
+  async #sendDown(): Promise<void> {
+    const { gateway, peer } = this.#options;
+    const subnetsIn = (state: ProbeState): string[] =>
+      peer.neighbors.flatMap((it) => (peer.probeStateOf(it) === state ? it.subnet : []));
+    const down = { suspect: subnetsIn("SUSPECT"), dead: subnetsIn("DEAD") };
+    if (JSON.stringify(down) === this.#sentDown) return;
+    this.#sentDown = JSON.stringify(down);
+    await gateway.configure({ down });
   }
 
   async #write(joined: Joined, now: Project): Promise<void> {

@@ -1,7 +1,7 @@
 /** A project as one of its members sees it: whom it reaches, and by which names. Pure. */
 
 import type { PrivateEntry } from "../../worker/protocol/link/endpoint-log.ts";
-import { halvesOf, type PeerMember } from "../../worker/protocol/link/peers.ts";
+import { halvesOf, type PeerMember, type ProbeState } from "../../worker/protocol/link/peers.ts";
 import { projectOf } from "../../worker/protocol/networks.ts";
 import { NUMBERED, type OpenPort } from "../../worker/protocol/segments.ts";
 import { addressIn, rangeOf } from "../../worker/std/subnets.ts";
@@ -9,8 +9,12 @@ import { textHash } from "../../worker/std/text-hash.ts";
 import type { Membership } from "../containerizer/network/spec.ts";
 import type { Listed } from "../endpoints/copy.ts";
 
-/** Down: it is not ready, whatever the endpoints say. */
-export type Known = PeerMember & { readonly isDown?: boolean | undefined };
+export interface Known extends PeerMember {
+  /** It is not ready, whatever the endpoints say. */
+  readonly isDown?: boolean | undefined;
+  /** Of the link to its machine. */
+  readonly link?: ProbeState | undefined;
+}
 type Viewer = PeerMember & Pick<Membership, "links">;
 
 export interface Project {
@@ -19,6 +23,8 @@ export interface Project {
   readonly peers: readonly string[];
   /** By stable address. */
   readonly backends: ReadonlyMap<string, readonly string[]>;
+  /** The services' members that do not respond, and have left `backends` for that reason. */
+  readonly abandoned: ReadonlyMap<string, "SUSPECT" | "DEAD">;
   /** The address of each name, which is in lower case. */
   readonly names: ReadonlyMap<string, string>;
   /** The names of the services that it does not reach. */
@@ -80,8 +86,14 @@ export function describeProject(
     const address = isOwn ? viewer.ip : addressOf(targets);
     if (address) names.set(name, address);
   }
+  const used = new Set([...backends.values()].flat());
+  const abandoned = new Map(
+    members.flatMap(({ ip, link, service }) =>
+      service && !used.has(ip) && (link === "SUSPECT" || link === "DEAD") ? [[ip, link]] : [],
+    ),
+  );
   return {
-    ...{ range, peers: ipsOf(members), backends, names },
+    ...{ range, peers: ipsOf(members), backends, abandoned, names },
     hidden: [...entries.keys()].map(shortName).filter((name) => !names.has(name)),
     sharedPorts: entries.get(viewer?.service ?? "")?.shared ?? [],
     publicPorts: (entries.get(viewer?.service ?? "")?.redirected ?? []).map((it) => ({

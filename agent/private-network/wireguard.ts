@@ -13,15 +13,16 @@ import { findProgram } from "../containerizer/supervisor/host-tools.ts";
 const HEADER_BYTES = 80;
 /** Keeps a NAT's mapping open, and renews the handshake of an idle link. */
 const KEEPALIVE_SECONDS = "25";
-/** WireGuard renews a session after 120 s, and rejects it after this long. */
-const SESSION_MS = 180_000;
+/** A TCP port that is closed on each machine's address in the tunnel. */
+export const PROBE_PORT = 51_837;
 const OPTIONS = { env: BARE_ENVIRONMENT, timeout: 30_000 };
 
 export interface Link {
   readonly endpoint: string;
   /** Sorted, and joined by commas. */
   readonly subnets: string;
-  readonly isUp?: boolean;
+  /** On the wall clock. 0: there was none. */
+  readonly handshakeMs?: number;
 }
 
 /** A clause, if this machine cannot have a tunnel. */
@@ -66,6 +67,7 @@ export async function ensureRules(range: string, machine: MachineView): Promise<
     // Only the tunnel and the bridges, whose names begin with r, carry members' addresses.
     ["mangle", `FORWARD ${within} ! -i r+ -j DROP`],
     ["filter", `FORWARD ${within} -i ${DEVICE} -j ACCEPT`],
+    ["filter", `INPUT -i ${DEVICE} -p tcp -m tcp --dport ${PROBE_PORT} -j ACCEPT`],
   ] as const) {
     if (!present.value.has(`${table} -A ${rule}`))
       await run("iptables", ["-w", "-t", table, "-I", ...rule.split(" ")]);
@@ -74,7 +76,16 @@ export async function ensureRules(range: string, machine: MachineView): Promise<
 
 /** Without the device, packets must not follow the default route in plain text. */
 export async function ensureBlackhole(range: string): Promise<void> {
-  await run("ip", ["route", "replace", "blackhole", halvesOf(range).members, "metric", "9999"]);
+  await run("ip", blackholeArguments(range));
+}
+
+/** For the moment before the gateway learns members' addresses. The next update reports a failure. */
+export function ensureBlackholeNow(range: string): void {
+  spawnSync("ip", blackholeArguments(range), OPTIONS);
+}
+
+function blackholeArguments(range: string): readonly string[] {
+  return ["route", "replace", "blackhole", halvesOf(range).members, "metric", "9999"];
 }
 
 /** Creates or repairs the device, without disturbing one that works. Returns its links by key. */
@@ -101,7 +112,7 @@ export async function ensureDevice(
   return new Map(
     links.map(([key = "", , endpoint = "", allowed = "", seconds]) => {
       const subnets = allowed.replace("(none)", "").split(",").sort().join();
-      return [key, { endpoint, subnets, isUp: Date.now() - Number(seconds) * 1_000 < SESSION_MS }];
+      return [key, { endpoint, subnets, handshakeMs: Number(seconds) * 1_000 }];
     }),
   );
 }

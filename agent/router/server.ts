@@ -105,6 +105,10 @@ export class RouterServer {
     this.#parts.upstreams.destroy();
   }
 
+  abandon(isDead: (instance: Address) => boolean): void {
+    this.#parts.upstreams.abandon(isDead);
+  }
+
   /** At the limit, an idle connection makes room, so that opening many locks nobody out. */
   #admit(socket: Socket): void {
     if (this.#connections.size >= this.#parts.limits.connections) {

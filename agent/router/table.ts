@@ -5,6 +5,7 @@ import { localHostOf } from "../../worker/protocol/router.ts";
 import { type Address, type PortKey, teamOf } from "../../worker/protocol/services/endpoints.ts";
 import { type Claim, defaultPortOf, HostTable } from "../../worker/protocol/services/hosts.ts";
 import { DOT_SEGMENT } from "../../worker/protocol/services/http-rules.ts";
+import { overlaps } from "../../worker/std/subnets.ts";
 import { type Listed, UNKNOWN } from "../endpoints/copy.ts";
 import { isLocalVisitor } from "./headers.ts";
 
@@ -42,6 +43,7 @@ export class RouteTable {
   #hasLocalNames: boolean;
   #services: Map<string, Listed> | undefined;
   #tables: Tables | undefined;
+  #avoided: readonly string[] = [];
 
   constructor({ hasLocalNames }: { readonly hasLocalNames: boolean }) {
     this.#hasLocalNames = hasLocalNames;
@@ -53,6 +55,12 @@ export class RouteTable {
 
   setLocalNames(hasLocalNames: boolean): void {
     this.#hasLocalNames = hasLocalNames;
+    this.#tables = undefined;
+  }
+
+  /** Instances in these subnets are used only if a route has no others. */
+  avoid(subnets: readonly string[]): void {
+    this.#avoided = subnets;
     this.#tables = undefined;
   }
 
@@ -81,7 +89,7 @@ export class RouteTable {
     if (service === UNKNOWN) return "NO_TABLE";
     const known = tables.targets.get(claim);
     if (known !== undefined) return known;
-    const addresses = addressesOf(claim.service, claim.route.port);
+    const addresses = addressesOf(claim.service, claim.route.port, this.#avoided);
     // In a cluster that keeps changing, a fixed start would favor the first instances.
     const target = { addresses, turn: Math.floor(Math.random() * addresses.length) };
     tables.targets.set(claim, target);
@@ -103,7 +111,7 @@ export class RouteTable {
     this.#tables = {
       named: HostTable.of(services),
       local: localClaims(this.#hasLocalNames ? services : []),
-      published: new Map(services.flatMap(publishedTargets)),
+      published: new Map(services.flatMap((it) => publishedTargets(it, this.#avoided))),
       targets: new Map(),
     };
     return this.#tables;
@@ -128,12 +136,21 @@ function localClaims(services: readonly Listed[]): Map<string, Claim<Listed>> {
   return claims;
 }
 
-function publishedTargets(listed: Listed): [PortKey, readonly Address[]][] {
+function publishedTargets(
+  listed: Listed,
+  avoided: readonly string[],
+): [PortKey, readonly Address[]][] {
   const { published = [], bound = [] } = listed.private ?? {};
-  return [...published, ...bound].map(({ key, port }) => [key, addressesOf(listed, port)]);
+  return [...published, ...bound].map(({ key, port }) => [key, addressesOf(listed, port, avoided)]);
 }
 
-function addressesOf({ service, tunneled }: Listed, port: number): readonly Address[] {
+function addressesOf(
+  { service, tunneled }: Listed,
+  port: number,
+  avoided: readonly string[],
+): readonly Address[] {
   if (service === UNKNOWN) return [];
-  return service.instances.flatMap((it) => (tunneled?.[it.id] ?? it.addresses)[port] ?? []);
+  const all = service.instances.flatMap((it) => (tunneled?.[it.id] ?? it.addresses)[port] ?? []);
+  const responding = all.filter(({ ip }) => !avoided.some((subnet) => overlaps(ip, subnet)));
+  return responding.length > 0 ? responding : all;
 }

@@ -44,6 +44,11 @@ export class Upstreams {
     for (const socket of this.#idle.get(addressText(address)) ?? []) socket.destroy();
   }
 
+  /** Fails the connections to these instances. A request is repeated elsewhere if it can be. */
+  abandon(isDead: (instance: Address) => boolean): void {
+    for (const socket of this.#open) if (isDead(socket.instance)) timeOut(socket);
+  }
+
   destroy(): void {
     for (const socket of this.#open) socket.destroy();
   }
@@ -72,9 +77,8 @@ export class Upstreams {
 
   #connect(address: Address): InstanceSocket {
     const socket = new InstanceSocket(address);
-    const timeOut = () => socket.destroy(Object.assign(new Error(), { code: "ETIMEDOUT" }));
     // If the router was busy, the connection may be there and only not reported yet.
-    const check = () => setImmediate(() => socket.connecting && timeOut());
+    const check = () => setImmediate(() => socket.connecting && timeOut(socket));
     const timer = setTimeout(check, this.#limits.connectMs);
     this.#open.add(socket);
     socket.once("connect", () => clearTimeout(timer));
@@ -89,4 +93,8 @@ export class Upstreams {
     });
     return socket;
   }
+}
+
+function timeOut(socket: InstanceSocket): void {
+  socket.destroy(Object.assign(new Error(), { code: "ETIMEDOUT" }));
 }

@@ -12,6 +12,19 @@ export const ADMIT_PATH = "/services/network/admit";
 /** How the master tells the services framework that an unreachable agent must lose access. */
 export const KEY_REVOKED = "Reconciliation: Task's agent is unreachable, and its key was revoked";
 
+export const PROBE_STATES = [
+  /** It has never responded, or its firewall drops the probes. Traffic goes to it. */
+  "UNKNOWN",
+  "UP",
+  /** It responds through a relay, because the direct path has failed. */
+  "RELAYED",
+  /** It has stopped responding. New connections avoid it. */
+  "SUSPECT",
+  /** It has not responded for long enough to give up its open connections. */
+  "DEAD",
+] as const;
+export type ProbeState = (typeof PROBE_STATES)[number];
+
 export interface PeerReport {
   readonly hostname: string;
   /** Equal for the agents of one machine. */
@@ -28,6 +41,10 @@ export interface PeerReport {
   /** The subnets of the peers with which handshakes succeed, and fail. A new peer is in neither. */
   readonly heard: readonly string[];
   readonly silent: readonly string[];
+  /** By subnet, for the peers that it probes. Absent: the agent is of an earlier release. */
+  readonly links?: Readonly<Record<string, ProbeState>> | undefined;
+  /** The subnets of the peers that report it as dead. Listing them shows that it is not. */
+  readonly doubtedBy?: readonly string[] | undefined;
   readonly members: readonly PeerMember[];
 }
 
@@ -74,12 +91,18 @@ function lacksLink(a: Peer, b: Peer): boolean {
   return a.silent.includes(b.subnet) && b.silent.includes(a.subnet);
 }
 
-/** The peer that forwards between two without a link. Both choose the same. */
+function lostDirectPath({ links }: Peer, { subnet }: Peer): boolean {
+  return links?.[subnet] === "DEAD" || links?.[subnet] === "RELAYED";
+}
+
+/** The peer that forwards between two without a working link. Both choose the same. */
 export function relayOf(a: Peer, b: Peer, all: readonly Peer[]): Peer | undefined {
-  if (!lacksLink(a, b)) return undefined;
+  if (!lacksLink(a, b) && !(lostDirectPath(a, b) && lostDirectPath(b, a))) return undefined;
+  const doubts = (it: Peer): number =>
+    2 * Number(lostDirectPath(a, it) || lostDirectPath(b, it)) + Number(it.isLost === true);
   return all
     .filter(({ subnet }) => a.heard.includes(subnet) && b.heard.includes(subnet))
-    .sort((x, y) => Number(!y.isLost) - Number(!x.isLost) || (x.subnet < y.subnet ? -1 : 1))[0];
+    .sort((x, y) => doubts(x) - doubts(y) || (x.subnet < y.subnet ? -1 : 1))[0];
 }
 
 /** A clause, if the two are known not to reach each other. */

@@ -6,6 +6,7 @@ import {
   ADMIT_PATH,
   type Admission,
   apartText,
+  PROBE_STATES,
   REPORT_PATH,
 } from "../../../protocol/link/peers.ts";
 import { isOnPrivateNetwork, MEMBER_NAME, projectOf } from "../../../protocol/networks.ts";
@@ -43,6 +44,10 @@ const reportSchema = v.object({
   isRouter: v.boolean(),
   heard: subnets,
   silent: subnets,
+  links: v.optional(
+    v.pipe(v.record(address("0/24"), v.picklist(PROBE_STATES)), v.maxEntries(32_768)),
+  ),
+  doubtedBy: v.optional(subnets),
   members: v.pipe(v.array(v.object({ ...member, service: optional, name })), v.maxLength(256)),
 });
 const admissionSchema = v.object({
