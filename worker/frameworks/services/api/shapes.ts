@@ -128,7 +128,7 @@ export function shownInstance(state: State, instance: rows.InstanceRow): Service
 
 function instanceState(instance: rows.InstanceRow): InstanceState {
   const { launch, lostSinceMs } = instance;
-  if (lostSinceMs !== undefined) return "unreachable";
+  if (lostSinceMs !== undefined || launch?.isPresumedLost) return "unreachable";
   if (instance.exit) return "exited";
   if (launch === undefined) return isWaiting(instance) ? "waiting" : "stopped";
   if (launch.stop) return launch.stop.state === "DRAINING" ? "draining" : "stopping";

@@ -26,6 +26,7 @@ import {
 } from "./placing/maintenance.ts";
 import { handleOffers } from "./placing/offers.ts";
 import { budgetsOf, stopPreempted } from "./placing/preemption.ts";
+import { reviewWitnesses } from "./placing/witnesses.ts";
 import { rowsOf } from "./selectors.ts";
 import { loadState, type ServicesKinds } from "./state.ts";
 import { notify, type Turn } from "./turn.ts";
@@ -52,6 +53,7 @@ export const servicesCore = scheduler<ServicesKinds, Turn>({
   dueTimes: (state) => [
     state.index.timers.nextDueMs(),
     state.index.maintenanceTimers.nextDueMs(),
+    state.index.peerTimers.nextDueMs(),
     nextProbeMs(state),
     nextSyncMs(state),
   ],
@@ -177,7 +179,9 @@ function handleEvent(turn: Turn, event: OtherEvent): void {
   }
 }
 
-function takeTimers({ state, nowMs, dirty }: Turn): void {
+function takeTimers(turn: Turn): void {
+  const { state, nowMs, dirty } = turn;
+  if ((state.index.peerTimers.nextDueMs() ?? Infinity) <= nowMs) reviewWitnesses(turn);
   while (dirty.size < TIMERS_PER_TURN) {
     const id = state.index.timers.takeDue(nowMs);
     if (id === undefined) return;

@@ -297,6 +297,8 @@ export interface Launch {
   readonly stop?: Stop | undefined;
   /** A pool with a `busy` command has stopped it in order to shrink. */
   readonly isScaledIn?: boolean | undefined;
+  /** Witnesses report its machine as dead, so it neither counts nor serves. */
+  readonly isPresumedLost?: boolean | undefined;
 }
 
 export type Stop =
@@ -418,7 +420,14 @@ export interface AgentRow extends Site, Row {
 
 /** `keyId`: of the machine's key that sent it. Absent if agents need no credentials. */
 export type KeyedReport = PeerReport & { readonly keyId?: string | undefined };
-export type PeerRow = Peer & KeyedReport & Row & { readonly agentId: string };
+export interface PeerRow extends Peer, Pick<KeyedReport, "keyId">, Row {
+  readonly agentId: string;
+  /** While a witness reports it as dead: when to look at that again (`witnesses.ts`). */
+  readonly dueMs?: number | undefined;
+  /** Its agent has not disputed that in time, but another peer still reaches it. */
+  readonly isSilent?: boolean | undefined;
+  readonly presumedLostMs?: number | undefined;
+}
 
 /** An inverse offer that awaits our answer. */
 export interface MaintenanceRow extends Closure, Row {

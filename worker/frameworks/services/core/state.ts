@@ -112,6 +112,7 @@ function emptyIndex() {
     timers: new TimerQueue<string>(),
     deadlines: new TimerQueue<string>(),
     maintenanceTimers: new TimerQueue<string>(),
+    peerTimers: new TimerQueue<string>(),
     closuresOfAgent: new SetIndex(),
     line: new OfferLine(),
     usage: new ServiceUsage(),
@@ -172,7 +173,9 @@ function openTables(tables: Tables, index: Index, ledger: TaskLedger) {
       index.usage.followDeployment,
     ]),
     agents: tables.open<rows.AgentRow>("agent", ({ agentId }) => agentId),
-    peers: tables.open<rows.PeerRow>("peer", ({ agentId }) => agentId),
+    peers: tables.open<rows.PeerRow>("peer", ({ agentId }) => agentId, [
+      dueTimes(index.peerTimers, ({ dueMs }) => dueMs),
+    ]),
     maintenance: tables.open<rows.MaintenanceRow>("maintenance", idOf, [
       index.closuresOfAgent.follower(({ agentId, isClosed }) => (isClosed ? [agentId] : [])),
       dueTimes(index.maintenanceTimers, (it) => (it.isClosed ? it.untilMs : it.fromMs)),

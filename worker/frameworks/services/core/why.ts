@@ -134,6 +134,8 @@ function whyInFleet(
       `The instance is replaced${hasVolumes(instance) ? ", with empty volumes," : ""} in ${formatSpan(leftMs)} unless the agent returns.`
     );
   }
+  if (launch?.isPresumedLost && goal === "RUNNING")
+    return `${name} on ${site?.hostname} is being replaced: its agent does not respond, and other machines cannot reach it.`;
   if (launch !== undefined)
     return `${name} on ${site?.hostname} ${launchClause(instance, launch)}.`;
   if (!isWaiting(instance)) return `${name} is stopped; its volumes are kept on ${site?.hostname}.`;

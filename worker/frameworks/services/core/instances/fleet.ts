@@ -107,7 +107,8 @@ function kindsOf(state: State, { id, spec, revision }: Definition, nowMs: number
 }
 
 /** From when on an unreachable instance no longer counts. */
-export function inactiveMsOf(spec: RunSpec, { lostSinceMs }: InstanceRow): number {
+export function inactiveMsOf(spec: RunSpec, { lostSinceMs, launch }: InstanceRow): number {
+  if (launch?.isPresumedLost) return 0;
   if (lostSinceMs === undefined) return Infinity;
   if (spec.rimrock.everyAgent) return lostSinceMs;
   const { unreachableStrategy } = schedulingOf(spec);

@@ -14,10 +14,10 @@ export function isWaiting({ goal, launch, exit }: InstanceRow): boolean {
   return goal === "RUNNING" && launch === undefined && exit === undefined;
 }
 
-/** Its tasks run, and it is not being stopped. */
+/** Its tasks run, as far as is known, and it is not being stopped. */
 export function isRunning(instance: InstanceRow): boolean {
   const tasks = unfinishedTasks(instance);
-  if (tasks.length === 0 || instance.launch?.stop) return false;
+  if (tasks.length === 0 || instance.launch?.stop || instance.launch?.isPresumedLost) return false;
   return tasks.every(({ state }) => state === "TASK_RUNNING");
 }
 

@@ -39,7 +39,10 @@ export function handleUpdate(turn: Turn, status: mesos.TaskStatus): void {
   const task = withReadings(withStatus(old, status, turn.nowMs), gauges, turn.nowMs);
   if (isTerminal(old.state) || isSameJson(old, task)) return;
   const tasks = before.launch.tasks.map((each) => (each === old ? task : each));
-  const launch = { ...before.launch, tasks };
+  // Only the agent's own updates have a UUID.
+  const isHeard = status.uuid !== undefined || (isAway(old.state) && !isAway(task.state));
+  const isPresumedLost = isHeard ? undefined : before.launch.isPresumedLost;
+  const launch = { ...before.launch, tasks, isPresumedLost };
   const isDrained =
     (isTerminal(status.state) && status.reason === "REASON_AGENT_DRAINING") ||
     isPinnedToDrained(turn, before, launch);

@@ -11,6 +11,7 @@ import type { Reply } from "../commands.ts";
 import type { KeyedReport, PeerRow } from "../rows.ts";
 import { definitionOf } from "../selectors.ts";
 import type { Turn } from "../turn.ts";
+import { resumeInstances, reviewWitnesses } from "./witnesses.ts";
 
 export function reportPeer(turn: Turn, agentId: string, report: KeyedReport): Reply {
   const { peers, tables } = turn.state;
@@ -42,6 +43,7 @@ export function reportPeer(turn: Turn, agentId: string, report: KeyedReport): Re
     return overlaps(ip, subnet) && (service === undefined || isOwn);
   });
   putPeer(turn, { ...report, agentId, subnet, members, seq: known?.seq ?? tables.newSeq() });
+  if (known?.isLost && known.machine === report.machine) resumeInstances(turn, agentId);
   return ok({});
 }
 
@@ -64,14 +66,16 @@ export function losePeer(
 ): void {
   const peer = turn.state.peers.get(agentId);
   if (peer === undefined) return;
-  putPeer(turn, { ...peer, isLost: true });
+  putPeer(turn, { ...peer, isLost: true, dueMs: undefined, isSilent: undefined });
   if (state !== "TASK_UNREACHABLE" || message === KEY_REVOKED) turn.state.peers.delete(agentId);
 }
 
-function putPeer({ state, dirty }: Turn, row: PeerRow): void {
+function putPeer(turn: Turn, row: PeerRow): void {
+  const { state, dirty } = turn;
   const before = state.peers.get(row.agentId);
   if (isSameJson(before, row)) return;
   state.peers.put(row);
   if (isSameJson({ ...before, members: [] }, { ...row, members: [] })) return;
   for (const { id, spec } of state.services.rows()) if (isInProject(spec)) dirty.add(id);
+  reviewWitnesses(turn);
 }
