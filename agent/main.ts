@@ -215,7 +215,7 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   listener.serve(view, { access, log, executors });
   await runner.start().catch((cause) => failRecovery(cause, log));
   keepStartReserve(metaDirectory);
-  startRepairs({ ...parts, submit, publisher: startPublisher(setup, state) });
+  startRepairs({ ...parts, submit, poster: link.poster, publisher: startPublisher(setup, state) });
   setup.devices.watch((agentInfo) => submit({ type: "INFO_CHANGED", agentInfo }));
   upkeep.start((obstacle) => submit({ type: "LAUNCH_OBSTACLE", obstacle }));
   counters.recoverySeconds = (Date.now() - view.startedMs) / 1_000;

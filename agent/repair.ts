@@ -15,13 +15,16 @@ import type { RunRow } from "./core/rows.ts";
 import type { AgentState } from "./core/state.ts";
 import { decodeStored } from "./core/stored.ts";
 import type { Publisher } from "./gateway/publisher.ts";
+import type { Poster } from "./host/link/poster.ts";
 import { isOnTrial } from "./host/on-trial.ts";
+import { successorQuestions } from "./host/successors.ts";
 import type { Setup } from "./setup.ts";
 import { type PublishedPort, probePort } from "./task-checks/published-ports.ts";
 import { digestOf } from "./upgrade/installation.ts";
 
-interface Parts extends Pick<Setup, "gateway" | "dns" | "projects" | "peer" | "log"> {
+interface Parts extends Pick<Setup, "gateway" | "dns" | "projects" | "peer" | "endpoints" | "log"> {
   readonly publisher: Publisher;
+  readonly poster: Poster;
   readonly state: AgentState;
   readonly containerizer: ComposingContainerizer;
   submit(input: Input): void;
@@ -44,6 +47,7 @@ export function startRepairs(parts: Parts): void {
   let findings = new Map<ContainerId, Finding>();
   repeat(() => gateway.repair());
   repeat(() => repairProjects(parts));
+  repeat(successorQuestions(parts));
   repeat(async () => {
     const machine = new MachineView();
     // First, or the containers' restored rules would masquerade traffic between machines.

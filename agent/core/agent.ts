@@ -29,6 +29,7 @@ import { nextUpdateMs, reportDone, reportFailed, sendDueUpdates } from "./report
 import { noteContact } from "./restart-policy.ts";
 import { restartDueRuns } from "./restarts.ts";
 import { isLive, volumeKey } from "./rows.ts";
+import { hearOfSuccessor, makeWayFor } from "./stand-ins.ts";
 import { settleStanding } from "./standing.ts";
 import { type AgentState, registeredAgent, type StepContext } from "./state.ts";
 
@@ -42,6 +43,8 @@ export function step(state: AgentState, { input, nowMs, wallMs, seed }: StampedI
   const context: StepContext = { nowMs, wallMs, isRecovery, random: prng(seed), effects: [] };
   state.changes = [];
   take(state, context, input);
+  const commands = state.deferredCommands;
+  if (commands) takeCommands(state, context, { type: "COMMANDS", commands });
   endOverdueRuns(state, context);
   restartDueRuns(state, context);
   runDueChecks(state, context);
@@ -99,6 +102,9 @@ function take(state: AgentState, context: StepContext, input: Input): void {
       return;
     case "LAUNCH_OBSTACLE":
       state.obstacle = input.obstacle;
+      return;
+    case "SUCCESSOR":
+      hearOfSuccessor(state, context, input);
       return;
     case "TIMER_DUE":
       state.timerMs = undefined;
@@ -174,6 +180,7 @@ function takeCommands(
   context: StepContext,
   { commands, pollStands }: Input & { readonly type: "COMMANDS" },
 ): void {
+  if (!pollStands) state.deferredCommands = undefined;
   // An exiting agent takes no commands unless it is waiting for acknowledgements. Then it takes all
   // of them, because the relay would answer every later poll at once with a skipped command.
   const ending = state.exitWhenEmpty?.type;
@@ -182,6 +189,10 @@ function takeCommands(
     // The master resends numbered commands after the registration, but a call comes only once.
     const calls = commands.filter(({ type }) => type === "CALL");
     runCommands(state, context, calls);
+    return;
+  }
+  if (!makeWayFor(state, context, commands)) {
+    state.deferredCommands = commands;
     return;
   }
   runCommands(state, context, commands);

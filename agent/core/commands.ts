@@ -27,6 +27,7 @@ import { applyOperation } from "./operations.ts";
 import { releaseEnd, setRestartPolicy } from "./restarts.ts";
 import { heldEnd, isAbandoned, isLive, isOfRun, type RunRow } from "./rows.ts";
 import { signalTask } from "./signals.ts";
+import { keepStandby } from "./stand-ins.ts";
 import { type AgentState, newSeq, registeredAgent, type StepContext } from "./state.ts";
 import { droppedStatus, type StatusReason } from "./status.ts";
 import { decodeStored } from "./stored.ts";
@@ -129,7 +130,10 @@ function acknowledge(state: AgentState, context: StepContext, command: link.Comm
   const update = takeUpdate(state, encodeBase64(command.acknowledge.uuid));
   if (update === undefined) return;
   const run = runOf(state, update);
-  if (run && heldEnd(run) && update.status === run.status) releaseEnd(state, context, run);
+  if (run && heldEnd(run) && update.status === run.status) {
+    keepStandby(state, run);
+    releaseEnd(state, context, run);
+  }
   if (run?.stage.state !== "ENDED") return;
   // The terminal update comes last, so this was it if no later update exists.
   const rest = [...state.update.values()].filter((row) => isOfRun(row, update));

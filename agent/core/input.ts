@@ -103,6 +103,12 @@ export type Input =
       /** Replaces the run's. */
       readonly warning?: string;
     }
+  /** About the launch after this container's. UNKNOWN: the control plane is unreachable. */
+  | {
+      readonly type: "SUCCESSOR";
+      readonly containerId: ContainerId;
+      readonly successor: "NOT_PENDING" | "UNKNOWN";
+    }
   /** A due time has come (or may have come: a wake-up too early does nothing). */
   | { readonly type: "TIMER_DUE" }
   | { readonly type: "SHUTDOWN"; readonly reason: ShutdownReason };

@@ -6,7 +6,7 @@
  *      ▲               │ no acknowledgement in time
  *      └─ LAUNCHING ◀──┘
  *
- * 1. Nothing restarts after a terminal update, which may have arrived, or after a kill.
+ * 1. Nothing restarts after a kill, and only a stand-in after a terminal update (`stand-ins.ts`).
  * 2. A pod restarts once all its containers have ended.
  * 3. A restart replaces the run's unacknowledged updates, so a crash loop piles nothing up.
  */
@@ -62,14 +62,15 @@ export function releaseEnd(state: AgentState, context: StepContext, run: RunRow)
     killRun(state, context, member, { cause: "KILLED" });
 }
 
-function restart(state: AgentState, context: StepContext, run: RunRow): void {
+export function restart(state: AgentState, context: StepContext, run: RunRow): void {
   const { healthy: _, pid: _pid, ipAddresses: _addresses, networks = [], ...kept } = run;
   const { containerId } = run;
   const before = defined(run.restart, "a held run has a policy");
   const lastEnd = describeEnd(run, defined(heldEnd(run), "a run restarts after its end"));
   state.restartTimes.delete(containerId);
   state.runTimers.delete(containerId);
-  dropUpdates(state, (row) => isOfRun(row, run));
+  // The master may still be waiting for the terminal update.
+  if (!run.isStandIn) dropUpdates(state, (row) => isOfRun(row, run));
   const next = state.run.put({
     ...kept,
     ...checkStatusOf(taskInfo(state, run)),

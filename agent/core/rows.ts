@@ -159,6 +159,8 @@ export interface RunRow extends Row, RunKey, SandboxIds, Launchable {
   readonly gauges?: { readonly list: readonly Gauge[] } & Required<GaugeResults>;
   /** Set if its framework has given it a restart policy. */
   readonly restart?: RestartState | undefined;
+  /** Its end has been reported, and it runs again unknown to the master (`stand-ins.ts`). */
+  readonly isStandIn?: true;
   /** The uuids of its custom executor's most recent updates, in base64, oldest first. */
   readonly receivedUuids?: readonly string[];
   /** TaskInfo as wire JSON. */
@@ -334,9 +336,9 @@ export function isLive(run: RunRow): boolean {
   return run.stage.state !== "ENDED";
 }
 
-/** Its framework is gone; only the container is left to end. */
+/** Nobody awaits its end: its framework is gone, or it is a stand-in. */
 export function isAbandoned(run: RunRow): boolean {
-  return killCause(run.stage) === "FRAMEWORK_SHUTDOWN";
+  return killCause(run.stage) === "FRAMEWORK_SHUTDOWN" || run.isStandIn === true;
 }
 
 /** The end of its container, while the agent neither reports that nor restarts it. */

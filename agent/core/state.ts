@@ -19,6 +19,7 @@ import type { ExecutorTimes } from "./limits.ts";
 import {
   keyOf,
   type Rows,
+  type RunRow,
   rowsByTable,
   type StoredRows,
   type TableName,
@@ -79,6 +80,10 @@ export interface AgentState extends Tables {
   readonly runTimers: TimerQueue<ContainerId>;
   /** By container: when a run with a held end may start again. */
   readonly restartTimes: Map<ContainerId, number>;
+  /** By container: a reported run as it was while its end was held, and its restart time. */
+  readonly standbys: Map<ContainerId, { readonly run: RunRow; readonly dueMs: number }>;
+  /** The answer to the last poll, while it waits for the end of a stand-in. */
+  deferredCommands: readonly link.Command[] | undefined;
   /** By container: when an idle executor ends. A restart begins the wait again. */
   readonly executorEnds: Map<ContainerId, number>;
   /** By kind and container: when the next check is due. */
@@ -153,6 +158,8 @@ export function newState(facts: AgentFacts, rows: StoredRows): AgentState {
     updateIntervals: new Map(),
     runTimers: new TimerQueue(),
     restartTimes: new Map(),
+    standbys: new Map(),
+    deferredCommands: undefined,
     executorEnds: new Map(),
     executorsToCheck: new Set(rows.executor.map(({ containerId }) => containerId)),
     checkTimers: new TimerQueue(),

@@ -17,6 +17,8 @@ export interface UpdateSubject extends RunKey {
   /** Set if the run is known here. */
   readonly executorId?: ExecutorId;
   readonly traceparent?: string;
+  /** Its statuses are not reported. */
+  readonly isStandIn?: true;
 }
 
 /** Makes an update, to be reported with the next report. Returns the status as JSON. */
@@ -61,6 +63,7 @@ export function putUpdate(
     uuid,
   };
   const text = encodeJson("mesos.v1.TaskStatus", status);
+  if (subject.isStandIn) return text;
   const key = encodeBase64(uuid);
   const { frameworkId, taskId, runNumber, traceparent } = subject;
   state.update.put({

@@ -18,6 +18,7 @@ import type { Peer } from "../../worker/protocol/link/peers.ts";
 import { dnsLabelOf, type ServiceEndpoints } from "../../worker/protocol/services/endpoints.ts";
 import { overlaps } from "../../worker/std/subnets.ts";
 import type { EndpointFollower } from "../host/ports.ts";
+import { Departed } from "./departed.ts";
 
 export type Service = Omit<ServiceEndpoints, "labels" | "ignoredLabels">;
 
@@ -55,6 +56,7 @@ export class EndpointCopy implements EndpointFollower {
   readonly #listeners = new Set<() => void>();
   /** During `keepEmptied`: the services that are shown with their earlier instances. */
   #emptied: Set<string> | undefined;
+  readonly #departed = new Departed<Listed>();
   #isPushed = true;
   #isFollowing = false;
 
@@ -139,8 +141,29 @@ export class EndpointCopy implements EndpointFollower {
       if (this.#emptied !== emptied) return;
       this.#emptied = undefined;
       for (const id of emptied) this.#changed.add(id);
-      if (this.version && !this.version.endsWith(PARTIAL)) this.#publish();
+      this.#publishIfWhole();
     };
+  }
+
+  showDeparted(): () => void {
+    const hidden = this.#departed.services().filter((it) => isEmptied(it, this.#listed(it.id)));
+    for (const listed of hidden) {
+      this.#named?.get(dnsLabelOf(listed.id))?.set(listed.id, listed);
+      // The next version shows the truth again.
+      this.#changed.add(listed.id);
+    }
+    if (hidden.length === 0) return () => this.#publishIfWhole();
+    this.peers = this.#departed.withMembers(this.peers);
+    for (const listener of this.#listeners) listener();
+    return () => this.#publishIfWhole();
+  }
+
+  #listed(id: string): Listed | undefined {
+    return this.#named?.get(dnsLabelOf(id))?.get(id);
+  }
+
+  #publishIfWhole(): void {
+    if (this.#changed.size > 0 && this.version && !this.version.endsWith(PARTIAL)) this.#publish();
   }
 
   drop(): void {
@@ -181,15 +204,18 @@ export class EndpointCopy implements EndpointFollower {
     this.isRestored = false;
     if (this.#named !== undefined && this.#changed.size === 0) return;
     this.#named ??= new Map();
-    if (this.peers.length > 0 || [...this.#changed].some((id) => id.startsWith(PEER_KEY)))
+    if (this.peers.length > 0 || [...this.#changed].some((id) => id.startsWith(PEER_KEY))) {
       this.peers = [...this.#entries.values()].flatMap((entries) => {
         const entry = entries.get(PEER_KEY);
         return entry && "subnet" in entry ? entry : [];
       });
+      this.#departed.notePeers(this.peers);
+    }
     for (const id of this.#changed) {
       const label = dnsLabelOf(id);
       const services = this.#named.get(label) ?? new Map<string, Listed>();
       const listed = listedOf(id, this.#entries.get(id), this);
+      this.#departed.noteService(id, listed, instancesIn(listed) ?? 0);
       if (listed === undefined) services.delete(id);
       else if (this.#emptied && isEmptied(services.get(id), listed)) this.#emptied.add(id);
       else services.set(id, listed);
@@ -201,9 +227,12 @@ export class EndpointCopy implements EndpointFollower {
   }
 }
 
-function isEmptied(before: Listed | undefined, { number, service }: Listed): boolean {
-  if (before?.number !== number || before.service === UNKNOWN || service === UNKNOWN) return false;
-  return before.service.instances.length > 0 && service.instances.length === 0;
+function isEmptied(before: Listed | undefined, now: Listed | undefined): boolean {
+  return before?.number === now?.number && Boolean(instancesIn(before)) && instancesIn(now) === 0;
+}
+
+function instancesIn(listed: Listed | undefined): number | undefined {
+  return listed?.service === UNKNOWN ? undefined : listed?.service.instances.length;
 }
 
 function listedOf(

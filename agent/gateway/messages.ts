@@ -5,6 +5,7 @@
 
 import type { Socket } from "node:net";
 import { createInterface } from "node:readline";
+import type { DownSubnets } from "../../worker/protocol/link/peers.ts";
 import type { Address, PortKey } from "../../worker/protocol/services/endpoints.ts";
 import type { Result } from "../../worker/std/result.ts";
 import { ignoreErrors } from "../containerizer/host/files.ts";
@@ -27,8 +28,7 @@ export interface Settings extends TaskSettings {
   readonly trust?: Trust;
   /** The services came from the control plane, and not from the stored copy. */
   readonly isCurrent?: boolean;
-  /** The subnets of the machines on the private network whose probes have these states. */
-  readonly down?: { readonly suspect: readonly string[]; readonly dead: readonly string[] };
+  readonly down?: DownSubnets;
   /** The agent's program, which uninstalling removes. */
   readonly agentFile?: string;
   /** For `--die-with-parent`. The identity is absent if the agent cannot see its parent. */

@@ -96,6 +96,8 @@ export class AgentRunner {
   readonly #restorations = new Map<ContainerId, Promise<void>>();
   /** The `volumeKey`s of volumes whose removal has failed. */
   readonly #unremoved = new Set<string>();
+  /** The ended containers whose secrets stay in memory, for a stand-in. */
+  readonly #standbys = new Set<ContainerId>();
   readonly #removals = new Map<ContainerId, Promise<void>>();
 
   constructor(options: AgentRunnerOptions) {
@@ -241,6 +243,11 @@ export class AgentRunner {
       const id = table === "run" && state.run.get(key)?.containerId;
       if (id) this.#secrets.setKept(id, this.#keepsSecretsOf(id));
     }
+    for (const id of this.#standbys) {
+      if (state.standbys.has(id)) continue;
+      this.#standbys.delete(id);
+      if (!state.run.get(id)?.isStandIn) this.#secrets.forget(id);
+    }
     for (const line of taskLines(changes)) log(...line);
     this.#sampler.follow(changes);
     return ok(undefined);
@@ -248,7 +255,7 @@ export class AgentRunner {
 
   /** Starts the effect. The host does not wait for it: its outcome is submitted as an input. */
   #perform(effect: LocalEffect): unknown {
-    const { containerizer, executorStreams, workDirectory } = this.#options;
+    const { containerizer, executorStreams, state, workDirectory } = this.#options;
     switch (effect.type) {
       case "LAUNCH":
         return this.#launch(this.#secrets.resolved(effect));
@@ -269,7 +276,8 @@ export class AgentRunner {
           this.#backups.cancel(effect.containerId) || containerizer.destroy(effect.containerId)
         );
       case "REMOVE":
-        if (!effect.keepsSecrets) this.#secrets.forget(effect.containerId);
+        if (state.standbys.has(effect.containerId)) this.#standbys.add(effect.containerId);
+        else if (!effect.keepsSecrets) this.#secrets.forget(effect.containerId);
         return this.#remove(effect.containerId);
       case "UPDATE_LIMITS":
         return this.#setLimits(effect.containerId, effect.limits);

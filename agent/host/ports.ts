@@ -37,6 +37,8 @@ export interface EndpointFollower {
   take(changes: link.EndpointChanges): void;
   /** Until the returned function is called, a service that loses all its instances keeps them. */
   keepEmptied(): () => void;
+  /** Likewise for the services that lost them just before, but only until the next change. */
+  showDeparted(): () => void;
   /** The control plane does not keep the copy up to date. */
   drop(): void;
 }

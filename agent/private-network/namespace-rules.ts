@@ -136,7 +136,7 @@ export async function writeRules(
   return written;
 }
 
-/** The kernel keeps a flow with the instance that it chose first. Without such flows, `conntrack` fails. */
+/** The kernel keeps a flow with its first instance. `conntrack` fails if there is no such flow. */
 async function forgetFlows(member: Member, { before, now }: Change): Promise<void> {
   const forget = (...filter: string[]) => runIn(member, ["conntrack", "-D", ...filter], []);
   const stable = halvesOf(now.range).services;

@@ -8,7 +8,12 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { apartText, type Peer, type ProbeState } from "../../worker/protocol/link/peers.ts";
+import {
+  apartText,
+  type DownSubnets,
+  type Peer,
+  type ProbeState,
+} from "../../worker/protocol/link/peers.ts";
 import { MEMBER_NAME, projectOf } from "../../worker/protocol/networks.ts";
 import { portKeyOf } from "../../worker/protocol/services/endpoints.ts";
 import { isSameJson } from "../../worker/std/plain-json.ts";
@@ -20,9 +25,8 @@ import { admitPeers } from "../containerizer/network/guard.ts";
 import type { MachineView } from "../containerizer/network/machine-view.ts";
 import type { Addressing, Member, Projects, Recovered } from "../containerizer/network/projects.ts";
 import type { Membership } from "../containerizer/network/spec.ts";
-import type { ProjectNames } from "../dns/task-server.ts";
+import type { ProjectNames, TaskSettings } from "../dns/task-server.ts";
 import { type EndpointCopy, UNKNOWN } from "../endpoints/copy.ts";
-import type { Gateway } from "../gateway/gateway.ts";
 import type { Log } from "../host/log.ts";
 import { isolate, writeHosts, writeRules } from "./namespace-rules.ts";
 import type { OwnPeer } from "./own-peer.ts";
@@ -53,7 +57,7 @@ interface Joined {
 
 interface Options {
   readonly endpoints: EndpointCopy;
-  readonly gateway: Pick<Gateway, "configure">;
+  readonly gateway: { configure(settings: TaskSettings & { down?: DownSubnets }): Promise<void> };
   readonly peer: OwnPeer;
   readonly agentIp: string;
   readonly log: Log;

@@ -79,7 +79,7 @@ export async function ensureBlackhole(range: string): Promise<void> {
   await run("ip", blackholeArguments(range));
 }
 
-/** For the moment before the gateway learns members' addresses. The next update reports a failure. */
+/** For just before the gateway learns members' addresses. The next update reports a failure. */
 export function ensureBlackholeNow(range: string): void {
   spawnSync("ip", blackholeArguments(range), OPTIONS);
 }

@@ -1,6 +1,6 @@
 /** Machines notice a dead peer themselves, and witnesses get its instances replaced. */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { says, textOf } from "../e2e/harness.ts";
+import { says, type TestProcess, textOf } from "../e2e/harness.ts";
 import { requirement } from "../support/require.ts";
 import { FailoverShop, PATHS } from "./failover-shop.ts";
 import { soon } from "./spread-shop.ts";
@@ -12,7 +12,7 @@ describe.skipIf(needs.missing)(needs.title("a project that loses a machine"), ()
   const { bed } = shop;
   const [node1, node2, node3] = bed.nodes;
   const logOf = (node) => textOf(bed.agentOf(node));
-  let capture;
+  let capture: TestProcess;
   beforeAll(async () => {
     await shop.open();
     capture = bed.start("tcpdump", "-lni", "lan", "net", "10.238.0.0/15");
@@ -92,6 +92,6 @@ describe.skipIf(needs.missing)(needs.title("a project that loses a machine"), ()
     await bed.powerOn(node1);
     const curl = `curl -sS -m 0.2 -H 'Host: shop.test' ${node1.address}:8080`;
     await bed.sh(`timeout 120 sh -c "until ${curl} 2>&1 | grep -qx node3; do :; done"`);
-    expect(capture.out).toBe("");
+    expect(capture.out).toEqual([]);
   });
 });

@@ -57,6 +57,47 @@ describe.skipIf(needs.missing)(needs.title("without an uplink"), () => {
     expect(await get(neighbor)).toBe(second);
   }, 300_000);
 
+  test.each([
+    ["a bridge", bridged(80)],
+    [
+      "the private network",
+      {
+        networks: [{ name: "rimrock-private" }],
+        ports: [{ port: 80, hostPort: 0 }],
+        container: undefined,
+        portDefinitions: undefined,
+      },
+    ],
+  ])(
+    "an instance on %s returns if the uplink fails after its crash was reported",
+    async (_, network) => {
+      await bed.sh("printf x | rimrock secret set key");
+      const secret = { env: { KEY: { secret: "key" } }, secrets: { key: { source: "key" } } };
+      const more = { ...on(home), ...network, ...secret, backoffSeconds: 15 };
+      await deploy(
+        bed,
+        nodeService("/web", PROGRAM, { ...more, rimrock: { hosts: ["web.test"] } }),
+      );
+      await bed.eventually("it serves", async () => (await get(neighbor)) !== "");
+      const instances = async () => (await bed.operator.services.get("/web")).instances;
+      await get(neighbor, "/crash");
+      await bed.eventually("the crash is reported", async () => !(await instances())[0].tasks[0]);
+      await bed.setUplink("down");
+      const standIn = await bed.eventually(
+        "it serves again",
+        async () => (await get(home)) || false,
+      );
+      await bed.eventually("a neighbor reaches it", async () => (await get(neighbor)) === standIn);
+      await bed.setUplink("up");
+      await bed.eventually(
+        "its successor serves",
+        async () => !["", standIn].includes(await get(neighbor)),
+      );
+      expect(await home.sh("pgrep -cf '^[^ ]*node -e const life'")).toBe("1\n");
+    },
+    300_000,
+  );
+
   test("an agent that starts before its network waits for its previous address", async () => {
     await bed.killAgent(third);
     await third.sh("ip address flush dev eth0");

@@ -70,6 +70,7 @@ export class Session {
   /** Why the master is unreachable, if it is. */
   #trouble: string | undefined;
   #troubleSinceMs: number | undefined;
+  #hideDeparted: (() => void) | undefined;
 
   constructor(
     transport: Transport,
@@ -309,12 +310,14 @@ export class Session {
       this.#troubleSinceMs = undefined;
       if (outageMs >= OUTAGE_MIN_MS && this.#endpoints?.version !== undefined)
         this.#runtime.after(SITE_RETURN_MS, this.#endpoints.keepEmptied());
+      this.#hideDeparted = void this.#hideDeparted?.();
     } else if (this.#trouble !== error.why) {
       if (this.#trouble === undefined || error.code === "REFUSED") {
         log(`cannot connect to ${master}: ${error.why}; tasks keep running, retrying`);
       }
       this.#trouble = error.why;
       this.#troubleSinceMs ??= this.#runtime.nowMs();
+      this.#hideDeparted ??= this.#endpoints?.showDeparted();
     }
   }
 }

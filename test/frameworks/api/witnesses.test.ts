@@ -1,6 +1,6 @@
-/** Peers that report a dead machine get its stateless instances replaced. The tests play the agents. */
+/** Peers that report a dead machine get its stateless instances replaced. */
 import { expect, test } from "vitest";
-import { REPORT_PATH } from "../../../worker/protocol/link/peers.ts";
+import { REPORT_PATH, SUCCESSOR_PATH } from "../../../worker/protocol/link/peers.ts";
 import { machine, openProject } from "./project.ts";
 import { app } from "./shell.ts";
 
@@ -151,4 +151,31 @@ test("machines that vanish together are given up one at a time", async () => {
   expect(await lost()).toBe(1);
   await cluster.advance(10_000);
   expect(await lost()).toBe(2);
+});
+
+test("an agent learns whether the launch after a crash is still pending", async () => {
+  const { cluster, end, cli } = await open({ backoffSeconds: 20 }, 1);
+  const taskId = cluster.tasks()[0].info.task_id.value;
+  const ask = async (body = { taskId }) =>
+    (await cluster.request("POST", SUCCESSOR_PATH, body, { token: "" })).text;
+  expect(cluster.tasks()[0].info.rimrock_terms.restart.allows_stand_in).toBe(true);
+  await end("serve", "TASK_FAILED");
+  expect([await ask(), await ask({ taskId: "other" })]).toEqual(["pending", "not pending"]);
+  expect(await ask({})).toContain("invalid taskId");
+  cluster.onLaunch = () => {};
+  await cluster.advance(20_000);
+  expect(await ask()).toBe("pending");
+  cluster.tasks()[0].run();
+  await cluster.advance(1_000);
+  expect(await ask()).toBe("not pending");
+  await end("serve", "TASK_FAILED");
+  await cli("service stop /shop/web");
+  expect(await ask()).toBe("not pending");
+});
+
+test("an at-most-one service has a stand-in only if its next launch goes to the same agent", async () => {
+  const allows = async (service) =>
+    (await open(service, 1)).cluster.tasks()[0].info.rimrock_terms.restart.allows_stand_in;
+  expect(await allows(STOP_FIRST)).toBe(false);
+  expect(await allows({ ...STOP_FIRST, volumes: [{ name: "data", size: 10 }] })).toBe(true);
 });

@@ -108,6 +108,25 @@ test("after an outage, an emptied service keeps its instances for a while, but n
   expect(shown()).toEqual([0, 1, undefined]);
 });
 
+test("during an outage, a service that has just lost its last instance shows it again", () => {
+  vi.useFakeTimers();
+  const copy = new EndpointCopy(expect.fail);
+  const push = (sizes) =>
+    copy.take(
+      messageOf("", new EndpointTable(source, new Map(Object.entries(sizes)), "salt").all()),
+    );
+  const shown = () => ["/old", "/emptied", "/shrunk", "/deleted"].map((id) => sizeIn(copy, id));
+  push({ "/old": 1, "/emptied": 1, "/shrunk": 2, "/deleted": 1 });
+  push({ "/old": 0, "/emptied": 1, "/shrunk": 2, "/deleted": 1 });
+  vi.advanceTimersByTime(600_000);
+  push({ "/old": 0, "/emptied": 0, "/shrunk": 1 });
+  const hide = copy.showDeparted();
+  expect(shown()).toEqual([0, 1, 1, undefined]);
+  hide();
+  expect(shown()).toEqual([0, 0, 1, undefined]);
+  vi.useRealTimers();
+});
+
 test("a service without room in the table keeps its names in its project", () => {
   const own = { aliases: ["api"], published: [], running: [], ready: [] };
   const service = () => ({ number: 1, role: "shop", ports: [], private: own });

@@ -9,6 +9,8 @@ import { addressIn } from "../../std/subnets.ts";
 export const REPORT_PATH = "/services/network/report";
 /** Takes an `Admission`, and responds with the project as text. */
 export const ADMIT_PATH = "/services/network/admit";
+/** Takes an ended task's `taskId`, and responds with "pending" until its successor has started. */
+export const SUCCESSOR_PATH = "/services/network/successor";
 /** How the master tells the services framework that an unreachable agent must lose access. */
 export const KEY_REVOKED = "Reconciliation: Task's agent is unreachable, and its key was revoked";
 
@@ -24,6 +26,9 @@ export const PROBE_STATES = [
   "DEAD",
 ] as const;
 export type ProbeState = (typeof PROBE_STATES)[number];
+
+/** The subnets of the peers whose probes have these states. */
+export type DownSubnets = Readonly<Record<"suspect" | "dead", readonly string[]>>;
 
 export interface PeerReport {
   readonly hostname: string;

@@ -55,6 +55,7 @@ export interface RestartPolicy {
   readonly variables?: readonly mesos.Parameter[];
   readonly failure_mode?: string;
   readonly max_restarts?: number;
+  readonly allows_stand_in?: boolean;
 }
 
 /** `rimrock.checks.SetRestartPolicy` */

@@ -1,4 +1,4 @@
-/** The routes through which agents join the private network. They are part of the agents' link. */
+/** The routes that agents call, mostly to join the private network. They are part of their link. */
 
 import * as v from "valibot";
 import { type Author, isTenant } from "../../../api/identity.ts";
@@ -8,11 +8,13 @@ import {
   apartText,
   PROBE_STATES,
   REPORT_PATH,
+  SUCCESSOR_PATH,
 } from "../../../protocol/link/peers.ts";
 import { isOnPrivateNetwork, MEMBER_NAME, projectOf } from "../../../protocol/networks.ts";
 import { SEGMENT_NAME, SEGMENTS_MAX } from "../../../protocol/segments.ts";
 import { mayChange } from "../../core/rights.ts";
 import { bodyOf, type Paths, refuse } from "../../route.ts";
+import { awaitsSuccessor } from "../core/instances/offline-mode.ts";
 import { agentsOf, obstacleOf } from "../core/placing/reach.ts";
 import { ownedOf, rowsOf } from "../core/selectors.ts";
 import { accepted, type ServicesVisit } from "./asking.ts";
@@ -70,6 +72,12 @@ export const peerPaths: Paths<ServicesVisit> = {
   },
   [ADMIT_PATH]: {
     POST: async (asking) => new Response(admit(asking.env, await bodyOf(asking))),
+  },
+  [SUCCESSOR_PATH]: {
+    POST: async (asking) => {
+      const { taskId } = parsed(v.object({ taskId: text }), await bodyOf(asking));
+      return new Response(awaitsSuccessor(asking.env.state(), taskId) ? "pending" : "not pending");
+    },
   },
 };
 

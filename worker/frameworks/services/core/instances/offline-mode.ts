@@ -2,11 +2,17 @@
 
 import type { RestartPolicy } from "../../../../protocol/rimrock/checks.ts";
 import type { OfflineMode } from "../../../../protocol/services/policies.ts";
-import { type RunSpec, schedulingOf } from "../../../../protocol/services/run-spec.ts";
+import {
+  type RunSpec,
+  schedulingOf,
+  sharedVolumesOf,
+} from "../../../../protocol/services/run-spec.ts";
+import { parseTaskId } from "../../model/ids.ts";
 import { hasCustomExecutor, mostInstancesOf } from "../../model/pool.ts";
 import { exclusiveVolumesOf } from "../../model/spec-rules.ts";
-import { isAtMostOne, waitsForUnreachable } from "../placing/bounds.ts";
+import { isAtMostOne, reserves, waitsForUnreachable } from "../placing/bounds.ts";
 import type { InstanceRow } from "../rows.ts";
+import type { State } from "../state.ts";
 
 /** A machine that boots offline cannot know whether its instances have been replaced. */
 export function offlineModeOf(spec: RunSpec): OfflineMode {
@@ -37,9 +43,21 @@ export function restartPolicyOf(spec: RunSpec, { restarts = 0 }: InstanceRow): R
     // An agent of an earlier release reads only `mode`, and must not repeat a task that succeeded.
     ...(restart === "on-failure" && { mode: "never", failure_mode: offlineModeOf(spec) }),
     ...(maxRestarts !== undefined && { max_restarts: Math.max(0, maxRestarts - restarts) }),
+    // The next launch of such a service goes to the same agent, which stops the stand-in first.
+    allows_stand_in: !mustNotRunTwice(spec) || reserves(spec) || sharedVolumesOf(spec).length > 0,
     backoff_seconds: backoff,
     backoff_factor: backoffFactor,
     max_delay_seconds: maxLaunchDelay,
     ...(spec.rimrock.set && { variables: [{ key: "RIMROCK_MEMBER_START", value: "again" }] }),
   };
+}
+
+/** Whether the task's instance should run, and no later launch of it has reached an agent. */
+export function awaitsSuccessor({ instances, targets }: State, taskId: string): boolean {
+  const { instanceId = "", incarnation } = parseTaskId(taskId) ?? {};
+  const instance = instances.get(instanceId);
+  if (instance?.goal !== "RUNNING" || instance.exit) return false;
+  if (targets.get(instance.serviceId)?.backoff?.isCrashLoop) return false;
+  const { tasks = [] } = instance.launch ?? {};
+  return instance.incarnation === incarnation || tasks.every((it) => it.startedMs === undefined);
 }

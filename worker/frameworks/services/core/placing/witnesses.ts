@@ -4,8 +4,8 @@
  * 1. A *witness* is a connected peer that reports a machine as dead. The report is pushed to that
  *    machine's agent, which disputes it if it can.
  * 2. A machine is presumed lost if its agent stays silent, and no connected peer reaches it.
- * 3. Its instances then stop counting, but are not stopped: if the machine returns before the master
- *    gives it up, their replacements are the surplus.
+ * 3. Its instances then stop counting, but are not stopped: if the machine returns before the
+ *    master gives it up, their replacements are the surplus.
  */
 
 import { type RunSpec, schedulingOf } from "../../../../protocol/services/run-spec.ts";
