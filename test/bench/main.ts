@@ -60,6 +60,7 @@ import { tasks } from "./tasks.ts";
 import { testingBugs } from "./testing/bugs.ts";
 import { testingSeeds, testingSpeed } from "./testing/kit.ts";
 import { ui } from "./ui.ts";
+import { overload, powerCuts } from "./unattended/power-cuts.ts";
 import { unattended } from "./unattended/unattended.ts";
 import { why } from "./why.ts";
 
@@ -108,6 +109,8 @@ const benchmarks: readonly Benchmark[] = [
   peers,
   slurm,
   unattended,
+  powerCuts,
+  overload,
 ];
 
 const { values, positionals } = parseArgs({

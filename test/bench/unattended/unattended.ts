@@ -10,7 +10,7 @@ import { Site } from "./site.ts";
 const STUCK_MS = 330_000;
 
 export const unattended: Benchmark = {
-  name: "unattended",
+  name: "unattended/faults",
   onlyByName: true,
   async measure({ quick }) {
     const needs = (["test-bed", "cni", "postgres"] as const).map(requirement);
