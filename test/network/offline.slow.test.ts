@@ -93,7 +93,7 @@ describe.skipIf(needs.missing)(needs.title("without an uplink"), () => {
         "its successor serves",
         async () => !["", standIn].includes(await get(neighbor)),
       );
-      expect(await home.sh("pgrep -cf '^[^ ]*node -e const life'")).toBe("1\n");
+      expect(await home.sh("pgrep -cf '^[^ ]*node -e const life'")).toBe("1");
     },
     300_000,
   );
