@@ -6,6 +6,7 @@ import type { Input } from "../core/input.ts";
 import { awaitingSuccessors } from "../core/stand-ins.ts";
 import type { AgentState } from "../core/state.ts";
 import type { Poster } from "./link/poster.ts";
+import { isOnTrial } from "./on-trial.ts";
 import type { EndpointFollower } from "./ports.ts";
 
 const TIMEOUT_MS = 3_000;
@@ -38,6 +39,8 @@ export function successorQuestions({
       const posted = await poster.post(SUCCESSOR_PATH, body, { timeoutMs: TIMEOUT_MS });
       if (posted.ok && posted.value === "pending") return;
       const isAnswered = posted.ok || (posted.error.code === "STATUS" && posted.error.status < 429);
+      // After a rollback, an earlier release would let a stand-in run beside its successor.
+      if (!isAnswered && isOnTrial()) return;
       submit({ type: "SUCCESSOR", containerId, successor: isAnswered ? "NOT_PENDING" : "UNKNOWN" });
       // The link may take another half minute to notice the outage.
       if (!isAnswered) endpoints.showDeparted();
