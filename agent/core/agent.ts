@@ -43,8 +43,8 @@ export function step(state: AgentState, { input, nowMs, wallMs, seed }: StampedI
   const context: StepContext = { nowMs, wallMs, isRecovery, random: prng(seed), effects: [] };
   state.changes = [];
   take(state, context, input);
-  const commands = state.deferredCommands;
-  if (commands) takeCommands(state, context, { type: "COMMANDS", commands });
+  const deferred = state.deferredCommands;
+  if (deferred) takeCommands(state, context, { type: "COMMANDS", ...deferred, commands: [] });
   endOverdueRuns(state, context);
   restartDueRuns(state, context);
   runDueChecks(state, context);
@@ -178,9 +178,12 @@ function takeExecutor(state: AgentState, context: StepContext, input: ExecutorIn
 function takeCommands(
   state: AgentState,
   context: StepContext,
-  { commands, pollStands }: Input & { readonly type: "COMMANDS" },
+  input: Input & { readonly type: "COMMANDS" },
 ): void {
-  if (!pollStands) state.deferredCommands = undefined;
+  const { deferredCommands: deferred } = state;
+  const commands = deferred ? [...deferred.commands, ...input.commands] : input.commands;
+  const pollStands = deferred ? deferred.pollStands && input.pollStands : input.pollStands;
+  state.deferredCommands = undefined;
   // An exiting agent takes no commands unless it is waiting for acknowledgements. Then it takes all
   // of them, because the relay would answer every later poll at once with a skipped command.
   const ending = state.exitWhenEmpty?.type;
@@ -192,7 +195,7 @@ function takeCommands(
     return;
   }
   if (!makeWayFor(state, context, commands)) {
-    state.deferredCommands = commands;
+    state.deferredCommands = { commands, pollStands };
     return;
   }
   runCommands(state, context, commands);

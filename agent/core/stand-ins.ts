@@ -64,7 +64,11 @@ export function makeWayFor(
   const last = BigInt(registeredAgent(state).lastCommand);
   const fresh = commands.filter(({ number }) => number === undefined || number > last);
   const conflicting = awaitingSuccessors(state).filter((run) =>
-    fresh.some((command) => conflicts(command, taskInfo(state, run))),
+    fresh.some(
+      // Any launch may have been given a stand-in's memory or GPUs.
+      (it) =>
+        (run.isStandIn && it.type.startsWith("RUN_TASK")) || conflicts(it, taskInfo(state, run)),
+    ),
   );
   for (const { containerId } of conflicting) end(state, context, containerId);
   return !conflicting.some(({ containerId }) => state.run.get(containerId)?.isStandIn);

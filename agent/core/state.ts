@@ -82,8 +82,10 @@ export interface AgentState extends Tables {
   readonly restartTimes: Map<ContainerId, number>;
   /** By container: a reported run as it was while its end was held, and its restart time. */
   readonly standbys: Map<ContainerId, { readonly run: RunRow; readonly dueMs: number }>;
-  /** The answer to the last poll, while it waits for the end of a stand-in. */
-  deferredCommands: readonly link.Command[] | undefined;
+  /** What has arrived while it waits for the end of a stand-in. */
+  deferredCommands:
+    | { readonly commands: readonly link.Command[]; readonly pollStands?: true }
+    | undefined;
   /** By container: when an idle executor ends. A restart begins the wait again. */
   readonly executorEnds: Map<ContainerId, number>;
   /** By kind and container: when the next check is due. */

@@ -15,7 +15,11 @@ import {
 } from "../../worker/protocol/link/endpoint-log.ts";
 import type { EndpointChanges } from "../../worker/protocol/link/messages.ts";
 import type { Peer } from "../../worker/protocol/link/peers.ts";
-import { dnsLabelOf, type ServiceEndpoints } from "../../worker/protocol/services/endpoints.ts";
+import {
+  addressText,
+  dnsLabelOf,
+  type ServiceEndpoints,
+} from "../../worker/protocol/services/endpoints.ts";
 import { overlaps } from "../../worker/std/subnets.ts";
 import type { EndpointFollower } from "../host/ports.ts";
 import { Departed } from "./departed.ts";
@@ -146,7 +150,10 @@ export class EndpointCopy implements EndpointFollower {
   }
 
   showDeparted(): () => void {
-    const hidden = this.#departed.services().filter((it) => isEmptied(it, this.#listed(it.id)));
+    const emptied = this.#departed.services().filter((it) => isEmptied(it, this.#listed(it.id)));
+    // Its requests must not reach the next holder of an address.
+    const used = new Set(emptied.length > 0 ? this.list()?.flatMap(addressesIn) : []);
+    const hidden = emptied.filter((it) => addressesIn(it).every((address) => !used.has(address)));
     for (const listed of hidden) {
       this.#named?.get(dnsLabelOf(listed.id))?.set(listed.id, listed);
       // The next version shows the truth again.
@@ -229,6 +236,12 @@ export class EndpointCopy implements EndpointFollower {
 
 function isEmptied(before: Listed | undefined, now: Listed | undefined): boolean {
   return before?.number === now?.number && Boolean(instancesIn(before)) && instancesIn(now) === 0;
+}
+
+function addressesIn({ service, tunneled = {} }: Listed): readonly string[] {
+  const outer = service === UNKNOWN ? [] : service.instances.map(({ addresses }) => addresses);
+  const all = [...outer, ...Object.values(tunneled)].flatMap((addresses) => addresses ?? []);
+  return all.flatMap((address) => (address ? addressText(address) : []));
 }
 
 function instancesIn(listed: Listed | undefined): number | undefined {

@@ -136,16 +136,18 @@ export class Servers {
       this.#byLabel = undefined;
     }
     if (settings.down) this.table.avoid([...settings.down.suspect, ...settings.down.dead]);
-    if (settings.down || services) this.#leaveDeadMachines();
+    if (settings.down || services) this.#leaveDeadMachines({ isNews: settings.down !== undefined });
     this.onUpdate?.(update);
   }
 
   /** Their clients would otherwise wait for minutes, until TCP gives up. */
-  #leaveDeadMachines(): void {
+  #leaveDeadMachines({ isNews }: { readonly isNews: boolean }): void {
     const { dead = [] } = this.settings.down ?? {};
     const isDead = ({ ip }: Address): boolean => dead.some((subnet) => overlaps(ip, subnet));
+    // A published port waits until there is another instance.
     for (const { server } of dead.length > 0 ? this.#listeners.values() : [])
-      if ("abandon" in server) server.abandon(isDead);
+      if (server instanceof PortServer || (isNews && server instanceof RouterServer))
+        server.abandon(isDead);
   }
 
   #trust({ proxies, headers }: Trust): void {

@@ -47,8 +47,10 @@ export interface LinkFacts {
   readonly peer: Peer;
   /** Undefined: there is a session. */
   readonly withoutSessionForMs: number | undefined;
-  /** Packets go through a relay, and no handshake has succeeded since the link was dead. */
-  readonly isDetoured: boolean;
+  /** Packets go through a relay. */
+  readonly isRelayed: boolean;
+  /** A handshake has succeeded since the link was last found dead. */
+  readonly hasNewHandshake: boolean;
   readonly probes: ProbeFacts | undefined;
   /** The last result of this process. */
   readonly before: ProbeState | undefined;
@@ -67,16 +69,18 @@ function handshakeStateOf({ own, peer, withoutSessionForMs: ms }: LinkFacts): Ha
 }
 
 function probeStateOf(facts: LinkFacts): ProbeState | undefined {
-  const { own, peer, probes, isDetoured } = facts;
+  const { own, peer, probes, isRelayed, hasNewHandshake } = facts;
   if (probes === undefined) return undefined;
   const before = facts.before ?? own.links?.[peer.subnet] ?? "UNKNOWN";
   const { hasResponded, unanswered, unansweredForMs } = probes;
   if (unanswered < PROBES_MIN || unansweredForMs < SUSPECT_MS) {
     if (!hasResponded) return before;
-    return isDetoured && (before === "DEAD" || before === "RELAYED") ? "RELAYED" : "UP";
+    const wasBroken = before === "DEAD" || before === "RELAYED";
+    return wasBroken && isRelayed && !hasNewHandshake ? "RELAYED" : "UP";
   }
-  // The peer has read our report, and its own probes get through, so its firewall drops ours.
-  const isFiltered = peer.doubtedBy?.includes(own.subnet) && peer.links?.[own.subnet] === "UP";
+  // If a peer is alive and packets get through in both directions, its firewall drops the probes.
+  const isFiltered =
+    hasNewHandshake || (peer.doubtedBy?.includes(own.subnet) && peer.links?.[own.subnet] === "UP");
   if (before === "UNKNOWN" || (before === "DEAD" && isFiltered)) return "UNKNOWN";
   return before === "DEAD" || unansweredForMs >= DEAD_MS ? "DEAD" : "SUSPECT";
 }

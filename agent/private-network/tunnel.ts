@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { join } from "node:path";
-import { type Peer, type ProbeState, relayOf } from "../../worker/protocol/link/peers.ts";
+import { hasLink, type Peer, type ProbeState, relayOf } from "../../worker/protocol/link/peers.ts";
 import { ignoreErrors, readIfExists, readIfReadable } from "../containerizer/host/files.ts";
 import { bridgeDevice } from "../containerizer/network/default-bridge.ts";
 import { writeWholeFile } from "../host/whole-file.ts";
@@ -20,9 +20,9 @@ interface Tracked {
   state?: LinkState;
   /** On the monotonic clock. Undefined: it has a session. */
   withoutSessionMs?: number | undefined;
-  /** The time of the last handshake, and what that was when the link was last dead. */
+  /** On the wall clock: its last handshake, and when it was found dead or first read. */
   handshakeMs?: number | undefined;
-  deadHandshakeMs?: number | undefined;
+  deadMs?: number;
   isRelayed?: boolean;
 }
 
@@ -76,13 +76,7 @@ export class Tunnel {
 
   /** Chooses the peers to probe. It runs no program. */
   watch(own: Peer, all: readonly Peer[]): void {
-    const remote = all.filter(
-      (it) =>
-        it.publicKey &&
-        it.range === own.range &&
-        it.machine !== own.machine &&
-        it.subnet !== own.subnet,
-    );
+    const remote = all.filter((it) => hasLink(own, it));
     this.#own = own;
     this.#links = new Map(
       remote.map((peer) => [
@@ -107,7 +101,7 @@ export class Tunnel {
       const hasSession = Date.now() - handshakeMs < SESSION_MS;
       link.withoutSessionMs = hasSession ? undefined : (link.withoutSessionMs ?? performance.now());
       link.handshakeMs = handshakeMs;
-      link.deadHandshakeMs ??= handshakeMs;
+      link.deadMs ??= Date.now();
       link.isRelayed = hops[at] !== remote[at];
     }
     this.#judge();
@@ -154,15 +148,16 @@ export class Tunnel {
   #judge(): void {
     const own = this.#own;
     for (const [subnet, link] of this.#links) {
-      const { peer, withoutSessionMs, handshakeMs, isRelayed } = link;
+      const { peer, withoutSessionMs, handshakeMs, deadMs = 0, isRelayed = false } = link;
       if (own === undefined || handshakeMs === undefined) continue;
       const before = link.state?.probe;
       link.state = linkStateOf({
         ...{ own, peer, before, probes: this.#prober.factsOf(subnet) },
         withoutSessionForMs: withoutSessionMs && performance.now() - withoutSessionMs,
-        isDetoured: isRelayed === true && handshakeMs === link.deadHandshakeMs,
+        isRelayed,
+        hasNewHandshake: handshakeMs > deadMs,
       });
-      if (link.state.probe === "DEAD") link.deadHandshakeMs = handshakeMs;
+      if (link.state.probe === "DEAD" && before !== "DEAD") link.deadMs = Date.now();
       if (link.state.probe !== before) this.#onProbes(peer, link.state.probe, before);
     }
   }

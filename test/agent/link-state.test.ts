@@ -65,11 +65,19 @@ test.each([
   expect(stateOf({ peer: other, before: "DEAD", probes: silentFor(20_000) }).probe).toBe(state);
 });
 
+test("a peer that completes a handshake is not dead, even if no probe gets through", () => {
+  const probes = silentFor(120_000);
+  expect(stateOf({ before: "DEAD", hasNewHandshake: true, probes }).probe).toBe("UNKNOWN");
+  expect(stateOf({ before: "SUSPECT", hasNewHandshake: true, probes }).probe).toBe("DEAD");
+});
+
 test("a dead link stays relayed until a handshake shows that the direct path works", () => {
   const probes = silentFor(0);
-  expect(stateOf({ before: "DEAD", isDetoured: true, probes }).probe).toBe("RELAYED");
-  expect(stateOf({ before: "RELAYED", isDetoured: true, probes }).probe).toBe("RELAYED");
-  expect(stateOf({ before: "RELAYED", isDetoured: false, probes }).probe).toBe("UP");
+  expect(stateOf({ before: "DEAD", isRelayed: true, probes }).probe).toBe("RELAYED");
+  expect(stateOf({ before: "RELAYED", isRelayed: true, probes }).probe).toBe("RELAYED");
+  expect(stateOf({ before: "RELAYED", isRelayed: true, hasNewHandshake: true, probes }).probe).toBe(
+    "UP",
+  );
 });
 
 test("two peers use a relay once both have lost their link, and avoid a dead relay", () => {

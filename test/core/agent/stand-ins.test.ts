@@ -96,14 +96,21 @@ test.each(CONFLICTS)("after %s, no stand-in starts", (_, command) => {
   expect(types(hear("UNKNOWN"))).not.toContain("LAUNCH");
 });
 
-test("another task starts beside it, and a repeated command changes nothing", () => {
+test("an unrelated launch or a repeated command does not prevent it", () => {
+  const { bench, hear } = crashed();
+  const other = launchOf("other.1", { resources: [ports(31_001n)] });
+  expect(types(bench.commands({ ...launchOf("web.1"), number: 1n }, other))).toContain("LAUNCH");
+  bench.pass(5_000);
+  expect(types(hear("UNKNOWN"))).toContain("LAUNCH");
+});
+
+test("any launch waits for it, and no call that arrives meanwhile is lost", () => {
   const { bench } = withStandIn();
-  const commands = [
-    { ...launchOf("web.1"), number: 1n },
-    launchOf("other.1", { resources: [ports(31_001n)] }),
-  ];
-  const effects = types(bench.commands(...commands));
-  expect([effects.includes("LAUNCH"), effects.includes("TERMINATE")]).toEqual([true, false]);
+  expect(types(bench.commands(launchOf("other.1")))).not.toContain("LAUNCH");
+  const call = { type: "CALL", call: { call_id: "c", volume: {} } };
+  bench.input({ type: "COMMANDS", commands: [call], pollStands: true });
+  const effects = types(bench.ended(1, exited(0)));
+  expect(effects).toEqual(expect.arrayContaining(["LAUNCH", "CALL", "POLL"]));
 });
 
 test("a restarted agent still ends it before its successor", () => {

@@ -19,6 +19,7 @@ async function open(service = {}, size = 3) {
       ...{ agentId: cluster.agents[n].id, hostname: `m${n}`, machine: `boot-${n}` },
       ...{ range: "10.238.0.0/15", subnet: subnet(n), endpoint: `10.0.0.${n}:51837` },
       ...{ isRouter: false, heard: [], silent: [], members: [], doubtedBy: [] },
+      publicKey: `${"ABCD"[n].repeat(42)}A=`,
       links: Object.fromEntries(
         others.map((at) => [subnet(at), dead.includes(at) ? "DEAD" : "UP"]),
       ),
@@ -101,6 +102,16 @@ test.each([
   expect(await states()).toEqual(["m0 running"]);
 });
 
+test.each([{ publicKey: undefined }, { range: "10.60.0.0/18" }, { machine: "boot-0" }])(
+  "a peer with %j is no witness, because its reports would not be disputed",
+  async (more) => {
+    const { cluster, states, report } = await open({}, 2);
+    await report(1, { dead: [0], ...more });
+    await cluster.advance(60_000);
+    expect(await states()).toEqual(["m0 running"]);
+  },
+);
+
 test("a silent agent without witnesses keeps its instance until the master gives it up", async () => {
   const { cluster, states } = await open();
   cluster.agents[0].disconnect();
@@ -169,8 +180,11 @@ test("an agent learns whether the launch after a crash is still pending", async 
   await cluster.advance(1_000);
   expect(await ask()).toBe("not pending");
   await end("serve", "TASK_FAILED");
-  await cli("service stop /shop/web");
   expect(await ask()).toBe("not pending");
+  const next = { taskId: taskId.replace(/1$/, "2") };
+  expect(await ask(next)).toBe("pending");
+  await cli("service stop /shop/web");
+  expect(await ask(next)).toBe("not pending");
 });
 
 test("an at-most-one service has a stand-in only if its next launch goes to the same agent", async () => {

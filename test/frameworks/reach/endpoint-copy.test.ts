@@ -127,6 +127,18 @@ test("during an outage, a service that has just lost its last instance shows it 
   vi.useRealTimers();
 });
 
+test("it does not if another service has taken that instance's address", () => {
+  const copy = new EndpointCopy(expect.fail);
+  const at = { ...host, addresses: [{ ip: "192.0.2.1", port: 31_000 }] };
+  const instances = (sizes, id) => new Map(sizes.get(id) ? [["i", at]] : []);
+  for (const sizes of [{ "/a": 1 }, { "/a": 0, "/b": 1 }]) {
+    const table = new EndpointTable({ ...source, instances }, new Map(Object.entries(sizes)), "s");
+    copy.take(messageOf("", table.all()));
+  }
+  copy.showDeparted();
+  expect(sizeIn(copy, "/a")).toBe(0);
+});
+
 test("a service without room in the table keeps its names in its project", () => {
   const own = { aliases: ["api"], published: [], running: [], ready: [] };
   const service = () => ({ number: 1, role: "shop", ports: [], private: own });

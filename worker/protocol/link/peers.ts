@@ -91,6 +91,12 @@ export function halvesOf(range: string): { readonly members: string; readonly se
   return { members: half(0), services: half(1) };
 }
 
+/** Whether the two are on different machines, and should have a WireGuard link. */
+export function hasLink(a: Peer, b: Peer): boolean {
+  const areApart = a.machine !== b.machine && a.subnet !== b.subnet;
+  return Boolean(a.publicKey && b.publicKey) && a.range === b.range && areApart;
+}
+
 /** Both must say so, because a machine that has just died is silent too. */
 function lacksLink(a: Peer, b: Peer): boolean {
   return a.silent.includes(b.subnet) && b.silent.includes(a.subnet);

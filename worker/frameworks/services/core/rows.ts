@@ -425,7 +425,8 @@ export interface PeerRow extends Peer, Pick<KeyedReport, "keyId">, Row {
   /** While a witness reports it as dead: when to look at that again (`witnesses.ts`). */
   readonly dueMs?: number | undefined;
   /** Its agent has not disputed that in time, but another peer still reaches it. */
-  readonly isSilent?: boolean | undefined;
+  readonly isUndisputed?: boolean | undefined;
+  /** When it was last presumed lost, for the rate limit. */
   readonly presumedLostMs?: number | undefined;
 }
 

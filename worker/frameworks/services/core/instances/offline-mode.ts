@@ -52,12 +52,12 @@ export function restartPolicyOf(spec: RunSpec, { restarts = 0 }: InstanceRow): R
   };
 }
 
-/** Whether the task's instance should run, and no later launch of it has reached an agent. */
+/** Whether the task's instance should run, and its next launch has not started. */
 export function awaitsSuccessor({ instances, targets }: State, taskId: string): boolean {
-  const { instanceId = "", incarnation } = parseTaskId(taskId) ?? {};
+  const { instanceId = "", incarnation = 0 } = parseTaskId(taskId) ?? {};
   const instance = instances.get(instanceId);
   if (instance?.goal !== "RUNNING" || instance.exit) return false;
   if (targets.get(instance.serviceId)?.backoff?.isCrashLoop) return false;
-  const { tasks = [] } = instance.launch ?? {};
-  return instance.incarnation === incarnation || tasks.every((it) => it.startedMs === undefined);
+  if (instance.incarnation !== incarnation + 1) return instance.incarnation === incarnation;
+  return instance.launch?.tasks.every(({ startedMs }) => startedMs === undefined) === true;
 }

@@ -40,7 +40,10 @@ export function whyStuck(
   const name = instanceLabel(instance);
   const advice = instanceAdvice(state, fleet.definition.spec, instance, nowMs);
   const loss = advice ? " with empty volumes" : "";
-  const ifDown = `${advice ? `${advice} ` : ""}If the machine is permanently down${launch ? " and powered off" : ""}`;
+  // After a crash, its agent may have started a stand-in.
+  const hasCrashed = state.targets.get(serviceId)?.lastFailure?.instanceId === instance.id;
+  const mayRun = launch !== undefined || (hasCrashed && goal === "RUNNING");
+  const ifDown = `${advice ? `${advice} ` : ""}If the machine is permanently down${mayRun ? " and powered off" : ""}`;
   // `agent gone` alone may leave an instance waiting for its volumes.
   const isPinned = goal === "RUNNING" && hasVolumes(instance);
   if (fleet.keepsUnreachable && launch !== undefined && !isPinned) {
@@ -56,7 +59,7 @@ export function whyStuck(
   const data = hasVolumes(instance) ? " and has the instance's volumes" : "";
   return (
     `${name} is assigned to agent ${site?.hostname}, which is unreachable${data}. ` +
-    `The instance ${launch ? "may still be running" : "starts when the agent returns"}. ` +
+    `The instance ${mayRun ? "may still be running" : "starts when the agent returns"}. ` +
     `${ifDown}, ${advice ? "you can " : ""}start it elsewhere${loss}: ` +
     `rimrock service kill ${serviceId} ${instanceName(instance)} --replace`
   );

@@ -42,7 +42,8 @@ export function reportPeer(turn: Turn, agentId: string, report: KeyedReport): Re
     const isOwn = spec && spec.id === service && projectOf(spec) === project;
     return overlaps(ip, subnet) && (service === undefined || isOwn);
   });
-  putPeer(turn, { ...report, agentId, subnet, members, seq: known?.seq ?? tables.newSeq() });
+  const { seq = tables.newSeq(), presumedLostMs } = known ?? {};
+  putPeer(turn, { ...report, agentId, subnet, members, seq, presumedLostMs });
   if (known?.isLost && known.machine === report.machine) resumeInstances(turn, agentId);
   return ok({});
 }
@@ -66,7 +67,7 @@ export function losePeer(
 ): void {
   const peer = turn.state.peers.get(agentId);
   if (peer === undefined) return;
-  putPeer(turn, { ...peer, isLost: true, dueMs: undefined, isSilent: undefined });
+  putPeer(turn, { ...peer, isLost: true, dueMs: undefined, isUndisputed: undefined });
   if (state !== "TASK_UNREACHABLE" || message === KEY_REVOKED) turn.state.peers.delete(agentId);
 }
 

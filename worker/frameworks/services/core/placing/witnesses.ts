@@ -8,6 +8,7 @@
  *    master gives it up, their replacements are the surplus.
  */
 
+import { hasLink } from "../../../../protocol/link/peers.ts";
 import { type RunSpec, schedulingOf } from "../../../../protocol/services/run-spec.ts";
 import { putInstance } from "../instances/instances.ts";
 import { mustNotRunTwice } from "../instances/offline-mode.ts";
@@ -34,30 +35,33 @@ export function reviewWitnesses(turn: Turn): void {
   const doubted = new Set(connected.filter((it) => connected.some((by) => isWitness(by, it))));
   const recent = all.flatMap(({ presumedLostMs: ms = 0 }) => (nowMs - ms < WINDOW_MS ? ms : []));
   for (const peer of connected) {
-    const { dueMs, isSilent } = peer;
+    const { dueMs, isUndisputed } = peer;
     const update = (change: Partial<PeerRow>) => state.peers.put({ ...peer, ...change });
     if (!doubted.has(peer)) {
-      if (dueMs !== undefined || isSilent) update({ dueMs: undefined, isSilent: undefined });
-    } else if (dueMs === undefined && !isSilent) update({ dueMs: nowMs + RESPONSE_MS });
+      if (dueMs !== undefined || isUndisputed)
+        update({ dueMs: undefined, isUndisputed: undefined });
+    } else if (dueMs === undefined && !isUndisputed) update({ dueMs: nowMs + RESPONSE_MS });
     else if (dueMs !== undefined && nowMs < dueMs) continue;
     else if (dueMs !== undefined && nowMs > dueMs + LATE_MS)
       update({ dueMs: nowMs + RECONNECT_MS });
     // The last report of a machine that has vanished together with this one proves nothing.
     else if (connected.some((it) => !doubted.has(it) && reaches(it, peer)))
-      update({ dueMs: undefined, isSilent: true });
+      update({ dueMs: undefined, isUndisputed: true });
     else if (recent.length >= Math.ceil(all.length / 10))
       update({ dueMs: Math.min(...recent) + WINDOW_MS });
     else {
-      update({ dueMs: undefined, isSilent: undefined, isLost: true, presumedLostMs: nowMs });
+      update({ dueMs: undefined, isUndisputed: undefined, isLost: true, presumedLostMs: nowMs });
       recent.push(nowMs);
       presumeLost(turn, peer.agentId);
     }
   }
 }
 
-/** An agent of an earlier release has no `links`, and could not dispute the report. */
-function isWitness(witness: PeerRow, { subnet, links, doubtedBy }: PeerRow): boolean {
-  if (witness.links?.[subnet] !== "DEAD" || links === undefined) return false;
+function isWitness(witness: PeerRow, peer: PeerRow): boolean {
+  const { subnet, links, doubtedBy } = peer;
+  if (witness.links?.[subnet] !== "DEAD") return false;
+  // An agent disputes only the reports of its own links, and none if it is of an earlier release.
+  if (links === undefined || !hasLink(witness, peer)) return false;
   return links[witness.subnet] !== "DEAD" && !doubtedBy?.includes(witness.subnet);
 }
 
