@@ -16,6 +16,8 @@ import { overwrite } from "../dns/container-files.ts";
 import type { Project } from "./project.ts";
 
 const TIMEOUT_MS = 30_000;
+/** The kernel limits the length of a filter. */
+const SOCKETS_PER_FILTER = 200;
 /** Many nginx configurations name the address of Docker's DNS server. */
 const DOCKER_DNS = "127.0.0.11";
 const HOSTS_MARK = "# Services of this project\n";
@@ -27,7 +29,7 @@ echo 1 >ipv4/conf/eth0/route_localnet
 exec iptables-restore -w`;
 
 /** Closes a new namespace, except for its open ports. The error is a clause. */
-export function isolate(member: Member, range: string): Promise<Result<void, string>> {
+export function isolate(member: Member, range: string): Promise<Result<unknown, string>> {
   const { dnsIp, ip } = member;
   const { members, services } = halvesOf(range);
   return runIn(
@@ -126,7 +128,7 @@ interface Change {
 export async function writeRules(
   member: Member,
   { before, now }: Change,
-): Promise<Result<void, string>> {
+): Promise<Result<unknown, string>> {
   const rules = rulesOf(now);
   const isSame = before && rulesOf(before).join() === rules.join();
   const written = isSame
@@ -140,17 +142,47 @@ export async function writeRules(
 async function forgetFlows(member: Member, { before, now }: Change): Promise<void> {
   const forget = (...filter: string[]) => runIn(member, ["conntrack", "-D", ...filter], []);
   const stable = halvesOf(now.range).services;
-  // A repeated SYN then goes to another instance, which resets any other connection.
+  const hasLeft = (ip: string, address: string) => !now.backends.get(address)?.includes(ip);
   for (const [ip, state] of now.abandoned) {
+    if (before?.abandoned.get(ip) === state) continue;
     const only = state === "SUSPECT" ? ["--state", "SYN_SENT"] : [];
-    if (before?.abandoned.get(ip) !== state)
-      await forget("-p", "tcp", ...only, "-d", stable, "--reply-src", ip);
+    const filter = ["-p", "tcp", ...only, "--reply-src", ip];
+    const all = await listFlows(member, [...filter, "-d", stable]);
+    const flows = all.filter(({ address }) => hasLeft(ip, address));
+    if (state === "DEAD") await abortConnections(member, flows);
+    // A repeated SYN then goes to another instance, which resets any other connection.
+    for (const address of new Set(flows.map((it) => it.address)))
+      await forget(...filter, "-d", address);
   }
-  const kept = new Set([...now.backends.values()].flat());
   // A UDP client that keeps sending would stay with its instance.
-  for (const ip of [...(before?.backends.values() ?? [])].flat())
-    if (!kept.has(ip)) await forget("-p", "udp", "--reply-src", ip);
+  for (const [address, ips] of before?.backends ?? [])
+    for (const ip of ips.filter((it) => hasLeft(it, address)))
+      await forget("-p", "udp", "-d", address, "--reply-src", ip);
   if (before === undefined) await forget("-p", "udp", "-d", stable);
+}
+
+/** As its client sees it. */
+interface Flow {
+  readonly address: string;
+  readonly clientPort: string;
+}
+
+async function listFlows(member: Member, filter: readonly string[]): Promise<readonly Flow[]> {
+  const listed = await runIn(member, ["conntrack", "-L", ...filter], []);
+  const matches = listed.ok ? [...listed.value.matchAll(/^tcp .*? dst=(\S+) sport=(\d+)/gm)] : [];
+  return matches.map(([, address = "", clientPort = ""]) => ({ address, clientPort }));
+}
+
+/**
+ * A client that waits for a response sends nothing, so no reset would ever reach it. This needs a
+ * kernel with `CONFIG_INET_DIAG_DESTROY`.
+ */
+async function abortConnections(member: Member, flows: readonly Flow[]): Promise<void> {
+  const sockets = flows.map((it) => `( dst ${it.address} and sport = :${it.clientPort} )`);
+  for (let at = 0; at < sockets.length; at += SOCKETS_PER_FILTER) {
+    const filter = sockets.slice(at, at + SOCKETS_PER_FILTER).join(" or ");
+    await runIn(member, ["ss", "--kill", "--tcp", "--numeric", filter], []);
+  }
 }
 
 /** Makes names work even where the machine's firewall blocks DNS. Throws file system errors. */
@@ -163,16 +195,17 @@ export function writeHosts({ folder }: Member, { names }: Project): void {
   }
 }
 
+/** Returns the program's output. */
 async function runIn(
   { holder }: Member,
   argv: readonly string[],
   lines: readonly string[],
-): Promise<Result<void, string>> {
+): Promise<Result<string, string>> {
   const path = namespacePath(holder);
   if (path === undefined) return err("the process that held its network namespace is gone");
   const options = { env: BARE_ENVIRONMENT, input: `${lines.join("\n")}\n`, timeout: TIMEOUT_MS };
   const exit = await captureProgram("nsenter", [`--net=${path}`, "--", ...argv], options);
-  if (exit.code === 0) return ok(undefined);
+  if (exit.code === 0) return ok(exit.stdout);
   const why = exit.stderr.split("\n")[0] || describeExit("nsenter", exit);
   return err(`cannot write its firewall rules: ${why}`);
 }

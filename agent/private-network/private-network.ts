@@ -30,7 +30,7 @@ import { type EndpointCopy, UNKNOWN } from "../endpoints/copy.ts";
 import type { Log } from "../host/log.ts";
 import { isolate, writeHosts, writeRules } from "./namespace-rules.ts";
 import type { OwnPeer } from "./own-peer.ts";
-import { describeProject, type Project } from "./project.ts";
+import { describeProject, type Project, setMembersOf } from "./project.ts";
 import { type Redirect, Redirects } from "./redirects.ts";
 
 /** A launch and the endpoints travel separately. */
@@ -286,14 +286,16 @@ export class PrivateNetwork implements Projects {
       const own = all.filter(({ member }) => member.project === key);
       const members = known.filter((it) => it.project === key);
       const services = listed.filter((it) => it.private && projectOf(it) === key);
-      // In segments, each member has names of its own.
+      const sets = services.filter((it) => setMembersOf(it).length > 0);
+      const hasOwnNames = ({ member }: Joined): boolean =>
+        member.segments !== undefined || sets.some(({ id }) => id === member.service);
       const views = [
-        own.filter(({ member }) => !member.segments),
-        ...own.filter(({ member }) => member.segments).map((joined) => [joined]),
+        own.filter((it) => !hasOwnNames(it)),
+        ...own.filter(hasOwnNames).map((joined) => [joined]),
       ];
       const writes = views.flatMap((view) => {
         if (view[0] === undefined) return [];
-        const viewer = view[0].member.segments && view[0].member;
+        const viewer = hasOwnNames(view[0]) ? view[0].member : undefined;
         const project = describeProject(key, members, services, peer.range, viewer);
         const [clients, { names, hidden }] = [view.map(({ member }) => member.ip), project];
         projects.push({ clients, names: [...names], hidden, isInternal: viewer?.isInternal });

@@ -4,10 +4,11 @@ import type { PrivateEntry } from "../../worker/protocol/link/endpoint-log.ts";
 import { halvesOf, type PeerMember, type ProbeState } from "../../worker/protocol/link/peers.ts";
 import { projectOf } from "../../worker/protocol/networks.ts";
 import { NUMBERED, type OpenPort } from "../../worker/protocol/segments.ts";
+import { dnsNameOf, type InstanceHost } from "../../worker/protocol/services/endpoints.ts";
 import { addressIn, rangeOf } from "../../worker/std/subnets.ts";
 import { textHash } from "../../worker/std/text-hash.ts";
 import type { Membership } from "../containerizer/network/spec.ts";
-import type { Listed } from "../endpoints/copy.ts";
+import { type Listed, UNKNOWN } from "../endpoints/copy.ts";
 
 export interface Known extends PeerMember {
   /** It is not ready, whatever the endpoints say. */
@@ -23,7 +24,7 @@ export interface Project {
   readonly peers: readonly string[];
   /** By stable address. */
   readonly backends: ReadonlyMap<string, readonly string[]>;
-  /** The services' members that do not respond, and have left `backends` for that reason. */
+  /** The services' members that do not respond, and so have left their services' addresses. */
   readonly abandoned: ReadonlyMap<string, "SUSPECT" | "DEAD">;
   /** The address of each name, which is in lower case. */
   readonly names: ReadonlyMap<string, string>;
@@ -38,13 +39,14 @@ export interface Project {
 /** A service, or only one of its instances. */
 interface Target {
   readonly service: string;
-  readonly number?: number;
+  /** Tells the instance's address from the service's others. It outlasts the instance. */
+  readonly place?: string;
   readonly instance?: string | undefined;
 }
 
 /**
  * `listed`: all services, oldest first. It says which of the members are ready. Members that have
- * no segments all see the same, and need no `viewer`.
+ * no segments and are in no set all see the same, and need no `viewer`.
  */
 export function describeProject(
   project: string,
@@ -64,7 +66,7 @@ export function describeProject(
   const backends = new Map<string, readonly string[]>();
   const addresses = new Map<string, string>();
   const addressOf = (targets: readonly Target[]): string | undefined => {
-    const key = targets.map(({ service, number }) => [service, number].join(" ").trim()).join();
+    const key = targets.map(({ service, place }) => [service, place].join(" ").trim()).join();
     const isFull = backends.size > rangeOf(stable).last - rangeOf(stable).first;
     if (addresses.has(key) || isFull) return addresses.get(key);
     // An address means something only within its project, so it needs no registry.
@@ -81,26 +83,47 @@ export function describeProject(
   const names = new Map(
     members.flatMap(({ name, host, ip }) => [name, host].flatMap((it) => (it ? [[it, ip]] : []))),
   );
-  for (const [name, targets] of targetsByName(entries, members, viewer)) {
-    const isOwn = viewer && targets.some((it) => includes(it, viewer));
-    const address = isOwn ? viewer.ip : addressOf(targets);
+  const addName = (name: string, targets: readonly Target[], self: Viewer | undefined): void => {
+    const isOwn = self && targets.some((it) => includes(it, self));
+    const address = isOwn ? self.ip : addressOf(targets);
     if (address) names.set(name, address);
-  }
+  };
+  const segmented = viewer?.segments && viewer;
+  for (const [name, targets] of targetsByName(entries, members, viewer))
+    addName(name, targets, segmented);
   const used = new Set([...backends.values()].flat());
   const abandoned = new Map(
     members.flatMap(({ ip, link, service }) =>
       service && !used.has(ip) && (link === "SUSPECT" || link === "DEAD") ? [[ip, link]] : [],
     ),
   );
+  const reached = listed.filter(({ id }) => entries.has(id) && names.has(shortName(id)));
+  for (const [name, target] of reached.flatMap(setNamesOf)) addName(name, [target], viewer);
+  const own = entries.get(segmented?.service ?? "");
   return {
     ...{ range, peers: ipsOf(members), backends, abandoned, names },
     hidden: [...entries.keys()].map(shortName).filter((name) => !names.has(name)),
-    sharedPorts: entries.get(viewer?.service ?? "")?.shared ?? [],
-    publicPorts: (entries.get(viewer?.service ?? "")?.redirected ?? []).map((it) => ({
+    sharedPorts: own?.shared ?? [],
+    publicPorts: (own?.redirected ?? []).map((it) => ({
       port: it.containerPort,
       protocol: it.protocol,
     })),
   };
+}
+
+/** Empty unless the service is a set. */
+export function setMembersOf({ service }: Listed): readonly InstanceHost[] {
+  return service === UNKNOWN ? [] : service.members;
+}
+
+/** Programs resolve a member's name once, or before it runs, and its own address changes. */
+function setNamesOf(listed: Listed): readonly (readonly [string, Target])[] {
+  const { id: service } = listed;
+  return setMembersOf(listed).flatMap(({ id: instance, member }) =>
+    [shortName(service), dnsNameOf(service)].map(
+      (name) => [`${member}.${name}`, { service, place: `#${member}`, instance }] as const,
+    ),
+  );
 }
 
 /** In segments, services share a name, as in Docker. Otherwise its own name wins, then its age. */
@@ -133,10 +156,10 @@ function targetsByName(
       for (const alias of [shortName(service), ...(segment.aliases ?? [])]) {
         const targets: readonly Target[] =
           alias.endsWith(NUMBERED) && numbered.length > 1
-            ? numbered.map((instance, at) => ({ service, number: at + 1, instance }))
+            ? numbered.map((instance, at) => ({ service, place: String(at + 1), instance }))
             : [{ service }];
         for (const target of targets) {
-          const name = alias.replace(NUMBERED, String(target.number ?? 1));
+          const name = alias.replace(NUMBERED, target.place ?? "1");
           for (const each of [name, `${name}.${segment.name}`]) share(each, target);
         }
       }

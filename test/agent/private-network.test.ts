@@ -92,6 +92,31 @@ test("a member reaches the segments that it was launched in, whatever the endpoi
   expect(viewOf(alone[0], alone, []).peers).toEqual(["1"]);
 });
 
+test("a set's member has a stable address, even before it runs, and finds itself at its own", () => {
+  const hosts = ["a", "b", "c"].map((id, at) => ({ id, member: at }));
+  const set = { ...listed("/shop/db", { ready: ["b.1"] }), service: { members: hosts } } as Listed;
+  const [first, second] = [member("/shop/db", "a"), member("/shop/db", "b")];
+  const web = member("/shop/web", "w");
+  expect(viewOf(web, [first, second, web], [set]).names).toMatchObject({
+    ...{ db: ["b"], "0.db": ["a"], "1.db": ["b"], "2.db": [] },
+    "0.db-shop.marathon.mesos": ["a"],
+  });
+  expect(viewOf(first, [first, second], [set]).names).toMatchObject({
+    ...{ db: ["b"], "0.db": "a", "1.db": ["b"] },
+    "0.db-shop.marathon.mesos": "a",
+  });
+  const addressWith = (...members: Member[]) =>
+    describeProject(SHOP, members, [set], RANGE).names.get("0.db");
+  expect(addressWith({ ...first, ip: "z", launch: "a.2" })).toBe(addressWith());
+});
+
+test("the members of a set in another segment have no names", () => {
+  const service = { members: [{ id: "a", member: 0 }] };
+  const set = { ...inSegments("/shop/db", { back: [] }), service } as Listed;
+  const web = member("/shop/web", "w", ["front"]);
+  expect(viewOf(web, [web, member("/shop/db", "a", ["back"])], [set]).names).toEqual({ web: "w" });
+});
+
 test("in segments, services share names, instances have numbers, and links are private", () => {
   const members = [
     { ...member("/shop/a", "a1", ["net"]), links: [["to", "b"]] },
