@@ -56,6 +56,11 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   ],
   "e2e/failures/suspended": ["agent/host/link/", "worker/relay/", "worker/core/agent/"],
   "e2e/local-cluster/temporary": ["agent/dev/"],
+  "e2e/examples/postgresql-failover": [
+    "docs/examples/postgresql-failover/",
+    "test/workloads/",
+    "agent/private-network/",
+  ],
   "e2e/examples/work-queue": ["docs/examples/", "worker/sdk/"],
   "e2e/examples/workloads": ["docs/examples/", "test/workloads/", "worker/frameworks/runs/"],
   "frameworks/api/good-backups": ["agent/host/backups/", "worker/sdk/volume-operations/"],

@@ -11,6 +11,7 @@ import { kafka } from "./programs/kafka.ts";
 import { memcached } from "./programs/memcached.ts";
 import { mpich } from "./programs/mpich.ts";
 import { node } from "./programs/node.ts";
+import { postgresqlFailover } from "./programs/postgresql-failover.ts";
 import { queues } from "./programs/queue.ts";
 import { rails } from "./programs/rails.ts";
 import { s3 } from "./programs/s3.ts";
@@ -26,6 +27,7 @@ import type { Workload } from "./workload.ts";
 
 export const workloads: readonly Workload[] = [
   etcd,
+  postgresqlFailover,
   kafka,
   storm,
   zookeeper,

@@ -146,9 +146,14 @@ export class Machine {
     writeFileSync(this.pathOf(path), text, { mode });
   }
 
+  /** Switches its port at the switch on or off. */
+  setLink(state: "up" | "down"): void {
+    if (this.#switchPid) inNetworkOf(this.#switchPid, `ip link set ${this.name} ${state}`);
+  }
+
   /** Cuts the cable first, so that peers see silence instead of closed connections. */
   powerOff(): void {
-    if (this.#switchPid) inNetworkOf(this.#switchPid, `ip link set ${this.name} down`);
+    this.setLink("down");
     this.#power?.child.stdin?.end();
     this.isOn = false;
   }

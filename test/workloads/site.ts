@@ -2,6 +2,7 @@
  * A cluster that requires authentication, with one agent on each of several machines, and a client
  * machine on which commands run. This process is the network's switch and hosts the control plane.
  */
+import { execFileSync } from "node:child_process";
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -25,6 +26,7 @@ import type { Workload } from "./workload.ts";
 
 const NETWORK = "10.77.0";
 const EXAMPLES = "/srv/examples";
+const WORK_DIRECTORY = "/var/lib/rimrock-agent";
 const PATIENCE_MS = 600_000;
 /** All machines share the host's cores, which Java's optimizing compiler would keep busy. */
 const JAVA_TOOL_OPTIONS = "-XX:TieredStopAtLevel=1";
@@ -42,6 +44,8 @@ export class Site {
   readonly #folder = newFolder();
   readonly #shared = newFolder();
   readonly #agents = new Map<string, TestProcess>();
+  /** The host's directory that holds each machine's work directory. */
+  readonly #disks = new Map<Machine, string>();
   readonly #startMs = performance.now();
   #cluster: TestCluster | undefined;
   /** An administrator's. */
@@ -120,6 +124,19 @@ export class Site {
     this.say(`removed ${machine.name}`);
   }
 
+  /** Boots a machine after `powerOff`, and starts its agent. Needs the workload's `reboots`. */
+  async powerOn(machine: Machine): Promise<void> {
+    await machine.dismantle();
+    await this.#boot(machine);
+    this.#startAgent(machine);
+  }
+
+  /** While it is down, packets between the machines and the control plane vanish. */
+  setUplink(state: "up" | "down"): void {
+    const change = state === "down" ? "-A" : "-D";
+    execFileSync("iptables", [change, "INPUT", "-i", "lan", "-j", "DROP"]);
+  }
+
   /** Kills only the agent's process, and starts it again. Its tasks go on. */
   async killAgent(nameOrAddress: string): Promise<void> {
     const machine = this.machine(nameOrAddress);
@@ -194,8 +211,7 @@ export class Site {
   async describe(): Promise<string> {
     const lists = "rimrock status; rimrock service list; rimrock task list --all | head -n 40";
     const parts = [await this.sh(`set +e; exec 2>&1; ${lists}; true`)];
-    const files =
-      "find /var/lib/rimrock-agent -type f -name 'std[eo]*' -size +0 -printf '%T@ %p\\n'";
+    const files = `find ${WORK_DIRECTORY} -type f -name 'std[eo]*' -size +0 -printf '%T@ %p\\n'`;
     const tails = `${files} | sort -n | tail -n 4 | cut -d' ' -f2- | xargs -r tail -v -n 15`;
     for (const machine of this.machines.filter(({ isOn }) => isOn)) {
       const shown = machine.start(["sh", "-c", `${tails} | cut -c-300`]);
@@ -219,14 +235,17 @@ export class Site {
   }
 
   async #boot(machine: Machine): Promise<void> {
-    const { sharedDirectory } = this.#workload;
-    await machine.boot(this.#folder, {
-      opt: INSTALLED,
-      kept: sharedDirectory ? [this.#shared] : [],
-    });
-    if (sharedDirectory)
-      await machine.sh(`chmod 755 ${this.#shared}; mkdir -p ${sharedDirectory}
-        mount --bind ${this.#shared} ${sharedDirectory}`);
+    const { sharedDirectory, reboots } = this.#workload;
+    const mounts = new Map<string, string>();
+    if (sharedDirectory) mounts.set(this.#shared, sharedDirectory);
+    if (reboots) {
+      const disk = this.#disks.get(machine) ?? newFolder();
+      this.#disks.set(machine, disk);
+      mounts.set(disk, WORK_DIRECTORY);
+    }
+    await machine.boot(this.#folder, { opt: INSTALLED, kept: [...mounts.keys()] });
+    for (const [kept, path] of mounts)
+      await machine.sh(`chmod 755 ${kept}; mkdir -p ${path}; mount --bind ${kept} ${path}`);
     machine.plugInto(process.pid);
     const nodes = Array.from({ length: 20 }, (_, n) => `${this.#network}.${11 + n} node${n + 1}\n`);
     machine.write(

@@ -14,6 +14,8 @@ export interface Workload {
   readonly patienceMs?: number;
   /** A directory that the client and all machines have in common, and agents share with tasks. */
   readonly sharedDirectory?: string;
+  /** Keeps the agents' work directories on the host, for `powerOn`. */
+  readonly reboots?: boolean;
   readonly agentFlags?: readonly string[];
   /** Runs on the host after the installation, which has the package registries. */
   readonly build?: () => void | Promise<void>;

@@ -1,0 +1,3 @@
+\getenv password SHOP_PASSWORD
+CREATE ROLE shop LOGIN PASSWORD :'password';
+CREATE DATABASE shop OWNER shop;
