@@ -86,6 +86,7 @@ async function cutPower(shop: FailoverShop, victim: Machine, samples: Samples): 
 }
 
 async function cutPowerOffline(shop: FailoverShop, victim: Machine, samples: Samples) {
+  const tasks = await shop.taskIds();
   await shop.bed.setUplink("down");
   const cutMs = Date.now();
   victim.powerOff();
@@ -97,6 +98,11 @@ async function cutPowerOffline(shop: FailoverShop, victim: Machine, samples: Sam
   );
   await shop.bed.setUplink("up");
   await shop.bed.untilConnected(victim);
+  // The control plane has yet to hear of the reboot.
+  await sleep(10_000);
+  await untilWhole(shop);
+  const replaced = (await shop.taskIds()).filter((id) => !tasks.includes(id));
+  samples.add("a power cut without the control plane: replaced later", "times", 0, replaced.length);
 }
 
 async function partition(shop: FailoverShop, victim: Machine, samples: Samples): Promise<void> {
