@@ -40,6 +40,12 @@ export const NO_TRACE: ContainerTermination = {
   isUntraced: true,
 };
 
+/** The records of a start are not synced, so a power cut may leave them empty or missing. */
+const POWER_CUT: ContainerTermination = {
+  kind: "LOST",
+  message: "The machine was restarted while the container was running",
+};
+
 const SHUT_DOWN: ContainerTermination = { kind: "LOST", message: "the machine was shut down" };
 
 /** The containers to ask the containerizer about. */
@@ -82,7 +88,10 @@ function recoverContainer(
     resume(state, context, owner, found);
     return;
   }
-  const end = found?.termination ?? NO_TRACE;
+  const recorded = found?.termination ?? NO_TRACE;
+  const hadStarted = stage !== "LAUNCHING" && stage !== "LAUNCH_CANCELLED";
+  const end =
+    state.facts.hasMachineRestarted && hadStarted && !hasRun(recorded) ? POWER_CUT : recorded;
   const isFirstLaunch = stage === "LAUNCHING" && (isExecutor(owner) || !isRestarting(owner));
   const neverRan = isFirstLaunch && !hasRun(end);
   // A machine that lost its power may have lost the trace of a run with it.

@@ -92,6 +92,20 @@ test("after a restart of the machine nothing is launched again: the trace may be
   expect(states(bench.register())).toEqual(["TASK_LOST"]);
 });
 
+test("a running task whose record a power cut has emptied is not reported as never started", () => {
+  const bench = running();
+  const termination = { kind: "NOT_STARTED", message: "The record is empty" } as const;
+  const found = { containerId: bench.containerOf(1), state: "ENDED", termination } as const;
+  bench.crash([found], { hasMachineRestarted: true });
+  expect(statuses(bench.register())).toMatchObject([
+    {
+      state: "TASK_FAILED",
+      reason: "REASON_EXECUTOR_TERMINATED",
+      message: expect.stringContaining("machine was restarted"),
+    },
+  ]);
+});
+
 test("a task that began before the crash and was lost in it is not launched again", () => {
   const bench = new Bench();
   bench.run(1);

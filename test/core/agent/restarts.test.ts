@@ -208,6 +208,14 @@ test("with a failure mode, a task that exits with 0 ends, and one that fails res
   expect(pending(bench).at(-1)).toBe("TASK_FAILED");
 });
 
+test("a service restarts after a power cut that has emptied the record of its start", () => {
+  const bench = service();
+  const termination = { kind: "NOT_STARTED", message: "The record is empty" };
+  const found = { containerId: bench.containerOf(1), state: "ENDED", termination };
+  bench.crash([found], { hasMachineRestarted: true });
+  expect(types(bench.pass(60_000))).toContain("LAUNCH");
+});
+
 test.each([true, false])("exit code 0 is a loss only after a reboot (%s)", (isReboot) => {
   const bench = service(ON_FAILURE);
   const found = { containerId: bench.containerOf(1), state: "ENDED", termination: exited(0) };
