@@ -22,7 +22,6 @@ import {
   closeSync,
   existsSync,
   fdatasyncSync,
-  fsyncSync,
   ftruncateSync,
   openSync,
   readdirSync,
@@ -40,6 +39,7 @@ import { errnoOf } from "../containerizer/host/files.ts";
 import { keyOf, type Rows, rowsByTable, type StoredRows, type TableName } from "../core/rows.ts";
 import { noRows } from "../core/state.ts";
 import { reserveSpace } from "./reserve-space.ts";
+import { syncPath } from "./whole-file.ts";
 
 type CheckpointError =
   | {
@@ -106,7 +106,7 @@ export class Checkpoint {
     return guarded(snapshotPath, "open", () => {
       if (!existsSync(snapshotPath)) {
         writeSnapshot(directory, { journal: 0, rows: noRows });
-        syncDirectory(directory);
+        syncPath(directory);
       }
       const text = readFileSync(snapshotPath, "utf8");
       const [line] = readLines(text);
@@ -198,7 +198,7 @@ export class Checkpoint {
       this.#compactAtBytes = this.#journalBytes + COMPACT_MIN_BYTES;
       return;
     }
-    syncDirectory(this.#directory);
+    syncPath(this.#directory);
     clearTimeout(this.#syncTimer);
     this.#syncTimer = undefined;
     closeSync(this.#file);
@@ -346,16 +346,6 @@ function writeAll(file: number, bytes: Buffer): number {
   let written = 0;
   while (written < bytes.length) written += writeSync(file, bytes, written);
   return bytes.length;
-}
-
-/** A new name in a directory is durable only when the directory is. */
-function syncDirectory(directory: string): void {
-  const file = openSync(directory, "r");
-  try {
-    fsyncSync(file);
-  } finally {
-    closeSync(file);
-  }
 }
 
 function damaged(path: string, line: number): CheckpointError {

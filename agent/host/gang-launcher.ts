@@ -9,14 +9,14 @@
  */
 import { createHash, randomUUID } from "node:crypto";
 import { existsSync, statSync } from "node:fs";
-import { chmod, copyFile, mkdir, readdir, rename, rm, writeFile } from "node:fs/promises";
+import { chmod, copyFile, mkdir, open, readdir, rename, rm, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { LAUNCHER_PATH } from "../../worker/protocol/launcher.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { ContainerSpec } from "../containerizer/containerizer.ts";
 import { DOCKER_SANDBOX } from "../containerizer/docker/spec.ts";
-import { errnoOf } from "../containerizer/host/files.ts";
+import { errnoOf, withFile } from "../containerizer/host/files.ts";
 import { isSecretVolume } from "../core/secret-volumes.ts";
 
 /** The text of the launcher's bundle, put in by the bundler (`dev/bundle.mjs`). */
@@ -121,6 +121,8 @@ async function place(path: string, write: (path: string) => Promise<void>): Prom
   try {
     await write(fresh);
     await chmod(fresh, 0o755);
+    // After a power cut, an empty file would never be replaced.
+    await withFile(open(fresh), (file) => file.sync());
     await rename(fresh, path);
   } finally {
     await rm(fresh, { force: true });

@@ -255,7 +255,8 @@ export class Launcher {
     if (returned && !returned.ok) return returned;
     // A restart after a power cut needs the files. This only hastens what the kernel does within
     // 30 s, so the launch neither waits for it nor fails with it.
-    if (fetched.ok && uris.length > 0 && launch.task.rimrock_terms?.restart?.mode === "always")
+    const policy = launch.task.rimrock_terms?.restart;
+    if (fetched.ok && uris.length > 0 && (policy?.failure_mode ?? policy?.mode) === "always")
       void runImageTool(["sync", "-f", directory], { directory: "/", signal });
     if (fetched.ok) return await this.#fetchImage(launch, { directory, signal });
     if (!signal.aborted) tellTask(directory, fetched.error, account.value);

@@ -38,6 +38,7 @@ import { removeTree } from "../containerizer/host/programs.ts";
 import type { VolumeName } from "../core/rows.ts";
 import type { MountedVolume } from "../core/volumes.ts";
 import { folderNames, isFolderName, makeFolders } from "./folders.ts";
+import { syncPath } from "./whole-file.ts";
 
 /** The error is a sentence. */
 export function makeVolume(workDirectory: string, volume: VolumeName): Result<string, string> {
@@ -148,6 +149,8 @@ function swapIn(workDirectory: string, volume: VolumeName, incoming: string): Re
   if (!removed.ok) return removed;
   makeDirectory(dirname(path.value), 0o755);
   renameSync(incoming, path.value);
+  // Once an upload is confirmed, its source may be deleted.
+  syncPath(dirname(path.value));
   return ok(undefined);
 }
 

@@ -32,3 +32,13 @@ export function writeWholeFile(
   }
   renameSync(fresh, path);
 }
+
+/** Waits until a file's content, or the names in a directory, are on disk. Throws likewise. */
+export function syncPath(path: string): void {
+  const file = openSync(path, "r");
+  try {
+    fsyncSync(file);
+  } finally {
+    closeSync(file);
+  }
+}

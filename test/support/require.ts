@@ -10,6 +10,7 @@ import { accessSync, constants, existsSync, readdirSync, realpathSync } from "no
 
 export type RequirementName =
   | "root"
+  | "loop-devices"
   | "cgroups"
   | "docker"
   | "oci-runtimes"
@@ -64,6 +65,10 @@ export interface Requirement {
 /** Each returns a sentence about what is missing, or nothing. */
 const probes: { readonly [K in RequirementName]: () => string | undefined } = {
   root: () => (process.geteuid?.() === 0 ? undefined : "needs root"),
+  "loop-devices": () =>
+    writable("/dev/loop-control") && onPath("mke2fs") && onPath("curl")
+      ? probes.root()
+      : "needs root, loop devices, mke2fs and curl",
   cgroups: () => {
     if (process.geteuid?.() !== 0) return "cgroups need root";
     const v1 = ["cpu", "memory", "pids", "freezer"].map((name) => `/sys/fs/cgroup/${name}`);

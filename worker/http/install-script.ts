@@ -93,12 +93,14 @@ do_it() {
   fi
 }
 
-# put FILE MODE: standard input becomes FILE, all at once.
+# put FILE MODE: standard input becomes FILE, all at once, and survives a power cut.
 put() {
   mkdir -p "$(dirname "$1")"
   (umask 077 && cat >"$1.new")
   chmod "$2" "$1.new"
+  sync "$1.new"
   mv -f "$1.new" "$1"
+  sync "$(dirname "$1")"
 }
 
 ${NODE_FUNCTIONS}
@@ -252,6 +254,7 @@ has_systemd() { [ -z "$root" ] && [ -d /run/systemd/system ] && command -v syste
 start_service() {
   systemctl daemon-reload
   systemctl enable --quiet "$service"
+  sync /etc/systemd/system/multi-user.target.wants
   systemctl restart "$service"
   sleep 2
   systemctl is-active --quiet "$service" || fail "the agent exited right after starting; see: journalctl -eu $service"

@@ -11,7 +11,7 @@ import { existsSync, linkSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ok, type Result } from "../../../worker/std/result.ts";
 import type { ContainerId, ContainerTermination, FileError, Limitation } from "../containerizer.ts";
-import { listRecords, readIfExists, replacePrivate, tryFile } from "../host/files.ts";
+import { ignoreErrors, listRecords, readIfExists, replacePrivate, tryFile } from "../host/files.ts";
 
 /**
  * CREATING: start was not requested. STARTING: it was, but the response has not been seen. INSIDE:
@@ -121,9 +121,12 @@ export class DockerRecords {
       rmSync(join(this.directory, id + suffix), { force: true });
   }
 
-  /** Throws if unreadable. Only this class writes the files, atomically, so the shape is known. */
+  /**
+   * Throws if unreadable. Only this class writes the files, atomically, so the shape is known. A
+   * power cut may empty one, which then counts as missing.
+   */
   #read<T>(name: string): T | undefined {
     const text = readIfExists(join(this.directory, name));
-    return text === undefined ? undefined : JSON.parse(text);
+    return text === undefined ? undefined : ignoreErrors(() => JSON.parse(text));
   }
 }

@@ -19,11 +19,15 @@ import { dirname, join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { AgentFolder, ContainerSpec, LaunchError, VolumeMount } from "../containerizer.ts";
 import { errnoOf, isEmptyDirectory, makeDirectory, tryFile } from "../host/files.ts";
+import { runProgram } from "../host/programs.ts";
 import type { LayeredTree } from "./layered-tree.ts";
+
+/** `isEphemeral`: it ends with its container, so it need not survive a power cut. */
+type Fillable = AgentFolder & { readonly isEphemeral?: boolean };
 
 export async function fillVolumes(
   tree: LayeredTree,
-  folders: readonly AgentFolder[] = [],
+  folders: readonly Fillable[] = [],
 ): Promise<Result<void, LaunchError>> {
   for (const folder of folders) {
     const { path, fill } = folder;
@@ -48,6 +52,7 @@ export async function withFilledVolumes(
   const own = (spec.image?.overrides?.volumes ?? []).map((from, at) => ({
     path: join(folder, `volume-${at}`),
     readOnly: false,
+    isEphemeral: true,
     fill: { from, scratch: folder, staged: join(folder, "staged") },
   }));
   const made = tryFile("make", folder, () => own.map(({ path }) => makeDirectory(path, 0o755)));
@@ -61,7 +66,7 @@ export async function withFilledVolumes(
 
 async function fillVolume(
   tree: LayeredTree,
-  { path: volume, isHandedOver }: AgentFolder,
+  { path: volume, isHandedOver, isEphemeral }: Fillable,
   { from, scratch, staged }: NonNullable<AgentFolder["fill"]>,
 ): Promise<void> {
   const source = tree.resolve(from);
@@ -81,6 +86,11 @@ async function fillVolume(
       // Devices and pipes hold no data.
       else continue;
       copyAttributes(stat, target);
+    }
+    // Files that a power cut has emptied would stay so, because only an empty volume is filled.
+    if (!isEphemeral && !isEmptyDirectory(copy)) {
+      const synced = await runProgram(["sync", "-f", copy], { directory: copy });
+      if (!synced.ok) throw new Error(synced.error);
     }
     // Another launch may have been faster. Nothing yields from here to the last move.
     if (!isEmptyDirectory(volume)) return;

@@ -7,12 +7,12 @@ import {
   sign,
 } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { textToSign } from "../../../worker/protocol/link/keys.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { errnoOf } from "../../containerizer/host/files.ts";
-import { writeWholeFile } from "../whole-file.ts";
+import { syncPath, writeWholeFile } from "../whole-file.ts";
 
 export interface MachineKey {
   readonly privateKey: KeyObject;
@@ -47,7 +47,9 @@ export function keyFile(workDirectory: string): KeyStore {
     write({ privateKey, usedToken }) {
       const pem = privateKey.export({ format: "pem", type: "pkcs8" });
       try {
-        return ok(writeWholeFile(path, JSON.stringify({ pem, usedToken })));
+        writeWholeFile(path, JSON.stringify({ pem, usedToken }));
+        // A join token may be used up by this key, and could not register another.
+        return ok(syncPath(dirname(path)));
       } catch (cause) {
         return err(`cannot write ${path}: ${errnoOf(cause)}`);
       }

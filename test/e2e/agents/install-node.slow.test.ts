@@ -15,7 +15,7 @@ import { requirement } from "../../support/require.ts";
 const mounts = requirement("cgroups");
 const AGENT = "// passes its check\n";
 const TOOLS =
-  "awk cat chmod cp curl cut dirname grep gzip head id mkdir mktemp mv printenv python3 rm rmdir sed sha256sum tar uname wget";
+  "awk cat chmod cp curl cut dirname grep gzip head id mkdir mktemp mv printenv python3 rm rmdir sed sha256sum sync tar uname wget";
 const HIDE = `mount --bind "$1" real
 for node in /usr/bin/node /usr/local/bin/node; do [ ! -e $node ] || mount --bind /dev/null $node; done
 shift; PATH=$PWD/bin exec /bin/sh -s -- "$@"`;
