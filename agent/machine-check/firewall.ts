@@ -36,10 +36,11 @@ interface Opening {
 interface Firewall {
   readonly name: string;
   readonly openings: readonly Opening[];
-  /** Docker and CNI put their containers into a zone that accepts everything. */
-  readonly admitsBridges?: boolean;
-  /** Set if it blocks what the tunnel delivers to containers: the command that allows that. */
-  readonly trustTunnel?: string | undefined;
+  /**
+   * Set if it also filters what is forwarded, so that it must accept everything from our devices.
+   * Returns the command for that, unless it does already.
+   */
+  readonly trust?: (device: string) => string | undefined;
   command(need: Need): string;
 }
 
@@ -61,6 +62,9 @@ export const firewallCheck: Check = {
       : { state: "LACKING", detail: "not checked: only root can read the rules" },
 };
 
+/** Stands for the private network's bridge, whose name is unknown until the agent has joined. */
+const ANY_PRIVATE_BRIDGE = "rr-+";
+
 /** Redirected packets are forwarded, so no input rule sees them. */
 const UNFILTERED =
   "its input rules do not cover containers' host ports or Compose services' published ports, which are open to every address";
@@ -81,25 +85,26 @@ export async function checkFirewall(
     (await nftables(query));
   if (firewall === undefined)
     return { state: "OK", detail: "none on this machine rejects connections by default" };
-  const { name, openings, command } = firewall;
+  const { name, openings, command, trust } = firewall;
   // Before the agent has joined too, because a second machine needs the tunnel at once.
   const volunteers = (config.router ?? config.networks.privateEndpoint) !== undefined;
   const tunnels = hasWireGuard && (config.containerizer === "cgroups" || volunteers);
-  const trustTunnel = tunnels ? firewall.trustTunnel : undefined;
+  const devices = [...(tunnels ? [TUNNEL_DEVICE] : []), ...bridgesOf(config)];
+  const untrusted = devices.filter((device) => trust?.(device));
   const closed = needsOf(config, { tunnels })
-    .filter((need) => !(need.bridge && firewall.admitsBridges))
+    .filter((need) => !(need.bridge && trust))
     .filter((need) => !isOpen(need, need.bridge ?? own, openings));
-  if (closed.length === 0 && !trustTunnel)
+  if (closed.length === 0 && untrusted.length === 0)
     return {
       state: "OK",
       detail: `${name} admits TCP to the task ports, at least from some addresses; ${UNFILTERED}`,
     };
   const list = closed.map((need) => `${portsOf(need, "-")}/${need.protocol} (${need.use})`);
-  if (trustTunnel) list.push(`traffic from ${TUNNEL_DEVICE} (WireGuard)`);
+  if (untrusted.length > 0) list.push(`traffic from ${untrusted.join(" and ")} (containers)`);
   const saving = name.endsWith("tables")
     ? "new rules last only until a reboot unless you save them; "
     : "";
-  const commands = [...closed.map(command), ...(trustTunnel ? [trustTunnel] : [])].join(" && ");
+  const commands = [...closed.map(command), ...untrusted.map((it) => trust?.(it))].join(" && ");
   return {
     state: "LACKING",
     detail: `${name} has no rule that admits ${list.join(", ")}; ${UNFILTERED}`,
@@ -120,12 +125,10 @@ function needsOf(config: Config, { tunnels }: { readonly tunnels: boolean }): re
     if (address?.port && !address.ip.startsWith("127."))
       needs.push({ use, protocol, range: [address.port, address.port] });
   }
-  const subnet = privateSubnetIn(config.workDirectory);
   const port = config.networks.privateEndpoint?.port ?? TUNNEL_PORT;
   if (tunnels) needs.push({ use: "WireGuard", protocol: "udp", range: [port, port] });
   const bridges = [
-    ...(config.containerizer === "cgroups" ? [bridgeDevice(config.networks.bridgeSubnet)] : []),
-    ...(subnet ? [bridgeDevice(subnet)] : []),
+    ...bridgesOf(config),
     ...(existsSync("/sys/class/net/docker0") ? ["docker0"] : []),
   ];
   for (const bridge of config.servesTaskDns ? bridges : []) {
@@ -135,10 +138,21 @@ function needsOf(config: Config, { tunnels }: { readonly tunnels: boolean }): re
   return needs;
 }
 
+function bridgesOf({ containerizer, networks, workDirectory }: Config): readonly string[] {
+  if (containerizer !== "cgroups") return [];
+  const subnet = privateSubnetIn(workDirectory);
+  return [bridgeDevice(networks.bridgeSubnet), subnet ? bridgeDevice(subnet) : ANY_PRIVATE_BRIDGE];
+}
+
+/** `name` may end in a wildcard, which is * for nftables and + for the others. */
+function namesDevice(name: string, device: string): boolean {
+  return /[+*]$/.test(name) ? device.startsWith(name.slice(0, -1)) : name === device;
+}
+
 function isOpen(need: Need, device: string, openings: readonly Opening[]): boolean {
   const ranges = openings
     .filter((it) => (it.protocol ?? need.protocol) === need.protocol)
-    .filter((it) => (it.device ?? device) === device)
+    .filter((it) => namesDevice(it.device ?? device, device))
     // A rule that trusts the other machines' network does not cover a bridge.
     .filter((it) => need.bridge === undefined || (it.ports ?? it.device) !== undefined)
     .flatMap(({ ports = "0-65535" }) => ports.split(","))
@@ -180,10 +194,10 @@ async function firewalld(query: Query, device: string): Promise<Firewall | undef
     (await query("firewall-cmd", `--get-zone-of-interface=${device}`)).trim() || fallback;
   const openings: Opening[] = [];
   const zones = (await query("firewall-cmd", "--list-all-zones")).split(/^(?=\S)/m);
-  const isTrusted = zones.some(
-    (text) => text.includes("target: ACCEPT") && text.split(/\s/).includes(TUNNEL_DEVICE),
-  );
-  // A reload would drop CNI's settings, and cut off the running containers.
+  const trusted = zones
+    .filter((text) => text.includes("target: ACCEPT"))
+    .flatMap((text) => /^ +interfaces: (.*)/m.exec(text)?.[1]?.split(" ") ?? []);
+  // A reload would interrupt the running containers.
   const change = (option: string): string =>
     `firewall-cmd ${option} && firewall-cmd --permanent ${option}`;
   for (const text of zones) {
@@ -197,11 +211,12 @@ async function firewalld(query: Query, device: string): Promise<Firewall | undef
   }
   return {
     name: "firewalld",
-    admitsBridges: true,
     openings,
-    trustTunnel: isTrusted
-      ? undefined
-      : change(`--zone=trusted --change-interface=${TUNNEL_DEVICE}`),
+    // CNI's plugin trusts each container, but only until the next reload. Docker has its own zone.
+    trust: (device) =>
+      trusted.some((name) => namesDevice(name, device))
+        ? undefined
+        : change(`--zone=trusted --change-interface=${device}`),
     command: (need) =>
       change(
         `--zone=${zone} --add-rich-rule='rule family=ipv4 source address=SUBNET ` +
@@ -245,7 +260,7 @@ async function nftables(query: Query): Promise<Firewall | undefined> {
       openings: openingsIn(chains.join(""), ...rule),
       command: (need) =>
         `nft insert rule ${table} ${input.split(" ")[0]} ` +
-        `${need.bridge ? `iifname ${need.bridge}` : "ip saddr SUBNET"} ${need.protocol} dport ${portsOf(need, "-")} accept`,
+        `${need.bridge ? `iifname '"${need.bridge.replace("+", "*")}"'` : "ip saddr SUBNET"} ${need.protocol} dport ${portsOf(need, "-")} accept`,
     };
   }
   return undefined;

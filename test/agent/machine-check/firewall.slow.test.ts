@@ -41,7 +41,7 @@ describe.skipIf(cni.missing || nft.missing)(nft.title(cni.title("with real rules
     "nft 'table inet f { chain in { type filter hook input priority 0; policy drop; iif lo accept; tcp dport { 22, 443 } accept; }; }'",
   ])("the advice opens what this closes: %s", async (rules) => {
     const closed = await check(withRules(rules), "--router", "0.0.0.0:80");
-    expect(closed.detail).toMatch(/31000-32000\/tcp.* 80\/tcp.* 53\/udp/);
+    expect(closed.detail).toMatch(/31000-32000\/tcp.* 80\/tcp.* 53\/udp.* on rr-\+/);
     assert(closed.state === "LACKING", "it is a warning");
     const commands = closed.advice?.split("run: ")[1]?.replaceAll("SUBNET", "192.0.2.0/24");
     const opened = await check(withRules(`${rules} && ${commands}`), "--router", "0.0.0.0:80");
@@ -74,12 +74,12 @@ test.each([
 ])("firewalld with '%s' and the trusted sources '%s' is %s", async (line, sources, state) => {
   const outputs: Readonly<Record<string, string>> = {
     "--get-default-zone": "public\n",
-    "--list-all-zones": `public (active)\n  target: default\n${line}\n\ntrusted\n  target: ACCEPT\n  sources: ${sources}\n`,
+    "--list-all-zones": `public (active)\n  target: default\n${line}\n\ntrusted\n  target: ACCEPT\n  interfaces: rimrock0 rr-+\n  sources: ${sources}\n`,
   };
   expect(await check(async (_, option = "") => outputs[option] ?? "")).toMatchObject({ state });
 });
 
-test("firewalld must admit and trust the tunnel, and the advice does not reload it", async () => {
+test("firewalld must admit the tunnel and trust it and the bridges, and the advice does not reload it", async () => {
   const found = (ports: string, trusted: string) => {
     const zones = `public\n  ports: 31000-32000/tcp ${ports}\n\ntrusted\n  target: ACCEPT\n  interfaces: ${trusted}\n`;
     const query: Query = async (_, option) =>
@@ -93,7 +93,9 @@ test("firewalld must admit and trust the tunnel, and the advice does not reload 
   );
   expect(JSON.stringify(closed)).not.toContain("--reload");
   expect((await found("51837/udp", "")).state).toBe("LACKING");
-  expect(await found("51837/udp", "rimrock-wg")).toEqual({
+  // A reload would cut off their containers.
+  expect((await found("51837/udp", "rimrock-wg")).detail).toContain("from rimrock0 and rr-+");
+  expect(await found("51837/udp", "rimrock-wg rimrock0 rr-+")).toEqual({
     state: "OK",
     detail: expect.stringContaining("do not cover containers' host ports"),
   });
