@@ -51,6 +51,7 @@ import { describeWorkDirectoryError, takeWorkDirectory } from "./host/work-direc
 import { HEADERS_VARIABLE } from "./http-client/headers.ts";
 import { Outward } from "./http-client/outward.ts";
 import { waitForFarHosts } from "./http-client/proxy.ts";
+import { shareCertificates } from "./ingress/sharing.ts";
 import { runChecks } from "./machine-check/run-checks.ts";
 import { outwardAddress } from "./machine-resources/machine.ts";
 import { type Config, readCommandLine } from "./options/config.ts";
@@ -184,8 +185,7 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
     verbosity: new Verbosity(),
     startedMs: Date.now(),
   };
-  const transfers = makeTransfers(setup, state);
-  const streams = new ExecutorStreams();
+  const [transfers, streams] = [makeTransfers(setup, state), new ExecutorStreams()];
   const runner = new AgentRunner({
     ...parts,
     clock,
@@ -216,6 +216,7 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   await runner.start().catch((cause) => failRecovery(cause, log));
   keepStartReserve(metaDirectory);
   startRepairs({ ...parts, submit, poster: link.poster, publisher: startPublisher(setup, state) });
+  shareCertificates({ ...parts, submit });
   setup.devices.watch((agentInfo) => submit({ type: "INFO_CHANGED", agentInfo }));
   upkeep.start((obstacle) => submit({ type: "LAUNCH_OBSTACLE", obstacle }));
   counters.recoverySeconds = (Date.now() - view.startedMs) / 1_000;

@@ -77,6 +77,11 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "network/backup-recipes": ["docs/guides/volume-backups.md", "agent/host/backups/"],
   "network/backups": ["agent/host/backups/", "worker/frameworks/services/core/backups/"],
   "network/guard": ["agent/private-network/", "agent/containerizer/network/"],
+  "network/https-machines": [
+    "agent/ingress/",
+    "agent/cli/commands/ingress/",
+    "worker/frameworks/services/core/placing/",
+  ],
   "network/segments": [
     "agent/private-network/",
     "agent/gateway/",

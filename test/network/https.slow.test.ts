@@ -5,12 +5,13 @@ import { newFolder, textOf } from "../e2e/harness.ts";
 import { makeAuthority } from "../support/authority.ts";
 import { newerCaddy, requirement } from "../support/require.ts";
 import { TestBed } from "./bed.ts";
-import { ACME_FLAGS, askSecurely, startPebble } from "./pebble.ts";
+import { ACME_FLAGS, askSecurely, installCaddys, startPebble } from "./pebble.ts";
 import { deploy, nodeService } from "./services.ts";
 
 const SERVER = `http.createServer(({ headers }, response) =>
   response.end(headers["x-forwarded-proto"] + " " + headers["x-forwarded-for"])).listen(process.env.PORT0)`;
 const HOST = "shop.example.test";
+const AGENT = "/var/lib/rimrock-agent";
 const SERVED = "200 https 10.77.0.1, 127.0.0.1";
 
 const needs = (["test-bed", "proxies", "pebble", "newer-caddy", "openssl"] as const).map(
@@ -20,7 +21,7 @@ const title = needs.reduce((text, need) => need.title(text), "HTTPS with Caddy")
 
 describe.skipIf(needs.some(({ missing }) => missing))(title, () => {
   const bed = new TestBed({ agentFlags: () => ["--router", "127.0.0.1:8080"] });
-  const [node] = bed.nodes;
+  const [node, other, newer] = bed.nodes;
   let [port, pebble] = [0, undefined];
   const get = (host = HOST, options = {}) => askSecurely(port, host, { ca: pebble.ca, ...options });
   const enable = (flags) => bed.sh(`rimrock ingress enable ${flags} --timeout 1m`);
@@ -75,6 +76,46 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, () => {
     expect(await bed.sh("rimrock ingress status")).toMatch(
       /connected.*own certificates +apps-tls/s,
     );
+  });
+
+  test("Caddys renew without the control plane, wherever the challenge goes, and use each other's renewal", async () => {
+    installCaddys(bed, { newerOn: newer });
+    await enable('--certificate "" --agent "" --program /run/caddy');
+    const [atOther, atNewer] = await Promise.all(
+      [other, newer].map(async ({ address }) => {
+        const exposed = await bed.control.expose(443, address);
+        return () => askSecurely(exposed, HOST, { ca: pebble.ca });
+      }),
+    );
+    const renew = async (ask) => {
+      const first = await ask();
+      return await bed.eventually("the certificate is renewed", async () => {
+        const { answer, serial } = await ask();
+        return answer === SERVED && serial !== first.serial && serial;
+      });
+    };
+    const untilCopied = (serial) =>
+      bed.eventually("the certificate is copied", async () =>
+        (
+          await other.sh(
+            `find ${AGENT}/volumes -name '*.crt' -exec openssl x509 -noout -serial -in {} ';'`,
+          )
+        ).includes(serial),
+      );
+    await pebble.validateAt(newer);
+    // The other machine now has a certificate in memory, which the next one must replace.
+    await untilCopied(await renew(get));
+    await atOther();
+    await bed.setUplink("down");
+    const serial = await renew(get);
+    const issued = pebble.issued();
+    await untilCopied(serial);
+    await bed.eventually("the copy is served", async () => (await atOther()).serial === serial);
+    expect(pebble.issued()).toBe(issued);
+    // It renews such a short certificate at every request, so its orders cannot be counted.
+    await pebble.validateAt(node);
+    await renew(atNewer);
+    await bed.setUplink("up");
   });
 
   test("the generated Caddyfile serves HTTPS by itself", async () => {

@@ -158,6 +158,13 @@ export const mayImport = {
     "agent/host",
     "agent/endpoints",
   ],
+  "agent/ingress": [
+    "worker/protocol",
+    "agent/containerizer",
+    "agent/core",
+    "agent/host",
+    "agent/endpoints",
+  ],
   "agent/options": [
     "worker/std",
     "worker/protocol",
@@ -225,6 +232,7 @@ export const mayImport = {
     "agent/dns",
     "agent/private-network",
     "agent/gateway",
+    "agent/ingress",
     "agent/options",
     "agent/port-forward",
     "agent/api",

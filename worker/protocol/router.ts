@@ -20,6 +20,28 @@ export const INGRESS_SERVICE = "/rimrock-ingress";
 /** At a router's IP address: 200 if a service has exactly the host `?domain=`, or without that. */
 export const HAS_HOST_PATH = "/.rimrock/has-host";
 
+/** What the ingress service and its agents agree on, so that several Caddys act as one. */
+export const SHARING = {
+  /** Agents serve only a task that mounts this secret, which only an operator can store. */
+  secret: "rimrock-ingress-key",
+  /** The task's variables with Caddy's `email` and `ca`. */
+  emailVariable: "RIMROCK_ACME_EMAIL",
+  directoryVariable: "RIMROCK_ACME_DIRECTORY",
+  /** A folder of the sandbox, whose files Caddy serves on port 80 below `urlPath`. */
+  folder: "shared",
+  urlPath: "/.rimrock/shared",
+  /** A file of the sandbox. It appears when Caddy may start. */
+  thumbprintFile: "thumbprint",
+  /** A file of the sandbox, with a `SharingReport` as JSON. */
+  reportFile: "certificates.json",
+} as const;
+
+export interface SharingReport {
+  readonly count: number;
+  /** Equal on machines that have certificates for the same hosts. */
+  readonly digest: string;
+}
+
 export interface RouterInfo extends Address {
   /** It serves every service with a TCP port at `localHostOf(id)`, as on a local cluster. */
   readonly hasLocalNames: boolean;

@@ -28,7 +28,7 @@ export interface SecretFile {
 
 export function secretFilesOf(
   workDirectory: string,
-  { containerId, task }: Launch,
+  { containerId, task }: Pick<Launch, "containerId" | "task">,
 ): readonly SecretFile[] {
   return (task.container?.volumes ?? []).filter(isSecretVolume).map((volume, at) => ({
     path: join(rootOf(workDirectory), containerId, "files", String(at)),

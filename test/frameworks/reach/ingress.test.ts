@@ -17,7 +17,9 @@ async function setUp(agents: readonly AgentSpec[]) {
     return result;
   };
   const running = async () =>
-    (await shell.services.get("rimrock-ingress")).instances.map(({ hostname }) => hostname).sort();
+    (await shell.services.get("rimrock-ingress")).instances
+      .flatMap(({ hostname, state }) => (state === "stopped" ? [] : hostname))
+      .sort();
   const secrets = async () => (await shell.operator.secrets.list()).secrets ?? [];
   return { ...shell, ingress, running, secrets };
 }
@@ -107,18 +109,25 @@ test.for([
   ["--email a@b.example", "need --acme"],
   ["--acme --email a@b.example --acme-directory http://ca", "starts with https://"],
   ["--acme --email a@b.example --domain b.example", "either Caddy"],
-  ["--acme --email a@b.example", "choose the public machine with --agent: agent-1, agent-2"],
+  ["--acme --email a@b.example", "agents of agent-2 are too old to share certificates"],
+  ["--acme --email a@b.example --agent agent-1 --agent agent-5", "cannot run on agent-5"],
   ["--acme --email a@b.example --agent agent-3", "on agent-3 has a router on loopback"],
   ["--acme --email a@b.example --agent agent-4", "apart from the ports 80 and 443"],
   ["--certificate tls --agent agent-1", "there is no secret tls"],
 ])("enable %s changes nothing", async ([flags, message]) => {
-  const routers = [router(), router(), router("10.0.0.1:8080"), router("0.0.0.0:80")];
+  const routers = [
+    router(),
+    router(undefined, ["projects"]),
+    router("10.0.0.1:8080"),
+    router("0.0.0.0:80"),
+    router("127.0.0.1:9090"),
+  ];
   const { ingress, cluster, secrets } = await setUp(routers);
   expect((await ingress(`enable ${flags}`)).err).toContain(message);
   expect([cluster.tasks(), await secrets()]).toEqual([[], []]);
 });
 
-test("Caddy keeps its settings and machine until it is disabled", async () => {
+test("Caddy keeps its settings, and leaves its certificates behind only with --anyway", async () => {
   const { ingress, running, secrets, deploy } = await setUp([router(), router()]);
   expect((await ingress("enable --acme --email a@b.example --agent agent-2")).code).toBe(0);
   expect(await running()).toEqual(["agent-2"]);
@@ -129,7 +138,105 @@ test("Caddy keeps its settings and machine until it is disabled", async () => {
     rimrock: { publish: [{ port: 443, containerPort: 80 }] },
   });
   expect((await deploy(rival)).err).toContain("443/tcp, because /rimrock-ingress does");
-  expect((await ingress("enable --agent agent-1")).err).toContain("ingress disable");
+  expect((await ingress("enable --agent agent-1")).err).toContain(
+    "--agent agent-1 --agent agent-2",
+  );
+  expect(await running()).toEqual(["agent-2"]);
+  expect((await ingress("enable --agent agent-1 --anyway")).err).toContain(
+    "whenever agent-1 is down",
+  );
+  expect(await running()).toEqual(["agent-1"]);
   await ingress("disable");
   expect(await secrets()).toEqual([]);
+});
+
+const ACME = "enable --acme --email a@b.example";
+
+test("Caddy runs on every suitable machine, and a plan stores no secret", async () => {
+  const routers = [router(), router("0.0.0.0:8080"), router("127.0.0.1:9090"), {}];
+  const { cluster, ingress, running, secrets } = await setUp(routers);
+  expect(await ingress(`${ACME} --plan`)).toMatchObject({ code: 0 });
+  expect(await secrets()).toEqual([]);
+  expect((await ingress(ACME)).err).toContain("Caddy cannot run on agent-3");
+  expect(await running()).toEqual(["agent-1", "agent-2"]);
+  const stored = await secrets();
+  expect((await ingress("enable")).out).toContain("No changes");
+  await cluster.addAgent(router());
+  await ingress("enable");
+  await cluster.advance(60_000);
+  expect(await running()).toEqual(["agent-1", "agent-2", "agent-5"]);
+  expect(await secrets()).toEqual(stored);
+  await ingress("disable");
+  expect(await secrets()).toEqual([]);
+});
+
+test("an update of Caddy stops one machine at a time", async () => {
+  const { cluster, ingress, services, start } = await setUp([
+    router(),
+    router(),
+    router(),
+    router(),
+  ]);
+  await ingress(ACME);
+  await cluster.advance(60_000);
+  await start("ingress enable --image caddy:2").end();
+  const seen = [];
+  for (let step = 0; step < 200; step++) {
+    seen.push((await services.get("rimrock-ingress")).counts);
+    await cluster.advance(500);
+  }
+  expect(Math.min(...seen.map(({ ready }) => ready))).toBe(3);
+  expect(seen.at(-1)).toMatchObject({ ready: 4, outdated: 0 });
+});
+
+test("a machine that is down keeps its Caddy, and does not hold up an update", async () => {
+  const { cluster, ingress, services } = await setUp([router(), router()]);
+  await ingress(ACME);
+  await cluster.advance(60_000);
+  cluster.agents[0].disconnect();
+  await cluster.advance(200_000);
+  expect((await ingress("enable")).out).toContain("No changes");
+  expect((await ingress("status")).out).toMatch(/agent-1 +unreachable.*\s+agent-2 +running/);
+  await ingress("enable --image caddy:2");
+  await cluster.advance(60_000);
+  const { instances, deployment } = await services.get("rimrock-ingress");
+  expect(instances.filter(({ outdated }) => !outdated)).toMatchObject([
+    { hostname: "agent-2", state: "running" },
+  ]);
+  expect(deployment).toBeUndefined();
+});
+
+test("a drained machine does not hold up an update, and its Caddy returns with it", async () => {
+  const { cluster, ingress, services, start } = await setUp([router(), router()]);
+  const step = async (line: string) => {
+    expect(await start(line).end()).toMatchObject({ code: 0 });
+    await cluster.advance(60_000);
+    return await services.get("rimrock-ingress");
+  };
+  await step(`ingress ${ACME}`);
+  expect((await step("agent drain agent-1 --yes")).counts.ready).toBe(1);
+  expect((await ingress("enable")).out).toContain("No changes");
+  const { deployment, counts } = await step("ingress enable --image caddy:2");
+  expect([deployment, counts.ready]).toEqual([undefined, 1]);
+  expect((await step("agent reactivate agent-1")).counts).toMatchObject({ ready: 2, outdated: 0 });
+});
+
+test("--wait waits for an added machine, and names one on which Caddy does not start", async () => {
+  const { ingress, start } = await setUp([
+    router(),
+    router(),
+    { ...router(), resources: "cpus:0.1;mem:64" },
+  ]);
+  expect((await ingress(`${ACME} --agent agent-1 --agent agent-2 --wait`)).code).toBe(0);
+  const { code, err } = await start(
+    "ingress enable --agent agent-1 --agent agent-2 --agent agent-3 --timeout 20s",
+  ).end();
+  expect([code, err]).toEqual([124, expect.stringContaining("not ready on agent-3")]);
+});
+
+test("one machine needs neither a new agent nor the shared secret", async () => {
+  const { ingress, running, secrets } = await setUp([router(undefined, ["projects"])]);
+  expect((await ingress(ACME)).code).toBe(0);
+  expect(await running()).toEqual(["agent-1"]);
+  expect((await secrets()).map(({ name }) => name)).toEqual(["rimrock-ingress-token"]);
 });

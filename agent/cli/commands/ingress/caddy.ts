@@ -1,5 +1,5 @@
 /**
- * The service that runs Caddy in front of a router. Its configuration names no host: Caddy asks the
+ * The service that runs Caddy in front of routers. Its configuration names no host: Caddy asks the
  * router before it orders a certificate. So new services need no reload, which would close
  * WebSockets.
  */
@@ -8,25 +8,44 @@ import {
   HAS_HOST_PATH,
   INGRESS_SERVICE,
   ROUTER_ATTRIBUTE,
+  SHARING,
 } from "../../../../worker/protocol/router.ts";
 import { shellQuoted } from "../../../../worker/std/shell-words.ts";
-import { labelsOf, METRICS_PORT, type Settings } from "./tunnel.ts";
+import { labelsOf, METRICS_PORT, patternOf, routerPattern, type Settings } from "./tunnel.ts";
 
 export const CADDY_IMAGE = "caddy:2.11";
+export const ALL_MACHINES = "*";
+/** For load balancers, on port 80, with any host. */
+export const HEALTH_PATH = "/.rimrock/healthz";
 const GRACE_SECONDS = 10;
 
 export interface CaddySettings extends Settings {
   readonly router: string;
-  readonly agent: string;
+}
+
+export function machinesOf({ agent, machines = agent }: Settings): readonly string[] {
+  return machines?.split(",") ?? [];
+}
+
+/** A single machine needs no secret, and so can reboot without the control plane. */
+export function isShared(settings: Settings): boolean {
+  return settings.email !== undefined && machinesOf(settings).length > 1;
 }
 
 export function certificatesOf({ certificates }: Settings): readonly string[] {
   return certificates ? certificates.split(",") : [];
 }
 
-/** `versions`: a word for the current value of each certificate's secret. */
-export function caddyDefinition(settings: CaddySettings, versions: readonly string[]): object {
-  const { agent, image = CADDY_IMAGE, program, router } = settings;
+/**
+ * `versions`: a word for the current value of each certificate's secret. Without `hasKey`, the
+ * secret for sharing does not exist yet, and the definition is only for a plan.
+ */
+export function caddyDefinition(
+  settings: CaddySettings,
+  { versions, hasKey }: { readonly versions: readonly string[]; readonly hasKey: boolean },
+): object {
+  const { image = CADDY_IMAGE, program, router, email, directory } = settings;
+  const shares = isShared(settings);
   const port = Number(settings.metricsPort ?? METRICS_PORT);
   const copies = versions.map((version) => `data/${version}.pem`);
   const endpoint = `http://${router}${HAS_HOST_PATH}`;
@@ -42,8 +61,11 @@ export function caddyDefinition(settings: CaddySettings, versions: readonly stri
     resourceLimits: { cpus: "unlimited", mem: 2_048 },
     labels: labelsOf(settings),
     ...(program === undefined && { image }),
-    cmd: scriptOf(shellQuoted(program ?? "caddy"), copies),
-    env: { XDG_DATA_HOME: "data" },
+    cmd: scriptOf(shellQuoted(program ?? "caddy"), { copies, shares }),
+    env: {
+      XDG_DATA_HOME: "data",
+      ...(shares && { [SHARING.emailVariable]: email, [SHARING.directoryVariable]: directory }),
+    },
     files: Object.entries(forms).map(([name, onDemand]) => {
       const config = configOf(settings, { healthPort: port, copies, onDemand });
       return { name, base64: Buffer.from(JSON.stringify(config)).toString("base64") };
@@ -51,12 +73,13 @@ export function caddyDefinition(settings: CaddySettings, versions: readonly stri
     volumes: [
       { name: "data", size: 100 },
       ...certificatesOf(settings).map((secret, at) => ({ secret, path: fileOf(at) })),
+      ...(shares && hasKey ? [{ secret: SHARING.secret, path: "key" }] : []),
     ],
     networks: [{ mode: "host" }],
     portDefinitions: [],
     constraints: [
-      ["hostname", "IS", agent],
-      [ROUTER_ATTRIBUTE, "LIKE", ".+"],
+      ["hostname", "LIKE", patternOf(machinesOf(settings))],
+      [ROUTER_ATTRIBUTE, "LIKE", routerPattern(router)],
     ],
     healthChecks: [
       {
@@ -69,7 +92,9 @@ export function caddyDefinition(settings: CaddySettings, versions: readonly stri
       },
     ],
     taskKillGracePeriodSeconds: GRACE_SECONDS + 2,
-    rimrock: { drainSeconds: 0, crashLimit: 3, offline: "always" },
+    // One machine at a time.
+    upgradeStrategy: { minimumHealthCapacity: 1, maximumOverCapacity: 0 },
+    rimrock: { everyAgent: true, drainSeconds: 0, crashLimit: 3, offline: "always" },
   };
 }
 
@@ -77,12 +102,21 @@ export function caddyDefinition(settings: CaddySettings, versions: readonly stri
  * A task always gets a secret's newest value. Caddy reads a copy of the deployed one, so that the
  * rollback from a broken certificate works. Caddy 2.8 changed how to ask the router.
  */
-function scriptOf(caddy: string, copies: readonly string[]): string {
+function scriptOf(
+  caddy: string,
+  { copies, shares }: { copies: readonly string[]; shares: boolean },
+): string {
+  const awaitAgent = [
+    "echo 'Waiting for the agent to fetch certificates. If this lasts, upgrade the agent.'",
+    `until [ -s ${SHARING.thumbprintFile} ]; do sleep 0.2; done`,
+    `export THUMBPRINT="$(cat ${SHARING.thumbprintFile})"`,
+  ];
   return [
     'set -e; umask 077; cd "$MESOS_SANDBOX"',
     ...copies.map(
       (copy, at) => `[ -s ${copy} ] || { cat ${fileOf(at)} >data/new; mv data/new ${copy}; }`,
     ),
+    ...(shares ? awaitAgent : []),
     `${caddy} list-modules | grep -q tls.permission.http && config=caddy || config=caddy-2.6`,
     `exec ${caddy} run --config $config.json`,
   ].join("\n");
@@ -91,6 +125,29 @@ function scriptOf(caddy: string, copies: readonly string[]): string {
 function fileOf(index: number): string {
   return `certificate-${index}.pem`;
 }
+
+/** Caddy responds to its own challenges before any route. No challenge reaches a service. */
+const SHARING_ROUTES = [
+  {
+    match: [
+      { path_regexp: { name: "token", pattern: "^/[.]well-known/acme-challenge/([\\w-]+)$" } },
+    ],
+    handle: [
+      {
+        handler: "static_response",
+        headers: { "Content-Type": ["text/plain"] },
+        body: "{http.regexp.token.1}.{env.THUMBPRINT}",
+      },
+    ],
+  },
+  {
+    match: [{ path: [`${SHARING.urlPath}/*`] }],
+    handle: [
+      { handler: "rewrite", strip_path_prefix: SHARING.urlPath },
+      { handler: "file_server", root: SHARING.folder },
+    ],
+  },
+];
 
 /** Source: caddyserver.com/docs/json. */
 function configOf(
@@ -114,21 +171,33 @@ function configOf(
     status_code: 308,
     headers: { Location: ["https://{http.request.host}{http.request.uri}"] },
   };
-  const server = (address: string, handler: object): object => ({
+  const shares = isShared(settings);
+  const health = {
+    match: [{ path: [HEALTH_PATH] }],
+    handle: [
+      { handler: "rewrite", uri: `${HAS_HOST_PATH}?` },
+      { ...toRouter, load_balancing: {}, headers: { request: { set: { Host: [router] } } } },
+    ],
+  };
+  const server = (address: string, handler: object, first: readonly object[] = []): object => ({
     listen: [address],
     protocols: ["h1", "h2"],
     read_header_timeout: "30s",
     automatic_https: { disable_redirects: true },
-    routes: [{ handle: [handler] }],
+    routes: [...first, { handle: [handler] }],
   });
   const servers = {
     https: { ...server(":443", toRouter), tls_connection_policies: [{}] },
-    http: server(":80", redirect),
+    http: server(":80", redirect, [health, ...(shares ? SHARING_ROUTES : [])]),
     health: server(`127.0.0.1:${healthPort}`, toRouter),
   };
+  // Only the machine that has ordered a certificate could respond to this kind of challenge.
+  const challenges = shares ? { "tls-alpn": { disabled: true } } : undefined;
   const automation = email && {
     on_demand: onDemand,
-    policies: [{ on_demand: true, issuers: [{ module: "acme", email, ca: directory }] }],
+    policies: [
+      { on_demand: true, issuers: [{ module: "acme", email, ca: directory, challenges }] },
+    ],
   };
   const files = copies.map((copy) => ({ certificate: copy, key: copy }));
   return {

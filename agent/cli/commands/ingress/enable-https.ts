@@ -1,5 +1,8 @@
 /** `rimrock ingress enable` with `--acme` or `--certificate`. */
 
+import { randomBytes } from "node:crypto";
+import { SHARING } from "../../../../worker/protocol/router.ts";
+import type { Service } from "../../../../worker/protocol/services/answers.ts";
 import {
   type CommandContext,
   type Flags,
@@ -9,16 +12,17 @@ import {
 } from "../../toolkit/command.ts";
 import { printable, timeOf, warn } from "../../toolkit/terminal/print.ts";
 import { change, judgePlan } from "../service/changes.ts";
-import { type CaddySettings, caddyDefinition, certificatesOf } from "./caddy.ts";
-import { routedHosts } from "./state.ts";
 import {
-  type Agent,
-  hashOf,
-  machinesByRouter,
-  runsImages,
-  type Settings,
-  TOKEN_SECRET,
-} from "./tunnel.ts";
+  ALL_MACHINES,
+  caddyDefinition,
+  certificatesOf,
+  HEALTH_PATH,
+  isShared,
+  machinesOf,
+} from "./caddy.ts";
+import { keepCertificates, place, untilRunningOn } from "./machines.ts";
+import { routedHosts, routerAgents } from "./state.ts";
+import { type Agent, hashOf, type Settings, TOKEN_SECRET } from "./tunnel.ts";
 
 export const httpsFlags = {
   acme: { kind: "switch", help: "get certificates from Let's Encrypt, and accept its terms" },
@@ -33,23 +37,41 @@ export const httpsFlags = {
     placeholder: "SECRET",
     help: 'serve the certificate chain and key (PEM) in this secret; "" removes all',
   },
-  agent: { kind: "text", placeholder: "HOSTNAME", help: "the public machine that runs Caddy" },
+  agent: {
+    kind: "texts",
+    placeholder: "HOSTNAME",
+    help: 'run Caddy only on this machine; "" uses all that have a router',
+  },
 } as const satisfies Flags;
 
 type Values = FlagValues<typeof httpsFlags> & Parameters<typeof change>[1];
 
 export function asksForHttps({ acme, email, agent, certificate, ...values }: Values): boolean {
-  return acme || (email ?? agent ?? values["acme-directory"] ?? certificate[0]) !== undefined;
+  return acme || (email ?? agent[0] ?? values["acme-directory"] ?? certificate[0]) !== undefined;
 }
 
 /** `known`: the stored settings, with those of the flags that the tunnel has too. */
 export async function enableHttps(
   context: CommandContext,
   values: Values,
-  { known, agents }: { readonly known: Settings; readonly agents: readonly Agent[] },
+  {
+    known,
+    agents,
+    service,
+  }: {
+    readonly known: Settings;
+    readonly agents: readonly Agent[];
+    readonly service: Service | undefined;
+  },
 ): Promise<number> {
   const { services, secrets } = context.operator;
-  const settings = place(context, withFlags(known, values), agents);
+  const asked = withFlags(known, values);
+  // A machine that is down for a while keeps its Caddy.
+  const away = (await routerAgents(context, "away")).filter(({ hostname }) =>
+    machinesOf(known).includes(hostname),
+  );
+  const settings = place(context, asked, [...agents, ...away]);
+  if (service && !values.anyway) await keepCertificates(context, service, settings);
   const { secrets: stored = [] } = await secrets.list();
   const versions = certificatesOf(settings).map((name) => {
     const { version, updated } =
@@ -57,25 +79,44 @@ export async function enableHttps(
       fail(`there is no secret ${name}; run: cat CHAIN.pem KEY.pem | rimrock secret set ${name}`);
     return hashOf(`${name} ${version} ${timeOf(updated)}`);
   });
-  const definition = JSON.stringify(caddyDefinition(settings, versions));
+  const definition = (hasKey: boolean) =>
+    JSON.stringify(caddyDefinition(settings, { versions, hasKey }));
+  // Only an operator can store the first, so it shows a later command that the labels can be trusted.
+  const missing = [TOKEN_SECRET, ...(isShared(settings) ? [SHARING.secret] : [])].filter(
+    (name) => !stored.some((secret) => secret.name === name),
+  );
+  const planned = definition(!missing.includes(SHARING.secret));
   const hosts = await routedHosts(context);
-  const code = await change(context, values, async (how) => {
-    // Only an operator can store it, so it shows a later command that the labels can be trusted.
-    if (!how.plan && !stored.some(({ name }) => name === TOKEN_SECRET)) {
-      const { plan } = await services.deploy(definition, { plan: true });
+  let code = await change(context, values, async (how) => {
+    if (!how.plan && missing.length > 0) {
+      const { plan } = await services.deploy(planned, { plan: true });
       const misfit = plan.services[0]?.misfit;
       if (misfit?.impossible && !how.anyway) warn(context, printable(misfit.why));
       judgePlan(plan, values);
-      await secrets.set(TOKEN_SECRET, { value: Buffer.from("caddy") });
+      for (const name of missing) await secrets.set(name, { value: randomBytes(32) });
     }
-    return { ...(await services.deploy(definition, how)), hosts };
+    return { ...(await services.deploy(how.plan ? planned : definition(true), how)), hosts };
   });
+  const machines = machinesOf(settings);
+  const active = machines.filter((name) =>
+    agents.some((it) => it.hostname === name && it.service === "ACTIVE"),
+  );
+  if (code === 0 && (values.wait || values.timeout))
+    code = await untilRunningOn(context, active, values.timeout);
   if (code !== 0 || context.json) return code;
   const wildcards = hosts.filter((host) => host.startsWith("*"));
   if (wildcards.length > 0 && versions.length === 0)
     warn(context, printable(`wildcard hosts need --certificate: ${wildcards.join(", ")}`));
+  if (machines.length === 1)
+    warn(
+      context,
+      printable(
+        `the sites are down whenever ${machines[0]} is down or drained; give a second public machine a router, and run: rimrock ingress enable --agent ""`,
+      ),
+    );
   const lines = [
-    `Open the TCP ports 80 and 443 of ${settings.agent}, and point each host's DNS record at it.`,
+    `Open the TCP ports 80 and 443 of ${machines.join(", ")}, and point each host's DNS records there.`,
+    `A load balancer can check ${HEALTH_PATH} on port 80.`,
     hosts.length > 0
       ? `These hosts become public: ${hosts.join(", ")}`
       : "No service has a host yet. Add one with: rimrock service deploy FILE --host HOST",
@@ -85,7 +126,9 @@ export async function enableHttps(
 }
 
 function withFlags(known: Settings, values: Values): Settings {
-  const { acme, email = known.email, agent = known.agent, certificate } = values;
+  const { acme, email = known.email, certificate } = values;
+  const chosen = values.agent.length > 0 ? values.agent.filter(Boolean).sort().join() : known.agent;
+  const agent = chosen || ALL_MACHINES;
   const directory = (values["acme-directory"] ?? known.directory) || undefined;
   const certificates =
     certificate.length > 0 ? certificate.filter(Boolean).join() : known.certificates;
@@ -97,36 +140,5 @@ function withFlags(known: Settings, values: Values): Settings {
     failUsage("--acme needs --email with an address, such as ops@example.com");
   if (directory !== undefined && !/^https:\/\/[^\s{}]+$/.test(directory))
     failUsage("--acme-directory must be a URL that starts with https://");
-  if (known.agent !== undefined && agent !== known.agent)
-    fail(`Caddy and its certificates are on ${known.agent}; run "rimrock ingress disable" first`);
   return { ...known, email, directory, certificates, agent };
-}
-
-/** A router believes what a proxy says about the visitor only if it connects over loopback. */
-function place(context: CommandContext, settings: Settings, all: readonly Agent[]): CaddySettings {
-  const named = all.filter(({ hostname }) => hostname === (settings.agent ?? hostname));
-  const choices = [...machinesByRouter(named)].flatMap(([router, hostnames]) =>
-    /^127\.[\d.]+:(?!80$|443$)/.test(router)
-      ? [...hostnames].map((agent) => ({ router, agent }))
-      : [],
-  );
-  const [first] = choices;
-  if (first === undefined) {
-    const which = settings.agent === undefined ? "" : ` on ${settings.agent}`;
-    fail(
-      `no connected agent${which} has a router on loopback, apart from the ports 80 and 443; restart it with --router 127.0.0.1:8080, which keeps its tasks`,
-    );
-  }
-  const machines = [...new Set(choices.map(({ agent }) => agent))].sort();
-  if (machines.length > 1)
-    failUsage(`choose the public machine with --agent: ${machines.join(", ")}`);
-  const hasImages = named.some((agent) => agent.hostname === first.agent && runsImages(agent));
-  if (hasImages || settings.program || settings.image) return { ...settings, ...first };
-  warn(
-    context,
-    printable(
-      `${first.agent} cannot run images, so it needs caddy in its PATH, and an agent that runs as root`,
-    ),
-  );
-  return { ...settings, ...first, program: "caddy" };
 }

@@ -1,6 +1,6 @@
 /** `rimrock ingress enable`. It changes nothing until the control plane has accepted the plan. */
 
-import { INGRESS_SERVICE, ROUTER_ATTRIBUTE } from "../../../../worker/protocol/router.ts";
+import { INGRESS_SERVICE } from "../../../../worker/protocol/router.ts";
 import { SECRET_BYTES } from "../../../../worker/protocol/secrets.ts";
 import { HOSTNAME } from "../../../../worker/protocol/services/hosts.ts";
 import {
@@ -12,13 +12,19 @@ import {
   failUsage,
 } from "../../toolkit/command.ts";
 import { readText } from "../../toolkit/definitions/definition-file.ts";
-import { searchAll } from "../../toolkit/list/search.ts";
 import { readHidden } from "../../toolkit/terminal/hidden-input.ts";
 import { printable, warn } from "../../toolkit/terminal/print.ts";
 import { anywayFlag, change, changeFlags, judgePlan } from "../service/changes.ts";
 import { CADDY_IMAGE } from "./caddy.ts";
 import { asksForHttps, enableHttps, httpsFlags } from "./enable-https.ts";
-import { cloudflareOf, readIngress, routedHosts, setupFacts, tokenUpdated } from "./state.ts";
+import {
+  cloudflareOf,
+  readIngress,
+  routedHosts,
+  routerAgents,
+  setupFacts,
+  tokenUpdated,
+} from "./state.ts";
 import {
   type Agent,
   definitionOf,
@@ -69,15 +75,15 @@ type Values = FlagValues<typeof flags>;
 export const enable = defineCommand({
   name: "ingress enable",
   summary: "Publish the services' hosts with HTTPS, through Caddy or a Cloudflare Tunnel",
-  description: `With --acme or --certificate, this runs Caddy on the ports 80 and 443 of one public machine,
-in front of its router (rimrock-agent --router).
+  description: `With --acme or --certificate, this runs Caddy on the ports 80 and 443 of every machine that has a
+router (rimrock-agent --router), or of those named with --agent. They share their certificates.
 
 Otherwise, create a tunnel in Cloudflare's dashboard first. This command reads its token from a
 hidden prompt, standard input or --from-file, and stores it as the secret ${TOKEN_SECRET}.
 It deploys cloudflared as the service ${INGRESS_SERVICE}, on up to two agents that have a
 router (rimrock-agent --router), and prints the route and DNS record to add at Cloudflare.
 
-Run it again to change the token or a flag, or after adding a second router. Flags that you
+Run it again to change the token or a flag, or after adding a router. Flags that you
 omit keep their values, and empty input keeps the stored token.`,
   flags,
   examples: [
@@ -91,11 +97,7 @@ omit keep their values, and empty input keeps the stored token.`,
     const [service, updated, agents] = await Promise.all([
       readIngress(context),
       tokenUpdated(context),
-      searchAll(context.operator, "agents", {
-        state: ["live"],
-        attribute: [ROUTER_ATTRIBUTE],
-        fields: ["hostname", "attributes", "lacks"] as const,
-      }),
+      routerAgents(context, "live"),
     ]);
     // Another user could have created it with a program of their own, which would get the token.
     if (service !== undefined && updated === undefined)
@@ -104,7 +106,11 @@ omit keep their values, and empty input keeps the stored token.`,
       );
     const stored = settingsOf(service?.labels);
     if (usesCaddy(stored, values))
-      return await enableHttps(context, values, { known: { ...stored, ...given }, agents });
+      return await enableHttps(context, values, {
+        known: { ...stored, ...given },
+        agents,
+        service,
+      });
     const { instances, ...placed } = place(context, { ...stored, ...given }, agents);
     const token = await readToken(context, values, { isStored: updated !== undefined });
     // "rimrock secret set" may have replaced the token that the labels describe.

@@ -1,19 +1,21 @@
 /** `rimrock ingress`: Caddy or a Cloudflare Tunnel in front of the agents' routers. */
 
-import { INGRESS_SERVICE } from "../../../../worker/protocol/router.ts";
+import { INGRESS_SERVICE, SHARING } from "../../../../worker/protocol/router.ts";
+import { formatCount } from "../../../../worker/std/readable.ts";
 import { confirmOrFail, printDone, yesFlag } from "../../toolkit/change.ts";
 import { defineCommand, EXIT_FAILED } from "../../toolkit/command.ts";
 import { printPage } from "../../toolkit/terminal/print.ts";
 import { programOf } from "../service/show.ts";
 import { enable } from "./enable.ts";
-import { cloudflareOf, readIngress, routedHosts, setupFacts, tokenUpdated } from "./state.ts";
+import { readMachines } from "./machines.ts";
+import { cloudflareOf, readIngress, routedHosts, setupFacts } from "./state.ts";
 import { settingsOf, TOKEN_SECRET } from "./tunnel.ts";
 
 const status = defineCommand({
   name: "ingress status",
   summary: "Show whether ingress is connected, and which hosts it serves",
-  description: `Exits with 1 unless Caddy reaches its router, or cloudflared reports a connection to Cloudflare.
-It cannot check DNS records, certificates, or the route at Cloudflare.`,
+  description: `Exits with 1 unless a Caddy reaches its router, or cloudflared reports a connection to Cloudflare.
+It cannot check DNS records, or the route at Cloudflare.`,
   examples: ["rimrock ingress status"],
   run: async (_values, context) => {
     const service = await readIngress(context);
@@ -41,8 +43,18 @@ It cannot check DNS records, certificates, or the route at Cloudflare.`,
       [`service show ${id}`, "show its instances and deployments"],
     ] as const;
     const cloudflare = settings.agent ? undefined : cloudflareOf(settings);
-    const json = { state, counts, agents, why, hosts, cloudflare };
-    printPage({ title: `ingress is ${state}`, facts, tables: [], next, json }, context);
+    const machines = (await readMachines(context, service)).map(({ report, ...machine }) => ({
+      ...machine,
+      certificates: report?.count,
+    }));
+    const rows = machines.map(({ hostname, state, why = "", certificates: count }) => [
+      hostname,
+      state,
+      count === undefined ? why : formatCount(count, "certificate"),
+    ]);
+    const tables = [{ title: "machines", rows }];
+    const json = { state, counts, agents, machines, why, hosts, cloudflare };
+    printPage({ title: `ingress is ${state}`, facts, tables, next, json }, context);
     return counts.ready > 0 ? 0 : EXIT_FAILED;
   },
 });
@@ -50,16 +62,22 @@ It cannot check DNS records, certificates, or the route at Cloudflare.`,
 const disable = defineCommand({
   name: "ingress disable",
   summary: "Stop Caddy or the tunnel",
-  description: `Deletes the service ${INGRESS_SERVICE} and the secret ${TOKEN_SECRET}. The routers keep
+  description: `Deletes the service ${INGRESS_SERVICE} and its secrets. The routers keep
 running. Caddy's issued certificates are deleted; a tunnel and its DNS record remain at Cloudflare.`,
   flags: { plan: { kind: "switch", help: "only show what would be removed" }, ...yesFlag },
   examples: ["rimrock ingress disable"],
   run: async ({ plan, yes }, context) => {
     const { services, secrets } = context.operator;
-    const [service, updated] = await Promise.all([readIngress(context), tokenUpdated(context)]);
+    const [service, { secrets: stored = [] }] = await Promise.all([
+      readIngress(context),
+      secrets.list(),
+    ]);
+    const own = [TOKEN_SECRET, SHARING.secret].filter((name) =>
+      stored.some((it) => it.name === name),
+    );
     const removed = [
       ...(service ? [`service ${INGRESS_SERVICE}`] : []),
-      ...(updated ? [`secret ${TOKEN_SECRET}`] : []),
+      ...own.map((name) => `secret ${name}`),
     ];
     if (removed.length === 0) return printDone(context, "ingress is already disabled", { removed });
     if (plan) return printDone(context, `would remove ${removed.join(" and ")}`, { removed });
@@ -69,7 +87,7 @@ running. Caddy's issued certificates are deleted; a tunnel and its DNS record re
         "Disable ingress? No request reaches a service through it then.",
       );
     if (service) await services.delete(INGRESS_SERVICE, { force: true });
-    if (updated) await secrets.remove(TOKEN_SECRET);
+    for (const name of own) await secrets.remove(name);
     const rest = settingsOf(service?.labels).agent
       ? "the certificates from ACME are deleted"
       : "the tunnel and its DNS record remain at Cloudflare";

@@ -1,11 +1,16 @@
 /** What the `ingress` commands read from the cluster, and what the user must set at Cloudflare. */
 
-import { INGRESS_SERVICE, LOCAL_DOMAIN } from "../../../../worker/protocol/router.ts";
+import {
+  INGRESS_SERVICE,
+  LOCAL_DOMAIN,
+  ROUTER_ATTRIBUTE,
+} from "../../../../worker/protocol/router.ts";
 import type { Service } from "../../../../worker/protocol/services/answers.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
+import { searchAll } from "../../toolkit/list/search.ts";
 import { timeOf } from "../../toolkit/terminal/print.ts";
-import { type Settings, settingsOf, TOKEN_SECRET } from "./tunnel.ts";
+import { type Agent, type Settings, settingsOf, TOKEN_SECRET } from "./tunnel.ts";
 
 export async function readIngress({ operator }: CommandContext): Promise<Service | undefined> {
   const service = await operator.services.get(INGRESS_SERVICE).catch((error: unknown) => {
@@ -17,6 +22,14 @@ export async function readIngress({ operator }: CommandContext): Promise<Service
       `the service ${INGRESS_SERVICE} was not created by "rimrock ingress enable"; manage it with "rimrock service", or delete it`,
     );
   return service;
+}
+
+export function routerAgents(
+  { operator }: CommandContext,
+  state: "live" | "away",
+): Promise<readonly Agent[]> {
+  const fields = ["hostname", "attributes", "lacks", "service"] as const;
+  return searchAll(operator, "agents", { state: [state], attribute: [ROUTER_ATTRIBUTE], fields });
 }
 
 /** Undefined if no token is stored. */

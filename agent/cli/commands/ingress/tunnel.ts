@@ -29,10 +29,13 @@ const SETTINGS = [
   /** A hash of the token, and when the secret got that value. */
   "tokenHash",
   "tokenUpdated",
-  /** The rest is for Caddy, which always has `agent`. `certificates` are names of secrets. */
+  /** The rest is for Caddy, which always has `agent`: the hostnames that the user chose, or `*`. */
   "agent",
+  /** The hostnames that `agent` stood for at the last `enable`. Absent: `agent` is one hostname. */
+  "machines",
   "email",
   "directory",
+  /** Names of secrets. */
   "certificates",
 ] as const;
 
@@ -48,7 +51,7 @@ export function labelsOf(settings: Settings): Labels {
   return Object.fromEntries(given.map((name) => [LABEL_PREFIX + name, String(settings[name])]));
 }
 
-export type Agent = Pick<ListedAgent, "hostname" | "attributes" | "lacks">;
+export type Agent = Pick<ListedAgent, "hostname" | "attributes" | "lacks" | "service">;
 
 export function runsImages({ lacks = [] }: Agent): boolean {
   return lackOf(limitsLacking(lacks), ["any_image"]) === undefined;
@@ -66,6 +69,15 @@ export function machinesByRouter(agents: readonly Agent[]): Map<string, Set<stri
   return machines;
 }
 
+export function routerPattern(router: string): string {
+  return patternOf([router, router.replace(`${LOOPBACK}:`, "0.0.0.0:")]);
+}
+
+/** A regular expression for exactly these hostnames or addresses. */
+export function patternOf(names: readonly string[]): string {
+  return [...new Set(names)].join("|").replaceAll(".", "[.]");
+}
+
 interface Placed extends Settings {
   readonly router: string;
 }
@@ -76,7 +88,6 @@ export function definitionOf(settings: Placed, instances: number): AppFile {
   const port = Number(settings.metricsPort ?? METRICS_PORT);
   // The image has no shell that could expand an assigned port, so the port is fixed.
   const args = ["tunnel", "--no-autoupdate", "--metrics", `${LOOPBACK}:${port}`, "run"];
-  const addresses = new Set([router, router.replace(`${LOOPBACK}:`, "0.0.0.0:")]);
   return {
     id: INGRESS_SERVICE,
     instances,
@@ -94,7 +105,7 @@ export function definitionOf(settings: Placed, instances: number): AppFile {
     networks: [{ mode: "host" }],
     portDefinitions: [],
     constraints: [
-      [ROUTER_ATTRIBUTE, "LIKE", [...addresses].join("|").replaceAll(".", "[.]")],
+      [ROUTER_ATTRIBUTE, "LIKE", routerPattern(router)],
       ["hostname", "UNIQUE"],
     ],
     healthChecks: [
