@@ -17,6 +17,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { build } from "esbuild";
+import { textHash } from "../../../worker/std/text-hash.ts";
 import { KERNEL_OPTIONS, MACHINE } from "../../support/emulation.ts";
 import { guestCache, guestKernel } from "../containerizer/virtual-machine.ts";
 
@@ -45,14 +46,16 @@ exec /bin/busybox switch_root /disk /lib/systemd/systemd
 const GUEST_UNIT = `[Unit]
 After=basic.target
 [Service]
-ExecStart=/bin/sh -c 'exec /guest/node /guest/guest.mjs >/dev/ttyS0 2>&1'
+ExecStart=/bin/sh -c 'exec sh /guest/script >/dev/ttyS0 2>&1'
 [Install]
 WantedBy=multi-user.target
 `;
 
 export interface Guest {
-  /** The source of the program that runs after each boot. */
-  readonly program: string;
+  /** Shell commands that run after each boot. */
+  readonly script: string;
+  /** More of Debian's packages, joined by commas. */
+  readonly packages?: string;
   /** Whether Node.js is installed system-wide. */
   readonly hasNode: boolean;
   /** Adds files to the machine, whose root directory is at this path. */
@@ -61,23 +64,31 @@ export interface Guest {
 
 /** `say` is called with every line as it is printed. */
 export async function runMachine(guest: Guest, say: (line: string) => void): Promise<void> {
-  const kernel = guestKernel();
   const work = mkdtempSync(join(tmpdir(), "rimrock-installed-"));
   try {
-    const initrd = makeInitrd(work, kernel.modules);
-    const disk = await makeDisk(work, guest);
-    await boot({ kernel: kernel.image, initrd, disk }, say);
+    await boot(await prepareMachine(work, guest), say);
   } finally {
     rmSync(work, { recursive: true, force: true });
   }
 }
 
+/** Puts the machine's files into the folder `work`, and returns QEMU's arguments. */
+export async function prepareMachine(work: string, guest: Guest): Promise<string[]> {
+  const { image, modules } = guestKernel();
+  return [
+    ...[...MACHINE.split(" "), "-serial", "stdio"],
+    ...["-kernel", image, "-initrd", makeInitrd(work, modules)],
+    ...["-append", `${KERNEL_OPTIONS} systemd.show_status=0`],
+    ...["-drive", `file=${await makeDisk(work, guest)},if=virtio,format=raw,cache=unsafe`],
+  ];
+}
+
 /** Debian's packages as a tar file, made once. */
-function debian(): string {
-  const tar = join(guestCache, "debian.tar");
+function debian(packages: string): string {
+  const tar = join(guestCache, `debian-${textHash(packages)}.tar`);
   if (existsSync(tar)) return tar;
   mkdirSync(guestCache, { recursive: true });
-  const options = ["--variant=minbase", `--include=${PACKAGES}`, "bookworm", `${tar}.new`];
+  const options = ["--variant=minbase", `--include=${packages}`, "bookworm", `${tar}.new`];
   execFileSync("mmdebstrap", ["--quiet", "--format=tar", ...options], { stdio: "inherit" });
   execFileSync("mv", [`${tar}.new`, tar]);
   return tar;
@@ -85,13 +96,14 @@ function debian(): string {
 
 async function makeDisk(work: string, guest: Guest): Promise<string> {
   const root = join(work, "root");
-  mkdirSync(root);
+  mkdirSync(join(root, "guest"), { recursive: true });
   const unwanted = ["./dev/*", "./usr/share/doc", "./usr/share/man", "./usr/share/locale"];
   const excludes = [...unwanted, "./var/cache/apt/*"].map((path) => `--exclude=${path}`);
-  execFileSync("tar", ["-C", root, "-xf", debian(), ...excludes]);
+  const packages = guest.packages ? `${PACKAGES},${guest.packages}` : PACKAGES;
+  execFileSync("tar", ["-C", root, "-xf", debian(packages), ...excludes]);
   copyFileSync(process.execPath, join(root, "guest/node"));
   if (guest.hasNode) linkSync(join(root, "guest/node"), join(root, "usr/local/bin/node"));
-  await bundle(guest.program, join(root, "guest/guest.mjs"));
+  writeFileSync(join(root, "guest/script"), guest.script);
   await guest.prepare(root);
   const units = join(root, "etc/systemd/system");
   writeFileSync(join(units, "guest.service"), GUEST_UNIT);
@@ -134,13 +146,7 @@ export async function bundle(entry: string, outfile: string): Promise<void> {
   });
 }
 
-function boot(
-  { kernel, initrd, disk }: { kernel: string; initrd: string; disk: string },
-  say: (line: string) => void,
-): Promise<void> {
-  const argv = [...MACHINE.split(" "), "-serial", "stdio", "-kernel", kernel, "-initrd", initrd];
-  argv.push("-append", `${KERNEL_OPTIONS} systemd.show_status=0`);
-  argv.push("-drive", `file=${disk},if=virtio,format=raw,cache=unsafe`);
+function boot(argv: readonly string[], say: (line: string) => void): Promise<void> {
   const qemu = spawn("qemu-system-x86_64", argv, { stdio: ["ignore", "pipe", "inherit"] });
   let rest = "";
   qemu.stdout.setEncoding("utf8").on("data", (text: string) => {
