@@ -167,7 +167,9 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
   },
   // The examples install what is missing, which a test must not do to a developer's machine.
   workloads: () => {
-    const absent = ["etcd", "etcdctl", "hpcc", "patroni", "gcc", "micromamba"].filter((name) => !onPath(name));
+    const absent = ["etcd", "etcdctl", "hpcc", "patroni", "gcc", "micromamba"].filter(
+      (name) => !onPath(name),
+    );
     if (absent.length > 0) return `${absent.join(", ")} missing; see .ci/run`;
     return probes["network-namespaces"]() ?? probes.cgroups();
   },
