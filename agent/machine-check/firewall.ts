@@ -48,7 +48,8 @@ interface Firewall {
 export type Query = (file: string, ...argv: string[]) => Promise<string>;
 
 const queryMachine: Query = async (file, ...argv) => {
-  const exit = await captureProgram(file, argv, { env: BARE_ENVIRONMENT, timeout: 10_000 });
+  // firewall-cmd needs many seconds to list its zones on a slow or busy machine.
+  const exit = await captureProgram(file, argv, { env: BARE_ENVIRONMENT, timeout: 60_000 });
   // A status means that this firewall is not running, or that the kernel lacks it.
   if (exit.signal) throw new Error(describeExit(file, exit));
   return exit.code === 0 ? exit.stdout : "";
