@@ -58,6 +58,8 @@ export class EndpointCopy implements EndpointFollower {
   /** The services in which the two differ. */
   readonly #changed = new Set<string>();
   readonly #listeners = new Set<() => void>();
+  /** One entry for each caller of `showDeparted` that still sees an outage. */
+  readonly #showing = new Set<() => void>();
   /** During `keepEmptied`: the services that are shown with their earlier instances. */
   #emptied: Set<string> | undefined;
   readonly #departed = new Departed<Listed>();
@@ -153,16 +155,22 @@ export class EndpointCopy implements EndpointFollower {
     const emptied = this.#departed.services().filter((it) => isEmptied(it, this.#listed(it.id)));
     // Its requests must not reach the next holder of an address.
     const used = new Set(emptied.length > 0 ? this.list()?.flatMap(addressesIn) : []);
-    const hidden = emptied.filter((it) => addressesIn(it).every((address) => !used.has(address)));
-    for (const listed of hidden) {
+    for (const listed of emptied) {
+      if (addressesIn(listed).some((address) => used.has(address))) continue;
+      for (const address of addressesIn(listed)) used.add(address);
       this.#named?.get(dnsLabelOf(listed.id))?.set(listed.id, listed);
       // The next version shows the truth again.
       this.#changed.add(listed.id);
     }
-    if (hidden.length === 0) return () => this.#publishIfWhole();
-    this.peers = this.#departed.withMembers(this.peers);
-    for (const listener of this.#listeners) listener();
-    return () => this.#publishIfWhole();
+    if (emptied.some(({ id }) => this.#changed.has(id))) {
+      this.peers = this.#departed.withMembers(this.peers);
+      for (const listener of this.#listeners) listener();
+    }
+    const hide = (): void => {
+      if (this.#showing.delete(hide) && this.#showing.size === 0) this.#publishIfWhole();
+    };
+    this.#showing.add(hide);
+    return hide;
   }
 
   #listed(id: string): Listed | undefined {

@@ -35,8 +35,10 @@ export class Departed<Listed> {
       if (has.has(id) || !isRecent(it)) this.#members.delete(id);
   }
 
+  /** The last to depart comes first. */
   services(): readonly Listed[] {
-    return [...this.#services.values()].filter(isRecent).map(({ listed }) => listed);
+    const recent = [...this.#services.values()].filter(isRecent);
+    return recent.sort((a, b) => b.atMs - a.atMs).map(({ listed }) => listed);
   }
 
   /** `peers` with their departed members, unless another member has the address now. */

@@ -44,8 +44,10 @@ export function successorQuestions(parts: Parts): () => Promise<void> {
       return successor === "UNKNOWN";
     });
     // The link may take another half minute to notice the outage.
-    if ((await Promise.all(questions)).includes(true)) hideDeparted = endpoints.showDeparted();
-    else hideDeparted = void hideDeparted?.();
+    const isOutage = (await Promise.all(questions)).includes(true);
+    const hideEarlier = hideDeparted;
+    hideDeparted = isOutage ? endpoints.showDeparted() : undefined;
+    hideEarlier?.();
   };
 }
 

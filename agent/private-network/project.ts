@@ -4,7 +4,7 @@ import type { PrivateEntry } from "../../worker/protocol/link/endpoint-log.ts";
 import { halvesOf, type PeerMember, type ProbeState } from "../../worker/protocol/link/peers.ts";
 import { projectOf } from "../../worker/protocol/networks.ts";
 import { NUMBERED, type OpenPort } from "../../worker/protocol/segments.ts";
-import { dnsNameOf, type InstanceHost } from "../../worker/protocol/services/endpoints.ts";
+import type { InstanceHost } from "../../worker/protocol/services/endpoints.ts";
 import { addressIn, rangeOf } from "../../worker/std/subnets.ts";
 import { textHash } from "../../worker/std/text-hash.ts";
 import type { Membership } from "../containerizer/network/spec.ts";
@@ -116,14 +116,16 @@ export function setMembersOf({ service }: Listed): readonly InstanceHost[] {
   return service === UNKNOWN ? [] : service.members;
 }
 
-/** Programs resolve a member's name once, or before it runs, and its own address changes. */
+/**
+ * For programs that resolve a member once, or before it runs. Its other names stay with its own
+ * address, which some programs compare with the source of a connection.
+ */
 function setNamesOf(listed: Listed): readonly (readonly [string, Target])[] {
   const { id: service } = listed;
-  return setMembersOf(listed).flatMap(({ id: instance, member }) =>
-    [shortName(service), dnsNameOf(service)].map(
-      (name) => [`${member}.${name}`, { service, place: `#${member}`, instance }] as const,
-    ),
-  );
+  return setMembersOf(listed).map(({ id: instance, member }) => [
+    `${member}.${shortName(service)}.stable`,
+    { service, place: `#${member}`, instance },
+  ]);
 }
 
 /** In segments, services share a name, as in Docker. Otherwise its own name wins, then its age. */

@@ -98,15 +98,19 @@ test("a set's member has a stable address, even before it runs, and finds itself
   const [first, second] = [member("/shop/db", "a"), member("/shop/db", "b")];
   const web = member("/shop/web", "w");
   expect(viewOf(web, [first, second, web], [set]).names).toMatchObject({
-    ...{ db: ["b"], "0.db": ["a"], "1.db": ["b"], "2.db": [] },
-    "0.db-shop.marathon.mesos": ["a"],
+    db: ["b"],
+    ...{ "0.db.stable": ["a"], "1.db.stable": ["b"], "2.db.stable": [] },
   });
   expect(viewOf(first, [first, second], [set]).names).toMatchObject({
-    ...{ db: ["b"], "0.db": "a", "1.db": ["b"] },
-    "0.db-shop.marathon.mesos": "a",
+    db: ["b"],
+    ...{ "0.db.stable": "a", "1.db.stable": ["b"] },
   });
+  // DNS gives a member's other names its own address, which is the source of its connections.
+  expect(Object.keys(viewOf(web, [first, second, web], [set]).names)).not.toEqual(
+    expect.arrayContaining([expect.stringMatching(/^0\.db($|-shop)/)]),
+  );
   const addressWith = (...members: Member[]) =>
-    describeProject(SHOP, members, [set], RANGE).names.get("0.db");
+    describeProject(SHOP, members, [set], RANGE).names.get("0.db.stable");
   expect(addressWith({ ...first, ip: "z", launch: "a.2" })).toBe(addressWith());
 });
 

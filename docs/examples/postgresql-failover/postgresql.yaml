@@ -20,7 +20,7 @@ env:
   ETCDCTL_ENDPOINTS: etcd:2379
 command: |
   set -e
-  me=$RIMROCK_MEMBER_NAME
+  me=$RIMROCK_MEMBER_INDEX.etcd.stable
   if [ $RIMROCK_MEMBER_START != first ] && [ ! -d data/etcd/member ]; then
     # This member has no data, so the others must forget the one that it replaces.
     members=$(etcdctl member list)
@@ -29,7 +29,7 @@ command: |
     export ETCD_INITIAL_CLUSTER_STATE=existing
   fi
   exec etcd --name $me --advertise-client-urls http://$me:2379 --initial-advertise-peer-urls http://$me:2380 \
-    --initial-cluster $(echo $RIMROCK_MEMBERS | sed -E 's|[^,]+|&=http://&:2380|g')
+    --initial-cluster $(echo $RIMROCK_MEMBERS | sed -E 's|([0-9]+)[^,]+|\1.etcd.stable=http://\1.etcd.stable:2380|g')
 ---
 kind: service
 name: /shop/postgres
@@ -53,8 +53,8 @@ env:
   PATRONI_RESTAPI_PASSWORD: {secret: postgres-admin}
 command: |
   export PATRONI_NAME=postgres$RIMROCK_MEMBER_INDEX
-  export PATRONI_RESTAPI_CONNECT_ADDRESS=$RIMROCK_MEMBER_NAME:8008
-  export PATRONI_POSTGRESQL_CONNECT_ADDRESS=$RIMROCK_MEMBER_NAME:5432
+  export PATRONI_RESTAPI_CONNECT_ADDRESS=$RIMROCK_MEMBER_INDEX.postgres.stable:8008
+  export PATRONI_POSTGRESQL_CONNECT_ADDRESS=$RIMROCK_MEMBER_INDEX.postgres.stable:5432
   export PATRONI_POSTGRESQL_DATA_DIR=$PWD/data/postgres
   exec patroni patroni.yml
 ---

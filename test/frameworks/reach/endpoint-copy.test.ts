@@ -122,6 +122,8 @@ test("during an outage, a service that has just lost its last instance shows it 
   push({ "/old": 0, "/emptied": 0, "/shrunk": 1 });
   const hide = copy.showDeparted();
   expect(shown()).toEqual([0, 1, 1, undefined]);
+  copy.showDeparted()();
+  expect(shown(), "another caller still sees an outage").toEqual([0, 1, 1, undefined]);
   hide();
   expect(shown()).toEqual([0, 0, 1, undefined]);
   vi.useRealTimers();
@@ -137,6 +139,18 @@ test("it does not if another service has taken that instance's address", () => {
   }
   copy.showDeparted();
   expect(sizeIn(copy, "/a")).toBe(0);
+});
+
+test("of two departed services with one address, only the later one returns", () => {
+  const copy = new EndpointCopy(expect.fail);
+  const at = { ...host, addresses: [{ ip: "192.0.2.1", port: 31_000 }] };
+  const instances = (sizes, id) => new Map(sizes.get(id) ? [["i", at]] : []);
+  for (const sizes of [{ "/a": 1 }, { "/a": 0, "/b": 1 }, { "/a": 0, "/b": 0 }]) {
+    const table = new EndpointTable({ ...source, instances }, new Map(Object.entries(sizes)), "s");
+    copy.take(messageOf("", table.all()));
+  }
+  copy.showDeparted();
+  expect([sizeIn(copy, "/a"), sizeIn(copy, "/b")]).toEqual([0, 1]);
 });
 
 test("a service without room in the table keeps its names in its project", () => {

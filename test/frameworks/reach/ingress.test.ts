@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { app, openShell } from "../api/shell.ts";
 import type { AgentSpec } from "../support/cluster.ts";
@@ -239,4 +240,36 @@ test("one machine needs neither a new agent nor the shared secret", async () => 
   expect((await ingress(ACME)).code).toBe(0);
   expect(await running()).toEqual(["agent-1"]);
   expect((await secrets()).map(({ name }) => name)).toEqual(["rimrock-ingress-token"]);
+});
+
+test("a rollback to the released ingress keeps the Caddy that the DNS records lead to", async () => {
+  const { cluster, ingress, running, deploy, start } = await setUp([router(), router()]);
+  const released = readFileSync("test/compat/releases/88ec2754-ingress.json", "utf8");
+  await start("secret set rimrock-ingress-token", { answer: "caddy" }).end();
+  const definition = JSON.parse(released.replaceAll("node1", "agent-1"));
+  expect((await deploy(definition)).code).toBe(0);
+  await cluster.advance(60_000);
+  await ingress("enable --agent agent-1 --agent agent-2");
+  await cluster.advance(60_000);
+  // A scale-down would usually choose the instance that started last.
+  cluster.tasks().findLast((it) => it.agent === cluster.agents[0])?.end();
+  await cluster.advance(60_000);
+  expect(await running()).toEqual(["agent-1", "agent-2"]);
+  expect((await deploy(definition)).code).toBe(0);
+  await cluster.advance(60_000);
+  expect(await running()).toEqual(["agent-1"]);
+});
+
+test("a machine on which Caddy keeps crashing delays the others' restarts only briefly", async () => {
+  const { cluster, ingress, services } = await setUp([router(), router()]);
+  await ingress(ACME);
+  await cluster.advance(120_000);
+  const broken = await cluster.addAgent(router());
+  const launch = cluster.onLaunch;
+  cluster.onLaunch = (task) => (task.agent === broken ? task.end() : launch(task));
+  await ingress("enable");
+  await cluster.advance(60_000);
+  cluster.tasks().findLast((it) => it.agent === cluster.agents[0])?.end();
+  await cluster.advance(30_000);
+  expect((await services.get("rimrock-ingress")).counts.ready).toBe(2);
 });

@@ -92,6 +92,8 @@ export function caddyDefinition(
       },
     ],
     taskKillGracePeriodSeconds: GRACE_SECONDS + 2,
+    // The delay is the whole service's, so one machine whose port is taken must not raise it.
+    maxLaunchDelaySeconds: 10,
     // One machine at a time.
     upgradeStrategy: { minimumHealthCapacity: 1, maximumOverCapacity: 0 },
     rimrock: { everyAgent: true, drainSeconds: 0, crashLimit: 3, offline: "always" },

@@ -67,7 +67,10 @@ const flags = {
     maximum: 65_535,
   },
   ...changeFlags,
-  ...anywayFlag,
+  anyway: {
+    ...anywayFlag.anyway,
+    help: "deploy even if it cannot run yet, or if Caddy must order its certificates again",
+  },
 } as const satisfies Flags;
 
 type Values = FlagValues<typeof flags>;

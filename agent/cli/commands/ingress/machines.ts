@@ -136,12 +136,13 @@ export async function keepCertificates(
   const leaving = machinesOf(before).filter((name) => !after.includes(name));
   if (before.email === undefined || leaving.length === 0) return;
   const machines = await readMachines(context, service);
-  const digestsOf = (names: readonly string[]) =>
-    machines.flatMap(({ hostname, report }) =>
-      report && names.includes(hostname) ? report.digest : [],
-    );
-  const kept = digestsOf(after);
-  if (kept.length > 0 && digestsOf(leaving).every((digest) => kept.includes(digest))) return;
+  const kept = machines.flatMap(({ hostname, report }) =>
+    report && after.includes(hostname) ? report : [],
+  );
+  // What a silent machine holds is unknown, but a machine without certificates has none of it.
+  const isCopied = ({ report }: CaddyMachine): boolean =>
+    kept.some(({ count, digest }) => (report ? digest === report.digest : count > 0));
+  if (machines.filter(({ hostname }) => leaving.includes(hostname)).every(isCopied)) return;
   const flags = [...after, ...leaving].map((name) => `--agent ${name}`).join(" ");
   fail(
     `no remaining machine is known to have the certificates of ${leaving.join(", ")}; first run "rimrock ingress enable ${flags} --wait" and check "rimrock ingress status", or use --anyway to order them again`,

@@ -2,7 +2,7 @@ scope: postgres
 # Do not change this to `etcd3` with Patroni 3.0.2. After a partition, the old primary can then read
 # outdated state, overwrite the new primary's lock, and discard acknowledged commits.
 etcd:
-  hosts: 0.etcd:2379,1.etcd:2379,2.etcd:2379
+  hosts: 0.etcd.stable:2379,1.etcd.stable:2379,2.etcd.stable:2379
 restapi:
   listen: 0.0.0.0:8008
 watchdog:

@@ -1,6 +1,8 @@
 /** Keeps the right number of instances. */
 
 import { schedulingOf } from "../../../../protocol/services/run-spec.ts";
+import { admits } from "../../../../sdk/placement/constraints.ts";
+import { fieldOf } from "../../../../sdk/placement/site.ts";
 import { chooseVictims } from "../../../../sdk/placement/victims.ts";
 import { needsOf } from "../../model/needs.ts";
 import { provenOf, releaseTimes } from "../autoscaling/pool.ts";
@@ -70,7 +72,7 @@ export function shrink(turn: Turn, fleet: Fleet, instances: readonly InstanceRow
   retireSurplus(turn, fleet, idle, Math.max(0, target.count - (instances.length - idle.length)));
 }
 
-/** Those that do not serve go first; then outdated ones, then those in crowded places. */
+/** Misplaced ones and those that do not serve go first; then outdated ones, then those in crowded places. */
 export function retireSurplus(
   turn: Turn,
   fleet: Fleet,
@@ -79,13 +81,22 @@ export function retireSurplus(
 ): void {
   const { state } = turn;
   if (instances.length <= kept || !isInformed(state)) return;
-  const ranks = ranked(state, fleet, instances);
+  const { constraints = [] } = needsOf(fleet.definition.spec);
+  // Its volumes would keep it for good on an agent that the constraints exclude.
+  const isMisplaced = ({ instance: { reservation }, member, agentId = "" }: Rank): boolean => {
+    const site = reservation && member === undefined ? state.agents.get(agentId) : undefined;
+    return site !== undefined && !constraints.every((it) => admits(it, fieldOf(site, it.field)));
+  };
+  const ranks = ranked(state, fleet, instances).sort(
+    (a, b) => Number(isMisplaced(b)) - Number(isMisplaced(a)),
+  );
   const current = state.services.get(fleet.target.id)?.revision;
   const hasCurrent = ranks.some(({ revision }) => revision === current);
-  const goesFirst = (it: Rank): boolean => !it.isDone || (hasCurrent && it.revision !== current);
+  const goesFirst = (it: Rank): boolean =>
+    isMisplaced(it) || !it.isDone || (hasCurrent && it.revision !== current);
   const victims = chooseVictims(ranks, {
     count: instances.length - kept,
-    constraints: needsOf(fleet.definition.spec).constraints ?? [],
+    constraints,
     placement: fleet.definition.spec.rimrock.placement,
     siteOf: (it) => (goesFirst(it) || !it.agentId ? undefined : state.agents.get(it.agentId)),
   });
