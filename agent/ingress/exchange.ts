@@ -57,7 +57,7 @@ export class CertificateExchange {
     this.#fileName = this.#derive("file name").toString("hex");
   }
 
-  /** One round. Returns a warning for each machine that keeps failing. Throws errors of the disk. */
+  /** One round. Returns a warning for each machine that keeps failing. Throws disk errors. */
   async run(peers: readonly Peer[], nowMs: number): Promise<readonly string[]> {
     const known = this.#peers;
     this.#peers = new Map();

@@ -1,4 +1,4 @@
-/** Caddy on several machines, starting from an installation of 88ec2754. node2 has a newer Caddy. */
+/** Caddy on several machines, from an installation of 88ec2754. node2 has a newer Caddy. */
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { ROOT } from "../e2e/harness.ts";

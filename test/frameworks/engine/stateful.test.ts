@@ -54,7 +54,10 @@ test("the loss of an agent without tasks is noticed, although its event was lost
   await cluster.advance(200_000);
   cluster.loseCalls(0);
   await cluster.advance(70_000);
-  expect(engine.why()).toMatch(/unreachable and has the instance's volumes. The instance starts/);
+  // Its agent runs a stand-in if it loses the control plane after a crash.
+  expect(engine.why()).toMatch(
+    /unreachable and has the instance's volumes. The instance may still/,
+  );
   const { agents, strays, session } = engine.state();
   const lost = agents.rows().filter(({ isLost }) => isLost);
   expect(lost.map(({ hostname }) => hostname)).toEqual([first.agent.hostname]);

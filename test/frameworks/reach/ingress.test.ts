@@ -252,7 +252,10 @@ test("a rollback to the released ingress keeps the Caddy that the DNS records le
   await ingress("enable --agent agent-1 --agent agent-2");
   await cluster.advance(60_000);
   // A scale-down would usually choose the instance that started last.
-  cluster.tasks().findLast((it) => it.agent === cluster.agents[0])?.end();
+  cluster
+    .tasks()
+    .findLast((it) => it.agent === cluster.agents[0])
+    ?.end();
   await cluster.advance(60_000);
   expect(await running()).toEqual(["agent-1", "agent-2"]);
   expect((await deploy(definition)).code).toBe(0);
@@ -269,7 +272,10 @@ test("a machine on which Caddy keeps crashing delays the others' restarts only b
   cluster.onLaunch = (task) => (task.agent === broken ? task.end() : launch(task));
   await ingress("enable");
   await cluster.advance(60_000);
-  cluster.tasks().findLast((it) => it.agent === cluster.agents[0])?.end();
+  cluster
+    .tasks()
+    .findLast((it) => it.agent === cluster.agents[0])
+    ?.end();
   await cluster.advance(30_000);
   expect((await services.get("rimrock-ingress")).counts.ready).toBe(2);
 });

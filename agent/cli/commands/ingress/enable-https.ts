@@ -81,7 +81,7 @@ export async function enableHttps(
   });
   const definition = (hasKey: boolean) =>
     JSON.stringify(caddyDefinition(settings, { versions, hasKey }));
-  // Only an operator can store the first, so it shows a later command that the labels can be trusted.
+  // Only an operator can store the first, so a later command knows that it can trust the labels.
   const missing = [TOKEN_SECRET, ...(isShared(settings) ? [SHARING.secret] : [])].filter(
     (name) => !stored.some((secret) => secret.name === name),
   );

@@ -40,7 +40,8 @@ export function place(
   const [best] = routersOf(suitable).sort((a, b) => rank(b) - rank(a) || (a[0] < b[0] ? -1 : 1));
   if (best === undefined || absent !== undefined)
     fail(
-      `no connected agent${absent ? ` on ${absent}` : ""} has a router on loopback, apart from the ports 80 and 443; restart it with --router 127.0.0.1:8080, which keeps its tasks`,
+      `no connected agent${absent ? ` on ${absent}` : ""} has a router on loopback, apart from the ports 80 and 443; ` +
+        "restart it with --router 127.0.0.1:8080, which keeps its tasks",
     );
   const [router, names] = best;
   const machines = [...names].sort().join();
@@ -48,14 +49,16 @@ export function place(
   const unused = [...new Set(usable.map(({ hostname }) => hostname))].filter(
     (it) => !names.has(it),
   );
-  const why = `Caddy cannot run on ${unused.join(", ")}: like the other machines, each needs --router ${router}${program ? "" : ", and must be able to run images"}`;
+  const needs = `--router ${router}${program ? "" : ", and must be able to run images"}`;
+  const why = `Caddy cannot run on ${unused.join(", ")}: like the other machines, each needs ${needs}`;
   if (unused.length > 0 && chosen) fail(why);
   if (unused.length > 0) warn(context, printable(why));
   // Projects and shared certificates need the same release of the agent.
   const old = suitable.filter((it) => names.has(it.hostname) && it.lacks?.includes("projects"));
   if (isShared(placed) && old.length > 0)
     fail(
-      `the agents of ${old.map((it) => it.hostname).join(", ")} are too old to share certificates; run "rimrock agent upgrade", or choose one machine with --agent`,
+      `the agents of ${old.map((it) => it.hostname).join(", ")} are too old to share certificates; ` +
+        'run "rimrock agent upgrade", or choose one machine with --agent',
     );
   if (program !== settings.program)
     warn(
@@ -145,6 +148,7 @@ export async function keepCertificates(
   if (machines.filter(({ hostname }) => leaving.includes(hostname)).every(isCopied)) return;
   const flags = [...after, ...leaving].map((name) => `--agent ${name}`).join(" ");
   fail(
-    `no remaining machine is known to have the certificates of ${leaving.join(", ")}; first run "rimrock ingress enable ${flags} --wait" and check "rimrock ingress status", or use --anyway to order them again`,
+    `no remaining machine is known to have the certificates of ${leaving.join(", ")}; ` +
+      `first run "rimrock ingress enable ${flags} --wait" and check "rimrock ingress status", or use --anyway to order them again`,
   );
 }

@@ -72,7 +72,7 @@ export function shrink(turn: Turn, fleet: Fleet, instances: readonly InstanceRow
   retireSurplus(turn, fleet, idle, Math.max(0, target.count - (instances.length - idle.length)));
 }
 
-/** Misplaced ones and those that do not serve go first; then outdated ones, then those in crowded places. */
+/** First go the misplaced, then those that do not serve, the outdated, and the crowded. */
 export function retireSurplus(
   turn: Turn,
   fleet: Fleet,
