@@ -41,7 +41,7 @@ export async function openSite(): Promise<Site> {
 export const networkRules: Readonly<Record<string, (site: Site) => Promise<void>>> = {
   "an agent that loses power right after its installation joins again": async ({ bed, vm }) => {
     const token = (await bed.sh("rimrock token create --kind join")).trim();
-    const options = `--router ${VM_ADDRESS}:${ROUTER_PORT} --resources 'cpus:4;mem:4096'`;
+    const options = `--router ${VM_ADDRESS}:${ROUTER_PORT} --resources 'cpus:4;mem:4096;disk:4096'`;
     await vm.sh(`curl -fsSL ${bed.master}/agent/install | sh -s -- --join ${token} ${options}`);
     await untilRegistered(vm);
     await vm.cutPower();

@@ -28,7 +28,7 @@ const db = (backup = {}, { rimrock, ...more } = {}) =>
 
 async function open(agents = [machine("a")], options = {}) {
   // An hourly schedule must not become due while a test is still deploying.
-  const nowMs = Date.now() - (Date.now() % (60 * MINUTE));
+  const nowMs = Date.UTC(2030, 0, 1);
   const project = await openProject(agents, { nowMs, ...options });
   const { cluster, operator } = project;
   await cluster.until(operator.secrets.set("key", { value: Buffer.from("x") }));
