@@ -49,7 +49,7 @@ test.skipIf(needs.missing)(
     const member = { holder: { ...readProcess(holder.pid), bootId: bootId() } } as Member;
     const inside = (...argv) => startProcess("nsenter", ["-t", `${holder.pid}`, "-n", ...argv]);
     const up = projectWith("a.1");
-    const [service, own] = ["db", "0.db"].map((name) => up.names.get(name));
+    const [service, own] = ["db", "0.db.stable"].map((name) => up.names.get(name));
     expect(await writeRules(member, { before: undefined, now: up })).toMatchObject({ ok: true });
     const client = inside(process.execPath, "-e", WAITING, service, own);
     await says(client, /connected/);

@@ -3,6 +3,7 @@
  *
  *   command shell → waiter ─┬─▶ init, if the command is not to be PID 1
  *                           ├─▶ crun or runc ─▶ the command
+ *                           ├─▶ a reader, if the output of a nested command is discarded
  *                           └─▶ two copiers, if the command has a terminal
  *
  * A runtime that waits for the command reports both `exit 143` and SIGTERM as 143, and takes up to
@@ -37,8 +38,9 @@ export interface RuntimeCall {
   /** Its init lets the other processes finish if the command ends during a grace period. */
   readonly initStays?: boolean | undefined;
   /**
-   * Replaces /dev/null as its input by a pipe that never ends, or that has ended. Before 1.24,
-   * `crun exec` would give the machine's /dev/null to the command's user.
+   * Replaces /dev/null as its input by a pipe that never ends, or that has ended. The latter also
+   * replaces it as its output. Before 1.24, `crun exec` would give the machine's /dev/null to the
+   * command's user.
    */
   readonly emptyInput?: "OPEN" | "ENDED" | undefined;
 }
@@ -81,6 +83,15 @@ const RUN = `if ($empty_input && -c STDIN) {
   pipe my $empty, $input;
   open STDIN, "<&", $empty;
   close $input if $empty_input eq "ENDED";
+}
+if ($empty_input eq "ENDED" && -c STDOUT && !-t STDOUT) {
+  pipe my $drain, my $sink;
+  if (!(fork // refuse "discard the output")) {
+    close $_ for $sink, $record, STDIN, STDOUT, STDERR;
+    1 while sysread $drain, $_, 65536;
+    exit;
+  }
+  open $_, ">&", $sink for grep { -c } \\*STDOUT, \\*STDERR;
 }
 if ($console) {
   socket $listener, ${AF_UNIX}, ${SOCK_STREAM}, 0

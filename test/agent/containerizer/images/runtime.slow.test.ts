@@ -1,8 +1,10 @@
 /** What only an OCI runtime provides. `test/compose/as-in-docker` compares the rest with Docker. */
 import { execFileSync } from "node:child_process";
 import {
+  closeSync,
   existsSync,
   mkdirSync,
+  openSync,
   readdirSync,
   readFileSync,
   statSync,
@@ -20,6 +22,7 @@ import { AS_DOCKER, imageOverrides } from "../../../../worker/protocol/docker/im
 import { type ImageRegistry, startImageRegistry } from "../../../support/image-registry.ts";
 import { requirement } from "../../../support/require.ts";
 import { tarOf } from "../../../support/tar.ts";
+import { temporaryDirectory } from "../../host/agent-process.ts";
 import {
   inLab,
   MEGABYTE,
@@ -288,6 +291,21 @@ describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (nam
       const outer = await start(lab, "exec sleep 1000", plain());
       const ran = await run(lab, "cat; readlink /proc/$$/fd/0", { ...within(outer), user: "app" });
       expect([ran.stdout, statSync("/dev/null").uid]).toEqual([expect.stringMatching(/^pipe:/), 0]);
+    }));
+
+  test("a health check does not become the owner of the device that discards its output", () =>
+    inImageLab(async (lab) => {
+      // A copy, so that a failure does not change this machine.
+      const device = join(temporaryDirectory(), "null");
+      execFileSync("mknod", [device, "c", "1", "3"]);
+      const quiet = openSync(device, "w");
+      const outer = await start(lab, "exec sleep 1000", plain());
+      const noisy = "head -c 300000 /dev/zero && head -c 300000 /dev/zero >&2 && exit 7";
+      const streams = { stdout: quiet, stderr: quiet };
+      const check = await start(lab, noisy, { ...within(outer), user: "app", streams });
+      closeSync(quiet);
+      expect(await lab.containerizer.wait(check.containerId)).toMatchObject({ code: 7 });
+      expect(statSync(device).uid).toBe(0);
     }));
 
   test("a container that is destroyed while it starts was killed", () =>
