@@ -36,6 +36,8 @@ export interface AgentOptions {
   readonly networks?: readonly string[];
   /** As `rimrock-agent --keep-secrets`. */
   readonly keepSecrets?: boolean;
+  /** A project on the private network spreads only over agents that have it. Default: false. */
+  readonly wireGuard?: boolean;
 }
 
 /** Controls one agent and its machine. The cluster reacts during the next wait. */
@@ -108,7 +110,11 @@ export class SimulatedAgent extends MemoryAgent {
         enforcesStrictIsolation: true,
         limits: {
           lacks_oci_runtime: false,
-          networks: [...new Set(networks)].map((name) => ({ name, maps_ports: true })),
+          networks: [...new Set(networks)].map((name) => ({
+            name,
+            maps_ports: true,
+            ...(options.wireGuard && name === PRIVATE_NETWORK && { tunnels: true }),
+          })),
         },
       },
     });
@@ -204,10 +210,12 @@ function agentInfo(hostname: string, options: AgentOptions): mesos.AgentInfo {
     "zone",
     "networks",
     "keepSecrets",
+    "wireGuard",
   ]);
-  const { networks = [], keepSecrets = false, ...texts } = options;
-  if (typeof keepSecrets !== "boolean")
-    throw badArgument(`${what}: "keepSecrets"`, "true or false", keepSecrets);
+  const { networks = [], keepSecrets = false, wireGuard = false, ...texts } = options;
+  for (const [field, value] of Object.entries({ keepSecrets, wireGuard }))
+    if (typeof value !== "boolean")
+      throw badArgument(`${what}: "${field}"`, "true or false", value);
   for (const [field, text] of Object.entries(texts)) {
     if (text !== undefined && typeof text !== "string")
       throw badArgument(`${what}: "${field}"`, "a string", text);

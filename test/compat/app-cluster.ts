@@ -94,7 +94,8 @@ export class AppCluster {
 
   /** `sbatch` stores its environment, so nothing here may inherit that of this process. */
   #spawn(script: string): TestProcess {
-    const clean = ["env", "-i", "-C", SITE, `PATH=${PATH}`, "HOME=/tmp"];
+    // The machine may also have Slurm's own commands, beside Node.
+    const clean = ["env", "-i", "-C", SITE, `PATH=/usr/local/bin:${PATH}`, "HOME=/tmp"];
     return this.machine.start([...clean, "sh", "-ec", script]);
   }
 }

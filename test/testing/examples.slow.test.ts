@@ -14,11 +14,11 @@ test("the examples are found", () => {
 });
 
 test.for(paths)("%s", async (path) => {
-  const cluster = new TestCluster({ agents: 4 });
-  cluster.addAgent("node1");
+  const agents = ["a1", "a2", "a3", "a4", "node1"].map((name) => [name, { wireGuard: true }]);
+  const cluster = new TestCluster({ agents: Object.fromEntries(agents) });
   onTestFinished(() => cluster.close());
   const [text, file] = [read(path), new URL(path, EXAMPLES)];
-  for (const [, name] of text.matchAll(/secret: ([\w-]+)/g))
+  for (const [, name] of text.matchAll(/(?:secret|RESTIC_PASSWORD): ([\w-]+)/g))
     await cluster.cli(`secret set ${name}`, { input: "example" });
   if (path === "tutorial/web.yaml")
     await cluster.cli(["apply", "-f", new URL("db.yaml", file), "--wait"]);
