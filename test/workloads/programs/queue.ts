@@ -16,7 +16,13 @@ const SUM_LINES = [3, 4, 5, 6, 7, 8];
 const FLAKY_LINE = 9;
 
 export const queues: readonly Workload[] = [
-  { ...queue("typescript", { builds: true }), examples: [], build: () => npmRun("build") },
+  {
+    ...queue("typescript", { builds: true }),
+    examples: [],
+    build: () => npmRun("build"),
+    // Unlike the others, it waits 15 minutes for an unreachable machine.
+    patienceMs: 1_200_000,
+  },
   queue("python", { builds: false }),
   queue("cpp", { builds: true }),
   { ...queue("java", { builds: true }), build: () => npmRun("build:java") },
