@@ -62,6 +62,8 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, () => {
   const bed = new TestBed({
     // Puts the image stores on a file system that overlayfs accepts.
     reboots: true,
+    // Each service keeps the VOLUME of its image.
+    resources: "cpus:4;mem:4096;disk:8192",
     agentFlags: ({ name }) => ["--docker-allow-privileged", `--oci-runtime=${RUNTIME_OF[name]}`],
   });
   const names = Object.keys(CONFIGURATIONS);

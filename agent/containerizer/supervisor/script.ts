@@ -12,7 +12,8 @@
  * `.ended` is not renamed into place, because running `mv` costs a millisecond. Readers ignore it
  * until it has its `end` line, and the boot id reveals a crash of the host. An empty first line
  * reserves disk space. The file stays open on descriptor 3, because the agent may rename it
- * (`supervisors.ts`) and mounts may hide its path. The command inherits only 0, 1 and 2.
+ * (`supervisors.ts`) and mounts may hide its path. `.started` is on descriptor 0 for the latter
+ * reason. The command inherits only 0, 1 and 2.
  *
  * The supervisor's child, the command shell, reads a script from the agent's socket on descriptor 9
  * and execs the command (`instructions.ts`). If the agent dies first, both shells exit. Mounts and
@@ -147,7 +148,7 @@ begin() {
 lead() {
   if [ -n "$BASH_VERSION" ]; then trap 'jobs >&3' CHLD; fi
   begin "$@" &
-  [ "$init" = init ] || echo "$!" >>"$record.started"
+  [ "$init" = init ] || echo "$!" >&0
   forget
   wait "$!"
   status=$?
@@ -177,13 +178,13 @@ ${LEAD}
 read -r boot </proc/sys/kernel/random/boot_id
 read -r line </proc/$$/stat
 exec 3>>"$record.ended" 4<&0
-echo >&3 && echo "$boot $line" >>"$record.started" || exit 1
+echo >&3 && exec 0>>"$record.started" && echo "$boot $line" >&0 || exit 1
 if [ "$init" != init ]; then
   lead "$@"
   exit
 fi
 lead "$@" &
-echo "$!" >>"$record.started"
+echo "$!" >&0
 forget
 wait "$!"
 status=$?
