@@ -1,6 +1,6 @@
 /** Steps run once, before the services that await them. */
 import { describe, expect, test } from "vitest";
-import { openProject } from "./project.ts";
+import { machine, openProject } from "./project.ts";
 import { app, WITH_VOLUME } from "./shell.ts";
 
 const db = app("db", { cmd: "db" });
@@ -203,4 +203,19 @@ test("a restart of the old version does not wait for a step that has failed", as
   await it.run("restart /shop/web");
   await it.cluster.advance(10_000);
   expect(it.launched.filter((cmd) => cmd === "v1")).toHaveLength(2);
+});
+
+test("instances spread, although the end of their step brings only its agent's offer", async () => {
+  const networks = [{ name: "rimrock-private", maps_ports: true, tunnels: true }];
+  const it = await openProject(["a", "b"].map((name) => machine(name, 8, { networks })));
+  // Its wish keeps offers coming, and the idle agents filtered.
+  const large = app("/large", { cmd: "large", constraints: [["hostname", "IS", "none"]] });
+  await it.deploy(large, "--anyway");
+  for (const cmd of ["v1", "v2"]) {
+    await it.apply(db, migrate(), app("web", { cmd, instances: 2, dependencies: ["migrate"] }));
+    await it.end("migrate");
+    await it.cluster.advance(60_000);
+    const { instances } = await it.get("web");
+    expect(instances.map(({ hostname }) => hostname).sort()).toEqual(["a", "b"]);
+  }
 });

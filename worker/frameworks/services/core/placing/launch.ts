@@ -165,7 +165,7 @@ function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[
     const { site, member } = instance;
     let placer: Pick<Placer, "next">;
     if (site === undefined) {
-      if (roaming === undefined && awaitsBetterAgent(turn, placing)) {
+      if (roaming === undefined && awaitsBetterAgent(turn, placing, instances.length)) {
         for (const { agentId } of pool.sites(spec.role)) line.used(spec.role, agentId);
         return;
       }
@@ -223,17 +223,21 @@ function roamingPlacer(
 }
 
 /**
- * The end of an old instance brings the offer of its agent alone, where a new one may run already.
- * If another agent would spread them better, the update waits once, for the answer to its REVIVE.
+ * The end of a step or of an old instance brings the offer of its agent alone, where a new one may
+ * run already. If another agent would spread the `count` instances better, they wait once, for the
+ * answer to their REVIVE.
  */
-function awaitsBetterAgent(turn: Turn, placing: Placing): boolean {
+function awaitsBetterAgent(turn: Turn, placing: Placing, count: number): boolean {
   const { pool, fleet, definition } = placing;
-  if (placing.homeId || !fleet.isUpdating || !turn.reviving.has(definition.id)) return false;
+  if (placing.homeId || !turn.reviving.has(definition.id)) return false;
+  const sites = pool.sites(definition.spec.role);
+  if (sites.length < Math.min(count, turn.state.agents.size)) return true;
+  if (!fleet.isUpdating) return false;
   // Any agent that this batch lacks may be fuller.
   if (definition.spec.rimrock.placement === "pack") return true;
   const { spread } = peersOf(turn, placing);
   const crowdOf = (site: Site) => [spread.beside(site, "@zone"), spread.beside(site, "hostname")];
-  const offered = pool.sites(definition.spec.role).map(crowdOf);
+  const offered = sites.map(crowdOf);
   const isBetter = (site: Site) => offered.every((crowd) => precedes(crowdOf(site), crowd));
   return turn.state.agents.rows().some((agent) => !agent.isLost && isBetter(agent));
 }
