@@ -243,3 +243,14 @@ test("old records of wipes go, unless their volumes still await release", async 
   const recent = await wipe();
   expect(engine.state().cold.wiped.keys({ limit: 9 })).toEqual([...pending, ...recent].sort());
 });
+
+test("a scale-down keeps a misplaced instance with data rather than one without an agent", async () => {
+  const { cluster, ...engine } = await startEngine(1);
+  await engine.deploy(WITH_VOLUME);
+  const first = engine.task();
+  const elsewhere = { ...WITH_VOLUME, constraints: [["hostname", "IS", "absent"]] };
+  await engine.deploy({ ...elsewhere, instances: 2 });
+  await engine.deploy({ ...elsewhere, instances: 1 }, { force: true });
+  await cluster.advance(30_000);
+  expect(cluster.tasks()).toEqual([first]);
+});

@@ -1,16 +1,6 @@
 /** What only an OCI runtime provides. `test/compose/as-in-docker` compares the rest with Docker. */
 import { execFileSync } from "node:child_process";
-import {
-  closeSync,
-  existsSync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  statSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import * as fs from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { findRuntime } from "../../../../agent/containerizer/cgroups/oci/find-runtime.ts";
@@ -47,7 +37,9 @@ function programsLayer(programs: readonly string[]): Buffer {
   const libraries =
     execFileSync("ldd", programs, { encoding: "utf8" }).match(/\/\S+(?= \()/g) ?? [];
   const files = [...new Set([...programs, ...libraries])];
-  return tarOf(files.map((it) => ({ name: it.slice(1), content: readFileSync(it), mode: 0o755 })));
+  return tarOf(
+    files.map((it) => ({ name: it.slice(1), content: fs.readFileSync(it), mode: 0o755 })),
+  );
 }
 
 beforeAll(async () => {
@@ -95,7 +87,7 @@ const within = ({ containerId, sandboxDirectory }) => {
 
 /** The process of `sleep <mark>`, once its waiter is its parent. */
 async function adopted(mark: string) {
-  const commOf = (pid) => readFileSync(`/proc/${pid}/comm`, "utf8");
+  const commOf = (pid) => fs.readFileSync(`/proc/${pid}/comm`, "utf8");
   const find = () => processesWith(mark).find((it) => commOf(it) === "sleep\n");
   await until("it runs", () => find() !== undefined);
   const pid = find();
@@ -206,8 +198,8 @@ describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (nam
         await printed({ ...argv("plain", "y"), image: relative(), environment: { PATH: ".." } }),
       ).toBe("no first line y\n");
       const path = `${lab.directory}.machine`;
-      mkdirSync(path);
-      writeFileSync(join(path, "script"), "echo in a volume\n", { mode: 0o755 });
+      fs.mkdirSync(path);
+      fs.writeFileSync(join(path, "script"), "echo in a volume\n", { mode: 0o755 });
       const volumes = [{ containerPath: "/v", readOnly: true, source: { kind: "HOST", path } }];
       expect(await printed({ ...argv("/v/script"), volumes })).toBe("in a volume\n");
       expect((await ran(argv("/no-interpreter"))).termination).toMatchObject({ code: 127 });
@@ -221,11 +213,11 @@ describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (nam
   test("a nested command runs a script in a volume, and no link is followed on the host", () =>
     inImageLab(async (lab) => {
       const path = `${lab.directory}.machine`;
-      mkdirSync(path);
-      const write = (name, content) => writeFileSync(join(path, name), content, { mode: 0o755 });
+      fs.mkdirSync(path);
+      const write = (name, content) => fs.writeFileSync(join(path, name), content, { mode: 0o755 });
       write("script", "echo in a volume\n");
       write("variable", '#!/v/awk -f\nBEGIN { print ENVIRON["a.b"] }\n');
-      symlinkSync("/bin/busybox", join(path, "awk"));
+      fs.symlinkSync("/bin/busybox", join(path, "awk"));
       const volumes = [{ containerPath: "/v", readOnly: true, source: { kind: "HOST", path } }];
       // The wrapper for scripts would show up as this output.
       const replace =
@@ -236,11 +228,11 @@ describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (nam
       await run(lab, replace, within(outer));
       await nested(argv("/v/script"));
       await nested({ ...argv("/v/variable"), environment: { "a.b": "kept" } });
-      symlinkSync(join(path, "script"), join(outer.sandboxDirectory, "link"));
+      fs.symlinkSync(join(path, "script"), join(outer.sandboxDirectory, "link"));
       expect((await nested(argv("./link"))).termination).toMatchObject({ code: 127 });
-      symlinkSync("/v", join(outer.sandboxDirectory, "inside"));
+      fs.symlinkSync("/v", join(outer.sandboxDirectory, "inside"));
       await nested(argv("inside/script"));
-      symlinkSync("loop", join(outer.sandboxDirectory, "loop"));
+      fs.symlinkSync("loop", join(outer.sandboxDirectory, "loop"));
       await nested({ ...argv("script"), environment: { PATH: "loop:/v" } });
       write("no-interpreter", "#!/v/none\n");
       await nested(argv("/v/no-interpreter"));
@@ -254,8 +246,8 @@ describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (nam
       const path = `${lab.directory}.machine`;
       const allowed = join(path, "team");
       const hidden = `${allowed}-b`;
-      for (const it of [allowed, hidden]) mkdirSync(it, { recursive: true });
-      writeFileSync(join(hidden, "program"), "\0", { mode: 0o755 });
+      for (const it of [allowed, hidden]) fs.mkdirSync(it, { recursive: true });
+      fs.writeFileSync(join(hidden, "program"), "\0", { mode: 0o755 });
       // Finding the program would fail with another error, because of this name.
       const command = { shell: false, value: "program", arguments: ["x".repeat(300)] };
       const confinement = { hostPaths: [allowed] };
@@ -290,7 +282,10 @@ describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (nam
     inImageLab(async (lab) => {
       const outer = await start(lab, "exec sleep 1000", plain());
       const ran = await run(lab, "cat; readlink /proc/$$/fd/0", { ...within(outer), user: "app" });
-      expect([ran.stdout, statSync("/dev/null").uid]).toEqual([expect.stringMatching(/^pipe:/), 0]);
+      expect([ran.stdout, fs.statSync("/dev/null").uid]).toEqual([
+        expect.stringMatching(/^pipe:/),
+        0,
+      ]);
     }));
 
   test("a health check does not become the owner of the device that discards its output", () =>
@@ -298,14 +293,14 @@ describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (nam
       // A copy, so that a failure does not change this machine.
       const device = join(temporaryDirectory(), "null");
       execFileSync("mknod", [device, "c", "1", "3"]);
-      const quiet = openSync(device, "w");
+      const quiet = fs.openSync(device, "w");
       const outer = await start(lab, "exec sleep 1000", plain());
       const noisy = "head -c 300000 /dev/zero && head -c 300000 /dev/zero >&2 && exit 7";
       const streams = { stdout: quiet, stderr: quiet };
       const check = await start(lab, noisy, { ...within(outer), user: "app", streams });
-      closeSync(quiet);
+      fs.closeSync(quiet);
       expect(await lab.containerizer.wait(check.containerId)).toMatchObject({ code: 7 });
-      expect(statSync(device).uid).toBe(0);
+      expect(fs.statSync(device).uid).toBe(0);
     }));
 
   test("a container that is destroyed while it starts was killed", () =>
@@ -354,7 +349,7 @@ describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (nam
   test("the image store may be behind a symlink", () =>
     inImageLab(async (lab) => {
       const storeDirectory = join(lab.directory, "link");
-      symlinkSync(lab.images.storeDirectory, storeDirectory);
+      fs.symlinkSync(lab.images.storeDirectory, storeDirectory);
       const linked = { ...lab, containerizer: imaged(lab, { ...lab.images, storeDirectory }) };
       const outer = await start(linked, "exec sleep 1000", plain());
       expect((await run(linked, "echo entered", within(outer))).stdout).toBe("entered\n");
@@ -374,12 +369,12 @@ describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (nam
       await run(lab, "true", { ...within(spec), ...secret });
       expect(() => execFileSync("grep", ["-rl", "swordfish", lab.directory])).toThrow();
       const [pid] = processesWith(mark);
-      const waiter = /^PPid:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))[1];
+      const waiter = /^PPid:\s+(\d+)/m.exec(fs.readFileSync(`/proc/${pid}/status`, "utf8"))[1];
       const bundle = `/proc/${waiter}/cwd`;
-      expect(readdirSync(bundle).filter((it) => it.startsWith("process-"))).toEqual([]);
+      expect(fs.readdirSync(bundle).filter((it) => it.startsWith("process-"))).toEqual([]);
       await lab.containerizer.remove(spec.containerId);
-      expect(existsSync(bundle)).toBe(false);
-      expect(readdirSync(lab.options.runtimeDirectory).join()).not.toContain(spec.containerId);
+      expect(fs.existsSync(bundle)).toBe(false);
+      expect(fs.readdirSync(lab.options.runtimeDirectory).join()).not.toContain(spec.containerId);
     }));
 
   test("a device that it creates cannot be opened", () =>
@@ -413,7 +408,7 @@ describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (nam
         asInDocker("device=/dev/fuse:/dev/other:r"),
       );
       expect(ran.stdout).toBe("opened\n");
-      const all = /^CapBnd:\s*(\w+)/m.exec(readFileSync("/proc/self/status", "utf8"))[1];
+      const all = /^CapBnd:\s*(\w+)/m.exec(fs.readFileSync("/proc/self/status", "utf8"))[1];
       const script = `${RIGHTS}; ${HIDDEN}; : </dev/fuse && mount -t tmpfs none /mnt && echo done`;
       expect((await run(lab, script, asInDocker("privileged=true"))).stdout).toBe(
         `1 CapBnd: ${all} NoNewPrivs: 0 Seccomp: 0\n1\ndone\n`,
@@ -426,7 +421,7 @@ describe.skipIf(runtimes.missing).each(RUNTIMES)(runtimes.title("with %s"), (nam
     inLab("cgroups", async ({ options, directory }) => {
       const found = await findRuntime(name, options, directory);
       expect(found).toMatchObject({ value: { name } });
-      expect(readdirSync(directory)).toEqual(["runtime"]);
+      expect(fs.readdirSync(directory)).toEqual(["runtime"]);
     }));
 });
 
@@ -436,9 +431,9 @@ describe.skipIf(runtimes.missing)(runtimes.title("an OCI runtime"), () => {
     await inLab("cgroups", async ({ directory, options }) => {
       const configDirectory = join(directory, "profiles");
       const rule = { names: ["mkdir", "mkdirat"], action: "SCMP_ACT_ERRNO", errnoRet: 28 };
-      mkdirSync(configDirectory);
+      fs.mkdirSync(configDirectory);
       const profile = { defaultAction: "SCMP_ACT_ALLOW", syscalls: [rule] };
-      writeFileSync(join(configDirectory, "full.json"), JSON.stringify(profile));
+      fs.writeFileSync(join(configDirectory, "full.json"), JSON.stringify(profile));
       const check = async (lab) => {
         const seccomp = { kind: "PROFILE", name: "full.json" };
         const spec = await start(lab, "mkdir /a 2>&1; exec sleep 1000", { ...plain(), seccomp });

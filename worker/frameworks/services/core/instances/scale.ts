@@ -87,9 +87,10 @@ export function retireSurplus(
     const site = reservation && member === undefined ? state.agents.get(agentId) : undefined;
     return site !== undefined && !constraints.every((it) => admits(it, fieldOf(site, it.field)));
   };
-  const ranks = ranked(state, fleet, instances).sort(
-    (a, b) => Number(isMisplaced(b)) - Number(isMisplaced(a)),
-  );
+  const ranks = ranked(state, fleet, instances);
+  // One that has no agent yet has no data either, and so still goes before a misplaced one.
+  const haste = (it: Rank): number => (it.agentId === undefined ? 2 : Number(isMisplaced(it)));
+  if (ranks.some(isMisplaced)) ranks.sort((a, b) => haste(b) - haste(a));
   const current = state.services.get(fleet.target.id)?.revision;
   const hasCurrent = ranks.some(({ revision }) => revision === current);
   const goesFirst = (it: Rank): boolean =>

@@ -154,6 +154,7 @@ function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[
   const failures = failuresOf(turn, placing);
   const bytes = memorySize(spec);
   let roaming: Pick<Placer, "next"> | undefined;
+  let mayRoam = roamingLimit(turn, placing);
   for (const instance of instances) {
     if (budget.bytesLeft <= 0) {
       // The rest needs these offers again.
@@ -165,7 +166,7 @@ function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[
     const { site, member } = instance;
     let placer: Pick<Placer, "next">;
     if (site === undefined) {
-      if (roaming === undefined && awaitsBetterAgent(turn, placing, instances.length)) {
+      if (mayRoam-- === 0 || (roaming === undefined && awaitsBetterAgent(turn, placing))) {
         for (const { agentId } of pool.sites(spec.role)) line.used(spec.role, agentId);
         return;
       }
@@ -223,21 +224,30 @@ function roamingPlacer(
 }
 
 /**
- * The end of a step or of an old instance brings the offer of its agent alone, where a new one may
- * run already. If another agent would spread the `count` instances better, they wait once, for the
- * answer to their REVIVE.
+ * The end of a step brings the offer of its agent alone, which would get all the instances that
+ * waited for it. So each offered agent gets one, and the rest awaits the answer to the REVIVE.
  */
-function awaitsBetterAgent(turn: Turn, placing: Placing, count: number): boolean {
+function roamingLimit({ state, reviving }: Turn, { pool, definition, homeId }: Placing): number {
+  const { id, spec } = definition;
+  if (homeId || !reviving.has(id) || spec.rimrock.placement === "pack") return Infinity;
+  // This room was held for the service, and would go to others.
+  if (state.session.batch.deliveries.has(claimIdOf(id))) return Infinity;
+  const offered = pool.sites(spec.role).length;
+  return offered < state.agents.rows().filter(({ isLost }) => !isLost).length ? offered : Infinity;
+}
+
+/**
+ * The end of an old instance brings the offer of its agent alone, where a new one may run already.
+ * If another agent would spread them better, the update waits once, for the answer to its REVIVE.
+ */
+function awaitsBetterAgent(turn: Turn, placing: Placing): boolean {
   const { pool, fleet, definition } = placing;
-  if (placing.homeId || !turn.reviving.has(definition.id)) return false;
-  const sites = pool.sites(definition.spec.role);
-  if (sites.length < Math.min(count, turn.state.agents.size)) return true;
-  if (!fleet.isUpdating) return false;
+  if (placing.homeId || !fleet.isUpdating || !turn.reviving.has(definition.id)) return false;
   // Any agent that this batch lacks may be fuller.
   if (definition.spec.rimrock.placement === "pack") return true;
   const { spread } = peersOf(turn, placing);
   const crowdOf = (site: Site) => [spread.beside(site, "@zone"), spread.beside(site, "hostname")];
-  const offered = sites.map(crowdOf);
+  const offered = pool.sites(definition.spec.role).map(crowdOf);
   const isBetter = (site: Site) => offered.every((crowd) => precedes(crowdOf(site), crowd));
   return turn.state.agents.rows().some((agent) => !agent.isLost && isBetter(agent));
 }
