@@ -225,10 +225,10 @@ function remove(volume: string, path: string, content: Content): boolean {
     ignoreErrors(() => at(volume, path, (it) => rmdirSync(it)));
     return false;
   }
-  const root = { userId: 0, groupId: 0 };
+  const agent = { userId: process.geteuid?.() ?? 0, groupId: process.getegid?.() ?? 0 };
   // The time keeps files apart that had the same name.
   const aside = `${REMOVED}/${new Date().toISOString().slice(0, 19)}/${path}`;
-  at(volume, path, (from) => at(volume, aside, (to) => renameSync(from, to), root));
+  at(volume, path, (from) => at(volume, aside, (to) => renameSync(from, to), agent));
   return true;
 }
 
