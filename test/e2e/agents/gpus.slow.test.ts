@@ -305,6 +305,8 @@ describe.skipIf(cgroups.missing).concurrent(cgroups.title("machines with GPUs"),
     await post("/runs", { ...SMALL, command: HOLD, gpus: 1, gpuModel: "gamma", role: "gamma" });
     const held = await it.holders(1);
     await eventually(async () => {
+      // While someone looks at its tasks, an agent sends its samples without a delay of minutes.
+      expect((await get(`/series/tasks?agent=${(await it.record()).id}`)).count).toBe(1);
       expect((await it.record()).measured?.gpus).toBeCloseTo(0.5, 1);
       expect((await get("/history/usage?role=gamma")).total.used.gpus).toBeGreaterThan(0);
     });
