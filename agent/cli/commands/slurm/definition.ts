@@ -1,18 +1,15 @@
 /** Turns a job's options and script into a run. */
 
-import { hostname, userInfo } from "node:os";
+import { userInfo } from "node:os";
 import { resolve } from "node:path";
-import type { Dependency, RunDefinition, RunFile } from "../../../../worker/protocol/runs.ts";
-import { shellQuoted } from "../../../../worker/std/shell-words.ts";
+import type { Dependency, RunDefinition } from "../../../../worker/protocol/runs.ts";
 import { type Environment, fail } from "../../toolkit/command.ts";
 import type { Line } from "./arguments.ts";
-import { exportedVariables } from "./environment.ts";
-import { cliLine } from "./install.ts";
+import { filesOf } from "./job-files.ts";
 import * as scripts from "./job-scripts.ts";
 import { ALL_PARTITION, HAS_FEATURE, type JobLabels, runNameOf, storedLabels } from "./labels.ts";
-import { type Shape, shapeVariables } from "./shape.ts";
+import type { Shape } from "./shape.ts";
 import { carrierOf } from "./signals.ts";
-import { SRUN } from "./step-script.ts";
 import {
   indexesText,
   invalid,
@@ -31,7 +28,7 @@ export interface Submission {
   readonly isBatch: boolean;
 }
 
-interface Surroundings {
+export interface Surroundings {
   readonly shape: Shape;
   readonly after: readonly Dependency[];
   readonly environment: Environment;
@@ -39,7 +36,6 @@ interface Surroundings {
 
 /** After that, a job on a lost machine is requeued, or fails as NODE_FAIL. */
 const UNREACHABLE_SECONDS = 120;
-const SHELL_NAME = /^[A-Za-z_]\w*$/;
 
 export function definitionOf(submission: Submission, around: Surroundings): RunDefinition {
   const { line, name, isBatch } = submission;
@@ -72,7 +68,7 @@ export function definitionOf(submission: Submission, around: Surroundings): RunD
     role: given.get("account"),
     user: userInfo().username,
     command: ["/bin/sh", `${scripts.JOB_FOLDER}/job`, ...submission.scriptArguments],
-    files: filesOf(submission, around, { labels, requeue }),
+    files: filesOf(submission, around, { labels, requeue, indexes: array?.indexes }),
     labels: storedLabels(labels),
     cpus,
     mem,
@@ -123,95 +119,4 @@ function warningOf({ given }: Line): RunDefinition["signal"] {
     invalid("signal", text, "[B:]NAME[@SECONDS]");
   const target = flags.includes("B") ? "batch" : "steps";
   return { name: carrierOf(target, name), seconds: Number(seconds) };
-}
-
-/** The environment is a file too, because a definition is small, and shown to operators. */
-function filesOf(
-  submission: Submission,
-  { shape, environment }: Surroundings,
-  { labels, requeue }: { readonly labels: JobLabels; readonly requeue: boolean },
-): readonly RunFile[] {
-  const { given } = submission.line;
-  const mode = given.get("open-mode") ?? "truncate";
-  if (!/^(?:append|truncate)$/.test(mode)) invalid("open-mode", mode, "append or truncate");
-  const settings = {
-    name: labels.name,
-    user: userInfo().username,
-    workdir: labels.workdir,
-    umask: process.umask().toString(8),
-    input: submission.isBatch ? given.get("input") : undefined,
-    output: labels.output,
-    error: labels.error,
-    open_mode: mode,
-    is_array: labels.array && "1",
-    requeue: requeue ? "1" : "",
-    nodes: shape.nodes,
-    tasks: shape.tasks,
-    node_cpus: shape.cpus,
-    node_gpus: shape.gpus,
-    task_cpus: shape.taskCpus,
-    task_gpus: shape.taskGpus,
-  };
-  const variables = [
-    ...exportedVariables(environment, given.get("export")),
-    ...Object.entries(jobVariables(submission.line, labels)),
-    ...Object.entries(shapeVariables(shape, submission.line)),
-  ].flatMap(([name, value]) => (value === undefined ? [] : [{ name, value }]));
-  const words = (isPlain: boolean): string =>
-    variables
-      .filter(({ name }) => SHELL_NAME.test(name) === isPlain)
-      .map(({ name, value }) => shellQuoted(`${name}=${value}`))
-      .join(" ");
-  const common = [
-    ...Object.entries(settings).map(([name, value]) => `_${name}=${shellQuoted(`${value ?? ""}`)}`),
-    // A shell drops names like those of bash's exported functions, which `module` is one of.
-    // env would take a program with `=` in its path for a variable.
-    `_start() { case $1 in *=*) set -- nice -n 0 "$@" ;; esac`,
-    `exec /usr/bin/env $_reset -- ${words(false)} "$@"; }`,
-    `_rimrock() { exec ${cliLine()} "$@"; }`,
-    compact(scripts.COMMON),
-  ];
-  const contents = {
-    job: `export ${words(true)}\n${compact(scripts.WRAPPER)}`,
-    common: common.join("\n"),
-    script: submission.script,
-    "bin/srun": compact(SRUN),
-    "bin/scontrol": compact(scripts.SCONTROL),
-    ...(shape.nodes > 1 && { rsh: scripts.MPI_RSH }),
-  };
-  return Object.entries(contents).map(([name, content]) => ({
-    name: `${scripts.JOB_FOLDER}/${name}`,
-    base64: Buffer.from(content).toString("base64"),
-    executable: name !== "job" && name !== "common",
-  }));
-}
-
-function jobVariables(line: Line, labels: JobLabels): Record<string, string | undefined> {
-  const { username, uid, gid } = userInfo();
-  const indexes = arrayOf(line)?.indexes;
-  return {
-    SLURM_JOB_NAME: labels.name,
-    SLURM_JOB_PARTITION: labels.partition,
-    SLURM_JOB_ACCOUNT: line.given.get("account"),
-    SLURM_JOB_USER: username,
-    SLURM_JOB_UID: `${uid}`,
-    SLURM_JOB_GID: `${gid}`,
-    SLURM_SUBMIT_DIR: process.cwd(),
-    SLURM_SUBMIT_HOST: hostname(),
-    SLURM_CLUSTER_NAME: "rimrock",
-    SLURM_PROCID: "0",
-    SLURM_LOCALID: "0",
-    SLURM_NODEID: "0",
-    ...(indexes && {
-      SLURM_ARRAY_TASK_COUNT: `${indexes.length}`,
-      SLURM_ARRAY_TASK_MIN: `${indexes[0]}`,
-      SLURM_ARRAY_TASK_MAX: `${indexes.at(-1)}`,
-      SLURM_ARRAY_TASK_STEP: /^[\d-]+:(\d+)(?:%|$)/.exec(line.given.get("array") ?? "")?.[1] ?? "1",
-    }),
-  };
-}
-
-/** Every launch carries these scripts, so they lose their comments and indentation. */
-function compact(script: string): string {
-  return script.replace(/^ *(?:# .*\n|\n)?/gm, "");
 }
