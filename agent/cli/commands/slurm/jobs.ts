@@ -140,6 +140,17 @@ export async function jobsOf(
   return jobs.flat();
 }
 
+/** The jobs that `word` names, or without it all that have not ended. */
+export async function jobsNamed(
+  context: CommandContext,
+  word: string | undefined,
+): Promise<readonly Job[]> {
+  const ids = word === undefined ? undefined : [parseJobId(word)];
+  const runs = await findRuns(context, { ids, isLive: !ids });
+  const jobs = await jobsOf(context, runs, { ids, needsTasks: true });
+  return ids && jobs.length === 0 ? fail(`Invalid job id specified: ${word}`) : jobs;
+}
+
 async function jobsOfRun(context: CommandContext, run: ListedRun, detail: Detail): Promise<Job[]> {
   const indexes = indexesOf(run);
   const base = { run, labels: labelsOf(run), indexes: [], tasks: [], restarts: 0 };
