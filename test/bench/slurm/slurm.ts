@@ -30,7 +30,7 @@ export const slurm: Benchmark = {
   onlyByName: true,
   async measure({ quick }): Promise<readonly Measured[]> {
     const sessions = sessionsOf("shared");
-    const peer = await startSlurm(2, TUNED);
+    const peer = await startSlurm(2, { settings: [TUNED] });
     let same = 0;
     for (const session of sessions) {
       const output = await play(session, peer);
@@ -43,7 +43,7 @@ export const slurm: Benchmark = {
     const times = { Rimrock: [] as number[], "tuned Slurm": [] as number[] };
     for (let round = 0; round < (quick ? 1 : ROUNDS); round++) {
       times.Rimrock.push(await timeArray(await startRimrock(1), tasks));
-      times["tuned Slurm"].push(await timeArray(await startSlurm(1, TUNED), tasks));
+      times["tuned Slurm"].push(await timeArray(await startSlurm(1, { settings: [TUNED] }), tasks));
     }
     const untuned = [await timeArray(await startSlurm(1), tasks)];
     const ratio = median(times["tuned Slurm"]) / median(times.Rimrock);

@@ -38,7 +38,7 @@ export async function play(
   return shell.out.join("\n");
 }
 
-/** Adds agents to a cluster, and returns the variables with which a shell uses it. */
+/** Adds the agents n0, n1, … to a cluster, and returns the variables with which a shell uses it. */
 export async function joinSlurmNodes(
   url: string,
   count: number,
@@ -49,7 +49,8 @@ export async function joinSlurmNodes(
     // Members of two gangs on this machine must not get the same port.
     const ports = `ports:[${21_000 + 200 * at}-${21_199 + 200 * at}]`;
     const labels = attributes[at] ? ["--attributes", attributes[at]] : [];
-    return startAgent(url, newFolder(), ["--resources", `${resources};${ports}`, ...labels]);
+    const args = ["--hostname", `n${at}`, "--resources", `${resources};${ports}`, ...labels];
+    return startAgent(url, newFolder(), args);
   });
   const bin = newFolder();
   await succeed(rimrock(["slurm", "install", bin]));
