@@ -217,6 +217,7 @@ async function jobsAndRuns(checker: OpenApiChecker) {
   await cluster.advance(5_000);
   await runs.signal(running, "USR1");
   await runs.requeue(running, { instance: 1 });
+  await runs.update(running, { hold: true, parallel: null, labels: { a: "b" } });
   await runs.list({ limit: 1 });
   await readRecords();
 }

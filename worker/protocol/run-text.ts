@@ -29,6 +29,8 @@ export function settingsText(settings: RunSettings): string {
     requeueExitCode && `requeued on exit code ${requeueExitCode}`,
     after?.length &&
       `after ${after.map(({ run, outcome = "success" }) => `${run} (${outcome})`).join(" and ")}`,
+    settings.startAt && `not before ${settings.startAt}`,
+    settings.hold && "held",
     requeue === false && "not requeued if preempted",
   ]
     .filter(Boolean)

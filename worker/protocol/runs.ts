@@ -2,7 +2,7 @@
 
 import type { Backoff, UnreachableAttempt } from "./batch.ts";
 import type { CommonFields } from "./common-fields.ts";
-import type { Artifact, HostPort, Network } from "./services/task-fields.ts";
+import type { Artifact, Constraint, HostPort, Network } from "./services/task-fields.ts";
 import type { TaskSignal } from "./signals.ts";
 import type * as mesos from "./v1/mesos.ts";
 
@@ -21,6 +21,8 @@ export const RUN_PARAMETER_BYTES = 4 * 1024;
 export const RUN_PARAMETERS_BYTES = 6 * 1024 ** 2;
 /** Total for all files. Base64 adds a third, and the rest of the task needs room too. */
 export const RUN_FILES_BYTES = 1024 ** 2;
+/** A run with this label takes one number for each instance, since Slurm's array tasks have IDs. */
+export const SLURM_ARRAY_LABEL = "slurm.array";
 
 export interface RunTask extends CommonFields {
   /** Default: the name of the program. */
@@ -143,6 +145,16 @@ export interface RunSettings {
    */
   readonly attributes?: Readonly<Record<string, string>>;
   /**
+   * Uses only agents that meet these constraints, such as `[hostname, UNLIKE, "a|b"]`. The operators
+   * are IS, LIKE and UNLIKE. A task gets its agent's value of each field, in a variable such as
+   * `RIMROCK_ATTRIBUTE_HOSTNAME`.
+   */
+  readonly constraints?: readonly Constraint[];
+  /** No instance starts until the run is released. Default: false. */
+  readonly hold?: boolean;
+  /** No instance starts before this time, such as `2030-01-31T18:00:00Z`. */
+  readonly startAt?: string;
+  /**
    * The time limit of the whole run, from its creation, so it includes time spent pending. If the
    * agent is unreachable then, the run still times out, and the agent stops the task 10 s later.
    */
@@ -157,6 +169,22 @@ export interface RunSettings {
   /** An attempt that exits with this code before its time limit is requeued, and uses no retry. */
   readonly requeueExitCode?: number;
   /** Notes for other programs, up to 4 KB in total. Everyone who may see the run can read them. */
+  readonly labels?: Readonly<Record<string, string>>;
+}
+
+/** Changes a run that has not ended. An absent field stays as it is, and null removes a setting. */
+export interface RunUpdate {
+  readonly name?: string;
+  /** `false` releases the run. A hold does not stop running instances. */
+  readonly hold?: boolean;
+  /** Only while an instance is pending. */
+  readonly startAt?: string | null;
+  readonly priority?: number;
+  /** Instances that run beyond a lower limit continue. */
+  readonly parallel?: number | null;
+  /** Only while no instance is running, because an agent gets the limit with the task. */
+  readonly timeLimitSeconds?: number | null;
+  /** The labels to set. An empty value removes a label, and the others stay. */
   readonly labels?: Readonly<Record<string, string>>;
 }
 
@@ -216,6 +244,8 @@ export interface ListedRun {
   readonly id: string;
   /** Unique in the cluster, and accepted in place of the ID. Runs of earlier releases have none. */
   readonly number?: number;
+  /** Set for a Slurm array, which has taken the numbers from `number` to this one. */
+  readonly lastNumber?: number;
   readonly name: string;
   readonly state: RunState;
   readonly role: string;
@@ -226,6 +256,10 @@ export interface ListedRun {
   readonly timeLimitSeconds?: number;
   /** The IDs of the runs that it still waits for. */
   readonly after?: readonly string[];
+  /** Set while the run waits to be released, by an update with `hold: false`. */
+  readonly hold?: boolean;
+  /** Set while the run waits for this time. */
+  readonly startAt?: string;
   readonly instances: number;
   readonly counts: Readonly<Record<InstanceState, number>>;
   /** ISO 8601, like the other times. */

@@ -12,6 +12,7 @@ import type {
   RunFit,
   RunPage,
   RunQueue,
+  RunUpdate,
 } from "../protocol/runs.ts";
 import type { ShortRun } from "../protocol/short-form.ts";
 import type { TaskSignal } from "../protocol/signals.ts";
@@ -73,6 +74,11 @@ export class Runs extends RouteGroup {
   /** Stops the running instances, and queues them again without using a retry. */
   requeue(id: string, options: InstanceChoice & CallOptions = {}): Promise<ListedRun> {
     return this.routes.call("POST /runs/:id/requeue", { ...options, id });
+  }
+
+  /** Holds, releases or changes a run that has not ended. */
+  update(id: string, changes: RunUpdate, { signal }: CallOptions = {}): Promise<ListedRun> {
+    return this.routes.call("POST /runs/:id/update", { id, signal }, changes);
   }
 
   /** Cancels a run's pending instances, and kills its running instances. */

@@ -121,7 +121,7 @@ function longFlags(name: string): readonly string[] {
   return spellingsOf(name).map((spelling) => `--${spelling}`);
 }
 
-const OF_LIVE_ONES = ["exec", "task kill", "runs kill"];
+const OF_LIVE_ONES = ["exec", "task kill", "runs kill", "runs hold", "runs release"];
 
 function nounOf({ operands }: Command): string {
   return operands.kind === "none"

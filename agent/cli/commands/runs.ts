@@ -281,6 +281,24 @@ For a run that is held after an import, this starts its pending instances.`,
   },
 });
 
+const holdCommands = (["hold", "release"] as const).map((verb) =>
+  defineCommand({
+    name: `runs ${verb}`,
+    summary:
+      verb === "hold"
+        ? "Keep the pending instances of a run from starting; running ones continue"
+        : "Let the pending instances of a held run start",
+    operands,
+    examples: [`rimrock runs ${verb} align`],
+    run: async (_values, context) => {
+      const id = await idOf(context, runOperand(context));
+      const run = await context.operator.runs.update(id, { hold: verb === "hold" });
+      if (run.held && verb === "release") warn(context, run.held);
+      return printDone(context, `${verb === "hold" ? "Held" : "Released"} ${id}`, run);
+    },
+  }),
+);
+
 const kill = defineCommand({
   name: "runs kill",
   summary: "Stop detached runs: cancel pending tasks and kill running ones",
@@ -318,4 +336,15 @@ async function killInstance(context: CommandContext, number: number): Promise<nu
   return printDone(context, `Instance ${number} of ${run.id} is ${state}`, run);
 }
 
-export const runsCommands = [list, runsQueue, show, runsLogs, runsGet, wait, retry, kill, submit];
+export const runsCommands = [
+  list,
+  runsQueue,
+  show,
+  runsLogs,
+  runsGet,
+  wait,
+  retry,
+  ...holdCommands,
+  kill,
+  submit,
+];

@@ -1,10 +1,16 @@
 /**
- * Users who start detached runs, repeat their requests, and kill some. No task of a run starts
- * twice, every run ends, and it is FINISHED only if all its tasks have run.
+ * Users who start detached runs, repeat their requests, and hold, change or kill some. No task of a
+ * run starts twice, every run ends once it is released, and it is FINISHED only if all its tasks
+ * have run.
  */
 import { checkInvariants } from "../../../worker/frameworks/runs/core/invariants.ts";
 import type { RunsKinds } from "../../../worker/frameworks/runs/core/kinds.ts";
-import type { ListedRun, RunDefinition, RunPage } from "../../../worker/protocol/runs.ts";
+import type {
+  ListedRun,
+  RunDefinition,
+  RunPage,
+  RunUpdate,
+} from "../../../worker/protocol/runs.ts";
 import { Violation } from "../world.ts";
 import { commandOf, type Process } from "./process.ts";
 import type { Stage, Workload } from "./workload.ts";
@@ -35,6 +41,15 @@ export class RunsWorkload implements Workload<RunsKinds> {
     const name = `run${world.between("runs", 0, this.#asked.size)}`;
     const asked = this.#asked.get(name) ?? this.#invent(name);
     this.#asked.set(name, asked);
+    if (asked.id !== undefined && world.pick("updates", [true, false, false])) {
+      const startAt = new Date(world.clock.nowMs + 10_000).toISOString();
+      const changes = world.pick<RunUpdate>("updates", [
+        ...[{ hold: true }, { hold: false }, { startAt }, { startAt: null }, { priority: 5 }],
+        ...[{ parallel: 1 }, { parallel: null }, { timeLimitSeconds: 600 }],
+      ]);
+      await client.post(`/runs/${asked.id}/update`, {}, changes);
+      return;
+    }
     if (asked.id !== undefined && world.pick("runs", [true, false])) {
       await client.post(`/runs/${asked.id}/kill`);
       return;
@@ -56,6 +71,7 @@ export class RunsWorkload implements Workload<RunsKinds> {
     for (const [name, { id, tasks, code }] of this.#asked) {
       const run = page.runs.find((each) => each.name === name);
       if (id !== undefined && run === undefined) throw new Violation(`${name} is forgotten`);
+      if (run?.hold) await this.#stage.client.post(`/runs/${run.id}/update`, {}, { hold: false });
       if (run !== undefined && run.ended === undefined) return `${name} is ${run.state}`;
       const started = [...this.#started].filter((key) => key.startsWith(`${name} `)).length;
       if (run?.state === "FINISHED" && (started < tasks || code !== 0))
@@ -77,8 +93,9 @@ export class RunsWorkload implements Workload<RunsKinds> {
       command: commandOf({ of: "runs", name: `${name} ${part}`, runMs, code, termMs: 100 }),
     });
     const work = isGroup ? { tasks: [task("a"), task("b")] } : task("a");
+    const hold = this.#stage.world.pick("updates", [undefined, undefined, undefined, true]);
     return {
-      definition: { ...work, name, instances, timeoutSeconds },
+      definition: { ...work, name, instances, timeoutSeconds, hold },
       tasks: instances * (isGroup ? 2 : 1),
       code,
     };

@@ -13,6 +13,7 @@ import {
   type RunDefinition,
   type RunSettings,
   type RunTask,
+  type RunUpdate,
 } from "../../protocol/runs.ts";
 import { STOP_SIGNAL_NAMES, TASK_SIGNALS, taskSignalOf } from "../../protocol/signals.ts";
 import { bytesOfFiles } from "../../protocol/task-files.ts";
@@ -29,7 +30,7 @@ import {
 } from "../../sdk/run-task.ts";
 import { withoutUndefined } from "../../std/plain-json.ts";
 import { formatBytes, formatNumber } from "../../std/readable.ts";
-import type { Result } from "../../std/result.ts";
+import { ok, type Result } from "../../std/result.ts";
 import { commonEntries } from "../task/common-fields.ts";
 import { fileProblems, files, sentMountProblems } from "../task/files.ts";
 import { taskEntries } from "../task/long-fields.ts";
@@ -60,7 +61,13 @@ import {
   whole,
 } from "../task/schema.ts";
 import * as short from "../task/short-fields.ts";
-import { artifactProblems, deviceProblems, isOnHost, networkProblems } from "../task/task-rules.ts";
+import {
+  artifactProblems,
+  deviceProblems,
+  isOnHost,
+  networkProblems,
+  placementProblems,
+} from "../task/task-rules.ts";
 import { gangProblems } from "./gang.ts";
 import { idPart, withoutContents } from "./launch.ts";
 
@@ -68,6 +75,7 @@ import { idPart, withoutContents } from "./launch.ts";
 const DEFINITION_BYTES = 64 * 1024;
 /** These stay in memory. */
 const ATTRIBUTES_BYTES = 1_024;
+const CONSTRAINTS_BYTES = 4 * 1_024;
 const LABELS_BYTES = 4 * 1_024;
 const USER_BYTES = 255;
 const GROUP_TASKS = 16;
@@ -112,6 +120,13 @@ const signalName = v.pipe(
   oneOf(...TASK_SIGNALS),
 );
 
+/** Without a zone, a time would mean something else on each machine. */
+const moment = textThat((given) => {
+  const [, day = ""] = /^(\d{4}-\d\d-\d\d)T[\d:.]{5,18}(?:Z|[+-]\d\d:\d\d)$/.exec(given) ?? [];
+  // Date.parse takes February 30 for a day in March.
+  return Date.parse(given) >= 0 && day !== "" && new Date(day).toISOString().startsWith(day);
+}, "must be a time with a zone, such as 2030-01-31T18:00:00Z");
+
 const settings = {
   name,
   role: v.optional(text),
@@ -135,6 +150,9 @@ const settings = {
   ),
   placement: queue.placement,
   attributes: v.optional(mapOf(text)),
+  constraints: taskEntries.constraints,
+  hold: v.optional(flag),
+  startAt: v.optional(moment),
   timeoutSeconds: v.optional(duration(amount(0.001))),
   after: v.optional(listOf(dependency, RUN_DEPENDENCIES_MAX)),
   signal: v.optional(fields({ name: signalName, seconds: v.optional(seconds) })),
@@ -167,6 +185,26 @@ export function parseRun(written: unknown): Result<RunDefinition, Refusal> {
   const { each, instances = each?.length } = parsed.value;
   const definition = each === undefined ? parsed.value : { ...parsed.value, instances };
   return checked(definition, runProblems(definition));
+}
+
+const update = fields({
+  name,
+  hold: settings.hold,
+  startAt: settings.startAt,
+  priority: settings.priority,
+  parallel: settings.parallel,
+  timeLimitSeconds: settings.timeLimitSeconds,
+  labels: settings.labels,
+});
+
+export function parseUpdate(written: unknown): Result<RunUpdate, Refusal> {
+  const parsed = parse(update, written, "RIMROCK");
+  if (!parsed.ok) return parsed;
+  // `fields` drops a null, which here removes a setting.
+  const removed = ["startAt", "parallel", "timeLimitSeconds"].filter(
+    (field) => isObject(written) && written[field] === null,
+  );
+  return ok({ ...parsed.value, ...Object.fromEntries(removed.map((field) => [field, null])) });
 }
 
 function parseSingle(document: unknown): Result<RunDefinition, Refusal> {
@@ -249,14 +287,19 @@ function* writtenProblems(written: WrittenTask, networks: Networks = []): Proble
   }
 }
 
-function* runProblems(definition: RunDefinition): Problems {
-  const { role, attributes = {}, labels = {} } = definition;
+export function* runProblems(definition: RunDefinition): Problems {
+  const { role, attributes = {}, constraints = [], labels = {} } = definition;
   const tasks = tasksOf(definition);
   const roleProblem = role === undefined ? undefined : checkRole(role);
   if (roleProblem !== undefined) yield ["/role", roleProblem];
   if (utf8Length(JSON.stringify(attributes)) > ATTRIBUTES_BYTES) {
     yield ["/attributes", `must not exceed ${formatBytes(ATTRIBUTES_BYTES)}`];
   }
+  if (utf8Length(JSON.stringify(constraints)) > CONSTRAINTS_BYTES)
+    yield ["/constraints", `must not exceed ${formatBytes(CONSTRAINTS_BYTES)}`];
+  else if (constraints.some(([, operator = ""]) => !/^(?:IS|LIKE|UNLIKE)$/.test(operator)))
+    yield ["/constraints", "must each be [FIELD, OPERATOR, VALUE], with IS, LIKE or UNLIKE"];
+  else yield* placementProblems(constraints);
   if (utf8Length(JSON.stringify(labels)) > LABELS_BYTES)
     yield ["/labels", `must not exceed ${formatBytes(LABELS_BYTES)}`];
   if (definition.gang?.launcher && STOP_SIGNAL_NAMES.some((it) => it === definition.signal?.name))

@@ -14,6 +14,7 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 import { gpuConstraints } from "../../sdk/placement/gpus.ts";
 import type { Needs } from "../../sdk/placement/needs.ts";
 import type { Placement } from "../../sdk/placement/placer.ts";
+import { fieldOf, type Site } from "../../sdk/placement/site.ts";
 import {
   commandInfo,
   containerInfo,
@@ -23,6 +24,7 @@ import {
   tasksOf,
 } from "../../sdk/run-task.ts";
 import { withoutUndefined } from "../../std/plain-json.ts";
+import { placementConstraints } from "../task/constraints.ts";
 import { bindAnyPorts, bindPorts, portVariables } from "../task/ports.ts";
 import { commonNeeds, durationOf } from "../task/task-info.ts";
 import { memberNeeds } from "./gang.ts";
@@ -84,6 +86,7 @@ export function needsOf(definition: RunDefinition): Needs {
       ...Object.entries(attributes).map(
         ([field, value]) => ({ field, operator: "HAS", value }) as const,
       ),
+      ...placementConstraints(definition.constraints ?? []),
       ...tasksOf(definition).flatMap(gpuConstraints),
     ],
     abilities: [
@@ -103,6 +106,7 @@ interface Attempt {
   readonly frameworkId: string;
   readonly runId: string;
   readonly runNumber?: number | undefined;
+  readonly lastNumber?: number | undefined;
   /** From 1. */
   readonly attempt: number;
   /** The instance's, from 1. */
@@ -118,7 +122,7 @@ interface Attempt {
 export function launchOf(
   definition: RunDefinition,
   { site, parts }: Placement,
-  { frameworkId, runId, runNumber, attempt, number, launches, leftMs, parameter }: Attempt,
+  { frameworkId, runId, attempt, number, launches, leftMs, parameter, ...numbers }: Attempt,
 ): { readonly operation: mesos.OfferOperation; readonly taskIds: readonly string[] } {
   const isGroup = "tasks" in definition;
   const isAlone = (definition.instances ?? 1) === 1;
@@ -151,8 +155,10 @@ export function launchOf(
     const env = {
       ...portVariables(ports, "container"),
       ...runVariables(task, { runId, number, parameter }),
-      ...(runNumber !== undefined && { RIMROCK_RUN_NUMBER: String(runNumber) }),
+      ...(numbers.runNumber && { RIMROCK_RUN_NUMBER: String(numbers.runNumber) }),
+      ...(numbers.lastNumber && { RIMROCK_RUN_LAST_NUMBER: String(numbers.lastNumber) }),
       RIMROCK_RUN_ATTEMPT: String(attempt),
+      ...attributeVariables(definition, site),
       ...task.env,
     };
     return {
@@ -185,4 +191,17 @@ export function launchOf(
     taskIds,
     operation: { type: "LAUNCH_GROUP", launch_group: { executor, task_group: { tasks } } },
   };
+}
+
+/** A constraint may admit several values, and the task cannot ask which one it got. */
+function attributeVariables(
+  { constraints = [] }: RunDefinition,
+  site: Site,
+): Record<string, string> {
+  return Object.fromEntries(
+    constraints.map(([field = ""]) => [
+      `RIMROCK_ATTRIBUTE_${field.replace(/^@/, "").replace(/\W/g, "_").toUpperCase()}`,
+      fieldOf(site, field) ?? "",
+    ]),
+  );
 }

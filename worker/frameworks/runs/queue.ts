@@ -97,17 +97,20 @@ function queuedBehind(ahead: number): string {
 
 function heldBack(state: State, run: RunRow): string | undefined {
   if (run.imported === "HELD") return whyHeld(state, run);
+  if (run.hold) return `The run is held. To release it, run: rimrock runs release ${run.id}`;
   if (run.after) {
     const [first, ...others] = new Set(run.after.map((it) => it.run));
     const more = others.length > 0 ? ` and ${formatCount(others.length, "other run")}` : "";
     return `Waiting for the end of run ${first}${more}.`;
   }
+  if (run.startAtMs !== undefined)
+    return `Waiting for its start time, ${new Date(run.startAtMs).toISOString()}.`;
   const retryAtMs = least(state.indexed(state.delayed, run).map((it) => it.retryAtMs));
   if (retryAtMs !== undefined && launchableCount(state, run) === 0)
     return `Waiting to retry at ${new Date(retryAtMs).toISOString()}.`;
-  const { RUNNING } = state.countsOf(run);
-  if (RUNNING !== run.parallel) return undefined;
-  return `The run is at its limit of ${formatCount(RUNNING, "parallel instance")}.`;
+  const { parallel = Infinity } = run;
+  if (state.countsOf(run).RUNNING < parallel) return undefined;
+  return `The run is at its limit of ${formatCount(parallel, "parallel instance")}.`;
 }
 
 function whyPending(explainer: Explainer<RunsVisit>, run: RunRow): Promise<string> | undefined {

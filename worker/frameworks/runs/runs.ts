@@ -40,7 +40,7 @@ import { runningInstances } from "./core/interruptions.ts";
 import type { RunsKinds } from "./core/kinds.ts";
 import type { RunRow } from "./core/rows.ts";
 import { findRun, listedRun, listInstances, listRuns, shownRun } from "./core/selectors.ts";
-import { parseRun } from "./definition.ts";
+import { parseRun, parseUpdate } from "./definition.ts";
 import { needsOf, secretsOf } from "./launch.ts";
 import { explainRun, listQueue } from "./queue.ts";
 
@@ -119,6 +119,10 @@ const ROUTES: Handlers<Visit<RunsKinds>, keyof RunRoutes> = {
     const [id, number] = [pathParameter(c, "id"), parametersOf(c, { instance }).instance];
     return listedRun(c.env.state(), granted(c.env.command({ type: "REQUEUE", id, number })));
   },
+  "POST /runs/:id/update": async (c) => {
+    const [id, changes] = [pathParameter(c, "id"), valid(parseUpdate(await bodyOf(c)))];
+    return listedRun(c.env.state(), granted(c.env.command({ type: "UPDATE", id, changes })));
+  },
   "POST /runs/:id/kill": (c) => {
     const run = granted(c.env.command({ type: "KILL", id: pathParameter(c, "id") }));
     return listedRun(c.env.state(), run);
@@ -132,7 +136,7 @@ export const runs: BuiltIn<RunsKinds> = {
   serve: routerOf(pathsOf<Visit<RunsKinds>>(ROUTES), {
     failure: textFailure,
     notFound:
-      "Use GET or POST /runs, POST /runs/plan, GET /runs/queue, GET /runs/ID[/instances], or POST /runs/ID/kill, /retry, /requeue or /signal.",
+      "Use GET or POST /runs, POST /runs/plan, GET /runs/queue, GET /runs/ID[/instances], or POST /runs/ID/kill, /retry, /requeue, /signal or /update.",
     servesHead: true,
     masterFailed: ({ status, message }) =>
       new Refused(status === 403 ? 403 : 503, `Could not list the agents: ${message}`),

@@ -255,6 +255,8 @@ export interface RunRoutes {
   "POST /runs/:id/signal": { query: runs.SignalChoice; response: runs.ListedRun };
   /** Stop a run's running instances, and queue them again without using a retry */
   "POST /runs/:id/requeue": { query: runs.InstanceChoice; response: runs.ListedRun };
+  /** Hold or release a run, or change its start time, priority, limits, name or labels */
+  "POST /runs/:id/update": { body: runs.RunUpdate; response: runs.ListedRun };
   /** Kill a run */
   "POST /runs/:id/kill": { response: runs.ListedRun };
   /** Kill one instance of a run */

@@ -23,6 +23,7 @@ const WORKLOAD_CALLS = [
   "RETRY_JOB_RUN",
   "MARK_JOB_SUCCESS",
   "CREATE_RUN",
+  "UPDATE_RUN",
   "KILL_RUN",
 ] as const;
 

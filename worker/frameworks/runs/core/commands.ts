@@ -2,7 +2,7 @@
 
 import type { Author, Identity } from "../../../api/identity.ts";
 import { interactiveCommand } from "../../../protocol/interactive-run.ts";
-import { RUN_DEFAULTS, type RunDefinition } from "../../../protocol/runs.ts";
+import { RUN_DEFAULTS, type RunDefinition, SLURM_ARRAY_LABEL } from "../../../protocol/runs.ts";
 import { utf8Length } from "../../../protocol/wire/utf8.ts";
 import { containerInfo, tasksOf } from "../../../sdk/run-task.ts";
 import { withoutUndefined } from "../../../std/plain-json.ts";
@@ -20,7 +20,14 @@ import { announce, endIfDone, killLaunch, stopRun } from "./endings.ts";
 import { createInstances, repeatUnsuccessful, saveInstance, skipUnstarted } from "./instances.ts";
 import type { CreateRun, KillInstance, RunsKinds, RunsTurn } from "./kinds.ts";
 import { instancesIn } from "./listing.ts";
-import { countedInstances, holderOf, instanceKey, type RunRow } from "./rows.ts";
+import {
+  countedInstances,
+  holderOf,
+  instanceKey,
+  isDeferred,
+  type RunRow,
+  startAtMsOf,
+} from "./rows.ts";
 import { findRun } from "./selectors.ts";
 import { type State, usageOf } from "./state.ts";
 
@@ -51,7 +58,7 @@ export function createRun(
   const run = { ...newRun(turn, author, definition), ...waiting.value, request, parameterBytes };
   const full = totalsRefusal(state, run);
   if (full !== undefined) return err({ status: 409, message: `${full}.` });
-  if (!run.after) state.session.revive(run.role);
+  if (!isDeferred(run)) state.session.revive(run.role);
   state.definitions.put(run.id, definition);
   state.archive.putParameters(run.id, each ?? []);
   state.runs.put(run);
@@ -71,8 +78,8 @@ export function expectedRole(
   if (command.type !== "CREATE") return undefined;
   const { definition, request } = command;
   const isRepeated = request && state.runOfRequest(caller.value, request.key);
-  if (definition.gang || definition.after || isRepeated || runRefusal(caller, definition))
-    return undefined;
+  const mustWait = definition.after || definition.hold || definition.startAt;
+  if (definition.gang || mustWait || isRepeated || runRefusal(caller, definition)) return undefined;
   return definition.role ?? RUN_DEFAULTS.role;
 }
 
@@ -257,6 +264,11 @@ function newRun(
       taskKillGracePeriodSeconds,
       requeueExitCode: definition.requeueExitCode,
       labels: definition.labels,
+      hold: definition.hold,
+      startAtMs: startAtMsOf(definition, nowMs),
+      lastNumber: definition.labels?.[SLURM_ARRAY_LABEL]
+        ? state.nextNumber + instances - 1
+        : undefined,
     }),
   };
 }

@@ -5,6 +5,7 @@
  */
 
 import { scheduler } from "../../core/scheduler.ts";
+import { endDeferrals, updateRun } from "./changes.ts";
 import { createRun, killInstance, killRun, retryRun } from "./commands.ts";
 import { killLaunch, killTasks, stopOverdue, stopUnmet } from "./endings.ts";
 import { holdImported } from "./import.ts";
@@ -18,8 +19,9 @@ import { applyUpdate, askAboutUnreachable } from "./updates.ts";
 
 export const runsCore = scheduler<RunsKinds>({
   load: (stored) => new State(stored),
-  dueTimes: ({ deadlines, questions, retryTimes, waitEnds, unmet, archive }) => [
+  dueTimes: ({ deadlines, startTimes, questions, retryTimes, waitEnds, unmet, archive }) => [
     deadlines.nextDueMs(),
+    startTimes.nextDueMs(),
     questions.nextDueMs(),
     retryTimes.nextDueMs(),
     waitEnds.nextDueMs(),
@@ -38,6 +40,7 @@ export const runsCore = scheduler<RunsKinds>({
   },
   onCommand(turn, caller, command) {
     if (command.type === "CREATE") return createRun(turn, caller, command);
+    if (command.type === "UPDATE") return updateRun(turn, caller, command);
     if (command.type === "KILL_INSTANCE") return killInstance(turn, caller, command);
     if (command.type === "SIGNAL" || command.type === "REQUEUE")
       return interrupt(turn, caller, command);
@@ -45,6 +48,7 @@ export const runsCore = scheduler<RunsKinds>({
   },
   onTimer(turn) {
     askAboutUnreachable(turn);
+    endDeferrals(turn);
     endBackoffs(turn);
     endWaits(turn);
     stopUnmet(turn);

@@ -1,11 +1,12 @@
 /** What holds between any two steps. Tests and the simulator check it. */
 
 import { assert } from "../../../std/assert.ts";
-import { isOver, type RunRow } from "./rows.ts";
+import { isDeferred, isOver, type RunRow } from "./rows.ts";
 import type { State } from "./state.ts";
 
 export function checkInvariants(state: State): void {
   let instanceCount = 0;
+  let lastNumber = 0;
   for (const run of state.runs.values()) {
     const instances = state.instancesOf(run);
     instanceCount += instances.length;
@@ -13,7 +14,8 @@ export function checkInvariants(state: State): void {
     const waits = counts.WAITING > 0;
     const sum = Object.values(counts).reduce((a, b) => a + b);
     assert(sum === run.instances, `each instance of run ${run.id} is counted once`);
-    assert(counts.RUNNING <= (run.parallel ?? Infinity), `run ${run.id} keeps to 'parallel'`);
+    const places = (run.parallel ?? Infinity) + (run.surplus ?? 0);
+    assert(counts.RUNNING <= places, `run ${run.id} keeps to 'parallel'`);
     if (state.arrays.has(run.id)) {
       const areLive = instances.every((it) => it.state === "WAITING" || it.state === "RUNNING");
       assert(areLive, `the array ${run.id} has no rows of ended instances`);
@@ -26,7 +28,13 @@ export function checkInvariants(state: State): void {
     const isLive = waits || alive.length > 0;
     assert(state.wantedCount(run) > 0 === isQueued, `run ${run.id} is queued while it may launch`);
     assert(!(waits && run.stop), `the stopped run ${run.id} launches nothing`);
-    assert(state.wantedCount(run) >= 0, `the retries of run ${run.id} keep their places`);
+    assert(!(isQueued && isDeferred(run)), `the held or deferred run ${run.id} takes no offers`);
+    assert(
+      state.delayed.get(run.id).size <= Math.min(counts.WAITING, places - counts.RUNNING),
+      `the retries of run ${run.id} keep their places`,
+    );
+    assert((run.number ?? Infinity) > lastNumber, `run ${run.id} shares no number with another`);
+    lastNumber = run.lastNumber ?? run.number ?? lastNumber;
     assert(
       !(state.overdue.has(run.id) && (run.stop ?? run.gangEnd)),
       `the stopped run ${run.id} replaces nothing`,

@@ -1,6 +1,6 @@
 /** What the core of runs takes and gives. */
 
-import type { RunDefinition } from "../../../protocol/runs.ts";
+import type { RunDefinition, RunUpdate } from "../../../protocol/runs.ts";
 import type { TaskSignal } from "../../../protocol/signals.ts";
 import type { Result } from "../../../std/result.ts";
 import type { Turn } from "../../core/turn.ts";
@@ -12,6 +12,13 @@ export interface CreateRun {
   /** Has passed `parseRun`. */
   readonly definition: RunDefinition;
   readonly request?: RunRow["request"];
+}
+
+export interface UpdateRun {
+  readonly type: "UPDATE";
+  readonly id: string;
+  /** Has passed `parseUpdate`. */
+  readonly changes: RunUpdate;
 }
 
 export interface KillInstance {
@@ -27,7 +34,7 @@ export type Interruption = { readonly id: string; readonly number?: number | und
 );
 
 export interface RunRefusal {
-  readonly status: 403 | 404 | 409;
+  readonly status: 400 | 403 | 404 | 409;
   readonly message: string;
 }
 
@@ -35,6 +42,7 @@ export interface RunsKinds {
   readonly state: State;
   readonly command:
     | CreateRun
+    | UpdateRun
     | KillInstance
     | Interruption
     | { readonly type: "KILL" | "RETRY"; readonly id: string };

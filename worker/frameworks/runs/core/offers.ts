@@ -88,7 +88,8 @@ function requestOf(turn: RunsTurn, run: RunRow): LaunchRequest | undefined {
       const leftMs = run.deadlineMs === undefined ? undefined : run.deadlineMs - nowMs;
       const parameter = run.parameterBytes === undefined ? undefined : parameterOf(instance.number);
       const counts = { launches, runNumber: run.number, attempt: earlierAttempts(instance) + 1 };
-      const attempt = { ...instance, ...counts, frameworkId, leftMs, parameter };
+      const { lastNumber } = run;
+      const attempt = { ...instance, ...counts, lastNumber, frameworkId, leftMs, parameter };
       const launched = launchOf(members?.definitionOf(index) ?? definition, placement, attempt);
       const operation = members?.operationOf(index, launched.operation) ?? launched.operation;
       const tasks = launched.taskIds.map((id) => ({ id, state: "TASK_STAGING" as const }));

@@ -40,11 +40,18 @@ type QueueSettings = Pick<
   | "taskKillGracePeriodSeconds"
   | "requeueExitCode"
   | "labels"
+  | "hold"
 >;
 
 export interface RunRow extends Row, Owned, QueueSettings {
   readonly id: string;
   readonly number?: number;
+  /** The highest number that it has taken, if it has one for each instance. */
+  readonly lastNumber?: number | undefined;
+  /** No instance starts while this is set. A timer removes it when the time has come. */
+  readonly startAtMs?: number | undefined;
+  /** How many places beyond `parallel` were taken when that was last changed. */
+  readonly surplus?: number | undefined;
   readonly name: string;
   /** The dependencies that are not met yet, by ID. Never empty. */
   readonly after?: readonly Dependency[] | undefined;
@@ -206,6 +213,16 @@ export function tasksPerInstance({ tasks, instances }: RunRow): number {
 export function holderOf({ owner, author, role }: RunRow): Holder {
   if (role === RUN_DEFAULTS.role || (owner !== undefined && isTenant(author))) return owner;
   return `${owner ?? "anonymous"} in the role ${role}`;
+}
+
+/** Undefined once the time has come. */
+export function startAtMsOf({ startAt }: RunSettings, nowMs: number): number | undefined {
+  return startAt !== undefined && Date.parse(startAt) > nowMs ? Date.parse(startAt) : undefined;
+}
+
+/** Whether no instance may start, whatever is free. */
+export function isDeferred({ after, hold, startAtMs, imported }: RunRow): boolean {
+  return after !== undefined || hold === true || startAtMs !== undefined || imported === "HELD";
 }
 
 /** The IDs of the runs that it still waits for. One that has ended keeps `after` for a retry. */

@@ -45,6 +45,13 @@ const REPEATED_SHOWN = 20;
 export function findRun(state: State, caller: Identity, id: string): Result<RunRow, RunRefusal> {
   const run = state.find(id);
   if (run !== undefined && maySee(caller, run)) return ok(run);
+  const array = state.runs
+    .rows()
+    .find(({ number = 0, lastNumber = 0 }) => number < Number(id) && Number(id) <= lastNumber);
+  if (array !== undefined && maySee(caller, array)) {
+    const message = `${Number(id)} is one task of the array ${array.number}, but only a whole run is supported here.`;
+    return err({ status: 404, message });
+  }
   const missing = `There is no detached run '${cutText(id, QUOTED_LENGTH)}'.`;
   return err({ status: 404, message: `${missing} List them with: rimrock runs list --all` });
 }
@@ -71,9 +78,11 @@ export function listRuns(state: State, caller: Identity, filter: RunFilter): Run
 
 export function listedRun(state: State, run: RunRow): ListedRun {
   const { id, name, role, owner, instances, createdMs, deadlineMs, endedMs } = run;
+  const isLive = !run.stop && endedMs === undefined;
   return {
     id,
     number: run.number,
+    lastNumber: run.lastNumber,
     name,
     state: stateOf(state, run),
     role,
@@ -82,6 +91,8 @@ export function listedRun(state: State, run: RunRow): ListedRun {
     labels: run.labels,
     timeLimitSeconds: run.timeLimitSeconds,
     after: waitsFor(run),
+    hold: (isLive && run.hold) || undefined,
+    startAt: isLive ? timeOf(run.startAtMs) : undefined,
     instances,
     counts: { ...state.countsOf(run) },
     created: new Date(createdMs).toISOString(),

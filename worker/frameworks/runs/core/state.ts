@@ -19,6 +19,7 @@ import {
   holderOf,
   type InstanceRow,
   instanceKey,
+  isDeferred,
   isOver,
   type RunRow,
   tasksPerInstance,
@@ -47,6 +48,8 @@ export class State {
   readonly definitions: ColdTable<RunDefinition>;
   /** Run ids by deadline. */
   readonly deadlines = new TimerQueue<string>();
+  /** Run ids by `startAtMs`. */
+  readonly startTimes = new TimerQueue<string>();
   /** Instance keys by `askAtMs`. */
   readonly questions = new TimerQueue<string>();
   /** Instance keys by the end of their backoff, and of their wait for an unreachable agent. */
@@ -94,6 +97,7 @@ export class State {
       dueTimes(this.deadlines, (run) =>
         run.stop || run.endedMs !== undefined ? undefined : run.deadlineMs,
       ),
+      dueTimes(this.startTimes, (run) => (run.endedMs === undefined ? run.startAtMs : undefined)),
       dueTimes(this.unmet, (run) => (run.unmet && waitsFor(run) ? 0 : undefined)),
       this.dependents.follower((run) => waitsFor(run) ?? []),
       (_, before, after) => this.#followRun(before, after),
@@ -128,8 +132,8 @@ export class State {
     return this.#lastNumber + 1;
   }
 
-  deleteRun({ id, number }: RunRow): void {
-    if (number === this.#lastNumber) this.#numbers.put({ seq: 0, last: number });
+  deleteRun({ id, number, lastNumber = number }: RunRow): void {
+    if (lastNumber === this.#lastNumber) this.#numbers.put({ seq: 0, last: lastNumber });
     this.runs.delete(id);
   }
 
@@ -152,12 +156,12 @@ export class State {
 
   /** The pending instances that `parallel` and their backoff allow to start, and the overdue. */
   wantedCount(run: RunRow): number {
-    if (run.after || run.imported === "HELD") return 0;
+    if (isDeferred(run)) return 0;
     const { WAITING, RUNNING } = this.countsOf(run);
     const allowed = Math.min(WAITING, (run.parallel ?? Infinity) - RUNNING);
     // A gang can start again only with room for every unreachable member.
     const replaced = run.gang && this.overdue.has(run.id) ? this.absent : this.overdue;
-    return allowed - this.delayed.get(run.id).size + replaced.get(run.id).size;
+    return Math.max(0, allowed - this.delayed.get(run.id).size) + replaced.get(run.id).size;
   }
 
   /** The run's instances in one of the indexes, in the order of their numbers. */
@@ -202,7 +206,7 @@ export class State {
     if (after?.request) this.#runOfRequest.set(requestKey(after.owner, after.request.key), after);
     if (before?.number && !after) this.#idOfNumber.delete(String(before.number));
     if (after?.number) this.#idOfNumber.set(String(after.number), after.id);
-    this.#lastNumber = Math.max(this.#lastNumber, after?.number ?? 0);
+    this.#lastNumber = Math.max(this.#lastNumber, after?.lastNumber ?? after?.number ?? 0);
     if (before && !after) this.#rows.delete(before.id);
     if (after) this.#requeue(after);
   }
