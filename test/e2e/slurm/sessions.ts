@@ -1,5 +1,5 @@
 /** Shell sessions with their expected output, and a cluster with Slurm's commands for them. */
-import { readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { newFolder, ROOT, rimrock, says, startAgent, startProcess, succeed } from "../harness.ts";
 
@@ -17,9 +17,11 @@ const PRELUDE = `run() { sbatch --parsable --wait "$@"; }
 soon() { for _ in $(seq 400); do eval "$1" && return; sleep 0.2; done; echo "never: $1"; exit; }
 `;
 
-export function sessionsOf(file: "shared" | "own"): readonly Session[] {
-  const text = readFileSync(join(ROOT, `test/e2e/slurm/${file}.txt`), "utf8");
-  const [, ...parts] = text.split(/^== /m);
+export function sessionsOf(kind: "shared" | "own"): readonly Session[] {
+  const folder = join(ROOT, "test/e2e/slurm");
+  const parts = readdirSync(folder)
+    .filter((name) => name.startsWith(kind) && name.endsWith(".txt"))
+    .flatMap((name) => readFileSync(join(folder, name), "utf8").split(/^== /m).slice(1));
   return parts.map((part) => {
     const [, title = "", commands = "", output = ""] =
       /^(.*?)\n(.*?)^----\n(.*)/ms.exec(part) ?? [];

@@ -12,7 +12,7 @@ import { needsMachine, shapeOf } from "../../../agent/cli/commands/slurm/shape.t
 import * as values from "../../../agent/cli/commands/slurm/values.ts";
 import { isTaskName } from "../../../worker/sdk/run-task.ts";
 
-const MACHINE = { cpus: 32, mem: 60_000 };
+const MACHINE = { cpus: 32, mem: 60_000, gpus: 0 };
 const line = (text: string) => parseLine(text.split(" ").filter(Boolean), SBATCH);
 
 test("options are read as getopt does, and end at the script", () => {
@@ -29,7 +29,8 @@ test.for([
   ["--parsable=1", "--parsable takes no value"],
   ["--ntasks-per=2", "--ntasks-per is ambiguous"],
   ["-Z", "-Z is not supported"],
-  ["-H", "--hold is not supported"],
+  ["-O", "--overcommit is not supported"],
+  ["-N2-1", "invalid --nodes '2-1'"],
   ["--mem-per-cpu 0", "invalid --mem-per-cpu '0'"],
   ["-n 0", "invalid --ntasks '0'"],
   ["--gres=scratch:100", "invalid --gres 'scratch:100'"],
@@ -48,6 +49,9 @@ test.for([
   ["--exclusive -n 2 --mem-per-cpu 4G", { cpus: 32, mem: 8_192 }],
   ["--mem 0", { cpus: 1, mem: 60_000 }],
   ["-N 2-4", { nodes: 2, tasks: 2 }],
+  ["-N 1-4 -n 6 --ntasks-per-node 2", { nodes: 3, cpus: 2 }],
+  ["--exclusive -N 2 -c 5", { tasks: 2, slots: 12 }],
+  ["--exclusive -N 2 -n 3", { tasks: 3, slots: 3 }],
   ["-N 4 -n 2", { nodes: 2 }],
   ["-n 6 --ntasks-per-node 2", { nodes: 3, cpus: 2 }],
   ["-c 2 --mem 1G --mem-per-cpu 300", { mem: 600 }],
@@ -123,3 +127,41 @@ test("every job name gives a valid run name", () => {
   for (const name of ["", "..", "a/b c", "训练", "x".repeat(999)])
     expect(isTaskName(runNameOf(name)), name).toBe(true);
 });
+
+test("--exclusive takes the GPUs of the node too", () => {
+  expect(shapeOf(line("--exclusive"), { ...MACHINE, gpus: 4 }).gpus).toBe(4);
+});
+
+const EVENING_MS = new Date(2026, 11, 29, 22, 34, 11).getTime();
+
+// Slurm 22.05 gave these times.
+test.for(
+  Object.entries({
+    "16:00": "2026-12-30T16:00:00",
+    "23:05:09": "2026-12-29T23:05:09",
+    "4:30PM": "2026-12-30T16:30:00",
+    "12:30pm": "2026-12-30T12:30:00",
+    midnight: "2026-12-30T00:00:00",
+    fika: "2026-12-30T15:00:00",
+    today: "2026-12-29T00:00:00",
+    tomorrow: "2026-12-30T00:00:00",
+    "tomorrowT10:00": "2026-12-30T10:00:00",
+    noontomorrow: "2026-12-30T12:00:00",
+    "010227": "2027-01-02T00:00:00",
+    "01/02/27-10:00": "2027-01-02T10:00:00",
+    "01.02": "2027-01-02T00:00:00",
+    "12/29": "2027-12-29T00:00:00",
+    "12/29-23:50": "2026-12-29T23:50:00",
+    "2027-01-02T10:00": "2027-01-02T10:00:00",
+    "now+60": "2026-12-29T22:35:11",
+    "NOW+1DAY": "2026-12-30T22:34:11",
+    "now+2minutes": "2026-12-29T22:36:11",
+  }),
+)("--begin=%s is read as Slurm reads it", ([text, time]) => {
+  expect(values.timeText(Date.parse(values.parseBegin(text, EVENING_MS)))).toBe(time);
+});
+
+test.for(["", "4pm", "25:00", "13:00pm", "10:60", "2027-02-30", "13/01", "now+1month", "uts1e99"])(
+  "--begin=%s is rejected",
+  (text) => expect(() => values.parseBegin(text, EVENING_MS)).toThrow("invalid --begin"),
+);

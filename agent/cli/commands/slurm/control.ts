@@ -11,11 +11,13 @@ import {
   matches,
   parseJobId,
   parseStates,
+  partitionOf,
   userOf,
 } from "./jobs.ts";
 import { SHOW_OPERANDS, SHOW_OPTIONS, show } from "./show.ts";
 import { carrierOf, signalName } from "./signals.ts";
 import type { Tool } from "./tool.ts";
+import { hold, update } from "./update.ts";
 import { splitList } from "./values.ts";
 
 export const scancel: Tool = {
@@ -47,6 +49,16 @@ export const scancel: Tool = {
     );
     if (carriers && ids && runs.length === 0) fail(`job ${operands.join(", ")} is not running`);
     for (const run of runs) {
+      if (
+        partitionOf(run)
+          .split(",")
+          .some((it) => items("partition")?.includes(it) === false)
+      ) {
+        context.terminal.err(
+          `scancel: warning: skipped job ${run.number}, which may run in any of ${partitionOf(run)}\n`,
+        );
+        continue;
+      }
       const isWhole =
         !states && (ids?.some((id) => id.number === `${run.number}` && !id.indexes) ?? true);
       const jobs = isWhole
@@ -74,13 +86,15 @@ function instancesOf(jobs: readonly Job[]): readonly (number | undefined)[] {
 }
 
 export const scontrol: Tool = {
-  operands: `${SHOW_OPERANDS} | requeue JOB`,
+  operands: `${SHOW_OPERANDS} | requeue|hold|uhold|release JOB | update JobId=JOB NAME=VALUE...`,
   syntax: { options: SHOW_OPTIONS },
   async run(line, context) {
     const { operands } = line;
-    const [verb, ...rest] = operands;
+    const [verb = "", ...rest] = operands;
     const shown = await show(line, context);
     if (shown !== undefined) return shown;
+    if (/^(?:u?hold|release)$/.test(verb)) return await hold(context, verb, rest);
+    if (verb === "update") return await update(context, rest);
     if (verb === "requeue") {
       if (rest.length === 0) fail("specify a job: scontrol requeue JOB");
       for (const word of rest.flatMap(splitList)) await requeue(context, word);
@@ -95,7 +109,7 @@ async function requeue(context: CommandContext, word: string): Promise<void> {
   const running = jobs.filter(({ state }) => state === "RUNNING");
   const [
     { run } = fail(
-      `job ${word} is not running; to repeat a job that failed, use: rimrock runs retry ${parseJobId(word).number}`,
+      `job ${word} is not running; to repeat a job that failed, use: rimrock runs retry ${jobs[0]?.run.number}`,
     ),
   ] = running;
   const { definition } = await context.operator.runs.get(run.id);

@@ -7,15 +7,17 @@ import { type Environment, fail } from "../../toolkit/command.ts";
 import type { Line } from "./arguments.ts";
 import { filesOf } from "./job-files.ts";
 import * as scripts from "./job-scripts.ts";
-import { ALL_PARTITION, HAS_FEATURE, type JobLabels, runNameOf, storedLabels } from "./labels.ts";
-import type { Shape } from "./shape.ts";
+import { COMMENT_LENGTH, type JobLabels, runNameOf, storedLabels } from "./labels.ts";
+import type { Choice } from "./nodes.ts";
 import { carrierOf } from "./signals.ts";
 import {
   indexesText,
   invalid,
+  parseBegin,
   parseCount,
   parseIndexes,
   parseMegabytes,
+  parsePriority,
   parseTimeLimit,
 } from "./values.ts";
 
@@ -28,8 +30,8 @@ export interface Submission {
   readonly isBatch: boolean;
 }
 
-export interface Surroundings {
-  readonly shape: Shape;
+export interface Surroundings extends Choice {
+  readonly nowMs: number;
   readonly after: readonly Dependency[];
   readonly environment: Environment;
 }
@@ -46,11 +48,11 @@ export function definitionOf(submission: Submission, around: Surroundings): RunD
   const defaultOutput = array ? "slurm-%A_%a.out" : "slurm-%j.out";
   const labels: JobLabels = {
     name,
-    partition: given.get("partition") ?? ALL_PARTITION,
+    partition: around.partitions.join(),
     workdir: resolve(given.get("chdir") ?? "."),
     output: isBatch ? given.get("output") || defaultOutput : undefined,
-    error: isBatch ? given.get("error") : undefined,
-    comment: given.get("comment")?.slice(0, 256),
+    error: isBatch ? given.get("error") || undefined : undefined,
+    comment: given.get("comment")?.slice(0, COMMENT_LENGTH) || undefined,
     array: array && indexesText(array.indexes) + (array.parallel ? `%${array.parallel}` : ""),
     tasks: `${tasks}`,
     cpus: `${nodes * cpus}`,
@@ -62,7 +64,7 @@ export function definitionOf(submission: Submission, around: Surroundings): RunD
   const time = given.get("time");
   const tmp = given.get("tmp");
   const nice = given.get("nice");
-  if (nice && !/^-?\d+$/.test(nice)) invalid("nice", nice, "a whole number");
+  const begin = given.get("begin");
   return {
     name: runNameOf(name),
     role: given.get("account"),
@@ -77,8 +79,10 @@ export function definitionOf(submission: Submission, around: Surroundings): RunD
     ...(nodes > 1 && { instances: nodes, gang: { perAgent: 1, launcher: true } }),
     ...(array && { each: array.indexes.map(String), parallel: array.parallel }),
     ...(around.after.length > 0 && { after: around.after }),
-    ...(nice !== undefined && { priority: -Number(nice || 100) }),
-    attributes: attributesOf(line),
+    ...(nice !== undefined && { priority: parsePriority(nice) }),
+    ...(given.has("hold") && { hold: true }),
+    ...(begin !== undefined && { startAt: parseBegin(begin, around.nowMs) }),
+    ...around.selection,
     timeLimitSeconds: time === undefined ? undefined : parseTimeLimit(time),
     taskKillGracePeriodSeconds: scripts.KILL_WAIT_SECONDS,
     signal: warningOf(line),
@@ -86,22 +90,6 @@ export function definitionOf(submission: Submission, around: Surroundings): RunD
     requeue,
     ...(requeue && { requeueExitCode: scripts.EXIT_REQUEUE }),
   };
-}
-
-/** The attributes that an agent needs for the job. An attribute has one value, never a set. */
-export function attributesOf({ given }: Line): Record<string, string> {
-  const attributes: Record<string, string> = {};
-  for (const feature of given.get("constraint")?.split(/[&,]/).filter(Boolean) ?? []) {
-    if (!/^[\w./-]+$/.test(feature)) invalid("constraint", feature, "names joined by &");
-    attributes[feature] = HAS_FEATURE;
-  }
-  for (const [option, name] of Object.entries({ partition: "partition", nodelist: "hostname" })) {
-    const value = given.get(option);
-    if (!value || (option === "partition" && value === ALL_PARTITION)) continue;
-    if (/[,[]/.test(value)) fail(`--${option} supports only one name, not '${value}'`);
-    attributes[name] = value;
-  }
-  return attributes;
 }
 
 function arrayOf({ given }: Line): { indexes: readonly number[]; parallel?: number } | undefined {

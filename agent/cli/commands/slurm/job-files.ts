@@ -68,8 +68,12 @@ export function filesOf(
     `_rimrock() { exec ${cliLine()} "$@"; }`,
     compact(scripts.COMMON),
   ];
+  // Which of several partitions a job gets is known only at its start.
+  const partition = labels.partition?.includes(",")
+    ? ' SLURM_JOB_PARTITION="$RIMROCK_ATTRIBUTE_PARTITION"'
+    : "";
   const contents = {
-    job: `export ${words(true)}\n${compact(scripts.WRAPPER)}`,
+    job: `export ${words(true)}${partition}\n${compact(scripts.WRAPPER)}`,
     common: common.join("\n"),
     script: submission.script,
     "bin/srun": compact(SRUN),

@@ -6,27 +6,32 @@ import type { Syntax } from "./arguments.ts";
 /** They choose among equal placements, or describe the job, and leave its result the same. */
 const WITHOUT_EFFECT = `comment= wckey= qos|q= mail-type= mail-user= hint= threads-per-core=
   ntasks-per-core= ntasks-per-socket= cpu-bind= mem-bind= gres-flags= get-user-env? oversubscribe|s
-  no-kill|k? time-min= switches= verbose|v`;
+  no-kill|k? time-min= switches= verbose|v prefer= acctg-freq= profile= mcs-label= delay-boot=
+  wait-all-nodes=`;
 
 const SHARED = `job-name|J= account|A= partition|p= constraint|C= nodelist|w= nodes|N= ntasks|n=
   ntasks-per-node= tasks-per-node= ntasks-per-gpu= cpus-per-task|c= cpus-per-gpu= mincpus= mem=
   mem-per-cpu= mem-per-gpu= tmp= gres= gpus|G= gpus-per-node= gpus-per-task= time|t= nice?
   dependency|d= signal= output|o= error|e= input|i= open-mode= chdir|D= export= quiet|Q
-  exclusive? test-only ${WITHOUT_EFFECT}`;
+  exclusive? test-only exclude|x= nodefile|F= use-min-nodes begin|b= hold|H ${WITHOUT_EFFECT}`;
 
 const rejected = {
-  "exclude|x=": "choose machines with --partition, --constraint or --nodelist",
-  "begin|b= hold|H": "submit the job when it should start, or use --dependency",
   "clusters|M=": "choose the cluster with RIMROCK_CONTEXT",
   "reservation=": "use the role that has the reservation, with --account",
   "distribution|m=": "tasks are always placed in blocks",
   "mpi=": "start MPI programs with mpirun in a batch script",
   "gpu-bind=": "give each task its own GPUs with --gpus-per-task",
-  "licenses|L= deadline= overcommit|O": "remove it",
+  "priority=": "use --nice",
+  "spread-job": "choose the number of nodes with --nodes",
+  "extra-node-info|B= sockets-per-node= cores-per-socket= gpus-per-socket= core-spec|S= thread-spec=":
+    "Rimrock counts CPUs and GPUs for each node, not sockets or cores",
+  "licenses|L= deadline= overcommit|O contiguous cpu-freq= gpu-freq= power= network= reboot":
+    "remove it",
 };
 
 export const SBATCH: Syntax = {
-  options: `${SHARED} array|a= wrap= parsable wait|W requeue no-requeue kill-on-invalid-dep=`,
+  options: `${SHARED} array|a= wrap= parsable wait|W requeue no-requeue kill-on-invalid-dep=
+    ignore-pbs`,
   rejected,
   hasProgram: true,
 };

@@ -55,6 +55,17 @@ export function idOf({ run, labels, indexes, tasks }: Job): string {
   return `${run.number}_[${indexesText(indexes)}${/%\d+$/.exec(labels.array ?? "") ?? ""}]`;
 }
 
+/** Those of `ids` that mean this run. The number of an array's task becomes a form like `7_3`. */
+export function idsIn(run: ListedRun, ids: readonly JobId[]): readonly JobId[] {
+  const { number: first = 0, lastNumber = first } = run;
+  return ids.flatMap((id) => {
+    const instance = Number(id.number) - first;
+    if (instance === 0) return [id];
+    if (id.indexes || instance < 0 || instance > lastNumber - first) return [];
+    return [{ number: `${first}`, indexes: new Set(indexesOf(run).slice(instance - 1, instance)) }];
+  });
+}
+
 export const nameOf = (run: ListedRun): string => labelsOf(run).name ?? run.name;
 export const userOf = (run: ListedRun): string => run.user ?? run.owner ?? "";
 export const accountOf = ({ role }: ListedRun): string => (role === "*" ? "" : role);
@@ -81,7 +92,7 @@ export async function findRuns(
   const numbers = ids && new Set(ids.map(({ number }) => number));
   const wanted = numbers ? [...numbers] : (names?.map(runNameOf) ?? []);
   const found = new Map<number, ListedRun>();
-  for (const run of wanted.length > 0 && wanted.length <= REQUESTS_AT_ONCE ? wanted : [undefined]) {
+  const read = async (run?: string): Promise<void> => {
     let cursor: string | undefined;
     do {
       const page = await operator.runs.list({
@@ -91,18 +102,24 @@ export async function findRuns(
         cursor,
       });
       for (const each of page.runs)
-        if (each.number && (!numbers || numbers.has(`${each.number}`)))
-          found.set(each.number, each);
+        if (each.number && (!ids || idsIn(each, ids).length > 0)) found.set(each.number, each);
       cursor = page.next;
     } while (cursor !== undefined);
-  }
+  };
+  const isFew = wanted.length > 0 && wanted.length <= REQUESTS_AT_ONCE;
+  if (isFew) for (const run of wanted) await read(run);
+  // The number of an array's task is not that of a run, so only the whole list shows its array.
+  if (!isFew || ids?.some((id) => !id.indexes && !found.has(Number(id.number)))) await read();
   return [...found].sort(([a], [b]) => a - b).map(([, run]) => run);
 }
 
 /** Applies the options --name, --user, --account and --partition. */
 export function matches(run: ListedRun, { items }: Line): boolean {
   const filters = { name: nameOf, user: userOf, account: accountOf, partition: partitionOf };
-  return Object.entries(filters).every(([name, of]) => items(name)?.includes(of(run)) ?? true);
+  return Object.entries(filters).every(([name, of]) => {
+    const values = name === "partition" ? of(run).split(",") : [of(run)];
+    return items(name)?.some((it) => values.includes(it)) ?? true;
+  });
 }
 
 /** Reads the states of `--states`, by name or code. Undefined means all. */
@@ -171,7 +188,7 @@ async function jobsOfRun(context: CommandContext, run: ListedRun, detail: Detail
     const needsTasks = run.state === "FAILED" || detail.needsTasks;
     return [jobOf(needsTasks ? await instancesOf(context, run) : [], run.state)];
   }
-  const asked = detail.ids?.filter(({ number }) => number === `${run.number}`);
+  const asked = detail.ids && idsIn(run, detail.ids);
   const instances = await instancesOf(context, run);
   const isStopped = run.state === "KILLING" || run.ended !== undefined;
   const jobs: Job[] = [];

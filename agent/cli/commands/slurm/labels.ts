@@ -8,15 +8,20 @@ export const ALL_PARTITION = "all";
 /** A feature is an agent attribute with this value. */
 export const HAS_FEATURE = "true";
 
+export const COMMENT_LENGTH = 256;
+
 type Name = "name" | "partition" | "workdir" | "output" | "error" | "comment" | "array";
 /** `tasks` and `cpus` count the whole job, `mem` and `gpus` one node. */
 export type JobLabels = {
   readonly [Key in Name | "tasks" | "cpus" | "mem" | "gpus"]?: string | undefined;
 };
 
+/** In an update, an empty value removes the label. */
 export function storedLabels(labels: JobLabels): Record<string, string> {
   return Object.fromEntries(
-    Object.entries(labels).flatMap(([name, value]) => (value ? [[PREFIX + name, value]] : [])),
+    Object.entries(labels).flatMap(([name, value]) =>
+      value === undefined ? [] : [[PREFIX + name, value]],
+    ),
   );
 }
 

@@ -11,6 +11,8 @@ const MEMORY_OPTIONS = ["mem", "mem-per-cpu", "mem-per-gpu"];
 export interface Shape {
   readonly nodes: number;
   readonly tasks: number;
+  /** How many tasks the nodes have room for. It differs from `tasks` if the job gave no count. */
+  readonly slots: number;
   readonly taskCpus: number;
   readonly taskGpus: number | undefined;
   /** These three are for each node. */
@@ -20,7 +22,7 @@ export interface Shape {
   readonly gpuModel: string | undefined;
 }
 
-export type Machine = Pick<Shape, "cpus" | "mem">;
+export type Machine = Pick<Shape, "cpus" | "mem" | "gpus">;
 
 /** Whether the shape depends on the size of the machines. */
 export function needsMachine({ given }: Line): boolean {
@@ -29,21 +31,52 @@ export function needsMachine({ given }: Line): boolean {
   return isWhole || (!isFixed && Number(given.get("ntasks")) > 1);
 }
 
-/** `largest`: of the machines that the job may use. It is required if `needsMachine`. */
-export function shapeOf({ given }: Line, largest: Machine = { cpus: 1, mem: 0 }): Shape {
-  const count = (name: string): number | undefined => {
-    const text = given.get(name);
-    return text === undefined ? undefined : parseCount(name, text);
-  };
+export function asksForGpus({ given }: Line): boolean {
+  const { total, perNode, perTask } = gpusAsked(given);
+  return Boolean(total || perNode || perTask);
+}
+
+/** The counts of nodes that -N allows, and that suit the number of tasks. */
+export function nodeRange(line: Line): { least: number; most: number } | undefined {
+  const text = line.given.get("nodes");
+  if (text === undefined) return undefined;
+  const [, first = "", last = first] = /^(.*?)(?:-(.*))?$/s.exec(text) ?? [];
+  const [least, limit] = [parseCount("nodes", first), parseCount("nodes", last)];
+  if (limit < least) invalid("nodes", text, "a range from the minimum to the maximum, such as 1-4");
+  // Every node gets at least one of the job's GPUs.
+  const most = Math.max(least, Math.min(limit, gpusAsked(line.given).total || limit));
+  const [ntasks, perNode] = [countOf(line, "ntasks"), tasksPerNode(line)];
+  if (ntasks === undefined) return { least, most };
+  const within = (nodes: number) => Math.min(Math.max(nodes, least), most, ntasks);
+  const filled = perNode && Math.ceil(ntasks / perNode);
+  return { least: within(filled ?? least), most: within(filled ?? most) };
+}
+
+function countOf({ given }: Line, name: string): number | undefined {
+  const text = given.get(name);
+  return text === undefined ? undefined : parseCount(name, text);
+}
+
+function tasksPerNode(line: Line): number | undefined {
+  return countOf(line, "ntasks-per-node") ?? countOf(line, "tasks-per-node");
+}
+
+/**
+ * `largest`: of the machines that the job may use. It is required if `needsMachine`. Without
+ * `nodeCount`, the job gets as few nodes as its options allow.
+ */
+export function shapeOf(
+  line: Line,
+  largest: Machine = { cpus: 1, mem: 0, gpus: 0 },
+  nodeCount = nodeRange(line)?.least,
+): Shape {
+  const { given } = line;
+  const count = (name: string) => countOf(line, name);
   const asked = gpusAsked(given);
-  const perNode = count("ntasks-per-node") ?? count("tasks-per-node");
+  const perNode = tasksPerNode(line);
   const fitting = perNode ?? Math.max(1, Math.floor(largest.cpus / (count("cpus-per-task") ?? 1)));
-  // The smallest count of a range is always enough.
-  const least = given.get("nodes")?.replace(/-\d+$/, "");
   const ntasks = count("ntasks");
-  const wanted =
-    least === undefined ? Math.ceil((ntasks ?? 1) / fitting) : parseCount("nodes", least);
-  const nodes = Math.min(wanted, ntasks ?? wanted);
+  const nodes = nodeCount ?? Math.ceil((ntasks ?? 1) / fitting);
   const nodeGpus = asked.perNode ?? (asked.total && Math.ceil(asked.total / nodes));
   const perGpu = count("ntasks-per-gpu");
   if (perGpu && !nodeGpus) fail("--ntasks-per-gpu needs --gpus, --gpus-per-node or --gres");
@@ -64,14 +97,16 @@ export function shapeOf({ given }: Line, largest: Machine = { cpus: 1, mem: 0 })
   if (option === "mem-per-gpu" && gpus === 0) fail("--mem-per-gpu needs GPUs; request them too");
   const units = option === "mem" ? 1 : option === "mem-per-gpu" ? gpus : needed;
   const mem = isAll ? largest.mem : each * units;
+  const nodeSlots = Math.floor(cpus / (count("cpus-per-task") ?? 1));
   return {
     nodes,
     tasks,
+    slots: (ntasks ?? perNode ?? perGpu) ? tasks : nodes * nodeSlots,
     taskCpus,
     taskGpus: asked.perTask,
     cpus,
     mem,
-    gpus,
+    gpus: given.has("exclusive") ? Math.max(gpus, largest.gpus) : gpus,
     gpuModel: asked.model,
   };
 }
@@ -95,7 +130,7 @@ function gpusAsked(given: Line["given"]): {
 
 /** The variables that describe the allocation. Like Slurm, it sets most only on request. */
 export function shapeVariables(shape: Shape, { given }: Line): Record<string, string | undefined> {
-  const { nodes, tasks, cpus, gpus } = shape;
+  const { nodes, tasks, slots, cpus, gpus } = shape;
   const times = (value: number, count: number): string[] =>
     count === 0 ? [] : [count === 1 ? `${value}` : `${value}(x${count})`];
   // A step sets these itself, but the command of `srun --pty` runs without one.
@@ -110,8 +145,8 @@ export function shapeVariables(shape: Shape, { given }: Line): Record<string, st
     SLURM_NPROCS: hasTasks ? `${tasks}` : undefined,
     SLURM_NTASKS_PER_NODE: given.get("ntasks-per-node") ?? given.get("tasks-per-node"),
     SLURM_TASKS_PER_NODE: [
-      ...times(Math.ceil(tasks / nodes), tasks % nodes),
-      ...times(Math.floor(tasks / nodes), nodes - (tasks % nodes)),
+      ...times(Math.ceil(slots / nodes), slots % nodes),
+      ...times(Math.floor(slots / nodes), nodes - (slots % nodes)),
     ].join(),
     SLURM_CPUS_PER_TASK: given.get("cpus-per-task"),
     SLURM_CPUS_ON_NODE: `${cpus}`,

@@ -8,16 +8,14 @@ import type { Dependency, RunDefinition } from "../../../../worker/protocol/runs
 import { shellQuoted } from "../../../../worker/std/shell-words.ts";
 import { errnoOf } from "../../../containerizer/host/files.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
-import { knownAgents } from "../../toolkit/lookup/known-agents.ts";
-import { printable, scalarIn } from "../../toolkit/terminal/print.ts";
+import { printable } from "../../toolkit/terminal/print.ts";
 import { runQueued } from "../run/queued.ts";
 import { createRun, exitCodeOf, pollRun } from "../runs/status.ts";
 import { directivesOf, type Line, parseLine, withUnixLines } from "./arguments.ts";
-import { hasAttributes } from "./cluster.ts";
-import { attributesOf, definitionOf, type Submission } from "./definition.ts";
+import { definitionOf, type Submission } from "./definition.ts";
 import { optionsFrom, SBATCH, SRUN } from "./job-options.ts";
 import { findRuns, nameOf, userOf } from "./jobs.ts";
-import { type Machine, needsMachine, shapeOf } from "./shape.ts";
+import { choicesOf, matchingAgents, UNAVAILABLE } from "./nodes.ts";
 import { printLines, type Tool } from "./tool.ts";
 import { invalid } from "./values.ts";
 
@@ -26,7 +24,6 @@ const OUTCOMES: ReadonlyMap<string, Dependency["outcome"]> = new Map([
   ["afternotok", "failure"],
   ["afterany", "any"],
 ] as const);
-const UNAVAILABLE = "Requested node configuration is not available.";
 /** The options that srun outside a job passes on to its step. */
 const STEP_OPTIONS = ["output", "error", "input", "label", "kill-on-bad-exit"];
 
@@ -126,29 +123,33 @@ async function prepare(
   const { operator, terminal, environment } = context;
   const { line } = submission;
   if (line.given.get("exclusive")) fail("--exclusive supports no value; remove it");
-  const shape = shapeOf(line, needsMachine(line) ? await largestMachine(context, line) : undefined);
+  const choices = await choicesOf(context, line);
   const after = await dependenciesOf(context, submission);
-  const definition = definitionOf(submission, { shape, after, environment });
-  const { starts, sentence } = await operator.runs.plan(definition);
-  if (starts === "NEVER") fail(`${UNAVAILABLE} ${sentence}`);
+  const around = { after, environment, nowMs: operator.clock.now() };
+  const plans = [];
+  for (const choice of choices) {
+    const definition = definitionOf(submission, { ...choice, ...around });
+    plans.push({ ...choice, definition, ...(await operator.runs.plan(definition)) });
+    if (plans.at(-1)?.starts === "NOW") break;
+  }
+  // A job that has to wait starts soonest on few nodes.
+  const later = plans
+    .filter((it) => it.starts === "LATER")
+    .sort((a, b) => a.shape.nodes - b.shape.nodes);
+  const best = plans.find((it) => it.starts === "NOW") ?? later[0];
+  if (best === undefined) {
+    // This fails first if a misspelled node or partition is the cause.
+    await matchingAgents(context, line);
+    fail(`${UNAVAILABLE} ${plans.at(-1)?.sentence}`);
+  }
+  const { shape, definition, sentence } = best;
+  const command = submission.isBatch ? "sbatch" : "srun";
+  if (shape.nodes > 1 && line.given.get("no-kill") === "")
+    terminal.err(`${command}: warning: --no-kill has no effect; the job stops if one node fails\n`);
   if (!line.given.has("test-only")) return definition;
   const size = `${shape.nodes * shape.cpus} processors on ${shape.nodes} nodes`;
-  terminal.err(
-    `${submission.isBatch ? "sbatch" : "srun"}: Job would use ${size}. ${printable(sentence)}\n`,
-  );
+  terminal.err(`${command}: Job would use ${size}. ${printable(sentence)}\n`);
   return undefined;
-}
-
-async function largestMachine({ operator }: CommandContext, line: Line): Promise<Machine> {
-  const wanted = attributesOf(line);
-  const [largest] = (await knownAgents(operator))
-    .filter((agent) => agent.state === "ACTIVE" && hasAttributes(agent, wanted))
-    .map(({ resources }) => ({
-      cpus: Math.floor(scalarIn(resources, "cpus")),
-      mem: Math.floor(scalarIn(resources, "mem")),
-    }))
-    .sort((a, b) => b.cpus - a.cpus || a.mem - b.mem);
-  return largest ?? fail(`${UNAVAILABLE} No active agent matches; see sinfo`);
 }
 
 async function dependenciesOf(

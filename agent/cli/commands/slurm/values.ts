@@ -51,6 +51,49 @@ export function parseTimeMs(option: string, text: string, nowMs: number): number
   return Number.isNaN(ms) ? invalid(option, text, "YYYY-MM-DD[THH:MM[:SS]] or now-2days") : ms;
 }
 
+const NAMED_TIMES = { midnight: "0:00", noon: "12:00", fika: "15:00", teatime: "16:00" };
+
+/** The time of `--begin`, in ISO 8601. Without a day or a year, it is the next such time. */
+export function parseBegin(text: string, nowMs: number): string {
+  const bad = () =>
+    invalid("begin", text, "a time such as 16:00, tomorrow, now+2hours or YYYY-MM-DD[THH:MM]");
+  const iso = (ms: number) =>
+    ms >= 0 && ms < Date.UTC(10_000, 0) ? new Date(ms).toISOString() : bad();
+  let rest = text.toLowerCase().trim();
+  if (/^now *(?:[+-] *\d+ *(?:(?:second|minute|hour|day|week)s?)?)?$/.test(rest))
+    return iso(parseTimeMs("begin", rest.replaceAll(" ", ""), nowMs));
+  if (/^uts\d+$/.test(rest)) return iso(Number(rest.slice(3)) * 1_000);
+  for (const [name, clock] of Object.entries(NAMED_TIMES)) rest = rest.replace(name, ` ${clock} `);
+  const [clock = "", hour = 0, minute = 0, second = 0, half] =
+    /[-t]?(?<!\d)(\d\d?):([0-5]\d)(?::([0-5]\d))? ?([ap]m)?/.exec(rest) ?? [];
+  if (Number(hour) > (half ? 12 : 23)) bad();
+  const hours = half ? (Number(hour) % 12) + (half === "pm" ? 12 : 0) : Number(hour);
+  const day = rest.replace(clock, "").trim();
+  const now = new Date(nowMs);
+  const at = (year: number, month: number, date: number) =>
+    new Date(year, month, date, hours, Number(minute), Number(second));
+  const inDays = (days: number) =>
+    at(now.getFullYear(), now.getMonth(), now.getDate() + days).getTime();
+  if (day === "" && clock) return iso(inDays(inDays(0) < nowMs ? 1 : 0));
+  if (day === "today" || day === "tomorrow") return iso(inDays(day === "today" ? 0 : 1));
+  const { year, month, date } =
+    (
+      /^(?<year>\d{4})-(?<month>\d\d)-(?<date>\d\d)$/.exec(day) ??
+      /^(?<month>\d\d)[./]?(?<date>\d\d)(?:[./]?(?<year>\d\d))?$/.exec(day)
+    )?.groups ?? bad();
+  const inYear = (it: number) => at(it, Number(month) - 1, Number(date));
+  const next = now.getFullYear() + (inYear(now.getFullYear()).getTime() < nowMs ? 1 : 0);
+  const begin = inYear(year ? Number(year.padStart(4, "20")) : next);
+  return begin.getMonth() === Number(month) - 1 ? iso(begin.getTime()) : bad();
+}
+
+/** The priority of a run whose job has this `--nice`. */
+export function parsePriority(nice: string): number {
+  return /^(?:[+-]?\d+)?$/.test(nice)
+    ? -Number(nice || 100)
+    : invalid("nice", nice, "a whole number");
+}
+
 /** The indexes of `1,5-9:2`, in ascending order. */
 export function parseIndexes(text: string): readonly number[] {
   const indexes = new Set<number>();

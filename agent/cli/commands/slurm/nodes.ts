@@ -1,0 +1,200 @@
+/** Which nodes a job may use, and how many: partitions, features, host lists and ranges of -N. */
+
+import { readFileSync } from "node:fs";
+import type { RunSettings } from "../../../../worker/protocol/runs.ts";
+import { errnoOf } from "../../../containerizer/host/files.ts";
+import { type CommandContext, fail } from "../../toolkit/command.ts";
+import { type KnownAgent, knownAgents } from "../../toolkit/lookup/known-agents.ts";
+import { scalarIn } from "../../toolkit/terminal/print.ts";
+import type { Line } from "./arguments.ts";
+import { ALL_PARTITION, HAS_FEATURE } from "./labels.ts";
+import {
+  asksForGpus,
+  type Machine,
+  needsMachine,
+  nodeRange,
+  type Shape,
+  shapeOf,
+} from "./shape.ts";
+import { expandHosts, invalid } from "./values.ts";
+
+export const UNAVAILABLE = "Requested node configuration is not available.";
+/** The control plane compiles no larger expression. */
+const PATTERN_LENGTH_MAX = 1_500;
+
+/** One way to run a job. */
+export interface Choice {
+  readonly shape: Shape;
+  /** Several only for a job with one node, since all nodes of a job are in one partition. */
+  readonly partitions: readonly string[];
+  readonly selection: Pick<RunSettings, "attributes" | "constraints">;
+}
+
+interface Wish {
+  readonly partitions: readonly string[];
+  /** A node needs one feature of each entry. */
+  readonly features: readonly (readonly string[])[];
+  readonly required: readonly string[];
+  readonly excluded: readonly string[];
+}
+
+/** In the order of preference. A job that names little costs no list of agents. */
+export async function choicesOf(context: CommandContext, line: Line): Promise<readonly Choice[]> {
+  const wish = wishOf(line);
+  const { partitions, features, required, excluded } = wish;
+  const { least, most } = nodeRange(line) ?? {};
+  const hasList = [partitions, required, ...features].some((it) => it.length > 1);
+  const needsAgents = hasList || excluded.length > 0 || least !== most || needsMachine(line);
+  const agents = needsAgents ? await matchingAgents(context, line, wish) : undefined;
+  const choiceOf = (shape: Shape, partitions: readonly string[]): Choice => {
+    return { shape, partitions, selection: selectionOf({ ...wish, partitions }, agents) };
+  };
+  const distinct = partitions.includes(ALL_PARTITION) ? [ALL_PARTITION] : partitions;
+  const choices = distinct.flatMap((partition) => {
+    const active = agents?.filter((it) => it.state === "ACTIVE" && isIn(it, partition));
+    return shapesOf(line, required, active).map((shape) => choiceOf(shape, [partition]));
+  });
+  const [first = fail(`${UNAVAILABLE} No active agent matches; see sinfo`)] = choices;
+  const areAlike = choices.every(
+    ({ shape }) => shape.nodes === 1 && JSON.stringify(shape) === JSON.stringify(first.shape),
+  );
+  const usable = choices.flatMap((it) => it.partitions);
+  return areAlike ? [choiceOf(first.shape, usable)] : choices;
+}
+
+/** The agents with the job's features, among those that it names. An unknown name is an error. */
+export async function matchingAgents(
+  { operator }: CommandContext,
+  line: Line,
+  { partitions, features, required, excluded }: Wish = wishOf(line),
+): Promise<readonly KnownAgent[]> {
+  const agents = await knownAgents(operator);
+  const hosts = new Set(agents.map(({ hostname }) => hostname));
+  for (const host of [...required, ...excluded])
+    if (!hosts.has(host)) fail(`Invalid node name specified: ${host}; see sinfo`);
+  for (const partition of partitions)
+    if (partition !== ALL_PARTITION && !agents.some((it) => isIn(it, partition)))
+      fail(`invalid partition specified: ${partition}; see sinfo`);
+  return agents.filter(
+    ({ hostname, attributes }) =>
+      (required.length > 0 ? required.includes(hostname) : !excluded.includes(hostname)) &&
+      features.every((names) => names.some((name) => attributes[name] === HAS_FEATURE)),
+  );
+}
+
+function isIn({ attributes }: KnownAgent, partition: string): boolean {
+  return partition === ALL_PARTITION || attributes.partition === partition;
+}
+
+function wishOf({ given }: Line): Wish {
+  const named = [...new Set(given.get("partition")?.split(",").filter(Boolean))];
+  const hostsOf = (option: string): readonly string[] => {
+    const text = given.get(option) ?? "";
+    const isFile = option === "nodefile" ? given.has(option) : text.includes("/");
+    return expandHosts(isFile ? readHosts(option, text) : text);
+  };
+  const option = [...given.keys()].findLast((it) => /^node(?:list|file)$/.test(it)) ?? "nodelist";
+  const [required, excluded] = [[...new Set(hostsOf(option))], hostsOf("exclude")];
+  if (given.get(option) && required.length === 0) fail(`--${option} names no node`);
+  for (const host of required)
+    if (excluded.includes(host)) fail(`the node ${host} is in both --${option} and --exclude`);
+  const constraint = given.get("constraint") ?? "";
+  const terms = constraint.split(/[&,]/).filter(Boolean);
+  const features = terms.map((term) => {
+    const inner = /^\((.*)\)$/.exec(term)?.[1];
+    const names = inner !== undefined || terms.length === 1 ? (inner ?? term).split("|") : [term];
+    if (!names.every((name) => /^[\w./-]+$/.test(name)))
+      invalid("constraint", constraint, "a form such as a&b, a|b or (a|b)&c");
+    return names;
+  });
+  return { partitions: named.length > 0 ? named : [ALL_PARTITION], features, required, excluded };
+}
+
+function readHosts(option: string, path: string): string {
+  try {
+    return readFileSync(path, "utf8").replace(/#.*/g, "");
+  } catch (error) {
+    return fail(`cannot read the file ${path} of --${option} (${errnoOf(error)})`);
+  }
+}
+
+/**
+ * As in Slurm, a range of -N gives the most nodes that are free now. The fewest that can hold the
+ * job come second. Empty if the shape depends on a machine, and there is none.
+ */
+function shapesOf(line: Line, hosts: readonly string[], agents?: readonly KnownAgent[]): Shape[] {
+  const { given } = line;
+  const [largest] = (agents ?? [])
+    .map((agent) => machineOf(agent, {}))
+    .filter(({ gpus }) => gpus > 0 || !asksForGpus(line))
+    .sort((a, b) => b.cpus - a.cpus || a.mem - b.mem || a.gpus - b.gpus);
+  if (largest === undefined && needsMachine(line)) return [];
+  const range = nodeRange(line);
+  const fewest = shapeOf(line, largest);
+  if (hosts.length > 0) {
+    const count = hosts.length;
+    if (fewest.nodes > count || (range?.most ?? Number(given.get("ntasks"))) < count)
+      fail(
+        `--nodelist must name all nodes of the job and no others, but --nodes and --ntasks need another number than ${count}`,
+      );
+    return [shapeOf(line, largest, count)];
+  }
+  if (range === undefined || agents === undefined) return [fewest];
+  const shapes = [fewest];
+  // Arrays and terminals support only one node.
+  const most = given.has("array") || given.has("pty") ? 1 : Math.min(range.most, agents.length);
+  for (let nodes = fewest.nodes + 1; nodes <= most; nodes++)
+    shapes.push(shapeOf(line, largest, nodes));
+  const fitting = (machines: readonly Machine[]) => (shape: Shape) =>
+    machines.filter((it) => it.cpus >= shape.cpus && it.mem >= shape.mem && it.gpus >= shape.gpus)
+      .length >= shape.nodes;
+  const possible = shapes.find(fitting(agents.map((it) => machineOf(it, {})))) ?? fewest;
+  const free = shapes.findLast(fitting(agents.map((it) => machineOf(it, it.allocated))));
+  return free && free !== possible && !given.has("use-min-nodes") ? [free, possible] : [possible];
+}
+
+function machineOf({ resources }: KnownAgent, used: KnownAgent["allocated"]): Machine {
+  const left = (name: string) => Math.floor(scalarIn(resources, name) - scalarIn(used, name));
+  return { cpus: left("cpus"), mem: left("mem"), gpus: left("gpus") };
+}
+
+/** Single values are attributes, which the control planes of earlier releases know too. */
+function selectionOf(wish: Wish, agents: readonly KnownAgent[] = []): Choice["selection"] {
+  const attributes: Record<string, string> = {};
+  const constraints: string[][] = [];
+  const allow = (field: string, values: readonly string[]): void => {
+    if (values.length > 1) constraints.push([field, "LIKE", patternOf(values)]);
+    else if (values[0] !== undefined) attributes[field] = values[0];
+  };
+  for (const [name = "", other] of wish.features) if (!other) attributes[name] = HAS_FEATURE;
+  if (wish.partitions[0] !== ALL_PARTITION) allow("partition", wish.partitions);
+  // No constraint spans two attributes, so alternative features stand for the nodes that have one.
+  if (wish.features.some((names) => names.length > 1)) {
+    const hosts = [...new Set(agents.map(({ hostname }) => hostname))];
+    if (hosts.length < Math.max(1, wish.required.length))
+      fail(`${UNAVAILABLE} Too few nodes have the features of --constraint; see sinfo`);
+    allow("hostname", hosts);
+  } else if (wish.required.length > 0) allow("hostname", wish.required);
+  else if (wish.excluded.length > 0)
+    constraints.push(["hostname", "UNLIKE", patternOf(wish.excluded)]);
+  return { attributes, ...(constraints.length > 0 && { constraints }) };
+}
+
+/** A regular expression for exactly these names. It is short for numbered ones: `node(01|02)`. */
+function patternOf(names: readonly string[]): string {
+  const groups = new Map<string, string[]>();
+  for (const name of new Set(names)) {
+    const escaped = name.replace(/[!-,./:-@[-^`{-~]/g, "\\$&");
+    const [, before = "", number = "", after = ""] = /^(\D*)(\d*)(.*)$/s.exec(escaped) ?? [];
+    const key = `${before}(\n)${after}`;
+    groups.set(key, [...(groups.get(key) ?? []), number]);
+  }
+  const pattern = [...groups]
+    .map(([key, numbers]) =>
+      key.replace("(\n)", numbers[1] === undefined ? `${numbers[0]}` : `(${numbers.join("|")})`),
+    )
+    .join("|");
+  return pattern.length <= PATTERN_LENGTH_MAX
+    ? pattern
+    : fail(`a list of ${names.length} nodes is too long; give them a partition or a feature`);
+}
