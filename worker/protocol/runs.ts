@@ -145,9 +145,9 @@ export interface RunSettings {
    */
   readonly attributes?: Readonly<Record<string, string>>;
   /**
-   * Uses only agents that meet these constraints, such as `[hostname, UNLIKE, "a|b"]`. The operators
-   * are IS, LIKE and UNLIKE. A task gets its agent's value of each field, in a variable such as
-   * `RIMROCK_ATTRIBUTE_HOSTNAME`.
+   * Uses only agents that meet these constraints, such as `[hostname, UNLIKE, "a|b"]`. The
+   * operators are IS, LIKE and UNLIKE. A task gets its agent's value of each field, in a variable
+   * such as `RIMROCK_ATTRIBUTE_HOSTNAME`.
    */
   readonly constraints?: readonly Constraint[];
   /** No instance starts until the run is released. Default: false. */

@@ -53,3 +53,14 @@ test.each([{ flag: "--resume-runs" }, { before: "agent deactivate agent-1" }])(
     expect(launched).toHaveLength(1);
   },
 );
+
+test("a resumed import keeps a run's own hold, and the numbers of a Slurm array", async () => {
+  const array = { instances: 3, hold: true, labels: { "slurm.array": "1-3" } };
+  const { id, cli, launched } = await importRun(array, { flag: "--resume-runs" });
+  expect(launched).toHaveLength(0);
+  expect(await cli(`why ${id}`)).toContain(`rimrock runs release ${id}`);
+  expect(await cli(`runs release ${id}`)).toContain(`Released ${id}`);
+  expect(launched).toHaveLength(3);
+  expect(await cli(`runs hold ${id}`)).toContain(`Held ${id}`);
+  expect(await cli('runs submit {"command":"next"} --json')).toMatch(/"number": ?4/);
+});

@@ -55,7 +55,8 @@ export async function listQueue(visit: RunsVisit, filter: QueueFilter): Promise<
 export async function explainRun(visit: RunsVisit, run: RunRow): Promise<string | undefined> {
   const state = visit.state();
   const absence = unreachableOf(state, run)?.message;
-  if (state.countsOf(run).WAITING === 0) return absence;
+  if (state.countsOf(run).WAITING === 0)
+    return absence && run.hold ? `${absence} ${heldBack(state, run)}` : absence;
   const parts = [lastSetback(state, run), await explainPending(visit, run), absence];
   return parts.filter(Boolean).join(" ") || undefined;
 }

@@ -1,0 +1,33 @@
+/** Slurm's lists of nodes, on scripted agents with names that real test agents lack. */
+import { expect, test } from "vitest";
+import { openShell } from "../api/shell.ts";
+
+async function begin(hostnames: readonly string[]) {
+  const { cluster, start, operator } = await openShell({ agents: 0 });
+  for (const hostname of hostnames) await cluster.addAgent({ hostname });
+  return async (options: string) => {
+    const { out, err } = await start(
+      `slurm exec -- sbatch --parsable ${options} --wrap true`,
+    ).end();
+    if (err) return err;
+    await cluster.advance(5_000);
+    const { tasks } = await operator.runs.get(out.trim());
+    return [...new Set(tasks.map(({ agent }) => agent.hostname))].sort().join();
+  };
+}
+
+test("a list of nodes matches whole names, in which a dot is only a dot", async () => {
+  const submit = await begin(["c-1.lab", "c-2.lab", "c-12.lab", "c-1xlab"]);
+  expect(await submit("-N2 -x c-[1-2].lab")).toBe("c-12.lab,c-1xlab");
+  expect(await submit("-w c-[1,12].lab")).toBe("c-1.lab,c-12.lab");
+  expect(await submit("-w ./absent")).toContain("cannot read the file ./absent of --nodelist");
+  expect(await submit("-C a&b|c")).toContain("invalid --constraint 'a&b|c'");
+  expect(await submit("-C a|b")).toContain("Too few nodes have the features");
+});
+
+test("a list may have 370 numbered nodes, and a longer one is rejected", async () => {
+  const names = Array.from({ length: 400 }, (_, at) => `node${100 + at}`);
+  const submit = await begin(names);
+  expect(await submit("-x node[100-469]")).toMatch(/^node4[7-9]\d$/);
+  expect(await submit("-x node[100-498]")).toContain("a list of 399 nodes is too long");
+});
