@@ -64,6 +64,7 @@ export class FakeCli {
   transport: Transport = this.master.transport;
   readonly files = new FakeFiles();
   readonly keyboard = new FakeKeyboard();
+  environment: Readonly<Record<string, string>> = {};
   out = "";
   err = "";
   /** Set: nothing can be written to stdout, as on a full disk. */
@@ -89,7 +90,7 @@ export class FakeCli {
         },
       },
       keyboard: this.keyboard,
-      environment: { RIMROCK_MASTER: MASTER_URL },
+      environment: { RIMROCK_MASTER: MASTER_URL, ...this.environment },
       transport: () => this.transport,
       onReaderGone: () => {},
       onInterrupt: (listener) => {

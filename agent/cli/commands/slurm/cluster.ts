@@ -1,23 +1,52 @@
-/** `sinfo`, `sacctmgr` and `sshare`: agents as nodes in partitions, and roles as accounts. */
+/** `sinfo`: agents as nodes in partitions. */
 
 import { type CommandContext, fail } from "../../toolkit/command.ts";
 import { type KnownAgent, knownAgents } from "../../toolkit/lookup/known-agents.ts";
 import { scalarIn, warn } from "../../toolkit/terminal/print.ts";
-import { type Field, namedFormat, percentFormat } from "./columns.ts";
+import type { Line } from "./arguments.ts";
+import {
+  type Field,
+  fieldLines,
+  fieldsOf,
+  namedFormat,
+  orderOf,
+  percentFormat,
+  recordOf,
+  type Table,
+  tableLines,
+} from "./columns.ts";
 import { ALL_PARTITION, HAS_FEATURE } from "./labels.ts";
-import { printLines, type Tool } from "./tool.ts";
+import { type Style, styleOf } from "./style.ts";
+import {
+  printDocument,
+  printLines,
+  printReport,
+  SCOPE_OPTIONS,
+  type Tool,
+  wantsDocument,
+} from "./tool.ts";
 import { expandHosts } from "./values.ts";
 
 const STATE_NAMES = {
   idle: "idle",
   mix: "mixed",
   alloc: "allocated",
+  drng: "draining",
   drain: "drained",
   down: "down",
 };
+/** What --states accepts. No agent is ever in those of the second line. */
+const STATE_WORDS = `idle mixed allocated drain drng draining drained down no_respond
+  unknown future futr reserved resv npc perfctrs cloud completing planned fail maint power_down
+  powering_down powered_down powering_up reboot reboot^ reboot_issued reboot_requested`.split(
+  /\s+/,
+);
+const RECORD = `name=NodeList hostname=NodeHost address=NodeAddr state=BaseState #cpus #alloc_cpus=CPUAlloc
+  #real_memory=Memory #alloc_memory=AllocMem features gres gres_used=GresUsed`;
+export const NO_RESERVATIONS = "No reservations in the system";
 
 /** One line of sinfo. */
-interface Nodes {
+export interface Nodes {
   readonly partition: string;
   readonly agents: readonly KnownAgent[];
 }
@@ -25,146 +54,218 @@ interface Nodes {
 const total = ({ agents }: Nodes, side: "resources" | "allocated", name: string): number =>
   agents.reduce((sum, agent) => sum + scalarIn(agent[side], name), 0);
 const hosts = ({ agents }: Nodes): string => agents.map(({ hostname }) => hostname).join();
+const ofAgent =
+  (of: (agent: KnownAgent) => string | number | undefined, none = "n/a") =>
+  ({ agents: [agent] }: Nodes) =>
+    agent ? of(agent) : none;
+const amount = (side: "resources" | "allocated", name: string) =>
+  ofAgent((it) => Math[side === "resources" ? "floor" : "ceil"](scalarIn(it[side], name)), "0");
+const [cpus, memory] = [amount("resources", "cpus"), amount("resources", "mem")];
+const [usedCpus, usedMemory] = [amount("allocated", "cpus"), amount("allocated", "mem")];
+const gres = (side: "resources" | "allocated") => (nodes: Nodes) =>
+  total(nodes, side, "gpus") ? `gpu:${amount(side, "gpus")(nodes)}` : undefined;
 
-/** Nodes share a line if these fields agree. */
-const SHARED: readonly Field<Nodes>[] = [
+/** These describe all nodes of a line. Nodes share a line if the other fields agree. */
+const SUMS = fieldsOf<Nodes>(
   {
-    names: "Partition",
-    letter: "P",
-    header: "PARTITION",
-    value: ({ partition }) => partition + (partition === ALL_PARTITION ? "*" : ""),
+    "Nodes%D": ({ agents }) => agents.length,
+    "NodeList%N=NODELIST": hosts,
+    "CPUsState%C=CPUS(A/I/O/T)": cpuStates,
+    "NodeAI%A=NODES(A/I)": (nodes) => nodeStates(nodes).slice(0, 2).join("/"),
+    "NodeAIOT%F=NODES(A/I/O/T)": (nodes) => nodeStates(nodes).join("/"),
   },
-  { names: "PartitionName", letter: "R", header: "PARTITION", value: ({ partition }) => partition },
-  { names: "Available", letter: "a", header: "AVAIL", value: () => "up" },
-  { names: "Time", letter: "l", header: "TIMELIMIT", value: () => "infinite" },
-  ofAgent("StateCompact", "t", "STATE", stateOf),
-  ofAgent("StateLong", "T", "STATE", (agent) => STATE_NAMES[stateOf(agent)]),
-  ofAgent("NodeHost", "n", "HOSTNAMES", ({ hostname }) => hostname),
-  ofAgent("CPUs", "c", "CPUS", ({ resources }) => `${Math.floor(scalarIn(resources, "cpus"))}`),
-  ofAgent("Memory", "m", "MEMORY", ({ resources }) => `${Math.floor(scalarIn(resources, "mem"))}`),
-  ofAgent(
-    "Features",
-    "f",
-    "AVAIL_FEATURES",
-    ({ attributes }) =>
-      Object.keys(attributes)
-        .filter((name) => attributes[name] === HAS_FEATURE)
-        .join() || "(null)",
-  ),
-  ofAgent("Gres", "G", "GRES", ({ resources }) =>
-    scalarIn(resources, "gpus") ? `gpu:${scalarIn(resources, "gpus")}` : "(null)",
-  ),
-];
-const FIELDS: readonly Field<Nodes>[] = [
-  ...SHARED,
-  { names: "Nodes", letter: "D", header: "NODES", value: ({ agents }) => `${agents.length}` },
-  { names: "NodeList", letter: "N", header: "NODELIST", value: hosts },
-  { names: "CPUsState", letter: "C", header: "CPUS(A/I/O/T)", value: cpuStates },
-];
+  "",
+);
+
+export function nodeFields(style: Style): readonly Field<Nodes>[] {
+  const table: Table<Nodes> = {
+    "Partition%P": ({ partition }) => partition + (partition === ALL_PARTITION ? "*" : ""),
+    "PartitionName%R=PARTITION": ({ partition }) => partition,
+    "StateCompact%t=STATE": ofAgent(stateOf),
+    "StateLong%T=STATE": ofAgent((agent) => STATE_NAMES[stateOf(agent)]),
+    "StateComplete=STATECOMPLETE": ofAgent((agent) => statesOf(agent).join("+")),
+    "NodeHost%n=HOSTNAMES": ofAgent(({ hostname }) => hostname, ""),
+    "NodeAddr%o": ofAgent(({ ip, hostname }) => ip ?? hostname, ""),
+    // Like a Slurm node whose topology is not configured.
+    "CPUs%c Sockets%X": cpus,
+    "SocketCoreThread%z=S:C:T": (nodes) => `${cpus(nodes)}:1:1`,
+    "Memory%m": memory,
+    "AllocMem=ALLOCMEM": usedMemory,
+    "Disk%d=TMP_DISK": amount("resources", "disk"),
+    "Features%f=AVAIL_FEATURES features_act%b=ACTIVE_FEATURES": ofAgent(featuresOf, "(null)"),
+    "Gres%G": gres("resources"),
+    GresUsed: gres("allocated"),
+    "Reason%E": ofAgent(
+      (it) => (it.state === "ACTIVE" ? "none" : (it.why ?? it.state.toLowerCase())),
+      "none",
+    ),
+    "TimeStamp%H=TIMESTAMP": ofAgent(({ since }) =>
+      style.time(since ? Date.parse(since) : undefined),
+    ),
+    "Version%v": ofAgent(({ version }) => version),
+    ...{
+      "Available%a=AVAIL": "up",
+      "Time%l=TIMELIMIT": "infinite",
+      "Size%s=JOB_SIZE": "1-infinite",
+    },
+    ...{
+      "DefaultTime%L=DEFAULTTIME": "n/a",
+      "Root%r": "no",
+      "OverSubscribe%h=OVERSUBSCRIBE": "NO",
+    },
+    ...{
+      "Groups%g AllocNodes%S=ALLOCNODES": "all",
+      "PreemptMode%M": "OFF",
+      "Comment Extra": "(null)",
+    },
+    ...{ "User%u UserLong%U=USER": "Unknown", "MaxCPUsPerNode%B=MAX_CPUS_PER_NODE": "UNLIMITED" },
+    "FreeMem%e CPUsLoad%O=CPU_LOAD Cluster%V Port": "N/A",
+    "Cores%Y Threads%Z Weight%w PriorityTier|Priority%p=PRIO_TIER PriorityJobFactor%I=PRIO_JOB_FACTOR":
+      "1",
+  };
+  return [...SUMS, ...fieldsOf(table, "(null)")];
+}
+
+/** What only scontrol and --json show. */
+export const RECORD_FIELDS = fieldsOf<Nodes>(
+  {
+    CPUAlloc: usedCpus,
+    State: ofAgent((agent) => statesOf(agent).join("+").toUpperCase()),
+    BaseState: ofAgent((agent) => statesOf(agent)[0]),
+    CfgTRES: (it) => `cpu=${cpus(it)},mem=${memory(it)}M${gpusText(it, "resources")}`,
+    AllocTRES: (it) => `cpu=${usedCpus(it)},mem=${usedMemory(it)}M${gpusText(it, "allocated")}`,
+    Default: ({ partition }) => (partition === ALL_PARTITION ? "YES" : "NO"),
+    TotalCPUs: (nodes) => Math.floor(total(nodes, "resources", "cpus")),
+    Partitions: ofAgent(({ attributes }) =>
+      [...new Set([ALL_PARTITION, attributes.partition ?? ALL_PARTITION])].join(),
+    ),
+  },
+  "",
+);
 
 export const sinfo: Tool = {
   operands: "",
-  syntax: { options: "partition|p= nodes|n= Node|N format|o= Format|O= noheader|h all|a" },
-  async run({ given, items }, context) {
-    const wanted = given.has("nodes") ? expandHosts(given.get("nodes") ?? "") : undefined;
-    const partitions = (await partitionsOf(context)).filter(
-      ({ partition }) => items("partition")?.includes(partition) ?? true,
-    );
-    const nodes = partitions.flatMap(({ partition, agents }) =>
-      agents
-        .filter(({ hostname }) => wanted?.includes(hostname) ?? true)
-        .map((agent) => ({ partition, agents: [agent] })),
-    );
-    const widest = (of: (row: Nodes) => string) =>
-      nodes.reduce((most, row) => Math.max(most, of(row).length), 9);
-    const name = `%${widest(({ partition }) => partition)}P`;
-    const usual = given.has("Node")
-      ? `%${widest(hosts)}N %.6D ${name} %6t`
-      : `${name} %.5a %.10l %.6D %.6t %N`;
-    const named = items("Format");
-    const format = named
-      ? namedFormat(FIELDS, named)
-      : percentFormat(FIELDS, given.get("format") ?? usual);
-    const shared = format.fields.filter((field) => SHARED.includes(field));
-    const lines = new Map<string, Nodes>();
-    for (const [at, node] of nodes.entries()) {
-      const key = given.has("Node") ? `${at}` : shared.map(({ value }) => value(node)).join("\n");
-      const { partition, agents } = lines.get(key) ?? { ...node, agents: [] };
-      lines.set(key, { partition, agents: [...new Set([...agents, ...node.agents])] });
+  syntax: {
+    options: `partition|p= nodes|n= states|t= dead|d responding|r list-reasons|R reservation|T Node|N
+      summarize|s long|l exact|e format|o= Format|O= sort|S= noheader|h noconvert iterate|i= json yaml
+      helpformat all|a ${SCOPE_OPTIONS}`,
+  },
+  variables: "SINFO_PARTITION:partition= SINFO_SORT:sort= SLURM_CLUSTERS:clusters=",
+  async run(line, context) {
+    const { given, items } = line;
+    const fields = nodeFields(styleOf(context, line, "long"));
+    if (given.has("helpformat")) return printLines(context, fieldLines(fields, true));
+    if (given.has("reservation")) return printLines(context, [NO_RESERVATIONS]);
+    if (wantsDocument(line)) {
+      const agents = new Set((await selectedNodes(context, line)).flatMap((it) => it.agents));
+      const record = recordOf([...fields, ...RECORD_FIELDS], RECORD);
+      const nodes = [...agents].map((agent) => record({ partition: "", agents: [agent] }));
+      return printDocument(context, line, { nodes });
     }
-    return printLines(context, [
-      ...(given.has("noheader") ? [] : format.header),
-      ...[...lines.values()].map(format.line),
-    ]);
+    const order = orderOf(fields, items("sort"));
+    return printReport(context, line, async () => {
+      const nodes = await selectedNodes(context, line);
+      const named = items("Format");
+      const format = named
+        ? namedFormat(fields, named)
+        : percentFormat(fields, given.get("format") ?? usualFormat(context, line, nodes));
+      const shared = format.fields.filter((field) => !SUMS.includes(field));
+      const lines = new Map<string, Nodes>();
+      for (const [at, node] of nodes.entries()) {
+        const key = given.has("Node") ? `${at}` : shared.map(({ value }) => value(node)).join("\n");
+        const { partition, agents } = lines.get(key) ?? { ...node, agents: [] };
+        lines.set(key, { partition, agents: [...new Set([...agents, ...node.agents])] });
+      }
+      return tableLines(line, format, [...lines.values()].sort(order.compare));
+    });
   },
 };
 
-/** Prints nothing for a caller who may use any role. Snakemake then accepts any account. */
-export const accounts: Tool = {
-  operands: "[list user [NAME] format=account]",
-  syntax: { options: "noheader|n associations|s Users|U format|o= parsable2|P" },
-  async run({ given, operands }, context) {
-    const words = operands.join(" ").replace(/ format=account(?:%\d+)?$/i, "");
-    if (
-      !/^(?:(?:list|show) (?:user|assoc\w*)(?: [^\s=]+)?)?$/.test(words) ||
-      !/^account(?:%\d+)?$/i.test(given.get("format") ?? "account")
-    )
-      fail('only listing your accounts is supported; to manage them, see "rimrock role --help"');
-    const { roles = [] } = await context.operator.whoami();
-    return printLines(context, [...(given.has("noheader") ? [] : ["Account"]), ...roles]);
-  },
-};
-
-/** For `scontrol show partition`. */
-export async function partitionLines(
-  context: CommandContext,
-  name: string | undefined,
-): Promise<readonly (readonly string[])[]> {
-  const partitions = (await partitionsOf(context)).filter(
-    ({ partition }) => partition === (name ?? partition),
-  );
-  if (partitions.length === 0) fail(`Partition ${name} not found`);
-  return partitions.map((it) => [
-    `PartitionName=${it.partition}`,
-    `Default=${it.partition === ALL_PARTITION ? "YES" : "NO"} MaxTime=UNLIMITED`,
-    `Nodes=${hosts(it)}`,
-    `State=UP TotalCPUs=${Math.floor(total(it, "resources", "cpus"))} TotalNodes=${it.agents.length}`,
-  ]);
+function usualFormat({ environment }: CommandContext, { given }: Line, nodes: readonly Nodes[]) {
+  const widest = (of: (row: Nodes) => string) =>
+    nodes.reduce((most, row) => Math.max(most, of(row).length), 9);
+  const [name, host] = [`%${widest(({ partition }) => partition)}P`, `%${widest(hosts)}N`];
+  const isLong = given.has("long");
+  if (given.has("summarize")) return `${name} %.5a %.10l %.16F %N`;
+  if (given.has("Node"))
+    return `${host} %.6D ${isLong ? `${name.replace("%", "%.")} %.11T %4c %.8z %.6m %.8d %.6w %.8f %20E` : `${name} %6t`}`;
+  if (given.has("list-reasons")) return isLong ? "%20E %12U %19H %6t %N" : "%20E %9u %19H %N";
+  if (isLong) return `${name} %.5a %.10l %.10s %.4r %.8h %.10g %.6D %.11T %N`;
+  return environment.SINFO_FORMAT ?? `${name} %.5a %.10l %.6D %.6t %N`;
 }
 
-export function hasAttributes(
-  agent: KnownAgent,
-  wanted: Readonly<Record<string, string>>,
-): boolean {
-  const attributes: KnownAgent["attributes"] = { ...agent.attributes, hostname: agent.hostname };
-  return Object.entries(wanted).every(([name, value]) => attributes[name] === value);
+/** One item for each node in each partition. As in Slurm, a partition without any has one too. */
+async function selectedNodes(context: CommandContext, { given, items }: Line): Promise<Nodes[]> {
+  const wanted = items("nodes") && expandHosts(items("nodes")?.join() ?? "");
+  const words = items("states") ?? (given.has("list-reasons") ? ["down", "drain"] : ["all"]);
+  const states = words.map((word) => word.toLowerCase().split("&").map(stateNamed));
+  const isSelected = (agent: KnownAgent): boolean => {
+    const own = [...statesOf(agent), stateOf(agent), STATE_NAMES[stateOf(agent)], "all"];
+    if (own.includes("mixed")) own.push("allocated");
+    const isDead = own.includes("down");
+    if (isDead) own.push("no_respond");
+    return (
+      (wanted?.includes(agent.hostname) ?? true) &&
+      !given.has(isDead ? "responding" : "dead") &&
+      states.some((all) => all.every((state) => own.includes(state)))
+    );
+  };
+  const showsEmpty = !given.has("Node") && !given.has("list-reasons");
+  return (await partitionsOf(context))
+    .filter(({ partition }) => items("partition")?.includes(partition) ?? true)
+    .flatMap(({ partition, agents }) => {
+      const nodes = agents.filter(isSelected).map((agent) => ({ partition, agents: [agent] }));
+      return nodes.length === 0 && showsEmpty ? [{ partition, agents: [] }] : nodes;
+    });
 }
 
-async function partitionsOf(context: CommandContext): Promise<readonly Nodes[]> {
+function stateNamed(word: string): string {
+  const state =
+    ["all", ...STATE_WORDS].find((it) => it === word) ??
+    STATE_WORDS.find((it) => word && it.startsWith(word));
+  return state ?? fail(`Bad state string: "${word}"; use ${STATE_WORDS.slice(0, 9).join(", ")}`);
+}
+
+/** The first is the default partition, which has every agent. */
+export async function partitionsOf(context: CommandContext): Promise<readonly Nodes[]> {
   const known = await knownAgents(context.operator, (problem) => warn(context, problem));
   const all = known.toSorted((a, b) => a.hostname.localeCompare(b.hostname));
   const names = all.flatMap(({ attributes }) => attributes.partition ?? []).sort();
   return [...new Set([ALL_PARTITION, ...names])].map((partition) => ({
     partition,
     agents: all.filter(
-      (agent) => partition === ALL_PARTITION || hasAttributes(agent, { partition }),
+      (agent) => partition === ALL_PARTITION || agent.attributes.partition === partition,
     ),
   }));
 }
 
-function ofAgent(
-  names: string,
-  letter: string,
-  header: string,
-  of: (agent: KnownAgent) => string,
-): Field<Nodes> {
-  return { names, letter, header, value: ({ agents: [agent] }) => (agent ? of(agent) : "") };
+function featuresOf({ attributes }: KnownAgent): string | undefined {
+  const names = Object.keys(attributes).filter((name) => attributes[name] === HAS_FEATURE);
+  return names.join() || undefined;
 }
 
-function stateOf({ state, service, resources, allocated }: KnownAgent): keyof typeof STATE_NAMES {
-  if (state !== "ACTIVE") return state === service ? "drain" : "down";
+function gpusText(nodes: Nodes, side: "resources" | "allocated"): string {
+  return total(nodes, side, "gpus") ? `,gres/gpu=${total(nodes, side, "gpus")}` : "";
+}
+
+/** A base state, and `drain` if an operator has taken the agent out of service. */
+function statesOf({ state, service, resources, allocated }: KnownAgent): readonly string[] {
   const used = scalarIn(allocated, "cpus");
-  return used === 0 ? "idle" : scalarIn(resources, "cpus") - used < 1 ? "alloc" : "mix";
+  const load = used === 0 ? "idle" : scalarIn(resources, "cpus") - used < 1 ? "allocated" : "mixed";
+  return [state === service ? load : "down", ...(service === "ACTIVE" ? [] : ["drain"])];
+}
+
+function stateOf(agent: KnownAgent): keyof typeof STATE_NAMES {
+  const [base, flag] = statesOf(agent);
+  if (base === "down") return "down";
+  if (flag) return base === "idle" ? "drain" : "drng";
+  return base === "idle" ? "idle" : base === "mixed" ? "mix" : "alloc";
+}
+
+/** Allocated, idle, other and total. */
+function nodeStates({ agents }: Nodes): readonly number[] {
+  const count = (states: RegExp) => agents.filter((agent) => states.test(stateOf(agent))).length;
+  return [count(/mix|alloc|drng/), count(/idle/), count(/drain|down/), agents.length];
 }
 
 /** Allocated, idle, other and total. */

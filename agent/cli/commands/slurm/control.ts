@@ -1,10 +1,11 @@
 /** `scancel` and `scontrol`. */
 
-import { userInfo } from "node:os";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
 import {
   findRuns,
+  idOf,
   indexesOf,
+  isOnNodes,
   type Job,
   jobsNamed,
   jobsOf,
@@ -12,7 +13,6 @@ import {
   parseJobId,
   parseStates,
   partitionOf,
-  userOf,
 } from "./jobs.ts";
 import { SHOW_OPERANDS, SHOW_OPTIONS, show } from "./show.ts";
 import { carrierOf, signalName } from "./signals.ts";
@@ -20,23 +20,22 @@ import type { Tool } from "./tool.ts";
 import { hold, update } from "./update.ts";
 import { splitList } from "./values.ts";
 
+const SELECTORS =
+  "name|n= user|u= me account|A= partition|p= state|t= qos|q= reservation|R= wckey= nodelist|w=";
+
 export const scancel: Tool = {
   operands: "[JOB...]",
   syntax: {
-    options:
-      "name|n= user|u= me account|A= partition|p= state|t= signal|s= batch|b full|f quiet|Q clusters|M=",
+    options: `${SELECTORS} signal|s= batch|b full|f hurry|H quiet|Q verbose|v clusters|M=`,
   },
+  variables: `SCANCEL_ACCOUNT:account= SCANCEL_NAME:name= SCANCEL_PARTITION:partition= SCANCEL_QOS:qos=
+    SCANCEL_STATE:state= SCANCEL_USER:user= SCANCEL_WCKEY:wckey=`,
   async run(line, context) {
     const { given, items, operands } = line;
     const { runs: api } = context.operator;
     const ids = operands.length > 0 ? operands.flatMap(splitList).map(parseJobId) : undefined;
-    if (
-      !ids &&
-      !["name", "user", "me", "account", "partition", "state"].some((it) => given.has(it))
-    )
+    if (!ids && !SELECTORS.match(/\w{2,}/g)?.some((it) => given.has(it)))
       fail("No job identification provided");
-    if (!["all", "rimrock", undefined].includes(given.get("clusters")))
-      fail("--clusters supports only 'all'; choose the cluster with RIMROCK_CONTEXT");
     const signal = signalName(given.get("signal") ?? "KILL");
     const targets = given.has("full")
       ? (["steps", "batch"] as const)
@@ -45,7 +44,7 @@ export const scancel: Tool = {
       signal === "KILL" ? undefined : targets.map((target) => carrierOf(target, signal));
     const states = parseStates(items("state"));
     const runs = (await findRuns(context, { ids, names: items("name"), isLive: true })).filter(
-      (run) => matches(run, line) && (!given.has("me") || userOf(run) === userInfo().username),
+      (run) => matches(run, line),
     );
     if (carriers && ids && runs.length === 0) fail(`job ${operands.join(", ")} is not running`);
     for (const run of runs) {
@@ -60,14 +59,25 @@ export const scancel: Tool = {
         continue;
       }
       const isWhole =
-        !states && (ids?.some((id) => id.number === `${run.number}` && !id.indexes) ?? true);
+        !states &&
+        !given.has("nodelist") &&
+        (ids?.some((id) => id.number === `${run.number}` && !id.indexes) ?? true);
       const jobs = isWhole
         ? []
-        : await jobsOf(context, [run], { ids, needsTasks: false, isExpanded: true });
+        : await jobsOf(context, [run], {
+            ids,
+            needsTasks: given.has("nodelist"),
+            isExpanded: true,
+          });
       const live = carriers ? ["RUNNING"] : ["RUNNING", "PENDING"];
-      const chosen = jobs.filter(
-        ({ state }) => live.includes(state) && (states?.includes(state) ?? true),
-      );
+      const chosen = jobs
+        .filter(isOnNodes(line))
+        .filter(({ state }) => live.includes(state) && (states?.includes(state) ?? true));
+      if (given.has("verbose"))
+        for (const id of isWhole ? [run.number] : chosen.map(idOf))
+          context.terminal.err(
+            `scancel: ${carriers ? `Signal ${signal} to` : "Terminating"} job ${id}\n`,
+          );
       for (const instance of isWhole ? [undefined] : instancesOf(chosen)) {
         if (carriers)
           for (const carrier of carriers) await api.signal(run.id, carrier, { instance });

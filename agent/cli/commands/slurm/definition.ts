@@ -7,7 +7,13 @@ import { type Environment, fail } from "../../toolkit/command.ts";
 import type { Line } from "./arguments.ts";
 import { filesOf } from "./job-files.ts";
 import * as scripts from "./job-scripts.ts";
-import { COMMENT_LENGTH, type JobLabels, runNameOf, storedLabels } from "./labels.ts";
+import {
+  COMMENT_LENGTH,
+  type JobLabels,
+  runNameOf,
+  SHOWN_OPTIONS,
+  storedLabels,
+} from "./labels.ts";
 import type { Choice } from "./nodes.ts";
 import { carrierOf } from "./signals.ts";
 import {
@@ -46,7 +52,18 @@ export function definitionOf(submission: Submission, around: Surroundings): RunD
   const array = arrayOf(line);
   if (array && nodes > 1) fail("--array is not supported with several nodes; submit separate jobs");
   const defaultOutput = array ? "slurm-%A_%a.out" : "slurm-%j.out";
+  const requeue =
+    isBatch && [...given.keys()].findLast((it) => /requeue$/.test(it)) !== "no-requeue";
+  const tmp = given.get("tmp");
+  const [path] = line.operands;
+  // A run's labels have 4 KB in all.
+  const shown = (text: string | undefined) => text?.replace(/(?<=^.{200}).+/s, "...") || undefined;
   const labels: JobLabels = {
+    ...Object.fromEntries(SHOWN_OPTIONS.map((option) => [option, shown(given.get(option))])),
+    command: shown(path && isBatch ? resolve(path) : path),
+    taskCpus: around.shape.taskCpus > 1 ? `${around.shape.taskCpus}` : undefined,
+    tmp: tmp && `${parseMegabytes("tmp", tmp)}`,
+    noRequeue: isBatch && !requeue ? "1" : undefined,
     name,
     partition: around.partitions.join(),
     workdir: resolve(given.get("chdir") ?? "."),
@@ -59,10 +76,7 @@ export function definitionOf(submission: Submission, around: Surroundings): RunD
     mem: `${mem}`,
     gpus: gpus > 0 ? `${gpus}` : undefined,
   };
-  const requeue =
-    isBatch && [...given.keys()].findLast((it) => /requeue$/.test(it)) !== "no-requeue";
   const time = given.get("time");
-  const tmp = given.get("tmp");
   const nice = given.get("nice");
   const begin = given.get("begin");
   return {

@@ -1,13 +1,21 @@
 /** Runs as Slurm's jobs: finding them by ID, and their states. */
 
-import type { LaunchedTask, ListedRun, RunInstance } from "../../../../worker/protocol/runs.ts";
+import { spawnSync } from "node:child_process";
+import { userInfo } from "node:os";
+import type {
+  InstancePage,
+  LaunchedTask,
+  ListedRun,
+  RunInstance,
+} from "../../../../worker/protocol/runs.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
 import type { Line } from "./arguments.ts";
 import { ALL_PARTITION, type JobLabels, labelsOf, runNameOf } from "./labels.ts";
-import { indexesText, parseIndexes } from "./values.ts";
+import { expandHosts, indexesText, parseIndexes } from "./values.ts";
 
-const PAGE = 1_000;
-const REQUESTS_AT_ONCE = 8;
+export const PAGE = 1_000;
+export const REQUESTS_AT_ONCE = 8;
+export const DEFAULT_QOS = "normal";
 
 export const STATE_CODES = {
   PENDING: "PD",
@@ -20,6 +28,7 @@ export const STATE_CODES = {
   OUT_OF_MEMORY: "OOM",
   NODE_FAIL: "NF",
   PREEMPTED: "PR",
+  REQUEUED: "RQ",
 } as const;
 export type JobState = keyof typeof STATE_CODES;
 
@@ -32,7 +41,12 @@ export interface Job {
   readonly indexes: readonly number[];
   /** The latest attempt: one task for each node, with the one that ended the job first. */
   readonly tasks: readonly LaunchedTask[];
-  readonly restarts: number;
+  /** The tasks of each earlier attempt. */
+  readonly attempts: readonly (readonly LaunchedTask[])[];
+  /** From 1, for one task of an array. */
+  readonly instance?: number;
+  /** Set if `tasks` were loaded. */
+  readonly frameworkId?: string | undefined;
 }
 
 /** `7`, `7_3` or `7_[1-3]`. */
@@ -55,6 +69,17 @@ export function idOf({ run, labels, indexes, tasks }: Job): string {
   return `${run.number}_[${indexesText(indexes)}${/%\d+$/.exec(labels.array ?? "") ?? ""}]`;
 }
 
+/** The last task of an array has the run's number. Earlier releases reserved no others. */
+export function rawIdOf(job: Job): string {
+  const { run, instance = run.instances } = job;
+  if (run.lastNumber === undefined) return idOf(job);
+  return `${(run.number ?? 0) + (instance % run.instances)}`;
+}
+
+export function isNamedBy({ run, indexes }: Job, id: JobId): boolean {
+  return idsIn(run, [id]).some((it) => !it.indexes || indexes.some((one) => it.indexes?.has(one)));
+}
+
 /** Those of `ids` that mean this run. The number of an array's task becomes a form like `7_3`. */
 export function idsIn(run: ListedRun, ids: readonly JobId[]): readonly JobId[] {
   const { number: first = 0, lastNumber = first } = run;
@@ -69,7 +94,17 @@ export function idsIn(run: ListedRun, ids: readonly JobId[]): readonly JobId[] {
 export const nameOf = (run: ListedRun): string => labelsOf(run).name ?? run.name;
 export const userOf = (run: ListedRun): string => run.user ?? run.owner ?? "";
 export const accountOf = ({ role }: ListedRun): string => (role === "*" ? "" : role);
+export const qosOf = (run: ListedRun): string => labelsOf(run).qos ?? DEFAULT_QOS;
 export const partitionOf = (run: ListedRun): string => labelsOf(run).partition ?? ALL_PARTITION;
+
+const identities = new Map<string, string | undefined>();
+
+/** What id(1) says about a user on this machine. A run stores only the name. */
+export function identityOf(flag: "-u" | "-un" | "-g" | "-gn", user: string): string | undefined {
+  const ask = () => spawnSync("id", [flag, "--", user], { encoding: "utf8" }).stdout?.trim();
+  if (!identities.has(flag + user)) identities.set(flag + user, (user && ask()) || undefined);
+  return identities.get(flag + user);
+}
 
 /** The array's indexes in the order of the run's instances. Empty for other runs. */
 export function indexesOf(run: ListedRun): readonly number[] {
@@ -113,13 +148,30 @@ export async function findRuns(
   return [...found].sort(([a], [b]) => a - b).map(([, run]) => run);
 }
 
-/** Applies the options --name, --user, --account and --partition. */
-export function matches(run: ListedRun, { items }: Line): boolean {
-  const filters = { name: nameOf, user: userOf, account: accountOf, partition: partitionOf };
-  return Object.entries(filters).every(([name, of]) => {
-    const values = name === "partition" ? of(run).split(",") : [of(run)];
-    return items(name)?.some((it) => values.includes(it)) ?? true;
+/** The values of a run for each selecting option. No job has a license or a reservation. */
+const FILTERS = Object.entries<(run: ListedRun) => readonly (string | undefined)[]>({
+  name: (run) => [nameOf(run)],
+  "user users uid": (run) => [userOf(run)],
+  "account accounts": (run) => [accountOf(run)],
+  partition: (run) => partitionOf(run).split(","),
+  qos: (run) => [qosOf(run)],
+  "wckey wckeys": (run) => [labelsOf(run).wckey],
+  "licenses reservation": () => [],
+}).flatMap(([options, of]) => options.split(" ").map((option) => ({ option, of })));
+
+export function matches(run: ListedRun, { given, items }: Line): boolean {
+  if (given.has("me") && userOf(run) !== userInfo().username) return false;
+  return FILTERS.every(({ option, of }) => {
+    const named = (it: string) =>
+      (/^u/.test(option) && /^\d+$/.test(it) && identityOf("-un", it)) || it;
+    return items(option)?.some((it) => of(run).includes(named(it))) ?? true;
   });
+}
+
+/** Applies --nodelist to jobs whose tasks are loaded. */
+export function isOnNodes({ items }: Line): (job: Job) => boolean {
+  const hosts = items("nodelist") && new Set(expandHosts(items("nodelist")?.join() ?? ""));
+  return ({ tasks }) => !hosts || tasks.some(({ agent }) => hosts.has(agent.hostname));
 }
 
 /** Reads the states of `--states`, by name or code. Undefined means all. */
@@ -127,11 +179,15 @@ export function parseStates(words: readonly string[] | undefined): readonly stri
   const upper = words?.map((word) => word.toUpperCase());
   if (upper?.includes("ALL")) return undefined;
   // No job is ever in these, but scripts ask for them.
-  const never = /^(?:S|SUSPENDED|CF|CONFIGURING|RQ|REQUEUED|BF|BOOT_FAIL|DL|DEADLINE)$/;
+  const never = `S SUSPENDED CF CONFIGURING BF BOOT_FAIL DL DEADLINE RS RESIZING RD RESV_DEL_HOLD RF
+    REQUEUE_FED RH REQUEUE_HOLD RV REVOKED SI SIGNALING SE SPECIAL_EXIT SO STAGE_OUT ST STOPPED`;
   return upper?.map((word) => {
     const [state] =
       Object.entries(STATE_CODES).find((names) => names.some((it) => it === word)) ?? [];
-    return state ?? (never.test(word) ? word : fail(`Invalid job state specified: ${word}`));
+    return (
+      state ??
+      (never.split(/\s+/).includes(word) ? word : fail(`Invalid job state specified: ${word}`))
+    );
   });
 }
 
@@ -170,26 +226,22 @@ export async function jobsNamed(
 
 async function jobsOfRun(context: CommandContext, run: ListedRun, detail: Detail): Promise<Job[]> {
   const indexes = indexesOf(run);
-  const base = { run, labels: labelsOf(run), indexes: [], tasks: [], restarts: 0 };
+  const base = { run, labels: labelsOf(run), indexes: [], tasks: [], attempts: [] };
+  const needsTasks = indexes.length > 0 || run.state === "FAILED" || detail.needsTasks;
+  const { instances = [], frameworkId } = needsTasks ? await instancesOf(context, run) : {};
   const jobOf = (instances: readonly RunInstance[], state: string): Job => {
     const all = instances.flatMap(({ tasks }) => tasks);
     const cause = all.find(
       ({ reason, exitCode }) => reason !== "GANG_ENDED" && (reason ?? exitCode),
     );
     const tasks = cause ? [cause, ...all.filter((task) => task !== cause)] : all;
-    return {
-      ...base,
-      state: stateOf(state, tasks[0]),
-      tasks,
-      restarts: instances[0]?.earlierTasks.length ?? 0,
-    };
+    const attempts = (instances[0]?.earlierTasks ?? []).map((_, at) =>
+      instances.flatMap(({ earlierTasks }) => earlierTasks[at] ?? []),
+    );
+    return { ...base, state: stateOf(state, tasks[0]), tasks, attempts, frameworkId };
   };
-  if (indexes.length === 0) {
-    const needsTasks = run.state === "FAILED" || detail.needsTasks;
-    return [jobOf(needsTasks ? await instancesOf(context, run) : [], run.state)];
-  }
+  if (indexes.length === 0) return [jobOf(instances, run.state)];
   const asked = detail.ids && idsIn(run, detail.ids);
-  const instances = await instancesOf(context, run);
   const isStopped = run.state === "KILLING" || run.ended !== undefined;
   const jobs: Job[] = [];
   const unstarted = new Map<JobState, number[]>();
@@ -201,14 +253,22 @@ async function jobsOfRun(context: CommandContext, run: ListedRun, detail: Detail
       instance ? [instance] : [],
       isStopped && state === "RUNNING" ? "KILLING" : state,
     );
-    if (job.tasks.length > 0 || detail.isExpanded) jobs.push({ ...job, indexes: [index] });
+    if (job.tasks.length > 0 || detail.isExpanded)
+      jobs.push({ ...job, indexes: [index], instance: at + 1 });
     else if (!unstarted.get(job.state)?.push(index)) unstarted.set(job.state, [index]);
   }
-  return [...jobs, ...[...unstarted].map(([state, indexes]) => ({ ...base, state, indexes }))];
+  const folded = [...unstarted].map(([state, own]) => {
+    const instance = own.length === 1 ? indexes.indexOf(own[0] ?? 0) + 1 : undefined;
+    return { ...base, state, indexes: own, instance };
+  });
+  return [...jobs, ...folded];
 }
 
 /** Leaves out the end of a large array if nothing has happened there. */
-async function instancesOf({ operator }: CommandContext, run: ListedRun): Promise<RunInstance[]> {
+async function instancesOf(
+  { operator }: CommandContext,
+  run: ListedRun,
+): Promise<Partial<InstancePage>> {
   const instances: RunInstance[] = [];
   let killed = 0;
   for (let cursor: string | undefined; ; ) {
@@ -217,7 +277,8 @@ async function instancesOf({ operator }: CommandContext, run: ListedRun): Promis
     killed += page.instances.filter(({ state }) => state === "KILLED").length;
     const isRestAlike = run.ended !== undefined || killed >= run.counts.KILLED;
     cursor = page.next;
-    if (cursor === undefined || (instances.length >= page.started && isRestAlike)) return instances;
+    if (cursor === undefined || (instances.length >= page.started && isRestAlike))
+      return { ...page, instances };
   }
 }
 

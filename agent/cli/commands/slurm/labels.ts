@@ -11,9 +11,20 @@ export const HAS_FEATURE = "true";
 export const COMMENT_LENGTH = 256;
 
 type Name = "name" | "partition" | "workdir" | "output" | "error" | "comment" | "array";
+/** Options that are stored as they were given, only to be shown and to select jobs. */
+export const SHOWN_OPTIONS = [
+  "qos",
+  "wckey",
+  "constraint",
+  "nodelist",
+  "exclude",
+  "dependency",
+  "input",
+] as const;
+type Shown = (typeof SHOWN_OPTIONS)[number] | "command" | "taskCpus" | "tmp" | "noRequeue";
 /** `tasks` and `cpus` count the whole job, `mem` and `gpus` one node. */
 export type JobLabels = {
-  readonly [Key in Name | "tasks" | "cpus" | "mem" | "gpus"]?: string | undefined;
+  readonly [Key in Name | Shown | "tasks" | "cpus" | "mem" | "gpus"]?: string | undefined;
 };
 
 /** In an update, an empty value removes the label. */

@@ -13,16 +13,15 @@ import {
 } from "../../toolkit/command.ts";
 import { errorText } from "../../toolkit/terminal/error-line.ts";
 import { printable, printJson } from "../../toolkit/terminal/print.ts";
+import { sacct, seff } from "./accounting.ts";
+import { sacctmgr, sshare } from "./accounts.ts";
 import { optionLines, parseLine } from "./arguments.ts";
-import { accounts, sinfo } from "./cluster.ts";
+import { sinfo } from "./cluster.ts";
 import { scancel, scontrol } from "./control.ts";
 import { installCommands } from "./install.ts";
-import { sacct, squeue } from "./lists.ts";
+import { squeue } from "./lists.ts";
 import { sbatch, srun } from "./submit.ts";
-import { printLines, type Tool } from "./tool.ts";
-
-/** The release of Slurm whose behavior is compared. Programs choose their options by it. */
-const VERSION = "slurm 22.05.8 (rimrock)";
+import { checkClusters, printLines, type Tool, VERSION } from "./tool.ts";
 
 const TOOLS: ReadonlyMap<string, Tool> = new Map(
   Object.entries({
@@ -33,8 +32,9 @@ const TOOLS: ReadonlyMap<string, Tool> = new Map(
     scancel,
     scontrol,
     sinfo,
-    sacctmgr: accounts,
-    sshare: accounts,
+    sacctmgr,
+    sshare,
+    seff,
   }),
 );
 
@@ -69,11 +69,19 @@ const exec = defineCommand({
     const tool =
       TOOLS.get(name) ??
       failUsage(`unknown Slurm command "${name}"; use ${[...TOOLS.keys()].join(", ")}`);
-    const syntax = { ...tool.syntax, options: `${tool.syntax.options} help|h version|V` };
+    const syntax = { ...tool.syntax, options: `${tool.syntax.options} help|h usage version|V` };
     try {
-      const line = parseLine(words, syntax);
+      const { given } = parseLine(words, syntax);
+      const defaults = [...(tool.variables ?? "").matchAll(/(\w+):(\w+)(=?)/g)].flatMap(
+        ([, variable = "", option = "", equals]) => {
+          const value = given.has(option) ? undefined : context.environment[variable];
+          return value ? `--${option}${equals && `=${value}`}` : [];
+        },
+      );
+      const line = parseLine([...defaults, ...words], syntax);
+      checkClusters(line);
       if (line.given.has("version")) return printLines(context, [VERSION]);
-      if (!line.given.has("help")) return await tool.run(line, context, words);
+      if (!given.has("help") && !given.has("usage")) return await tool.run(line, context, words);
       const usage = `Usage: ${name} [OPTION...] ${tool.operands}`.trim();
       return printLines(context, [
         usage,
