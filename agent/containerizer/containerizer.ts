@@ -66,6 +66,8 @@ export interface ResourceLimits {
   readonly isCpusUncapped?: true;
   /** Hard cap on memory, swap included: bytes. Above it the container ends as LIMITED. */
   readonly memoryLimitBytes?: number;
+  /** At that cap, only the process that the kernel chooses is killed. It still ends as LIMITED. */
+  readonly killsOneProcess?: true;
   /**
    * Memory protected from reclaim when the host runs short. If the limit is higher or absent, the
    * OOM killer prefers this container.

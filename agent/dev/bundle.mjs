@@ -50,6 +50,7 @@ const NODE_ENTRIES = {
 };
 /** The agent carries this bundle as a text, and writes it out for the tasks that need it. */
 const GANG_LAUNCHER_ENTRY = "agent/gang-launcher/main.ts";
+const SLURM_STEP_ENTRY = "agent/cli/commands/slurm/step/main.ts";
 /** Carried in the same way. With the agent's bundle, the process would need more memory. */
 const GATEWAY_ENTRY = "agent/gateway/main.ts";
 const WORKER_ENTRIES = { worker: "worker/index.ts" };
@@ -166,15 +167,13 @@ export async function bundleInto(folder, { withLibraries }) {
   };
   const forWorkerd = { ...common, ...WORKERD };
   const launcher = await build({ ...forNode, entryPoints: [GANG_LAUNCHER_ENTRY], write: false });
-  const gateway = await build({
-    ...forNode,
-    entryPoints: [GATEWAY_ENTRY],
-    write: false,
-    minifyWhitespace: true,
-  });
+  const compact = { ...forNode, write: false, minifyWhitespace: true };
+  const gateway = await build({ ...compact, entryPoints: [GATEWAY_ENTRY] });
+  const step = await build({ ...compact, entryPoints: [SLURM_STEP_ENTRY] });
   const define = {
     ...common.define,
     RIMROCK_GANG_LAUNCHER: JSON.stringify(launcher.outputFiles[0].text),
+    RIMROCK_SLURM_STEP: JSON.stringify(step.outputFiles[0].text),
     RIMROCK_GATEWAY: JSON.stringify(gateway.outputFiles[0].text),
   };
   const [uiSources, boot, main, agent, ...others] = await Promise.all([
@@ -190,6 +189,7 @@ export async function bundleInto(folder, { withLibraries }) {
     build({ ...forNode, entryPoints: NODE_ENTRIES, define, external: ["esbuild", "miniflare"] }),
     launcher,
     gateway,
+    step,
     build({ ...forWorkerd, entryPoints: WORKER_ENTRIES }),
     build({ ...forWorkerd, entryPoints: STRICT_ENTRIES, plugins: [IMPORT_WORKER_BUNDLE] }),
     ...(withLibraries ? [build({ ...common, ...LIBRARIES })] : []),
@@ -198,7 +198,7 @@ export async function bundleInto(folder, { withLibraries }) {
   await stop();
   const command = inputsOf([boot, main]);
   const all = [...uiSources, ...command, ...inputsOf([agent, ...others])];
-  writeLicenses(ROOT, folder, { all, agent: inputsOf([agent, launcher, gateway]) });
+  writeLicenses(ROOT, folder, { all, agent: inputsOf([agent, launcher, gateway, step]) });
   for (const name of ["rimrock-main.js", "rimrock-quick.js", "rimrock-agent.mjs", "worker.mjs"])
     escapeNonAscii(join(folder, name));
   storeHelp(folder);

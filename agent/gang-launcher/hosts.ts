@@ -27,6 +27,13 @@ export function hostsOf(members: readonly LauncherMember[], own: Interfaces): re
   });
 }
 
+/** The hostnames of the members' agents, if they identify them, and otherwise their hosts. */
+export function namesOf(members: readonly LauncherMember[], own: Interfaces): readonly string[] {
+  const names = members.map(({ hostname = "" }) => hostname);
+  const isUsable = names.every((name) => /^\w[\w.-]*$/.test(name));
+  return isUsable && new Set(names).size === names.length ? names : hostsOf(members, own);
+}
+
 function interfaceOf(address: string, own: Interfaces): string | undefined {
   const wanted = address.startsWith("127.") ? "127.0.0.1" : address;
   return Object.keys(own).find((name) => own[name]?.some((it) => it.address === wanted));
@@ -41,9 +48,11 @@ export function hostFiles(
   const file = (line: (host: string, slots: number) => string): string =>
     members.map(({ slots }, index) => line(hosts[index] ?? "", slots)).join("");
   return {
-    hostfile: file((host, slots) => `${host} slots=${slots}\n`),
+    names: `${namesOf(members, own).join()}\n`,
     machinefile: file((host, slots) => `${host}:${slots}\n`),
     nodefile: file((host, slots) => `${host}\n`.repeat(slots)),
+    // Comes last, because a Slurm job's session waits for it.
+    hostfile: file((host, slots) => `${host} slots=${slots}\n`),
   };
 }
 
@@ -68,7 +77,7 @@ export function mpiVariables(
     // Otherwise its daemons look up this machine's hostname.
     ...(device && { HYDRA_IFACE: device }),
     OMPI_MCA_orte_default_hostfile: join(folder, "hostfile"),
-    OMPI_MCA_plm: "rsh",
+    OMPI_MCA_plm: "^slurm",
     OMPI_MCA_plm_rsh_agent: rsh,
     // Only member 0 knows the others, and each connection lasts as long as its daemon.
     OMPI_MCA_plm_rsh_no_tree_spawn: "1",
@@ -79,8 +88,19 @@ export function mpiVariables(
     OMPI_MCA_hwloc_base_binding_policy: "none",
     OMPI_ALLOW_RUN_AS_ROOT: "1",
     OMPI_ALLOW_RUN_AS_ROOT_CONFIRM: "1",
+    OMPI_MCA_orte_keep_fqdn_hostnames: "1",
     // Open MPI tries every interface, and hangs on one like docker0 that leads nowhere.
     ...(subnet && { OMPI_MCA_oob_tcp_if_include: subnet, OMPI_MCA_btl_tcp_if_include: subnet }),
+    // The same for Open MPI 5.
+    PRTE_MCA_prte_default_hostfile: join(folder, "hostfile"),
+    PRTE_MCA_plm: "ssh",
+    PRTE_MCA_plm_ssh_agent: rsh,
+    PRTE_MCA_plm_ssh_no_tree_spawn: "1",
+    PRTE_MCA_prte_leave_session_attached: "1",
+    PRTE_MCA_plm_ssh_num_concurrent: String(members.length),
+    PRTE_MCA_hwloc_default_binding_policy: "none",
+    PRTE_MCA_prte_keep_fqdn_hostnames: "1",
+    ...(subnet && { PRTE_MCA_oob_tcp_if_include: subnet }),
   };
 }
 

@@ -102,7 +102,7 @@ async function start(
 }
 
 /** SIGTERM comes first, so that a daemon of MPI can stop the processes that left its group. */
-function stop({ pid, stdout, stderr }: ChildProcessWithoutNullStreams): void {
+function stop({ pid, stdin, stdout, stderr }: ChildProcessWithoutNullStreams): void {
   const signal = (name: NodeJS.Signals): void => {
     try {
       if (pid !== undefined) process.kill(-pid, name);
@@ -111,6 +111,7 @@ function stop({ pid, stdout, stderr }: ChildProcessWithoutNullStreams): void {
     }
   };
   signal("SIGTERM");
+  stdin.destroy();
   setTimeout(() => {
     signal("SIGKILL");
     stdout.destroy();

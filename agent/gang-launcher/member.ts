@@ -1,7 +1,8 @@
 /** The life of a member: all listen, and member 0 then runs the task's command. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
+import { renameSync, writeFileSync } from "node:fs";
+import type { Server } from "node:net";
 import { networkInterfaces } from "node:os";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -27,6 +28,11 @@ const PASSED_SIGNALS = TASK_SIGNALS.map((name) => `SIG${name}` as const).filter(
   (name) => !STOP_SIGNALS.some((stop) => stop === name),
 );
 
+/** The others would make this process dump its core. */
+const REPEATED_SIGNALS = new Set(
+  ["HUP", "INT", "KILL", "TERM", "USR1", "USR2"].map((it) => `SIG${it}`),
+);
+
 export interface Member {
   readonly plan: LauncherPlan;
   readonly sandbox: string;
@@ -47,13 +53,17 @@ export async function runMember(member: Member): Promise<Result<number, string>>
   if (!listening.ok) return listening;
   if (plan.index > 0) {
     const signals = STOP_SIGNALS.map((name) => once(process, name).then(() => name));
-    return ok(exitCodeOf(null, await Promise.race(signals)));
+    const signal = await Promise.race(signals);
+    // The commands have the signal too, and member 0 is waiting for what they still write.
+    for (const name of STOP_SIGNALS) process.on(name, () => undefined);
+    await new Promise((resolve) => listening.value.close(resolve));
+    return ok(exitCodeOf(null, signal));
   }
   const ready = await awaitMembers(plan);
   return ready.ok ? await runCommand(member) : ready;
 }
 
-async function listen(plan: LauncherPlan, sandbox: string): Promise<Result<void, string>> {
+async function listen(plan: LauncherPlan, sandbox: string): Promise<Result<Server, string>> {
   const { secret, index, address, port } = plan;
   const server = createListener(keyOf(secret, index), sandbox);
   const bind = (host: string | undefined): Promise<string | undefined> =>
@@ -64,7 +74,7 @@ async function listen(plan: LauncherPlan, sandbox: string): Promise<Result<void,
   let failure = await bind(address);
   // Behind NAT, the machine does not have the address that its agent advertises.
   if (failure === "EADDRNOTAVAIL") failure = await bind(undefined);
-  if (failure === undefined) return ok(undefined);
+  if (failure === undefined) return ok(server);
   return err(`member ${index} cannot listen on ${address}:${port}: ${failure}`);
 }
 
@@ -111,17 +121,30 @@ function runCommand({ plan, sandbox, command }: Member): Promise<Result<number, 
   const { members = [] } = plan;
   const folder = join(sandbox, FOLDER);
   const own = networkInterfaces();
-  for (const [name, text] of Object.entries(hostFiles(members, own)))
-    writeFileSync(join(folder, name), text);
+  const variables = mpiVariables(members, { folder, own });
+  // For sessions in the task, which do not descend from this process.
+  const defaults = Object.entries(variables).map(([name, value]) => {
+    return `[ "\${${name}+set}" ] || export ${name}=${shellQuoted(value)}\n`;
+  });
+  const files = { variables: defaults.join(""), ...hostFiles(members, own) };
+  for (const [name, text] of Object.entries(files)) {
+    writeFileSync(join(folder, `${name}.new`), text);
+    renameSync(join(folder, `${name}.new`), join(folder, name));
+  }
   // The task's own variables win.
-  const env = { ...mpiVariables(members, { folder, own }), ...process.env };
+  const env = { ...variables, ...process.env };
   // The agent stops every process of a task, so the command decides what such a signal means.
   for (const name of STOP_SIGNALS) process.on(name, () => undefined);
   const [program = "", argv0, ...rest] = command;
   const child = spawn(program, rest, { argv0, env, stdio: "inherit" });
   for (const name of PASSED_SIGNALS) process.on(name, () => child.kill(name));
   return new Promise((resolve) => {
-    child.once("exit", (code, signal) => resolve(ok(exitCodeOf(code, signal))));
+    child.once("exit", (code, signal) => {
+      // So the task's status tells a signal from an exit code.
+      if (signal && REPEATED_SIGNALS.has(signal))
+        process.removeAllListeners(signal).kill(process.pid, signal);
+      resolve(ok(exitCodeOf(code, signal)));
+    });
     child.once("error", ({ code }: NodeJS.ErrnoException) => {
       const isMissing = code === "ENOENT";
       console.error(`rimrock: cannot run '${program}': ${isMissing ? "not found" : code}`);

@@ -35,7 +35,7 @@ export function translate(path: string, { from, to }: Move): string | undefined 
 export async function adaptToMpi(request: RunRequest, place: Place): Promise<Adapted> {
   const { command } = request;
   if (/\bhydra_pmi_proxy\b/.test(command)) return await adaptHydra(request, place);
-  if (/\borted\b/.test(command)) return adaptOpenMpi(request, place);
+  if (/\b[op]rted\b/.test(command)) return adaptOpenMpi(request, place);
   return { command, variables: {}, release: () => undefined };
 }
 
@@ -63,11 +63,14 @@ function adaptOpenMpi(request: RunRequest, { sandbox, cwd }: Place): Adapted {
   const moved = translate(request.directory, { from: request.sandbox, to: sandbox });
   const variables = {
     OMPI_MCA_orte_tmpdir_base: scratch,
+    PRTE_MCA_prte_tmpdir_base: scratch,
     OMPI_MCA_btl_vader_backing_directory: scratch,
+    OMPI_MCA_btl_sm_backing_directory: scratch,
     OMPI_MCA_osc_sm_backing_directory: scratch,
     OMPI_MCA_osc_rdma_backing_directory: scratch,
     ...(moved !== undefined && {
       OMPI_MCA_orte_fork_agent: join(sandbox, ENTER_PATH),
+      PRTE_MCA_odls_base_exec_agent: join(sandbox, ENTER_PATH),
       RIMROCK_RSH_FROM: request.directory,
       RIMROCK_RSH_TO: cwd,
       RIMROCK_RSH_HOME: process.env.HOME ?? "",

@@ -12,7 +12,7 @@ import {
   send,
   sendStream,
 } from "./channel.ts";
-import { aliasOf, hostsOf } from "./hosts.ts";
+import { aliasOf, hostsOf, namesOf } from "./hosts.ts";
 
 /** Callers pass these to ssh. Only -n, which means no input, has an effect here. */
 const SSH_FLAG = /^-[nqxT]+$/;
@@ -32,7 +32,8 @@ export async function runRemotely(
     return err("usage: $RIMROCK_RSH [-n] HOST COMMAND...");
   if (members === undefined) return err("only member 0 can run commands on other members");
   const hosts = hostsOf(members, networkInterfaces());
-  const index = hosts.findIndex((name, at) => name === host || aliasOf(at) === host);
+  const byHost = hosts.findIndex((name, at) => name === host || aliasOf(at) === host);
+  const index = byHost < 0 ? namesOf(members, networkInterfaces()).indexOf(host) : byHost;
   const member = members[index];
   if (member === undefined)
     return err(`'${host}' is not a member of this gang; use a host from $RIMROCK_HOSTFILE`);

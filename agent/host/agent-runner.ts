@@ -3,6 +3,7 @@
 import { randomInt } from "node:crypto";
 import { LAUNCHER_PATH } from "../../worker/protocol/launcher.ts";
 import { referencesOf, secretVariables } from "../../worker/protocol/secrets.ts";
+import { SLURM_JOB } from "../../worker/protocol/slurm-job.ts";
 import { defined, unreachable } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { Change } from "../../worker/std/table.ts";
@@ -163,7 +164,8 @@ export class AgentRunner {
     const members: Promise<void>[] = [];
     for (const { containerId } of alive) {
       const watched = this.#watch(containerId);
-      if (containerOwner(state, containerId)?.info.includes(LAUNCHER_PATH)) members.push(watched);
+      const info = containerOwner(state, containerId)?.info;
+      if (info?.includes(LAUNCHER_PATH) || info?.includes(SLURM_JOB)) members.push(watched);
     }
     void Promise.all(members).then(async () =>
       this.#logFailure(await removeOldLaunchers(workDirectory)),

@@ -69,6 +69,12 @@ export class ContainerSpecs {
     return spec;
   }
 
+  /** Lets sessions inherit the variables that were added after `launch`. */
+  shareVariables({ containerId, environment }: ContainerSpec): void {
+    const kept = this.#launched.get(containerId);
+    if (kept) this.#launched.set(containerId, { ...kept, environment });
+  }
+
   /** Rebuilds the spec if an earlier agent process launched the container. */
   of(owner: ContainerOwner): ContainerSpec {
     const launched = this.#launched.get(owner.containerId);

@@ -3,6 +3,8 @@
  * agent's program nor, with an image, its Node, so they get a read-only folder with copies:
  *
  *   <work directory>/launcher/<hash>/main.mjs      the program
+ *   <work directory>/launcher/<hash>/step.mjs      the program behind a Slurm job's `srun`
+ *   <work directory>/launcher/<hash>/step          a shell script that starts it
  *   <work directory>/launcher/<hash>/node, lib…    Node and its libraries, once a task needs them
  *
  * Folders of other releases stay until the members that an earlier process started have ended.
@@ -14,6 +16,7 @@ import { basename, dirname, join } from "node:path";
 import { LAUNCHER_PATH } from "../../worker/protocol/launcher.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
+import { shellQuoted } from "../../worker/std/shell-words.ts";
 import type { ContainerSpec } from "../containerizer/containerizer.ts";
 import { DOCKER_SANDBOX } from "../containerizer/docker/spec.ts";
 import { errnoOf, withFile } from "../containerizer/host/files.ts";
@@ -21,6 +24,7 @@ import { isSecretVolume } from "../core/secret-volumes.ts";
 
 /** The text of the launcher's bundle, put in by the bundler (`dev/bundle.mjs`). */
 declare const RIMROCK_GANG_LAUNCHER: string | undefined;
+declare const RIMROCK_SLURM_STEP: string | undefined;
 
 /** Every container without an image sees these as they are on the host. */
 const SYSTEM_FOLDER = /^\/(?:usr|bin|nix)\//;
@@ -44,12 +48,11 @@ export async function withGangLauncher(
   if (command.value === "")
     return err("the launcher cannot run an image's default command; specify a command");
   const program = RIMROCK_GANG_LAUNCHER;
-  const folder = join(workDirectory, "launcher", folderNameOf(program));
+  const folder = join(workDirectory, "launcher", folderName());
   const main = join(folder, "main.mjs");
   let node: readonly string[];
   try {
-    await mkdir(folder, { recursive: true });
-    for (const path of [dirname(folder), folder]) await chmod(path, 0o755);
+    await makeFolder(folder);
     await place(main, (path) => writeFile(path, program));
     node = await nodeFor(folder, { hasImage: image !== undefined });
   } catch (cause) {
@@ -67,11 +70,40 @@ export async function withGangLauncher(
   });
 }
 
+/** Returns the folder that the job must see. The error is a sentence for the task's status. */
+export async function placeSlurmStep(
+  workDirectory: string,
+): Promise<Result<{ readonly folder: string; readonly script: string }, string>> {
+  if (typeof RIMROCK_SLURM_STEP === "undefined")
+    return err("this agent was built without srun; install a release of rimrock-agent");
+  const program = RIMROCK_SLURM_STEP;
+  const folder = join(workDirectory, "launcher", folderName());
+  const [main, script] = [join(folder, "step.mjs"), join(folder, "step")];
+  if (existsSync(script)) return ok({ folder, script });
+  try {
+    await makeFolder(folder);
+    await place(main, (path) => writeFile(path, program));
+    // The job pays for this process's memory.
+    const argv = [...(await nodeFor(folder, { hasImage: false })), "--max-semi-space-size=1", main];
+    await place(script, (path) =>
+      writeFile(path, `exec ${argv.map(shellQuoted).join(" ")} "$@"\n`),
+    );
+  } catch (cause) {
+    return err(`cannot copy srun to ${folder}: ${errnoOf(cause)}`);
+  }
+  return ok({ folder, script });
+}
+
+async function makeFolder(folder: string): Promise<void> {
+  await mkdir(folder, { recursive: true });
+  for (const path of [dirname(folder), folder]) await chmod(path, 0o755);
+}
+
 /** Call this when only members of this process run. The error is a sentence for the log. */
 export async function removeOldLaunchers(workDirectory: string): Promise<Result<void, string>> {
   const parent = join(workDirectory, "launcher");
   if (!existsSync(parent)) return ok(undefined);
-  const own = typeof RIMROCK_GANG_LAUNCHER === "string" && folderNameOf(RIMROCK_GANG_LAUNCHER);
+  const own = folderName();
   try {
     for (const name of await readdir(parent))
       if (name !== own) await rm(join(parent, name), { recursive: true, force: true });
@@ -81,9 +113,16 @@ export async function removeOldLaunchers(workDirectory: string): Promise<Result<
   }
 }
 
-function folderNameOf(program: string): string {
-  const hash = createHash("sha256").update(process.version + program);
-  return hash.digest("hex").slice(0, 16);
+let ownFolderName: string | undefined;
+
+function folderName(): string {
+  ownFolderName ??= createHash("sha256")
+    .update(process.version + process.execPath)
+    .update(typeof RIMROCK_GANG_LAUNCHER === "string" ? RIMROCK_GANG_LAUNCHER : "")
+    .update(typeof RIMROCK_SLURM_STEP === "string" ? RIMROCK_SLURM_STEP : "")
+    .digest("hex")
+    .slice(0, 16);
+  return ownFolderName;
 }
 
 /** The argv that starts Node inside the container. */

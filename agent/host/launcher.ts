@@ -4,6 +4,7 @@ import { closeSync, existsSync } from "node:fs";
 import { storedDigestOf } from "../../worker/protocol/blobs.ts";
 import { busyPortsText } from "../../worker/protocol/busy-ports.ts";
 import { UNPRIVILEGED_USER } from "../../worker/protocol/isolation.ts";
+import { SLURM_JOB } from "../../worker/protocol/slurm-job.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import {
   type Account,
@@ -61,6 +62,7 @@ import {
   secretFilesOf,
   withSecretMounts,
 } from "./secrets/secret-files.ts";
+import { SlurmJobs } from "./slurm-job.ts";
 
 /** Further fetches wait in line. */
 const FETCHES_AT_ONCE = 16;
@@ -89,6 +91,7 @@ export interface LauncherOptions {
 
 export class Launcher {
   readonly #options: LauncherOptions;
+  readonly #slurm: SlurmJobs;
   readonly #fetches = new Map<ContainerId, AbortController>();
   /** Sandboxes that were fetched into, until their launch. */
   readonly #fetched = new Map<ContainerId, string>();
@@ -96,6 +99,7 @@ export class Launcher {
 
   constructor(options: LauncherOptions) {
     this.#options = options;
+    this.#slurm = new SlurmJobs(options.state, options.workDirectory);
   }
 
   /** Undefined: it was cancelled. The error is a sentence for the task's status. */
@@ -166,7 +170,11 @@ export class Launcher {
       ? await withGangLauncher(plain, this.#options.workDirectory)
       : ok(plain);
     if (!wrapped.ok) return wrapped;
-    const spec = wrapped.value;
+    const isSlurm = named[SLURM_JOB] !== undefined;
+    const adapted = isSlurm ? await this.#slurm.adapt(wrapped.value, launch) : wrapped;
+    if (!adapted.ok) return adapted;
+    const spec = adapted.value;
+    if (isSlurm) specs.shareVariables(spec);
     const attachment = attachmentOf(launch.task);
     const start = async (it: ContainerSpec) => sentence(await containerizer.launch(it));
     const started = attachment

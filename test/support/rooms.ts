@@ -285,6 +285,7 @@ export const mayImport = {
     "agent/containerizer",
     "agent/host",
     "agent/options",
+    "agent/gang-launcher", // srun reaches a job's nodes through it
     "agent/cli/database",
     "agent/dev",
     "agent/cli/toolkit",

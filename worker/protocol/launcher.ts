@@ -9,6 +9,8 @@ export interface LauncherMember {
   /** An IP address. */
   readonly address: string;
   readonly port: number;
+  /** Its agent's. Earlier releases leave it out. */
+  readonly hostname?: string | undefined;
   /** How many processes MPI starts there. */
   readonly slots: number;
 }

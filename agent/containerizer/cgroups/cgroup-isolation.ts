@@ -36,7 +36,13 @@ import { sharesOf, weightOf } from "./controllers/cpu.ts";
 import { allowDevices } from "./controllers/devices.ts";
 import { killAllIn, processesIn } from "./controllers/freezer.ts";
 import { controllers } from "./controllers/index.ts";
-import { countKills, OutOfMemoryWatch, outOfMemory, raisedLimit } from "./controllers/memory.ts";
+import {
+  countKills,
+  killsOneProcessInV1,
+  OutOfMemoryWatch,
+  outOfMemory,
+  raisedLimit,
+} from "./controllers/memory.ts";
 import { GroupProcesses } from "./group-processes.ts";
 import { controllersOf, directoryOf, type Hierarchy, joinFilesOf, LEAF } from "./hierarchy.ts";
 import { joinedNamespaces } from "./joined-space.ts";
@@ -296,7 +302,9 @@ export class CgroupIsolation implements Isolation {
 
   #checkForKills(place: Place): void {
     const limitation = this.limitation(place);
-    if (limitation !== undefined) this.#exceeded?.(place.containerId, limitation);
+    if (limitation === undefined) return;
+    if (killsOneProcessInV1(directoryOf(this.#hierarchy, "memory", this.#name(place)))) return;
+    this.#exceeded?.(place.containerId, limitation);
   }
 
   async release(place: Place): Promise<void> {

@@ -8,7 +8,7 @@
  * cannot reach its supervisor. Containers with an image take another route: see `waiter.ts`,
  * or `root-change.ts` for a machine without an OCI runtime.
  */
-import { spawnSync } from "node:child_process";
+
 import { basename } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type {
@@ -19,13 +19,14 @@ import type {
   RootFileSystem,
 } from "../containerizer.ts";
 import { needsLockedMemory } from "../devices/spec.ts";
-import { BARE_ENVIRONMENT, SYSTEM_PATH } from "../host/programs.ts";
+import { SYSTEM_PATH } from "../host/programs.ts";
 import { findProgram, type HostTools } from "./host-tools.ts";
 import type { Entry } from "./isolation.ts";
 import { CONTAINER_MARK } from "./process-table.ts";
 import { changeRoot, throughGate } from "./root-change.ts";
 import { BECOME_SCRIPT, INSIDE_SCRIPT } from "./script.ts";
 import { atTerminal } from "./terminal.ts";
+import { hostGroupsOf } from "./users.ts";
 import { type RuntimeCall, waiterArgv } from "./waiter.ts";
 
 export interface CommandLine {
@@ -237,14 +238,6 @@ function groupsOption(account: Account | undefined, more: readonly number[] = []
   if (more.length === 0 && own === undefined) return account ? ["--init-groups"] : [];
   const ids = [...new Set([...(own ?? hostGroupsOf(account)), ...more])];
   return [ids.length === 0 ? "--clear-groups" : `--groups=${ids.join(",")}`];
-}
-
-/** What `--init-groups` would set, which setpriv(1) cannot combine with others. */
-function hostGroupsOf(account: Account | undefined): readonly number[] {
-  if (account === undefined) return [];
-  const options = { env: BARE_ENVIRONMENT, encoding: "utf8", timeout: 5_000 } as const;
-  const listed = spawnSync("id", ["-G", String(account.userId)], options).stdout ?? "";
-  return (listed.match(/\d+/g) ?? []).map(Number);
 }
 
 export function processLimitsOf(spec: ContainerSpec): readonly ProcessLimit[] {

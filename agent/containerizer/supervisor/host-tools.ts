@@ -46,7 +46,7 @@ export async function findHostTools(
   if (env === undefined) return err({ why: "The program env is missing; install coreutils" });
   const [isBash, resets] = await Promise.all([
     succeeds(shell, ["-c", 'test -n "$BASH_VERSION"']),
-    succeeds(env, ["--default-signal=INT,QUIT", setsid, "--version"]),
+    restoresSignals(env),
   ]);
   const bash = findProgram("bash");
   const isOwn = isBash || resets;
@@ -57,7 +57,7 @@ export async function findHostTools(
     shellKind: isBash ? "BASH" : "OTHER",
     setsid,
     env,
-    envSignalOptions: resets && !isBash ? ["--default-signal=INT,QUIT"] : [],
+    envSignalOptions: resets && !isBash ? [RESTORE_SIGNALS] : [],
     setpriv: findProgram("setpriv"),
     unshare: findProgram("unshare"),
     nsenter: findProgram("nsenter"),
@@ -66,6 +66,12 @@ export async function findHostTools(
     bash,
     openFiles: originalOpenFiles(),
   });
+}
+
+export const RESTORE_SIGNALS = "--default-signal=INT,QUIT";
+
+export function restoresSignals(env: string): Promise<boolean> {
+  return succeeds(env, [RESTORE_SIGNALS, "/bin/sh", "-c", ":"]);
 }
 
 /** The program's path, if it is in a standard directory. */

@@ -1,10 +1,12 @@
 /** The host's accounts: from /etc/passwd, or from a directory service after `findUser`. */
 
-import { execFile } from "node:child_process";
+import { execFile, spawnSync } from "node:child_process";
 import { userInfo } from "node:os";
+import { GROUP_VARIABLE } from "../../../worker/protocol/slurm-job.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { Account, ContainerSpec, LaunchError, UserRange } from "../containerizer.ts";
 import { errnoOf, ignoreErrors, readIfExists, tryFile } from "../host/files.ts";
+import { BARE_ENVIRONMENT } from "../host/programs.ts";
 
 const PASSWD = "/etc/passwd";
 
@@ -107,9 +109,26 @@ export function ownerOf(
 export function accountOf(spec: ContainerSpec): Result<Account | undefined, LaunchError> {
   if (spec.root !== undefined) return ok(spec.root.account);
   const account = accountToBecome(spec.user);
-  if (spec.confinement === undefined || !account.ok || account.value === undefined) return account;
+  if (!account.ok) return account;
+  if (spec.confinement === undefined) return ok(withGroup(account.value, spec));
   // Groups like docker and disk amount to root.
-  return ok({ ...account.value, supplementaryGroupIds: [] });
+  return ok(account.value && { ...account.value, supplementaryGroupIds: [] });
+}
+
+/** As with sg(1), the user must be a member. The task can see whether it got the group. */
+function withGroup(account: Account | undefined, spec: ContainerSpec): Account | undefined {
+  const text = spec.environment[GROUP_VARIABLE] ?? "";
+  if (!/^\d{1,10}$/.test(text) || process.geteuid?.() !== 0) return account;
+  const [userId, groupId] = [account?.userId ?? 0, Number(text)];
+  return userId === 0 || hostGroupsOf(account).includes(groupId) ? { userId, groupId } : account;
+}
+
+/** What `--init-groups` would set, which setpriv(1) cannot combine with others. */
+export function hostGroupsOf(account: Account | undefined): readonly number[] {
+  if (account === undefined) return [];
+  const options = { env: BARE_ENVIRONMENT, encoding: "utf8", timeout: 5_000 } as const;
+  const listed = spawnSync("id", ["-G", String(account.userId)], options).stdout ?? "";
+  return (listed.match(/\d+/g) ?? []).map(Number);
 }
 
 /** Undefined is the agent's own account. */

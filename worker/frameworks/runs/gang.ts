@@ -96,6 +96,7 @@ export class Members {
     const members = placements.map((it, at) => ({
       address: addressOf(it, at),
       port: portOf(it, -1),
+      hostname: it.site.hostname,
       cpus,
     }));
     this.#launcher = definition.gang?.launcher ? { members, secret: run.newSecret() } : undefined;

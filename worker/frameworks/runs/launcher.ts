@@ -14,6 +14,7 @@ export interface GangMember {
   readonly address: string;
   /** Allocated to the member, and not used by its command. */
   readonly port: number;
+  readonly hostname?: string | undefined;
   readonly cpus: number;
 }
 
@@ -40,9 +41,10 @@ export function withLauncher(
     address: own.address,
     port: own.port,
     ...(index === 0 && {
-      members: members.map(({ address, port, cpus }) => ({
+      members: members.map(({ address, port, hostname, cpus }) => ({
         address,
         port,
+        hostname,
         slots: Math.max(1, Math.floor(cpus)),
       })),
     }),

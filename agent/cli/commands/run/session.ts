@@ -12,6 +12,8 @@ import { ExecSession, terminalOf } from "../exec.ts";
 export interface SessionFlags {
   readonly interactive?: boolean | undefined;
   readonly tty?: boolean | undefined;
+  /** Allows a gang with a launcher, whose first member then has the session. */
+  readonly entersFirst?: boolean;
 }
 
 const RELEASE_MS = 10_000;
@@ -29,7 +31,8 @@ export function planSession(
   flags: SessionFlags,
 ): Session {
   const flag = flags.interactive ? "--interactive" : "--tty";
-  if ("tasks" in definition || (definition.instances ?? 1) > 1 || definition.gang)
+  const hasSeveral = (definition.instances ?? 1) > 1 || definition.gang !== undefined;
+  if ("tasks" in definition || (hasSeveral && !(flags.entersFirst && definition.gang?.launcher)))
     failUsage(`${flag} needs a single task; to enter one of several, use: rimrock exec -it TASK`);
   const again = definition.retries ? "retries" : definition.requeueExitCode && "requeue-exit-code";
   if (again) failUsage(`${flag} conflicts with --${again}: input cannot be repeated`);

@@ -65,12 +65,28 @@ export function parseLine(words: readonly string[], syntax: Syntax): Line {
   return { given, operands, items };
 }
 
-/** One line for each supported option. */
-export function optionLines({ options }: Syntax): readonly string[] {
-  return optionsOf({ options }).map(({ name, letter, value }) => {
+/** The release of Slurm whose behavior is compared. Programs choose their options by it. */
+export const RELEASE = "22.05.8";
+export const VERSION = `slurm ${RELEASE} (rimrock)`;
+
+/** Reads --open-mode. */
+export function appends({ given }: Line, byDefault = false): boolean {
+  const mode = given.get("open-mode") ?? (byDefault ? "append" : "truncate");
+  if (/^(?:append|truncate)$/.test(mode)) return mode === "append";
+  return fail(`invalid --open-mode '${mode}'; use append or truncate`);
+}
+
+export function namesOf(options: string): readonly string[] {
+  return optionsOf({ options }).map(({ name }) => name);
+}
+
+export function helpLines(tool: string, operands: string, { options }: Syntax): readonly string[] {
+  const lines = optionsOf({ options }).map(({ name, letter, value }) => {
     const placeholder = value === "=" ? "=VALUE" : value && "[=VALUE]";
     return `  ${letter ? `-${letter},` : "   "} --${name}${placeholder}`;
   });
+  const usage = `Usage: ${tool} [OPTION...] ${operands}`.trim();
+  return [usage, "Rimrock supports these options of Slurm:", ...lines];
 }
 
 function optionsOf({ options, rejected = {} }: Syntax): readonly Option[] {
@@ -78,7 +94,9 @@ function optionsOf({ options, rejected = {} }: Syntax): readonly Option[] {
     [...forms.matchAll(/([\w-]+)(?:\|(\w))?([=?]?)/g)].map(([, name = "", letter, value = ""]) => {
       return { name, letter, value, advice };
     });
-  return [...read(options), ...Object.entries(rejected).flatMap((entry) => read(...entry))];
+  const all = [...read(options), ...Object.entries(rejected).flatMap((entry) => read(...entry))];
+  // Commands share lists of options, and the first mention counts.
+  return all.filter(({ name }, at) => all.findIndex((it) => it.name === name) === at);
 }
 
 /** As in getopt, an unambiguous beginning of a name is enough. */

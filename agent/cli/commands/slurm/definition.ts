@@ -2,10 +2,11 @@
 
 import { userInfo } from "node:os";
 import { resolve } from "node:path";
-import type { Dependency, RunDefinition } from "../../../../worker/protocol/runs.ts";
-import { type Environment, fail } from "../../toolkit/command.ts";
+import type { RunDefinition } from "../../../../worker/protocol/runs.ts";
+import { fail } from "../../toolkit/command.ts";
 import type { Line } from "./arguments.ts";
-import { filesOf } from "./job-files.ts";
+import { JOB_FOLDER } from "./environment.ts";
+import { agentRequests, filesOf, type Submission, type Surroundings } from "./job-files.ts";
 import * as scripts from "./job-scripts.ts";
 import {
   COMMENT_LENGTH,
@@ -14,7 +15,6 @@ import {
   SHOWN_OPTIONS,
   storedLabels,
 } from "./labels.ts";
-import type { Choice } from "./nodes.ts";
 import { carrierOf } from "./signals.ts";
 import {
   indexesText,
@@ -26,21 +26,6 @@ import {
   parsePriority,
   parseTimeLimit,
 } from "./values.ts";
-
-export interface Submission {
-  readonly line: Line;
-  readonly name: string;
-  readonly script: Buffer;
-  readonly scriptArguments: readonly string[];
-  /** False for srun, whose output stays in the task's log. */
-  readonly isBatch: boolean;
-}
-
-export interface Surroundings extends Choice {
-  readonly nowMs: number;
-  readonly after: readonly Dependency[];
-  readonly environment: Environment;
-}
 
 /** After that, a job on a lost machine is requeued, or fails as NODE_FAIL. */
 const UNREACHABLE_SECONDS = 120;
@@ -83,8 +68,9 @@ export function definitionOf(submission: Submission, around: Surroundings): RunD
     name: runNameOf(name),
     role: given.get("account"),
     user: userInfo().username,
-    command: ["/bin/sh", `${scripts.JOB_FOLDER}/job`, ...submission.scriptArguments],
+    command: ["/bin/sh", `${JOB_FOLDER}/job`, ...submission.scriptArguments],
     files: filesOf(submission, around, { labels, requeue, indexes: array?.indexes }),
+    env: agentRequests(),
     labels: storedLabels(labels),
     cpus,
     mem,

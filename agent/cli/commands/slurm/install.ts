@@ -14,6 +14,9 @@ import { errnoOf, ignoreErrors } from "../../../containerizer/host/files.ts";
 import { fail } from "../../toolkit/command.ts";
 
 const MARK = '\n# Written by "rimrock slurm install".\n';
+const STARTS_JOBS = /^s(?:batch|run|alloc)$/;
+/** Node raises its limit on open files, so the script passes on the user's. */
+export const OPEN_FILES = "RIMROCK_OPEN_FILES";
 
 /** Runs the Slurm command that follows it, with this Node and this CLI, whatever the PATH is. */
 export function cliLine(): string {
@@ -35,7 +38,8 @@ export function installCommands(folder: string, names: readonly string[]): void 
       // A job's script may have changed its PATH.
       const own = `"$RIMROCK_SLURM_DIR/bin/${name}"`;
       const inJob = `[ -n "$RIMROCK_SLURM_DIR" ] && [ -x ${own} ] && exec ${own} "$@"\n`;
-      const text = `#!${shell}${MARK}${inJob}exec ${cliLine()} ${name} "$@"\n`;
+      const limit = STARTS_JOBS.test(name) ? `export ${OPEN_FILES}=$(ulimit -Sn)\n` : "";
+      const text = `#!${shell}${MARK}${inJob}${limit}exec ${cliLine()} ${name} "$@"\n`;
       writeFileSync(join(folder, name), text, { mode: 0o755 });
     }
   } catch (error) {

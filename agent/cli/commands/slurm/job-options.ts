@@ -2,6 +2,7 @@
 
 import type { Environment } from "../../toolkit/command.ts";
 import type { Syntax } from "./arguments.ts";
+import { STEP_OPTIONS } from "./step/request.ts";
 
 /** They choose among equal placements, or describe the job, and leave its result the same. */
 const WITHOUT_EFFECT = `comment= wckey= qos|q= mail-type= mail-user= hint= threads-per-core=
@@ -12,14 +13,14 @@ const WITHOUT_EFFECT = `comment= wckey= qos|q= mail-type= mail-user= hint= threa
 const SHARED = `job-name|J= account|A= partition|p= constraint|C= nodelist|w= nodes|N= ntasks|n=
   ntasks-per-node= tasks-per-node= ntasks-per-gpu= cpus-per-task|c= cpus-per-gpu= mincpus= mem=
   mem-per-cpu= mem-per-gpu= tmp= gres= gpus|G= gpus-per-node= gpus-per-task= time|t= nice?
-  dependency|d= signal= output|o= error|e= input|i= open-mode= chdir|D= export= quiet|Q
+  dependency|d= signal= output|o= error|e= input|i= open-mode= chdir|D= export= propagate? quiet|Q
   exclusive? test-only exclude|x= nodefile|F= use-min-nodes begin|b= hold|H ${WITHOUT_EFFECT}`;
 
 const rejected = {
   "clusters|M=": "choose the cluster with RIMROCK_CONTEXT",
   "reservation=": "use the role that has the reservation, with --account",
   "distribution|m=": "tasks are always placed in blocks",
-  "mpi=": "start MPI programs with mpirun in a batch script",
+  "mpi=": "give it to srun",
   "gpu-bind=": "give each task its own GPUs with --gpus-per-task",
   "priority=": "use --nice",
   "spread-job": "choose the number of nodes with --nodes",
@@ -37,8 +38,14 @@ export const SBATCH: Syntax = {
 };
 
 export const SRUN: Syntax = {
-  options: `${SHARED} pty label|l unbuffered|u kill-on-bad-exit|K?`,
+  options: `${SHARED} ${STEP_OPTIONS} distribution|m= relative|r= jobid= pty`,
   rejected,
+  hasProgram: true,
+};
+
+export const SALLOC: Syntax = {
+  options: `${SHARED.replace(/(?:output|error|input)\|\w=/g, "")} bell no-bell`,
+  rejected: { ...rejected, "no-shell": "submit a job that sleeps, and use srun --jobid" },
   hasProgram: true,
 };
 

@@ -2,30 +2,79 @@
  * The POSIX shell programs that every job carries in its sandbox, so that it needs neither the CLI
  * nor a login. They share the user's environment, so their own variables start with `_`.
  *
- *   .slurm/common        the job's settings (`definition.ts`), and `COMMON`
+ *   .slurm/common        the job's settings (`job-files.ts`), and `COMMON`
  *   .slurm/job           the submitter's environment, and `WRAPPER`: the task's main process
  *   .slurm/script        the user's script
- *   .slurm/bin/          `SCONTROL` and `srun` (`step-script.ts`), first on the PATH
+ *   .slurm/bin/          `SCONTROL`, and `SRUN`, which starts `step/`. They are first on the PATH.
  *   .slurm/rsh           `MPI_RSH`, in a job with several nodes
  *   .slurm/step.PID      exists while that srun runs
+ *
+ * They are not TypeScript because starting Node would take longer than a short job does.
  */
 
+import { JOB_FOLDER, OF_NODE } from "./environment.ts";
 import { trapLines } from "./signals.ts";
 
-export const JOB_FOLDER = ".slurm";
+/** With this variable, the wrapper only starts a step in a job that is running already. */
+export const STEP_ONLY = "RIMROCK_SLURM_STEP_ONLY";
+/** The script `srun` holds a lock on it, until its program lets the next step in. */
+export const QUEUE_DESCRIPTOR = 9;
 /** The wrapper's own exit codes. A script that exits with one of them is reported as 1. */
 export const EXIT_REQUEUE = 237;
 export const EXIT_NOT_STARTED = 238;
 /** From SIGTERM to SIGKILL, like Slurm's KillWait. */
 export const KILL_WAIT_SECONDS = 30;
-/** These describe one member of a gang, so they must not travel to another. */
-const MEMBER_VARIABLES =
-  "MESOS_[A-Z_]*|RIMROCK_(CONTAINER_ID|MEMBER_INDEX|RUN_INSTANCE|SLURM_DIR|SLURM_PID)|[A-Z]*_VISIBLE_DEVICES";
 
 export const COMMON = `
 _index=\${_is_array:+$RIMROCK_RUN_PARAMETER}
-_id=$RIMROCK_RUN_NUMBER\${_index:+_$_index}
+_long_id=$RIMROCK_RUN_NUMBER\${_index:+_$_index}
+_id=$_long_id
+# The last task of an array has the array's own number.
+[ -z "$RIMROCK_RUN_LAST_NUMBER" ] || _id=$((RIMROCK_RUN_NUMBER + RIMROCK_RUN_INSTANCE % (RIMROCK_RUN_LAST_NUMBER - RIMROCK_RUN_NUMBER + 1)))
+`;
 
+/** Learns about the job's nodes, and sets the variables that depend on them. */
+const NODES = `
+_host=$RIMROCK_SLURM_NODE
+[ -n "$_host" ] || read -r _host </proc/sys/kernel/hostname
+_give_up() { printf 'slurm: %s\\n' "$1" >&2; exit ${EXIT_NOT_STARTED}; }
+[ -n "$RIMROCK_RUN_NUMBER" ] || _give_up "the run has no number; upgrade the control plane"
+[ -z "$_is_session$_is_step" ] || [ -z "$RIMROCK_SLURM_CPUS" ] || command -p taskset -pc "$RIMROCK_SLURM_CPUS" $$ >/dev/null
+
+# mpirun gets the job's tasks as its slots, and must not look for Slurm's daemons.
+_list= _at=0
+_add_node() {
+  _slots=$((_tasks / _nodes + (_at < _tasks % _nodes))) _at=$((_at + 1)) _list=\${_list:+$_list,}$1
+  [ -n "$_is_step" ] || { echo "$2 slots=$_slots" >>"$_dir/hostfile"; echo "$3:$_slots" >>"$_dir/machinefile"; }
+}
+if [ "$_nodes" = 1 ]; then _add_node "$_host" localhost localhost; else
+  _gang=$MESOS_SANDBOX/.rimrock _names=
+  until [ -e "$_gang/hostfile" ]; do command -p sleep 0.1; done
+  [ ! -e "$_gang/names" ] || { read -r _names <"$_gang/names"; . "$_gang/variables"; }
+  while read -r _member _; do
+    _each=\${_names%%,*} _names=\${_names#*,}
+    _add_node "\${_each:-$_member}" "\${_each:-$_member}" "$_member"
+  done <"$_gang/hostfile"
+  _host=\${_list%%,*}
+  export RIMROCK_RSH="$_gang/rsh" OMPI_MCA_plm_rsh_agent="$_dir/rsh" PRTE_MCA_plm_ssh_agent="$_dir/rsh"
+fi
+export OMPI_MCA_ras=^slurm OMPI_MCA_plm=^slurm OMPI_MCA_orte_default_hostfile="$_dir/hostfile"
+export PRTE_MCA_ras=^slurm PRTE_MCA_plm=ssh PRTE_MCA_prte_default_hostfile="$_dir/hostfile"
+export OMPI_MCA_hwloc_base_binding_policy="\${OMPI_MCA_hwloc_base_binding_policy:-none}"
+export PRTE_MCA_hwloc_default_binding_policy="\${PRTE_MCA_hwloc_default_binding_policy:-none}"
+export HYDRA_RMK=user HYDRA_LAUNCHER="\${HYDRA_LAUNCHER:-fork}" HYDRA_HOST_FILE="$_dir/machinefile"
+
+export RIMROCK_SLURM_DIR="$_dir" RIMROCK_SLURM_ID="$_id" RIMROCK_SLURM_NODES="$_list" PATH="$_dir/bin:$PATH"
+export SLURM_JOB_ID="$_id" SLURM_JOBID="$_id" SLURMD_NODENAME="$_host" SLURM_TOPOLOGY_ADDR="$_host"
+export SLURM_JOB_NODELIST="$_list" SLURM_NODELIST="$_list"
+[ -z "$_index" ] || export SLURM_ARRAY_JOB_ID="$RIMROCK_RUN_NUMBER" SLURM_ARRAY_TASK_ID="$_index"
+[ "$RIMROCK_RUN_ATTEMPT" = 1 ] || export SLURM_RESTART_COUNT=$((RIMROCK_RUN_ATTEMPT - 1))
+[ -z "$TMPDIR" ] || [ -d "$TMPDIR" ] || command -p mkdir -p -m 700 -- "$TMPDIR" 2>/dev/null
+[ -d "$TMPDIR" ] && [ -w "$TMPDIR" ] || export TMPDIR=/tmp
+`;
+
+/** Opens the job's input and output. */
+const FILES = `
 # Sets _file to the file name pattern $1, filled in.
 _expand() {
   _file= _rest=$1
@@ -36,11 +85,9 @@ _expand() {
     case $_letter in
       A) _value=$RIMROCK_RUN_NUMBER ;;
       a) _value=\${_index:-4294967294} ;;
-      j) _value=$_id ;;
-      J) _value=$_id\${_step:+.$_step} ;;
-      s) _value=\${_step:-batch} ;;
-      t) _value=\${_rank:-0} ;;
-      n) _value=\${_node:-0} ;;
+      j | J) _value=$_id ;;
+      s) _value=batch ;;
+      t | n) _value=0 ;;
       N) _value=$_host _width= ;;
       u) _value=$_user _width= ;;
       x) _value=$_name _width= ;;
@@ -54,76 +101,12 @@ _expand() {
 }
 
 # Like _expand, and creates the file with its directory. Empties it unless the mode is append.
-_create() {
+_open() {
   _expand "$1"
   case $_file in ?*/*) [ -d "\${_file%/*}" ] || command -p mkdir -p -- "\${_file%/*}" ;; esac
-  if [ "$_open_mode" = append ]; then true >>"$_file"; else true >"$_file"; fi
+  if [ -n "$_appends" ]; then true >>"$_file"; else true >"$_file"; fi ||
+    _give_up "cannot write the file $_file in $_workdir on $_host"
 }
-
-# Sets _code to the exit code of the child $1. A trap interrupts wait, and sets _trapped.
-_wait() {
-  _trapped=1
-  while [ -n "$_trapped" ]; do _trapped=; wait "$1" 2>/dev/null; _code=$?; done
-}
-
-# A shell starts background commands with INT and QUIT ignored. Only GNU's env can undo that.
-_probe_env() {
-  _reset=--default-signal=INT,QUIT
-  /usr/bin/env $_reset /bin/sh -c : 2>/dev/null || _reset=
-}
-
-_quote() {
-  _rest=$1
-  printf "'"
-  while case $_rest in *"'"*) ;; *) false ;; esac; do
-    printf '%s%s' "\${_rest%%"'"*}" "'\\''"; _rest=\${_rest#*"'"}
-  done
-  printf "%s' " "$_rest"
-}
-
-# Prints the commands that give another member this environment and directory. They travel as
-# input, because other users can read command lines.
-_context() (
-  unset $(/usr/bin/env | command -p sed -En 's/^(${MEMBER_VARIABLES})=.*/\\1/p') _
-  export -p
-  echo 'export RIMROCK_SLURM_DIR="$MESOS_SANDBOX/${JOB_FOLDER}"; PATH=$RIMROCK_SLURM_DIR/bin:$PATH'
-  printf 'cd %s || exit\\n' "$(_quote "$PWD")"
-)
-`;
-
-/** Its arguments are those of the script. */
-export const WRAPPER = `
-_dir=$MESOS_SANDBOX/${JOB_FOLDER}
-. "$_dir/common"
-read -r _host </proc/sys/kernel/hostname
-_give_up() { printf 'slurm: %s\\n' "$1" >&2; exit ${EXIT_NOT_STARTED}; }
-[ -n "$RIMROCK_RUN_NUMBER" ] || _give_up "the run has no number; upgrade the control plane"
-cd -- "$_workdir" 2>/dev/null ||
-  _give_up "cannot enter the directory $_workdir on $_host; use one that all agents share (--shared-dirs)"
-umask "$_umask"
-
-# mpirun gets the job's tasks as its slots, and must not look for Slurm's daemons.
-_list= _at=0
-_add_node() {
-  _slots=$((_tasks / _nodes + (_at < _tasks % _nodes))) _at=$((_at + 1)) _list=\${_list:+$_list,}$1
-  echo "$2 slots=$_slots" >>"$_dir/hostfile"; echo "$2:$_slots" >>"$_dir/machinefile"
-}
-if [ "$_nodes" = 1 ]; then _add_node "$_host" localhost; else
-  while read -r _member _; do _add_node "$_member" "$_member"; done <"$RIMROCK_HOSTFILE"
-  _host=\${_list%%,*}
-  export OMPI_MCA_plm_rsh_agent="$_dir/rsh"
-fi
-export OMPI_MCA_ras=^slurm OMPI_MCA_plm=rsh OMPI_MCA_orte_default_hostfile="$_dir/hostfile"
-export OMPI_MCA_hwloc_base_binding_policy="\${OMPI_MCA_hwloc_base_binding_policy:-none}"
-export HYDRA_RMK=user HYDRA_LAUNCHER="\${HYDRA_LAUNCHER:-fork}" HYDRA_HOST_FILE="$_dir/machinefile"
-
-export RIMROCK_SLURM_DIR="$_dir" RIMROCK_SLURM_PID=$$ RIMROCK_SLURM_NODES="$_list" PATH="$_dir/bin:$PATH"
-export SLURM_JOB_ID="$_id" SLURM_JOBID="$_id" SLURMD_NODENAME="$_host"
-export SLURM_JOB_NODELIST="$_list" SLURM_NODELIST="$_list"
-[ -z "$_index" ] || export SLURM_ARRAY_JOB_ID="$RIMROCK_RUN_NUMBER" SLURM_ARRAY_TASK_ID="$_index"
-[ "$RIMROCK_RUN_ATTEMPT" = 1 ] || export SLURM_RESTART_COUNT=$((RIMROCK_RUN_ATTEMPT - 1))
-
-_open() { _create "$1" || _give_up "cannot write the file $_file in $_workdir on $_host"; }
 if [ -n "$_input" ]; then
   _expand "$_input"
   [ -r "$_file" ] || _give_up "cannot read the file $_file in $_workdir on $_host"
@@ -131,7 +114,50 @@ if [ -n "$_input" ]; then
 fi
 [ -z "$_output" ] || { _open "$_output"; exec >>"$_file"; }
 if [ -n "$_error" ]; then _open "$_error"; exec 2>>"$_file"; elif [ -n "$_output" ]; then exec 2>&1; fi
+`;
 
+/** What the output says about the job's end. */
+const NOTES = `
+_note_stop() {
+  read -r _uptime _ </proc/uptime
+  [ -z "$RIMROCK_SLURM_DEADLINE" ] || [ "\${_uptime%.*}" -lt "$RIMROCK_SLURM_DEADLINE" ] || _why=" DUE TO TIME LIMIT"
+  [ ! -e "$_dir/requeue" ] || _why=" DUE TO JOB REQUEUE"
+  echo "slurmstepd: error: *** JOB $_id ON $_host CANCELLED AT $(command -p date +%FT%T)$_why ***" >&2
+}
+_note_memory() {
+  while IFS=: read -r _ _kind _group; do
+    case $_kind:$_group in
+      memory:*/"$RIMROCK_CONTAINER_ID") _file=/sys/fs/cgroup/memory$_group/memory.oom_control ;;
+      :*/"$RIMROCK_CONTAINER_ID"*) _file=/sys/fs/cgroup\${_group%%"$RIMROCK_CONTAINER_ID"*}$RIMROCK_CONTAINER_ID/memory.events ;;
+      *) continue ;;
+    esac
+    [ ! -r "$_file" ] || while read -r _kind _count; do
+      [ "$_kind" != oom_kill ] || [ "$_count" = 0 ] ||
+        echo "slurmstepd: error: Detected $_count oom-kill event(s) in StepId=$_id.batch." \\
+          "The job ran out of memory; ask for more than its $_mem MB with --mem." >&2
+    done <"$_file"
+  done </proc/self/cgroup
+}
+`;
+
+/** Its arguments are those of the script. */
+export const WRAPPER = `
+_dir=$MESOS_SANDBOX/${JOB_FOLDER}
+. "$_dir/common"
+# An agent that has restarted no longer knows these.
+if [ -n "$_is_step" ]; then
+  { for _each in NODE CPUS STEP; do read -r RIMROCK_SLURM_$_each; export RIMROCK_SLURM_$_each; done; } <"$_dir/node" || exit
+else printf '%s\\n' "$RIMROCK_SLURM_NODE" "$RIMROCK_SLURM_CPUS" "$RIMROCK_SLURM_STEP" >"$_dir/node"; fi
+${NODES}
+[ -z "$_is_step" ] || { unset ${STEP_ONLY}; exec srun "$@"; }
+export RIMROCK_SLURM_PID=$$ SLURM_GTIDS=0 HOSTNAME="$_host"
+cd -- "$_workdir" 2>/dev/null ||
+  _give_up "cannot enter the directory $_workdir on $_host; use one that all agents share (--shared-dirs), outside /tmp"
+umask "$_umask"
+${FILES}
+[ -z "$RIMROCK_GROUP_ID" ] || [ "$(command -p id -g)" = "$RIMROCK_GROUP_ID" ] ||
+  echo "slurm: warning: the job runs without your group $RIMROCK_GROUP_ID as its primary group, which $_host cannot give it" >&2
+${NOTES}
 _to_batch() { kill -s "$1" "$_batch" 2>/dev/null; }
 _to_steps() {
   _found=
@@ -142,9 +168,8 @@ _to_steps() {
 _stop() {
   trap '' TERM
   true >"$_dir/stopping"
-  [ ! -e "$_dir/requeue" ] || _why=" DUE TO JOB REQUEUE"
-  echo "slurmstepd: error: *** JOB $_id ON $_host CANCELLED AT $(command -p date +%FT%T)$_why ***" >&2
-  [ -n "$_why" ] || return 0
+  _note_stop
+  [ -e "$_dir/requeue" ] || return 0
   kill -s TERM 0
   _left=${KILL_WAIT_SECONDS * 10}
   while [ $((_left -= 1)) -gt 0 ] && { _to_batch 0 || _to_steps 0 0; }; do command -p sleep 0.1; done
@@ -154,17 +179,43 @@ ${trapLines("steps", "_to_steps")}
 ${trapLines("batch", "_to_batch")}
 trap '_trapped=1; _stop' TERM
 trap '_trapped=1' INT
-_probe_env
+# A shell starts background commands with INT and QUIT ignored. Only GNU's env can undo that.
+_reset=\${RIMROCK_SLURM_RESET---default-signal=INT,QUIT}
+[ -n "$RIMROCK_SLURM_STEP" ] || /usr/bin/env $_reset /bin/sh -c : 2>/dev/null || _reset=
 exec 3<&0
 # A terminal's Ctrl-C is for the script, which must therefore stay in the foreground.
 if [ -t 0 ]; then (_start "$_dir/script" "$@" 3<&-); _code=$?; else
   _start "$_dir/script" "$@" <&3 3<&- &
-  _batch=$!
-  _wait $_batch
+  # A trap interrupts wait. What wait prints is the only sign that a signal killed the script.
+  _batch=$! _trapped=1
+  while [ -n "$_trapped" ]; do _trapped=; wait $_batch 2>>"$_dir/killed"; _code=$?; done
 fi
+_note_memory
 [ ! -e "$_dir/requeue" ] || exit ${EXIT_REQUEUE}
 case $_code in ${EXIT_REQUEUE} | ${EXIT_NOT_STARTED}) exit 1 ;; esac
+if [ $_code -gt 128 ] && [ $_code -lt 160 ] && [ -s "$_dir/killed" ]; then
+  ulimit -c 0; trap - $((_code - 128)); kill -$((_code - 128)) $$
+fi
 exit $_code
+`;
+
+/**
+ * Records what Node would lose (`step/caller.ts`), and waits in line unless the step may overlap
+ * others. Variables such as NODE_OPTIONS are meant for the tasks.
+ */
+export const SRUN = `#!/bin/sh
+_dir=$RIMROCK_SLURM_DIR _queue=free
+(umask 77; command -p cat /proc/$$/limits /proc/$$/environ >"$_dir/caller.$$") || exit
+[ -n "$SLURM_STEP_ID$SLURM_OVERLAP" ] || case " $* " in
+  *" --overlap "* | " --serve-node ") ;;
+  *) exec ${QUEUE_DESCRIPTOR}>>"$_dir/queue"; command -p flock ${QUEUE_DESCRIPTOR} 2>/dev/null; _queue=queued ;;
+esac
+[ -z "$RIMROCK_SLURM_STEP" ] || exec /usr/bin/env -i /bin/sh "$RIMROCK_SLURM_STEP" "$_dir" $_queue "$@"
+. "$_dir/common"
+unset NODE_OPTIONS
+(_rimrock srun --version) >/dev/null 2>&1 && _rimrock step "$_dir" $_queue "$@"
+echo "srun: error: this node's agent is too old to run steps (see rimrock agent upgrade)" >&2
+exit 1
 `;
 
 /** Serves what concerns only this job, and passes the rest to the CLI. */
@@ -172,7 +223,7 @@ export const SCONTROL = `#!/bin/sh
 _dir=$RIMROCK_SLURM_DIR
 . "$_dir/common"
 case "$*" in
-  "requeue $_id")
+  "requeue $_id" | "requeue $_long_id")
     if [ -z "$_requeue" ]; then
       echo "scontrol: error: job $_id was submitted with --no-requeue" >&2
       exit 1
@@ -190,9 +241,19 @@ esac
 _rimrock scontrol "$@"
 `;
 
-/** Open MPI passes few variables to its daemons, but under Slurm they have all of them. */
+/**
+ * Open MPI passes few variables to its daemons, but under Slurm they have all of them, and the
+ * script's limits. These travel as input, because other users can read command lines.
+ */
 export const MPI_RSH = `#!/bin/sh
-. "$RIMROCK_SLURM_DIR/common"
 _host=$1; shift
-_context | "$RIMROCK_RSH" "$_host" 'eval "$(cat)";' "$@"
+(
+  unset $(/usr/bin/env | command -p sed -En 's/^(${OF_NODE})=.*/\\1/p') _
+  export RIMROCK_SLURM_CWD="$PWD"
+  export -p
+  for _each in c l n s; do echo "ulimit -S$_each $(ulimit -S$_each) 2>/dev/null"; done
+  echo 'export RIMROCK_SLURM_DIR="$MESOS_SANDBOX/${JOB_FOLDER}"; PATH=$RIMROCK_SLURM_DIR/bin:$PATH'
+  echo "umask $(umask)"
+  echo '[ -d "$TMPDIR" ] || export TMPDIR=/tmp; cd -- "$RIMROCK_SLURM_CWD" || exit'
+) | "$RIMROCK_RSH" "$_host" 'eval "$(cat)";' "$@"
 `;

@@ -3,7 +3,7 @@
 import { RUN_INSTANCES_MAX } from "../../../../worker/protocol/runs.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
-import type { Line } from "./arguments.ts";
+import { type Line, VERSION } from "./arguments.ts";
 import { NO_RESERVATIONS, nodeFields, partitionsOf, RECORD_FIELDS } from "./cluster.ts";
 import { fieldsOf, pairLines } from "./columns.ts";
 import { type JobRow, stepOf, withDetails } from "./job-details.ts";
@@ -12,7 +12,7 @@ import { KILL_WAIT_SECONDS } from "./job-scripts.ts";
 import { identityOf, jobsNamed, userOf } from "./jobs.ts";
 import { isForgotten, MIN_JOB_AGE_SECONDS } from "./lists.ts";
 import { styleOf } from "./style.ts";
-import { CLUSTER_NAME, printLines, SCOPE_OPTIONS, VERSION } from "./tool.ts";
+import { CLUSTER_NAME, printLines, SCOPE_OPTIONS } from "./tool.ts";
 import { expandHosts, indexesText } from "./values.ts";
 
 export const SHOW_OPERANDS = "show job|node|partition|hostnames|hostlist|config [NAME] | ping";

@@ -15,18 +15,20 @@ import { errorText } from "../../toolkit/terminal/error-line.ts";
 import { printable, printJson } from "../../toolkit/terminal/print.ts";
 import { sacct, seff } from "./accounting.ts";
 import { sacctmgr, sshare } from "./accounts.ts";
-import { optionLines, parseLine } from "./arguments.ts";
+import { helpLines, parseLine, VERSION } from "./arguments.ts";
 import { sinfo } from "./cluster.ts";
 import { scancel, scontrol } from "./control.ts";
 import { installCommands } from "./install.ts";
+import { salloc, srun } from "./interactive.ts";
 import { squeue } from "./lists.ts";
-import { sbatch, srun } from "./submit.ts";
-import { checkClusters, printLines, type Tool, VERSION } from "./tool.ts";
+import { sbatch } from "./submit.ts";
+import { checkClusters, printLines, type Tool } from "./tool.ts";
 
 const TOOLS: ReadonlyMap<string, Tool> = new Map(
   Object.entries({
     sbatch,
     srun,
+    salloc,
     squeue,
     sacct,
     scancel,
@@ -66,6 +68,8 @@ const exec = defineCommand({
   examples: ["rimrock slurm exec -- sbatch --wrap hostname", "rimrock slurm exec -- sbatch --help"],
   run: async (_, context) => {
     const [name = "", ...words] = context.operands.words;
+    // A job calls this if its agent is too old to have the program.
+    if (name === "step") return await (await import("./step/step.ts")).runStep(words);
     const tool =
       TOOLS.get(name) ??
       failUsage(`unknown Slurm command "${name}"; use ${[...TOOLS.keys()].join(", ")}`);
@@ -82,12 +86,7 @@ const exec = defineCommand({
       checkClusters(line);
       if (line.given.has("version")) return printLines(context, [VERSION]);
       if (!given.has("help") && !given.has("usage")) return await tool.run(line, context, words);
-      const usage = `Usage: ${name} [OPTION...] ${tool.operands}`.trim();
-      return printLines(context, [
-        usage,
-        "Rimrock supports these options of Slurm:",
-        ...optionLines(tool.syntax),
-      ]);
+      return printLines(context, helpLines(name, tool.operands, tool.syntax));
     } catch (error) {
       if (!(error instanceof CommandExit || SchedulerError.is(error))) throw error;
       context.terminal.err(`${name}: error: ${printable(errorText(error))}\n`);

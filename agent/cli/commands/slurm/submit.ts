@@ -1,19 +1,18 @@
-/** `sbatch`, and `srun` outside a job. */
+/** `sbatch`, and what every new job goes through. */
 
 import { readFileSync } from "node:fs";
 import { userInfo } from "node:os";
 import { basename } from "node:path";
 import { buffer } from "node:stream/consumers";
 import type { Dependency, RunDefinition } from "../../../../worker/protocol/runs.ts";
-import { shellQuoted } from "../../../../worker/std/shell-words.ts";
 import { errnoOf } from "../../../containerizer/host/files.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
 import { printable } from "../../toolkit/terminal/print.ts";
-import { runQueued } from "../run/queued.ts";
 import { createRun, exitCodeOf, pollRun } from "../runs/status.ts";
 import { directivesOf, type Line, parseLine, withUnixLines } from "./arguments.ts";
-import { definitionOf, type Submission } from "./definition.ts";
-import { optionsFrom, SBATCH, SRUN } from "./job-options.ts";
+import { definitionOf } from "./definition.ts";
+import type { Submission } from "./job-files.ts";
+import { optionsFrom, SBATCH } from "./job-options.ts";
 import { findRuns, nameOf, userOf } from "./jobs.ts";
 import { choicesOf, matchingAgents, UNAVAILABLE } from "./nodes.ts";
 import { printLines, type Tool } from "./tool.ts";
@@ -24,8 +23,6 @@ const OUTCOMES: ReadonlyMap<string, Dependency["outcome"]> = new Map([
   ["afternotok", "failure"],
   ["afterany", "any"],
 ] as const);
-/** The options that srun outside a job passes on to its step. */
-const STEP_OPTIONS = ["output", "error", "input", "label", "kill-on-bad-exit"];
 
 export const sbatch: Tool = {
   operands: "[SCRIPT [ARGUMENT...]]",
@@ -67,28 +64,6 @@ export const sbatch: Tool = {
   },
 };
 
-export const srun: Tool = {
-  operands: "COMMAND [ARGUMENT...]",
-  syntax: SRUN,
-  async run(line, context) {
-    const { given, operands } = line;
-    const name = given.get("job-name") || basename(operands[0] ?? fail("no command given"));
-    const step = STEP_OPTIONS.filter((it) => given.has(it)).map((it) => `--${it}=${given.get(it)}`);
-    const start = given.has("pty") ? "" : `srun ${step.map(shellQuoted).join(" ")} -- `;
-    const script = Buffer.from(`#!/bin/sh\nexec ${start}"$@"\n`);
-    const submission = { line, name, script, scriptArguments: operands, isBatch: false };
-    const definition = await prepare(context, submission);
-    if (definition === undefined) return 0;
-    const tty = given.has("pty");
-    if (tty && definition.gang) fail("--pty supports only one node");
-    const isPiped = context.keyboard.isRedirected === true && !given.has("input");
-    if (isPiped && definition.gang)
-      context.terminal.err("srun: warning: several nodes get no piped input; use --input=FILE\n");
-    const interactive = tty || (isPiped && !definition.gang);
-    return await runQueued(context, definition, { interactive, tty });
-  },
-};
-
 async function readScript(
   { given, operands }: Line,
   { keyboard }: CommandContext,
@@ -116,7 +91,7 @@ async function readScript(
 }
 
 /** Like Slurm, it rejects a job that no machine could run. Undefined with --test-only. */
-async function prepare(
+export async function prepare(
   context: CommandContext,
   submission: Submission,
 ): Promise<RunDefinition | undefined> {

@@ -3,14 +3,11 @@
 import { sleep } from "../../../../worker/sdk/clock.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
 import { printJson } from "../../toolkit/terminal/print.ts";
-import type { Line, Syntax } from "./arguments.ts";
+import { type Line, RELEASE, type Syntax } from "./arguments.ts";
 import { strftime } from "./style.ts";
 import { parseCount } from "./values.ts";
 
 export const CLUSTER_NAME = "rimrock";
-/** The release of Slurm whose behavior is compared. Programs choose their options by it. */
-export const RELEASE = "22.05.8";
-export const VERSION = `slurm ${RELEASE} (rimrock)`;
 /** There is no federation, nothing is hidden, and there are no details of requests to log. */
 export const SCOPE_OPTIONS = "clusters|M= federation local sibling hide verbose|v";
 

@@ -25,9 +25,19 @@ const V1_SOFT_LIMIT = "memory.soft_limit_in_bytes";
 /** Memory below this is reclaimed last. */
 const V2_SOFT_LIMIT = "memory.low";
 
+/**
+ * v1 has no `memory.oom.group`. This flag means nothing to the memory controller, so it can hold
+ * `killsOneProcess`, where the next agent process finds it too.
+ */
+const V1_ONE_PROCESS = "cgroup.clone_children";
+
+export function killsOneProcessInV1(cgroup: string): boolean {
+  return optionalAmount(cgroup, V1_ONE_PROCESS) === 1;
+}
+
 export const memory: Controller = {
   1: {
-    apply: (cgroup, { memoryLimitBytes, memoryRequestBytes }) => {
+    apply: (cgroup, { memoryLimitBytes, memoryRequestBytes, killsOneProcess }) => {
       const limit = memoryLimitBytes ?? -1;
       const files = existsSync(join(cgroup, V1_SWAP_LIMIT))
         ? [V1_LIMIT, V1_SWAP_LIMIT]
@@ -39,10 +49,8 @@ export const memory: Controller = {
       if (!request.ok) return request;
       const raised = limit === -1 || limit > (before.value ?? Number.POSITIVE_INFINITY);
       const ordered = raised ? files.toReversed() : files;
-      return writeCgroupFiles(
-        cgroup,
-        ordered.map((file) => [file, limit] as const),
-      );
+      const writes = ordered.map((file) => [file, limit] as const);
+      return writeCgroupFiles(cgroup, killsOneProcess ? [...writes, [V1_ONE_PROCESS, 1]] : writes);
     },
     usage: (cgroup) => {
       const stat = readCounters(cgroup, "memory.stat");
@@ -69,11 +77,11 @@ export const memory: Controller = {
     },
   },
   2: {
-    apply: (cgroup, { memoryLimitBytes, memoryRequestBytes }) => {
+    apply: (cgroup, { memoryLimitBytes, memoryRequestBytes, killsOneProcess }) => {
       const writes: [string, string | number][] = [
         ["memory.max", memoryLimitBytes ?? "max"],
         // Kill the whole container: a task that has lost a random process is useless.
-        ["memory.oom.group", memoryLimitBytes === undefined ? 0 : 1],
+        ["memory.oom.group", memoryLimitBytes === undefined || killsOneProcess ? 0 : 1],
       ];
       if (existsSync(join(cgroup, "memory.swap.max"))) {
         writes.push(["memory.swap.max", memoryLimitBytes === undefined ? "max" : 0]);
