@@ -100,7 +100,8 @@ export function mpiVariables(
     PRTE_MCA_plm_ssh_num_concurrent: String(members.length),
     PRTE_MCA_hwloc_default_binding_policy: "none",
     PRTE_MCA_prte_keep_fqdn_hostnames: "1",
-    ...(subnet && { PRTE_MCA_oob_tcp_if_include: subnet }),
+    // It refuses the loopback interface.
+    ...(subnet && !subnet.startsWith("127.") && { PRTE_MCA_oob_tcp_if_include: subnet }),
   };
 }
 

@@ -133,7 +133,7 @@ const HEADER_BYTES_MAX = 256;
 const FIRST_WORD = "--version\0";
 /** Hydra gives mpirun's whole environment to the ranks, but these describe one member. */
 const MEMBER_VARIABLE =
-  /^('?)(MESOS_\w+|RIMROCK_(?:MEMBER_INDEX|RUN_INSTANCE|CONTAINER_ID)|HOST|PORTS?(?:\d+|_\w+)?|(?:CUDA|NVIDIA)_VISIBLE_DEVICES)=/;
+  /^('?)(MESOS_\w+|RIMROCK_(?:MEMBER_INDEX|RUN_INSTANCE|CONTAINER_ID|SLURM_(?:NODE|CPUS|STEP))|HOST|PORTS?(?:\d+|_\w+)?|(?:CUDA|NVIDIA)_VISIBLE_DEVICES)=/;
 
 /**
  * Hydra's first message is a header and a list: a count, then each word with its length and a final

@@ -13,11 +13,13 @@ import {
   endEverything,
   newFolder,
   rimrock,
+  says,
   startAgent,
   startCluster,
   startProcess,
   until,
 } from "../e2e/harness.ts";
+import { installCommands, play } from "../e2e/slurm/sessions.ts";
 import { digestOf } from "../support/image-registry.ts";
 import { unusedPort } from "../support/unused-port.ts";
 import { unpackArchive, unpackBundle } from "./release-files.ts";
@@ -116,6 +118,41 @@ test("the control plane of 88ec2754 takes today's commit in steps as a whole", a
     await blobs.putPart(data, { ...blob, part: digestOf(data) });
     await blobs.commit({ parts: Array(count).fill(digestOf(data)), layers: [] }, blob);
     expect(await blobs.check([blob.digest])).toEqual([]);
+  } finally {
+    await controlPlane.stop();
+  }
+}, 120_000);
+
+test("today's Slurm commands work with the control plane and the agents of 88ec2754", async () => {
+  const folder = newFolder();
+  const agentScript = unpackBundle("88ec2754", "agent");
+  let master = "";
+  const controlPlane = await startControlPlane({
+    ...{ script: unpackBundle("88ec2754", "worker"), agentScript, folder },
+    variables: { RIMROCK_OPEN: "yes" },
+    logFile: join(folder, "log"),
+    report: () => {},
+    onStart: (port) => {
+      master = `http://127.0.0.1:${port}`;
+    },
+  });
+  try {
+    for (const port of [22_000, 22_100]) {
+      const own = [
+        "--hostname",
+        `n${port}`,
+        "--resources",
+        `cpus:2;mem:4096;ports:[${port}-${port + 99}]`,
+      ];
+      const flags = ["--master", master, "--work-dir", newFolder(), "--containerizer", "process"];
+      await says(startProcess(process.execPath, [agentScript, ...flags, ...own]), /registered as/);
+    }
+    const commands = `run -N2 -o out --wrap 'echo in | srun -l cat | sort' >id; cat out
+id=$(run -a 4 -o out --wrap 'srun printenv SLURM_JOB_ID'); sed "s/^$id/ID/" out
+echo 'srun printenv SLURM_NNODES' | salloc -Q -N2 sh
+sacct -nP -j $id -o State; sinfo -h -o %D; sbatch --hold --wrap true 2>/dev/null; echo $?`;
+    const output = await play({ commands }, await installCommands(master));
+    expect(output.split("\n")).toEqual(["0: in", "1: in", "ID_4", "2", "2", "COMPLETED", "2", "1"]);
   } finally {
     await controlPlane.stop();
   }

@@ -38,6 +38,7 @@ export type RequirementName =
   | "proxies"
   | "server-tools"
   | "mpi"
+  | "recent-mpi"
   | "wireguard"
   | "workloads"
   | "minio"
@@ -165,6 +166,12 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
     if (absent.length === 0) return undefined;
     return `${absent.join(", ")} missing; apt-get install gcc openmpi-bin libopenmpi-dev mpich libmpich-dev`;
   },
+  "recent-mpi": () =>
+    ["openmpi", "mpich"].every((it) =>
+      existsSync(`${process.env.RIMROCK_RECENT_MPI}/${it}/bin/mpirun`),
+    )
+      ? undefined
+      : "Open MPI 5 and MPICH 5 missing; install them below RIMROCK_RECENT_MPI, as .ci/run does",
   // The examples install what is missing, which a test must not do to a developer's machine.
   workloads: () => {
     const absent = ["etcd", "etcdctl", "hpcc", "patroni", "gcc", "micromamba"].filter(

@@ -54,10 +54,16 @@ export async function joinSlurmNodes(
     const args = ["--hostname", `n${at}`, "--resources", `${resources};${ports}`, ...labels];
     return startAgent(url, newFolder(), args);
   });
+  const variables = await installCommands(url);
+  for (const agent of agents) await says(agent, /registered as/);
+  return variables;
+}
+
+/** Returns the variables with which a shell uses the cluster. */
+export async function installCommands(url: string): Promise<Variables> {
   const bin = newFolder();
   await succeed(rimrock(["slurm", "install", bin]));
   const cli = `#!/bin/sh\nexec '${process.execPath}' '${ROOT}agent/bin/rimrock.mjs' "$@"\n`;
   writeFileSync(join(bin, "rimrock"), cli, { mode: 0o755 });
-  for (const agent of agents) await says(agent, /registered as/);
   return { RIMROCK_MASTER: url, PATH: `${bin}:${process.env.PATH}` };
 }

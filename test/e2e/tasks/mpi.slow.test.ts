@@ -3,7 +3,7 @@
  * veth pair, and cannot see the other's work directory.
  */
 import { execFileSync } from "node:child_process";
-import { chmodSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { requirement } from "../../support/require.ts";
@@ -29,6 +29,8 @@ const RESULTS = [0, 1, 2, 3].map(
 
 const namespaces = requirement("network-namespaces");
 const mpi = requirement("mpi");
+const recent = requirement("recent-mpi");
+const RECENT = process.env.RIMROCK_RECENT_MPI;
 
 describe.skipIf(namespaces.missing || mpi.missing)(mpi.title(namespaces.title("mpirun")), () => {
   let folder = "";
@@ -36,7 +38,13 @@ describe.skipIf(namespaces.missing || mpi.missing)(mpi.title(namespaces.title("m
   const machines: number[] = [];
   const workOf = (machine: number): string => join(folder, `work-${machine}`);
   const on = (machine: number, ...argv: string[]): TestProcess =>
-    startProcess("nsenter", [`--target=${machines[machine]}`, "--net", "--mount", ...argv]);
+    startProcess("nsenter", [
+      `--target=${machines[machine]}`,
+      "--net",
+      "--mount",
+      "--uts",
+      ...argv,
+    ]);
   const says = (started: TestProcess, text: string): Promise<boolean> =>
     until(() => textOf(started).includes(text), {
       what: () => `it says '${text}':\n${textOf(started)}`,
@@ -50,8 +58,8 @@ describe.skipIf(namespaces.missing || mpi.missing)(mpi.title(namespaces.title("m
     for (const machine of [0, 1]) {
       // MPICH finds the network's devices in /sys.
       const mounts = 'mount -t tmpfs none "$0" && mount -t sysfs none /sys';
-      const script = `${mounts} && ip link set lo up && echo up && exec sleep 600`;
-      const argv = ["--net", "--mount", "sh", "-c", script, workOf(1 - machine)];
+      const script = `${mounts} && hostname node${machine}.invalid && ip link set lo up && echo up && exec sleep 600`;
+      const argv = ["--net", "--mount", "--uts", "sh", "-c", script, workOf(1 - machine)];
       const holder = startProcess("unshare", argv);
       await says(holder, "up");
       machines.push(holder.pid);
@@ -70,6 +78,12 @@ describe.skipIf(namespaces.missing || mpi.missing)(mpi.title(namespaces.title("m
         join(folder, name),
         join(ROOT, "test/e2e/tasks/allreduce.c"),
       ]);
+    for (const name of recent.missing ? [] : ["openmpi", "mpich"]) {
+      const paths = [`-I${RECENT}/${name}/include`, `-L${RECENT}/${name}/lib`];
+      const library = ["-lmpi", `-Wl,-rpath,${RECENT}/${name}/lib`];
+      const source = join(ROOT, "test/e2e/tasks/allreduce.c");
+      execFileSync("gcc", ["-o", join(folder, `${name}5`), source, ...paths, ...library]);
+    }
     await says(cluster, "Ctrl-C");
     for (const [at, address] of ADDRESSES.entries()) {
       const place = ["--master", MASTER, "--ip", address, "--work-dir", workOf(at)];
@@ -103,6 +117,64 @@ describe.skipIf(namespaces.missing || mpi.missing)(mpi.title(namespaces.title("m
     const run = await startSum(name, "--user", user);
     for (const sandbox of [0, 1].flatMap(sandboxesOn)) writeFileSync(join(sandbox, "finish"), "");
     expect(await run.ended, textOf(run)).toBe(0);
+  });
+
+  test.skipIf(recent.missing)(recent.title("of Open MPI 5 computes the right sum"), async () => {
+    const task = ["--gang", "2", "--launcher", "--cpus", "2", "--file", `${folder}/openmpi5:sum`];
+    const command = ["--", `${RECENT}/openmpi/bin/mpirun`, "./sum"];
+    const run = on(0, ...RIMROCK, "run", "--master", MASTER, ...task, ...command);
+    expect(await run.ended, textOf(run)).toBe(0);
+    for (const result of RESULTS) expect(textOf(run)).toContain(result);
+  });
+
+  describe("in a Slurm job", () => {
+    /** Returns the exit code and the output. `sum` waits until all four ranks have their result. */
+    async function job(options: string, command: string): Promise<[number | null, string]> {
+      const directory = newFolder();
+      const finish = "until [ $(grep -c 'sum 10' out) = 4 ]; do sleep 0.1; done; touch finish";
+      const script = `#!/bin/sh\nexport UCX_TLS=tcp,self\n(${finish}) &\n${command}\n`;
+      writeFileSync(join(directory, "job"), script);
+      const words = [
+        ...options.split(" "),
+        "--mem=900",
+        "-D",
+        directory,
+        "-o",
+        "out",
+        `${directory}/job`,
+      ];
+      const sbatch = ["slurm", "exec", "--master", MASTER, "--", "sbatch", "--wait", ...words];
+      const code = await on(0, ...RIMROCK, ...sbatch).ended;
+      return [code, readFileSync(join(directory, "out"), "utf8")];
+    }
+    const expectWorld = ([code, output]: [number | null, string]): void => {
+      const ranks = output.match(/^rank \d of 4: sum 10 on member \d/gm)?.sort();
+      expect([code, ranks], output).toEqual([0, RESULTS.map((it) => it.split(" in ")[0])]);
+    };
+
+    test("srun makes one world of an MPICH program's tasks", async () => {
+      expectWorld(await job("-N2 -n4", `srun ${folder}/mpich finish`));
+    });
+
+    test("srun fails for a program that needs PMIx, and names the command to use", async () => {
+      const [code, output] = await job("-N2 -n4", `srun ${folder}/openmpi`);
+      expect([code, output]).toEqual([1, expect.stringContaining(`: mpirun ${folder}/openmpi\n`)]);
+    });
+
+    test("mpirun fills exclusive nodes, and knows them by Slurm's names", async () => {
+      const hosts = "scontrol show hostnames | sed 's/$/ slots=2/' >hosts";
+      expectWorld(await job("-N2 --exclusive", `mpirun.openmpi ${folder}/openmpi`));
+      expectWorld(
+        await job("-N2 -n4", `${hosts}; mpirun.openmpi --hostfile hosts ${folder}/openmpi`),
+      );
+    });
+
+    test.skipIf(recent.missing)(recent.title("Open MPI 5 and MPICH 5 do the same"), async () => {
+      expectWorld(await job("-N2 -n4", `srun ${folder}/mpich5 finish`));
+      expectWorld(await job("-N2 --exclusive", `${RECENT}/openmpi/bin/mpirun ${folder}/openmpi5`));
+      const [code, output] = await job("-N2 -n4", `srun ${folder}/openmpi5`);
+      expect([code, output]).toEqual([1, expect.stringContaining(`: mpirun ${folder}/openmpi5\n`)]);
+    });
   });
 
   test("ends on every machine when one member is killed", async () => {

@@ -53,7 +53,9 @@ if [ "$_nodes" = 1 ]; then _add_node "$_host" localhost localhost; else
   [ ! -e "$_gang/names" ] || { read -r _names <"$_gang/names"; . "$_gang/variables"; }
   while read -r _member _; do
     _each=\${_names%%,*} _names=\${_names#*,}
-    _add_node "\${_each:-$_member}" "\${_each:-$_member}" "$_member"
+    # Open MPI must recognize its own node, and its users name the others as Slurm does.
+    : "\${_each:=$_member}"
+    if [ $_at = 0 ]; then _add_node "$_each" "$_member" "$_member"; else _add_node "$_each" "$_each" "$_member"; fi
   done <"$_gang/hostfile"
   _host=\${_list%%,*}
   export RIMROCK_RSH="$_gang/rsh" OMPI_MCA_plm_rsh_agent="$_dir/rsh" PRTE_MCA_plm_ssh_agent="$_dir/rsh"
@@ -127,7 +129,7 @@ _note_stop() {
 _note_memory() {
   while IFS=: read -r _ _kind _group; do
     case $_kind:$_group in
-      memory:*/"$RIMROCK_CONTAINER_ID") _file=/sys/fs/cgroup/memory$_group/memory.oom_control ;;
+      memory:*/"$RIMROCK_CONTAINER_ID"*) _file=/sys/fs/cgroup/memory$_group/memory.oom_control ;;
       :*/"$RIMROCK_CONTAINER_ID"*) _file=/sys/fs/cgroup\${_group%%"$RIMROCK_CONTAINER_ID"*}$RIMROCK_CONTAINER_ID/memory.events ;;
       *) continue ;;
     esac
@@ -151,8 +153,9 @@ else printf '%s\\n' "$RIMROCK_SLURM_NODE" "$RIMROCK_SLURM_CPUS" "$RIMROCK_SLURM_
 ${NODES}
 [ -z "$_is_step" ] || { unset ${STEP_ONLY}; exec srun "$@"; }
 export RIMROCK_SLURM_PID=$$ SLURM_GTIDS=0 HOSTNAME="$_host"
+case $_workdir in /tmp/*) _advice="a job may have a /tmp of its own" ;; *) _advice="see their --shared-dirs" ;; esac
 cd -- "$_workdir" 2>/dev/null ||
-  _give_up "cannot enter the directory $_workdir on $_host; use one that all agents share (--shared-dirs), outside /tmp"
+  _give_up "cannot enter the directory $_workdir on $_host; use one that all agents share ($_advice)"
 umask "$_umask"
 ${FILES}
 [ -z "$RIMROCK_GROUP_ID" ] || [ "$(command -p id -g)" = "$RIMROCK_GROUP_ID" ] ||

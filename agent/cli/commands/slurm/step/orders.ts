@@ -69,7 +69,7 @@ export function ordersOf(step: Step): readonly Order[] {
       tasks: share.ranks.map((rank, local) => ({
         rank,
         argv: argvOf(rank),
-        variables: { SLURM_PROCID: `${rank}`, SLURM_LOCALID: `${local}`, PMI_RANK: `${rank}` },
+        variables: { SLURM_PROCID: `${rank}`, SLURM_LOCALID: `${local}` },
         ...devicesOf(step, share, local),
         ...streamsOf(step, { rank, nodeId, node, isLocal: share.node === 0 }),
       })),
@@ -97,7 +97,7 @@ function sharedVariables(step: Step): Variables {
     SLURM_STEP_NUM_TASKS: tasks,
     SLURM_STEP_TASKS_PER_NODE: counts,
     SLURM_UMASK: process.umask().toString(8).padStart(4, "0"),
-    PMI_SIZE: tasks,
+    ...(size > 1 && servesPmi(line) && { PMI_SIZE: tasks }),
     ...(given.has("cpus-per-task") && { SLURM_CPUS_PER_TASK: `${request.taskCpus}` }),
     ...(!given.has("preserve-env") && {
       SLURM_NTASKS: tasks,

@@ -132,5 +132,6 @@ export async function watchForPmix(onCall: () => void): Promise<Variables> {
   const address = server.address();
   const uri = `${namespace}.0;tcp4://127.0.0.1:${typeof address === "object" && address?.port}`;
   const uris = ["2", "21", "3", "4", "41"].map((version) => [`PMIX_SERVER_URI${version}`, uri]);
-  return { ...Object.fromEntries(uris), PMIX_NAMESPACE: namespace };
+  // Recent releases of MPICH speak both, and refuse to choose.
+  return { ...Object.fromEntries(uris), PMIX_NAMESPACE: namespace, MPIR_CVAR_PMI_VERSION: "1" };
 }

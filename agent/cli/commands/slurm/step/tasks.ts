@@ -8,14 +8,14 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SLURM_AGENT } from "../../../../../worker/protocol/slurm-job.ts";
 import { shellLine } from "../../../../../worker/std/shell-words.ts";
-import { errnoOf, ignoreErrors } from "../../../../containerizer/host/files.ts";
+import { errnoOf, ignoreErrors, readIfReadable } from "../../../../containerizer/host/files.ts";
 import { exitCodeOf } from "../../../../gang-launcher/listener.ts";
 import { fail } from "../../../toolkit/command.ts";
 import { onThisNode, SHELL_NAME } from "../environment.ts";
-import type { Caller } from "./caller.ts";
+import type { Caller, Variables } from "./caller.ts";
 import type { Command, Order, Report, Stream, TaskOrder } from "./messages.ts";
 import { VERSION } from "./messages.ts";
-import { Outputs } from "./output.ts";
+import { Outputs, say } from "./output.ts";
 import { makePipes, type Pipe } from "./pipes.ts";
 import { watchForPmix } from "./pmi.ts";
 
@@ -39,6 +39,7 @@ export class NodeTasks {
   /** Later commands wait until the tasks have started. */
   #started: Promise<void> = Promise.resolve();
   #chunks = 0;
+  #memoryKills = 0;
 
   constructor(caller: Caller, report: (report: Report) => void) {
     this.#caller = caller;
@@ -89,6 +90,7 @@ export class NodeTasks {
       ...(order.servesPmi && (await watchForPmix(onPmix))),
     };
     if (variables.TMPDIR && !isUsableFolder(variables.TMPDIR)) variables.TMPDIR = "/tmp";
+    this.#memoryKills = countMemoryKills(variables);
     const outputs = new Outputs(order.style);
     const pipes = await makePipes(tasks.reduce((sum, task) => sum + pipesOf(task), 0));
     const exits = tasks.map((task) => this.#run({ ...order, variables }, task, { outputs, pipes }));
@@ -139,6 +141,10 @@ export class NodeTasks {
         resolve();
       });
       child.once("exit", (code, signal) => {
+        if (signal === "SIGKILL" && countMemoryKills(order.variables) > this.#memoryKills) {
+          const why = "ran out of memory (oom-kill); ask for more with the job's --mem";
+          say(`slurmstepd: error: task ${rank} on ${order.node} ${why}`);
+        }
         // The task's last output comes before the news of its end.
         setImmediate(() => {
           this.#report({ type: "EXIT", rank, code: exitCodeOf(code, signal), signal });
@@ -186,6 +192,17 @@ export class NodeTasks {
   }
 }
 
+/** In the job's cgroup on this node, if it has one. */
+function countMemoryKills({ RIMROCK_CONTAINER_ID: id = "?" }: Variables): number {
+  const lines = (readIfReadable("/proc/self/cgroup") ?? "").split("\n");
+  const [, v1, group = ""] =
+    lines.map((it) => /^\d+:(memory)?:(.*)/.exec(it)).find((it) => it?.[2]?.includes(id)) ?? [];
+  const path = v1
+    ? `memory${group}/memory.oom_control`
+    : `${group.split(id)[0]}${id}/memory.events`;
+  return Number(/^oom_kill (\d+)/m.exec(readIfReadable(`/sys/fs/cgroup/${path}`) ?? "")?.[1] ?? 0);
+}
+
 function pipesOf({ files, inherits }: TaskOrder): number {
   return inherits === "terminal" ? 0 : files.stdin === undefined && !inherits ? 3 : 2;
 }
@@ -229,12 +246,13 @@ function commandOf(
   task: TaskOrder,
   program: readonly string[],
 ): { readonly argv: readonly string[]; readonly env: Record<string, string> } {
-  const env = { ...order.variables, ...task.variables, PWD: order.directory } as Record<
-    string,
-    string
-  >;
-  if (order.servesPmi) Object.assign(env, { PMI_FD: "3", PMIX_RANK: `${task.rank}` });
-  else for (const name of ["PMI_RANK", "PMI_SIZE"]) delete env[name];
+  const rank = `${task.rank}`;
+  const env: Record<string, string> = {
+    ...order.variables,
+    ...task.variables,
+    ...(order.servesPmi && { PMI_FD: "3", PMI_RANK: rank, PMIX_RANK: rank }),
+    PWD: order.directory,
+  };
   const narrow = (name: string, indexes: readonly number[]): string | undefined => {
     const kept = env[name]?.split(",").filter((_, at) => indexes.includes(at));
     // A machine may have fewer CPUs than its agent offers.
