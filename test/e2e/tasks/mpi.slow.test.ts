@@ -157,7 +157,7 @@ describe.skipIf(namespaces.missing || mpi.missing)(mpi.title(namespaces.title("m
     });
 
     test("srun fails for a program that needs PMIx, and names the command to use", async () => {
-      const [code, output] = await job("-N2 -n4", `srun ${folder}/openmpi`);
+      const [code, output] = await job("-N2 -n4", `srun --mpi=pmix ${folder}/openmpi`);
       expect([code, output]).toEqual([1, expect.stringContaining(`: mpirun ${folder}/openmpi\n`)]);
     });
 

@@ -8,7 +8,6 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import type { Variables } from "./caller.ts";
 import type { Exit } from "./messages.ts";
-import { USE_MPIRUN } from "./request.ts";
 
 const VALUE_MAX = 1_024;
 
@@ -55,7 +54,7 @@ export class PmiServer {
   #replyTo(rank: number, fields: Variables): string | undefined {
     const { cmd, key = "", value = "" } = fields;
     const unsupported = (what: string): undefined =>
-      void this.#links.abort(`task ${rank} needs ${what}, which srun lacks; ${USE_MPIRUN}`);
+      void this.#links.abort(`task ${rank} needs ${what}, which srun lacks; use mpirun instead`);
     switch (cmd) {
       case "init":
         if (fields.pmi_version !== "1") return unsupported(`PMI version ${fields.pmi_version}`);

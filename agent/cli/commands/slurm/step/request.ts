@@ -37,8 +37,6 @@ const VARIABLES = `SRUN_CPUS_PER_TASK:cpus-per-task= SLURM_LABELIO:label SLURM_U
   SLURM_PROLOG:prolog= SLURM_EPILOG:epilog= SLURM_TASK_PROLOG:task-prolog=
   SLURM_TASK_EPILOG:task-epilog= SLURM_GPU_BIND:gpu-bind=`;
 
-export const USE_MPIRUN = "start the program with mpirun instead of srun";
-
 export interface Request {
   /** How many tasks run on each node of the step. */
   readonly counts: readonly number[];
@@ -174,9 +172,9 @@ export function endingOf({ given }: Line): Ending {
   };
 }
 
-/** False for --mpi=none. */
+/** Scripts name PMIx around any program, and only one that calls it has to fail. */
 export function servesPmi({ given }: Line): boolean {
   const kind = given.get("mpi") ?? "pmi2";
-  if (kind !== "none" && kind !== "pmi2") fail(`--mpi=${kind} is not supported; ${USE_MPIRUN}`);
-  return kind === "pmi2";
+  if (!/^(?:none|pmi2|pmix(?:_v\d)?)$/.test(kind)) invalid("mpi", kind, "pmi2 or none");
+  return kind !== "none";
 }
