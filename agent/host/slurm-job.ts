@@ -17,7 +17,7 @@ import { isLive } from "../core/rows.ts";
 import type { AgentState } from "../core/state.ts";
 import { placeSlurmStep } from "./gang-launcher.ts";
 
-/** The timers of the agent and of a gang's other members start a little earlier than this launch. */
+/** The timers of the agent and of a gang's other members start a little before this launch. */
 const LIMIT_SLACK_SECONDS = 0.5;
 
 export class SlurmJobs {
@@ -102,7 +102,7 @@ export function chooseCpus(
   return all.toSorted((a, b) => (uses.get(a) ?? 0) - (uses.get(b) ?? 0)).slice(0, count);
 }
 
-/** Those that the agent may use. The threads of a core are neighbors, and so are a socket's cores. */
+/** Those that the agent may use. A core's threads are neighbors, and so are a socket's cores. */
 function machineCpus(): readonly number[] {
   const status = readIfReadable("/proc/self/status") ?? "";
   const [, list = "0"] = /^Cpus_allowed_list:\s*(\S+)/m.exec(status) ?? [];
