@@ -13,11 +13,13 @@ import { exportedVariables, JOB_FOLDER, SHELL_NAME } from "./environment.ts";
 import { SALLOC, SRUN } from "./job-options.ts";
 import { STEP_ONLY } from "./job-scripts.ts";
 import { findRuns, jobsOf, parseJobId } from "./jobs.ts";
+import { isSharedFile } from "./step/orders.ts";
 import { STEP, STEP_OPTIONS, servesPmi } from "./step/request.ts";
 import { prepare } from "./submit.ts";
 import type { Tool } from "./tool.ts";
 
-const PASSED_ON = [...namesOf(STEP_OPTIONS), "output", "error", "input", "distribution"];
+const STREAMS = ["output", "error", "input"];
+const PASSED_ON = [...namesOf(STEP_OPTIONS), ...STREAMS, "distribution", "cpus-per-task"];
 
 export const srun: Tool = {
   operands: "COMMAND [ARGUMENT...]",
@@ -28,12 +30,20 @@ export const srun: Tool = {
     if (given.has("jobid")) return await joinJob(context, parseLine(words, STEP));
     if (given.has("relative")) fail("--relative works only inside a job");
     servesPmi(line);
-    const step = optionWords(line, PASSED_ON).map(shellQuoted).join(" ");
     const tty = given.has("pty");
-    const script = `exec ${tty ? "" : `srun ${step} -- `}"$@"`;
+    const script = tty ? 'exec "$@"' : stepScript(line);
     return await runAttached(context, { line, name, script, words: operands, tty });
   },
 };
+
+function stepScript(line: Line): string {
+  const step = `exec srun ${optionWords(line, PASSED_ON).map(shellQuoted).join(" ")}`;
+  const modes = STREAMS.flatMap((name) => line.given.get(name) ?? []);
+  const hasRelativeFile = modes.some((mode) => isSharedFile(mode) && !mode.startsWith("/"));
+  if (!line.given.has("chdir") || !hasRelativeFile) return `${step} -- "$@"`;
+  // The job starts in the directory of --chdir, but such a file is relative to the caller's.
+  return `cd ${shellQuoted(process.cwd())} && ${step} --chdir="$OLDPWD" -- "$@"`;
+}
 
 export const salloc: Tool = {
   operands: "[COMMAND [ARGUMENT...]]",

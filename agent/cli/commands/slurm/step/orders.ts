@@ -85,6 +85,7 @@ function sharedVariables(step: Step): Variables {
   });
   const members = caller.variables.RIMROCK_MEMBER_ADDRESSES ?? "";
   const [, address = "127.0.0.1"] = /^\[?([^,]*?)\]?:\d+(?:,|$)/.exec(members) ?? [];
+  const perNode = given.get("ntasks-per-node") ?? given.get("tasks-per-node");
   const [tasks, nodes] = [`${size}`, `${shares.length}`];
   return {
     SLURM_JOB_NAME: given.get("job-name") ?? job.name,
@@ -98,6 +99,7 @@ function sharedVariables(step: Step): Variables {
     SLURM_STEP_TASKS_PER_NODE: counts,
     SLURM_UMASK: process.umask().toString(8).padStart(4, "0"),
     ...(size > 1 && servesPmi(line) && { PMI_SIZE: tasks }),
+    ...(Number(perNode) === Math.floor(size / shares.length) && { SLURM_NTASKS_PER_NODE: perNode }),
     ...(given.has("cpus-per-task") && { SLURM_CPUS_PER_TASK: `${request.taskCpus}` }),
     ...(!given.has("preserve-env") && {
       SLURM_NTASKS: tasks,
@@ -159,10 +161,15 @@ function isPerNode(pattern: string): boolean {
   return !pattern.includes("\\") && /%\d*[tnN]/.test(pattern.replaceAll("%%", ""));
 }
 
+/** Whether a value of --input, --output or --error names one file for all of `size` tasks. */
+export function isSharedFile(mode: string, size = Infinity): boolean {
+  return !/^(?:all|none)$/i.test(mode) && !isRank(mode, size) && !isPerNode(mode);
+}
+
 /** The file that `srun` itself opens for the option, if any. */
 export function sharedFileOf(step: Step, option: "input" | "output" | "error"): string | undefined {
   const mode = step.line.given.get(option) ?? "all";
-  if (/^(?:all|none)$/i.test(mode) || isRank(mode, step.size) || isPerNode(mode)) return undefined;
+  if (!isSharedFile(mode, step.size)) return undefined;
   // As in Slurm, --chdir is only for the tasks.
   return pathOf({ ...step, directory: process.cwd() }, mode, { rank: 0, nodeId: 0, node: "" });
 }

@@ -4,6 +4,7 @@ import { fail } from "../../../toolkit/command.ts";
 import { type Line, parseLine, type Syntax } from "../arguments.ts";
 import { expandHosts, invalid, parseCount, parseTimeLimit } from "../values.ts";
 import type { Job, Variables } from "./caller.ts";
+import { say } from "./output.ts";
 
 /** The options that only concern a step. Outside a job, srun passes them on to its step. */
 export const STEP_OPTIONS = `label|l unbuffered|u kill-on-bad-exit|K? wait|W= mpi= multi-prog
@@ -77,7 +78,7 @@ export function requestOf(line: Line, job: Job, variables: Variables): Request {
   const { given } = line;
   const count = (name: string): number | undefined => countOf(line, name);
   const { allowed, listed } = nodesOf(line, job);
-  const counts = countsOf(line, variables, job.nodes.length);
+  const counts = countsOf(line, variables, { nodes: allowed.length, cpus: job.nodeCpus });
   if (counts.length > allowed.length)
     fail(
       `the step needs ${counts.length} nodes, but only ${allowed.length} of job ${job.id} may be used; lower --nodes`,
@@ -142,7 +143,11 @@ function nodesOf({ given }: Line, { id, nodes }: Job): Record<"allowed" | "liste
 }
 
 /** Tasks are spread evenly, and the first nodes get the remainder. */
-function countsOf(line: Line, variables: Variables, available: number): readonly number[] {
+function countsOf(
+  line: Line,
+  variables: Variables,
+  { nodes: available, cpus }: Record<"nodes" | "cpus", number>,
+): readonly number[] {
   const perNode = countOf(line, "ntasks-per-node") ?? countOf(line, "tasks-per-node");
   const [least, most = least] = line.given.get("nodes")?.split("-") ?? [];
   const asked =
@@ -151,14 +156,17 @@ function countsOf(line: Line, variables: Variables, available: number): readonly
     Math.max(parseCount("nodes", least), Math.min(parseCount("nodes", most), available));
   const inherited = (name: string): number | undefined => Number(variables[name]) || undefined;
   const width = asked || (inherited("SLURM_JOB_NUM_NODES") ?? available);
+  // --cpus-per-task without a number of tasks starts as many as fit.
+  const fitting = Math.floor(cpus / (countOf(line, "cpus-per-task") ?? cpus)) || 1;
   const tasks =
     countOf(line, "ntasks") ??
-    (perNode && perNode * width) ??
     inherited("SLURM_NTASKS") ??
-    (inherited("SLURM_NTASKS_PER_NODE") ?? 1) * width;
+    (perNode ?? inherited("SLURM_NTASKS_PER_NODE") ?? fitting) * width;
   const nodes = Math.min(width, tasks);
   if (perNode && tasks > perNode * nodes)
-    fail(`${tasks} tasks do not fit on ${nodes} nodes with --ntasks-per-node=${perNode}`);
+    say(
+      `srun: warning: ignoring --ntasks-per-node=${perNode}: the step has ${tasks} tasks on ${nodes} nodes; set --ntasks too`,
+    );
   return Array.from({ length: nodes }, (_, at) => Math.ceil((tasks - at) / nodes));
 }
 

@@ -63,9 +63,11 @@ export class RunningStep {
       const path = sharedFileOf(step, option);
       return path === undefined ? undefined : this.#outputs.open(path);
     };
-    const stdout = open("output");
-    const stderr = step.line.given.has("error") ? open("error") : stdout;
-    this.#files = { stdout: stdout ?? 1, stderr: stderr ?? 2 };
+    const { given } = step.line;
+    const stdout = open("output") ?? 1;
+    // Without --error, --output is for both streams, even if it only chooses a task.
+    const stderr = given.has("output") && !given.has("error") ? stdout : open("error");
+    this.#files = { stdout, stderr: stderr ?? 2 };
     this.#pmi = new PmiServer(this.#nodeOf, {
       reply: (rank, line) => this.#tell({ type: "PMI", rank, line }),
       abort: (why, code) => this.#abort(why, code),
