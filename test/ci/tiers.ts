@@ -47,6 +47,13 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "e2e/packaging/package-from-git": ["package.json", "agent/dev/"],
   "e2e/agents/paper-agents": ["test/bench/paper-agents/", "worker/protocol/link/"],
   "e2e/networking/port-forward-networks": ["agent/port-forward/", "agent/containerizer/network/"],
+  "e2e/slurm/as-in-slurm": [
+    "agent/cli/commands/slurm/",
+    "agent/gang-launcher/",
+    "agent/slurm-step/",
+    "test/bench/slurm/",
+    "test/e2e/slurm/",
+  ],
   "e2e/front-door/stalled": ["agent/dev/front-door/", "worker/durable/"],
   "e2e/local-cluster/start": ["agent/dev/"],
   "e2e/cloudflare/strict-workload": [

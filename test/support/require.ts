@@ -48,6 +48,7 @@ export type RequirementName =
   | "chromium"
   | "python"
   | "python-marathon"
+  | "slurm"
   | "slurm-clients"
   | "prometheus"
   | "archivers"
@@ -197,6 +198,10 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
     existsSync("/usr/lib/python3/dist-packages/marathon")
       ? undefined
       : "Marathon's client missing; apt-get install python3-marathon",
+  slurm: () =>
+    ["munged", "slurmctld", "slurmd", "sbatch"].every(onPath)
+      ? undefined
+      : "Slurm missing; apt-get install munge slurmctld slurmd slurm-client",
   "slurm-clients": () =>
     existsSync(`${process.env.RIMROCK_SLURM_CLIENTS}/bin/snakemake`)
       ? undefined
