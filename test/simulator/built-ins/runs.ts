@@ -30,9 +30,12 @@ export class RunsWorkload implements Workload<RunsKinds> {
   readonly #asked = new Map<string, Asked>();
   /** As `NAME TASK INSTANCE`. */
   readonly #started = new Set<string>();
+  readonly #makesUpdates: boolean;
 
   constructor(stage: Stage) {
     this.#stage = stage;
+    // The seeds in `found-seeds.ts` have other remainders, and so keep the cases that found bugs.
+    this.#makesUpdates = [1, 3].includes(stage.world.options.seed % 5);
   }
 
   async act(): Promise<void> {
@@ -41,7 +44,11 @@ export class RunsWorkload implements Workload<RunsKinds> {
     const name = `run${world.between("runs", 0, this.#asked.size)}`;
     const asked = this.#asked.get(name) ?? this.#invent(name);
     this.#asked.set(name, asked);
-    if (asked.id !== undefined && world.pick("updates", [true, false, false])) {
+    if (
+      this.#makesUpdates &&
+      asked.id !== undefined &&
+      world.pick("updates", [true, false, false])
+    ) {
       const startAt = new Date(world.clock.nowMs + 10_000).toISOString();
       const changes = world.pick<RunUpdate>("updates", [
         ...[{ hold: true }, { hold: false }, { startAt }, { startAt: null }, { priority: 5 }],
@@ -93,9 +100,9 @@ export class RunsWorkload implements Workload<RunsKinds> {
       command: commandOf({ of: "runs", name: `${name} ${part}`, runMs, code, termMs: 100 }),
     });
     const work = isGroup ? { tasks: [task("a"), task("b")] } : task("a");
-    const hold = this.#stage.world.pick("updates", [undefined, undefined, undefined, true]);
+    const isHeld = this.#makesUpdates && this.#stage.world.dice("updates").below(4) === 0;
     return {
-      definition: { ...work, name, instances, timeoutSeconds, hold },
+      definition: { ...work, name, instances, timeoutSeconds, ...(isHeld && { hold: true }) },
       tasks: instances * (isGroup ? 2 : 1),
       code,
     };
