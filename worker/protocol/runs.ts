@@ -358,6 +358,7 @@ export interface RunFilter {
   readonly state?: RunState | "live" | "stuck";
   /** An ID or a name. */
   readonly run?: string;
+  /** A Slurm array is also found by the number of one of its tasks. */
   readonly number?: number;
   readonly limit?: number;
   readonly cursor?: string;

@@ -51,14 +51,14 @@ const AGENTS = [
   return { agent_info, active: true, version: "1", allocated_resources: cpus(used), ...more };
 });
 
-function respond({ pathname, searchParams }: URL): object {
+function respond({ pathname, searchParams }: URL, runs: typeof RUNS): object {
   const [, id] = /^\/runs\/(.*)\/instances$/.exec(pathname) ?? [];
   const earlierTasks = id === "job-2" ? [task("old", 1_000, 143, "")] : [];
   const instances = TASKS[`${id}`]?.map((it) => ({ state: "FAILED", tasks: [it], earlierTasks }));
   if (id) return { instances: instances ?? [], frameworkId: "F" };
   if (pathname === "/runs")
     return {
-      runs: RUNS.filter((it) => `${it.number}` === (searchParams.get("number") ?? `${it.number}`)),
+      runs: runs.filter((it) => `${it.number}` === (searchParams.get("number") ?? `${it.number}`)),
     };
   if (pathname === "/runs/queue")
     return { runs: [{ id: "job-4", expectedStart: "2040-01-02T03:04:05" }] };
@@ -67,13 +67,13 @@ function respond({ pathname, searchParams }: URL): object {
   return pathname === "/api/v1" ? { type: "GET_AGENTS", get_agents: { agents: AGENTS } } : {};
 }
 
-async function slurm(line: string, environment = {}) {
+async function slurm(line: string, environment = {}, runs = RUNS) {
   const cli = new FakeCli();
   const paths: string[] = [];
   cli.environment = environment;
   cli.master.other = (request) => {
     paths.push(new URL(request.url).pathname);
-    return Response.json(respond(new URL(request.url)));
+    return Response.json(respond(new URL(request.url), runs));
   };
   const code = await cli.run("slurm", "exec", "--", ...line.split(" "));
   return { code, paths, err: cli.err, out: cli.out, words: cli.out.trim().split(/\s+/).join(" ") };
@@ -207,4 +207,25 @@ test("--json has Slurm's keys, with numbers and nulls", async () => {
   expect(JSON.parse((await slurm("sinfo --json -n b")).out).nodes).toMatchObject([
     { name: "b", state: "mixed", alloc_cpus: 1 },
   ]);
+});
+
+test("the ID of an array's task does not name a job that is not an array", async () => {
+  expect((await slurm("scancel 4_1")).paths).toEqual(["/runs"]);
+  expect((await slurm(`${SACCT} -j 1_1,2 -o JobID`)).words).toBe("2");
+  expect((await slurm("scontrol show job 4_1")).err).toContain("Invalid job id specified");
+});
+
+test.for(["squeue -j 9", "sacct -j 9", "scancel 9"])(
+  "%s asks only for that job, even if there is none",
+  async (line) => expect((await slurm(line)).paths).toEqual(["/runs"]),
+);
+
+test("squeue shows an exit code with its signal, and as one number in JSON", async () => {
+  expect((await slurm("squeue -h -t all -j 3 -O exit_code")).words).toBe("1:0");
+  expect(JSON.parse((await slurm("squeue -j 3 --json")).out).jobs[0].exit_code).toBe(256);
+});
+
+test.for(["many", "1-9"])("the array label %s of one run spoils no list", async (array) => {
+  const runs = [job(4, undefined), job(6, undefined, { instances: 2 }, { array })];
+  expect((await slurm("squeue -h -o %i", {}, runs)).words).toBe("4 6_[1-2]");
 });

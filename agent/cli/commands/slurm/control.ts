@@ -4,9 +4,7 @@ import { type CommandContext, fail } from "../../toolkit/command.ts";
 import {
   findRuns,
   idOf,
-  indexesOf,
   isOnNodes,
-  type Job,
   jobsNamed,
   jobsOf,
   matches,
@@ -78,7 +76,8 @@ export const scancel: Tool = {
           context.terminal.err(
             `scancel: ${carriers ? `Signal ${signal} to` : "Terminating"} job ${id}\n`,
           );
-      for (const instance of isWhole ? [undefined] : instancesOf(chosen)) {
+      // A job that is not a task of an array has no instance, and stands for the whole run.
+      for (const instance of isWhole ? [undefined] : chosen.map((job) => job.instance)) {
         if (carriers)
           for (const carrier of carriers) await api.signal(run.id, carrier, { instance });
         else await (instance ? api.killInstance(run.id, instance) : api.kill(run.id));
@@ -87,13 +86,6 @@ export const scancel: Tool = {
     return 0;
   },
 };
-
-/** The instance of each task of one array. Undefined stands for a whole run. */
-function instancesOf(jobs: readonly Job[]): readonly (number | undefined)[] {
-  const indexes = jobs[0] ? indexesOf(jobs[0].run) : [];
-  const instances = new Map(indexes.map((index, at) => [index, at + 1]));
-  return jobs.map(({ indexes: [index = -1] }) => instances.get(index));
-}
 
 export const scontrol: Tool = {
   operands: `${SHOW_OPERANDS} | requeue|hold|uhold|release JOB | update JobId=JOB NAME=VALUE...`,
@@ -124,6 +116,5 @@ async function requeue(context: CommandContext, word: string): Promise<void> {
   ] = running;
   const { definition } = await context.operator.runs.get(run.id);
   if (definition?.requeue === false) fail(`job ${word} was submitted with --no-requeue`);
-  for (const instance of instancesOf(running))
-    await context.operator.runs.requeue(run.id, { instance });
+  for (const { instance } of running) await context.operator.runs.requeue(run.id, { instance });
 }

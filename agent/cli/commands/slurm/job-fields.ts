@@ -78,8 +78,9 @@ export function queueFields(style: Style): readonly Field<JobRow>[] {
     "NodeList%N=NODELIST Nodes=NODELIST": nodesOf,
     "ReasonList%R=NODELIST(REASON)@20": placeText,
     "BatchHost%B=EXEC_HOST": (job) => nodesOf(job).split(",")[0] || "n/a",
+    exit_code: exitCodeText,
     // As wait(2) reports it.
-    "exit_code DerivedEC": (job) => exitOf(job).code * 256 + exitOf(job).signal,
+    DerivedEC: (job) => exitOf(job).code * 256 + exitOf(job).signal,
     "Restarts|RestartCnt=RESTART_COUNT@8": ({ attempts }) => attempts.length,
     "EndTime|End%e@19": (job) => style.time(endMs(job) ?? dueMs(job)),
     "TimeLeft%L": (job) => style.duration(secondsLeft(job, style)),

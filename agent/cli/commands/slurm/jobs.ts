@@ -8,6 +8,7 @@ import type {
   ListedRun,
   RunInstance,
 } from "../../../../worker/protocol/runs.ts";
+import { ignoreErrors } from "../../../containerizer/host/files.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
 import type { Line } from "./arguments.ts";
 import { ALL_PARTITION, type JobLabels, labelsOf, runNameOf } from "./labels.ts";
@@ -85,7 +86,7 @@ export function idsIn(run: ListedRun, ids: readonly JobId[]): readonly JobId[] {
   const { number: first = 0, lastNumber = first } = run;
   return ids.flatMap((id) => {
     const instance = Number(id.number) - first;
-    if (instance === 0) return [id];
+    if (instance === 0) return id.indexes && !isArray(run) ? [] : [id];
     if (id.indexes || instance < 0 || instance > lastNumber - first) return [];
     return [{ number: `${first}`, indexes: new Set(indexesOf(run).slice(instance - 1, instance)) }];
   });
@@ -108,9 +109,14 @@ export function identityOf(flag: "-u" | "-un" | "-g" | "-gn", user: string): str
 
 /** The array's indexes in the order of the run's instances. Empty for other runs. */
 export function indexesOf(run: ListedRun): readonly number[] {
-  const { array } = labelsOf(run);
-  if (array !== undefined) return parseIndexes(array.replace(/%.*/, ""));
-  return run.gang || run.instances === 1 ? [] : parseIndexes(`1-${run.instances}`);
+  if (!isArray(run)) return [];
+  // Any client can set the label, and a wrong one must not spoil the lists of other users.
+  const labeled = ignoreErrors(() => parseIndexes(labelsOf(run).array?.replace(/%.*/, "") ?? ""));
+  return labeled?.length === run.instances ? labeled : parseIndexes(`1-${run.instances}`);
+}
+
+function isArray(run: ListedRun): boolean {
+  return !run.gang && (run.instances > 1 || labelsOf(run).array !== undefined);
 }
 
 interface Search {
@@ -127,7 +133,7 @@ export async function findRuns(
   const numbers = ids && new Set(ids.map(({ number }) => number));
   const wanted = numbers ? [...numbers] : (names?.map(runNameOf) ?? []);
   const found = new Map<number, ListedRun>();
-  const read = async (run?: string): Promise<void> => {
+  for (const run of wanted.length > 0 && wanted.length <= REQUESTS_AT_ONCE ? wanted : [undefined]) {
     let cursor: string | undefined;
     do {
       const page = await operator.runs.list({
@@ -140,11 +146,7 @@ export async function findRuns(
         if (each.number && (!ids || idsIn(each, ids).length > 0)) found.set(each.number, each);
       cursor = page.next;
     } while (cursor !== undefined);
-  };
-  const isFew = wanted.length > 0 && wanted.length <= REQUESTS_AT_ONCE;
-  if (isFew) for (const run of wanted) await read(run);
-  // The number of an array's task is not that of a run, so only the whole list shows its array.
-  if (!isFew || ids?.some((id) => !id.indexes && !found.has(Number(id.number)))) await read();
+  }
   return [...found].sort(([a], [b]) => a - b).map(([, run]) => run);
 }
 

@@ -49,11 +49,12 @@ const FORMATS = {
 const LIVE_STATES: readonly string[] = ["PENDING", "RUNNING", "COMPLETING"];
 const RECORD = `#job_id=JobID name job_state=State state_reason=Reason account partition qos cluster
   user_name=User #user_id=UID group_name=Group #group_id=GID #array_job_id=ArrayOnlyID nodes
-  #array_task_id=ArrayTaskID #node_count=NumNodes #cpus=NumCPUs #tasks=NumTasks #exit_code command
+  #array_task_id=ArrayTaskID #node_count=NumNodes #cpus=NumCPUs #tasks=NumTasks command
   #memory_per_node=MinMemory #priority=PriorityLong #restart_cnt=Restarts #time_limit=Minutes comment
   #submit_time=Submit #eligible_time=Eligible #start_time=Start #end_time=End dependency wckey
   features=Feature required_nodes=ReqNodes excluded_nodes=ExcNodes standard_input=STDIN
-  standard_output=STDOUT standard_error=STDERR current_working_directory=WorkDir`;
+  standard_output=STDOUT standard_error=STDERR current_working_directory=WorkDir
+  #exit_code=DerivedEC`;
 
 /** Only --json has these. */
 export const RECORD_FIELDS = fieldsOf<Job>(

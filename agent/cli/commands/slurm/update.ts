@@ -126,8 +126,7 @@ async function runsOf(context: CommandContext, word: string): Promise<readonly L
   const [run = fail(`Invalid job id specified for job ${word}`)] = await findRuns(context, { ids });
   if (run.ended !== undefined) fail(`Job has already finished for job ${word}`);
   const [{ indexes } = {}] = idsIn(run, ids);
-  const all = indexesOf(run);
-  if (indexes && (all.length === 0 || all.some((index) => !indexes.has(index))))
+  if (indexes && indexesOf(run).some((index) => !indexes.has(index)))
     fail(
       `changing only some tasks of an array (${word}) is not supported; use the job ID ${run.number}`,
     );

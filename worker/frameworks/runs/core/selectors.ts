@@ -45,9 +45,7 @@ const REPEATED_SHOWN = 20;
 export function findRun(state: State, caller: Identity, id: string): Result<RunRow, RunRefusal> {
   const run = state.find(id);
   if (run !== undefined && maySee(caller, run)) return ok(run);
-  const array = state.runs
-    .rows()
-    .find(({ number = 0, lastNumber = 0 }) => number < Number(id) && Number(id) <= lastNumber);
+  const array = state.runs.rows().find((it) => it.lastNumber && hasTaken(it, Number(id)));
   if (array !== undefined && maySee(caller, array)) {
     const message = `${Number(id)} is one task of the array ${array.number}, but only a whole run is supported here.`;
     return err({ status: 404, message });
@@ -56,11 +54,15 @@ export function findRun(state: State, caller: Identity, id: string): Result<RunR
   return err({ status: 404, message: `${missing} List them with: rimrock runs list --all` });
 }
 
+function hasTaken({ number: first = Infinity, lastNumber = first }: RunRow, number: number) {
+  return first <= number && number <= lastNumber;
+}
+
 export function listRuns(state: State, caller: Identity, filter: RunFilter): RunPage {
   const { limit = PAGE_LENGTH, cursor = Infinity } = filter;
   const matching = state.runs.rows().filter((run) => {
     if (filter.run !== undefined && filter.run !== run.id && filter.run !== run.name) return false;
-    if (filter.number !== undefined && filter.number !== run.number) return false;
+    if (filter.number !== undefined && !hasTaken(run, filter.number)) return false;
     if (!maySee(caller, run)) return false;
     if (filter.state === "stuck")
       return (whyHeld(state, run) ?? unreachableOf(state, run)?.command) !== undefined;
