@@ -1,6 +1,6 @@
 /**
- * The entry of the `rimrock` command. It runs `quick.ts` or `main.ts`, which are bundled as scripts
- * beside this file, because Node 20 has no code cache for modules.
+ * The entry of the `rimrock` command. It runs `quick.ts`, `slurm.ts` or `main.ts`, which are bundled
+ * as scripts beside this file, because Node 20 has no code cache for modules.
  */
 
 import { readFileSync, writeSync } from "node:fs";
@@ -15,6 +15,7 @@ const words = process.argv.slice(2);
 
 if (words.join() !== "--help" || !printStoredHelp()) {
   if (QUICK_WORDS.includes(words[0] ?? "")) await runScript("quick");
+  if (words.includes("slurm")) await runScript("slurm");
   await runScript("main");
 }
 
@@ -28,7 +29,7 @@ function printStoredHelp(): boolean {
   }
 }
 
-async function runScript(name: "main" | "quick"): Promise<void> {
+async function runScript(name: "main" | "quick" | "slurm"): Promise<void> {
   const path = fileURLToPath(new URL(`rimrock-${name}.js`, import.meta.url));
   const { script, isCached, save } = compileCached(path, join(cacheFolder(path), cacheName(path)));
   if (!isCached) {

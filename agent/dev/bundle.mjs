@@ -34,7 +34,6 @@ const KEEP_MS = 7 * 24 * 3_600_000;
 const COMMAND_ENTRIES = { rimrock: "agent/cli/boot.ts" };
 /** A script whose value is a function, which `boot.ts` compiles with a code cache and calls. */
 const COMMAND_SCRIPT = {
-  entryPoints: { "rimrock-main": "agent/cli/main.ts", "rimrock-quick": "agent/cli/quick.ts" },
   outExtension: {},
   format: "cjs",
   // Turns `import()` into `require`. Bundled modules still run only when they are imported.
@@ -44,6 +43,13 @@ const COMMAND_SCRIPT = {
   },
   footer: { js: "return module.exports; })" },
 };
+const SCRIPT_ENTRIES = {
+  "rimrock-main": "agent/cli/main.ts",
+  "rimrock-quick": "agent/cli/quick.ts",
+};
+const SLURM_ENTRIES = { "rimrock-slurm": "agent/cli/slurm.ts" };
+/** `boot.ts` gives every line that needs this module to the script for Slurm. */
+const SLURM_TOOLS = "./agent/cli/commands/slurm/tools.ts";
 const NODE_ENTRIES = {
   "rimrock-agent": "agent/main.ts",
   "front-door": "agent/dev/proxy-process.ts",
@@ -176,15 +182,13 @@ export async function bundleInto(folder, { withLibraries }) {
     RIMROCK_SLURM_STEP: JSON.stringify(step.outputFiles[0].text),
     RIMROCK_GATEWAY: JSON.stringify(gateway.outputFiles[0].text),
   };
-  const [uiSources, boot, main, agent, ...others] = await Promise.all([
+  const withUrl = { ...common.define, "import.meta.url": "RIMROCK_URL" };
+  const script = { ...forNode, ...COMMAND_SCRIPT, plugins: [LAZY_STRING_WIDTH], define: withUrl };
+  const [uiSources, boot, main, slurm, agent, ...others] = await Promise.all([
     bundleUi(build, { root: ROOT, folder: join(folder, "ui") }),
     build({ ...forNode, entryPoints: COMMAND_ENTRIES, banner: {}, plugins: [DIRECT_BUILTINS] }),
-    build({
-      ...forNode,
-      ...COMMAND_SCRIPT,
-      plugins: [LAZY_STRING_WIDTH],
-      define: { ...common.define, "import.meta.url": "RIMROCK_URL" },
-    }),
+    build({ ...script, entryPoints: SCRIPT_ENTRIES, external: [...script.external, SLURM_TOOLS] }),
+    build({ ...script, entryPoints: SLURM_ENTRIES }),
     // An installed agent has no node_modules, and reads CDI specs in YAML.
     build({ ...forNode, entryPoints: NODE_ENTRIES, define, external: ["esbuild", "miniflare"] }),
     launcher,
@@ -196,10 +200,11 @@ export async function bundleInto(folder, { withLibraries }) {
   ]);
   // Otherwise esbuild's own process stays for as long as this one.
   await stop();
-  const command = inputsOf([boot, main]);
+  const command = inputsOf([boot, main, slurm]);
   const all = [...uiSources, ...command, ...inputsOf([agent, ...others])];
   writeLicenses(ROOT, folder, { all, agent: inputsOf([agent, launcher, gateway, step]) });
-  for (const name of ["rimrock-main.js", "rimrock-quick.js", "rimrock-agent.mjs", "worker.mjs"])
+  const scripts = Object.keys({ ...SCRIPT_ENTRIES, ...SLURM_ENTRIES }).map((name) => `${name}.js`);
+  for (const name of [...scripts, "rimrock-agent.mjs", "worker.mjs"])
     escapeNonAscii(join(folder, name));
   storeHelp(folder);
   return { all, command };

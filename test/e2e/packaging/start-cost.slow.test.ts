@@ -13,6 +13,7 @@ afterEach(endEverything);
 
 test.each([
   ["rimrock-quick.js", 1_000],
+  ["rimrock-slurm.js", 1_000],
   ["rimrock-main.js", 3_400],
   ["rimrock-agent.mjs", 2_850],
   ["worker.mjs", 5_200],

@@ -1,44 +1,24 @@
 /** `rimrock slurm`: Slurm's commands as a front for runs. They keep no state of their own. */
 
 import { resolve } from "node:path";
-import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { shellLine } from "../../../../worker/std/shell-words.ts";
-import {
-  type Command,
-  CommandExit,
-  defineCommand,
-  EXIT_FAILED,
-  failUsage,
-  oneOperand,
-} from "../../toolkit/command.ts";
-import { errorText } from "../../toolkit/terminal/error-line.ts";
-import { printable, printJson } from "../../toolkit/terminal/print.ts";
-import { sacct, seff } from "./accounting.ts";
-import { sacctmgr, sshare } from "./accounts.ts";
-import { helpLines, parseLine, VERSION } from "./arguments.ts";
-import { sinfo } from "./cluster.ts";
-import { scancel, scontrol } from "./control.ts";
+import { type Command, defineCommand, oneOperand } from "../../toolkit/command.ts";
+import { printJson } from "../../toolkit/terminal/print.ts";
 import { installCommands } from "./install.ts";
-import { salloc, srun } from "./interactive.ts";
-import { squeue } from "./lists.ts";
-import { sbatch } from "./submit.ts";
-import { checkClusters, printLines, type Tool } from "./tool.ts";
 
-const TOOLS: ReadonlyMap<string, Tool> = new Map(
-  Object.entries({
-    sbatch,
-    srun,
-    salloc,
-    squeue,
-    sacct,
-    scancel,
-    scontrol,
-    sinfo,
-    sacctmgr,
-    sshare,
-    seff,
-  }),
-);
+export const TOOL_NAMES = [
+  "sbatch",
+  "srun",
+  "salloc",
+  "squeue",
+  "sacct",
+  "scancel",
+  "scontrol",
+  "sinfo",
+  "sacctmgr",
+  "sshare",
+  "seff",
+] as const;
 
 const install = defineCommand({
   name: "slurm install",
@@ -50,14 +30,13 @@ when they run. Run this again after moving Node or Rimrock.`,
   isLocal: true,
   run: async (_, context) => {
     const directory = resolve(oneOperand(context, "specify one directory, such as ~/.local/bin"));
-    const commands = [...TOOLS.keys()];
-    installCommands(directory, commands);
-    if (context.json) return printJson(context, { directory, commands });
+    installCommands(directory, TOOL_NAMES);
+    if (context.json) return printJson(context, { directory, commands: TOOL_NAMES });
     const isOnPath = context.environment.PATH?.split(":").includes(directory);
-    return printLines(context, [
-      `Installed ${commands.join(", ")} in ${directory}.`,
-      ...(isOnPath ? [] : [`To use them, run: export PATH=${shellLine([directory])}:"$PATH"`]),
-    ]);
+    context.terminal.out(`Installed ${TOOL_NAMES.join(", ")} in ${directory}.\n`);
+    if (!isOnPath)
+      context.terminal.out(`To use them, run: export PATH=${shellLine([directory])}:"$PATH"\n`);
+    return 0;
   },
 });
 
@@ -66,33 +45,7 @@ const exec = defineCommand({
   summary: "Run a Slurm command without installing it",
   operands: { kind: "argv", placeholder: "COMMAND [ARGUMENT...]" },
   examples: ["rimrock slurm exec -- sbatch --wrap hostname", "rimrock slurm exec -- sbatch --help"],
-  run: async (_, context) => {
-    const [name = "", ...words] = context.operands.words;
-    // A job calls this if its agent is too old to have the program.
-    if (name === "step") return await (await import("./step/step.ts")).runStep(words);
-    const tool =
-      TOOLS.get(name) ??
-      failUsage(`unknown Slurm command "${name}"; use ${[...TOOLS.keys()].join(", ")}`);
-    const syntax = { ...tool.syntax, options: `${tool.syntax.options} help|h usage version|V` };
-    try {
-      const { given } = parseLine(words, syntax);
-      const defaults = [...(tool.variables ?? "").matchAll(/(\w+):(\w+)(=?)/g)].flatMap(
-        ([, variable = "", option = "", equals]) => {
-          const value = given.has(option) ? undefined : context.environment[variable];
-          return value ? `--${option}${equals && `=${value}`}` : [];
-        },
-      );
-      const line = parseLine([...defaults, ...words], syntax);
-      checkClusters(line);
-      if (line.given.has("version")) return printLines(context, [VERSION]);
-      if (!given.has("help") && !given.has("usage")) return await tool.run(line, context, words);
-      return printLines(context, helpLines(name, tool.operands, tool.syntax));
-    } catch (error) {
-      if (!(error instanceof CommandExit || SchedulerError.is(error))) throw error;
-      context.terminal.err(`${name}: error: ${printable(errorText(error))}\n`);
-      return EXIT_FAILED;
-    }
-  },
+  run: async (_, context) => (await import("./tools.ts")).runTool(context, context.operands.words),
 });
 
 export const slurmCommands: readonly Command[] = [install, exec];
