@@ -172,8 +172,8 @@ export async function bundleInto(folder, { withLibraries }) {
     banner: { js: REQUIRE_BANNER },
   };
   const forWorkerd = { ...common, ...WORKERD };
-  const launcher = await build({ ...forNode, entryPoints: [GANG_LAUNCHER_ENTRY], write: false });
-  const compact = { ...forNode, write: false, minifyWhitespace: true };
+  const compact = { ...forNode, write: false, minifyWhitespace: true, minifySyntax: true };
+  const launcher = await build({ ...compact, entryPoints: [GANG_LAUNCHER_ENTRY] });
   const gateway = await build({ ...compact, entryPoints: [GATEWAY_ENTRY] });
   const step = await build({ ...compact, entryPoints: [SLURM_STEP_ENTRY] });
   const define = {

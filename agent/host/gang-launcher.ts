@@ -25,6 +25,9 @@ import { isSecretVolume } from "../core/secret-volumes.ts";
 /** The text of the launcher's bundle, put in by the bundler (`dev/bundle.mjs`). */
 declare const RIMROCK_GANG_LAUNCHER: string | undefined;
 declare const RIMROCK_SLURM_STEP: string | undefined;
+// The bundler would put in another copy wherever else one of these names stood.
+const LAUNCHER = typeof RIMROCK_GANG_LAUNCHER === "string" ? RIMROCK_GANG_LAUNCHER : "";
+const SLURM_STEP = typeof RIMROCK_SLURM_STEP === "string" ? RIMROCK_SLURM_STEP : "";
 
 /** Every container without an image sees these as they are on the host. */
 const SYSTEM_FOLDER = /^\/(?:usr|bin|nix)\//;
@@ -41,13 +44,13 @@ export async function withGangLauncher(
   workDirectory: string,
 ): Promise<Result<ContainerSpec, string>> {
   const { command, image, docker } = spec;
-  if (typeof RIMROCK_GANG_LAUNCHER === "undefined")
+  if (LAUNCHER === "")
     return err("this agent was built without the launcher; install a release of rimrock-agent");
   if (docker !== undefined)
     return err("the launcher does not support Docker containers; use a container of type MESOS");
   if (command.value === "")
     return err("the launcher cannot run an image's default command; specify a command");
-  const program = RIMROCK_GANG_LAUNCHER;
+  const program = LAUNCHER;
   const folder = join(workDirectory, "launcher", folderName());
   const main = join(folder, "main.mjs");
   let node: readonly string[];
@@ -74,9 +77,9 @@ export async function withGangLauncher(
 export async function placeSlurmStep(
   workDirectory: string,
 ): Promise<Result<{ readonly folder: string; readonly script: string }, string>> {
-  if (typeof RIMROCK_SLURM_STEP === "undefined")
+  if (SLURM_STEP === "")
     return err("this agent was built without srun; install a release of rimrock-agent");
-  const program = RIMROCK_SLURM_STEP;
+  const program = SLURM_STEP;
   const folder = join(workDirectory, "launcher", folderName());
   const [main, script] = [join(folder, "step.mjs"), join(folder, "step")];
   if (existsSync(script)) return ok({ folder, script });
@@ -118,8 +121,8 @@ let ownFolderName: string | undefined;
 function folderName(): string {
   ownFolderName ??= createHash("sha256")
     .update(process.version + process.execPath)
-    .update(typeof RIMROCK_GANG_LAUNCHER === "string" ? RIMROCK_GANG_LAUNCHER : "")
-    .update(typeof RIMROCK_SLURM_STEP === "string" ? RIMROCK_SLURM_STEP : "")
+    .update(LAUNCHER)
+    .update(SLURM_STEP)
     .digest("hex")
     .slice(0, 16);
   return ownFolderName;
