@@ -78,7 +78,7 @@ class StreamInput implements Input {
 
   async read(rank: number): Promise<string> {
     const own = this.#unread.get(rank);
-    while (own?.chunks.length === 0) {
+    while (own?.chunks.length === 0 && this.#unread.has(rank)) {
       this.#fetching ??= this.#fetch().finally(() => {
         this.#fetching = undefined;
       });

@@ -168,7 +168,16 @@ export class RunningStep {
     const pass = (from: string, to: string): unknown =>
       process.on(`SIG${from}`, () => this.#signal(`SIG${to}` as NodeJS.Signals));
     for (const [name, carrier] of Object.entries(CARRIERS.steps)) pass(carrier, name);
-    for (const name of ["INT", "HUP", "QUIT"]) pass(name, name);
+    pass("HUP", "HUP");
+    if (this.#step.line.given.has("pty")) {
+      // The task gets these from the terminal.
+      for (const name of ["SIGINT", "SIGQUIT"]) process.on(name, () => undefined);
+    } else {
+      for (const name of ["INT", "QUIT", "CONT"]) pass(name, name);
+      // The kernel discards SIGTSTP for a task, which has a session of its own.
+      pass("TSTP", "STOP");
+      process.on("SIGTSTP", () => setImmediate(() => process.kill(process.pid, "SIGSTOP")));
+    }
     const has = (name: string): boolean => existsSync(join(this.#step.caller.folder, name));
     process.on("SIGTERM", () =>
       setTimeout(() => {

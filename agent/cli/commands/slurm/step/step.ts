@@ -20,8 +20,13 @@ import { endingOf, readLine, requestOf, STEP } from "./request.ts";
 import { RunningStep } from "./running-step.ts";
 import { NodeTasks } from "./tasks.ts";
 
+/** What Node makes of bytes that are not UTF-8. */
+const REPLACEMENT = "\uFFFD";
+
 /** The arguments come from the script `srun` (`job-scripts.ts`). It never returns. */
 export async function runStep([folder = "", queue, ...words]: readonly string[]): Promise<never> {
+  // Otherwise Node opens its debugger, through which any user of the machine can run commands.
+  process.on("SIGUSR1", () => undefined);
   let isQueued = queue === "queued";
   const admitNext = (): void => {
     if (isQueued) closeSync(QUEUE_DESCRIPTOR);
@@ -52,6 +57,9 @@ async function srun(
   }
   const job = jobOf(caller);
   checkCommand(line, job);
+  for (const [name, value] of Object.entries(variables))
+    if (value.includes(REPLACEMENT))
+      say(`srun: warning: the variable ${name} is not UTF-8, so the tasks get it changed`);
   const [request, ending] = [requestOf(line, job, variables), endingOf(line)];
   const directory = directoryOf(line, caller);
   const holdings = new Holdings(folder);
@@ -81,8 +89,7 @@ function checkCommand({ given, operands }: Line, job: Job): void {
   if (operands.length === 0) fail("no command given");
   if ((given.get("jobid") ?? job.id) !== job.id)
     fail(`--jobid cannot name another job inside job ${job.id}`);
-  // Node has replaced the bytes that are not UTF-8.
-  const broken = operands.find((word) => word.includes("\uFFFD"));
+  const broken = operands.find((word) => word.includes(REPLACEMENT));
   if (broken !== undefined) fail(`the argument '${broken}' is not UTF-8; pass it in a file`);
 }
 

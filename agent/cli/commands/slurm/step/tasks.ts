@@ -5,7 +5,7 @@ import { accessSync, closeSync, constants, mkdirSync, openSync, statSync } from 
 import { Socket } from "node:net";
 import { resolve } from "node:path";
 import { createInterface } from "node:readline";
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { SLURM_AGENT } from "../../../../../worker/protocol/slurm-job.ts";
 import { shellLine } from "../../../../../worker/std/shell-words.ts";
 import { errnoOf, ignoreErrors, readIfReadable } from "../../../../containerizer/host/files.ts";
@@ -13,6 +13,7 @@ import { exitCodeOf } from "../../../../gang-launcher/listener.ts";
 import { fail } from "../../../toolkit/command.ts";
 import { onThisNode, SHELL_NAME } from "../environment.ts";
 import type { Caller, Variables } from "./caller.ts";
+import { Groups } from "./groups.ts";
 import type { Command, Order, Report, Stream, TaskOrder } from "./messages.ts";
 import { VERSION } from "./messages.ts";
 import { Outputs, say } from "./output.ts";
@@ -21,7 +22,7 @@ import { watchForPmix } from "./pmi.ts";
 
 const STREAMS = ["stdout", "stderr"] as const;
 /** A process that has left its task's group may keep the output open. */
-const QUIET_MS = 200;
+const LINGER_MS = 200;
 /** Slurm's exit codes for a program that cannot be started are the error numbers. */
 const NOT_FOUND = { code: 2, text: "No such file or directory" };
 const NOT_ALLOWED = { code: 13, text: "Permission denied" };
@@ -35,10 +36,10 @@ export class NodeTasks {
   readonly #caller: Caller;
   readonly #report: (report: Report) => void;
   readonly #tasks = new Map<number, Task>();
+  readonly #groups = new Groups();
   readonly #open = new Set<Socket>();
   /** Later commands wait until the tasks have started. */
   #started: Promise<void> = Promise.resolve();
-  #chunks = 0;
   #memoryKills = 0;
 
   constructor(caller: Caller, report: (report: Report) => void) {
@@ -57,11 +58,7 @@ export class NodeTasks {
 
   /** As in Slurm, it reaches the children of the tasks too. */
   signal(name: NodeJS.Signals): void {
-    for (const { child } of this.#tasks.values()) {
-      const { pid } = child;
-      // A task with a terminal has no process group of its own.
-      if (pid !== undefined && !ignoreErrors(() => process.kill(-pid, name))) child.kill(name);
-    }
+    this.#groups.signal(name);
   }
 
   #apply(command: Exclude<Command, { type: "START" }>): void {
@@ -93,6 +90,7 @@ export class NodeTasks {
     this.#memoryKills = countMemoryKills(variables);
     const outputs = new Outputs(order.style);
     const pipes = await makePipes(tasks.reduce((sum, task) => sum + pipesOf(task), 0));
+    this.#groups.guard(({ message }) => this.#report({ type: "FAILED", why: message }));
     const exits = tasks.map((task) => this.#run({ ...order, variables }, task, { outputs, pipes }));
     void Promise.all(exits).then(() => this.#finish(order, outputs));
   }
@@ -130,6 +128,9 @@ export class NodeTasks {
     // The task need not read its input.
     const input = feed && new Socket({ fd: feed.write, readable: false }).on("error", () => {});
     this.#tasks.set(rank, { child, input });
+    // A task with a terminal has no process group of its own.
+    const target = child.pid && (inherits === "terminal" ? child.pid : -child.pid);
+    if (target) this.#groups.add(target);
     const pmi = pmiOf(child)?.setEncoding("latin1");
     if (pmi)
       createInterface(pmi)
@@ -141,6 +142,7 @@ export class NodeTasks {
         resolve();
       });
       child.once("exit", (code, signal) => {
+        if (target) this.#groups.dropIfEmpty(target);
         if (signal === "SIGKILL" && countMemoryKills(order.variables) > this.#memoryKills) {
           const why = "ran out of memory (oom-kill); ask for more with the job's --mem";
           say(`slurmstepd: error: task ${rank} on ${order.node} ${why}`);
@@ -162,7 +164,6 @@ export class NodeTasks {
     const path = files[stream];
     const file = path === undefined ? undefined : outputs.open(path);
     return (chunk) => {
-      this.#chunks++;
       const data = chunk.toString("latin1");
       if (file === undefined) this.#report({ type: "OUTPUT", rank, stream, data });
       else this.#write(node, () => outputs.add(file, { rank, stream }, data));
@@ -183,10 +184,8 @@ export class NodeTasks {
     const closed = Promise.all(
       [...this.#open].map((it) => new Promise((to) => it.on("close", to))),
     );
-    for (let before = -1; this.#open.size > 0 && before !== this.#chunks; ) {
-      before = this.#chunks;
-      await Promise.race([closed, sleep(QUIET_MS).then(() => sleep(1))]);
-    }
+    // One more turn of the event loop reads all that the pipes hold, however slow the reader is.
+    await Promise.race([closed, sleep(LINGER_MS).then(() => nextTurn())]);
     this.#write(node, () => outputs.flush());
     this.#report({ type: "DONE" });
   }
