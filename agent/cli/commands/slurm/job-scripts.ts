@@ -208,6 +208,7 @@ exit $_code
  */
 export const SRUN = `#!/bin/sh
 _dir=$RIMROCK_SLURM_DIR _queue=free
+[ -n "$_dir" ] || { echo "srun: error: the job's variable RIMROCK_SLURM_DIR is missing; do not unset it" >&2; exit 1; }
 (umask 77; command -p cat /proc/$$/limits /proc/$$/environ >"$_dir/caller.$$") || exit
 [ -n "$SLURM_STEP_ID$SLURM_OVERLAP" ] || case " $* " in
   *" --overlap "* | " --serve-node ") ;;

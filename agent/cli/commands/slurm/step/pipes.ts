@@ -5,8 +5,8 @@
 
 import { spawn } from "node:child_process";
 import { closeSync, constants, openSync } from "node:fs";
+import { Socket } from "node:net";
 import { createInterface } from "node:readline";
-import { Readable } from "node:stream";
 
 export interface Pipe {
   readonly read: number;
@@ -25,8 +25,10 @@ export async function makePipes(count: number): Promise<Pipe[]> {
     stdio: ["ignore", "ignore", "inherit", "pipe"],
   });
   const control = holder.stdio[3];
-  if (!(control instanceof Readable)) throw new Error("cannot start /bin/sh");
+  if (!(control instanceof Socket)) throw new Error("cannot start /bin/sh");
   holder.on("error", (error) => control.destroy(error));
+  // It gives up at the limit on processes, and the stages that it has started would wait forever.
+  holder.on("exit", () => control.end());
   try {
     for await (const pid of createInterface(control)) {
       const path = `/proc/${pid}/fd/4`;
