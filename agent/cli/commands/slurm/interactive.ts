@@ -110,8 +110,7 @@ async function joinJob(context: CommandContext, line: Line): Promise<number> {
   const names = [...given.keys()].filter((name) => name !== "jobid");
   const chdir = `--chdir=${resolve(given.get("chdir") ?? ".")}`;
   const argv = [
-    "/bin/sh",
-    `${JOB_FOLDER}/job`,
+    ...["/bin/sh", "-c", `umask ${process.umask().toString(8)}; . ./${JOB_FOLDER}/job`, "sh"],
     ...optionWords(line, names),
     chdir,
     "--",
