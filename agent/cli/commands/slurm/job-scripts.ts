@@ -185,20 +185,22 @@ trap '_trapped=1' INT
 # A shell starts background commands with INT and QUIT ignored. Only GNU's env can undo that.
 _reset=\${RIMROCK_SLURM_RESET---default-signal=INT,QUIT}
 [ -n "$RIMROCK_SLURM_STEP" ] || /usr/bin/env $_reset /bin/sh -c : 2>/dev/null || _reset=
-exec 3<&0
+exec 3<&0; _end=
 # A terminal's Ctrl-C is for the script, which must therefore stay in the foreground.
 if [ -t 0 ]; then (_start "$_dir/script" "$@" 3<&-); _code=$?; else
   _start "$_dir/script" "$@" <&3 3<&- &
-  # A trap interrupts wait. What wait prints is the only sign that a signal killed the script.
+  # A trap interrupts wait. Only what wait or jobs prints shows that a signal killed the script.
   _batch=$! _trapped=1
   while [ -n "$_trapped" ]; do _trapped=; wait $_batch 2>>"$_dir/killed"; _code=$?; done
+  # dash's wait is silent if the script has ended already.
+  [ $_code -le 128 ] || { jobs >>"$_dir/killed"; read -r _end <"$_dir/killed"; }
 fi
 _note_memory
 [ ! -e "$_dir/requeue" ] || exit ${EXIT_REQUEUE}
 case $_code in ${EXIT_REQUEUE} | ${EXIT_NOT_STARTED}) exit 1 ;; esac
-if [ $_code -gt 128 ] && [ $_code -lt 160 ] && [ -s "$_dir/killed" ]; then
-  ulimit -c 0; trap - $((_code - 128)); kill -$((_code - 128)) $$
-fi
+case $_end in "" | *"Done($_code)"* | *"Exit $_code"*) ;; *)
+  [ $_code -ge 160 ] || { ulimit -c 0; trap - $((_code - 128)); kill -$((_code - 128)) $$; } ;;
+esac
 exit $_code
 `;
 
