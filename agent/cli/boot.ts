@@ -1,6 +1,6 @@
 /**
- * The entry of the `rimrock` command. It runs `quick.ts`, `slurm.ts` or `main.ts`, which are bundled
- * as scripts beside this file, because Node 20 has no code cache for modules.
+ * The entry of the `rimrock` command. It runs `quick.ts`, `slurm.ts` or `main.ts`, which are
+ * bundled as scripts beside this file, because Node 20 has no code cache for modules.
  */
 
 import { readFileSync, writeSync } from "node:fs";

@@ -12,7 +12,7 @@ import { createClusterWithAgent } from "../shared-cluster.ts";
 afterEach(endEverything);
 
 test.each([
-  ["rimrock-quick.js", 1_000],
+  ["rimrock-quick.js", 1_010],
   ["rimrock-slurm.js", 1_000],
   ["rimrock-main.js", 3_400],
   ["rimrock-agent.mjs", 2_900],

@@ -13,6 +13,20 @@ import { shellQuoted } from "../../../../worker/std/shell-words.ts";
 import { errnoOf, ignoreErrors } from "../../../containerizer/host/files.ts";
 import { fail } from "../../toolkit/command.ts";
 
+export const TOOL_NAMES = [
+  "sbatch",
+  "srun",
+  "salloc",
+  "squeue",
+  "sacct",
+  "scancel",
+  "scontrol",
+  "sinfo",
+  "sacctmgr",
+  "sshare",
+  "seff",
+] as const;
+
 const MARK = '\n# Written by "rimrock slurm install".\n';
 const STARTS_JOBS = /^s(?:batch|run|alloc)$/;
 /** Node raises its limit on open files, so the script passes on the user's. */

@@ -4,21 +4,7 @@ import { resolve } from "node:path";
 import { shellLine } from "../../../../worker/std/shell-words.ts";
 import { type Command, defineCommand, oneOperand } from "../../toolkit/command.ts";
 import { printJson } from "../../toolkit/terminal/print.ts";
-import { installCommands } from "./install.ts";
-
-export const TOOL_NAMES = [
-  "sbatch",
-  "srun",
-  "salloc",
-  "squeue",
-  "sacct",
-  "scancel",
-  "scontrol",
-  "sinfo",
-  "sacctmgr",
-  "sshare",
-  "seff",
-] as const;
+import { installCommands, TOOL_NAMES } from "./install.ts";
 
 const install = defineCommand({
   name: "slurm install",

@@ -9,9 +9,9 @@ import { sacctmgr, sshare } from "./accounts.ts";
 import { helpLines, parseLine, VERSION } from "./arguments.ts";
 import { sinfo } from "./cluster.ts";
 import { scancel, scontrol } from "./control.ts";
+import { TOOL_NAMES } from "./install.ts";
 import { salloc, srun } from "./interactive.ts";
 import { squeue } from "./lists.ts";
-import { TOOL_NAMES } from "./slurm.ts";
 import { sbatch } from "./submit.ts";
 import { checkClusters, printLines, type Tool } from "./tool.ts";
 
