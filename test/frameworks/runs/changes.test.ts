@@ -187,3 +187,10 @@ test("the numbers of a forgotten array are not given again, even after a restart
   cluster.restartFramework("runs");
   expect((await api.create(WORK)).number).toBe(5);
 });
+
+test("a run has too few constraints to push its own expressions out of the cache", async () => {
+  const { api } = await startRuns({ agents: 0 });
+  const constraints = Array.from({ length: 9 }, (_, at) => ["hostname", "UNLIKE", `a{900}${at}`]);
+  await expect(api.create({ ...WORK, constraints })).rejects.toThrow("at most 8");
+  await api.create({ ...WORK, constraints: constraints.slice(1) });
+});

@@ -78,6 +78,8 @@ const ATTRIBUTES_BYTES = 1_024;
 const CONSTRAINTS_BYTES = 4 * 1_024;
 const LABELS_BYTES = 4 * 1_024;
 const USER_BYTES = 255;
+/** Each may be a large expression, which is tried on every agent. */
+const CONSTRAINTS_MAX = 8;
 const GROUP_TASKS = 16;
 
 const name = v.optional(textThat(isTaskName, `must consist of ${NAME_RULE}`));
@@ -297,6 +299,8 @@ export function* runProblems(definition: RunDefinition): Problems {
   }
   if (utf8Length(JSON.stringify(constraints)) > CONSTRAINTS_BYTES)
     yield ["/constraints", `must not exceed ${formatBytes(CONSTRAINTS_BYTES)}`];
+  else if (constraints.length > CONSTRAINTS_MAX)
+    yield ["/constraints", `must have at most ${CONSTRAINTS_MAX} entries`];
   else if (constraints.some(([, operator = ""]) => !/^(?:IS|LIKE|UNLIKE)$/.test(operator)))
     yield ["/constraints", "must each be [FIELD, OPERATOR, VALUE], with IS, LIKE or UNLIKE"];
   else yield* placementProblems(constraints);
