@@ -139,8 +139,10 @@ function outcomeOf(theirs: Result, ours: Result): string {
 }
 
 function disagreements(calls: Calls, theirs: Result, ours: Result): readonly string[] {
+  const summary = ({ tasks, facts }: Result): string =>
+    `${tasks.length} (exit code ${facts.code} ${facts.end ?? ""})`;
   if (theirs.tasks.length !== ours.tasks.length)
-    return [`tasks: Slurm has ${theirs.tasks.length}, Rimrock has ${ours.tasks.length}`];
+    return [`tasks: Slurm has ${summary(theirs)}, Rimrock has ${summary(ours)}`];
   return Object.keys({ ...theirs.facts, ...ours.facts }).flatMap((name) => {
     const [slurm, rimrock] = [theirs.facts[name], ours.facts[name]];
     const differs = DIFFERENCES[name.split(" ")[1] ?? ""];
@@ -205,7 +207,7 @@ function nodeNamer(task: Variables, options: readonly string[], isStep: boolean)
   const expand = (text: string): string =>
     text.replace(/^n\[(\d)[-,](\d)\]$/, (_, one, other) => `n${one},n${other}`);
   const nodes = expand(task.SLURM_JOB_NODELIST ?? "").split(",");
-  const isChosen = options.some((it) => /^(-[wxr]|--nodelist|--exclude)/.test(it));
+  const isChosen = options.some((it) => /^(-[wxr]|--exclude)/.test(it));
   const nameOf = (node: string): string => {
     if (isStep && !isChosen && task.SLURM_STEP_NUM_NODES === "1") return "any";
     return !isStep && isChosen && nodes.length === 1 ? node : `node ${nodes.indexOf(node)}`;

@@ -29,7 +29,8 @@ const RECORDED = [
 const PROBE = `#!/bin/sh
 folder=\${0%/*}/$1 ending=$2 rank=$SLURM_PROCID; shift 2
 while read -r line; do input=$input$line,; done
-echo "out $rank"; echo "err $rank" >&2
+# Slurm sometimes loses the output of a step that it kills.
+[ $ending = early ] || { echo "out $rank"; echo "err $rank" >&2; }
 [ $ending != unfinished ] || printf 'last %s' $rank
 echo "arguments=$*
 input=$input
@@ -75,7 +76,7 @@ const LAUNCH: Choices = [
   ...FILES,
   [35, "-l|--label"],
   // With -D, Slurm looks for a step's file in another directory if its name has %u.
-  [35, "-o old|-o old|-o out.%t|-o out.%n|-o out.j%j.s%s.%2t|--output=%x.log|-o none|-o 0"],
+  [35, "-o old|-o old|-o out.%t|-o out.%n|-o out.j%j.s%s.%2t|-J work --output=%x.log|-o none|-o 0"],
   // Slurm 22.05 hangs on a file for each task, such as `-i in%t`.
   [25, "-i in|-i none|-i all|--input=0"],
   [20, "-m block|-m cyclic|--distribution=cyclic|-m plane=2|-m block:block"],
@@ -114,6 +115,10 @@ function draw(random: Prng, folder: string, tool: Call["tool"], choices: Choices
     random.below(100) < chance ? pick(text) : [],
   );
   const has = (pattern: RegExp): boolean => options.some((option) => pattern.test(option));
+  // Without -n, Slurm would take the number of tasks from the file, where Rimrock does not.
+  if (has(/^--multi-prog/) && !has(/^(-n|--ntasks=)/)) options.push("-n2");
+  // Slurm then uses only the listed nodes, and Rimrock the most that the range allows.
+  if (choices === STEP && has(/^-N1-2/) && has(/^-w/)) options.push("-N2");
   // Without labels, unfinished lines would join in the order in which the tasks end.
   const plain = has(/^(-l|--label)/) ? "well|unfinished" : "well|well";
   const ending = has(/^(-K$|--kill|-W)/) ? "early" : pick(`${plain}|${plain}|code|signal`);

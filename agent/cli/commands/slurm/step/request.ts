@@ -161,7 +161,8 @@ function countsOf(
   const tasks =
     countOf(line, "ntasks") ??
     inherited("SLURM_NTASKS") ??
-    (perNode ?? inherited("SLURM_NTASKS_PER_NODE") ?? fitting) * width;
+    (perNode && perNode * (Number(least) || width)) ??
+    (inherited("SLURM_NTASKS_PER_NODE") ?? fitting) * width;
   const nodes = Math.min(width, tasks);
   if (perNode && tasks > perNode * nodes)
     say(
