@@ -76,8 +76,10 @@ PartitionName=all Nodes=ALL Default=YES
   await until(() => existsSync(at("munge.socket")), { what: () => "munged listens" });
   const env = { SLURM_CONF: at("slurm.conf") };
   if (accounting) await startAccounting(folder, accountingPort, env);
-  startProcess("/usr/sbin/slurmctld", ["-D"], { env });
-  for (const name of names) startProcess("/usr/sbin/slurmd", ["-D", "-N", name], { env });
+  // A daemon that crashes leaves a core dump in its directory.
+  const options = { env, cwd: folder };
+  startProcess("/usr/sbin/slurmctld", ["-D"], options);
+  for (const name of names) startProcess("/usr/sbin/slurmd", ["-D", "-N", name], options);
   const isIdle = async (): Promise<boolean> => {
     const sinfo = startProcess("sinfo", ["-h", "-o", "%t %D"], { env });
     await sinfo.ended;
@@ -117,5 +119,8 @@ StoragePass=${password}
 StorageLoc=slurm
 `;
   writeFileSync(at("slurmdbd.conf"), configuration, { mode: 0o600 });
-  await says(startProcess("/usr/sbin/slurmdbd", ["-D"], { env }), /slurmdbd version .* started/);
+  await says(
+    startProcess("/usr/sbin/slurmdbd", ["-D"], { env, cwd: folder }),
+    /slurmdbd version .* started/,
+  );
 }

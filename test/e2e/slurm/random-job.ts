@@ -1,4 +1,4 @@
-/** Makes command lines of sbatch and srun around a probe, and a session that runs them, from a seed. */
+/** Makes calls of sbatch and srun around a probe from a seed, and a session that runs them. */
 import { type Prng, prng } from "../../../worker/std/prng.ts";
 
 /** One call of sbatch or srun. It runs in a folder of its own, and leaves all its results there. */
