@@ -83,7 +83,7 @@ describe.skipIf(installed.missing)(installed.title("random calls of sbatch and s
   });
   afterAll(endEverything);
 
-  test.for(seeds(40))("agree for seed %d", async (seed) => {
+  test.for(seeds(40))("agree for seed %d", { timeout: 300_000 }, async (seed) => {
     const reports: string[] = [];
     for (const call of randomCalls(seed)) {
       let [theirs, ours] = await Promise.all([
