@@ -26,8 +26,9 @@ import { isSecretVolume } from "../core/secret-volumes.ts";
 declare const RIMROCK_GANG_LAUNCHER: string | undefined;
 declare const RIMROCK_SLURM_STEP: string | undefined;
 // The bundler would put in another copy wherever else one of these names stood.
-const LAUNCHER = typeof RIMROCK_GANG_LAUNCHER === "string" ? RIMROCK_GANG_LAUNCHER : "";
-const SLURM_STEP = typeof RIMROCK_SLURM_STEP === "string" ? RIMROCK_SLURM_STEP : "";
+const launcherText = (): string =>
+  typeof RIMROCK_GANG_LAUNCHER === "string" ? RIMROCK_GANG_LAUNCHER : "";
+const stepText = (): string => (typeof RIMROCK_SLURM_STEP === "string" ? RIMROCK_SLURM_STEP : "");
 
 /** Every container without an image sees these as they are on the host. */
 const SYSTEM_FOLDER = /^\/(?:usr|bin|nix)\//;
@@ -44,13 +45,13 @@ export async function withGangLauncher(
   workDirectory: string,
 ): Promise<Result<ContainerSpec, string>> {
   const { command, image, docker } = spec;
-  if (LAUNCHER === "")
+  if (launcherText() === "")
     return err("this agent was built without the launcher; install a release of rimrock-agent");
   if (docker !== undefined)
     return err("the launcher does not support Docker containers; use a container of type MESOS");
   if (command.value === "")
     return err("the launcher cannot run an image's default command; specify a command");
-  const program = LAUNCHER;
+  const program = launcherText();
   const folder = join(workDirectory, "launcher", folderName());
   const main = join(folder, "main.mjs");
   let node: readonly string[];
@@ -77,9 +78,9 @@ export async function withGangLauncher(
 export async function placeSlurmStep(
   workDirectory: string,
 ): Promise<Result<{ readonly folder: string; readonly script: string }, string>> {
-  if (SLURM_STEP === "")
+  if (stepText() === "")
     return err("this agent was built without srun; install a release of rimrock-agent");
-  const program = SLURM_STEP;
+  const program = stepText();
   const folder = join(workDirectory, "launcher", folderName());
   const [main, script] = [join(folder, "step.mjs"), join(folder, "step")];
   if (existsSync(script)) return ok({ folder, script });
@@ -121,8 +122,8 @@ let ownFolderName: string | undefined;
 function folderName(): string {
   ownFolderName ??= createHash("sha256")
     .update(process.version + process.execPath)
-    .update(LAUNCHER)
-    .update(SLURM_STEP)
+    .update(launcherText())
+    .update(stepText())
     .digest("hex")
     .slice(0, 16);
   return ownFolderName;

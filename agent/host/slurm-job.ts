@@ -74,7 +74,10 @@ export class SlurmJobs {
   }
 
   #bind(id: ContainerId, count: number): Result<string, string> {
-    this.#cpus ??= machineCpus();
+    // Two agents of a local cluster share a machine. With names like n1 and n2, they start at
+    // opposite ends.
+    const isOdd = (this.#state.facts.agentInfo.hostname.at(-1)?.charCodeAt(0) ?? 0) % 2 === 1;
+    this.#cpus ??= isOdd ? machineCpus().toReversed() : machineCpus();
     // A power cut may leave the file empty, but then no job runs either.
     this.#bound ??= new Map(ignoreErrors(() => JSON.parse(readIfReadable(this.#path) ?? "")));
     for (const other of this.#bound.keys()) {

@@ -77,6 +77,12 @@ soon 'grep -qs oom-kill out'; head -3 out`);
     expect(output.split("\n")).toEqual([`${distinct}`, "n0", "137", "sibling", "script 1"]);
   });
 
+  test("on two agents of one machine gets different CPUs", async () => {
+    const output = await shell(`soon '[ -z "$(squeue -h)" ]'
+run -N2 -o out --wrap 'srun grep Cpus_allowed_list /proc/self/status' >id; sort -u out | wc -l`);
+    expect(output).toBe(`${Math.min(2, availableParallelism())}`);
+  });
+
   test("has its submitter's primary group on every node, but nobody gets a foreign one", async () => {
     const output =
       await shell(`sg daemon -c 'sbatch -Q --wait -N2 -o out --wrap "id -gn; srun id -gn"'; cat out
