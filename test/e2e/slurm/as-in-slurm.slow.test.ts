@@ -1,7 +1,7 @@
 /**
  * Random calls of sbatch and srun run under Slurm and under Rimrock, each with two idle nodes. What
  * their tasks see, their files and their exit codes must agree, unless Rimrock rejects an option by
- * name. The exceptions are marked "Guide:", and are differences that docs/guides/slurm.md lists.
+ * name. The exceptions are marked "Guide:", and are differences that docs/reference/slurm.md lists.
  * A seed has ten calls. To repeat one seed, set RIMROCK_SEED to it, and RIMROCK_SEARCH=0.01.
  */
 import { readdirSync, readFileSync, statSync } from "node:fs";

@@ -48,8 +48,9 @@ export async function joinSlurmNodes(
 ): Promise<Variables> {
   const resources = `cpus:${NODE.cpus};mem:${NODE.mem}`;
   const agents = Array.from({ length: count }, (_, at) => {
-    // Members of two gangs on this machine must not get the same port.
-    const ports = `ports:[${21_000 + 200 * at}-${21_199 + 200 * at}]`;
+    // Members of two gangs on this machine must not get the same port, even in two test files.
+    const first = 23_000 + 600 * (Number(process.env.VITEST_POOL_ID ?? 0) % 8) + 200 * at;
+    const ports = `ports:[${first}-${first + 199}]`;
     const labels = attributes[at] ? ["--attributes", attributes[at]] : [];
     const args = ["--hostname", `n${at}`, "--resources", `${resources};${ports}`, ...labels];
     return startAgent(url, newFolder(), args);

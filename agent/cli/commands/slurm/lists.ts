@@ -70,7 +70,7 @@ export const squeue: Tool = {
   syntax: {
     options: `jobs|j? steps|s? name|n= users|u= me account|A= partition|p= states|t= nodelist|w=
       qos|q= reservation|R= licenses|L= start format|o= Format|O= long|l sort|S= noheader|h array|r
-      array-unique priority|P noconvert iterate|i= json yaml helpformat all|a ${SCOPE_OPTIONS}`,
+      array-unique priority|P noconvert only-job-state iterate|i= json yaml helpformat all|a ${SCOPE_OPTIONS}`,
   },
   variables: `SQUEUE_ACCOUNT:account= SQUEUE_ARRAY:array SQUEUE_NAMES:name= SQUEUE_LICENSES:licenses=
     SQUEUE_PARTITION:partition= SQUEUE_PRIORITY:priority SQUEUE_QOS:qos= SQUEUE_SORT:sort=
