@@ -1,17 +1,10 @@
 /** Turns advice such as "install zstd and unzip" into the command of this distribution. */
 
-/** Messages use Debian's package names. These are Red Hat's, where they differ. */
-const RED_HAT: Readonly<Record<string, string>> = {
-  bsdutils: "util-linux",
-  conntrack: "conntrack-tools",
-  iproute2: "iproute",
-  iptables: "iptables-nft",
-  "perl-base": "perl-interpreter",
-  "xz-utils": "xz",
-};
+import { RED_HAT_NAMES } from "../../worker/protocol/packages.ts";
+
 const SAME =
   "bash bzip2 containernetworking-plugins coreutils crun gzip runc tar unzip util-linux wireguard-go wireguard-tools zstd";
-const PACKAGE = `(?:${[...Object.keys(RED_HAT), ...SAME.split(" ")].join("|")})`;
+const PACKAGE = `(?:${[...Object.keys(RED_HAT_NAMES), ...SAME.split(" ")].join("|")})`;
 /** Advice that names a version asks for more than the distribution has. */
 const ADVICE = new RegExp(`\\binstall (${PACKAGE}(?: and ${PACKAGE})*)\\b(?! \\d)`, "g");
 
@@ -23,5 +16,5 @@ export function installCommand(message: string, osRelease: string): string | und
   if (/debian|ubuntu/.test(family))
     return `apt-get update && apt-get install ${[...new Set(names)].join(" ")}`;
   if (!/rhel|fedora/.test(family)) return undefined;
-  return `dnf install ${[...new Set(names.map((name) => RED_HAT[name] ?? name))].join(" ")}`;
+  return `dnf install ${[...new Set(names.map((name) => RED_HAT_NAMES[name] ?? name))].join(" ")}`;
 }

@@ -6,14 +6,14 @@
  * 2. The script changes nothing until the agent's bundle has arrived, matches the digest, starts,
  *    and passes its own check.
  * 3. A second run upgrades. Tasks keep running, because systemd stops only the agent, and the
- *    configuration stays unless options are given. `--join`, `--header`, `--no-upgrades` and
- *    `--keep-secrets` only add to it.
+ *    configuration stays, except for the options that are given.
  * 4. `apply` lists the steps once, and either prints or runs them.
  * 5. The values of headers appear in no command line, and follow no redirect.
  */
 import { USER_AGENT } from "../protocol/user-agent.ts";
 import { shellQuoted } from "../std/shell-words.ts";
 import { NODE_FUNCTIONS, PINNED_NODE } from "./install-node.ts";
+import { PACKAGE_FUNCTIONS } from "./install-packages.ts";
 
 export interface InstallFacts {
   /** The origin that the caller used, without a trailing slash. */
@@ -61,6 +61,8 @@ Installs the Rimrock agent for the control plane $control_plane.
   --node PATH            Node.js 20.19 or newer for the agent (default: the system's, or else
                          a private copy of ${PINNED_NODE.version}, which is downloaded)
   --node-mirror URL      where to download that copy (default: https://nodejs.org/dist)
+  --install-packages     install the distribution's packages that Compose projects, the private
+                         network and backups need, without asking (default: ask on a terminal)
   --no-upgrades          disable 'rimrock agent upgrade' until you remove this setting from agent.json
   --keep-secrets         store services' secrets unencrypted on this disk, so that they start after
                          a reboot while the control plane is unreachable
@@ -72,6 +74,8 @@ Installs the Rimrock agent for the control plane $control_plane.
   --help                 show this help
 
 The current values of HTTPS_PROXY, HTTP_PROXY and NO_PROXY are saved for the agent.
+Running the installer again keeps the options that you do not repeat. To remove an option,
+delete it from /etc/rimrock/agent.json, and restart the agent.
 END
 }
 
@@ -104,6 +108,8 @@ put() {
 }
 
 ${NODE_FUNCTIONS}
+
+${PACKAGE_FUNCTIONS}
 
 # Prints standard input as UTF-8 with plain line ends, also if Windows has saved it.
 plain_text() {
@@ -169,30 +175,24 @@ download() {
     fail "$url does not match the checksum in this script (a new version may have been deployed); download and run the script again"
 }
 
-# Converts pairs "name value" to JSON; what this machine has of it stays when none is given.
+# configuration CA HEADERS NAME VALUE...: prints this machine's configuration with the given options.
 configuration() {
-  "$node" -e '
-    const [ca, ...pairs] = process.argv.slice(1);
-    const options = {};
-    while (pairs.length > 0) options[pairs.shift()] = pairs.shift();
-    if (ca !== "") options.ca = ca;
-    console.log(JSON.stringify(options, null, 2));
-  ' "$@"
-}
-
-# add_access FILE PATH: adds the join token, the two switches, and PATH as the file of headers, to a configuration.
-add_access() {
-  header=
+  ca_file=$1 header=
   [ ! -s "$headers" ] || header=@$2
-  [ -n "$join$header$pinned$keeps" ] || return 0
-  plain_text <"$1" | "$node" -e '
-    const [join, header, pinned, keeps] = process.argv.slice(1);
+  shift 2
+  if [ -e "$config" ]; then plain_text <"$config"; else echo '{}'; fi | "$node" -e '
+    const [ca, header, join, pinned, keeps, ...pairs] = process.argv.slice(1);
     const options = JSON.parse(require("node:fs").readFileSync(0, "utf8"));
-    if (keeps) options["keep-secrets"] = true;
-    if (pinned) options["no-upgrades"] = true;
-    console.log(JSON.stringify({ ...options, ...(join && { join }), ...(header && { header }) }, null, 2));
-  ' -- "$join" "$header" "$pinned" "$keeps" >"$1.new" 2>/dev/null || fail "$root/etc/rimrock/agent.json is not valid JSON"
-  mv "$1.new" "$1"
+    const set = (name, value) => {
+      // The agent accepts both spellings.
+      for (const old in options) if (old !== name && old.replaceAll("_", "-") === name) delete options[old];
+      options[name] = value;
+    };
+    while (pairs.length > 0) set(pairs.shift(), pairs.shift());
+    const others = { ca, header, join, "no-upgrades": pinned !== "", "keep-secrets": keeps !== "" };
+    for (const name in others) if (others[name]) set(name, others[name]);
+    console.log(JSON.stringify(options, null, 2));
+  ' -- "$ca_file" "$header" "$join" "$pinned" "$keeps" "$@" 2>/dev/null || fail "$config is not valid JSON; fix or delete it"
 }
 
 proxies() {
@@ -261,7 +261,6 @@ start_service() {
 }
 
 apply() {
-  config=$root/etc/rimrock/agent.json
   [ "$node" != "$work/node" ] || do_it "install Node.js as $root$private_node" put "$root$private_node" 755 <"$node"
   do_it "install the agent as $root/opt/rimrock/rimrock-agent.mjs" put "$root/opt/rimrock/rimrock-agent.mjs" 644 <"$agent"
   command_file | do_it "install the command as $root/usr/local/bin/rimrock-agent" put "$root/usr/local/bin/rimrock-agent" 755
@@ -278,7 +277,7 @@ apply() {
   fi
   unit | do_it "write $root/etc/systemd/system/$service" put "$root/etc/systemd/system/$service" 644
   if [ "$dry_run" = yes ]; then unit | sed 's/^/    /'; fi
-  [ -n "$keeps" ] || say "after a reboot, services with secrets wait for the control plane; to store their secrets here, run this again with --keep-secrets"
+  grep -Eq '"keep[-_]secrets": "?true' "$work/agent.json" || say "after a reboot, services with secrets wait for the control plane; to store their secrets here, run this again with --keep-secrets"
   if [ "$start" = no ] || [ -n "$root" ]; then
     say "the agent was not started; to start it, run: systemctl enable --now $service"
   elif has_systemd; then
@@ -315,7 +314,7 @@ uninstall() {
 need_value() { [ "$2" -ge 2 ] || fail "$1 needs a value; see --help"; }
 
 main() {
-  dry_run=no start=yes force=no root= ca= node= remove=no options_given=no adds=no join= pinned= keeps= containerizer=cgroups
+  dry_run=no start=yes force=no root= ca= node= remove=no options_given=no adds=no join= pinned= keeps= packages=no
   work=$(mktemp -d)
   trap 'rm -rf "$work"' EXIT
   agent=$work/rimrock-agent.mjs
@@ -333,7 +332,6 @@ main() {
         case $option in router-trusted-*)
           ! grep -qx "$option" "$pairs" || fail "give $1 once, with commas between its values" ;;
         esac
-        [ "$option" != containerizer ] || containerizer=
         printf '%s\n%s\n' "$option" "$2" >>"$pairs"
         options_given=yes
         shift
@@ -369,6 +367,7 @@ main() {
         ;;
       --no-upgrades) pinned=yes adds=yes ;;
       --keep-secrets) keeps=yes adds=yes ;;
+      --install-packages) packages=yes ;;
       --no-start) start=no ;;
       --force) force=yes ;;
       --dry-run) dry_run=yes ;;
@@ -390,27 +389,23 @@ main() {
   find_node
   collect_headers
   download "$agent"
-  [ -z "$containerizer" ] || printf '%s\n%s\n' containerizer "$containerizer" >>"$pairs"
-  set --
+  config=$root/etc/rimrock/agent.json
+  if [ ! -e "$config" ]; then
+    set -- master "$control_plane" containerizer cgroups
+  elif [ "$options_given" = yes ]; then
+    set -- master "$control_plane"
+  fi
   while IFS= read -r word; do set -- "$@" "$word"; done <"$pairs"
   ca_installed=
   [ -z "$ca" ] || ca_installed=/etc/rimrock/ca.pem
-  configuration "$ca_installed" master "$control_plane" "$@" >"$work/agent.json"
-  if [ -e "$root/etc/rimrock/agent.json" ] && [ "$options_given" = no ]; then
-    cp "$root/etc/rimrock/agent.json" "$work/check.json"
-    cp "$work/check.json" "$work/agent.json"
-  else
-    configuration "$ca" master "$control_plane" "$@" >"$work/check.json"
-  fi
-  # New options replace the configuration, but must not allow upgrades again or delete kept secrets.
-  if grep -Eqs '"no[-_]upgrades" *: *"?true' "$root/etc/rimrock/agent.json"; then pinned=yes; fi
-  if grep -Eqs '"keep[-_]secrets" *: *"?true' "$root/etc/rimrock/agent.json"; then keeps=yes; fi
-  add_access "$work/agent.json" /etc/rimrock/headers
-  add_access "$work/check.json" "$headers"
+  configuration "$ca_installed" /etc/rimrock/headers "$@" >"$work/agent.json"
+  configuration "$ca" "$headers" "$@" >"$work/check.json"
   say "checking this machine:"
   if ! "$node" "$agent" check --config "$work/check.json"; then
     [ "$force" = yes ] || fail "nothing was installed; fix the FAILED checks, turn off the affected features (see --help), or use --force"
   fi
+  find_packages
+  offer_packages
   apply
 }
 

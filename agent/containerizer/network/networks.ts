@@ -34,8 +34,6 @@ export interface Networks {
 
 /** Not /etc/cni/net.d: tasks must not join the networks of Kubernetes or Podman by default. */
 export const DEFAULT_CONFIG_DIRECTORY = "/etc/rimrock/cni";
-/** The upstream release's, Debian's and Fedora's. */
-export const DEFAULT_PLUGIN_DIRECTORIES = ["/opt/cni/bin", "/usr/lib/cni", "/usr/libexec/cni"];
 
 /** Mesos reads every file. Other extensions are left out, as they are usually backups. */
 const CONFIG_FILE = /^[^.]+$|\.(conf|conflist|json|cni)$/i;

@@ -9,6 +9,7 @@ import {
   rimrock,
   startCluster,
   startProcess,
+  succeed,
   type TestProcess,
   until,
 } from "../harness.ts";
@@ -97,6 +98,26 @@ test("an upgrade keeps the configuration, and --uninstall removes all but the wo
   const removed = install(url, `--root ${root} --uninstall`);
   expect(await removed.ended, textOf(removed)).toBe(0);
   expect(execFileSync("find", [root, "-type", "f"], { encoding: "utf8" })).toBe("");
+});
+
+test("a later option is added to the earlier ones, and to those written by hand", async () => {
+  const { url } = await createCluster();
+  const [root, work] = [newFolder(), newFolder()];
+  const config = join(root, "etc/rimrock/agent.json");
+  mkdirSync(join(root, "etc/rimrock"), { recursive: true });
+  const kept = { master: url, hostname: "a", containerizer: "process", resources: "cpus:1;mem:64" };
+  writeFileSync(config, JSON.stringify({ ...kept, work_dir: work }));
+  const read = () => JSON.parse(readFileSync(config, "utf8"));
+  const router = "127.0.0.1:0";
+  await succeed(install(url, `--root ${root} --router ${router}`));
+  expect(read()).toEqual({ ...kept, work_dir: work, router });
+  await succeed(install(url, `--root ${root} --work-dir ${work}/b`));
+  expect(read()).toEqual({ ...kept, "work-dir": `${work}/b`, router });
+
+  writeFileSync(config, "{");
+  const broken = install(url, `--root ${root} --name b`);
+  expect([await broken.ended, readFileSync(config, "utf8")]).toEqual([1, "{"]);
+  expect(textOf(broken)).toContain(`${config} is not valid JSON`);
 });
 
 test.skipIf(containerizer !== "cgroups")(

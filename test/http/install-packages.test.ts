@@ -1,0 +1,84 @@
+/** The installer's offer of packages. The package managers are stand-ins that record their arguments. */
+import { spawnSync } from "node:child_process";
+import * as fs from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { installScript } from "../../worker/http/install-script.ts";
+import { FEATURE_PACKAGES } from "../../worker/protocol/packages.ts";
+
+const APT = "install -y --no-install-recommends conntrack restic";
+
+/** `typed`: what the user types, if there is a terminal. `set`: the variables of the flags. */
+function offer({ os = "ID=debian", set = "", typed = "", lacks = "conntrack restic", status = 0 }) {
+  const folder = fs.mkdtempSync(join(tmpdir(), "rimrock-packages-"));
+  onTestFinished(() => fs.rmSync(folder, { recursive: true }));
+  const write = (path: string, text: string): void => {
+    fs.mkdirSync(dirname(join(folder, path)), { recursive: true });
+    fs.writeFileSync(join(folder, path), text, { mode: 0o755 });
+  };
+  write("etc/os-release", `${os}\n`);
+  write("calls", "");
+  for (const { name, program } of FEATURE_PACKAGES)
+    if (!lacks.includes(name))
+      write(`usr/${program === "portmap" ? "lib/cni" : "sbin"}/${program}`, "");
+  for (const name of ["apt-get", "dnf"])
+    write(`path/${name}`, `#!/bin/sh\necho ${name} "$@" >>calls; exit ${status}\n`);
+  for (const name of ["sh", "grep", "head", "timeout"])
+    fs.symlinkSync(`/usr/bin/${name}`, join(folder, "path", name));
+  const steps = `PATH=$PWD/path root= dry_run=no packages=no ${set}; find_packages; offer_packages`;
+  // The folder stands for the machine's disk, also without --root.
+  const script = installScript({ controlPlane: "", digest: "" }).replace(
+    /\$root(?=\$folder|\/etc\/os-release)/g,
+    ".",
+  );
+  write(
+    "install",
+    script.replace(/main "\$@"\n$/, () => `${steps}\necho continued\n`),
+  );
+  const line = "cat install | sh -s";
+  const [program = "", ...args] = typed
+    ? ["script", "-qec", line, "/dev/null"]
+    : ["sh", "-c", line];
+  const ran = spawnSync(program, args, { cwd: folder, input: typed, encoding: "utf8" });
+  return { said: ran.stdout + ran.stderr, calls: fs.readFileSync(join(folder, "calls"), "utf8") };
+}
+
+test.each([{ typed: "y\n" }, { set: "packages=yes" }])("%o installs what is missing", (given) => {
+  const { said, calls } = offer(given);
+  expect(calls).toBe(`apt-get update\napt-get ${APT}\n`);
+  expect(said.includes("[y/N]")).toBe("typed" in given);
+  expect(said).toMatch(/still missing.*continued/s);
+});
+
+test("Red Hat's family gets its own names", () => {
+  const { calls } = offer({ os: 'ID="rocky"\nID_LIKE="rhel centos fedora"', set: "packages=yes" });
+  expect(calls).toBe("dnf install -y --setopt=strict=0 conntrack-tools restic\n");
+});
+
+test.each([
+  [{}, `--install-packages, or run as root: apt-get update && apt-get ${APT}`],
+  [{ typed: "n\n" }, "no packages were installed"],
+  [{ typed: "\n" }, "no packages were installed"],
+  [{ typed: "y\n", set: "dry_run=yes" }, "would offer to run: apt-get"],
+  [{ set: "packages=yes dry_run=yes" }, "would run: apt-get"],
+  [
+    { set: "packages=yes root=/image" },
+    "--root installs no packages; on that system, run: apt-get",
+  ],
+  [{ set: "packages=yes", os: "ID=alpine" }, "only on Debian, Ubuntu, RHEL, Fedora"],
+])("%o installs nothing, and says why", (given, message) => {
+  const { said, calls } = offer(given);
+  expect([said, calls]).toEqual([expect.stringContaining(message), ""]);
+  expect(said).toContain("continued");
+});
+
+test("a machine that has everything gets no offer", () => {
+  expect(offer({ lacks: "", set: "packages=yes" })).toEqual({ said: "continued\n", calls: "" });
+});
+
+test("a failure of the package manager stops the installation", () => {
+  const { said } = offer({ set: "packages=yes", status: 100 });
+  expect(said).toContain("failed, so the agent was not installed");
+  expect(said).not.toContain("continued");
+});
