@@ -1,5 +1,7 @@
 /** Nothing stops at a token's expiry without a warning two weeks ahead. */
+
 import { expect, onTestFinished, test, vi } from "vitest";
+import { unfolded } from "../support/status.ts";
 import { HookScene } from "./hook-scene.ts";
 
 const DAY_MS = 86_400_000;
@@ -10,7 +12,7 @@ async function start() {
   const clock = vi.spyOn(Date, "now").mockImplementation(() => scene.site.clock.nowMs);
   onTestFinished(() => clock.mockRestore());
   const status = async (token = scene.site.admin) =>
-    (await scene.run("status --all", { env: { RIMROCK_TOKEN: token } })).out;
+    unfolded((await scene.run("status --all", { env: { RIMROCK_TOKEN: token } })).out);
   return { scene, site: scene.site, status };
 }
 
@@ -82,6 +84,6 @@ test("a viewer learns only how many tokens expire, and is not denied anything", 
   const { token: as } = await site.token({ kind: "viewer", principal: "guest" });
   const audited = scene.tables.audit.size;
   expect(await site.json("/events/search?types=token,hook", { as })).toEqual({ events: [] });
-  expect(await status(as)).toMatch(/1 webhook will stop within.*\n.*1 token will expire within/);
+  expect(await status(as)).toMatch(/1 webhook will stop within.*\n\n.*1 token will expire within/);
   expect(scene.tables.audit.size).toBe(audited);
 });

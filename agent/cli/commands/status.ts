@@ -1,5 +1,6 @@
 /** `rimrock status`: what needs attention, and how full the cluster is. */
 
+import type { Concern } from "../../../worker/sdk/attention/concerns.ts";
 import { type Survey, survey, verdictOf } from "../../../worker/sdk/attention/survey.ts";
 import { stateCounts } from "../../../worker/sdk/views/states.ts";
 import { formatAmount, formatNumber } from "../../../worker/std/readable.ts";
@@ -7,16 +8,18 @@ import { shellLine } from "../../../worker/std/shell-words.ts";
 import { warnIfIsolationUnset } from "../toolkit/access/isolation.ts";
 import { type CommandContext, defineCommand } from "../toolkit/command.ts";
 import { watchFlag, watchOutput } from "../toolkit/list/watch.ts";
+import { explanationLines } from "../toolkit/terminal/explanation.ts";
 import { alignColumns, paint, printable, printJson, warn } from "../toolkit/terminal/print.ts";
 
 const CONCERNS_SHOWN = 4;
+const WIDTH = 100;
 const CHANGED_BY = ["task", "agent", "framework", "quota", "hook", "service", "job", "run"];
 
 export const status = defineCommand({
   name: "status",
   summary: "Show the cluster's problems and resource allocation",
-  description: `Lists every service that is down, then other problems up to a total of ${CONCERNS_SHOWN} lines,
-each with a command to investigate it. Below that are counts by state, and the allocated and
+  description: `Lists every service that is down, then other problems up to a total of ${CONCERNS_SHOWN}. Each has
+its cause, and a command to investigate it. Below that are counts by state, and the allocated and
 free CPU, memory and GPUs. "Offered" resources are unused, but a framework is deciding whether to
 use them.`,
   flags: { all: { kind: "switch", short: "a", help: "list every problem" }, ...watchFlag },
@@ -52,19 +55,11 @@ async function printStatus(
     },
   );
   if (context.json) return printJson(context, { verdict: verdictOf(found), ...found, resources });
-  const concerns = found.concerns
-    .filter(({ outage }, at) => all || outage || at < CONCERNS_SHOWN)
-    .map(({ severity, what, why, command }) => {
-      // On its own, 0000 would mean the first framework, even if this is a built-in one.
-      const words = command.map((word) => word.replace(/^[0-9a-f-]{36}-(?!0000$)/, ""));
-      const next = printable(shellLine(["rimrock", ...words]));
-      return `  ${paint(terminal, severity === "waiting" ? "yellow" : "red", printable(what))}: ${printable(why)}  ${paint(terminal, "dim", next)}`;
-    });
-  const hidden = found.concerns.length - concerns.length;
-  if (hidden > 0)
-    concerns.push(
-      `  and ${formatNumber(hidden)} more  ${paint(terminal, "dim", "rimrock status --all")}`,
-    );
+  const shown = found.concerns.filter(({ outage }, at) => all || outage || at < CONCERNS_SHOWN);
+  const hidden = found.concerns.length - shown.length;
+  const more = `  and ${formatNumber(hidden)} more: ${paint(terminal, "dim", "rimrock status --all")}`;
+  const blocks = [...shown.map((it) => concernLines(context, it)), ...(hidden > 0 ? [[more]] : [])];
+  const concerns = blocks.flatMap((lines) => [...lines, ""]);
   const counts = countRows(found.counts);
   const levels = resources
     .filter(({ name, total }) => name === "cpus" || name === "mem" || (name === "gpus" && total))
@@ -82,6 +77,23 @@ async function printStatus(
   for (const sentence of found.unchecked) warn(context, printable(sentence));
   await warnIfIsolationUnset(context);
   return 0;
+}
+
+/** The problem, its cause, and the command that shows more. */
+function concernLines({ terminal, keyboard }: CommandContext, concern: Concern): string[] {
+  const { severity, what, why, next, command } = concern;
+  const width = Math.min(keyboard.size()?.columns || WIDTH, WIDTH) - 4;
+  // On its own, 0000 would mean the first framework, even if this is a built-in one.
+  const words = command.map((word) => word.replace(/^[0-9a-f-]{36}-(?!0000$)/, ""));
+  const last = printable(shellLine(["rimrock", ...words]));
+  const cause = explanationLines(printable(why), width);
+  return [
+    `  ${paint(terminal, severity === "waiting" ? "yellow" : "red", printable(what))}`,
+    ...cause.map(({ text, isCommand }) => `${isCommand ? "      " : "    "}${text}`),
+    ...(cause.some(({ text }) => text === last)
+      ? []
+      : [`    ${paint(terminal, "dim", `${next}: ${last}`)}`]),
+  ];
 }
 
 /** A cluster that only runs other frameworks has no lines for services and jobs. */

@@ -1,4 +1,5 @@
 /** Real agents on machines with stand-in GPUs. No test repairs anything with a command. */
+
 import { appendFileSync, chmodSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -7,6 +8,7 @@ import { busyboxLayer } from "../../agent/containerizer/images/image-lab.ts";
 import { type Driver, type FakeGpu, GpuMachine } from "../../support/gpu-machine.ts";
 import { startImageRegistry } from "../../support/image-registry.ts";
 import { requirement } from "../../support/require.ts";
+import { unfolded } from "../../support/status.ts";
 import {
   endEverything,
   freePort,
@@ -42,7 +44,7 @@ const cli = async (...words: string[]) =>
 const status = async () => {
   const command = rimrock(["status", "--all", "--master", cluster.url]);
   await command.ended;
-  return textOf(command);
+  return unfolded(textOf(command));
 };
 
 /** `expect.poll` does not work in concurrent tests. */

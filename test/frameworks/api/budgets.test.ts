@@ -1,7 +1,9 @@
 /** What users see of disruption budgets. */
+
 import { expect, onTestFinished, test, vi } from "vitest";
 import { TOTALS } from "../../../worker/api/totals.ts";
 import * as sdk from "../../../worker/sdk/index.ts";
+import { unfolded } from "../../support/status.ts";
 import { app, openShell } from "./shell.ts";
 
 async function open(agents: number) {
@@ -27,7 +29,7 @@ test("a budget beyond the cluster's limit is reported until there is room for it
   expect(await rimrock("service wait /c")).toContain(warning);
   expect(await rimrock("service show c")).toContain(warning);
   expect(await rimrock("service show a")).not.toContain(warning);
-  expect(await rimrock("status")).toMatch(/budget of 1 service is not enforced.* \/c/);
+  expect(unfolded(await rimrock("status"))).toMatch(/budget of 1 service is not enforced.* \/c/);
   expect(await rimrock("status", tenant)).not.toContain("budget");
   await deploy(app("/a", { cpus: 0.1, instances: 2 }));
   expect(await rimrock("status")).toContain("Nothing needs attention");

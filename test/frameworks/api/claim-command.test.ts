@@ -1,7 +1,9 @@
 /** What users see of claims: `claim`, `why`, `what-if`, `status`, events and metrics. */
+
 import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test, vi } from "vitest";
 import * as sdk from "../../../worker/sdk/index.ts";
+import { unfolded } from "../../support/status.ts";
 import { openShell } from "./shell.ts";
 
 const AGENT = { resources: "cpus:4;mem:4096;ports:[31000-31100]" };
@@ -84,7 +86,7 @@ test("status reports a claim that has waited long, and one that can never fit", 
   expect(await rimrock("status")).toContain(`Run ${id} has been waiting for 10 min`);
   await rimrock("quota set lab --limit cpus=2");
   await cluster.advance(2_000);
-  expect(await rimrock("status")).toContain(
+  expect(unfolded(await rimrock("status"))).toContain(
     `Run ${id} cannot be scheduled: Needs 4 cpus, but the role 'lab' has a quota limit of 2.`,
   );
   await rimrock(`runs kill ${id} -y`);

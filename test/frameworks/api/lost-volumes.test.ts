@@ -1,5 +1,7 @@
 /** Every message about a lost volume leads to its backup. The tests play restic's part. */
+
 import { expect, test } from "vitest";
+import { unfolded } from "../../support/status.ts";
 import { exported, importInto } from "../support/backup.ts";
 import { machine, openProject } from "./project.ts";
 import { app } from "./shell.ts";
@@ -40,7 +42,7 @@ async function loseMachine(apps, backedUp?: string) {
     kill,
   ]) {
     const { out, err } = await start(line, { answer: "n\n" }).end();
-    texts[line] = out + err;
+    texts[line] = (line === "status" ? unfolded(out) : out) + err;
   }
   texts.event = (await cluster.request("GET", "/events/search?types=service.stuck")).text;
   return { ...project, texts };
@@ -82,7 +84,7 @@ test.each([OWN, SHARED])("a volume deleted after the export is restored: %j", as
   await cluster.advance(200_000);
   const command = "volume restore /shop/db --agent auto";
   expect
-    .soft((await cli("status")).out)
+    .soft(unfolded((await cli("status")).out))
     .toMatch(new RegExp(`no longer exists.*abcdef01.*${command}`));
   const { code, err } = await cli(command);
   expect(code, err).toBe(0);

@@ -1,7 +1,9 @@
 /** What `status`, the metrics and `--wait` report about services and jobs. */
+
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ObjectOlder } from "../../../worker/ports/ports.ts";
 import { FakeFiles } from "../../sdk/fake-files.ts";
+import { unfolded } from "../../support/status.ts";
 import { app, openShell, WITH_VOLUME } from "./shell.ts";
 
 async function openCluster(options = {}) {
@@ -44,11 +46,29 @@ test("status lists an outage first, and says how to see what it leaves out", asy
   );
   cluster.agents.find(({ id }) => id === agent_id)?.disconnect();
   await cluster.advance(100_000);
-  const lines = (await rimrock("status")).out.split("\n");
+  const { out } = await rimrock("status");
+  expect(
+    out
+      .replace(/\b[\da-f]{8}\b/g, "ID")
+      .split("\n")
+      .slice(1, 11),
+  ).toEqual([
+    "  Service /zdb is down",
+    expect.stringMatching(/^ {4}Instance ID is assigned to agent agent-., which is .* instance's$/),
+    "    volumes.",
+    "    The instance may still be running.",
+    "    There is no backup of 'data'.",
+    "    If the machine is permanently down and powered off, you can start it elsewhere with empty",
+    "    volumes:",
+    "      rimrock service kill /zdb ID --replace",
+    "    View the service: rimrock service show /zdb",
+    "",
+  ]);
+  const lines = unfolded(out).split(/\n+/);
   expect(lines[0]).toBe("14 problems need attention");
   expect(lines[1]).toMatch(/^ {2}Service \/zdb is down: .*rimrock service show \/zdb$/);
   expect(lines[2]).toContain("is unreachable");
-  expect(lines[5]).toBe("  and 10 more  rimrock status --all");
+  expect(lines[5]).toBe("  and 10 more: rimrock status --all");
   expect((await rimrock("status --all")).out.match(/^ {2}\S/gm)).toHaveLength(14);
 });
 
@@ -59,7 +79,7 @@ test("status reports a GPU that is allocated but idle, until it is used", async 
   const statusAfter = async (sample: object) => {
     void agent.measure(sample);
     await cluster.advance(10_000);
-    return (await rimrock("status")).out;
+    return unfolded((await rimrock("status")).out);
   };
   expect(await statusAfter({ gpus: 0, idle_gpus: 1 })).toContain(
     `Agent ${agent.hostname} has 1 idle GPU: Allocated, but unused for over an hour`,
@@ -87,7 +107,7 @@ test.each([
   await crash("shop_web");
   await crash("shop_web");
   expect((await rimrock("status")).out).toContain(
-    "Service /shop/web crashed 2 times: oops  rimrock service logs /shop/web --failed",
+    "Service /shop/web crashed 2 times\n    oops\n    View the logs: rimrock service logs /shop/web --failed",
   );
   expect((await run(line, { input })).code).toBe(0);
   expect((await rimrock("status")).out).toMatch(/^Nothing needs attention/);
@@ -122,7 +142,7 @@ test("status names a run while its tasks keep failing, and not afterwards", asyn
   const { id } = await operator.runs.create({ name: "a.b", instances: 2, command: "false" });
   await cluster.advance(5_000);
   expect((await rimrock("status")).out).toContain(
-    `Run ${id} has 2 recent task failures: oops  rimrock runs show ${id}`,
+    `Run ${id} has 2 recent task failures\n    oops\n    View the run: rimrock runs show ${id}`,
   );
   await cluster.advance(60_000);
   expect((await rimrock("status")).out).toMatch(/^Nothing needs attention/);

@@ -1,5 +1,7 @@
 /** A service that only a person can free says so, with a command that works. */
+
 import { expect, test } from "vitest";
+import { unfolded } from "../../support/status.ts";
 import { app, openShell, WITH_VOLUME } from "./shell.ts";
 
 const WAITS = { unreachableStrategy: "disabled" };
@@ -27,7 +29,7 @@ test.each([
 ])("one command from the event and from `status` frees a service %s", async (_, fields) => {
   const { cluster, service, events, rimrock } = await loseMachineOf(fields);
   const [{ definition }] = await events();
-  expect((await rimrock("status")).out).toContain(definition.message);
+  expect(unfolded((await rimrock("status")).out)).toContain(definition.message);
   const freed = await rimrock(`${definition.message.split(": rimrock ")[1]} --yes`);
   expect(freed.code, freed.err).toBe(0);
   await cluster.advance(10_000);
@@ -52,5 +54,5 @@ test("an instance that its agent cannot reach is reported once, with the cause",
   }
   const { events } = (await cluster.request("GET", "/events/search?types=service.stuck")).json;
   expect(events).toMatchObject([{ definition: { message: expect.stringContaining("Docker") } }]);
-  expect((await start("status").end()).out).toContain(events[0].definition.message);
+  expect(unfolded((await start("status").end()).out)).toContain(events[0].definition.message);
 });

@@ -81,7 +81,9 @@ test("status names what fails, with the next step, in at most ten lines", async 
   expect(metrics.filter((name) => !/^rimrock\/(hooks|history|tokens)\//.test(name))).toEqual([
     "master/gpus_used",
   ]);
-  expect(text).toMatch(/job of .* failed 2 times: no\?\[2Jdisk +rimrock logs --all 0000\/job-2/);
+  expect(text).toMatch(
+    /job of .* failed 2 times\n +no\?\[2Jdisk\n.*: rimrock logs --all 0000\/job-2/,
+  );
   expect(text.trimEnd().split("\n").length).toBeLessThanOrEqual(10);
 });
 

@@ -1,4 +1,5 @@
 /** Runs random commands on one database, and passes on to the oracle what they have announced. */
+import { unfolded } from "../../support/status.ts";
 import { KEEP } from "./backups.ts";
 import { nameOf, type Writer } from "./oracle.ts";
 import { Site, seriesOf } from "./site.ts";
@@ -188,7 +189,7 @@ class User {
   /** Returns whether all services run. */
   async judge(): Promise<boolean> {
     const { oracle, server } = this.site;
-    const { text: status } = await this.run("status --all");
+    const status = unfolded((await this.run("status --all")).text);
     oracle.check(status);
     const { text } = await server.cli("service list -o json");
     const down = JSON.parse(text.replace(/^rimrock: .*/gm, "")).filter(

@@ -1,0 +1,29 @@
+/** How `status` lays out the cause of a problem. */
+import { expect, test } from "vitest";
+import { explanationLines } from "../../../agent/cli/toolkit/terminal/explanation.ts";
+
+const linesOf = (text: string) =>
+  explanationLines(text, 20).map((it) => (it.isCommand ? `$ ${it.text}` : it.text));
+
+test.each([
+  ["", []],
+  [
+    "It failed. See: rimrock service logs /a.b",
+    ["It failed.", "See:", "$ rimrock service logs /a.b"],
+  ],
+  [
+    'Restore it with "rimrock volume restore db". Or wait.',
+    ["Restore it with:", "$ rimrock volume restore db", "Or wait."],
+  ],
+  [
+    "Run 'rimrock agent upgrade --all', and wait.",
+    ["Run", "'rimrock agent upgrade --all',", "and wait."],
+  ],
+  ["Too old (see: rimrock agent list)", ["Too old (see:", "rimrock agent list)"]],
+  [`open ${"x".repeat(30)}`, ["open", "x".repeat(30)]],
+])(
+  "a command is never broken, and one that ends a sentence has its own line: %s",
+  (text, lines) => {
+    expect(linesOf(text)).toEqual(lines);
+  },
+);
