@@ -61,7 +61,9 @@ export function buildVariables(survey: Survey): Readonly<Record<string, string>>
     );
   }
   // A deployment that began elsewhere keeps its secret, whatever its format.
-  return deployed ? {} : { RIMROCK_SECRET_FORMAT: "hex" };
+  if (deployed) return {};
+  const isChosen = placeholder?.has("RIMROCK_ISOLATION");
+  return { RIMROCK_SECRET_FORMAT: "hex", ...(!isChosen && { RIMROCK_ISOLATION: "strict" }) };
 }
 
 export function lastBuildStep(survey: Survey, ports: Ports): Step {
@@ -72,7 +74,6 @@ export function lastBuildStep(survey: Survey, ports: Ports): Step {
     const lines = [
       "\nDeployed. On your own computer, in a clone of the repository, run:\n",
       `  npx rimrock login ${url} --root-secret`,
-      "  npx rimrock isolation set strict",
       "  npx rimrock cluster check",
     ];
     ports.say(lines.join("\n"));

@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { confinementOf } from "../../worker/protocol/isolation.ts";
 import { decodeJson } from "../../worker/protocol/wire/json.ts";
+import { TestDeployment } from "../control-plane/deployment.ts";
 import { FakeKeyboard } from "../sdk/cli/fake-cli.ts";
 import { User } from "./user.ts";
 import { infoOf, Lab, ROLE, registration, scalar } from "./walk/lab.ts";
@@ -19,6 +20,19 @@ test("status and a new framework's token warn until a mode is chosen", async () 
   expect(await warnings()).toEqual([true, true, false]);
   await user.json("isolation set trusted");
   expect(await warnings()).toEqual([false, false, false]);
+});
+
+test("new clusters start in the deployment's mode, and an import keeps the file's", async () => {
+  const user = await User.admin(await TestDeployment.start({ isolation: "strict" }));
+  await user.json("cluster create other");
+  await user.json("cluster create lax --isolation trusted");
+  const shown = (cluster: string) => user.json(`isolation show --cluster ${cluster}`);
+  expect(await user.json("isolation show")).toMatchObject({ mode: "strict", is_set: true });
+  expect([(await shown("other")).mode, (await shown("lax")).mode]).toEqual(["strict", "trusted"]);
+  const earlier = await User.admin();
+  await earlier.json(`cluster export ${user.home}/backup`);
+  await user.json(`cluster import --cluster other ${user.home}/backup`);
+  expect(await shown("other")).toMatchObject({ mode: "trusted", is_set: false });
 });
 
 test("the mode and its allow list are audited, per cluster, and kept by an export", async () => {

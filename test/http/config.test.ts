@@ -32,6 +32,13 @@ test("variables are taken as text or number", () => {
   });
 });
 
+test("new clusters have an isolation mode only if a valid one is set", () => {
+  const read = (RIMROCK_ISOLATION: string) => readConfig({ RIMROCK_ISOLATION });
+  expect(read("strict")).toMatchObject({ value: { master: { isolation: "strict" } } });
+  expect(read("")).toMatchObject({ value: { master: { isolation: undefined } } });
+  expect(read("yes")).toMatchObject({ error: [{ variable: "RIMROCK_ISOLATION" }] });
+});
+
 test("the limits on hoarding apply unless they are set to none", () => {
   const offers = (env: Variables): unknown => {
     const config = readConfig(env);

@@ -6,6 +6,7 @@ import type { MasterSettings } from "../core/state/settings.ts";
 import { defaultSettings, hostedSettings } from "../core/state/settings.ts";
 import { type HistoryVariables, readHistory } from "../history/settings.ts";
 import { parseDomainText } from "../protocol/domain-text.ts";
+import { ISOLATION_MODES } from "../protocol/isolation.ts";
 import { assert } from "../std/assert.ts";
 import { parseDurationMs } from "../std/duration.ts";
 import { err, ok, type Result } from "../std/result.ts";
@@ -71,6 +72,11 @@ export interface Variables extends AccessVariables, HistoryVariables, OutputVari
    * later with `rimrock policy set`.
    */
   readonly RIMROCK_POLICY?: string;
+  /**
+   * The isolation mode of a new cluster: `strict` or `trusted` (default: not set). The first build
+   * of a deploy button sets it to `strict`. Change a cluster's mode with `rimrock isolation set`.
+   */
+  readonly RIMROCK_ISOLATION?: string;
   /** Prices per resource-hour for usage reports, like `cpus=0.04,mem=0.005/GB`. */
   readonly RIMROCK_PRICES?: string;
   /**
@@ -96,6 +102,7 @@ export function readConfig(env: Variables): Result<Config, readonly ConfigError[
   const durations = readDurations(env, errors);
   const maxOffersPerFramework = readMaxOffers(env, errors);
   const policy = readPolicy(env, errors);
+  const isolation = readIsolation(env, errors);
   const prices = readPrices(env, errors);
   const agentPing = readAgentPing(env, errors);
   const domain = readDomain(env, errors);
@@ -113,6 +120,7 @@ export function readConfig(env: Variables): Result<Config, readonly ConfigError[
     maxOffersPerFramework,
     ...access,
     policy,
+    isolation,
     prices,
     agentPing,
     domain,
@@ -228,6 +236,14 @@ function readPolicy(env: Variables, errors: ConfigError[]): string {
   const message = `is '${name}'; set one of ${Object.keys(policies).join(", ")}, or leave it out.`;
   errors.push({ variable: "RIMROCK_POLICY", message });
   return defaultSettings.policy;
+}
+
+function readIsolation(env: Variables, errors: ConfigError[]): MasterSettings["isolation"] {
+  const text = env.RIMROCK_ISOLATION;
+  const mode = ISOLATION_MODES.find((known) => known === text);
+  const message = `is '${text}'; set strict or trusted, or leave it out.`;
+  if (text && mode === undefined) errors.push({ variable: "RIMROCK_ISOLATION", message });
+  return mode;
 }
 
 function readPrices(env: Variables, errors: ConfigError[]): MasterSettings["prices"] {

@@ -196,8 +196,9 @@ function restarted(turn: Turn): void {
   if (!state.tables.cluster.has("cluster")) {
     createCounterRows(state);
     const id = uuid(turn.random) as ClusterId;
-    const { policy } = state.settings;
-    state.tables.cluster.put({ seq: newSeq(state), id, createdMs: nowMs, policy });
+    const { policy, isolation: mode } = state.settings;
+    const isolation = mode && { isolation: { mode, hostPaths: [] } };
+    state.tables.cluster.put({ seq: newSeq(state), id, createdMs: nowMs, policy, ...isolation });
   }
   recoverAll(turn);
   reportUndeliveredEnds(turn);

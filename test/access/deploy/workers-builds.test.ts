@@ -44,8 +44,15 @@ test("builds keep the user's secret, and neither print nor save a token", async 
   expect(checkout.platform.environment()).toEqual({
     ...FORM,
     RIMROCK_SECRET_FORMAT: "hex",
+    RIMROCK_ISOLATION: "strict",
     RIMROCK_PLACE: "unrestricted",
   });
+});
+
+test("a first build keeps the isolation mode that the owner chose", async () => {
+  const checkout = pressButton({ ...FORM, RIMROCK_ISOLATION: "trusted" });
+  await checkout.run();
+  expect(checkout.platform.environment()).toMatchObject({ RIMROCK_ISOLATION: "trusted" });
 });
 
 test("the deploy command can choose a jurisdiction, at the first build only", async () => {
@@ -94,6 +101,7 @@ test("a deployment that began elsewhere keeps a secret of any format", async () 
   checkout.environment.WORKERS_CI = "1";
   await checkout.run();
   expect(checkout.platform.environment()).not.toHaveProperty("RIMROCK_SECRET_FORMAT");
+  expect(checkout.platform.environment()).not.toHaveProperty("RIMROCK_ISOLATION");
 });
 
 test("a build does not take the placeholder's response for Rimrock's", async () => {

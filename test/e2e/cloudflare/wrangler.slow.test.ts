@@ -190,6 +190,7 @@ test("a deploy button's build logs no secret, and its owner logs in with the roo
   expect(platform.environment("mine")).toEqual({
     ...form,
     RIMROCK_SECRET_FORMAT: "hex",
+    RIMROCK_ISOLATION: "strict",
     RIMROCK_PLACE: "unrestricted",
   });
   expect([...platform.workers]).toMatchObject([["mine", { migrationTag: "v2" }]]);

@@ -1,5 +1,6 @@
 import { type Realm, realms } from "../../api/realms.ts";
 import type { BuildFacts } from "../../protocol/build-facts.ts";
+import type { IsolationMode } from "../../protocol/isolation.ts";
 import type { Amounts } from "../../protocol/records/records.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { defaultOutflowLimits, type OutflowLimits } from "./outflow.ts";
@@ -30,6 +31,8 @@ export interface MasterSettings {
   readonly prices?: Amounts | undefined;
   /** Name of the allocation policy of a new cluster. */
   readonly policy: string;
+  /** The isolation mode of a new cluster. */
+  readonly isolation?: IsolationMode | undefined;
   /** The parts of the API that serve callers without credentials. */
   readonly openRealms: readonly Realm[];
   readonly principalLimits: PrincipalLimits;
