@@ -193,3 +193,21 @@ test.each(seeds(12))(
     expect([keys(), live()]).toEqual([[], []]);
   },
 );
+
+test.each([
+  ["an earlier reusable token", { uses: 2 }, false, /do not belong.*new join token/],
+  ["an earlier token for one machine", {}, false, /^ok$/],
+  ["an earlier token with a name pattern", { uses: 2, name_pattern: "rack1-*" }, false, /^ok$/],
+  ["a later reusable token", { uses: 2 }, true, /^ok$/],
+])("a machine with %s asks for a revoked agent's ID", async (_, terms, isLater, outcome) => {
+  const deployment = await TestDeployment.start();
+  const { agentId, keyId } = await Machine.joined(deployment);
+  const create = async () => (await deployment.token({ kind: "join", ...terms })).token;
+  const earlier = await create();
+  // The last use of a reusable token counts too.
+  if ("uses" in terms) await new Machine(deployment, earlier, { hostname: "rack1-08" }).register();
+  await revoke(deployment, keyId);
+  await pass(deployment, 1_000);
+  const machine = new Machine(deployment, isLater ? await create() : earlier, { agentId });
+  expect(await machine.register()).toMatch(outcome);
+});

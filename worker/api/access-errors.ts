@@ -106,7 +106,8 @@ export const claimErrors = withStatus(403, {
     `them. Remove '${name}' from --attributes.`,
   AGENT_ID_TAKEN: ({ agentId }: { agentId: string }) =>
     `These credentials do not belong to agent ${agentId}. If that machine lost its key, ` +
-    "revoke the old key (see `rimrock token list`). Otherwise, start the agent with an empty " +
+    "revoke the old key (see `rimrock token list`). If that is already revoked, revoke the new " +
+    "key too, and give the machine a new join token. Otherwise, start the agent with an empty " +
     "work directory.",
 });
 

@@ -21,8 +21,9 @@ export function joinMachine(turn: Turn, input: Join): void {
   const { credential } = turn.state.tables;
   carryOut(turn, checkJoin(turn, input), (token) => {
     if (request.dry_run === true || credential.has(id)) return;
-    const { usesLeft, attributes } = token.join;
-    credential.put({ ...token, join: { ...token.join, usesLeft: usesLeft - 1 } });
+    const { usesLeft, isUsed, namePattern = "*", attributes } = token.join;
+    const isOpen = (usesLeft > 1 || isUsed) && namePattern === "*";
+    credential.put({ ...token, join: { ...token.join, usesLeft: usesLeft - 1, isUsed: true } });
     credential.put({
       seq: newSeq(turn.state),
       id,
@@ -31,7 +32,12 @@ export function joinMachine(turn: Turn, input: Join): void {
       createdMs: turn.nowMs,
       ...(token.createdBy && { createdBy: token.createdBy }),
       ...(token.createdWith && { createdWith: token.createdWith }),
-      machine: { name: request.hostname, joinedWith: token.id, ...(attributes && { attributes }) },
+      machine: {
+        name: request.hostname,
+        joinedWith: token.id,
+        ...(attributes && { attributes }),
+        ...(isOpen && { openTokenMs: token.createdMs }),
+      },
     });
     const change = { subject: `credential ${id}`, field: "machine", after: request.hostname };
     appendAudit(turn, { call: input.type, changes: [change] });

@@ -4,6 +4,8 @@
  * 1. A key speaks for one connected agent at most, under the name with which it joined.
  * 2. Only a key's first registration may bring an id along, and only one that no other key holds.
  * 3. An agent that has registered with a key cannot return without one.
+ * 4. A join token that other machines may have cannot claim an agent that was revoked after it was
+ *    created, unless it restricts names.
  */
 
 import type { CallError } from "../../api/master-errors.ts";
@@ -60,10 +62,11 @@ function mayClaim(
 ): boolean {
   const [holder] = index.keysOfAgent(agentId);
   if (holder !== undefined) return holder.id === key?.id;
-  const lastKeyId = keyOfSession(tables.agent.get(agentId)?.sessionId ?? "");
+  const { sessionId = "", revokedMs = -Infinity } = tables.agent.get(agentId) ?? {};
+  const lastKeyId = keyOfSession(sessionId);
   if (key?.machine === undefined) return lastKeyId === undefined;
   if (lastKeyId !== undefined && tables.credential.has(lastKeyId)) return lastKeyId === key.id;
-  return key.machine.agentId === undefined;
+  return key.machine.agentId === undefined && (key.machine.openTokenMs ?? Infinity) > revokedMs;
 }
 
 /**
@@ -89,7 +92,9 @@ export function bindKey(turn: Turn, agentId: AgentId): void {
 export function revokeMachine(turn: Turn, key: CredentialRow): void {
   for (const id of [key.machine?.agentId, key.machine?.formerAgentId]) {
     const agent = agentUnder(turn, key, id);
-    if (agent !== undefined && !isRegistered(agent)) notifyServices(turn, agent);
+    if (agent === undefined) continue;
+    turn.state.tables.agent.put({ ...agent, revokedMs: turn.nowMs });
+    if (!isRegistered(agent)) notifyServices(turn, agent);
   }
   disconnectMachine(turn, key);
 }

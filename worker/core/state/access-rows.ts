@@ -41,6 +41,8 @@ export interface JoinedMachine {
   /** Absent until its first registration. */
   readonly agentId?: AgentId;
   readonly formerAgentId?: AgentId;
+  /** When its join token was created, if that admits several machines under any name. */
+  readonly openTokenMs?: number;
   /** When the last challenge that it answered was issued. */
   readonly challengeMs?: number;
 }
@@ -48,6 +50,8 @@ export interface JoinedMachine {
 /** What a join token demands of the machines that use it. */
 export interface JoinTerms {
   readonly usesLeft: number;
+  /** A machine has joined with it. */
+  readonly isUsed?: true;
   /** `*` stands for any characters. */
   readonly namePattern?: string;
   /** In the form of the agent's `--attributes`. */

@@ -54,6 +54,7 @@ function leanAgent(row: AgentRow, { shared, index }: MasterState, before?: Agent
     registeredMs: row.registeredMs,
     reregisteredMs: row.reregisteredMs,
     returnedMs: row.returnedMs,
+    revokedMs: row.revokedMs,
     connection: shared.json(row.connection),
     service: shared.json(row.service),
   };

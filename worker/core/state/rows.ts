@@ -169,6 +169,8 @@ export interface AgentRow extends Row {
   readonly reregisteredMs?: number | undefined;
   /** When it last came back after being unreachable. */
   readonly returnedMs?: number;
+  /** When the key of its latest session was revoked. */
+  readonly revokedMs?: number;
   readonly connection: AgentConnection;
   readonly service: AgentService;
 }
