@@ -106,6 +106,8 @@ export class ContainerSpecs {
   #make(launch: Launch): ContainerSpec {
     const { state, port, taskDefaults } = this.#options;
     const { containerId, agentId, framework, task, executor } = launch;
+    const { sharedDirectories } = taskDefaults;
+    const confinement = confinementFor(launch);
     return containerSpec(framework, task, {
       containerId,
       agentId,
@@ -116,7 +118,10 @@ export class ContainerSpecs {
       sandboxDirectory: this.sandboxPath(launch),
       user: userOf(launch, taskDefaults),
       traceparent: launch.traceparent,
-      confinement: confinementFor(launch),
+      confinement: confinement && {
+        ...confinement,
+        ...(sharedDirectories?.length && { sharedDirectories }),
+      },
       network: withMembership(withPreviousAddresses(this.#networkOf(launch), launch), launch),
       ...this.#shared(launch),
     });

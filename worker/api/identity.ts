@@ -41,6 +41,8 @@ export interface Identity {
   readonly agentId?: string | undefined;
   /** Set for an operator as the author of a definition that a tenant has created. */
   readonly actsForTenant?: true;
+  /** That tenant's principal. Absent in definitions that an earlier release has saved. */
+  readonly tenant?: string | undefined;
 }
 
 /** Strict isolation confines everyone but operators, so also anonymous callers. */

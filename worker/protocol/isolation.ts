@@ -23,6 +23,8 @@ export interface Confinement {
   readonly hostPaths: readonly string[];
   /** Its role may write to the agent's `--shared-dirs`. */
   readonly isSharing?: true;
+  /** The agent adds its `--shared-dirs`, which the allow list cannot open. */
+  readonly sharedDirectories?: readonly string[];
 }
 
 /** Runs a confined container that has neither an image nor a user. */

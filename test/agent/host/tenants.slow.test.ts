@@ -123,6 +123,28 @@ describe.skipIf(docker.missing)(docker.title("tasks on a machine with an install
   });
 
   describe("a shared directory", () => {
+    test.each([
+      ["host", "/srv/team", "/srv/team"],
+      ["image", "/srv/team:ro", "/srv/team"],
+      ["image", "/srv", "/srv/team/sets"],
+      ["docker", "/srv", "/srv"],
+    ] as const)("is not mounted (%s) because %s is allowed", async (kind, allowed, host_path) => {
+      machine.shell("mkdir -p /srv/team/sets");
+      const container_path = kind === "host" ? "v" : "/v";
+      const volumes = [{ host_path, container_path, mode: "RO" } as const];
+      const task = taskIn(kind, "true", { volumes, isTrusted: true, command: { user: "nobody" } });
+      const id = launch(withConfinement(task, { hostPaths: [allowed] }));
+      expect((await master.state(id, "TASK_FAILED")).message).toContain("shared directory");
+    });
+
+    test("is not mounted, but a subdirectory that is allowed by itself is", async () => {
+      machine.shell("mkdir -p /srv/team/sets");
+      const volumes = [{ host_path: "/srv/team/sets", container_path: "/v", mode: "RO" } as const];
+      const task = taskIn("image", "true", { volumes, isTrusted: true });
+      const id = launch(withConfinement(task, { hostPaths: ["/srv/team/sets:ro"] }));
+      await master.state(id, "TASK_FINISHED");
+    });
+
     /** Returns the owner of the file that the task tried to write. */
     async function ownerAfter(kind: Kind, principal: string, to?: Confinement): Promise<string> {
       const file = `/srv/team/${tasks}`;

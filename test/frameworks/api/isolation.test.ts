@@ -265,3 +265,21 @@ test.each(["launch_nested_containers_as_user", "launch_nested_container_sessions
     expect(codes).toEqual([0, 0, 0, 1]);
   },
 );
+
+test("an operator's edit does not widen the users of a tenant's service or job", async () => {
+  const { post, beStrict, run, cluster, operator } = await withTenant([NEW]);
+  await beStrict();
+  for (const user of ["alice", "team"]) {
+    await post("/services", app(user, { user, instances: 0 }));
+    await post("/jobs", { name: user, cmd: "true", user });
+  }
+  await operator.isolation.set({ mode: "strict", share: { roles: ["*"] } });
+  for (const user of ["alice", "team"]) {
+    for (const count of [0, 1]) await run(`scale ${user} ${count}`);
+    for (const cmd of ["a", "b"]) await operator.jobs.save({ name: user, cmd, user });
+    await operator.jobs.run(user);
+  }
+  await cluster.advance(10_000);
+  expect(cluster.tasks().map(({ info }) => info.command?.user)).toEqual(["team", "team"]);
+  expect(JSON.stringify(await operator.services.get("alice"))).toContain("the tenant 'team'");
+});

@@ -1,5 +1,6 @@
 /** Whom the cluster's isolation mode confines (security.md#isolating-tenants). */
 
+import { isAuthorized } from "../../api/authorizer.ts";
 import { type Identity, isTenant } from "../../api/identity.ts";
 import { type AclEntry, type Acls, coversRole, NO_ACLS } from "../../api/rights/acls.ts";
 import type { AgentFeature } from "../../protocol/abilities.ts";
@@ -64,4 +65,16 @@ export function aclsOf(
   for (const name of NESTED_USER_LISTS)
     if (lists[name]) limited[name] = [...lists[name], ...limited.run_tasks];
   return { permissive, lists: limited };
+}
+
+/** Under strict isolation, an operator's edit does not widen the users of a tenant's definition. */
+export function userRefusal(tables: Tables, caller: Identity, user: string): string | undefined {
+  const action = { type: "RUN_TASK", user } as const;
+  const refusal = (): string =>
+    `Not authorized to run tasks as ${user === "" ? "the agent's own user; specify another user" : `user '${user}'`}`;
+  if (!isAuthorized(caller, action)) return refusal();
+  if (caller.tenant === undefined || strictIsolation(tables) === undefined) return undefined;
+  const tenant: Identity = { kind: "framework", value: caller.tenant };
+  if (isAuthorized({ ...tenant, acls: aclsOf(tables, tenant) }, action)) return undefined;
+  return `${refusal()}. The definition belongs to the tenant '${caller.tenant}', so it can run only as the users that the access list run_tasks allows that tenant`;
 }

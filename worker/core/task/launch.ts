@@ -3,7 +3,6 @@
  * group is launched with one command, or refused as a whole.
  */
 
-import { isAuthorized } from "../../api/authorizer.ts";
 import type { ExecutorId, TaskId } from "../../protocol/ids.ts";
 import { confinementOf, withConfinement } from "../../protocol/isolation.ts";
 import { checkCommandsOf } from "../../protocol/task-checks.ts";
@@ -15,7 +14,7 @@ import type { Resources } from "../../resources/resource.ts";
 import { covers, notShared } from "../../resources/shared.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import { frameworkInfo } from "../facts/framework.ts";
-import { confinementOfLaunch } from "../facts/isolation.ts";
+import { confinementOfLaunch, userRefusal } from "../facts/isolation.ts";
 import { shownState } from "../facts/task.ts";
 import type { Pool } from "../offer/offer.ts";
 import { enqueueNumbered } from "../relay/commands.ts";
@@ -166,16 +165,16 @@ function unauthorized(
   task: mesos.TaskInfo,
   { pool, group }: { readonly pool: Pool; readonly group?: mesos.ExecutorInfo },
 ): string | undefined {
-  const user = forbiddenUser(turn, framework, group ? { ...task, executor: group } : task);
-  if (user !== undefined) return userRefusal(user);
+  const ofUsers = usersRefusal(turn, framework, group ? { ...task, executor: group } : task);
+  if (ofUsers !== undefined) return ofUsers;
   const confinement = confinementOfLaunch(turn.state.tables, framework, turn.principal, pool.role);
   const message = confinement && confinementRefusal(confinement, pool.agent, task, group);
   if (message) auditRefusal(turn, "LAUNCH", { code: "NOT_AUTHORIZED", action: "RUN_TASK" });
   return message;
 }
 
-/** Finds and audits a user of the task, its executor or its checks that the caller may not use. */
-function forbiddenUser(
+/** Rejects and audits a user of the task, its executor or its checks that the caller may not use. */
+function usersRefusal(
   turn: Turn,
   framework: FrameworkRow,
   task: mesos.TaskInfo,
@@ -190,16 +189,12 @@ function forbiddenUser(
   ]);
   const caller = frameworkCaller(turn, framework.principal);
   for (const user of users) {
-    if (isAuthorized(caller, { type: "RUN_TASK", user })) continue;
+    const refusal = userRefusal(turn.state.tables, caller, user);
+    if (refusal === undefined) continue;
     auditRefusal(turn, "LAUNCH", { code: "NOT_AUTHORIZED", action: "RUN_TASK" });
-    return user;
+    return refusal;
   }
   return undefined;
-}
-
-function userRefusal(user: string): string {
-  const who = user === "" ? "the agent's own user; specify another user" : `user '${user}'`;
-  return `Not authorized to run tasks as ${who}`;
 }
 
 /** Adds a staging task and returns the number for its launch command. */

@@ -12,7 +12,9 @@ import type { Needs } from "../../sdk/placement/needs.ts";
  */
 export function nextAuthor<A extends Author>(author: A, before: Author | undefined): A {
   const wasTenants = before?.kind === "framework" || before?.actsForTenant;
-  return wasTenants && !isTenant(author) ? { ...author, actsForTenant: true } : author;
+  if (!wasTenants || isTenant(author)) return author;
+  const tenant = before.kind === "framework" ? before.value : before.tenant;
+  return { ...author, actsForTenant: true, ...(tenant !== undefined && { tenant }) };
 }
 
 /** Agents lack this ability only while the cluster is strict. */

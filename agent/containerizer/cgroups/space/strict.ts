@@ -2,7 +2,7 @@
  * The rules of strict isolation that need the machine: who a user is, and where a path leads. The
  * master has checked a task against `protocol/isolation.ts`, but not a nested container.
  */
-import { statSync } from "node:fs";
+import { realpathSync, statSync } from "node:fs";
 import { join } from "node:path";
 import {
   type Confinement,
@@ -19,7 +19,7 @@ import {
 import { isWithin } from "../../../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type { Account, ContainerSpec, LaunchError } from "../../containerizer.ts";
-import { errnoOf } from "../../host/files.ts";
+import { errnoOf, ignoreErrors } from "../../host/files.ts";
 import { STRICT_ISOLATORS } from "../../isolators.ts";
 import { isUnprivileged } from "../../supervisor/users.ts";
 import { type Found, findBeneath } from "./beneath.ts";
@@ -92,6 +92,14 @@ export function allowedSource(
   };
   try {
     const top = resolve(entry.path);
+    const shared = openedDirectory(confinement, { top, source: join(top, ...names) });
+    if (shared !== undefined)
+      return err(
+        clause(
+          `the host path '${volume.path}', because it overlaps the shared directory '${shared}'; ` +
+            `an operator can allow a subdirectory of that instead of '${entry.path}'`,
+        ),
+      );
     const stat = statSync(top);
     const whole = { identity: `${stat.dev}:${stat.ino}`, isFolder: stat.isDirectory() };
     const found = names.length === 0 ? ok(whole) : findBeneath(top, names);
@@ -99,6 +107,20 @@ export function allowedSource(
   } catch (cause) {
     return unusable(errnoOf(cause));
   }
+}
+
+/**
+ * The shared directory whose users' files a mount would expose. `top` is the allowed path: one
+ * inside a shared directory is the operator's deliberate choice.
+ */
+function openedDirectory(
+  { sharedDirectories = [] }: Confinement,
+  { top, source }: { readonly top: string; readonly source: string },
+): string | undefined {
+  return sharedDirectories.find((directory) => {
+    const real = ignoreErrors(() => realpathSync(directory)) ?? directory;
+    return isWithin(real, top) && (isWithin(real, source) || isWithin(source, real));
+  });
 }
 
 export function clause(problem: string): string {
