@@ -4,6 +4,7 @@ import { createWriteStream, existsSync } from "node:fs";
 import { open, rename, rm } from "node:fs/promises";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
+import { shortId } from "../../../worker/protocol/ids.ts";
 import type { Volume } from "../../../worker/protocol/services/volumes.ts";
 import { statesHelp } from "../../../worker/sdk/views/states.ts";
 import { applicable, type Columns } from "../../../worker/sdk/views/view.ts";
@@ -70,7 +71,12 @@ const list = defineList({
     return printListing<MeasuredVolume>(context, {
       items: context.output?.form === "name" ? volumes : await withUsage(operator, volumes),
       columns: { NAME, SERVICE: (it) => it.service, STATE, HOST, SIZE, USED: usedText, ...others },
-      wide: { ROLE: ({ role }) => role, SINCE: ({ since }) => since, ID: ({ id }) => id },
+      wide: {
+        ROLE: ({ role }) => role,
+        SINCE: ({ since }) => since,
+        ID: ({ id }) => id,
+        AGENT: (it) => shortId(it.agent_id),
+      },
       empty: (service ?? agent) ? "no volumes match the filters" : "there are no volumes",
     });
   },

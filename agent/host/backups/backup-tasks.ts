@@ -128,7 +128,8 @@ async function perform(work: Work): Promise<BackupReport> {
   const folders =
     terms.action === "backup" ? volumes.map((it) => orThrow(volumePath(workDirectory, it))) : [];
   const confinement = confinementOf(launch.task);
-  const missing = `there is no repository at ${terms.repository}; mount it, or start a new one with 'rimrock volume backup SERVICE --init'`;
+  const isNew = terms.action === "list" ? "a service's first backup creates it; otherwise " : "";
+  const missing = `there is no repository at ${terms.repository}; ${isNew}mount it, or start a new one with 'rimrock volume backup SERVICE --init'`;
   if (terms.repository.startsWith("/") && !confinement && !existsSync(terms.repository)) {
     if (!terms.may_create) throw new Error(missing);
     mkdirSync(terms.repository, 0o700);

@@ -164,6 +164,18 @@ test("offers that do not fit are declined, and after 2 s it is said why nothing 
   expect(proxy.callsOf("TEARDOWN")).toHaveLength(1);
 });
 
+test("a pending task names its role's quota limit, which the offers do not show", async () => {
+  const cluster = newCluster({ agents: { a1: "cpus:4" } });
+  const quota_configs = [{ role: "team", limits: { cpus: { value: 1 } } }];
+  await cluster.operator.change({ type: "UPDATE_QUOTA", update_quota: { quota_configs } });
+  const argv = ["--cpus", "2", "--role", "team", "--", "true"];
+  const { cli, until, exitCode } = runOn(argv, {}, cluster);
+  await until(() => cli.err.includes("quota"));
+  expect(cli.err).toContain("the role 'team' has a quota limit of cpus=1");
+  cli.interrupt();
+  expect(await exitCode()).toBe(130);
+});
+
 test("Ctrl-C kills the tasks and waits for their terminal state", async () => {
   const argv = ["--instances", "2", "--name", "w", "--", "sleep", "9"];
   const { cluster, cli, proxy, write, until, exitCode } = runOn(argv, { "w-1": {}, "w-2": {} });

@@ -16,7 +16,7 @@ import { followFile, outputPath } from "../../../../worker/sdk/task-io/sandbox.t
 import type { CommandContext } from "../../toolkit/command.ts";
 import { outputSink } from "../../toolkit/tasks/task-place.ts";
 import { errorText } from "../../toolkit/terminal/error-line.ts";
-import { paint } from "../../toolkit/terminal/print.ts";
+import { amountsText, paint } from "../../toolkit/terminal/print.ts";
 import type { Demand } from "./offer-fit.ts";
 import { FAILOVER_SECONDS, type RunListener, type WaitState } from "./tasks.ts";
 
@@ -36,7 +36,11 @@ export interface RunPrinter extends RunListener {
 
 export function runPrinter(
   context: CommandContext,
-  { areMany, attributes }: { readonly areMany: boolean } & Pick<Demand, "attributes">,
+  {
+    areMany,
+    attributes,
+    role,
+  }: { readonly areMany: boolean; readonly role: string } & Pick<Demand, "attributes">,
 ): RunPrinter {
   const { terminal, json, master, operator } = context;
   const event = (fields: Readonly<Record<string, unknown>>): void =>
@@ -89,11 +93,23 @@ export function runPrinter(
       if (state.pending === 0) return;
       note(waitSentence(state));
       void unavailableMatches(context, attributes).then((text) => text && note(text));
+      void quotaLimit(context, role).then((text) => text && note(text));
     },
     exit: (code) => {
       if (json) event({ event: "EXIT", exit_code: code });
     },
   };
+}
+
+/** An offer does not show that a quota has cut it. */
+async function quotaLimit({ operator }: CommandContext, role: string): Promise<string | undefined> {
+  // The caller may not see quotas. The offers' reasons remain.
+  const found = await operator.ask({ type: "GET_QUOTA" }).catch(() => undefined);
+  const { limits = {} } = found?.get_quota?.status.configs?.find((it) => it.role === role) ?? {};
+  const amounts = Object.entries(limits).map(([name, { value }]) => [name, value] as const);
+  if (amounts.length === 0) return undefined;
+  const limit = amountsText(Object.fromEntries(amounts));
+  return `the role '${role}' has a quota limit of ${limit}, so an agent may have more than it offers`;
 }
 
 /** Such agents make no offers, so only the master knows them. */

@@ -305,7 +305,7 @@ async function runAttached(
   const abilities = containerAbilities(container);
   openSpareConnections(context, CONNECTIONS);
   if (container !== undefined) await requireCapableAgent(context, abilities);
-  const printer = runPrinter(context, { areMany: instances > 1, attributes });
+  const printer = runPrinter(context, { areMany: instances > 1, attributes, role });
   const framework = new RunFramework({
     master: context.master.url,
     transport: context.transport,
