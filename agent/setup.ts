@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { DOCKER_CAPABILITIES } from "../worker/protocol/docker/docker-defaults.ts";
 import { DEFAULT_CAPABILITIES, UNPRIVILEGED_USER } from "../worker/protocol/isolation.ts";
-import { PRIVATE_NETWORK } from "../worker/protocol/networks.ts";
+import { PRIVATE_NETWORK, TUNNEL_PORT } from "../worker/protocol/networks.ts";
 import type { AgentLimits } from "../worker/protocol/rimrock/checks.ts";
 import { routerAttributes } from "../worker/protocol/router.ts";
 import type * as mesos from "../worker/protocol/v1/mesos.ts";
@@ -23,11 +23,7 @@ import { ignoreErrors, readIfReadable, tryFile } from "./containerizer/host/file
 import { machineFacts } from "./containerizer/images/machine.ts";
 import { platformsOf } from "./containerizer/images/platforms.ts";
 import { type Isolator, STRICT_ISOLATORS } from "./containerizer/isolators.ts";
-import {
-  DEFAULT_PRIVATE_RANGE,
-  rangeConflict,
-  TUNNEL_PORT,
-} from "./containerizer/network/default-bridge.ts";
+import { DEFAULT_PRIVATE_RANGE, rangeConflict } from "./containerizer/network/default-bridge.ts";
 import { readNetworks, reportedNetworks } from "./containerizer/network/networks.ts";
 import { accountToBecome } from "./containerizer/supervisor/users.ts";
 import { hasPort } from "./core/docker-spec.ts";
@@ -370,8 +366,10 @@ export function makePeer({
 /** Call it after recovery, or it would close the ports of the services that run here. */
 export function startPublisher(setup: Setup, state: AgentState): Publisher {
   const { config, work, endpoints, projects, peer, router } = setup;
+  const tunnelPort = config.networks.privateEndpoint?.port ?? TUNNEL_PORT;
   const publisher = new Publisher({
     ...setup,
+    ownPorts: [`${tunnelPort}/udp`, `${tunnelPort}/tcp`],
     services: () =>
       (router || peer.pushed || projects.members.length > 0 ? endpoints.list() : [])?.filter(
         (it) => it.private && (router || projects.hosts(it.id)),

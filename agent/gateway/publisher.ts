@@ -20,6 +20,7 @@ const REASONS: Readonly<Record<string, string>> = {
     "another program uses it. Publish another port, or free it and wait a minute. If the router has it, use rimrock.hosts",
   EADDRNOTAVAIL:
     "the machine does not have that address. Constrain the service to the machine that has it",
+  RESERVED: "the agent needs it for the private network. Publish another port",
   EACCES: "the agent does not run as root. Publish a port above 1023",
 };
 
@@ -33,6 +34,8 @@ interface Options {
   };
   /** A host port that is mapped to a container has no socket. */
   isMapped(port: number): boolean;
+  /** Ports that the agent may need later, and that may therefore look free. */
+  readonly ownPorts: readonly PortKey[];
   readonly ip: string;
   readonly master: URL;
   /** Lists the ports of other programs, for the next agent process. */
@@ -73,19 +76,20 @@ export class Publisher {
         ),
       );
       for (const key of new Set([...open, ...this.#markers.keys()]))
-        if (!wanted.has(key)) await this.#close(key);
+        if (!wanted.has(key) || this.#isOwn(key)) await this.#close(key);
       const wasBusy = [...this.#busyMs.keys()].join(" ");
       const warnings = new Map<string, string>();
       for (const [key, id] of wanted) {
-        if (open.includes(key)) await this.#mark(key);
-        const errno = open.includes(key) ? undefined : await this.#open(key);
+        const isOpen = open.includes(key) && !this.#isOwn(key);
+        if (isOpen) await this.#mark(key);
+        const errno = isOpen ? undefined : await this.#open(key);
         if (errno === undefined) continue;
         const first = warnings.get(id);
         const reason = `Port ${key} is not open: ${REASONS[errno] ?? errno}.`;
         warnings.set(id, first ? `${first} ${key} is closed too.` : reason);
       }
       // A rule would take any other port from its program, and anyone can hold a marker.
-      const served = gateway.publishedPorts?.filter((key) => wanted.has(key));
+      const served = gateway.publishedPorts?.filter((key) => wanted.has(key) && !this.#isOwn(key));
       await projects.redirect(new Set(served), machine);
       for (const [id, text] of warnings) if (text !== this.warningOf(id)) log(`${id}: ${text}`);
       this.#warnings = warnings;
@@ -94,8 +98,14 @@ export class Publisher {
     });
   }
 
+  #isOwn(key: PortKey): boolean {
+    const { port, protocol } = readPortKey(key);
+    return this.#options.ownPorts.includes(`${port}/${protocol}`);
+  }
+
   /** Returns the errno, unless this agent or another one now serves the port. */
   async #open(key: PortKey): Promise<string | undefined> {
+    if (this.#isOwn(key)) return "RESERVED";
     const { gateway, monotonicMs, isMapped } = this.#options;
     const { hostIp, port, protocol } = readPortKey(key);
     // The agent's DNS server has port 53 on local addresses.

@@ -1,6 +1,7 @@
 /** The agent's options, each declared once with its help, its default and its parser. */
 
 import { DEFAULT_CAPABILITIES } from "../../worker/protocol/isolation.ts";
+import { TUNNEL_PORT } from "../../worker/protocol/networks.ts";
 import { DEFAULT_PLUGIN_DIRECTORIES } from "../../worker/protocol/packages.ts";
 import { DEFAULT_ROUTER_PORT } from "../../worker/protocol/router.ts";
 import { formatDuration } from "../../worker/std/duration.ts";
@@ -14,7 +15,6 @@ import {
   DEFAULT_PRIVATE_RANGE,
   parseMtu,
   parseSubnet,
-  TUNNEL_PORT,
 } from "../containerizer/network/default-bridge.ts";
 import { DEFAULT_CONFIG_DIRECTORY } from "../containerizer/network/networks.ts";
 import { defaultExecutorTimes, EXECUTOR_REREGISTRATION_MAX_MS } from "../core/limits.ts";

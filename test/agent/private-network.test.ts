@@ -214,13 +214,13 @@ test("another program keeps its port while it or the agent restarts", async () =
   const key: PortKey = `${port}/tcp`;
   let nowMs = 0;
   const redirected: string[] = [];
-  function agent() {
-    const publishedPorts: PortKey[] = [];
+  function agent(ownPorts: PortKey[] = [], publishedPorts: PortKey[] = []) {
     const publisher = new Publisher({
       gateway: { publishedPorts, listen: async (_, at) => ok(at ? publishedPorts.push(key) : 0) },
       services: () => [listed("/web", { published: [{ key, port: 0 }] })],
       projects: { hosts: () => true, redirect: async (open) => void redirected.push(...open) },
       isMapped: () => false,
+      ownPorts,
       ip: "127.0.0.1",
       master: new URL("http://cluster.test"),
       file: join(folder, "busy"),
@@ -242,6 +242,9 @@ test("another program keeps its port while it or the agent restarts", async () =
   await once(server.listen(port), "listening");
   expect(await agent()()).toEqual([]);
   // Any program can hold the marker, so it must not lead to a redirect.
+  expect(redirected).toEqual([key]);
+  // The agent's own port is not served, even if an earlier agent opened it.
+  expect(await agent([key], [key])()).toMatch(/the agent needs it/);
   expect(redirected).toEqual([key]);
 });
 

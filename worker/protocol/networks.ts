@@ -90,3 +90,8 @@ export function projectOf({ id, role }: { readonly id: string; readonly role?: s
   // Not `teamOf`: a tenant may use `*`, and must not get into the projects of `marathon`.
   return `${id.slice(0, id.lastIndexOf("/"))} ${role ?? "*"}`;
 }
+
+/** Not WireGuard's usual port, which the machine's own VPN may have. */
+export const TUNNEL_PORT = 51_837;
+/** Where `cloudflared` responds to health checks, unless the operator chooses another port. */
+export const CLOUDFLARED_PORT = 20_246;

@@ -20,8 +20,6 @@ export const DEFAULT_BRIDGE_SUBNET = "10.237.0.0/20";
 /** For the members of the private network, and for their services' stable addresses. */
 export const DEFAULT_PRIVATE_RANGE = "10.238.0.0/15";
 export const TUNNEL_DEVICE = "rimrock-wg";
-/** Not WireGuard's usual port, which the machine's own VPN may have. */
-export const TUNNEL_PORT = 51_837;
 const POOLS = "/run/rimrock/cni/";
 
 /** The error completes a sentence that starts with the option's name. */

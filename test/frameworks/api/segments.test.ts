@@ -97,6 +97,19 @@ test("two teams cannot publish one port on different addresses", async () => {
   );
 });
 
+test("nobody can publish a port that Rimrock needs", async () => {
+  const { deploy } = await openProject();
+  const errorOf = async (port: number, protocol: string) => {
+    const rimrock = { publish: [{ port, protocol, containerPort: 80 }] };
+    const apps = [service("web", {}, { ports: [{ port: 80, protocol }], rimrock })];
+    return (await deploy({ id: "/shop", apps }, "--plan")).err;
+  };
+  expect(await errorOf(51_837, "udp")).toContain("51837/udp, because the private network needs");
+  expect(await errorOf(51_837, "tcp")).toContain("51837/tcp, because the private network needs");
+  expect(await errorOf(20_246, "tcp")).toContain("20246/tcp, because Cloudflare Tunnel needs");
+  expect(await errorOf(51_838, "udp")).not.toContain("cannot publish");
+});
+
 test("a port can be published once for each address", async () => {
   const { deploy } = await openProject();
   const errorOf = async (...ips: (string | undefined)[]) => {

@@ -2,6 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { lackOf, limitsLacking } from "../../../../worker/protocol/abilities.ts";
+import { CLOUDFLARED_PORT } from "../../../../worker/protocol/networks.ts";
 import type { ListedAgent } from "../../../../worker/protocol/records/lists.ts";
 import { INGRESS_SERVICE, ROUTER_ATTRIBUTE, routerOf } from "../../../../worker/protocol/router.ts";
 import type { AppFile } from "../../../../worker/protocol/services/app.ts";
@@ -11,7 +12,7 @@ export const TOKEN_SECRET = "rimrock-ingress-token";
 /** Cloudflare supports a release for one year. */
 export const IMAGE = "cloudflare/cloudflared:2026.8.2";
 /** Beside 20241 to 20245, which a `cloudflared` that the machine already runs may use. */
-export const METRICS_PORT = 20_246;
+export const METRICS_PORT = CLOUDFLARED_PORT;
 const LABEL_PREFIX = "ingress.";
 const LOOPBACK = "127.0.0.1";
 /** After SIGTERM, `cloudflared` waits up to 30 s for open requests. */

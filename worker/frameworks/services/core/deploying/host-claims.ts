@@ -3,6 +3,7 @@
  * one team would lead to another's service. The cost depends on a host's services, not on all.
  */
 
+import { CLOUDFLARED_PORT, TUNNEL_PORT } from "../../../../protocol/networks.ts";
 import { INGRESS_SERVICE, LOCAL_DOMAIN, localHostOf } from "../../../../protocol/router.ts";
 import {
   dnsLabelOf,
@@ -25,6 +26,13 @@ import { SetIndex } from "../../../core/set-index.ts";
 import { bucketBelow, bucketOf, hostBucketsOf, namesHost, routesOf } from "../../model/hosts.ts";
 import { NO_CHANGE, type TreeChange } from "../../model/tree.ts";
 import type { State } from "../state.ts";
+
+/** By port and protocol: what needs it. */
+const RESERVED_PORTS: Readonly<Record<string, string>> = {
+  [`${TUNNEL_PORT}/udp`]: "the private network",
+  [`${TUNNEL_PORT}/tcp`]: "the private network",
+  [`${CLOUDFLARED_PORT}/tcp`]: "Cloudflare Tunnel",
+};
 
 export interface LostRoute extends Conflict<RunSpec> {
   readonly loser: RunSpec;
@@ -122,6 +130,15 @@ export function takeoverRefusal(state: State, change: TreeChange): string | unde
     const clash = stored === undefined && nameClash(spec, after, isForeign);
     if (clash)
       return `${spec.id} would have the name ${clash}, which a service in another role has. Choose another name for the service.`;
+    for (const published of spec.rimrock.publish ?? []) {
+      const [key, user] = [
+        portKeyOf(published),
+        RESERVED_PORTS[`${published.port}/${published.protocol}`],
+      ];
+      // A service that already has the port can still be changed.
+      if (user && !stored?.rimrock.publish?.map(portKeyOf).includes(key))
+        return `${spec.id} cannot publish port ${key}, because ${user} needs it. Choose another port.`;
+    }
     const had = new Set((stored?.role === spec.role ? routesOf(stored) : []).map(routeText));
     for (const { host } of routesOf(spec).filter((route) => !had.has(routeText(route)))) {
       const local = after.localOwnerOf(host);
