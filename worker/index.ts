@@ -73,6 +73,7 @@ function createEdge(env: Env): Hono<EdgeEnv> | ErrorAnswer {
     frontDoorKey,
     bucket,
     blobs: env.IMAGES,
+    uploadLimitBytes: config.value.uploadLimitBytes,
     assets: env.ASSETS,
     probeObjects: probeObjects(env),
     hookNetwork: hookNetworkOf(env, config.value.hookReach),

@@ -1,4 +1,5 @@
 /** Who may store and read built images, what the store accepts, and when it deletes them. */
+import { randomBytes } from "node:crypto";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { gzipSync } from "node:zlib";
@@ -18,11 +19,11 @@ import { MemoryBucket } from "../support/memory-bucket.ts";
 
 const { signal } = new AbortController();
 
-async function openStore(options = {}) {
+async function openStore(options = {}, uploadLimitBytes?: number) {
   const shell = await openShell({ secure: true, ...options });
   const { site, url, fetch } = shell.cluster;
   const bucket = new MemoryBucket();
-  site.options = { blobs: bucket };
+  site.options = { blobs: bucket, uploadLimitBytes };
   site.newEdge();
   const client = (token = site.admin, prefix = "") => {
     const transport = inProcessTransport(fetch);
@@ -36,7 +37,9 @@ async function openStore(options = {}) {
     return { blobs, put, token };
   };
   const team = async (role: string) =>
-    client((await site.token({ kind: "framework", principal: role, roles: [role] })).token);
+    client(
+      (await site.token({ kind: "framework", principal: role, roles: [role, `${role}/%`] })).token,
+    );
   return { ...shell, ...client(), site, bucket, client, team };
 }
 
@@ -59,6 +62,28 @@ test("a team can neither find, read nor replace another team's layers", async ()
   const index = bucket.objects.get(`default/red/${digest}/index`).data;
   await red.put("other", { digest });
   expect(bucket.objects.get(`default/red/${digest}/index`).data).toEqual(index);
+});
+
+test("a team's uploads stop at the limit, which status reports, until old ones expire", async () => {
+  const { team, put, start, site, bucket, cluster } = await openStore({}, 10_000);
+  const [red, blue] = [await team("red"), await team("blue")];
+  const status = async () => (await start("status").end()).out;
+  await red.put(randomBytes(4_000));
+  expect(await status()).not.toContain("upload limit");
+  await red.put(randomBytes(4_500), { role: "red/sub" });
+  expect(await status()).toMatch(/Role red has used 8\d % of its upload limit/);
+  const metrics = "/metrics/snapshot?prefix=rimrock/uploads/";
+  expect(await site.json(metrics, { as: blue.token })).toEqual({});
+  // Another isolate must find the same total.
+  site.newEdge();
+  await expect(red.put(randomBytes(4_000))).rejects.toThrow(/'red'.*RIMROCK_UPLOAD_LIMIT/);
+  await blue.put(randomBytes(4_000));
+  await put(randomBytes(4_000), { role: "red" });
+
+  bucket.age(26);
+  await cluster.advance(120_000);
+  await red.put(randomBytes(4_000));
+  expect(await status()).not.toContain("upload limit");
 });
 
 test("a blob exists only once its parts have given its digest", async () => {

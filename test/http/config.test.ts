@@ -39,6 +39,14 @@ test("new clusters have an isolation mode only if a valid one is set", () => {
   expect(read("yes")).toMatchObject({ error: [{ variable: "RIMROCK_ISOLATION" }] });
 });
 
+test("the upload limit is a size or none", () => {
+  const limits = ["", "2GB", "none", "0GB", "2"].map((RIMROCK_UPLOAD_LIMIT) => {
+    const config = readConfig({ RIMROCK_UPLOAD_LIMIT });
+    return config.ok ? config.value.uploadLimitBytes / 1024 ** 3 : "error";
+  });
+  expect(limits).toEqual([100, 2, Infinity, "error", "error"]);
+});
+
 test("the limits on hoarding apply unless they are set to none", () => {
   const offers = (env: Variables): unknown => {
     const config = readConfig(env);

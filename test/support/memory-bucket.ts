@@ -19,7 +19,7 @@ export class MemoryBucket {
     const data = Buffer.from(await new Response(value).arrayBuffer());
     if (sha256 && sha256 !== createHash("sha256").update(data).digest("hex"))
       throw new Error("put: the checksum did not match (10037)");
-    this.objects.set(key, { key, data, customMetadata, uploaded: new Date() });
+    this.objects.set(key, { key, data, size: data.length, customMetadata, uploaded: new Date() });
   }
 
   async delete(keys: string | string[]) {

@@ -14,6 +14,10 @@ export const blobErrors = {
     BLOB_NOT_FOUND: (digest: string, role: string) =>
       `The cluster does not store ${digest} for the role '${role}'. Apply the definition's file again.`,
   }),
+  ...withStatus(413, {
+    UPLOAD_LIMIT_REACHED: (role: string, limit: string) =>
+      `The role '${role}' has reached its limit of ${limit} for images and large files. Delete the services, jobs and runs that you no longer need, whose uploads then expire after a day, or ask an operator to raise RIMROCK_UPLOAD_LIMIT.`,
+  }),
   ...withStatus(503, {
     BLOB_STORE_FAILED: (why: string) => `The storage for images failed (${why}). Try again.`,
   }),

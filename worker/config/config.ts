@@ -5,9 +5,11 @@ import { isPolicyName, policies } from "../core/allocator/policies/index.ts";
 import type { MasterSettings } from "../core/state/settings.ts";
 import { defaultSettings, hostedSettings } from "../core/state/settings.ts";
 import { type HistoryVariables, readHistory } from "../history/settings.ts";
+import { UPLOAD_LIMIT_BYTES } from "../protocol/blobs.ts";
 import { parseDomainText } from "../protocol/domain-text.ts";
 import { ISOLATION_MODES } from "../protocol/isolation.ts";
 import { assert } from "../std/assert.ts";
+import { parseBytes } from "../std/bytes.ts";
 import { parseDurationMs } from "../std/duration.ts";
 import { err, ok, type Result } from "../std/result.ts";
 import type { Secret } from "../std/secret.ts";
@@ -22,6 +24,8 @@ export interface Config {
   /** The valid root secrets, newest first. */
   readonly secrets: readonly Secret[];
   readonly bucket?: BucketSettings | undefined;
+  /** Infinity: no limit. */
+  readonly uploadLimitBytes: number;
   /** The secret that authenticates the local front door, if there is one. */
   readonly frontDoorKey?: string;
 }
@@ -77,6 +81,11 @@ export interface Variables extends AccessVariables, HistoryVariables, OutputVari
    * of a deploy button sets it to `strict`. Change a cluster's mode with `rimrock isolation set`.
    */
   readonly RIMROCK_ISOLATION?: string;
+  /**
+   * How much a top-level role may store in built images and large files (default `100GB`; `none`:
+   * no limit). It does not apply to operators' uploads.
+   */
+  readonly RIMROCK_UPLOAD_LIMIT?: string;
   /** Prices per resource-hour for usage reports, like `cpus=0.04,mem=0.005/GB`. */
   readonly RIMROCK_PRICES?: string;
   /**
@@ -103,6 +112,7 @@ export function readConfig(env: Variables): Result<Config, readonly ConfigError[
   const maxOffersPerFramework = readMaxOffers(env, errors);
   const policy = readPolicy(env, errors);
   const isolation = readIsolation(env, errors);
+  const uploadLimitBytes = readUploadLimit(env, errors);
   const prices = readPrices(env, errors);
   const agentPing = readAgentPing(env, errors);
   const domain = readDomain(env, errors);
@@ -132,6 +142,7 @@ export function readConfig(env: Variables): Result<Config, readonly ConfigError[
     secrets,
     bucket,
     hookReach,
+    uploadLimitBytes,
     ...(frontDoorKey !== undefined && { frontDoorKey }),
   });
 }
@@ -227,6 +238,17 @@ function readMaxOffers(env: Variables, errors: ConfigError[]): number | undefine
   const message = `is '${text}'; set a whole number of 1 or more, '${NONE}', or leave it unset.`;
   errors.push({ variable: "RIMROCK_MAX_OFFERS_PER_FRAMEWORK", message });
   return undefined;
+}
+
+function readUploadLimit(env: Variables, errors: ConfigError[]): number {
+  const text = String(env.RIMROCK_UPLOAD_LIMIT ?? "");
+  if (text === "") return UPLOAD_LIMIT_BYTES;
+  if (text === NONE) return Infinity;
+  const parsed = parseBytes(text);
+  if (parsed.ok && parsed.value > 0) return parsed.value;
+  const message = `is '${text}'; set a size such as 500GB, '${NONE}', or leave it out.`;
+  errors.push({ variable: "RIMROCK_UPLOAD_LIMIT", message });
+  return UPLOAD_LIMIT_BYTES;
 }
 
 function readPolicy(env: Variables, errors: ConfigError[]): string {

@@ -22,11 +22,13 @@ import {
   ObjectUnreached,
 } from "../ports/ports.ts";
 import type { ProbeObjects } from "../ports/probe.ts";
+import { UPLOAD_LIMIT_BYTES } from "../protocol/blobs.ts";
 import { type BuildFacts, versionFacts } from "../protocol/build-facts.ts";
 import type { writeLog } from "../runtime/log.ts";
 import { Reservation } from "../runtime/reservation.ts";
 import { type Runtime, stackOf, systemRuntime } from "../runtime/runtime.ts";
 import { defined } from "../std/assert.ts";
+import { UploadLimit } from "./blobs/limit.ts";
 import type { BlobBucket } from "./blobs/store.ts";
 import type { Bucket } from "./bucket.ts";
 import {
@@ -86,6 +88,7 @@ export interface AppOptions extends EntranceOptions {
   readonly hookNetwork?: HookNetwork | undefined;
   readonly bucket?: Bucket | undefined;
   readonly blobs?: BlobBucket | undefined;
+  readonly uploadLimitBytes?: number | undefined;
   /** The key of this machine's front door, if there is one. */
   readonly frontDoorKey?: string | undefined;
   readonly assets?: Assets | undefined;
@@ -101,6 +104,7 @@ export function createApp(deployment: Deployment, options: AppOptions): Hono<Edg
   const app = new Hono<EdgeEnv>({ getPath: ({ url }) => targetOf(url).path });
   const entrance = new Entrance(deployment, options);
   const disk = { isFull: false };
+  const uploadLimit = new UploadLimit(options.uploadLimitBytes ?? UPLOAD_LIMIT_BYTES);
   const tickets = new Tickets();
   const { runtime = systemRuntime } = options;
   app.use(async (context, next) => {
@@ -111,6 +115,7 @@ export function createApp(deployment: Deployment, options: AppOptions): Hono<Edg
     context.set("database", options.database);
     context.set("bucket", options.bucket);
     context.set("blobs", options.blobs);
+    context.set("uploadLimit", uploadLimit);
     const metered = deployment.meter?.(context.req.raw);
     context.set("metered", metered);
     const reservation = new Reservation(runtime);

@@ -18,6 +18,7 @@ import type { writeLog } from "../runtime/log.ts";
 import { readRequestBody } from "../runtime/request-body.ts";
 import type { Reservation } from "../runtime/reservation.ts";
 import type { Authenticator } from "./authenticator.ts";
+import type { UploadLimit } from "./blobs/limit.ts";
 import type { BlobBucket } from "./blobs/store.ts";
 import type { Bucket } from "./bucket.ts";
 
@@ -51,6 +52,7 @@ export interface EdgeEnv {
     bucket: Bucket | undefined;
     /** Keeps built images and large files. */
     blobs: BlobBucket | undefined;
+    uploadLimit: UploadLimit;
     /** Whether an object last reported a full disk. Only then does `/health` call the master. */
     disk: { isFull: boolean };
   };

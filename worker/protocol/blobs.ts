@@ -60,3 +60,8 @@ export interface UnfinishedCommit {
   /** The number of parts that have yet to be verified. */
   readonly remaining: number;
 }
+
+/** What a top-level role may store, unless the deployment sets another limit. */
+export const UPLOAD_LIMIT_BYTES = 100 * 1024 ** 3;
+/** Followed by a role that is near its limit: the percentage that it has used. */
+export const UPLOAD_METRICS = "rimrock/uploads/percent/";

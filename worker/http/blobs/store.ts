@@ -34,6 +34,7 @@ export interface BlobBucket {
 
 interface BucketObject {
   readonly key: string;
+  readonly size: number;
   readonly uploaded: Date;
   readonly customMetadata?: Readonly<Record<string, string>>;
 }
@@ -190,8 +191,12 @@ export function shortDigest(digest: string): string {
   return digest.slice(-12);
 }
 
-export async function* pagesOf(bucket: BlobBucket, prefix: string): AsyncIterable<BucketObject[]> {
-  const options = { prefix, limit: DELETED_AT_ONCE, include: ["customMetadata"] };
+export async function* pagesOf(
+  bucket: BlobBucket,
+  prefix: string,
+  include = ["customMetadata"],
+): AsyncIterable<BucketObject[]> {
+  const options = { prefix, limit: DELETED_AT_ONCE, include };
   let cursor: string | undefined;
   do {
     const page = await bucket.list({ ...options, cursor });

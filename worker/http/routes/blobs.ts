@@ -10,7 +10,7 @@ import type { ErrorAnswer } from "../../api/answer.ts";
 import { defaultRoleOf, mayUseRole } from "../../api/authorizer.ts";
 import { blobErrors } from "../../api/blob-errors.ts";
 import { edgeErrors } from "../../api/edge-errors.ts";
-import { rolesProblem } from "../../api/identity.ts";
+import { type Identity, isTenant, rolesProblem } from "../../api/identity.ts";
 import { masterEndpoints } from "../../api/master-endpoints.ts";
 import { refusedCall } from "../../api/master-errors.ts";
 import { anyText } from "../../api/parameters.ts";
@@ -22,11 +22,14 @@ import {
   IMAGE_BLOBS_MAX,
   type OfRole,
   PARTS_MAX,
+  UPLOAD_METRICS,
 } from "../../protocol/blobs.ts";
 import { REQUEST_BYTES, REQUEST_JSON } from "../../protocol/limits.ts";
 import { parseJson } from "../../protocol/wire/json-text.ts";
 import { NO_ROOM } from "../../runtime/reservation.ts";
+import { formatBytes } from "../../std/readable.ts";
 import { err, ok } from "../../std/result.ts";
+import { nearlyFullRoles, topRoleOf } from "../blobs/limit.ts";
 import { pruneBlobs } from "../blobs/prune.ts";
 import { type BlobBucket, StoredBlob } from "../blobs/store.ts";
 import { type EdgeAnswer, type EdgeContext, readText } from "../context.ts";
@@ -44,6 +47,12 @@ const COMMIT = v.object({
   inSteps: v.optional(v.boolean()),
 });
 
+interface Upload {
+  readonly bucket: BlobBucket;
+  readonly caller: Identity;
+  readonly role: string;
+}
+
 export const blobRoutes = {
   "POST /blobs/check": (context) =>
     asUploader(context, readQuery(context, OF_ROLE), async (blobOf) => {
@@ -56,15 +65,24 @@ export const blobRoutes = {
       return reply(context, { missing: (await Promise.all(missing)).flat() });
     }),
   "PUT /blobs/part": (context) =>
-    asUploader(context, readQuery(context, { ...OF_BLOB, part: anyText }), async (blobOf) => {
-      const query = valid(v.object({ digest, part: digest }), context.req.query());
-      if (!query.ok) return query.error;
-      const length = Number(context.req.header("Content-Length"));
-      if (length > REQUEST_BYTES) return edgeErrors.BODY_TOO_LARGE(REQUEST_BYTES);
-      if (!length) return blobErrors.BLOB_INVALID("a part needs a body with a Content-Length");
-      const put = await blobOf(query.value.digest).putPart(query.value.part, context.req.raw.body);
-      return put.ok ? EMPTY : put.error;
-    }),
+    asUploader(
+      context,
+      readQuery(context, { ...OF_BLOB, part: anyText }),
+      async (blobOf, upload) => {
+        const query = valid(v.object({ digest, part: digest }), context.req.query());
+        if (!query.ok) return query.error;
+        const length = Number(context.req.header("Content-Length"));
+        if (length > REQUEST_BYTES) return edgeErrors.BODY_TOO_LARGE(REQUEST_BYTES);
+        if (!length) return blobErrors.BLOB_INVALID("a part needs a body with a Content-Length");
+        const refused = await limitError(context, upload, length);
+        if (refused) return refused;
+        const put = await blobOf(query.value.digest).putPart(
+          query.value.part,
+          context.req.raw.body,
+        );
+        return put.ok ? EMPTY : put.error;
+      },
+    ),
   "POST /blobs/commit": (context) =>
     asUploader(context, readQuery(context, OF_BLOB), async (blobOf) => {
       const query = valid(v.object({ digest }), context.req.query());
@@ -84,11 +102,9 @@ export const blobRoutes = {
       return committed.value.remaining > 0 ? reply(context, committed.value) : EMPTY;
     }),
   "POST /blobs/prune": (context) =>
-    asUploader(context, readQuery(context, OF_ROLE), async (_, bucket) => {
-      const { entry, cluster, nowMs } = context.var;
-      const deleted = await pruneBlobs(bucket, { id: entry.id, cluster, nowMs });
-      return reply(context, { deleted });
-    }),
+    asUploader(context, readQuery(context, OF_ROLE), async (_, { bucket }) =>
+      reply(context, { deleted: await prune(context, bucket) }),
+    ),
   "GET /blobs/content": async (context) => {
     const { cluster, principal } = context.var;
     const { permission } = masterEndpoints["/blobs/content"];
@@ -110,6 +126,39 @@ export async function downloadBlob(context: EdgeContext): Promise<EdgeAnswer> {
   return read.ok ? read.value : linkError(read.error);
 }
 
+/** The roles near their upload limit, as far as the caller may know them. */
+export async function uploadMetrics(context: EdgeContext): Promise<[string, number][]> {
+  const { blobs: bucket, entry, cluster, principal, nowMs } = context.var;
+  const roles = bucket ? [...(await nearlyFullRoles({ bucket, id: entry.id, nowMs }))] : [];
+  if (roles.length === 0) return [];
+  const { permission } = masterEndpoints["/metrics"];
+  const caller = await cluster.master.admit(principal, "GET_METRICS", permission);
+  return roles
+    .filter(([role]) => caller.ok && (!isTenant(caller.value) || mayUseRole(caller.value, role)))
+    .map(([role, percent]) => [UPLOAD_METRICS + role, percent]);
+}
+
+/** Operators have no limit, so that an import always fits. */
+async function limitError(
+  context: EdgeContext,
+  { bucket, caller, role }: Upload,
+  bytes: number,
+): Promise<ErrorAnswer | undefined> {
+  const { uploadLimit, entry, nowMs } = context.var;
+  const fits = () => uploadLimit.admits({ bucket, id: entry.id, nowMs }, role, bytes);
+  if (!isTenant(caller) || (await fits())) return undefined;
+  // A client prunes only after an upload has succeeded.
+  if ((await prune(context, bucket)) > 0 && (await fits())) return undefined;
+  return blobErrors.UPLOAD_LIMIT_REACHED(topRoleOf(role), formatBytes(uploadLimit.bytes));
+}
+
+async function prune(context: EdgeContext, bucket: BlobBucket): Promise<number> {
+  const { entry, cluster, nowMs, uploadLimit } = context.var;
+  const deleted = await pruneBlobs(bucket, { id: entry.id, cluster, nowMs });
+  if (deleted > 0) await uploadLimit.refresh({ bucket, id: entry.id, nowMs });
+  return deleted;
+}
+
 /** Without `part`, the response lists the blob's parts. */
 async function readBlob(context: EdgeContext, given: unknown): Promise<Checked<Response>> {
   const { blobs, entry } = context.var;
@@ -126,7 +175,7 @@ async function readBlob(context: EdgeContext, given: unknown): Promise<Checked<R
 async function asUploader<T>(
   { req, var: { cluster, principal, blobs, entry } }: EdgeContext,
   query: Checked<OfRole>,
-  handle: (blobOf: (digest: string) => StoredBlob, bucket: BlobBucket) => Promise<T>,
+  handle: (blobOf: (digest: string) => StoredBlob, upload: Upload) => Promise<T>,
 ): Promise<T | ErrorAnswer> {
   if (principal.proof === undefined && isCrossSite(req.raw.headers, req.url))
     return entranceErrors.CROSS_SITE_CHANGE();
@@ -140,7 +189,9 @@ async function asUploader<T>(
   if (blobs === undefined) return blobErrors.NO_BLOB_STORE();
   const blobOf = (each: string) => new StoredBlob(blobs, { cluster: entry.id, role, digest: each });
   // R2 also throws when two uploads write one key within a second.
-  return await handle(blobOf, blobs).catch((cause) => blobErrors.BLOB_STORE_FAILED(String(cause)));
+  return await handle(blobOf, { bucket: blobs, caller: caller.value, role }).catch((cause) =>
+    blobErrors.BLOB_STORE_FAILED(String(cause)),
+  );
 }
 
 async function readValid<T>(context: EdgeContext, schema: v.GenericSchema<T>): Promise<Checked<T>> {

@@ -14,10 +14,12 @@ import {
 } from "../../api/request.ts";
 import { asLine, requestErrors } from "../../api/request-errors.ts";
 import type { DocumentPath } from "../../ports/ports.ts";
+import { UPLOAD_METRICS } from "../../protocol/blobs.ts";
 import type { VersionFacts } from "../../protocol/build-facts.ts";
 import { double, object, string } from "../../protocol/wire/json-document.ts";
 import { type EdgeAnswer, type EdgeContext, type Route, readOnly } from "../context.ts";
 import { targetOf } from "../target.ts";
+import { uploadMetrics } from "./blobs.ts";
 import { longAnswer, notServed, readShort, setLoggingLevel } from "./master-api.ts";
 
 export const documentRoutes = {
@@ -97,8 +99,10 @@ function document(path: DocumentPath): Route {
 async function someMetrics(context: EdgeContext, prefixes: readonly string[]): Promise<EdgeAnswer> {
   const { cluster, principal } = context.var;
   const read = await cluster.master.document(principal, "/metrics/snapshot", {});
-  const pick = (json: string): Answer => {
-    const wanted = Object.entries(JSON.parse(json)).filter(([name]) =>
+  const pick = async (json: string): Promise<Answer> => {
+    // The master does not know the store of uploads.
+    const uploads = prefixes.includes(UPLOAD_METRICS) ? await uploadMetrics(context) : [];
+    const wanted = [...Object.entries(JSON.parse(json)), ...uploads].filter(([name]) =>
       prefixes.some((prefix) => name.startsWith(prefix)),
     );
     return answerOf("application/json", JSON.stringify(Object.fromEntries(wanted)));

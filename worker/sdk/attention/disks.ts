@@ -1,4 +1,5 @@
-/** Agents whose disks are filling up. */
+/** Agents whose disks are filling up, and roles that are filling the store of uploads. */
+import { UPLOAD_METRICS } from "../../protocol/blobs.ts";
 import { DISK_PRESSURE_ATTRIBUTE } from "../../protocol/records/agent-state.ts";
 import { type Get, searchList } from "../get.ts";
 import type { Concern } from "./concerns.ts";
@@ -16,4 +17,20 @@ export async function surveyDisks(get: Get): Promise<Concern[]> {
     command: ["volume", "list", "--agent", id],
     about: { kind: "agent", id },
   }));
+}
+
+export function uploadConcerns(metrics: Readonly<Record<string, number>>): Concern[] {
+  return Object.entries(metrics)
+    .filter(([name]) => name.startsWith(UPLOAD_METRICS))
+    .map(([name, percent]) => {
+      const id = name.slice(UPLOAD_METRICS.length);
+      return {
+        severity: "waiting",
+        what: `Role ${id} has used ${percent} % of its upload limit`,
+        why: "At the limit, it cannot upload images or large files. Delete the services, jobs and runs that it no longer needs, or raise RIMROCK_UPLOAD_LIMIT",
+        next: "List the services",
+        command: ["service", "list"],
+        about: { kind: "role", id },
+      };
+    });
 }

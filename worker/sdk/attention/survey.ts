@@ -1,5 +1,6 @@
 /** The few small reads behind the web UI's overview and `rimrock status`. */
 
+import { UPLOAD_METRICS } from "../../protocol/blobs.ts";
 import { jobOf } from "../../protocol/jobs/framework.ts";
 import type { Counts, ListKind, ListPage } from "../../protocol/records/lists.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
@@ -22,7 +23,7 @@ import {
   runConcerns,
   taskConcerns,
 } from "./concerns.ts";
-import { surveyDisks } from "./disks.ts";
+import { surveyDisks, uploadConcerns } from "./disks.ts";
 import { GPUS_ALLOCATED_METRIC, surveyGpus } from "./gpus.ts";
 import { surveyJobs } from "./jobs.ts";
 import { surveyRuns } from "./runs.ts";
@@ -44,7 +45,7 @@ const FAILING_MS = 600_000;
 const EXPLAINED = 2;
 const FIELDS = ["id", "run", "name", "state", "framework", "status"] as const;
 const METRICS = {
-  prefix: `rimrock/history/,rimrock/hooks/,rimrock/tokens/,${GPUS_ALLOCATED_METRIC}`,
+  prefix: `rimrock/history/,rimrock/hooks/,rimrock/tokens/,${UPLOAD_METRICS},${GPUS_ALLOCATED_METRIC}`,
 };
 
 export async function survey(get: Get, clock: Clock = systemClock): Promise<Survey> {
@@ -95,6 +96,7 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
     ...claimConcerns(claims, { known, nowMs }),
     ...taskConcerns(others.filter((task) => isRunning(task) || isCurrent(task))),
     ...outboxConcerns(metrics ?? {}),
+    ...uploadConcerns(metrics ?? {}),
     ...access,
     ...(await Promise.all(frameworkConcerns(frameworks.frameworks, nowMs).map(explained))),
     ...roleConcerns(roles.roles),
