@@ -1,8 +1,10 @@
 /** What Slack, Discord and PagerDuty receive. */
+
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { bodies } from "../../worker/hooks/formats.ts";
 import type { HookMessage } from "../../worker/hooks/message.ts";
+import { furtherPagerDutyEvents } from "../../worker/hooks/pagerduty.ts";
 import type { Announcement } from "../../worker/protocol/records/events.ts";
 import type { HookFormat } from "../../worker/protocol/records/hooks.ts";
 import { Lab, ROLE } from "../access/walk/lab.ts";
@@ -83,6 +85,15 @@ test("an ending event resolves only if the hook has chosen its beginning", () =>
   expect(sent("job.deleted", "job")).toEqual(["resolve", "rimrock/c/job:nightly", undefined]);
   expect(sent("job.deleted", "job.deleted")).toEqual(["trigger", "rimrock/c/event_1", "info"]);
   expect(sent("run.failed", "*")).toEqual(["trigger", "rimrock/c/event_1", "error"]);
+});
+
+test("deleting a service resolves the alert for its backups too", () => {
+  const message = { type: "service.deleted", text: "", definition: { id: "/db" } };
+  const delivery = { message, clusterId: "c", types: ["service"] } as never;
+  expect([bodies.pagerduty(delivery), ...furtherPagerDutyEvents(delivery)]).toEqual([
+    { event_action: "resolve", dedup_key: "rimrock/c/service:/db" },
+    { event_action: "resolve", dedup_key: "rimrock/c/backup:/db" },
+  ]);
 });
 
 test("PagerDuty's alert is triggered and resolved, and its key stays sealed", async () => {

@@ -10,12 +10,19 @@ type Types = readonly HookMessage["type"][];
 interface Condition {
   readonly begins: Types;
   readonly ends: Types;
+  /** Keeps its alert apart from that of another condition of the same agent or service. */
+  readonly kind?: string;
 }
 
 const CONDITIONS: readonly Condition[] = [
   {
     begins: ["agent.unreachable", "agent.obstructed", "agent.stopped"],
     ends: ["agent.returned", "agent.gone", "agent.removed"],
+  },
+  {
+    kind: "disk",
+    begins: ["agent.disk_filling"],
+    ends: ["agent.disk_freed", "agent.gone", "agent.removed"],
   },
   { begins: ["framework.disconnected"], ends: ["framework.reconnected"] },
   {
@@ -26,7 +33,11 @@ const CONDITIONS: readonly Condition[] = [
     begins: ["job.failing", "job.silent", "job.missed", "job.late", "job.long", "job.stuck"],
     ends: ["job.recovered", "job.deleted"],
   },
-  { begins: ["service.backup_failed", "service.backup_overdue"], ends: ["service.backed_up"] },
+  {
+    kind: "backup",
+    begins: ["service.backup_failed", "service.backup_overdue"],
+    ends: ["service.backed_up", "service.deleted"],
+  },
   { begins: ["hook.disabled"], ends: ["hook.enabled", "hook.removed"] },
   { begins: ["maintenance.started"], ends: ["maintenance.ended"] },
 ];
@@ -40,7 +51,7 @@ const SEVERITIES = [
   ],
   ["error", /\.backup_(failed|overdue)$/],
   ["warning", /\.(disconnected|stopped|late|long|missed|impossible|rolled_back|gap)$/],
-  ["warning", /\.(member_held|stray_found|demand_failed|expiring)$/],
+  ["warning", /\.(member_held|stray_found|demand_failed|expiring|disk_filling)$/],
 ] as const;
 
 /** The API's limits in characters. A whole event may have 512 kB. */
@@ -50,17 +61,31 @@ const LENGTH_MAX = { summary: 1_024, name: 255, details: 100_000 };
 export function withResolvingTypes(types: readonly string[]): readonly string[] {
   const chosen = types.flatMap(typesMatching);
   const ends = conditionsOf(types).flatMap((condition) => condition.ends);
-  return [...types, ...ends.filter((type) => !chosen.includes(type))];
+  return [...types, ...new Set(ends.filter((type) => !chosen.includes(type)))];
 }
 
-export function pagerDutyEvent({ message, clusterId, types, routingKey }: Delivery): object {
+export function pagerDutyEvent(delivery: Delivery): object {
+  return eventFor(delivery, conditionsAt(delivery)[0]);
+}
+
+/** A request resolves only one alert, but a deleted service or agent may have had two. */
+export function furtherPagerDutyEvents(delivery: Delivery): readonly object[] {
+  return conditionsAt(delivery)
+    .slice(1)
+    .map((condition) => eventFor(delivery, condition));
+}
+
+/** An event that could resolve none of this hook's alerts was chosen for its own sake. */
+function conditionsAt({ message, types }: Delivery): readonly Condition[] {
+  return conditionsOf(types).filter(({ begins, ends }) =>
+    [...begins, ...ends].includes(message.type),
+  );
+}
+
+function eventFor({ message, clusterId, routingKey }: Delivery, condition?: Condition): object {
   const { text, ...details } = message;
   const { type, time } = message;
-  // An event that could resolve none of this hook's alerts was chosen for its own sake.
-  const condition = conditionsOf(types).find(({ begins, ends }) =>
-    [...begins, ...ends].includes(type),
-  );
-  const subject = subjectOf(message);
+  const subject = subjectOf(message, condition?.kind);
   const keys = {
     routing_key: routingKey,
     dedup_key: shortened(`rimrock/${clusterId}/${(condition && subject) ?? message.id}`),
@@ -85,12 +110,10 @@ function conditionsOf(types: readonly string[]): readonly Condition[] {
   return CONDITIONS.filter(({ begins }) => begins.some((type) => chosen.includes(type)));
 }
 
-function subjectOf(message: HookMessage): string | undefined {
-  // A successful backup must not resolve the alert for its service's crashes, nor the reverse.
-  const kind = message.type.startsWith("service.back") ? "backup" : message.type.split(".")[0];
+function subjectOf(message: HookMessage, kind = message.type.split(".")[0]): string | undefined {
   if ("definition" in message) return `${kind}:${message.definition.id}`;
   if ("task" in message) return `task:${message.task.id}`;
-  if ("agent" in message) return `agent:${message.agent.id}`;
+  if ("agent" in message) return `${kind}:${message.agent.id}`;
   if ("framework" in message) return `framework:${message.framework.id}`;
   if ("hook" in message) return `hook:${message.hook.name}`;
   if ("machine" in message) return `machine:${message.machine.hostname}/${message.machine.ip}`;

@@ -12,6 +12,7 @@ import { retryLostConnection } from "../runtime/lost-connection.ts";
 import type { Runtime } from "../runtime/runtime.ts";
 import { bodies } from "./formats.ts";
 import type { HookMessage } from "./message.ts";
+import { furtherPagerDutyEvents } from "./pagerduty.ts";
 import { type ClusterKeys, openTarget, type SealedHook } from "./target.ts";
 
 export interface HookNetwork {
@@ -48,24 +49,31 @@ export async function sendMessage(
   // The setting may have narrowed since the hook was added.
   const url = checkHookUrl(ports.network.reach, target.url);
   if (!url.ok) return failed(url.error);
-  const body = JSON.stringify(
-    bodies[target.format]({
-      message: { ...message, text: message.text.replace(/\p{Cc}+/gu, " ") },
-      clusterId: ports.clusterId,
-      types: hook.filter?.types ?? [],
-      routingKey: target.routingKey,
-    }),
-  );
-  const timestamp = String(Math.floor(ports.runtime.nowMs() / 1_000));
-  const headers = {
-    "Content-Type": "application/json",
-    "User-Agent": USER_AGENT,
-    "Webhook-Id": message.id,
-    "Webhook-Timestamp": timestamp,
-    "Webhook-Signature": await signature(target.key, `${message.id}.${timestamp}.${body}`),
-    ...authorization(url.value),
+  const delivery = {
+    message: { ...message, text: message.text.replace(/\p{Cc}+/gu, " ") },
+    clusterId: ports.clusterId,
+    types: hook.filter?.types ?? [],
+    routingKey: target.routingKey,
   };
-  return post(ports, url.value, { headers, body });
+  const send = async (content: object): Promise<HookAttempt> => {
+    const body = JSON.stringify(content);
+    const timestamp = String(Math.floor(ports.runtime.nowMs() / 1_000));
+    const headers = {
+      "Content-Type": "application/json",
+      "User-Agent": USER_AGENT,
+      "Webhook-Id": message.id,
+      "Webhook-Timestamp": timestamp,
+      "Webhook-Signature": await signature(target.key, `${message.id}.${timestamp}.${body}`),
+      ...authorization(url.value),
+    };
+    return post(ports, url.value, { headers, body });
+  };
+  // A retry repeats these too, which is harmless.
+  for (const content of target.format === "pagerduty" ? furtherPagerDutyEvents(delivery) : []) {
+    const attempt = await send(content);
+    if (!attempt.delivered) return attempt;
+  }
+  return send(bodies[target.format](delivery));
 }
 
 async function post(

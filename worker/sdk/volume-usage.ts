@@ -11,7 +11,10 @@ export type MeasuredVolume = Volume & Partial<VolumeUsage>;
 
 /** A list must not fail or hang because of an agent, so the use of some volumes may be unknown. */
 export async function withUsage(
-  { volumes: api, clock }: Pick<Operator, "volumes" | "clock">,
+  {
+    volumes: api,
+    clock,
+  }: Pick<Operator, "clock"> & { volumes: Pick<Operator["volumes"], "usage"> },
   volumes: readonly Volume[],
 ): Promise<MeasuredVolume[]> {
   const limit = new AbortController();
@@ -23,7 +26,11 @@ export async function withUsage(
     for (const { id } of queue)
       if (!signal.aborted) usage.set(id, await api.usage(id, { signal }).catch(() => undefined));
   };
-  await Promise.all(Array.from({ length: MEASURED_AT_ONCE }, measure));
+  await Promise.race([
+    Promise.all(Array.from({ length: MEASURED_AT_ONCE }, measure)),
+    // Not every client can abort a request.
+    new Promise((resolve) => signal.addEventListener("abort", resolve)),
+  ]);
   cancel();
   return volumes.map((it) => ({ ...it, ...usage.get(it.id) }));
 }

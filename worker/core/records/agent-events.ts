@@ -1,5 +1,6 @@
 /** The events of one change to an agent's row. */
 
+import { DISK_PRESSURE_ATTRIBUTE } from "../../protocol/records/agent-state.ts";
 import type { EventBody, TypeOf } from "../../protocol/records/events.ts";
 import { type AgentState, timeOf } from "../../protocol/records/records.ts";
 import { contains, equals, subtract, unreserved } from "../../resources/algebra.ts";
@@ -7,7 +8,7 @@ import type { Resources } from "../../resources/resource.ts";
 import { defined } from "../../std/assert.ts";
 import type { AgentService } from "../state/agent-service.ts";
 import type { AgentRow } from "../state/rows.ts";
-import { agentRecord, agentStanding } from "./agent.ts";
+import { agentRecord, agentStanding, attributePairs } from "./agent.ts";
 import type { TableChange, TurnView } from "./turn-view.ts";
 
 type AgentType = TypeOf<"agent">;
@@ -30,8 +31,10 @@ export function agentEvents(
   view: TurnView,
 ): readonly EventBody[] {
   const agent = agentRecord(defined(after ?? before, "a change has a row"));
-  if (before === undefined) return [{ type: "agent.added", agent }];
-  if (after !== undefined) return typesOfChange(before, after).map((type) => ({ type, agent }));
+  if (after !== undefined) {
+    const types = before ? typesOfChange(before, after) : (["agent.added"] as const);
+    return [...types, ...diskTypes(before, after)].map((type) => ({ type, agent }));
+  }
   const ended = { ...agent, since: timeOf(view.stamped.nowMs), obstacle: undefined };
   return view.state.tables.goneAgent.has(agent.id)
     ? [{ type: "agent.gone", agent: { ...ended, state: "GONE" } }]
@@ -48,6 +51,15 @@ function typesOfChange(before: AgentRow, after: AgentRow): readonly AgentType[] 
   const isSame = (): boolean =>
     JSON.stringify(agentRecord(before)) === JSON.stringify(agentRecord(after));
   return types.length > 0 || isSame() ? types : ["agent.updated"];
+}
+
+function diskTypes(before: AgentRow | undefined, after: AgentRow): readonly AgentType[] {
+  if (before?.attributes === after.attributes) return [];
+  const [was = 0, is = 0] = [before, after].map((row) =>
+    Number((row && attributePairs(row)[DISK_PRESSURE_ATTRIBUTE]) ?? 0),
+  );
+  if (is > was) return ["agent.disk_filling"];
+  return was > 0 && is === 0 ? ["agent.disk_freed"] : [];
 }
 
 /** Most lost connections are back within a second, so they must not trigger alerts. */

@@ -5,6 +5,7 @@ import { isBuiltIn } from "../built-in-principal.ts";
 import { shortId } from "../ids.ts";
 import { JOBS_FRAMEWORK, jobOf } from "../jobs/framework.ts";
 import { SERVICES_FRAMEWORK, serviceOf } from "../services/framework.ts";
+import { DISK_PRESSURE_ATTRIBUTE } from "./agent-state.ts";
 import { claimSize, claimSubject, type PreemptionRecord } from "./claims.ts";
 import type { EventBody, Quota } from "./events.ts";
 import { HOOK_ADVICE, TOKEN_ADVICE, takeOverCommand, tokenLabel } from "./expiry.ts";
@@ -32,6 +33,7 @@ const PHRASES: Readonly<Record<string, string>> = {
   added: "joined",
   removed: "was removed",
   obstructed: "cannot start tasks",
+  disk_freed: "has free disk space again",
   deactivated: "was deactivated",
   reactivated: "was reactivated",
   draining: "is draining",
@@ -56,6 +58,8 @@ export function describeEvent(event: EventBody): string {
   const phrase = PHRASES[verb] ?? verb;
   if ("task" in event && event.preemption) return describePreemption(event.task, event.preemption);
   if ("task" in event) return describeTask(event.task, phrase);
+  if (event.type === "agent.disk_filling")
+    return `The disk of agent ${nameOf(event.agent)} is ${event.agent.attributes[DISK_PRESSURE_ATTRIBUTE]} % full`;
   if ("agent" in event)
     return explained(`Agent ${nameOf(event.agent)} ${phrase}`, event.agent.obstacle);
   if ("framework" in event) {

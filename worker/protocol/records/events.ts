@@ -43,6 +43,8 @@ const verbs = {
     "unreachable",
     "stopped",
     "obstructed",
+    "disk_filling",
+    "disk_freed",
     "returned",
     "deactivated",
     "reactivated",

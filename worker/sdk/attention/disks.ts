@@ -1,22 +1,50 @@
 /** Agents whose disks are filling up, and roles that are filling the store of uploads. */
 import { UPLOAD_METRICS } from "../../protocol/blobs.ts";
 import { DISK_PRESSURE_ATTRIBUTE } from "../../protocol/records/agent-state.ts";
+import { SERVICES_FRAMEWORK } from "../../protocol/services/framework.ts";
+import { formatAmount } from "../../std/readable.ts";
+import type { Clock } from "../clock.ts";
 import { type Get, searchList } from "../get.ts";
+import { usedText, withUsage } from "../volume-usage.ts";
+import { hasBuiltIn } from "./built-in.ts";
 import type { Concern } from "./concerns.ts";
 
-export async function surveyDisks(get: Get): Promise<Concern[]> {
+/** Each measurement is a request to the agent. */
+const MEASURED_AGENTS = 3;
+
+export async function surveyDisks(get: Get, clock: Clock): Promise<Concern[]> {
   const filter = { state: ["live"], attribute: [DISK_PRESSURE_ATTRIBUTE], limit: 20 } as const;
   const { agents } = await searchList(get, "agents", filter);
-  return agents.map(({ id, hostname, attributes }) => ({
+  const hasServices = agents.length > 0 && (await hasBuiltIn(get, SERVICES_FRAMEWORK));
+  const measured = hasServices ? agents.slice(0, MEASURED_AGENTS) : [];
+  // The warning matters even if its cause cannot be found.
+  const causes = await Promise.all(
+    measured.map(({ id }) => largestVolumeText(get, clock, id).catch(() => "")),
+  );
+  return agents.map(({ id, hostname, attributes }, at) => ({
     severity: "waiting",
     what: `The disk of agent ${hostname} is filling up`,
     why:
-      `It has reached ${attributes[DISK_PRESSURE_ATTRIBUTE]} % of its space or inodes. ` +
+      `It has reached ${attributes[DISK_PRESSURE_ATTRIBUTE]} % of its space or inodes. ${causes[at] ?? ""}` +
       "Free up space, or the agent will delete finished tasks' logs and results, and writes to volumes may fail",
     next: "List its volumes",
     command: ["volume", "list", "--agent", id],
     about: { kind: "agent", id },
   }));
+}
+
+/** A sentence with a space after it, or nothing. */
+async function largestVolumeText(get: Get, clock: Clock, agent: string): Promise<string> {
+  const { volumes } = await get("GET /volumes", { agent });
+  const usage = (id: string) => get("GET /volumes/usage", { id });
+  const measured = await withUsage({ volumes: { usage }, clock }, volumes);
+  const [largest] = measured.sort((a, b) => (b.used_mb ?? 0) - (a.used_mb ?? 0));
+  if (!largest?.used_mb) return "";
+  const { name, service, role, size_mb } = largest;
+  return (
+    `The largest measured volume, ${name} of service ${service} in role ${role}, uses ` +
+    `${usedText(largest)}, and has reserved ${formatAmount("disk", size_mb)}. `
+  );
 }
 
 export function uploadConcerns(metrics: Readonly<Record<string, number>>): Concern[] {

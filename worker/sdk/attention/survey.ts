@@ -68,7 +68,7 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
     surveyAccess(get, metrics ?? {}, nowMs).catch(note("webhooks and tokens")),
     surveyRuns(get, frameworks).catch(note("runs")),
     surveyGpus(get, metrics ?? {}).catch(note("GPUs")),
-    surveyDisks(get).catch(note("disks")),
+    surveyDisks(get, clock).catch(note("disks")),
   ]);
   const explained = async (concern: Concern, at: number): Promise<Concern> => {
     if (at >= EXPLAINED || concern.severity !== "waiting" || !("id" in concern.about))
