@@ -1,5 +1,6 @@
 /** What a read sees of the master's host. */
 
+import { isPolicyName } from "../core/allocator/policies/index.ts";
 import { countExpiringTokens } from "../core/records/token.ts";
 import type { Principal } from "../core/state/input.ts";
 import type { Runtime } from "../runtime/runtime.ts";
@@ -36,6 +37,9 @@ export function readingOf(
     // What this cluster costs.
     "rimrock/store/rows_written": store.rowsWritten,
     "rimrock/tokens/expiring": countExpiringTokens(live, read.nowMs),
+    "rimrock/policy/missing": Number(
+      !isPolicyName(live.tables.cluster.get("cluster")?.policy ?? "drf"),
+    ),
     ...recorder.metrics(),
   });
   return { ...read, state, log: recorder.log, followers: recorder.followers, counters, shell };

@@ -23,6 +23,7 @@ import {
   plainResources,
   printJson,
   scalarIn,
+  warn,
 } from "../toolkit/terminal/print.ts";
 
 const roleList = defineList({
@@ -251,6 +252,11 @@ const policyShow = defineCommand({
   run: async (_values, context) => {
     const { terminal, json } = context;
     const { policy, policies = [] } = await context.operator.allocation.policy();
+    if (!policies.includes(policy))
+      warn(
+        context,
+        `the policy ${policy} is not deployed, so the master uses drf; deploy it again, or run: rimrock policy set NAME`,
+      );
     if (json) return printJson(context, { policy, policies });
     const others = policies.filter((name) => name !== policy).join(", ");
     terminal.out(`${policy}\n${paint(terminal, "dim", `other available policies: ${others}`)}\n`);

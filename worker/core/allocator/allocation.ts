@@ -260,8 +260,11 @@ export class Allocation implements Allocator {
   #buildEngine(): Engine {
     const tables = this.#tables;
     const name = tables.cluster.get("cluster")?.policy ?? "";
-    assert(isPolicyName(name), `the cluster's policy '${name}' must be deployed`);
-    const sorter = new Sorter(policies[name], this.agents.kinds);
+    // The stored name stays, so that the policy applies again once it is deployed.
+    const sorter = new Sorter(
+      isPolicyName(name) ? policies[name] : policies.drf,
+      this.agents.kinds,
+    );
     const engine = new Engine(sorter, this.agents);
     sorter.setTotal(this.#total);
     for (const role of tables.role.values()) sorter.setRole(role.name, roleSettings(role));

@@ -196,6 +196,10 @@ export const hostTable = new Map<string, Series>([
     gauge("hooks_expiring", "Enabled webhooks whose owner's token expires within two weeks."),
   ),
   plain(
+    "rimrock/policy/missing",
+    gauge("policy_missing", "1 if the allocation policy is not deployed, so that drf applies."),
+  ),
+  plain(
     "rimrock/tokens/expiring",
     gauge("tokens_expiring", "Long-lived tokens that expire within two weeks."),
   ),

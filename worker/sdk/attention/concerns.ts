@@ -29,7 +29,7 @@ export interface Concern {
         readonly kind: "agent" | "framework" | "role" | "service" | "job" | "run";
         readonly id: string;
       }
-    | { readonly kind: "agents" | "services" | "jobs" | "history" | "hooks" | "tokens" };
+    | { readonly kind: "agents" | "services" | "jobs" | "roles" | "history" | "hooks" | "tokens" };
 }
 
 /** The problems of a built-in framework's services or jobs, and how many are in each state. */
@@ -233,6 +233,18 @@ export function roleConcerns(roles: readonly RoleDocument[]): Concern[] {
       },
     ];
   });
+}
+
+export function policyConcerns(metrics: Readonly<Record<string, number>>): Concern[] {
+  const concern: Concern = {
+    severity: "failed",
+    what: "The cluster's allocation policy is not deployed",
+    why: "The master uses drf until you deploy the policy again, or choose another",
+    next: "See the policies",
+    command: ["policy", "show"],
+    about: { kind: "roles" },
+  };
+  return metrics["rimrock/policy/missing"] ? [concern] : [];
 }
 
 /** Ten batches. */

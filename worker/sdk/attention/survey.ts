@@ -19,6 +19,7 @@ import {
   frameworkConcerns,
   isRunning,
   outboxConcerns,
+  policyConcerns,
   roleConcerns,
   runConcerns,
   taskConcerns,
@@ -45,7 +46,7 @@ const FAILING_MS = 600_000;
 const EXPLAINED = 2;
 const FIELDS = ["id", "run", "name", "state", "framework", "status"] as const;
 const METRICS = {
-  prefix: `rimrock/history/,rimrock/hooks/,rimrock/tokens/,${UPLOAD_METRICS},${GPUS_ALLOCATED_METRIC}`,
+  prefix: `rimrock/history/,rimrock/hooks/,rimrock/tokens/,rimrock/policy/,${UPLOAD_METRICS},${GPUS_ALLOCATED_METRIC}`,
 };
 
 export async function survey(get: Get, clock: Clock = systemClock): Promise<Survey> {
@@ -97,6 +98,7 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
     ...taskConcerns(others.filter((task) => isRunning(task) || isCurrent(task))),
     ...outboxConcerns(metrics ?? {}),
     ...uploadConcerns(metrics ?? {}),
+    ...policyConcerns(metrics ?? {}),
     ...access,
     ...(await Promise.all(frameworkConcerns(frameworks.frameworks, nowMs).map(explained))),
     ...roleConcerns(roles.roles),
