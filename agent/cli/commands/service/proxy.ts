@@ -3,6 +3,7 @@
 import { isIP } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import type { ServiceEndpoints } from "../../../../worker/protocol/services/endpoints.ts";
+import { Semaphore } from "../../../containerizer/host/waiting.ts";
 import { readTrust } from "../../../host/trusted-proxies.ts";
 import {
   type CommandContext,
@@ -14,10 +15,14 @@ import {
 import { printable, warn } from "../../toolkit/terminal/print.ts";
 import { namedEndpoints, servicesOperand, watchNamedEndpoints } from "./endpoints.ts";
 import { caddy } from "./proxy/caddy.ts";
-import { FileKeeper, install, type ProxyFile } from "./proxy/file.ts";
+import { FileKeeper, install, type ProxyFile, portsOfOthers } from "./proxy/file.ts";
 import { haproxy } from "./proxy/haproxy.ts";
 import { nginx } from "./proxy/nginx.ts";
 import { proxyConfiguration } from "./proxy/routes.ts";
+
+const ALL_PORTS = "1024-65535";
+/** How soon a service gets a port that another program has freed. */
+const RECHECK_MS = 10_000;
 
 const flags = {
   haproxy: { kind: "switch", help: "generate HAProxy configuration (HTTP and TCP)" },
@@ -37,13 +42,12 @@ const flags = {
   bind: {
     kind: "text",
     placeholder: "IP",
-    fallback: "0.0.0.0",
-    help: "IP address that the proxy listens on",
+    help: "IP address that the proxy listens on (default: 0.0.0.0)",
   },
   ports: {
     kind: "text",
     placeholder: "FROM-TO",
-    fallback: "1024-65535",
+    fallback: ALL_PORTS,
     help: "range of proxy ports that services may use",
   },
   https: { kind: "switch", help: "with --caddy: serve virtual hosts with automatic HTTPS" },
@@ -78,25 +82,25 @@ the control plane is unreachable. If a reload fails, the previous file is restor
   flags,
   operands: servicesOperand,
   examples: [
-    "rimrock service proxy --haproxy",
-    "rimrock service proxy --nginx --watch --file nginx.conf --reload ./reload.sh",
+    "rimrock service proxy --haproxy --bind 10.0.0.5",
+    "rimrock service proxy /web --nginx -w --file nginx.conf --reload ./reload.sh",
   ],
   run: async (values, context) => {
     const { file: path, reload, watch } = values;
     if (!path && (watch || reload !== undefined)) failUsage("--watch and --reload need --file");
     const render = renderer(values, context);
-    if (!path) context.terminal.out(render(await namedEndpoints(context)));
+    if (!path) context.terminal.out(await render(await namedEndpoints(context)));
     else if (watch) await keepCurrent(context, { path, reload }, render);
-    else orFail(await install({ path, reload }, render(await namedEndpoints(context))));
+    else orFail(await install({ path, reload }, await render(await namedEndpoints(context))));
     return 0;
   },
 });
 
-type Render = (services: readonly ServiceEndpoints[]) => string;
+type Render = (services: readonly ServiceEndpoints[]) => Promise<string>;
 
 /** Warns once of each thing that it leaves out. */
 function renderer(values: FlagValues<typeof flags>, context: CommandContext): Render {
-  const { bind, group } = values;
+  const { bind = "0.0.0.0", group, file, reload } = values;
   const [program, second] = [
     values.haproxy && haproxy,
     values.nginx && nginx,
@@ -120,10 +124,18 @@ function renderer(values: FlagValues<typeof flags>, context: CommandContext): Re
     httpPort: values["http-port"],
     hasHttps: values.https,
     isFragment: values.fragment,
+    warnsOfPorts: values.bind === undefined && !group && context.operands.words.length === 0,
   };
   let known = new Set<string>();
-  return (services) => {
-    const { text, problems } = proxyConfiguration(program, services, options);
+  // A chosen range belongs to the proxy, even if Docker listens there on its behalf.
+  const checksPorts = file && reload && values.ports === ALL_PORTS;
+  return async (services) => {
+    const wanted = proxyConfiguration(program, services, options);
+    const busyPorts = checksPorts ? await portsOfOthers(file, bind, wanted.ports) : [];
+    const { text, problems } =
+      busyPorts.length > 0
+        ? proxyConfiguration(program, services, { ...options, busyPorts })
+        : wanted;
     for (const problem of problems) if (!known.has(problem)) warn(context, printable(problem));
     known = new Set(problems);
     return text;
@@ -143,9 +155,20 @@ async function keepCurrent(
       else warn(context, `${outcome.error}; retrying`);
     },
   });
+  const turns = new Semaphore(1);
+  let latest: readonly ServiceEndpoints[] | undefined;
+  const update = (): void =>
+    void turns.run(async () => {
+      if (latest) void keeper.want(await render(latest));
+    });
+  const timer = setInterval(update, RECHECK_MS);
   try {
-    await watchNamedEndpoints(context, (services) => void keeper.want(render(services)));
+    await watchNamedEndpoints(context, (services) => {
+      latest = services;
+      update();
+    });
   } finally {
-    await keeper.want(undefined);
+    clearInterval(timer);
+    await turns.run(() => keeper.want(undefined));
   }
 }

@@ -4,7 +4,8 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { err, ok, type Result } from "../../../../../worker/std/result.ts";
-import { errnoOf } from "../../../../containerizer/host/files.ts";
+import { errnoOf, readIfReadable } from "../../../../containerizer/host/files.ts";
+import { busyPorts } from "../../../../host/busy-ports.ts";
 import { writeWholeFile } from "../../../../host/whole-file.ts";
 
 const RELOAD_TIMEOUT_MS = 30_000;
@@ -36,6 +37,26 @@ export async function install(file: ProxyFile, text: string): Promise<Result<voi
   } catch (cause) {
     return err(`cannot write ${file.path}: ${errnoOf(cause)}`);
   }
+}
+
+/** Where HAProxy, nginx and Caddy are told to listen. */
+const LISTENER = /^\s*(?:bind |listen |http:\/\/)\S*:(\d+)/gm;
+
+/** One such port would fail the whole reload. The proxy itself has the ports in its file. */
+export function portsOfOthers(
+  path: string,
+  ip: string,
+  ports: readonly number[],
+): Promise<readonly number[]> {
+  const own = Array.from((readIfReadable(path) ?? "").matchAll(LISTENER), ([, port]) =>
+    Number(port),
+  );
+  const added = ports.filter((port) => !own.includes(port));
+  return busyPorts(
+    added.map((port) => ({ port, protocol: "tcp" })),
+    ip,
+    ip,
+  );
 }
 
 async function reloadFailure(command: string): Promise<string | undefined> {

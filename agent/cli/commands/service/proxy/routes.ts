@@ -44,6 +44,10 @@ export interface ProxyOptions {
   readonly hasHttps?: boolean;
   /** The ports that services may claim. */
   readonly ports: { readonly from: number; readonly to: number };
+  /** Other programs listen on these. */
+  readonly busyPorts?: readonly number[];
+  /** Nobody has chosen the address or the services, so each port deserves a warning. */
+  readonly warnsOfPorts?: boolean;
   readonly group?: string | undefined;
   readonly trust?: Trust;
   /** Omits the global settings. */
@@ -87,8 +91,13 @@ export function proxyConfiguration(
   program: ProxyProgram,
   services: readonly ServiceEndpoints[],
   options: ProxyOptions,
-): { readonly text: string; readonly problems: readonly string[] } {
+): {
+  readonly text: string;
+  readonly problems: readonly string[];
+  readonly ports: readonly number[];
+} {
   const owners = new Map([[options.httpPort, "the proxy's --http-port"]]);
+  for (const port of options.busyPorts ?? []) owners.set(port, "another program on this machine");
   const routing: Routing = {
     ...options,
     passesTcp: program.passesTcp,
@@ -105,7 +114,8 @@ export function proxyConfiguration(
     return served;
   });
   const lines = ["# Written by rimrock service proxy.", ...program.lines(routes, options), ""];
-  return { text: lines.join("\n"), problems: routing.problems };
+  const ports = routes.flatMap(({ port }) => port ?? []);
+  return { text: lines.join("\n"), problems: routing.problems, ports };
 }
 
 /** Wildcards come last. */
@@ -193,6 +203,10 @@ function routeOf(service: ServiceEndpoints, index: number, routing: Routing): Ro
   if (asked === undefined && !hasHosts)
     omit(whole, `it has no proxy port or hostname; set ${named("PORT")} or ${named("VHOST")}`);
   const port = isAllowed && claim(Number(asked)) ? Number(asked) : undefined;
+  if (port !== undefined && routing.warnsOfPorts)
+    routing.problems.push(
+      `service ${id}: the proxy opens port ${port} on all of this machine's addresses; choose an address with --bind, or name the services to expose`,
+    );
   if (port === undefined && addresses.length === 0) return undefined;
   const name = PLAIN_ID.test(id) ? id.slice(1).replaceAll("/", "_") : `service__${service.number}`;
   const servers = serversOf(service, index, omit);
