@@ -64,8 +64,12 @@ export const firewallCheck: Check = {
 const ANY_PRIVATE_BRIDGE = "rr-+";
 
 /** Redirected packets are forwarded, so no input rule sees them. */
-const UNFILTERED =
-  "its input rules do not cover containers' host ports or Compose services' published ports, which are open to every address";
+function unfiltered(device: string): string {
+  return (
+    "its input rules do not cover containers' host ports or Compose services' published ports, which are open to every address " +
+    `(to admit only SUBNET until the next reboot: iptables -N CNI-ADMIN; iptables -I CNI-ADMIN -i ${device || "DEVICE"} ! -s SUBNET -m conntrack --ctstate DNAT -j DROP)`
+  );
+}
 
 export async function checkFirewall(
   config: Config,
@@ -95,7 +99,7 @@ export async function checkFirewall(
   if (closed.length === 0 && untrusted.length === 0)
     return {
       state: "OK",
-      detail: `${name} admits TCP to the task ports, at least from some addresses; ${UNFILTERED}`,
+      detail: `${name} admits TCP to the task ports, at least from some addresses; ${unfiltered(own)}`,
     };
   const list = closed.map((need) => `${portsOf(need, "-")}/${need.protocol} (${need.use})`);
   if (untrusted.length > 0) list.push(`traffic from ${untrusted.join(" and ")} (containers)`);
@@ -105,7 +109,7 @@ export async function checkFirewall(
   const commands = [...closed.map(command), ...untrusted.map((it) => trust?.(it))].join(" && ");
   return {
     state: "LACKING",
-    detail: `${name} has no rule that admits ${list.join(", ")}; ${UNFILTERED}`,
+    detail: `${name} has no rule that admits ${list.join(", ")}; ${unfiltered(own)}`,
     advice: `tasks that serve UDP need the same rule for udp; ${saving}with your machines' network as SUBNET, run: ${commands}`,
   };
 }

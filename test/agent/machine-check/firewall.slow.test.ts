@@ -48,6 +48,13 @@ describe.skipIf(cni.missing || nft.missing)(nft.title(cni.title("with real rules
     expect(opened).toEqual({ state: "OK", detail: expect.stringContaining("admits") });
   });
 
+  test("the rule that it prints for forwarded ports can be added", async () => {
+    const { detail } = await check(withRules("iptables -P INPUT DROP"));
+    const command = /iptables -N CNI-ADMIN.*DROP/.exec(detail)?.[0] ?? "false";
+    const rules = withRules(command.replace("SUBNET", "192.0.2.0/24"));
+    expect(await rules("iptables", "-S")).toMatch(/-A CNI-ADMIN ! -s 192.0.2.0\/24 .*DNAT -j DROP/);
+  });
+
   test("Docker's FORWARD policy is no reason to warn", async () => {
     expect(await check(withRules("iptables -P FORWARD DROP"))).toMatchObject({ state: "OK" });
   });
