@@ -1,6 +1,7 @@
 kind: job
 name: backup
 schedule: {cron: "30 2 * * *", zone: Europe/Paris}
+unreachableSeconds: 120    # if its machine dies, start elsewhere
 retries: 2
 mem: 128M
 files: [backup.mjs]

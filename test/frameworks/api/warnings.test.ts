@@ -148,3 +148,14 @@ test("the Chronos API reads a start time with fields of one digit", async () => 
   const { json } = await cluster.request("GET", "/chronos/v1/scheduler/jobs");
   expect(json[0].schedule).toMatch(/^R\/2041-06-09T05:00:00/);
 });
+
+test("a new scheduled job warns if a dead machine would stop it for good", async () => {
+  const { start } = await openShell();
+  const warns = async (line: string) =>
+    (await start(`job add ${line} -- true`).end()).out.includes("unreachableSeconds");
+  expect(await warns("a --schedule @daily")).toBe(true);
+  expect(await warns("a --schedule @hourly")).toBe(false);
+  expect(await warns("manual")).toBe(false);
+  for (const [at, flag] of ["--unreachable 2m", "--time-limit 1h", "--overlap replace"].entries())
+    expect(await warns(`safe${at} --schedule @daily ${flag}`), flag).toBe(false);
+});

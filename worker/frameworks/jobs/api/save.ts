@@ -48,7 +48,7 @@ export async function save(asking: Asking<"POST /jobs">): Promise<SavedJobs> {
   const shown = jobs.map((job) => {
     const saved = savedJob(visit, job, how);
     const missing = saved.action === "none" ? undefined : secrets.missing(secretNamesOf(job));
-    return { ...saved, misfit: misfits.get(job.name), warnings: warningsOf(job, missing) };
+    return { ...saved, misfit: misfits.get(job.name), warnings: warningsOf(job, saved, missing) };
   });
   if (how.plan) return { jobs: await withPreviews(visit, shown, jobs), unchecked };
   const unfit = shown.find(({ misfit }) => misfit);
@@ -79,9 +79,24 @@ function readJobs(visit: JobsVisit, documents: readonly unknown[]): readonly Job
 }
 
 /** A missing secret is not an error: it may be set before the first run. */
-function warningsOf(job: Job, missing: string | undefined): SavedJob["warnings"] {
+function warningsOf(
+  job: Job,
+  { action }: SavedJob,
+  missing: string | undefined,
+): SavedJob["warnings"] {
   const warnings = [...(missing ? [`No run can start. ${missing}`] : []), ...taskWarnings(job)];
+  if (action === "create" && mayWaitForever(job))
+    warnings.push(
+      "If its machine dies during a run, the job waits for that machine. Set unreachableSeconds (--unreachable) to start elsewhere.",
+    );
   return warnings.length > 0 ? warnings : undefined;
+}
+
+function mayWaitForever({ schedule, overlap, unreachableSeconds, timeLimitSeconds }: Job): boolean {
+  const limit = unreachableSeconds ?? timeLimitSeconds;
+  return (
+    schedule !== undefined && limit === undefined && (overlap === "skip" || overlap === "queue")
+  );
 }
 
 function storedJob(visit: JobsVisit, name: string): Job | undefined {
