@@ -67,7 +67,8 @@ const ANY_PRIVATE_BRIDGE = "rr-+";
 function unfiltered(device: string): string {
   return (
     "its input rules do not cover containers' host ports or Compose services' published ports, which are open to every address " +
-    `(to admit only SUBNET until the next reboot: iptables -N CNI-ADMIN; iptables -I CNI-ADMIN -i ${device || "DEVICE"} ! -s SUBNET -m conntrack --ctstate DNAT -j DROP)`
+    "(to admit only SUBNET until the next reboot: iptables -N CNI-ADMIN; " +
+    `iptables -I CNI-ADMIN -i ${device || "DEVICE"} ! -s SUBNET -m conntrack --ctstate DNAT -j DROP)`
   );
 }
 

@@ -16,7 +16,9 @@ export const blobErrors = {
   }),
   ...withStatus(413, {
     UPLOAD_LIMIT_REACHED: (role: string, limit: string) =>
-      `The role '${role}' has reached its limit of ${limit} for images and large files. Delete the services, jobs and runs that you no longer need, whose uploads then expire after a day, or ask an operator to raise RIMROCK_UPLOAD_LIMIT.`,
+      `The role '${role}' has reached its limit of ${limit} for images and large files. ` +
+      "Delete the services, jobs and runs that you no longer need, whose uploads then expire " +
+      "after a day, or ask an operator to raise RIMROCK_UPLOAD_LIMIT.",
   }),
   ...withStatus(503, {
     BLOB_STORE_FAILED: (why: string) => `The storage for images failed (${why}). Try again.`,

@@ -1,5 +1,6 @@
 /** What operators set for roles: quota, weight, priority, preemption, and the allocation policy. */
 
+import { isBuiltIn } from "../../../worker/protocol/built-in-principal.ts";
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
 import type * as master from "../../../worker/protocol/v1/master.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
@@ -21,6 +22,7 @@ import {
   amountsText,
   paint,
   plainResources,
+  printable,
   printJson,
   scalarIn,
   warn,
@@ -323,7 +325,12 @@ must send claims. See "rimrock role preemptible --help".`,
     if (lend && guarantee.length === 0) failUsage("--lend needs a --guarantee to lend");
     const config = { role, guarantees, limits, rimrock_lend: lend };
     const update_quota = { force, quota_configs: [config] };
+    const { get_quota } = await context.operator.ask({ type: "GET_QUOTA" });
     await context.operator.change({ type: "UPDATE_QUOTA", update_quota });
+    const before = get_quota?.status.configs?.find((it) => it.role === role);
+    const dropped = before ? droppedFlags(before, config).join(" ") : "";
+    if (dropped) warn(context, `this replaced the whole quota, and dropped ${dropped}`);
+    if (lend) await warnOfOwnFrameworks(context, role);
     // A master that cannot lend ignores the field, but fails this request.
     if (lend && !(await context.operator.allocation.preemptible()).roles?.length) {
       context.terminal.err(
@@ -333,6 +340,35 @@ must send claims. See "rimrock role preemptible --help".`,
     return printDone(context, `set the quota of role ${role}`, config);
   },
 });
+
+type QuotaConfig = {
+  readonly [K in "guarantees" | "limits"]?: Readonly<Record<string, mesos.ValueScalar>>;
+} & { readonly rimrock_lend?: boolean };
+
+/** The flags that would have kept what only the old quota has. */
+function droppedFlags(before: QuotaConfig, after: QuotaConfig): string[] {
+  const of = (flag: string, part: "guarantees" | "limits") =>
+    Object.entries(before[part] ?? {})
+      .filter(([kind]) => after[part]?.[kind] === undefined)
+      .map(([kind, { value }]) => `${flag} ${kind}=${value}`);
+  const lend = before.rimrock_lend && !after.rimrock_lend ? ["--lend"] : [];
+  return [...of("--guarantee", "guarantees"), ...of("--limit", "limits"), ...lend];
+}
+
+/** Only the built-in frameworks are known to send claims. */
+async function warnOfOwnFrameworks(context: CommandContext, role: string): Promise<void> {
+  const search = { state: ["live"], limit: 300 } as const;
+  const { frameworks } = await context.operator.records.read("GET /frameworks/search", search);
+  const names = frameworks
+    .filter(({ name = "", principal = null }) => !isBuiltIn({ name, principal }))
+    .filter(({ roles = [] }) => roles.some((it) => `${it}/`.startsWith(`${role}/`)))
+    .map(({ name }) => printable(name ?? ""));
+  if (names.length > 0)
+    warn(
+      context,
+      `these frameworks cannot get the guarantee back unless they send claims: ${names.join(", ")}`,
+    );
+}
 
 /** `cpus=2` and the like; the error continues the flag's name. */
 function amountsOf(flag: string, texts: readonly string[]): Record<string, mesos.ValueScalar> {

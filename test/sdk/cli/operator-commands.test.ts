@@ -133,6 +133,22 @@ test.each<readonly [string, master.Call, string]>([
   expect(cli.out).toBe(said);
 });
 
+test("quota set --lend names the role's frameworks that may not claim the guarantee", async () => {
+  const { cli } = operated();
+  const { other } = cli.master;
+  const frameworks = [
+    { name: "spark", roles: ["prod/etl"] },
+    { name: "other", roles: ["production"] },
+    { name: "marathon", principal: "rimrock:marathon", roles: ["prod"] },
+  ];
+  cli.master.other = async (request) => {
+    if (request.url.includes("/frameworks/search")) return Response.json({ frameworks });
+    return request.method === "GET" ? Response.json({}) : other(request);
+  };
+  expect(await cli.run("quota", "set", "prod", "--guarantee", "cpus=1", "--lend")).toBe(0);
+  expect(cli.err).toContain("cannot get the guarantee back unless they send claims: spark\n");
+});
+
 test.each([
   ["S1", "c1-S1"],
   ["S7", "c1-S7"],

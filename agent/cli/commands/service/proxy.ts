@@ -131,7 +131,7 @@ function renderer(values: FlagValues<typeof flags>, context: CommandContext): Re
   const checksPorts = file && reload && values.ports === ALL_PORTS;
   return async (services) => {
     const wanted = proxyConfiguration(program, services, options);
-    const busyPorts = checksPorts ? await portsOfOthers(file, bind, wanted.ports) : [];
+    const busyPorts = checksPorts ? await portsOfOthers(file, bind, wanted.text) : [];
     const { text, problems } =
       busyPorts.length > 0
         ? proxyConfiguration(program, services, { ...options, busyPorts })

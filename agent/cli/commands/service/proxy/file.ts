@@ -42,16 +42,11 @@ export async function install(file: ProxyFile, text: string): Promise<Result<voi
 /** Where HAProxy, nginx and Caddy are told to listen. */
 const LISTENER = /^\s*(?:bind |listen |http:\/\/)\S*:(\d+)/gm;
 
-/** One such port would fail the whole reload. The proxy itself has the ports in its file. */
-export function portsOfOthers(
-  path: string,
-  ip: string,
-  ports: readonly number[],
-): Promise<readonly number[]> {
-  const own = Array.from((readIfReadable(path) ?? "").matchAll(LISTENER), ([, port]) =>
-    Number(port),
-  );
-  const added = ports.filter((port) => !own.includes(port));
+/** The busy ports of `text`, which would fail the reload. The proxy has those in its file. */
+export function portsOfOthers(path: string, ip: string, text: string): Promise<readonly number[]> {
+  const portsIn = (it: string) => Array.from(it.matchAll(LISTENER), ([, port]) => Number(port));
+  const own = portsIn(readIfReadable(path) ?? "");
+  const added = portsIn(text).filter((port) => !own.includes(port));
   return busyPorts(
     added.map((port) => ({ port, protocol: "tcp" })),
     ip,

@@ -91,11 +91,7 @@ export function proxyConfiguration(
   program: ProxyProgram,
   services: readonly ServiceEndpoints[],
   options: ProxyOptions,
-): {
-  readonly text: string;
-  readonly problems: readonly string[];
-  readonly ports: readonly number[];
-} {
+): { readonly text: string; readonly problems: readonly string[] } {
   const owners = new Map([[options.httpPort, "the proxy's --http-port"]]);
   for (const port of options.busyPorts ?? []) owners.set(port, "another program on this machine");
   const routing: Routing = {
@@ -114,8 +110,7 @@ export function proxyConfiguration(
     return served;
   });
   const lines = ["# Written by rimrock service proxy.", ...program.lines(routes, options), ""];
-  const ports = routes.flatMap(({ port }) => port ?? []);
-  return { text: lines.join("\n"), problems: routing.problems, ports };
+  return { text: lines.join("\n"), problems: routing.problems };
 }
 
 /** Wildcards come last. */
