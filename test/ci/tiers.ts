@@ -31,6 +31,12 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   ],
   "compose/as-in-docker": ["agent/containerizer/", "agent/cli/commands/compose/", "test/compose/"],
   "compose/production": ["agent/private-network/", "worker/frameworks/services/", "test/compose/"],
+  "compose/production-guide": [
+    "docs/guides/production.md",
+    "docs/self-hosting/",
+    "worker/http/install-",
+    "test/compose/",
+  ],
   "core/allocator/properties/many-agents": ["worker/core/allocator/"],
   "core/claim/fairness": ["worker/core/claim/"],
   "core/framework/slow-reader": ["worker/core/framework/", "worker/durable/"],

@@ -69,19 +69,22 @@ export class TestBed {
     return new Operator({ master: this.url, credentials: { token: this.token } });
   }
 
-  /** Resolves when all agents have joined. */
-  async open(): Promise<void> {
+  /** Boots and connects the machines, without a control plane or agents. */
+  async openMachines(): Promise<void> {
     const { control, nodes } = this;
     if (this.#options.reboots)
       for (const node of nodes) this.#disks.set(node, newFolder("/var/lib"));
     await Promise.all([control, ...nodes].map((machine) => this.#boot(machine)));
     createSwitch(control.pid, control.address);
     for (const node of nodes) await this.#plugIn(node);
-    const [port] = await Promise.all([
-      control.expose(5050),
-      this.#startResolver(),
-      this.startControlPlane(),
-    ]);
+    await this.#startResolver();
+  }
+
+  /** Resolves when all agents have joined. */
+  async open(): Promise<void> {
+    const { control, nodes } = this;
+    await this.openMachines();
+    const [port] = await Promise.all([control.expose(5050), this.startControlPlane()]);
     this.url = `http://127.0.0.1:${port}`;
     this.token = readFileSync(control.pathOf(`${DATA}/admin-token`), "utf8").trim();
     const joining = await this.sh(`rimrock token create --kind join --uses ${nodes.length}`);
@@ -134,6 +137,11 @@ export class TestBed {
     await this.#plugIn(node);
     await this.#options.prepare?.(node);
     this.startAgent(node);
+  }
+
+  /** The directory that survives the machine's reboots. Needs the option `reboots`. */
+  diskOf(node: Machine): string {
+    return defined(this.#disks.get(node), "the machine has a disk");
   }
 
   /** Where this process finds the /proc directory of a process of `rimrock start`. */
