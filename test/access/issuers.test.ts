@@ -6,6 +6,7 @@ import { exportJWK, generateKeyPair, type JWK, SignJWT } from "jose";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { DIRECTORY_STALE_MS } from "../../worker/directory/cache.ts";
 import { TestDeployment } from "../control-plane/deployment.ts";
+import { User } from "./user.ts";
 
 afterEach(() => {
   vi.restoreAllMocks();
@@ -185,6 +186,11 @@ test("a rule on email needs email_verified, unless it opts out or was stored wit
   expect(await statuses()).toEqual([200, 200, 200, 401]);
   await put({});
   expect(await statuses()).toEqual([200, 200, 200, 401]);
+  const user = await User.admin(site);
+  const set = `issuer set ${entry.name} --issuer ${entry.issuer} --audience ${entry.audience} --kind viewer --principal p --claim email=*@example.com`;
+  for (const line of ["issuer list", set])
+    expect((await user.run(line)).err).toContain("--claim email_verified=true");
+  expect(await user.run(`${set} --claim email_verified=true`)).toMatchObject({ code: 0, err: "" });
   await put({ allow_unverified_email: false });
   expect(await statuses()).toEqual([200, 200, 401, 401]);
   await put({}, { issuer: "https://team.cloudflareaccess.com" });

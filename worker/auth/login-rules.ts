@@ -45,11 +45,21 @@ export function grantOf(claims: Claims, rules: readonly rimrock.IssuerRule[]): C
     : refused("the principal (user name) that the login rule builds from its claims is not valid");
 }
 
+function usesEmail({ claims, principal }: rimrock.IssuerRule): boolean {
+  return claims?.email !== undefined || principal.includes("{email}");
+}
+
+/** Whether a rule accepts an address without `email_verified`, although nobody chose that. */
+export function trustsUnverifiedEmail({ issuer, rules = [] }: rimrock.Issuer): boolean {
+  const isLenient = (rule: rimrock.IssuerRule): boolean =>
+    rule.allow_unverified_email === undefined && rule.claims?.email_verified === undefined;
+  return !isCloudflareAccess(issuer) && rules.filter(usesEmail).some(isLenient);
+}
+
 /** At some issuers, users can enter any address. */
 function emailProblem(claims: Claims, rule: rimrock.IssuerRule): string | undefined {
-  const usesEmail = rule.claims?.email !== undefined || rule.principal.includes("{email}");
   const verified = String(claims.email_verified);
-  if (!usesEmail || rule.allow_unverified_email || verified === "true") return undefined;
+  if (!usesEmail(rule) || rule.allow_unverified_email || verified === "true") return undefined;
   if (verified === "false") return "its email address is not verified";
   // Without the field, a rule rejects only addresses that are marked as unverified.
   return rule.allow_unverified_email === false

@@ -1,5 +1,6 @@
 /** `rimrock issuer`: the OpenID Connect issuers whose tokens a deployment accepts. */
 
+import { trustsUnverifiedEmail } from "../../../worker/auth/login-rules.ts";
 import { DEFAULT_CLUSTER } from "../../../worker/protocol/deployment.ts";
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
 import { decodeJson } from "../../../worker/protocol/wire/json.ts";
@@ -133,6 +134,7 @@ secret, pass only NAME and --client-secret-file.`,
     };
     const before = await issuerNamed(context, name);
     const after = await store(context, { ...message, client_secret: await readSecret() });
+    if (after) warnOfUnverifiedEmail(context, after);
     if (before?.has_client_secret && !after?.has_client_secret && !dropsSecret)
       warn(
         context,
@@ -146,6 +148,17 @@ secret, pass only NAME and --client-secret-file.`,
     );
   },
 });
+
+function warnOfUnverifiedEmail(context: CommandContext, issuer: rimrock.Issuer): void {
+  if (!trustsUnverifiedEmail(issuer)) return;
+  warn(
+    context,
+    `a rule of issuer ${issuer.name} uses the email address, but accepts tokens without ` +
+      "email_verified, so users who can choose their address could sign in as someone else; " +
+      `repeat "rimrock issuer set ${issuer.name}" with --claim email_verified=true, or with ` +
+      "--allow-unverified-email if the provider controls all addresses",
+  );
+}
 
 async function setOnlySecret(
   context: CommandContext,
@@ -231,6 +244,7 @@ const list = defineList({
   examples: ["rimrock issuer list", "rimrock issuer list --json"],
   run: async (_values, context) => {
     const { issuers = [] } = await context.operator.issuers.list();
+    for (const issuer of issuers) warnOfUnverifiedEmail(context, issuer);
     if (context.json) return printJson(context, issuers);
     return printListing(context, {
       items: issuers.flatMap(({ rules = [], ...issuer }) =>
