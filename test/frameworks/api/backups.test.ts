@@ -344,6 +344,10 @@ test("a failing dump fails its pipeline, and a shell without pipefail still runs
   const [{ command }] = active();
   expect(() => execFileSync("bash", ["-c", command, "false"])).toThrow();
   expect(String(execFileSync("sh", ["-c", command, "echo rows"]))).toBe("rows\n");
+  // Debian's dash has no pipefail.
+  expect(() => execFileSync("sh", ["-c", command, "false"])).toThrow();
+  const withoutBash = ["-c", `PATH=/nowhere; cat() { :; }; ${command}`, "false"];
+  expect(() => execFileSync("sh", withoutBash, { stdio: "ignore" })).toThrow();
   await finish({ problem: "on a, the backup's command exited with status 141" });
   expect(await status()).toContain("|| true");
 });

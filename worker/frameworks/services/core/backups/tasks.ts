@@ -20,6 +20,7 @@ import type { Verdict } from "../../../../sdk/placement/reasons.ts";
 import { Spread } from "../../../../sdk/placement/spread.ts";
 import { DAY_MS, MINUTE_MS } from "../../../../std/periods.ts";
 import { ok } from "../../../../std/result.ts";
+import { shellQuoted } from "../../../../std/shell-words.ts";
 import type { Author } from "../../../core/contract.ts";
 import { storedMessage } from "../../../core/launches.ts";
 import { secretOf } from "../../../task/container-info.ts";
@@ -45,8 +46,13 @@ export const WAIT_MS = 2 * MINUTE_MS;
 const PARTS = [{ scalars: {} }];
 /** Older agents read only `keep`, and would delete good backups in favor of collapsed ones. */
 const KEEP_ALL = 2 ** 31 - 1;
-/** Makes `dump | gzip` fail with the dump. A shell without the option would exit on it. */
-const PIPEFAIL = "(set -o pipefail) 2>/dev/null && set -o pipefail; ";
+/** A shell without the option would exit on it, so a subshell tries it first. */
+const PIPEFAIL = "(set -o pipefail) 2>/dev/null && set -o pipefail";
+/** These options make bash behave like dash. */
+const BASH = "bash --posix -O xpg_echo -o pipefail";
+const PIPE = /[^|]\|[^|]/;
+const SHELL_ADVICE =
+  ". Either a program is missing, or the command has a pipeline, which needs bash or a /bin/sh with pipefail";
 const PIPE_ADVICE =
   ". Any part of a pipeline can fail the command, so write '(PART || true)' where that is harmless";
 
@@ -115,13 +121,19 @@ export function launchBackupTasks({ state, nowMs, dirty }: Turn, pool: OfferPool
   }
 }
 
+/** Makes `dump | gzip` fail with the dump. Where no shell can do that, a pipeline does not run. */
+function withPipefail(command: string): string {
+  const otherwise = PIPE.test(command) ? ` || exec ${BASH} -c ${shellQuoted(command)} "$0"` : "";
+  return `${PIPEFAIL}${otherwise}; ${command}`;
+}
+
 function taskBody(
   task: BackupTaskRow,
   { service, options, source }: { service: Definition; options: BackupOptions; source: Source },
 ): Omit<mesos.TaskInfo, "agent_id"> {
   const { id, action, role, repository, snapshot, mayCreate: may_create } = task;
   const { secrets } = options;
-  const command = options.command && PIPEFAIL + options.command;
+  const command = options.command && withPipefail(options.command);
   const retention = {
     keep: KEEP_ALL,
     keep_good: options.keep,
@@ -193,8 +205,9 @@ function endTask(turn: Turn, task: BackupTaskRow, report: BackupReport): void {
   const { backups, problem, others } = report;
   const { state, nowMs: atMs } = turn;
   // Agents do not know about PIPEFAIL, which also fails a pipeline such as `ls | head -1`.
-  const hasPipe = /[^|]\|[^|]/.test(backupOptionsOf(state, task)?.command ?? "");
-  const why = hasPipe && problem?.includes("command exited") ? problem + PIPE_ADVICE : problem;
+  const hasPipe = PIPE.test(backupOptionsOf(state, task)?.command ?? "");
+  const advice = problem?.includes("status 127") ? SHELL_ADVICE : PIPE_ADVICE;
+  const why = hasPipe && problem?.includes("command exited") ? problem + advice : problem;
   const { id, serviceId, role, action, repository, volumeIds = [] } = task;
   state.backupTasks.put({
     ...task,
