@@ -47,7 +47,10 @@ healthChecks:
 # volumes:
 #   - {name: data, size: 1G}                  # persistent, at ./data
 #   - /srv/site:/site:ro                      # a directory of the machine
-#   - {secret: db-password, path: password}   # a secret as a file`,
+#   - {secret: db-password, path: password}   # a secret as a file
+
+rimrock:
+  keepVolumes: true   # deleting the service keeps the data of its persistent volumes`,
   },
   job: {
     name: "nightly",

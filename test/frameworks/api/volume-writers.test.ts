@@ -107,3 +107,31 @@ test("another framework cannot change an agent's records of volumes", async () =
   await cluster.advance(5_000);
   expect(agent.volumeRecords).toEqual([record]);
 });
+
+test("an update stops a database's image first, even without an upgradeStrategy", async () => {
+  const it = await openProject();
+  const version = (cmd) => app("db", { cmd, volumes, image: "postgres:17" });
+  expect(said(await it.deploy(version("old")))).not.toContain("two instances write");
+  it.cluster.onKill = () => {};
+  expect(said(await it.deploy(version("new")))).toContain("with possible downtime");
+  await it.cluster.advance(5_000);
+  expect(it.launched).toEqual(["old"]);
+  it.task("old").end("TASK_KILLED");
+  await it.cluster.advance(5_000);
+  expect(it.launched).toEqual(["old", "new"]);
+});
+
+test.each([
+  [{}, "delete db", "has no backup. To keep the data, use --keep-volumes"],
+  [{}, "delete db --keep-volumes", "Keeps 1 persistent volume"],
+  [{ keepVolumes: true }, "delete db", "Keeps 1 persistent volume"],
+  [{ keepVolumes: true }, "delete db --volumes", "Destroys 1 persistent volume"],
+])("with the options %j, '%s' says: %s", async (rimrock, line, text) => {
+  const it = await openProject();
+  await it.deploy(app("db", { volumes: [{ name: "data", size: 10 }], rimrock }));
+  expect(said(await it.run(`${line} --plan`))).toContain(text);
+  await it.run(line);
+  await it.cluster.advance(5_000);
+  const { volumes: left } = await it.operator.volumes.list();
+  expect(left).toHaveLength(text.startsWith("Keeps") ? 1 : 0);
+});

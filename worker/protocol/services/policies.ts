@@ -87,6 +87,11 @@ export interface RimrockOptions extends NetworkOptions {
    */
   readonly confidential?: boolean | undefined;
   /**
+   * Keeps the persistent volumes when the service is deleted, unless `service delete` has
+   * `--volumes`. Default: false.
+   */
+  readonly keepVolumes?: boolean | undefined;
+  /**
    * Which number of a mapped port `$PORT` holds. Default: `container`, on which the program must
    * listen, with the short field `ports`; otherwise `host`, as in Marathon. A change applies from
    * the next launch.

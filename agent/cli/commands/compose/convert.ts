@@ -2,6 +2,7 @@
 
 import type { Build } from "../../../../worker/protocol/image-build.ts";
 import type { AppFile } from "../../../../worker/protocol/services/app.ts";
+import { DATABASE_IMAGE } from "../../../../worker/protocol/services/databases.ts";
 import { containerOf, withoutUnset } from "./container.ts";
 import { gpusOf } from "./devices.ts";
 import { IMAGE_LABEL } from "./images.ts";
@@ -26,9 +27,6 @@ const DEFINITION_FIELD = new RegExp(
   "^(?:role|acceptedResourceRoles|constraints|cpus|mem|disk|gpu(?:s|Model|Memory)|devices|" +
     "resourceLimits|(?:health|readiness)Checks|(?:upgrade|unreachable)Strategy|backoff\\w+)$",
 );
-
-const DATABASE =
-  /(?:^|\/)(?:postgres(?:ql)?|postgis|pgvector|timescaledb|mysql|mariadb|mongo(?:db)?|mssql\/server|clickhouse-server|(?:elastic|open)search|minio)(?:[:@]|$)/;
 
 /** With the fields that the `rimrock` command resolves before it sends a definition. */
 type ServiceFile = AppFile & {
@@ -117,7 +115,7 @@ function appOf(conversion: Conversion, mounts: Mounts): ServiceFile {
 /** Two copies of a database would damage its files, and the host's ports cannot be shared. */
 function stopsFirst({ service, warn, reject }: Conversion, isOnlyWriter: boolean): boolean {
   const order = service.deploy?.update_config?.order;
-  if (order === "start-first" && isOnlyWriter && DATABASE.test(service.image ?? ""))
+  if (order === "start-first" && isOnlyWriter && DATABASE_IMAGE.test(service.image ?? ""))
     reject("deploy.update_config.order", "would run two databases on one volume; remove it");
   if (order !== undefined) return order === "stop-first";
   if (isOnlyWriter && service.build && service.ports.length > 0) {

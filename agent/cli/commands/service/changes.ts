@@ -249,10 +249,10 @@ were rolled back are skipped. To roll back a deployment that is still in progres
 export const remove = defineCommand({
   name: "service delete",
   summary: "Delete a service or a group, with its instances' volumes",
-  description:
-    "Its versions are kept for 30 days. Shared volumes are kept, unless you add --volumes.",
+  description: `Its versions are kept for 30 days. Shared volumes, and those of a service with
+rimrock.keepVolumes, are kept unless you add --volumes.`,
   flags: {
-    volumes: { kind: "switch", help: "also destroy shared volumes that no other service uses" },
+    volumes: { kind: "switch", help: "destroy all volumes that no other service uses" },
     "keep-volumes": { kind: "switch", help: "keep all volumes; deploying again reattaches them" },
     ...changeFlags,
     ...yesFlag,

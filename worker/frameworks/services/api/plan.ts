@@ -201,10 +201,15 @@ function volumeEffects(
   if (first === undefined || (before && spec)) return none;
   const { length } = holders.flatMap(({ reservation }) => reservation?.volumeIds ?? []);
   const volumes = formatCount(length, "persistent volume");
-  if (spec === undefined)
-    return keepsVolumes
-      ? { ...none, notes: [`Keeps ${volumes}, for reuse if the service is deployed again`] }
-      : { ...none, notes: [`Destroys ${volumes}`], destroys: true };
+  if (spec === undefined && keepsVolumes)
+    return { ...none, notes: [`Keeps ${volumes}, for reuse if the service is deployed again`] };
+  if (spec === undefined) {
+    const loss = before?.spec.rimrock.backup
+      ? `Deleting ${id} permanently destroys all data that its last backup lacks`
+      : `Deleting ${id} permanently destroys its data, and it has no backup`;
+    const warnings = [`${loss}. To keep the data, use --keep-volumes.`];
+    return { notes: [`Destroys ${volumes}`], destroys: true, warnings };
+  }
   if (takesVolumesOf(spec, definitionOf(state, first).spec))
     return { ...none, notes: [`Reattaches ${volumes}`] };
   const warning =

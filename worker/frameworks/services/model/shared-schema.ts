@@ -142,6 +142,7 @@ export const rimrock = fields({
   before: v.optional(script),
   backup: v.optional(backupSchema),
   keep: v.optional(whole(0)),
+  keepVolumes: v.optional(flag),
   placement: v.optional(oneOf("spread", "pack")),
   offline: v.optional(oneOf("always", "crash", "never")),
   set: v.optional(setOptions),

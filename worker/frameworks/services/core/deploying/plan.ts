@@ -110,6 +110,9 @@ function planOfRequest(state: State, caller: Identity, request: ChangeRequest): 
     if (!it.spec?.rimrock.step) return it;
     return { ...it, run: request.isRollBack ? "NONE" : restart.has(it.id) ? "NEW" : undefined };
   };
+  const keeps = (id: string) =>
+    request.keepsVolumes ||
+    (!request.destroysShared && state.services.get(id)?.spec.rimrock.keepVolumes);
   const planWithout = (replaced: readonly string[]): ChangePlan => {
     const changed = change.specs.flatMap(
       (spec) =>
@@ -117,7 +120,7 @@ function planOfRequest(state: State, caller: Identity, request: ChangeRequest): 
         newGrant(state, caller, spec, change) ??
         [],
     );
-    return planOf(state, change, changed.map(withRun), () => request.keepsVolumes);
+    return planOf(state, change, changed.map(withRun), keeps);
   };
   const first = planWithout([]);
   if (!request.replacesFailing || first.lockedBy.length === 0) return first;

@@ -1,10 +1,12 @@
 /** The limits that a definition sets on where its instances run, and on how many run at once. */
 
+import { DATABASE_IMAGE } from "../../../../protocol/services/databases.ts";
 import {
   isPod,
   isResident,
   type RunSpec,
   schedulingOf,
+  sharedVolumesOf,
 } from "../../../../protocol/services/run-spec.ts";
 import { mostInstancesOf } from "../../model/pool.ts";
 
@@ -44,9 +46,20 @@ export function rollingBounds(
   const most = Math.floor(times(1 + maximumOverCapacity));
   const isAttached =
     !isPod(spec) && spec.container?.volumes.some((it) => it.external?.shared === false);
-  const maxCapacity = staysInPlace(spec) || isAttached ? count : Math.max(most, asked + 1);
+  const stopsFirst = staysInPlace(spec) || isAttached || isSharedDatabase(spec);
+  const maxCapacity = stopsFirst ? count : Math.max(most, asked + 1);
   const wanted = isRollBack || spec.rimrock.set !== undefined ? count : asked;
   return { minHealthy: Math.max(0, Math.min(wanted, maxCapacity - 1)), maxCapacity };
+}
+
+/** A second copy would open the same files, so no `upgradeStrategy` may start one. */
+function isSharedDatabase(spec: RunSpec): boolean {
+  return (
+    !isPod(spec) &&
+    sharedVolumesOf(spec).some(({ mode }) => mode !== "RO") &&
+    mostInstancesOf(spec) <= 1 &&
+    DATABASE_IMAGE.test(spec.container?.docker?.image ?? "")
+  );
 }
 
 /** It has one instance, which an update stops before it starts the next. */
