@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { expect, onTestFinished, test } from "vitest";
-import { openShell } from "./shell.ts";
+import { app, openShell } from "./shell.ts";
 
 /** Two rounds of tasks finish between the export and the import. */
 async function importRun(fields, { flag = "-y", before = "status" } = {}) {
@@ -63,4 +63,18 @@ test("a resumed import keeps a run's own hold, and the numbers of a Slurm array"
   expect(launched).toHaveLength(3);
   expect(await cli(`runs hold ${id}`)).toContain(`Held ${id}`);
   expect(await cli('runs submit {"command":"next"} --json')).toMatch(/"number": ?4/);
+});
+
+test("an import names the services with volumes, and says what its jobs need", async () => {
+  const folder = mkdtempSync(`${tmpdir()}/rimrock-import-`);
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const old = await openShell({ agents: 1 });
+  await old.deploy(app("web"));
+  await old.deploy(app("db", { volumes: [{ name: "data", size: 10 }] }));
+  await old.operator.jobs.save({ name: "nightly", cmd: "true" });
+  await old.start(`cluster export ${folder}/file`).end();
+  const { start } = await openShell({ agents: 0, nowMs: old.cluster.nowMs() });
+  const { err } = await start(`cluster import -y ${folder}/file`).end();
+  expect(err).toContain("services with volumes: /db\n");
+  expect(err).toMatch(/jobs .* 90 s.*rimrock job pause/);
 });

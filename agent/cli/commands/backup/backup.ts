@@ -2,6 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import { createReadStream, statSync } from "node:fs";
+import { IMPORT_WAIT_MS } from "../../../../worker/frameworks/jobs/core/limits.ts";
 import type * as rimrock from "../../../../worker/protocol/rimrock/operator.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { Operator } from "../../../../worker/sdk/operator.ts";
@@ -145,6 +146,18 @@ pending instances are held, because those may have run since the export.`,
         context,
         `unless the cluster already has services, they return to their versions of ${created}, while ` +
           "volumes keep their newer data; apply any newer definitions before the agents reconnect",
+      );
+    const withVolumes = inventory.servicesWithVolumes();
+    if (withVolumes.length > 0)
+      warn(
+        context,
+        `an older version may damage newer data, so check these services with volumes: ${printable(withVolumes.join(", "))}`,
+      );
+    if (inventory.hasJobs && !inventory.wasDeactivated)
+      warn(
+        context,
+        `imported jobs start new runs after ${IMPORT_WAIT_MS / 1_000} s; so that none runs twice, connect the ` +
+          "agents within that time, and pause each job in the old cluster with: rimrock job pause NAME",
       );
     if (!yes)
       await confirmOrFail(context, `Replace the state of ${context.master.url} with ${origin}?`);

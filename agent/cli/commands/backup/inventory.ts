@@ -2,7 +2,11 @@
 
 import { STORED_FILE, STORED_IMAGE } from "../../../../worker/protocol/blobs.ts";
 import type { RunDefinition } from "../../../../worker/protocol/runs.ts";
-import type { RunSpec } from "../../../../worker/protocol/services/run-spec.ts";
+import {
+  isResident,
+  type RunSpec,
+  sharedVolumesOf,
+} from "../../../../worker/protocol/services/run-spec.ts";
 import { secretUsesOf } from "../../../../worker/protocol/services/secret-uses.ts";
 
 export interface BlobName {
@@ -25,6 +29,8 @@ type BackupRecord = Partial<Record<"table" | "builtIn" | "space" | "key" | "text
   readonly continues?: true;
   readonly row?: { readonly name?: string; readonly service?: { readonly state: string } };
 };
+
+type StoredService = { readonly id: string; readonly version: string; readonly spec?: RunSpec };
 
 const SPACES = ["cold/definition", "cold/job", "rows/run", "rows/service", "rows/target"];
 const BLOB = new RegExp(`"(${STORED_IMAGE}|${STORED_FILE}|digest":")(sha256:[\\da-f]{64})`, "g");
@@ -64,10 +70,22 @@ export class Inventory {
     return this.#space(`${kind}s rows/${kind}`).size > 0;
   }
 
+  get hasJobs(): boolean {
+    return this.#space("jobs cold/job").size > 0;
+  }
+
+  /** The IDs of the services whose data an import does not roll back. */
+  servicesWithVolumes(): readonly string[] {
+    return [...this.#space("services cold/definition").values()].flatMap((text) => {
+      const { id, version, spec }: StoredService = JSON.parse(text);
+      const isCurrent = this.#row("services rows/service", id)?.version === version;
+      return spec && isCurrent && (isResident(spec) || sharedVolumesOf(spec).length > 0) ? id : [];
+    });
+  }
+
   *definitions(): Iterable<SavedDefinition> {
     for (const text of this.#space("services cold/definition").values()) {
-      const { id, version, spec }: { id: string; version: string; spec?: RunSpec } =
-        JSON.parse(text);
+      const { id, version, spec }: StoredService = JSON.parse(text);
       const service = this.#row("services rows/service", id);
       if (!spec || !service) continue;
       const target = this.#row("services rows/target", id);
