@@ -20,6 +20,7 @@ test("status and a new framework's token warn until a mode is chosen", async () 
   expect(await warnings()).toEqual([true, true, false]);
   await user.json("isolation set trusted");
   expect(await warnings()).toEqual([false, false, false]);
+  expect((await user.run("isolation set strict")).err).toContain("rimrock service restart");
 });
 
 test("new clusters start in the deployment's mode, and an import keeps the file's", async () => {

@@ -49,7 +49,11 @@ privileges until they restart.`,
     const before = await isolation.get();
     await isolation.set({ mode, ...(allow.length > 0 && { allow: { host_paths: allow } }) });
     if (mode === "strict" && before.mode !== mode)
-      warn(context, "tasks that are already running keep their privileges until they restart");
+      warn(
+        context,
+        "tasks that are already running keep their privileges until they restart; " +
+          "restart each service of a non-operator with: rimrock service restart NAME",
+      );
     return printIsolation(context);
   },
 });

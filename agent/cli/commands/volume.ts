@@ -206,7 +206,7 @@ an archive, upload it to the new volume, and attach that.`,
     const agent = await agentIdOf(operator, word ?? failUsage("specify an agent with --agent"));
     const { volumes: asked } = await operator.volumes.create(service, { agent, member });
     const names = asked.map(({ name }) => name);
-    if (asked.length > 1 && asked.some((it) => it.shared_by))
+    if (asked.length > 1)
       warn(
         context,
         "Attaching one of these empty volumes attaches all, so upload to each of them.",
@@ -276,11 +276,36 @@ unreachable. Volumes that were created or detached together are attached togethe
   examples: ["rimrock volume attach 4c1f09ab/data"],
   run: async ({ instance }, context) => {
     const name = oneOperand(context, "specify one volume");
+    await confirmEmptyVolumes(context, name);
     const attached = await context.operator.volumes.attach(name, { instance });
     const lines = attached.volumes.map((volume) => `Attached ${described(volume)}.`);
     return printDone(context, lines.join("\n"), attached);
   },
 });
+
+/** The size of an empty directory on ext4. */
+const EMPTY_MB = 4 / 1_024;
+
+/** Notices an upload that was forgotten for one of the volumes that are attached together. */
+async function confirmEmptyVolumes(context: CommandContext, name: string): Promise<void> {
+  const { operator } = context;
+  const { service, instance_id, state } = await operator.volumes.get(name);
+  if (state !== "detached") return;
+  const all = await allPages<"volumes", Volume>("volumes", (page) =>
+    operator.volumes.list({ service, ...page }),
+  );
+  const together = all.filter((it) => it.instance_id === instance_id);
+  if (together.length < 2) return;
+  const measured = await withUsage(operator, together);
+  const empty = measured.filter(({ used_mb = Infinity }) => used_mb <= EMPTY_MB);
+  if (empty.length === 0 || empty.length === measured.length) return;
+  for (const it of empty)
+    warn(
+      context,
+      `${it.name} appears to be empty, and is attached together with the others; to fill it, run: rimrock volume upload ${it.name} FILE`,
+    );
+  await confirmOrFail(context, "Attach the volumes anyway?");
+}
 
 const remove = defineCommand({
   name: "volume delete",
