@@ -70,11 +70,14 @@ export function aclsOf(
 /** Under strict isolation, an operator's edit does not widen the users of a tenant's definition. */
 export function userRefusal(tables: Tables, caller: Identity, user: string): string | undefined {
   const action = { type: "RUN_TASK", user } as const;
-  const refusal = (): string =>
-    `Not authorized to run tasks as ${user === "" ? "the agent's own user; specify another user" : `user '${user}'`}`;
-  if (!isAuthorized(caller, action)) return refusal();
+  const who = user === "" ? "the agent's own user; specify another user" : `user '${user}'`;
+  const refusal = `Not authorized to run tasks as ${who}`;
+  if (!isAuthorized(caller, action)) return refusal;
   if (caller.tenant === undefined || strictIsolation(tables) === undefined) return undefined;
   const tenant: Identity = { kind: "framework", value: caller.tenant };
   if (isAuthorized({ ...tenant, acls: aclsOf(tables, tenant) }, action)) return undefined;
-  return `${refusal()}. The definition belongs to the tenant '${caller.tenant}', so it can run only as the users that the access list run_tasks allows that tenant`;
+  return (
+    `${refusal}. The definition belongs to the tenant '${caller.tenant}', so it can run only ` +
+    "as the users that the access list run_tasks allows that tenant"
+  );
 }

@@ -173,7 +173,7 @@ function unauthorized(
   return message;
 }
 
-/** Rejects and audits a user of the task, its executor or its checks that the caller may not use. */
+/** Rejects and audits a forbidden user of the task, its executor or its checks. */
 function usersRefusal(
   turn: Turn,
   framework: FrameworkRow,

@@ -2,7 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import { createReadStream, statSync } from "node:fs";
-import { IMPORT_WAIT_MS } from "../../../../worker/frameworks/jobs/core/limits.ts";
+import { IMPORT_WAIT_MS } from "../../../../worker/protocol/jobs/import-wait.ts";
 import type * as rimrock from "../../../../worker/protocol/rimrock/operator.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { Operator } from "../../../../worker/sdk/operator.ts";

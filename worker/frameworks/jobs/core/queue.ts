@@ -1,6 +1,7 @@
 /** The policies before a launch: pause, missed due times, overlap, allowed hours, deadline. */
 
 import { shareOf } from "../../../api/totals.ts";
+import { IMPORT_WAIT_MS } from "../../../protocol/jobs/import-wait.ts";
 import { memorySize } from "../../../std/memory-size.ts";
 import { formatCount, formatSpan } from "../../../std/readable.ts";
 import { nextAllowedMs } from "../model/allowed-hours.ts";
@@ -8,7 +9,7 @@ import { runText } from "./alarms.ts";
 import { skip, stopRun } from "./endings.ts";
 import { openInstances, tendInstances } from "./instances.ts";
 import type { JobsTurn } from "./kinds.ts";
-import { BACKLOG_RUNS, IMPORT_WAIT_MS, JOB_LIVE_MAX, MISSED_AFTER_MS } from "./limits.ts";
+import { BACKLOG_RUNS, JOB_LIVE_MAX, MISSED_AFTER_MS } from "./limits.ts";
 import { askForOffer, putWaiting, timesOf } from "./lines.ts";
 import {
   awaitsParents,
