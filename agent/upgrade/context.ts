@@ -2,6 +2,7 @@
 import { constants, realpathSync } from "node:fs";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
+import { installedFolderOf } from "../containerizer/cgroups/space/host-facts.ts";
 import { canAccess, ignoreErrors } from "../containerizer/host/files.ts";
 import { stderrLog } from "../host/log.ts";
 import type { Config } from "../options/config.ts";
@@ -16,8 +17,18 @@ export function upgradeContext(config: Config, env: NodeJS.ProcessEnv): UpgradeC
     installation: new Installation({ file, workDirectory: config.workDirectory }),
     invocation: { nodeArgs: process.execArgv, args: process.argv.slice(2), env },
     obstacle: obstacleOf(config, file),
+    warning: config.containerizer === "cgroups" ? exposureOf(file) : undefined,
     log: stderrLog({ json: config.jsonLog }),
   };
+}
+
+/** Replacing the file drops its read-only mounts, unless containers have its whole folder so. */
+export function exposureOf(file: string): string | undefined {
+  if (installedFolderOf(file) !== undefined) return undefined;
+  return (
+    `unconfined tasks that were already running may now be able to overwrite ${file}, so restart ` +
+    "them; to prevent this, move it to /opt/rimrock, and keep that free of subdirectories"
+  );
 }
 
 function obstacleOf(config: Config, file: string): string | undefined {

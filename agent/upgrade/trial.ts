@@ -28,6 +28,8 @@ export interface UpgradeContext {
   readonly invocation: Invocation;
   /** Why this machine does not upgrade, as a clause. */
   readonly obstacle: string | undefined;
+  /** What the operator should do after an upgrade. */
+  readonly warning?: string | undefined;
   readonly log: Log;
 }
 

@@ -49,14 +49,20 @@ export class Upgrader {
   /** The control plane has authorized and validated the call. Repeating it is harmless. */
   answer({ start }: link.UpgradeCall): Answer {
     this.wasReached = true;
-    const { installation, obstacle } = this.#options;
+    const { installation, obstacle, warning } = this.#options;
     const { sha256 } = installation;
     if (start !== undefined && start.sha256 !== (this.#target ?? sha256)) {
       if (obstacle !== undefined) return upgradeErrors.UPGRADE_REFUSED(obstacle);
       if (this.#target !== undefined) return upgradeErrors.UPGRADE_RUNNING(this.#target);
       void this.#start(start);
     }
-    const status = { sha256, obstacle, upgrading_to: this.#target, failure: this.#failure };
+    const status = {
+      sha256,
+      obstacle,
+      warning,
+      upgrading_to: this.#target,
+      failure: this.#failure,
+    };
     return messageAnswer("rimrock.link.UpgradeStatus", status, "application/json");
   }
 

@@ -1,6 +1,9 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { type Rollout, rollOut } from "../../../agent/cli/commands/agent/rollout.ts";
+import { exposureOf } from "../../../agent/upgrade/context.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
+import { ok } from "../../../worker/std/result.ts";
+import { machine, upgraderOn } from "./machine.ts";
 
 /** Each word is an agent, and says how it behaves. `widths`: upgrades in progress at each start. */
 async function roll(words: string, options: Partial<Rollout> = {}) {
@@ -63,4 +66,17 @@ test("a dry run starts nothing", async () => {
 
 test("a caller without the right gets one error", async () => {
   await expect(roll("denied denied")).rejects.toThrow("no right");
+});
+
+test("an upgrade warns if running containers can write to the new file", async () => {
+  const onOutcome = vi.fn();
+  const host = machine();
+  const start = () => ({ ...host.start(), warning: exposureOf(host.file) });
+  const { warning } = upgraderOn({ ...host, start }, ok("new")).status();
+  expect(warning).toContain("move it to /opt/rimrock");
+  const statuses = [{ sha256: "old" }, { sha256: "new", warning }];
+  const next = async () => statuses.shift();
+  const operator = { upgradeStatus: next, upgradeAgent: async () => ({ sha256: "old" }) };
+  await roll("custom", { operator, onOutcome });
+  expect(onOutcome.mock.calls).toMatchObject([[{ result: "UPGRADED", why: warning }]]);
 });

@@ -331,6 +331,7 @@ export interface UpgradeStatus {
   readonly upgrading_to?: string;
   readonly obstacle?: string;
   readonly failure?: string;
+  readonly warning?: string;
 }
 
 /** `rimrock.link.RestrictedCall` */

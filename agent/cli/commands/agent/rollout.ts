@@ -102,7 +102,8 @@ async function awaitVerdict(
       await clock.sleep(error.retryAfterMs ?? 0);
     });
     if (!status || status.upgrading_to !== undefined) continue;
-    if (status.sha256 === upgrade.sha256) return { result: "UPGRADED" };
+    if (status.sha256 === upgrade.sha256)
+      return { result: "UPGRADED", ...(status.warning && { why: status.warning }) };
     const why = status.failure ?? "the agent restarted before the new version was tried";
     return { result: "FAILED", why: `${why}; the previous version is still running` };
   }
