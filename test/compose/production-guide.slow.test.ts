@@ -7,7 +7,8 @@
  * - ssh, scp and sudo: the machine `control` is both the user's computer and the server.
  * - Public DNS is /etc/hosts, Let's Encrypt is Pebble, the bucket is MinIO, and Slack is RECEIVER,
  *   whose local address RIMROCK_HOOK_ALLOW admits.
- * - Docker Hub: the images of Python and Redis are made from Debian's programs, and Caddy is Debian's.
+ * - Docker Hub: the images of Python and Redis are made from Debian's programs, and Caddy is
+ *   Debian's own.
  */
 import { execFileSync } from "node:child_process";
 import { copyFileSync, readFileSync } from "node:fs";
@@ -77,7 +78,7 @@ const substitute = (text: string): string =>
     .replace(/^rimrock secret set/gm, `printf ${KEY} | $&`)
     .replace(/^rimrock hook add/gm, "echo http://127.0.0.1:8099/ | $&");
 
-/** The lines appear in this order. `…` is any text in a line, or any lines. Columns may be wider. */
+/** `…` stands for any text in a line, or for any lines. Columns may be wider. */
 function patternOf(sample: string): RegExp {
   const lines = sample
     .trimEnd()

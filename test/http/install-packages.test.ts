@@ -1,4 +1,4 @@
-/** The installer's offer of packages. The package managers are stand-ins that record their arguments. */
+/** The installer's offer of packages. Stand-ins for the package managers record their calls. */
 import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";

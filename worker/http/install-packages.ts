@@ -1,7 +1,7 @@
 /**
  * The part of the install script that offers the distribution's packages.
  *
- * 1. Only `--install-packages` or a "yes" on the terminal installs anything, and never with `--root`.
+ * 1. Installing needs `--install-packages` or a "yes" on the terminal. `--root` installs none.
  * 2. A package counts as present if its program is, so a copy from elsewhere is left alone.
  * 3. The question has a time limit, because tools such as Ansible run scripts on a terminal too.
  */

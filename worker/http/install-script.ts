@@ -277,7 +277,8 @@ apply() {
   fi
   unit | do_it "write $root/etc/systemd/system/$service" put "$root/etc/systemd/system/$service" 644
   if [ "$dry_run" = yes ]; then unit | sed 's/^/    /'; fi
-  grep -Eq '"keep[-_]secrets": "?true' "$work/agent.json" || say "after a reboot, services with secrets wait for the control plane; to store their secrets here, run this again with --keep-secrets"
+  grep -Eq '"keep[-_]secrets": "?true' "$work/agent.json" ||
+    say "after a reboot, services with secrets wait for the control plane; to store their secrets here, run this again with --keep-secrets"
   if [ "$start" = no ] || [ -n "$root" ]; then
     say "the agent was not started; to start it, run: systemctl enable --now $service"
   elif has_systemd; then
