@@ -34,7 +34,8 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "compose/production-guide": [
     "docs/guides/production.md",
     "docs/self-hosting/",
-    "worker/http/install-",
+    "worker/http/install-script.ts",
+    "worker/http/install-packages.ts",
     "test/compose/",
   ],
   "core/allocator/properties/many-agents": ["worker/core/allocator/"],
@@ -56,7 +57,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "e2e/slurm/as-in-slurm": [
     "agent/cli/commands/slurm/",
     "agent/gang-launcher/",
-    "agent/slurm-step/",
+    "agent/host/slurm-job.ts",
     "test/bench/slurm/",
     "test/e2e/slurm/",
   ],
