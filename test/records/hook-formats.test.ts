@@ -1,7 +1,9 @@
 /** What Slack, Discord and PagerDuty receive. */
 
 import { readFileSync } from "node:fs";
+import { isDeepStrictEqual } from "node:util";
 import { expect, test } from "vitest";
+import { HookFeed } from "../../worker/durable/records/hook-feed.ts";
 import { bodies } from "../../worker/hooks/formats.ts";
 import type { HookMessage } from "../../worker/hooks/message.ts";
 import { furtherPagerDutyEvents } from "../../worker/hooks/pagerduty.ts";
@@ -92,8 +94,41 @@ test("deleting a service resolves the alert for its backups too", () => {
   const delivery = { message, clusterId: "c", types: ["service"] } as never;
   expect([bodies.pagerduty(delivery), ...furtherPagerDutyEvents(delivery)]).toEqual([
     { event_action: "resolve", dedup_key: "rimrock/c/service:/db" },
+    { event_action: "resolve", dedup_key: "rimrock/c/deployment:/db" },
     { event_action: "resolve", dedup_key: "rimrock/c/backup:/db" },
   ]);
+});
+
+test.each([
+  ["service.crash_loop", "service.recovered", true],
+  ["service.stuck", "service.recovered", true],
+  ["service.backup_failed", "service.backup_disabled", true],
+  ["service.failed", "service.deployed", true],
+  // The old version runs well after a rollback, but the new one still needs a fix.
+  ["service.failed", "service.recovered", false],
+] as const)("the alert for %s is resolved by %s: %s", (begins, ends, isResolved) => {
+  const [first, last] = [begins, ends].map((type) => {
+    const message = { type, text: "", definition: { id: "/db" } };
+    const delivery = { message, clusterId: "c", types: ["service"] } as never;
+    return [bodies.pagerduty(delivery), ...furtherPagerDutyEvents(delivery)];
+  });
+  const resolution = { event_action: "resolve", dedup_key: first[0].dedup_key };
+  expect(last.some((it) => isDeepStrictEqual(JSON.parse(JSON.stringify(it)), resolution))).toBe(
+    isResolved,
+  );
+});
+
+test("a stored PagerDuty hook gets the resolving types that its filter lacks", () => {
+  const event = { type: "service.recovered", number: 1, definition: { id: "/db", message: "" } };
+  const line = { ...event, text: JSON.stringify(event) };
+  const log = { first: 1, cursor: { life: "a", number: 0 } };
+  const [pagerDuty, slack] = ["pagerduty", "slack"].map((format) => {
+    const row = { name: "old", format, filter: { types: ["service.stuck", "service.deployed"] } };
+    return new HookFeed(log as never, row as never, undefined).next({ kind: "admin" }, 0, () => [
+      line,
+    ]);
+  });
+  expect([pagerDuty?.message.type, slack]).toEqual(["service.recovered", undefined]);
 });
 
 test("PagerDuty's alert is triggered and resolved, and its key stays sealed", async () => {

@@ -26,9 +26,11 @@ const CONDITIONS: readonly Condition[] = [
   },
   { begins: ["framework.disconnected"], ends: ["framework.reconnected"] },
   {
-    begins: ["service.failed", "service.crash_loop", "service.stuck"],
-    ends: ["service.deployed", "service.deleted"],
+    begins: ["service.crash_loop", "service.stuck"],
+    ends: ["service.recovered", "service.deployed", "service.deleted"],
   },
+  // A rollback lets the service recover, but its new version still needs a fix.
+  { kind: "deployment", begins: ["service.failed"], ends: ["service.deployed", "service.deleted"] },
   {
     begins: ["job.failing", "job.silent", "job.missed", "job.late", "job.long", "job.stuck"],
     ends: ["job.recovered", "job.deleted"],
@@ -36,7 +38,7 @@ const CONDITIONS: readonly Condition[] = [
   {
     kind: "backup",
     begins: ["service.backup_failed", "service.backup_overdue"],
-    ends: ["service.backed_up", "service.deleted"],
+    ends: ["service.backed_up", "service.backup_disabled", "service.deleted"],
   },
   { begins: ["hook.disabled"], ends: ["hook.enabled", "hook.removed"] },
   { begins: ["maintenance.started"], ends: ["maintenance.ended"] },
@@ -68,7 +70,7 @@ export function pagerDutyEvent(delivery: Delivery): object {
   return eventFor(delivery, conditionsAt(delivery)[0]);
 }
 
-/** A request resolves only one alert, but a deleted service or agent may have had two. */
+/** A request resolves only one alert, but a service or agent may have had several. */
 export function furtherPagerDutyEvents(delivery: Delivery): readonly object[] {
   return conditionsAt(delivery)
     .slice(1)

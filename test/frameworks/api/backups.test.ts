@@ -108,6 +108,18 @@ test("a scheduled backup runs without free CPUs, and a failure is reported until
   expect(active()).toMatchObject([{ may_create: false }]);
 });
 
+test.each([
+  [{ problem: "a disk is full" }, 1],
+  [SAVED, 0],
+])("removing the schedule is an event only if that ends an alert: %j", async (result, count) => {
+  const { apply, cluster, finish, events } = await open();
+  await apply(db(HOURLY));
+  await cluster.advance(60 * MINUTE);
+  await finish(result);
+  await apply({ ...db(), rimrock: {} });
+  expect(await events("backup_disabled")).toBe(count);
+});
+
 test("a backup that hangs is overdue, is not started twice, and ends with its service", async () => {
   const { apply, cluster, active, status, events, run } = await open();
   await apply(db(HOURLY));

@@ -16,8 +16,8 @@ async function loseMachineOf(fields) {
   await cluster.advance(100_000);
   cluster.restartFramework();
   await cluster.advance(600_000);
-  const events = async () =>
-    (await cluster.request("GET", "/events/search?types=service.stuck")).json.events;
+  const events = async (verb = "stuck") =>
+    (await cluster.request("GET", `/events/search?types=service.${verb}`)).json.events;
   return { cluster, service, events, rimrock: (line) => start(line).end() };
 }
 
@@ -35,6 +35,8 @@ test.each([
   await cluster.advance(10_000);
   expect((await service()).counts.ready).toBe(1);
   expect(await events()).toHaveLength(1);
+  await cluster.advance(100_000);
+  expect(await events("recovered")).toHaveLength(1);
 });
 
 test.each([{}, { rimrock: { set: { replaceAfterSeconds: 300 } } }])(
@@ -42,6 +44,7 @@ test.each([{}, { rimrock: { set: { replaceAfterSeconds: 300 } } }])(
   async (fields) => {
     const { service, events } = await loseMachineOf(fields);
     expect([await events(), (await service()).counts.ready]).toEqual([[], 1]);
+    expect(await events("recovered")).toEqual([]);
   },
 );
 
@@ -55,4 +58,20 @@ test("an instance that its agent cannot reach is reported once, with the cause",
   const { events } = (await cluster.request("GET", "/events/search?types=service.stuck")).json;
   expect(events).toMatchObject([{ definition: { message: expect.stringContaining("Docker") } }]);
   expect(unfolded((await start("status").end()).out)).toContain(events[0].definition.message);
+  const recovered = async () => {
+    await cluster.advance(100_000);
+    return (await cluster.request("GET", "/events/search?types=service.recovered")).json.events;
+  };
+  expect(await recovered()).toEqual([]);
+  cluster.tasks()[0].report({ rimrock: { unreachable: "" } });
+  expect(await recovered()).toHaveLength(1);
+});
+
+test("a stuck service recovers when its machine returns", async () => {
+  const { cluster, service, events } = await loseMachineOf(WITH_VOLUME);
+  const [{ agent_id }] = (await service()).instances;
+  expect(await events("recovered")).toEqual([]);
+  cluster.agents.find(({ id }) => id === agent_id).reconnect();
+  await cluster.advance(100_000);
+  expect(await events("recovered")).toMatchObject([{ definition: { id: "/db" } }]);
 });

@@ -48,6 +48,23 @@ test("a version that has worked outlasts the crash limit, and recovers by itself
   expect(engine.commands()).toEqual(["v1"]);
 });
 
+test("a crash loop is over once the service has run for a minute, and may begin again", async () => {
+  const { cluster, ...engine } = await startEngine();
+  await engine.deploy({ maxLaunchDelaySeconds: 5, rimrock: { crashLimit: 2 } });
+  const alerts = () =>
+    engine.announced.flatMap(({ type }) => /crash_loop|recovered/.exec(type) ?? []);
+  for (const before of [[], ["crash_loop", "recovered"]]) {
+    for (const _ of [1, 2, 3, 4]) {
+      engine.task().end("TASK_FAILED");
+      await cluster.advance(50_000);
+    }
+    expect(alerts()).toEqual([...before, "crash_loop"]);
+    cluster.restartFramework();
+    await cluster.advance(30_000);
+    expect(alerts()).toEqual([...before, "crash_loop", "recovered"]);
+  }
+});
+
 test("a new version stops at the crash limit, even if an earlier one has worked", async () => {
   const engine = await startEngine();
   const rimrock = { crashLimit: 2, proofSeconds: 1, rollBack: false };

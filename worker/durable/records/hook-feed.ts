@@ -5,6 +5,7 @@
 import type { Identity } from "../../api/identity.ts";
 import type { HookRow } from "../../core/state/hook-rows.ts";
 import type { HookMessage } from "../../hooks/message.ts";
+import { withResolvingTypes } from "../../hooks/pagerduty.ts";
 import { describeEvent } from "../../protocol/records/event-text.ts";
 import type { ClusterEvent, EventCursor } from "../../protocol/records/events.ts";
 import type { HookAttempt, ListedHook } from "../../protocol/records/hooks.ts";
@@ -175,9 +176,13 @@ export class HookFeed {
   /** Nobody thinks of subscribing to an expiry, so its warning passes the filter of types. */
   #chooserFor(owner: Identity): Chooser {
     const { name, filter, format } = this.row;
-    // Every user's token would open an incident that nothing resolves.
-    const more = format === "pagerduty" ? [] : ["token.expiring"];
-    const choose = chooserOf(owner, { ...filter, types: [...filter.types, ...more] });
+    // In PagerDuty, every user's token would open an incident that nothing resolves. Its stored
+    // filter lacks the resolving types that are newer than the hook.
+    const types =
+      format === "pagerduty"
+        ? withResolvingTypes(filter.types)
+        : [...filter.types, "token.expiring"];
+    const choose = chooserOf(owner, { ...filter, types });
     return (line) =>
       line.type === "hook.expiring" && JSON.parse(line.text).hook.name === name
         ? line.text

@@ -86,9 +86,11 @@ const verbs = {
     "backed_up",
     "backup_failed",
     "backup_overdue",
+    "backup_disabled",
     "scaled",
     "demand_failed",
     "stuck",
+    "recovered",
   ],
   run: ["created", "finished", "failed", "killed", "stuck"],
   job: [

@@ -32,6 +32,7 @@ const KINDS = {
   "service.backup_failed": ["failure", "could not be backed up"],
   "service.backup_overdue": ["failure", "has an overdue backup"],
   "service.stuck": ["failure", "needs an operator"],
+  "service.recovered": ["recovery", "recovered"],
   "job.failing": ["failure", "failed"],
   "job.missed": ["failure", "missed a run"],
   "job.paused": ["pause", "was paused"],

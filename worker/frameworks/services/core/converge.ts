@@ -30,6 +30,7 @@ import { isCompleted, isDone, isWaiting } from "./instances/instance-facts.ts";
 import { retire } from "./instances/instances.ts";
 import { move } from "./instances/moves.ts";
 import { expireOneOff, expiryMsOf, forgetOneOff } from "./instances/one-offs.ts";
+import { announceRecovery, recoveryMsOf } from "./instances/recovery.ts";
 import { policyTimesOf, setRestartPolicies } from "./instances/restart-policies.ts";
 import { replace, updateInPlace } from "./instances/rolling.ts";
 import { isInformed, scale } from "./instances/scale.ts";
@@ -69,6 +70,7 @@ export function converge(turn: Turn, serviceId: string): void {
     setGauges,
     setRestartPolicies,
     judgeRollout,
+    judgeRecovery,
     scheduleBackups,
     rest,
   ]) {
@@ -156,6 +158,12 @@ function judgeRollout(turn: Turn, fleet: Fleet): void {
   turn.dirty.add(id);
 }
 
+function judgeRecovery(turn: Turn, fleet: Fleet): void {
+  // A one-off task that was given up has no instance, and never reaches its target.
+  if (fleet.target.isAlerting && (fleet.all.length === 0 || isReached(turn.state, fleet)))
+    announceRecovery(turn, fleet);
+}
+
 function replacesWorking(state: State, { target, definition }: Fleet): boolean {
   const { id, provedVersion, provedExit, awaits } = target;
   if (provedVersion === undefined || provedExit || awaits) return false;
@@ -221,7 +229,7 @@ function rest(turn: Turn, fleet: Fleet): void {
   const times = fleet.unsettled
     .filter(needsTending)
     .flatMap((instance) => timesOf(state, fleet, instance));
-  times.push(gatheredMs, expiryMsOf(definition));
+  times.push(gatheredMs, expiryMsOf(definition), recoveryMsOf(fleet));
   for (const ms of [...poolTimesOf(fleet), ...gaugeTimesOf(fleet), ...policyTimesOf(fleet)])
     times.push(ms);
   for (const ms of backupTimesOf(state, id)) times.push(ms);

@@ -98,6 +98,8 @@ export interface TargetRow extends Row {
   /** Its deployment ended before its step: the target lags until this dependency is deployed. */
   readonly awaits?: string | undefined;
   readonly backoff?: Backoff | undefined;
+  /** `service.crash_loop` or `service.stuck` was announced, and `service.recovered` not yet. */
+  readonly isAlerting?: boolean | undefined;
   readonly lastFailure?: Failure | undefined;
   readonly failedOn?: FailedOn | undefined;
   readonly lastRun?: StepRun | undefined;

@@ -38,8 +38,17 @@ export function scheduleBackups(turn: Turn, { target: { id: serviceId } }: Fleet
   const { state } = turn;
   const service = state.services.get(serviceId);
   const members = new Set(service?.spec.rimrock.backup && membersOf(service));
-  for (const row of seriesOf(state, serviceId))
-    if (!members.has(row.member)) state.backups.delete(seriesName(row));
+  const dropped = seriesOf(state, serviceId).filter(({ member }) => !members.has(member));
+  for (const row of dropped) state.backups.delete(seriesName(row));
+  // No next backup will end the alert, which all members of a set share.
+  const failing = dropped.filter(isFailing).map(seriesName).join(", ");
+  if (service && failing && !seriesOf(state, serviceId).some(isFailing))
+    announce(
+      turn,
+      service,
+      "service.backup_disabled",
+      `Backups of ${failing} are no longer scheduled.`,
+    );
   for (const task of backupTasksOf(state, serviceId)) reviewTask(turn, task, service);
   if (service) for (const member of members) reviewSeries(turn, service, member);
 }
@@ -124,6 +133,10 @@ export function backupTimesOf(state: State, serviceId: string): readonly number[
   ];
 }
 
+function isFailing({ failure, isOverdue }: SeriesRow): boolean {
+  return failure !== undefined || isOverdue === true;
+}
+
 function overdueText(row: SeriesRow): string {
   return `The backup of ${seriesName(row)} is more than an hour overdue.`;
 }
@@ -131,7 +144,7 @@ function overdueText(row: SeriesRow): string {
 /** A sentence, if a backup of the service has failed, is overdue or was not checked. */
 export function backupWarning(state: State, serviceId: string): string | undefined {
   const rows = seriesOf(state, serviceId);
-  const row = rows.find((it) => it.failure || it.isOverdue);
+  const row = rows.find(isFailing);
   if (!row && rows.some((it) => it.isUnchecked))
     return "Its agent was too old to check the last backup for lost data, so no old backup is deleted. Run 'rimrock agent upgrade', and back up again.";
   return row?.failure ? failureText(seriesName(row), row.failure.why) : row && overdueText(row);

@@ -19,7 +19,7 @@ import { announce, type Turn } from "../turn.ts";
 import { startedMsOf } from "./instance-facts.ts";
 
 /** A failure after so long in service begins a new row of failures. */
-const STABLE_MS = 60_000;
+export const STABLE_MS = 60_000;
 /** Without it, a launch that the master refuses would be repeated as fast as offers come. */
 const REFUSED_DELAY_MS = 1_000;
 /** After so long without a failure, every agent is as good as any other again. */
@@ -114,9 +114,10 @@ function countFailure(
     delayMs: isAtLimit ? longestMs : delayMs,
     isCrashLoop,
   };
-  const delayed = state.targets.put({ ...target, backoff });
+  const isAlerting = isAtLimit || target.isAlerting;
+  const delayed = state.targets.put({ ...target, backoff, isAlerting });
   if (isCrashLoop) announce(turn, definition, "service.crash_loop", crashLoopText(delayed));
-  else if (isAtLimit && before < crashLimit) {
+  else if (isAtLimit && (before < crashLimit || !target.isAlerting)) {
     const count = `${formatCount(failures, "failure")} in a row${failureClause(target.lastFailure)}`;
     const text = `Crash loop: restarting every ${formatSpan(longestMs)} after ${count}.`;
     announce(turn, definition, "service.crash_loop", text);

@@ -3,8 +3,8 @@
 import { shortId } from "../../../../protocol/ids.ts";
 import { instanceName } from "../../../../protocol/services/instance-name.ts";
 import { instanceAdvice } from "../backups/advice.ts";
-import type { InstanceRow } from "../rows.ts";
-import { definitionOf } from "../selectors.ts";
+import type { Definition, InstanceRow } from "../rows.ts";
+import { definitionOf, targetOf } from "../selectors.ts";
 import { announce, type Turn } from "../turn.ts";
 import { whyNoVolumes } from "../volumes/shared.ts";
 import type { Fleet } from "./fleet.ts";
@@ -17,7 +17,7 @@ export function announceStuck(turn: Turn, fleet: Fleet): void {
     if (instance.lostSinceMs === instance.announcedLossMs) continue;
     const text = whyStuck(turn, fleet, instance);
     if (text === undefined) continue;
-    announce(turn, fleet.definition, "service.stuck", text);
+    alert(turn, fleet.definition, text);
     putInstance(turn, { ...instance, announcedLossMs: instance.lostSinceMs });
   }
 }
@@ -26,7 +26,12 @@ export function announceStuck(turn: Turn, fleet: Fleet): void {
 export function announceCutOff(turn: Turn, instance: InstanceRow, why: string): void {
   const name = `${instanceLabel(instance)} on ${instance.site?.hostname}`;
   const text = `${name} cannot be reached at its published address: ${why}`;
-  announce(turn, definitionOf(turn.state, instance), "service.stuck", text);
+  alert(turn, definitionOf(turn.state, instance), text);
+}
+
+function alert(turn: Turn, definition: Definition, text: string): void {
+  turn.state.targets.put({ ...targetOf(turn.state, definition.id), isAlerting: true });
+  announce(turn, definition, "service.stuck", text);
 }
 
 /** Ends with the command that frees the instance. Undefined unless it is stuck. */
