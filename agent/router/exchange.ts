@@ -214,10 +214,13 @@ export class Exchange implements SocketUser {
     if (attempt === undefined) return;
     if (attempt.sent === "NOTHING" && attempt.isReused) return void this.#skipStale();
     this.#leaveUpstream();
-    // A server that closes without reading the whole request resets the connection.
-    const hasEnded = errno === undefined || errno === "ECONNRESET";
+    const { head } = attempt.reader;
+    // A reset may have cut the response short (RFC 9112, section 8). But a server that rejects a
+    // request without reading its body causes one too, and the visitor needs that error.
+    const isRejection = hasBody(this.#request) && (head?.statusCode ?? 0) >= 400;
+    const hasEnded = errno === undefined || (errno === "ECONNRESET" && isRejection);
     if (attempt.sent === "NOTHING") this.#refused(attempt.socket.instance, errno);
-    else if (hasEnded && attempt.reader.head?.length === "UNTIL_CLOSE") this.#response.end();
+    else if (hasEnded && head?.length === "UNTIL_CLOSE") this.#response.end();
     else this.#broke(attempt, "CLOSED");
   }
 

@@ -25,6 +25,8 @@ export class InstanceSocket extends Socket {
   isReusable = true;
   /** Set once it has been in the pool. */
   idleTimer: NodeJS.Timeout | undefined;
+  /** The kernel reports a reset only once, so reading sees an orderly end after a failed write. */
+  #wasReset = false;
 
   constructor(instance: Address) {
     const options = {
@@ -34,7 +36,7 @@ export class InstanceSocket extends Socket {
     };
     super(options);
     this.instance = instance;
-    this.on("end", () => this.#closed(undefined));
+    this.on("end", () => this.#ended());
     this.on("error", (error) => this.#closed(errnoOf(error)));
     try {
       this.connect(instance.port, instance.ip).setNoDelay().setKeepAlive(true, 15_000);
@@ -49,6 +51,16 @@ export class InstanceSocket extends Socket {
     if (this.user === undefined) this.destroy();
     else this.user.onBytes(READ_BUFFER.toString("latin1", 0, length));
     return true;
+  }
+
+  /**
+   * libuv reports a reset that arrives with the last bytes as an orderly end. An empty write sends
+   * nothing, but fails at once with the connection's error, unless another write is waiting.
+   */
+  #ended(): void {
+    if (this.user === "STREAM") return;
+    if (this.user) super._write("", "latin1", (error) => this.#written(error, () => {}));
+    this.#closed(this.#wasReset ? "ECONNRESET" : undefined);
   }
 
   #closed(errno: string | undefined): void {
@@ -72,6 +84,8 @@ export class InstanceSocket extends Socket {
   #written(error: Error | null | undefined, done: Written): void {
     const isClosed = error && ["EPIPE", "ECONNRESET"].includes(errnoOf(error));
     if (isClosed) this.isReusable = false;
+    // EPIPE means that the instance had closed in order before it reset the connection.
+    if (isClosed && errnoOf(error) === "ECONNRESET") this.#wasReset = true;
     done(isClosed ? null : error);
   }
 }

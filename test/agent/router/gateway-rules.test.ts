@@ -94,6 +94,37 @@ test("a response that breaks off resets an HTTP/1.0 client's connection", async 
   await expect(once(visitor.socket, "close")).rejects.toThrow("ECONNRESET");
 });
 
+test.each([
+  ["later", (socket: Socket) => socket.resetAndDestroy()],
+  ["with the last bytes", (socket: Socket) => socket.write("more") && socket.resetAndDestroy()],
+])("a response without a length breaks off if a reset arrives %s", async (_, reset) => {
+  const { send, sockets } = await routeToRaw((it) => it.write(`${OK}\r\nsome`));
+  const response = await send();
+  sockets.forEach(reset);
+  await expect(text(response)).rejects.toThrow("aborted");
+});
+
+test("a response without a length is complete if the reset follows an orderly close", async () => {
+  const { connect } = await routeToRaw((socket) => {
+    // As with Python's http.server, when a handler leaves the request's body unread.
+    socket.pause().end(`${OK}\r\nwhole`, () => socket.destroy());
+  });
+  const visitor = await connect();
+  const body = Buffer.alloc(8 << 20);
+  visitor.send(`POST / HTTP/1.1\r\nHost: ${HOST}\r\nContent-Length: ${body.length}\r\n\r\n`);
+  await new Promise((resolve) => visitor.socket.write(body, resolve));
+  await visitor.readHead();
+  expect(`${await visitor.readBytes(15)}`).toBe("5\r\nwhole\r\n0\r\n\r\n");
+});
+
+test("a rejection without a length survives the reset that an unread body causes", async () => {
+  const { ask } = await routeToRaw((socket) => {
+    socket.write("HTTP/1.0 403 Forbidden\r\n\r\nno");
+    socket.resetAndDestroy();
+  });
+  expect(await ask({ method: "POST" }, "unread")).toBe("403 no");
+});
+
 test("a head that arrives byte by byte is repaired, and the body is not", async () => {
   const { send } = await routeToRaw(async (socket) => {
     for (const byte of `HTTP/1.1 102\n\n${OK}X : a\r\n\tb\n\nc :\n d`)
