@@ -95,6 +95,17 @@ describe.skipIf(needs.missing || requirement("cgroups").missing)(needs.title("bu
     expect(await cli("job logs sum")).toContain(`a $b --c ${sum}`);
   }, 120_000);
 
+  test("job add uploads a large --file, unless it only plans", async () => {
+    const { write, cli } = newApp();
+    const large = randomBytes(200_000);
+    write("large", large);
+    const add = (flags: string) => cli(`job add flagged --file large ${flags} -- md5sum large`);
+    expect(await add("--plan")).not.toContain("Upload");
+    expect(await add("--yes")).toContain("Uploaded the files of flagged");
+    await cli("job run flagged --wait");
+    expect(await cli("job logs flagged")).toContain(createHash("md5").update(large).digest("hex"));
+  }, 120_000);
+
   test("a team gets neither another team's image nor its layers from the agent's cache", async () => {
     const [red, blue] = await Promise.all(
       ["red", "blue"].map(async (role) => {

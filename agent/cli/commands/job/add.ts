@@ -54,7 +54,8 @@ is invalid, none are saved. Replacing a job keeps its history, and a paused job 
     if (args.length > 0 && values.cmd !== undefined) failUsage("use --cmd or -- COMMAND, not both");
     if (args.length === 1 && /\s/.test(args.join()) && !values.image)
       failUsage("the command after -- runs without a shell; use --cmd for a shell command line");
-    const json = JSON.stringify({ name, args, ...(await definitionOf(values, context)) });
+    const fields = await definitionOf({ ...values, name }, context);
+    const json = JSON.stringify({ name, args, ...fields });
     return await saveJobs(context, values, json, (updated) =>
       updated.map((each) => `This replaces the job ${each}.`),
     );

@@ -16,7 +16,7 @@ import {
   orFail,
 } from "../../toolkit/command.ts";
 import { parseEach } from "../../toolkit/command-line/parse.ts";
-import { readFileFlags } from "../../toolkit/files/local-files.ts";
+import { type LocalContent, readFileFlags } from "../../toolkit/files/local-files.ts";
 import {
   deviceFields,
   imageOf,
@@ -97,8 +97,11 @@ export const definitionFlags = {
   ...settingFlags,
 } as const satisfies Flags;
 
+/** `name` stands for the job in messages. */
+type Saving = { readonly name: string; readonly plan: boolean | undefined };
+
 export async function definitionOf(
-  values: FlagValues<typeof definitionFlags>,
+  values: FlagValues<typeof definitionFlags> & Saving,
   context: CommandContext,
 ): Promise<Fields> {
   const { schedule, zone, after, hours, cmd, description } = values;
@@ -124,11 +127,15 @@ export async function definitionOf(
     when: parentRules.find((rule) => rule === values.when),
     allowedHours: hours === undefined ? undefined : { from, to, zone },
     parameters: Object.fromEntries(parameters.map(([name, value]) => [name, { default: value }])),
-    ...settingsOf(values),
+    ...(await settingsOf(values, context)),
   };
 }
 
-export function settingsOf(values: FlagValues<typeof settingFlags>): Fields {
+/** Uploads the files that do not fit into a definition, except for a plan. */
+export async function settingsOf(
+  values: FlagValues<typeof settingFlags> & Saving,
+  context: CommandContext,
+): Promise<Fields> {
   const { cpus, mem, disk, role, user, agent, retries, limit } = values;
   if (limit !== undefined && values["time-limit"] !== undefined)
     failUsage("--limit and --time-limit are the same setting; use only one");
@@ -137,7 +144,11 @@ export function settingsOf(values: FlagValues<typeof settingFlags>): Fields {
     ...(agent === undefined ? [] : [["hostname", agent]]),
     ...orFail(pairs("agent-attribute", values["agent-attribute"]), failUsage),
   ];
-  return {
+  let archive: LocalContent["archive"];
+  const files = readFileFlags(values.file, "job", failUsage, (large) => {
+    archive = large;
+  });
+  const settings = {
     cpus,
     mem,
     disk,
@@ -145,6 +156,7 @@ export function settingsOf(values: FlagValues<typeof settingFlags>): Fields {
     role,
     user,
     ...surroundingsOf(values),
+    fetch: files.map(artifactOf),
     constraints: places.map(([field, value]) => [field, "IS", value]),
     missed: missedPolicies.find((policy) => policy === values.missed),
     overlap: overlapPolicies.find((policy) => policy === values.overlap),
@@ -152,7 +164,17 @@ export function settingsOf(values: FlagValues<typeof settingFlags>): Fields {
     ...attemptSettings(values),
     timeLimitSeconds: seconds(limit ?? values["time-limit"]),
     startDeadlineSeconds: seconds(values["start-deadline"]),
-  };
+  } satisfies Fields;
+  if (archive) {
+    const { publishFiles } = await import("../../toolkit/build/publish.ts");
+    await publishFiles(context, archive, {
+      kind: "job",
+      role,
+      name: values.name,
+      plan: values.plan,
+    });
+  }
+  return settings;
 }
 
 function surroundingsOf(values: FlagValues<typeof taskFlags>): Fields {
@@ -181,6 +203,5 @@ function surroundingsOf(values: FlagValues<typeof taskFlags>): Fields {
     ]),
     secrets: sources,
     container: docker || volumes.length > 0 ? { type: "MESOS", docker, volumes } : undefined,
-    fetch: readFileFlags(values.file, "job", failUsage).map(artifactOf),
   };
 }

@@ -64,7 +64,8 @@ and can run on any agent. To change this, use --overlap, --mem and --agent.`,
   ],
   run: async (values, context) => {
     const entries = await readCrontabs(context, values);
-    const settings = settingsOf(values);
+    // The output of --print refers to uploaded files too, so only --plan skips the upload.
+    const settings = await settingsOf({ ...values, name: "the crontab" }, context);
     const jobs = entries.map(({ job, prefix }) => ({
       ...settings,
       ...job,

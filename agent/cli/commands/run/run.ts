@@ -272,15 +272,8 @@ async function uploadFiles(
   archive: LocalContent["archive"],
 ): Promise<void> {
   if (archive === undefined) return;
-  const { publish } = await import("../../toolkit/build/publish.ts");
-  const origin = {
-    folder: undefined,
-    kind: "run",
-    role,
-    refuse: failUsage,
-    warn: () => {},
-  } as const;
-  await publish(context, [{ task: {}, origin, archive }], {}, async () => []);
+  const { publishFiles } = await import("../../toolkit/build/publish.ts");
+  await publishFiles(context, archive, { kind: "run", role });
 }
 
 const AGENTS_READ = 1_000;

@@ -9,7 +9,7 @@ import { objectOf, strings } from "../../../containerizer/docker/json.ts";
 import { withFile } from "../../../containerizer/host/files.ts";
 import { digestOf } from "../../../containerizer/images/manifest.ts";
 import { type CommandContext, fail, failUsage } from "../command.ts";
-import type { LocalContent } from "../files/local-files.ts";
+import type { LocalContent, Origin } from "../files/local-files.ts";
 import { printable, warn } from "../terminal/print.ts";
 import {
   type BuildCommand,
@@ -88,6 +88,16 @@ export async function publish(
     await builder.close();
   }
   await uploaders.find(({ hasUploaded }) => hasUploaded)?.prune();
+}
+
+/** Uploads the files of `--file` that do not fit into a definition. */
+export function publishFiles(
+  context: CommandContext,
+  archive: LocalContent["archive"],
+  { kind, role, name, plan }: Pick<Origin, "kind" | "role"> & PublishOptions & { name?: string },
+): Promise<void> {
+  const origin = { folder: undefined, kind, role, refuse: failUsage, warn: () => {} };
+  return publish(context, [{ task: { name }, origin, archive }], { plan }, async () => []);
 }
 
 /** Validates `build`, and replaces it with an image that is good enough for a plan. */
