@@ -88,14 +88,27 @@ export async function placeSlurmStep(
     await makeFolder(folder);
     await place(main, (path) => writeFile(path, program));
     // The job pays for this process's memory.
-    const argv = [...(await nodeFor(folder, { hasImage: false })), "--max-semi-space-size=1", main];
-    await place(script, (path) =>
-      writeFile(path, `exec ${argv.map(shellQuoted).join(" ")} "$@"\n`),
-    );
+    const node = [...(await nodeFor(folder, { hasImage: false })), "--max-semi-space-size=1"];
+    await place(script, (path) => writeFile(path, stepScript(node, main)));
   } catch (cause) {
     return err(`cannot copy srun to ${folder}: ${errnoOf(cause)}`);
   }
   return ok({ folder, script });
+}
+
+/**
+ * A job's `ulimit -v` is meant for its tasks, which get it from what `srun` has recorded. If it is a
+ * hard limit, Node must do without the 700 MB that it reserves for compiled code and malloc's arenas.
+ */
+function stepScript(node: readonly string[], main: string): string {
+  const exec = (...flags: string[]) =>
+    `exec ${[...node, ...flags, main].map(shellQuoted).join(" ")} "$@"`;
+  // Without the second flag, Node 22 and older print a warning. Later ones lack it.
+  const isOld = Number.parseInt(process.versions.node, 10) <= 22;
+  return `ulimit -Sv unlimited 2>/dev/null && ${exec()}
+ulimit -Sv "$(ulimit -Hv)"; export MALLOC_ARENA_MAX=1
+${exec("--jitless", ...(isOld ? ["--no-expose-wasm"] : []))}
+`;
 }
 
 async function makeFolder(folder: string): Promise<void> {

@@ -36,6 +36,7 @@ import {
   parseStates,
   userOf,
 } from "./jobs.ts";
+import { labelsOf } from "./labels.ts";
 import { RECORD_FIELDS } from "./lists.ts";
 import { numericStyle, type Style, styleOf } from "./style.ts";
 import { printDocument, printLines, SCOPE_OPTIONS, type Tool, wantsDocument } from "./tool.ts";
@@ -223,7 +224,9 @@ async function accountedJobs(
 }
 
 function earlierAttempts(job: Job): readonly Job[] {
-  return job.attempts.map((tasks) => ({ ...job, state: "REQUEUED", tasks }));
+  // The job's labels have the partition of its latest attempt.
+  const labels = labelsOf(job.run);
+  return job.attempts.map((tasks) => ({ ...job, labels, state: "REQUEUED", tasks }));
 }
 
 function selectorsOf({ given, items }: Line, fields: readonly Field<JobRow>[]) {

@@ -11,6 +11,7 @@ import {
   parseJobId,
   parseStates,
   partitionOf,
+  partitionsOfJob,
 } from "./jobs.ts";
 import { SHOW_OPERANDS, SHOW_OPTIONS, show } from "./show.ts";
 import { carrierOf, signalName } from "./signals.ts";
@@ -45,19 +46,12 @@ export const scancel: Tool = {
       (run) => matches(run, line),
     );
     if (carriers && ids && runs.length === 0) fail(`job ${operands.join(", ")} is not running`);
+    const hasOther = (partitions: readonly string[]): boolean =>
+      partitions.some((it) => items("partition")?.includes(it) === false);
     for (const run of runs) {
-      if (
-        partitionOf(run)
-          .split(",")
-          .some((it) => items("partition")?.includes(it) === false)
-      ) {
-        context.terminal.err(
-          `scancel: warning: skipped job ${run.number}, which may run in any of ${partitionOf(run)}\n`,
-        );
-        continue;
-      }
       const isWhole =
         !states &&
+        !hasOther(partitionOf(run).split(",")) &&
         !given.has("nodelist") &&
         (ids?.some((id) => id.number === `${run.number}` && !id.indexes) ?? true);
       const jobs = isWhole
@@ -68,9 +62,14 @@ export const scancel: Tool = {
             isExpanded: true,
           });
       const live = carriers ? ["RUNNING"] : ["RUNNING", "PENDING"];
-      const chosen = jobs
+      const matching = jobs
         .filter(isOnNodes(line))
         .filter(({ state }) => live.includes(state) && (states?.includes(state) ?? true));
+      const chosen = matching.filter((job) => !hasOther(partitionsOfJob(job)));
+      if (chosen.length < matching.length)
+        context.terminal.err(
+          `scancel: warning: skipped job ${run.number}, which may run in any of ${partitionOf(run)}\n`,
+        );
       if (given.has("verbose"))
         for (const id of isWhole ? [run.number] : chosen.map(idOf))
           context.terminal.err(

@@ -10,6 +10,7 @@ import type {
 } from "../../../../worker/protocol/runs.ts";
 import { ignoreErrors } from "../../../containerizer/host/files.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
+import { knownAgents } from "../../toolkit/lookup/known-agents.ts";
 import type { Line } from "./arguments.ts";
 import { ALL_PARTITION, type JobLabels, labelsOf, runNameOf } from "./labels.ts";
 import { expandHosts, indexesText, parseIndexes } from "./values.ts";
@@ -97,6 +98,9 @@ export const userOf = (run: ListedRun): string => run.user ?? run.owner ?? "";
 export const accountOf = ({ role }: ListedRun): string => (role === "*" ? "" : role);
 export const qosOf = (run: ListedRun): string => labelsOf(run).qos ?? DEFAULT_QOS;
 export const partitionOf = (run: ListedRun): string => labelsOf(run).partition ?? ALL_PARTITION;
+/** Several only for a job that was submitted to several, and has not started. */
+export const partitionsOfJob = ({ labels }: Job): readonly string[] =>
+  (labels.partition ?? ALL_PARTITION).split(",");
 
 const identities = new Map<string, string | undefined>();
 
@@ -170,10 +174,12 @@ export function matches(run: ListedRun, { given, items }: Line): boolean {
   });
 }
 
-/** Applies --nodelist to jobs whose tasks are loaded. */
+/** Applies --partition, and --nodelist to jobs whose tasks are loaded. */
 export function isOnNodes({ items }: Line): (job: Job) => boolean {
   const hosts = items("nodelist") && new Set(expandHosts(items("nodelist")?.join() ?? ""));
-  return ({ tasks }) => !hosts || tasks.some(({ agent }) => hosts.has(agent.hostname));
+  return (job) =>
+    (!hosts || job.tasks.some(({ agent }) => hosts.has(agent.hostname))) &&
+    (items("partition")?.some((it) => partitionsOfJob(job).includes(it)) ?? true);
 }
 
 /** Reads the states of `--states`, by name or code. Undefined means all. */
@@ -212,7 +218,22 @@ export async function jobsOf(
     const batch = runs.slice(at, at + REQUESTS_AT_ONCE);
     jobs.push(...(await Promise.all(batch.map((run) => jobsOfRun(context, run, detail)))));
   }
-  return jobs.flat();
+  return await withChosenPartitions(context, jobs.flat());
+}
+
+/** A run stores only the partitions that it may use. Its agent shows which one it got. */
+async function withChosenPartitions(context: CommandContext, jobs: readonly Job[]) {
+  const agentOf = (job: Job) =>
+    job.state !== "PENDING" && partitionsOfJob(job).length > 1 ? job.tasks[0]?.agent : undefined;
+  if (!jobs.some(agentOf)) return jobs;
+  const agents = await knownAgents(context.operator);
+  const partitions = new Map(agents.map(({ id, attributes }) => [id, attributes.partition]));
+  return jobs.map((job) => {
+    const partition = partitionsOfJob(job).find(
+      (it) => it === partitions.get(agentOf(job)?.id ?? ""),
+    );
+    return partition ? { ...job, labels: { ...job.labels, partition } } : job;
+  });
 }
 
 /** The jobs that `word` names, or without it all that have not ended. */
@@ -229,7 +250,8 @@ export async function jobsNamed(
 async function jobsOfRun(context: CommandContext, run: ListedRun, detail: Detail): Promise<Job[]> {
   const indexes = indexesOf(run);
   const base = { run, labels: labelsOf(run), indexes: [], tasks: [], attempts: [] };
-  const needsTasks = indexes.length > 0 || run.state === "FAILED" || detail.needsTasks;
+  const hasChosen = run.state !== "WAITING" && partitionOf(run).includes(",");
+  const needsTasks = indexes.length > 0 || run.state === "FAILED" || hasChosen || detail.needsTasks;
   const { instances = [], frameworkId } = needsTasks ? await instancesOf(context, run) : {};
   const jobOf = (instances: readonly RunInstance[], state: string): Job => {
     const all = instances.flatMap(({ tasks }) => tasks);
