@@ -2,6 +2,7 @@
 
 import { ISOLATION_MODES } from "../../../worker/protocol/isolation.ts";
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
+import type { ListedService } from "../../../worker/protocol/services/answers.ts";
 import { printDone } from "../toolkit/change.ts";
 import {
   type CommandContext,
@@ -11,6 +12,7 @@ import {
   oneOperand,
   someOperands,
 } from "../toolkit/command.ts";
+import { allPages } from "../toolkit/list/pages.ts";
 import { alignColumns, counted, printable, warn } from "../toolkit/terminal/print.ts";
 
 const show = defineCommand({
@@ -48,12 +50,7 @@ privileges until they restart.`,
     const { isolation } = context.operator;
     const before = await isolation.get();
     await isolation.set({ mode, ...(allow.length > 0 && { allow: { host_paths: allow } }) });
-    if (mode === "strict" && before.mode !== mode)
-      warn(
-        context,
-        "tasks that are already running keep their privileges until they restart; " +
-          "restart each service of a non-operator with: rimrock service restart NAME",
-      );
+    if (mode === "strict" && before.mode !== mode) await warnOfRunningTasks(context);
     return printIsolation(context);
   },
 });
@@ -128,6 +125,22 @@ const unshare = defineCommand({
 });
 
 export const isolationCommands = [show, set, allow, disallow, share, unshare];
+
+async function warnOfRunningTasks(context: CommandContext): Promise<void> {
+  const services = await allPages<"services", ListedService>("services", (page) =>
+    context.operator.services.list(page),
+  );
+  const ids = services.filter((it) => it.is_tenant && it.counts.running > 0).map(({ id }) => id);
+  // An earlier release does not say which services are tenants'.
+  const advice =
+    ids.length === 0
+      ? "restart any service of a non-operator with: rimrock service restart NAME"
+      : `restart the services of non-operators with:${ids.map((id) => `\n  rimrock service restart ${id}`).join("")}`;
+  warn(
+    context,
+    `tasks that are already running keep their privileges until they restart; ${advice}`,
+  );
+}
 
 function without(entries: readonly string[], others: readonly string[]): readonly string[] {
   const pathOf = (entry: string): string => entry.replace(/:ro$/, "");

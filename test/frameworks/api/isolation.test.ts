@@ -41,6 +41,18 @@ test("a tenant's services, jobs and runs are confined, on agents that can do tha
   expect((await places()).slice(6)).toEqual(["new free", "old free"]);
 });
 
+test("turning strict names the tenants' running services, which stay unconfined", async () => {
+  const { post, places, deploy, run, start } = await withTenant([NEW]);
+  await post("/services", app("web", { cpus: 0.1 }));
+  await post("/services", app("idle", { cpus: 0.1, instances: 0 }));
+  await deploy(app("own", { cpus: 0.1 }));
+  await places();
+  const { err } = await start("isolation set strict").end();
+  expect(err.match(/rimrock service restart .*/g)).toEqual(["rimrock service restart /web"]);
+  expect((await run("restart /web")).code).toBe(0);
+  expect(await places()).toContain("new confined");
+});
+
 test("a trusted cluster confines nobody, and uses every agent", async () => {
   const { post, places } = await withTenant();
   const each = { user: "root", ...mounting("/etc"), rimrock: { everyAgent: true } };

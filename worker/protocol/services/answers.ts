@@ -70,6 +70,8 @@ export interface ListedService {
   readonly kind: "app" | "pod";
   readonly state: ServiceState;
   readonly role: string;
+  /** Set if it belongs to a non-operator, so that strict isolation applies to it. */
+  readonly is_tenant?: boolean | undefined;
   readonly version: Time;
   readonly counts: InstanceCounts;
   /** Present if the service is autoscaled. */

@@ -1,5 +1,6 @@
 /** Turns the rows of services and instances into answers. */
 
+import { isTenant } from "../../../api/identity.ts";
 import type { Time } from "../../../protocol/records/records.ts";
 import type {
   Failure,
@@ -47,6 +48,7 @@ export function listedService(
     kind: isPod(spec) ? "pod" : "app",
     state: stateOf(state, id, nowMs),
     role: spec.role,
+    ...(isTenant(service.author) && { is_tenant: true }),
     version,
     counts: countsOf(state, id),
     pool: poolStatus(state, id, nowMs),
