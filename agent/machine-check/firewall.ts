@@ -103,7 +103,8 @@ export async function checkFirewall(
       detail: `${name} admits TCP to the task ports, at least from some addresses; ${unfiltered(own)}`,
     };
   const list = closed.map((need) => `${portsOf(need, "-")}/${need.protocol} (${need.use})`);
-  if (untrusted.length > 0) list.push(`traffic from ${untrusted.join(" and ")} (containers)`);
+  const risk = "without it, reloading firewalld would cut off running containers";
+  if (untrusted.length > 0) list.push(`traffic from ${untrusted.join(" and ")} (${risk})`);
   const saving = name.endsWith("tables")
     ? "new rules last only until a reboot unless you save them; "
     : "";

@@ -100,8 +100,9 @@ test("firewalld must admit the tunnel and trust it and the bridges, and the advi
   );
   expect(JSON.stringify(closed)).not.toContain("--reload");
   expect((await found("51837/udp", "")).state).toBe("LACKING");
-  // A reload would cut off their containers.
-  expect((await found("51837/udp", "rimrock-wg")).detail).toContain("from rimrock0 and rr-+");
+  expect((await found("51837/udp", "rimrock-wg")).detail).toMatch(
+    /from rimrock0 and rr-\+ .*reloading firewalld would cut off running containers/,
+  );
   expect(await found("51837/udp", "rimrock-wg rimrock0 rr-+")).toEqual({
     state: "OK",
     detail: expect.stringContaining("do not cover containers' host ports"),
