@@ -97,8 +97,8 @@ export async function placeSlurmStep(
 }
 
 /**
- * A job's `ulimit -v` is meant for its tasks, which get it from what `srun` has recorded. If it is a
- * hard limit, Node must do without the 700 MB that it reserves for compiled code and malloc's arenas.
+ * A job's `ulimit -v` is meant for its tasks, which get it from what `srun` has recorded. Under
+ * a hard limit, Node must do without the space that it reserves for compiled code and for malloc.
  */
 function stepScript(node: readonly string[], main: string): string {
   const exec = (...flags: string[]) =>
