@@ -135,3 +135,21 @@ test("a drain stops no instance below keep before its deadline, and its plan say
   await cluster.advance(20_000);
   expect(killed.size).toBe(1);
 });
+
+test.each(["pack", "spread"])("an update uses the room that its claim held: %s", async (how) => {
+  const { cluster, operator, deploy, inRole, rimrock, killed } = await setUp();
+  await rimrock("quota remove prod");
+  await rimrock("role preemptible batch=off");
+  const upgradeStrategy = { minimumHealthCapacity: 0.5, maximumOverCapacity: 0.5 };
+  const web = { role: "prod", cpus: 2, instances: 2, upgradeStrategy, rimrock: { placement: how } };
+  const work = { role: "batch", cpus: 2, instances: 2, command: "work" };
+  await deploy(app("web", web));
+  await operator.runs.create(work);
+  await cluster.advance(1_000);
+  await deploy(app("web", { ...web, cmd: "new" }), "--anyway");
+  await operator.runs.create(work);
+  await cluster.advance(NOTICE_MS + 5_000);
+  const commands = inRole("prod").map(({ info }) => info.command.value);
+  expect(commands.sort()).toEqual(["new", "serve"]);
+  expect([inRole("batch").length, killed.size]).toEqual([2, 2]);
+});

@@ -230,10 +230,14 @@ function roamingPlacer(
 function roamingLimit({ state, reviving }: Turn, { pool, definition, homeId }: Placing): number {
   const { id, spec } = definition;
   if (homeId || !reviving.has(id) || spec.rimrock.placement === "pack") return Infinity;
-  // This room was held for the service, and would go to others.
-  if (state.session.batch.deliveries.has(claimIdOf(id))) return Infinity;
+  if (hasHeldRoom(state, id)) return Infinity;
   const offered = pool.sites(spec.role).length;
   return offered < state.agents.rows().filter(({ isLost }) => !isLost).length ? offered : Infinity;
+}
+
+/** The master has kept room for the service's claim, which would go to others if it waited. */
+function hasHeldRoom({ session }: Turn["state"], serviceId: string): boolean {
+  return session.batch.deliveries.has(claimIdOf(serviceId));
 }
 
 /**
@@ -243,6 +247,7 @@ function roamingLimit({ state, reviving }: Turn, { pool, definition, homeId }: P
 function awaitsBetterAgent(turn: Turn, placing: Placing): boolean {
   const { pool, fleet, definition } = placing;
   if (placing.homeId || !fleet.isUpdating || !turn.reviving.has(definition.id)) return false;
+  if (hasHeldRoom(turn.state, definition.id)) return false;
   // Any agent that this batch lacks may be fuller.
   if (definition.spec.rimrock.placement === "pack") return true;
   const { spread } = peersOf(turn, placing);
