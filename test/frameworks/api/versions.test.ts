@@ -107,3 +107,13 @@ test("an old version of another user is hidden, also in Marathon's API", async (
     ).status;
   expect([await read(current), await read(old)]).toEqual([200, 404]);
 });
+
+test("a rollback that restarts nothing marks no field as restarting", async () => {
+  const { cluster, deploy, run } = await openShell();
+  await deploy(app("web", { cmd: "one" }));
+  cluster.onLaunch = (task) => task.end("TASK_FAILED");
+  await deploy(app("web", { cmd: "crashes" }));
+  const { out } = await run("rollback web");
+  expect(out).toContain("no restarts needed");
+  expect(out).toMatch(/cmd: "crashes" → "one"\n/);
+});

@@ -164,6 +164,9 @@ function plannedService(visit: ServicesVisit, change: Described): PlannedService
   if (spec) warnings.push(...unroutedWarnings(state, spec, () => possibleAgents(state, spec)));
   const fields = before && spec ? differences(before.spec, spec, PLAN_DIFFS) : [];
   const exited = instances.filter(({ exit }) => exit).length;
+  // The instances may never have left the version that a rollback returns to.
+  const isInPlace = change.isRollBack && stopped + exited === 0;
+  const shown = isInPlace ? fields.map((it) => ({ ...it, restarts: false })) : fields;
   const facts = { outdated: stopped, exited, isEdited: fields.length > 0 };
   const stops = stopped > 0 ? ` (stops ${counted(stopped)})` : "";
   const title = spec ? titleOf(change, spec, facts) : `Delete ${id}${stops}`;
@@ -176,7 +179,7 @@ function plannedService(visit: ServicesVisit, change: Described): PlannedService
     summary: notes.length > 0 ? `${[title, ...notes].join(". ")}.` : title,
     instances: realCounts(state, before?.spec, spec),
     // Access lists can let an owner replace a definition that it may not read.
-    fields: before && maySee(visit.caller, ownedOf(before)) ? fields : [],
+    fields: before && maySee(visit.caller, ownedOf(before)) ? shown : [],
     destroys_data: data.destroys,
     ...(warnings.length > 0 && { warnings }),
   };
