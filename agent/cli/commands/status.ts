@@ -13,6 +13,7 @@ import { alignColumns, paint, printable, printJson, warn } from "../toolkit/term
 
 const CONCERNS_SHOWN = 4;
 const WIDTH = 100;
+const AGENT_ID = /^[0-9a-f-]{36}-S\d+$/;
 const CHANGED_BY = ["task", "agent", "framework", "quota", "hook", "service", "job", "run"];
 
 export const status = defineCommand({
@@ -58,7 +59,10 @@ async function printStatus(
   const shown = found.concerns.filter(({ outage }, at) => all || outage || at < CONCERNS_SHOWN);
   const hidden = found.concerns.length - shown.length;
   const more = `  and ${formatNumber(hidden)} more: ${paint(terminal, "dim", "rimrock status --all")}`;
-  const blocks = [...shown.map((it) => concernLines(context, it)), ...(hidden > 0 ? [[more]] : [])];
+  const namesAgent = shown.some(({ command }) => command.some((word) => AGENT_ID.test(word)));
+  const fullAgentIds = namesAgent && (await hasImportedAgents(context));
+  const blocks = shown.map((it) => concernLines(context, it, { fullAgentIds }));
+  if (hidden > 0) blocks.push([more]);
   const concerns = blocks.flatMap((lines) => [...lines, ""]);
   const counts = countRows(found.counts);
   const levels = resources
@@ -79,12 +83,29 @@ async function printStatus(
   return 0;
 }
 
+/** Agents that joined different clusters can share a short ID. Their IDs then begin differently. */
+async function hasImportedAgents({ operator: { records } }: CommandContext): Promise<boolean> {
+  const [first, last] = await Promise.all(
+    (["id", "-id"] as const).map(async (sort) => {
+      const { agents } = await records.search("agents", { sort, limit: 1, fields: ["id"] });
+      return agents[0]?.id.replace(/-S\d+$/, "");
+    }),
+  );
+  return first !== last;
+}
+
 /** The problem, its cause, and the command that shows more. */
-function concernLines({ terminal, keyboard }: CommandContext, concern: Concern): string[] {
+function concernLines(
+  { terminal, keyboard }: CommandContext,
+  concern: Concern,
+  { fullAgentIds }: { readonly fullAgentIds: boolean },
+): string[] {
   const { severity, what, why, next, command } = concern;
   const width = Math.min(keyboard.size()?.columns || WIDTH, WIDTH) - 4;
   // On its own, 0000 would mean the first framework, even if this is a built-in one.
-  const words = command.map((word) => word.replace(/^[0-9a-f-]{36}-(?!0000$)/, ""));
+  const words = command.map((word) =>
+    fullAgentIds && AGENT_ID.test(word) ? word : word.replace(/^[0-9a-f-]{36}-(?!0000$)/, ""),
+  );
   const last = printable(shellLine(["rimrock", ...words]));
   const cause = explanationLines(printable(why), width);
   return [

@@ -1,6 +1,6 @@
 /** Every message about a lost volume leads to its backup. The tests play restic's part. */
 
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { unfolded } from "../../support/status.ts";
 import { exported, importInto } from "../support/backup.ts";
 import { machine, openProject } from "./project.ts";
@@ -115,4 +115,56 @@ test("--agent auto leaves a deactivated agent for one that can run the service",
   const { code, err } = await cli("volume restore /shop/db --agent auto");
   expect(code, err).toBe(0);
   expect((await get("db")).instances).toMatchObject([{ hostname: "b" }]);
+});
+
+/** The old cluster's agents share a hostname and never connect. A new one has the short ID S0 too. */
+async function importElsewhere() {
+  const apps = [app("db", { ...OWN, rimrock: { backup } }), app("web", { instances: 2 })];
+  const old = await open(apps, "/shop/db");
+  await old.cluster.addAgent(machine("a"));
+  const file = await exported(old.cluster);
+  const project = await openProject([], { seed: 2, nowMs: old.cluster.nowMs() });
+  const { cluster, operator } = project;
+  const clock = vi.spyOn(Date, "now").mockImplementation(() => cluster.nowMs());
+  onTestFinished(() => clock.mockRestore());
+  cluster.onLaunch = old.cluster.onLaunch;
+  const fresh = await cluster.addAgent(machine("b"));
+  fresh.disconnect();
+  await cluster.until(importInto(cluster, file));
+  await cluster.until(operator.secrets.set("key", { value: Buffer.from("x") }));
+  fresh.moveTo(cluster);
+  await cluster.advance(5_000);
+  return { ...project, oldIds: old.cluster.agents.map(({ id }) => id) };
+}
+
+test("after an import, suggested commands name one agent, and problems differ", async () => {
+  const { cluster, cli, oldIds } = await importElsewhere();
+  await cluster.advance(600_000);
+  const { out } = await cli("status --all");
+  expect.soft(new Set(out.match(/^ {2}Agent .*/gm)).size).toBe(2);
+  const commands = out.match(/agent show \S+/g);
+  expect(commands).toHaveLength(2);
+  for (const [at, command] of commands.toSorted().entries()) {
+    const shown = await cli(command);
+    expect(shown.out + shown.err).toContain(`rimrock agent gone ${at ? "S1" : oldIds[0]}`);
+  }
+  expect((await cli(`agent gone ${oldIds[0]} --yes`)).code).toBe(0);
+});
+
+test("a list of backups says what it waits for", async () => {
+  const { cluster, start } = await importElsewhere();
+  const command = start("volume backups /shop/db");
+  await command.says("Waiting for an agent to read the repository");
+  await cluster.advance(130_000);
+  await command.end();
+});
+
+test("removing an agent after a restore asks for no second one, and is not a crash", async () => {
+  const { cluster, cli, oldIds } = await importElsewhere();
+  await cluster.advance(100_000);
+  expect((await cli("volume restore /shop/db --agent auto")).code).toBe(0);
+  const { err } = await cli(`agent gone ${oldIds.join(" ")} --yes`);
+  expect.soft(err).toContain("already uses another volume");
+  await cluster.advance(10_000);
+  expect((await cli("status")).out).not.toMatch(/crashed|is down/);
 });

@@ -139,7 +139,7 @@ export class TestAgent {
     const { plane } = this.#site;
     const request: link.RegisterRequest = {
       protocol_version: 1,
-      session_id: `${this.hostname}-${++this.#number}`,
+      session_id: `${this.hostname}-${this.ip}-${++this.#number}`,
       agent_info: { ...this.#info, id: this.#registered && { value: this.id } },
       ip: this.ip,
       version: "1.12.0",

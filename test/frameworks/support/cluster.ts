@@ -21,6 +21,7 @@ import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { renderResources } from "../../../worker/resources/render.ts";
 import { parseAttributesText, parseResourcesText } from "../../../worker/resources/text.ts";
 import { assert } from "../../../worker/std/assert.ts";
+import { prng } from "../../../worker/std/prng.ts";
 import { TestDeployment } from "../../control-plane/deployment.ts";
 import { TestAgent } from "./agent.ts";
 import type { TestTask } from "./task.ts";
@@ -47,6 +48,8 @@ export interface ClusterOptions
   readonly settings?: Partial<MasterSettings>;
   /** Where virtual time starts. Tokens expire by the real clock too. */
   readonly nowMs?: number;
+  /** Clusters with the same seed have the same ID. */
+  readonly seed?: number;
 }
 
 export interface RequestOptions {
@@ -56,13 +59,16 @@ export interface RequestOptions {
 }
 
 export async function startCluster(options: ClusterOptions = {}): Promise<ScriptedCluster> {
-  const { agents = 1, secure, settings, nowMs, ...planeOptions } = options;
+  const { agents = 1, secure, settings, nowMs, seed = 1, ...planeOptions } = options;
   const site = await TestDeployment.start({
     openRealms: secure ? ["agents"] : realms,
     ...settings,
   });
   site.clock.nowMs = nowMs ?? site.clock.nowMs;
-  const cluster = new ScriptedCluster(site, planeOptions);
+  const cluster = new ScriptedCluster(site, {
+    ...planeOptions,
+    ...(seed !== 1 && { random: prng(seed) }),
+  });
   const specs = typeof agents === "number" ? Array.from({ length: agents }, () => ({})) : agents;
   for (const spec of specs) await cluster.addAgent(spec);
   return cluster;

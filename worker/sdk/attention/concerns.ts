@@ -135,10 +135,14 @@ export function agentConcerns(agents: readonly ListedAgent[], count: number): Co
       },
     ];
   }
+  const nameOf = (agent: ListedAgent): string =>
+    agents.some((it) => it !== agent && it.hostname === agent.hostname)
+      ? agentLabel(agent)
+      : agent.hostname;
   return agents.map((agent) => ({
     severity: "away",
     what:
-      `Agent ${agent.hostname} ` +
+      `Agent ${nameOf(agent)} ` +
       `${agentWord(agent) === "unready" ? "cannot start tasks" : `is ${agentWord(agent)}`}`,
     why: agentTrouble(agent) ?? "",
     since: agent.since,

@@ -120,9 +120,10 @@ async function currentFaults(
   page: ListPage<"tasks", keyof FaultyTask>,
   nowMs: number,
 ): Promise<FaultyTask[]> {
-  const recent = page.tasks.filter(
-    (task) => !isRunning(task) && nowMs - Date.parse(task.status?.time ?? "") < FAILING_MS,
-  );
+  // An operator who removes an agent has solved a problem.
+  const recent = page.tasks
+    .filter((task) => !isRunning(task) && task.state !== "TASK_GONE_BY_OPERATOR")
+    .filter(({ status }) => nowMs - Date.parse(status?.time ?? "") < FAILING_MS);
   // Newer failures may have pushed unhealthy tasks off the page.
   const { tasks } = page.next
     ? await searchList(get, "tasks", { state: ["running"], healthy: false, fields: FIELDS })

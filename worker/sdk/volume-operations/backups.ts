@@ -10,6 +10,8 @@ import type { Operator } from "../operator.ts";
 import { type Context, fail, failIfAborted, type VolumeCallbacks } from "./operation.ts";
 
 const POLL_MS = 500;
+/** A list usually starts within these polls, and then prints nothing but the backups. */
+const SILENT_POLLS = 6;
 const VERBS = { backup: "back up", list: "list the backups of", restore: "restore" };
 const OTHERS_NAMED = 10;
 
@@ -42,7 +44,7 @@ export async function runBackupTask(
   const { operator, signal } = context;
   const { service, action, from } = request;
   const { id } = await operator.volumes.startBackupTask(request);
-  for (let said = ""; ; ) {
+  for (let said = "", polls = 1; ; polls++) {
     await sleep(operator.clock, POLL_MS, signal);
     failIfAborted(signal);
     const { state, why, backups = [], others = [] } = await operator.volumes.getBackupTask(id);
@@ -52,6 +54,8 @@ export async function runBackupTask(
     if (state === "failed")
       fail(backups.length > 0 ? `${why}` : `cannot ${VERBS[action]} ${service}: ${why}`);
     if (state !== said && action !== "list") context.onProgress?.(`The ${action} is ${state}`);
+    if (state === "pending" && action === "list" && polls === SILENT_POLLS)
+      context.onProgress?.("Waiting for an agent to read the repository, for up to two minutes");
     said = state;
   }
 }

@@ -3,6 +3,7 @@
  * that last step, an error or the death of this process leaves the service with its old volumes.
  */
 
+import { agentLabel } from "../../protocol/ids.ts";
 import type { Volume } from "../../protocol/services/volumes.ts";
 import { sleep } from "../clock.ts";
 import { SchedulerError } from "../error.ts";
@@ -173,7 +174,10 @@ export async function copyVolume(
   { from, to, signal }: { from: Volume; to: Volume; signal: AbortSignal },
 ): Promise<void> {
   const { volumes } = context.operator;
-  context.onProgress?.(`Copying ${from.name} from ${hostOf(from)} to ${hostOf(to)}`);
+  const [source, target] = [from, to].map((it) =>
+    from.hostname === to.hostname ? agentLabel({ ...it, id: it.agent_id }) : hostOf(it),
+  );
+  context.onProgress?.(`Copying ${from.name} from ${source} to ${target}`);
   const archive = verified(await volumes.download(from.id, { signal }), from);
   const { warnings = [] } = await volumes.upload(to.id, archive, { signal });
   for (const warning of warnings) context.onWarning?.(warning);

@@ -142,7 +142,9 @@ function risksOf(
       `skipping ${formatCount(skipped.length, "newer, suspect backup")}; in ${newest.id} of ${newest.time}, ${newest.suspect}. ` +
         `To restore that one, add --backup ${newest.id}`,
     chosen.suspect && `backup ${chosen.id} is suspect: ${chosen.suspect}`,
-    older && `the volumes were moved or replaced after backup ${older.id} of ${older.time}`,
+    older &&
+      `backup ${chosen.id} was made after the volumes were moved or replaced. ` +
+        `To restore the last one of the earlier volumes, of ${older.time}, add --backup ${older.id}`,
     omitted[0] &&
       `volumes that the backup omits start empty, unless other services mount them: ${omitted.join(", ")}`,
     lostMachineRisk(own),

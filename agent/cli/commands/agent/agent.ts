@@ -3,7 +3,7 @@ import {
   GPU_MEMORY_ATTRIBUTE,
   GPU_MODEL_ATTRIBUTE,
 } from "../../../../worker/protocol/gpu-attributes.ts";
-import { agentLabel, shortId } from "../../../../worker/protocol/ids.ts";
+import { agentLabel } from "../../../../worker/protocol/ids.ts";
 import { describeNetworks } from "../../../../worker/protocol/networks.ts";
 import type { ListedAgent } from "../../../../worker/protocol/records/lists.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
@@ -19,9 +19,11 @@ import { printListing } from "../../toolkit/list/listing.ts";
 import { searchFlags, searchIn } from "../../toolkit/list/search.ts";
 import {
   AGENT_HELP,
-  findAgent,
+  agentAmong,
   type KnownAgent,
+  knownAgents,
   namedAgent,
+  uniqueIdAmong,
 } from "../../toolkit/lookup/known-agents.ts";
 import { shownName } from "../../toolkit/lookup/task-aliases.ts";
 import { allTasks, uniqueName } from "../../toolkit/tasks/task-place.ts";
@@ -120,10 +122,12 @@ const agentShow = defineCommand({
   examples: ["rimrock agent show S1", "rimrock agent show node-7.example --json"],
   run: async (_values, context) => {
     const { operator } = context;
-    const agent = await findAgent(
-      operator,
-      oneOperand(context, "specify one agent, by hostname or ID; see: rimrock agent list"),
+    const word = oneOperand(
+      context,
+      "specify one agent, by hostname or ID; see: rimrock agent list",
     );
+    const known = await knownAgents(operator);
+    const agent = agentAmong(known, word);
     const tasks = (await allTasks(operator)).filter(
       ({ agent_id, state }) => agent_id.value === agent.id && !isTerminal(state),
     );
@@ -131,7 +135,8 @@ const agentShow = defineCommand({
     const listed = await operator.records
       .search("agents", { agent: agent.id })
       .catch(() => undefined);
-    return printPage(pageOf(agent, tasks, operator.clock.now(), listed?.agents[0]), context);
+    const page = pageOf(agent, tasks, operator.clock.now(), listed?.agents[0]);
+    return printPage({ ...page, next: nextOf(agent, uniqueIdAmong(known, agent.id)) }, context);
   },
 });
 
@@ -140,7 +145,7 @@ function pageOf(
   tasks: readonly mesos.Task[],
   nowMs: number,
   { lacks, networks }: Pick<ListedAgent, "lacks" | "networks"> = {},
-): Page {
+): Omit<Page, "next"> {
   const { id, hostname, ip, state, since, why, version, resources, allocated, offered } = agent;
   const ago = since && ` for ${span((nowMs - Date.parse(since)) / 1_000)}`;
   return {
@@ -173,7 +178,6 @@ function pageOf(
         ),
       },
     ],
-    next: nextOf(agent),
     json: {
       ...agent,
       lacks,
@@ -189,8 +193,7 @@ function stateText({ state, why }: PlainAgent): string {
   return agentWord({ state, obstacle: why }).toUpperCase();
 }
 
-function nextOf({ id, state, service }: KnownAgent): readonly Next[] {
-  const name = shortId(id);
+function nextOf({ state, service }: KnownAgent, name: string): readonly Next[] {
   if (state === "UNREACHABLE") {
     return [[`agent gone ${name}`, "remove it permanently, and mark its tasks as gone"]];
   }

@@ -142,6 +142,11 @@ export function agentAmong(known: readonly KnownAgent[], word: string): KnownAge
   return onlyAgent(word, found);
 }
 
+/** For a suggested command. After an import, an old and a new agent can share their short ID. */
+export function uniqueIdAmong(known: readonly KnownAgent[], id: string): string {
+  return known.some((it) => it.id !== id && shortId(it.id) === shortId(id)) ? id : shortId(id);
+}
+
 /** If several agents match, the error lists their short ids, unless those are ambiguous too. */
 function onlyAgent(word: string, found: readonly KnownAgent[]): KnownAgent {
   const areDistinct = new Set(found.map(({ id }) => shortId(id))).size === found.length;

@@ -52,10 +52,14 @@ export function withRecovery(
   const isLost = agent === undefined || agent.isLost === true;
   const isObsolete = state === "detached" && !volume.last_backup;
   if (!(isLost || isAtRisk) || state === "creating" || isObsolete) return volume;
+  const replaced =
+    state === "detached"
+      ? "The service already uses another volume, which may have the data. "
+      : "";
   const recovery =
     state === "kept"
       ? "No service uses it, so no backup is on record; a repository may still have some."
-      : restoreAdvice(visit.state(), [{ name, users, member }], visit.nowMs());
+      : replaced + restoreAdvice(visit.state(), [{ name, users, member }], visit.nowMs());
   return { ...volume, recovery, why: why && `${why} ${recovery}` };
 }
 
