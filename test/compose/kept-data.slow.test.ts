@@ -2,6 +2,7 @@
 import { chmodSync, mkdirSync, rmSync, symlinkSync, truncateSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { volumeNameOf } from "../../agent/cli/commands/compose/project-tree.ts";
+import { NOT_UPDATED } from "../../worker/protocol/project-files.ts";
 import { machine } from "../frameworks/api/project.ts";
 import { requirement } from "../support/require.ts";
 import { open, web } from "./in-memory.ts";
@@ -39,6 +40,21 @@ describe.skipIf(compose.missing)(compose.title("a Compose project's relative pat
     expect(err.match(/\w+(?= stays on one machine)/g).sort()).toEqual(["backup", "web"]);
     const again = await apply();
     expect([again.out.match(/No changes/g).length, again.err]).toEqual([3, ""]);
+  });
+
+  test("are merged again by an unchanged apply after a conflict, and only then", async () => {
+    const { apply, cluster } = await open(web("volumes: [./conf:/conf]"), { "conf/users": "" });
+    await apply();
+    const [first] = cluster.tasks();
+    first.report({ rimrock: { warning: `${NOT_UPDATED} in /conf` } });
+    await cluster.advance(1_000);
+    await apply("--plan");
+    expect(first.isLive).toBe(true);
+    const { code, out, err } = await apply("--json");
+    expect([code, err]).toEqual([0, expect.stringContaining("restarting /shop/web")]);
+    expect(JSON.parse(out)).toHaveProperty("services.plan");
+    const [second] = cluster.tasks();
+    expect([first.isLive, (await apply()).err, second.isLive]).toEqual([false, "", true]);
   });
 
   test("keep their data when a later file mounts a path above or below", async () => {
@@ -134,6 +150,20 @@ describe.skipIf(compose.missing)(compose.title("a Compose service's image"), () 
     write("compose.yaml", web("pull_policy: always"));
     await apply();
     expect(imageOf(await stored("web"))).toBe(second);
+  });
+
+  test("does not refresh an anonymous volume, which a note says when the image changes", async () => {
+    const volumes = "volumes: [/app/node_modules, /data]";
+    const { apply, push, write } = await open(web(volumes));
+    const applyImage = async (version) => {
+      push("web", { Env: [`V=${version}`], Volumes: { "/data": {} } });
+      return /has a new image.*/s.exec((await apply("--pull")).err)?.[0];
+    };
+    expect([await applyImage(1), await applyImage(1)]).toEqual([undefined, undefined]);
+    const advice = /x-rimrock: .*}/.exec(await applyImage(2))?.[0];
+    expect(advice).toBe("x-rimrock: {ephemeral: [/app/node_modules]}");
+    write("compose.yaml", web(`${volumes}, ${advice}`));
+    expect(await applyImage(3)).toBeUndefined();
   });
 
   test("brings its HEALTHCHECK", async () => {

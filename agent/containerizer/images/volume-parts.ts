@@ -145,7 +145,7 @@ function warningOf({ conflicts, removed }: Outcome, mounted: string): string | u
   if (conflicts.length > 0)
     return (
       `${NOT_UPDATED} in ${mounted}, because these changed both locally and in a container: ${listed(conflicts)}. ` +
-      "Make them equal with 'rimrock cp', or list them in x-rimrock.exclude. Then apply the file, and restart the service."
+      "Make them equal with 'rimrock cp', or list them in x-rimrock.exclude. Then apply the file again."
     );
   if (removed.length === 0) return undefined;
   const files = formatCount(removed.length, "file");

@@ -4,6 +4,7 @@ import { stringify } from "yaml";
 import { NOT_UPDATED } from "../../../../worker/protocol/project-files.ts";
 import type { Changed } from "../../../../worker/protocol/services/answers.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
+import { isWithin } from "../../../../worker/std/paths.ts";
 import type { BuiltImage } from "../../toolkit/build/docker.ts";
 import { publishImage, requireStore } from "../../toolkit/build/publish.ts";
 import { Uploader } from "../../toolkit/build/upload.ts";
@@ -13,6 +14,7 @@ import { joinedJson, resolveDefinitions } from "../../toolkit/definitions/defini
 import { counted, printable, printJson, warn } from "../../toolkit/terminal/print.ts";
 import { change, confirmDeletion, judgePlan } from "../service/changes.ts";
 import { printPlan } from "../service/plan-text.ts";
+import { conclude } from "../service/wait.ts";
 import { type Converted, groupOf } from "./convert.ts";
 import { type Gathered, gather, secretVersionsOf } from "./gather.ts";
 import { factsOf } from "./images.ts";
@@ -104,9 +106,15 @@ async function apply(applying: Applying): Promise<number> {
     deploy = await resolve(applying, converted, { plan: false });
   }
   printTies(applying, converted);
-  const code = await change(context, { ...values, yes: true }, deploy);
-  if (code === 0 && (values.wait || values.timeout)) await failIfOutdated(applying, converted);
-  return code;
+  printUnrefreshed(applying);
+  const restarted = new Set<string>();
+  const code = await change(context, { ...values, yes: true }, async (how) => {
+    const changed = await deploy(how);
+    for (const { id, action } of changed.plan.services)
+      if (action === "create" || action === "restart") restarted.add(id);
+    return changed;
+  });
+  return code === 0 ? await updateOldFiles(applying, converted, restarted) : code;
 }
 
 function convert({ facts, report }: Applying): Converted {
@@ -193,16 +201,56 @@ function printTies({ context, values, facts }: Applying, { group, services }: Co
   }
 }
 
-/** A conflict stops no service, but a script must not take the update for done. */
-async function failIfOutdated({ context }: Applying, { group, services }: Converted) {
-  const synced = group.apps.filter(
-    ({ id, container }) => services.has(id) && container?.volumes?.some((it) => it.shared?.archive),
-  );
-  for (const id of synced.map((it) => `${group.id}/${it.id}`)) {
-    const { warnings = [] } = await context.operator.services.get(id);
-    if (warnings.some((it) => it.includes(NOT_UPDATED)))
-      fail(`${id} runs with its old files; see: rimrock service show ${id}`);
+/** A `VOLUME` that the image declares is meant for data, so nobody expects it to be refreshed. */
+function printUnrefreshed({ context, facts }: Applying): void {
+  for (const [name, { container }] of facts.stored) {
+    const [service, image] = [facts.project.services[name], facts.images.get(name)];
+    if (!service || !image || image.reference === container?.docker?.image) continue;
+    const exempt = [...service["x-rimrock"].ephemeral, ...(image.facts?.volumes ?? [])];
+    const paths = service.volumes
+      .flatMap(({ type, source, target }) => (type === "volume" && !source ? target : []))
+      .filter((path) => !exempt.some((it) => isWithin(path, it)))
+      .filter((path) => container?.volumes?.some((it) => it.shared && it.containerPath === path));
+    if (paths.length === 0) continue;
+    const lines = [
+      `note: ${idOf(name)} has a new image, but its anonymous volumes keep their old content: ${paths.join(", ")}`,
+      "  If they hold no data that you need, add this to the service, and apply again:",
+      `  x-rimrock: {ephemeral: [${[...service["x-rimrock"].ephemeral, ...paths].join(", ")}]}`,
+    ];
+    warn(context, lines.map((it) => printable(it)).join("\n"));
   }
+}
+
+/**
+ * Agents merge files only when a container starts. A conflict that the user has resolved in the
+ * container changes no definition, so the service needs a restart of its own.
+ */
+async function updateOldFiles(
+  { context, values }: Applying,
+  { group, services }: Converted,
+  restarted: ReadonlySet<string>,
+): Promise<number> {
+  const { wait, timeout } = values;
+  const synced = group.apps
+    .filter((it) => services.has(it.id) && it.container?.volumes?.some((v) => v.shared?.archive))
+    .map(({ id }) => `${group.id}/${id}`);
+  const outdated = async (ids: readonly string[]): Promise<string[]> =>
+    (await Promise.all(ids.map((id) => context.operator.services.get(id))))
+      .filter((it) => !it.deployment && it.warnings?.some((text) => text.includes(NOT_UPDATED)))
+      .map(({ id }) => id);
+  const left = await outdated(synced.filter((id) => !restarted.has(id)));
+  if (left.length > 0) {
+    warn(context, `note: restarting ${left.join(", ")} to update the files that had a conflict`);
+    // With --json, the output stays one document.
+    const shown = context.json
+      ? { ...context, terminal: { ...context.terminal, out() {} } }
+      : context;
+    const code = await conclude(shown, await context.operator.services.restart(left), values);
+    if (code !== 0) return code;
+  }
+  // A conflict stops no service, but a script must not take the update for done.
+  const [id] = wait || timeout ? await outdated(synced) : [];
+  return id ? fail(`${id} runs with its old files; see: rimrock service show ${id}`) : 0;
 }
 
 function reportTo(context: CommandContext, source: string): Applying["report"] {
