@@ -31,6 +31,6 @@ rimrock:
     max: 3
     demand:
       from: /buildbot
-      cmd: sqlite3 -cmd '.timeout 5000' data/state.sqlite 'select count(*) from buildrequests where not complete'
-    busy: {cmd: test -e building}
+      command: sqlite3 -cmd '.timeout 5000' data/state.sqlite 'select count(*) from buildrequests where not complete'
+    busy: {command: test -e building}
     idleSeconds: 20

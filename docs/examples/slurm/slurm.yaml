@@ -38,6 +38,6 @@ rimrock:
     max: 10
     demand:
       from: /slurm
-      cmd: nodes=$(squeue --noheader --format %D) && echo "$nodes" | awk '{ sum += $1 } END { print sum }'
-    busy: {cmd: sh busy.sh}
+      command: nodes=$(squeue --noheader --format %D) && echo "$nodes" | awk '{ sum += $1 } END { print sum }'
+    busy: {command: sh busy.sh}
     idleSeconds: 20

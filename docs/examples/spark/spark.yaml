@@ -27,8 +27,8 @@ rimrock:
     # The master does not report how many cores applications want, so ask for one more than they use.
     demand:
       from: /spark-master
-      cmd: curl -sf $HOST:31080/json/ | jq 'if .activeapps == [] then 0 else .coresused + 1 end'
+      command: curl -sf $HOST:31080/json/ | jq 'if .activeapps == [] then 0 else .coresused + 1 end'
     perInstance: 2 # Cores.
     busy:
-      cmd: curl -sf $HOST:$PORT_UI/json/ | jq -e '.coresused > 0'
+      command: curl -sf $HOST:$PORT_UI/json/ | jq -e '.coresused > 0'
     idleSeconds: 30

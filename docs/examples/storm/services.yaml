@@ -30,8 +30,8 @@ files: ["storm.yaml:conf/storm.yaml", "worker.xml:log4j2/worker.xml"]
 rimrock:
   pool:
     max: 10
-    demand: {from: /storm-demand, cmd: curl -fsS 127.0.0.1:$PORT_HTTP}
-    busy: {cmd: 'test -n "$(ls data/workers)"'}
+    demand: {from: /storm-demand, command: curl -fsS 127.0.0.1:$PORT_HTTP}
+    busy: {command: 'test -n "$(ls data/workers)"'}
     idleSeconds: 30
 env: {STORM_EXT_CLASSPATH: /opt/storm/lib/*}
 command: |

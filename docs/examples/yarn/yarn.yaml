@@ -32,7 +32,7 @@ rimrock:
     idleSeconds: 30
     demand:
       from: /resourcemanager
-      cmd: curl -fsS localhost:31088/ws/v1/cluster/metrics | jq '.clusterMetrics | .containersPending + .containersAllocated'
+      command: curl -fsS localhost:31088/ws/v1/cluster/metrics | jq '.clusterMetrics | .containersPending + .containersAllocated'
     # Not only while containers run: a NodeManager serves the output of its maps until their job ends.
     busy:
-      cmd: apps=$(curl -fsS localhost:$PORT_HTTP/ws/v1/node/apps) || exit 2; echo "$apps" | grep -q application_
+      command: apps=$(curl -fsS localhost:$PORT_HTTP/ws/v1/node/apps) || exit 2; echo "$apps" | grep -q application_

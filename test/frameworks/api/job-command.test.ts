@@ -80,12 +80,20 @@ test("flags become a definition that can be added again, and the manual's file i
   expect((await start("completion --candidates -- job run up").end()).out).toBe("upload\n");
 });
 
+test.each(["--command", "--cmd"])("%s gives a job its shell command line", async (flag) => {
+  const { job } = await open();
+  await job(`add a ${flag} ./report`);
+  expect((await job("show a --json")).out).toMatch(/"cmd": ?"\.\/report"/);
+});
+
 test("mistakes are named, and save nothing", async () => {
   const { job, names } = await open();
   for (const [line, problem] of Object.entries({
     "add a": "is not a file",
     "add a.yaml --retries 0": "--retries needs a command",
-    "add a -- echo\thi": "--cmd",
+    "add a -- echo\thi": "--command",
+    "add a --command x -- y": "not both",
+    "add a --command x --cmd y": "not both",
     "add a --zone UTC -- true": "--zone needs",
     "add a --schedule @daily --zone Paris -- true": "Europe/Paris",
     "add a --cpus 99 -- true": "--anyway",

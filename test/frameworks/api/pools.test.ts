@@ -267,3 +267,14 @@ test("a demand command stops when its author's access is revoked", async () => {
   expect(own?.gauges).toHaveLength(1);
   expect(await warnings()).not.toContain("no longer");
 });
+
+test("a pool's `command` is stored as `cmd`, and exactly one of them is needed", async () => {
+  const { deploy, services } = await open({ ...DEMAND, ...WITH_BUSY });
+  const stored = await services.definition("/worker");
+  const demand = { from: "/boss", command: "./waiting" };
+  const same = await deploy(worker({ demand, busy: { command: "test -e building" } }));
+  expect(same).toMatchObject({ code: 0, out: expect.stringContaining("No changes") });
+  expect(await services.definition("/worker")).toEqual(stored);
+  for (const busy of [{}, { command: "a", cmd: "a" }])
+    expect((await deploy(worker({ busy }))).err).toMatch(/busy.*needs either 'command' or/);
+});

@@ -155,6 +155,8 @@ export interface PoolOptions {
 
 export interface PoolCommand {
   /** A shell command. It runs in the instance's container, or in a pod's first one. */
+  readonly command?: string | undefined;
+  /** The long form of `command`. Responses have only this field. */
   readonly cmd: string;
   /** The pause between two runs. Default: 5. */
   readonly intervalSeconds: number;

@@ -32,28 +32,31 @@ is invalid, none are saved. Replacing a job keeps its history, and a paused job 
   operands: { kind: "words", placeholder: "NAME -- COMMAND... | FILE..." },
   examples: [
     "rimrock job add backup --schedule '30 2 * * *' --zone Europe/Paris -- /opt/backup --all",
-    "rimrock job add report --after backup --retries 3 --cmd 'df -h | mail ops'",
+    "rimrock job add report --after backup --retries 3 --command 'df -h | mail ops'",
     "rimrock job add nightly.yaml --plan",
   ],
   run: async (values, context) => {
     const words = wordsBeforeDashes(context);
     const { argv: args = [] } = context.operands;
     const [name = failUsage(USAGE), extra] = words;
-    if (args.length === 0 && (values.cmd ?? values.image) === undefined) {
+    const line = values.command ?? values.cmd;
+    if (args.length === 0 && (line ?? values.image) === undefined) {
       const [flag] =
         Object.entries(values).find(
           ([key, value]) =>
             key in definitionFlags && value !== false && [value ?? []].flat().length > 0,
         ) ?? [];
-      if (flag) failUsage(`--${flag} needs a command after --, or --cmd; ${USAGE}`);
+      if (flag) failUsage(`--${flag} needs a command after --, or --command; ${USAGE}`);
       if (/^\w[\w-]*$/.test(name) && !existsSync(name))
         failUsage(`"${name}" is not a file; ${USAGE}`);
       return await saveJobs(context, values, await readDefinitions(context, words, "job", values));
     }
     if (extra !== undefined) failUsage(`unexpected argument "${extra}"; ${USAGE}`);
-    if (args.length > 0 && values.cmd !== undefined) failUsage("use --cmd or -- COMMAND, not both");
+    if (args.length > 0 && line !== undefined) failUsage("use --command or -- COMMAND, not both");
     if (args.length === 1 && /\s/.test(args.join()) && !values.image)
-      failUsage("the command after -- runs without a shell; use --cmd for a shell command line");
+      failUsage(
+        "the command after -- runs without a shell; use --command for a shell command line",
+      );
     const fields = await definitionOf({ ...values, name }, context);
     const json = JSON.stringify({ name, args, ...fields });
     return await saveJobs(context, values, json, (updated) =>

@@ -79,7 +79,8 @@ export const definitionFlags = {
   after: { kind: "texts", placeholder: "JOB", help: "run after this job has succeeded" },
   when: choice(parentRules, "which --after jobs must succeed"),
   hours: { kind: "text", placeholder: "HH:MM-HH:MM", help: "start only within these hours" },
-  cmd: { kind: "text", placeholder: "LINE", help: "shell command line, instead of -- COMMAND" },
+  command: { kind: "text", placeholder: "LINE", help: "shell command line, instead of -- COMMAND" },
+  cmd: { kind: "text", placeholder: "LINE", help: "the same as --command" },
   param: {
     kind: "texts",
     short: "p",
@@ -104,7 +105,8 @@ export async function definitionOf(
   values: FlagValues<typeof definitionFlags> & Saving,
   context: CommandContext,
 ): Promise<Fields> {
-  const { schedule, zone, after, hours, cmd, description } = values;
+  const { schedule, zone, after, hours, command, cmd, description } = values;
+  if (command !== undefined && cmd !== undefined) failUsage("use --command or --cmd, not both");
   if (zone !== undefined && (schedule ?? hours) === undefined)
     failUsage("--zone needs --schedule or --hours");
   if (values.when && after.length === 0) failUsage("--when needs --after");
@@ -121,7 +123,7 @@ export async function definitionOf(
     maxFailedInstances,
     placement: values.pack ? "pack" : undefined,
     description,
-    cmd,
+    cmd: command ?? cmd,
     schedule: schedule === undefined ? undefined : { ...scheduleOf(schedule), zone },
     parents: after.length > 0 ? after.flatMap((names) => names.split(",")) : undefined,
     when: parentRules.find((rule) => rule === values.when),

@@ -19,8 +19,12 @@ import { absoluteId, parentOf } from "./ids.ts";
 const CPU_STEP = 0.1;
 const DAY_SECONDS = 86_400;
 
+const script = v.optional(v.pipe(textUpTo(4_096), v.nonEmpty("must not be empty")));
+const ONE_COMMAND = "needs either 'command' or its long form 'cmd', but not both";
+
 const measurement = {
-  cmd: v.pipe(textUpTo(4_096), v.nonEmpty("must not be empty")),
+  command: script,
+  cmd: script,
   intervalSeconds: v.optional(duration(amount(0.1, DAY_SECONDS)), 5),
   timeoutSeconds: v.optional(duration(amount(0.1, DAY_SECONDS)), 20),
 };
@@ -30,7 +34,7 @@ export function poolSchema(id: v.GenericSchema<unknown, string>, most: number) {
     fields({
       min: v.optional(whole(0, most)),
       max: whole(1, most),
-      demand: v.optional(fields({ from: id, ...measurement })),
+      demand: v.optional(withCmd(fields({ from: id, ...measurement }))),
       perInstance: v.optional(amount(0.001), 1),
       cpu: v.optional(
         fields({
@@ -38,12 +42,28 @@ export function poolSchema(id: v.GenericSchema<unknown, string>, most: number) {
           intervalSeconds: v.optional(duration(amount(1, DAY_SECONDS)), 15),
         }),
       ),
-      busy: v.optional(fields(measurement)),
+      busy: v.optional(withCmd(fields(measurement))),
       idleSeconds: v.optional(duration(amount(0, 30 * DAY_SECONDS)), 300),
     }),
     v.transform(({ min, ...pool }) => ({
       min: min ?? (pool.cpu && !pool.demand ? 1 : 0),
       ...pool,
+    })),
+  );
+}
+
+/** Stores `command` as `cmd`. */
+function withCmd<Given extends v.InferOutput<v.ObjectSchema<typeof measurement, undefined>>>(
+  schema: v.GenericSchema<unknown, Given>,
+) {
+  return v.pipe(
+    schema,
+    v.check(({ command, cmd }) => (command === undefined) !== (cmd === undefined), ONE_COMMAND),
+    v.transform(({ command, cmd, intervalSeconds, timeoutSeconds, ...source }) => ({
+      ...source,
+      cmd: command ?? cmd ?? "",
+      intervalSeconds,
+      timeoutSeconds,
     })),
   );
 }
