@@ -160,7 +160,8 @@ export const cgroupChecks: Checks = {
     inLab(kind, async (lab) => {
       const limits = { cpusRequest: 1_000, pidsLimit: 10 };
       const spec = await start(lab, "while :; do sleep 100 & done", { limits });
-      await until("the limit is met", () => output(spec, "stderr") !== "");
+      // The shell writes its error in several pieces.
+      await until("the limit is met", () => output(spec, "stderr").includes("\n"));
       const usage = await lab.containerizer.usage(spec.containerId);
       // A shell that cannot fork may already have ended, and with it the container.
       if (usage.ok)

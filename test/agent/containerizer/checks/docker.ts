@@ -253,7 +253,8 @@ const dockerChecks: Checks = {
     inLab(kind, async (lab) => {
       const limits = { cpusRequest: 1_000, pidsLimit: 10 };
       const spec = await start(lab, "while :; do sleep 100 & done", { limits });
-      await until("the limit is met", () => output(spec, "stderr") !== "");
+      // The shell writes its error in several pieces.
+      await until("the limit is met", () => output(spec, "stderr").includes("\n"));
       assert.match(output(spec, "stderr"), /fork/i);
     }),
 
