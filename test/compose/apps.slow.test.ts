@@ -147,6 +147,15 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, () => {
       expect(await kept()).toBe(before.replace("app.ini:2", "app.ini:3"));
     });
 
+    test("a conflict that is resolved in the container needs only another apply", async () => {
+      await inWeb("echo carol >/conf/users");
+      await bed.sh("cd /srv/blog/conf; echo dave >users; echo 5 >app.ini");
+      await expect(apply("blog")).rejects.toThrow("runs with its old files");
+      await bed.sh("rimrock cp /srv/blog/conf/users /blog/web:/conf/users");
+      await apply("blog");
+      expect(await kept()).toMatch(/app.ini:5.*users:dave/s);
+    });
+
     test("a rollback returns to the old files, also after a move", async () => {
       await bed.sh("echo 4 >/srv/blog/conf/app.ini");
       const before = await kept();
