@@ -117,7 +117,7 @@ test("--agent auto leaves a deactivated agent for one that can run the service",
   expect((await get("db")).instances).toMatchObject([{ hostname: "b" }]);
 });
 
-/** The old cluster's agents share a hostname and never connect. A new one has the short ID S0 too. */
+/** The old cluster's agents share a hostname and never connect. A new one is also S0. */
 async function importElsewhere() {
   const apps = [app("db", { ...OWN, rimrock: { backup } }), app("web", { instances: 2 })];
   const old = await open(apps, "/shop/db");
