@@ -330,7 +330,10 @@ must send claims. See "rimrock role preemptible --help".`,
     const before = get_quota?.status.configs?.find((it) => it.role === role);
     const dropped = before ? droppedFlags(before, config).join(" ") : "";
     if (dropped) warn(context, `this replaced the whole quota, and dropped ${dropped}`);
-    if (lend) await warnOfOwnFrameworks(context, role);
+    if (lend)
+      await warnOfOwnFrameworks(context, role).catch((error: Error) =>
+        warn(context, `could not check the role's frameworks: ${error.message}`),
+      );
     // A master that cannot lend ignores the field, but fails this request.
     if (lend && !(await context.operator.allocation.preemptible()).roles?.length) {
       context.terminal.err(

@@ -121,3 +121,24 @@ test("status reports a claim that has waited long without a place in the queue",
   const status = await rimrock("status");
   for (const id of ids) expect(status).toContain(`Run ${id} has been waiting for 10 min`);
 });
+
+test("a tenant cannot tell a hidden role's work from its guarantee", async () => {
+  const shell = await clusterWith("prod --guarantee cpus=8", { secure: true });
+  const { cluster, rimrock, post } = shell;
+  const token = await cluster.token({ kind: "framework", principal: "ann", roles: ["lab"] });
+  await post("/services", app("/web", { cpus: 6, role: "prod" }));
+  const id = await post("/runs", { ...WORK, cpus: 2, instances: 5, gang: {} }, token);
+  expect(await rimrock(`claim show ${id}`, token)).toContain(
+    "may use only 8 of the cluster's 16: quota guarantees and other work take 8.",
+  );
+  expect(await rimrock(`claim show ${id}`)).toContain("'prod' keeps back 2");
+});
+
+test.each([{}, { gang: {} }])("a hidden parent role's limit has no figures: %j", async (how) => {
+  const shell = await clusterWith("eng --limit cpus=12", { secure: true });
+  const token = await shell.cluster.token({ kind: "framework", principal: "a", roles: ["eng/a"] });
+  const id = await shell.post("/runs", { ...WORK, role: "eng/a", ...how }, token);
+  const text = await shell.rimrock(`why ${id}`, token);
+  expect(text).toContain("quota limit of the role 'eng'");
+  expect(text).not.toContain("limit of 12");
+});

@@ -19,17 +19,23 @@ export function quotaReason(
 ): string {
   const { role, kind, wanted, taken } = obstacle;
   const amount = amountOf(kind);
-  const needs = `Needs ${formatResource(kind, wanted / 1_000)}, but the role '${role}'`;
+  const size = `Needs ${formatResource(kind, wanted / 1_000)}`;
+  const needs = `${size}, but the role '${role}'`;
   const users = `services, reservations and earlier claims take ${amount(taken)}`;
   if (obstacle.type === "QUOTA_HEADROOM") {
     const { total, kept } = obstacle;
     const left = Math.max(0, total - taken - kept.amount);
-    const causes = [...keptBack(kept, kind, reader), ...(taken > 0 ? [users] : [])];
+    // Apart, the two amounts would show how much of its guarantee a hidden role uses.
+    const isMerged = taken > 0 && kept.largest.some((it) => !reader.seesRole(it.role));
+    const causes = isMerged
+      ? [`quota guarantees and other work take ${amount(taken + kept.amount)}`]
+      : [...keptBack(kept, kind, reader), ...(taken > 0 ? [users] : [])];
     return (
       `${needs} may use ${left > 0 ? `only ${amount(left)}` : "none"} of the cluster's ` +
       `${amount(total)}: ${causes.join(", and ")}. ${advice(guaranteeSteps(kept, reader))}`
     );
   }
+  if (isHiddenParent(role, reader)) return hiddenLimitReason(size, role);
   const limit = `${needs} has a quota limit of ${amount(obstacle.limit)}`;
   return wanted > obstacle.limit
     ? `${limit}. Request fewer resources, or raise the limit.`
@@ -40,6 +46,8 @@ export function shortageReason(shortage: HoldShortage, reader: Reader): string {
   const { role, kind, wanted, held } = shortage;
   const amount = amountOf(kind);
   const needs = `Needs ${formatResource(kind, wanted / 1_000)}${held > 0 ? ` and holds ${amount(held)}` : ""}`;
+  if (shortage.type === "QUOTA_LIMIT" && isHiddenParent(role, reader))
+    return hiddenLimitReason(needs, role);
   if (shortage.type === "QUOTA_LIMIT")
     return (
       `${needs}, but the role '${role}' has a quota limit of ${amount(shortage.limit)}, of which ` +
@@ -48,6 +56,15 @@ export function shortageReason(shortage: HoldShortage, reader: Reader): string {
     );
   const steps = ["wait for other tasks to finish", ...guaranteeSteps(shortage.kept, reader)];
   return `${needs}, but ${keptBack(shortage.kept, kind, reader).join(", and ")}. ${advice(steps)}`;
+}
+
+function isHiddenParent(role: string, reader: Reader): boolean {
+  return role !== reader.role && !reader.seesRole(role);
+}
+
+/** A parent role's figures include the work of other tenants. */
+function hiddenLimitReason(needs: string, role: string): string {
+  return `${needs}, but the quota limit of the role '${role}' leaves too little. Request fewer resources, or ask an operator to raise the limit.`;
 }
 
 /** Hidden roles are summed up, so not even their number shows. */
