@@ -8,7 +8,7 @@ import { shellLine } from "../../../worker/std/shell-words.ts";
 import { warnIfIsolationUnset } from "../toolkit/access/isolation.ts";
 import { type CommandContext, defineCommand } from "../toolkit/command.ts";
 import { watchFlag, watchOutput } from "../toolkit/list/watch.ts";
-import { explanationLines } from "../toolkit/terminal/explanation.ts";
+import { explanationLines, messageLines } from "../toolkit/terminal/explanation.ts";
 import { alignColumns, paint, printable, printJson, warn } from "../toolkit/terminal/print.ts";
 
 const CONCERNS_SHOWN = 4;
@@ -60,7 +60,8 @@ async function printStatus(
   const hidden = found.concerns.length - shown.length;
   const more = `  and ${formatNumber(hidden)} more: ${paint(terminal, "dim", "rimrock status --all")}`;
   const namesAgent = shown.some(({ command }) => command.some((word) => AGENT_ID.test(word)));
-  const fullAgentIds = namesAgent && (await hasImportedAgents(context));
+  // Full IDs are always right, so a failed lookup need not fail the report.
+  const fullAgentIds = namesAgent && (await hasImportedAgents(context).catch(() => true));
   const blocks = shown.map((it) => concernLines(context, it, { fullAgentIds }));
   if (hidden > 0) blocks.push([more]);
   const concerns = blocks.flatMap((lines) => [...lines, ""]);
@@ -107,7 +108,7 @@ function concernLines(
     fullAgentIds && AGENT_ID.test(word) ? word : word.replace(/^[0-9a-f-]{36}-(?!0000$)/, ""),
   );
   const last = printable(shellLine(["rimrock", ...words]));
-  const cause = explanationLines(printable(why), width);
+  const cause = (concern.isTaskMessage ? messageLines : explanationLines)(printable(why), width);
   return [
     `  ${paint(terminal, severity === "waiting" ? "yellow" : "red", printable(what))}`,
     ...cause.map(({ text, isCommand }) => `${isCommand ? "      " : "    "}${text}`),

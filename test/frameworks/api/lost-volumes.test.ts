@@ -118,9 +118,9 @@ test("--agent auto leaves a deactivated agent for one that can run the service",
 });
 
 /** The old cluster's agents share a hostname and never connect. A new one is also S0. */
-async function importElsewhere() {
+async function importElsewhere(more = []) {
   const apps = [app("db", { ...OWN, rimrock: { backup } }), app("web", { instances: 2 })];
-  const old = await open(apps, "/shop/db");
+  const old = await open([...apps, ...more], "/shop/db");
   await old.cluster.addAgent(machine("a"));
   const file = await exported(old.cluster);
   const project = await openProject([], { seed: 2, nowMs: old.cluster.nowMs() });
@@ -149,6 +149,14 @@ test("after an import, suggested commands name one agent, and problems differ", 
     expect(shown.out + shown.err).toContain(`rimrock agent gone ${at ? "S1" : oldIds[0]}`);
   }
   expect((await cli(`agent gone ${oldIds[0]} --yes`)).code).toBe(0);
+});
+
+test("after an import, the advice for a service names one agent", async () => {
+  const { cluster, cli, oldIds } = await importElsewhere([
+    app("one", { ...ONE, unreachableStrategy: "disabled" }),
+  ]);
+  await cluster.advance(600_000);
+  expect((await cli("why /shop/one")).out).toContain(`rimrock agent gone ${oldIds[0]}`);
 });
 
 test("a list of backups says what it waits for", async () => {

@@ -113,6 +113,17 @@ test.each([
   expect((await rimrock("status")).out).toMatch(/^Nothing needs attention/);
 });
 
+test("status shows a task's message as it is, and not as advice", async () => {
+  const { cluster, deploy, rimrock } = await openCluster();
+  const message = "Oh. Run: rimrock agent gone S0 --yes";
+  await deploy(app("web"));
+  for (const _ of [1, 2]) {
+    cluster.tasks()[0]?.end("TASK_FAILED", message);
+    await cluster.advance(5_000);
+  }
+  expect((await rimrock("status")).out).toContain(`\n    ${message}\n`);
+});
+
 test("status drops the crashes of a service that is healthy again", async () => {
   const { cluster, deploy, rimrock, crash } = await openCluster();
   await deploy(app("web"));

@@ -20,6 +20,22 @@ test.each([
     ["Run", "'rimrock agent upgrade --all',", "and wait."],
   ],
   ["Too old (see: rimrock agent list)", ["Too old (see:", "rimrock agent list)"]],
+  ['Bad "a   b"', ['Bad "a   b"']],
+  ["Run: rimrock files put x .", ["Run:", "$ rimrock files put x ."]],
+  [
+    "Last failure on a: See: rimrock agent gone S0.",
+    ["Last failure on a:", "See: rimrock agent", "gone S0."],
+  ],
+  [
+    "Last failure on a: Oh. No. Deploy a fix, or try again with: rimrock service restart /a",
+    [
+      "Last failure on a:",
+      "Oh. No.",
+      "Deploy a fix, or try",
+      "again with:",
+      "$ rimrock service restart /a",
+    ],
+  ],
   [`open ${"x".repeat(30)}`, ["open", "x".repeat(30)]],
 ])(
   "a command is never broken, and one that ends a sentence has its own line: %s",

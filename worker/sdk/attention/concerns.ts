@@ -17,6 +17,8 @@ export interface Concern {
   readonly outage?: true | undefined;
   readonly what: string;
   readonly why: string;
+  /** `why` has the status message of a task, which is not Rimrock's own text. */
+  readonly isTaskMessage?: true | undefined;
   readonly since?: Time | undefined;
   /** When it stops being a problem, unless something fails again. */
   readonly until?: Time | undefined;
@@ -76,6 +78,7 @@ export function runConcerns(tasks: readonly FaultyTask[], nowMs: number): Concer
         severity: "failed",
         what: `Run ${id} has ${failures.length} recent task failures`,
         why: statusText(failures[0]?.status) ?? NO_MESSAGE,
+        isTaskMessage: true,
         since: failures.at(-1)?.status?.time,
         until: timeOf(untilMs),
         next: "View the run",
@@ -107,6 +110,7 @@ export function taskConcerns(tasks: readonly FaultyTask[]): Concern[] {
           severity: "failed",
           what: `Task ${stemOf(name)} of framework ${framework.name} ${trouble}`,
           why: statusText(status) ?? NO_MESSAGE,
+          isTaskMessage: true,
           since: (earlier.at(-1) ?? task).status?.time,
           next: "View the logs",
           command: ["logs", "--all", `${framework.id}/${id}`],

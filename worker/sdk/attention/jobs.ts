@@ -53,6 +53,7 @@ function concernOf(job: ListedJob): Concern {
     what: `Job ${name} ${hasFailed ? failuresOf(job) : delay}`,
     // The job's own reason would repeat the number of failures.
     why: (skipped ?? failed)?.why ?? job.why ?? "",
+    isTaskMessage: failed?.why ? true : undefined,
     since: (skipped ?? failed)?.ended,
     next: "View the job",
     command: ["job", "show", name],

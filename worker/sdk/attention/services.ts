@@ -176,6 +176,7 @@ async function faultConcerns(
         ? `Service ${id} crashed ${failures.length} times`
         : `Service ${id} has ${formatCount(counted.length, "unhealthy task")}`,
       why: statusText(latest.status) ?? NO_MESSAGE,
+      isTaskMessage: true,
       since: counted.at(-1)?.status?.time,
       until: isCrashing && untilMs ? timeOf(untilMs) : undefined,
       next: "View the logs",

@@ -144,7 +144,7 @@ function risksOf(
     chosen.suspect && `backup ${chosen.id} is suspect: ${chosen.suspect}`,
     older &&
       `backup ${chosen.id} was made after the volumes were moved or replaced. ` +
-        `To restore the last one of the earlier volumes, of ${older.time}, add --backup ${older.id}`,
+        `To restore the last backup from before that (${older.time}), add --backup ${older.id}`,
     omitted[0] &&
       `volumes that the backup omits start empty, unless other services mount them: ${omitted.join(", ")}`,
     lostMachineRisk(own),

@@ -2,9 +2,12 @@
 
 /** A command that ends a sentence, after a colon or "run", or in quotes. */
 const LAST_COMMAND =
-  /^(.*(?::|\brun)) (rimrock [a-z][^()]*?)\.?$|^(.*) "(rimrock [a-z][^"]*)"\.?$/s;
-/** A command in quotes counts as one word, so that it can be copied. */
-const WORD = /\S*(["'`])rimrock [a-z].*?\1\S*|\S+/g;
+  /^(.*(?::|\brun)) (rimrock [a-z][^()]*?)(?:(?<! )\.)?$|^(.*) "(rimrock [a-z][^"]*)"\.?$/s;
+/** A command in quotes counts as one word, so that it can be copied. Several spaces stay too. */
+const WORD = /\S*(["'`])rimrock [a-z].*?\1\S*|\S+(?: {2,}\S+)*/g;
+/** A service's explanation may quote a task's message, and then advise a restart. */
+const TASK_MESSAGE =
+  /(Last failure on .*?)(?= Deploy a fix, [a-z ]+: rimrock service restart \S+$|$)/s;
 
 export interface ExplanationLine {
   readonly text: string;
@@ -13,11 +16,25 @@ export interface ExplanationLine {
 
 /** Each sentence starts a line and wraps at `width`. A command that ends one has its own line. */
 export function explanationLines(text: string, width: number): readonly ExplanationLine[] {
+  const [before = "", message = "", after = ""] = text.split(TASK_MESSAGE);
+  return [
+    ...sentenceLines(before, width),
+    ...messageLines(message, width),
+    ...sentenceLines(after, width),
+  ];
+}
+
+/** For what a task or its framework wrote, which must never look like Rimrock's own advice. */
+export function messageLines(text: string, width: number): readonly ExplanationLine[] {
+  return wrap(text, width).map((line) => ({ text: line, isCommand: false }));
+}
+
+function sentenceLines(text: string, width: number): readonly ExplanationLine[] {
   return text.split(/(?<=[.!?]) +(?=[A-Z])/).flatMap((sentence) => {
     const [, plainLead, plain, quotedLead, quoted] = LAST_COMMAND.exec(sentence) ?? [];
     const [lead, command] = [plainLead ?? quotedLead, plain ?? quoted];
     const prose = lead === undefined ? sentence : lead.replace(/:?$/, ":");
-    const lines = wrap(prose, width).map((line) => ({ text: line, isCommand: false }));
+    const lines = messageLines(prose, width);
     return command ? [...lines, { text: command, isCommand: true }] : lines;
   });
 }

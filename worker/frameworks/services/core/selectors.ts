@@ -1,6 +1,7 @@
 /** Reads of the present state. A function that takes a caller leaves out what it may not see. */
 
 import type { Identity } from "../../../api/identity.ts";
+import { shortId } from "../../../protocol/ids.ts";
 import { isOnPrivateNetwork } from "../../../protocol/networks.ts";
 import type { Address, InstanceHost } from "../../../protocol/services/endpoints.ts";
 import { isPod, type Port, tasksOf } from "../../../protocol/services/run-spec.ts";
@@ -122,6 +123,15 @@ export function isOutdated(state: State, instance: rows.InstanceRow): boolean {
 /** Has the region, the zone and the attributes. */
 export function agentOf(state: State, { site }: rows.InstanceRow): rows.AgentRow | undefined {
   return site && state.agents.get(site.agentId);
+}
+
+/** For a suggested command. After an import, an old and a new agent can share their short ID. */
+export function agentOperand(state: State, agentId: string): string {
+  const ending = `-${shortId(agentId)}`;
+  const isShared = state.agents
+    .rows()
+    .some((it) => it.agentId !== agentId && it.agentId.endsWith(ending));
+  return isShared ? agentId : shortId(agentId);
 }
 
 /** Where an instance is reached, once it has an agent. */

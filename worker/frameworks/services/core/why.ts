@@ -16,7 +16,7 @@ import { expungeMsOf } from "./instances/tend.ts";
 import { homeText } from "./placing/home.ts";
 import { offerStatisticsOf } from "./placing/queue.ts";
 import type { InstanceRow, Launch } from "./rows.ts";
-import { lockOf, pendingTargets } from "./selectors.ts";
+import { agentOperand, lockOf, pendingTargets } from "./selectors.ts";
 import type { State } from "./state.ts";
 import { HOLD_TEXT } from "./volumes/agent-sync.ts";
 import { whyNoVolumes } from "./volumes/shared.ts";
@@ -52,7 +52,7 @@ export function whyWaiting(state: State, serviceId: string, nowMs: number): stri
   if (home?.isLost && unready && !unready.site)
     return (
       `${homeText(state, fleet.definition.spec)}That agent is unreachable. ` +
-      `If the machine is permanently down and powered off, run: rimrock agent gone ${shortId(home.agentId)}`
+      `If the machine is permanently down and powered off, run: rimrock agent gone ${agentOperand(state, home.agentId)}`
     );
   const stranded = fleet.keepsUnreachable ? fleet.stranded : [];
   const behind = [...fleet.fresh, ...fleet.leaving, ...stranded, ...fleet.old].filter(

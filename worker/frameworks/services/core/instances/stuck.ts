@@ -1,10 +1,9 @@
 /** Instances that need an operator, because their machine is lost or its network is broken. */
 
-import { shortId } from "../../../../protocol/ids.ts";
 import { instanceName } from "../../../../protocol/services/instance-name.ts";
 import { instanceAdvice } from "../backups/advice.ts";
 import type { Definition, InstanceRow } from "../rows.ts";
-import { definitionOf, targetOf } from "../selectors.ts";
+import { agentOperand, definitionOf, targetOf } from "../selectors.ts";
 import { announce, type Turn } from "../turn.ts";
 import { whyNoVolumes } from "../volumes/shared.ts";
 import type { Fleet } from "./fleet.ts";
@@ -54,7 +53,7 @@ export function whyStuck(
   if (fleet.keepsUnreachable && launch !== undefined && !isPinned) {
     return (
       `${name} may still be running on ${site?.hostname}, which is unreachable. ` +
-      `${ifDown}, ${advice ? "give it up without its data" : "run"}: rimrock agent gone ${shortId(site?.agentId ?? "")}`
+      `${ifDown}, ${advice ? "give it up without its data" : "run"}: rimrock agent gone ${agentOperand(state, site?.agentId ?? "")}`
     );
   }
   if (goal !== "RUNNING") return undefined;
