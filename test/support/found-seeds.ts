@@ -15,6 +15,9 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
   "test/agent/api/fuzz.slow.test.ts": [
     { seed: 425242, bug: "LAUNCH_CONTAINER returned 500 for a malformed URI" },
   ],
+  "test/e2e/slurm/as-in-slurm.slow.test.ts": [
+    { seed: 597144140, bug: "srun padded the labels in a node's files for the whole step" },
+  ],
   "test/core/what-if-history.slow.test.ts": [
     { seed: 163262452, bug: "a what-if changed the next offer of the random policy" },
   ],

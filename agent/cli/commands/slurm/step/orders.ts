@@ -28,11 +28,12 @@ export interface Step {
   readonly hasInput: boolean;
 }
 
-export function styleOf({ line, job, size }: Step): OutputStyle {
+/** As in Slurm, labels in a node's own files are padded only for the number of its `tasks`. */
+export function styleOf({ line, job, size }: Step, tasks = size): OutputStyle {
   const { given } = line;
   return {
     appends: appends(line, job.appends),
-    labelWidth: given.has("label") ? `${size - 1}`.length : undefined,
+    labelWidth: given.has("label") ? `${tasks - 1}`.length : undefined,
     // With several tasks, a part of a line would end up inside another task's line.
     isUnbuffered: given.has("unbuffered") && size === 1,
   };
@@ -63,7 +64,7 @@ export function ordersOf(step: Step): readonly Order[] {
         ...(step.request.isExact && { SLURM_CPUS_ON_NODE: `${share.cpus.length}` }),
         ...(share.gpus.length > 0 && { SLURM_GPUS_ON_NODE: `${share.gpus.length}` }),
       },
-      style: styleOf(step),
+      style: styleOf(step, share.ranks.length),
       // One task is a whole world without PMI.
       servesPmi: servesPmi(line) && size > 1,
       tasks: share.ranks.map((rank, local) => ({
