@@ -247,7 +247,8 @@ export class Spares {
   async #make(kind: SupervisorKind, tools: HostTools): Promise<boolean> {
     const record = this.#records.spare(randomUUID());
     const host = hostStateOf(kind);
-    if (host === undefined) return false;
+    // After `close`, nothing would close the template that this opens.
+    if (host === undefined || this.#isClosed) return false;
     const output = { stdout: `${record}.stdout`, stderr: `${record}.stderr` };
     const made = await start(this.#loggers, { kind, tools, record, output });
     if (!made.ok) {

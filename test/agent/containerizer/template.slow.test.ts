@@ -2,7 +2,8 @@
 import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import { join } from "node:path";
-import { afterAll, describe, expect, onTestFinished, test } from "vitest";
+import { setTimeout as sleep } from "node:timers/promises";
+import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { describeLaunchError } from "../../../agent/containerizer/containerizer.ts";
 import { ignoreErrors } from "../../../agent/containerizer/host/files.ts";
 import { containerizers } from "../../../agent/containerizer/index.ts";
@@ -167,6 +168,24 @@ describe.skipIf(need.missing)(need.title("containers from a template"), () => {
       await until("they are dead", () => inside.every(isDead));
       const ran = await Promise.all([1, 2, 3, 4].map(() => run(lab, "touch /dev/x")));
       for (const { termination } of ran) expect(termination).toMatchObject({ code: 1 });
+    }));
+
+  test("leave none open if the agent stops just as a spare is due", () =>
+    inLab("cgroups", async (lab) => {
+      const original = setImmediate;
+      let isDue = false;
+      const spy = vi.spyOn(globalThis, "setImmediate").mockImplementation((work, ...args) => {
+        if (!new Error().stack?.includes("refill")) return original(work, ...args);
+        lab.containerizer.close();
+        isDue = true;
+        return original(work);
+      });
+      onTestFinished(() => spy.mockRestore());
+      await run(lab, "true");
+      await until("a spare is due", () => isDue);
+      // Nothing signals that no template is being made, so allow time for one.
+      await sleep(300);
+      expect(heldNamespaces()).toEqual([]);
     }));
 
   test("outlive a killed agent, and the template ends with the last of them", () =>
