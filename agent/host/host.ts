@@ -98,6 +98,10 @@ export class AgentHost {
     if (this.#isDiskFull && isSignal) this.leave({ type: "SIGNAL" });
   }
 
+  get isLeaving(): boolean {
+    return this.#hasEnded;
+  }
+
   /** Ends the agent and leaves its containers running. Only the first call counts. */
   leave(reason: LeaveReason): void {
     if (this.#hasEnded) return;

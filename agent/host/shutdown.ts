@@ -19,8 +19,10 @@ import { describeWorkDirectoryError, takeWorkDirectory } from "./work-directory.
 const CLOCK_SLACK_SECONDS = 2;
 const POLL_MS = 100;
 const PROGRESS_MS = 5_000;
-/** Killing all tasks takes milliseconds. After this long, the next start reports their ends. */
+/** The master has usually ended with the parent, so the agent does not wait long for it. */
 const PARENT_ENDED_DEADLINE_MS = 1_000;
+/** Killing all tasks takes milliseconds, unless the machine stalls. They must not be left over. */
+const KILL_DEADLINE_MS = 10_000;
 /** Covers the tasks' grace periods and a few retries of their last updates. */
 const REPORTED_DEADLINE_MS = 120_000;
 
@@ -39,6 +41,8 @@ export function handleSignals(
     ending = true;
     host.submit({ type: "SHUTDOWN", reason: "PARENT_ENDED" });
     setTimeout(async () => {
+      for (let ms = 0; !host.isLeaving && ms < KILL_DEADLINE_MS; ms += POLL_MS)
+        await sleep(POLL_MS);
       await untilNetworksReleased(runtimeDirectory);
       exit({ type: "PARENT_ENDED" }, log);
     }, PARENT_ENDED_DEADLINE_MS);

@@ -363,13 +363,22 @@ describe("the end of the process", () => {
     const pid = await pidIn(master, file);
     const agentPid = Number(readFileSync(join(workDirectory, "meta/pid"), "utf8"));
     parent.kill("SIGKILL");
-    await master.until(
-      "all is gone",
-      () => (!isAlive(pid) && !isAlive(agentPid)) || undefined,
-      1_500,
-    );
+    await master.until("all is gone", () => (!isAlive(pid) && !isAlive(agentPid)) || undefined);
     await startAgent(args);
     await master.state("t1", "TASK_FAILED");
+  });
+
+  test("with --die-with-parent an agent that stalls still kills its tasks", async () => {
+    const { master, args, workDirectory } = await beforeStart("--die-with-parent");
+    const stall = "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1500)";
+    const preload = `data:text/javascript,process.stdin.once("end", () => setImmediate(() => ${stall}))`;
+    const agent = await startAgent(args, { nodeArguments: ["--import", preload] });
+    const file = join(workDirectory, "pid");
+    master.run("t1", waiting(file));
+    const pid = await pidIn(master, file);
+    agent.child.stdin?.end();
+    expect(await agent.ended).toEqual([0, null]);
+    expect(isAlive(pid)).toBe(false);
   });
 
   test("with --die-with-parent everything ends with the parent, and the next start reports it", async () => {
