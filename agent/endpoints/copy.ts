@@ -148,10 +148,21 @@ export class EndpointCopy implements EndpointFollower {
       this.#emptied = undefined;
       for (const id of emptied) this.#changed.add(id);
       this.#publishIfWhole();
+      // The next outage has begun meanwhile.
+      if (this.#showing.size > 0) this.#restoreDeparted();
     };
   }
 
   showDeparted(): () => void {
+    this.#restoreDeparted();
+    const hide = (): void => {
+      if (this.#showing.delete(hide) && this.#showing.size === 0) this.#publishIfWhole();
+    };
+    this.#showing.add(hide);
+    return hide;
+  }
+
+  #restoreDeparted(): void {
     const emptied = this.#departed.services().filter((it) => isEmptied(it, this.#listed(it.id)));
     // Its requests must not reach the next holder of an address.
     const used = new Set(emptied.length > 0 ? this.list()?.flatMap(addressesIn) : []);
@@ -166,11 +177,6 @@ export class EndpointCopy implements EndpointFollower {
       this.peers = this.#departed.withMembers(this.peers);
       for (const listener of this.#listeners) listener();
     }
-    const hide = (): void => {
-      if (this.#showing.delete(hide) && this.#showing.size === 0) this.#publishIfWhole();
-    };
-    this.#showing.add(hide);
-    return hide;
   }
 
   #listed(id: string): Listed | undefined {

@@ -129,6 +129,20 @@ test("during an outage, a service that has just lost its last instance shows it 
   vi.useRealTimers();
 });
 
+test("it keeps showing it if the outage began soon after an earlier one", () => {
+  const copy = new EndpointCopy(expect.fail);
+  const push = (size) =>
+    copy.take(messageOf("", new EndpointTable(source, new Map([["/a", size]]), "salt").all()));
+  push(1);
+  const release = copy.keepEmptied();
+  push(0);
+  const hide = copy.showDeparted();
+  release();
+  expect(sizeIn(copy, "/a")).toBe(1);
+  hide();
+  expect(sizeIn(copy, "/a")).toBe(0);
+});
+
 test("it does not if another service has taken that instance's address", () => {
   const copy = new EndpointCopy(expect.fail);
   const at = { ...host, addresses: [{ ip: "192.0.2.1", port: 31_000 }] };
