@@ -36,6 +36,14 @@ test.each([
       "$ rimrock service restart /a",
     ],
   ],
+  [
+    "Exited on a: Run: rimrock x. See: rimrock service logs /a",
+    ["Exited on a: Run:", "rimrock x.", "See:", "$ rimrock service logs /a"],
+  ],
+  [
+    "Exited on a: Oh. See: rimrock service logs /a;x.",
+    ["Exited on a: Oh.", "See: rimrock service", "logs /a;x."],
+  ],
   [`open ${"x".repeat(30)}`, ["open", "x".repeat(30)]],
 ])(
   "a command is never broken, and one that ends a sentence has its own line: %s",

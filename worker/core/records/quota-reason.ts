@@ -26,7 +26,7 @@ export function quotaReason(
     const { total, kept } = obstacle;
     const left = Math.max(0, total - taken - kept.amount);
     // Apart, the two amounts would show how much of its guarantee a hidden role uses.
-    const isMerged = taken > 0 && kept.largest.some((it) => !reader.seesRole(it.role));
+    const isMerged = taken > 0 && unnamedPart(kept, reader) > 0;
     const causes = isMerged
       ? [`quota guarantees and other work take ${amount(taken + kept.amount)}`]
       : [...keptBack(kept, kind, reader), ...(taken > 0 ? [users] : [])];
@@ -68,16 +68,20 @@ function hiddenLimitReason(needs: string, role: string): string {
 }
 
 /** Hidden roles are summed up, so not even their number shows. */
-function keptBack({ amount: all, largest }: KeptBack, kind: string, reader: Reader): string[] {
+function keptBack(kept: KeptBack, kind: string, reader: Reader): string[] {
   const amount = amountOf(kind);
-  const seen = largest.filter(({ role }) => reader.seesRole(role));
-  const rest = seen.reduce((left, it) => left - it.amount, all);
+  const seen = kept.largest.filter(({ role }) => reader.seesRole(role));
+  const rest = unnamedPart(kept, reader);
   return [
     ...seen.map(
       (it) => `the quota guarantee of the role '${it.role}' keeps back ${amount(it.amount)}`,
     ),
     ...(rest > 0 ? [`quota guarantees of other roles keep back ${amount(rest)}`] : []),
   ];
+}
+
+function unnamedPart({ amount, largest }: KeptBack, reader: Reader): number {
+  return largest.reduce((left, it) => left - (reader.seesRole(it.role) ? it.amount : 0), amount);
 }
 
 function guaranteeSteps({ amount, isLent }: KeptBack, { role }: Reader): string[] {

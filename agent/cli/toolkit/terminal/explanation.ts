@@ -5,9 +5,9 @@ const LAST_COMMAND =
   /^(.*(?::|\brun)) (rimrock [a-z][^()]*?)(?:(?<! )\.)?$|^(.*) "(rimrock [a-z][^"]*)"\.?$/s;
 /** A command in quotes counts as one word, so that it can be copied. Several spaces stay too. */
 const WORD = /\S*(["'`])rimrock [a-z].*?\1\S*|\S+(?: {2,}\S+)*/g;
-/** A service's explanation may quote a task's message, and then advise a restart. */
+/** A service's explanation may quote a task's message. Advice follows it without a period. */
 const TASK_MESSAGE =
-  /(Last failure on .*?)(?= Deploy a fix, [a-z ]+: rimrock service restart \S+$|$)/s;
+  /((?:Last failure|Exited(?: with code \d+)?) on .*?)(?= (?:Deploy a fix, [a-z ]+|See): rimrock service (?:restart|logs) [\w/.-]*\w$|$)/s;
 
 export interface ExplanationLine {
   readonly text: string;
