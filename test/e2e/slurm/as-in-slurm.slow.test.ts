@@ -93,12 +93,16 @@ describe.skipIf(installed.missing)(installed.title("random calls of sbatch and s
       const added = sameAllocation(call, theirs[0], ours[0]);
       if (added)
         theirs = await run({ ...call, options: [...call.options, ...added] }, systems.slurm);
+      const spare = spareCpus(call, theirs[0], ours[0]);
+      if (spare) ours = await run({ ...call, options: [...call.options, spare] }, systems.rimrock);
       for (const [at, it] of [call, ...call.steps].entries()) {
         const [expected, actual] = [theirs[at], ours[at]];
         if (!expected || !actual) break;
         const story = [...new Set([call, it])].map(commandOf).join("\n  ");
         const said = `Slurm ${added?.join(" ") ?? ""}: ${expected.messages}\nRimrock: ${actual.messages}`;
-        const outcome = outcomeOf(expected, actual);
+        const outcome = overfillsNode(it, expected)
+          ? "too large for Slurm"
+          : outcomeOf(expected, actual);
         outcomes.push(added && at === 0 ? "another allocation" : outcome);
         const problems =
           outcome === "ran" ? disagreements({ job: call, call: it }, expected, actual) : [];
@@ -128,6 +132,21 @@ function sameAllocation(call: Call, theirs?: Result, ours?: Result): string[] | 
   const taskCpus = Number(actual.SLURM_CPUS_PER_TASK) || 1;
   const tasks = Number(expected.SLURM_NTASKS);
   return isUneven ? [`--mincpus=${Math.ceil(tasks / 2) * taskCpus}`] : undefined;
+}
+
+/** Guide: beside -n, --ntasks-per-node reserves no CPUs. With this option, Rimrock adds them too. */
+function spareCpus(call: Call, theirs?: Result, ours?: Result): string | undefined {
+  const [expected, actual] = [theirs?.tasks[0], ours?.tasks[0]];
+  if (!hasBothCounts(call) || !expected || !actual) return undefined;
+  const cpusOf = (task: Variables) => Number.parseInt(task.SLURM_JOB_CPUS_PER_NODE ?? "", 10);
+  const full = Number(actual.SLURM_NTASKS_PER_NODE) * (Number(actual.SLURM_CPUS_PER_TASK) || 1);
+  return cpusOf(expected) === full && cpusOf(actual) < full ? `--mincpus=${full}` : undefined;
+}
+
+/** Guide: for -c without a number of tasks, Rimrock counts only the CPUs of the step's nodes. */
+function overfillsNode(step: Call, theirs: Result): boolean {
+  const isFilling = has(step, CPUS) && has(step, /^-N1$/) && !has(step, /^-n|^--ntasks/);
+  return isFilling && theirs.messages.includes("More processors requested than permitted");
 }
 
 function outcomeOf(theirs: Result, ours: Result): string {
