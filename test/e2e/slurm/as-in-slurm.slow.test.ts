@@ -134,7 +134,7 @@ function sameAllocation(call: Call, theirs?: Result, ours?: Result): string[] | 
   return isUneven ? [`--mincpus=${Math.ceil(tasks / 2) * taskCpus}`] : undefined;
 }
 
-/** Guide: beside -n, --ntasks-per-node reserves no CPUs. With this option, Rimrock adds them too. */
+/** Guide: beside -n, --ntasks-per-node reserves no CPUs. Returns the option that adds them. */
 function spareCpus(call: Call, theirs?: Result, ours?: Result): string | undefined {
   const [expected, actual] = [theirs?.tasks[0], ours?.tasks[0]];
   if (!hasBothCounts(call) || !expected || !actual) return undefined;
