@@ -41,11 +41,14 @@ const namespaceOf = (pid) => ignoreErrors(() => fs.readlinkSync(`/proc/${pid}/ns
 const recordOf = (lab, { containerId }, suffix) =>
   fs.readFileSync(join(lab.options.runtimeDirectory, containerId + suffix), "utf8");
 const loggerOf = (lab, spec) => Number(recordOf(lab, spec, ".logger").split(" ")[1]);
-const heldNamespaces = () =>
+const openNamespaces = () =>
   fs
     .readdirSync("/proc/self/fd")
     .map((name) => ignoreErrors(() => fs.readlinkSync(`/proc/self/fd/${name}`)))
     .filter((target) => target?.startsWith("mnt:"));
+// Earlier test files in this process have containerizers that they never closed.
+const ofOtherFiles = openNamespaces();
+const heldNamespaces = () => openNamespaces().filter((it) => !ofOtherFiles.includes(it));
 
 /** Leaves a template, idle loggers and spares behind, for the next launch to use. */
 async function warmUp(lab, over = {}) {
