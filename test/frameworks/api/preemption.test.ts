@@ -153,3 +153,19 @@ test.each(["pack", "spread"])("an update uses the room that its claim held: %s",
   expect(commands.sort()).toEqual(["new", "serve"]);
   expect([inRole("batch").length, killed.size]).toEqual([2, 2]);
 });
+
+test("a guarantee keeps an update's room from work that has waited longer", async () => {
+  const { cluster, operator, deploy, inRole, rimrock } = await setUp();
+  await rimrock("quota set prod --guarantee cpus=4");
+  await rimrock("role preemptible batch=off");
+  const upgradeStrategy = { minimumHealthCapacity: 0.5, maximumOverCapacity: 0.5 };
+  const web = { role: "prod", cpus: 2, instances: 2, upgradeStrategy };
+  const packed = { ...web, rimrock: { placement: "pack" } };
+  await deploy(app("web", packed));
+  await operator.runs.create({ role: "batch", cpus: 2, instances: 20, command: "work" });
+  await cluster.advance(10_000);
+  await deploy(app("web", { ...packed, cmd: "new" }), "--anyway");
+  await cluster.advance(4 * NOTICE_MS);
+  expect(inRole("prod").map(({ info }) => info.command.value)).toEqual(["new", "new"]);
+  expect(inRole("batch")).toHaveLength(2);
+});
