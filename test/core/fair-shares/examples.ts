@@ -1,0 +1,46 @@
+/** Scenarios written by hand. */
+import type { Kind, Scenario, Team } from "./scenario.ts";
+
+const agents = (count: number, cpus: number, mem = cpus * 2_048) =>
+  Array(count).fill({ cpus, mem });
+
+function team(role: string, kind: Kind, rest: Partial<Team> = {}): Team {
+  return { role, kind, cpus: 1, mem: 512, seconds: 60, ...rest };
+}
+
+const late = { startSeconds: 15 };
+
+export const EXAMPLES: Readonly<Record<string, Scenario>> = {
+  weights: {
+    agents: agents(1, 8),
+    weights: { a: 7 },
+    teams: [team("a", "array", late), team("b", "array")],
+  },
+  framework: { agents: agents(1, 6), teams: [team("a", "array"), team("b", "offers", late)] },
+  "weighted-framework": {
+    agents: agents(1, 8),
+    weights: { b: 10 },
+    teams: [team("a", "array"), team("b", "offers", late)],
+  },
+  "longer-tasks": {
+    agents: agents(1, 8),
+    teams: [team("a", "array", { seconds: 360 }), team("b", "array")],
+  },
+  "memory-heavy": {
+    agents: agents(4, 8, 8_192),
+    teams: [team("a", "offers", { mem: 1_024 }), team("b", "array", { mem: 3_072, ...late })],
+  },
+  // Instances that never exit keep whatever they get, so only this order can converge.
+  "endless-service": {
+    agents: agents(2, 6),
+    weights: { a: 2 },
+    teams: [team("a", "array"), team("b", "service", { seconds: Infinity, ...late })],
+  },
+  paper: {
+    agents: agents(1, 9, 18_432),
+    teams: [
+      team("a", "array", { mem: 4_096 }),
+      team("b", "array", { cpus: 3, mem: 1_024, ...late }),
+    ],
+  },
+};

@@ -1,0 +1,117 @@
+/**
+ * What each team is due, by progressive filling: the next task goes to the user with the smallest
+ * weighted dominant share. It shares no code with the allocator.
+ *
+ * Source: Ghodsi et al., "Dominant Resource Fairness", NSDI 2011, sections 4 and 5.2.
+ * The paper has no hierarchy. Here the same choice is made among siblings, from the top-level roles
+ * down to the frameworks of one role.
+ */
+import { type Prng, prng } from "../../../worker/std/prng.ts";
+import type { Scenario, Size, Team } from "./scenario.ts";
+
+const SLICES = 200;
+const TRIALS = 30;
+
+/** All amounts are numbers of tasks, averaged over time. */
+export interface Verdict {
+  readonly team: Team;
+  readonly got: number;
+  /** Its share if tasks were divisible, and the cluster one machine. */
+  readonly share: number;
+  /** The least that filling gave it with whole tasks on separate agents. */
+  readonly whole: number;
+  /** The least that passes. */
+  readonly needed: number;
+  readonly isFair: boolean;
+}
+
+/**
+ * A team needs 90% of its share, or to be within one task (one gang) of it. Where some tie order or
+ * placement of whole tasks gives it even less, it needs 90% of that. No team may starve, unless it
+ * only takes offers and has no whole task to expect.
+ */
+export function judge(scenario: Scenario, used: readonly number[]) {
+  const { agents, teams } = scenario;
+  const random = prng(1);
+  const total = sum(agents);
+  const shares = fill(scenario, [total], 1 / SLICES, random);
+  const trials = Array.from({ length: TRIALS }, () => fill(scenario, agents, 1, random));
+  const verdicts = teams.map((team, at): Verdict => {
+    const [got, share] = [used[at], shares[at]];
+    const whole = Math.min(...trials.map((counts) => counts[at]));
+    const needed = Math.max(0, Math.min(0.9 * share, share - (team.members ?? 1), 0.9 * whole));
+    const starves = got === 0 && (team.kind !== "offers" || (whole > 0 && share >= 1));
+    return { team, got, share, whole, needed, isFair: got >= needed && !starves };
+  });
+  const utilizationOf = (counts: readonly number[]) => dominantShare(useOf(teams, counts), total);
+  const possible = trials.reduce((all, counts) => all + utilizationOf(counts), 0) / TRIALS;
+  return { verdicts, utilization: utilizationOf(used), possibleUtilization: possible };
+}
+
+/** Returns each team's tasks. `step` is the fraction of a task that is placed at a time. */
+function fill(scenario: Scenario, agents: readonly Size[], step: number, random: Prng): number[] {
+  const { teams, weights = {} } = scenario;
+  const total = sum(agents);
+  const counts = teams.map(() => 0);
+  const paths = teams.map(({ role }, at) => [...role.split("/"), `#${at}`]);
+  const nodes = paths.map((path) => path.map((_, depth) => path.slice(0, depth + 1).join("/")));
+  const shareOf = (node: string): number => {
+    const below = counts.map((count, at) => (nodes[at].includes(node) ? count : 0));
+    return dominantShare(useOf(teams, below), total) / (weights[node] ?? 1);
+  };
+  const order = random.below(3);
+  let free = agents;
+  const wanting = new Set(teams.keys());
+  while (wanting.size > 0) {
+    let chosen = random.shuffle([...wanting]);
+    for (let depth = 0; chosen.length > 1; depth++) {
+      const siblings = chosen.map((at) => nodes[at][depth]);
+      const shares = siblings.map(shareOf);
+      const poorest = siblings[shares.indexOf(Math.min(...shares))];
+      chosen = chosen.filter((at) => nodes[at][depth] === poorest);
+    }
+    const [at] = chosen;
+    const { cpus, mem, members = 1, demand = Number.POSITIVE_INFINITY } = teams[at];
+    const left = place(free, { cpus: cpus * step, mem: mem * step }, members, (fitting) => {
+      const byCpus = random.shuffle(fitting).sort((a, b) => a.cpus - b.cpus);
+      // Packed, spread or anywhere.
+      return byCpus[[0, byCpus.length - 1, random.below(byCpus.length)][order]];
+    });
+    if (left === undefined || counts[at] + members * step > demand + 1e-6) wanting.delete(at);
+    else [free, counts[at]] = [left, counts[at] + members * step];
+  }
+  return counts;
+}
+
+/** What is free after `count` tasks have been placed; undefined unless all fit. */
+function place(
+  free: readonly Size[],
+  task: Size,
+  count: number,
+  choose: (fitting: Size[]) => Size,
+) {
+  const left = free.map((agent) => ({ ...agent }));
+  for (let placed = 0; placed < count; placed++) {
+    const fitting = left.filter(
+      ({ cpus, mem }) => cpus + 1e-6 >= task.cpus && mem + 1e-6 >= task.mem,
+    );
+    if (fitting.length === 0) return undefined;
+    const agent = choose(fitting);
+    Object.assign(agent, { cpus: agent.cpus - task.cpus, mem: agent.mem - task.mem });
+  }
+  return left;
+}
+
+function dominantShare(use: Size, total: Size): number {
+  return Math.max(use.cpus / total.cpus, use.mem / total.mem);
+}
+
+function useOf(teams: readonly Team[], counts: readonly number[]): Size {
+  return sum(
+    teams.map(({ cpus, mem }, at) => ({ cpus: cpus * counts[at], mem: mem * counts[at] })),
+  );
+}
+
+function sum(sizes: readonly Size[]): Size {
+  return sizes.reduce((a, b) => ({ cpus: a.cpus + b.cpus, mem: a.mem + b.mem }));
+}

@@ -1,0 +1,107 @@
+/** Runs a scenario on the production control plane and built-in frameworks, on virtual time. */
+import { prng } from "../../../worker/std/prng.ts";
+import { type ScriptedCluster, startCluster } from "../../frameworks/support/cluster.ts";
+import { runFramework } from "./offers-framework.ts";
+import { type Scenario, type Team, windowOf } from "./scenario.ts";
+
+/** Returns how many tasks each team had on the agents, averaged over the scenario's window. */
+export async function play(scenario: Scenario): Promise<number[]> {
+  const { agents, teams, weights = {}, bystander, restarts = 0, seed = 1 } = scenario;
+  const random = prng(seed);
+  const startMs = Date.UTC(2026, 0, 1);
+  const cluster = await startCluster({
+    agents: agents.map(({ cpus, mem }) => ({
+      resources: `cpus:${cpus};mem:${mem};disk:100000;ports:[31000-32000]`,
+    })),
+    nowMs: startMs,
+    seed,
+  });
+  const { clock } = cluster.plane;
+  const { fromSeconds, toSeconds } = windowOf(scenario);
+  const [fromMs, toMs] = [startMs + fromSeconds * 1_000, startMs + toSeconds * 1_000];
+  const weight_infos = Object.entries(weights).map(([role, weight]) => ({ role, weight }));
+  await post(cluster, "/api/v1", { type: "UPDATE_WEIGHTS", update_weights: { weight_infos } });
+  if (bystander !== undefined)
+    runFramework(cluster.plane, "bystander", "bystander", bystander).catch((it) => clock.fail(it));
+
+  const used = teams.map(() => 0);
+  const drawMs = (team: Team) => team.seconds * (700 + random.below(601));
+  // The test's own requests are made between the clock's actions, because they settle the cluster.
+  const chores: (() => Promise<void>)[] = [];
+  const cpus = agents.reduce((sum, agent) => sum + agent.cpus, 0);
+  const room = (team: Team) => Math.ceil(cpus / team.cpus / (team.members ?? 1));
+  const submitLater = (at: number) =>
+    chores.push(() => submit(cluster, teams[at], `team${at}`, room(teams[at])));
+  /** The members of a gang end together. */
+  const lengthsMs = new Map<string, number>();
+  cluster.onLaunch = (task) => {
+    const { value, environment } = task.info.command;
+    const at = Number(/team(\d+)/.exec(value)[1]);
+    const team = teams[at];
+    const runId = environment?.variables?.find(({ name }) => name === "RIMROCK_RUN_ID")?.value;
+    if (isQueue(team) && !lengthsMs.has(runId)) {
+      lengthsMs.set(runId, drawMs(team));
+      submitLater(at);
+    }
+    const endMs = clock.nowMs + (lengthsMs.get(runId) ?? drawMs(team));
+    used[at] +=
+      Math.max(0, Math.min(endMs, toMs) - Math.max(clock.nowMs, fromMs)) / (toMs - fromMs);
+    task.run();
+    if (endMs < toMs) clock.at(endMs, () => task.end("TASK_FINISHED"));
+  };
+  cluster.onKill = (task) => clock.fail(new Error(`${task.id} was killed without a reason`));
+
+  for (const [at, team] of teams.entries())
+    clock.after((team.startSeconds ?? 0) * 1_000, () => {
+      // A queue is refilled as its runs start, and is long enough for all that can start at once.
+      for (let left = isQueue(team) ? room(team) + 1 : 1; left > 0; left--) submitLater(at);
+    });
+  for (let left = restarts; left > 0; left--)
+    clock.after(random.below(toMs - startMs), () => chores.push(() => cluster.restartMaster()));
+  while (clock.nowMs < toMs) {
+    await clock.runUntil(toMs, () => chores.length > 0);
+    while (chores.length > 0) await chores.shift()();
+    cluster.site.rpcs.length = 0;
+  }
+  return used;
+}
+
+function isQueue({ kind }: Team): boolean {
+  return kind === "runs" || kind === "gangs" || kind === "slurm";
+}
+
+/** `room`: at least as many of the team's tasks as fit into the cluster. */
+async function submit(cluster: ScriptedCluster, team: Team, name: string, room: number) {
+  const { kind, role, cpus, mem, members, demand } = team;
+  const task = { name, role, cpus, mem, command: name };
+  const timeLimitSeconds = team.hasTimeLimit ? Math.ceil(team.seconds * 1.5) : undefined;
+  const run = { ...task, timeLimitSeconds };
+  const array = { ...run, instances: 100_000, parallel: demand };
+  switch (kind) {
+    case "array":
+      return post(cluster, "/runs", array);
+    case "runs":
+      return post(cluster, "/runs", run);
+    case "slurm":
+      return post(cluster, "/runs", { ...run, placement: "pack" });
+    case "gangs":
+      return post(cluster, "/runs", { ...run, instances: members, gang: {} });
+    case "job":
+      await post(cluster, "/jobs", array);
+      return post(cluster, `/jobs/run?name=${name}`, {});
+    case "service":
+      return post(cluster, "/services?anyway=true", {
+        ...task,
+        instances: demand ?? 2 * room,
+        backoffFactor: 1,
+        rimrock: { deadlineSeconds: 0 },
+      });
+    case "offers":
+      runFramework(cluster.plane, name, role, team).catch((it) => cluster.plane.clock.fail(it));
+  }
+}
+
+async function post(cluster: ScriptedCluster, path: string, body: object): Promise<void> {
+  const { status, text } = await cluster.request("POST", path, body);
+  if (status >= 300) throw new Error(`POST ${path} ${JSON.stringify(body)}: ${status} ${text}`);
+}
