@@ -63,6 +63,7 @@ import {
   whileDraining,
 } from "./status.ts";
 import { decodeStored } from "./stored.ts";
+import { graceLeftMs, type Kill, stoppedBefore, stoppedBy } from "./task-groups.ts";
 import { addUpdate, withRepeatedStatus, withStatus } from "./updates.ts";
 
 /** Starts a launch: a new one, or one that the last process had not carried out. */
@@ -238,28 +239,9 @@ export function finish(
   if (run.parentId === undefined) return;
   state.executorsToCheck.add(run.parentId);
   // A custom executor manages its task groups itself.
-  const isOurs = run.entrustedBy === undefined;
-  if (isOurs && facts.state !== "TASK_FINISHED") endGroup(state, context, run);
-}
-
-/** When a task fails or is killed, kills the rest of its group. */
-function endGroup(state: AgentState, context: StepContext, ended: RunRow): void {
-  for (const { containerId, parentId, runNumber } of [...state.run.values()]) {
-    if (parentId !== ended.parentId || runNumber !== ended.runNumber) continue;
-    // An earlier iteration may have ended this run.
-    const run = state.run.get(containerId);
-    if (run === undefined || isAbandoned(run)) continue;
-    killRun(state, context, run, { cause: "KILLED" });
-  }
-}
-
-interface Kill {
-  readonly cause: KillCause;
-  /** An explicit grace period, which also shortens a kill in progress. */
-  readonly graceMs?: number;
-  /** For a first kill without `graceMs`. Absent: the task's own. */
-  readonly defaultGraceMs?: number;
-  readonly isPreemption?: boolean | undefined;
+  if (run.entrustedBy !== undefined) return;
+  for (const other of stoppedBy(state, run, facts.state))
+    killRun(state, context, other, { cause: "KILLED", graceMs: graceLeftMs(other, context) });
 }
 
 /** Starts to kill a run, or speeds up a kill in progress. Ignores a run that has ended. */
@@ -272,6 +254,14 @@ export function killRun(
   // Read the row again: the caller may have ended this run by killing another in its group.
   const found = state.run.get(containerId);
   if (found === undefined) return;
+  const first = stoppedBefore(state, found, kill);
+  if (first.length > 0) {
+    const deferredGraceEndsMs = context.nowMs + (kill.graceMs ?? Infinity);
+    if (deferredGraceEndsMs < (found.deferredGraceEndsMs ?? Infinity))
+      state.run.put({ ...found, deferredGraceEndsMs });
+    for (const other of first) killRun(state, context, other, kill);
+    return;
+  }
   const run = kill.cause === "UNHEALTHY" ? found : cancelRestarts(state, found);
   const { stage } = run;
   switch (stage.state) {

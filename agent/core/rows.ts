@@ -159,6 +159,8 @@ export interface RunRow extends Row, RunKey, SandboxIds, Launchable {
   readonly gauges?: { readonly list: readonly Gauge[] } & Required<GaugeResults>;
   /** Set if its framework has given it a restart policy. */
   readonly restart?: RestartState | undefined;
+  /** Of a sidecar: when the explicit grace period ends, if its kill waits for the other tasks. */
+  readonly deferredGraceEndsMs?: number;
   /** Its end has been reported, and it runs again unknown to the master (`stand-ins.ts`). */
   readonly isStandIn?: true;
   /** The uuids of its custom executor's most recent updates, in base64, oldest first. */

@@ -59,10 +59,24 @@ export function retryText({ instances, counts, gang }: ListedRun): string {
   return `Queues ${unsuccessful} again. Instances that succeeded are not repeated.`;
 }
 
-/** Failed tasks, then killed ones, active ones and finished ones. */
+/**
+ * The tasks of one attempt that decide its result. Sidecars count only if the other tasks were
+ * merely killed, as they are after a sidecar's failure.
+ */
+export function decidingTasks<Task extends Pick<LaunchedTask, "state" | "sidecar">>(
+  tasks: readonly Task[],
+): readonly Task[] {
+  const main = tasks.filter((it) => !it.sidecar);
+  const ends = main.map((it) => it.state).filter((state) => state !== "TASK_FINISHED");
+  const wereKilled = ends.length > 0 && ends.every((state) => state === "TASK_KILLED");
+  return wereKilled ? [...main, ...tasks.filter((it) => it.sidecar && isFinal(it.state))] : main;
+}
+
+/** Failed tasks, then killed ones, active ones and finished ones. A stopped sidecar comes last. */
 export function failuresFirst(tasks: readonly LaunchedTask[]): readonly LaunchedTask[] {
-  const rankOf = ({ state }: LaunchedTask): number => {
+  const rankOf = ({ state, sidecar }: LaunchedTask): number => {
     if (!isFinal(state)) return 2;
+    if (sidecar && state === "TASK_KILLED") return 4;
     return state === "TASK_FINISHED" ? 3 : Number(state === "TASK_KILLED");
   };
   return tasks.toSorted((a, b) => rankOf(a) - rankOf(b));

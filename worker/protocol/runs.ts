@@ -45,6 +45,11 @@ export interface RunTask extends CommonFields {
   readonly files?: readonly RunFile[];
   /** The working directory. Default: the sandbox, or the image's own. */
   readonly workdir?: string;
+  /**
+   * In a group: the task only serves the others. It is stopped after they have exited, and the run
+   * has their result. If it fails before that, the attempt fails. Default: false.
+   */
+  readonly sidecar?: boolean;
 }
 
 export interface RunPort extends HostPort {
@@ -307,6 +312,7 @@ export interface LaunchedTask {
   readonly containerId?: string;
   /** The container of its group. */
   readonly parentContainerId?: string;
+  readonly sidecar?: true;
   /** The number of its instance, from 1. Earlier releases leave it out. */
   readonly instance?: number;
   /**

@@ -107,6 +107,7 @@ const task = {
   fetch: taskEntries.fetch,
   files: v.optional(files),
   workdir: v.optional(filledText),
+  sidecar: v.optional(flag),
 };
 
 /** `after: [build]` is short for `after: [{run: build}]`. */
@@ -324,6 +325,10 @@ export function* runProblems(definition: RunDefinition): Problems {
   yield* arrayProblems(definition);
   yield* gangProblems(definition);
   if (tasks.length === 0) yield ["/tasks", "must not be empty"];
+  else if (tasks.every(({ sidecar }) => sidecar))
+    yield "tasks" in definition
+      ? ["/tasks", "must include a task that is not a sidecar"]
+      : ["/sidecar", "needs another task to serve; list both under 'tasks'"];
   if (hasDuplicates(tasks.map((each) => idPart(nameOf(each)))))
     yield ["/tasks", "must have different names"];
   yield* "tasks" in definition

@@ -128,20 +128,6 @@ export function launchOf(
   const isAlone = (definition.instances ?? 1) === 1;
   const id = `${runId}${isAlone ? "" : `.${number}`}${launches === 1 ? "" : `_try${launches}`}`;
   const grace = definition.taskKillGracePeriodSeconds;
-  const limitMs = Math.min(
-    (leftMs ?? Infinity) + LIMIT_MARGIN_MS,
-    (definition.timeLimitSeconds ?? Infinity) * 1_000,
-  );
-  const { signal } = definition;
-  // The agent counts back from `limitMs`, which includes the margin after a run's timeout.
-  const endMs = Math.min(leftMs ?? Infinity, limitMs);
-  const askedMs = (signal?.seconds ?? WARNING_SECONDS) * 1_000;
-  const leadMs = askedMs < endMs ? askedMs : endMs / 2;
-  const terms = withoutUndefined({
-    limit_grace_seconds: limitMs < Infinity ? (grace ?? GRACE_SECONDS) : undefined,
-    warning_signal: signal?.name,
-    warning_seconds: signal && limitMs < Infinity ? (leadMs + limitMs - endMs) / 1_000 : undefined,
-  });
   // The tasks of a group share a network, so their ports are numbered together.
   const bound = bindPorts(
     tasksOf(definition).flatMap((task, index) =>
@@ -172,10 +158,7 @@ export function launchOf(
         : withNetworks(containerInfo(task), definition, ports),
       labels: { labels: [{ key: "run", value: runId }] },
       ...(grace !== undefined && { kill_policy: { grace_period: durationOf(grace) } }),
-      ...(limitMs < Infinity && {
-        max_completion_time: { nanoseconds: BigInt(Math.ceil(limitMs)) * 1_000_000n },
-      }),
-      ...(Object.keys(terms).length > 0 && { rimrock_terms: terms }),
+      ...termsOf(definition, task, leftMs),
     };
   });
   const taskIds = tasks.map(({ task_id }) => task_id.value);
@@ -190,6 +173,35 @@ export function launchOf(
   return {
     taskIds,
     operation: { type: "LAUNCH_GROUP", launch_group: { executor, task_group: { tasks } } },
+  };
+}
+
+function termsOf(
+  definition: RunDefinition,
+  { sidecar }: RunTask,
+  leftMs = Infinity,
+): Pick<mesos.TaskInfo, "max_completion_time" | "rimrock_terms"> {
+  const { timeLimitSeconds = Infinity, taskKillGracePeriodSeconds: grace = GRACE_SECONDS } =
+    definition;
+  // A sidecar serves the other tasks through their warning and their grace period.
+  const signal = sidecar ? undefined : definition.signal;
+  const limitMs =
+    Math.min(leftMs + LIMIT_MARGIN_MS, timeLimitSeconds * 1_000) + (sidecar ? grace * 1_000 : 0);
+  // The agent counts back from `limitMs`, which includes the margin after a run's timeout.
+  const endMs = Math.min(leftMs, limitMs);
+  const askedMs = (signal?.seconds ?? WARNING_SECONDS) * 1_000;
+  const leadMs = askedMs < endMs ? askedMs : endMs / 2;
+  const terms = withoutUndefined({
+    limit_grace_seconds: limitMs < Infinity ? grace : undefined,
+    warning_signal: signal?.name,
+    warning_seconds: signal && limitMs < Infinity ? (leadMs + limitMs - endMs) / 1_000 : undefined,
+    sidecar: sidecar || undefined,
+  });
+  return {
+    ...(limitMs < Infinity && {
+      max_completion_time: { nanoseconds: BigInt(Math.ceil(limitMs)) * 1_000_000n },
+    }),
+    ...(Object.keys(terms).length > 0 && { rimrock_terms: terms }),
   };
 }
 

@@ -72,6 +72,7 @@ export interface TaskTerms {
   readonly limit_grace_seconds?: number;
   readonly warning_signal?: string;
   readonly warning_seconds?: number;
+  readonly sidecar?: boolean;
   readonly author?: string;
   readonly shared_volumes?: readonly SharedVolume[];
   readonly backup?: BackupTerms;

@@ -48,10 +48,12 @@ export function startText(expectedStart: string, nowMs: number): string {
   return seconds > 0 ? `within ${formatSpan(seconds * 1_000)}` : "any moment";
 }
 
-export function outcomeOf({ state, reason, exitCode }: LaunchedTask): { word: string; mark: Mark } {
+export function outcomeOf(task: LaunchedTask): { word: string; mark: Mark } {
+  const { state, reason, exitCode, sidecar } = task;
   if (reason === "TIME_LIMIT") return { word: "timed out", mark: "failed" };
   if (reason === "PREEMPTED") return { word: "preempted", mark: "killed" };
-  if (reason === "GANG_ENDED") return { word: "stopped", mark: "killed" };
+  if (reason === "GANG_ENDED" || (sidecar && state === "TASK_KILLED"))
+    return { word: "stopped", mark: "killed" };
   return { word: taskWord({ state, status: { exit_code: exitCode } }), mark: stateMark(state) };
 }
 

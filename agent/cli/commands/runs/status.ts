@@ -1,5 +1,6 @@
 /** What the commands share: creating and finding a run, polling it, and its state in words. */
 
+import { decidingTasks } from "../../../../worker/protocol/run-text.ts";
 import type {
   LaunchedTask,
   ListedRun,
@@ -87,9 +88,11 @@ export async function locate(
 export function exitCodeOf({ state, tasks }: Run): number {
   if (state === "FINISHED") return 0;
   if (state === "TIMED_OUT") return EXIT_TIMEOUT;
-  const bad = tasks.filter(
-    ({ exitCode, reason }) => (exitCode !== 0 || reason) && reason !== "GANG_ENDED",
-  );
+  const attempts = new Map<number | undefined, LaunchedTask[]>();
+  for (const it of tasks) attempts.set(it.instance, [...(attempts.get(it.instance) ?? []), it]);
+  const bad = [...attempts.values()]
+    .flatMap(decidingTasks)
+    .filter(({ exitCode, reason }) => (exitCode !== 0 || reason) && reason !== "GANG_ENDED");
   const cause = bad.find((task) => task.state !== "TASK_KILLED") ?? bad[0];
   return cause?.reason === "TIME_LIMIT" ? EXIT_TIMEOUT : cause?.exitCode || EXIT_NO_STATUS;
 }

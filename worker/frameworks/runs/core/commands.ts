@@ -265,6 +265,7 @@ function newRun(
       requeueExitCode: definition.requeueExitCode,
       labels: definition.labels,
       hold: definition.hold,
+      hasSidecars: tasksOf(definition).some((it) => it.sidecar) || undefined,
       startAtMs: startAtMsOf(definition, nowMs),
       lastNumber: definition.labels?.[SLURM_ARRAY_LABEL]
         ? state.nextNumber + instances - 1

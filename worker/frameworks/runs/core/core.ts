@@ -13,6 +13,7 @@ import { endBackoffs } from "./instances.ts";
 import { interrupt } from "./interruptions.ts";
 import type { RunsKinds } from "./kinds.ts";
 import { launchWaiting, wishesOf } from "./offers.ts";
+import { stopSidecars } from "./sidecars.ts";
 import { State } from "./state.ts";
 import { endWaits } from "./unreachable.ts";
 import { applyUpdate, askAboutUnreachable } from "./updates.ts";
@@ -57,8 +58,10 @@ export const runsCore = scheduler<RunsKinds>({
   onRestart(turn, { isImported }) {
     if (isImported) holdImported(turn);
     for (const run of turn.state.runs.values()) if (run.stop || run.gangEnd) killTasks(turn, run);
-    for (const it of turn.state.instances.rows())
+    for (const it of turn.state.instances.rows()) {
       if (it.launch?.isKilled ?? it.launch?.isRequeued) killLaunch(turn.state, it);
+      else stopSidecars(turn.state, it);
+    }
   },
   onUpdate: applyUpdate,
   usesOffers: "LAST",

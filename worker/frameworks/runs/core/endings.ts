@@ -11,6 +11,7 @@ import type { RunsTurn } from "./kinds.ts";
 import { unreachableOf } from "./outlook.ts";
 import { holderOf, type InstanceRow, instanceKey, isOver, type RunRow, type Stop } from "./rows.ts";
 import { listedRun } from "./selectors.ts";
+import { stopSidecars } from "./sidecars.ts";
 import type { State } from "./state.ts";
 
 /** Ended runs that are kept. Their tasks stay in the cluster's history. */
@@ -53,7 +54,9 @@ export function killTasks({ state }: RunsTurn, run: RunRow): void {
 
 export function killLaunch(state: State, instance: InstanceRow): void {
   const { launch } = instance;
-  for (const task of launch?.tasks ?? []) if (!isOver(task)) state.session.ledger.kill(task.id);
+  for (const task of launch?.tasks ?? [])
+    if (!isOver(task) && !task.sidecar) state.session.ledger.kill(task.id);
+  stopSidecars(state, instance);
   // It must not be replaced any more. Its timer gives it up instead.
   if (launch?.absence?.isOverdue) extendWait(state, instance, 0);
 }

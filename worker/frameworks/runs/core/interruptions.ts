@@ -60,13 +60,13 @@ export function runningInstances(
   return state
     .instancesOf(run)
     .filter((it) => it.number === (number ?? it.number) && !isStopping(run, it))
-    .filter(({ launch }) => launch?.tasks.some((task) => task.state === "TASK_RUNNING"));
+    .filter(({ launch }) => launch?.tasks.some((it) => it.state === "TASK_RUNNING" && !it.sidecar));
 }
 
 /** A message is not stored or repeated, so that no task gets a signal twice. */
 function sendSignal({ effects }: RunsTurn, { launch }: InstanceRow, signal: TaskSignal): void {
-  for (const { id, state } of launch?.tasks ?? []) {
-    if (launch === undefined || state !== "TASK_RUNNING") continue;
+  for (const { id, state, sidecar } of launch?.tasks ?? []) {
+    if (launch === undefined || state !== "TASK_RUNNING" || sidecar) continue;
     const data = encodeUtf8(`${SIGNAL_MESSAGE}${signal} ${id}`);
     const message = { agent_id: { value: launch.site.agentId }, executor_id: { value: id }, data };
     effects.push({ type: "CALL", call: { type: "MESSAGE", message } });

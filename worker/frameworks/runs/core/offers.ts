@@ -6,6 +6,7 @@ import type { RunDefinition } from "../../../protocol/runs.ts";
 import { utf8Length } from "../../../protocol/wire/utf8.ts";
 import type { OfferPool } from "../../../sdk/placement/offer-pool.ts";
 import { Spread } from "../../../sdk/placement/spread.ts";
+import { tasksOf } from "../../../sdk/run-task.ts";
 import { defined } from "../../../std/assert.ts";
 import type { Wishes } from "../../core/claims.ts";
 import type { Author } from "../../core/contract.ts";
@@ -15,7 +16,7 @@ import { Members } from "../gang.ts";
 import { launchOf } from "../launch.ts";
 import { earlierAttempts, launchableCount, takePending } from "./instances.ts";
 import type { RunsTurn } from "./kinds.ts";
-import type { RunRow } from "./rows.ts";
+import type { RunRow, TaskEntry } from "./rows.ts";
 import type { State } from "./state.ts";
 import { takeOverdue } from "./unreachable.ts";
 
@@ -53,8 +54,8 @@ export function claimIdOf({ id }: Pick<RunRow, "id">): string {
 
 function pendingOf(state: State, run: RunRow): Pending {
   const { id, needs, author, user, createdMs: sinceMs, timeLimitSeconds } = run;
-  const limitSeconds =
-    timeLimitSeconds && timeLimitSeconds + (run.taskKillGracePeriodSeconds ?? GRACE_SECONDS);
+  const stopSeconds = (run.taskKillGracePeriodSeconds ?? GRACE_SECONDS) * (run.hasSidecars ? 2 : 1);
+  const limitSeconds = timeLimitSeconds && timeLimitSeconds + stopSeconds;
   const name = `run ${id}`;
   const size = run.gang
     ? { count: state.wantedCount(run), together: true, perAgent: needs.perAgent }
@@ -92,7 +93,14 @@ function requestOf(turn: RunsTurn, run: RunRow): LaunchRequest | undefined {
       const attempt = { ...instance, ...counts, lastNumber, frameworkId, leftMs, parameter };
       const launched = launchOf(members?.definitionOf(index) ?? definition, placement, attempt);
       const operation = members?.operationOf(index, launched.operation) ?? launched.operation;
-      const tasks = launched.taskIds.map((id) => ({ id, state: "TASK_STAGING" as const }));
+      const given = tasksOf(definition);
+      const tasks = launched.taskIds.map(
+        (id, at): TaskEntry => ({
+          id,
+          state: "TASK_STAGING",
+          sidecar: given[at]?.sidecar || undefined,
+        }),
+      );
       // Runs spread by zone and host alone.
       const site = { ...placement.site, attributes: {} };
       const launch = { frameworkId, site, tasks, mayHaveRun: false };

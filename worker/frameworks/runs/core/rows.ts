@@ -3,6 +3,7 @@
 import { isTenant } from "../../../api/identity.ts";
 import type { Holder } from "../../../api/totals.ts";
 import { UNREACHABLE_SECONDS } from "../../../protocol/batch.ts";
+import { decidingTasks } from "../../../protocol/run-text.ts";
 import {
   type Dependency,
   type InstanceState,
@@ -64,6 +65,8 @@ export interface RunRow extends Row, Owned, QueueSettings {
   readonly instances: number;
   /** Over the instances that count towards the totals. */
   readonly tasks: number;
+  /** They stop after the other tasks, so an attempt may take a second grace period. */
+  readonly hasSidecars?: true;
   /** Of the definition, which each launch carries. */
   readonly bytes: number;
   /** Set if the run has parameters. */
@@ -152,7 +155,7 @@ export interface Launch {
 }
 
 export interface TaskEntry
-  extends Pick<LaunchedTask, "containerId" | "parentContainerId" | "preemptedBy"> {
+  extends Pick<LaunchedTask, "containerId" | "parentContainerId" | "preemptedBy" | "sidecar"> {
   readonly id: string;
   readonly state: mesos.TaskState;
   readonly message?: string;
@@ -185,7 +188,7 @@ export function causeOfTask({ state, message, reason, isDrained }: TaskEntry): C
 
 /** The first task of a group that ends badly has the others killed. */
 export function causeOfLaunch({ tasks }: Launch): Cause {
-  const causes = tasks.map(causeOfTask);
+  const causes = decidingTasks(tasks).map(causeOfTask);
   return (
     causes.find((cause) => ["PREEMPTED", "REQUEUED", "GPU_FAILED"].includes(cause)) ??
     causes.find((cause) => cause !== "FINISHED" && cause !== "KILLED") ??

@@ -2,6 +2,7 @@
 
 import type { Identity } from "../../../api/identity.ts";
 import { QUOTED_LENGTH } from "../../../protocol/limits.ts";
+import { decidingTasks } from "../../../protocol/run-text.ts";
 import type {
   InstanceFilter,
   InstancePage,
@@ -220,7 +221,7 @@ function firstFailure(state: State, run: RunRow): string | undefined {
   if (run.gangEnd) return run.gangEnd.message;
   const limit = state.arrays.has(run.id) ? FAILURES_READ : run.instances;
   const instances = instancesIn(state, run, { state: "unsuccessful", limit });
-  const tasks = instances.flatMap(({ launch }) => launch?.tasks ?? []);
+  const tasks = instances.flatMap(({ launch }) => decidingTasks(launch?.tasks ?? []));
   const task =
     tasks.find(hasFailed) ?? tasks.find((each) => each.state === "TASK_KILLED" || each.isAbandoned);
   return task?.message ?? task?.state;

@@ -1,5 +1,6 @@
 /** Follows the tasks of runs. */
 
+import { decidingTasks } from "../../../protocol/run-text.ts";
 import type { InstanceState } from "../../../protocol/runs.ts";
 import { isFinal } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
@@ -28,6 +29,7 @@ import {
   type RunRow,
   type TaskEntry,
 } from "./rows.ts";
+import { stopSidecars, withoutUnreachableSidecars } from "./sidecars.ts";
 
 /** Of one attempt. */
 const LAUNCHES_MAX = 10;
@@ -67,7 +69,10 @@ export function applyUpdate(turn: RunsTurn, status: mesos.TaskStatus): void {
       ? status.reason !== "REASON_INVALID_OFFERS"
       : after.launch && avoidsAgent(causeOfLaunch(after.launch));
     if (isFailure) noteFailure(turn, run.id, after.launch ?? launch);
-  } else saveInstance(state, after);
+  } else {
+    saveInstance(state, after);
+    stopSidecars(state, after);
+  }
   holdIfUnseen(turn, state.run(run.id), status);
   if (!wasAbsent) announceIfStuck(turn, run);
   endIfDone(turn, state.run(run.id));
@@ -120,12 +125,13 @@ function recorded(
   status: mesos.TaskStatus,
 ): InstanceRow {
   const run = state.run(instance.runId);
-  const tasks = before.tasks.map((task) => {
+  const reported = before.tasks.map((task) => {
     const after = updated(run, task, status, nowMs);
     return after !== task && isRequeued(run, instance, after)
       ? { ...after, reason: "REQUEUED" as const }
       : after;
   });
+  const tasks = withoutUnreachableSidecars(state, run, { ...before, tasks: reported });
   const isAway = tasks.some((task) => task.state === "TASK_UNREACHABLE" && !isOver(task));
   // The tasks of a group return one by one, and earlier releases stored no absence.
   const absence = isAway ? (before.absence ?? { sinceMs: nowMs }) : undefined;
@@ -145,7 +151,8 @@ function recorded(
 
 /** Whether the task has ended in order to start again. */
 function isRequeued(run: RunRow, instance: InstanceRow, task: TaskEntry): boolean {
-  if (run.stop || instance.launch?.isKilled || task.reason !== undefined) return false;
+  if (run.stop || instance.launch?.isKilled || task.reason !== undefined || task.sidecar)
+    return false;
   if (task.state === "TASK_KILLED") return instance.launch?.isRequeued === true;
   return task.state === "TASK_FAILED" && exitCodeOf(task) === (run.requeueExitCode ?? Number.NaN);
 }
@@ -163,6 +170,7 @@ function updated(run: RunRow, task: TaskEntry, status: mesos.TaskStatus, nowMs: 
   const container = status.container_status?.container_id;
   const entry = {
     id: task.id,
+    sidecar: task.sidecar,
     state: status.state,
     message: storedMessage(status),
     containerId: container?.value ?? task.containerId,
@@ -180,8 +188,9 @@ function updated(run: RunRow, task: TaskEntry, status: mesos.TaskStatus, nowMs: 
   return { ...entry, message, reason: "TIME_LIMIT" };
 }
 
-function stateOf(tasks: readonly TaskEntry[]): InstanceState {
-  if (!tasks.every(isOver)) return "RUNNING";
+function stateOf(all: readonly TaskEntry[]): InstanceState {
+  if (!all.every(isOver)) return "RUNNING";
+  const tasks = decidingTasks(all);
   if (tasks.some(hasFailed)) return "FAILED";
   return tasks.some(({ state }) => state !== "TASK_FINISHED") ? "KILLED" : "FINISHED";
 }
