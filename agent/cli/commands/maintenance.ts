@@ -80,8 +80,9 @@ const maintenanceSchedule = defineCommand({
   name: "maintenance schedule",
   summary: "Schedule machine maintenance, and ask frameworks to move their tasks",
   description: `Replaces any existing maintenance window of these machines. Five minutes before the window,
-service instances start moving to other machines, if they can. The machines stay up, even during
-the window, until you run "rimrock maintenance start".
+service instances start moving to other machines, if they can. Runs and jobs whose time limit
+reaches into the window start elsewhere. The machines stay up, even during the window, until you
+run "rimrock maintenance start".
 
 ${MACHINE_HELP}
 For a machine without an agent, use HOSTNAME/IP.`,
@@ -143,7 +144,9 @@ const maintenanceCancel = defineCommand({
 const maintenanceStart = defineCommand({
   name: "maintenance start",
   summary: "Start scheduled maintenance: shut down the agents and their tasks",
-  description: MACHINE_HELP,
+  description: `Runs and jobs on the machines return to the queue, as after a drain.
+
+${MACHINE_HELP}`,
   operands: { kind: "words", placeholder: "MACHINE..." },
   examples: ["rimrock maintenance start m1.example"],
   run: async (_values, context) => {

@@ -15,6 +15,12 @@ const ENDINGS = {
   reboot: { act: ({ cluster }, { agent }) => cluster.agent(agent).kill("20s") },
   kill: { act: ({ cluster }, { id }) => cluster.cli(`task kill ${id}`) },
   drain: { act: ({ cluster }, { agent }) => cluster.cli(`agent drain ${agent} --deadline 5s`) },
+  maintenance: {
+    async act({ cluster }, { agent }) {
+      await cluster.cli(`maintenance schedule ${agent}`);
+      await cluster.cli(`maintenance start ${agent}`);
+    },
+  },
   preemption: { act: ({ preempt }) => preempt() },
   "dead machine": {
     fields: { unreachableSeconds: 10 },
@@ -52,6 +58,7 @@ describe.each(KINDS)("%s", (kind) => {
     ["kill", "end", "end"],
     ["preemption", "free", "end"],
     ["drain", "free", "retry"],
+    ["maintenance", "free", "retry"],
     ["dead machine", "free", "retry"],
     ["removed machine", kind.startsWith("job") || kind === "gang" ? "free" : "retry", "retry"],
     // The gang's other member has started.

@@ -164,12 +164,16 @@ export class Fitter {
 
   /** Whether the claim may hold room on the agent now. */
   mayHold(agent: AgentRow, nowMs: number): boolean {
-    if (!isInService(agent) || !this.accepts(agent)) return false;
+    return isInService(agent) && this.accepts(agent) && !this.meetsMaintenance(agent, nowMs);
+  }
+
+  /** Whether instances that start at `atMs` may run into the agent's maintenance window. */
+  meetsMaintenance(agent: AgentRow, atMs: number): boolean {
     const machine = this.#state.tables.machine.size > 0 && machineOf(this.#state, agent);
-    if (!machine) return true;
+    if (!machine) return false;
     const startMs = Number(machine.startNs) / 1e6;
     const endMs = startMs + Number(machine.durationNs ?? Number.POSITIVE_INFINITY) / 1e6;
-    return endMs <= nowMs || nowMs + (this.claim.limitMs ?? MAINTENANCE_MARGIN_MS) <= startMs;
+    return atMs < endMs && atMs + (this.claim.limitMs ?? MAINTENANCE_MARGIN_MS) > startMs;
   }
 
   /** How many instances the empty agent could take. */

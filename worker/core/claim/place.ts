@@ -12,7 +12,7 @@ import { type MasterState, newSeq } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { isDistant, UNKNOWN } from "./blockers.ts";
-import { Fitter } from "./openings.ts";
+import { Fitter, UNKNOWN_SCORE } from "./openings.ts";
 import { STALL_MS, updatePlan } from "./plans.ts";
 import { meteredOf, type Promised, promise, quotaObstacle } from "./quota.ts";
 import { waitingOf } from "./standing.ts";
@@ -46,9 +46,13 @@ export function scoredOpenings(turn: Turn, fitter: Fitter, agent: AgentRow, aim:
   state.claims.work -= 5;
   if (!fitter.mayHold(agent, nowMs)) return [];
   const isPaused = state.claims.paused.has(fitter.key);
+  // Room that comes too late for a maintenance window helps only if its tasks end early.
+  const isLate = ({ readyMs }: Opening): boolean =>
+    readyMs > nowMs && readyMs !== UNKNOWN && fitter.meetsMaintenance(agent, readyMs);
   const openings = fitter
     .openingsOf(agent)
-    .filter((it) => !isPaused || !isDistant(it.readyMs, nowMs));
+    .filter((it) => !isPaused || !isDistant(it.readyMs, nowMs))
+    .map((it) => (isLate(it) ? { ...it, score: UNKNOWN_SCORE + STALLED_PENALTY } : it));
   const holds = state.index.holdsOfAgent(agent.id);
   if (holds.length === 0 && aim !== "NOW") return openings;
   const { frameworkId, id } = fitter.claim;

@@ -7,6 +7,7 @@ import type { MachineName, MaintenanceError } from "../../api/master-errors.ts";
 import type * as allocator from "../../protocol/v1/allocator.ts";
 import type * as maintenance from "../../protocol/v1/maintenance.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
+import { defined } from "../../std/assert.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import { removeAgent } from "../agent/remove.ts";
 import { unavailabilityMessage } from "../facts/agent.ts";
@@ -76,8 +77,8 @@ export function setSchedule(turn: Turn, schedule: readonly ScheduledMachine[]): 
   // Recreate all rows, so that the schedule is shown in the order given.
   for (const key of before.keys()) machine.delete(key);
   for (const row of schedule) {
-    const mode = before.get(rowKey(row))?.mode ?? "DRAINING";
-    machine.put({ seq: newSeq(turn.state), ...row, mode });
+    const { mode = "DRAINING", removedAgents } = before.get(rowKey(row)) ?? {};
+    machine.put({ seq: newSeq(turn.state), ...row, mode, ...(removedAgents && { removedAgents }) });
   }
   for (const agent of [...turn.state.tables.agent.values()]) {
     const key = rowKey(agent);
@@ -165,6 +166,8 @@ export function startMaintenance(turn: Turn, machines: readonly MachineRow[]): v
   for (const agent of agentsOn(turn.state, machines)) {
     // The fate of an unreachable agent is unknown, so it stays unreachable.
     if (agent.connection.state === "UNREACHABLE") continue;
+    const row = defined(tables.machine.get(rowKey(agent)), "the agent's machine is scheduled");
+    tables.machine.put({ ...row, removedAgents: [...(row.removedAgents ?? []), agent.id] });
     removeAgent(turn, agent, {
       state: "TASK_LOST",
       reason: "REASON_AGENT_REMOVED",

@@ -341,6 +341,8 @@ export interface MachineRow extends Row {
   /** Nanoseconds as decimal text: 64 bits. No duration: for ever. */
   readonly startNs: string;
   readonly durationNs?: string;
+  /** While it is DOWN: the agents that were removed for that. */
+  readonly removedAgents?: readonly string[];
 }
 
 /** An outstanding inverse offer (volatile). */

@@ -96,10 +96,18 @@ function statusOfUnknown(
   turn: Turn,
   framework: FrameworkRow,
   agentId: string,
-): Pick<mesos.TaskStatus, "state" | "message" | "unreachable_time"> {
-  const { agent: agents, goneAgent, credential } = turn.state.tables;
+): Pick<mesos.TaskStatus, "state" | "reason" | "message" | "unreachable_time"> {
+  const { agent: agents, goneAgent, credential, machine } = turn.state.tables;
   const agent = agents.get(agentId);
   if (agent === undefined) {
+    // The update about the maintenance is sent only once, and without it a run would not requeue.
+    if (
+      runsBatchWork(framework) &&
+      machine.rows().some((it) => it.removedAgents?.includes(agentId))
+    ) {
+      const message = "Reconciliation: Task's machine was taken down for maintenance";
+      return { state: "TASK_LOST", reason: "REASON_AGENT_REMOVED", message };
+    }
     if (!goneAgent.has(agentId)) {
       return { state: "TASK_UNKNOWN", message: "Reconciliation: Task is unknown" };
     }

@@ -15,6 +15,7 @@ export type Cause =
   | "TIME_LIMIT"
   | "KILLED"
   | "PREEMPTED"
+  /** Its agent was drained, or taken down for maintenance. */
   | "DRAINED"
   /** The task or a person has asked for another attempt. */
   | "REQUEUED"
@@ -83,9 +84,14 @@ export function causeOf(status: LastStatus): Cause {
   if (state === "TASK_FINISHED") return "FINISHED";
   if (status.rimrock_preempted_by !== undefined) return "PREEMPTED";
   if (reason === "REASON_MAX_COMPLETION_TIME_REACHED") return "TIME_LIMIT";
-  if (reason === "REASON_AGENT_DRAINING") return "DRAINED";
+  if (reason === "REASON_AGENT_DRAINING" || isMaintenance(status)) return "DRAINED";
   if (state === "TASK_FAILED") return causeOfFailure(status);
   return CAUSE_OF_STATE[state] ?? "FAILED";
+}
+
+/** Built-in frameworks are partition-aware, so an agent that is lost gives other states. */
+export function isMaintenance({ state, reason }: LastStatus): boolean {
+  return state === "TASK_LOST" && reason === "REASON_AGENT_REMOVED";
 }
 
 function causeOfFailure({ message = "" }: LastStatus): Cause {

@@ -15,6 +15,7 @@ import { leastGpuMemory } from "../../sdk/placement/gpus.ts";
 import { type Constraint, type Needs, totalScalars } from "../../sdk/placement/needs.ts";
 import { isHostname } from "../../sdk/placement/site.ts";
 import type { Spread } from "../../sdk/placement/spread.ts";
+import { least } from "../../std/least.ts";
 import { withoutUndefined } from "../../std/plain-json.ts";
 import type { Author } from "./contract.ts";
 
@@ -41,6 +42,8 @@ export interface Pending {
   readonly perAgent?: number | undefined;
   /** The time limit of its tasks, with the grace period. Only work that has one may backfill. */
   readonly limitSeconds?: number | undefined;
+  /** When all of it is stopped, whether it has started or not. */
+  readonly deadlineMs?: number | undefined;
   /** The ids of the only agents that it can use. */
   readonly agents?: readonly string[] | undefined;
   /** Where its other instances run. Called only for a constraint that counts them. */
@@ -62,6 +65,14 @@ export function shapeOf(needs: Needs): string {
   return shape;
 }
 
+/** The longest that it may run if it starts at `startMs`. Undefined without any limit. */
+export function limitMsOf(
+  { limitSeconds, deadlineMs }: Pending,
+  startMs: number,
+): number | undefined {
+  return least([limitSeconds && limitSeconds * 1_000, deadlineMs && deadlineMs - startMs]);
+}
+
 /**
  * Undefined if nothing can be held for the work. The master rejects a whole REQUEST for one claim
  * beyond its limits, so what a definition may exceed is cut here.
@@ -73,7 +84,9 @@ export function claimOf(
     homeRegion,
   }: { readonly avoided: readonly string[]; readonly homeRegion: string | undefined },
 ): sharing.Claim | undefined {
-  const { id, needs, count, together, agents, limitSeconds } = pending;
+  const { id, needs, count, together, agents } = pending;
+  // Not the time that is left, because a claim that changes loses its holds.
+  const limitSeconds = (limitMsOf(pending, pending.sinceMs) ?? Infinity) / 1_000;
   const resources = resourcesOf(needs);
   const amounts = Object.entries(resources);
   const isHoldable =
@@ -105,7 +118,8 @@ export function claimOf(
     avoided_agents:
       avoidedAgents.length > 0 ? avoidedAgents.slice(0, LISTED_AGENTS_MAX).sort() : undefined,
     abilities: needs.abilities,
-    limit_seconds: (limitSeconds ?? 0) <= CLAIM_LIMIT_SECONDS_MAX ? limitSeconds : undefined,
+    limit_seconds:
+      limitSeconds > 0 && limitSeconds <= CLAIM_LIMIT_SECONDS_MAX ? limitSeconds : undefined,
     backlog: Math.min(pending.backlog ?? 0, BACKLOG_MAX) || undefined,
   });
 }
@@ -142,10 +156,10 @@ function constraintsOf(
 ): scheduler.OfferConstraintsRoleConstraints | undefined {
   const all = constraints.flatMap((constraint) => {
     const selector = selectorOf(constraint.field);
-    const least = constraint.operator === "GPU_MEMORY" && {
+    const minimum = constraint.operator === "GPU_MEMORY" && {
       rimrock_minimum: leastGpuMemory(Number(constraint.value)),
     };
-    return predicatesOf(constraint).map((predicate) => ({ selector, predicate, ...least }));
+    return predicatesOf(constraint).map((predicate) => ({ selector, predicate, ...minimum }));
   });
   if (homeRegion === undefined || constraints.some(({ field }) => field === "@region"))
     return all.length > 0 ? { groups: [{ attribute_constraints: all }] } : undefined;

@@ -7,13 +7,14 @@ import { REQUEST_BYTES } from "../../protocol/limits.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Peers } from "../../sdk/placement/constraints.ts";
 import type { Failures } from "../../sdk/placement/failures.ts";
+import { maintenanceConflict } from "../../sdk/placement/maintenance.ts";
 import type { OfferPool } from "../../sdk/placement/offer-pool.ts";
 import type { Placement, Placer } from "../../sdk/placement/placer.ts";
 import type { Verdict } from "../../sdk/placement/reasons.ts";
 import { Spread } from "../../sdk/placement/spread.ts";
 import { defined } from "../../std/assert.ts";
 import type { Author } from "./contract.ts";
-import { type Pending, shapeOf } from "./pending.ts";
+import { limitMsOf, type Pending, shapeOf } from "./pending.ts";
 import type { OpenBatch, Session } from "./session.ts";
 import { withAuthor } from "./tenants.ts";
 
@@ -86,13 +87,13 @@ export function launchQueue<Item>(
       it.rimrock_terms?.guarantee_lent ? it.allocation_info?.role : [],
     ),
   );
+  const sizeOf = sizesIn(batch);
 
   /** False if the budget was spent or a placement went unused, so the offers must come again. */
   function serve(item: Item, pending: Pending): boolean {
     const { id, needs } = pending;
     if (bytesLeft <= 0) return false;
-    // A gang that does not fit says nothing about smaller ones.
-    const size = pending.together ? `${pending.count} ${shapeOf(needs)}` : shapeOf(needs);
+    const size = sizeOf(pending);
     let search = searches.get(size);
     if (!search?.isUnmet) {
       const request = queue.request(item);
@@ -131,6 +132,21 @@ export function launchQueue<Item>(
   }
 }
 
+/** Work of one size can use the same offers of the batch. */
+function sizesIn({ offers, nowMs }: OpenBatch): (pending: Pending) => string {
+  const windows = new Map<string, mesos.Unavailability>();
+  for (const { unavailability: it } of offers)
+    if (it) windows.set(`${it.start.nanoseconds} ${it.duration?.nanoseconds}`, it);
+  return (pending) => {
+    // A gang that does not fit says nothing about smaller ones, nor long work about shorter work.
+    const shape = shapeOf(pending.needs);
+    const size = pending.together ? `${pending.count} ${shape}` : shape;
+    if (windows.size === 0) return size;
+    const run = { nowMs, limitMs: limitMsOf(pending, nowMs) };
+    return `${[...windows.values()].filter((it) => maintenanceConflict(it, run)).length} ${size}`;
+  };
+}
+
 function deliveredFirst<Item>(queue: Queue<Item>, { deliveries }: OpenBatch): Iterable<Item> {
   if (deliveries.size === 0) return queue.items;
   const first: Item[] = [];
@@ -147,9 +163,11 @@ function endsInTime({ limitSeconds = Infinity }: Pending, { nowMs, untilMs }: Op
 function newSearch(
   session: Session,
   pool: OfferPool<Author>,
-  { id, needs, sinceMs }: Pending,
+  pending: Pending,
   request: LaunchRequest,
 ): Search {
+  const { id, needs, sinceMs } = pending;
+  const limitMs = limitMsOf(pending, session.batch.nowMs);
   const { peers } = request;
   const failures = request.failures && { ...request.failures, agents: session.recentAgents() };
   const record = ({ site, misfit }: Verdict) => {
@@ -161,7 +179,7 @@ function newSearch(
   };
   const { instances, spread } = peers ?? { instances: 1, spread: new Spread() };
   const rejections = { record };
-  const placer = pool.placer({ needs, instances, spread, failures, sinceMs, rejections });
+  const placer = pool.placer({ needs, instances, spread, failures, sinceMs, limitMs, rejections });
   const search: Search = {
     placer,
     isShared: !peers && !failures,

@@ -9,7 +9,7 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { defined } from "../../std/assert.ts";
 import { prng } from "../../std/prng.ts";
-import { closureOf } from "./maintenance.ts";
+import { maintenanceConflict } from "./maintenance.ts";
 import { type Circumstances, type Lot, type Placement, Placer, type Wish } from "./placer.ts";
 import { keyOf, releaseOperations, unreserved } from "./reservations.ts";
 import { type Site, siteOf } from "./site.ts";
@@ -57,7 +57,7 @@ export class OfferPool<Author = void> {
       const lots = this.#lots.get(role) ?? new Map<string, OpenLot<Author>>();
       const lot = lots.get(offer.agent_id.value) ?? {
         site: siteOf(offer),
-        unavailableUntilMs: unavailableUntilMs(offer, circumstances.nowMs),
+        unavailability: offer.unavailability,
         offerIds: [],
         resources: [],
         placed: 0,
@@ -191,8 +191,12 @@ export class OfferPool<Author = void> {
   }
 }
 
-function longestRefusalMs({ room, unavailableUntilMs, wantedAtMs }: Lot, nowMs: number): number {
-  return room <= 0 ? 0 : (unavailableUntilMs ?? wantedAtMs ?? Infinity) - nowMs;
+function longestRefusalMs(
+  { room, unavailability, wantedAtMs = Infinity }: Lot,
+  nowMs: number,
+): number {
+  const opensMs = maintenanceConflict(unavailability, { nowMs })?.untilMs ?? Infinity;
+  return room <= 0 ? 0 : Math.min(opensMs, wantedAtMs) - nowMs;
 }
 
 function addOperations<Author>(
@@ -202,10 +206,4 @@ function addOperations<Author>(
 ): void {
   lot.operations.push(...operations);
   lot.authors.push(...operations.map(() => author));
-}
-
-function unavailableUntilMs({ unavailability }: mesos.Offer, nowMs: number): number | undefined {
-  if (unavailability === undefined) return undefined;
-  const { fromMs, untilMs = Infinity } = closureOf(unavailability);
-  return fromMs <= nowMs && nowMs < untilMs ? untilMs : undefined;
 }

@@ -11,6 +11,7 @@ import { admits, meets, type Peers } from "./constraints.ts";
 import { EXCLUDED } from "./failure-text.ts";
 import { busyPortsOn, type Failures, failureCounts, patienceEndMs } from "./failures.ts";
 import { gpuMismatch, hasGpus } from "./gpus.ts";
+import { maintenanceConflict } from "./maintenance.ts";
 import { type Constraint, constraintText, type Needs, totalScalars } from "./needs.ts";
 import { type Leftovers, roomFor } from "./packing.ts";
 import type { Misfit, Rejections } from "./reasons.ts";
@@ -55,6 +56,11 @@ export interface Wish extends Peers {
    * fuller agent of `Circumstances.leftovers` that is not in this batch.
    */
   readonly sinceMs?: number | undefined;
+  /**
+   * The longest that an instance may run. It avoids agents whose maintenance begins within that
+   * time. Default: five minutes.
+   */
+  readonly limitMs?: number | undefined;
 }
 
 /** The requirements of one specific instance, in addition to its service's `Needs`. */
@@ -91,14 +97,13 @@ export interface Placement extends Share {
 export interface Lot {
   readonly site: Site;
   readonly offerIds: mesos.OfferID[];
-  /** Set if the agent is in maintenance or scheduled for it soon. Infinite if that has no end. */
-  readonly unavailableUntilMs?: number | undefined;
+  readonly unavailability?: mesos.Unavailability | undefined;
   resources: readonly mesos.Resource[];
   /** Instances of any service that this batch has put here. */
   placed: number;
   /** How many more its one ACCEPT can carry. */
   room: number;
-  /** It was passed over for another agent's offer, and is wanted again at this time. */
+  /** It was passed over, and is wanted again at this time. */
   wantedAtMs?: number | undefined;
   readonly limits?: mesos.Offer["rimrock"];
 }
@@ -202,7 +207,7 @@ export class Placer {
         ? volumeMisfit(lot, needs, holder)
         : (roleMisfit(lot, needs, holder) ?? this.#constraintMisfit(site))) ??
       abilityMisfit(lot, needs) ??
-      maintenanceMisfit(lot);
+      this.#maintenanceMisfit(lot);
     const busyPorts = busyPortsOn(failures?.launches ?? [], site.agentId);
     const taken = obstacle
       ? err(obstacle)
@@ -219,6 +224,14 @@ export class Placer {
     lot.room--;
     spread.add(site);
     return { ...taken.value.share, site, role: needs.role, limits: lot.limits };
+  }
+
+  #maintenanceMisfit(lot: Lot): Misfit | undefined {
+    const [{ nowMs }, { limitMs }] = [this.#circumstances, this.#wish];
+    const conflict = maintenanceConflict(lot.unavailability, { nowMs, limitMs });
+    if (conflict === undefined) return undefined;
+    lot.wantedAtMs = Math.min(lot.wantedAtMs ?? Infinity, conflict.untilMs);
+    return { reason: "AgentMaintenance", phrase: conflict.phrase, isOnlyInOffers: true };
   }
 
   /** Passes over an agent that fits, if one with fewer failures may be about to make an offer. */
@@ -312,15 +325,6 @@ function abilityMisfit({ limits }: Lot, { abilities }: Needs): Misfit | undefine
   const phrase = lackOf(limits, abilities);
   if (phrase === undefined) return undefined;
   return { reason: "UnfulfilledConstraint", phrase, isOnlyInOffers: true };
-}
-
-function maintenanceMisfit({ unavailableUntilMs }: Lot): Misfit | undefined {
-  if (unavailableUntilMs === undefined) return undefined;
-  return {
-    reason: "AgentMaintenance",
-    phrase: "in maintenance or scheduled for it soon",
-    isOnlyInOffers: true,
-  };
 }
 
 function sharesWhileWaiting(

@@ -6,6 +6,7 @@ import { type Ability, lackOf } from "../../../../worker/protocol/abilities.ts";
 import { agentLabel } from "../../../../worker/protocol/ids.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { gpuAdmits, gpuMismatch } from "../../../../worker/sdk/placement/gpus.ts";
+import { maintenanceConflict } from "../../../../worker/sdk/placement/maintenance.ts";
 import type { Constraint } from "../../../../worker/sdk/placement/needs.ts";
 import {
   comparedText,
@@ -25,6 +26,8 @@ export interface Demand {
   readonly attributes: ReadonlyMap<string, string>;
   readonly abilities?: readonly Ability[];
   readonly gpuConstraints?: readonly Constraint[];
+  /** When the run times out. */
+  readonly deadlineMs?: number | undefined;
 }
 
 export interface Misfit {
@@ -37,7 +40,7 @@ export interface Misfit {
 export function fitTasks(
   offer: mesos.Offer,
   demand: Demand,
-  count: number,
+  { count, nowMs }: { readonly count: number; readonly nowMs: number },
 ): Result<readonly (readonly mesos.Resource[])[], Misfit> {
   const where = `agent ${agentLabel({ id: offer.agent_id.value, hostname: offer.hostname })}`;
   const lack = lackOf(offer.rimrock, demand.abilities);
@@ -51,6 +54,9 @@ export function fitTasks(
     if (found !== undefined && gpuAdmits(constraint, found)) continue;
     return err({ isPermanent: true, sentence: `${where} is ${gpuMismatch(constraint, found)}` });
   }
+  const limitMs = demand.deadlineMs && demand.deadlineMs - nowMs;
+  const conflict = maintenanceConflict(offer.unavailability, { nowMs, limitMs });
+  if (conflict) return err({ isPermanent: false, sentence: `${where} is ${conflict.phrase}` });
   const fitting: (readonly mesos.Resource[])[] = [];
   let rest = offer.resources ?? [];
   while (fitting.length < count) {

@@ -326,6 +326,7 @@ async function runAttached(
       attributes,
       abilities,
       gpuConstraints: gpuConstraints(task),
+      deadlineMs: timeoutMs && Date.now() + timeoutMs,
     },
     listener: printer,
     readsEarly: instances === 1,

@@ -248,7 +248,8 @@ export class RunFramework {
     const placed = this.#instances.filter((it) => it.taskId && it.agentId === offer.agent_id.value);
     const pending = this.#pending().slice(0, tasksPerAgentMax - placed.length);
     if (pending.length === 0) return decline(REFUSE_LONG_SECONDS);
-    const fitting = fitTasks(offer, demand, Math.min(pending.length, this.#tasksPerCall));
+    const count = Math.min(pending.length, this.#tasksPerCall);
+    const fitting = fitTasks(offer, demand, { count, nowMs: Date.now() });
     if (!fitting.ok) {
       this.#misfits.set(offer.agent_id.value, fitting.error.sentence);
       return decline(fitting.error.isPermanent ? REFUSE_LONG_SECONDS : REFUSE_SECONDS);

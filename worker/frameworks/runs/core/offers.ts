@@ -53,14 +53,15 @@ export function claimIdOf({ id }: Pick<RunRow, "id">): string {
 }
 
 function pendingOf(state: State, run: RunRow): Pending {
-  const { id, needs, author, user, createdMs: sinceMs, timeLimitSeconds } = run;
+  const { id, needs, author, user, createdMs: sinceMs, timeLimitSeconds, deadlineMs } = run;
   const stopSeconds = (run.taskKillGracePeriodSeconds ?? GRACE_SECONDS) * (run.hasSidecars ? 2 : 1);
   const limitSeconds = timeLimitSeconds && timeLimitSeconds + stopSeconds;
   const name = `run ${id}`;
   const size = run.gang
     ? { count: state.wantedCount(run), together: true, perAgent: needs.perAgent }
     : { count: 1 };
-  return { id: claimIdOf(run), name, needs, ...size, author, user, sinceMs, limitSeconds };
+  const times = { sinceMs, limitSeconds, deadlineMs };
+  return { id: claimIdOf(run), name, needs, ...size, author, user, ...times };
 }
 
 function requestOf(turn: RunsTurn, run: RunRow): LaunchRequest | undefined {

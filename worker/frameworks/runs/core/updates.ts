@@ -5,7 +5,13 @@ import type { InstanceState } from "../../../protocol/runs.ts";
 import { isFinal } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { formatSpan } from "../../../std/readable.ts";
-import { type Action, actionAfter, avoidsAgent, causeOf } from "../../core/attempts.ts";
+import {
+  type Action,
+  actionAfter,
+  avoidsAgent,
+  causeOf,
+  isMaintenance,
+} from "../../core/attempts.ts";
 import {
   askAgainAtMs,
   exitCodeOf,
@@ -181,8 +187,12 @@ function updated(run: RunRow, task: TaskEntry, status: mesos.TaskStatus, nowMs: 
   const cause = isOver(entry) ? causeOf(status) : undefined;
   if (cause === "PREEMPTED")
     return { ...entry, reason: cause, preemptedBy: status.rimrock_preempted_by };
-  if (cause === "DRAINED")
-    return { ...entry, message: "Stopped because its agent was drained", isDrained: true };
+  if (cause === "DRAINED") {
+    const why = isMaintenance(status)
+      ? "machine was taken down for maintenance"
+      : "agent was drained";
+    return { ...entry, message: `Stopped because its ${why}`, isDrained: true };
+  }
   if (cause !== "TIME_LIMIT" || !run.timeLimitSeconds) return entry;
   const message = `Exceeded the time limit of ${formatSpan(run.timeLimitSeconds * 1_000)}`;
   return { ...entry, message, reason: "TIME_LIMIT" };
