@@ -11,6 +11,7 @@ function team(role: string, kind: Kind, rest: Partial<Team> = {}): Team {
 const late = { startSeconds: 15 };
 
 export const EXAMPLES: Readonly<Record<string, Scenario>> = {
+  // The first four need weights and shares to apply to claims, whatever their age.
   weights: {
     agents: agents(1, 8),
     weights: { a: 7 },
@@ -26,6 +27,7 @@ export const EXAMPLES: Readonly<Record<string, Scenario>> = {
     agents: agents(1, 8),
     teams: [team("a", "array", { seconds: 360 }), team("b", "array")],
   },
+  // Under offers alone, the small tasks take each gap.
   "memory-heavy": {
     agents: agents(4, 8, 8_192),
     teams: [team("a", "offers", { mem: 1_024 }), team("b", "array", { mem: 3_072, ...late })],
@@ -35,6 +37,10 @@ export const EXAMPLES: Readonly<Record<string, Scenario>> = {
     agents: agents(2, 6),
     weights: { a: 2 },
     teams: [team("a", "array"), team("b", "service", { seconds: Infinity, ...late })],
+  },
+  "oversized-service": {
+    agents: agents(2, 8),
+    teams: [team("a", "array", { cpus: 2 }), team("b", "service", { cpus: 3, ...late })],
   },
   paper: {
     agents: agents(1, 9, 18_432),

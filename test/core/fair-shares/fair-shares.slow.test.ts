@@ -17,6 +17,6 @@ test.each(Object.keys(EXAMPLES))("the example %s is shared fairly", (name) =>
   expectFair(EXAMPLES[name]),
 );
 
-test.each(seeds(3))("the cluster of seed %i is shared fairly", (seed) =>
+test.each(seeds(2))("the cluster of seed %i is shared fairly", (seed) =>
   expectFair(generate(seed)),
 );

@@ -29,14 +29,14 @@ if (names.length === 0 || !names.every(isKnown) || kinds.some((it) => !KINDS.inc
 const outcomes = [];
 for (const name of names) {
   const scenario = EXAMPLES[name] ?? generate(Number(name), kinds);
-  const startMs = performance.now();
+  const before = process.cpuUsage();
   const { verdicts, utilization, possibleUtilization } = judge(scenario, await play(scenario));
   const [worst] = verdicts.toSorted(worstFirst);
   outcomes.push({ name, worst, utilization: utilization / possibleUtilization });
   if (names.length === 1) console.log(`${scenarioText(scenario, verdicts)}\n`);
-  const seconds = ((performance.now() - startMs) / 1_000).toFixed(1);
+  const seconds = (process.cpuUsage(before).user / 1e6).toFixed(1);
   const use = `utilization ${percent(utilization)} of ${percent(possibleUtilization)}`;
-  console.log(`${name.padEnd(4)} ${verdictText(worst)}; ${use}; ${seconds} s`);
+  console.log(`${name.padEnd(4)} ${verdictText(worst)}; ${use}; ${seconds} s of CPU`);
 }
 const unfair = outcomes.filter(({ worst }) => !worst.isFair).map(({ name }) => name);
 const [{ name, worst }] = outcomes.toSorted((a, b) => worstFirst(a.worst, b.worst));

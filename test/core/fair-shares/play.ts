@@ -4,6 +4,8 @@ import { type ScriptedCluster, startCluster } from "../../frameworks/support/clu
 import { runFramework } from "./offers-framework.ts";
 import { type Scenario, type Team, windowOf } from "./scenario.ts";
 
+const QUEUED_RUNS = 6;
+
 /** Returns how many tasks each team had on the agents, averaged over the scenario's window. */
 export async function play(scenario: Scenario): Promise<number[]> {
   const { agents, teams, weights = {}, bystander, restarts = 0, seed = 1 } = scenario;
@@ -13,6 +15,8 @@ export async function play(scenario: Scenario): Promise<number[]> {
     agents: agents.map(({ cpus, mem }) => ({
       resources: `cpus:${cpus};mem:${mem};disk:100000;ports:[31000-32000]`,
     })),
+    // No agent fails here, and their heartbeats would cost most of the time of a long scenario.
+    settings: { agentPing: { timeoutMs: 3_600_000, maxTimeouts: 5 } },
     nowMs: startMs,
     seed,
   });
@@ -29,9 +33,8 @@ export async function play(scenario: Scenario): Promise<number[]> {
   // The test's own requests are made between the clock's actions, because they settle the cluster.
   const chores: (() => Promise<void>)[] = [];
   const cpus = agents.reduce((sum, agent) => sum + agent.cpus, 0);
-  const room = (team: Team) => Math.ceil(cpus / team.cpus / (team.members ?? 1));
   const submitLater = (at: number) =>
-    chores.push(() => submit(cluster, teams[at], `team${at}`, room(teams[at])));
+    chores.push(() => submit(cluster, teams[at], `team${at}`, cpus));
   /** The members of a gang end together. */
   const lengthsMs = new Map<string, number>();
   cluster.onLaunch = (task) => {
@@ -53,15 +56,14 @@ export async function play(scenario: Scenario): Promise<number[]> {
 
   for (const [at, team] of teams.entries())
     clock.after((team.startSeconds ?? 0) * 1_000, () => {
-      // A queue is refilled as its runs start, and is long enough for all that can start at once.
-      for (let left = isQueue(team) ? room(team) + 1 : 1; left > 0; left--) submitLater(at);
+      // A queue is refilled in the instant in which one of its runs starts.
+      for (let left = isQueue(team) ? QUEUED_RUNS : 1; left > 0; left--) submitLater(at);
     });
   for (let left = restarts; left > 0; left--)
     clock.after(random.below(toMs - startMs), () => chores.push(() => cluster.restartMaster()));
   while (clock.nowMs < toMs) {
     await clock.runUntil(toMs, () => chores.length > 0);
     while (chores.length > 0) await chores.shift()();
-    cluster.site.rpcs.length = 0;
   }
   return used;
 }
@@ -70,8 +72,7 @@ function isQueue({ kind }: Team): boolean {
   return kind === "runs" || kind === "gangs" || kind === "slurm";
 }
 
-/** `room`: at least as many of the team's tasks as fit into the cluster. */
-async function submit(cluster: ScriptedCluster, team: Team, name: string, room: number) {
+async function submit(cluster: ScriptedCluster, team: Team, name: string, clusterCpus: number) {
   const { kind, role, cpus, mem, members, demand } = team;
   const task = { name, role, cpus, mem, command: name };
   const timeLimitSeconds = team.hasTimeLimit ? Math.ceil(team.seconds * 1.5) : undefined;
@@ -92,7 +93,7 @@ async function submit(cluster: ScriptedCluster, team: Team, name: string, room: 
     case "service":
       return post(cluster, "/services?anyway=true", {
         ...task,
-        instances: demand ?? 2 * room,
+        instances: demand ?? 2 * Math.ceil(clusterCpus / cpus),
         backoffFactor: 1,
         rimrock: { deadlineSeconds: 0 },
       });

@@ -51,14 +51,16 @@ export const KINDS: readonly Kind[] = [
   "offers",
 ];
 const OF_RUNS: readonly Kind[] = ["array", "runs", "gangs", "slurm"];
-/** In tasks, of which one costs as much real time as about ten declined offers. */
-const BUDGET = 400;
+const LONGEST_SECONDS = [20, 20, 20, 60, 60, 60, 60, 180, 180, 180, 600, 600, 1_800, 7_200];
+/** In tasks, of which one costs as much real time as about six declined offers. */
+const BUDGET = 350;
 
 export function generate(seed: number, kinds = KINDS): Scenario {
   const random = prng(seed).fork("scenario");
   // The length is drawn once. Otherwise the budget would favor short tasks.
-  const longest = pick(random, [20, 60, 60, 300, 300, 1_200, 3_600, 7_200]);
-  for (let budget = BUDGET; ; budget *= 1.02) {
+  const longest = pick(random, LONGEST_SECONDS);
+  // Hours of declined offers are expensive, but some scenarios must have them.
+  for (let budget = BUDGET * (random.below(15) === 0 ? 5 : 1); ; budget *= 1.002) {
     const scenario = { ...draw(random, longest, kinds), seed };
     if (costOf(scenario) <= budget) return scenario;
   }
@@ -109,7 +111,7 @@ function draw(random: Prng, longest: number, kinds: readonly Kind[]): Scenario {
         seconds,
         cpus: 1,
         mem: 1_024,
-        demand: 1 + random.below(2),
+        demand: Math.min(agents.length, 1 + random.below(2)),
       });
   }
   const early = oneIn(2) ? pick(random, teams) : undefined;
@@ -139,8 +141,13 @@ function drawSize(random: Prng, kind: Kind, agents: readonly Size[]) {
     { cpus: 1, mem: mem / pick(random, [2, 4]) },
     { cpus: cpus / 2, mem: mem / 2 },
   ]);
+  const room = agents.reduce(
+    (sum, agent) => sum + Math.floor(Math.min(agent.cpus / size.cpus, agent.mem / size.mem)),
+    0,
+  );
+  // Half of the services would just fill the idle cluster. The others are scaled beyond it.
+  if (kind === "service" && random.below(2) === 0) return { ...size, demand: room };
   if (kind !== "gangs") return size;
-  const room = agents.length * Math.floor(Math.min(cpus / size.cpus, mem / size.mem));
   return { ...size, members: Math.min(pick(random, [2, 3, 4]), Math.ceil(room / 2)) };
 }
 
@@ -150,9 +157,11 @@ function costOf(scenario: Scenario): number {
   const cpusEach = agents.reduce((sum, { cpus }) => sum + cpus, 0) / teams.length;
   const tasks = teams.reduce((sum, { cpus, seconds }) => sum + cpusEach / cpus / seconds, 0);
   const filters = teams.filter(({ kind }) => kind === "offers").map(() => 5);
-  if (typeof bystander === "number") filters.push(Math.max(bystander, 1));
+  if (bystander !== undefined) filters.push(bystander === "ignores" ? 2 : Math.max(bystander, 1));
+  // Work with a time limit is offered held resources as backfill, as often as a framework would be.
+  if (teams.some(({ hasTimeLimit }) => hasTimeLimit)) filters.push(5);
   const declines = filters.reduce((sum, seconds) => sum + agents.length / seconds, 0);
-  return (tasks + declines / 10) * windowOf(scenario).toSeconds;
+  return (tasks + declines / 6) * windowOf(scenario).toSeconds;
 }
 
 function pick<T>(random: Prng, choices: readonly T[]): T {

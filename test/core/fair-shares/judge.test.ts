@@ -1,0 +1,34 @@
+/** The judge itself, on cases whose results are known. */
+import { expect, test } from "vitest";
+import { EXAMPLES } from "./examples.ts";
+import { judge } from "./judge.ts";
+
+const fairness = (scenario, used) => judge(scenario, used).verdicts.map(({ isFair }) => isFair);
+const team = (role, rest = {}) => ({ role, kind: "array", cpus: 1, mem: 1, seconds: 60, ...rest });
+
+test("the paper's example gives 3 and 2 tasks", () => {
+  expect(judge(EXAMPLES.paper, [3, 2]).verdicts).toMatchObject([
+    { share: expect.closeTo(3, 1), whole: 3 },
+    { share: expect.closeTo(2, 1), whole: 2 },
+  ]);
+});
+
+test("siblings divide their parent's share, after a small demand has been met", () => {
+  const teams = [team("org/a"), team("org/b"), team("org/b"), team("c"), team("d", { demand: 2 })];
+  const scenario = { agents: [{ cpus: 26, mem: 99 }], teams, weights: { org: 2, "org/a": 3 } };
+  const { verdicts } = judge(scenario, [0, 0, 0, 0, 0]);
+  expect(verdicts.map(({ share }) => Math.round(share))).toEqual([12, 2, 2, 8, 2]);
+});
+
+test("a team needs 90% of its share or all but one task, and must not starve", () => {
+  const large = { agents: [{ cpus: 40, mem: 99 }], teams: [team("a"), team("b")] };
+  expect(fairness(large, [18.1, 17.9])).toEqual([true, false]);
+  expect(fairness(EXAMPLES.framework, [2.1, 1.9])).toEqual([true, false]);
+  expect(fairness(EXAMPLES.weights, [8, 0])).toEqual([true, false]);
+});
+
+test("a team needs less where separate agents have no room for its share", () => {
+  const agents = Array(8).fill({ cpus: 5, mem: 99 });
+  const [verdict] = judge({ agents, teams: [team("a", { cpus: 3 })] }, [7.5]).verdicts;
+  expect(verdict).toMatchObject({ share: expect.closeTo(13.33, 1), whole: 8, isFair: true });
+});
