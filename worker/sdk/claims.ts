@@ -25,6 +25,11 @@ export interface ResourceClaim {
   readonly perAgent?: number;
   /** If true, nothing is offered until there is room for all instances. Default: false. */
   readonly together?: boolean;
+  /**
+   * With `together`: lets the instances use any regions and zones. By default, they get one region
+   * if any is large enough, and preferably one zone.
+   */
+  readonly spread?: boolean;
   /** Allows only agents whose attributes match. */
   readonly constraints?: wire.OfferConstraintsRoleConstraints;
   /** Allows only the agents with these IDs. */

@@ -87,7 +87,7 @@ function claimChanged({ state }: Turn, before?: ClaimRow, after?: ClaimRow): voi
 function shapeOf(claim: ClaimRow): string {
   const { resources, perAgent, together, constraints, agents, avoidedAgents } = claim;
   const where = [constraints, agents, avoidedAgents, claim.abilities, claim.limitMs];
-  return JSON.stringify([resources, claim.ports, perAgent, together, where]);
+  return JSON.stringify([resources, claim.ports, perAgent, together, claim.spread, where]);
 }
 
 /** What a hold no longer wants is open to later claims. */

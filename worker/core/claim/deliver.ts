@@ -123,9 +123,12 @@ export function planDue({ state, nowMs }: Turn, plan: PlanRow): void {
     ...(isDue(plan.servedMs) && { served: 0, servedMs: undefined }),
     ...(isDue(plan.pausedMs) && { pausedMs: undefined }),
     ...(isDue(plan.resumesMs) && { resumesMs: undefined }),
+    ...(isDue(plan.zoneWaitEndsMs) && { zoneWaitEndsMs: undefined, hasAwaitedZone: true }),
     ...(isDue(plan.stalledMs) && { stalledMs: isStalled ? nowMs + STALL_MS : undefined }),
   });
   if (isDue(plan.resumesMs)) claims.paused.delete(key);
+  if (isDue(plan.zoneWaitEndsMs))
+    for (const agentId of claims.openings.get(key) ?? []) claims.freed.add(agentId);
   // It has had its turn, and asks for another.
   if (isDue(plan.servedMs) && plan.served >= claim.count) drawTicket(state, claim);
   const startMs = claims.starts.get(key) ?? 0;

@@ -35,6 +35,8 @@ export interface Occupant {
 const MAINTENANCE_MARGIN_MS = 3_600_000;
 /** Scores from here on stand for an unknown time, plus the number of tasks that must end. */
 export const UNKNOWN_SCORE = 1e15;
+/** Added to the score of room that may never be of use. */
+export const LAST_RESORT = 1e9;
 /** What reading an agent and each of its occupants costs, in the allocator's steps. */
 const AGENT_WORK = 40;
 const OCCUPANT_WORK = 15;
@@ -82,6 +84,22 @@ export function rankOf({ claims }: MasterState, { frameworkId, claimId }: HoldRo
 /** The part of `a` that is not in `b`. */
 export function without(a: Resources, b: Resources): Resources {
   return subtract(a, common(a, b));
+}
+
+/** The best openings for up to `needed` instances. */
+export function bestOf(openings: readonly Opening[], needed: number): Opening[] {
+  const best: Opening[] = [];
+  let left = needed;
+  for (const opening of openings.toSorted((a, b) => a.score - b.score)) {
+    if (left === 0) break;
+    best.push(opening.count <= left ? opening : { ...opening, count: left });
+    left -= Math.min(left, opening.count);
+  }
+  return best;
+}
+
+export function countOf(openings: readonly Pick<Opening, "count">[]): number {
+  return openings.reduce((sum, { count }) => sum + count, 0);
 }
 
 const listedAgents = new WeakMap<readonly string[], ReadonlySet<string>>();

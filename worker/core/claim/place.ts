@@ -12,7 +12,8 @@ import { type MasterState, newSeq } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { isDistant, UNKNOWN } from "./blockers.ts";
-import { Fitter, UNKNOWN_SCORE } from "./openings.ts";
+import { isLocal, select, shortlist, ZONE_WAIT_MS } from "./locality.ts";
+import { Fitter, LAST_RESORT, UNKNOWN_SCORE } from "./openings.ts";
 import { STALL_MS, updatePlan } from "./plans.ts";
 import { meteredOf, type Promised, promise, quotaObstacle } from "./quota.ts";
 import { waitingOf } from "./standing.ts";
@@ -26,7 +27,6 @@ export type Aim = "SOONEST" | "NOW" | "AROUND";
 /** Among equal openings, a claim keeps its own agents and spares those of later claims. */
 const OWN_BONUS = 0.25;
 const DISPLACING_PENALTY = 0.5;
-const STALLED_PENALTY = 1e9;
 /** What writing a hold costs, in the allocator's steps. */
 export const HOLD_WORK = 100;
 
@@ -52,7 +52,7 @@ export function scoredOpenings(turn: Turn, fitter: Fitter, agent: AgentRow, aim:
   const openings = fitter
     .openingsOf(agent)
     .filter((it) => !isPaused || !isDistant(it.readyMs, nowMs))
-    .map((it) => (isLate(it) ? { ...it, score: UNKNOWN_SCORE + STALLED_PENALTY } : it));
+    .map((it) => (isLate(it) ? { ...it, score: UNKNOWN_SCORE + LAST_RESORT } : it));
   const holds = state.index.holdsOfAgent(agent.id);
   if (holds.length === 0 && aim !== "NOW") return openings;
   const { frameworkId, id } = fitter.claim;
@@ -64,21 +64,9 @@ export function scoredOpenings(turn: Turn, fitter: Fitter, agent: AgentRow, aim:
     const count = isLimited ? Math.min(opening.count, left) : opening.count;
     left = Math.max(0, left - count);
     const isStalled = aim === "AROUND" && own !== undefined && opening.readyMs === UNKNOWN;
-    const score = opening.score + (isStalled ? STALLED_PENALTY : shift);
+    const score = opening.score + (isStalled ? LAST_RESORT : shift);
     return count > 0 ? [{ ...opening, count, score }] : [];
   });
-}
-
-/** The best openings for up to `needed` instances. */
-export function bestOf(openings: readonly Opening[], needed: number): Opening[] {
-  const best: Opening[] = [];
-  let left = needed;
-  for (const opening of openings.toSorted((a, b) => a.score - b.score)) {
-    if (left === 0) break;
-    best.push(opening.count <= left ? opening : { ...opening, count: left });
-    left -= Math.min(left, opening.count);
-  }
-  return best;
 }
 
 /**
@@ -95,21 +83,23 @@ export function placeClaim(
   const holds = state.index.holdsOfClaim(fitter.key);
   const all = neededBy(state, claim);
   const needed = aim === "NOW" ? Math.min(all, instancesOf(holds)) : all;
-  const openings = [...new Set([...holds.map(({ agentId }) => agentId), ...agentIds])].flatMap(
-    (id) => {
-      const agent = state.tables.agent.get(id);
-      return agent ? scoredOpenings(turn, fitter, agent, aim) : [];
-    },
-  );
+  const spare = (isLocal(claim) && holds.length > 0 && state.claims.openings.get(fitter.key)) || [];
+  const openings = [
+    ...new Set([...holds.map(({ agentId }) => agentId), ...agentIds, ...spare]),
+  ].flatMap((id) => {
+    const agent = state.tables.agent.get(id);
+    return agent ? scoredOpenings(turn, fitter, agent, aim) : [];
+  });
+  const { best, awaits } = select(turn, fitter, { openings, needed, isMove: aim === "NOW" });
   const counts = new Map<AgentId, number>();
-  for (const { agentId, count } of bestOf(openings, needed))
-    counts.set(agentId, (counts.get(agentId) ?? 0) + count);
+  for (const { agentId, count } of best) counts.set(agentId, (counts.get(agentId) ?? 0) + count);
   const places = [...counts].map(([agentId, instances]) => {
     const agent = defined(state.tables.agent.get(agentId), "an opening has its agent");
     return { agentId, instances, wanted: fitter.wantedOn(agent, instances) };
   });
   const instances = instancesOf(places);
-  if (instances < needed) return { type: "NO_ROOM", instances };
+  if (instances < needed)
+    return { type: "NO_ROOM", instances, ...(awaits === "REGION" && { isInRegion: true }) };
   if (allocationOf(state).quota() !== undefined) {
     const promised = promisedBefore(state, fitter.key);
     const obstacle = quotaObstacle(state, claim, { metered: meteredOf(places), promised });
@@ -117,9 +107,20 @@ export function placeClaim(
     // Later plans may no longer fit into quota.
     if (holds.length === 0) state.claims.lineDueMs = 0;
   }
+  if (isLocal(claim)) {
+    // A gang changes its zone or region only as a whole, so it collects the free room there.
+    const free = openings.filter(({ agentId, readyMs }) => readyMs === 0 && !counts.has(agentId));
+    const kept = shortlist(state, claim, { openings: free, needed }).map((it) => it.agentId);
+    state.claims.openings.set(fitter.key, kept);
+    if (awaits === "ZONE" && state.tables.plan.get(fitter.key)?.zoneWaitEndsMs === undefined)
+      updatePlan(state, claim, { zoneWaitEndsMs: turn.nowMs + ZONE_WAIT_MS });
+  }
+  const changesBefore = state.changes.length;
   for (const hold of holds)
     if (!counts.has(hold.agentId)) state.tables.hold.delete(keyOf.hold(hold));
   for (const place of places) putHold(state, claim, place);
+  // Room that a gang has passed over is not progress.
+  if (aim === "NOW" && isLocal(claim) && state.changes.length === changesBefore) return undefined;
   if (places.length > 0 && !state.claims.starts.has(fitter.key))
     state.claims.starts.set(fitter.key, undefined);
   state.claims.advanced.add(fitter.key);

@@ -22,7 +22,7 @@ import {
   withdrawNotice,
 } from "../preemption/notices.ts";
 import { unitsIn } from "../preemption/units.ts";
-import { type Choice, chooseVictims } from "../preemption/victims.ts";
+import { type Choice, chooseVictims, type Shortage } from "../preemption/victims.ts";
 import { sized } from "../request/size.ts";
 import type { ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
 import type { ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
@@ -41,6 +41,7 @@ import {
   roomBy,
   unitsByAgent,
 } from "./candidates.ts";
+import { byDomain, domainOf, fitsOneRegion, isLocal } from "./locality.ts";
 import { Fitter } from "./openings.ts";
 import { neededBy, placeClaim } from "./place.ts";
 import { contendersOf, HOLDING_MAX, RoleCounts } from "./slots.ts";
@@ -265,7 +266,7 @@ function choose(
     spare,
     excess: excessOf(state),
   };
-  const whole = chooseVictims(shortage);
+  const whole = chooseClose(turn, fitter, shortage);
   if (whole !== undefined) return whole;
   const lapsesMs =
     entitlement.ground === "GUARANTEE" ? claim.createdMs + BUDGET_PATIENCE_MS : Infinity;
@@ -273,8 +274,34 @@ function choose(
   // The other instances keep their holds and wait for their blockers, or are claimed later.
   const isSized = claim.asked !== undefined && entitlement.ground === "GUARANTEE";
   const acceptsFewer = !claim.together && (holds.length > 0 || isSized);
-  if (nowMs >= lapsesMs) return chooseVictims({ ...shortage, acceptsFewer, spare: new Map() });
+  if (nowMs >= lapsesMs)
+    return chooseClose(turn, fitter, { ...shortage, acceptsFewer, spare: new Map() });
   return acceptsFewer ? chooseVictims({ ...shortage, acceptsFewer }) : undefined;
+}
+
+/** For a gang, the region with the cheapest victims. One zone wins only if it costs no more. */
+function chooseClose(
+  turn: Turn,
+  fitter: Fitter,
+  shortage: Shortage<Candidate>,
+): Choice<Candidate> | undefined {
+  if (!isLocal(fitter.claim)) return chooseVictims(shortage);
+  const rooms = Array.from(shortage.room, ([agentId, room]) => ({ agentId, room }));
+  const zones = byDomain(turn.state, rooms, "ZONE");
+  const regions = byDomain(turn.state, rooms, "REGION");
+  const choices = (zones.length > regions.length ? [...zones, ...regions] : regions).flatMap(
+    (group) => {
+      const room = new Map(group.map((it) => [it.agentId, it.room]));
+      const choice = chooseVictims({ ...shortage, room });
+      if (choice === undefined) return [];
+      const { victims } = choice;
+      const priority = victims.reduce((most, it) => Math.max(most, it.priority), -Number.MAX_VALUE);
+      return [{ choice, priority, tasks: victims.reduce((sum, it) => sum + it.tasks, 0) }];
+    },
+  );
+  const [cheapest] = choices.sort((a, b) => a.priority - b.priority || a.tasks - b.tasks);
+  if (cheapest !== undefined || regions.length <= 1) return cheapest?.choice;
+  return fitsOneRegion(turn, fitter, shortage.count) ? undefined : chooseVictims(shortage);
 }
 
 /** Bounds the search: the agents with the lowest priorities, and then the youngest tasks. */
@@ -298,15 +325,21 @@ function likelyAgents(
     return { id, units, rank, seq };
   }).sort((a, b) => a.rank - b.rank || b.seq - a.seq);
   const likely: AgentId[] = [];
+  // A gang needs enough of them in one region.
+  const counts = new Map<string, number>();
   for (const { id, units } of sorted) {
-    if (likely.length === most) break;
+    const region = isLocal(fitter.claim) ? domainOf(state, id, "REGION") : "";
+    const count = counts.get(region) ?? 0;
+    if (count === most) continue;
     const agent = state.tables.agent.get(id);
     if (agent === undefined || !fitter.mayHold(agent, nowMs)) continue;
     const others = new Set(units.flatMap(({ members }) => members));
     const rest = state.index
       .tasksOfAgent(id)
       .filter((task) => !others.has(task) && !task.preemption);
-    if (fitter.fitsBeside(agent, rest)) likely.push(id);
+    if (!fitter.fitsBeside(agent, rest)) continue;
+    likely.push(id);
+    counts.set(region, count + 1);
   }
   return likely;
 }

@@ -1,12 +1,14 @@
 /** The walks over all agents, which stop when the turn's budget is spent and go on in the next. */
 
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
+import type { Opening } from "../state/claim-agenda.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
 import { isFinal } from "./line.ts";
-import { Fitter } from "./openings.ts";
-import { bestOf, neededBy, placeClaim, scoredOpenings } from "./place.ts";
+import { domainOf, fitsOneRegion, isLocal, select, shortlist, spans } from "./locality.ts";
+import { countOf, Fitter } from "./openings.ts";
+import { neededBy, placeClaim, scoredOpenings } from "./place.ts";
 import { release, setObstacle } from "./plans.ts";
 import { overLimit } from "./quota.ts";
 import { contendersOf } from "./slots.ts";
@@ -19,7 +21,8 @@ const AGENT_WORK = 6;
 const LARGE_PLAN = 200;
 
 /** Finds out whether the next unsure claim could fit into the empty cluster. */
-export function survey(state: MasterState, { spare }: { readonly spare: number }): void {
+export function survey(turn: Turn, { spare }: { readonly spare: number }): void {
+  const { state } = turn;
   const { claims, tables } = state;
   const [next = ""] = claims.unsure;
   if (claims.survey === undefined) claims.unsure.delete(next);
@@ -55,7 +58,9 @@ export function survey(state: MasterState, { spare }: { readonly spare: number }
       ? ({ type: "TOO_LARGE", ...found } as const)
       : overLimit(state, claim, count);
   const wasUnfit = isUnfit(state, walk.key);
-  if (obstacle === undefined && !wasUnfit) return;
+  const isSplit = isLocal(claim) && spans(state, state.index.holdsOfClaim(walk.key), "REGION");
+  const mayJoin = isSplit && fitsOneRegion(turn, fitter, count);
+  if (obstacle === undefined && !wasUnfit && !mayJoin) return;
   // Agents that have registered during the walk may have given it a plan.
   if (obstacle?.type === "TOO_LARGE" && claims.starts.has(walk.key)) return;
   setObstacle(state, claim, obstacle);
@@ -92,36 +97,47 @@ export function scan(turn: Turn, first: ClaimRow): void {
   const walk = claims.scan?.key === key ? claims.scan : start;
   claims.work -= CLAIM_WORK;
   const found = [...walk.found];
-  let free = found.reduce((sum, { score, count }) => sum + (score <= 0 ? count : 0), 0);
+  const freeByZone = new Map<string, number>();
+  let free = 0;
+  const countFree = ({ agentId, score, count }: Opening): void => {
+    if (score > 0) return;
+    const zone = isLocal(first) ? domainOf(state, agentId, "ZONE") : "";
+    freeByZone.set(zone, (freeByZone.get(zone) ?? 0) + count);
+    free = Math.max(free, freeByZone.get(zone) ?? 0);
+  };
+  for (const opening of found) countFree(opening);
   for (let { at } = walk; at < walk.agents.length && free < needed; at++) {
     if (at > walk.at && claims.work <= 0) {
-      claims.scan = { ...walk, at, found: bestOf(found, needed) };
+      claims.scan = { ...walk, at, found: shortlist(state, first, { openings: found, needed }) };
       return;
     }
     const agent = tables.agent.get(walk.agents[at]?.id ?? "");
     for (const opening of agent ? scoredOpenings(turn, fitter, agent, aim) : []) {
       found.push(opening);
-      if (opening.score <= 0) free += opening.count;
+      countFree(opening);
     }
   }
-  const best = bestOf(found, needed);
+  const openings = shortlist(state, first, { openings: found, needed });
+  const { best } = select(turn, fitter, { openings, needed, isMove: false });
   // All holds of a plan are written at once, so a large plan gets a turn of its own.
   if (best.length > LARGE_PLAN && walk.at < walk.agents.length) {
-    claims.scan = { ...walk, at: walk.agents.length, found: best };
+    claims.scan = { ...walk, at: walk.agents.length, found: openings };
     claims.work = Math.min(0, claims.work);
     return;
   }
   claims.scan = undefined;
   claims.stalled.delete(key);
   if (aim === "AROUND" && pauseIfStuck(turn, first, best)) return;
-  const obstacle = placeClaim(turn, first, { agentIds: best.map((it) => it.agentId), aim });
+  // A gang that cannot start yet needs to know the free room in other zones too.
+  const isReady = countOf(best.filter(({ readyMs }) => readyMs === 0)) === needed;
+  const spare = openings.filter((it) => !isReady && (it.readyMs === 0 || countOf(best) < needed));
+  const agentIds = [...best, ...spare].map((it) => it.agentId);
+  const obstacle = placeClaim(turn, first, { agentIds, aim });
   if (obstacle === undefined || claims.starts.has(key)) return;
-  const isOutdated =
-    obstacle.type === "NO_ROOM" && best.reduce((sum, { count }) => sum + count, 0) === needed;
+  const isOutdated = obstacle.type === "NO_ROOM" && countOf(best) === needed;
   if (isOutdated && walk !== start) return;
   claims.tried.add(key);
-  if (obstacle.type === "NO_ROOM")
-    claims.openings.set(key, [...new Set(best.map((it) => it.agentId))]);
+  if (obstacle.type === "NO_ROOM") claims.openings.set(key, [...new Set(agentIds)]);
   if (isFinal(obstacle)) claims.lineDueMs = 0;
   if (!isUnfit(state, key)) setObstacle(state, first, obstacle);
 }

@@ -122,12 +122,12 @@ class Planner {
     else if (claims.freed.size > 0) this.#move();
     else if (claims.ripe.size > 0) this.#deliverFirst();
     else if (isUnsure() && claims.work > spare) {
-      while (isUnsure() && claims.work > spare) survey(state, { spare });
+      while (isUnsure() && claims.work > spare) survey(turn, { spare });
     } else if (next !== undefined) scan(turn, next);
     else if ((claims.preemptDueMs ?? Infinity) <= turn.nowMs) beginReview(turn);
     else if (claims.preempting.size > 0) this.#preemptFirst();
     else if (claims.lendable.size > 0) this.#lend();
-    else if (isUnsure()) while (isUnsure() && claims.work > 0) survey(state, { spare: 0 });
+    else if (isUnsure()) while (isUnsure() && claims.work > 0) survey(turn, { spare: 0 });
     else if ((claims.retryDueMs ?? Infinity) <= turn.nowMs) {
       claims.retryDueMs = undefined;
       claims.scan = undefined;

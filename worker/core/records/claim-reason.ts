@@ -92,7 +92,7 @@ export function obstacleReason(
     }
     case "NO_ROOM":
       return [
-        `There is ${roomFor(obstacle.instances, count)}.`,
+        `There is ${roomFor(obstacle.instances, count)}${obstacle.isInRegion ? " in one region" : ""}.`,
         ...causes,
         "Free some resources, or add agents.",
       ].join(" ");

@@ -128,6 +128,7 @@ export function readClaim(claim: sharing.Claim): Result<AskedClaim, string> {
     ...(ports.length > 0 && { ports }),
     ...(per_agent !== undefined && { perAgent: per_agent }),
     ...(together && { together }),
+    ...(together && claim.spread && { spread: true }),
     ...(constraints.value !== undefined && { constraints: constraints.value }),
     ...(agents.length > 0 && { agents }),
     ...(avoided_agents.length > 0 && { avoidedAgents: avoided_agents }),

@@ -70,7 +70,7 @@ export class ClaimAgenda {
   paused = new Set<string>();
   /** Claims whose victims are to be reviewed. */
   preempting = new Set<string>();
-  /** By claim that found too little room: the agents that have some. */
+  /** By claim that found too little room, or gang that passed some over: where that room is. */
   openings = new Map<string, readonly AgentId[]>();
   /** By claim with holds: when all are full, if that is known. */
   starts = new Map<string, number | undefined>();

@@ -31,6 +31,8 @@ export interface ClaimRow extends Row {
   readonly perAgent?: number;
   /** A gang: it is offered only when all instances fit. */
   readonly together?: true;
+  /** The gang need not stay in one region or zone; see `claim/locality.ts`. */
+  readonly spread?: true;
   /** OfferConstraints for its role as wire JSON, known to be valid. */
   readonly constraints?: string;
   /** Ids of the only agents that it may use; absent = any. */
@@ -97,7 +99,7 @@ export type ClaimObstacle =
       readonly kept: KeptBack;
     } & Shortage)
   /** Earlier claims, endless tasks and agents out of service leave room for only `instances`. */
-  | { readonly type: "NO_ROOM"; readonly instances: number };
+  | { readonly type: "NO_ROOM"; readonly instances: number; readonly isInRegion?: true };
 
 /** What the guarantees of other roles keep from a claim. */
 export interface KeptBack {
@@ -136,6 +138,9 @@ export interface PlanRow extends Row {
   readonly pauses?: number;
   /** The end of that pause; see `claim/stall.ts`. */
   readonly resumesMs?: number | undefined;
+  /** While a gang passes over room to stay in one zone, and after that wait. */
+  readonly zoneWaitEndsMs?: number | undefined;
+  readonly hasAwaitedZone?: true;
 }
 
 /** A claim's part of one agent (volatile). The holds of a claim cover all that it waits for. */

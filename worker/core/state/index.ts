@@ -29,7 +29,8 @@ const dueMs: { readonly [T in TableName]?: (row: Rows[T]) => number | undefined 
   goneAgent: (row) => row.goneMs + AGENT_MEMORY_MS,
   stream: (row) => row.heartbeatDueMs ?? row.rescindDueMs,
   offer: (row) => row.timeoutAtMs,
-  plan: (row) => least([row.servedMs, row.pausedMs, row.stalledMs, row.resumesMs]),
+  plan: (row) =>
+    least([row.servedMs, row.pausedMs, row.stalledMs, row.resumesMs, row.zoneWaitEndsMs]),
   executor: (row) => row.preemption?.dueMs,
   operation: (row) => row.resend?.dueMs,
   inverseAnswer: (row) => row.askAgainMs,

@@ -113,6 +113,7 @@ export function claimOf(
     ports: claimedPorts(needs),
     per_agent: perAgent <= CLAIM_COUNT_MAX ? perAgent : undefined,
     together: together || undefined,
+    spread: (together && needs.placement === "spread") || undefined,
     constraints: isShort ? constraints : undefined,
     agents: usable,
     avoided_agents:

@@ -14,6 +14,7 @@ import type { Verdict } from "../../sdk/placement/reasons.ts";
 import { Spread } from "../../sdk/placement/spread.ts";
 import { defined } from "../../std/assert.ts";
 import type { Author } from "./contract.ts";
+import { placeGang } from "./gang-placement.ts";
 import { limitMsOf, type Pending, shapeOf } from "./pending.ts";
 import type { OpenBatch, Session } from "./session.ts";
 import { withAuthor } from "./tenants.ts";
@@ -102,7 +103,9 @@ export function launchQueue<Item>(
         search = newSearch(session, pool, pending, request);
       searches.set(size, search);
       const frameworkId = defined(session.frameworkId, "offers come with a subscription");
-      const gang = pending.together ? (search.placer.all(request.count) ?? []) : undefined;
+      const gang = pending.together
+        ? placeGang(session, search.placer, { pending, count: request.count })
+        : undefined;
       for (let at = 0; at < request.count && !search.isUnmet; at++) {
         if (bytesLeft <= 0 && !gang) return false;
         const placement = gang ? gang[at] : search.placer.next();

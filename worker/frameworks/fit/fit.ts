@@ -11,6 +11,7 @@ import { type Capacity, capacityFor, type KnownAgent } from "../../sdk/placement
 import { unavailableText } from "../../sdk/placement/failure-text.ts";
 import { type Needs, totalScalars } from "../../sdk/placement/needs.ts";
 import type { Site } from "../../sdk/placement/site.ts";
+import { groupsOf } from "../../std/groups.ts";
 import { formatCount, formatNumber } from "../../std/readable.ts";
 import type { Session } from "../core/session.ts";
 import { Quota } from "./quota.ts";
@@ -111,6 +112,21 @@ export class FitCheck {
     });
   }
 
+  /** A message, if a gang fits now only across regions, and waits for one that is large enough. */
+  shortOfRegion(needs: Needs, instances: number): string | undefined {
+    const machines = [...this.#active.values()];
+    const regions = groupsOf(machines, ({ machine }) => machine.region ?? this.#homeRegion);
+    if (regions.length <= 1 || needs.placement === "spread") return undefined;
+    const fits = (agents: readonly KnownAgent[]): boolean =>
+      capacityFor(agents, { needs, instances, homeRegion: this.#homeRegion }).sentence ===
+      undefined;
+    const fitsNow = (some: typeof machines) =>
+      fits(some.map((it) => withRoom(it.machine, it.free)));
+    const fitsEmpty = (some: typeof machines) => fits(some.map((it) => emptied(it.machine)));
+    if (regions.some(fitsNow) || !fitsNow(machines) || !regions.some(fitsEmpty)) return undefined;
+    return "A gang runs in one region if it can, and no region has room for all members now. To use several regions, set 'placement: spread' (--spread).";
+  }
+
   /** Whether one instance would fit on the machine with nothing else running. */
   matches(machine: Machine, needs: Needs): boolean {
     const wish = { needs, instances: 1, homeRegion: this.#homeRegion };
@@ -164,10 +180,14 @@ export async function gangFitOf(
   members: number,
 ): Promise<RunFit> {
   let check = await FitCheck.read(context, "first");
-  if (check.isPartial && check.overCapacity(needs, members) !== undefined)
+  if (
+    check.isPartial &&
+    (check.overCapacity(needs, members) ?? check.shortOfRegion(needs, members))
+  )
     check = await FitCheck.read(context, "all");
   const never = check.overQuota(needs, members) ?? check.overCapacity(needs, members);
-  const sentence = never ?? check.shortOfQuota(needs, members);
+  const sentence =
+    never ?? check.shortOfQuota(needs, members) ?? check.shortOfRegion(needs, members);
   const fit: RunFit =
     sentence === undefined
       ? await fitOf(context, needs, members)

@@ -25,6 +25,7 @@ export interface Claim {
   readonly abilities?: readonly string[];
   readonly limit_seconds?: number;
   readonly ports?: readonly number[];
+  readonly spread?: boolean;
   readonly backlog?: number;
   readonly name?: string;
   readonly author?: string;

@@ -5,6 +5,7 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 import { ANY_ROLE } from "../../resources/roles.ts";
 import { assert } from "../../std/assert.ts";
 import { cutText } from "../../std/cut-text.ts";
+import { groupsOf } from "../../std/groups.ts";
 import { err } from "../../std/result.ts";
 import { Candidates } from "./candidates.ts";
 import { admits, meets, type Peers } from "./constraints.ts";
@@ -142,7 +143,7 @@ export class Placer {
 
   /** Places one instance and takes its resources from the offers. Undefined if no agent fits. */
   next(claim: Claim = {}): Placement | undefined {
-    const { needs, spread } = this.#wish;
+    const { needs } = this.#wish;
     const { agentId, reservation } = claim;
     assert(reservation !== undefined || !needs.volumes?.length, "volumes come with a reservation");
     if (agentId !== undefined) {
@@ -150,14 +151,7 @@ export class Placer {
       return lot && this.#placeOn(lot, claim);
     }
     assert(reservation?.volumes !== "EXISTING", "existing volumes come with their agent's id");
-    this.#candidates ??= new Candidates(
-      this.#lots.values(),
-      needs.constraints ?? [],
-      spread,
-      this.#failures,
-      totalScalars(needs).has("gpus") ? () => false : hasGpus,
-      needs.placement === "pack" ? (lot) => roomFor(needs, lot.resources) : undefined,
-    );
+    this.#candidates ??= this.#newCandidates();
     for (let lot = this.#candidates.take(); lot !== undefined; lot = this.#candidates.take()) {
       const placement = this.#placeOn(lot, claim);
       if (placement === undefined) continue;
@@ -188,12 +182,52 @@ export class Placer {
     return undefined;
   }
 
+  /**
+   * As `all`, but in one zone, or else in one region. `widest` says how far apart the instances may
+   * be at most. With "ZONE", the offers are asked for again in a moment, when more may have come.
+   */
+  close(count: number, widest: "ZONE" | "REGION" | "CLUSTER"): readonly Placement[] | undefined {
+    const { nowMs, homeRegion } = this.#circumstances;
+    const zoneOf = ({ site }: Lot) => `${site.region}\0${site.zone}`;
+    const regionOf = ({ site }: Lot) => site.region ?? homeRegion;
+    if (groupsOf(this.#lots.values(), zoneOf).length <= 1) return this.all(count);
+    const candidates = this.#newCandidates();
+    const lots: Lot[] = [];
+    for (let lot = candidates.take(); lot; lot = candidates.take()) lots.push(lot);
+    // Avoiding an agent that has failed matters more than the zone.
+    const sound = lots.filter(({ site }) => !this.#failures.has(site.agentId));
+    const groups = (sound.length < lots.length ? [sound, lots] : [lots]).flatMap((some) => [
+      ...groupsOf(some, zoneOf),
+      ...(widest === "ZONE" ? [] : groupsOf(some, regionOf)),
+    ]);
+    for (const group of groups) {
+      const byId = new Map(group.map((lot) => [lot.site.agentId, lot]));
+      const placements = new Placer(byId, this.#wish, this.#circumstances).all(count);
+      if (placements !== undefined) return placements;
+    }
+    for (const lot of widest === "ZONE" ? lots : [])
+      lot.wantedAtMs = Math.min(lot.wantedAtMs ?? Infinity, patienceEndMs({ sinceMs: nowMs }));
+    return widest === "CLUSTER" ? this.all(count) : undefined;
+  }
+
   /** Returns an agent that fits one instance now, and leaves the offers as they were. */
   peek(): Site | undefined {
     const copies = new Map(Array.from(this.#lots, ([id, lot]) => [id, { ...lot }]));
     const site = new Placer(copies, this.#wish, this.#circumstances).all(1)?.[0]?.site;
     if (site !== undefined) this.#wish.spread.remove(site);
     return site;
+  }
+
+  #newCandidates(): Candidates<Lot> {
+    const { needs, spread } = this.#wish;
+    return new Candidates(
+      this.#lots.values(),
+      needs.constraints ?? [],
+      spread,
+      this.#failures,
+      totalScalars(needs).has("gpus") ? () => false : hasGpus,
+      needs.placement === "pack" ? (lot) => roomFor(needs, lot.resources) : undefined,
+    );
   }
 
   #placeOn(lot: Lot, { agentId, reservation }: Claim): Placement | undefined {

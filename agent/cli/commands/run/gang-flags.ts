@@ -29,16 +29,19 @@ export const gangFlags = {
     help: "with --gang: run the command, such as mpirun, only in member 0",
   },
   pack: { kind: "switch", help: "prefer the fullest agents, so that whole machines stay free" },
+  spread: { kind: "switch", help: "with --gang: spread the members over zones and regions" },
 } as const satisfies Flags;
 
 export function gangSettings(
   values: FlagValues<typeof gangFlags & typeof queueFlags>,
 ): RunSettings {
-  const { gang: instances, "per-agent": perAgent, launcher, pack } = values;
-  const placement = pack ? "pack" : undefined;
+  const { gang: instances, "per-agent": perAgent, launcher, pack, spread } = values;
+  if (pack && spread) failUsage("--pack conflicts with --spread; use only one");
+  const placement = pack ? "pack" : spread ? "spread" : undefined;
   if (instances === undefined) {
-    if (launcher || perAgent !== undefined)
-      failUsage(`--${launcher ? "launcher" : "per-agent"} needs --gang N, the number of members`);
+    const [flag] =
+      Object.entries({ launcher, "per-agent": perAgent, spread }).find(([, it]) => it) ?? [];
+    if (flag) failUsage(`--${flag} needs --gang N, the number of members`);
     return { placement };
   }
   for (const flag of ["instances", "array", "each"] as const) {
