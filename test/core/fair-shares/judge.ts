@@ -28,7 +28,7 @@ export interface Verdict {
 /**
  * A team needs 90% of its share, or to be within one task (one gang) of it. Where some tie order or
  * placement of whole tasks gives it even less, it needs 90% of that. No team may starve, unless it
- * only takes offers and has no whole task to expect.
+ * only takes offers and its share is less than one task.
  */
 export function judge(scenario: Scenario, used: readonly number[]) {
   const { agents, teams } = scenario;
@@ -40,7 +40,7 @@ export function judge(scenario: Scenario, used: readonly number[]) {
     const [got, share] = [used[at], shares[at]];
     const whole = Math.min(...trials.map((counts) => counts[at]));
     const needed = Math.max(0, Math.min(0.9 * share, share - (team.members ?? 1), 0.9 * whole));
-    const starves = got === 0 && (team.kind !== "offers" || (whole > 0 && share >= 1));
+    const starves = got === 0 && (team.kind !== "offers" || share >= 1);
     return { team, got, share, whole, needed, isFair: got >= needed && !starves };
   });
   const utilizationOf = (counts: readonly number[]) => dominantShare(useOf(teams, counts), total);
