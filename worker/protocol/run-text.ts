@@ -3,7 +3,7 @@
 import { formatCount, formatNumber, formatSpan } from "../std/readable.ts";
 import { shellText } from "../std/shell-words.ts";
 import { interactiveCommand } from "./interactive-run.ts";
-import type { LaunchedTask, ListedRun, RunSettings, RunTask } from "./runs.ts";
+import type { Dependency, LaunchedTask, ListedRun, RunSettings, RunTask } from "./runs.ts";
 import { isFinal } from "./task-state.ts";
 
 export const FIRST_FAILURE = "First failure:";
@@ -27,14 +27,18 @@ export function settingsText(settings: RunSettings): string {
     graceSeconds !== undefined && `${formatSpan(graceSeconds * 1_000)} to shut down`,
     signal && `warned by SIG${signal.name}`,
     requeueExitCode && `requeued on exit code ${requeueExitCode}`,
-    after?.length &&
-      `after ${after.map(({ run, outcome = "success" }) => `${run} (${outcome})`).join(" and ")}`,
+    after?.length && `after ${after.map(dependencyText).join(" and ")}`,
     settings.startAt && `not before ${settings.startAt}`,
     settings.hold && "held",
     requeue === false && "not requeued if preempted",
   ]
     .filter(Boolean)
     .join(", ");
+}
+
+function dependencyText({ run, outcome = "success", instance, corresponding }: Dependency): string {
+  const part = corresponding ? "each instance of " : instance ? `instance ${instance} of ` : "";
+  return `${part}${run} (${outcome})`;
 }
 
 /** The run's message, marked if it concerns only one of several instances. */

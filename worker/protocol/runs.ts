@@ -201,6 +201,14 @@ export interface Dependency {
   readonly run: string;
   /** A run that is killed or times out counts as a failure. Default: `success`. */
   readonly outcome?: (typeof dependencyOutcomes)[number];
+  /** Waits only for this instance of the run, from 1. Default: the whole run. */
+  readonly instance?: number;
+  /**
+   * Each instance waits only for the instance with the same number, or the same index in a Slurm
+   * array, and is killed alone if that has another outcome. An instance without such a counterpart
+   * waits as it would without this field. Up to 10 dependencies can have it. Default: false.
+   */
+  readonly corresponding?: boolean;
 }
 
 export interface Warning {
@@ -262,6 +270,8 @@ export interface ListedRun {
   readonly timeLimitSeconds?: number;
   /** The IDs of the runs that it still waits for. */
   readonly after?: readonly string[];
+  /** The same in full. A `corresponding` one is listed while any instance waits for one. */
+  readonly dependencies?: readonly Dependency[];
   /** Set while the run waits to be released, by an update with `hold: false`. */
   readonly hold?: boolean;
   /** Set while the run waits for this time. */
@@ -333,6 +343,8 @@ export interface RunInstance {
   /** From 1. */
   readonly number: number;
   readonly state: InstanceState;
+  /** The IDs of the runs whose corresponding instances it still waits for. */
+  readonly after?: readonly string[];
   /** Its entry of `each`. Only for callers who may kill the run. */
   readonly parameter?: string;
   /** The tasks of its latest attempt. Empty until that is launched. */

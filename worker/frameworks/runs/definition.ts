@@ -8,6 +8,7 @@ import {
   GANG_PER_AGENT_MAX,
   RUN_DEPENDENCIES_MAX,
   RUN_FILES_BYTES,
+  RUN_INSTANCES_MAX,
   RUN_PARAMETERS_BYTES,
   RUN_RETRIES_MAX,
   type RunDefinition,
@@ -80,6 +81,8 @@ const LABELS_BYTES = 4 * 1_024;
 const USER_BYTES = 255;
 /** Each may be a large expression, which is tried on every agent. */
 const CONSTRAINTS_MAX = 8;
+/** Each pending instance lists those that it waits for. */
+const CORRESPONDING_MAX = 10;
 const GROUP_TASKS = 16;
 
 const name = v.optional(textThat(isTaskName, `must consist of ${NAME_RULE}`));
@@ -114,7 +117,12 @@ const task = {
 const dependency = v.pipe(
   v.unknown(),
   v.transform((given): unknown => (isObject(given) ? given : { run: given })),
-  fields({ run: spelled(filledText), outcome: v.optional(oneOf(...dependencyOutcomes)) }),
+  fields({
+    run: spelled(filledText),
+    outcome: v.optional(oneOf(...dependencyOutcomes)),
+    instance: v.optional(whole(1, RUN_INSTANCES_MAX)),
+    corresponding: v.optional(flag),
+  }),
 );
 
 const signalName = v.pipe(
@@ -309,6 +317,8 @@ export function* runProblems(definition: RunDefinition): Problems {
     yield ["/labels", `must not exceed ${formatBytes(LABELS_BYTES)}`];
   if (definition.gang?.launcher && STOP_SIGNAL_NAMES.some((it) => it === definition.signal?.name))
     yield ["/signal/name", "is ignored by a gang's launcher; use another, such as USR1"];
+  if ((definition.after ?? []).filter((it) => it.corresponding).length > CORRESPONDING_MAX)
+    yield ["/after", `must have at most ${CORRESPONDING_MAX} entries with 'corresponding'`];
   if (definition.requeueExitCode && definition.requeue === false)
     yield ["/requeueExitCode", "conflicts with 'requeue: false'"];
   if (utf8Length(JSON.stringify(withoutContents(definition))) > DEFINITION_BYTES) {

@@ -10,6 +10,7 @@ import type { Visit } from "../built-in.ts";
 import { shapeOf } from "../core/pending.ts";
 import { maySee } from "../core/rights.ts";
 import { Explainer } from "../fit/explainer.ts";
+import { dependencyName } from "./core/dependencies.ts";
 import { launchableCount } from "./core/instances.ts";
 import type { RunsKinds } from "./core/kinds.ts";
 import { claimIdOf } from "./core/offers.ts";
@@ -100,10 +101,12 @@ function heldBack(state: State, run: RunRow): string | undefined {
   if (run.imported === "HELD") return whyHeld(state, run);
   if (run.hold) return `The run is held. To release it, run: rimrock runs release ${run.id}`;
   if (run.after) {
-    const [first, ...others] = new Set(run.after.map((it) => it.run));
-    const more = others.length > 0 ? ` and ${formatCount(others.length, "other run")}` : "";
-    return `Waiting for the end of run ${first}${more}.`;
+    const [first, ...others] = new Set(run.after.map(dependencyName));
+    const more = others.length > 0 ? ` and ${others.length} more` : "";
+    return `Waiting for the end of ${first}${more}.`;
   }
+  const [blocked] = state.readyCount(run) === 0 ? state.indexed(state.blocked, run) : [];
+  if (blocked) return `Waiting for the corresponding instances of run ${blocked.awaited?.[0]}.`;
   if (run.startAtMs !== undefined)
     return `Waiting for its start time, ${new Date(run.startAtMs).toISOString()}.`;
   const retryAtMs = least(state.indexed(state.delayed, run).map((it) => it.retryAtMs));

@@ -73,7 +73,7 @@ const ROUTES: Handlers<Visit<RunsKinds>, keyof RunRoutes> = {
     const definition = definitionOf(c.env, await bodyOf(c));
     const forbidden = runRefusal(c.env.caller, definition);
     if (forbidden !== undefined) refuse(403, forbidden);
-    granted(dependenciesOf(c.env.state(), c.env.caller, definition.after));
+    granted(dependenciesOf(c.env.state(), c.env.caller, { ...definition, isArray: false }));
     const names = secretsOf(definition);
     const sentence = (await KnownSecrets.read(c.env, names)).missing(names);
     if (sentence !== undefined) return { starts: "NEVER", sentence, agents: [] };

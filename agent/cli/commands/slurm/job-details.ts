@@ -5,6 +5,7 @@ import type { LaunchedTask } from "../../../../worker/protocol/runs.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { CommandContext } from "../../toolkit/command.ts";
 import type { Need } from "./columns.ts";
+import { dependencyText } from "./dependencies.ts";
 import { findRuns, isNamedBy, type Job, PAGE, parseJobId, REQUESTS_AT_ONCE } from "./jobs.ts";
 
 /** A task enters the history a moment after its run has learned of its end. */
@@ -18,8 +19,8 @@ export interface JobRow extends Job {
   /** For each of `tasks`. Undefined where nothing was measured. */
   readonly usage?: readonly (TaskUse | undefined)[];
   readonly expectedStartMs?: number | undefined;
-  /** The IDs of the jobs that it still waits for. */
-  readonly awaited?: readonly string[] | undefined;
+  /** What it still waits for, as Slurm writes it. */
+  readonly awaited?: string;
 }
 
 /** The one step that stands for everything that a job ran. */
@@ -40,23 +41,23 @@ export async function withDetails(
   jobs: readonly Job[],
   needs: readonly Need[],
 ): Promise<readonly JobRow[]> {
-  const queued = jobs.filter(({ state, run }) => state === "PENDING" && !run.hold && !run.after);
+  const queued = jobs.filter((it) => it.state === "PENDING" && !it.run.hold && !it.dependencies[0]);
   const filter = { run: queued.length === 1 ? queued[0]?.run.id : undefined, limit: PAGE };
   const names = [...new Set(jobs.flatMap(({ run }) => run.after ?? []))];
-  const [usage, queue, live] = await Promise.all([
+  const [usage, queue, awaited] = await Promise.all([
     needs.includes("usage") ? usageOf(context, jobs) : undefined,
     needs.includes("queue") && queued[0] ? context.operator.runs.queue(filter) : undefined,
-    needs.includes("dependencies") && names[0] ? findRuns(context, { names, isLive: true }) : [],
+    needs.includes("dependencies") && names[0] ? findRuns(context, { names }) : [],
   ]);
   const starts = new Map(queue?.runs.map(({ id, expectedStart }) => [id, expectedStart]));
-  const numbers = new Map(live.map(({ id, number }) => [id, `${number}`]));
+  const runs = new Map(awaited.map((run) => [run.id, run]));
   return jobs.map((job) => {
     const start = job.state === "PENDING" && (job.run.startAt ?? starts.get(job.run.id));
     return {
       ...job,
       usage: usage && job.tasks.map(({ id }) => usage.get(id)),
       expectedStartMs: start ? Date.parse(start) : undefined,
-      awaited: job.run.after?.map((id) => numbers.get(id) ?? id),
+      awaited: needs.includes("dependencies") ? dependencyText(job, runs) : "",
     };
   });
 }

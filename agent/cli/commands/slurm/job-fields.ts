@@ -91,7 +91,11 @@ export function queueFields(style: Style): readonly Field<JobRow>[] {
     ...fieldsOf({ ...ofRun, ...PLACEHOLDERS }, "(null)"),
     ...fieldsOf(ofTasks, "(null)", "tasks"),
     ...fieldsOf({ "StartTime|Start%S@19": start }, "", "tasks", "queue"),
-    ...fieldsOf({ "Dependency%E": dependencyText }, "(null)", "dependencies"),
+    ...fieldsOf(
+      { "Dependency%E": (job: JobRow) => job.awaited || undefined },
+      "(null)",
+      "dependencies",
+    ),
     ...commonFields(style, "(null)"),
   ];
 }
@@ -240,13 +244,6 @@ function pathOf(job: Job, pattern: string | undefined): string | undefined {
   return path && resolve(labels.workdir ?? "/", path);
 }
 
-function dependencyText({ labels: { dependency = "" }, awaited = [] }: JobRow): string | undefined {
-  // A number that the option lacks comes from `singleton`.
-  const typeOf = (id: string) =>
-    new RegExp(`(after\\w*)[\\d:]*:${id}\\b`).exec(dependency)?.[1] ?? "afterany";
-  return awaited.map((id) => `${typeOf(id)}:${id}(unfulfilled)`).join() || undefined;
-}
-
 function placeText(job: Job): string {
   return (reasonOf(job) === "None" && nodesOf(job)) || `(${reasonOf(job)})`;
 }
@@ -266,8 +263,8 @@ function secondsLeft(job: Job, style: Style): number | undefined {
 }
 
 /** A run does not record when it was released, so afterwards this is the time of submission. */
-function eligibleMs({ run }: Job): number | undefined {
-  return run.hold || run.after?.length ? undefined : Date.parse(run.startAt ?? run.created);
+function eligibleMs({ run, dependencies }: Job): number | undefined {
+  return run.hold || dependencies[0] ? undefined : Date.parse(run.startAt ?? run.created);
 }
 
 export function startMs({ tasks: [task] }: Job): number | undefined {
@@ -302,7 +299,7 @@ function exitCodeText(job: Job): string {
   return `${exitOf(job).code}:${exitOf(job).signal}`;
 }
 
-function reasonOf({ run, labels, state, tasks: [task] }: Job): string {
+function reasonOf({ run, labels, state, dependencies, tasks: [task] }: Job): string {
   if (state === "TIMEOUT") return "TimeLimit";
   if (state === "OUT_OF_MEMORY") return "OutOfMemory";
   if (state === "NODE_FAIL") return "NodeDown";
@@ -313,7 +310,7 @@ function reasonOf({ run, labels, state, tasks: [task] }: Job): string {
   if (state !== "PENDING") return "None";
   if (run.hold) return "JobHeldUser";
   if (run.held) return "JobHeldAdmin";
-  if (run.after?.length) return "Dependency";
+  if (dependencies.length > 0) return "Dependency";
   if (run.startAt) return "BeginTime";
   const parallel = Number(labels.array?.split("%")[1]);
   return run.counts.RUNNING >= parallel ? "JobArrayTaskLimit" : "Resources";

@@ -3,6 +3,7 @@
 import { spawnSync } from "node:child_process";
 import { userInfo } from "node:os";
 import type {
+  Dependency,
   InstancePage,
   LaunchedTask,
   ListedRun,
@@ -45,6 +46,8 @@ export interface Job {
   readonly tasks: readonly LaunchedTask[];
   /** The tasks of each earlier attempt. */
   readonly attempts: readonly (readonly LaunchedTask[])[];
+  /** What it still waits for. */
+  readonly dependencies: readonly Dependency[];
   /** From 1, for one task of an array. */
   readonly instance?: number;
   /** Set if `tasks` were loaded. */
@@ -250,6 +253,8 @@ export async function jobsNamed(
 async function jobsOfRun(context: CommandContext, run: ListedRun, detail: Detail): Promise<Job[]> {
   const indexes = indexesOf(run);
   const base = { run, labels: labelsOf(run), indexes: [], tasks: [], attempts: [] };
+  const listed: readonly Dependency[] =
+    run.dependencies ?? run.after?.map((id) => ({ run: id })) ?? [];
   const hasChosen = run.state !== "WAITING" && partitionOf(run).includes(",");
   const needsTasks = indexes.length > 0 || run.state === "FAILED" || hasChosen || detail.needsTasks;
   const { instances = [], frameworkId } = needsTasks ? await instancesOf(context, run) : {};
@@ -262,13 +267,19 @@ async function jobsOfRun(context: CommandContext, run: ListedRun, detail: Detail
     const attempts = (instances[0]?.earlierTasks ?? []).map((_, at) =>
       instances.flatMap(({ earlierTasks }) => earlierTasks[at] ?? []),
     );
-    return { ...base, state: stateOf(state, tasks[0]), tasks, attempts, frameworkId };
+    // A task beyond the loaded pages has not been released yet.
+    const awaited = indexes.length > 0 && instances[0] ? (instances[0].after ?? []) : run.after;
+    const dependencies = listed.filter(
+      (it) => state === "WAITING" && (!it.corresponding || awaited?.includes(it.run)),
+    );
+    const jobState = stateOf(state, tasks[0]);
+    return { ...base, state: jobState, tasks, attempts, frameworkId, dependencies };
   };
   if (indexes.length === 0) return [jobOf(instances, run.state)];
   const asked = detail.ids && idsIn(run, detail.ids);
   const isStopped = run.state === "KILLING" || run.ended !== undefined;
   const jobs: Job[] = [];
-  const unstarted = new Map<JobState, number[]>();
+  const unstarted = new Map<string, Job & { readonly indexes: number[] }>();
   for (const [at, index] of indexes.entries()) {
     if (asked?.every((id) => id.indexes?.has(index) === false)) continue;
     const instance = instances[at];
@@ -277,13 +288,15 @@ async function jobsOfRun(context: CommandContext, run: ListedRun, detail: Detail
       instance ? [instance] : [],
       isStopped && state === "RUNNING" ? "KILLING" : state,
     );
+    const key = [job.state, ...job.dependencies.map((it) => it.run)].join();
     if (job.tasks.length > 0 || detail.isExpanded)
       jobs.push({ ...job, indexes: [index], instance: at + 1 });
-    else if (!unstarted.get(job.state)?.push(index)) unstarted.set(job.state, [index]);
+    else if (!unstarted.get(key)?.indexes.push(index))
+      unstarted.set(key, { ...job, indexes: [index] });
   }
-  const folded = [...unstarted].map(([state, own]) => {
+  const folded = [...unstarted.values()].map(({ state, dependencies, indexes: own }) => {
     const instance = own.length === 1 ? indexes.indexOf(own[0] ?? 0) + 1 : undefined;
-    return { ...base, state, indexes: own, instance };
+    return { ...base, state, dependencies, indexes: own, instance };
   });
   return [...jobs, ...folded];
 }

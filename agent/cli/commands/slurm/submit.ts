@@ -1,28 +1,20 @@
 /** `sbatch`, and what every new job goes through. */
 
 import { readFileSync } from "node:fs";
-import { userInfo } from "node:os";
 import { basename } from "node:path";
 import { buffer } from "node:stream/consumers";
-import type { Dependency, RunDefinition } from "../../../../worker/protocol/runs.ts";
+import type { RunDefinition } from "../../../../worker/protocol/runs.ts";
 import { errnoOf } from "../../../containerizer/host/files.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
 import { printable } from "../../toolkit/terminal/print.ts";
 import { createRun, exitCodeOf, pollRun } from "../runs/status.ts";
 import { directivesOf, type Line, parseLine, withUnixLines } from "./arguments.ts";
 import { definitionOf } from "./definition.ts";
+import { dependenciesOf } from "./dependencies.ts";
 import type { Submission } from "./job-files.ts";
 import { optionsFrom, SBATCH } from "./job-options.ts";
-import { findRuns, nameOf, userOf } from "./jobs.ts";
 import { choicesOf, matchingAgents, UNAVAILABLE } from "./nodes.ts";
 import { printLines, type Tool } from "./tool.ts";
-import { invalid } from "./values.ts";
-
-const OUTCOMES: ReadonlyMap<string, Dependency["outcome"]> = new Map([
-  ["afterok", "success"],
-  ["afternotok", "failure"],
-  ["afterany", "any"],
-] as const);
 
 export const sbatch: Tool = {
   operands: "[SCRIPT [ARGUMENT...]]",
@@ -125,29 +117,4 @@ export async function prepare(
   const size = `${shape.nodes * shape.cpus} processors on ${shape.nodes} nodes`;
   terminal.err(`${command}: Job would use ${size}. ${printable(sentence)}\n`);
   return undefined;
-}
-
-async function dependenciesOf(
-  context: CommandContext,
-  { line, name }: Submission,
-): Promise<readonly Dependency[]> {
-  const after: Dependency[] = [];
-  for (const item of line.given.get("dependency")?.split(",").filter(Boolean) ?? []) {
-    if (item === "singleton") {
-      const runs = await findRuns(context, { names: [name], isLive: true });
-      const own = runs.filter((run) => nameOf(run) === name && userOf(run) === userInfo().username);
-      after.push(...own.map(({ id }) => ({ run: id, outcome: "any" as const })));
-      continue;
-    }
-    const [kind = "", ...ids] = /^\d+$/.test(item) ? ["afterany", item] : item.split(":");
-    const outcome = OUTCOMES.get(kind);
-    if (outcome === undefined || ids.length === 0 || ids.some((id) => !/^\d+$/.test(id)))
-      invalid(
-        "dependency",
-        item,
-        "afterok, afternotok or afterany with IDs of whole jobs, or singleton",
-      );
-    after.push(...ids.map((run) => ({ run, outcome })));
-  }
-  return after;
 }

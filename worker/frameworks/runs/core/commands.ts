@@ -15,6 +15,7 @@ import { authorOf, inTrace, mayChange, saveRefusal } from "../../core/rights.ts"
 import { isolationRefusal, needsFor } from "../../core/tenants.ts";
 import { hasFiles, idPart, needsOf, runName, secretsOf } from "../launch.ts";
 import { withNetworks } from "../networks.ts";
+import { hasIndexes } from "./array-indexes.ts";
 import { dependenciesOf } from "./dependencies.ts";
 import { announce, endIfDone, killLaunch, stopRun } from "./endings.ts";
 import { createInstances, repeatUnsuccessful, saveInstance, skipUnstarted } from "./instances.ts";
@@ -51,7 +52,8 @@ export function createRun(
         "This idempotency key was already used for a run with a different definition; use a new key.",
     });
   }
-  const waiting = dependenciesOf(state, caller, definition.after);
+  const isArray = hasIndexes({ instances: RUN_DEFAULTS.instances, ...definition });
+  const waiting = dependenciesOf(state, caller, { after: definition.after, isArray });
   if (!waiting.ok) return waiting;
   const author = inTrace(authorOf(caller), caller.traceparent);
   const parameterBytes = each && utf8Length(each.join(""));
@@ -122,7 +124,7 @@ export function killInstance(
   if (shown?.state !== "WAITING" && shown?.state !== "RUNNING") return found;
   const row = state.instances.get(instanceKey(shown));
   if (row === undefined) {
-    if (!skipUnstarted(state, shown))
+    if (!skipUnstarted(state, run, number))
       return conflict(
         `Instance ${number} of this large array cannot be killed until it has started`,
       );
@@ -166,7 +168,7 @@ export function retryRun(turn: RunsTurn, caller: Caller, given: string): RunsKin
     return conflict(`Run '${id}' was interactive. Start a new one with: rimrock run -it`);
   if (hasFiles(definition) && !keepsFiles)
     return conflict(`The files of run '${id}' are no longer stored. Start a new run instead.`);
-  const waiting = dependenciesOf(state, caller, before.after);
+  const waiting = dependenciesOf(state, caller, { after: before.after, isArray: false });
   if (!waiting.ok) return waiting;
   const { after, unmet } = waiting.value;
   if (unmet !== undefined) return conflict(`${unmet}. Retry that run first.`);

@@ -9,6 +9,7 @@ import { endDeferrals, updateRun } from "./changes.ts";
 import { createRun, killInstance, killRun, retryRun } from "./commands.ts";
 import { killLaunch, killTasks, stopOverdue, stopUnmet } from "./endings.ts";
 import { holdImported } from "./import.ts";
+import { checkWatchers } from "./instance-dependencies.ts";
 import { endBackoffs } from "./instances.ts";
 import { interrupt } from "./interruptions.ts";
 import type { RunsKinds } from "./kinds.ts";
@@ -20,13 +21,23 @@ import { applyUpdate, askAboutUnreachable } from "./updates.ts";
 
 export const runsCore = scheduler<RunsKinds>({
   load: (stored) => new State(stored),
-  dueTimes: ({ deadlines, startTimes, questions, retryTimes, waitEnds, unmet, archive }) => [
+  dueTimes: ({
+    deadlines,
+    startTimes,
+    questions,
+    retryTimes,
+    waitEnds,
+    unmet,
+    checks,
+    archive,
+  }) => [
     deadlines.nextDueMs(),
     startTimes.nextDueMs(),
     questions.nextDueMs(),
     retryTimes.nextDueMs(),
     waitEnds.nextDueMs(),
     unmet.nextDueMs(),
+    checks.nextDueMs(),
     archive.needsSweep ? 0 : undefined,
   ],
   demand: ({ roles }) => ({
@@ -52,6 +63,7 @@ export const runsCore = scheduler<RunsKinds>({
     endDeferrals(turn);
     endBackoffs(turn);
     endWaits(turn);
+    checkWatchers(turn);
     stopUnmet(turn);
     turn.state.archive.sweep();
   },

@@ -80,7 +80,7 @@ export function endIfDone(turn: RunsTurn, before: RunRow): void {
   const run = state.runs.put({ ...before, endedMs: turn.nowMs, ...(keepsFiles && { keepsFiles }) });
   if (!keepsFiles) state.definitions.put(run.id, withoutContents(definition));
   const { state: outcome, message = "" } = listedRun(state, run);
-  releaseDependents(state, run, outcome);
+  releaseDependents(state, run);
   const badEnd = outcome === "KILLED" ? "run.killed" : "run.failed";
   announce(turn, run, { type: outcome === "FINISHED" ? "run.finished" : badEnd, message });
 }
@@ -103,6 +103,7 @@ export function announce(
 function makeRoomFor(state: State, run: RunRow): void {
   const [runs, runTasks] = [state.ended.tally("runs"), state.ended.tally("runTasks")];
   const own = holderOf(run);
+  const spared: RunRow[] = [];
   while (runs.sum >= ENDED_MAX.runs || runTasks.sum + run.tasks > ENDED_MAX.tasks) {
     const [full, added] = runs.sum >= ENDED_MAX.runs ? [runs, 1] : [runTasks, run.tasks];
     const others = [...full.entries()].filter(([holder]) => holder !== own);
@@ -111,9 +112,13 @@ function makeRoomFor(state: State, run: RunRow): void {
     const isFarOver = full === runs || runTasks.sum + added > 2 * ENDED_MAX.tasks;
     const isOwn = full.of(own) + added >= most && (full.of(own) > 0 || !isFarOver || most === 0);
     const id = state.endsOf(isOwn ? own : largest).takeDue(Infinity);
-    if (id === undefined) return;
-    forget(state, state.run(id));
+    if (id === undefined) break;
+    // A watcher may not have read all its results yet.
+    const hasRoom = runs.sum < 2 * ENDED_MAX.runs && runTasks.sum < 2 * ENDED_MAX.tasks;
+    if (state.watchers.has(id) && hasRoom) spared.push(state.run(id));
+    else forget(state, state.run(id));
   }
+  for (const it of spared) state.endsOf(holderOf(it)).set(it.id, it.endedMs ?? 0);
 }
 
 function forget(state: State, run: RunRow): void {

@@ -36,11 +36,12 @@ export function createInstances(state: State, run: RunRow): void {
     return;
   }
   for (let number = 1; number <= run.instances; number++)
-    state.instances.put({ seq: state.tables.newSeq(), ...unstarted(runId, number) });
+    state.instances.put({ seq: state.tables.newSeq(), ...unstarted(run, number) });
 }
 
-export function unstarted(runId: string, number: number): Instance {
-  return { runId, number, state: "WAITING", launches: 0 };
+export function unstarted({ id: runId, afterEach }: RunRow, number: number): Instance {
+  const awaited = afterEach && [...new Set(afterEach.map((it) => it.run))];
+  return { runId, number, state: "WAITING", launches: 0, ...(awaited && { awaited }) };
 }
 
 /** How many instances may be launched now. */
@@ -61,12 +62,16 @@ export function launchableCount(state: State, run: RunRow): number {
 export function* takePending(state: State, run: RunRow): Generator<InstanceRow, undefined> {
   yield* state
     .instancesOf(run)
-    .filter((it) => it.state === "WAITING" && it.retryAtMs === undefined);
-  for (let array = state.arrays.get(run.id); array; array = state.arrays.get(run.id)) {
-    const instance = takeRepeated(state, array) ?? takeUnstarted(state, run, array);
-    if (instance === undefined) return;
-    yield { ...instance, seq: state.tables.newSeq() };
-  }
+    .filter((it) => it.state === "WAITING" && it.retryAtMs === undefined && !it.awaited);
+  if (run.afterEach) return;
+  for (let next = takeRowless(state, run); next; next = takeRowless(state, run)) yield next;
+}
+
+/** The next pending instance of an array that has no row yet. The caller stores it. */
+export function takeRowless(state: State, run: RunRow): InstanceRow | undefined {
+  const array = state.arrays.get(run.id);
+  const instance = array && (takeRepeated(state, array) ?? takeUnstarted(state, run, array));
+  return instance && { ...instance, seq: state.tables.newSeq() };
 }
 
 function takeRepeated(state: State, array: ArrayRow): Instance | undefined {
@@ -91,15 +96,15 @@ function takeUnstarted(state: State, run: RunRow, array: ArrayRow): Instance | u
   if (started > run.instances) return undefined;
   const rest = array.skipped && { skipped: skipped.filter((number) => number > started) };
   state.arrays.put({ ...array, started, ...rest });
-  return unstarted(run.id, started);
+  return unstarted(run, started);
 }
 
 /** Kills an instance of an array that has no row. False if that is not possible. */
-export function skipUnstarted(state: State, { runId, number }: Instance): boolean {
-  const array = defined(state.arrays.get(runId), "only an array has instances without rows");
+export function skipUnstarted(state: State, run: RunRow, number: number): boolean {
+  const array = defined(state.arrays.get(run.id), "only an array has instances without rows");
   const { started, skipped = [], ended } = array;
   if (number <= started || skipped.includes(number) || skipped.length >= SKIPPED_MAX) return false;
-  state.archive.putResult({ ...unstarted(runId, number), state: "KILLED" });
+  state.archive.putResult({ ...unstarted(run, number), state: "KILLED" });
   const KILLED = ended.KILLED + 1;
   state.arrays.put({ ...array, skipped: [...skipped, number], ended: { ...ended, KILLED } });
   return true;
@@ -116,6 +121,7 @@ export function requeued<Given extends Instance>(state: State, instance: Given):
     ...instance,
     state: "WAITING",
     launch: undefined,
+    unmet: undefined,
     earlierLaunches: instance.launches,
     earlierAttempts: earlierAttempts(instance) + (instance.launch ? 1 : 0),
   };

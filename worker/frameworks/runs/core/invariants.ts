@@ -21,6 +21,8 @@ export function checkInvariants(state: State): void {
       assert(areLive, `the array ${run.id} has no rows of ended instances`);
     }
     if (run.gang) checkGang(state, run);
+    for (const { launch, awaited } of instances)
+      assert(!(launch && awaited), `no instance of run ${run.id} starts before its dependencies`);
     const alive = instances
       .flatMap(({ launch }) => launch?.tasks ?? [])
       .filter((it) => !isOver(it));

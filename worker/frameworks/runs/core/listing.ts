@@ -1,9 +1,10 @@
 /** A run's instances in the order of their numbers, wherever they are stored. */
 
-import type { InstanceFilter } from "../../../protocol/runs.ts";
+import type { InstanceFilter, InstanceState } from "../../../protocol/runs.ts";
+import { defined } from "../../../std/assert.ts";
 import type { Outcome } from "./archive.ts";
 import { unstarted } from "./instances.ts";
-import type { Instance, RunRow } from "./rows.ts";
+import { type ArrayRow, type Instance, instanceKey, type RunRow } from "./rows.ts";
 import type { State } from "./state.ts";
 
 interface Range {
@@ -28,10 +29,8 @@ export function instancesIn(state: State, run: RunRow, range: Range): readonly I
     state.archive.results({ runId: run.id, number: after }, outcome, limit);
   if (wanted === undefined || wanted === "FINISHED") found.push(...read("FINISHED"));
   if (wanted === undefined || wanted === "unsuccessful") {
-    const { repeating } = array;
-    const isRepeating = repeating && !run.stop && repeating.FAILED + repeating.KILLED > 0;
     for (const instance of read("UNSUCCESSFUL")) {
-      if (!isRepeating || instance.number <= repeating.after) found.push(instance);
+      if (!isPendingAgain(run, array, instance.number)) found.push(instance);
       else if (wanted === undefined) found.push({ ...instance, state: "WAITING" });
     }
   }
@@ -40,8 +39,26 @@ export function instancesIn(state: State, run: RunRow, range: Range): readonly I
     const skipped = new Set(array.skipped);
     for (let number = first; number < first + limit && number <= run.instances; number++) {
       if (skipped.has(number)) continue;
-      found.push({ ...unstarted(run.id, number), state: run.stop ? "KILLED" : "WAITING" });
+      found.push({ ...unstarted(run, number), state: run.stop ? "KILLED" : "WAITING" });
     }
   }
   return found.sort((a, b) => a.number - b.number).slice(0, limit);
+}
+
+export function instanceStateOf(state: State, run: RunRow, number: number): InstanceState {
+  const place = { runId: run.id, number };
+  const row = state.instances.get(instanceKey(place));
+  if (row) return row.state;
+  const array = defined(state.arrays.get(run.id), "only an array has instances without rows");
+  if (number > array.started && !array.skipped?.includes(number))
+    return run.stop ? "KILLED" : "WAITING";
+  const result = state.archive.result(place, "UNSUCCESSFUL");
+  if (result === undefined) return "FINISHED";
+  return isPendingAgain(run, array, number) ? "WAITING" : result.state;
+}
+
+/** Whether a retry has queued an instance whose unsuccessful result is in the archive. */
+function isPendingAgain({ stop }: RunRow, { repeating }: ArrayRow, number: number): boolean {
+  if (repeating === undefined || stop) return false;
+  return repeating.FAILED + repeating.KILLED > 0 && number > repeating.after;
 }

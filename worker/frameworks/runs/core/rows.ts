@@ -56,7 +56,9 @@ export interface RunRow extends Row, Owned, QueueSettings {
   readonly name: string;
   /** The dependencies that are not met yet, by ID. Never empty. */
   readonly after?: readonly Dependency[] | undefined;
-  /** Why one of them can no longer be met. A timer then stops the run. */
+  /** The dependencies that each instance meets on its own. They stay for a retry. */
+  readonly afterEach?: readonly Dependency[];
+  /** Why one of `after` can no longer be met. A timer then stops the run. */
   readonly unmet?: string | undefined;
   /** The client's key, and a digest of the definition that came with it. */
   readonly request?: { readonly key: string; readonly digest: string };
@@ -130,6 +132,10 @@ export interface Instance {
   readonly retriesUsed?: number;
   /** Attempts that were repeated for free because of a machine. */
   readonly losses?: number;
+  /** The runs of `afterEach` that it has yet to wait for. Never empty. It stays for a retry. */
+  readonly awaited?: readonly string[] | undefined;
+  /** Why it was killed before a launch, if a dependency is the reason. */
+  readonly unmet?: string | undefined;
   /** Set while it waits for its backoff to pass. */
   readonly retryAtMs?: number;
   /** Absent while it waits, and if it was killed before a launch. */
@@ -226,6 +232,12 @@ export function startAtMsOf({ startAt }: RunSettings, nowMs: number): number | u
 /** Whether no instance may start, whatever is free. */
 export function isDeferred({ after, hold, startAtMs, imported }: RunRow): boolean {
   return after !== undefined || hold === true || startAtMs !== undefined || imported === "HELD";
+}
+
+/** The IDs of the runs whose single instances it depends on, while it is live. */
+export function watchedBy({ after = [], afterEach = [], stop, endedMs }: RunRow): string[] {
+  if (stop || endedMs !== undefined) return [];
+  return [...after.filter((it) => it.instance), ...afterEach].map((it) => it.run);
 }
 
 /** The IDs of the runs that it still waits for. One that has ended keeps `after` for a retry. */

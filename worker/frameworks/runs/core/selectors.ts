@@ -23,14 +23,7 @@ import { withoutContents } from "../launch.ts";
 import type { RunRefusal } from "./kinds.ts";
 import { instancesIn } from "./listing.ts";
 import { unreachableOf, whyHeld } from "./outlook.ts";
-import {
-  hasFailed,
-  type Instance,
-  type Launch,
-  type RunRow,
-  tasksPerInstance,
-  waitsFor,
-} from "./rows.ts";
+import { hasFailed, type Instance, type Launch, type RunRow, tasksPerInstance } from "./rows.ts";
 import type { State } from "./state.ts";
 
 const PAGE_LENGTH = 100;
@@ -46,13 +39,17 @@ const REPEATED_SHOWN = 20;
 export function findRun(state: State, caller: Identity, id: string): Result<RunRow, RunRefusal> {
   const run = state.find(id);
   if (run !== undefined && maySee(caller, run)) return ok(run);
-  const array = state.runs.rows().find((it) => it.lastNumber && hasTaken(it, Number(id)));
+  const array = arrayWithNumber(state, id);
   if (array !== undefined && maySee(caller, array)) {
     const message = `${Number(id)} is one task of the array ${array.number}, but only a whole run is supported here.`;
     return err({ status: 404, message });
   }
   const missing = `There is no detached run '${cutText(id, QUOTED_LENGTH)}'.`;
   return err({ status: 404, message: `${missing} List them with: rimrock runs list --all` });
+}
+
+export function arrayWithNumber(state: State, number: string): RunRow | undefined {
+  return state.runs.rows().find((it) => it.lastNumber && hasTaken(it, Number(number)));
 }
 
 function hasTaken({ number: first = Infinity, lastNumber = first }: RunRow, number: number) {
@@ -82,6 +79,8 @@ export function listRuns(state: State, caller: Identity, filter: RunFilter): Run
 export function listedRun(state: State, run: RunRow): ListedRun {
   const { id, name, role, owner, instances, createdMs, deadlineMs, endedMs } = run;
   const isLive = !run.stop && endedMs === undefined;
+  const dependencies = [...(run.after ?? []), ...((state.blocked.has(id) && run.afterEach) || [])];
+  const isWaiting = isLive && dependencies.length > 0;
   return {
     id,
     number: run.number,
@@ -93,7 +92,8 @@ export function listedRun(state: State, run: RunRow): ListedRun {
     user: run.user,
     labels: run.labels,
     timeLimitSeconds: run.timeLimitSeconds,
-    after: waitsFor(run),
+    after: isWaiting ? [...new Set(dependencies.map((it) => it.run))] : undefined,
+    dependencies: isWaiting ? dependencies : undefined,
     hold: (isLive && run.hold) || undefined,
     startAt: isLive ? timeOf(run.startAtMs) : undefined,
     instances,
@@ -164,6 +164,7 @@ export function listInstances(
     instances.push({
       number,
       state: instance.state,
+      after: instance.state === "WAITING" ? instance.awaited : undefined,
       parameter: showsParameters ? parameterOf(number) : undefined,
       tasks: (launch && instance.state !== "WAITING" && tasks.pop()) || [],
       earlierTasks: tasks.flat(),
@@ -224,5 +225,5 @@ function firstFailure(state: State, run: RunRow): string | undefined {
   const tasks = instances.flatMap(({ launch }) => decidingTasks(launch?.tasks ?? []));
   const task =
     tasks.find(hasFailed) ?? tasks.find((each) => each.state === "TASK_KILLED" || each.isAbandoned);
-  return task?.message ?? task?.state;
+  return task?.message ?? task?.state ?? instances.find((it) => it.unmet)?.unmet;
 }

@@ -25,6 +25,7 @@ import {
   tasksPerInstance,
   waitSecondsOf,
   waitsFor,
+  watchedBy,
 } from "./rows.ts";
 import { Turns } from "./turns.ts";
 
@@ -61,6 +62,12 @@ export class State {
   readonly overdue = new SetIndex();
   /** By the ID of a run, the live runs that wait for it. */
   readonly dependents = new SetIndex();
+  /** By the ID of a run, the live runs that depend on single instances of it. */
+  readonly watchers = new SetIndex();
+  /** The IDs of the watchers to check. All are due at once. */
+  readonly checks = new TimerQueue<string>();
+  /** Instance keys by run: the pending ones that wait for instances of other runs. */
+  readonly blocked = new SetIndex();
   /** The IDs of the runs to stop for an unmet dependency. All are due at once. */
   readonly unmet = new TimerQueue<string>();
   readonly turns = new Turns();
@@ -88,9 +95,10 @@ export class State {
     this.#numbers = this.tables.open<NumberRow>("number", () => "number");
     this.#lastNumber = this.#numbers.get("number")?.last ?? 0;
     this.arrays = this.tables.open<ArrayRow>("array", ({ runId }) => runId, [
-      (id, _, after) => {
+      (id, before, after) => {
         // While loading, the runs follow later.
         if (after && this.#isLoaded) this.#requeue(this.run(id));
+        if (before && after && before.ended !== after.ended) this.#checkWatchers(id);
       },
     ]);
     this.runs = this.tables.open<RunRow>("run", ({ id }) => id, [
@@ -100,6 +108,11 @@ export class State {
       dueTimes(this.startTimes, (run) => (run.endedMs === undefined ? run.startAtMs : undefined)),
       dueTimes(this.unmet, (run) => (run.unmet && waitsFor(run) ? 0 : undefined)),
       this.dependents.follower((run) => waitsFor(run) ?? []),
+      this.watchers.follower(watchedBy),
+      (id, _, after) => {
+        this.#checkWatchers(id);
+        if (after && watchedBy(after).length > 0) this.checks.set(id, 0);
+      },
       (_, before, after) => this.#followRun(before, after),
     ]);
     this.instances = this.tables.open<InstanceRow>("instance", instanceKey, [
@@ -113,6 +126,11 @@ export class State {
       this.delayed.follower(({ runId, retryAtMs }) => (retryAtMs === undefined ? [] : [runId])),
       this.absent.follower(({ runId, launch }) => (launch?.absence ? [runId] : [])),
       this.overdue.follower(({ runId, launch }) => (launch?.absence?.isOverdue ? [runId] : [])),
+      this.blocked.follower((it) => (it.awaited && it.state === "WAITING" ? [it.runId] : [])),
+      (_, __, after) => {
+        if (after && after.state !== "WAITING" && after.state !== "RUNNING")
+          this.#checkWatchers(after.runId);
+      },
       (key, before, after) => this.#followTasks(key, before, after),
       (_, before, after) => this.#countInstance(before, after),
     ]);
@@ -154,11 +172,17 @@ export class State {
     return counts;
   }
 
+  /** The pending instances that wait for no instance of another run. */
+  readyCount(run: RunRow): number {
+    if (run.afterEach === undefined) return this.countsOf(run).WAITING;
+    return (this.#rows.get(run.id)?.counts.WAITING ?? 0) - this.blocked.get(run.id).size;
+  }
+
   /** The pending instances that `parallel` and their backoff allow to start, and the overdue. */
   wantedCount(run: RunRow): number {
     if (isDeferred(run)) return 0;
-    const { WAITING, RUNNING } = this.countsOf(run);
-    const allowed = Math.min(WAITING, (run.parallel ?? Infinity) - RUNNING);
+    const places = (run.parallel ?? Infinity) - this.countsOf(run).RUNNING;
+    const allowed = Math.min(this.readyCount(run), places);
     // A gang can start again only with room for every unreachable member.
     const replaced = run.gang && this.overdue.has(run.id) ? this.absent : this.overdue;
     return Math.max(0, allowed - this.delayed.get(run.id).size) + replaced.get(run.id).size;
@@ -195,6 +219,12 @@ export class State {
     const ends = this.#ends.get(owner) ?? new TimerQueue<string>();
     this.#ends.set(owner, ends);
     return ends;
+  }
+
+  /** A large array that watches others also checks itself, since an end makes room for a row. */
+  #checkWatchers(id: string): void {
+    for (const watcher of this.watchers.get(id)) this.checks.set(watcher, 0);
+    if (this.#isLoaded && this.runs.get(id)?.afterEach) this.checks.set(id, 0);
   }
 
   #followRun(before: RunRow | undefined, after: RunRow | undefined): void {
