@@ -64,8 +64,8 @@ export function retryText({ instances, counts, gang }: ListedRun): string {
 }
 
 /**
- * The tasks of one attempt that decide its result. Sidecars count only if the other tasks were
- * merely killed, as they are after a sidecar's failure.
+ * The tasks of one attempt that decide its result. A sidecar counts only if it ended by itself
+ * and the other tasks were merely killed, as they are after its failure.
  */
 export function decidingTasks<Task extends Pick<LaunchedTask, "state" | "sidecar">>(
   tasks: readonly Task[],
@@ -73,7 +73,10 @@ export function decidingTasks<Task extends Pick<LaunchedTask, "state" | "sidecar
   const main = tasks.filter((it) => !it.sidecar);
   const ends = main.map((it) => it.state).filter((state) => state !== "TASK_FINISHED");
   const wereKilled = ends.length > 0 && ends.every((state) => state === "TASK_KILLED");
-  return wereKilled ? [...main, ...tasks.filter((it) => it.sidecar && isFinal(it.state))] : main;
+  const ended = tasks.filter(
+    ({ sidecar, state }) => sidecar && isFinal(state) && state !== "TASK_KILLED",
+  );
+  return wereKilled ? [...main, ...ended] : main;
 }
 
 /** Failed tasks, then killed ones, active ones and finished ones. A stopped sidecar comes last. */

@@ -156,7 +156,10 @@ the most recent one. Up to ${TASKS_SHOWN} tasks are listed, failures first.`,
     const run = await context.operator.runs.get(await idOf(context, runOperand(context)));
     const { why, message, role, owner, created, deadline, ended, definition } = run;
     const commands = (definition ? tasksOf(definition) : []).flatMap((task) =>
-      labeledRows(nameOf(task), scriptLines(commandText(task))),
+      labeledRows(
+        nameOf(task) + (task.sidecar ? " (sidecar)" : ""),
+        scriptLines(commandText(task)),
+      ),
     );
     const facts = {
       number: run.number?.toString(),

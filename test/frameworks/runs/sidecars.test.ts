@@ -53,6 +53,14 @@ test.each([
   expect(run.message).toBe(code ? `Command exited with status ${code}` : undefined);
 });
 
+test("a killed run does not take its exit code from a sidecar that was stopped", () => {
+  const tasks = [
+    { state: "TASK_KILLED", exitCode: 7, sidecar: true },
+    { state: "TASK_KILLED", exitCode: 0 },
+  ];
+  expect(exitCodeOf({ state: "KILLED", tasks })).toBe(125);
+});
+
 test("a sidecar's failure uses a retry, even with the exit code that requeues", async () => {
   const fields = { retries: 1, requeueExitCode: 4 };
   const { cluster, runs, id } = await start({ proxy: { exits: 4, after: "9s" } }, fields);
