@@ -168,7 +168,8 @@ test("a Slurm array takes a number for each task, and none of them stands for th
   const listed = async (number: number) => (await api.list({ number })).runs.map((it) => it.number);
   expect(await Promise.all([1, 2, 3, 4, 6].map(listed))).toEqual([[1], [1], [1], [4], []]);
   await expect(api.kill("2")).rejects.toThrow("2 is one task of the array 1");
-  await expect(api.create({ ...WORK, after: ["3"] })).rejects.toThrow("one task of the array 1");
+  const { dependencies } = await api.create({ ...WORK, after: ["3"] });
+  expect(dependencies).toEqual([{ run: (await api.get("1")).id, instance: 2 }]);
 });
 
 test("the numbers of a forgotten array are not given again, even after a restart", async () => {
