@@ -43,6 +43,12 @@ export function containsQuantities(a: Quantities, b: Quantities): boolean {
   return Object.entries(b).every(([name, thousandths]) => quantityOf(a, name) >= thousandths);
 }
 
+/** Rounds to whole thousandths. */
+export function scaleQuantities(quantities: Quantities, factor: number): Quantities {
+  const entries = Object.entries(quantities);
+  return Object.fromEntries(entries.map(([name, amount]) => [name, Math.round(amount * factor)]));
+}
+
 export function isEmptyQuantities(quantities: Quantities): boolean {
   return Object.values(quantities).every((thousandths) => thousandths === 0);
 }

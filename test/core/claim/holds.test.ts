@@ -99,6 +99,8 @@ test("a claim that can never fit blocks nobody, and holds once an agent fits", (
   ]);
   market.say("agent big cpus=8");
   market.say("tick 1s");
+  // The first claim's delivery has raised the role's share above that of "bio".
+  market.decline(market.offers("bio")[0]);
   expect([market.standing("lab").claim.id, market.held("lab")]).toEqual(["8", "big:4"]);
 });
 

@@ -23,7 +23,8 @@ test("a search goes on in later turns, and a claim without room looks again with
     const { id, connection } = cluster.frameworks()[at] ?? {};
     assert(id !== undefined && connection?.state === "CONNECTED", "it is subscribed");
     const role = `role-${at}`;
-    const claims = counts.map((count) => ({ id: "c", role, count, resources: { cpus: 24 } }));
+    const gang = { id: "c", role, resources: { cpus: 24 }, together: true };
+    const claims = counts.map((count) => ({ ...gang, count }));
     const request = { rimrock: { claims } };
     const call = { type: "REQUEST", framework_id: { value: id }, request } as const;
     return turnsOf({ type: "SCHEDULER_CALL", streamId: connection.streamId, call }, 1_000);
@@ -32,7 +33,7 @@ test("a search goes on in later turns, and a claim without room looks again with
   claim(0, [300]);
   expect(claim(1, [300])).toBeGreaterThan(1);
   expect(holds()).toEqual([300, 0]);
-  claim(0, []);
+  claim(claimStandings(state, 1_000)[0].claim.role === "role-0" ? 0 : 1, []);
   expect(nextDueMs(state)).toBeLessThanOrEqual(2_000);
   expect(turnsOf({ type: "TIMER_DUE" }, 2_000)).toBeLessThan(100);
   expect(holds()).toEqual([300]);

@@ -94,7 +94,7 @@ async function submit(cluster: ScriptedCluster, team: Team, name: string, cluste
       return post(cluster, "/services?anyway=true", {
         ...task,
         instances: demand ?? 2 * Math.ceil(clusterCpus / cpus),
-        backoffFactor: 1,
+        backoffSeconds: 0,
         rimrock: { deadlineSeconds: 0 },
       });
     case "offers":

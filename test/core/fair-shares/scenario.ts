@@ -83,13 +83,14 @@ function draw(random: Prng, longest: number, kinds: readonly Kind[]): Scenario {
   const weighted = [...roles, ...(isNested ? ["org"] : [])];
   const weights = weighted.map((role) => [role, pick(random, [1, 1, 1, 2, 2, 3, 7])]);
   const drawTeam = (role: string, kind: Kind): Team => {
-    const seconds = Math.max(5, longest / pick(random, [1, 1, 2, 3, 6, 20, 100]));
+    // A service whose instances last less than a minute is in a crash loop, and wants nothing.
+    const seconds = Math.max(kind === "service" ? 90 : 5, longest / pick(random, [1, 1, 2, 3, 6, 20, 100]));
     const team = { role, kind, seconds, ...drawSize(random, kind, agents) };
     if (kind === "offers") return team;
     return { ...team, hasTimeLimit: kind === "slurm" || (kind !== "service" && oneIn(2)) };
   };
   const teams = roles.map((role) => drawTeam(role, pick(random, kinds)));
-  teams[0] = { ...teams[0], seconds: longest };
+  teams[0] = { ...teams[0], seconds: Math.max(longest, teams[0].seconds) };
   if (oneIn(4)) {
     // All runs of a role belong to one framework, and so do its jobs and its services.
     const { role, kind } = pick(random, teams);

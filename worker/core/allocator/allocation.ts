@@ -26,10 +26,11 @@ import { mismatchBits } from "./capabilities.ts";
 import { Engine } from "./engine/engine.ts";
 import { DEFAULT_MINIMUM, minimumOf } from "./minimum.ts";
 import { isPolicyName, policies } from "./policies/index.ts";
-import { roleSettings } from "./policy.ts";
+import { type Policy, roleSettings } from "./policy.ts";
 import { QuotaLedger } from "./quota.ts";
 import { RoleUse } from "./role-use.ts";
 import { Sorter } from "./sorter/sorter.ts";
+import { UseOrder } from "./use-order.ts";
 
 export function allocationOf({ allocation }: MasterState): Allocation {
   assert(allocation instanceof Allocation, "the state comes from loadState");
@@ -46,6 +47,7 @@ export class Allocation implements Allocator {
   #engine: Engine | undefined;
   #quota: QuotaLedger | undefined;
   #roleUse: RoleUse | undefined;
+  #useOrder: UseOrder | undefined;
   #rolesWithQuota = 0;
 
   constructor(tables: Tables, filters: Filters, settings: MasterSettings) {
@@ -99,6 +101,14 @@ export class Allocation implements Allocator {
     return quota;
   }
 
+  isBelowShare(client: Client): boolean {
+    return this.engine().sorter.activeClients > 1 && this.useOrder().isBelowShare(client);
+  }
+
+  hasQuota(): boolean {
+    return this.#rolesWithQuota > 0;
+  }
+
   reservableBy(role: string, kind: string): number {
     const quota = this.quota();
     return quota?.reservableBy(role, quota.kinds.numberOf(kind)) ?? Number.POSITIVE_INFINITY;
@@ -129,6 +139,12 @@ export class Allocation implements Allocator {
     return this.#engine;
   }
 
+  /** Built on first use: only claims need it. */
+  useOrder(): UseOrder {
+    this.#useOrder ??= new UseOrder(this.#tables, this.#policy(), this.#total);
+    return this.#useOrder;
+  }
+
   /** For what-if: everything that undoing the Changes does not restore. */
   marks() {
     const sorter = this.#engine?.sorter.marks();
@@ -151,7 +167,10 @@ export class Allocation implements Allocator {
     else engine.filters.remove(agent, slot);
   }
 
-  follow({ table, before, after }: Change): void {
+  follow(change: Change): void {
+    const { table, before, after } = change;
+    if (table === "cluster") this.#useOrder = undefined;
+    this.#useOrder?.follow(change);
     // Whether a task is endless depends on its framework, which may be known only later.
     if (table === "framework" && !(before && after)) this.#roleUse = undefined;
     // The table name determines the row type.
@@ -177,7 +196,7 @@ export class Allocation implements Allocator {
   #count(table: string, holder: Holder, sign: 1 | -1): void {
     const { agentId, frameworkId, role, resources } = holder;
     this.agents.setHeld(agentId, (sign > 0 ? add : subtract)(this.held(agentId), resources));
-    this.#engine?.sorter.count(holder, sign);
+    if (table !== "hold") this.#engine?.sorter.count(holder, sign);
     this.#quota?.countHeld(role, resources, sign);
     if (table === "offer") this.queue.countOffer(frameworkId, sign);
     else if (table !== "hold")
@@ -214,6 +233,7 @@ export class Allocation implements Allocator {
       this.agents.remove(slot);
     }
     this.#engine?.sorter.setTotal(this.#total);
+    this.#useOrder?.setTotal(this.#total);
     this.queue.noteFreed();
   }
 
@@ -257,24 +277,25 @@ export class Allocation implements Allocator {
     this.queueAll();
   }
 
+  #policy(): Policy {
+    const name = this.#tables.cluster.get("cluster")?.policy ?? "";
+    // The stored name stays, so that the policy applies again once it is deployed.
+    return isPolicyName(name) ? policies[name] : policies.drf;
+  }
+
   #buildEngine(): Engine {
     const tables = this.#tables;
-    const name = tables.cluster.get("cluster")?.policy ?? "";
-    // The stored name stays, so that the policy applies again once it is deployed.
-    const sorter = new Sorter(
-      isPolicyName(name) ? policies[name] : policies.drf,
-      this.agents.kinds,
-    );
+    const sorter = new Sorter(this.#policy(), this.agents.kinds);
     const engine = new Engine(sorter, this.agents);
     sorter.setTotal(this.#total);
     for (const role of tables.role.values()) sorter.setRole(role.name, roleSettings(role));
     for (const framework of tables.framework.values()) this.#activate(engine, framework);
-    for (const holder of allHolders(tables)) sorter.count(holder, 1);
+    for (const holder of holdersIn(tables)) sorter.count(holder, 1);
     return engine;
   }
 }
 
-/** The room that claims hold counts towards shares and quota, like an offer. */
+/** The room that claims hold counts towards quota, like an offer. */
 function allHolders(tables: Tables): readonly Holder[] {
   return [...holdersIn(tables), ...tables.hold.rows().filter((it) => !isEmpty(it.resources))];
 }

@@ -16,7 +16,7 @@
  * unless the framework's `offer_filters` set another minimum for the role.
  */
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
-import { add, isEmpty, resourcesFor } from "../../resources/algebra.ts";
+import { add, contains, isEmpty, resourcesFor } from "../../resources/algebra.ts";
 import { isMetered } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
@@ -40,6 +40,8 @@ export interface Candidate {
   readonly role: string;
   readonly agent: AgentRow;
   readonly stage: QuotaStage;
+  /** For an offer that cannot repeat by itself, so the rate limits of decision 6 are not needed. */
+  readonly skipsBrakes?: boolean;
 }
 
 interface Rule {
@@ -187,11 +189,12 @@ export function couldUse(candidate: Candidate, offer: OfferRow): boolean {
 }
 
 function filterOf(
-  { state, framework, role, agent }: Candidate,
+  { state, framework, role, agent, skipsBrakes }: Candidate,
   resources: Resources,
 ): Filter | undefined {
-  const client = { frameworkId: framework.id, role };
-  return state.filters.matching(client, state.allocation.slotOf(agent.id), resources);
+  const [client, slot] = [{ frameworkId: framework.id, role }, state.allocation.slotOf(agent.id)];
+  if (!skipsBrakes) return state.filters.matching(client, slot, resources);
+  return state.filters.of(client, slot).find(({ refused }) => contains(refused, resources));
 }
 
 const GUARANTEES_NAMED = 5;

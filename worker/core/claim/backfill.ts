@@ -9,13 +9,14 @@ import type { Resources } from "../../resources/resource.ts";
 import { notShared } from "../../resources/shared.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { applyRules } from "../allocator/rules.ts";
-import { rescindOffer } from "../offer/offer.ts";
+import { isOrdinary, rescindOffer } from "../offer/offer.ts";
 import type { HoldRow } from "../state/claim-rows.ts";
 import type { AgentRow, Client } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { UNKNOWN } from "./blockers.ts";
+import { likelyUse } from "./contest.ts";
 import { Fitter } from "./openings.ts";
 import type { Outbox } from "./outbox.ts";
 
@@ -53,8 +54,7 @@ export function backfill(turn: Turn, agentId: AgentId, outbox: Outbox): void {
   const { tables, index, claims } = state;
   const agent = tables.agent.get(agentId);
   if (agent === undefined || claims.urgent.has(agentId) || claims.unfilled.has(agentId)) return;
-  const offers = index.offersOfAgent(agentId);
-  if (offers.some(({ untilMs, delivery }) => untilMs !== undefined || delivery)) return;
+  if (claims.contests.has(agentId) || !index.offersOfAgent(agentId).every(isOrdinary)) return;
   const times = index
     .holdsOfAgent(agentId)
     .map((hold) => ({ hold, neededMs: neededMsOf(state, hold, agent) }));
@@ -67,6 +67,7 @@ export function backfill(turn: Turn, agentId: AgentId, outbox: Outbox): void {
   const waiting = times.filter(({ hold }) => !isEmpty(common(hold.wanted, room)));
   const untilMs = Math.min(...waiting.map(({ neededMs }) => neededMs));
   if (lenders.length === 0 || untilMs < nowMs + SHORTEST_LOAN_MS) return;
+  if (isEmpty(likelyUse(agent, room))) return;
   // The rules must see the room as free, also in the quota of the claim's role.
   for (const hold of lenders) tables.hold.put({ ...hold, resources: NO_RESOURCES });
   const taker = takerOf(turn, agent, { room, lent });

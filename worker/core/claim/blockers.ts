@@ -18,10 +18,37 @@ export function isDistant(endMs: number, nowMs: number): boolean {
 }
 
 /** When the task frees its resources. The planner learns the end of a task only from here. */
-export function endMsOf({ tables }: MasterState, task: TaskRow): number {
+export function endMsOf(state: MasterState, task: TaskRow): number {
   const { terms, preemption } = task;
-  const ownMs = terms?.endsMs ?? (isEndless(tables, task) ? NEVER : UNKNOWN);
+  const { finishing } = state.claims;
+  const stays =
+    isEndless(state.tables, task) && !(finishing.size > 0 && finishing.has(kinOf(task)));
+  const ownMs = terms?.endsMs ?? (stays ? NEVER : UNKNOWN);
   return Math.min(ownMs, preemption?.endsMs ?? ownMs);
+}
+
+/**
+ * Some services are workers that exit when they are done, and are started again. Unless claims wait
+ * for their other instances, such a service takes back every gap, whatever its share.
+ */
+export function noteFinished(state: MasterState, task: TaskRow, nowMs: number): void {
+  const untilMs = nowMs + 2 * (nowMs - (task.launchedMs ?? 0));
+  if (!isEndless(state.tables, task) || isDistant(untilMs, nowMs)) return;
+  const { finishing } = state.claims;
+  finishing.set(kinOf(task), Math.max(untilMs, finishing.get(kinOf(task)) ?? 0));
+}
+
+/** The instances of a service that has stopped finishing are endless again. */
+export function forgetFinished({ claims, tables }: MasterState, nowMs: number): void {
+  const known = claims.finishing.size;
+  for (const [kin, untilMs] of claims.finishing) if (untilMs < nowMs) claims.finishing.delete(kin);
+  if (claims.finishing.size < known)
+    for (const { agentId } of tables.hold.values()) claims.urgent.add(agentId);
+}
+
+/** The instances of one service have the same name. */
+function kinOf({ frameworkId, name }: TaskRow): string {
+  return `${frameworkId}/${name}`;
 }
 
 /** The tasks that have something that the hold lacks, soonest end first. Not all need to end. */

@@ -2,7 +2,6 @@
 
 import type { AgentId } from "../../protocol/ids.ts";
 import { contains } from "../../resources/algebra.ts";
-import { topRole } from "../../resources/roles.ts";
 import type { Change } from "../../std/table.ts";
 import { holdsResources } from "../facts/task.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
@@ -10,9 +9,10 @@ import type { FrameworkRow, OfferRow, Rows, TableName, TaskRow } from "../state/
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
-import { endMsOf, NEVER } from "./blockers.ts";
+import { endMsOf, NEVER, noteFinished } from "./blockers.ts";
+import { loseContest, openContest } from "./contest.ts";
 import { deliveryEnded } from "./deliver.ts";
-import { mayHaveRoom, REVIEW_INTERVAL_MS, release, reshapeSoon, retryPaused } from "./plans.ts";
+import { mayHaveRoom, release, reorderSoon, reshapeSoon, retryPaused } from "./plans.ts";
 import { notePreemption } from "./preempt.ts";
 
 type Noter<R> = (turn: Turn, before: R | undefined, after: R | undefined) => void;
@@ -74,6 +74,7 @@ function claimChanged({ state }: Turn, before?: ClaimRow, after?: ClaimRow): voi
   const isSame = before && after && before.seq === after.seq && shapeOf(before) === shapeOf(after);
   if (isSame && before.count === after.count) return;
   if (!isSame) release(state, key);
+  if (before?.seq !== after?.seq) claims.turns.delete(key);
   if (claims.scan?.key === key && !isSame) claims.scan = undefined;
   if (claims.survey?.key === key) claims.survey = undefined;
   claims.tried.delete(key);
@@ -104,7 +105,7 @@ function isLent({ index }: MasterState, agentId: AgentId): boolean {
 }
 
 function taskChanged(turn: Turn, before?: TaskRow, after?: TaskRow): void {
-  const { state, nowMs } = turn;
+  const { state } = turn;
   const row = after ?? before;
   const [old, now] = [before, after].map((it) =>
     it && holdsResources(it) ? endMsOf(state, it) : 0,
@@ -114,10 +115,12 @@ function taskChanged(turn: Turn, before?: TaskRow, after?: TaskRow): void {
   const isNotice = before?.preemption === undefined && after?.preemption && old !== 0 && now !== 0;
   if (!isNotice || isLent(state, row.agentId)) touch(state, row.agentId, { isFreed: now === 0 });
   else if (state.index.holdsOfAgent(row.agentId).length > 0) state.claims.unfilled.add(row.agentId);
+  if (after?.state === "TASK_FINISHED") noteFinished(state, after, turn.nowMs);
+  if (now === 0) openContest(turn, row.agentId, { isFreed: true });
+  if (old === 0) loseContest(state, row.agentId);
+  if (old === 0 || now === 0) reorderSoon(turn);
   if (old === NEVER) mayHaveRoom(turn);
   if (old !== 0) retryPaused(turn);
-  if (state.claims.guaranteed.has(topRole(row.role)))
-    state.claims.lineDueMs = Math.min(state.claims.lineDueMs ?? NEVER, nowMs + REVIEW_INTERVAL_MS);
 }
 
 /** An ordinary offer counts as free already, but its end may free quota or ports. */
@@ -125,7 +128,8 @@ function offerChanged(turn: Turn, before?: OfferRow, after?: OfferRow): void {
   if (before === undefined || after !== undefined) return;
   const { state } = turn;
   state.claims.isQuotaFreed = true;
-  touch(state, before.agentId, { isFreed: before.delivery !== undefined });
+  touch(state, before.agentId, { isFreed: Boolean(before.delivery ?? before.contest) });
+  if (before.contest) state.claims.contestable.add(before.agentId);
   if (before.delivery === undefined) return;
   deliveryEnded(turn, before);
   retryPaused(turn);

@@ -9,13 +9,15 @@ import { pauseEndMs } from "../offer/backoff.ts";
 import { rescindOffer } from "../offer/offer.ts";
 import type { ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
 import type { AgentRow, FrameworkRow, OfferRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { isDistant } from "./blockers.ts";
 import { drawTicket } from "./line.ts";
 import { Fitter } from "./openings.ts";
 import type { Outbox } from "./outbox.ts";
-import { STALL_MS, updatePlan } from "./plans.ts";
+import { reorderSoon, STALL_MS, updatePlan } from "./plans.ts";
+import { waitingOf } from "./standing.ts";
 
 /** How long launched instances are not claimed again, while the framework lowers its count. */
 const SERVED_MS = 5_000;
@@ -29,11 +31,13 @@ export function deliver(turn: Turn, claim: ClaimRow, outbox: Outbox): void {
   const framework = tables.framework.get(claim.frameworkId);
   if (framework?.connection.state !== "CONNECTED") return;
   const fitter = new Fitter(state, claim);
-  if (claim.together && claims.starts.get(fitter.key) !== 0) return;
+  const isWaiting = waitingOf(claim, tables.plan.get(fitter.key)) > 0;
+  if (claim.together && (!isWaiting || claims.starts.get(fitter.key) !== 0)) return;
   const holds = index.holdsOfClaim(fitter.key);
   const full = holds
     .map((hold) => ({ hold, instances: fitter.instancesHeld(hold) }))
     .filter(({ hold, instances }) => instances >= (claim.together ? hold.instances : 1))
+    .filter(({ hold }) => !claims.contests.has(hold.agentId))
     // An agent has one delivery at a time, because that takes all its free ports.
     .filter(({ hold }) => !index.offersOfAgent(hold.agentId).some(({ delivery }) => delivery));
   claims.work -= holds.length;
@@ -54,6 +58,13 @@ export function deliver(turn: Turn, claim: ClaimRow, outbox: Outbox): void {
   outbox.send();
   updatePlan(state, claim, { offered });
   claims.changed.add(fitter.key);
+  reorderSoon(turn);
+}
+
+function hasVictims({ index }: MasterState, { frameworkId, id }: ClaimRow): boolean {
+  return index
+    .victims()
+    .some(({ preemption }) => preemption?.frameworkId === frameworkId && preemption.claimId === id);
 }
 
 function takeFrom(
@@ -97,6 +108,8 @@ export function deliveryEnded(turn: Turn, offer: OfferRow): void {
     const fresh = { declines: 0, stalls: 0, pauses: 0, resumesMs: undefined };
     tables.plan.put({ ...plan, ...fresh, offered, served, servedMs: nowMs + SERVED_MS });
     claims.paused.delete(key);
+    // What is left of the claim waits for its role's next turn.
+    if (!hasVictims(state, claim) && claims.turns.delete(key)) claims.lineDueMs = 0;
   } else if (answer === "DECLINED" && plan.pausedMs === undefined) {
     const pausedMs = pauseEndMs(offer, { declines: plan.declines, nowMs });
     tables.plan.put({ ...plan, offered, declines: plan.declines + 1, pausedMs });
@@ -134,6 +147,7 @@ export function planDue({ state, nowMs }: Turn, plan: PlanRow): void {
   const startMs = claims.starts.get(key) ?? 0;
   if (isStalled && (startMs < nowMs || isDistant(startMs, nowMs))) claims.stalled.add(key);
   claims.changed.add(key);
+  claims.advanced.add(key);
   claims.tried.delete(key);
   claims.lineDueMs = 0;
 }

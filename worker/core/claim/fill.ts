@@ -1,13 +1,13 @@
 /**
  * Brings the holds on an agent up to date: in the order of the line, each takes what is free of
- * what it wants. That room then counts as allocated, so the allocator offers it to nobody.
+ * what it wants. The allocator offers that room to nobody, but a contest may (`contest.ts`).
  */
 
 import type { AgentId } from "../../protocol/ids.ts";
 import { add, common, equals, isEmpty, subtract } from "../../resources/algebra.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { defined } from "../../std/assert.ts";
-import { rescindOffer, rescindOffersOfAgent } from "../offer/offer.ts";
+import { isOrdinary, rescindOffer, rescindOffersOfAgent } from "../offer/offer.ts";
 import type { HoldRow } from "../state/claim-rows.ts";
 import type { AgentRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -15,6 +15,7 @@ import { claimKey } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { rescindLateBackfill } from "./backfill.ts";
 import { NEVER, UNKNOWN } from "./blockers.ts";
+import { openContest, sparesOffer } from "./contest.ts";
 import { Fitter, type Occupant, occupantsOf, rankOf, without } from "./openings.ts";
 import { HOLD_WORK } from "./place.ts";
 import { release, STALL_MS, updatePlan } from "./plans.ts";
@@ -39,8 +40,8 @@ export function fill(turn: Turn, agentId: AgentId, exhausted: Set<string>): void
   if (agent === undefined) return;
   rescindLateBackfill(turn, agent);
   let pool = occupants.reduce((rest, { resources }) => without(rest, resources), agent.total);
-  for (const { resources, untilMs } of index.offersOfAgent(agentId))
-    if (untilMs !== undefined) pool = without(pool, resources);
+  for (const { resources, untilMs, contest } of index.offersOfAgent(agentId))
+    if (untilMs !== undefined || contest) pool = without(pool, resources);
   const targets = holdsInOrder(state, agentId).map((hold) => {
     const target = common(pool, hold.wanted);
     pool = subtract(pool, target);
@@ -51,7 +52,8 @@ export function fill(turn: Turn, agentId: AgentId, exhausted: Set<string>): void
   const isOverCommitted = state.allocation.free(agent) === undefined;
   for (const { hold, target } of targets) {
     if (isOverCommitted) setRoom(state, hold, []);
-    else grow(turn, agent, { hold, target }, exhausted);
+    // An offer that has been spared changes what every hold can have.
+    else if (!claims.urgent.has(agentId)) grow(turn, agent, { hold, target }, exhausted);
   }
   claims.lendable.add(agentId);
 }
@@ -96,11 +98,17 @@ function grow(
   if (!equals(growth, lacking)) state.claims.capped.add(agent.id);
   if (isEmpty(growth)) return;
   for (const offer of state.index.offersOfAgent(agent.id).reverse()) {
-    if (offer.delivery || offer.untilMs !== undefined) continue;
+    if (!isOrdinary(offer)) continue;
     const offered = without(growth, state.allocation.free(agent) ?? []);
-    if (!isEmpty(common(offer.resources, offered))) rescindOffer(turn, offer);
+    if (isEmpty(common(offer.resources, offered))) continue;
+    if (sparesOffer(turn, hold, offer)) {
+      state.claims.urgent.add(agent.id);
+      return;
+    }
+    rescindOffer(turn, offer);
   }
   setRoom(state, hold, add(hold.resources, growth));
+  openContest(turn, agent.id, { isFreed: false });
   const key = claimKey(hold.frameworkId, hold.claimId);
   const claim = state.tables.claim.get(key);
   if (claim && state.tables.plan.get(key)?.stalledMs !== nowMs + STALL_MS)

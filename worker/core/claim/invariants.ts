@@ -7,6 +7,7 @@ import type { Resources } from "../../resources/resource.ts";
 import { isInService } from "../facts/agent.ts";
 import { noticeOf } from "../facts/role.ts";
 import { holdsResources } from "../facts/task.ts";
+import { isOrdinary } from "../offer/offer.ts";
 import { unitsIn } from "../preemption/units.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
@@ -70,9 +71,11 @@ function* checkVictims(state: MasterState): Faults {
 function* checkPlan(state: MasterState, claim: ClaimRow, holds: readonly HoldRow[]): Faults {
   const key = keyOf.claim(claim);
   const held = instancesOf(holds);
-  const waiting = waitingOf(claim, state.tables.plan.get(key));
+  const plan = state.tables.plan.get(key);
+  const waiting = waitingOf(claim, plan);
   const isPart = !claim.together && waiting > CLAIM_AGENTS_MAX && held < waiting;
-  if (held !== waiting && !isPart)
+  const isCatchingUp = plan?.catchUp !== undefined && (!claim.together || held === claim.count);
+  if (held !== waiting && !isPart && !isCatchingUp)
     yield { invariant: 8, fact: `${key} holds for ${held} of ${waiting} instances` };
   if (!state.claims.ranks.has(key)) yield { invariant: 8, fact: `${key} holds outside the line` };
   const startMs = readyMsOf(holds) ?? 0;
@@ -119,7 +122,7 @@ function* checkAgent(state: MasterState, agentId: HoldRow["agentId"]): Faults {
   }
   const open = index
     .offersOfAgent(agentId)
-    .filter(({ delivery, untilMs }) => !delivery && untilMs === undefined)
+    .filter(isOrdinary)
     .reduce((sum, { resources }) => add(sum, resources), state.allocation.free(agent) ?? []);
   if (isFilled && !isEmpty(common(lacking, open)))
     yield { invariant: 10, fact: `room that a claim waits for on ${agentId} is open to others` };

@@ -316,10 +316,10 @@ export class Fitter {
     return 0;
   }
 
-  /** Whether an instance fits on the agent while these tasks stay. */
-  fitsBeside(agent: AgentRow, tasks: readonly TaskRow[]): boolean {
+  /** How many instances fit on the agent while these tasks stay. */
+  instancesBeside(agent: AgentRow, tasks: readonly TaskRow[]): number {
     const room = tasks.reduce((rest, it) => this.#without(rest, it.resources), this.paperOf(agent));
-    return this.instancesIn(room) > 0;
+    return this.instancesIn(room);
   }
 
   /** What earlier claims leave of the empty agent. */

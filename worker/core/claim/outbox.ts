@@ -3,7 +3,7 @@
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { defined } from "../../std/assert.ts";
-import { ANSWER_MS } from "../offer/backoff.ts";
+import { ANSWER_MS, CONTEST_ANSWER_MS } from "../offer/backoff.ts";
 import { makeOffer } from "../offer/offer.ts";
 import { offerToSend } from "../offer/offer-message.ts";
 import { portionsOf } from "../state/outflow.ts";
@@ -25,12 +25,12 @@ export class Outbox {
     { frameworkId, role }: Client,
     agent: AgentRow,
     resources: Resources,
-    terms: Pick<OfferRow, "delivery" | "untilMs">,
+    terms: Pick<OfferRow, "delivery" | "untilMs" | "contest">,
   ): void {
     const { state, nowMs } = this.#turn;
     const framework = defined(state.tables.framework.get(frameworkId), "a client has a framework");
     const made = makeOffer(this.#turn, framework, role, agent, resources);
-    const endMs = terms.untilMs ?? nowMs + ANSWER_MS;
+    const endMs = terms.untilMs ?? nowMs + (terms.contest ? CONTEST_ANSWER_MS : ANSWER_MS);
     const timeoutAtMs = Math.min(endMs, made.timeoutAtMs ?? endMs);
     const offer = state.tables.offer.put({ ...made, ...terms, timeoutAtMs });
     const offers = this.#offers.get(frameworkId) ?? [];

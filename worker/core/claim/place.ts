@@ -6,7 +6,7 @@ import { defined } from "../../std/assert.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { Opening } from "../state/claim-agenda.ts";
-import type { ClaimObstacle, ClaimRow, HoldRow } from "../state/claim-rows.ts";
+import type { ClaimObstacle, ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
 import type { AgentRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
@@ -15,8 +15,9 @@ import { isDistant, UNKNOWN } from "./blockers.ts";
 import { isLocal, select, shortlist, ZONE_WAIT_MS } from "./locality.ts";
 import { Fitter, LAST_RESORT, UNKNOWN_SCORE } from "./openings.ts";
 import { STALL_MS, updatePlan } from "./plans.ts";
+import { isSameSizeAs } from "./precedence.ts";
 import { meteredOf, type Promised, promise, quotaObstacle } from "./quota.ts";
-import { waitingOf } from "./standing.ts";
+import { mostOf, waitingOf } from "./standing.ts";
 
 /**
  * SOONEST takes the best openings. NOW leaves a hold only for room that is free already, because
@@ -32,8 +33,20 @@ export const HOLD_WORK = 100;
 
 /** How many instances the claim's next plan must cover. Only a gang is planned whole if large. */
 export function neededBy({ tables }: MasterState, claim: ClaimRow): number {
-  const waiting = waitingOf(claim, tables.plan.get(keyOf.claim(claim)));
+  const plan = tables.plan.get(keyOf.claim(claim));
+  if (plan?.catchUp) return Math.min(plan.catchUp.instances, unservedOf(claim, plan));
+  const waiting = waitingOf(claim, plan);
   return claim.together ? waiting : Math.min(waiting, CLAIM_AGENTS_MAX);
+}
+
+/** Like `waitingOf`, but with the framework's further instances of the same size. */
+export function unservedOf(claim: ClaimRow, { offered, served }: PlanRow): number {
+  return claim.together ? claim.count : Math.max(0, mostOf(claim) - offered - served);
+}
+
+/** Whether the claim may hold for fewer instances than `neededBy`. */
+export function takesFewer({ tables }: MasterState, claim: ClaimRow): boolean {
+  return !claim.together && tables.plan.get(keyOf.claim(claim))?.catchUp !== undefined;
 }
 
 export function instancesOf(holds: readonly Pick<HoldRow, "instances">[]): number {
@@ -49,8 +62,8 @@ export function scoredOpenings(turn: Turn, fitter: Fitter, agent: AgentRow, aim:
   // Room that comes too late for a maintenance window helps only if its tasks end early.
   const isLate = ({ readyMs }: Opening): boolean =>
     readyMs > nowMs && readyMs !== UNKNOWN && fitter.meetsMaintenance(agent, readyMs);
-  const openings = fitter
-    .openingsOf(agent)
+  const isCatchingUp = aim !== "NOW" && takesFewer(state, fitter.claim);
+  const openings = (isCatchingUp ? gainsFirst(state, fitter, agent) : fitter.openingsOf(agent))
     .filter((it) => !isPaused || !isDistant(it.readyMs, nowMs))
     .map((it) => (isLate(it) ? { ...it, score: UNKNOWN_SCORE + LAST_RESORT } : it));
   const holds = state.index.holdsOfAgent(agent.id);
@@ -69,6 +82,18 @@ export function scoredOpenings(turn: Turn, fitter: Fitter, agent: AgentRow, aim:
   });
 }
 
+/** Room that the client's own tasks of this size will leave is no gain, so it comes last. */
+function gainsFirst(state: MasterState, fitter: Fitter, agent: AgentRow): Opening[] {
+  const own = state.index.tasksOfAgent(agent.id).filter(isSameSizeAs(fitter.claim));
+  let gains = fitter.instancesBeside(agent, own);
+  return fitter.openingsOf(agent).flatMap((opening) => {
+    const count = Math.min(opening.count, gains);
+    gains -= count;
+    const rest = { ...opening, count: opening.count - count, score: UNKNOWN_SCORE + LAST_RESORT };
+    return [{ ...opening, count }, rest].filter((it) => it.count > 0);
+  });
+}
+
 /**
  * Plans the claim on the best of its present agents and these. Changes nothing if that gives no
  * complete plan. The claim must be in `claims.ranks`, and `settleClaims` must follow in this turn.
@@ -76,13 +101,17 @@ export function scoredOpenings(turn: Turn, fitter: Fitter, agent: AgentRow, aim:
 export function placeClaim(
   turn: Turn,
   claim: ClaimRow,
-  { agentIds, aim }: { readonly agentIds: Iterable<AgentId>; readonly aim: Aim },
+  { agentIds, aim }: { readonly agentIds: readonly AgentId[]; readonly aim: Aim },
 ): ClaimObstacle | undefined {
   const { state } = turn;
   const fitter = new Fitter(state, claim);
   const holds = state.index.holdsOfClaim(fitter.key);
-  const all = neededBy(state, claim);
-  const needed = aim === "NOW" ? Math.min(all, instancesOf(holds)) : all;
+  const plan = state.tables.plan.get(fitter.key);
+  const isPart = plan !== undefined && takesFewer(state, claim);
+  const [all, held] = [neededBy(state, claim), instancesOf(holds)];
+  // A claim that catches up takes free room without giving up what it holds.
+  const most = isPart && agentIds.length > 0 ? Math.min(unservedOf(claim, plan), held + 1) : 0;
+  const needed = aim === "NOW" ? Math.max(most, Math.min(all, held)) : all;
   const spare = (isLocal(claim) && holds.length > 0 && state.claims.openings.get(fitter.key)) || [];
   const openings = [
     ...new Set([...holds.map(({ agentId }) => agentId), ...agentIds, ...spare]),
@@ -98,15 +127,15 @@ export function placeClaim(
     return { agentId, instances, wanted: fitter.wantedOn(agent, instances) };
   });
   const instances = instancesOf(places);
-  if (instances < needed)
+  if (instances < (isPart ? Math.min(1, needed) : needed))
     return { type: "NO_ROOM", instances, ...(awaits === "REGION" && { isInRegion: true }) };
   if (allocationOf(state).quota() !== undefined) {
     const promised = promisedBefore(state, fitter.key);
     const obstacle = quotaObstacle(state, claim, { metered: meteredOf(places), promised });
     if (obstacle !== undefined) return obstacle;
-    // Later plans may no longer fit into quota.
-    if (holds.length === 0) state.claims.lineDueMs = 0;
   }
+  // The claim's turn may begin, and later plans may no longer fit into quota.
+  if (holds.length === 0) state.claims.lineDueMs = 0;
   if (isLocal(claim)) {
     // A gang changes its zone or region only as a whole, so it collects the free room there.
     const free = openings.filter(({ agentId, readyMs }) => readyMs === 0 && !counts.has(agentId));

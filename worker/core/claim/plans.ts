@@ -61,6 +61,13 @@ export function setObstacle(
   if (JSON.stringify(known) !== JSON.stringify(obstacle)) updatePlan(state, claim, { obstacle });
 }
 
+/** Shares have changed. Ordering a long line takes time, so that is done only once a second. */
+export function reorderSoon({ state: { claims, tables } }: Turn): void {
+  const isSmall = tables.claim.size + tables.framework.size + tables.agent.size <= FEW_AGENTS;
+  const atMs = isSmall ? 0 : Math.max(0, claims.orderedMs + REVIEW_INTERVAL_MS);
+  claims.lineDueMs = Math.min(atMs, claims.lineDueMs ?? atMs);
+}
+
 /** Ends all holds of the claim. It keeps its place, and looks for a new plan if it may. */
 export function release({ tables, index, claims }: MasterState, key: string): void {
   for (const hold of index.holdsOfClaim(key)) tables.hold.delete(keyOf.hold(hold));

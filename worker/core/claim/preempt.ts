@@ -44,7 +44,9 @@ import {
 import { byDomain, domainOf, fitsOneRegion, isLocal } from "./locality.ts";
 import { Fitter } from "./openings.ts";
 import { neededBy, placeClaim } from "./place.ts";
+import { keepTurn } from "./precedence.ts";
 import { contendersOf, HOLDING_MAX, RoleCounts } from "./slots.ts";
+import { waitingOf } from "./standing.ts";
 
 /** How long disruption budgets keep a claim from its role's guarantee. */
 const BUDGET_PATIENCE_MS = 600_000;
@@ -146,10 +148,17 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
     if (isFresh.has(task.seq)) state.tables.task.put({ ...task, preemption: undefined });
     else withdrawNotice(turn, task);
   }
+  if (spared.size < marked.length) keepTurn(state, key);
   announce(
     turn,
     marked.filter((task) => isFresh.has(task.seq) && !spared.has(task)),
   );
+}
+
+/** A claim that catches up may hold for more than its count, but preempts for no more. */
+function dueTo(state: MasterState, claim: ClaimRow): number {
+  const plan = state.tables.plan.get(keyOf.claim(claim));
+  return Math.min(neededBy(state, claim), waitingOf(claim, plan));
 }
 
 function mayPreempt(turn: Turn, claim: ClaimRow, entitlement: Entitlement): boolean {
@@ -162,7 +171,7 @@ function mayPreempt(turn: Turn, claim: ClaimRow, entitlement: Entitlement): bool
   const key = keyOf.claim(claim);
   const { declines = 0, obstacle } = state.tables.plan.get(key) ?? {};
   return (
-    neededBy(state, claim) > 0 &&
+    dueTo(state, claim) > 0 &&
     state.claims.starts.get(key) !== 0 &&
     state.tables.framework.get(claim.frameworkId)?.connection.state === "CONNECTED" &&
     declines < DECLINES_MAX &&
@@ -185,7 +194,7 @@ function mark(
   if (choice === undefined) return [];
   const victims = choice.victims.flatMap(({ members }) => members);
   const count = [...choice.places.values()].reduce((sum, each) => sum + each, 0);
-  if (count < neededBy(state, claim) && !state.claims.starts.has(fitter.key)) {
+  if (count < dueTo(state, claim) && !state.claims.starts.has(fitter.key)) {
     narrow(state, claim, count);
     return [];
   }
@@ -229,7 +238,7 @@ function choose(
 ): Choice<Candidate> | undefined {
   const { state, nowMs } = turn;
   const { claim, key } = fitter;
-  const count = neededBy(state, claim);
+  const count = dueTo(state, claim);
   const byAgent = new Map(unitsByAgent(state, entitlement));
   // A site returns one machine at a time, and the next one may make the claim needless.
   for (const id of byAgent.keys()) {
@@ -310,7 +319,7 @@ function likelyAgents(
   fitter: Fitter,
   byAgent: ReturnType<typeof unitsByAgent>,
 ): readonly AgentId[] {
-  const most = neededBy(state, fitter.claim) + SPARE_AGENTS;
+  const most = dueTo(state, fitter.claim) + SPARE_AGENTS;
   if (byAgent.size <= most) return [...byAgent.keys()];
   const ranks = new Map<string, number>();
   const rankOf = (role: string): number =>
@@ -337,7 +346,7 @@ function likelyAgents(
     const rest = state.index
       .tasksOfAgent(id)
       .filter((task) => !others.has(task) && !task.preemption);
-    if (!fitter.fitsBeside(agent, rest)) continue;
+    if (fitter.instancesBeside(agent, rest) === 0) continue;
     likely.push(id);
     counts.set(region, count + 1);
   }

@@ -8,7 +8,7 @@ import type { Quantities, Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { holdsResources, isEndless } from "../facts/task.ts";
-import { rescindOffer } from "../offer/offer.ts";
+import { isOrdinary, rescindOffer } from "../offer/offer.ts";
 import type { ClaimObstacle, ClaimRow, HoldRow, KeptBack } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
@@ -127,7 +127,7 @@ export function allowedGrowth(
     if (allowed() < wanted && !exhausted.has(`${top}/${name}`)) {
       for (const offer of turn.state.tables.offer.rows().toReversed()) {
         turn.state.claims.work--;
-        if (offer.delivery || offer.untilMs !== undefined) continue;
+        if (!isOrdinary(offer)) continue;
         const other = topRole(offer.role);
         const helps =
           other === top ||

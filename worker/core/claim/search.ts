@@ -5,11 +5,12 @@ import type { Opening } from "../state/claim-agenda.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
+import { hasSomeRoom } from "./catch-up.ts";
 import { isFinal } from "./line.ts";
 import { domainOf, fitsOneRegion, isLocal, select, shortlist, spans } from "./locality.ts";
 import { countOf, Fitter } from "./openings.ts";
-import { neededBy, placeClaim, scoredOpenings } from "./place.ts";
-import { release, setObstacle } from "./plans.ts";
+import { instancesOf, neededBy, placeClaim, scoredOpenings, takesFewer } from "./place.ts";
+import { release, reorderSoon, setObstacle } from "./plans.ts";
 import { overLimit } from "./quota.ts";
 import { contendersOf } from "./slots.ts";
 import { pauseIfStuck } from "./stall.ts";
@@ -38,9 +39,10 @@ export function survey(turn: Turn, { spare }: { readonly spare: number }): void 
   const claim = tables.claim.get(walk.key);
   if (claim === undefined) return;
   const fitter = new Fitter(state, claim);
+  const most = tables.plan.get(walk.key)?.catchUp ? 1 : CLAIM_AGENTS_MAX;
   const count = claim.together
     ? claim.count
-    : Math.min(claim.count, claim.asked?.count ?? claim.count, CLAIM_AGENTS_MAX);
+    : Math.min(claim.count, claim.asked?.count ?? claim.count, most);
   const found = { ...walk.found };
   for (let { at } = walk; at < walk.agents.length && found.instances < count; at++) {
     if (at > walk.at && claims.work <= spare) {
@@ -79,8 +81,9 @@ function isUnfit({ tables }: MasterState, key: string): boolean {
 export function nextToScan(state: MasterState): ClaimRow | undefined {
   const { starts, stalled, tried } = state.claims;
   for (const [key, claim] of contendersOf(state)) {
-    if (starts.has(key) ? stalled.has(key) : !tried.has(key) && neededBy(state, claim) > 0)
-      return claim;
+    if (starts.has(key) && stalled.has(key)) return claim;
+    if (tried.has(key) || (starts.has(key) && !takesFewer(state, claim))) continue;
+    if (neededBy(state, claim) > instancesOf(state.index.holdsOfClaim(key))) return claim;
   }
   return undefined;
 }
@@ -133,11 +136,16 @@ export function scan(turn: Turn, first: ClaimRow): void {
   const spare = openings.filter((it) => !isReady && (it.readyMs === 0 || countOf(best) < needed));
   const agentIds = [...best, ...spare].map((it) => it.agentId);
   const obstacle = placeClaim(turn, first, { agentIds, aim });
+  const isPart = takesFewer(state, first) && claims.starts.has(key);
+  if (isPart && instancesOf(state.index.holdsOfClaim(key)) < needed) claims.tried.add(key);
   if (obstacle === undefined || claims.starts.has(key)) return;
   const isOutdated = obstacle.type === "NO_ROOM" && countOf(best) === needed;
   if (isOutdated && walk !== start) return;
   claims.tried.add(key);
   if (obstacle.type === "NO_ROOM") claims.openings.set(key, [...new Set(agentIds)]);
   if (isFinal(obstacle)) claims.lineDueMs = 0;
+  // It may catch up, and the next claim of its client may pass it.
+  else if (obstacle.type !== tables.plan.get(key)?.obstacle?.type || hasSomeRoom(obstacle))
+    reorderSoon(turn);
   if (!isUnfit(state, key)) setObstacle(state, first, obstacle);
 }

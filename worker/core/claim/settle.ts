@@ -17,14 +17,18 @@ import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { backfill } from "./backfill.ts";
+import { forgetFinished } from "./blockers.ts";
+import { reviewCatchUps } from "./catch-up.ts";
 import { noteChange } from "./changes.ts";
+import { advanceContest, contestsMove } from "./contest.ts";
 import { deliver, rescindDelivery } from "./deliver.ts";
 import { fill } from "./fill.ts";
 import { drawTicket, lineOf } from "./line.ts";
 import { Fitter } from "./openings.ts";
 import { Outbox } from "./outbox.ts";
-import { instancesOf, neededBy, placeClaim } from "./place.ts";
+import { instancesOf, neededBy, placeClaim, takesFewer } from "./place.ts";
 import { applyBackoff, mayHaveRoom, release, setObstacle } from "./plans.ts";
+import { ORDER_WORK, reviewTurn } from "./precedence.ts";
 import { beginReview, preemptFor, settleNotices } from "./preempt.ts";
 import { meteredOf, type Promised, promise, quotaObstacle } from "./quota.ts";
 import { nextToScan, scan, survey } from "./search.ts";
@@ -52,7 +56,7 @@ export function settleClaims(turn: Turn, { mayPlan }: { readonly mayPlan: boolea
   const { claims } = state;
   claims.answers.clear();
   claims.hasWork = claims.work <= 0 && planner.hasWork();
-  if (state.tables.claim.size === 0) state.claims = new ClaimAgenda(claims.backoffs);
+  if (state.tables.claim.size === 0) state.claims = new ClaimAgenda(claims);
   return Math.min(budget, budget - claims.work) / ALLOCATION_WORK_PER_TURN;
 }
 
@@ -100,7 +104,8 @@ class Planner {
 
   hasWork(): boolean {
     const { unsure, survey, unfilled, freed, ripe, lendable, capped, isQuotaFreed } = this.#claims;
-    const sets = [unsure, unfilled, freed, ripe, lendable, this.#claims.preempting];
+    const { preempting, contestable } = this.#claims;
+    const sets = [unsure, unfilled, freed, ripe, lendable, preempting, contestable];
     if (survey || sets.some(({ size }) => size > 0) || (isQuotaFreed && capped.size > 0))
       return true;
     return nextToScan(this.#state) !== undefined;
@@ -120,6 +125,7 @@ class Planner {
     // A long scan must not keep other claims from their room.
     else if (next !== undefined && claims.scan?.key !== keyOf.claim(next)) scan(turn, next);
     else if (claims.freed.size > 0) this.#move();
+    else if (claims.contestable.size > 0) this.#contest();
     else if (claims.ripe.size > 0) this.#deliverFirst();
     else if (isUnsure() && claims.work > spare) {
       while (isUnsure() && claims.work > spare) survey(turn, { spare });
@@ -169,18 +175,22 @@ class Planner {
   /** Orders the line, and ends the holds of claims that have left it or exceed a quota. */
   #order(): void {
     const [state, claims, { nowMs }] = [this.#state, this.#claims, this.#turn];
+    forgetFinished(state, nowMs);
+    reviewCatchUps(state);
     const before = holdersOf(this.#state);
     const ranks = new Map<string, number>();
-    const guaranteed = new Set<string>();
     claims.lineDueMs = undefined;
-    claims.work -= LINE_WORK * state.tables.claim.size;
+    claims.orderedMs = nowMs;
+    claims.work -= LINE_WORK * state.tables.claim.size + ORDER_WORK * state.tables.framework.size;
+    for (const key of before) {
+      const claim = state.tables.claim.get(key);
+      if (claim !== undefined) reviewTurn(this.#turn, claim);
+    }
     for (const claim of lineOf(state)) {
       if (claim.ticket === undefined) drawTicket(state, claim);
       applyBackoff(this.#turn, claim);
       if (pauseOf(state, claim, nowMs) !== undefined) continue;
       ranks.set(keyOf.claim(claim), ranks.size);
-      const top = topRole(claim.role);
-      if (state.tables.role.get(top)?.quota) guaranteed.add(top);
       const connection = state.tables.framework.get(claim.frameworkId)?.connection;
       if (connection === undefined || connection.state === "CONNECTED") continue;
       const endMs = connection.sinceMs + DISCONNECTED_HOLD_MS;
@@ -193,7 +203,6 @@ class Planner {
     }
     const old = claims.ranks;
     claims.ranks = ranks;
-    claims.guaranteed = guaranteed;
     for (const key of before) {
       if (!ranks.has(key)) release(state, key);
       // A claim that it has been ahead of may now take its room.
@@ -201,8 +210,8 @@ class Planner {
     }
     const holders = holdersOf(this.#state);
     const isReordered = before.filter((key) => ranks.has(key)).some((it, at) => it !== holders[at]);
-    if (isReordered)
-      for (const { agentId } of state.tables.hold.values()) claims.urgent.add(agentId);
+    for (const { agentId } of isReordered ? state.tables.hold.values() : [])
+      if (state.index.holdsOfAgent(agentId).length > 1) claims.urgent.add(agentId);
     if (allocationOf(state).quota() !== undefined) this.#admit(holders);
   }
 
@@ -228,9 +237,10 @@ class Planner {
     const state = this.#state;
     const key = keyOf.claim(claim);
     const held = instancesOf(state.index.holdsOfClaim(key));
+    const plan = state.tables.plan.get(key);
     const needed = neededBy(state, claim);
-    const isPart =
-      !claim.together && waitingOf(claim, state.tables.plan.get(key)) > CLAIM_AGENTS_MAX;
+    const isLarge = !claim.together && waitingOf(claim, plan) > CLAIM_AGENTS_MAX;
+    const isPart = isLarge || takesFewer(state, claim);
     if (held === 0 || needed === 0 || (held < needed && !isPart)) release(state, key);
     else if (held > needed && placeClaim(this.#turn, claim, { agentIds: [], aim: "NOW" }))
       release(state, key);
@@ -290,6 +300,10 @@ class Planner {
         );
         const free = fitter.openingsOf(agent).find(({ readyMs }) => readyMs === 0)?.count ?? 0;
         if (free < (own?.instances ?? 0) + (own && own.readyMs !== 0 ? 0 : 1)) continue;
+        if (contestsMove(turn, agent, claim, this.#outbox)) {
+          this.#outbox.send();
+          return;
+        }
         const before = state.changes.length;
         placeClaim(turn, claim, { agentIds: [agentId], aim: "NOW" });
         if (!state.changes.slice(before).some(({ table }) => table === "hold")) continue;
@@ -299,6 +313,12 @@ class Planner {
       }
       if (claims.work <= 0) return;
     }
+  }
+
+  #contest(): void {
+    const { contestable } = this.#claims;
+    this.#some(contestable, (agentId) => advanceContest(this.#turn, agentId, this.#outbox));
+    this.#outbox.send();
   }
 
   #lend(): void {

@@ -90,6 +90,11 @@ export function waitingOf({ count, together }: ClaimRow, plan: PlanRow | undefin
   return together && done > 0 ? 0 : Math.max(0, count - done);
 }
 
+/** How many instances of the claim's size its framework waits for in all. */
+export function mostOf({ count, asked, similar = 0 }: ClaimRow): number {
+  return Math.max(count, asked?.most ?? 0) + similar;
+}
+
 export function pauseOf(
   { tables }: MasterState,
   claim: ClaimRow,

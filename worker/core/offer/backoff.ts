@@ -8,11 +8,14 @@
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import type { Backoff } from "../state/claim-agenda.ts";
 import type { Client, OfferRow } from "../state/rows.ts";
-import { claimKey } from "../state/tables.ts";
+import { clientKey } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 
 /** A delivery that is not answered within this time counts as declined. */
 export const ANSWER_MS = 30_000;
+/** How long a claim waits for a client that is ahead of it, and passes over one that was silent. */
+export const CONTEST_ANSWER_MS = 5_000;
+const UNRESPONSIVE_MS = 60_000;
 /** After a decline the claim holds nothing for this long, and twice as long after each further. */
 const FIRST_PAUSE_MS = 1_000;
 const LONGEST_PAUSE_MS = 60_000;
@@ -28,20 +31,38 @@ export function pauseEndMs(
   return nowMs + Math.max(silentMs, Math.min(LONGEST_PAUSE_MS, FIRST_PAUSE_MS * 2 ** declines));
 }
 
-export function backoffOf(
-  { state, nowMs }: Turn,
-  { frameworkId, role }: Client,
-): Backoff | undefined {
+export function backoffOf({ state, nowMs }: Turn, client: Client): Backoff | undefined {
   const { backoffs } = state.claims;
-  const backoff = backoffs.size > 0 ? backoffs.get(claimKey(frameworkId, role)) : undefined;
+  const backoff = backoffs.size > 0 ? backoffs.get(clientKey(client)) : undefined;
   return backoff && nowMs < backoff.expiresMs ? backoff : undefined;
+}
+
+export function isUnresponsive({ state, nowMs }: Turn, client: Client): boolean {
+  const answer = state.claims.contestAnswers.get(clientKey(client));
+  return answer?.type === "IGNORED" && nowMs < answer.atMs + UNRESPONSIVE_MS;
+}
+
+/** Remembers whether a client that was ahead of a claim wanted the resources. */
+export function noteContestAnswer(
+  { state, nowMs }: Turn,
+  offer: OfferRow,
+  answer: "USED" | "DECLINED",
+): void {
+  const answers = state.claims.contestAnswers;
+  answers.delete(clientKey(offer));
+  for (const [oldest, { atMs }] of answers) {
+    if (nowMs < atMs + MEMORY_MS) break;
+    answers.delete(oldest);
+  }
+  const isIgnored = answer === "DECLINED" && nowMs >= (offer.timeoutAtMs ?? Infinity);
+  answers.set(clientKey(offer), { type: isIgnored ? "IGNORED" : answer, atMs: nowMs });
 }
 
 /** Counts the answer to a delivery, even if its claim has been withdrawn. */
 export function countAnswer(turn: Turn, offer: OfferRow, answer: "USED" | "DECLINED"): void {
   const { state, nowMs } = turn;
   const { backoffs } = state.claims;
-  const key = claimKey(offer.frameworkId, offer.role);
+  const key = clientKey(offer);
   const { declines = 0, pausedMs = 0 } = backoffOf(turn, offer) ?? {};
   // The offers of one delivery count once.
   if (answer === "DECLINED" && nowMs < pausedMs) return;

@@ -50,7 +50,7 @@ export function offerToSend(
   agent: AgentRow,
 ): mesos.Offer {
   const plain = withLimits(state, offerMessage(offer, framework, agent), framework, agent);
-  const message = withReturn(withTerms(state, plain, offer), framework, agent);
+  const message = withReturn(withTerms(state, plain, offer, framework), framework, agent);
   const { executor, machine } = state.tables;
   // Most clusters have neither.
   if (executor.size === 0 && machine.size === 0) return message;
@@ -61,16 +61,21 @@ export function offerToSend(
   return { ...message, executor_ids, unavailability: unavailabilityOf(state, agent) };
 }
 
-function withTerms(state: MasterState, message: mesos.Offer, offer: OfferRow): mesos.Offer {
+function withTerms(
+  state: MasterState,
+  message: mesos.Offer,
+  offer: OfferRow,
+  framework: FrameworkRow,
+): mesos.Offer {
   const { delivery, untilMs } = offer;
   if (untilMs !== undefined)
     return { ...message, rimrock_terms: { until_seconds: untilMs / 1_000 } };
-  if (delivery === undefined)
-    return isLent(state, offer) ? { ...message, rimrock_terms: { guarantee_lent: true } } : message;
-  return {
-    ...message,
-    rimrock_terms: { claim_id: delivery.claimId, claim_offers: delivery.offers },
-  };
+  const isBelowShare = runsBatchWork(framework) && state.allocation.isBelowShare(offer);
+  const terms = delivery
+    ? { claim_id: delivery.claimId, claim_offers: delivery.offers }
+    : isLent(state, offer) && { guarantee_lent: true };
+  if (!terms && !isBelowShare) return message;
+  return { ...message, rimrock_terms: { ...terms, ...(isBelowShare && { below_share: true }) } };
 }
 
 /** An agent that has just returned suggests to jobs and runs that its neighbors will too. */

@@ -9,7 +9,7 @@ import { countFor } from "../state/counters.ts";
 import type { AgentRow, FrameworkRow, OfferRow } from "../state/rows.ts";
 import { clusterId, newSeq, takeNumber } from "../state/state.ts";
 import { sendEvent, type Turn } from "../state/turn.ts";
-import { countAnswer } from "./backoff.ts";
+import { countAnswer, noteContestAnswer } from "./backoff.ts";
 
 /**
  * What is left of accepted offers while their operations are carried out, with their common agent
@@ -44,6 +44,11 @@ export function makeOffer(
   });
 }
 
+/** Whether the planner of claims has nothing to do with the offer. */
+export function isOrdinary({ delivery, untilMs, contest }: OfferRow): boolean {
+  return delivery === undefined && untilMs === undefined && contest === undefined;
+}
+
 /** Takes back an offer that became void for a reason other than its framework's own call. */
 export function rescindOffer(turn: Turn, offer: OfferRow): void {
   turn.state.tables.offer.delete(offer.id);
@@ -52,8 +57,9 @@ export function rescindOffer(turn: Turn, offer: OfferRow): void {
   sendEvent(turn, framework, { type: "RESCIND", rescind: { offer_id: { value: offer.id } } });
 }
 
-/** Tells the planner how a delivery has ended. Without an answer it counts as rescinded. */
+/** Tells the planner how its offer has ended. Without an answer it counts as rescinded. */
 export function noteAnswer(turn: Turn, offer: OfferRow, answer: "USED" | "DECLINED"): void {
+  if (offer.contest) noteContestAnswer(turn, offer, answer);
   if (offer.delivery === undefined) return;
   const { claims } = turn.state;
   countAnswer(turn, offer, answer);

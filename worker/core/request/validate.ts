@@ -124,6 +124,7 @@ export function readClaim(claim: sharing.Claim): Result<AskedClaim, string> {
     count,
     ...(backlog > 0 &&
       !together && { asked: { count, most: Math.min(count + backlog, CLAIM_COUNT_MAX) } }),
+    ...(claim.similar && { similar: claim.similar }),
     resources: resources.value,
     ...(ports.length > 0 && { ports }),
     ...(per_agent !== undefined && { perAgent: per_agent }),

@@ -28,15 +28,37 @@ export interface Backoff {
   readonly expiresMs: number;
 }
 
+/** A claim whose turn has begun; see `claim/precedence.ts`. */
+export interface ClaimTurn {
+  /** The keys of the clients that have been ahead of it ever since. */
+  readonly ahead: ReadonlySet<string>;
+  /** Its client ran nothing as large when the turn began. */
+  readonly isFirstOfSize: boolean;
+}
+
+/** Offers of an agent's held resources to the clients ahead; see `claim/contest.ts`. */
+export interface Contest {
+  /** The keys of the clients that have had their offer. */
+  readonly asked: readonly string[];
+  readonly endsMs: number;
+  /** A task has ended on the agent, and none has started since. */
+  readonly isFreed: boolean;
+}
+
+/** How a client answered its last offer in a contest. */
+export interface ContestAnswer {
+  readonly type: "USED" | "DECLINED" | "IGNORED";
+  readonly atMs: number;
+}
+
 /** Claims are named by their keys. All values in the collections are immutable. */
 export class ClaimAgenda {
   /** The claims that may hold, in order, with their ranks. */
   ranks: ReadonlyMap<string, number> = new Map();
-  /** The top-level roles in the line that have a guarantee. */
-  guaranteed: ReadonlySet<string> = new Set();
   /** When to order the line again, and to look at all claims again because agents changed. */
   lineDueMs: number | undefined = 0;
   shapeDueMs: number | undefined = 0;
+  orderedMs = Number.NEGATIVE_INFINITY;
   shapedMs = Number.NEGATIVE_INFINITY;
   /** When to review preemption, when that last began, and whether any role is preemptible. */
   preemptDueMs: number | undefined = 0;
@@ -74,6 +96,11 @@ export class ClaimAgenda {
   openings = new Map<string, readonly AgentId[]>();
   /** By claim with holds: when all are full, if that is known. */
   starts = new Map<string, number | undefined>();
+  /** By claim, in the order in which their turns began. */
+  turns = new Map<string, ClaimTurn>();
+
+  /** By service whose instances finish: until when to expect that; see `claim/blockers.ts`. */
+  finishing = new Map<string, number>();
 
   /** Agents whose holds must be brought up to date in this turn, or may be in a later one. */
   urgent = new Set<AgentId>();
@@ -83,13 +110,19 @@ export class ClaimAgenda {
   lendable = new Set<AgentId>();
   /** Agents on which quota keeps a hold from growing. */
   capped = new Set<AgentId>();
+  /** Nothing is delivered on an agent during its contest. */
+  contests = new Map<AgentId, Contest>();
+  /** Agents whose contests may go on. */
+  contestable = new Set<AgentId>();
   /** By offer id: how frameworks answered deliveries in this turn. */
   answers = new Map<string, "USED" | "DECLINED">();
   /** By framework and role, oldest first. They outlast the claims. */
   backoffs: Map<string, Backoff>;
+  contestAnswers: Map<string, ContestAnswer>;
 
-  constructor(backoffs = new Map<string, Backoff>()) {
-    this.backoffs = backoffs;
+  constructor(previous?: ClaimAgenda) {
+    this.backoffs = previous?.backoffs ?? new Map();
+    this.contestAnswers = previous?.contestAnswers ?? new Map();
   }
 
   /** When the planner needs a turn, provided that there are claims. */
@@ -113,10 +146,21 @@ export class ClaimAgenda {
       "preempting",
     ] as const)
       copy[name] = new Set(this[name]);
-    for (const name of ["urgent", "unfilled", "freed", "lendable", "capped"] as const)
+    for (const name of [
+      "urgent",
+      "unfilled",
+      "freed",
+      "lendable",
+      "capped",
+      "contestable",
+    ] as const)
       copy[name] = new Set(this[name]);
     copy.starts = new Map(this.starts);
     copy.openings = new Map(this.openings);
+    copy.finishing = new Map(this.finishing);
+    copy.turns = new Map(this.turns);
+    copy.contests = new Map(this.contests);
+    copy.contestAnswers = new Map(this.contestAnswers);
     copy.answers = new Map(this.answers);
     copy.backoffs = new Map(this.backoffs);
     return copy;

@@ -23,6 +23,8 @@ export interface ClaimRow extends Row {
   readonly count: number;
   /** What the framework sent, and how far `count` may grow; see `request/size.ts`. */
   readonly asked?: { readonly count: number; readonly most: number };
+  /** Instances of the same size that the framework's other work waits for. */
+  readonly similar?: number;
   /** Thousandths, for each instance. */
   readonly resources: Quantities;
   /** The host ports of each instance; 0 stands for any. With a fixed one, `perAgent` is 1. */
@@ -117,12 +119,21 @@ interface Shortage {
   readonly taken: number;
 }
 
+/** The claim's role is below its share; see `claim/catch-up.ts`. */
+export interface CatchUp {
+  /** Its framework has more such instances, or this obstacle keeps it from a complete plan. */
+  readonly cause: "MORE" | "TOO_LARGE" | "NO_ROOM";
+  /** How many instances to hold for. Except for a gang, fewer will do. */
+  readonly instances: number;
+}
+
 /** The planner's notes on a claim (volatile). */
 export interface PlanRow extends Row {
   readonly frameworkId: FrameworkId;
   /** The claim's id. */
   readonly id: string;
   readonly obstacle?: ClaimObstacle | undefined;
+  readonly catchUp?: CatchUp | undefined;
   /** Instances in outstanding offers. */
   readonly offered: number;
   /** Instances whose offers were accepted, until the framework lowers the count or `servedMs`. */

@@ -198,6 +198,8 @@ export interface OfferRow extends Row {
   readonly delivery?: Delivery;
   /** Marks a backfill offer, whose tasks must end by this time. */
   readonly untilMs?: number;
+  /** Marks an offer of what a claim waits for, to a client that is ahead of the claim. */
+  readonly contest?: { readonly likelyUse: Resources };
 }
 
 /** A task that is not completed: staging, running, unreachable, or ended but not acknowledged. */

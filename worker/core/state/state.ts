@@ -14,7 +14,7 @@ import type { Filters } from "./filters.ts";
 import type { Index } from "./index.ts";
 import type { LastOffers } from "./last-offers.ts";
 import type { Outflow } from "./outflow.ts";
-import type { CounterName, Rows, TableName } from "./rows.ts";
+import type { Client, CounterName, Rows, TableName } from "./rows.ts";
 import type { MasterSettings } from "./settings.ts";
 import type { SharedValues } from "./shared-values.ts";
 import type { Tables } from "./tables.ts";
@@ -36,6 +36,10 @@ export interface Allocator {
   roleUse(): { usedBy(top: string, kind: string): number };
   /** Thousandths that the role can reserve without keeping what another role has lent. */
   reservableBy(role: string, kind: string): number;
+  /** Whether the policy puts the client well ahead of another that has tasks and wants more. */
+  isBelowShare(client: Client): boolean;
+  /** Whether any role has a quota. */
+  hasQuota(): boolean;
   /** Queues every agent. Any number of calls in one turn cost one pass. */
   queueAll(): void;
   hasWork(): boolean;

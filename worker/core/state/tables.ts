@@ -1,7 +1,7 @@
 /** The master's tables and their keys. */
 
 import type { Table } from "../../std/table.ts";
-import type { Rows, TableName } from "./rows.ts";
+import type { Client, Rows, TableName } from "./rows.ts";
 
 export type Tables = { readonly [T in TableName]: Table<Rows[T]> };
 
@@ -59,6 +59,11 @@ export function taskKey(frameworkId: string, taskId: string): string {
 /** For a claim, its plan, and a budget. The last part may contain "/". */
 export function claimKey(frameworkId: string, id: string): string {
   return `${frameworkId}/${id}`;
+}
+
+/** A framework in one role. */
+export function clientKey({ frameworkId, role }: Client): string {
+  return claimKey(frameworkId, role);
 }
 
 export function executorKey(agentId: string, frameworkId: string, executorId: string): string {

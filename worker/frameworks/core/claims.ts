@@ -3,7 +3,7 @@
  *
  * 1. Work is claimed once it has waited for CLAIM_AFTER_MS while nothing of its size launched, and
  *    a gang at once. A queue that moves therefore sends and stores nothing, unless its offers
- *    say that its role has lent a guarantee.
+ *    say that its role has lent a guarantee, or is below its share.
  * 2. REQUEST is sent when its content changes, and again after each subscription.
  * 3. Nothing waits for a reply, so a master that ignores REQUEST schedules as it always has.
  */
@@ -62,11 +62,21 @@ interface Avoided {
   readonly times: number;
 }
 
+/** The pending work of one size in a role. */
+interface Size {
+  readonly first: Pending;
+  isDue: boolean;
+  /** The instances of the rest. */
+  others: number;
+}
+
 export class Claims {
   readonly #rows: Table<ClaimsRow>;
   readonly #standing: Map<string, Standing>;
   /** By shape, the latest last. Forgetting them only makes a claim earlier. */
   readonly #launchedMs = new Map<string, number>();
+  /** The roles that were below their share at some time since their queue was last empty. */
+  readonly #contested = new Set<string>();
   #mustRepeat = false;
   #pausedUntilMs = 0;
   #dueMs: number | undefined;
@@ -92,6 +102,11 @@ export class Claims {
 
   disconnected(): void {
     this.#dueMs = undefined;
+  }
+
+  /** From now on the role's claims say how much similar work waits, so that it can catch up. */
+  belowShare(role: string): void {
+    this.#contested.add(role);
   }
 
   /** The work has had its turn: what is left of it waits again before it is claimed. */
@@ -161,7 +176,7 @@ export class Claims {
 
   #choose(pending: Iterable<Pending>, nowMs: number) {
     /** By role and size, the first in launch order. */
-    const firsts = new Map<string, Map<string, { readonly first: Pending; isDue: boolean }>>();
+    const firsts = new Map<string, Map<string, Size>>();
     const backfillRoles = new Set<string>();
     let dueMs: number | undefined;
     let items = 0;
@@ -175,27 +190,31 @@ export class Claims {
       items++;
       if (limitSeconds !== undefined && !backfillRoles.has(needs.role) && isDue(sinceMs))
         backfillRoles.add(needs.role);
-      const sizes = firsts.get(needs.role) ?? new Map();
+      const sizes = firsts.get(needs.role) ?? new Map<string, Size>();
       firsts.set(needs.role, sizes);
       if (sizes.size >= CLAIMS_PER_ROLE && !this.has(id)) continue;
       const shape = shapeOf(needs);
       const size = `${together && each.count} ${each.perAgent} ${each.agents} ${shape}`;
       const stalledMs = Math.max(sinceMs, this.#launchedMs.get(shape) ?? 0);
-      const entry = sizes.get(size) ?? {
+      const entry: Size = sizes.get(size) ?? {
         first: each,
         isDue: together || this.has(id) || isDue(stalledMs, each.claimAfterMs),
+        others: 0,
       };
+      if (entry.first !== each && this.#contested.has(needs.role)) entry.others += each.count;
       // Work that overtakes a claim of its own size takes it over, so nothing is released.
       entry.isDue ||= this.has(id);
       sizes.set(size, entry);
     }
+    for (const role of this.#contested) if (!firsts.has(role)) this.#contested.delete(role);
     const ranked = [...firsts.values()].flatMap((sizes) =>
-      [...sizes.values()].filter((it) => it.isDue).map(({ first }, rank) => ({ first, rank })),
+      [...sizes.values()].filter((it) => it.isDue).map((it, rank) => ({ ...it, rank })),
     );
     const chosen = ranked
       .sort((a, b) => a.rank - b.rank)
       .slice(0, CLAIMS_MAX)
-      .map(({ first }) => first);
+      // The other instances of a job are also its backlog.
+      .map(({ first, others }) => ({ ...first, similar: others - (first.backlog ?? 0) }));
     return { chosen, backfillRoles: [...backfillRoles].sort(), items, dueMs };
   }
 

@@ -30,6 +30,8 @@ export interface Pending {
   readonly count: number;
   /** Further instances, which are claimed only to take back a lent guarantee. */
   readonly backlog?: number | undefined;
+  /** The instances of other work of the same size, which has no claim of its own. */
+  readonly similar?: number | undefined;
   /** The claim is made with these rights. */
   readonly author: Author;
   readonly user?: string | undefined;
@@ -122,7 +124,13 @@ export function claimOf(
     limit_seconds:
       limitSeconds > 0 && limitSeconds <= CLAIM_LIMIT_SECONDS_MAX ? limitSeconds : undefined,
     backlog: Math.min(pending.backlog ?? 0, BACKLOG_MAX) || undefined,
+    similar: roughly(Math.min(pending.similar ?? 0, BACKLOG_MAX)) || undefined,
   });
+}
+
+/** Rounds down to a power of two, or each new run would cost a REQUEST. */
+function roughly(count: number): number {
+  return count < 1 ? 0 : 2 ** Math.floor(Math.log2(count));
 }
 
 /** A new volume on the root disk takes its size from the same amount as the sandbox. */

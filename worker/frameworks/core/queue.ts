@@ -82,10 +82,10 @@ export function launchQueue<Item>(
   const searches = new Map<string, Search>();
   const { batch } = session;
   let bytesLeft = STEP_BYTES;
-  // A queue that moves must still claim in these roles, or the borrowers keep the guarantee.
-  const lenders = new Set(
-    batch.offers.flatMap((it) =>
-      it.rimrock_terms?.guarantee_lent ? it.allocation_info?.role : [],
+  // A queue that moves must still claim in these roles, or others keep what the role is due.
+  const shortRoles = new Set(
+    batch.offers.flatMap(({ rimrock_terms: terms, allocation_info }) =>
+      terms?.guarantee_lent || terms?.below_share ? allocation_info?.role : [],
     ),
   );
   const sizeOf = sizesIn(batch);
@@ -116,7 +116,7 @@ export function launchQueue<Item>(
           pool.launch(placement, withAuthor(operation, author, needs), author);
           batch.unused.delete(id);
           // The master may still be freeing room for the rest of a claim that it has delivered.
-          if (!batch.deliveries.has(id) && !lenders.has(needs.role))
+          if (!batch.deliveries.has(id) && !shortRoles.has(needs.role))
             session.claims.launched(pending, batch.nowMs);
           bytesLeft -= bytes + tasks * TASK_BYTES;
         } else search.isUnmet = true;

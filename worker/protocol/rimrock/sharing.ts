@@ -27,6 +27,7 @@ export interface Claim {
   readonly ports?: readonly number[];
   readonly spread?: boolean;
   readonly backlog?: number;
+  readonly similar?: number;
   readonly name?: string;
   readonly author?: string;
   readonly user?: string;
@@ -45,6 +46,7 @@ export interface OfferTerms {
   readonly until_seconds?: number;
   readonly guarantee_lent?: boolean;
   readonly returned_seconds?: number;
+  readonly below_share?: boolean;
 }
 
 /** `rimrock.sharing.BackupTerms` */

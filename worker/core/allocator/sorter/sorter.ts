@@ -27,6 +27,7 @@ const OWN_NAME = ".";
 export class Sorter {
   readonly kinds: Kinds;
   readonly columns = new TreeColumns();
+  activeClients = 0;
   readonly #policy: Policy;
   /** Undefined if the policy arranges siblings itself. */
   readonly #settleBy: SettleBy | undefined;
@@ -41,6 +42,7 @@ export class Sorter {
   readonly #volumeCopies = new Map<string, number>();
   readonly #settings = new Map<string, RoleSettings>();
   readonly #total: number[] = [];
+  readonly #numbered: number[] = [];
 
   constructor(policy: Policy, kinds = new Kinds()) {
     this.#policy = policy;
@@ -170,6 +172,32 @@ export class Sorter {
     }
   }
 
+  /** Instead of counting turns: numbers these clients from `first`, and all others 0. */
+  setTurns(clients: readonly Client[], first: number): void {
+    const { parent, turns } = this.columns;
+    for (const node of this.#numbered.splice(0)) {
+      turns[node] = 0;
+      if (this.#nodes[node] !== undefined) this.#noteChange(node);
+    }
+    for (const [at, client] of clients.entries()) {
+      let node = this.#leafOf(this.slotOf(client));
+      for (; node !== ROOT && turns[node] === 0; node = parent[node] ?? ROOT) {
+        turns[node] = first + at;
+        this.#numbered.push(node);
+        this.#noteChange(node);
+      }
+    }
+  }
+
+  /** The nodes from the client's top-level role down to its leaf; none if it is not in the tree. */
+  pathOf(client: Client): readonly Node[] {
+    const slot = this.#find(client);
+    const path: Node[] = [];
+    let node = slot === undefined ? ROOT : this.#leafOf(slot);
+    for (; node !== ROOT; node = this.columns.parent[node] ?? ROOT) path.unshift(this.nodeAt(node));
+    return path;
+  }
+
   /** The active clients, best first. Meanwhile only the client returned last may be changed. */
   *order(request: OrderRequest, agent = NONE): Generator<Client, void, undefined> {
     const walk = new Walk(this);
@@ -283,6 +311,7 @@ export class Sorter {
     const { parent, active } = this.columns;
     const leaf = this.#leafOf(slot);
     const change = Number(isActive) - (active[leaf] ?? 0);
+    this.activeClients += change;
     for (let node = leaf; change !== 0 && node !== ROOT; node = parent[node] ?? ROOT) {
       active[node] = (active[node] ?? 0) + change;
       this.#noteChange(node);

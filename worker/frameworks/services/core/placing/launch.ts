@@ -263,7 +263,8 @@ function failuresOf({ state, nowMs }: Turn, placing: Placing): Failures | undefi
   const launches = failedLaunches(target, definition.revision, nowMs);
   if (launches.length === 0) return undefined;
   const agents = state.agents.rows().filter(({ isLost }) => !isLost);
-  return { launches, sinceMs: waitingSinceMs(placing, nowMs), agents };
+  const sinceMs = hasHeldRoom(state, definition.id) ? 0 : waitingSinceMs(placing, nowMs);
+  return { launches, sinceMs, agents };
 }
 
 function waitingSinceMs({ fleet }: Placing, nowMs: number): number {

@@ -1,0 +1,90 @@
+/**
+ * Lets a role that is below its share catch up, even if its tasks are large. Its claim then holds
+ * for as many instances as the role lacks, instead of exactly its count:
+ *
+ * - More, if the framework has more. Otherwise the role's own tasks would complete each hold as
+ *   they end, and it would never gain one. A gang holds for the next gang while it is delivered.
+ * - Fewer, if they do not all fit. Otherwise a service that wants more than the cluster has would
+ *   hold nothing, and smaller tasks would take every gap.
+ */
+
+import { topRole } from "../../resources/roles.ts";
+import { allocationOf } from "../allocator/allocation.ts";
+import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
+import type { CatchUp, ClaimObstacle, ClaimRow, PlanRow } from "../state/claim-rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { keyOf } from "../state/tables.ts";
+import { Entitlement } from "./candidates.ts";
+import { instancesOf } from "./place.ts";
+import { updatePlan } from "./plans.ts";
+import { ORDER_WORK, timesOf } from "./precedence.ts";
+import { mostOf } from "./standing.ts";
+
+/** Each instance keeps some resources idle while it waits for the rest. */
+const INSTANCES_MAX = 64;
+/** Each claim that is reviewed reads the policy's order. Holders are reviewed in any case. */
+const REVIEWED_MAX = 64;
+
+/** Call it whenever shares or obstacles have changed. */
+export function reviewCatchUps(state: MasterState): void {
+  const { claims, tables } = state;
+  let left = REVIEWED_MAX;
+  for (const plan of tables.plan.rows()) {
+    const key = keyOf.plan(plan);
+    const claim = tables.claim.get(key);
+    const cause = claim && causeOf(state, claim, plan);
+    if (claim === undefined || (cause === undefined && plan.catchUp === undefined)) continue;
+    if (!claims.starts.has(key) && left-- <= 0) continue;
+    claims.work -= ORDER_WORK * tables.framework.size;
+    const isDue = cause !== undefined && state.allocation.isBelowShare(claim);
+    // Without its cause it would lose its holds in the middle of its turn.
+    if (!isDue && cause !== undefined && cause !== "MORE" && claims.turns.has(key)) continue;
+    const catchUp = isDue ? { cause, instances: instancesFor(state, claim, cause) } : undefined;
+    if (JSON.stringify(catchUp) === JSON.stringify(plan.catchUp)) continue;
+    updatePlan(state, claim, {
+      catchUp,
+      ...(hasSomeRoom(plan.obstacle) && { obstacle: undefined }),
+    });
+    claims.changed.add(key);
+    claims.tried.delete(key);
+    if (catchUp === undefined && cause !== "MORE") claims.unsure.add(key);
+  }
+}
+
+export function hasSomeRoom(obstacle: ClaimObstacle | undefined): boolean {
+  return obstacle !== undefined && "instances" in obstacle && obstacle.instances > 0;
+}
+
+function causeOf(state: MasterState, claim: ClaimRow, plan: PlanRow): CatchUp["cause"] | undefined {
+  const { catchUp, obstacle } = plan;
+  if (claim.together || claim.count === 1) {
+    const isPlannable = obstacle === undefined || catchUp !== undefined;
+    return isPlannable && mostOf(claim) >= 2 * claim.count ? "MORE" : undefined;
+  }
+  if (catchUp !== undefined) {
+    const isComplete = instancesOf(state.index.holdsOfClaim(keyOf.claim(claim))) >= claim.count;
+    return isComplete || catchUp.cause === "MORE" ? undefined : catchUp.cause;
+  }
+  if (!hasSomeRoom(obstacle)) return undefined;
+  if (obstacle?.type === "TOO_LARGE") return "TOO_LARGE";
+  // Preemption makes room for all instances at once.
+  const entitlement = new Entitlement(state, claim);
+  const roles = state.tables.role.rows();
+  return roles.some(({ name }) => entitlement.noticeOf(name) !== undefined) ? undefined : "NO_ROOM";
+}
+
+/** What the role lacks, as a power of two so that it seldom changes. Others lose what it gains. */
+function instancesFor(state: MasterState, claim: ClaimRow, cause: CatchUp["cause"]): number {
+  if (claim.together) return claim.count;
+  if (cause === "NO_ROOM") return Math.min(claim.count, CLAIM_AGENTS_MAX);
+  const allocation = allocationOf(state);
+  const quota = allocation.quota();
+  const isDue = (count: number): boolean =>
+    Object.entries(timesOf(claim, count)).every(
+      ([kind, amount]) =>
+        !quota || amount <= quota.leftOf(topRole(claim.role), quota.kinds.numberOf(kind)),
+    ) && allocation.useOrder().leads(claim, timesOf(claim, 2 * count - 1));
+  let count = 1;
+  while (count < Math.min(INSTANCES_MAX, mostOf(claim)) && isDue(2 * count)) count *= 2;
+  return count;
+}

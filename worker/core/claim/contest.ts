@@ -1,0 +1,180 @@
+/**
+ * Lets the allocation policy decide who gets held resources. Whenever the holds on an agent grow,
+ * the clients that are ahead of their claims are offered those resources, one after another. The
+ * claims are served only with what all of them leave.
+ *
+ * Asking is the only way to learn whether a Mesos framework wants more. A contest is short all the
+ * same: filters apply, and a framework that has ignored an offer is not asked for a while.
+ */
+
+import type { AgentId } from "../../protocol/ids.ts";
+import { add, common, isEmpty, NO_RESOURCES } from "../../resources/algebra.ts";
+import { quantitiesOf, quantityOf } from "../../resources/quantities.ts";
+import type { Resources } from "../../resources/resource.ts";
+import { notShared } from "../../resources/shared.ts";
+import { applyRules } from "../allocator/rules.ts";
+import { CONTEST_ANSWER_MS, isUnresponsive } from "../offer/backoff.ts";
+import type { Contest } from "../state/claim-agenda.ts";
+import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
+import type { AgentRow, Client, OfferRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { claimKey, clientKey } from "../state/tables.ts";
+import type { Turn } from "../state/turn.ts";
+import { rankOf } from "./openings.ts";
+import type { Outbox } from "./outbox.ts";
+import { clientsAhead, ORDER_WORK, takeTurn } from "./precedence.ts";
+
+/** No offer is made later than this in a contest, however many clients are left to ask. */
+const CONTEST_MS = 10_000;
+/** What applying the rules to one client costs, in the allocator's steps. */
+const CLIENT_WORK = 25;
+
+/** Call it when a hold on the agent has grown, or with `isFreed` when a task there has ended. */
+export function openContest(
+  { state, nowMs }: Turn,
+  agentId: AgentId,
+  { isFreed }: { readonly isFreed: boolean },
+): void {
+  const { contests, contestable, turns } = state.claims;
+  const known = contests.get(agentId);
+  const mayLose = ({ frameworkId, claimId }: HoldRow): boolean =>
+    turns.get(claimKey(frameworkId, claimId))?.ahead.size !== 0;
+  if (known ? !isFreed : !state.index.holdsOfAgent(agentId).some(mayLose)) return;
+  contests.set(agentId, { asked: [], endsMs: known?.endsMs ?? nowMs + CONTEST_MS, isFreed });
+  contestable.add(agentId);
+}
+
+/** A task has started on the agent, so the holds there have not won what was freed. */
+export function loseContest({ claims }: MasterState, agentId: AgentId): void {
+  const contest = claims.contests.get(agentId);
+  if (contest?.isFreed) claims.contests.set(agentId, { ...contest, isFreed: false });
+}
+
+/** Asks the next client, or ends the contest if none is left. */
+export function advanceContest(turn: Turn, agentId: AgentId, outbox: Outbox): void {
+  const { state } = turn;
+  const { claims, index, tables } = state;
+  const [agent, contest] = [tables.agent.get(agentId), claims.contests.get(agentId)];
+  if (contest === undefined || isAwaitingAnswer(state, agentId)) return;
+  const entrants = index
+    .holdsOfAgent(agentId)
+    .sort((a, b) => rankOf(state, a) - rankOf(state, b))
+    .flatMap((hold) => {
+      const claim = tables.claim.get(claimKey(hold.frameworkId, hold.claimId));
+      return claim && !isEmpty(hold.resources) ? { claim, hold } : [];
+    });
+  if (agent && askNext(turn, agent, entrants, outbox)) return;
+  claims.contests.delete(agentId);
+  claims.lendable.add(agentId);
+  for (const { claim } of contest.isFreed ? entrants : []) takeTurn(turn, claim, agentId);
+  for (const hold of index.holdsOfAgent(agentId))
+    claims.advanced.add(claimKey(hold.frameworkId, hold.claimId));
+}
+
+/**
+ * Before a claim moves to free resources, and so gives up what it holds elsewhere, the clients
+ * ahead of it are offered them. Returns whether the claim must wait for an answer.
+ */
+export function contestsMove(
+  turn: Turn,
+  agent: AgentRow,
+  claim: ClaimRow,
+  outbox: Outbox,
+): boolean {
+  return isAwaitingAnswer(turn.state, agent.id) || askNext(turn, agent, [{ claim }], outbox);
+}
+
+/** Lets a client that is ahead of the hold answer an offer that it has just got. */
+export function sparesOffer(turn: Turn, hold: HoldRow, offer: OfferRow): boolean {
+  const { state, nowMs, random } = turn;
+  const { tables } = state;
+  const timeoutAtMs = Math.min(offer.createdMs + CONTEST_ANSWER_MS, offer.timeoutAtMs ?? Infinity);
+  const claim = tables.claim.get(claimKey(hold.frameworkId, hold.claimId));
+  const agent = tables.agent.get(offer.agentId);
+  if (!claim || !agent || timeoutAtMs <= nowMs || isUnresponsive(turn, offer)) return false;
+  const key = clientKey(offer);
+  if (!clientsAhead(state, claim, random, agent.id).some((it) => clientKey(it) === key))
+    return false;
+  tables.offer.put({
+    ...offer,
+    timeoutAtMs,
+    contest: { likelyUse: likelyUse(agent, offer.resources) },
+  });
+  noteAsked(turn, agent.id, offer);
+  return true;
+}
+
+function isAwaitingAnswer({ index }: MasterState, agentId: AgentId): boolean {
+  return index.offersOfAgent(agentId).some(({ contest }) => contest);
+}
+
+/** A claim, with its hold on the agent unless it is about to move there. */
+interface Entrant {
+  readonly claim: ClaimRow;
+  readonly hold?: HoldRow;
+}
+
+/** Offers a client what is free, and what the claims that it is ahead of hold. False if none. */
+function askNext(
+  turn: Turn,
+  agent: AgentRow,
+  entrants: readonly Entrant[],
+  outbox: Outbox,
+): boolean {
+  const { state, nowMs, random } = turn;
+  const { claims, tables } = state;
+  const { asked = [], endsMs = Infinity } = claims.contests.get(agent.id) ?? {};
+  if (endsMs <= nowMs) return false;
+  const rivals = new Map<string, { readonly client: Client; readonly holds: HoldRow[] }>();
+  for (const { claim, hold } of entrants) {
+    for (const client of clientsAhead(state, claim, random, agent.id)) {
+      claims.work -= ORDER_WORK;
+      const rival = rivals.get(clientKey(client)) ?? { client, holds: [] };
+      rivals.set(clientKey(client), rival);
+      if (hold) rival.holds.push(hold);
+    }
+  }
+  for (const key of asked) rivals.delete(key);
+  for (const { client, holds } of rivals.values()) {
+    const framework = tables.framework.get(client.frameworkId);
+    if (framework?.connection.state !== "CONNECTED" || isUnresponsive(turn, client)) continue;
+    const held = holds.reduce((sum, { resources }) => add(sum, resources), NO_RESOURCES);
+    const room = add(held, notShared(state.allocation.free(agent) ?? []));
+    if (isEmpty(likelyUse(agent, room))) continue;
+    claims.work -= CLIENT_WORK;
+    // Quota must see the held resources as free, too.
+    const lenders = state.allocation.hasQuota() ? holds : [];
+    for (const hold of lenders) tables.hold.put({ ...hold, resources: NO_RESOURCES });
+    const candidate = { state, nowMs, framework, role: client.role, agent, stage: "REST" } as const;
+    const { rejectedBy, resources } = applyRules({ ...candidate, skipsBrakes: true }, room);
+    if (rejectedBy !== undefined || (holds.length > 0 && isEmpty(common(resources, held)))) {
+      for (const hold of lenders) tables.hold.put(hold);
+      continue;
+    }
+    for (const hold of holds) tables.hold.put({ ...hold, resources: NO_RESOURCES });
+    const contest = { likelyUse: likelyUse(agent, resources) };
+    outbox.offer(client, agent, resources, { contest });
+    noteAsked(turn, agent.id, client);
+    claims.urgent.add(agent.id);
+    return true;
+  }
+  return false;
+}
+
+function noteAsked({ state: { claims }, nowMs }: Turn, agentId: AgentId, client: Client): void {
+  const fresh: Contest = { asked: [], endsMs: nowMs + CONTEST_MS, isFreed: false };
+  const contest = claims.contests.get(agentId) ?? fresh;
+  claims.contests.set(agentId, { ...contest, asked: [...contest.asked, clientKey(client)] });
+}
+
+/** Tasks need both CPUs and memory, so the scarcer of the two limits what the offer can start. */
+export function likelyUse({ total }: AgentRow, resources: Resources): Resources {
+  const [all, offered] = [quantitiesOf(total), quantitiesOf(resources)];
+  const kinds = ["cpus", "mem"].filter((kind) => quantityOf(all, kind) > 0);
+  const part = Math.min(1, ...kinds.map((it) => quantityOf(offered, it) / quantityOf(all, it)));
+  return resources.flatMap((it) => {
+    if (it.kind !== "SCALAR" || it.shared) return [];
+    const thousandths = Math.min(it.thousandths, Math.round(part * quantityOf(all, it.name)));
+    return thousandths > 0 ? { ...it, thousandths } : [];
+  });
+}

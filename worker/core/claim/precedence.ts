@@ -1,0 +1,152 @@
+/**
+ * Which clients go before a claim (docs/decisions/0031-claims.md).
+ *
+ * Until a claim has its turn, that is every client that the policy puts ahead of it. From then on
+ * it is only those that have been ahead of it ever since. That set can only shrink, so a claim
+ * completes even though the tasks that make room for it lower their roles' shares.
+ */
+
+import type { AgentId } from "../../protocol/ids.ts";
+import {
+  addQuantities,
+  containsQuantities,
+  quantitiesOf,
+  scaleQuantities,
+} from "../../resources/quantities.ts";
+import type { Quantities } from "../../resources/resource.ts";
+import type { Prng } from "../../std/prng.ts";
+import { allocationOf } from "../allocator/allocation.ts";
+import type { OrderTerms, Shift } from "../allocator/use-order.ts";
+import { holdsResources } from "../facts/task.ts";
+import type { ClaimTurn } from "../state/claim-agenda.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
+import type { Client, TaskRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { clientKey, keyOf } from "../state/tables.ts";
+import type { Turn } from "../state/turn.ts";
+import { endMsOf, NEVER } from "./blockers.ts";
+import { isWithinGuarantee, outranks } from "./line.ts";
+
+/** What reading a client in the policy's order costs, in the allocator's steps. */
+export const ORDER_WORK = 3;
+/** A task counts as one of the claim's size from this part of it. The rest may be its executor. */
+const SAME_SIZE = 0.75;
+/** What a larger gang takes from others is estimated from so many of its holds. */
+const SAMPLED_HOLDS = 16;
+
+/**
+ * The clients that are offered the claim's resources before it gets them, best first. `agentId`
+ * names the instance in question; the default is the claim's first hold.
+ */
+export function clientsAhead(
+  state: MasterState,
+  claim: ClaimRow,
+  random: Prng,
+  agentId?: AgentId,
+): readonly Client[] {
+  const turn = state.claims.turns.get(keyOf.claim(claim));
+  if (turn?.ahead.size === 0) return [];
+  // One more task of a size is fair only if it leaves no other role with less than its own has now.
+  const shifts = turn?.isFirstOfSize ? [] : lossesFor(state, claim, agentId);
+  return aheadOf(state, claim, { random, shifts });
+}
+
+function aheadOf(
+  state: MasterState,
+  claim: ClaimRow,
+  terms: Pick<OrderTerms, "random" | "shifts">,
+): readonly Client[] {
+  const order = allocationOf(state).useOrder();
+  if (!order.wantsOffers(claim) || isWithinGuarantee(state, claim)) return [];
+  const turn = state.claims.turns.get(keyOf.claim(claim));
+  // A client that was ahead stays so at an equal share, or one without tasks might never get any.
+  const ties = turn === undefined ? "WON" : "LOST";
+  return order.read({ ...terms, tied: [claim], ties }, (clients) => {
+    const ahead: Client[] = [];
+    for (const client of clients) {
+      if (client.frameworkId === claim.frameworkId && client.role === claim.role) break;
+      const hasStayedAhead = turn?.ahead.has(clientKey(client)) ?? true;
+      if (hasStayedAhead && !outranks(state, claim.role, client.role)) ahead.push(client);
+    }
+    return ahead;
+  });
+}
+
+/** The claim has won what was freed on the agent. Starts its turn, or drops who is behind now. */
+export function takeTurn({ state, random }: Turn, claim: ClaimRow, agentId: AgentId): void {
+  const { isFirstOfSize = false } = state.claims.turns.get(keyOf.claim(claim)) ?? {};
+  setTurn(state, claim, clientsAhead(state, claim, random, agentId), { isFirstOfSize });
+}
+
+/**
+ * A claim that is the first of its size has its turn as soon as it has a plan. No task of its own
+ * will leave room for it, so it could wait forever for a moment when its role's share is smallest.
+ */
+export function reviewTurn({ state, random }: Turn, claim: ClaimRow): void {
+  const turn = state.claims.turns.get(keyOf.claim(claim));
+  if (turn ? turn.isFirstOfSize && turn.ahead.size > 0 : !runsSameSize(state, claim))
+    setTurn(state, claim, aheadOf(state, claim, { random }), { isFirstOfSize: true });
+}
+
+function setTurn(
+  { claims }: MasterState,
+  claim: ClaimRow,
+  clients: readonly Client[],
+  { isFirstOfSize }: Pick<ClaimTurn, "isFirstOfSize">,
+): void {
+  claims.work -= ORDER_WORK * clients.length;
+  claims.turns.set(keyOf.claim(claim), { ahead: new Set(clients.map(clientKey)), isFirstOfSize });
+}
+
+/** Nobody goes before a claim that preempts: its victims were stopped for it alone. */
+export function keepTurn({ claims }: MasterState, key: string): void {
+  claims.turns.set(key, { ahead: new Set(), isFirstOfSize: true });
+}
+
+/** Whether the client already runs work that is as large as what must start at once. */
+function runsSameSize(state: MasterState, claim: ClaimRow): boolean {
+  const least = timesOf(claim, SAME_SIZE * (claim.together ? claim.count : 1));
+  if (!containsQuantities(allocationOf(state).useOrder().useOf(claim), least)) return false;
+  const tasks = state.index.tasksOfFramework(claim.frameworkId);
+  state.claims.work -= tasks.length >> 2;
+  return tasks.some(isSameSizeAs(claim));
+}
+
+/** Finds the tasks of the claim's client that are about as large as its instances, or larger. */
+export function isSameSizeAs(claim: ClaimRow): (task: TaskRow) => boolean {
+  const least = timesOf(claim, SAME_SIZE);
+  return (task) =>
+    task.role === claim.role &&
+    task.frameworkId === claim.frameworkId &&
+    holdsResources(task) &&
+    containsQuantities(quantitiesOf(task.resources), least);
+}
+
+/** Thousandths for so many instances. */
+export function timesOf({ resources }: ClaimRow, count: number): Quantities {
+  return scaleQuantities(resources, count);
+}
+
+/** What the owners of the tasks lose that must end for a gang, or for one instance on the agent. */
+function lossesFor(state: MasterState, claim: ClaimRow, agentId: AgentId | undefined): Shift[] {
+  const all = state.index.holdsOfClaim(keyOf.claim(claim));
+  const holds = claim.together
+    ? all.slice(0, SAMPLED_HOLDS)
+    : all.filter((hold) => hold.agentId === (agentId ?? all[0]?.agentId));
+  const factor = claim.together ? -all.length / holds.length : -1;
+  return holds.flatMap((hold) => {
+    const wanted = timesOf(claim, claim.together ? hold.instances : 1);
+    let room = quantitiesOf(hold.resources);
+    const shifts: Shift[] = [];
+    for (const task of state.index.tasksOfAgent(hold.agentId)) {
+      if (containsQuantities(room, wanted)) break;
+      const mayEnd = holdsResources(task) && endMsOf(state, task) !== NEVER;
+      // The claim's own client gains nothing from its own tasks.
+      if (!mayEnd || clientKey(task) === clientKey(claim)) continue;
+      const freed = quantitiesOf(task.resources);
+      room = addQuantities(room, freed);
+      shifts.push({ client: task, thousandths: scaleQuantities(freed, factor) });
+    }
+    return shifts;
+  });
+}
