@@ -24,6 +24,7 @@ const BUNDLES = {
   "570e928": "worker-570e928.mjs",
   ab29c742: "ab29c742-worker.mjs",
   "88ec2754": "88ec2754-worker.mjs",
+  "4753b7ef": "4753b7ef-worker.mjs",
 };
 
 async function current(): Promise<string> {
@@ -76,6 +77,8 @@ test.each([
   ["object", "ab29c742"],
   ["edge", "88ec2754"],
   ["object", "88ec2754"],
+  ["edge", "4753b7ef"],
+  ["object", "4753b7ef"],
 ] as const)(
   "while only the %s is newer than %s, frameworks, agents and operators are served",
   async (newer, release) => {

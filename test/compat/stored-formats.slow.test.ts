@@ -62,7 +62,7 @@ async function expectOldAnswers(folder: string, except: readonly string[] = []):
   }
 }
 
-test.each([2, 3, 4, 5, 7, 8, 11, 12])(
+test.each([2, 3, 4, 5, 7, 8, 11, 12, 13])(
   "a cluster of format %i answers as its own release did",
   async (format) => {
     const folder = unpackArchive(`format-${format}`);
@@ -70,6 +70,19 @@ test.each([2, 3, 4, 5, 7, 8, 11, 12])(
     await expectOldAnswers(folder);
   },
 );
+
+test("the previous release refuses a cluster that today's has started, and harms nothing", async () => {
+  const folder = unpackArchive("format-13");
+  await start(folder);
+  await expectOldAnswers(folder);
+  await start(folder, unpackBundle("4753b7ef", "worker"));
+  expect(await weigh(1)).toBeGreaterThanOrEqual(500);
+  await expect
+    .poll(() => readFileSync(join(folder, "log"), "utf8"))
+    .toContain("a newer release of Rimrock");
+  await start(folder);
+  await expectOldAnswers(folder);
+});
 
 /** One commit of about 200,000 characters, so twenty make a checkpoint. */
 async function weigh(weight: number): Promise<number> {
