@@ -109,6 +109,7 @@ const forms: { readonly [K in ListKind]: ListForm<K> } = {
       "lacks",
       "networks",
       "allowed_capabilities",
+      "maintenance",
       "measured",
       ...held,
     ],

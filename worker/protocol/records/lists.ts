@@ -50,6 +50,8 @@ export interface ListedAgent
    * commas. Absent if it grants all, runs no images itself, or is of an earlier release.
    */
   readonly allowed_capabilities?: string | undefined;
+  /** Its machine's maintenance window, if one is scheduled. It may have no end. */
+  readonly maintenance?: { readonly start: Time; readonly end?: Time | undefined } | undefined;
   /** Absent unless its tasks have recent samples. */
   readonly measured?: Measured | undefined;
 }

@@ -3,7 +3,7 @@
 import { sightOf } from "../../../api/authorizer.ts";
 import type { Sight } from "../../../api/rights/actions.ts";
 import { resourcesSeen } from "../../../api/rights/seen-roles.ts";
-import { agentDomain } from "../../../core/facts/agent.ts";
+import { agentDomain, machineOf } from "../../../core/facts/agent.ts";
 import { frameworkInfo } from "../../../core/facts/framework.ts";
 import { lacksIn } from "../../../core/facts/isolation.ts";
 import { holdingSeen } from "../../../core/facts/seen.ts";
@@ -78,6 +78,7 @@ export function* searchAgents(
           platform: entry.row?.platform,
           networks: entry.row?.networks,
           allowed_capabilities: entry.row?.allowedCapabilities,
+          maintenance: entry.row && maintenanceOf(state, entry.row),
           measured: query.fields?.includes("measured") === false ? undefined : measuredOf(entry),
         },
       ),
@@ -113,6 +114,14 @@ function goneRecord({ id, name, state, sinceMs }: AgentEntry): Partial<ListedAge
     total: {},
     reserved: {},
   };
+}
+
+function maintenanceOf(state: MasterState, agent: AgentRow): ListedAgent["maintenance"] {
+  const machine = state.tables.machine.size > 0 && machineOf(state, agent);
+  if (!machine) return undefined;
+  const startMs = Number(BigInt(machine.startNs) / 1_000_000n);
+  const end = machine.durationNs && timeOf(startMs + Number(machine.durationNs) / 1e6);
+  return { start: timeOf(startMs), end };
 }
 
 function freeOf({ row, state, held }: AgentEntry, sees: Sight | undefined): Amounts {
