@@ -71,6 +71,40 @@ test("work that ends in time passes work of its size that does not, up to the wi
   expect(["unlimited", "late", "short"].map(agentsOf)).toEqual([[], [], ["a"]]);
 });
 
+test("a plan leaves out the machines whose window the run would reach into", async () => {
+  const { cluster } = await clusterOf("a", "b");
+  const plan = (fields) => cluster.operator.runs.plan({ command: "x", cpus: 2, ...fields });
+  await cluster.cli("maintenance schedule a --in 20m --for 1h");
+  const long = { timeLimitSeconds: HOUR };
+  const pair = { instances: 2, gang: {} };
+  expect(await plan(long)).toMatchObject({ starts: "NOW", agents: [{ hostname: "b" }] });
+  for (const fits of [{}, { timeLimitSeconds: 600 }, { ...long, timeoutSeconds: 600 }])
+    expect((await plan({ ...pair, ...fits })).starts).toBe("NOW");
+  const graceful = { timeLimitSeconds: 1_100, taskKillGracePeriodSeconds: 200 };
+  for (const late of [long, { timeoutSeconds: HOUR }, graceful])
+    expect(await plan({ ...pair, ...late })).toMatchObject({
+      starts: "LATER",
+      sentence: expect.stringMatching(/Agent a matches, but is scheduled for maintenance at/),
+    });
+  await cluster.cli("maintenance schedule b --in 1m");
+  expect((await plan(long)).sentence).toMatch(/^Agent . matches, but is [^.]*maintenance/);
+  await cluster.cli("maintenance schedule a --in 1s --for 1s");
+  await cluster.advance("3s");
+  expect(await plan(long)).toMatchObject({ starts: "NOW", agents: [{ hostname: "a" }] });
+});
+
+test("a retry's timeout counts from the retry, so its claim can use the time before a window", async () => {
+  const { cluster, submit } = await clusterOf("a");
+  await submit("again", { cpus: 2, timeoutSeconds: 600 });
+  await cluster.advance("30min");
+  await submit("blocker", { cpus: 1, timeLimitSeconds: 120 });
+  await cluster.cli("maintenance schedule a --in 20m --for 1h");
+  await cluster.cli("runs retry again");
+  await cluster.advance("10s");
+  const { claims } = await cluster.operator.allocation.claims();
+  expect(claims).toMatchObject([{ agents: [{ hostname: "a" }] }]);
+});
+
 test("backfill starts nothing that reaches into a window", async () => {
   const { cluster, submit, agentsOf } = await clusterOf("a", "b");
   await submit("blocker", { cpus: 2, timeLimitSeconds: 2 * HOUR, attributes: { hostname: "b" } });

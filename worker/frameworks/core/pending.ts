@@ -46,6 +46,8 @@ export interface Pending {
   readonly limitSeconds?: number | undefined;
   /** When all of it is stopped, whether it has started or not. */
   readonly deadlineMs?: number | undefined;
+  /** When a retry set that deadline. */
+  readonly retriedMs?: number | undefined;
   /** The ids of the only agents that it can use. */
   readonly agents?: readonly string[] | undefined;
   /** Where its other instances run. Called only for a constraint that counts them. */
@@ -86,9 +88,9 @@ export function claimOf(
     homeRegion,
   }: { readonly avoided: readonly string[]; readonly homeRegion: string | undefined },
 ): sharing.Claim | undefined {
-  const { id, needs, count, together, agents } = pending;
+  const { id, needs, count, together, agents, retriedMs, sinceMs } = pending;
   // Not the time that is left, because a claim that changes loses its holds.
-  const limitSeconds = (limitMsOf(pending, pending.sinceMs) ?? Infinity) / 1_000;
+  const limitSeconds = (limitMsOf(pending, retriedMs ?? sinceMs) ?? Infinity) / 1_000;
   const resources = resourcesOf(needs);
   const amounts = Object.entries(resources);
   const isHoldable =

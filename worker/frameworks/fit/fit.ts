@@ -9,6 +9,7 @@ import type { RunFit } from "../../protocol/runs.ts";
 import type { Operator } from "../../sdk/operator.ts";
 import { type Capacity, capacityFor, type KnownAgent } from "../../sdk/placement/capacity.ts";
 import { unavailableText } from "../../sdk/placement/failure-text.ts";
+import { maintenanceConflict } from "../../sdk/placement/maintenance.ts";
 import { type Needs, totalScalars } from "../../sdk/placement/needs.ts";
 import type { Site } from "../../sdk/placement/site.ts";
 import { groupsOf } from "../../std/groups.ts";
@@ -23,6 +24,7 @@ import {
   type Survey,
   surveyMachines,
   times,
+  windowOf,
   withRoom,
 } from "./survey.ts";
 
@@ -33,6 +35,8 @@ const AGENTS_NAMED = 10;
 export interface FitContext {
   readonly operator: Operator;
   state(): { readonly session: Session };
+  /** If set, machines whose maintenance window the work would reach into count as unavailable. */
+  readonly timing?: { readonly nowMs: number; readonly limitMs: number | undefined };
 }
 
 /** The agents and quotas at one moment. `allocate` lets several definitions compete for them. */
@@ -45,6 +49,8 @@ export class FitCheck {
   readonly #empty: readonly KnownAgent[];
   /** By the id of each active agent. */
   readonly #active = new Map<string, { readonly machine: Machine; free: Amounts }>();
+  /** The agents that are left out of those because of maintenance, and why. */
+  readonly #closed = new Map<Machine, string>();
 
   static async read(
     context: FitContext,
@@ -53,17 +59,20 @@ export class FitCheck {
   ): Promise<FitCheck> {
     const limit = AGENTS_READ[agents];
     const survey = await surveyMachines(context.operator, { limit, wantsDetails });
-    return new FitCheck(survey, context.state().session, limit);
+    return new FitCheck(survey, context, limit);
   }
 
-  private constructor(survey: Survey, { homeRegion }: Session, limit: number) {
+  private constructor(survey: Survey, context: FitContext, limit: number) {
     this.survey = survey;
     this.quota = new Quota(survey.roles);
     this.isPartial = !survey.isComplete && limit < AGENTS_READ.all;
-    this.#homeRegion = homeRegion;
+    this.#homeRegion = context.state().session.homeRegion;
     this.#empty = survey.machines.map(emptied);
-    for (const machine of survey.machines.filter(({ state }) => state === "ACTIVE"))
-      this.#active.set(machine.id, { machine, free: minus(machine.total, machine.allocated) });
+    for (const machine of survey.machines.filter(({ state }) => state === "ACTIVE")) {
+      const conflict = context.timing && maintenanceConflict(windowOf(machine), context.timing);
+      if (conflict) this.#closed.set(machine, conflict.phrase);
+      else this.#active.set(machine.id, { machine, free: minus(machine.total, machine.allocated) });
+    }
   }
 
   /** A message, if the instances together exceed a quota limit. */
@@ -136,9 +145,10 @@ export class FitCheck {
   /** Leads the `sentence` of `place` with the agents that match but take no tasks. */
   withUnavailable(needs: Needs, sentence: string): string {
     const matches = (machine: Machine): boolean => this.matches(machine, needs);
-    const lead = unavailableText(
-      this.survey.machines.filter((it) => it.state !== "ACTIVE" && matches(it)),
-    );
+    const [closed, why] = [...this.#closed].find(([machine]) => matches(machine)) ?? [];
+    const lead = closed
+      ? `Agent ${closed.hostname} matches, but is ${why}. See \`rimrock maintenance status\`.`
+      : unavailableText(this.survey.machines.filter((it) => it.state !== "ACTIVE" && matches(it)));
     if (lead === undefined) return sentence;
     return [...this.#active.values()].some((it) => matches(it.machine))
       ? `${lead} ${sentence}`

@@ -27,6 +27,7 @@ const FIELDS = [
   // The newest fields come last.
   "networks",
   "allowed_capabilities",
+  "maintenance",
 ] as const;
 /** Only GET_AGENTS has ports and kinds of disks, and it cannot be paged. */
 const DETAILED_MAX = 1_000;
@@ -86,6 +87,14 @@ async function searchAgents({ records }: Operator, limit: number) {
 export function askWhy(operator: Operator, needs: Needs, named?: number): Promise<WhyAnswer> {
   const resources = Array.from(totalScalars(needs), (pair) => pair.join(":")).join(";");
   return operator.records.read("GET /why", { role: needs.role, resources, named });
+}
+
+/** The machine's maintenance window, as its offers have it. */
+export function windowOf({ maintenance }: Machine): mesos.Unavailability | undefined {
+  if (maintenance === undefined) return undefined;
+  const timeOf = (ms: number) => ({ nanoseconds: BigInt(ms) * 1_000_000n });
+  const [startMs, { end }] = [Date.parse(maintenance.start), maintenance];
+  return { start: timeOf(startMs), duration: end ? timeOf(Date.parse(end) - startMs) : undefined };
 }
 
 /** The machine with nothing running on it. */

@@ -14,6 +14,8 @@ import {
   runStates,
 } from "../../protocol/runs.ts";
 import { TASK_SIGNALS, taskSignalOf } from "../../protocol/signals.ts";
+import { tasksOf } from "../../sdk/run-task.ts";
+import { least } from "../../std/least.ts";
 import { textHash } from "../../std/text-hash.ts";
 import type { BuiltIn, Visit } from "../built-in.ts";
 import { needsFor } from "../core/tenants.ts";
@@ -38,6 +40,7 @@ import { runsCore } from "./core/core.ts";
 import { dependenciesOf } from "./core/dependencies.ts";
 import { runningInstances } from "./core/interruptions.ts";
 import type { RunsKinds } from "./core/kinds.ts";
+import { limitSecondsOf } from "./core/offers.ts";
 import type { RunRow } from "./core/rows.ts";
 import { findRun, listedRun, listInstances, listRuns, shownRun } from "./core/selectors.ts";
 import { parseRun, parseUpdate } from "./definition.ts";
@@ -80,7 +83,11 @@ const ROUTES: Handlers<Visit<RunsKinds>, keyof RunRoutes> = {
     const needs = needsFor(c.env.caller, needsOf(definition));
     const { instances = RUN_DEFAULTS.instances, parallel = instances } = definition;
     const count = Math.min(instances, parallel);
-    const fit = await (definition.gang ? gangFitOf : fitOf)(c.env, needs, count);
+    const hasSidecars = tasksOf(definition).some((it) => it.sidecar);
+    const seconds = least([limitSecondsOf(definition, { hasSidecars }), definition.timeoutSeconds]);
+    const timing = { nowMs: c.env.nowMs(), limitMs: seconds && seconds * 1_000 };
+    const context = { operator: c.env.operator, state: () => c.env.state(), timing };
+    const fit = await (definition.gang ? gangFitOf : fitOf)(context, needs, count);
     // The master has checked the quota for one member, and the plan only the visible roles for all.
     const isUnsure = definition.gang && count > 1 && fit.starts === "NOW" && sightOf(c.env.caller);
     return isUnsure ? { ...fit, sentence: `${fit.sentence} ${HIDDEN_GUARANTEES}` } : fit;

@@ -185,6 +185,7 @@ export function retryRun(turn: RunsTurn, caller: Caller, given: string): RunsKin
     author,
     needs,
     deadlineMs: deadlineOf(definition, nowMs),
+    retriedMs: definition.timeoutSeconds && nowMs,
   };
   const full = totalsRefusal(state, run);
   if (full !== undefined) return conflict(`${full}.`);

@@ -52,15 +52,23 @@ export function claimIdOf({ id }: Pick<RunRow, "id">): string {
   return runClaimId(id);
 }
 
+/** The time limit of an attempt, with the time that stopping it may take. */
+export function limitSecondsOf(
+  run: Pick<RunRow, "timeLimitSeconds" | "taskKillGracePeriodSeconds">,
+  { hasSidecars }: { readonly hasSidecars?: boolean },
+): number | undefined {
+  const stopSeconds = (run.taskKillGracePeriodSeconds ?? GRACE_SECONDS) * (hasSidecars ? 2 : 1);
+  return run.timeLimitSeconds && run.timeLimitSeconds + stopSeconds;
+}
+
 function pendingOf(state: State, run: RunRow): Pending {
-  const { id, needs, author, user, createdMs: sinceMs, timeLimitSeconds, deadlineMs } = run;
-  const stopSeconds = (run.taskKillGracePeriodSeconds ?? GRACE_SECONDS) * (run.hasSidecars ? 2 : 1);
-  const limitSeconds = timeLimitSeconds && timeLimitSeconds + stopSeconds;
+  const { id, needs, author, user, createdMs: sinceMs, deadlineMs, retriedMs, hasSidecars } = run;
+  const limitSeconds = limitSecondsOf(run, { hasSidecars });
   const name = `run ${id}`;
   const size = run.gang
     ? { count: state.wantedCount(run), together: true, perAgent: needs.perAgent }
     : { count: 1 };
-  const times = { sinceMs, limitSeconds, deadlineMs };
+  const times = { sinceMs, limitSeconds, deadlineMs, retriedMs };
   return { id: claimIdOf(run), name, needs, ...size, author, user, ...times };
 }
 

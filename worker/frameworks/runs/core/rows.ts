@@ -65,6 +65,8 @@ export interface RunRow extends Row, Owned, QueueSettings {
   readonly author: Author;
   readonly needs: Needs;
   readonly instances: number;
+  /** When it was last retried, if it has a timeout, which then counts anew. */
+  readonly retriedMs?: number | undefined;
   /** Over the instances that count towards the totals. */
   readonly tasks: number;
   /** They stop after the other tasks, so an attempt may take a second grace period. */
