@@ -6,8 +6,8 @@ import { unreachable } from "../../std/assert.ts";
 import type { FrameworkRow, OfferMinimum } from "../state/rows.ts";
 
 /** Mesos' default `min_allocatable_resources`: 0.01 cpus or 32 MB; either suffices. */
-const LEAST_CPUS = 10;
-const LEAST_MEM = 32_000;
+export const LEAST_CPUS = 10;
+export const LEAST_MEM = 32_000;
 export const DEFAULT_MINIMUM: OfferMinimum["anyOf"] = [{ cpus: LEAST_CPUS }, { mem: LEAST_MEM }];
 
 /** The default minimum for the engine: one bit for each amount that reaches it. */

@@ -175,7 +175,10 @@ export function applyRules(candidate: Candidate, free: Resources): Verdict {
  * Whether the client could be offered another's offer once that is rescinded. Not if it has
  * declined those resources, or if its limit is used up and the offer does not count towards it.
  */
-export function couldUse(candidate: Candidate, offer: OfferRow): boolean {
+export function couldUse(
+  candidate: Candidate,
+  offer: Pick<OfferRow, "role" | "resources">,
+): boolean {
   const { state, role, agent } = candidate;
   const general = [capabilityRule, constraintRule];
   if (general.some((rule) => rule.allow(candidate, offer.resources) === undefined)) return false;
