@@ -5,6 +5,7 @@ import type { WhatIfFacts } from "../core/operator/rimrock/what-if/what-if.ts";
 import type { Explained, Finding, NamedClient } from "../core/operator/rimrock/why/finding.ts";
 import { HIDDEN_NAME } from "../core/operator/rimrock/why/hidden.ts";
 import type { WhyFacts } from "../core/operator/rimrock/why/why.ts";
+import { waitsForText } from "../core/records/waits-for.ts";
 import { shortId } from "../protocol/ids.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { unreachable } from "../std/assert.ts";
@@ -31,7 +32,9 @@ export function whatIfInWords(facts: WhatIfFacts): rimrock.WhatIfAnswer {
 }
 
 function inWords(group: Explained): rimrock.WhyGroup {
-  return { ...group, ...wordsOf(group, agentName(group), group) };
+  const { waitsFor, ...facts } = group;
+  const { text, help } = wordsOf(group, agentName(group), group);
+  return { ...facts, text: waitsFor ? `${text} ${waitsForText(waitsFor)}` : text, help };
 }
 
 interface Words {

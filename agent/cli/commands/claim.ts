@@ -11,6 +11,7 @@ import { concernFlags } from "../toolkit/command-line/concern-flags.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
 import { counted, type Page, printPage, warn } from "../toolkit/terminal/print.ts";
+import { percent } from "../toolkit/terminal/reasons.ts";
 import { findAmong } from "./describe/find.ts";
 
 const list = defineList({
@@ -27,7 +28,9 @@ STATE is one of:
   impossible  it does not fit on the current agents or within its quota, and blocks nobody
 
 START is the latest expected start. It is known only if all the tasks that the claim waits for
-(BLOCKERS) have time limits. VICTIMS are the tasks that are being preempted for it.`,
+(BLOCKERS) have time limits, and no other work can go first. VICTIMS are the tasks that are being
+preempted for it. BEHIND is the role or framework that gets freed resources first, with its
+weighted share and the claim's own.`,
   flags: { role: concernFlags.role, framework: concernFlags.framework },
   examples: ["rimrock claim list", "rimrock claim list --role lab -o wide"],
   changedBy: [],
@@ -46,6 +49,7 @@ START is the latest expected start. It is known only if all the tasks that the c
         START: ({ expected_start }) => expected_start ?? "-",
         BLOCKERS: ({ blocker_count }) => String(blocker_count),
         VICTIMS: ({ victim_count }) => String(victim_count),
+        BEHIND: (claim) => behindText(claim) ?? "-",
       },
       wide: { CLAIM: claimRef, REASON: ({ reason }) => reason },
       empty:
@@ -124,6 +128,13 @@ export function taskRows(tasks: readonly ClaimTask[], count: number): string[][]
   ]);
   const more = count - tasks.length;
   return more > 0 ? [...rows, [counted(more, "other task")]] : rows;
+}
+
+function behindText({ waits_for: rival }: ListedClaim): string | undefined {
+  if (rival === undefined || rival.cause === "HIDDEN") return rival && "other work";
+  const name = rival.framework ?? rival.role;
+  if (!("share" in rival)) return `${name} (${rival.cause.toLowerCase()})`;
+  return `${name} (${percent(rival.share)} vs. ${percent(rival.own_share)})`;
 }
 
 function heldText({ held }: ListedClaim): string | undefined {

@@ -11,8 +11,10 @@ import type { ClaimObstacle, ClaimRow, HoldRow, PlanRow } from "../state/claim-r
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
-import { blockersOf } from "./blockers.ts";
+import { blockersOf, UNKNOWN } from "./blockers.ts";
 import { isFinal, lineOf } from "./line.ts";
+import { Fitter } from "./openings.ts";
+import { Rivals } from "./rivals.ts";
 
 export { isFinal };
 
@@ -30,15 +32,21 @@ export type ClaimStatus =
   /** It has stalled, and until `resumesMs` waits for no task that may run for over a day. */
   | { readonly state: "PAUSED"; readonly cause: "STALLED"; readonly resumesMs: number };
 
-export interface ClaimStanding {
+/** At most one of the two is set, and neither without holds. */
+export interface Outlook {
+  /** The latest time at which all its waiting instances have their resources. */
+  readonly expectedStartMs?: number | undefined;
+  /** PARTIAL: it holds for only some of its instances. CONTESTED: other work can go first. */
+  readonly doubt?: "NO_TIME_LIMIT" | "PARTIAL" | "CONTESTED" | "MAINTENANCE";
+}
+
+export interface ClaimStanding extends Outlook {
   readonly claim: ClaimRow;
   /** From 1. Absent if it never fits, or waits behind a claim of the same framework and role. */
   readonly place: number | undefined;
   readonly status: ClaimStatus;
   /** One for each agent of its plan. */
   readonly holds: readonly HoldRow[];
-  /** When all its holds are full. Absent without holds, or if a blocker has no time limit. */
-  readonly expectedStartMs: number | undefined;
 }
 
 /** How long the holds of a disconnected framework last. */
@@ -48,25 +56,68 @@ export const DISCONNECTED_HOLD_MS = 30_000;
 export function claimStandings(state: MasterState, nowMs: number): readonly ClaimStanding[] {
   const places = new Map(lineOf(state).map((claim, at) => [claim, at + 1]));
   const others = state.tables.claim.rows().filter((claim) => !places.has(claim));
-  return [...places.keys(), ...others].map((claim) => {
-    const holds = state.index.holdsOfClaim(keyOf.claim(claim));
-    const startMs = readyMsOf(holds);
-    return {
-      claim,
-      place: places.get(claim),
-      status: statusOf(state, claim, nowMs),
-      holds,
-      expectedStartMs: startMs === undefined ? undefined : Math.max(nowMs, startMs),
-    };
-  });
+  const rivals = new Rivals(state, nowMs);
+  return [...places.keys(), ...others].map((claim) => ({
+    claim,
+    place: places.get(claim),
+    status: statusOf(state, claim, nowMs),
+    holds: state.index.holdsOfClaim(keyOf.claim(claim)),
+    ...outlookOf(state, claim, { nowMs, rivals }),
+  }));
+}
+
+/** Promises a start only if nothing that the master knows of can delay it. */
+export function outlookOf(
+  state: MasterState,
+  claim: ClaimRow,
+  { nowMs, rivals }: { readonly nowMs: number; readonly rivals: Rivals },
+): Outlook {
+  const key = keyOf.claim(claim);
+  const [holds, plan] = [state.index.holdsOfClaim(key), state.tables.plan.get(key)];
+  const waiting = waitingOf(claim, plan);
+  if (holds.length === 0 || waiting === 0) return {};
+  if (plan?.catchUp && plan.catchUp.cause !== "MORE") return { doubt: "PARTIAL" };
+  const fitter = new Fitter(state, claim);
+  const agents = holds.flatMap(({ agentId }) => state.tables.agent.get(agentId) ?? []);
+  // It holds for further work too, and takes the first room itself.
+  const takesFirst = plan?.catchUp !== undefined && !claim.together;
+  const times = takesFirst
+    ? agents.map((agent) => fitter.openingsOf(agent)[0]?.readyMs ?? UNKNOWN)
+    : holds.map(({ readyMs = UNKNOWN }) => readyMs);
+  const readyMs = takesFirst ? Math.min(...times) : (readyMsOf(holds) ?? UNKNOWN);
+  if (readyMs >= UNKNOWN) return { doubt: "NO_TIME_LIMIT" };
+  const startMs = Math.max(nowMs, readyMs);
+  const isLate = agents.some((agent, at) =>
+    fitter.meetsMaintenance(agent, claim.together ? startMs : Math.min(startMs, times[at] ?? 0)),
+  );
+  if (isLate) return { doubt: "MAINTENANCE" };
+  // Each separate instance has a turn of its own, unless tasks are preempted for all at once.
+  const isLastTurn =
+    claim.together || waiting === 1 || state.index.victims().some((it) => isVictimOf(claim, it));
+  const isContested =
+    rivals.mayBePassed(claim, { isLastTurn }) ||
+    rivals.holdersBefore(claim).some((earlier) => !isDoneBy(state, earlier, startMs));
+  return isContested ? { doubt: "CONTESTED" } : { expectedStartMs: startMs };
+}
+
+/** Otherwise a claim that is earlier in the line may move to the room of a later one. */
+function isDoneBy({ index }: MasterState, claim: ClaimRow, atMs: number): boolean {
+  const holds = index.holdsOfClaim(keyOf.claim(claim));
+  const held = holds.reduce((sum, { instances }) => sum + instances, 0);
+  return held >= mostOf(claim) && (readyMsOf(holds) ?? UNKNOWN) <= atMs;
+}
+
+export function isVictimOf({ frameworkId, id }: ClaimRow, { preemption }: TaskRow): boolean {
+  return preemption?.frameworkId === frameworkId && preemption.claimId === id;
 }
 
 export function statusOf(state: MasterState, claim: ClaimRow, nowMs: number): ClaimStatus {
   const key = keyOf.claim(claim);
   const plan = state.tables.plan.get(key);
   const obstacle = plan?.obstacle;
-  if (state.index.holdsOfClaim(key).length > 0) return { state: "HOLDING" };
+  // A claim that catches up already holds for further work while it is delivered.
   if (waitingOf(claim, plan) === 0) return { state: "DELIVERED" };
+  if (state.index.holdsOfClaim(key).length > 0) return { state: "HOLDING" };
   if (obstacle !== undefined && isFinal(obstacle)) return { state: "NEVER_FITS", obstacle };
   const cause = pauseOf(state, claim, nowMs);
   if (cause !== undefined) return { state: "PAUSED", cause };

@@ -5,36 +5,47 @@
 
 import type { EventBody, TypeOf } from "../../protocol/records/events.ts";
 import { isFinal } from "../claim/standing.ts";
-import type { ClaimRow, PlanRow } from "../state/claim-rows.ts";
+import type { ClaimObstacle, ClaimRow, PlanRow } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
 import { claimKey, keyOf, type Tables } from "../state/tables.ts";
 import { claimRecord } from "./claim.ts";
 import { obstacleReason } from "./claim-reason.ts";
 import type { TableChange, TurnView } from "./turn-view.ts";
 
-/** The sequence numbers of the claims that were reported as holding. */
-const reported = new WeakMap<Tables, Set<number>>();
+/** The sequence numbers of claims. */
+interface Reported {
+  readonly holding: Set<number>;
+  /** These are too large only between the times when they catch up, which is no news. */
+  readonly oversize: Set<number>;
+}
+
+const reported = new WeakMap<Tables, Reported>();
 
 export function claimEvents(view: TurnView): readonly EventBody[] {
   const { tables } = view.state;
   if (tables.claim.size === 0 && !view.changes.some(({ table }) => table === "claim")) return [];
-  const holding = reported.get(tables) ?? new Set<number>();
-  reported.set(tables, holding);
+  const { holding, oversize } = reported.get(tables) ?? { holding: new Set(), oversize: new Set() };
+  reported.set(tables, { holding, oversize });
   const events: EventBody[] = [];
   const add = (type: TypeOf<"claim">, row: ClaimRow, reason?: string): void => {
     events.push({ type, claim: claimRecord(row, view.framework(row.frameworkId)), reason });
   };
   /** The plans that the turn has changed, as they were before it. */
   const plans = new Map<string, PlanRow | undefined>();
+  /** The obstacles of the claims that have begun to catch up despite them. */
+  const waived = new Map<string, ClaimObstacle>();
   for (const { table, before, after } of view.changes) {
     if (table === "plan") {
       const row = before ?? after;
       if (row && !plans.has(keyOf.plan(row))) plans.set(keyOf.plan(row), before);
+      if (after?.catchUp && before?.obstacle?.type === "TOO_LARGE")
+        waived.set(keyOf.plan(after), before.obstacle);
     } else if (table === "claim" && after && !before) add("claim.added", after);
     else if (table === "claim" && before && !after) {
       const { offered = 0, served = 0 } = plans.get(keyOf.claim(before)) ?? {};
       add(offered + served > 0 ? "claim.served" : "claim.withdrawn", before);
       holding.delete(before.seq);
+      oversize.delete(before.seq);
     } else if (table === "hold" && after && tables.hold.has(keyOf.hold(after))) {
       const claim = tables.claim.get(claimKey(after.frameworkId, after.claimId));
       if (claim === undefined || holding.has(claim.seq)) continue;
@@ -43,8 +54,11 @@ export function claimEvents(view: TurnView): readonly EventBody[] {
     }
   }
   for (const [key, before] of plans) {
-    const [claim, obstacle] = [tables.claim.get(key), tables.plan.get(key)?.obstacle];
-    if (claim && obstacle && isFinal(obstacle) && !(before?.obstacle && isFinal(before.obstacle)))
+    const claim = tables.claim.get(key);
+    const obstacle = waived.get(key) ?? tables.plan.get(key)?.obstacle;
+    if (!claim || !obstacle || (obstacle.type === "TOO_LARGE" && oversize.has(claim.seq))) continue;
+    if (waived.has(key)) oversize.add(claim.seq);
+    if (isFinal(obstacle) && !(before?.obstacle && isFinal(before.obstacle)))
       add(
         "claim.impossible",
         claim,

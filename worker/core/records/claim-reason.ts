@@ -1,14 +1,19 @@
 /** Says why a claim has not started, without naming another framework or a hidden role. */
 
+import type { WaitsFor } from "../../protocol/records/claims.ts";
 import { unreachable } from "../../std/assert.ts";
 import { formatCount, formatNumber, formatSpan } from "../../std/readable.ts";
 import type { HoldShortage } from "../claim/shortage.ts";
 import type { ClaimStanding } from "../claim/standing.ts";
 import type { ClaimObstacle, ClaimRow } from "../state/claim-rows.ts";
 import { quotaReason, type Reader, shortageReason } from "./quota-reason.ts";
+import { waitsForText } from "./waits-for.ts";
 
 interface Waits {
   readonly nowMs: number;
+  readonly waitsFor: WaitsFor | undefined;
+  /** Why it waits for only some of its instances. */
+  readonly partial: keyof typeof PARTS | undefined;
   /** The numbers of tasks that must end by themselves, and that are being preempted. */
   readonly blockers: number;
   readonly victims: number;
@@ -26,7 +31,26 @@ const PAUSES = {
     "back of the queue.",
 } as const;
 
+const PARTS = {
+  TOO_LARGE:
+    "Only some of its instances fit, even on idle agents. Request fewer resources, or add agents.",
+  NO_ROOM: "There is room for only some of its instances. Free some resources, or add agents.",
+} as const;
+
+const DOUBTS = {
+  NO_TIME_LIMIT: "not all of those tasks have a time limit",
+  PARTIAL: "it holds resources for only some of its instances",
+  CONTESTED: "other work that wants resources can still go first",
+  MAINTENANCE: "it could run into the maintenance window of an agent",
+} as const;
+
 export function claimReason(standing: ClaimStanding, waits: Waits): string {
+  const { partial, waitsFor } = waits;
+  const causes = [partial && PARTS[partial], waitsFor && waitsForText(waitsFor)];
+  return [...causes, statusReason(standing, waits)].filter(Boolean).join(" ");
+}
+
+function statusReason(standing: ClaimStanding, waits: Waits): string {
   const { claim, status, place } = standing;
   const { shortage, seesRole } = waits;
   switch (status.state) {
@@ -62,17 +86,21 @@ function stalledReason(leftMs: number): string {
   );
 }
 
-function holdingReason({ holds, expectedStartMs }: ClaimStanding, waits: Waits): string {
+function holdingReason(standing: ClaimStanding, waits: Waits): string {
+  const { holds, expectedStartMs, doubt = "NO_TIME_LIMIT" } = standing;
   const { nowMs, blockers, victims } = waits;
   const agents = formatCount(holds.length, "agent");
-  if (blockers + victims === 0) return `Resources on ${agents} are about to be offered to it.`;
+  if (blockers + victims === 0)
+    return waits.waitsFor
+      ? `It gets what is left of the resources on ${agents}.`
+      : `Resources on ${agents} are about to be offered to it.`;
   const parts = [
     ...(victims > 0 ? [`preempting ${formatCount(victims, "task")}`] : []),
     ...(blockers > 0 ? [`waiting for up to ${formatCount(blockers, "task")} to finish`] : []),
   ];
   const start =
     expectedStartMs === undefined
-      ? "The start time is unknown, because not all of those tasks have a time limit."
+      ? `The start time is unknown, because ${DOUBTS[doubt]}.`
       : `Expected to start within ${formatSpan(Math.max(1_000, expectedStartMs - nowMs))}.`;
   return `Holding resources on ${agents}, and ${parts.join(" and ")}. ${start}`;
 }

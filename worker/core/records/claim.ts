@@ -9,6 +9,7 @@ import type {
   ClaimStatus,
   ClaimTask,
   ListedClaim,
+  WaitsFor,
 } from "../../protocol/records/claims.ts";
 import { type FrameworkRef, timeOf } from "../../protocol/records/records.ts";
 import { quantitiesOf } from "../../resources/quantities.ts";
@@ -16,17 +17,19 @@ import { defined } from "../../std/assert.ts";
 import { formatCount } from "../../std/readable.ts";
 import { endMsOf, UNKNOWN } from "../claim/blockers.ts";
 import { hasPort } from "../claim/ports.ts";
+import { Rivals } from "../claim/rivals.ts";
 import { holdShortage } from "../claim/shortage.ts";
-import { blockingTasks, type ClaimStanding } from "../claim/standing.ts";
+import { blockingTasks, type ClaimStanding, isVictimOf } from "../claim/standing.ts";
 import type { ClaimObstacle, ClaimRow } from "../state/claim-rows.ts";
 import { increment } from "../state/counters.ts";
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { claimKey, keyOf } from "../state/tables.ts";
+import { claimKey, clientKey, keyOf } from "../state/tables.ts";
 import { claimReason } from "./claim-reason.ts";
 import { frameworkRef } from "./framework.ts";
-import { type Crowding, crowdingOf } from "./room-reason.ts";
+import { type Crowding, crowdingOf, partialCause } from "./room-reason.ts";
 import { amountsOf, shortText } from "./values.ts";
+import { type Rival, waitsFor } from "./waits-for.ts";
 
 /** The most agents, blockers and victims that one entry names. */
 const NAMED_MAX = 20;
@@ -64,6 +67,7 @@ export class ClaimView {
   readonly #sees: Sight | undefined;
   /** A reference has to be decoded from the FrameworkInfo. */
   readonly #frameworks = new Map<string, FrameworkRef>();
+  #rivals: Rivals | undefined;
 
   constructor(state: MasterState, sees: Sight | undefined) {
     this.#state = state;
@@ -99,8 +103,13 @@ export class ClaimView {
       absentPort,
     }: Partial<Crowding> = lacksRoom ? crowdingOf(this.#state, claim, nowMs) : {};
     const taken = this.#takenPort(claim, [...staying, ...victims, ...blockers]);
+    const blocked_by = cause && QUOTA_CAUSES[cause.type];
+    const waits_for = blocked_by ? undefined : this.#waitsFor(standing, nowMs);
+    const partial = partialCause(this.#state, standing);
     const reason = claimReason(standing, {
       nowMs,
+      waitsFor: waits_for,
+      partial,
       blockers: blockers.length,
       victims: victims.length,
       shortage,
@@ -114,7 +123,9 @@ export class ClaimView {
         ? `Host port ${absentPort} is outside the port range of every matching agent. ${PORT_ADVICE}`
         : `${taken?.text ?? ""}${taken && lacksRoom && causes.length === 0 ? TAKEN_ADVICE : reason}`,
       blocked_port: absentPort ?? taken?.port,
-      blocked_by: cause && QUOTA_CAUSES[cause.type],
+      blocked_by,
+      waits_for,
+      too_large: partial === "TOO_LARGE" || undefined,
       held: amountsOf(Object.fromEntries(heldBy(holds))),
       expected_start: expectedStartMs === undefined ? undefined : timeOf(expectedStartMs),
       agent_count: holds.length,
@@ -139,6 +150,24 @@ export class ClaimView {
       };
     });
     return holds.length > 0 ? holds : undefined;
+  }
+
+  #waitsFor(
+    { claim, status, expectedStartMs }: ClaimStanding,
+    nowMs: number,
+  ): WaitsFor | undefined {
+    const isInLine = status.state === "HOLDING" || status.state === "QUEUED";
+    if (!isInLine || expectedStartMs !== undefined) return undefined;
+    this.#rivals ??= new Rivals(this.#state, nowMs);
+    const offered = status.state === "HOLDING" ? this.#rivals.firstAhead(claim) : undefined;
+    const earlier = this.#rivals
+      .holdersBefore(claim)
+      .find((it) => clientKey(it) !== clientKey(claim));
+    const rival: Rival | undefined =
+      earlier && (!offered || clientKey(offered) === clientKey(earlier))
+        ? { type: "CLAIM", client: earlier }
+        : offered && { type: "OFFER", client: offered };
+    return rival && waitsFor(this.#state, this.#sees, { own: claim, rival });
   }
 
   /** The first fixed port that one of the tasks has. */
@@ -193,10 +222,6 @@ export class ClaimView {
     this.#frameworks.set(id, ref);
     return ref;
   }
-}
-
-function isVictimOf({ frameworkId, id }: ClaimRow, { preemption }: TaskRow): boolean {
-  return preemption?.frameworkId === frameworkId && preemption.claimId === id;
 }
 
 /** Thousandths by resource name. */

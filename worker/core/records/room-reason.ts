@@ -6,11 +6,14 @@ import { formatAmounts, formatCount } from "../../std/readable.ts";
 import { endMsOf, NEVER } from "../claim/blockers.ts";
 import { Fitter, without } from "../claim/openings.ts";
 import { hasPort } from "../claim/ports.ts";
+import type { ClaimStanding } from "../claim/standing.ts";
 import { holdsResources } from "../facts/task.ts";
+import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import { increment } from "../state/counters.ts";
 import type { AgentRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
+import { keyOf } from "../state/tables.ts";
 import { agentStanding } from "./agent.ts";
 import { amountsOf } from "./values.ts";
 
@@ -86,6 +89,25 @@ export function crowdingOf(state: MasterState, claim: ClaimRow, nowMs: number): 
     all.length > 0 &&
     !all.some((it) => hasPort(fitter.usableOf(it), port));
   return { causes, staying, absentPort: claim.ports?.find(isAbsent) };
+}
+
+/** Why a claim catches up with only some instances. The planner need not know if all ever fit. */
+export function partialCause(
+  state: MasterState,
+  { claim, holds }: ClaimStanding,
+): "TOO_LARGE" | "NO_ROOM" | undefined {
+  const cause = state.tables.plan.get(keyOf.claim(claim))?.catchUp?.cause;
+  if (cause === undefined || cause === "MORE") return undefined;
+  if (cause === "TOO_LARGE") return cause;
+  if (holds.length === 0) return undefined;
+  const fitter = new Fitter(state, claim);
+  let left = Math.min(claim.count, CLAIM_AGENTS_MAX);
+  for (const agent of state.tables.agent.values()) {
+    if (agent.connection.state === "CONNECTED" && fitter.accepts(agent))
+      left -= fitter.capacityOf(agent);
+    if (left <= 0) return "NO_ROOM";
+  }
+  return "TOO_LARGE";
 }
 
 function unavailability(agent: AgentRow): string {

@@ -66,7 +66,7 @@ export class Explainer<Context extends FitContext> {
     if (own === undefined) return text;
     if (own.blocked_by || own.blocked_port || text === undefined || text === NO_OBSTACLE)
       return own.reason;
-    return own.status === "HOLDING" ? `${text} ${own.reason}` : text;
+    return own.status === "HOLDING" || own.waits_for ? `${text} ${own.reason}` : text;
   }
 
   /** Undefined unless an operator has taken the agent out of service, as far as the master says. */

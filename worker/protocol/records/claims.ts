@@ -44,6 +44,31 @@ export interface ClaimRecord {
   readonly since: Time;
 }
 
+/** Who gets freed resources before a claim, and wants more as far as the master knows. */
+export type WaitsFor =
+  /** The caller may not see the other role or framework. */
+  | { readonly cause: "HIDDEN" }
+  /** POLICY: the allocation policy has decided by something other than shares. */
+  | (Competitor & { readonly cause: "GUARANTEE" | "PRIORITY" | "POLICY" })
+  | (Competitor & {
+      /**
+       * SMALLER_SHARE_AFTER_START: it would have the smaller share once the claim has started.
+       * TURN: its share is not smaller, but it is the turn of one of its claims.
+       */
+      readonly cause: "SMALLER_SHARE" | "SMALLER_SHARE_AFTER_START" | "TURN";
+      /** Its dominant share of the cluster, divided by its weight. */
+      readonly share: number;
+      /** The same for the claim's framework, its role, or the parent role that competes. */
+      readonly own_share: number;
+    });
+
+export interface Competitor {
+  /** Of nested roles, the one that the policy compares with the claim's role or its parent. */
+  readonly role: string;
+  /** The name of another framework in the claim's own role. */
+  readonly framework?: string | undefined;
+}
+
 /** A claim and where it stands in the queue. */
 export interface ListedClaim extends ClaimRecord {
   /** The place in the queue, from 1. Absent if the claim is not in the queue. */
@@ -55,9 +80,13 @@ export interface ListedClaim extends ClaimRecord {
   readonly blocked_by?: "QUOTA_LIMIT" | "QUOTA_GUARANTEE" | undefined;
   /** A fixed host port that it needs, and that a task uses or no agent offers. */
   readonly blocked_port?: number | undefined;
+  /** The role or framework that gets freed resources first. */
+  readonly waits_for?: WaitsFor | undefined;
+  /** Not all instances can ever fit, but it waits for some while its role is below its share. */
+  readonly too_large?: true | undefined;
   /** What is free and kept for the claim, in total. */
   readonly held: Amounts;
-  /** The latest start. Known only if every task that the claim waits for has a time limit. */
+  /** The latest start. Known only if its blockers have time limits, and nobody can go first. */
   readonly expected_start?: Time | undefined;
   readonly agent_count: number;
   /** The first of the agents that are chosen for the claim. */

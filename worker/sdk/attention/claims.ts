@@ -27,8 +27,9 @@ export function claimConcerns(
   const reported = new Set(known.map(({ about }) => "id" in about && `${about.kind} ${about.id}`));
   const news = claims.filter(({ name }) => !reported.has(name));
   const waitedMs = ({ since }: ListedClaim): number => nowMs - Date.parse(since);
-  const impossible = news.filter(({ status }) => status === "IMPOSSIBLE");
-  const waiting = news.filter(({ status }) => status !== "IMPOSSIBLE");
+  const neverFits = (it: ListedClaim): boolean => it.too_large ?? it.status === "IMPOSSIBLE";
+  const impossible = news.filter(neverFits);
+  const waiting = news.filter((it) => !neverFits(it));
   const blocked = waiting.filter((it) => it.blocked_by);
   const late = waiting.filter((it) => !it.blocked_by && waitedMs(it) >= LONG_WAIT_MS);
   return [

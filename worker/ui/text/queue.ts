@@ -4,16 +4,17 @@ import type { ListedClaim } from "../../protocol/records/claims.ts";
 import type { Mark } from "../../sdk/views/states.ts";
 import { formatSpan } from "../../std/readable.ts";
 
-type Turn = Pick<ListedClaim, "status" | "blocked_by" | "victim_count">;
+type Turn = Pick<ListedClaim, "status" | "blocked_by" | "victim_count" | "waits_for">;
 
 /** What the claim is doing now. */
-export function claimState({ status, blocked_by, victim_count }: Turn): {
+export function claimState({ status, blocked_by, victim_count, waits_for }: Turn): {
   readonly word: string;
   readonly mark: Mark;
 } {
   if (status === "IMPOSSIBLE") return { word: "cannot fit", mark: "failed" };
   if (status === "OFFERED") return { word: "starting", mark: "running" };
   if (blocked_by) return { word: "waiting for quota", mark: "idle" };
+  if (waits_for && victim_count === 0) return { word: "waiting its turn", mark: "waiting" };
   if (status === "PENDING") return { word: "pending", mark: "idle" };
   return { word: victim_count > 0 ? "preempting" : "holding room", mark: "waiting" };
 }

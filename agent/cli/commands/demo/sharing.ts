@@ -1,38 +1,43 @@
-/** `rimrock demo sharing`: batch work, a gang and a service share a temporary cluster. */
+/** `rimrock demo sharing`: batch work, a gang, a service and a framework share a cluster. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Operator } from "../../../../worker/sdk/operator.ts";
+import { Scheduler } from "../../../../worker/sdk/scheduler/scheduler.ts";
 import { type CommandContext, defineCommand, fail, failUsage } from "../../toolkit/command.ts";
 import { EXIT_INTERRUPTED } from "../../toolkit/exit-code.ts";
 import { counted, printJson } from "../../toolkit/terminal/print.ts";
 import { activeAgents, waitForAgents } from "../start/start.ts";
+import { fillOffers } from "./plain-framework.ts";
 import type { Sample, ShareChart } from "./share-chart.ts";
 import { SharingView } from "./sharing-view.ts";
 import { withTemporaryCluster } from "./temporary-cluster.ts";
 
 /** The tasks only sleep, so the agents may offer more CPUs than the machine has. */
-const SIZE = { agents: 2, cpus: 4, mem: 1_024 };
+const SIZE = { agents: 2, cpus: 6, mem: 1_024 };
 const CPUS = SIZE.agents * SIZE.cpus;
 const HALF = CPUS / 2;
 const ROLES = [
   { name: "batch", symbol: "░", colour: "cyan" },
   { name: "science", symbol: "█", colour: "yellow" },
   { name: "web", symbol: "#", colour: "green" },
+  { name: "ml", symbol: "▒", colour: "red" },
 ] as const;
 const BATCH_TASKS = 500;
+const ML_WEIGHT = 2;
 const NOTICE_SECONDS = 2;
 const SAMPLE_MS = 250;
 /** Lets the chart show each state before the next step. */
 const PAUSE_SECONDS = 3;
-/** No wait takes more than about 10 s, so after this long the demo is stuck. */
+/** No wait takes more than about 15 s, so after this long the demo is stuck. */
 const WAIT_LIMIT_SECONDS = 45;
 
 export const demoSharing = defineCommand({
   name: "demo sharing",
-  summary: "Show how batch work, a gang and a service share a temporary cluster",
+  summary: "Show how batch work, a gang, a service and a framework share a temporary cluster",
   description: `Starts a temporary cluster and fills it with batch work. A gang (tasks that must start together)
-then gets its turn, and a service preempts batch tasks to get its guaranteed CPUs. A chart shows
-each role's share over time. The demo takes about 30 seconds, and then deletes the cluster.
+then gets its turn, and a service preempts batch tasks to get its guaranteed CPUs. Finally, a plain
+Mesos framework with weight 2 joins, and gets twice as many CPUs as the batch work. A chart shows
+each role's share over time. The demo takes about 45 seconds, and then deletes the cluster.
 
 It changes quotas, so it never uses an existing cluster: it rejects --master, --context and
 --cluster, and ignores RIMROCK_MASTER and the current context.`,
@@ -47,9 +52,10 @@ It changes quotas, so it never uses an existing cluster: it rejects --master, --
     view.say(`Starting a temporary cluster: ${SIZE.agents} agents with ${SIZE.cpus} CPUs each.`);
     try {
       return await withTemporaryCluster(SIZE, async (master) => {
-        const operator = new Operator({ master, transport: context.openTransport(undefined) });
-        const story = new Story(operator, view, abort.signal);
-        await story.play();
+        const connection = { master, transport: context.openTransport(undefined) };
+        const story = new Story(new Operator(connection), view, abort.signal);
+        const framework = { user: "", name: "trainer", role: "ml" };
+        await story.play(new Scheduler({ ...connection, framework }));
         const { steps, samples, preemptedTasks: preempted_tasks } = story;
         view.finish(story.chart());
         return context.json
@@ -78,13 +84,13 @@ function rejectClusterFlags({ master, globals }: CommandContext): void {
 }
 
 interface Step {
-  readonly name: "batch" | "gang" | "service";
+  readonly name: "batch" | "gang" | "service" | "framework";
   readonly start_seconds: number;
   /** Until the work had all its CPUs. */
   readonly wait_seconds: number;
 }
 
-/** The three steps. Each one measures while it waits, and fails if its outcome is not seen. */
+/** The four steps. Each one measures while it waits, and fails if its outcome is not seen. */
 class Story {
   readonly samples: Sample[] = [];
   readonly steps: Step[] = [];
@@ -105,12 +111,13 @@ class Story {
     return { totalCpus: CPUS, roles: ROLES, samples: this.samples, stepStarts: this.#stepStarts };
   }
 
-  async play(): Promise<void> {
+  async play(scheduler: Scheduler): Promise<void> {
     await this.#prepare();
     this.#startMs = performance.now();
     const batch = await this.#fillWithBatch();
     await this.#runGang(batch);
     await this.#startService(batch);
+    await this.#shareWith(scheduler);
   }
 
   async #prepare(): Promise<void> {
@@ -183,6 +190,28 @@ class Story {
     const tasks = counted(this.preemptedTasks, "batch task");
     this.#view.say(`   It runs after ${waited}, with ${tasks} preempted and queued again.`);
     await this.#pause();
+  }
+
+  async #shareWith(scheduler: Scheduler): Promise<void> {
+    const update_weights = { weight_infos: [{ role: "ml", weight: ML_WEIGHT }] };
+    await this.#operator.change({ type: "UPDATE_WEIGHTS", update_weights }, this.#call);
+    this.#begin(
+      `Role ml has weight ${ML_WEIGHT}, and starts a plain Mesos framework (offers only).`,
+    );
+    const batchCpus = HALF / (ML_WEIGHT + 1);
+    const mlCpus = HALF - batchCpus;
+    const watch = async (): Promise<void> => {
+      const isFair = ({ ml, batch }: Sample["cpus"]) => ml === mlCpus && batch === batchCpus;
+      await this.#until(`ml and batch did not reach shares of ${ML_WEIGHT} to 1`, isFair);
+      this.#view.say(
+        `   After ${this.#reached("framework")} ml has ${mlCpus} CPUs and batch has ${batchCpus}: shares of ${ML_WEIGHT} to 1.`,
+      );
+      await this.#pause();
+    };
+    const done = new AbortController();
+    const running = fillOffers(scheduler, (task) => `sleep ${6 + (task % 7)}`, done.signal);
+    // The framework ends early only with an error, which is then the demo's.
+    await Promise.race([watch(), running]).finally(() => done.abort());
   }
 
   async #preempted(run: string): Promise<number> {

@@ -59,9 +59,9 @@ export function Queued({ run: { id, role, why, priority } }: { readonly run: Run
 function unknownStart(claim: ListedClaim | undefined): string {
   if (claim?.status === "IMPOSSIBLE") return "Not with the current agents and quota";
   const isOpenEnded = claim?.blockers.some(({ ends }) => ends === undefined);
-  return isOpenEnded
-    ? "Unknown: it waits for tasks without a time limit"
-    : "Unknown until resources are held for it";
+  if (isOpenEnded) return "Unknown: it waits for tasks without a time limit";
+  if (claim?.waits_for) return "Unknown: other work goes first";
+  return claim?.status === "HOLDING" ? "Unknown" : "Unknown until resources are held for it";
 }
 
 function Held({ claim: { held, agents, agent_count } }: { readonly claim: ListedClaim }) {

@@ -50,7 +50,9 @@ export function claimedFacts(
     const id = state.tables.stream.get(trialStream(number))?.frameworkId;
     const standing = standings.find(({ claim }) => claim.frameworkId === id);
     const all = view.details(defined(standing, "it has a claim"), nowMs);
-    const { held: _held, blocked_by: _cause, blocked_port: _port, ...details } = all;
+    // The reason says all of this.
+    const { blocked_by: _cause, blocked_port: _port, waits_for: _rival, ...rest } = all;
+    const { held: _held, too_large: _large, ...details } = rest;
     return { resources, role, count, ...details };
   });
 }

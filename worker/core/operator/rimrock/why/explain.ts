@@ -12,16 +12,24 @@ import { notShared } from "../../../../resources/shared.ts";
 import { defined, unreachable } from "../../../../std/assert.ts";
 import { allocationOf } from "../../../allocator/allocation.ts";
 import { strip } from "../../../allocator/capabilities.ts";
-import { amountIn, isAllocatable, minimumOf } from "../../../allocator/minimum.ts";
-import { isPolicyName, policies } from "../../../allocator/policies/index.ts";
+import {
+  amountIn,
+  isAllocatable,
+  LEAST_CPUS,
+  LEAST_MEM,
+  minimumOf,
+} from "../../../allocator/minimum.ts";
 import { applyRules, type Candidate, type Rejection } from "../../../allocator/rules.ts";
 import { standingOf } from "../../../facts/agent.ts";
 import { frameworkInfo, hasCapability } from "../../../facts/framework.ts";
 import { dominantShare } from "../../../facts/role.ts";
 import { holdsResources } from "../../../facts/task.ts";
+import { decidesByOf } from "../../../records/waits-for.ts";
 import type { AgentStanding } from "../../../state/agent-connection.ts";
+import type { ClaimRow } from "../../../state/claim-rows.ts";
 import type { AgentRow, Client, FrameworkRow, OfferRow } from "../../../state/rows.ts";
 import type { MasterState } from "../../../state/state.ts";
+import { Contention } from "./contention.ts";
 import { ANY_FRAMEWORK, type Finding, type NamedClient, type Problem } from "./finding.ts";
 import { type Held, Holds } from "./held.ts";
 import { findingSeen } from "./hidden.ts";
@@ -42,6 +50,7 @@ export interface Scene {
   readonly nowMs: number;
   readonly standings: Standings;
   readonly holds: Holds;
+  readonly contention: Contention;
   nameOf(client: { readonly frameworkId: string; readonly role: string }): NamedClient;
 }
 
@@ -61,7 +70,8 @@ export function* sceneOf(
     return { framework_id: frameworkId, framework_name: name, role, ...(builtIn && { builtIn }) };
   };
   const holds = new Holds(state, seen, nowMs);
-  return { state, seen, nowMs, holds, standings: yield* Standings.read(state), nameOf };
+  const contention = new Contention(state, seen, nowMs);
+  return { state, seen, nowMs, holds, contention, standings: yield* Standings.read(state), nameOf };
 }
 
 /** The facts about an agent that are the same for all clients. */
@@ -71,15 +81,19 @@ export interface AgentScene {
   /** Undefined if the agent is over-committed. */
   readonly free: Resources | undefined;
   readonly held: Held | undefined;
+  /** The claims that have chosen the agent, even if they hold nothing yet. */
+  readonly claims: readonly ClaimRow[];
   /** What prevents all offers of the agent. */
   readonly finding: Finding | undefined;
 }
 
-export function agentScene({ state, nowMs, holds, nameOf }: Scene, agent: AgentRow): AgentScene {
+export function agentScene(scene: Scene, agent: AgentRow): AgentScene {
+  const { state, nowMs, holds, contention, nameOf } = scene;
   const offers = state.index.offersOfAgent(agent.id);
   const free = state.allocation.free(agent);
   const held = holds.on(agent.id, nameOf);
-  return { agent, offers, free, held, finding: agentFinding(agent, free, nowMs) };
+  const claims = contention.claimsOn(agent.id);
+  return { agent, offers, free, held, claims, finding: agentFinding(agent, free, nowMs) };
 }
 
 function agentFinding(
@@ -115,7 +129,36 @@ function standingFinding(standing: AgentStanding | undefined, nowMs: number): Fi
 }
 
 export function explain(scene: Scene, asker: Asker, place: AgentScene): Finding {
-  return findingSeen(scene.seen, findingOf(scene, asker, place));
+  return findingSeen(scene.seen, contended(scene, asker, place, findingOf(scene, asker, place)));
+}
+
+/** Adds who goes first on a full agent. Declining what is left there is not why a client waits. */
+function contended(scene: Scene, asker: Asker, place: AgentScene, finding: Finding): Finding {
+  const { framework, role, problem } = asker;
+  const isRefusal = finding.reason === "REFUSED" || finding.reason === "BRAKED";
+  const isFull = finding.reason === "IN_USE" || finding.reason === "HELD_FOR_CLAIM";
+  if (!(isRefusal || isFull) || problem || framework.id === ANY_FRAMEWORK) return finding;
+  // It would not get the agent even if all of it came free.
+  if (isRefusal && rejectionOf(scene, asker, place.agent, place.agent.total)?.reason === "REFUSED")
+    return finding;
+  const lack = isRefusal ? exhaustion(scene, place) : finding;
+  if (lack === undefined && place.claims.length === 0) return finding;
+  const waitsFor = scene.contention.waitOf({ frameworkId: framework.id, role }, place.claims);
+  if (waitsFor === undefined) return lack ?? finding;
+  const shares = "share" in waitsFor && { share: waitsFor.own_share, other_share: waitsFor.share };
+  return { ...(lack ?? finding), waitsFor, ...shares };
+}
+
+/** Undefined while both CPUs and memory are left, so that a task could start. */
+function exhaustion(scene: Scene, place: AgentScene): Finding | undefined {
+  const { agent, held } = place;
+  const left = freeWithoutOffers(place);
+  const kind = ["cpus", "mem"].find((it) => !amountIn(left, it) && amountIn(agent.total, it));
+  if (kind === undefined) return undefined;
+  if (held && amountIn(held.resources, kind) > 0) return held.finding;
+  const wanted = (kind === "cpus" ? LEAST_CPUS : LEAST_MEM) / 1_000;
+  const amount = `${kind}:${wanted}`;
+  return { reason: "IN_USE", amount, kind, wanted, free: 0, holder: mainHolder(scene, agent) };
 }
 
 function findingOf(scene: Scene, asker: Asker, place: AgentScene): Finding {
@@ -208,8 +251,7 @@ function lostTo(scene: Scene, { framework, role, problem }: Asker, offer: OfferR
   const unexplained = { reason: "OFFERED_TO_OTHER", ...facts } as const;
   if (framework.id === ANY_FRAMEWORK) return unexplained;
   if (framework.reregisteredMs > offer.createdMs) return { reason: "CAME_LATER", ...facts };
-  const name = state.tables.cluster.get("cluster")?.policy ?? "";
-  const decidesBy = isPolicyName(name) ? policies[name].decidesBy : undefined;
+  const decidesBy = decidesByOf(state);
   // An inactive client was not in the order at all.
   if (problem !== undefined || decidesBy === undefined) return unexplained;
   if (decidesBy === "LOT") return { reason: "DRAWN", ...facts };

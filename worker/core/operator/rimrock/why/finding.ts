@@ -1,13 +1,21 @@
 /** What stands between a client and an agent: a reason, with the facts needed to act on it. */
 import type { BuiltInName } from "../../../../api/built-ins.ts";
 import type { FrameworkId } from "../../../../protocol/ids.ts";
+import type { WaitsFor } from "../../../../protocol/records/claims.ts";
 import type * as rimrock from "../../../../protocol/rimrock/operator.ts";
 import type { Because, Rejection } from "../../../allocator/rules.ts";
 
 /** The id of the imaginary framework that stands in when a question names only resources. */
 export const ANY_FRAMEWORK = "" as FrameworkId;
 
-export type Finding =
+export type Finding = Cause & Contended;
+
+/** Who gets the agent's freed resources first. The response has only its text and its shares. */
+export type Contended = Pick<rimrock.WhyGroup, "share" | "other_share"> & {
+  readonly waitsFor?: WaitsFor;
+};
+
+type Cause =
   | Problem
   | Exclude<Rejection, Because<"BELOW_MINIMUM">>
   /** The client holds an offer of the agent, or several that together suffice. */
@@ -65,6 +73,7 @@ export function keyOf(finding: Finding): string {
     "claim" in finding ? finding.claim : "",
     "isSinceStart" in finding ? finding.isSinceStart : "",
     holder === undefined ? "" : `${holder.framework_id} ${holder.role}`,
+    finding.waitsFor === undefined ? "" : JSON.stringify(finding.waitsFor),
   ];
   return parts.join("\n");
 }

@@ -3,6 +3,8 @@
 import { add, isEmpty, NO_RESOURCES } from "../../../../resources/algebra.ts";
 import type { Resources } from "../../../../resources/resource.ts";
 import { defined } from "../../../../std/assert.ts";
+import { Rivals } from "../../../claim/rivals.ts";
+import { outlookOf } from "../../../claim/standing.ts";
 import { ClaimView } from "../../../records/claim.ts";
 import type { MasterState } from "../../../state/state.ts";
 import { claimKey } from "../../../state/tables.ts";
@@ -20,19 +22,21 @@ export class Holds {
   readonly #state: MasterState;
   readonly #view: ClaimView;
   readonly #nowMs: number;
+  readonly #rivals: Rivals;
   readonly #findings = new Map<string, Held["finding"]>();
 
   constructor(state: MasterState, seen: MasterState, nowMs: number) {
     this.#state = state;
     this.#view = new ClaimView(state, seen.sees);
     this.#nowMs = nowMs;
+    this.#rivals = new Rivals(state, nowMs);
   }
 
   on(
     agentId: string,
     nameOf: (client: { readonly frameworkId: string; readonly role: string }) => NamedClient,
   ): Held | undefined {
-    const { index, tables, claims } = this.#state;
+    const { index, tables } = this.#state;
     const holds = index.holdsOfAgent(agentId).filter(({ resources }) => !isEmpty(resources));
     const [first] = holds;
     if (first === undefined) return undefined;
@@ -40,8 +44,10 @@ export class Holds {
     const key = claimKey(first.frameworkId, first.claimId);
     let finding = this.#findings.get(key);
     if (finding === undefined) {
-      const record = this.#view.record(defined(tables.claim.get(key), "a hold has its claim"));
-      const startMs = claims.starts.get(key) ?? 0;
+      const claim = defined(tables.claim.get(key), "a hold has its claim");
+      const record = this.#view.record(claim);
+      const outlook = outlookOf(this.#state, claim, { nowMs: this.#nowMs, rivals: this.#rivals });
+      const startMs = outlook.expectedStartMs ?? 0;
       finding = {
         reason: "HELD_FOR_CLAIM",
         claim: record?.name ?? HIDDEN_NAME,

@@ -1,0 +1,149 @@
+/**
+ * Finds who goes before a claim or a client and wants more, as far as the master knows. It only
+ * reads, and hides nothing.
+ *
+ * Only the few claims that hold resources read the policy's order; the others look at those.
+ */
+
+import { prng } from "../../std/prng.ts";
+import { allocationOf } from "../allocator/allocation.ts";
+import { couldUse } from "../allocator/rules.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
+import type { Client } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { clientKey, keyOf } from "../state/tables.ts";
+import { isWithinGuarantee, outranks } from "./line.ts";
+import { Fitter } from "./openings.ts";
+import { clientsAhead } from "./precedence.ts";
+import { holdersOf } from "./slots.ts";
+
+/** The most pairs of a client and an agent that are examined for one claim. */
+const PAIRS_MAX = 2_000;
+/** Of another claim's agents, so many show whether two claims compete. */
+const AGENTS_COMPARED = 8;
+
+/** Lasts for one question. */
+export class Rivals {
+  readonly #state: MasterState;
+  readonly #nowMs: number;
+  readonly #ahead = new Map<string, ReadonlyMap<string, Client>>();
+  #claimants: ReadonlyMap<string, ClaimRow> | undefined;
+  #holders: readonly ClaimRow[] | undefined;
+  #order: readonly Client[] | undefined;
+  #neediest: { readonly client: Client | undefined } | undefined;
+
+  constructor(state: MasterState, nowMs: number) {
+    this.#state = state;
+    this.#nowMs = nowMs;
+  }
+
+  /** By client: its claim in the line, unless an obstacle keeps that from being served. */
+  claimants(): ReadonlyMap<string, ClaimRow> {
+    const { claims, tables } = this.#state;
+    this.#claimants ??= new Map(
+      [...claims.ranks.keys()].flatMap((key) => {
+        const claim = tables.claim.get(key);
+        return claim && !tables.plan.get(key)?.obstacle ? [[clientKey(claim), claim] as const] : [];
+      }),
+    );
+    return this.#claimants;
+  }
+
+  /** By key: the clients that are offered the claim's held resources first. */
+  aheadOf(claim: ClaimRow): ReadonlyMap<string, Client> {
+    const key = keyOf.claim(claim);
+    const ahead =
+      this.#ahead.get(key) ??
+      new Map(clientsAhead(this.#state, claim, prng(0)).map((it) => [clientKey(it), it]));
+    this.#ahead.set(key, ahead);
+    return ahead;
+  }
+
+  /** The first client that is offered the claim's held resources, and wants them. */
+  firstAhead(claim: ClaimRow): Client | undefined {
+    return this.#firstWanting([...this.aheadOf(claim).values()], claim);
+  }
+
+  /** The claims before this one in the line that hold resources on agents that it could use. */
+  holdersBefore(claim: ClaimRow): readonly ClaimRow[] {
+    const { claims, index, tables } = this.#state;
+    const rankOf = (it: ClaimRow): number => claims.ranks.get(keyOf.claim(it)) ?? -1;
+    this.#holders ??= holdersOf(this.#state).flatMap((key) => tables.claim.get(key) ?? []);
+    const earlier = this.#holders.filter((it) => rankOf(it) < rankOf(claim));
+    if (earlier.length === 0) return [];
+    const fitter = new Fitter(this.#state, claim);
+    return earlier.filter((it) =>
+      index
+        .holdsOfClaim(keyOf.claim(it))
+        .slice(0, AGENTS_COMPARED)
+        .some(({ agentId }) => {
+          const agent = tables.agent.get(agentId);
+          return agent !== undefined && fitter.accepts(agent);
+        }),
+    );
+  }
+
+  /**
+   * Whether a client that wants more may yet be offered the claim's held resources. Outside the
+   * claim's turn that can be anybody, because a share falls whenever a task ends.
+   */
+  mayBePassed(claim: ClaimRow, { isLastTurn }: { readonly isLastTurn: boolean }): boolean {
+    const state = this.#state;
+    if (isWithinGuarantee(state, claim)) return false;
+    const ahead = isLastTurn ? state.claims.turns.get(keyOf.claim(claim))?.ahead : undefined;
+    if (ahead?.size === 0) return false;
+    const others = this.#clients().filter(
+      (it) =>
+        clientKey(it) !== clientKey(claim) &&
+        (ahead?.has(clientKey(it)) ?? true) &&
+        !outranks(state, claim.role, it.role),
+    );
+    return this.#firstWanting(others, claim) !== undefined;
+  }
+
+  /** The first client in the policy's order that has shown that it wants more. */
+  neediest(): Client | undefined {
+    this.#neediest ??= {
+      client: this.#clients().find(
+        (it) => this.claimants().has(clientKey(it)) || this.#answerOf(it) === "USED",
+      ),
+    };
+    return this.#neediest.client;
+  }
+
+  #clients(): readonly Client[] {
+    this.#order ??= allocationOf(this.#state)
+      .useOrder()
+      .read({ random: prng(0), tied: [], ties: "WON" }, (all) => [...all]);
+    return this.#order;
+  }
+
+  #answerOf(client: Client) {
+    return this.#state.claims.contestAnswers.get(clientKey(client))?.type;
+  }
+
+  /** A client that has not been asked yet may want more, unless it has declined as much. */
+  #firstWanting(clients: readonly Client[], claim: ClaimRow): Client | undefined {
+    if (clients.length === 0) return undefined;
+    const [state, nowMs] = [this.#state, this.#nowMs];
+    const fitter = new Fitter(state, claim);
+    const rooms = state.index
+      .holdsOfClaim(fitter.key)
+      .slice(0, Math.ceil(PAIRS_MAX / clients.length))
+      .flatMap(({ agentId }) => state.tables.agent.get(agentId) ?? [])
+      .map((agent) => ({ agent, role: claim.role, resources: fitter.wantedOn(agent, 1) }));
+    return clients.find((client) => {
+      const rival = this.claimants().get(clientKey(client));
+      if (rival !== undefined) {
+        const theirs = new Fitter(state, rival);
+        if (rooms.some(({ agent }) => theirs.accepts(agent))) return true;
+      }
+      const framework = state.tables.framework.get(client.frameworkId);
+      const answer = this.#answerOf(client);
+      if (framework?.connection.state !== "CONNECTED") return false;
+      if (answer !== undefined) return answer === "USED";
+      const candidate = { state, nowMs, framework, role: client.role, stage: "REST" } as const;
+      return rooms.some((it) => couldUse({ ...candidate, agent: it.agent, skipsBrakes: true }, it));
+    });
+  }
+}

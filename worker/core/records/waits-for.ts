@@ -1,0 +1,82 @@
+/** Says who goes before a claim or a framework, and why, without revealing a hidden role's use. */
+
+import type { Sight } from "../../api/rights/actions.ts";
+import { seesFramework } from "../../api/rights/seen-records.ts";
+import { isRoleSeen } from "../../api/rights/seen-roles.ts";
+import type { WaitsFor } from "../../protocol/records/claims.ts";
+import { ANY_ROLE } from "../../resources/roles.ts";
+import { unreachable } from "../../std/assert.ts";
+import { allocationOf } from "../allocator/allocation.ts";
+import { isPolicyName, policies } from "../allocator/policies/index.ts";
+import type { Policy } from "../allocator/policy.ts";
+import { isWithinGuarantee, outranks } from "../claim/line.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
+import type { Client } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { frameworkRef } from "./framework.ts";
+
+/** A client that goes first: by its claim's place in the line, or because it is offered first. */
+export type Rival =
+  | { readonly type: "CLAIM"; readonly client: ClaimRow }
+  | { readonly type: "OFFER"; readonly client: Client };
+
+export function decidesByOf({ tables }: MasterState): Policy["decidesBy"] {
+  const name = tables.cluster.get("cluster")?.policy ?? "";
+  return isPolicyName(name) ? policies[name].decidesBy : undefined;
+}
+
+/** Undefined if one of the two has neither tasks nor a wish for offers. */
+export function waitsFor(
+  state: MasterState,
+  sees: Sight | undefined,
+  { own, rival }: { readonly own: Client; readonly rival: Rival },
+): WaitsFor | undefined {
+  const branches = allocationOf(state).useOrder().branchesOf(own, rival.client);
+  if (branches === undefined) return undefined;
+  const [ours, theirs] = branches;
+  const row = theirs.client && state.tables.framework.get(theirs.client.frameworkId);
+  const framework = row && frameworkRef(row);
+  // The share of a parent role includes the work of other tenants.
+  const isSeen =
+    branches.every(({ role }) => role === ANY_ROLE || isRoleSeen(sees, role)) &&
+    (!sees || !framework || seesFramework(sees, framework));
+  if (!isSeen) return { cause: "HIDDEN" };
+  const names = { role: theirs.role, framework: framework?.name };
+  if (rival.type === "CLAIM" && isWithinGuarantee(state, rival.client))
+    return { cause: "GUARANTEE", ...names };
+  const decidesBy = decidesByOf(state);
+  const isByPriority = rival.type === "CLAIM" || decidesBy === "PRIORITY";
+  if (isByPriority && outranks(state, rival.client.role, own.role))
+    return { cause: "PRIORITY", ...names };
+  if (decidesBy !== "SHARE" && decidesBy !== "PRIORITY") return { cause: "POLICY", ...names };
+  const facts = { ...names, share: theirs.share, own_share: ours.share };
+  if (theirs.share < ours.share) return { cause: "SMALLER_SHARE", ...facts };
+  if (rival.type === "OFFER") return { cause: "SMALLER_SHARE_AFTER_START", ...facts };
+  return { cause: "TURN", ...facts };
+}
+
+export function waitsForText(waits: WaitsFor): string {
+  if (waits.cause === "HIDDEN") return "Other work goes first.";
+  const { role, framework } = waits;
+  const who = framework === undefined ? `Role '${role}'` : `Framework '${framework}' of this role`;
+  switch (waits.cause) {
+    case "GUARANTEE":
+      return `${who} goes first, because its work is within a quota guarantee.`;
+    case "PRIORITY":
+      return `${who} goes first, because it has a higher priority.`;
+    case "POLICY":
+      return `${who} can go first under the allocation policy.`;
+    case "SMALLER_SHARE":
+      return `${who} goes first, because it has a smaller weighted share (${sharesText(waits)}).`;
+    case "SMALLER_SHARE_AFTER_START":
+      return `${who} goes first, because it would have the smaller weighted share once this work starts (now ${sharesText(waits)}).`;
+    case "TURN":
+      return `${who} goes first, because it is the turn of its waiting work (weighted shares: ${sharesText(waits)}).`;
+    default:
+      return unreachable(waits);
+  }
+}
+
+function sharesText({ share, own_share }: Extract<WaitsFor, { readonly share: number }>): string {
+  return [share, own_share].map((it) => `${Math.round(it * 10_000) / 100} %`).join(" vs. ");
+}
