@@ -13,10 +13,12 @@
  * 5. A framework has one live stream when it is connected and none otherwise.
  * 6. `load(save(state))` equals `state`: see `reload`.
  * 7. Derived data agrees with the tables.
- * 8. A claim holds for a complete plan or not at all. Its room counts in 1 and 3 like an offer.
+ * 8. A claim holds for a complete plan or not at all, unless it catches up and is not a gang. Its
+ *    room counts in 1 and 3 like an offer.
  * 9. Every hold can be filled beside endless tasks and earlier holds, and none waits for a later
  *    one. So claims cannot deadlock.
- * 10. What a hold lacks is neither free nor offered, except as backfill that ends before the start.
+ * 10. What a hold lacks is neither free nor offered, except in a contest, or as backfill that ends
+ *    before the start.
  * 11. Until its kill is sent, a victim is preemptible, and has one claim of another role that holds
  *    its room. Its notice is in its row, so by 6 a restart chooses no second victims.
  */

@@ -42,7 +42,8 @@ export interface ResourceClaim {
   readonly limitSeconds?: number;
   /**
    * How many further instances of this size are pending. The claim grows by as many of them as fit
-   * into a guarantee that its role has lent. Ignored with `together`.
+   * into a guarantee that its role has lent, or as its role lacks of its fair share. Ignored with
+   * `together`.
    */
   readonly backlog?: number;
 }

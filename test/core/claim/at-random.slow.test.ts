@@ -105,6 +105,8 @@ function disturb(market: Market, random: Prng): void {
     resources: { cpus: id === "x" ? 2 : 1 + random.below(5) },
     together: name < "c" || random.below(4) === 0,
     per_agent: pick([1, undefined, undefined]),
+    backlog: pick([0, 0, 5]),
+    similar: pick([0, 0, 8]),
     ports: { lab: [31000, 0], bio: [0, 0, 0], web: [31000] }[name],
   });
   const request = () =>
@@ -120,6 +122,8 @@ function disturb(market: Market, random: Prng): void {
   const rarely = [
     () => market.quota(name, "limits", 1 + random.below(12)),
     () => market.quota(name, "guarantees", random.below(7)),
+    () => market.weight(name, 1 + random.below(5)),
+    () => market.policy(pick(["drf", "priority", "random"])),
     () => market.say(`silent ${agent}`),
     () => market.say(`agent ${agent} cpus=${2 + random.below(3)} cpus(${name})=${random.below(3)}`),
     () => market.say(`suppress ${name}`),

@@ -58,6 +58,20 @@ export class Market extends World {
     this.say(`operator ${JSON.stringify({ type: "UPDATE_QUOTA", update_quota })}`);
   }
 
+  weight(role: string, weight: number): void {
+    const update_weights = { weight_infos: [{ role, weight }] };
+    this.say(`operator ${JSON.stringify({ type: "UPDATE_WEIGHTS", update_weights })}`);
+  }
+
+  priority(role: string, priority: number): void {
+    const set_priorities = { priorities: [{ role, priority }] };
+    this.say(`own ${JSON.stringify({ type: "SET_PRIORITIES", set_priorities })}`);
+  }
+
+  policy(policy: string): string {
+    return this.say(`own ${JSON.stringify({ type: "SET_POLICY", set_policy: { policy } })}`);
+  }
+
   offers(name: string): readonly OfferRow[] {
     return this.host.state.index.offersOfFramework(this.frameworkId(name));
   }

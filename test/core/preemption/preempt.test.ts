@@ -24,11 +24,6 @@ class Cluster extends Market {
     return this.say(`own ${JSON.stringify({ type: "SET_PREEMPTIBLE", set_preemptible })}`);
   }
 
-  priority(role: string, priority: number): void {
-    const set_priorities = { priorities: [{ role, priority }] };
-    this.say(`own ${JSON.stringify({ type: "SET_PRIORITIES", set_priorities })}`);
-  }
-
   lend(role: string, cpus: number): void {
     const quota_configs = [{ role, guarantees: { cpus: { value: cpus } }, rimrock_lend: true }];
     const update_quota = { force: true, quota_configs };

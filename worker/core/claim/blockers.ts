@@ -41,7 +41,10 @@ export function noteFinished(state: MasterState, task: TaskRow, nowMs: number): 
 /** The instances of a service that has stopped finishing are endless again. */
 export function forgetFinished({ claims, tables }: MasterState, nowMs: number): void {
   const known = claims.finishing.size;
-  for (const [kin, untilMs] of claims.finishing) if (untilMs < nowMs) claims.finishing.delete(kin);
+  for (const [kin, untilMs] of claims.finishing) {
+    if (untilMs <= nowMs) claims.finishing.delete(kin);
+    else claims.lineDueMs = Math.min(untilMs, claims.lineDueMs ?? untilMs);
+  }
   if (claims.finishing.size < known)
     for (const { agentId } of tables.hold.values()) claims.urgent.add(agentId);
 }

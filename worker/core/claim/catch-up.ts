@@ -15,6 +15,7 @@ import type { CatchUp, ClaimObstacle, ClaimRow, PlanRow } from "../state/claim-r
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import { Entitlement } from "./candidates.ts";
+import { isFinal } from "./line.ts";
 import { instancesOf } from "./place.ts";
 import { updatePlan } from "./plans.ts";
 import { ORDER_WORK, timesOf } from "./precedence.ts";
@@ -49,6 +50,23 @@ export function reviewCatchUps(state: MasterState): void {
     claims.tried.delete(key);
     if (catchUp === undefined && cause !== "MORE") claims.unsure.add(key);
   }
+}
+
+/** Takes the result of a survey. False if the claim must deal with it like any other. */
+export function goesOnCatchingUp(
+  state: MasterState,
+  claim: ClaimRow,
+  obstacle: ClaimObstacle | undefined,
+): boolean {
+  const { catchUp, obstacle: known } = state.tables.plan.get(keyOf.claim(claim)) ?? {};
+  if (catchUp === undefined || catchUp.cause === "MORE" || (known && isFinal(known))) return false;
+  if (obstacle !== undefined && !hasSomeRoom(obstacle)) return false;
+  const cause = obstacle ? "TOO_LARGE" : "NO_ROOM";
+  if (cause !== catchUp.cause) {
+    updatePlan(state, claim, { catchUp: { ...catchUp, cause } });
+    state.claims.lineDueMs = 0;
+  }
+  return true;
 }
 
 export function hasSomeRoom(obstacle: ClaimObstacle | undefined): boolean {

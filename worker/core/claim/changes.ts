@@ -135,8 +135,10 @@ function offerChanged(turn: Turn, before?: OfferRow, after?: OfferRow): void {
   retryPaused(turn);
 }
 
-function frameworkChanged({ state }: Turn, before?: FrameworkRow, after?: FrameworkRow): void {
-  const { claims, index, tables } = state;
+function frameworkChanged(turn: Turn, before?: FrameworkRow, after?: FrameworkRow): void {
+  const { claims, index, tables } = turn.state;
+  // It may have begun or ceased to want offers.
+  reorderSoon(turn);
   if (after === undefined) return;
   if (after.backfillRoles)
     for (const { agentId } of tables.hold.values()) claims.lendable.add(agentId);

@@ -5,7 +5,7 @@ import type { Opening } from "../state/claim-agenda.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
-import { hasSomeRoom } from "./catch-up.ts";
+import { goesOnCatchingUp, hasSomeRoom } from "./catch-up.ts";
 import { isFinal } from "./line.ts";
 import { domainOf, fitsOneRegion, isLocal, select, shortlist, spans } from "./locality.ts";
 import { countOf, Fitter } from "./openings.ts";
@@ -39,10 +39,9 @@ export function survey(turn: Turn, { spare }: { readonly spare: number }): void 
   const claim = tables.claim.get(walk.key);
   if (claim === undefined) return;
   const fitter = new Fitter(state, claim);
-  const most = tables.plan.get(walk.key)?.catchUp ? 1 : CLAIM_AGENTS_MAX;
   const count = claim.together
     ? claim.count
-    : Math.min(claim.count, claim.asked?.count ?? claim.count, most);
+    : Math.min(claim.count, claim.asked?.count ?? claim.count, CLAIM_AGENTS_MAX);
   const found = { ...walk.found };
   for (let { at } = walk; at < walk.agents.length && found.instances < count; at++) {
     if (at > walk.at && claims.work <= spare) {
@@ -59,6 +58,7 @@ export function survey(turn: Turn, { spare }: { readonly spare: number }): void 
     found.instances < count
       ? ({ type: "TOO_LARGE", ...found } as const)
       : overLimit(state, claim, count);
+  if (goesOnCatchingUp(state, claim, obstacle)) return;
   const wasUnfit = isUnfit(state, walk.key);
   const isSplit = isLocal(claim) && spans(state, state.index.holdsOfClaim(walk.key), "REGION");
   const mayJoin = isSplit && fitsOneRegion(turn, fitter, count);

@@ -175,12 +175,12 @@ class Planner {
   /** Orders the line, and ends the holds of claims that have left it or exceed a quota. */
   #order(): void {
     const [state, claims, { nowMs }] = [this.#state, this.#claims, this.#turn];
+    claims.lineDueMs = undefined;
+    claims.orderedMs = nowMs;
     forgetFinished(state, nowMs);
     reviewCatchUps(state);
     const before = holdersOf(this.#state);
     const ranks = new Map<string, number>();
-    claims.lineDueMs = undefined;
-    claims.orderedMs = nowMs;
     claims.work -= LINE_WORK * state.tables.claim.size + ORDER_WORK * state.tables.framework.size;
     for (const key of before) {
       const claim = state.tables.claim.get(key);

@@ -18,7 +18,7 @@ export interface ClaimRow extends Row {
   /** Ascends in the order of the framework's list. */
   readonly position: number;
   readonly createdMs: number;
-  /** Lower numbers are served first. Drawn when it enters the line, and when sent to the back. */
+  /** Lower numbers win ties. Drawn when it enters the line, and when sent to the back. */
   readonly ticket?: number;
   readonly count: number;
   /** What the framework sent, and how far `count` may grow; see `request/size.ts`. */
@@ -154,7 +154,7 @@ export interface PlanRow extends Row {
   readonly hasAwaitedZone?: true;
 }
 
-/** A claim's part of one agent (volatile). The holds of a claim cover all that it waits for. */
+/** A claim's part of one agent (volatile). The holds of a gang cover all that it waits for. */
 export interface HoldRow extends Row {
   readonly frameworkId: FrameworkId;
   readonly claimId: string;
@@ -163,7 +163,7 @@ export interface HoldRow extends Row {
   readonly instances: number;
   /** What these instances need. */
   readonly wanted: Resources;
-  /** The part of `wanted` that is free and set aside. It counts as allocated to the role. */
+  /** The part of `wanted` that is free and set aside. It counts toward the role's quota. */
   readonly resources: Resources;
   /** When time limits will have freed all of `wanted`: 0 if nothing blocks, absent if unknown. */
   readonly readyMs?: number | undefined;
