@@ -30,7 +30,7 @@ import { heartbeat, recoverAll, sendBacklogs, streamClosed } from "./framework/c
 import { removeFramework } from "./framework/remove.ts";
 import { subscribe } from "./framework/subscribe.ts";
 import { inverseFilterEnded, settleInverseOffers } from "./maintenance/inverse-offer.ts";
-import { offerTimedOut } from "./offer/refuse.ts";
+import { liftBrakesOfEndedTasks, offerTimedOut } from "./offer/refuse.ts";
 import { settleBackoffs } from "./offer/repeated-declines.ts";
 import { resendStatus } from "./operation/feedback.ts";
 import { operatorHeartbeat, publishEvents, subscribeOperator } from "./operator/events.ts";
@@ -88,6 +88,7 @@ export function step(state: MasterState, stamped: StampedInput, probe?: Probe): 
   handleDueRows(turn);
   settleDrains(turn);
   settleBackoffs(turn);
+  liftBrakesOfEndedTasks(turn);
   sendBacklogs(turn);
   publishEvents(turn);
   const spent = settleClaims(turn, { mayPlan: !stamped.defersAllocation });

@@ -225,3 +225,14 @@ test("a what-if in the middle of a contest leaves the contest as it was", () => 
   market.decline(market.offers("web")[0]);
   expect(market.delivered("lab")).toHaveLength(1);
 });
+
+test("a framework that has just declined twice is offered what its own task frees", () => {
+  const market = new Market(0, ["web"]);
+  fill(market, "web", "a1", ones(3));
+  for (const _ of [1, 2]) {
+    market.say("revive web");
+    market.decline(market.offers("web")[0]);
+  }
+  finishOn(market, "a1");
+  expect(offered(market, "web")).toEqual([2]);
+});

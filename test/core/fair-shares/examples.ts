@@ -42,6 +42,11 @@ export const EXAMPLES: Readonly<Record<string, Scenario>> = {
     agents: agents(2, 8),
     teams: [team("a", "array", { cpus: 2 }), team("b", "service", { cpus: 3, ...late })],
   },
+  // Each new run makes its framework decline the leftovers, which must not cost it its turn.
+  "steady-submissions": {
+    agents: agents(2, 8),
+    teams: [team("a", "job", { cpus: 2, seconds: 20 }), team("b", "runs", { seconds: 3 })],
+  },
   paper: {
     agents: agents(1, 9, 18_432),
     teams: [

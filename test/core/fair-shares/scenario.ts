@@ -84,7 +84,10 @@ function draw(random: Prng, longest: number, kinds: readonly Kind[]): Scenario {
   const weights = weighted.map((role) => [role, pick(random, [1, 1, 1, 2, 2, 3, 7])]);
   const drawTeam = (role: string, kind: Kind): Team => {
     // A service whose instances last less than a minute is in a crash loop, and wants nothing.
-    const seconds = Math.max(kind === "service" ? 90 : 5, longest / pick(random, [1, 1, 2, 3, 6, 20, 100]));
+    const seconds = Math.max(
+      kind === "service" ? 90 : 5,
+      longest / pick(random, [1, 1, 2, 3, 6, 20, 100]),
+    );
     const team = { role, kind, seconds, ...drawSize(random, kind, agents) };
     if (kind === "offers") return team;
     return { ...team, hasTimeLimit: kind === "slurm" || (kind !== "service" && oneIn(2)) };

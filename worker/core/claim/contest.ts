@@ -66,7 +66,8 @@ export function advanceContest(turn: Turn, agentId: AgentId, outbox: Outbox): vo
   if (agent && askNext(turn, agent, entrants, outbox)) return;
   claims.contests.delete(agentId);
   claims.lendable.add(agentId);
-  for (const { claim } of contest.isFreed ? entrants : []) takeTurn(turn, claim, agentId);
+  // Later claims have only what the first one does not want, which they have not won.
+  if (contest.isFreed && entrants[0]) takeTurn(turn, entrants[0].claim, agentId);
   for (const hold of index.holdsOfAgent(agentId))
     claims.advanced.add(claimKey(hold.frameworkId, hold.claimId));
 }

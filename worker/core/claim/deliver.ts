@@ -9,7 +9,6 @@ import { pauseEndMs } from "../offer/backoff.ts";
 import { rescindOffer } from "../offer/offer.ts";
 import type { ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
 import type { AgentRow, FrameworkRow, OfferRow } from "../state/rows.ts";
-import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { isDistant } from "./blockers.ts";
@@ -17,6 +16,7 @@ import { drawTicket } from "./line.ts";
 import { Fitter } from "./openings.ts";
 import type { Outbox } from "./outbox.ts";
 import { reorderSoon, STALL_MS, updatePlan } from "./plans.ts";
+import { hasVictims } from "./precedence.ts";
 import { waitingOf } from "./standing.ts";
 
 /** How long launched instances are not claimed again, while the framework lowers its count. */
@@ -59,12 +59,6 @@ export function deliver(turn: Turn, claim: ClaimRow, outbox: Outbox): void {
   updatePlan(state, claim, { offered });
   claims.changed.add(fitter.key);
   reorderSoon(turn);
-}
-
-function hasVictims({ index }: MasterState, { frameworkId, id }: ClaimRow): boolean {
-  return index
-    .victims()
-    .some(({ preemption }) => preemption?.frameworkId === frameworkId && preemption.claimId === id);
 }
 
 function takeFrom(

@@ -26,6 +26,7 @@ import { clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { endMsOf, NEVER } from "./blockers.ts";
 import { isWithinGuarantee, outranks } from "./line.ts";
+import { updatePlan } from "./plans.ts";
 
 /** What reading a client in the policy's order costs, in the allocator's steps. */
 export const ORDER_WORK = 3;
@@ -59,8 +60,9 @@ function aheadOf(
   const order = allocationOf(state).useOrder();
   if (!order.wantsOffers(claim) || isWithinGuarantee(state, claim)) return [];
   const turn = state.claims.turns.get(keyOf.claim(claim));
-  // A client that was ahead stays so at an equal share, or one without tasks might never get any.
-  const ties = turn === undefined ? "WON" : "LOST";
+  // Only new work wins ties, or a framework that has no tasks and no claims might never get any.
+  const isNew = turn === undefined && !state.tables.plan.get(keyOf.claim(claim))?.isRepeat;
+  const ties = isNew ? "WON" : "LOST";
   return order.read({ ...terms, tied: [claim], ties }, (clients) => {
     const ahead: Client[] = [];
     for (const client of clients) {
@@ -83,8 +85,14 @@ export function takeTurn({ state, random }: Turn, claim: ClaimRow, agentId: Agen
  * will leave room for it, so it could wait forever for a moment when its role's share is smallest.
  */
 export function reviewTurn({ state, random }: Turn, claim: ClaimRow): void {
-  const turn = state.claims.turns.get(keyOf.claim(claim));
-  if (turn ? turn.isFirstOfSize && turn.ahead.size > 0 : !runsSameSize(state, claim))
+  const key = keyOf.claim(claim);
+  const turn = state.claims.turns.get(key);
+  if ((turn && !turn.isFirstOfSize) || hasVictims(state, claim)) return;
+  if (runsSameSize(state, claim)) {
+    // It may have launched on an ordinary offer since, which was its turn.
+    state.claims.turns.delete(key);
+    if (!state.tables.plan.get(key)?.isRepeat) updatePlan(state, claim, { isRepeat: true });
+  } else if (turn?.ahead.size !== 0)
     setTurn(state, claim, aheadOf(state, claim, { random }), { isFirstOfSize: true });
 }
 
@@ -101,6 +109,12 @@ function setTurn(
 /** Nobody goes before a claim that preempts: its victims were stopped for it alone. */
 export function keepTurn({ claims }: MasterState, key: string): void {
   claims.turns.set(key, { ahead: new Set(), isFirstOfSize: true });
+}
+
+export function hasVictims({ index }: MasterState, { frameworkId, id }: ClaimRow): boolean {
+  return index
+    .victims()
+    .some(({ preemption }) => preemption?.frameworkId === frameworkId && preemption.claimId === id);
 }
 
 /** Whether the client already runs work that is as large as what must start at once. */

@@ -6,6 +6,7 @@ import type { FrameworkId } from "../../protocol/ids.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { contains, isEmpty, NO_RESOURCES } from "../../resources/algebra.ts";
 import type { Resources } from "../../resources/resource.ts";
+import { holderOf } from "../facts/task.ts";
 import { DEFAULT_REFUSE_MS, MAX_REFUSE_MS, MIN_REFUSE_MS } from "../state/constants.ts";
 import type { Filter, FilterTerms } from "../state/filters.ts";
 import type { FrameworkRow, OfferRow } from "../state/rows.ts";
@@ -89,6 +90,19 @@ export function liftFilters(turn: Turn, frameworkId: FrameworkId, roles: readonl
       }
       filters.remove(client, agent, isLifted);
     }
+  }
+}
+
+/**
+ * A client whose task has ended is not withheld that agent. Otherwise a role with short tasks would
+ * lose each of them to other roles, whenever it has just declined the leftovers there.
+ */
+export function liftBrakesOfEndedTasks({ state }: Turn): void {
+  const { changes, filters, tables, allocation } = state;
+  for (const { table, before, after } of changes) {
+    const ended = table === "task" && !holderOf(table, after) && holderOf(table, before);
+    if (!ended || !tables.agent.has(ended.agentId)) continue;
+    filters.remove(ended, allocation.slotOf(ended.agentId), ({ terms }) => terms.blocksAll);
   }
 }
 

@@ -133,6 +133,8 @@ export interface PlanRow extends Row {
   /** The claim's id. */
   readonly id: string;
   readonly obstacle?: ClaimObstacle | undefined;
+  /** Its client has run work of its size while it waited; see `claim/precedence.ts`. */
+  readonly isRepeat?: true;
   readonly catchUp?: CatchUp | undefined;
   /** Instances in outstanding offers. */
   readonly offered: number;
