@@ -236,3 +236,41 @@ test("a framework that has just declined twice is offered what its own task free
   finishOn(market, "a1");
   expect(offered(market, "web")).toEqual([2]);
 });
+
+test("tasks that end beside a gang's full holds do not keep the gang waiting", () => {
+  const market = new Market(0, ["lab"]);
+  for (const agent of ["a1", "a2"]) fill(market, "lab", agent, ones(4));
+  market.subscribe("idle");
+  market.claim("lab", { ...ONE, count: 2, together: true, per_agent: 1 });
+  finishOn(market, "a1");
+  market.decline(market.offers("idle")[0]);
+  finishOn(market, "a2");
+  finishOn(market, "a1");
+  market.decline(market.offers("idle").find(({ agentId }) => agentId === market.idOf("a2")));
+  expect(market.delivered("lab")).toHaveLength(2);
+});
+
+test("catching up stays within what the guarantees of other roles leave", () => {
+  const market = crowded(4);
+  market.quota("bio", "guarantees", 13);
+  market.claim("lab", { resources: { cpus: 2 }, backlog: 100 });
+  // Its next plan is made while it already catches up.
+  market.say("suppress lab");
+  market.say("revive lab");
+  expect(heldFor(market)).toBe(1);
+});
+
+test("nobody is offered what a claim's victims leave", () => {
+  const market = new Market(0, ["lab", "web"]);
+  fill(market, "lab", "a1", [{ cpus: 4, endless: true }]);
+  fill(market, "web", "a2", [{ cpus: 4 }]);
+  market.subscribe("bio");
+  for (const role of ["lab", "bio"]) market.priority(role, 1);
+  const set_preemptible = { roles: [{ role: "web", notice_seconds: 30 }] };
+  market.say(`own ${JSON.stringify({ type: "SET_PREEMPTIBLE", set_preemptible })}`);
+  market.claim("lab");
+  market.say("tick 1s");
+  expect(market.tasksOn("a2")[0].preemption).toBeDefined();
+  finishOn(market, "a2");
+  expect([offered(market, "bio"), market.delivered("lab").length]).toEqual([[], 1]);
+});

@@ -118,6 +118,31 @@ test("priorities and lotteries are not explained by shares", async () => {
   expect(new Set(claims.flatMap((it) => it.waits_for?.cause ?? []))).toEqual(new Set(["POLICY"]));
 });
 
+test("a guarantee is the reason only if the waiting work has none", async () => {
+  const { rimrock, post, claimOf } = await fullCluster();
+  await rimrock("quota set lab --guarantee cpus=2");
+  await post("/runs", { ...WORK, role: "lab", instances: 100 });
+  const { waits_for, reason } = await claimOf("big");
+  expect(waits_for).toEqual({ cause: "GUARANTEE", role: "lab" });
+  expect(reason).toContain("Role 'lab' goes first, because its work is within a quota guarantee.");
+  await rimrock("quota set bio --guarantee cpus=2");
+  await post("/runs", { ...WORK, role: "bio", instances: 100 });
+  expect((await claimOf("bio")).waits_for).toMatchObject({ cause: "TURN", role: "lab" });
+});
+
+test("a framework in the claim's own role is named", async () => {
+  const { cluster, rimrock, claimOf, finish } = await fullCluster();
+  runFramework(cluster.plane, "plain", "big", { cpus: 1, mem: 64 }).catch((it) =>
+    cluster.plane.clock.fail(it),
+  );
+  await cluster.advance(2_000);
+  await finish(1);
+  expect((await claimOf("big")).reason).toContain(
+    "Framework 'plain' of this role goes first, because it has a smaller weighted share (12.5 % vs. 87.5 %).",
+  );
+  expect(await rimrock("claim list")).toContain("plain (12.5 % vs. 87.5 %)");
+});
+
 test("a tenant learns neither the name nor the share of a hidden role", async () => {
   const { rimrock, post, claimOf, finish, cluster } = await fullCluster({
     secure: true,

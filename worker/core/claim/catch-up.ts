@@ -8,6 +8,7 @@
  *   hold nothing, and smaller tasks would take every gap.
  */
 
+import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
@@ -16,9 +17,10 @@ import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import { Entitlement } from "./candidates.ts";
 import { isFinal } from "./line.ts";
-import { instancesOf } from "./place.ts";
+import { instancesOf, promisedBefore } from "./place.ts";
 import { updatePlan } from "./plans.ts";
 import { ORDER_WORK, timesOf } from "./precedence.ts";
+import { quotaObstacle } from "./quota.ts";
 import { mostOf } from "./standing.ts";
 
 /** Each instance keeps some resources idle while it waits for the rest. */
@@ -97,11 +99,16 @@ function instancesFor(state: MasterState, claim: ClaimRow, cause: CatchUp["cause
   if (cause === "NO_ROOM") return Math.min(claim.count, CLAIM_AGENTS_MAX);
   const allocation = allocationOf(state);
   const quota = allocation.quota();
+  const promised = quota && promisedBefore(state, keyOf.claim(claim));
+  const isAllowed = (metered: Quantities): boolean =>
+    !promised ||
+    (quotaObstacle(state, claim, { metered, promised }) === undefined &&
+      Object.entries(metered).every(
+        ([kind, amount]) => amount <= quota.leftOf(topRole(claim.role), quota.kinds.numberOf(kind)),
+      ));
   const isDue = (count: number): boolean =>
-    Object.entries(timesOf(claim, count)).every(
-      ([kind, amount]) =>
-        !quota || amount <= quota.leftOf(topRole(claim.role), quota.kinds.numberOf(kind)),
-    ) && allocation.useOrder().leads(claim, timesOf(claim, 2 * count - 1));
+    isAllowed(timesOf(claim, count)) &&
+    allocation.useOrder().leads(claim, timesOf(claim, 2 * count - 1));
   let count = 1;
   while (count < Math.min(INSTANCES_MAX, mostOf(claim)) && isDue(2 * count)) count *= 2;
   return count;

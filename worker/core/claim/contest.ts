@@ -20,28 +20,42 @@ import type { AgentRow, Client, OfferRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, clientKey } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
-import { rankOf } from "./openings.ts";
+import { holdsInOrder } from "./openings.ts";
 import type { Outbox } from "./outbox.ts";
 import { clientsAhead, ORDER_WORK, takeTurn } from "./precedence.ts";
+import { isFull } from "./standing.ts";
 
 /** No offer is made later than this in a contest, however many clients are left to ask. */
 const CONTEST_MS = 10_000;
 /** What applying the rules to one client costs, in the allocator's steps. */
 const CLIENT_WORK = 25;
 
-/** Call it when a hold on the agent has grown, or with `isFreed` when a task there has ended. */
+/** Call it before a hold on the agent grows, or with `isFreed` when a task there has ended. */
 export function openContest(
-  { state, nowMs }: Turn,
+  turn: Turn,
   agentId: AgentId,
   { isFreed }: { readonly isFreed: boolean },
 ): void {
+  const { state } = turn;
   const { contests, contestable, turns } = state.claims;
   const known = contests.get(agentId);
-  const mayLose = ({ frameworkId, claimId }: HoldRow): boolean =>
-    turns.get(claimKey(frameworkId, claimId))?.ahead.size !== 0;
+  const mayLose = (hold: HoldRow): boolean =>
+    !isFull(hold) && turns.get(claimKey(hold.frameworkId, hold.claimId))?.ahead.size !== 0;
   if (known ? !isFreed : !state.index.holdsOfAgent(agentId).some(mayLose)) return;
-  contests.set(agentId, { asked: [], endsMs: known?.endsMs ?? nowMs + CONTEST_MS, isFreed });
+  contests.set(agentId, { ...contestOf(turn, agentId), asked: [], isFreed });
   contestable.add(agentId);
+}
+
+/** The agent's contest, or a new one. */
+function contestOf({ state: { claims, index }, nowMs }: Turn, agentId: AgentId): Contest {
+  const won = index.holdsOfAgent(agentId).filter(isFull);
+  const fresh = { asked: [], endsMs: nowMs + CONTEST_MS, isFreed: false, won };
+  return claims.contests.get(agentId) ?? fresh;
+}
+
+/** Whether the claim may yet lose what the hold has gained, so that it must not be delivered. */
+export function isAtStake({ claims }: MasterState, hold: HoldRow): boolean {
+  return claims.contests.get(hold.agentId)?.won.includes(hold) === false;
 }
 
 /** A task has started on the agent, so the holds there have not won what was freed. */
@@ -56,13 +70,10 @@ export function advanceContest(turn: Turn, agentId: AgentId, outbox: Outbox): vo
   const { claims, index, tables } = state;
   const [agent, contest] = [tables.agent.get(agentId), claims.contests.get(agentId)];
   if (contest === undefined || isAwaitingAnswer(state, agentId)) return;
-  const entrants = index
-    .holdsOfAgent(agentId)
-    .sort((a, b) => rankOf(state, a) - rankOf(state, b))
-    .flatMap((hold) => {
-      const claim = tables.claim.get(claimKey(hold.frameworkId, hold.claimId));
-      return claim && !isEmpty(hold.resources) ? { claim, hold } : [];
-    });
+  const entrants = holdsInOrder(state, agentId).flatMap((hold) => {
+    const claim = tables.claim.get(claimKey(hold.frameworkId, hold.claimId));
+    return claim && !isEmpty(hold.resources) && isAtStake(state, hold) ? { claim, hold } : [];
+  });
   if (agent && askNext(turn, agent, entrants, outbox)) return;
   claims.contests.delete(agentId);
   claims.lendable.add(agentId);
@@ -162,10 +173,9 @@ function askNext(
   return false;
 }
 
-function noteAsked({ state: { claims }, nowMs }: Turn, agentId: AgentId, client: Client): void {
-  const fresh: Contest = { asked: [], endsMs: nowMs + CONTEST_MS, isFreed: false };
-  const contest = claims.contests.get(agentId) ?? fresh;
-  claims.contests.set(agentId, { ...contest, asked: [...contest.asked, clientKey(client)] });
+function noteAsked(turn: Turn, agentId: AgentId, client: Client): void {
+  const { asked, ...rest } = contestOf(turn, agentId);
+  turn.state.claims.contests.set(agentId, { ...rest, asked: [...asked, clientKey(client)] });
 }
 
 /** Tasks need both CPUs and memory, so the scarcer of the two limits what the offer can start. */

@@ -12,12 +12,12 @@ import type { AgentRow, FrameworkRow, OfferRow } from "../state/rows.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { isDistant } from "./blockers.ts";
+import { isAtStake } from "./contest.ts";
 import { drawTicket } from "./line.ts";
 import { Fitter } from "./openings.ts";
 import type { Outbox } from "./outbox.ts";
 import { reorderSoon, STALL_MS, updatePlan } from "./plans.ts";
-import { hasVictims } from "./precedence.ts";
-import { waitingOf } from "./standing.ts";
+import { hasVictims, waitingOf } from "./standing.ts";
 
 /** How long launched instances are not claimed again, while the framework lowers its count. */
 const SERVED_MS = 5_000;
@@ -37,7 +37,7 @@ export function deliver(turn: Turn, claim: ClaimRow, outbox: Outbox): void {
   const full = holds
     .map((hold) => ({ hold, instances: fitter.instancesHeld(hold) }))
     .filter(({ hold, instances }) => instances >= (claim.together ? hold.instances : 1))
-    .filter(({ hold }) => !claims.contests.has(hold.agentId))
+    .filter(({ hold }) => !isAtStake(state, hold))
     // An agent has one delivery at a time, because that takes all its free ports.
     .filter(({ hold }) => !index.offersOfAgent(hold.agentId).some(({ delivery }) => delivery));
   claims.work -= holds.length;

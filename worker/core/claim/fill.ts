@@ -16,7 +16,7 @@ import type { Turn } from "../state/turn.ts";
 import { rescindLateBackfill } from "./backfill.ts";
 import { NEVER, UNKNOWN } from "./blockers.ts";
 import { openContest, sparesOffer } from "./contest.ts";
-import { Fitter, type Occupant, occupantsOf, rankOf, without } from "./openings.ts";
+import { Fitter, holdsInOrder, type Occupant, occupantsOf, without } from "./openings.ts";
 import { HOLD_WORK } from "./place.ts";
 import { release, STALL_MS, updatePlan } from "./plans.ts";
 import { allowedGrowth, withinLimit } from "./quota.ts";
@@ -56,10 +56,6 @@ export function fill(turn: Turn, agentId: AgentId, exhausted: Set<string>): void
     else if (!claims.urgent.has(agentId)) grow(turn, agent, { hold, target }, exhausted);
   }
   claims.lendable.add(agentId);
-}
-
-function holdsInOrder(state: MasterState, agentId: AgentId): HoldRow[] {
-  return state.index.holdsOfAgent(agentId).sort((a, b) => rankOf(state, a) - rankOf(state, b));
 }
 
 /** Notes when the hold will be full. If never, the plan is incomplete and all its holds end. */
@@ -107,8 +103,8 @@ function grow(
     }
     rescindOffer(turn, offer);
   }
-  setRoom(state, hold, add(hold.resources, growth));
   openContest(turn, agent.id, { isFreed: false });
+  setRoom(state, hold, add(hold.resources, growth));
   const key = claimKey(hold.frameworkId, hold.claimId);
   const claim = state.tables.claim.get(key);
   if (claim && state.tables.plan.get(key)?.stalledMs !== nowMs + STALL_MS)

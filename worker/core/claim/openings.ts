@@ -81,6 +81,11 @@ export function rankOf({ claims }: MasterState, { frameworkId, claimId }: HoldRo
   return claims.ranks.get(claimKey(frameworkId, claimId)) ?? claims.ranks.size;
 }
 
+/** The holds on the agent, in the order of the line. */
+export function holdsInOrder(state: MasterState, agentId: string): HoldRow[] {
+  return state.index.holdsOfAgent(agentId).sort((a, b) => rankOf(state, a) - rankOf(state, b));
+}
+
 /** The part of `a` that is not in `b`. */
 export function without(a: Resources, b: Resources): Resources {
   return subtract(a, common(a, b));

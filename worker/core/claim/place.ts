@@ -157,7 +157,7 @@ export function placeClaim(
   return undefined;
 }
 
-function promisedBefore(state: MasterState, key: string): Promised {
+export function promisedBefore(state: MasterState, key: string): Promised {
   const { ranks, starts } = state.claims;
   const promised: Promised = new Map();
   for (const other of starts.keys()) {

@@ -87,7 +87,7 @@ export function takeTurn({ state, random }: Turn, claim: ClaimRow, agentId: Agen
 export function reviewTurn({ state, random }: Turn, claim: ClaimRow): void {
   const key = keyOf.claim(claim);
   const turn = state.claims.turns.get(key);
-  if ((turn && !turn.isFirstOfSize) || hasVictims(state, claim)) return;
+  if (turn && !turn.isFirstOfSize) return;
   if (runsSameSize(state, claim)) {
     // It may have launched on an ordinary offer since, which was its turn.
     state.claims.turns.delete(key);
@@ -108,13 +108,7 @@ function setTurn(
 
 /** Nobody goes before a claim that preempts: its victims were stopped for it alone. */
 export function keepTurn({ claims }: MasterState, key: string): void {
-  claims.turns.set(key, { ahead: new Set(), isFirstOfSize: true });
-}
-
-export function hasVictims({ index }: MasterState, { frameworkId, id }: ClaimRow): boolean {
-  return index
-    .victims()
-    .some(({ preemption }) => preemption?.frameworkId === frameworkId && preemption.claimId === id);
+  claims.turns.set(key, { ahead: new Set(), isFirstOfSize: false });
 }
 
 /** Whether the client already runs work that is as large as what must start at once. */

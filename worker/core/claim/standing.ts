@@ -92,8 +92,7 @@ export function outlookOf(
   );
   if (isLate) return { doubt: "MAINTENANCE" };
   // Each separate instance has a turn of its own, unless tasks are preempted for all at once.
-  const isLastTurn =
-    claim.together || waiting === 1 || state.index.victims().some((it) => isVictimOf(claim, it));
+  const isLastTurn = claim.together || waiting === 1 || hasVictims(state, claim);
   const isContested =
     rivals.mayBePassed(claim, { isLastTurn }) ||
     rivals.holdersBefore(claim).some((earlier) => !isDoneBy(state, earlier, startMs));
@@ -105,6 +104,10 @@ function isDoneBy({ index }: MasterState, claim: ClaimRow, atMs: number): boolea
   const holds = index.holdsOfClaim(keyOf.claim(claim));
   const held = holds.reduce((sum, { instances }) => sum + instances, 0);
   return held >= mostOf(claim) && (readyMsOf(holds) ?? UNKNOWN) <= atMs;
+}
+
+export function hasVictims({ index }: MasterState, claim: ClaimRow): boolean {
+  return index.victims().some((task) => isVictimOf(claim, task));
 }
 
 export function isVictimOf({ frameworkId, id }: ClaimRow, { preemption }: TaskRow): boolean {

@@ -29,7 +29,7 @@ export function decidesByOf({ tables }: MasterState): Policy["decidesBy"] {
 export function waitsFor(
   state: MasterState,
   sees: Sight | undefined,
-  { own, rival }: { readonly own: Client; readonly rival: Rival },
+  { own, rival }: { readonly own: Client | ClaimRow; readonly rival: Rival },
 ): WaitsFor | undefined {
   const branches = allocationOf(state).useOrder().branchesOf(own, rival.client);
   if (branches === undefined) return undefined;
@@ -42,7 +42,8 @@ export function waitsFor(
     (!sees || !framework || seesFramework(sees, framework));
   if (!isSeen) return { cause: "HIDDEN" };
   const names = { role: theirs.role, framework: framework?.name };
-  if (rival.type === "CLAIM" && isWithinGuarantee(state, rival.client))
+  const isGuaranteed = "count" in own && isWithinGuarantee(state, own);
+  if (rival.type === "CLAIM" && isWithinGuarantee(state, rival.client) && !isGuaranteed)
     return { cause: "GUARANTEE", ...names };
   const decidesBy = decidesByOf(state);
   const isByPriority = rival.type === "CLAIM" || decidesBy === "PRIORITY";

@@ -2,6 +2,7 @@
 
 import type { AgentId } from "../../protocol/ids.ts";
 import { least } from "../../std/least.ts";
+import type { HoldRow } from "./claim-rows.ts";
 import type { AgentRow } from "./rows.ts";
 
 /** Room for `count` more instances of a claim on an agent. A lower `score` is better. */
@@ -32,7 +33,7 @@ export interface Backoff {
 export interface ClaimTurn {
   /** The keys of the clients that have been ahead of it ever since. */
   readonly ahead: ReadonlySet<string>;
-  /** Its client ran nothing as large when the turn began. */
+  /** It began only because its client ran nothing as large, and ends once that changes. */
   readonly isFirstOfSize: boolean;
 }
 
@@ -43,6 +44,8 @@ export interface Contest {
   readonly endsMs: number;
   /** A task has ended on the agent, and none has started since. */
   readonly isFreed: boolean;
+  /** Full before it began. Otherwise a large gang might always have one hold in a contest. */
+  readonly won: readonly HoldRow[];
 }
 
 /** How a client answered its last offer in a contest. */
@@ -110,7 +113,6 @@ export class ClaimAgenda {
   lendable = new Set<AgentId>();
   /** Agents on which quota keeps a hold from growing. */
   capped = new Set<AgentId>();
-  /** Nothing is delivered on an agent during its contest. */
   contests = new Map<AgentId, Contest>();
   /** Agents whose contests may go on. */
   contestable = new Set<AgentId>();
@@ -134,35 +136,10 @@ export class ClaimAgenda {
   /** For what-if. */
   copy(): ClaimAgenda {
     const copy = Object.assign(new ClaimAgenda(), this);
-    for (const name of [
-      "unsure",
-      "changed",
-      "advanced",
-      "ripe",
-      "broken",
-      "tried",
-      "stalled",
-      "paused",
-      "preempting",
-    ] as const)
-      copy[name] = new Set(this[name]);
-    for (const name of [
-      "urgent",
-      "unfilled",
-      "freed",
-      "lendable",
-      "capped",
-      "contestable",
-    ] as const)
-      copy[name] = new Set(this[name]);
-    copy.starts = new Map(this.starts);
-    copy.openings = new Map(this.openings);
-    copy.finishing = new Map(this.finishing);
-    copy.turns = new Map(this.turns);
-    copy.contests = new Map(this.contests);
-    copy.contestAnswers = new Map(this.contestAnswers);
-    copy.answers = new Map(this.answers);
-    copy.backoffs = new Map(this.backoffs);
+    for (const [name, value] of Object.entries(this)) {
+      if (value instanceof Set) Object.assign(copy, { [name]: new Set(value) });
+      if (value instanceof Map) Object.assign(copy, { [name]: new Map(value) });
+    }
     return copy;
   }
 }

@@ -1,7 +1,7 @@
 /** Says who gets an agent's freed resources before a client that is waiting for them. */
 
 import type { WaitsFor } from "../../../../protocol/records/claims.ts";
-import { rankOf } from "../../../claim/openings.ts";
+import { holdsInOrder } from "../../../claim/openings.ts";
 import { Rivals } from "../../../claim/rivals.ts";
 import { type Rival, waitsFor } from "../../../records/waits-for.ts";
 import type { ClaimRow } from "../../../state/claim-rows.ts";
@@ -26,10 +26,9 @@ export class Contention {
   /** The claims that have chosen the agent, in the order of the line. */
   claimsOn(agentId: string): readonly ClaimRow[] {
     const state = this.#state;
-    return state.index
-      .holdsOfAgent(agentId)
-      .sort((a, b) => rankOf(state, a) - rankOf(state, b))
-      .flatMap((hold) => state.tables.claim.get(claimKey(hold.frameworkId, hold.claimId)) ?? []);
+    return holdsInOrder(state, agentId).flatMap(
+      (hold) => state.tables.claim.get(claimKey(hold.frameworkId, hold.claimId)) ?? [],
+    );
   }
 
   waitOf(own: Client, claims: readonly ClaimRow[]): WaitsFor | undefined {
