@@ -84,6 +84,8 @@ test("a team may have all 16 plans, but only while no other team needs one", () 
   const market = new Market(2, ["batch"]);
   market.occupy(WHOLE, WHOLE);
   flood(market, rolesOf("team/", 20), 0.1);
+  // So many plans on one agent take the budget of more than one turn.
+  market.say("tick 1ms");
   const holders = () => market.standings().filter(({ holds }) => holds.length > 0);
   expect(holders()).toHaveLength(16);
   market.subscribe("lab");
