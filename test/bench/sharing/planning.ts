@@ -97,8 +97,13 @@ function deliveryTurns(
 ): readonly number[] {
   const framework = frameworkAt(cluster, 1);
   const claim = { id: "large", role: "role-1", count, resources: { cpus: 12, mem: 1_024 } };
-  const turnsMs = turnsAfter(cluster, request(framework, [{ ...claim, ...terms }]));
+  const turnsMs = [...turnsAfter(cluster, request(framework, [{ ...claim, ...terms }]))];
   const { offer } = cluster.state.tables;
+  // The frameworks with smaller shares are asked first, and none of them answers.
+  while (cluster.state.claims.contests?.size > 0) {
+    cluster.nowMs += 5_000;
+    turnsMs.push(...turnsAfter(cluster, { type: "TIMER_DUE" }));
+  }
   const delivered = offer.rows().filter(({ delivery }) => delivery);
   assert(delivered.length === count, "every instance is offered");
   cluster.apply(request(framework, []));
