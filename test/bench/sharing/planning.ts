@@ -100,7 +100,7 @@ function deliveryTurns(
   const turnsMs = [...turnsAfter(cluster, request(framework, [{ ...claim, ...terms }]))];
   const { offer } = cluster.state.tables;
   // The frameworks with smaller shares are asked first, and none of them answers.
-  while (cluster.state.claims.contests?.size > 0) {
+  while (offer.rows().some(({ contest }) => contest)) {
     cluster.nowMs += 5_000;
     turnsMs.push(...turnsAfter(cluster, { type: "TIMER_DUE" }));
   }

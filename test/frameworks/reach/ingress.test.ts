@@ -180,6 +180,9 @@ test("an update of Caddy stops one machine at a time", async () => {
   ]);
   await ingress(ACME);
   await cluster.advance(60_000);
+  // A replacement that is ready at once would fall between two samples.
+  const launch = cluster.onLaunch;
+  cluster.onLaunch = (task) => cluster.plane.clock.after(2_000, () => launch(task));
   await start("ingress enable --image caddy:2").end();
   const seen = [];
   for (let step = 0; step < 200; step++) {

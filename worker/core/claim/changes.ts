@@ -74,7 +74,7 @@ function claimChanged({ state }: Turn, before?: ClaimRow, after?: ClaimRow): voi
   const isSame = before && after && before.seq === after.seq && shapeOf(before) === shapeOf(after);
   if (isSame && before.count === after.count) return;
   if (!isSame) release(state, key);
-  if (before?.seq !== after?.seq) claims.turns.delete(key);
+  if (!isSame) claims.turns.delete(key);
   if (claims.scan?.key === key && !isSame) claims.scan = undefined;
   if (claims.survey?.key === key) claims.survey = undefined;
   claims.tried.delete(key);

@@ -7,45 +7,85 @@
 import { quantityOf } from "../../resources/quantities.ts";
 import { topRole } from "../../resources/roles.ts";
 import { groupsOf } from "../../std/groups.ts";
-import { prng } from "../../std/prng.ts";
 import { allocationOf } from "../allocator/allocation.ts";
-import type { ClaimObstacle, ClaimRow } from "../state/claim-rows.ts";
+import type { ClaimObstacle, ClaimRow, PlanRow } from "../state/claim-rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
+import type { Turn } from "../state/turn.ts";
 
 /** So many claims of one client are in the line, if all but the last of them have no room. */
 const CLIENT_CLAIMS_MAX = 4;
 
+interface Entry {
+  readonly claim: ClaimRow;
+  readonly client: string;
+  readonly isGuaranteed: number;
+  readonly priorities: readonly number[];
+  /** Of its client in the policy's order. */
+  readonly position: number;
+  readonly ticket: number;
+}
+
+const LAST = Number.MAX_SAFE_INTEGER;
+
 export function lineOf(state: MasterState): readonly ClaimRow[] {
-  const ticketOf = ({ ticket }: ClaimRow): number => ticket ?? Number.MAX_SAFE_INTEGER;
-  const byAge = firstClaims(state).sort((a, b) => ticketOf(a) - ticketOf(b) || a.seq - b.seq);
-  if (byAge.length < 2) return byAge;
-  const line = byPolicy(state, byAge)
-    .map((claim) => ({
+  const { claims, tables } = state;
+  const plans = new Map<ClaimRow | undefined, PlanRow>();
+  for (const plan of tables.plan.values()) plans.set(tables.claim.get(keyOf.plan(plan)), plan);
+  const line = firstClaims(state, plans).map((claim): Entry => {
+    const client = clientOf(claim);
+    const { declines = 0, resumesMs } = plans.get(claim) ?? {};
+    // A claim that has declined or stalled goes to the back, whatever its role's share.
+    const isAtBack = declines > 0 || resumesMs !== undefined || claims.backoffs.has(client);
+    return {
       claim,
+      client,
       isGuaranteed: Number(isWithinGuarantee(state, claim)),
       priorities: prioritiesOf(state, claim.role),
-    }))
-    .sort(compareTiers);
+      position: isAtBack ? LAST : (claims.positions.get(client) ?? LAST - 1),
+      ticket: claim.ticket ?? LAST,
+    };
+  });
+  line.sort(
+    (a, b) =>
+      compareTiers(a, b) ||
+      a.position - b.position ||
+      (a.client === b.client && a.position < LAST - 1 ? a.claim.position - b.claim.position : 0) ||
+      a.ticket - b.ticket ||
+      a.claim.seq - b.claim.seq,
+  );
   // The earliest turn moves last, and so ends up first.
-  for (const [key, { ahead }] of [...state.claims.turns].reverse()) {
-    const claim = state.tables.claim.get(key);
+  for (const [key, { ahead }] of [...claims.turns].reverse()) {
+    const claim = tables.claim.get(key);
     const from = line.findIndex((it) => it.claim === claim);
     const own = line[from];
     if (own === undefined) continue;
-    const isPassed = (it: Entry) =>
-      compareTiers(it, own) === 0 &&
-      !ahead.has(clientKey(it.claim)) &&
-      clientKey(it.claim) !== clientKey(own.claim);
+    const isPassed = (it: Entry): boolean =>
+      !ahead.has(it.client) && it.client !== own.client && compareTiers(it, own) === 0;
     const to = line.findIndex((it) => it === own || isPassed(it));
     line.splice(to, 0, ...line.splice(from, 1));
   }
   return line.map(({ claim }) => claim);
 }
 
+/** Notes the policy's order for `lineOf`. At equal shares, the client with the older claim wins. */
+export function readPositions({ state, random }: Turn): void {
+  const order = allocationOf(state).useOrder();
+  const tied = state.tables.claim
+    .rows()
+    .filter((claim) => claim.ticket !== undefined && order.wantsOffers(claim))
+    .sort((a, b) => (a.ticket ?? 0) - (b.ticket ?? 0));
+  state.claims.positions = order.read(
+    { random, tied, ties: "WON" },
+    (clients) => new Map(Array.from(clients, (client, at) => [clientKey(client), at])),
+  );
+}
+
 /** Of each client's claims, the first that can ever fit, and the next if that has no room now. */
-function firstClaims({ tables }: MasterState): ClaimRow[] {
-  const plans = new Map(tables.plan.rows().map((it) => [tables.claim.get(keyOf.plan(it)), it]));
+function firstClaims(
+  { tables }: MasterState,
+  plans: ReadonlyMap<ClaimRow | undefined, PlanRow>,
+): ClaimRow[] {
   const canFit = (claim: ClaimRow): boolean => {
     const obstacle = plans.get(claim)?.obstacle;
     return obstacle === undefined || !isFinal(obstacle);
@@ -53,42 +93,32 @@ function firstClaims({ tables }: MasterState): ClaimRow[] {
   // A claim that can never be complete must not block the later ones of its role.
   const lateness = (claim: ClaimRow): number =>
     Number(plans.get(claim)?.catchUp?.cause === "TOO_LARGE");
-  return groupsOf(tables.claim.rows().filter(canFit), clientKey).flatMap((claims) => {
-    claims.sort((a, b) => lateness(a) - lateness(b) || a.position - b.position);
-    const last = claims.findIndex((it) => plans.get(it)?.obstacle?.type !== "NO_ROOM");
-    return claims.slice(0, Math.min(CLIENT_CLAIMS_MAX, last < 0 ? claims.length : last + 1));
-  });
+  const firsts: ClaimRow[] = [];
+  for (const claims of groupsOf(tables.claim.rows().filter(canFit), clientOf)) {
+    if (claims.length > 1)
+      claims.sort((a, b) => lateness(a) - lateness(b) || a.position - b.position);
+    for (const claim of claims.slice(0, CLIENT_CLAIMS_MAX)) {
+      firsts.push(claim);
+      if (plans.get(claim)?.obstacle?.type !== "NO_ROOM") break;
+    }
+  }
+  return firsts;
 }
 
-interface Entry {
-  readonly claim: ClaimRow;
-  readonly isGuaranteed: number;
-  readonly priorities: readonly number[];
+/** Hashing a new key for every claim would take most of the time that a long line takes. */
+const clientKeys = new WeakMap<ClaimRow, string>();
+
+function clientOf(claim: ClaimRow): string {
+  let key = clientKeys.get(claim);
+  if (key === undefined) {
+    key = clientKey(claim);
+    clientKeys.set(claim, key);
+  }
+  return key;
 }
 
 function compareTiers(a: Entry, b: Entry): number {
   return b.isGuaranteed - a.isGuaranteed || comparePriorities(b.priorities, a.priorities);
-}
-
-/** Claims that were sent to the back follow the others, whatever their shares. */
-function byPolicy(state: MasterState, byAge: readonly ClaimRow[]): readonly ClaimRow[] {
-  const order = allocationOf(state).useOrder();
-  const tied = byAge.filter((claim) => order.wantsOffers(claim) && !isAtBack(state, claim));
-  const ofClient = new Map<string, ClaimRow[]>();
-  for (const claim of tied.toSorted((a, b) => a.position - b.position))
-    ofClient.set(clientKey(claim), [...(ofClient.get(clientKey(claim)) ?? []), claim]);
-  // Readers must find the same line as the planner, so a lottery is drawn only for a new ticket.
-  const random = prng(byAge.at(-1)?.ticket ?? 0);
-  const line = order.read({ random, tied, ties: "WON" }, (clients) =>
-    [...clients].flatMap((client) => ofClient.get(clientKey(client)) ?? []),
-  );
-  return [...new Set([...line, ...byAge])];
-}
-
-/** It has declined or stalled since its last launch. */
-function isAtBack({ tables, claims }: MasterState, claim: ClaimRow): boolean {
-  const { declines = 0, resumesMs } = tables.plan.get(keyOf.claim(claim)) ?? {};
-  return declines > 0 || resumesMs !== undefined || claims.backoffs.has(clientKey(claim));
 }
 
 /** Whether the role has a higher priority than the other. */

@@ -61,11 +61,15 @@ export function setObstacle(
   if (JSON.stringify(known) !== JSON.stringify(obstacle)) updatePlan(state, claim, { obstacle });
 }
 
-/** Shares have changed. Ordering a long line takes time, so that is done only once a second. */
-export function reorderSoon({ state: { claims, tables } }: Turn): void {
+/** When shares may be compared again. In a large cluster, that is done only once a second. */
+export function sharesDueMs({ claims, tables }: MasterState): number {
   const isSmall = tables.claim.size + tables.framework.size + tables.agent.size <= FEW_AGENTS;
-  const atMs = isSmall ? 0 : Math.max(0, claims.orderedMs + REVIEW_INTERVAL_MS);
-  claims.lineDueMs = Math.min(atMs, claims.lineDueMs ?? atMs);
+  return isSmall ? 0 : Math.max(0, claims.positionedMs + REVIEW_INTERVAL_MS);
+}
+
+/** Call it when shares, or the clients that want more, may have changed. */
+export function reorderSoon({ state }: Turn): void {
+  state.claims.lineDueMs = Math.min(sharesDueMs(state), state.claims.lineDueMs ?? Infinity);
 }
 
 /** Ends all holds of the claim. It keeps its place, and looks for a new plan if it may. */

@@ -23,12 +23,19 @@ import { noteChange } from "./changes.ts";
 import { advanceContest, contestsMove } from "./contest.ts";
 import { deliver, rescindDelivery } from "./deliver.ts";
 import { fill } from "./fill.ts";
-import { drawTicket, lineOf } from "./line.ts";
+import { drawTicket, lineOf, readPositions } from "./line.ts";
 import { Fitter } from "./openings.ts";
 import { Outbox } from "./outbox.ts";
 import { instancesOf, neededBy, placeClaim, takesFewer } from "./place.ts";
-import { applyBackoff, mayHaveRoom, release, setObstacle } from "./plans.ts";
-import { ORDER_WORK, reviewTurn } from "./precedence.ts";
+import {
+  applyBackoff,
+  mayHaveRoom,
+  release,
+  reorderSoon,
+  setObstacle,
+  sharesDueMs,
+} from "./plans.ts";
+import { reviewTurn } from "./precedence.ts";
 import { beginReview, preemptFor, settleNotices } from "./preempt.ts";
 import { meteredOf, type Promised, promise, quotaObstacle } from "./quota.ts";
 import { nextToScan, scan, survey } from "./search.ts";
@@ -176,16 +183,11 @@ class Planner {
   #order(): void {
     const [state, claims, { nowMs }] = [this.#state, this.#claims, this.#turn];
     claims.lineDueMs = undefined;
-    claims.orderedMs = nowMs;
     forgetFinished(state, nowMs);
-    reviewCatchUps(state);
+    this.#compareShares();
     const before = holdersOf(this.#state);
     const ranks = new Map<string, number>();
-    claims.work -= LINE_WORK * state.tables.claim.size + ORDER_WORK * state.tables.framework.size;
-    for (const key of before) {
-      const claim = state.tables.claim.get(key);
-      if (claim !== undefined) reviewTurn(this.#turn, claim);
-    }
+    claims.work -= LINE_WORK * state.tables.claim.size;
     for (const claim of lineOf(state)) {
       if (claim.ticket === undefined) drawTicket(state, claim);
       applyBackoff(this.#turn, claim);
@@ -213,6 +215,23 @@ class Planner {
     for (const { agentId } of isReordered ? state.tables.hold.values() : [])
       if (state.index.holdsOfAgent(agentId).length > 1) claims.urgent.add(agentId);
     if (allocationOf(state).quota() !== undefined) this.#admit(holders);
+  }
+
+  /** A new plan cannot wait for the next comparison, because its turn may begin at once. */
+  #compareShares(): void {
+    const [turn, state, claims] = [this.#turn, this.#state, this.#claims];
+    const isDue = sharesDueMs(state) <= turn.nowMs;
+    if (isDue) {
+      claims.positionedMs = turn.nowMs;
+      claims.work -= LINE_WORK * state.tables.framework.size;
+      reviewCatchUps(state);
+      readPositions(turn);
+    } else reorderSoon(turn);
+    for (const key of holdersOf(state)) {
+      const claim = state.tables.claim.get(key);
+      const isNew = !claims.turns.has(key) && !state.tables.plan.get(key)?.isRepeat;
+      if (claim !== undefined && (isDue || isNew)) reviewTurn(turn, claim);
+    }
   }
 
   #admit(holders: readonly string[]): void {

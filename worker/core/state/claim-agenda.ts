@@ -58,10 +58,12 @@ export interface ContestAnswer {
 export class ClaimAgenda {
   /** The claims that may hold, in order, with their ranks. */
   ranks: ReadonlyMap<string, number> = new Map();
+  /** By client: its place in the policy's order, and when that was read. */
+  positions: ReadonlyMap<string, number> = new Map();
+  positionedMs = Number.NEGATIVE_INFINITY;
   /** When to order the line again, and to look at all claims again because agents changed. */
   lineDueMs: number | undefined = 0;
   shapeDueMs: number | undefined = 0;
-  orderedMs = Number.NEGATIVE_INFINITY;
   shapedMs = Number.NEGATIVE_INFINITY;
   /** When to review preemption, when that last began, and whether any role is preemptible. */
   preemptDueMs: number | undefined = 0;
