@@ -274,3 +274,18 @@ test("nobody is offered what a claim's victims leave", () => {
   finishOn(market, "a2");
   expect([offered(market, "bio"), market.delivered("lab").length]).toEqual([[], 1]);
 });
+
+test("a large task starts after an hour, although a smaller share always wants more", () => {
+  const market = new Market(0, ["lab", "web"]);
+  market.weight("web", 100);
+  fill(market, "web", "a1", ones(4));
+  fill(market, "lab", "a2", ones(4, { endless: true }));
+  market.claim("lab");
+  let minutes = 0;
+  for (; market.delivered("lab").length === 0 && minutes < 100; minutes++) {
+    market.say("tick 60s");
+    finishOn(market, "a1");
+    for (const offer of market.offers("web")) market.launch(offer, ones(cpusIn(offer)));
+  }
+  expect(minutes).toBe(63);
+});

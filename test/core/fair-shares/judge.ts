@@ -28,7 +28,8 @@ export interface Verdict {
 /**
  * A team needs 90% of its share, or to be within one task (one gang) of it. Where some tie order or
  * placement of whole tasks gives it even less, it needs 90% of that. No team may starve, unless it
- * only takes offers and its share is less than one task.
+ * is due less than one task and either only takes offers, or has another team in its role. That
+ * team can keep the role above its share, and then the first task may take an hour to start.
  */
 export function judge(scenario: Scenario, used: readonly number[]) {
   const { agents, teams } = scenario;
@@ -40,7 +41,9 @@ export function judge(scenario: Scenario, used: readonly number[]) {
     const [got, share] = [used[at], shares[at]];
     const whole = Math.min(...trials.map((counts) => counts[at]));
     const needed = Math.max(0, Math.min(0.9 * share, share - (team.members ?? 1), 0.9 * whole));
-    const starves = got === 0 && (team.kind !== "offers" || share >= 1);
+    const sharesRole = teams.some((other) => other !== team && topOf(other) === topOf(team));
+    const mayWait = team.kind === "offers" || (sharesRole && whole === 0);
+    const starves = got === 0 && (!mayWait || share >= 1);
     return { team, got, share, whole, needed, isFair: got >= needed && !starves };
   });
   const utilizationOf = (counts: readonly number[]) => dominantShare(useOf(teams, counts), total);
@@ -100,6 +103,10 @@ function place(
     Object.assign(agent, { cpus: agent.cpus - task.cpus, mem: agent.mem - task.mem });
   }
   return left;
+}
+
+function topOf({ role }: Team): string {
+  return role.split("/")[0];
 }
 
 function dominantShare(use: Size, total: Size): number {

@@ -26,7 +26,8 @@ import { clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { endMsOf, NEVER } from "./blockers.ts";
 import { isWithinGuarantee, outranks } from "./line.ts";
-import { updatePlan } from "./plans.ts";
+import { STALL_MS, updatePlan } from "./plans.ts";
+import { contendersOf, HOLDING_MAX } from "./slots.ts";
 
 /** What reading a client in the policy's order costs, in the allocator's steps. */
 export const ORDER_WORK = 3;
@@ -34,6 +35,8 @@ export const ORDER_WORK = 3;
 const SAME_SIZE = 0.75;
 /** What a larger gang takes from others is estimated from so many of its holds. */
 const SAMPLED_HOLDS = 16;
+/** Each turn costs a pass over the line, so only so many claims without a plan get one. */
+const TURNS_MAX = 2 * HOLDING_MAX;
 
 /**
  * The clients that are offered the claim's resources before it gets them, best first. `agentId`
@@ -94,6 +97,27 @@ export function reviewTurn({ state, random }: Turn, claim: ClaimRow): void {
     if (!state.tables.plan.get(key)?.isRepeat) updatePlan(state, claim, { isRepeat: true });
   } else if (turn?.ahead.size !== 0)
     setTurn(state, claim, aheadOf(state, claim, { random }), { isFirstOfSize: true });
+}
+
+/**
+ * A role that can never reach its share, for example because its tasks leave awkward gaps, stays
+ * ahead of others for good. A claim that is the first of its size therefore waits for smaller
+ * shares no longer than a stalled claim does. After that, only higher priorities go first.
+ */
+export function promoteOverdue({ state, nowMs, random }: Turn): void {
+  const { claims, tables } = state;
+  for (const [key, claim] of contendersOf(state)) {
+    const { isRepeat, declines = 0, pauses = 0 } = tables.plan.get(key) ?? {};
+    const turn = claims.turns.get(key);
+    if (nowMs < claim.createdMs + STALL_MS || isRepeat || declines + pauses > 0) continue;
+    if (turn ? turn.ahead.size === 0 : claims.turns.size >= TURNS_MAX) continue;
+    if (runsSameSize(state, claim)) updatePlan(state, claim, { isRepeat: true });
+    else {
+      const ahead = aheadOf(state, claim, { random });
+      const higher = ahead.filter(({ role }) => outranks(state, role, claim.role));
+      setTurn(state, claim, higher, { isFirstOfSize: true });
+    }
+  }
 }
 
 function setTurn(

@@ -35,7 +35,7 @@ import {
   setObstacle,
   sharesDueMs,
 } from "./plans.ts";
-import { reviewTurn } from "./precedence.ts";
+import { promoteOverdue, reviewTurn } from "./precedence.ts";
 import { beginReview, preemptFor, settleNotices } from "./preempt.ts";
 import { meteredOf, type Promised, promise, quotaObstacle } from "./quota.ts";
 import { nextToScan, scan, survey } from "./search.ts";
@@ -225,6 +225,7 @@ class Planner {
       claims.positionedMs = turn.nowMs;
       claims.work -= LINE_WORK * state.tables.framework.size;
       reviewCatchUps(state);
+      promoteOverdue(turn);
       readPositions(turn);
     } else reorderSoon(turn);
     for (const key of holdersOf(state)) {
