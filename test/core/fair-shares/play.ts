@@ -37,6 +37,7 @@ export async function play(scenario: Scenario): Promise<number[]> {
     chores.push(() => submit(cluster, teams[at], `team${at}`, cpus));
   /** The members of a gang end together. */
   const lengthsMs = new Map<string, number>();
+  const undoings = new WeakMap<object, () => void>();
   cluster.onLaunch = (task) => {
     const { value, environment } = task.info.command;
     const at = Number(/team(\d+)/.exec(value)[1]);
@@ -47,12 +48,19 @@ export async function play(scenario: Scenario): Promise<number[]> {
       submitLater(at);
     }
     const endMs = clock.nowMs + (lengthsMs.get(runId) ?? drawMs(team));
-    used[at] +=
+    const useFromNow = () =>
       Math.max(0, Math.min(endMs, toMs) - Math.max(clock.nowMs, fromMs)) / (toMs - fromMs);
+    used[at] += useFromNow();
+    // If one offer of a gang is rescinded during its launch, the other members start again.
+    if (team.kind === "gangs") undoings.set(task, () => (used[at] -= useFromNow()));
     task.run();
     if (endMs < toMs) clock.at(endMs, () => task.end("TASK_FINISHED"));
   };
-  cluster.onKill = (task) => clock.fail(new Error(`${task.id} was killed without a reason`));
+  cluster.onKill = (task) => {
+    if (!undoings.has(task)) return clock.fail(new Error(`${task.id} was killed without a reason`));
+    if (task.isLive) undoings.get(task)();
+    task.end("TASK_KILLED");
+  };
 
   for (const [at, team] of teams.entries())
     clock.after((team.startSeconds ?? 0) * 1_000, () => {
