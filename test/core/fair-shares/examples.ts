@@ -47,6 +47,16 @@ export const EXAMPLES: Readonly<Record<string, Scenario>> = {
     agents: agents(2, 8),
     teams: [team("a", "job", { cpus: 2, seconds: 20 }), team("b", "runs", { seconds: 3 })],
   },
+  // When the role has nothing for a moment, only one of its frameworks may go first.
+  "one-turn-for-a-role": {
+    agents: agents(1, 4),
+    weights: { org: 2, b: 7 },
+    teams: [
+      team("b", "array", { cpus: 2, mem: 4_096, seconds: 5, ...late }),
+      team("org/a", "job", { mem: 4_096, hasTimeLimit: true }),
+      team("org/a", "offers", late),
+    ],
+  },
   paper: {
     agents: agents(1, 9, 18_432),
     teams: [

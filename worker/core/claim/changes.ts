@@ -13,6 +13,7 @@ import { endMsOf, NEVER, noteFinished } from "./blockers.ts";
 import { loseContest, openContest } from "./contest.ts";
 import { deliveryEnded } from "./deliver.ts";
 import { mayHaveRoom, release, reorderSoon, reshapeSoon, retryPaused } from "./plans.ts";
+import { endIdleTurns } from "./precedence.ts";
 import { notePreemption } from "./preempt.ts";
 
 type Noter<R> = (turn: Turn, before: R | undefined, after: R | undefined) => void;
@@ -117,7 +118,10 @@ function taskChanged(turn: Turn, before?: TaskRow, after?: TaskRow): void {
   else if (state.index.holdsOfAgent(row.agentId).length > 0) state.claims.unfilled.add(row.agentId);
   if (after?.state === "TASK_FINISHED") noteFinished(state, after, turn.nowMs);
   if (now === 0) openContest(turn, row.agentId, { isFreed: true });
-  if (old === 0) loseContest(state, row.agentId);
+  if (old === 0) {
+    loseContest(state, row.agentId);
+    endIdleTurns(state, row);
+  }
   if (old === 0 || now === 0) reorderSoon(turn);
   if (old === NEVER) mayHaveRoom(turn);
   if (old !== 0) retryPaused(turn);

@@ -14,12 +14,13 @@ import {
   scaleQuantities,
 } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
+import { topRole } from "../../resources/roles.ts";
 import type { Prng } from "../../std/prng.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import type { OrderTerms, Shift } from "../allocator/use-order.ts";
 import { holdsResources } from "../facts/task.ts";
 import type { ClaimTurn } from "../state/claim-agenda.ts";
-import type { ClaimRow } from "../state/claim-rows.ts";
+import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { Client, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
@@ -128,6 +129,30 @@ function setTurn(
 ): void {
   claims.work -= ORDER_WORK * clients.length;
   claims.turns.set(keyOf.claim(claim), { ahead: new Set(clients.map(clientKey)), isFirstOfSize });
+}
+
+/**
+ * A role's turn is for one of its clients. When that has started a task, the claims of the others
+ * wait for the next, unless they have begun to collect resources.
+ */
+export function endIdleTurns(state: MasterState, launcher: Client): void {
+  for (const key of state.claims.turns.keys()) {
+    const claim = state.tables.claim.get(key);
+    if (claim && areRelated(claim, launcher) && isTurnIdle(state, key))
+      state.claims.turns.delete(key);
+  }
+}
+
+/** Whether they are different clients within one top-level role. */
+export function areRelated(a: Client, b: Client): boolean {
+  return topRole(a.role) === topRole(b.role) && clientKey(a) !== clientKey(b);
+}
+
+/** Whether the turn began with the plan, and no hold has some of everything that it wants yet. */
+export function isTurnIdle({ claims, index }: MasterState, key: string): boolean {
+  const hasBegun = ({ resources, wanted }: HoldRow): boolean =>
+    wanted.every((it) => it.kind !== "SCALAR" || resources.some(({ name }) => name === it.name));
+  return claims.turns.get(key)?.isFirstOfSize === true && !index.holdsOfClaim(key).some(hasBegun);
 }
 
 /** Nobody goes before a claim that preempts: its victims were stopped for it alone. */

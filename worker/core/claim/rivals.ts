@@ -14,7 +14,7 @@ import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import { isWithinGuarantee, outranks } from "./line.ts";
 import { Fitter } from "./openings.ts";
-import { clientsAhead } from "./precedence.ts";
+import { areRelated, clientsAhead, isTurnIdle } from "./precedence.ts";
 import { holdersOf } from "./slots.ts";
 
 /** The most pairs of a client and an agent that are examined for one claim. */
@@ -91,11 +91,13 @@ export class Rivals {
     const state = this.#state;
     if (isWithinGuarantee(state, claim)) return false;
     const ahead = isLastTurn ? state.claims.turns.get(keyOf.claim(claim))?.ahead : undefined;
-    if (ahead?.size === 0) return false;
+    // A launch of another client in its role would end its turn, and let other roles go first.
+    const related = this.#clients().filter((it) => areRelated(it, claim));
+    const mayEnd = isTurnIdle(state, keyOf.claim(claim)) && this.#firstWanting(related, claim);
     const others = this.#clients().filter(
       (it) =>
         clientKey(it) !== clientKey(claim) &&
-        (ahead?.has(clientKey(it)) ?? true) &&
+        ((ahead?.has(clientKey(it)) ?? true) || (mayEnd && !areRelated(it, claim))) &&
         !outranks(state, claim.role, it.role),
     );
     return this.#firstWanting(others, claim) !== undefined;
