@@ -289,3 +289,15 @@ test("a large task starts after an hour, although a smaller share always wants m
   }
   expect(minutes).toBe(63);
 });
+
+test("when a second large task must wait, the smallest share goes first, not its blocker's", () => {
+  const market = new Market(0, ["lab", "web", "bio"]);
+  fill(market, "web", "a1", ones(4));
+  fill(market, "lab", "a2", [{ cpus: 3 }]);
+  fill(market, "bio", "a3", ones(2));
+  market.say("tick 2s");
+  market.claim("lab", { resources: { cpus: 3 }, agents: [market.idOf("a1")] });
+  finishOn(market, "a1");
+  const [offer] = market.host.state.index.offersOfAgent(market.idOf("a1"));
+  expect(market.nameOf(offer.frameworkId)).toBe("bio");
+});

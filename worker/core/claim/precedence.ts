@@ -67,14 +67,28 @@ function aheadOf(
   // Only new work wins ties, or a framework that has no tasks and no claims might never get any.
   const isNew = turn === undefined && !state.tables.plan.get(keyOf.claim(claim))?.isRepeat;
   const ties = isNew ? "WON" : "LOST";
-  return order.read({ ...terms, tied: [claim], ties }, (clients) => {
-    const ahead: Client[] = [];
+  const isOwn = (it: Client): boolean =>
+    it.frameworkId === claim.frameworkId && it.role === claim.role;
+  const mayGoFirst = (client: Client): boolean =>
+    (turn?.ahead.has(clientKey(client)) ?? true) && !outranks(state, claim.role, client.role);
+  const ahead = order.read({ ...terms, tied: [claim], ties }, (clients) => {
+    const found = new Set<Client>();
     for (const client of clients) {
-      if (client.frameworkId === claim.frameworkId && client.role === claim.role) break;
-      const hasStayedAhead = turn?.ahead.has(clientKey(client)) ?? true;
-      if (hasStayedAhead && !outranks(state, claim.role, client.role)) ahead.push(client);
+      if (isOwn(client)) break;
+      if (mayGoFirst(client)) found.add(client);
     }
-    return ahead;
+    return found;
+  });
+  if (!terms.shifts?.length || ahead.size === 0) return [...ahead];
+  // The shifts decide only whether the claim waits. Who goes instead depends on the real shares.
+  return order.read({ random: terms.random, tied: [claim], ties }, (clients) => {
+    const found: Client[] = [];
+    for (const client of clients) {
+      if (ahead.size === 0) break;
+      ahead.delete(client);
+      if (!isOwn(client) && mayGoFirst(client)) found.push(client);
+    }
+    return found;
   });
 }
 
