@@ -5,8 +5,7 @@ import { NOT_UPDATED } from "../../../../worker/protocol/project-files.ts";
 import type { Changed } from "../../../../worker/protocol/services/answers.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { isWithin } from "../../../../worker/std/paths.ts";
-import type { BuiltImage } from "../../toolkit/build/docker.ts";
-import { publishImage, requireStore } from "../../toolkit/build/publish.ts";
+import { type PublishOptions, publishImage, requireStore } from "../../toolkit/build/publish.ts";
 import { Uploader } from "../../toolkit/build/upload.ts";
 import { canAsk } from "../../toolkit/change.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
@@ -15,11 +14,11 @@ import { counted, printable, printJson, warn } from "../../toolkit/terminal/prin
 import { change, confirmDeletion, judgePlan } from "../service/changes.ts";
 import { printPlan } from "../service/plan-text.ts";
 import { conclude } from "../service/wait.ts";
-import { type Converted, groupOf } from "./convert.ts";
-import { type Gathered, gather, secretVersionsOf } from "./gather.ts";
+import { gather, secretVersionsOf } from "./gather.ts";
 import { factsOf } from "./images.ts";
 import { ChangedFileError } from "./local-folder.ts";
-import { type ComposeFiles, idOf, type Report, servicesInOrder } from "./model.ts";
+import { type ChosenImage, idOf, type ProjectReport } from "./model.ts";
+import { fillIn, type Plan, planOf, type Results } from "./plan.ts";
 import { readCompose } from "./read.ts";
 import { rescueUnkept, warnOfUnknown } from "./rescue.ts";
 
@@ -31,14 +30,12 @@ type Values = Parameters<typeof change>[1] & {
 };
 type Deploy = Parameters<typeof change>[2];
 
-/** One command's work. `facts` grows as images are built and secrets are stored. */
 interface Applying {
   readonly context: CommandContext;
   readonly values: Values;
   /** The files' names, for messages. */
   readonly source: string;
-  readonly report: Report & { failIfRejected(): void };
-  readonly facts: Gathered;
+  readonly report: ProjectReport;
 }
 
 export async function applyCompose(
@@ -51,10 +48,10 @@ export async function applyCompose(
   try {
     const files = readCompose(context, { paths, services: values.service }, report);
     const facts = await gather(context, files, { ...report, ...values });
-    const applying = { context, values, source, report, facts };
     warnOfUnknown(facts, report);
-    if (values.print) return print(applying);
-    return await (values.plan ? plan(applying) : apply(applying));
+    const plan = planOf(facts, report);
+    if (values.print) return printGroup(context, plan);
+    return await (values.plan ? preview : carryOut)({ context, values, source, report }, plan);
   } catch (cause) {
     if (!(cause instanceof ChangedFileError)) throw cause;
     const advice = "stop what writes to it, or list it in x-rimrock.exclude";
@@ -62,51 +59,44 @@ export async function applyCompose(
   }
 }
 
-function print(applying: Applying): number {
-  const { context } = applying;
-  const { group } = convert(applying);
+function printGroup(context: CommandContext, { group }: Plan): number {
   if (context.json) return printJson(context, group);
   context.terminal.out(stringify(group, { aliasDuplicateObjects: false }));
   return 0;
 }
 
-async function plan(applying: Applying): Promise<number> {
-  const { context, values, facts } = applying;
-  const converted = convert(applying);
-  const check = await resolve(applying, converted, { plan: true });
-  for (const name of facts.secrets.keys())
+async function preview(applying: Applying, plan: Plan): Promise<number> {
+  const { context, values } = applying;
+  const check = await resolve(applying, plan, { plan: true });
+  for (const name of plan.secrets.keys())
     warn(context, `the plan cannot show whether the secret ${name} changed`);
-  printTies(applying, converted);
+  printTies(applying, plan);
   return await change(context, values, check);
 }
 
-async function apply(applying: Applying): Promise<number> {
-  const { context, values, facts } = applying;
-  const first = convert(applying);
-  const checked = await (await resolve(applying, first, { plan: true }))({ plan: true });
+async function carryOut(applying: Applying, draft: Plan): Promise<number> {
+  const { context, values, report } = applying;
+  const checked = await (await resolve(applying, draft, { plan: true }))({ plan: true });
   const isUnfit = !values.anyway && checked.plan.services.some((it) => it.misfit?.impossible);
   if (isUnfit && !context.json) printPlan(context.terminal, checked.plan);
   // Without the images, this plan cannot tell whether a deployment in progress is in the way.
   judgePlan(checked.plan, { ...values, force: true });
   if (!values.yes && canAsk(context))
     await confirmDeletion(context, checked, { ...values, force: true });
-  await resolve(applying, first, { plan: false });
-  await sendLocalImages(applying, checked);
-  await rescueUnkept(context, { facts, group: convert(applying).group }, applying.report);
-  let converted = convert(applying);
-  await sendArchives(applying, converted, checked);
-  let deploy = await resolve(applying, converted, { plan: false });
+  let plan = fillIn(draft, await publishImages(applying, draft, checked), report);
+  plan = fillIn(plan, await rescueUnkept(context, plan, report), report);
+  await uploadFiles(applying, plan, checked);
+  let deploy = await resolve(applying, plan, { plan: false });
   // Running services get a stored value at their next start, so a deployment must follow it.
-  if (facts.secrets.size > 0) {
+  if (plan.secrets.size > 0) {
     judgePlan((await deploy({ plan: true })).plan, values);
-    for (const [name, value] of facts.secrets)
+    for (const [name, value] of plan.secrets)
       await context.operator.secrets.set(name, { value, if_changed: true });
-    facts.secretVersions = await secretVersionsOf(context, facts.secrets);
-    converted = convert(applying);
-    deploy = await resolve(applying, converted, { plan: false });
+    plan = fillIn(plan, { secretVersions: await secretVersionsOf(context, plan.secrets) }, report);
+    deploy = await resolve(applying, plan, { plan: false });
   }
-  printTies(applying, converted);
-  printUnrefreshed(applying);
+  printTies(applying, plan);
+  printUnrefreshed(applying, plan);
   const restarted = new Set<string>();
   const code = await change(context, { ...values, yes: true }, async (how) => {
     const changed = await deploy(how);
@@ -114,61 +104,53 @@ async function apply(applying: Applying): Promise<number> {
       if (action === "create" || action === "restart") restarted.add(id);
     return changed;
   });
-  return code === 0 ? await updateOldFiles(applying, converted, restarted) : code;
+  return code === 0 ? await updateOldFiles(applying, plan, restarted) : code;
 }
 
-function convert({ facts, report }: Applying): Converted {
-  const converted = groupOf(facts, report);
-  report.failIfRejected();
-  return converted;
-}
-
-/** Reads `files`. Except for a plan, it also builds the images, and adds them to the facts. */
+/** Reads `files`. Without `options.plan`, it also builds the images that the group still lacks. */
 async function resolve(
-  { context, values, source, facts }: Applying,
-  { group }: Converted,
-  { plan }: { readonly plan: boolean },
+  { context, values, source }: Applying,
+  { facts, services, group }: Plan,
+  options: PublishOptions,
 ): Promise<Deploy> {
   const environment = { ...context.environment };
   // Docker reads a build's secret from its own environment, which lacks `.env`.
   for (const { environment: name } of Object.values(facts.project.secrets))
     if (name) environment[name] = facts.variable(name);
-  const onBuilt = (id: string, reference: string, { settings }: BuiltImage): void => {
-    for (const name of facts.selected.filter((it) => id === `${group.id}/${idOf(it)}`))
-      facts.images.set(name, { reference, facts: factsOf("", settings) });
-  };
   const quiet = { ...context, terminal: { ...context.terminal, err: () => {} } };
   const resolved = await resolveDefinitions(
-    { ...(plan === values.plan ? context : quiet), environment },
+    { ...(options.plan === values.plan ? context : quiet), environment },
     [{ source, value: group, folder: facts.folder }],
-    { registry: values.registry, kind: "service", plan, onBuilt },
+    { ...options, registry: values.registry, kind: "service" },
   );
   const leave = facts.kept.length > 0 ? facts.kept.map(({ id }) => id) : undefined;
   return (how) =>
     context.operator.services
       .deploy(joinedJson(resolved), { ...how, leave })
-      .catch((error: unknown) => nameServices(error, source, facts));
+      .catch((error: unknown) => nameServices(error, source, [...services.keys()]));
 }
 
-async function sendLocalImages({ context, values, facts }: Applying, plan: Changed): Promise<void> {
-  for (const [name, { local, ...image }] of facts.images) {
-    if (local === undefined) continue;
-    const role = roleOf(plan, idOf(name));
+async function publishImages(applying: Applying, plan: Plan, checked: Changed): Promise<Results> {
+  const { context, values } = applying;
+  const images = new Map<string, ChosenImage>();
+  const onBuilt: PublishOptions["onBuilt"] = (id, reference, { settings }) => {
+    const name = plan.builds.find((it) => id === `${plan.group.id}/${idOf(it)}`);
+    if (name) images.set(name, { reference, facts: factsOf("", settings) });
+  };
+  await resolve(applying, plan, { plan: false, onBuilt });
+  for (const [name, local] of plan.imageUploads) {
+    const role = roleOf(checked, idOf(name));
     if (!values.registry) await requireStore(context, role, `the image of ${name}`);
     const uploader = new Uploader(context, role);
     const reference = await publishImage(context, local, { ...values, name, uploader });
-    facts.images.set(name, { ...image, reference });
+    images.set(name, { reference, facts: plan.facts.images.get(name)?.facts });
   }
+  return { images };
 }
 
-async function sendArchives(
-  { context }: Applying,
-  { services }: Converted,
-  plan: Changed,
-): Promise<void> {
-  for (const [id, { uploads }] of services) {
-    if (uploads.length === 0) continue;
-    const [role, name] = [roleOf(plan, id), `the files of ${id}`];
+async function uploadFiles({ context }: Applying, plan: Plan, checked: Changed): Promise<void> {
+  for (const { definition, uploads } of plan.fileUploads) {
+    const [role, name] = [roleOf(checked, definition.id), `the files of ${definition.id}`];
     await requireStore(context, role, name);
     const uploader = new Uploader(context, role);
     for (const archive of uploads)
@@ -184,25 +166,21 @@ function roleOf({ plan }: Changed, id: string): string | undefined {
 }
 
 /** A plan names them all, and a deployment the services that get a new one. */
-function printTies({ context, values, facts }: Applying, { group, services }: Converted): void {
-  const volumesOf = (id: string, apps: Converted["group"]["apps"]): string[] =>
-    apps
-      .filter((it) => it.id === id || it.id === `${group.id}/${id}`)
-      .flatMap(({ container }) => container?.volumes?.flatMap((it) => it.shared?.name ?? []) ?? []);
-  for (const [id, { ties }] of services) {
-    const before = volumesOf(id, [...facts.stored.values()]);
-    const isNews = values.plan || volumesOf(id, group.apps).some((it) => !before.includes(it));
+function printTies({ context, values }: Applying, { facts, services }: Plan): void {
+  const volumesOf = (app?: Plan["group"]["apps"][number]): string[] =>
+    app?.container?.volumes?.flatMap((it) => it.shared?.name ?? []) ?? [];
+  for (const [name, { definition, ties }] of services) {
+    const before = volumesOf(facts.stored.get(name));
+    const isNews = values.plan || volumesOf(definition).some((it) => !before.includes(it));
     if (ties.length === 0 || !isNews) continue;
-    const lines = [
-      `note: ${id} stays on one machine, which keeps:`,
-      ...ties.map((it) => `  ${it}`),
-    ];
+    const heading = `note: ${definition.id} stays on one machine, which keeps:`;
+    const lines = [heading, ...ties.map((it) => `  ${it}`)];
     warn(context, lines.map((it) => printable(it)).join("\n"));
   }
 }
 
 /** A `VOLUME` that the image declares is meant for data, so nobody expects it to be refreshed. */
-function printUnrefreshed({ context, facts }: Applying): void {
+function printUnrefreshed({ context }: Applying, { facts }: Plan): void {
   for (const [name, { container }] of facts.stored) {
     const [service, image] = [facts.project.services[name], facts.images.get(name)];
     if (!service || !image || image.reference === container?.docker?.image) continue;
@@ -227,13 +205,13 @@ function printUnrefreshed({ context, facts }: Applying): void {
  */
 async function updateOldFiles(
   { context, values }: Applying,
-  { group, services }: Converted,
+  { group, services }: Plan,
   restarted: ReadonlySet<string>,
 ): Promise<number> {
   const { wait, timeout } = values;
-  const synced = group.apps
-    .filter((it) => services.has(it.id) && it.container?.volumes?.some((v) => v.shared?.archive))
-    .map(({ id }) => `${group.id}/${id}`);
+  const synced = [...services.values()]
+    .filter(({ definition }) => definition.container?.volumes?.some((it) => it.shared?.archive))
+    .map(({ definition }) => `${group.id}/${definition.id}`);
   const outdated = async (ids: readonly string[]): Promise<string[]> =>
     (await Promise.all(ids.map((id) => context.operator.services.get(id))))
       .filter((it) => !it.deployment && it.warnings?.some((text) => text.includes(NOT_UPDATED)))
@@ -253,7 +231,7 @@ async function updateOldFiles(
   return id ? fail(`${id} runs with its old files; see: rimrock service show ${id}`) : 0;
 }
 
-function reportTo(context: CommandContext, source: string): Applying["report"] {
+function reportTo(context: CommandContext, source: string): ProjectReport {
   const [warned, rejected] = [new Set<string>(), new Set<string>()];
   return {
     warn(key, message) {
@@ -271,9 +249,8 @@ function reportTo(context: CommandContext, source: string): Applying["report"] {
 }
 
 /** The cluster names a service by its index in the group. */
-function nameServices(error: unknown, source: string, files: ComposeFiles): never {
+function nameServices(error: unknown, source: string, names: readonly string[]): never {
   const text = SchedulerError.is(error) ? (error.serverMessage ?? "") : "";
-  const names = servicesInOrder(files).map(([name]) => name);
   const named = text.replace(/\bapps\[(\d+)\]\.?/g, (whole, at: string) =>
     names[+at] ? `service ${names[+at]}: ` : whole,
   );

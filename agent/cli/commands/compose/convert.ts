@@ -1,4 +1,4 @@
-/** Converts a Compose project to an ordinary group of services. */
+/** Converts the services of a Compose project to ordinary definitions. */
 
 import type { Build } from "../../../../worker/protocol/image-build.ts";
 import type { AppFile } from "../../../../worker/protocol/services/app.ts";
@@ -9,11 +9,11 @@ import { IMAGE_LABEL } from "./images.ts";
 import { lifecycleOf } from "./lifecycle.ts";
 import {
   type Conversion,
+  type Facts,
   idOf,
   type Report,
   replicasOf,
   type Service,
-  type Surroundings,
   servicesInOrder,
 } from "./model.ts";
 import { type Mounts, mountsOf } from "./mounts.ts";
@@ -34,15 +34,19 @@ type ServiceFile = AppFile & {
   readonly files?: Mounts["files"];
 };
 
-export interface Converted {
-  readonly group: { readonly id: string; readonly apps: readonly ServiceFile[] };
-  /** By ID within the group, for the selected services. */
-  readonly services: ReadonlyMap<string, Pick<Mounts, "uploads" | "ties">>;
+export interface Converted extends Pick<Mounts, "uploads" | "ties"> {
+  /** Its ID is relative to the group. */
+  readonly definition: ServiceFile;
 }
 
-export function groupOf(surroundings: Surroundings, report: Report): Converted {
-  const { project, images, kept } = surroundings;
-  const services = servicesInOrder(surroundings);
+/** The selected services by name. Those in `settled` are taken from there. */
+export function convertServices(
+  facts: Facts,
+  report: Report,
+  settled?: ReadonlyMap<string, Converted>,
+): ReadonlyMap<string, Converted> {
+  const { project, images } = facts;
+  const services = servicesInOrder(facts);
   // An empty list would remove every service of the group.
   if (services.length === 0)
     report.reject("services", "none is enabled; add one, or set COMPOSE_PROFILES");
@@ -51,12 +55,11 @@ export function groupOf(surroundings: Surroundings, report: Report): Converted {
   for (const [key, volume] of Object.entries(project.volumes))
     if (volume?.name && volume.name !== `${project.name}_${key}`)
       report.warn(`volumes.${key}.name`, "has no effect: a volume belongs to one project");
-  const mounted = new Map<string, Mounts>();
-  const apps = services.map(([name, service]) => {
+  const convert = (name: string, service: Service): Converted => {
     const twin = services.find(([other]) => other < name && idOf(other) === idOf(name))?.[0];
     if (twin) report.reject(`services.${name}`, `would have the same ID as ${twin}; rename one`);
     const conversion: Conversion = {
-      ...surroundings,
+      ...facts,
       name,
       service,
       image: images.get(name)?.facts,
@@ -64,10 +67,9 @@ export function groupOf(surroundings: Surroundings, report: Report): Converted {
       reject: (key, message) => report.reject(`services.${name}.${key}`, message),
     };
     const mounts = mountsOf(conversion);
-    mounted.set(idOf(name), mounts);
-    return appOf(conversion, mounts);
-  });
-  return { group: { id: `/${idOf(project.name)}`, apps: [...apps, ...kept] }, services: mounted };
+    return { definition: appOf(conversion, mounts), uploads: mounts.uploads, ties: mounts.ties };
+  };
+  return new Map(services.map(([name, it]) => [name, settled?.get(name) ?? convert(name, it)]));
 }
 
 function appOf(conversion: Conversion, mounts: Mounts): ServiceFile {

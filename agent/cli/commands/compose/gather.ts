@@ -9,37 +9,19 @@ import { errnoOf } from "../../../containerizer/host/files.ts";
 import { agentPlatforms } from "../../toolkit/build/publish.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
 import { chooseImages } from "./images.ts";
-import {
-  type ChosenImage,
-  type ComposeFiles,
-  idOf,
-  type ProjectMount,
-  type Report,
-  type Surroundings,
-} from "./model.ts";
+import { type ComposeFiles, type Facts, idOf, type Report } from "./model.ts";
 import { secretNameOf } from "./mounts.ts";
 import { projectMounts } from "./project-tree.ts";
 
 /** Without agents. */
 const DEFAULT_PLATFORM = "linux/amd64";
 
-export interface Gathered extends Surroundings {
-  /** The values that the project provides, by their names in the cluster. */
-  readonly secrets: ReadonlyMap<string, Uint8Array>;
-  /** The selected services' stored definitions, by service name. */
-  readonly stored: ReadonlyMap<string, App>;
-  readonly images: Map<string, ChosenImage>;
-  readonly mounts: Map<string, readonly ProjectMount[]>;
-  readonly rescues: Map<string, NonNullable<ReturnType<Surroundings["rescues"]["get"]>>>;
-  secretVersions: Surroundings["secretVersions"];
-}
-
 /** With `print`, it assumes an empty cluster. */
 export async function gather(
   context: CommandContext,
   files: ComposeFiles,
   { print, pull, ...report }: Report & { readonly print: boolean; readonly pull: boolean },
-): Promise<Gathered> {
+): Promise<Facts> {
   const { project, selected, isLeftAlone } = files;
   const group = `/${idOf(project.name)}`;
   const secrets = secretsOf(files, report);
@@ -60,10 +42,8 @@ export async function gather(
   const known = { ...files, ...report, volumes, stored, kept };
   const images = await chooseImages(selected, { ...known, context, platform, pulls: pull });
   const mounts = projectMounts(selected, known);
-  return {
-    ...{ ...files, volumes, stored, kept, secrets, secretVersions, images, mounts },
-    rescues: new Map(),
-  };
+  const rescues = new Map();
+  return { ...files, volumes, stored, kept, secrets, secretVersions, images, mounts, rescues };
 }
 
 function secretsOf(files: ComposeFiles, report: Report): Map<string, Uint8Array> {
@@ -88,8 +68,8 @@ function secretsOf(files: ComposeFiles, report: Report): Map<string, Uint8Array>
 
 export async function secretVersionsOf(
   { operator }: CommandContext,
-  wanted: Gathered["secrets"],
-): Promise<Surroundings["secretVersions"]> {
+  wanted: Facts["secrets"],
+): Promise<Facts["secretVersions"]> {
   if (wanted.size === 0) return new Map();
   const { secrets = [] } = await operator.secrets.list().catch((error: unknown) => {
     if (!SchedulerError.is(error) || error.status !== 403) throw error;

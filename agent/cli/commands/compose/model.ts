@@ -155,6 +155,9 @@ export interface Report {
   reject(key: string, message: string): void;
 }
 
+/** Collects the errors, so that the user sees them all at once. */
+export type ProjectReport = Report & { failIfRejected(): void };
+
 export interface ComposeFiles {
   /** Has the services of the active profiles, and those that the command names. */
   readonly project: Project;
@@ -170,12 +173,16 @@ export interface ComposeFiles {
   variable(name: string): string | undefined;
 }
 
-/** What the conversion needs to know beyond the file. The maps are by service name. */
-export interface Surroundings extends ComposeFiles {
+/** The file, and what a plan needs to know beyond it. The maps are by service name. */
+export interface Facts extends ComposeFiles {
   /** The group's shared volumes in the cluster. */
   readonly volumes: ReadonlySet<string>;
+  /** The selected services' stored definitions. */
+  readonly stored: ReadonlyMap<string, App>;
   /** The stored services that the command leaves alone. */
   readonly kept: readonly App[];
+  /** The values that the project provides, by their names in the cluster. */
+  readonly secrets: ReadonlyMap<string, Uint8Array>;
   /** The version of each stored secret that the project provides, by its name. */
   readonly secretVersions: ReadonlyMap<string, number>;
   readonly images: ReadonlyMap<string, ChosenImage>;
@@ -185,7 +192,7 @@ export interface Surroundings extends ComposeFiles {
 }
 
 /** The conversion of one service. The keys of its reports start below the service. */
-export interface Conversion extends Surroundings, Report {
+export interface Conversion extends Facts, Report {
   readonly name: string;
   readonly service: Service;
   /** Undefined if the image has not been built, or its registry cannot be read. */

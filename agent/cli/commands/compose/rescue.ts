@@ -18,23 +18,22 @@ import { UPLOADED_BYTES, UPLOADED_ENTRIES_MAX } from "../../toolkit/files/pack.t
 import { TIME_SECONDS } from "../../toolkit/files/tar.ts";
 import { lookUpTask } from "../../toolkit/lookup/task-lookup.ts";
 import { containerArchive } from "../../toolkit/tasks/container-archive.ts";
-import type { Converted } from "./convert.ts";
-import type { Gathered } from "./gather.ts";
-import { ARCHIVE_LIMIT, digestOfContent, type LocalEntry } from "./local-folder.ts";
-import { idOf, type ProjectMount, type Report } from "./model.ts";
+import { ARCHIVE_LIMIT, digestOfContent, type Listing, type LocalEntry } from "./local-folder.ts";
+import { type Facts, idOf, type ProjectMount, type Report } from "./model.ts";
+import type { Plan, Results } from "./plan.ts";
 
 type Saved = LocalEntry & { readonly modifiedS: number };
 
-/** Adds what it finds to `facts`. */
 export async function rescueUnkept(
   context: CommandContext,
-  { facts, group }: { readonly facts: Gathered; readonly group: Converted["group"] },
+  { facts, services }: Plan,
   { warn }: Report,
-): Promise<void> {
+): Promise<Results> {
+  const rescues = new Map<string, ReadonlyMap<string, Listing>>();
   /** By volume and path, because other services may now mount the same files. */
   const written = new Map<string, Saved>();
   for (const [name, old] of facts.stored) {
-    const volumes = group.apps.find(({ id }) => id === idOf(name))?.container?.volumes ?? [];
+    const volumes = services.get(name)?.definition.container?.volumes ?? [];
     const unkept = volumes.flatMap(({ containerPath: path = "", mode, shared }) =>
       shared && mode === "RW" && !old.dockerDefaults && !isKept(old, path) ? { path, shared } : [],
     );
@@ -67,18 +66,16 @@ export async function rescueUnkept(
         written.set(`${shared.name}/${shared.subPath}${entry.path}`, entry);
       if (shared.noCopy) continue;
       const files = { entries: own.map((it) => sent(it, null)), omitted: [] };
-      facts.rescues.set(name, new Map([...(facts.rescues.get(name) ?? []), [path, files]]));
+      rescues.set(name, new Map([...(rescues.get(name) ?? []), [path, files]]));
     }
   }
-  for (const [name, mounts] of written.size > 0 ? facts.mounts : [])
-    facts.mounts.set(
-      name,
-      mounts.map((it) => withWritten(it, written)),
-    );
+  if (written.size === 0) return { rescues };
+  const update = (mounts: readonly ProjectMount[]) => mounts.map((it) => withWritten(it, written));
+  return { rescues, mounts: new Map([...facts.mounts].map(([name, all]) => [name, update(all)])) };
 }
 
 /** Its unknown `VOLUME`s cannot be saved, so the user has to hear of that before the update. */
-export function warnOfUnknown({ stored, images }: Gathered, { warn }: Report): void {
+export function warnOfUnknown({ stored, images }: Facts, { warn }: Report): void {
   for (const [name, old] of stored) {
     const { facts, builder } = images.get(name) ?? {};
     if (old.dockerDefaults || facts || builder || old.instances === 0) continue;
