@@ -230,6 +230,24 @@ test.each(Object.keys(layers))("no folders of %s import each other in a circle",
   expect(circlesIn(edges)).toEqual([]);
 });
 
+test("instances and placing reach volumes through one interface", () => {
+  const core = "worker/frameworks/services/core/";
+  const reached = importsWithin(core)
+    .filter(([from]) => ["instances", "placing"].includes(partOf(core, from)))
+    .flatMap(([, to]) => (partOf(core, to).startsWith("volume") ? to : []));
+  expect([...new Set(reached)]).toEqual([`${core}volumes/scheduling.ts`]);
+});
+
+test("only the volume store writes the tables of volumes, and one function destroys data", () => {
+  const services = product.filter(({ path }) => path.startsWith("worker/frameworks/services/"));
+  const pathsOf = (pattern: RegExp) =>
+    services.flatMap(({ path, text }) => text.match(pattern)?.map(() => path) ?? []);
+  const writes =
+    /\b(?:strays|sharedVolumes|releases|volumeRecords|volumeSyncs|recovery|abandoned|wiped)\.(?:put|delete)\(/g;
+  expect(pathsOf(writes).filter((path) => !path.includes("/volume-store/"))).toEqual([]);
+  expect(pathsOf(/\bwiped\.put\(/g)).toEqual([expect.stringMatching(/\/transitions\.ts$/)]);
+});
+
 test("only the Durable Object classes import the platform", () => {
   const importers = product
     .filter(({ text }) => /\b(?:from|import)[ (]"cloudflare:/.test(text))

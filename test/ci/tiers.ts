@@ -95,6 +95,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "agent/ingress/",
     "agent/cli/commands/ingress/",
     "worker/frameworks/services/core/placing/",
+    "worker/frameworks/services/core/facts/",
   ],
   "network/segments": [
     "agent/private-network/",
@@ -112,6 +113,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "network/wireguard-faults": [
     "agent/private-network/",
     "worker/frameworks/services/core/placing/",
+    "worker/frameworks/services/core/facts/",
   ],
   "simulator/jobs": ["worker/frameworks/jobs/", "worker/frameworks/core/", "test/simulator/"],
   "simulator/large-teardown": ["worker/core/framework/", "test/simulator/"],

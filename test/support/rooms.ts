@@ -347,7 +347,7 @@ export type Room = keyof typeof mayImport;
 export const rooms = Object.keys(mayImport) as Room[];
 
 /**
- * The layers of the two cores, lowest first, as folder or file names. A file may import from its
+ * The layers of some modules, lowest first, as folder or file names. A file may import from its
  * own layer and from those below. Anything not named belongs to the layer that has "*".
  */
 export const layers: Readonly<Record<string, readonly (readonly string[])[]>> = {
@@ -360,6 +360,17 @@ export const layers: Readonly<Record<string, readonly (readonly string[])[]>> = 
     ["operator", "metrics", "records"],
     ["load", "master", "invariants"],
     ["what-if", "questions"],
+  ],
+  "worker/frameworks/services/core/": [
+    ["rows", "errors", "notices", "usage", "commands"],
+    ["state", "selectors", "turn"],
+    ["facts"],
+    ["volume-store"],
+    ["lifecycle"],
+    ["volumes", "backups", "autoscaling"],
+    ["instances"],
+    ["placing", "deploying"],
+    ["*"],
   ],
   "worker/ui/": [["text"], ["client"], ["parts"], ["pages"], ["*"]],
   "agent/core/": [

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { budgetsOf } from "../../../worker/frameworks/services/core/placing/preemption.ts";
+import { budgetsOf } from "../../../worker/frameworks/services/core/instances/preemption.ts";
 import type { State } from "../../../worker/frameworks/services/core/state.ts";
 import { app, openShell } from "./shell.ts";
 

@@ -8,7 +8,7 @@ import {
 } from "../../../protocol/services/backups.ts";
 import { defined } from "../../../std/assert.ts";
 import { parametersOf, refuse, required } from "../../route.ts";
-import { seriesName } from "../core/backups/rows.ts";
+import { seriesName } from "../core/rows/backups.ts";
 import { findService } from "../core/selectors.ts";
 import { type Asking, accepted, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
 import { checkUse, volumeNamed } from "./volumes.ts";

@@ -4,7 +4,7 @@ import type { CheckStatus } from "../../../protocol/services/answers.ts";
 import type { CheckedPort, HealthCheck, Probe } from "../../../protocol/services/checks.ts";
 import { APP_TASK, isPod, portsOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import { cutText } from "../../../std/cut-text.ts";
-import { isRunning } from "../core/instances/instance-facts.ts";
+import { isRunning } from "../core/rows/instance-facts.ts";
 import type { ServiceRow, Task } from "../core/rows.ts";
 import { instancesOfService, isOutdated } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";

@@ -8,7 +8,7 @@ import { admits } from "../../../sdk/placement/constraints.ts";
 import { totalScalars } from "../../../sdk/placement/needs.ts";
 import { fieldOf } from "../../../sdk/placement/site.ts";
 import { refuse } from "../../route.ts";
-import { jointNeeds } from "../core/placing/home.ts";
+import { jointNeeds } from "../core/facts/home.ts";
 import type { Definition } from "../core/rows.ts";
 import { instancesOfService, rowsOf } from "../core/selectors.ts";
 import type { ServicesVisit } from "./asking.ts";

@@ -7,11 +7,12 @@ import { formatCount } from "../../../std/readable.ts";
 import { maySee } from "../../core/rights.ts";
 import type { ChangePlan, ServiceChange } from "../core/deploying/plan.ts";
 import { entryBefore, storedVersions } from "../core/deploying/versions.ts";
+import { isAbandoned } from "../core/facts/copies.ts";
+import { findShared } from "../core/facts/shared-volumes.ts";
 import type { Definition, Deployment } from "../core/rows.ts";
 import { affectedIds, instancesOfService, ownedOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
-import { findShared } from "../core/volumes/shared-rows.ts";
-import { instancesWithData } from "../core/volumes/volumes.ts";
+import { instancesWithData } from "../core/volumes/own.ts";
 import { backedUpVolumesOf, volumeNamesOf, withCurrentBackup } from "../model/backup.ts";
 import { changeKind } from "../model/difference.ts";
 import { parentOf } from "../model/ids.ts";
@@ -145,8 +146,9 @@ function unusedVolumes(all: readonly Volume[], { services }: ChangePlan): readon
 }
 
 /** No new instance starts on such a copy. */
-function isReplaced({ strays, cold }: State, { instance_id: id }: Volume): boolean {
-  return strays.has(id) && !strays.get(id)?.isKept && cold.abandoned.get(id) !== undefined;
+function isReplaced(state: State, { instance_id: id }: Volume): boolean {
+  const row = state.strays.get(id);
+  return row?.kind === "VOLUME" && !row.isKept && isAbandoned(state, id);
 }
 
 /** A rename keeps the volume's name or its group, or leaves the old volume in the same plan. */

@@ -9,8 +9,8 @@ import { Explainer } from "../../fit/explainer.ts";
 import { parametersOf, refuse } from "../../route.ts";
 import { findDeployment, pastDeployments } from "../core/deploying/history.ts";
 import { entryBefore } from "../core/deploying/versions.ts";
-import { isServing } from "../core/instances/instance-facts.ts";
 import type { Notice } from "../core/notices.ts";
+import { isServing } from "../core/rows/instance-facts.ts";
 import type * as rows from "../core/rows.ts";
 import {
   affectedIds,

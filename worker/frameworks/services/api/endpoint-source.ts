@@ -10,7 +10,7 @@ import { openPortsIn } from "../../../protocol/segments.ts";
 import { instancesOf, portsOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import type { EndpointSource } from "../../built-in.ts";
 import { bindPorts } from "../../task/ports.ts";
-import { isDone, isRunning } from "../core/instances/instance-facts.ts";
+import { isDone, isRunning } from "../core/rows/instance-facts.ts";
 import type { InstanceRow, ServiceRow } from "../core/rows.ts";
 import {
   agentOf,

@@ -9,7 +9,7 @@ import {
 } from "../../../protocol/services/endpoints.ts";
 import { routeText } from "../../../protocol/services/hosts.ts";
 import { type Port, portsOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
-import { isServing } from "../core/instances/instance-facts.ts";
+import { isServing } from "../core/rows/instance-facts.ts";
 import type { ServiceRow } from "../core/rows.ts";
 import { addressesOf, definitionOf, hostOf, instancesOfService } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";

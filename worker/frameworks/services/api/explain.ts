@@ -3,10 +3,10 @@
 import { shortId } from "../../../protocol/ids.ts";
 import { scalarsOf } from "../../../protocol/services/run-spec.ts";
 import type { Explainer, Explanation } from "../../fit/explainer.ts";
-import { isWaiting } from "../core/instances/instance-facts.ts";
+import { homeOf, homeText } from "../core/facts/home.ts";
+import { offerStatisticsOf } from "../core/facts/queue.ts";
 import { claimIdOf } from "../core/placing/claims.ts";
-import { homeOf, homeText } from "../core/placing/home.ts";
-import { offerStatisticsOf } from "../core/placing/queue.ts";
+import { isWaiting } from "../core/rows/instance-facts.ts";
 import { instancesOfService } from "../core/selectors.ts";
 import { pinnedText, whyWaiting } from "../core/why.ts";
 import type { ServicesVisit } from "./asking.ts";

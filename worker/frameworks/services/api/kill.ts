@@ -11,8 +11,8 @@ import { instanceName, isNamed } from "../../../protocol/services/instance-name.
 import { cutText } from "../../../std/cut-text.ts";
 import { maySee } from "../../core/rights.ts";
 import { parametersOf, refuse, required } from "../../route.ts";
-import { instanceAdvice } from "../core/backups/advice.ts";
 import { scaleDownRequest } from "../core/deploying/plan.ts";
+import { instanceAdvice } from "../core/facts/restore-advice.ts";
 import type { InstanceRow } from "../core/rows.ts";
 import { definitionOf, instancesOfService } from "../core/selectors.ts";
 import { lostVolumes } from "../core/volumes/shared.ts";
@@ -69,11 +69,9 @@ export function kill(asking: Asking<"POST /services/kill">): Killed {
 }
 
 export function seenStrays(visit: ServicesVisit): readonly Stray[] {
-  return visit
-    .state()
-    .strays.rows()
-    .filter((it) => !it.isGivenUp && maySee(visit.caller, { role: it.role }))
-    .map(shownStray);
+  const { strays } = visit.state();
+  const orphans = strays.rows().filter((it) => it.kind !== "TASK" || !it.isGivenUp);
+  return orphans.filter(({ role }) => maySee(visit.caller, { role })).map(shownStray);
 }
 
 export function instanceNamed(

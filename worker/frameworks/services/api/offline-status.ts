@@ -3,7 +3,7 @@
 import type { OfflineStatus } from "../../../protocol/services/answers.ts";
 import type { RunSpec } from "../../../protocol/services/run-spec.ts";
 import { secretNamesOf } from "../../task/secrets.ts";
-import { mustNotRunTwice, offlineModeOf } from "../core/instances/offline-mode.ts";
+import { mustNotRunTwice, offlineModeOf } from "../core/facts/offline-mode.ts";
 import type { InstanceRow, Task } from "../core/rows.ts";
 import { hasCustomExecutor } from "../model/pool.ts";
 

@@ -14,8 +14,8 @@ import { isOnPrivateNetwork, MEMBER_NAME, projectOf } from "../../../protocol/ne
 import { SEGMENT_NAME, SEGMENTS_MAX } from "../../../protocol/segments.ts";
 import { mayChange } from "../../core/rights.ts";
 import { bodyOf, type Paths, refuse } from "../../route.ts";
-import { awaitsSuccessor } from "../core/instances/offline-mode.ts";
-import { agentsOf, obstacleOf } from "../core/placing/reach.ts";
+import { awaitsSuccessor } from "../core/facts/offline-mode.ts";
+import { agentsOf, obstacleOf } from "../core/facts/reach.ts";
 import { ownedOf, rowsOf } from "../core/selectors.ts";
 import { accepted, type ServicesVisit } from "./asking.ts";
 

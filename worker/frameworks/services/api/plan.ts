@@ -15,18 +15,22 @@ import type { ChangeRequest } from "../core/commands.ts";
 import { dependencyWarnings } from "../core/deploying/awaited.ts";
 import type { ChangePlan, ServiceChange } from "../core/deploying/plan.ts";
 import { nextNumber } from "../core/deploying/version-numbers.ts";
-import { rollingBounds } from "../core/placing/bounds.ts";
-import { possibleAgents } from "../core/placing/home.ts";
-import { unprotectedServices } from "../core/placing/preemption.ts";
-import { unroutedWarnings } from "../core/placing/reach.ts";
+import { ownedOfStray } from "../core/facts/copies.ts";
+import { possibleAgents } from "../core/facts/home.ts";
+import { unroutedWarnings } from "../core/facts/reach.ts";
+import { mounts } from "../core/facts/shared-volumes.ts";
+import { unprotectedServices } from "../core/instances/preemption.ts";
+import { rollingBounds } from "../core/rows/bounds.ts";
+import type { SharedVolumeRow } from "../core/rows/volumes.ts";
 import { definitionOf, instancesOfService, ownedOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
-import { adoptableVolumesOf, keptVolumesOf } from "../core/volumes/kept.ts";
-import type { SharedVolumeRow } from "../core/volumes/rows.ts";
+import {
+  adoptableVolumesOf,
+  instancesWithData,
+  keptVolumesOf,
+  takesVolumesOf,
+} from "../core/volumes/own.ts";
 import { volumesLeftBy } from "../core/volumes/shared.ts";
-import { mounts } from "../core/volumes/shared-rows.ts";
-import { ownedOfStray } from "../core/volumes/strays.ts";
-import { instancesWithData, takesVolumesOf } from "../core/volumes/volumes.ts";
 import type { Fit, Wish } from "../fit/fit.ts";
 import { differences } from "../model/difference.ts";
 import { ROOT } from "../model/ids.ts";

@@ -29,8 +29,8 @@ import { backupWarning } from "../core/backups/schedule.ts";
 import { isHalfUpdated } from "../core/deploying/newer-data.ts";
 import { numberOf, versionNumbers } from "../core/deploying/version-numbers.ts";
 import { findVersion, versionsOf } from "../core/deploying/versions.ts";
-import { isServing } from "../core/instances/instance-facts.ts";
-import { unprotectedServices } from "../core/placing/preemption.ts";
+import { unprotectedServices } from "../core/instances/preemption.ts";
+import { isServing } from "../core/rows/instance-facts.ts";
 import type { Definition, ServiceRow } from "../core/rows.ts";
 import {
   instancesOfService,

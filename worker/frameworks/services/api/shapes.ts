@@ -12,7 +12,9 @@ import type {
   Stray,
 } from "../../../protocol/services/answers.ts";
 import { APP_TASK, instancesOf, isPod, sizesOf } from "../../../protocol/services/run-spec.ts";
+import { wantedCount } from "../core/facts/queue.ts";
 import { exitCodeOf, exitsOf, isFailure } from "../core/instances/exits.ts";
+import { hasFailed, runStateOf } from "../core/instances/steps.ts";
 import {
   healthOf,
   isRunning,
@@ -21,13 +23,11 @@ import {
   shownState,
   startedMsOf,
   taskHealth,
-} from "../core/instances/instance-facts.ts";
-import { hasFailed, runStateOf } from "../core/instances/steps.ts";
-import { wantedCount } from "../core/placing/queue.ts";
+} from "../core/rows/instance-facts.ts";
+import type { StrayRow } from "../core/rows/volumes.ts";
 import type * as rows from "../core/rows.ts";
 import { containerIpOf, instancesOfService, isOutdated, lockOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
-import type { StrayRow } from "../core/volumes/rows.ts";
 import { poolStatus } from "./pool.ts";
 
 /** A deployment without a deadline may wait for ever, and must not look as if it were moving. */

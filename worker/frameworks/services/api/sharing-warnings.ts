@@ -1,14 +1,14 @@
 /** What a plan says about the shared volumes that a service mounts. */
 
 import { type RunSpec, sharedVolumesOf } from "../../../protocol/services/run-spec.ts";
-import { isAtMostOne, rollingBounds } from "../core/placing/bounds.ts";
 import {
   exclusiveNames,
   findShared,
   siblingsOf,
   usersOf,
   writtenNames,
-} from "../core/volumes/shared-rows.ts";
+} from "../core/facts/shared-volumes.ts";
+import { isAtMostOne, rollingBounds } from "../core/rows/bounds.ts";
 import { addedNames, isSibling } from "../core/volumes/sharing-rules.ts";
 import { parentOf } from "../model/ids.ts";
 import { mostInstancesOf } from "../model/pool.ts";

@@ -4,19 +4,24 @@ import { instanceName } from "../../../protocol/services/instance-name.ts";
 import type { Volume, VolumeState } from "../../../protocol/services/volumes.ts";
 import { persistenceId } from "../../../sdk/placement/reservations.ts";
 import type { Owned } from "../../core/rights.ts";
-import { restoreAdvice } from "../core/backups/advice.ts";
-import { seriesName } from "../core/backups/rows.ts";
-import { startedMsOf } from "../core/instances/instance-facts.ts";
-import { hasVolumes, memberInId } from "../core/instances/instances.ts";
+import {
+  decodeCopy,
+  isShared,
+  ownedOfStray,
+  sizesOf,
+  standaloneOf,
+  type VolumeCopy,
+} from "../core/facts/copies.ts";
+import { restoreAdvice } from "../core/facts/restore-advice.ts";
+import { isOnLostAgent, mountedBy, sharedOfGroup, usersOf } from "../core/facts/shared-volumes.ts";
+import { seriesName } from "../core/rows/backups.ts";
+import { hasVolumes, memberInId, startedMsOf } from "../core/rows/instance-facts.ts";
+import type { StandaloneRow, VolumeSize } from "../core/rows/volumes.ts";
 import type { InstanceRow } from "../core/rows.ts";
-import { definitionOf, instancesOfService, ownedOf, straysOf } from "../core/selectors.ts";
+import { definitionOf, instancesOfService, ownedOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import { divergedText } from "../core/volumes/current-copy.ts";
-import type { SharedVolumeRow, StandaloneRow, VolumeSize } from "../core/volumes/rows.ts";
-import { isOnLostAgent, mountedBy, sharedOfGroup, usersOf } from "../core/volumes/shared-rows.ts";
-import { isShared, sizesOf } from "../core/volumes/standalone.ts";
-import { ownedOfStray } from "../core/volumes/strays.ts";
-import { heldSizesOf } from "../core/volumes/volumes.ts";
+import { heldSizesOf } from "../core/volumes/own.ts";
 import type { ServicesVisit } from "./asking.ts";
 import { timeOf } from "./shapes.ts";
 
@@ -31,7 +36,7 @@ type Common = Omit<Volume, "id" | "name" | "path" | "size_mb">;
 export function volumesOfService(state: State, serviceId: string): readonly OwnedVolume[] {
   return [
     ...instancesOfService(state, serviceId).flatMap((it) => ofInstance(state, it)),
-    ...straysOf(state, serviceId).flatMap((it) => ofStandalone(state, it)),
+    ...standaloneOf(state, serviceId).flatMap((it) => ofStandalone(state, it)),
   ].map(({ volume, owned }) => ({ volume: withLastBackup(state, volume), owned }));
 }
 
@@ -73,19 +78,19 @@ function withLastBackup(state: State, volume: Volume): Volume {
 }
 
 function ofInstance(state: State, instance: InstanceRow): readonly OwnedVolume[] {
-  const { id, serviceId, member, site, reservation, launch, goal, lostSinceMs } = instance;
-  if (!site || !reservation || !hasVolumes(instance) || goal === "DECOMMISSIONED") return [];
+  const { id, serviceId, member, site, reservation, launch, lostSinceMs } = instance;
+  const copy = decodeCopy(state, instance);
+  if (!site || !reservation || !hasVolumes(instance) || copy.state === "DELETING") return [];
   const service = state.services.get(serviceId);
   // A stopped instance takes the service's sizes at its next start.
   const definition = (launch ? undefined : service) ?? definitionOf(state, instance);
-  const atRest: VolumeState = service ? "idle" : "kept";
-  const isCreating = !launch && !reservation.isConfirmed && instance.incarnation === 0;
+  const isCreating = copy.state === "CREATING";
   const isAway = lostSinceMs !== undefined && !instance.isDrained;
   return shown(heldSizesOf(instance, definition.spec), ownedOf(definition), {
     service: serviceId,
     instance_id: id,
     member,
-    state: isCreating ? "creating" : launch ? "in-use" : atRest,
+    state: shownState(state, copy),
     since: timeOf(startedMsOf(instance)),
     role: reservation.role,
     agent_id: site.agentId,
@@ -106,8 +111,11 @@ function ofStandalone(state: State, stray: StandaloneRow): readonly OwnedVolume[
     service: serviceId,
     instance_id: id,
     member: isOfSet && Number.isInteger(memberInId(id)) ? memberInId(id) : undefined,
-    state: pending ? "creating" : "detached",
-    ...(isShared(stray) && ofShared(state, stray)),
+    state: shownState(state, decodeCopy(state, stray)),
+    ...(isShared(stray) && {
+      shared_by: usersOf(state, stray).map((it) => it.id),
+      why: isOnLostAgent(state, stray) ? `Agent ${hostname} is unreachable.` : undefined,
+    }),
     since: timeOf(sinceMs),
     role,
     agent_id: agentId,
@@ -118,15 +126,11 @@ function ofStandalone(state: State, stray: StandaloneRow): readonly OwnedVolume[
   });
 }
 
-function ofShared(state: State, volume: SharedVolumeRow): Partial<Common> {
-  const users = usersOf(state, volume).map(({ id }) => id);
-  const atRest = users.length > 0 ? "idle" : "kept";
-  return {
-    shared_by: users,
-    ...(!volume.pending &&
-      !volume.isDetached && { state: mountedBy(state, volume).length > 0 ? "in-use" : atRest }),
-    why: isOnLostAgent(state, volume) ? `Agent ${volume.hostname} is unreachable.` : undefined,
-  };
+function shownState(state: State, { state: name, row }: VolumeCopy): VolumeState {
+  if (name !== "ATTACHED" && name !== "KEPT") return name === "CREATING" ? "creating" : "detached";
+  if (!("goal" in row) && !isShared(row)) return "detached";
+  if ("goal" in row ? row.launch : mountedBy(state, row).length > 0) return "in-use";
+  return name === "ATTACHED" ? "idle" : "kept";
 }
 
 function shown(sizes: readonly VolumeSize[], owned: Owned, common: Common): OwnedVolume[] {

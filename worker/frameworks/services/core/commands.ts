@@ -3,11 +3,11 @@
 import type { RunSpec } from "../../../protocol/services/run-spec.ts";
 import type { Result } from "../../../std/result.ts";
 import type { TreeChange } from "../model/tree.ts";
-import type { BackupTaskRow, BackupWork } from "./backups/rows.ts";
 import type { CommandError } from "./errors.ts";
 import type { Remark } from "./notices.ts";
+import type { BackupTaskRow, BackupWork } from "./rows/backups.ts";
+import type { OrphanedTaskRow, StandaloneRow } from "./rows/volumes.ts";
 import type { Deployment, InstanceRow, KeyedReport } from "./rows.ts";
-import type { StandaloneRow } from "./volumes/rows.ts";
 
 export interface ChangeRequest {
   readonly change: TreeChange;
@@ -87,7 +87,7 @@ export interface Accepted {
   readonly killed?: readonly InstanceRow[] | undefined;
   /** The ids of the rows whose volumes were created, attached or paused. */
   readonly volumeKeys?: readonly string[] | undefined;
-  readonly killedStrays?: readonly StandaloneRow[] | undefined;
+  readonly killedStrays?: readonly (StandaloneRow | OrphanedTaskRow)[] | undefined;
 }
 
 export type Reply = Result<Accepted, CommandError>;

@@ -22,33 +22,32 @@ import {
   beginAction,
   wakeWaiters,
 } from "./deploying/deployments.ts";
+import { expireOneOff, expiryMsOf, forgetOneOff } from "./deploying/one-offs.ts";
 import { failDeployment } from "./deploying/roll-back.ts";
 import { schedulePurge } from "./deploying/save.ts";
 import { crashLoopText } from "./instances/backoff.ts";
-import { awaitedOf, type Fleet, fleetOf } from "./instances/fleet.ts";
-import { isCompleted, isDone, isWaiting } from "./instances/instance-facts.ts";
-import { retire } from "./instances/instances.ts";
 import { move } from "./instances/moves.ts";
-import { expireOneOff, expiryMsOf, forgetOneOff } from "./instances/one-offs.ts";
 import { announceRecovery, recoveryMsOf } from "./instances/recovery.ts";
 import { policyTimesOf, setRestartPolicies } from "./instances/restart-policies.ts";
 import { replace, updateInPlace } from "./instances/rolling.ts";
-import { isInformed, scale } from "./instances/scale.ts";
+import { scale } from "./instances/scale.ts";
 import { keepMembers } from "./instances/sets.ts";
 import { failedRunText, runStateOf, runStep } from "./instances/steps.ts";
 import { announceStuck } from "./instances/stuck.ts";
 import { needsTending, tendAll, timesOf } from "./instances/tend.ts";
-import { staysInPlace } from "./placing/bounds.ts";
+import { awaitedOf, type Fleet, fleetOf } from "./lifecycle/fleet.ts";
+import { retire } from "./lifecycle/instances.ts";
 import { keepOnePerAgent } from "./placing/every-agent.ts";
 import { gatheringEndMs, wantOf } from "./placing/want.ts";
+import { staysInPlace } from "./rows/bounds.ts";
+import { isCompleted, isDone, isWaiting } from "./rows/instance-facts.ts";
 import type { InstanceRow, Rollout } from "./rows.ts";
-import { definitionAt, lockOf, ownedOf, rowsOf } from "./selectors.ts";
+import { definitionAt, isInformed, lockOf, ownedOf, rowsOf } from "./selectors.ts";
 import type { State } from "./state.ts";
 import { announce, notify, type Turn, wakeGroup } from "./turn.ts";
-import { reuseKeptVolumes } from "./volumes/kept.ts";
+import { detachUnusable, reuseKeptVolumes } from "./volumes/own.ts";
 import { verifyRecords } from "./volumes/records.ts";
 import { adoptFromStrayTasks } from "./volumes/reservations.ts";
-import { detachUnusable } from "./volumes/volumes.ts";
 import { whyUnfinished } from "./why.ts";
 
 /** A stage that changes a row marks the service dirty, and the next call starts over. */

@@ -12,10 +12,10 @@ import { executeAudited } from "./audit.ts";
 import { hearRights } from "./autoscaling/demand-rights.ts";
 import { converge } from "./converge.ts";
 import { hearMaster, nextProbeMs, probeMaster } from "./deploying/deadlines.ts";
-import { newStop, putInstance } from "./instances/instances.ts";
+import { holdUntilMs } from "./facts/writers.ts";
+import { budgetsOf, stopPreempted } from "./instances/preemption.ts";
 import { findTasksWithoutPolicy } from "./instances/restart-policies.ts";
-import { isInformed } from "./instances/scale.ts";
-import { handleUpdate } from "./instances/updates.ts";
+import { newStop, putInstance } from "./lifecycle/instances.ts";
 import { askAboutAgents, hearOfAgent, isAboutAgent, loseAgent } from "./placing/agents.ts";
 import { pendingServices } from "./placing/claims.ts";
 import {
@@ -25,21 +25,15 @@ import {
   holdInverseOffer,
 } from "./placing/maintenance.ts";
 import { handleOffers } from "./placing/offers.ts";
-import { budgetsOf, stopPreempted } from "./placing/preemption.ts";
 import { reviewWitnesses } from "./placing/witnesses.ts";
-import { rowsOf } from "./selectors.ts";
+import { isInformed, rowsOf } from "./selectors.ts";
 import { loadState, type ServicesKinds } from "./state.ts";
 import { notify, type Turn } from "./turn.ts";
-import {
-  endHold,
-  holdUntilMs,
-  nextSyncMs,
-  noteStatus,
-  sendDueSyncs,
-} from "./volumes/agent-sync.ts";
+import { handleUpdate } from "./updates.ts";
+import { endHold, nextSyncMs, noteStatus, sendDueSyncs } from "./volume-store/agent-sync.ts";
+import { migrateSharedVolumes } from "./volume-store/transitions.ts";
 import { distrustImported, hearRecords } from "./volumes/current-copy.ts";
 import { recordEarlierCopies } from "./volumes/records.ts";
-import { migrateSharedVolumes } from "./volumes/shared-rows.ts";
 
 /** In instances looked at. A service costs about as much as twenty. */
 const WORK_PER_TURN = 20_000;

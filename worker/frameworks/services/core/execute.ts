@@ -14,12 +14,14 @@ import {
   endDeployment,
   startDeployment,
 } from "./deploying/deployments.ts";
+import { startOneOff } from "./deploying/one-offs.ts";
 import { planChange } from "./deploying/plan.ts";
 import { undoDeployment } from "./deploying/roll-back.ts";
 import { reportSaved, savePlan } from "./deploying/save.ts";
 import type { CommandError } from "./errors.ts";
-import { decommission, retire, stopInstance } from "./instances/instances.ts";
-import { startOneOff } from "./instances/one-offs.ts";
+import { findOrphanedTask, findStandalone, ownedOfStray } from "./facts/copies.ts";
+import { holdUntilMs } from "./facts/writers.ts";
+import { decommission, retire, stopInstance } from "./lifecycle/instances.ts";
 import type { Remark } from "./notices.ts";
 import { reportPeer } from "./placing/peers.ts";
 import type { DeploymentRow } from "./rows.ts";
@@ -34,12 +36,11 @@ import {
   targetOf,
 } from "./selectors.ts";
 import { notify, type Turn } from "./turn.ts";
-import { holdUntilMs } from "./volumes/agent-sync.ts";
+import { killOrphanedTask } from "./volume-store/orphaned-tasks.ts";
+import { destroyCopy } from "./volume-store/transitions.ts";
+import { detach } from "./volumes/own.ts";
 import { replaceLostVolumes, volumesLeftBy } from "./volumes/shared.ts";
-import { findStandalone } from "./volumes/standalone.ts";
-import { endStray, ownedOfStray } from "./volumes/strays.ts";
 import { attachVolumes, createVolumes, IS_HELD } from "./volumes/volume-commands.ts";
-import { detach } from "./volumes/volumes.ts";
 
 const FORBIDDEN = err<CommandError>({
   code: "FORBIDDEN",
@@ -98,7 +99,7 @@ function change(turn: Turn, caller: Caller, command: Of<"CHANGE">): Reply {
   if (!mayChangeAll(caller, [...scopes, ...destroyed.map((it) => ownedOfStray(state, it))]))
     return FORBIDDEN;
   const author = authorOf(caller);
-  for (const volume of destroyed) endStray(turn, volume, author);
+  for (const volume of destroyed) destroyCopy(turn, volume, author);
   const version = savePlan(turn, plan, { author });
   for (const remark of remarks) passOn(turn, remark);
   if (isSilent && plan.steps.length === 0) return ok({});
@@ -170,7 +171,9 @@ function kill(
   const { state } = turn;
   const ids = [...new Set(instanceIds)];
   const killed = ids.flatMap((id) => state.instances.get(id) ?? []);
-  const strays = ids.flatMap((id) => findStandalone(state, id) ?? []);
+  const strays = ids.flatMap(
+    (id) => findOrphanedTask(state, id) ?? findStandalone(state, id) ?? [],
+  );
   const scopes = [
     ...killed.map((instance) => ownedOf(definitionOf(state, instance))),
     ...strays.map((stray) => ownedOfStray(state, stray)),
@@ -187,7 +190,9 @@ function kill(
   }
   if (wipe && keepsVolumes) for (const it of killed) replaceLostVolumes(turn, caller, it);
   const killedStrays = strays.filter(({ kind }) => wipe || kind === "TASK");
-  for (const stray of killedStrays) endStray(turn, stray, author);
+  for (const stray of killedStrays)
+    if (stray.kind === "TASK") killOrphanedTask(turn, stray);
+    else destroyCopy(turn, stray, author);
   return ok({ killed, killedStrays });
 }
 

@@ -17,17 +17,23 @@
  * 10. A pool stops no instance that was last seen busy in order to shrink.
  * 11. A step has at most one instance that should run.
  * 12. An exited instance has no launch and no site.
+ * 13. A copy of a volume has one row, and a copy that is being destroyed has no standalone row.
+ * 14. A shared volume has at most one attached copy, and a FILLING copy is not among them.
+ * 15. No copy is the current one in two slots.
  */
 
 import { instancesOf } from "../../../protocol/services/run-spec.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import { parentOf } from "../model/ids.ts";
 import { wasLastSeenBusy } from "./autoscaling/pool-readings.ts";
-import { isWaiting } from "./instances/instance-facts.ts";
-import { hasVolumes, holdsItsPlace } from "./instances/instances.ts";
+import { allStandalone, isShared } from "./facts/copies.ts";
+import { holdsItsPlace } from "./lifecycle/instances.ts";
+import { hasVolumes, isWaiting } from "./rows/instance-facts.ts";
+import type { StandaloneRow } from "./rows/volumes.ts";
 import type { InstanceRow, TargetRow } from "./rows.ts";
 import { agentOf, definitionOf, instancesOfService, lockOf } from "./selectors.ts";
 import type { State } from "./state.ts";
+import { attachedRivalsOf } from "./volumes/shared.ts";
 
 /** The first that is broken, as its number and a sentence. Reads every row. */
 export function brokenInvariant(state: State): string | undefined {
@@ -55,6 +61,18 @@ function* breaches(state: State): Iterable<string> {
   }
   for (const target of targets.values()) yield* targetBreaches(state, target);
   for (const instance of state.instances.values()) yield* instanceBreaches(state, instance);
+  for (const row of allStandalone(state)) yield* copyBreaches(state, row);
+  for (const key of index.slotsOfKey.headings())
+    if (index.slotsOfKey.get(key).size > 1) yield `15: ${key} is current in two slots`;
+}
+
+function* copyBreaches(state: State, row: StandaloneRow): Iterable<string> {
+  const { id } = row;
+  if (state.instances.has(id)) yield `13: ${id} is both standalone and an instance's`;
+  if (state.cold.wiped.get(id)) yield `13: ${id} is being destroyed, and still has a row`;
+  if (!isShared(row) || row.isDetached) return;
+  if (row.isTemporary || attachedRivalsOf(state, row).length > 0)
+    yield `14: ${id} is attached, although it is incomplete or another copy is`;
 }
 
 function* targetBreaches(state: State, target: TargetRow): Iterable<string> {

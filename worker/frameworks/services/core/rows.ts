@@ -18,7 +18,7 @@ import type { Site } from "../../../sdk/placement/site.ts";
 import type { Row } from "../../../std/table.ts";
 import type { Author } from "../../core/contract.ts";
 import type { Owned } from "../../core/rights.ts";
-import type { VolumeSize } from "./volumes/rows.ts";
+import type { VolumeSize } from "./rows/volumes.ts";
 
 /** When a change was accepted, as `2026-01-31T10:11:12.345Z`. No two changes share a version. */
 export type Version = string;

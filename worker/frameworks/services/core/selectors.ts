@@ -12,9 +12,9 @@ import { bindPorts } from "../../task/ports.ts";
 import { isConfidential, withHiddenValues } from "../model/confidential.ts";
 import { ROOT } from "../model/ids.ts";
 import type { Tree } from "../model/tree.ts";
+import type { RecordRow, StrayRow } from "./rows/volumes.ts";
 import type * as rows from "./rows.ts";
 import type { State } from "./state.ts";
-import type { RecordRow, StrayRow } from "./volumes/rows.ts";
 
 /** The root before the first change. */
 export const EMPTY_ROOT: rows.VersionedGroup = {
@@ -208,4 +208,9 @@ export function rowsOf<R extends Row>(table: Table<R>, keys: Iterable<string>): 
 /** A service has a target as long as it has an instance. */
 export function targetOf(state: State, serviceId: string): rows.TargetRow {
   return defined(state.targets.get(serviceId), `${serviceId} has a target`);
+}
+
+/** Until a reconciliation is over, an instance that looks healthy may be dead. */
+export function isInformed({ session }: State): boolean {
+  return session.ledger.isReconciled;
 }

@@ -15,22 +15,22 @@ import { dueTimes, type Follower, Tables } from "../../core/tables.ts";
 import { hostBucketsOf } from "../model/hosts.ts";
 import { parentOf, ROOT } from "../model/ids.ts";
 import { servicePortsOf } from "../model/service-ports.ts";
+import type { Command, Reply } from "./commands.ts";
+import type { Notice } from "./notices.ts";
 import {
   type BackupTaskRow,
   holdsRepository,
   repositoryKey,
   type SeriesRow,
   seriesName,
-} from "./backups/rows.ts";
-import type { Command, Reply } from "./commands.ts";
-import { InstanceLists } from "./instances/instance-lists.ts";
-import type { Notice } from "./notices.ts";
-import { keepOf } from "./placing/bounds.ts";
-import { OfferLine } from "./placing/offer-line.ts";
-import type { OfferRecord } from "./placing/offer-record.ts";
+} from "./rows/backups.ts";
+import { keepOf } from "./rows/bounds.ts";
+import { InstanceLists } from "./rows/instance-lists.ts";
+import { OfferLine } from "./rows/offer-line.ts";
+import type { OfferRecord } from "./rows/offer-record.ts";
+import type { RecordRow, RecoveryRow, SharedVolumeRow, StrayRow, SyncRow } from "./rows/volumes.ts";
 import type * as rows from "./rows.ts";
 import { ServiceUsage } from "./usage.ts";
-import type { RecordRow, RecoveryRow, SharedVolumeRow, StrayRow, SyncRow } from "./volumes/rows.ts";
 
 export const FRAMEWORK_NAME = "marathon";
 export const CONTACT_KEY = "master";
@@ -203,8 +203,8 @@ function openVolumes(tables: Tables, index: Index, ledger: TaskLedger) {
     ]),
     strays: tables.open<StrayRow>("stray", idOf, [
       index.straysOfService.follower(({ serviceId }) => [serviceId]),
-      index.unseenVolumesOfRole.follower(({ kind, role, volumes, pending }) =>
-        kind === "VOLUME" && (pending || !volumes) ? [role] : [],
+      index.unseenVolumesOfRole.follower((it) =>
+        it.kind === "VOLUME" && (it.pending || !it.volumes) ? [it.role] : [],
       ),
       index.strayTasksOfAgent.follower(({ kind, agentId }) => (kind === "TASK" ? [agentId] : [])),
       (id, _, after) => after?.kind === "TASK" && ledger.add(id, after.agentId),

@@ -2,23 +2,21 @@
 
 import { shortId } from "../../../protocol/ids.ts";
 import { formatSpan } from "../../../std/readable.ts";
-import { instanceAdvice } from "./backups/advice.ts";
 import { isRequiredTo, unmetCondition } from "./deploying/conditions.ts";
+import { homeText } from "./facts/home.ts";
+import { offerStatisticsOf } from "./facts/queue.ts";
+import { instanceAdvice } from "./facts/restore-advice.ts";
+import { HOLD_TEXT } from "./facts/writers.ts";
 import { crashLoopText, failureClause } from "./instances/backoff.ts";
 import { exitsOf, exitText, isFailure } from "./instances/exits.ts";
-import { type Fleet, fleetOf, launchMsOf, memberAhead } from "./instances/fleet.ts";
-import { isDone, isRunning, isWaiting } from "./instances/instance-facts.ts";
-import { hasVolumes } from "./instances/instances.ts";
-import { isInformed } from "./instances/scale.ts";
 import { failedRunText, hasFailed } from "./instances/steps.ts";
 import { instanceLabel, whyStuck } from "./instances/stuck.ts";
 import { expungeMsOf } from "./instances/tend.ts";
-import { homeText } from "./placing/home.ts";
-import { offerStatisticsOf } from "./placing/queue.ts";
+import { type Fleet, fleetOf, launchMsOf, memberAhead } from "./lifecycle/fleet.ts";
+import { hasVolumes, isDone, isRunning, isWaiting } from "./rows/instance-facts.ts";
 import type { InstanceRow, Launch } from "./rows.ts";
-import { agentOperand, lockOf, pendingTargets } from "./selectors.ts";
+import { agentOperand, isInformed, lockOf, pendingTargets } from "./selectors.ts";
 import type { State } from "./state.ts";
-import { HOLD_TEXT } from "./volumes/agent-sync.ts";
 import { whyNoVolumes } from "./volumes/shared.ts";
 
 /** Undefined if it waits for nothing, or for an offer that fits. */

@@ -14,7 +14,7 @@ import type { FitCheck } from "../../fit/fit.ts";
 import { type Machine, minus } from "../../fit/survey.ts";
 import { definitionOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
-import { instancesWithData } from "../core/volumes/volumes.ts";
+import { instancesWithData } from "../core/volumes/own.ts";
 
 /** A message, if an agent lacks what its running instances would grow by. */
 export function noRoomToGrow(

@@ -7,7 +7,7 @@ import { decodeExecRights, encodeExecRights } from "../../../../protocol/exec-ri
 import type { Gauge } from "../../../../protocol/rimrock/checks.ts";
 import { textHash } from "../../../../std/text-hash.ts";
 import { parseTaskId } from "../../model/ids.ts";
-import { putInstance } from "../instances/instances.ts";
+import { putInstance } from "../lifecycle/instances.ts";
 import type { DemandSource, InstanceRow, Task } from "../rows.ts";
 import type { Turn } from "../turn.ts";
 

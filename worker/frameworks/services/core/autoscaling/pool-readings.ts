@@ -5,7 +5,7 @@ import type { RunSpec } from "../../../../protocol/services/run-spec.ts";
 import { GAUGES_PER_TASK } from "../../../../protocol/task-checks.ts";
 import { isSameJson } from "../../../../std/plain-json.ts";
 import { busyGauge, cpuGauge, hasCustomExecutor } from "../../model/pool.ts";
-import { isRunning, isServing } from "../instances/instance-facts.ts";
+import { isRunning, isServing } from "../rows/instance-facts.ts";
 import type { Demand, DemandSource, InstanceRow, Reading, TargetRow, Task } from "../rows.ts";
 import { definitionAt, instancesOfService, ownedOf, rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";

@@ -8,8 +8,8 @@ import { instancesOf, type RunSpec, sizesOf } from "../../../../protocol/service
 import { isSameJson } from "../../../../std/plain-json.ts";
 import { formatCount, formatNumber, formatSpan } from "../../../../std/readable.ts";
 import { busyGauge, cpuGauge, demandGauge, sourceIdOf } from "../../model/pool.ts";
-import type { Fleet } from "../instances/fleet.ts";
-import { isDone, isRunning } from "../instances/instance-facts.ts";
+import type { Fleet } from "../lifecycle/fleet.ts";
+import { isDone, isRunning } from "../rows/instance-facts.ts";
 import type { Definition, DemandSource, InstanceRow, Pool, TargetRow } from "../rows.ts";
 import { definitionAt, definitionOf } from "../selectors.ts";
 import type { State } from "../state.ts";

@@ -5,12 +5,12 @@ import { HOUR_MS, MINUTE_MS } from "../../../../std/periods.ts";
 import { isSameJson } from "../../../../std/plain-json.ts";
 import { nextDueMs } from "../../../jobs/model/schedule.ts";
 import { backupScheduleOf } from "../../model/backup.ts";
-import type { Fleet } from "../instances/fleet.ts";
+import type { Fleet } from "../lifecycle/fleet.ts";
+import { type BackupTaskRow, isActive, type SeriesRow, seriesName } from "../rows/backups.ts";
 import type { Definition } from "../rows.ts";
 import { rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { announce, type Turn } from "../turn.ts";
-import { type BackupTaskRow, isActive, type SeriesRow, seriesName } from "./rows.ts";
 import { membersOf, readySourceOf, sourceOf } from "./source.ts";
 import {
   activeBackup,

@@ -8,13 +8,12 @@ import {
 } from "../../../../protocol/services/run-spec.ts";
 import { persistenceId } from "../../../../sdk/placement/reservations.ts";
 import { err, ok, type Result } from "../../../../std/result.ts";
-import { isServing } from "../instances/instance-facts.ts";
+import { findShared } from "../facts/shared-volumes.ts";
+import { holdUntilMs } from "../facts/writers.ts";
+import { isServing, mayHaveData } from "../rows/instance-facts.ts";
 import type { Definition } from "../rows.ts";
 import { instancesOfService } from "../selectors.ts";
 import type { State } from "../state.ts";
-import { holdUntilMs } from "../volumes/agent-sync.ts";
-import { findShared } from "../volumes/shared-rows.ts";
-import { mayHaveData } from "../volumes/volumes.ts";
 
 export interface Source {
   readonly agentId?: string | undefined;

@@ -25,10 +25,6 @@ import type { Author } from "../../../core/contract.ts";
 import { storedMessage } from "../../../core/launches.ts";
 import { secretOf } from "../../../task/container-info.ts";
 import { needsOf } from "../../model/needs.ts";
-import type { Definition } from "../rows.ts";
-import { ownedOf, rowsOf } from "../selectors.ts";
-import type { State } from "../state.ts";
-import { announce, type Turn } from "../turn.ts";
 import {
   type BackupTaskRow,
   type BackupWork,
@@ -37,7 +33,11 @@ import {
   repositoryKey,
   type SeriesRow,
   seriesName,
-} from "./rows.ts";
+} from "../rows/backups.ts";
+import type { Definition } from "../rows.ts";
+import { ownedOf, rowsOf } from "../selectors.ts";
+import type { State } from "../state.ts";
+import { announce, type Turn } from "../turn.ts";
 import { readySourceOf, type Source } from "./source.ts";
 
 /** For a launch, and for the caller to read the result. */

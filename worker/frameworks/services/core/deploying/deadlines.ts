@@ -4,8 +4,7 @@
  * for a sign of life, and give back the silence before a late answer.
  */
 
-import { isInformed } from "../instances/scale.ts";
-import { definitionAt, pendingTargets } from "../selectors.ts";
+import { definitionAt, isInformed, pendingTargets } from "../selectors.ts";
 import { CONTACT_KEY, type State } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import { deadlineOf } from "./deployments.ts";

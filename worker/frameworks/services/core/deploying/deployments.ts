@@ -5,10 +5,11 @@ import { defined } from "../../../../std/assert.ts";
 import { uuid } from "../../../../std/uuid.ts";
 import { mayExit } from "../../model/lifecycle.ts";
 import { aimPool, releaseSource } from "../autoscaling/pool.ts";
+import { standaloneOf } from "../facts/copies.ts";
 import { clearExits } from "../instances/exits.ts";
-import { isWaiting } from "../instances/instance-facts.ts";
-import { createInstance, decommission, putInstance, retire } from "../instances/instances.ts";
 import { recordRun, runStateOf } from "../instances/steps.ts";
+import { createInstance, decommission, putInstance, retire } from "../lifecycle/instances.ts";
+import { isWaiting, mayHaveData } from "../rows/instance-facts.ts";
 import type { Action, Definition, Deployment, DeploymentRow, Ending, TargetRow } from "../rows.ts";
 import {
   affectedIds,
@@ -17,12 +18,11 @@ import {
   ownedOf,
   pendingTargets,
   rowsOf,
-  straysOf,
   targetOf,
 } from "../selectors.ts";
 import { announce, notify, type Turn } from "../turn.ts";
-import { endStray, killStrayTasks } from "../volumes/strays.ts";
-import { mayHaveData } from "../volumes/volumes.ts";
+import { killOrphanedTasks } from "../volume-store/orphaned-tasks.ts";
+import { destroyCopy } from "../volume-store/transitions.ts";
 import { keepsOrder, unmetDependency } from "./awaited.ts";
 import { recordDeployment } from "./history.ts";
 import { isUpdatedWriter } from "./newer-data.ts";
@@ -154,8 +154,9 @@ export function beginAction(turn: Turn, deployment: Deployment, action: Action):
       if (keepsVolumes && mayHaveData(it)) retire(turn, it);
       else decommission(turn, it, deployment.author);
     }
-    for (const it of straysOf(state, id)) if (it.pending) endStray(turn, it, deployment.author);
-    killStrayTasks(turn, id);
+    for (const it of standaloneOf(state, id))
+      if (it.pending) destroyCopy(turn, it, deployment.author);
+    killOrphanedTasks(turn, id);
     return;
   }
   const service = defined(state.services.get(id), "a locked service keeps its definition");
@@ -230,7 +231,7 @@ function markDeployed(turn: Turn, service: Definition, { id, isRollBack }: Deplo
     state.targets.put({ ...target, provedVersion: service.version });
   wakeWaiters(turn, service.id);
   // All that was asked for runs now, so tasks from before a restore are surplus.
-  killStrayTasks(turn, service.id);
+  killOrphanedTasks(turn, service.id);
   if (isRollBack) {
     announce(turn, service, "service.rolled_back", "Rolled back to an earlier version.");
     return;

@@ -3,7 +3,7 @@
 import type { Identity } from "../../../../api/identity.ts";
 import { mayChange } from "../../../core/rights.ts";
 import type { TreeChange } from "../../model/tree.ts";
-import { healthOf, isDone } from "../instances/instance-facts.ts";
+import { healthOf, isDone } from "../rows/instance-facts.ts";
 import type { DeploymentRow, InstanceRow, TargetRow } from "../rows.ts";
 import { definitionAt, instancesOfService, lockOf, pendingTargets } from "../selectors.ts";
 import type { State } from "../state.ts";

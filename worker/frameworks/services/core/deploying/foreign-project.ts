@@ -5,10 +5,10 @@ import { isOnPrivateNetwork, projectOf } from "../../../../protocol/networks.ts"
 import type { RunSpec } from "../../../../protocol/services/run-spec.ts";
 import { mayChange } from "../../../core/rights.ts";
 import { parentOf } from "../../model/ids.ts";
+import { siblingsOf } from "../facts/shared-volumes.ts";
 import type { Definition } from "../rows.ts";
 import { definitionOf, instancesOfService, ownedOf } from "../selectors.ts";
 import type { State } from "../state.ts";
-import { siblingsOf } from "../volumes/shared-rows.ts";
 
 /** Also for an operator, who would not expect a tenant's task beside a new database. */
 export function foreignProjectRefusal(

@@ -2,8 +2,8 @@
 
 import { type Mount, mountLabel, mountsOf } from "../../model/mounts.ts";
 import { beforeIdOf } from "../../model/steps.ts";
-import { isDone } from "../instances/instance-facts.ts";
 import { runStateOf } from "../instances/steps.ts";
+import { isDone } from "../rows/instance-facts.ts";
 import type { Definition, Deployment, InstanceRow } from "../rows.ts";
 import { affectedIds, definitionAt, instancesOfService, lockOf } from "../selectors.ts";
 import type { State } from "../state.ts";

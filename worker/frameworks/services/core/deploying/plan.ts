@@ -34,13 +34,13 @@ import {
   treeOf,
 } from "../selectors.ts";
 import type { State } from "../state.ts";
+import { instancesWithData } from "../volumes/own.ts";
 import {
   secondWriterRefusal,
   sharingRefusal,
   tenantVolumeRefusal,
 } from "../volumes/sharing-rules.ts";
 import { volumeRefusal } from "../volumes/volume-commands.ts";
-import { instancesWithData } from "../volumes/volumes.ts";
 import { overShares } from "./admission.ts";
 import { replacedDeployments } from "./failing.ts";
 import { foreignProjectRefusal } from "./foreign-project.ts";

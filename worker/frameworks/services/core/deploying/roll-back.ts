@@ -9,7 +9,7 @@ import { withCurrentBackup } from "../../model/backup.ts";
 import { changeSpecs } from "../../model/changes.ts";
 import { parentOf, ROOT } from "../../model/ids.ts";
 import { changedTree, type TreeChange } from "../../model/tree.ts";
-import { isServing } from "../instances/instance-facts.ts";
+import { isServing } from "../rows/instance-facts.ts";
 import type { Definition, Deployment, DeploymentRow, Ending, VersionedGroup } from "../rows.ts";
 import {
   affectedIds,
@@ -20,7 +20,7 @@ import {
 } from "../selectors.ts";
 import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
-import { instancesWithData } from "../volumes/volumes.ts";
+import { instancesWithData } from "../volumes/own.ts";
 import { overTotals } from "./admission.ts";
 import { hasPassed } from "./deadlines.ts";
 import { draftDeployment, endDeployment, startDeployment } from "./deployments.ts";

@@ -4,7 +4,8 @@ import { instancesOf, schedulingOf } from "../../../../protocol/services/run-spe
 import { type FailedLaunch, withFailure } from "../../../../sdk/placement/failures.ts";
 import { defined } from "../../../../std/assert.ts";
 import { formatCount, formatSpan } from "../../../../std/readable.ts";
-import { delayedUntilMs } from "../placing/queue.ts";
+import { delayedUntilMs } from "../facts/queue.ts";
+import { startedMsOf } from "../rows/instance-facts.ts";
 import type {
   Definition,
   Failure,
@@ -16,7 +17,6 @@ import type {
 } from "../rows.ts";
 import { definitionAt, instancesOfService, targetOf } from "../selectors.ts";
 import { announce, type Turn } from "../turn.ts";
-import { startedMsOf } from "./instance-facts.ts";
 
 /** A failure after so long in service begins a new row of failures. */
 export const STABLE_MS = 60_000;

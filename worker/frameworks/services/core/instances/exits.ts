@@ -3,11 +3,11 @@
 import { commandExitCode, explainsExit } from "../../../../protocol/exit-code.ts";
 import { defined } from "../../../../std/assert.ts";
 import { mayExit } from "../../model/lifecycle.ts";
+import { removeInstance } from "../lifecycle/instances.ts";
 import type { Definition, Exit, InstanceRow, TargetRow, Task } from "../rows.ts";
 import { definitionAt, definitionOf, instancesOfService } from "../selectors.ts";
 import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
-import { removeInstance } from "./instances.ts";
 
 /** What changes in an instance whose task has ended without being stopped. */
 export function afterExit(

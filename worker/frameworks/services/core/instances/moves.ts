@@ -2,16 +2,16 @@
 
 import type { RunSpec } from "../../../../protocol/services/run-spec.ts";
 import { wasLastSeenBusy } from "../autoscaling/pool-readings.ts";
-import { rollingBounds, staysInPlace } from "../placing/bounds.ts";
-import { canSpareOne } from "../placing/preemption.ts";
-import { tiedServices } from "../placing/ties.ts";
+import { tiedServices } from "../facts/home.ts";
+import type { Fleet } from "../lifecycle/fleet.ts";
+import { stopInstance } from "../lifecycle/instances.ts";
+import { rollingBounds, staysInPlace } from "../rows/bounds.ts";
+import { isDone } from "../rows/instance-facts.ts";
 import type { InstanceRow } from "../rows.ts";
-import { instancesOfService } from "../selectors.ts";
+import { instancesOfService, isInformed } from "../selectors.ts";
 import type { Turn } from "../turn.ts";
-import type { Fleet } from "./fleet.ts";
-import { isDone } from "./instance-facts.ts";
-import { stopInstance } from "./instances.ts";
-import { addInstances, isInformed, retireSurplus, scale, shrink } from "./scale.ts";
+import { canSpareOne } from "./preemption.ts";
+import { addInstances, retireSurplus, scale, shrink } from "./scale.ts";
 
 /** A move never stops a service's only instance before its successor runs. */
 export function canMove(spec: RunSpec, count: number): boolean {

@@ -1,9 +1,9 @@
 /** Reports the end of what `service.crash_loop` or `service.stuck` has announced. */
 
+import type { Fleet } from "../lifecycle/fleet.ts";
+import { startedMsOf } from "../rows/instance-facts.ts";
 import { announce, type Turn } from "../turn.ts";
 import { STABLE_MS } from "./backoff.ts";
-import type { Fleet } from "./fleet.ts";
-import { startedMsOf } from "./instance-facts.ts";
 import { whyStuck } from "./stuck.ts";
 
 /** Call it when the service has `isAlerting`, and all the instances that it should have. */

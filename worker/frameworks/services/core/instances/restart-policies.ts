@@ -6,13 +6,12 @@
 import { encodeJson } from "../../../../protocol/wire/json.ts";
 import { encodeUtf8 } from "../../../../protocol/wire/utf8.ts";
 import { hasCustomExecutor } from "../../model/pool.ts";
+import { offlineModeOf, restartPolicyOf } from "../facts/offline-mode.ts";
+import type { Fleet } from "../lifecycle/fleet.ts";
+import { putInstance } from "../lifecycle/instances.ts";
 import type { Task } from "../rows.ts";
-import { definitionOf } from "../selectors.ts";
+import { definitionOf, isInformed } from "../selectors.ts";
 import type { Turn } from "../turn.ts";
-import type { Fleet } from "./fleet.ts";
-import { putInstance } from "./instances.ts";
-import { offlineModeOf, restartPolicyOf } from "./offline-mode.ts";
-import { isInformed } from "./scale.ts";
 
 const REPEAT_MS = 5_000;
 const REPEAT_MAX_MS = 3_600_000;

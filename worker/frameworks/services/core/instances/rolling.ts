@@ -1,15 +1,15 @@
 /** Replaces old instances with new ones, within the bounds of the upgrade strategy. */
 
 import { provenOf } from "../autoscaling/pool.ts";
-import { rollingBounds } from "../placing/bounds.ts";
+import { awaitedOf, type Fleet, patienceEndMs, usedCapacity } from "../lifecycle/fleet.ts";
+import { retire, stopInstance } from "../lifecycle/instances.ts";
+import { rollingBounds } from "../rows/bounds.ts";
+import { isDone, isServing } from "../rows/instance-facts.ts";
 import type { InstanceRow } from "../rows.ts";
-import { definitionAt } from "../selectors.ts";
+import { definitionAt, isInformed } from "../selectors.ts";
 import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
-import { awaitedOf, type Fleet, patienceEndMs, usedCapacity } from "./fleet.ts";
-import { isDone, isServing } from "./instance-facts.ts";
-import { retire, stopInstance } from "./instances.ts";
-import { addInstances, inKillOrder, isInformed, retireSurplus, shrink } from "./scale.ts";
+import { addInstances, inKillOrder, retireSurplus, shrink } from "./scale.ts";
 
 /** Starts new instances beside the old ones. */
 export function replace(turn: Turn, fleet: Fleet): void {

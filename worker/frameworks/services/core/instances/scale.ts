@@ -7,13 +7,14 @@ import { chooseVictims } from "../../../../sdk/placement/victims.ts";
 import { needsOf } from "../../model/needs.ts";
 import { provenOf, releaseTimes } from "../autoscaling/pool.ts";
 import { wasLastSeenBusy } from "../autoscaling/pool-readings.ts";
-import { forbidsOverlap } from "../placing/bounds.ts";
+import { type Fleet, usedCapacity } from "../lifecycle/fleet.ts";
+import { createInstance, putInstance, retire } from "../lifecycle/instances.ts";
+import { forbidsOverlap } from "../rows/bounds.ts";
+import { isDone, isRunning, isServing, isWaiting, startedMsOf } from "../rows/instance-facts.ts";
 import type { Definition, InstanceRow } from "../rows.ts";
+import { isInformed } from "../selectors.ts";
 import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
-import { type Fleet, usedCapacity } from "./fleet.ts";
-import { isDone, isRunning, isServing, isWaiting, startedMsOf } from "./instance-facts.ts";
-import { createInstance, putInstance, retire } from "./instances.ts";
 
 /** A service has rows for so many waiting instances, however many it asks for. */
 const WAITING_MAX = 1_000;
@@ -102,11 +103,6 @@ export function retireSurplus(
     siteOf: (it) => (goesFirst(it) || !it.agentId ? undefined : state.agents.get(it.agentId)),
   });
   for (const { instance } of victims) retire(turn, instance);
-}
-
-/** Until a reconciliation is over, an instance that looks healthy may be dead. */
-export function isInformed({ session }: State): boolean {
-  return session.ledger.isReconciled;
 }
 
 export function inKillOrder(

@@ -2,12 +2,12 @@
 
 import { isSameJson } from "../../../../std/plain-json.ts";
 import type { MemberStart } from "../../model/launch-facts.ts";
+import type { Fleet } from "../lifecycle/fleet.ts";
+import { createInstance, retire } from "../lifecycle/instances.ts";
+import { isDone } from "../rows/instance-facts.ts";
 import type { InstanceRow } from "../rows.ts";
 import { hostOf } from "../selectors.ts";
 import type { Turn } from "../turn.ts";
-import type { Fleet } from "./fleet.ts";
-import { isDone } from "./instance-facts.ts";
-import { createInstance, retire } from "./instances.ts";
 import { resume } from "./scale.ts";
 
 export function keepMembers(turn: Turn, fleet: Fleet): void {

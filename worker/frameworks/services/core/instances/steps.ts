@@ -6,12 +6,12 @@
 import { instancesOf } from "../../../../protocol/services/run-spec.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import { neverRan } from "../../../../sdk/never-ran.ts";
+import type { Fleet } from "../lifecycle/fleet.ts";
+import { createInstance, decommission, removeInstance } from "../lifecycle/instances.ts";
 import type { Definition, InstanceRow, StepRun, TargetRow, Task } from "../rows.ts";
 import { definitionAt, targetOf } from "../selectors.ts";
 import type { Turn } from "../turn.ts";
 import { recordFailure } from "./backoff.ts";
-import type { Fleet } from "./fleet.ts";
-import { createInstance, decommission, removeInstance } from "./instances.ts";
 
 /** DONE also if there is nothing to run. */
 export function runStateOf(

@@ -1,13 +1,14 @@
 /** Instances that need an operator, because their machine is lost or its network is broken. */
 
 import { instanceName } from "../../../../protocol/services/instance-name.ts";
-import { instanceAdvice } from "../backups/advice.ts";
+import { instanceAdvice } from "../facts/restore-advice.ts";
+import type { Fleet } from "../lifecycle/fleet.ts";
+import { putInstance } from "../lifecycle/instances.ts";
+import { hasVolumes } from "../rows/instance-facts.ts";
 import type { Definition, InstanceRow } from "../rows.ts";
 import { agentOperand, definitionOf, targetOf } from "../selectors.ts";
 import { announce, type Turn } from "../turn.ts";
-import { whyNoVolumes } from "../volumes/shared.ts";
-import type { Fleet } from "./fleet.ts";
-import { hasVolumes, putInstance } from "./instances.ts";
+import { whyNoVolumes } from "../volumes/scheduling.ts";
 import { expungeMsOf } from "./tend.ts";
 
 /** Once for each loss. */

@@ -3,15 +3,21 @@
 import { schedulingOf, tasksOf } from "../../../../protocol/services/run-spec.ts";
 import { formatSpan } from "../../../../std/readable.ts";
 import { provenOf } from "../autoscaling/pool.ts";
-import { staysInPlace } from "../placing/bounds.ts";
+import { type Fleet, inactiveMsOf, launchMsOf, patienceEndMs } from "../lifecycle/fleet.ts";
+import { putInstance, removeInstance } from "../lifecycle/instances.ts";
+import { staysInPlace } from "../rows/bounds.ts";
+import {
+  hasVolumes,
+  isServing,
+  isWaiting,
+  mayHaveData,
+  startedMsOf,
+} from "../rows/instance-facts.ts";
 import type { InstanceRow } from "../rows.ts";
 import { definitionOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { announce, type Turn } from "../turn.ts";
-import { detach, mayHaveData } from "../volumes/volumes.ts";
-import { type Fleet, inactiveMsOf, launchMsOf, patienceEndMs } from "./fleet.ts";
-import { isServing, isWaiting, startedMsOf } from "./instance-facts.ts";
-import { hasVolumes, putInstance, removeInstance } from "./instances.ts";
+import { detach } from "../volumes/scheduling.ts";
 
 /** An instance of `everyAgent` has no successor, so there is no hurry to forget it. */
 const EVERY_AGENT_KEPT_MS = 86_400_000;

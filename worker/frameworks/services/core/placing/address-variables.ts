@@ -9,7 +9,7 @@ import { isOnPrivateNetwork } from "../../../../protocol/networks.ts";
 import { addressVariablesOf } from "../../../../protocol/services/endpoints.ts";
 import { dependenciesOf, portsOf } from "../../../../protocol/services/run-spec.ts";
 import { parentOf } from "../../model/ids.ts";
-import { isServing } from "../instances/instance-facts.ts";
+import { isServing } from "../rows/instance-facts.ts";
 import type { Definition, InstanceRow, ServiceRow } from "../rows.ts";
 import { addressesOf, definitionOf, hostOf, rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";

@@ -5,14 +5,14 @@ import { isAway } from "../../../../protocol/task-state.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import type { Site } from "../../../../sdk/placement/site.ts";
 import { isSameJson } from "../../../../std/plain-json.ts";
-import { fleetOf } from "../instances/fleet.ts";
-import { isWaiting } from "../instances/instance-facts.ts";
-import { forgetLostAgent, hasVolumes, putInstance } from "../instances/instances.ts";
+import { strayTasksOn } from "../facts/copies.ts";
+import { fleetOf } from "../lifecycle/fleet.ts";
+import { forgetLostAgent, putInstance } from "../lifecycle/instances.ts";
+import { hasVolumes, isWaiting } from "../rows/instance-facts.ts";
 import type { AgentRow } from "../rows.ts";
 import { definitionOf, rowsOf } from "../selectors.ts";
 import { announce, type Turn, wakeGroup } from "../turn.ts";
-import { noteContact, noteLoss } from "../volumes/agent-sync.ts";
-import { strayTasksOn } from "../volumes/standalone.ts";
+import { noteContact, noteLoss } from "../volumes/scheduling.ts";
 import { losePeer } from "./peers.ts";
 
 /** No task of a service has such an id. */

@@ -6,11 +6,10 @@ import type { Pending } from "../../../core/pending.ts";
 import { needsFor } from "../../../core/tenants.ts";
 import { needsOf } from "../../model/needs.ts";
 import { provenOf } from "../autoscaling/pool.ts";
-import { fleetOf, launchMsOf, placeableOf } from "../instances/fleet.ts";
+import { isTied, projectNeeds } from "../facts/home.ts";
+import { fleetOf, launchMsOf, placeableOf } from "../lifecycle/fleet.ts";
 import { agentOf, definitionAt, ownedOf } from "../selectors.ts";
 import type { State } from "../state.ts";
-import { projectNeeds } from "./home.ts";
-import { isTied } from "./ties.ts";
 
 const PREFIX = "service:";
 /** In each role. Looking at a service costs as much as its instances. */

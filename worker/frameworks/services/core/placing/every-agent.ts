@@ -6,10 +6,10 @@
 import { admits } from "../../../../sdk/placement/constraints.ts";
 import { fieldOf, type Site } from "../../../../sdk/placement/site.ts";
 import { needsOf } from "../../model/needs.ts";
-import type { Fleet } from "../instances/fleet.ts";
-import { isDone } from "../instances/instance-facts.ts";
-import { createInstance, retire, stopInstance } from "../instances/instances.ts";
 import { resume } from "../instances/scale.ts";
+import type { Fleet } from "../lifecycle/fleet.ts";
+import { createInstance, retire, stopInstance } from "../lifecycle/instances.ts";
+import { isDone } from "../rows/instance-facts.ts";
 import { agentOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";

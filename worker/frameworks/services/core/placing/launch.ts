@@ -17,28 +17,30 @@ import { ancestorsOf } from "../../model/ids.ts";
 import { launchOperation } from "../../model/launch.ts";
 import { needsOf } from "../../model/needs.ts";
 import { isInProject } from "../../model/project.ts";
+import { nextIncarnation } from "../facts/copies.ts";
+import { homeOf, isTied, projectNeeds, tiedServices, unstartedMembers } from "../facts/home.ts";
+import { restartPolicyOf } from "../facts/offline-mode.ts";
+import { agentsOf, obstacleOf, spreads, unroutedObstacle } from "../facts/reach.ts";
+import { siblingsOf } from "../facts/shared-volumes.ts";
 import { failedLaunches } from "../instances/backoff.ts";
-import { type Fleet, fleetOf, launchMsOf, memberAhead, placeableOf } from "../instances/fleet.ts";
-import { dropUnreserved, putInstance, stagedLaunch } from "../instances/instances.ts";
-import { restartPolicyOf } from "../instances/offline-mode.ts";
 import { memberSites, memberStart, replacedIp } from "../instances/sets.ts";
+import { type Fleet, fleetOf, launchMsOf, memberAhead, placeableOf } from "../lifecycle/fleet.ts";
+import { dropUnreserved, putInstance, stagedLaunch } from "../lifecycle/instances.ts";
+import { reserves, staysInPlace } from "../rows/bounds.ts";
+import { withVerdicts } from "../rows/offer-record.ts";
 import type { Definition, InstanceRow } from "../rows.ts";
 import { agentOf, definitionAt, lockOf, ownedOf } from "../selectors.ts";
 import { notify, notifyOfAllTasks, type Turn } from "../turn.ts";
-import { recordCopiesOf } from "../volumes/records.ts";
-import { newReservation } from "../volumes/reservations.ts";
-import { provideVolumes, sharedMountsOf } from "../volumes/shared.ts";
-import { siblingsOf } from "../volumes/shared-rows.ts";
-import { nextIncarnation } from "../volumes/strays.ts";
-import { inheritReservation } from "../volumes/volumes.ts";
+import {
+  inheritReservation,
+  newReservation,
+  provideVolumes,
+  recordCopiesOf,
+  sharedMountsOf,
+} from "../volumes/scheduling.ts";
 import { addressVariables } from "./address-variables.ts";
-import { reserves, staysInPlace } from "./bounds.ts";
 import { claimIdOf } from "./claims.ts";
 import { coverAgents } from "./every-agent.ts";
-import { homeOf, projectNeeds, unstartedMembers } from "./home.ts";
-import { withVerdicts } from "./offer-record.ts";
-import { agentsOf, obstacleOf, spreads, unroutedObstacle } from "./reach.ts";
-import { isTied, tiedServices } from "./ties.ts";
 import { gatheringEndMs, limitsNeighbors } from "./want.ts";
 
 const WORK_PER_LAUNCH = 10;

@@ -8,16 +8,16 @@ import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../../../protocol/v1/scheduler.ts";
 import { closureOf } from "../../../../sdk/placement/maintenance.ts";
 import { wasLastSeenBusy } from "../autoscaling/pool-readings.ts";
-import { isServing } from "../instances/instance-facts.ts";
-import { stopInstance } from "../instances/instances.ts";
+import { homeOf } from "../facts/home.ts";
 import { canMove } from "../instances/moves.ts";
+import { canSpareOne } from "../instances/preemption.ts";
+import { stopInstance } from "../lifecycle/instances.ts";
+import { reserves, rollingBounds, staysInPlace } from "../rows/bounds.ts";
+import { isServing } from "../rows/instance-facts.ts";
 import type { InstanceRow, MaintenanceRow } from "../rows.ts";
 import { definitionAt, definitionOf, rowsOf, targetOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
-import { reserves, rollingBounds, staysInPlace } from "./bounds.ts";
-import { homeOf } from "./home.ts";
-import { canSpareOne } from "./preemption.ts";
 
 const REFUSE_SECONDS = 86_400;
 

@@ -4,12 +4,12 @@ import { constraintsOf, type RunSpec } from "../../../../protocol/services/run-s
 import { textHash } from "../../../../std/text-hash.ts";
 import { parentOf } from "../../model/ids.ts";
 import { isInProject } from "../../model/project.ts";
-import { type Fleet, placeableOf } from "../instances/fleet.ts";
-import { isWaiting } from "../instances/instance-facts.ts";
+import { projectVolumes } from "../facts/shared-volumes.ts";
+import { type Fleet, placeableOf } from "../lifecycle/fleet.ts";
+import { isWaiting } from "../rows/instance-facts.ts";
 import type { Want } from "../rows.ts";
 import { definitionOf } from "../selectors.ts";
 import type { Turn } from "../turn.ts";
-import { projectVolumes } from "../volumes/shared-rows.ts";
 
 /** A little longer than the master withholds an agent after two declines. */
 const GATHERING_MS = 1_500;

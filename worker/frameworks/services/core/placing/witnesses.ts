@@ -10,14 +10,14 @@
 
 import { hasLink } from "../../../../protocol/link/peers.ts";
 import { type RunSpec, schedulingOf } from "../../../../protocol/services/run-spec.ts";
-import { putInstance } from "../instances/instances.ts";
-import { mustNotRunTwice } from "../instances/offline-mode.ts";
+import { isTied } from "../facts/home.ts";
+import { mustNotRunTwice } from "../facts/offline-mode.ts";
+import { putInstance } from "../lifecycle/instances.ts";
+import { staysInPlace } from "../rows/bounds.ts";
 import type { PeerRow } from "../rows.ts";
 import { definitionOf, rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
-import { staysInPlace } from "./bounds.ts";
-import { isTied } from "./ties.ts";
 
 /** By then, the relay has also noticed the missing poll, so the machine is no longer offered. */
 const RESPONSE_MS = 7_000;

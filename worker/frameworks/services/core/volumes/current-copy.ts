@@ -11,45 +11,41 @@ import type { VolumeRecord } from "../../../../protocol/rimrock/sharing.ts";
 import { decodeVolumeSync } from "../../../../protocol/volume-sync.ts";
 import { defined } from "../../../../std/assert.ts";
 import { parseTaskId } from "../../model/ids.ts";
-import { abandonInstance, hasVolumes, newInstanceId, putInstance } from "../instances/instances.ts";
-import { definitionOf, recordOf } from "../selectors.ts";
-import { RECOVERY_KEY } from "../state.ts";
-import { type Turn, wakeGroup, wakeWriters } from "../turn.ts";
-import { askForRecords, hasAnyVolume, IMPORT_HOLD_MS, noteLoss, sendRecord } from "./agent-sync.ts";
-import { forgetRecords, recordAbandoned } from "./given-up.ts";
-import { takeOver } from "./kept.ts";
-import { putRecord } from "./records.ts";
-import { attachedRivalsOf, detachShared, writersOf } from "./replacing.ts";
-import { noteVolumes } from "./reservations.ts";
-import type { RecordRow, StandaloneRow } from "./rows.ts";
-import { usersOf } from "./shared-rows.ts";
 import {
   allStandalone,
-  deleteStandalone,
   findStandalone,
   groupOf,
+  isAbandoned,
   isShared,
-  putStandalone,
   strayTasksOn,
   volumeNameOf,
-} from "./standalone.ts";
-import { ownedOfStray } from "./strays.ts";
+} from "../facts/copies.ts";
+import { usersOf } from "../facts/shared-volumes.ts";
+import { hasAnyVolume } from "../facts/writers.ts";
+import { abandonInstance, newInstanceId, putInstance } from "../lifecycle/instances.ts";
+import { hasVolumes } from "../rows/instance-facts.ts";
+import type { RecordRow, StandaloneRow } from "../rows/volumes.ts";
+import { definitionOf, recordOf } from "../selectors.ts";
+import { RECOVERY_KEY } from "../state.ts";
+import { type Turn, wakeGroup } from "../turn.ts";
+import {
+  askForRecords,
+  distrustRecords,
+  finishSync,
+  putRecord,
+  sendRecord,
+} from "../volume-store/agent-sync.ts";
+import { announceOrphan, noteWrites } from "../volume-store/orphaned-tasks.ts";
+import { changeCopy, forgetCopy, loseCopy, recordAbandoned } from "../volume-store/transitions.ts";
+import { attach } from "./own.ts";
+import { noteVolumes } from "./reservations.ts";
+import { attachedRivalsOf, detachShared, writersOf } from "./shared.ts";
 
 export function distrustImported(turn: Turn): void {
-  const { state, nowMs } = turn;
-  for (const row of state.volumeRecords.rows()) {
-    state.volumeRecords.put({ ...row, isUnverified: true });
-    sendRecord(turn, row.record);
-  }
-  const { generation = 0 } = state.recovery.get(RECOVERY_KEY) ?? {};
-  const lostTime = { fromMs: generation, toMs: nowMs };
-  state.recovery.put({ seq: 0, generation, lostTime, holdUntilMs: nowMs + IMPORT_HOLD_MS });
-  for (const { agentId } of [...state.agents.values(), ...allStandalone(state)]) {
-    askForRecords(turn, agentId, IMPORT_HOLD_MS);
-    noteLoss(turn, agentId);
-  }
+  const { state } = turn;
+  distrustRecords(turn);
   // A pending volume counts as empty, and may be destroyed. These may have been used since.
-  for (const row of allStandalone(state)) if (row.pending) deleteStandalone(state, row);
+  for (const row of allStandalone(state)) if (row.pending) forgetCopy(state, row);
   // So may the ID of an instance that had never run. With a new ID, it adopts what is found.
   for (const instance of state.instances.rows()) {
     const { id, serviceId, member, incarnation, reservation } = instance;
@@ -65,17 +61,12 @@ export function distrustImported(turn: Turn): void {
 export function hearRecords(turn: Turn, agentId: string, data: Uint8Array): void {
   const { state } = turn;
   const { number = 0, records = [], writers = [] } = decodeVolumeSync(data) ?? {};
-  const asked = state.volumeSyncs.get(agentId);
-  if (asked?.number === number) {
-    state.volumeSyncs.delete(agentId);
-    const present = new Set(records.flatMap(({ local_keys = [] }) => local_keys));
-    for (const key of Object.keys(asked.slots)) if (!present.has(key)) noteMissing(turn, key);
-  }
+  const { slots = {} } = finishSync(state, agentId, number) ?? {};
+  const present = new Set(records.flatMap(({ local_keys = [] }) => local_keys));
+  for (const key of Object.keys(slots)) if (!present.has(key)) noteMissing(turn, key);
   for (const task of strayTasksOn(state, agentId)) {
     const writes = writers.filter(({ task_id }) => task_id === task.id).map(({ key }) => key);
-    if (task.writes !== undefined) continue;
-    state.strays.put({ ...task, writes });
-    wakeWriters(turn, task.serviceId);
+    if (task.writes === undefined) noteWrites(turn, task, writes);
   }
   for (const { local_keys = [], ...record } of records) {
     if (!isWellFormed(record)) continue;
@@ -87,26 +78,21 @@ export function hearRecords(turn: Turn, agentId: string, data: Uint8Array): void
 /** Keeps services from adopting the copy when an offer shows it, or has shown it already. */
 function noteOutdated(turn: Turn, key: string): void {
   const { state } = turn;
-  if (state.instances.has(key) || state.cold.abandoned.get(key) !== undefined) return;
+  if (state.instances.has(key) || isAbandoned(state, key)) return;
   recordAbandoned(turn, key);
   const shared = state.sharedVolumes.get(key);
-  if (shared && !recordOf(state, key)) state.sharedVolumes.put({ ...shared, isDetached: true });
+  if (shared && !recordOf(state, key)) changeCopy(turn, shared, { type: "DETACH" });
 }
 
 /** It was deleted in the lost time. A service that uses it must not start empty by itself. */
 function noteMissing(turn: Turn, key: string): void {
   const { state } = turn;
-  const [row, copy, instance] = [
-    recordOf(state, key),
-    findStandalone(state, key),
-    state.instances.get(key),
-  ];
+  const row = recordOf(state, key);
+  const copy = findStandalone(state, key);
+  const instance = state.instances.get(key);
   if (!row?.isUnverified || instance?.reservation?.isConfirmed === false) return;
-  if (copy && (!isShared(copy) || usersOf(state, copy).length === 0)) {
-    deleteStandalone(state, copy);
-    forgetRecords(turn, key);
-    recordAbandoned(turn, key);
-  } else state.volumeRecords.put({ ...row, isMissing: true });
+  if (copy && (!isShared(copy) || usersOf(state, copy).length === 0)) loseCopy(turn, copy);
+  else putRecord(state, { ...row, isMissing: true });
   if (copy) wakeGroup(turn, groupOf(copy));
   if (instance) turn.dirty.add(instance.serviceId);
 }
@@ -126,8 +112,7 @@ function compare(turn: Turn, agentId: string, theirs: VolumeRecord): void {
   const isWiped = state.cold.wiped.get(theirs.key) !== undefined;
   if (row === undefined) {
     // Other agents keep naming a copy that its own agent has reported as missing.
-    const isDenied =
-      agentId !== theirs.agent_id && state.cold.abandoned.get(theirs.key) !== undefined;
+    const isDenied = agentId !== theirs.agent_id && isAbandoned(state, theirs.key);
     if (!isWiped && !isDenied && (wasLost || !wasReplaced)) switchTo(turn, theirs, undefined);
     return;
   }
@@ -165,14 +150,14 @@ function switchTo(turn: Turn, record: VolumeRecord, old: VolumeRecord | undefine
       for (const it of writersOf(state, rival)) if (!hasVolumes(it)) abandonInstance(turn, it);
       detachShared(turn, rival, {});
     }
-    state.sharedVolumes.put({ ...copy, isDetached: undefined, isOfTenant: record.is_of_tenant });
+    changeCopy(turn, { ...copy, isOfTenant: record.is_of_tenant }, { type: "ATTACH" });
     return;
   }
   const former = old && !recordOf(state, old.key) ? old.key : "";
-  const [replaced, detached] = [state.instances.get(former), state.strays.get(former)];
-  if (detached) state.strays.put({ ...detached, isKept: undefined });
-  if (replaced) takeOver(turn, replaced, copy);
-  else state.strays.put({ ...copy, isKept: true });
+  const [replaced, detached] = [state.instances.get(former), findStandalone(state, former)];
+  if (detached?.kind === "VOLUME") changeCopy(turn, detached, { type: "DETACH" });
+  if (replaced) attach(turn, copy, { service: definitionOf(state, replaced), replaced });
+  else changeCopy(turn, copy, { type: "KEEP" });
 }
 
 /** As a complete copy on its own. Undefined if an instance has it. */
@@ -200,11 +185,8 @@ function overrule(turn: Turn, row: RecordRow, theirs: VolumeRecord): void {
   putRecord(state, { ...row, record });
   sendRecord(turn, record);
   if (copy === undefined) return;
-  putStandalone(state, copy);
-  recordAbandoned(turn, copy.id);
-  const id = isShared(copy) ? copy.groupId : copy.serviceId;
-  const about = { id, message: divergedText(copy), ...ownedOfStray(turn.state, copy) };
-  turn.effects.push({ type: "ANNOUNCE", announcement: { type: "service.stray_found", ...about } });
+  changeCopy(turn, copy, { type: "DIVERGE" });
+  announceOrphan(turn, copy, divergedText(copy));
 }
 
 export function divergedText(copy: StandaloneRow): string {

@@ -11,19 +11,18 @@
 import type { VolumeRecord } from "../../../../protocol/rimrock/sharing.ts";
 import { sharedVolumesOf } from "../../../../protocol/services/run-spec.ts";
 import { isSameJson } from "../../../../std/plain-json.ts";
-import type { Fleet } from "../instances/fleet.ts";
-import { isRunning } from "../instances/instance-facts.ts";
-import { hasVolumes } from "../instances/instances.ts";
-import { isInformed } from "../instances/scale.ts";
+import { standaloneOf } from "../facts/copies.ts";
+import { findShared, keyPathOf } from "../facts/shared-volumes.ts";
+import { hasAnyVolume, holdUntilMs } from "../facts/writers.ts";
+import type { Fleet } from "../lifecycle/fleet.ts";
+import { hasVolumes, isRunning, mayHaveData } from "../rows/instance-facts.ts";
+import type { SharedVolumeRow } from "../rows/volumes.ts";
 import type { InstanceRow } from "../rows.ts";
-import { definitionOf, ownedOf, recordOf, straysOf } from "../selectors.ts";
+import { definitionOf, isInformed, ownedOf, recordOf } from "../selectors.ts";
 import type { State } from "../state.ts";
-import { RECOVERY_KEY } from "../state.ts";
 import type { Turn } from "../turn.ts";
-import { hasAnyVolume, holdUntilMs, sendRecord } from "./agent-sync.ts";
-import type { RecordRow, SharedVolumeRow } from "./rows.ts";
-import { findShared, keyPathOf } from "./shared-rows.ts";
-import { heldSizesOf, mayHaveData } from "./volumes.ts";
+import { putRecord, sendRecord } from "../volume-store/agent-sync.ts";
+import { heldSizesOf } from "./own.ts";
 
 type Copy = Omit<VolumeRecord, "generation">;
 
@@ -70,14 +69,6 @@ export function verifyRecords({ state }: Turn, { definition, all }: Fleet): void
         putRecord(state, { record: row.record });
     }
   }
-}
-
-export function putRecord(state: State, row: Omit<RecordRow, "seq">): void {
-  const seq = state.volumeRecords.get(row.record.slot)?.seq ?? state.tables.newSeq();
-  state.volumeRecords.put({ ...row, seq });
-  const [{ generation }, recovery] = [row.record, state.recovery.get(RECOVERY_KEY)];
-  if (generation > (recovery?.generation ?? 0))
-    state.recovery.put({ ...recovery, seq: 0, generation });
 }
 
 function recordCopy(turn: Turn, copy: Copy): VolumeRecord {
@@ -134,7 +125,7 @@ function ownCopyOf(state: State, instance: InstanceRow): Copy | undefined {
 function freeSlot(state: State, { serviceId, member }: InstanceRow, role: string): string {
   const slotOf = (number: number): string => `${role} ${serviceId} ${number}`;
   if (member !== undefined) return slotOf(member);
-  const [vacated] = straysOf(state, serviceId)
+  const [vacated] = standaloneOf(state, serviceId)
     .flatMap((it) => (it.role === role && !it.isKept && recordOf(state, it.id)) || [])
     .slice(-1);
   if (vacated) return vacated.record.slot;

@@ -10,21 +10,26 @@ import { persistenceId } from "../../../../sdk/placement/reservations.ts";
 import { isSameJson } from "../../../../std/plain-json.ts";
 import type { Author } from "../../../core/contract.ts";
 import { parseTaskId, ROOT } from "../../model/ids.ts";
-import type { Fleet } from "../instances/fleet.ts";
-import { isWaiting } from "../instances/instance-facts.ts";
-import { createInstance, memberInId, putInstance, removeInstance } from "../instances/instances.ts";
+import { findStandalone, isAbandoned, isTask, nextIncarnation, sizesOf } from "../facts/copies.ts";
+import { groupInKey, hasStoppingUsers } from "../facts/shared-volumes.ts";
+import { holdUntilMs, orphansInTheWay, orphansOf } from "../facts/writers.ts";
+import type { Fleet } from "../lifecycle/fleet.ts";
+import { createInstance, putInstance, removeInstance } from "../lifecycle/instances.ts";
+import { isWaiting, memberInId } from "../rows/instance-facts.ts";
+import type { OwnVolumeRow, SharedVolumeRow, VolumeSize } from "../rows/volumes.ts";
 import type { InstanceRow, InstanceSite, Reservation } from "../rows.ts";
 import { definitionOf, instancesOfService, recordOf, rowsOf, straysOf } from "../selectors.ts";
 import { type Turn, wakeGroup } from "../turn.ts";
-import { askForRecords, holdUntilMs } from "./agent-sync.ts";
-import { orphansOf } from "./doubts.ts";
-import { attachedRivalsOf } from "./replacing.ts";
-import type { StrayRow, VolumeSize } from "./rows.ts";
-import { groupInKey, hasStoppingUsers } from "./shared-rows.ts";
-import { findStandalone, putStandalone, sizesOf } from "./standalone.ts";
-import { endStray, nextIncarnation, noteStray } from "./strays.ts";
-import { volumeSizesOf } from "./volumes.ts";
-import { orphansInTheWay } from "./writers.ts";
+import { askForRecords } from "../volume-store/agent-sync.ts";
+import { killOrphanedTask } from "../volume-store/orphaned-tasks.ts";
+import {
+  addCopy,
+  changeCopy,
+  finishRelease,
+  noteReleaseSent,
+} from "../volume-store/transitions.ts";
+import { addUnattached, volumeSizesOf } from "./own.ts";
+import { attachedRivalsOf } from "./shared.ts";
 
 type Found = Omit<Holding, "site"> & { readonly site: Omit<InstanceSite, "hostPorts"> };
 
@@ -52,7 +57,7 @@ export function reviewHoldings(turn: Turn, pool: OfferPool<Author>): void {
       const isGone = release.isSent && release.role === role && !turn.offeredKeys.has(release.id);
       // The rescinded offer may be the one on which the release was sent.
       if (isGone && turn.hasRescind) state.session.revive(role);
-      else if (isGone) state.releases.delete(release.id);
+      else if (isGone) finishRelease(state, release.id);
     }
   }
 }
@@ -106,41 +111,35 @@ function reviewOrphan(turn: Turn, pool: OfferPool<Author>, holding: Holding): vo
   if (wiper !== undefined || holding.volumeIds.length === 0) {
     // The master does not know that the tasks of a deleted service still have it mounted.
     if (groupId && hasStoppingUsers(state, groupId, agentId)) return;
-    const release = state.releases.get(id);
-    const isSent = pool.release(holding, wiper ?? {});
-    if (release !== undefined && isSent) state.releases.put({ ...release, agentId, isSent });
+    if (pool.release(holding, wiper ?? {})) noteReleaseSent(state, id, agentId);
     return;
   }
   if (known === undefined) askForRecords(turn, agentId);
   if (adopt(turn, serviceId, holding)) return;
   const volumes = sizesIn(pool, holding);
-  const seen = { agentId, hostname, pending: undefined, ...(!groupId && { volumes }) };
-  if (isSameJson(known, { ...known, ...seen })) return;
+  const seen = { agentId, hostname, ...(!groupId && { volumes }) };
+  if (isSameJson(known, { ...known, ...seen, pending: undefined })) return;
   if (groupId) wakeGroup(turn, groupId);
-  if (known) putStandalone(state, { ...known, ...seen });
+  if (known) changeCopy(turn, known, { type: "CONFIRM", ...seen });
   else noteVolumes(turn, { id, role, agentId, hostname, volumes });
 }
 
 /** Adds the row of unknown volumes. A shared one is attached, unless its group has another copy. */
 export function noteVolumes(
   turn: Turn,
-  found: Pick<StrayRow, "id" | "role" | "agentId" | "hostname" | "volumes" | "owned">,
+  found: Pick<OwnVolumeRow, "id" | "role" | "agentId" | "hostname" | "volumes" | "owned">,
 ): void {
-  const { state, nowMs: sinceMs } = turn;
+  const { state } = turn;
   const { volumes: [first] = [], ...fields } = found;
   const groupId = groupInKey(found.id);
   if (groupId === undefined || first === undefined) {
-    noteStray(turn, { ...found, kind: "VOLUME", serviceId: parseTaskId(found.id)?.specId ?? ROOT });
+    addUnattached(turn, { ...found, serviceId: parseTaskId(found.id)?.specId ?? ROOT });
     return;
   }
   const { path: name, sizeMb } = first;
-  const seq = state.tables.newSeq();
-  const row = { ...fields, kind: "SHARED", seq, sinceMs, groupId, name, sizeMb } as const;
-  const isOutdated = state.cold.abandoned.get(row.id) !== undefined;
-  state.sharedVolumes.put({
-    ...row,
-    isDetached: isOutdated || attachedRivalsOf(state, row).length > 0,
-  });
+  const row = { ...fields, kind: "SHARED", groupId, name, sizeMb } as const;
+  const isDetached = isAbandoned(state, row.id) || attachedRivalsOf(state, row).length > 0;
+  addCopy<SharedVolumeRow>(turn, { ...row, isDetached });
 }
 
 /** A stray task gives way, so that a waiting instance can start on its volumes. */
@@ -148,17 +147,17 @@ export function adoptFromStrayTasks(turn: Turn, { definition, active }: Fleet): 
   const { state } = turn;
   const waiting = state.index.straysOfService.has(definition.id) && active.find(isWaiting);
   if (!waiting || holdUntilMs(state) !== undefined) return;
-  for (const orphan of orphansInTheWay(state, waiting, turn.nowMs)) endStray(turn, orphan, {});
+  for (const orphan of orphansInTheWay(state, waiting, turn.nowMs)) killOrphanedTask(turn, orphan);
   if (!isResident(definition.spec)) return;
   // Such a task was found while its instance was stopped, and holds the instance's reservation.
   for (const orphan of orphansOf(state, definition.id)) {
     const owner = state.instances.get(parseTaskId(orphan.id)?.instanceId ?? "");
     if (owner && isWaiting(owner) && owner.site?.agentId === orphan.agentId) {
       putInstance(turn, { ...owner, incarnation: nextIncarnation(state, owner) - 1 });
-      endStray(turn, orphan, {});
+      killOrphanedTask(turn, orphan);
     }
   }
-  for (const stray of straysOf(state, definition.id)) {
+  for (const stray of straysOf(state, definition.id).filter(isTask)) {
     const { instanceId: id, incarnation } = parseTaskId(stray.id) ?? {};
     if (id === undefined || incarnation === undefined || state.instances.has(id)) continue;
     if (state.cold.wiped.get(id) !== undefined) continue;
@@ -177,7 +176,7 @@ export function adoptFromStrayTasks(turn: Turn, { definition, active }: Fleet): 
       continue;
     }
     putInstance(turn, { ...heir, incarnation });
-    endStray(turn, stray, {});
+    killOrphanedTask(turn, stray);
   }
 }
 
@@ -185,17 +184,19 @@ export function adoptFromStrayTasks(turn: Turn, { definition, active }: Fleet): 
 function adopt(turn: Turn, serviceId: string, found: Found): InstanceRow | undefined {
   const { state } = turn;
   const { key: id } = found;
-  if (holdUntilMs(state) !== undefined || state.strays.get(id)?.isKept) return undefined;
+  const known = findStandalone(state, id);
+  if (holdUntilMs(state) !== undefined || (known?.kind === "VOLUME" && known.isKept))
+    return undefined;
   const blank = instancesOfService(state, serviceId).find(
     (it) => isWaiting(it) && !it.site && (it.member === undefined || it.member === memberInId(id)),
   );
-  if (blank === undefined || state.cold.abandoned.get(id) !== undefined) return undefined;
+  if (blank === undefined || isAbandoned(state, id)) return undefined;
   const definition = definitionOf(state, blank);
   const { spec } = definition;
   if (!isResident(spec) || !holdsAll(found, newReservation(spec, id))) return undefined;
   removeInstance(turn, blank);
   confirm(turn, createInstance(turn, definition, { id, member: blank.member }), found);
-  state.strays.delete(id);
+  if (known?.kind === "VOLUME") changeCopy(turn, known, { type: "ATTACH" });
   return state.instances.get(id);
 }
 

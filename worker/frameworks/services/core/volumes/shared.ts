@@ -1,26 +1,27 @@
 /**
- * Creates, mounts and gives up shared volumes. Tasks name them in their terms instead of holding
+ * Creates, mounts and replaces shared volumes. Tasks name them in their terms instead of holding
  * them as resources, so any offer of the agent will do, and a task can mount one at several paths.
  */
 
 import { type Identity, isTenant } from "../../../../api/identity.ts";
 import type { SharedVolume } from "../../../../protocol/rimrock/sharing.ts";
 import { instanceName } from "../../../../protocol/services/instance-name.ts";
-import { type RunSpec, sharedVolumesOf } from "../../../../protocol/services/run-spec.ts";
+import {
+  instancesOf,
+  isResident,
+  type RunSpec,
+  sharedVolumesOf,
+} from "../../../../protocol/services/run-spec.ts";
 import type { Needs } from "../../../../sdk/placement/needs.ts";
 import { persistenceId } from "../../../../sdk/placement/reservations.ts";
 import { defined } from "../../../../std/assert.ts";
+import type { Author } from "../../../core/contract.ts";
 import { mayChange } from "../../../core/rights.ts";
 import { parentOf } from "../../model/ids.ts";
 import type { TreeChange } from "../../model/tree.ts";
-import { instanceAdvice } from "../backups/advice.ts";
-import { newInstanceId } from "../instances/instances.ts";
-import { usedVolumes } from "../placing/ties.ts";
-import type { Definition, InstanceRow, InstanceSite } from "../rows.ts";
-import { definitionOf, instancesOfService, ownedOf } from "../selectors.ts";
-import type { State } from "../state.ts";
-import { type Turn, wakeGroup } from "../turn.ts";
-import type { SharedVolumeRow } from "./rows.ts";
+import { allStandalone, isShared, ownedOfStray, standaloneOf } from "../facts/copies.ts";
+import { jointNeeds, usedVolumes } from "../facts/home.ts";
+import { instanceAdvice } from "../facts/restore-advice.ts";
 import {
   DEFAULT_SIZE_MB,
   findShared,
@@ -31,9 +32,16 @@ import {
   sharedOfGroup,
   siblingsOf,
   usersOf,
-} from "./shared-rows.ts";
-import { endStray, ownedOfStray } from "./strays.ts";
-import { detach } from "./volumes.ts";
+} from "../facts/shared-volumes.ts";
+import { newInstanceId, stopInstance } from "../lifecycle/instances.ts";
+import { hasVolumes, memberInId } from "../rows/instance-facts.ts";
+import type { SharedVolumeRow, StandaloneRow, Unstored } from "../rows/volumes.ts";
+import type { Definition, InstanceRow, InstanceSite } from "../rows.ts";
+import { definitionOf, instancesOfService, ownedOf, rowsOf } from "../selectors.ts";
+import type { State } from "../state.ts";
+import { type Turn, wakeGroup } from "../turn.ts";
+import { addCopy, changeCopy, destroyCopy } from "../volume-store/transitions.ts";
+import { detach, forgetFailures } from "./own.ts";
 
 /** Asks for the volumes that do not exist yet. Returns whether the agent has them all. */
 export function provideVolumes(
@@ -49,7 +57,7 @@ export function provideVolumes(
     const sizeMb = sharedSizeOf(state, spec, name);
     if (known?.agentId === agentId && known.sizeMb === sizeMb) return known;
     // No task has used a pending volume, so it holds no data.
-    if (known) endStray(turn, known, author);
+    if (known) destroyCopy(turn, known, author);
     return requestShared(turn, definition, { agentId, hostname, name, sizeMb });
   });
   return rows.every((it) => !it.pending && it.agentId === agentId);
@@ -62,7 +70,7 @@ export function sharedSizeOf(state: State, spec: RunSpec, name: string): number 
   return Math.max(0, ...sizes) || DEFAULT_SIZE_MB;
 }
 
-export function requestShared(
+function requestShared(
   turn: Turn,
   definition: Definition,
   asked: Omit<InstanceSite, "hostPorts"> & {
@@ -72,15 +80,14 @@ export function requestShared(
     room?: Needs | undefined;
   },
 ): SharedVolumeRow {
-  const { state, nowMs: sinceMs } = turn;
+  const { state } = turn;
   const { agentId, hostname, name, sizeMb, needs, room } = asked;
   const { id, role } = definition.spec;
   const groupId = parentOf(id);
   const volumes = [{ containerPath: name, type: "root", sizeMb }] as const;
   state.session.revive(role);
-  return state.sharedVolumes.put({
-    ...{ groupId, name, sizeMb, agentId, hostname, role, sinceMs },
-    seq: state.tables.newSeq(),
+  return addCopy<SharedVolumeRow>(turn, {
+    ...{ groupId, name, sizeMb, agentId, hostname, role },
     id: newInstanceId(turn, keyPathOf(groupId), undefined),
     kind: "SHARED",
     owned: ownedOf(definition),
@@ -139,7 +146,7 @@ export function replaceLostVolumes(turn: Turn, caller: Identity, instance: Insta
   for (const volume of lostVolumes(state, caller, instance)) {
     for (const { id } of usersOf(state, volume).filter((it) => mayChange(caller, ownedOf(it))))
       for (const it of instancesOfService(state, id)) if (it.lostSinceMs) detach(turn, it);
-    state.sharedVolumes.put({ ...volume, isDetached: true, batch: instance.id });
+    changeCopy(turn, volume, { type: "DETACH", batch: instance.id });
     wakeGroup(turn, volume.groupId);
   }
 }
@@ -167,4 +174,103 @@ export function whyNoVolumes(
       return `${subject} is on agent ${hostname}, but other volumes tie the service to another agent. See: rimrock volume list`;
   }
   return undefined;
+}
+
+/**
+ * Rows with the same `batch` are attached in one step, and the volumes that they replace become a
+ * batch, so attaching one of those undoes the change.
+ */
+export function batchOf(state: State, row: StandaloneRow): readonly StandaloneRow[] {
+  return row.batch ? allStandalone(state).filter(({ batch }) => batch === row.batch) : [row];
+}
+
+/** The other rows that stand for the same shared volume, or the same service and member. */
+export function rivalsOf(state: State, row: StandaloneRow): readonly StandaloneRow[] {
+  const isOther = (it: StandaloneRow): boolean => it.id !== row.id && it.role === row.role;
+  if (isShared(row))
+    return sharedOfGroup(state, row.groupId).filter((it) => isOther(it) && it.name === row.name);
+  const isSet = state.services.get(row.serviceId)?.spec.rimrock.set !== undefined;
+  return standaloneOf(state, row.serviceId).filter(
+    (it) => isOther(it) && (!isSet || memberInId(it.id) === memberInId(row.id)),
+  );
+}
+
+/** The other copies of a shared volume that are not detached. */
+export function attachedRivalsOf(state: State, row: Unstored<SharedVolumeRow>): SharedVolumeRow[] {
+  return sharedOfGroup(state, row.groupId).filter(
+    (it) => it.id !== row.id && it.role === row.role && it.name === row.name && !it.isDetached,
+  );
+}
+
+/** The service's shared volumes, and those that have to follow them to the agent. */
+export function sharedToReplace(
+  state: State,
+  { spec }: Definition,
+  agentId: string,
+): SharedVolumeRow[] {
+  return usedVolumes(state, spec).filter((it) => mounts(state, spec, it) || it.agentId !== agentId);
+}
+
+export function requestReplacements(
+  turn: Turn,
+  service: Definition,
+  { author, ...site }: { agentId: string; hostname: string; author: Author },
+): SharedVolumeRow[] {
+  const { state } = turn;
+  const { spec } = service;
+  const old = sharedToReplace(state, service, site.agentId);
+  // A volume is of no use on an agent that its services cannot run on.
+  const users = old.flatMap((it) => usersOf(state, it));
+  const { constraints = [], abilities = [] } = jointNeeds(service, users);
+  // The instance with volumes of its own reserves its resources, and steps do not run again.
+  const [first, ...others] = [
+    ...new Set(old.flatMap((it) => (it.agentId === site.agentId ? [] : usersOf(state, it)))),
+  ].filter((it) => instancesOf(it.spec) > 0 && !isResident(it.spec) && !it.spec.rimrock.step);
+  const room = first && jointNeeds(first, others);
+  const names = [...sharedVolumesOf(spec), ...old].map(({ name }) => name);
+  return [...new Set(names)].map((name, at) => {
+    const known = findShared(state, spec, name);
+    const sizeMb = Math.max(sharedSizeOf(state, spec, name), known?.sizeMb ?? 0);
+    const needs = { constraints, abilities };
+    const row = requestShared(
+      turn,
+      { ...service, author },
+      { ...site, name, sizeMb, needs, room: at === 0 ? room : undefined },
+    );
+    const { owned, isOfTenant } = known?.owned ? known : row;
+    changeCopy(turn, { ...row, owned, isOfTenant }, { type: "DETACH" });
+    return defined(state.sharedVolumes.get(row.id), "it was just stored");
+  });
+}
+
+/** The instances that mount a shared volume or wait to, also on a lost agent. */
+export function writersOf(state: State, volume: SharedVolumeRow): readonly InstanceRow[] {
+  return rowsOf(state.instances, state.index.instancesOfAgent.get(volume.agentId)).filter((it) =>
+    mounts(state, definitionOf(state, it).spec, volume),
+  );
+}
+
+/** A writer on a lost agent never serves again: it is killed when the agent returns. */
+export function detachShared(turn: Turn, volume: SharedVolumeRow, author: Author): void {
+  const { state } = turn;
+  for (const it of writersOf(state, volume)) {
+    // Its successor would start with empty volumes of its own.
+    if (hasVolumes(it)) stopInstance(turn, it);
+    else detach(turn, it);
+  }
+  for (const { id } of usersOf(state, volume)) forgetFailures(turn, id);
+  if (volume.pending) destroyCopy(turn, volume, author);
+  else changeCopy(turn, volume, { type: "DETACH" });
+  wakeGroup(turn, volume.groupId);
+}
+
+/** A service with volumes of its own that would be separated from its shared ones. */
+export function leftBehind(state: State, service: Definition, agentId: string): string | undefined {
+  const users = sharedToReplace(state, service, agentId).flatMap((it) => usersOf(state, it));
+  const stays = (it: InstanceRow): boolean =>
+    hasVolumes(it) && !it.lostSinceMs && it.site?.agentId !== agentId;
+  // One instance of `service` goes along.
+  return users.find(
+    ({ id }) => instancesOfService(state, id).filter(stays).length > Number(id === service.id),
+  )?.id;
 }

@@ -5,11 +5,17 @@ import { type RunSpec, sharedVolumesOf } from "../../../../protocol/services/run
 import { mayChange } from "../../../core/rights.ts";
 import { parentOf, ROOT } from "../../model/ids.ts";
 import type { TreeChange } from "../../model/tree.ts";
+import { ownedOfStray } from "../facts/copies.ts";
+import {
+  exclusiveNames,
+  findShared,
+  siblingsOf,
+  usersOf,
+  writtenNames,
+} from "../facts/shared-volumes.ts";
 import type { Definition } from "../rows.ts";
 import { definitionAt, lockOf, ownedOf } from "../selectors.ts";
 import type { State } from "../state.ts";
-import { exclusiveNames, findShared, siblingsOf, usersOf, writtenNames } from "./shared-rows.ts";
-import { ownedOfStray } from "./strays.ts";
 
 /** A message, if the service names a volume whose data the caller may not use. */
 export function sharingRefusal(state: State, caller: Identity, spec: RunSpec): string | undefined {

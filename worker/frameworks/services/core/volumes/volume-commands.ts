@@ -16,39 +16,30 @@ import { authorOf, mayChange, saveRefusal } from "../../../core/rights.ts";
 import { parentOf } from "../../model/ids.ts";
 import type { Command, Reply } from "../commands.ts";
 import type { CommandError } from "../errors.ts";
-import { memberInId, stopInstance } from "../instances/instances.ts";
-import { obstacleOf } from "../placing/reach.ts";
+import { findStandalone, groupOf, isShared, ownedOfStray, standaloneOf } from "../facts/copies.ts";
+import { obstacleOf } from "../facts/reach.ts";
+import { sharedOfGroup, siblingsOf, usersOf } from "../facts/shared-volumes.ts";
+import { HOLD_TEXT, holdUntilMs, orphanRefusal, PAUSE_MS } from "../facts/writers.ts";
+import { stopInstance } from "../lifecycle/instances.ts";
+import { memberInId } from "../rows/instance-facts.ts";
+import type { OwnVolumeRow, SharedVolumeRow, VolumeSize } from "../rows/volumes.ts";
 import type { InstanceRow, ServiceRow } from "../rows.ts";
-import {
-  definitionOf,
-  findService,
-  instancesOfService,
-  lockOf,
-  ownedOf,
-  straysOf,
-} from "../selectors.ts";
+import { definitionOf, findService, instancesOfService, lockOf, ownedOf } from "../selectors.ts";
 import { RECOVERY_KEY, type State } from "../state.ts";
 import { type Turn, wakeGroup } from "../turn.ts";
-import { HOLD_TEXT, holdUntilMs } from "./agent-sync.ts";
-import { PAUSE_MS } from "./pause.ts";
+import { changeCopy, destroyCopy } from "../volume-store/transitions.ts";
+import { attach, instancesWithData, requestVolumes, volumeSizesOf } from "./own.ts";
 import { recordAttached } from "./records.ts";
 import {
   attachedRivalsOf,
   batchOf,
   detachShared,
-  forgetFailures,
   leftBehind,
   requestReplacements,
   rivalsOf,
   sharedToReplace,
   writersOf,
-} from "./replacing.ts";
-import type { SharedVolumeRow, StrayRow, VolumeSize } from "./rows.ts";
-import { sharedOfGroup, siblingsOf, usersOf } from "./shared-rows.ts";
-import { findStandalone, groupOf, isShared, putStandalone } from "./standalone.ts";
-import { endStray, ownedOfStray } from "./strays.ts";
-import { attach, instancesWithData, requestVolumes, volumeSizesOf } from "./volumes.ts";
-import { orphanRefusal } from "./writers.ts";
+} from "./shared.ts";
 
 type Of<Type> = Extract<Command, { readonly type: Type }>;
 
@@ -105,7 +96,7 @@ export function createVolumes(turn: Turn, caller: Caller, command: Of<"CREATE_VO
     );
   const shared = isResident(spec) ? [] : sharedOfGroup(state, parentOf(id));
   const waiting = [
-    ...straysOf(state, id),
+    ...standaloneOf(state, id),
     ...shared.filter((it) => it.isDetached && it.role === spec.role),
   ].find((it) => it.pending && !it.isTemporary);
   if (waiting !== undefined)
@@ -124,8 +115,8 @@ export function createVolumes(turn: Turn, caller: Caller, command: Of<"CREATE_VO
       (it) => isTemporary && it.isTemporary && it.sinceMs > importedMs,
     );
     for (const it of leftovers.flatMap((each) => batchOf(state, each)))
-      if (mayChange(caller, ownedOfStray(state, it))) endStray(turn, it, request.author);
-    putStandalone(state, { ...row, batch: rows[1]?.id, isTemporary });
+      if (mayChange(caller, ownedOfStray(state, it))) destroyCopy(turn, it, request.author);
+    changeCopy(turn, row, { type: "BATCH", batch: rows[1]?.id, isTemporary });
   }
   return ok({ volumeKeys: rows.map((it) => it.id) });
 }
@@ -139,7 +130,7 @@ function moveRefusal(
   const { id, spec } = service;
   // A repeat takes over from an earlier attempt, but that one may be about another instance.
   const isAmbiguous = !spec.rimrock.set && instancesWithData(state, id).length > 1;
-  if (isAmbiguous && straysOf(state, id).some(({ pause }) => pause && nowMs < pause.untilMs))
+  if (isAmbiguous && standaloneOf(state, id).some(({ pause }) => pause && nowMs < pause.untilMs))
     return conflict(
       `Another volume of '${id}' is being moved or restored. If that was interrupted, retry in a minute.`,
     );
@@ -166,7 +157,7 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
   const rows = named ? batchOf(state, named) : [];
   const shared = rows.filter(isShared);
   const old = shared.flatMap((it) => attachedRivalsOf(state, it));
-  if (!named || named.kind === "TASK" || (isShared(named) && !named.isDetached && old.length === 0))
+  if (!named || (isShared(named) && !named.isDetached && old.length === 0))
     return conflict(
       "The volume is already attached to an instance. Only detached volumes can be attached.",
     );
@@ -195,7 +186,7 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
     const deploying = killed.map((it) => lockRefusal(state, it.serviceId)).find(Boolean);
     if (deploying) return deploying;
     const pause = { untilMs: nowMs + PAUSE_MS, instanceId: replaced[0]?.id };
-    for (const row of rows) putStandalone(state, { ...row, pause });
+    for (const row of rows) changeCopy(turn, row, { type: "PAUSE_WRITERS", pause });
     for (const it of killed) stopInstance(turn, it);
     wakeGroup(turn, groupOf(named));
     return ok({ volumeKeys: oldKeys, killed });
@@ -205,15 +196,11 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
     return conflict(
       `Instance ${instanceName(writer)} of '${writer.serviceId}' is running. Stop the service first: rimrock service stop ${writer.serviceId} --wait`,
     );
-  if (stray && own) {
-    attach(turn, stray, own.value);
-    forgetFailures(turn, stray.serviceId);
-  }
+  if (stray && own) attach(turn, stray, own.value);
   for (const volume of old) detachShared(turn, volume, authorOf(caller));
-  for (const { isDetached, batch, isTemporary, pause, ...row } of shared)
-    state.sharedVolumes.put(row);
+  for (const row of shared) changeCopy(turn, row, { type: "ATTACH" });
   for (const row of oldKeys.flatMap((id) => findStandalone(state, id) ?? []))
-    putStandalone(state, { ...row, batch: oldKeys[1] });
+    changeCopy(turn, row, { type: "BATCH", batch: oldKeys[1] });
   for (const { id } of rows) recordAttached(turn, id);
   wakeGroup(turn, groupOf(named));
   return ok({ volumeKeys: rows.map(({ id }) => id) });
@@ -233,7 +220,7 @@ function lockRefusal(state: State, id: string): Result<never, CommandError> | un
 function findReplaced(
   state: State,
   caller: Caller,
-  stray: StrayRow,
+  stray: OwnVolumeRow,
   command: Of<"ATTACH_VOLUMES">,
 ): Result<{ service: ServiceRow; replaced: InstanceRow | undefined }, CommandError> {
   const { serviceId: id, role, volumes = [] } = stray;

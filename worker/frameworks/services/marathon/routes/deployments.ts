@@ -1,6 +1,6 @@
 /** `/v2/deployments` and `/v2/queue`: the work that is under way. */
 
-import { listQueue, offerStatisticsOf, queueEntryOf } from "../../core/placing/queue.ts";
+import { listQueue, offerStatisticsOf, queueEntryOf } from "../../core/facts/queue.ts";
 import { findService, listDeployments, shownDefinition } from "../../core/selectors.ts";
 import { commandFailure, empty, failure, json } from "../answers.ts";
 import { DEPLOYMENT_HEADER, resultJson } from "../deploy.ts";

@@ -5,7 +5,7 @@ import { answerType } from "../../../../api/request.ts";
 import { portsOf } from "../../../../protocol/services/run-spec.ts";
 import { fields, listOf, text } from "../../../task/schema.ts";
 import { scaleDownRequest } from "../../core/deploying/plan.ts";
-import { isRunning, isServing } from "../../core/instances/instance-facts.ts";
+import { isRunning, isServing } from "../../core/rows/instance-facts.ts";
 import type { InstanceRow, ServiceRow } from "../../core/rows.ts";
 import { parseTaskId, segmentsOf } from "../../model/ids.ts";
 import { servicePortsOf } from "../../model/service-ports.ts";

@@ -1,7 +1,7 @@
 /** Marathon's word for the state of an instance. */
 
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
-import { shownState } from "../../core/instances/instance-facts.ts";
+import { shownState } from "../../core/rows/instance-facts.ts";
 import type { InstanceRow } from "../../core/rows.ts";
 
 /** Among the tasks of a pod, the state that comes first here decides. */

@@ -14,7 +14,7 @@ import {
   shownState,
   startedMsOf,
   taskHealth,
-} from "../../core/instances/instance-facts.ts";
+} from "../../core/rows/instance-facts.ts";
 import type { Failure, InstanceRow, Task } from "../../core/rows.ts";
 import { lazyList, lazyRecord } from "../lazy-json.ts";
 import { conditionOf } from "./condition.ts";

@@ -3,7 +3,7 @@
 import { schedulingOf } from "../../../../protocol/services/run-spec.ts";
 import type { Verdict } from "../../../../sdk/placement/reasons.ts";
 import type { Site } from "../../../../sdk/placement/site.ts";
-import type { OfferStatistics, QueueEntry } from "../../core/placing/queue.ts";
+import type { OfferStatistics, QueueEntry } from "../../core/facts/queue.ts";
 import { definitionJson, kindOf } from "./definition.ts";
 import { timeText } from "./time.ts";
 

@@ -1,8 +1,8 @@
 /** The events about one task and its instance. */
 
 import { unreachable } from "../../../../std/assert.ts";
-import { healthOf, shownState, taskHealth } from "../../core/instances/instance-facts.ts";
 import type { Notice } from "../../core/notices.ts";
+import { healthOf, shownState, taskHealth } from "../../core/rows/instance-facts.ts";
 import { conditionOf } from "./condition.ts";
 import { healthChecksJson } from "./definition.ts";
 import { ipAddressesJson } from "./task.ts";

@@ -1,6 +1,6 @@
 /** How many tasks of an app run, and for how long. */
 
-import { healthOf, isRunning, startedMsOf } from "../../core/instances/instance-facts.ts";
+import { healthOf, isRunning, startedMsOf } from "../../core/rows/instance-facts.ts";
 import type { InstanceRow } from "../../core/rows.ts";
 import type { InstanceSnapshot, ServiceSnapshot } from "./snapshot.ts";
 import { isStaged } from "./task.ts";

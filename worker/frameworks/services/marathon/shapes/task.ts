@@ -2,7 +2,7 @@
 
 import { APP_TASK, isPod, portsOf } from "../../../../protocol/services/run-spec.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
-import { isRunning, shownState, taskHealth } from "../../core/instances/instance-facts.ts";
+import { isRunning, shownState, taskHealth } from "../../core/rows/instance-facts.ts";
 import type { Failure, InstanceRow, Task } from "../../core/rows.ts";
 import { taskIdOf } from "../../model/ids.ts";
 import type { InstanceSnapshot } from "./snapshot.ts";

@@ -5,25 +5,16 @@ import { isTerminal } from "../../../../protocol/task-state.ts";
 import { uuid } from "../../../../std/uuid.ts";
 import type { Author } from "../../../core/contract.ts";
 import { instanceIdOf, parentOf, taskIdOf } from "../../model/ids.ts";
-import { waitsForUnreachable } from "../placing/bounds.ts";
-import type { Definition, InstanceRow, Launch, ReleaseRow, Stop } from "../rows.ts";
+import { offlineModeOf } from "../facts/offline-mode.ts";
+import { writtenVolumes } from "../facts/shared-volumes.ts";
+import { waitsForUnreachable } from "../rows/bounds.ts";
+import { hasVolumes, MEMBER_DIGITS } from "../rows/instance-facts.ts";
+import type { Definition, InstanceRow, Launch, Stop } from "../rows.ts";
 import { definitionAt, definitionOf, targetOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { notifyOfAllTasks, type Turn, wakeGroup } from "../turn.ts";
-import { forgetRecords, recordAbandoned, recordWiped } from "../volumes/given-up.ts";
-import { writtenVolumes } from "../volumes/shared-rows.ts";
-import { offlineModeOf } from "./offline-mode.ts";
-
-/** A member's id ends in its number, so that its volumes can be told apart without its row. */
-const MEMBER_DIGITS = 5;
-
-export function memberInId(instanceId: string): number {
-  return Number(instanceId.slice(-MEMBER_DIGITS));
-}
-
-export function hasVolumes({ reservation }: InstanceRow): boolean {
-  return reservation !== undefined && reservation.volumeIds.length > 0;
-}
+import { addOrphanedTask } from "../volume-store/orphaned-tasks.ts";
+import { destroyCopy, leaveReservation } from "../volume-store/transitions.ts";
 
 export function putInstance(turn: Turn, instance: InstanceRow): InstanceRow {
   const before = turn.state.instances.get(instance.id);
@@ -118,7 +109,7 @@ export function keepsUnreachable(state: State, serviceId: string): boolean {
 
 /** It goes for good, and its volumes are destroyed in the name of `author`. */
 export function decommission(turn: Turn, instance: InstanceRow, author: Author): void {
-  if (hasVolumes(instance)) recordWiped(turn, instance.id, author);
+  if (hasVolumes(instance)) destroyCopy(turn, instance, author);
   const isOver = instance.launch === undefined || instance.lostSinceMs !== undefined;
   if (isOver) removeInstance(turn, instance);
   else stopInstance(turn, { ...instance, goal: "DECOMMISSIONED" });
@@ -127,15 +118,8 @@ export function decommission(turn: Turn, instance: InstanceRow, author: Author):
 /** Tasks that may still run are killed when they return. Volumes stay, unless they were wiped. */
 export function removeInstance(turn: Turn, instance: InstanceRow): void {
   const { state } = turn;
-  const { id, site, reservation, launch } = instance;
-  const keepsData = hasVolumes(instance) && state.cold.wiped.get(id) === undefined;
-  const mayRun = launch?.tasks.some((task) => !isTerminal(task.state));
-  if (mayRun || keepsData) recordAbandoned(turn, id);
-  if (site && reservation && !keepsData) {
-    const { role, isConfirmed } = reservation;
-    askForRelease(turn, { id, agentId: site.agentId, role, isSent: !isConfirmed });
-  }
-  if (!keepsData) forgetRecords(turn, id);
+  const { id, site, launch } = instance;
+  leaveReservation(turn, instance);
   state.instances.delete(id);
   if (launch) leaveSharedVolumes(turn, instance);
   turn.dirty.add(instance.serviceId);
@@ -148,30 +132,24 @@ export function abandonInstance(turn: Turn, instance: InstanceRow): void {
   for (const task of instance.launch?.tasks ?? []) turn.state.session.ledger.kill(task.id);
 }
 
-/** The next exclusive writer waits until the launch has ended (`volumes/writers.ts`). */
+/** The next exclusive writer waits until the launch has ended (`facts/writers.ts`). */
 export function leaveSharedVolumes(turn: Turn, instance: InstanceRow): void {
-  const { state, nowMs: sinceMs } = turn;
+  const { state } = turn;
   const { serviceId, site, launch } = instance;
   if (!site || !state.index.sharedOfGroup.has(parentOf(serviceId))) return;
   const { spec } = definitionOf(state, instance);
   const writes = writtenVolumes(state, spec).map(({ id }) => id);
   if (writes.length === 0) return;
   wakeGroup(turn, parentOf(serviceId));
-  const fields = { serviceId, agentId: site.agentId, role: spec.role, sinceMs, writes };
+  const fields = { serviceId, agentId: site.agentId, role: spec.role, writes };
   for (const { id } of launch?.tasks.filter((task) => !isTerminal(task.state)) ?? [])
-    state.strays.put({ ...fields, seq: state.tables.newSeq(), id, kind: "TASK", isGivenUp: true });
+    addOrphanedTask(turn, { ...fields, id, kind: "TASK", isGivenUp: true });
 }
 
 /** Gives up a place whose reservation never came about. Volumes that a task may have used stay. */
 export function dropUnreserved(turn: Turn, instance: InstanceRow): void {
   if (instance.incarnation === 0) decommission(turn, instance, {});
   else removeInstance(turn, instance);
-}
-
-export function askForRelease({ state }: Turn, release: Omit<ReleaseRow, "seq">): void {
-  const seq = state.releases.get(release.id)?.seq ?? state.tables.newSeq();
-  state.releases.put({ ...release, seq });
-  state.session.revive(release.role);
 }
 
 export function forgetLostAgent({ state }: Turn, agentId: string | undefined): void {

@@ -2,18 +2,17 @@
 
 import { type RunSpec, schedulingOf } from "../../../../protocol/services/run-spec.ts";
 import { isInProject } from "../../model/project.ts";
-import { staysInPlace } from "../placing/bounds.ts";
-import { type Home, homeOf } from "../placing/home.ts";
-import { delayedUntilMs } from "../placing/queue.ts";
-import { obstacleOf } from "../placing/reach.ts";
+import { type Home, homeOf } from "../facts/home.ts";
+import { offlineModeOf } from "../facts/offline-mode.ts";
+import { delayedUntilMs } from "../facts/queue.ts";
+import { obstacleOf } from "../facts/reach.ts";
+import { pausedUntilMs, whyBlocked } from "../facts/writers.ts";
+import { staysInPlace } from "../rows/bounds.ts";
+import { isCompleted, isDone, isWaiting } from "../rows/instance-facts.ts";
 import type { Definition, InstanceRow, TargetRow } from "../rows.ts";
 import { definitionAt, instancesOfService, targetOf } from "../selectors.ts";
 import type { State } from "../state.ts";
-import { pausedUntilMs } from "../volumes/pause.ts";
-import { whyBlocked } from "../volumes/writers.ts";
-import { isCompleted, isDone, isWaiting } from "./instance-facts.ts";
 import { keepsUnreachable } from "./instances.ts";
-import { offlineModeOf } from "./offline-mode.ts";
 
 const MEMBER_WAIT_SECONDS = 10;
 

@@ -5,12 +5,12 @@ import type * as sharing from "../../../../protocol/rimrock/sharing.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import { parseTaskId } from "../../model/ids.ts";
 import { ID_LENGTH } from "../../model/shared-schema.ts";
-import { isServing } from "../instances/instance-facts.ts";
-import { newStop, putInstance } from "../instances/instances.ts";
+import { newStop, putInstance } from "../lifecycle/instances.ts";
+import { keepOf } from "../rows/bounds.ts";
+import { isServing } from "../rows/instance-facts.ts";
 import { instancesOfService } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { notifyOfAllTasks, type Turn } from "../turn.ts";
-import { keepOf } from "./bounds.ts";
 
 /** As the master counts them. */
 const BUDGET_BYTES = 100;

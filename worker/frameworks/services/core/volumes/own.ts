@@ -1,11 +1,11 @@
 /**
- * What happens to volumes apart from their instances' launches. Only `decommission` and `endStray`
- * destroy data; everything here keeps it.
+ * Moves an instance's own volumes between its row and a standalone one, and keeps their data.
  *
  * The volumes of a removed service stay with its stopped instances. Volumes without an instance are
  * detached: they have a stray row, which `attach` turns into an instance again.
  */
 
+import { isTenant } from "../../../../api/identity.ts";
 import {
   isResident,
   persistentVolumesOf,
@@ -19,24 +19,24 @@ import { isSameJson } from "../../../../std/plain-json.ts";
 import type { Author } from "../../../core/contract.ts";
 import { parseTaskId } from "../../model/ids.ts";
 import { needsOf } from "../../model/needs.ts";
-import type { Fleet } from "../instances/fleet.ts";
+import { findStandalone, isAbandoned, standaloneOf, strayTasksOn } from "../facts/copies.ts";
+import { holdUntilMs } from "../facts/writers.ts";
+import type { Fleet } from "../lifecycle/fleet.ts";
 import {
   abandonInstance,
   createInstance,
   decommission,
-  hasVolumes,
-  memberInId,
   newInstanceId,
   putInstance,
-} from "../instances/instances.ts";
+} from "../lifecycle/instances.ts";
+import { hasVolumes, isWaiting, mayHaveData, memberInId } from "../rows/instance-facts.ts";
+import type { OwnVolumeRow, Unstored, VolumeSize } from "../rows/volumes.ts";
 import type { Definition, InstanceRow } from "../rows.ts";
-import { definitionAt, definitionOf, instancesOfService, ownedOf, straysOf } from "../selectors.ts";
+import { definitionAt, definitionOf, instancesOfService, ownedOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
-import { recordAbandoned } from "./given-up.ts";
-import type { StrayRow, VolumeSize } from "./rows.ts";
-import { findStandalone, putStandalone, strayTasksOn } from "./standalone.ts";
-import { endStray, noteStray } from "./strays.ts";
+import { announceOrphan, killOrphanedTask } from "../volume-store/orphaned-tasks.ts";
+import { addCopy, changeCopy, recordAbandoned } from "../volume-store/transitions.ts";
 
 export function volumeSizesOf(spec: RunSpec): readonly VolumeSize[] {
   return persistentVolumesOf(spec).map(({ containerPath: path, size }) => ({ path, sizeMb: size }));
@@ -51,13 +51,6 @@ export function heldSizesOf(
   return (reservation?.volumeIds ?? []).flatMap(
     (held) => sizes.find(({ path }) => persistenceId(id, path) === held) ?? [],
   );
-}
-
-/** Its volumes may hold data, and nobody has asked to destroy them. */
-export function mayHaveData(instance: InstanceRow): boolean {
-  const { goal, incarnation, reservation } = instance;
-  const wasCreated = incarnation > 0 || reservation?.isConfirmed === true;
-  return hasVolumes(instance) && goal !== "DECOMMISSIONED" && wasCreated;
 }
 
 export function instancesWithData(state: State, serviceId: string): readonly InstanceRow[] {
@@ -92,7 +85,7 @@ export function detachUnusable(turn: Turn, { definition, unsettled }: Fleet): vo
 export function detach(
   turn: Turn,
   instance: InstanceRow,
-  marks: Pick<StrayRow, "isKept"> = {},
+  marks: Pick<OwnVolumeRow, "isKept"> = {},
 ): void {
   const { state } = turn;
   const { id, serviceId, site, reservation, incarnation } = instance;
@@ -102,9 +95,8 @@ export function detach(
   }
   const definition = definitionOf(state, instance);
   abandonInstance(turn, instance);
-  noteStray(turn, {
+  addUnattached(turn, {
     id,
-    kind: "VOLUME",
     serviceId,
     agentId: site.agentId,
     hostname: site.hostname,
@@ -116,12 +108,18 @@ export function detach(
   });
 }
 
+export function addUnattached(turn: Turn, copy: Omit<Unstored<OwnVolumeRow>, "kind">): void {
+  if (turn.state.strays.has(copy.id)) return;
+  const message = `Found orphaned volumes of the unknown instance ${copy.id}. The volumes are kept. See: rimrock service orphans`;
+  announceOrphan(turn, addCopy<OwnVolumeRow>(turn, { ...copy, kind: "VOLUME" }), message);
+}
+
 /** Returns the row for which an agent's next offer creates empty, detached volumes. */
 export function requestVolumes(
   turn: Turn,
   service: Definition,
   request: { agentId: string; hostname: string; member: number | undefined; author: Author },
-): StrayRow {
+): OwnVolumeRow {
   const { state } = turn;
   const { agentId, hostname, member, author } = request;
   const { spec } = service;
@@ -133,15 +131,13 @@ export function requestVolumes(
   // Otherwise a new instance could adopt them before they are filled.
   recordAbandoned(turn, id);
   state.session.revive(spec.role);
-  return state.strays.put({
-    seq: state.tables.newSeq(),
+  return addCopy<OwnVolumeRow>(turn, {
     id,
     kind: "VOLUME",
     serviceId: service.id,
     agentId,
     hostname,
     role: spec.role,
-    sinceMs: turn.nowMs,
     owned: ownedOf(service),
     volumes: volumeSizesOf(spec),
     pending: {
@@ -151,15 +147,17 @@ export function requestVolumes(
   });
 }
 
-export function createRequestedVolumes({ state }: Turn, pool: OfferPool<Author>): void {
+export function createRequestedVolumes(turn: Turn, pool: OfferPool<Author>): void {
+  const { state } = turn;
   const ids = pool.roles().flatMap((role) => [...state.index.unseenVolumesOfRole.get(role)]);
   const rows = ids.flatMap((id) => findStandalone(state, id) ?? []);
   for (const stray of rows.sort((a, b) => a.seq - b.seq)) {
     const { id: key, agentId, pending } = stray;
     if (pending === undefined) continue;
     const record = ({ misfit, site }: Verdict): void => {
-      if (site.agentId === agentId && misfit?.phrase !== pending.misfit)
-        putStandalone(state, { ...stray, pending: { ...pending, misfit: misfit?.phrase } });
+      const postponed = { ...pending, misfit: misfit?.phrase };
+      if (site.agentId === agentId && postponed.misfit !== pending.misfit)
+        changeCopy(turn, stray, { type: "POSTPONE", pending: postponed });
     };
     const wish = { spread: new Spread(), instances: 1, rejections: { record } };
     const obstacle = (id: string) => (id === agentId ? undefined : "another agent");
@@ -183,23 +181,18 @@ export function inheritReservation(
   if (!site || !hasVolumes(instance) || !state.index.straysOfService.has(serviceId)) return;
   const own = pool.holdings().find(({ key }) => key === id);
   if (own && pool.reservedBesideVolumes(own).length === 0)
-    unreserveOldCopy(
-      state,
-      pool,
-      { id, serviceId, agentId: site.agentId },
-      definitionOf(state, instance).author,
-    );
+    unreserveOldCopy(state, pool, { ...site, id, serviceId }, definitionOf(state, instance).author);
 }
 
 /** Two copies of one volume never run at once, so they need one reservation between them. */
 function unreserveOldCopy(
   state: State,
   pool: OfferPool<Author>,
-  { id, serviceId, agentId }: Pick<StrayRow, "id" | "serviceId" | "agentId">,
+  { id, serviceId, agentId }: Pick<OwnVolumeRow, "id" | "serviceId" | "agentId">,
   author: Author,
 ): void {
   const isSet = state.services.get(serviceId)?.spec.rimrock.set !== undefined;
-  const donor = straysOf(state, serviceId)
+  const donor = standaloneOf(state, serviceId)
     .filter((it) => it.agentId === agentId && !it.isTemporary && !it.pending)
     .filter((it) => !isSet || memberInId(it.id) === memberInId(id))
     .flatMap((copy) => pool.holdings().filter(({ key }) => key === copy.id))
@@ -210,7 +203,7 @@ function unreserveOldCopy(
 /** The service's instance on these volumes takes the place of `replaced`, which keeps its own. */
 export function attach(
   turn: Turn,
-  stray: StrayRow,
+  stray: OwnVolumeRow,
   { service, replaced }: { service: Definition; replaced: InstanceRow | undefined },
 ): void {
   const { state, nowMs } = turn;
@@ -221,10 +214,10 @@ export function attach(
     const parts = parseTaskId(task.id);
     if (parts?.instanceId !== id) continue;
     incarnation = Math.max(incarnation, parts.incarnation ?? 0);
-    endStray(turn, task, {});
+    killOrphanedTask(turn, task);
   }
   if (replaced !== undefined) detach(turn, replaced);
-  state.strays.delete(id);
+  changeCopy(turn, stray, { type: "ATTACH" });
   const member = service.spec.rimrock.set && memberInId(id);
   const volumeIds = volumes.map(({ path }) => persistenceId(id, path));
   const agent = state.agents.get(agentId);
@@ -238,4 +231,54 @@ export function attach(
     // It starts on data, so it must not introduce itself as a new member.
     firstRunMs: member === undefined ? undefined : nowMs,
   });
+  forgetFailures(turn, stray.serviceId);
+}
+
+/** The old data may be what made the service crash. */
+export function forgetFailures({ state }: Turn, serviceId: string): void {
+  const target = state.targets.get(serviceId);
+  if (target?.backoff) state.targets.put({ ...target, backoff: undefined });
+}
+
+/** The detached volumes that new instances of the definition start on. */
+export function keptVolumesOf(
+  state: State,
+  { spec, author, owner }: Pick<Definition, "spec" | "author" | "owner">,
+): readonly OwnVolumeRow[] {
+  const paths = volumeSizesOf(spec).map(({ path }) => path);
+  return standaloneOf(state, spec.id).filter(
+    (it) =>
+      it.isKept &&
+      it.role === spec.role &&
+      it.volumes?.some(({ path }) => paths.includes(path)) &&
+      (!isTenant(author) || it.owned?.owner === owner),
+  );
+}
+
+/** Orphaned volumes without a record, which new instances adopt when an offer shows them. */
+export function adoptableVolumesOf(state: State, spec: RunSpec): readonly OwnVolumeRow[] {
+  if (!isResident(spec)) return [];
+  return standaloneOf(state, spec.id).filter(
+    ({ id, isKept, role, volumes = [] }) =>
+      !isKept &&
+      role === spec.role &&
+      !isAbandoned(state, id) &&
+      volumeSizesOf(spec).every(({ path }) => volumes.some((it) => it.path === path)),
+  );
+}
+
+/** Gives a service back the volumes that it lost through a rollback or an import. */
+export function reuseKeptVolumes(turn: Turn, { definition, pending }: Fleet): void {
+  const { state } = turn;
+  const { spec, id, version } = definition;
+  if (!state.index.straysOfService.has(id) || holdUntilMs(state) !== undefined) return;
+  const blanks = pending.filter((it) => isWaiting(it) && !hasVolumes(it) && it.version === version);
+  for (const blank of blanks) {
+    const kept = keptVolumesOf(state, definition).find(
+      (it) =>
+        (blank.member === undefined || blank.member === memberInId(it.id)) &&
+        (!spec.rimrock.everyAgent || blank.site?.agentId === it.agentId),
+    );
+    if (kept) attach(turn, kept, { service: definitionOf(state, blank), replaced: blank });
+  }
 }

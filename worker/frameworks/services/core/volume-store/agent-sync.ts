@@ -7,39 +7,26 @@
  */
 
 import type { VolumeRecord } from "../../../../protocol/rimrock/sharing.ts";
-import {
-  isResident,
-  type RunSpec,
-  sharedVolumesOf,
-} from "../../../../protocol/services/run-spec.ts";
+import { isResident, sharedVolumesOf } from "../../../../protocol/services/run-spec.ts";
 import { isAway } from "../../../../protocol/task-state.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import { encodeVolumeSync, VOLUME_SYNC } from "../../../../protocol/volume-sync.ts";
 import { defined } from "../../../../std/assert.ts";
 import { least } from "../../../../std/least.ts";
+import { findShared } from "../facts/shared-volumes.ts";
+import { hasAnyVolume, holdUntilMs } from "../facts/writers.ts";
+import type { RecordRow, SyncRow } from "../rows/volumes.ts";
 import { definitionAt, recordOf } from "../selectors.ts";
 import { RECOVERY_KEY, type State } from "../state.ts";
 import type { Turn } from "../turn.ts";
-import type { SyncRow } from "./rows.ts";
-import { findShared } from "./shared-rows.ts";
 
 const HOLD_MS = 30_000;
 /** A little longer than the master waits for an agent. */
-export const IMPORT_HOLD_MS = 90_000;
+const IMPORT_HOLD_MS = 90_000;
 const REPEAT_MS = 2_000;
 const REPEAT_MAX_MS = 86_400_000;
 /** About three months. */
 const TRIES_MAX = 100;
-
-export const HOLD_TEXT = "Waiting for the agents to report which copy of each volume is current.";
-
-export function holdUntilMs({ recovery }: State): number | undefined {
-  return recovery.get(RECOVERY_KEY)?.holdUntilMs;
-}
-
-export function hasAnyVolume(spec: RunSpec): boolean {
-  return isResident(spec) || sharedVolumesOf(spec).length > 0;
-}
 
 /** Sends our record of the slot to the agent that has the copy `key`. */
 export function sendRecord(turn: Turn, { agent_id, key, slot }: VolumeRecord): void {
@@ -137,4 +124,40 @@ function requestSync({ state, nowMs }: Turn, agentId: string, change: Partial<Sy
 
 function holdUntil({ recovery }: State, untilMs: number | undefined): void {
   recovery.put({ ...recovery.get(RECOVERY_KEY), seq: 0, holdUntilMs: untilMs });
+}
+
+export function putRecord(state: State, row: Omit<RecordRow, "seq">): void {
+  const seq = state.volumeRecords.get(row.record.slot)?.seq ?? state.tables.newSeq();
+  state.volumeRecords.put({ ...row, seq });
+  const [{ generation }, recovery] = [row.record, state.recovery.get(RECOVERY_KEY)];
+  if (generation > (recovery?.generation ?? 0))
+    state.recovery.put({ ...recovery, seq: 0, generation });
+}
+
+/** After an import, any agent may know more than we do. */
+export function distrustRecords(turn: Turn): void {
+  const { state, nowMs } = turn;
+  for (const row of state.volumeRecords.rows()) {
+    state.volumeRecords.put({ ...row, isUnverified: true });
+    sendRecord(turn, row.record);
+  }
+  const { generation = 0 } = state.recovery.get(RECOVERY_KEY) ?? {};
+  const lostTime = { fromMs: generation, toMs: nowMs };
+  state.recovery.put({ seq: 0, generation, lostTime, holdUntilMs: nowMs + IMPORT_HOLD_MS });
+  for (const { agentId } of [
+    ...state.agents.values(),
+    ...state.strays.values(),
+    ...state.sharedVolumes.values(),
+  ]) {
+    askForRecords(turn, agentId, IMPORT_HOLD_MS);
+    noteLoss(turn, agentId);
+  }
+}
+
+/** Returns the request that the response with this number ends, if any. */
+export function finishSync(state: State, agentId: string, number: number): SyncRow | undefined {
+  const asked = state.volumeSyncs.get(agentId);
+  if (asked?.number !== number) return undefined;
+  state.volumeSyncs.delete(agentId);
+  return asked;
 }

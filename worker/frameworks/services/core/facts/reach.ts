@@ -15,7 +15,7 @@ import { isInProject } from "../../model/project.ts";
 import type { AgentRow } from "../rows.ts";
 import { agentOf, instancesOfService } from "../selectors.ts";
 import type { State } from "../state.ts";
-import { projectVolumes, siblingsOf, usersOf } from "../volumes/shared-rows.ts";
+import { projectVolumes, siblingsOf, usersOf } from "./shared-volumes.ts";
 
 /** The project's agents: those that its volumes tie it to, and then all, in order of arrival. */
 export function agentsOf(state: State, spec: RunSpec) {

@@ -10,7 +10,7 @@ import {
 import { parseTaskId } from "../../model/ids.ts";
 import { hasCustomExecutor, mostInstancesOf } from "../../model/pool.ts";
 import { exclusiveVolumesOf } from "../../model/spec-rules.ts";
-import { isAtMostOne, reserves, waitsForUnreachable } from "../placing/bounds.ts";
+import { isAtMostOne, reserves, waitsForUnreachable } from "../rows/bounds.ts";
 import type { InstanceRow } from "../rows.ts";
 import type { State } from "../state.ts";
 

@@ -12,13 +12,11 @@ export interface VolumeSize {
 }
 
 interface StandaloneFields extends Row {
-  /** The key of the volumes' reservation, or a task's id. */
+  /** The key of the volumes' reservation. */
   readonly id: string;
   readonly agentId: string;
-  /** `*` for a task of an unknown service. */
   readonly role: string;
   readonly sinceMs: number;
-  /** The rest is for volumes. */
   readonly hostname?: string | undefined;
   /** Of the service that they came from. A later service with its id may have another owner. */
   readonly owned?: Owned | undefined;
@@ -26,7 +24,7 @@ interface StandaloneFields extends Row {
   readonly batch?: string | undefined;
   /** A move or restore is filling them. The next attempt destroys them. */
   readonly isTemporary?: boolean | undefined;
-  /** See `pause.ts`. `instanceId` is the instance that they will replace. */
+  /** See `facts/writers.ts`. `instanceId` is the instance that they will replace. */
   readonly pause?:
     | { readonly untilMs: number; readonly instanceId?: string | undefined }
     | undefined;
@@ -43,9 +41,9 @@ interface PendingVolumes {
   readonly misfit?: string | undefined;
 }
 
-/** A task or volumes without their instance: detached on purpose, or found after a restore. */
-export interface StrayRow extends StandaloneFields {
-  readonly kind: "TASK" | "VOLUME";
+/** An instance's volumes without the instance: detached on purpose, or found after a restore. */
+export interface OwnVolumeRow extends StandaloneFields {
+  readonly kind: "VOLUME";
   readonly serviceId: string;
   /** A row without `volumes` gets them from its agent's next offer. */
   readonly volumes?: readonly VolumeSize[] | undefined;
@@ -53,11 +51,20 @@ export interface StrayRow extends StandaloneFields {
   readonly incarnation?: number | undefined;
   /** No other copy has replaced the volumes, so the service's next instance gets them back. */
   readonly isKept?: boolean | undefined;
-  /** For a task: the keys of the shared volumes that it writes to, once they are known. */
+}
+
+/** A task without its instance. Its role is `*` if its service is unknown. */
+export interface OrphanedTaskRow extends Pick<OwnVolumeRow, TaskField> {
+  readonly kind: "TASK";
+  /** The keys of the shared volumes that it writes to, once they are known. */
   readonly writes?: readonly string[] | undefined;
-  /** The task is not an orphan: it was given up, and its successor waits for it (`writers.ts`). */
+  /** We gave it up, and its successor waits for it to stop (`facts/writers.ts`). */
   readonly isGivenUp?: boolean | undefined;
 }
+type TaskField = "seq" | "id" | "serviceId" | "agentId" | "role" | "sinceMs";
+
+/** Both are stored in the table `stray`. */
+export type StrayRow = OrphanedTaskRow | OwnVolumeRow;
 
 /** One copy of a volume that the services of a group and role mount by name. */
 export interface SharedVolumeRow extends StandaloneFields {
@@ -70,8 +77,8 @@ export interface SharedVolumeRow extends StandaloneFields {
   readonly isDetached?: boolean | undefined;
 }
 
-/** What an agent has that belongs to no instance. */
-export type StandaloneRow = StrayRow | SharedVolumeRow;
+/** A copy that belongs to no instance. `facts/copies.ts` decodes its state. */
+export type StandaloneRow = OwnVolumeRow | SharedVolumeRow;
 
 /** Which copy of a volume is current: see `records.ts`. */
 export interface RecordRow extends Row {
@@ -108,3 +115,6 @@ export interface RecoveryRow extends Row {
   /** Records with a generation in between were made after the last import's export. */
   readonly lostTime?: { readonly fromMs: number; readonly toMs: number } | undefined;
 }
+
+/** A row before it is added. */
+export type Unstored<R> = Omit<R, "seq" | "sinceMs">;

@@ -1,31 +1,30 @@
 /** Status updates. Handling one twice changes nothing. */
 
-import { isGpuFailure } from "../../../../protocol/gpu-attributes.ts";
-import { isAway, isTerminal } from "../../../../protocol/task-state.ts";
-import type * as mesos from "../../../../protocol/v1/mesos.ts";
-import { neverRan } from "../../../../sdk/never-ran.ts";
-import { isSameJson } from "../../../../std/plain-json.ts";
-import { parseTaskId } from "../../model/ids.ts";
-import { handleBackupUpdate } from "../backups/tasks.ts";
-import { staysInPlace } from "../placing/bounds.ts";
-import { isBeingDrained } from "../placing/maintenance.ts";
-import type { InstanceRow, Launch, Task } from "../rows.ts";
-import { definitionOf } from "../selectors.ts";
-import { notifyOfTask, type Turn } from "../turn.ts";
-import { unknownTask } from "../volumes/strays.ts";
-import { backOff, countUnhealthy, recordFailure } from "./backoff.ts";
-import { afterExit, isFailure } from "./exits.ts";
-import { shownState, taskHealth } from "./instance-facts.ts";
+import { isGpuFailure } from "../../../protocol/gpu-attributes.ts";
+import { isAway, isTerminal } from "../../../protocol/task-state.ts";
+import type * as mesos from "../../../protocol/v1/mesos.ts";
+import { neverRan } from "../../../sdk/never-ran.ts";
+import { isSameJson } from "../../../std/plain-json.ts";
+import { parseTaskId } from "../model/ids.ts";
+import { handleBackupUpdate } from "./backups/tasks.ts";
+import { backOff, countUnhealthy, recordFailure } from "./instances/backoff.ts";
+import { afterExit, isFailure } from "./instances/exits.ts";
+import { endRun } from "./instances/steps.ts";
+import { announceCutOff } from "./instances/stuck.ts";
+import { withReadings, withStatus } from "./instances/task-status.ts";
 import {
-  hasVolumes,
   leaveSharedVolumes,
   putInstance,
   removeInstance,
   stagedLaunch,
-} from "./instances.ts";
-import { endRun } from "./steps.ts";
-import { announceCutOff } from "./stuck.ts";
-import { withReadings, withStatus } from "./task-status.ts";
+} from "./lifecycle/instances.ts";
+import { isBeingDrained } from "./placing/maintenance.ts";
+import { staysInPlace } from "./rows/bounds.ts";
+import { hasVolumes, shownState, taskHealth } from "./rows/instance-facts.ts";
+import type { InstanceRow, Launch, Task } from "./rows.ts";
+import { definitionOf } from "./selectors.ts";
+import { notifyOfTask, type Turn } from "./turn.ts";
+import { unknownTask } from "./volume-store/orphaned-tasks.ts";
 
 export function handleUpdate(turn: Turn, status: mesos.TaskStatus): void {
   const before = instanceOf(turn, status);

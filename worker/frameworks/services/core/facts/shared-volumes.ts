@@ -1,14 +1,12 @@
 /** Finds shared volumes, and the services and instances that use them. */
 
-import { isTenant } from "../../../../api/identity.ts";
 import { type RunSpec, sharedVolumesOf } from "../../../../protocol/services/run-spec.ts";
-import { defined } from "../../../../std/assert.ts";
 import { absoluteId, parentOf, parseTaskId } from "../../model/ids.ts";
-import { isAtMostOne } from "../placing/bounds.ts";
+import { isAtMostOne } from "../rows/bounds.ts";
+import type { SharedVolumeRow } from "../rows/volumes.ts";
 import type { InstanceRow, ServiceRow } from "../rows.ts";
 import { definitionOf, rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
-import type { SharedVolumeRow, StrayRow } from "./rows.ts";
 
 export const DEFAULT_SIZE_MB = 256;
 /** No service has capitals in its id. */
@@ -23,29 +21,6 @@ export function keyPathOf(groupId: string): string {
 export function groupInKey(key: string): string | undefined {
   const path = parseTaskId(key)?.specId;
   return path?.endsWith(`/${KEY_MARK}`) ? parentOf(path) : undefined;
-}
-
-/** Format 12 stored shared volumes among the strays. */
-export function migrateSharedVolumes(state: State): void {
-  const rows: readonly (StrayRow & { isReplaced?: boolean })[] = state.strays.rows();
-  for (const { serviceId: _, volumes: [volume] = [], isReplaced: isDetached, ...row } of rows) {
-    const groupId = groupInKey(row.id);
-    if (groupId === undefined) continue;
-    const { path: name, sizeMb } = defined(volume, "a shared volume has a name");
-    state.strays.delete(row.id);
-    const isOfTenant = rowsOf(state.services, state.index.servicesOfGroup.get(groupId)).some(
-      (it) => it.owner === row.owned?.owner && isTenant(it.author),
-    );
-    state.sharedVolumes.put({
-      ...row,
-      kind: "SHARED",
-      groupId,
-      name,
-      sizeMb,
-      isDetached,
-      isOfTenant,
-    });
-  }
 }
 
 /** In all roles, with the detached ones. */

@@ -1,4 +1,7 @@
-/** The agent of tied services (`ties.ts`). It follows from where volumes and instances are. */
+/**
+ * The services and shared volumes that must be on one agent, and that agent. It follows from where
+ * volumes and instances are.
+ */
 
 import {
   instancesOf,
@@ -14,12 +17,18 @@ import { parentOf } from "../../model/ids.ts";
 import { needsOf } from "../../model/needs.ts";
 import { leastInstancesOf } from "../../model/pool.ts";
 import { isInProject } from "../../model/project.ts";
+import type { SharedVolumeRow } from "../rows/volumes.ts";
 import type { AgentRow, Definition, InstanceRow } from "../rows.ts";
 import { agentOf, definitionOf, instancesOfService } from "../selectors.ts";
 import type { State } from "../state.ts";
-import { DEFAULT_SIZE_MB, isOnLostAgent } from "../volumes/shared-rows.ts";
 import { obstacleOf, spreads } from "./reach.ts";
-import { isTied, tiedServices, usedVolumes } from "./ties.ts";
+import {
+  DEFAULT_SIZE_MB,
+  isOnLostAgent,
+  mounts,
+  projectVolumes,
+  siblingsOf,
+} from "./shared-volumes.ts";
 
 export interface Home {
   readonly agentId: string;
@@ -139,4 +148,30 @@ export function homeText(state: State, spec: RunSpec): string {
     : "one agent, which must fit them all";
   if (spreads(state, spec)) return `The services that share its volumes run on ${place}. `;
   return `The services of ${parentOf(spec.id)} run together on ${place}. Spreading them needs WireGuard. `;
+}
+
+/** Whether all its instances run on one agent. */
+export function isTied(state: State, spec: RunSpec): boolean {
+  return sharedVolumesOf(spec).length > 0 || (isInProject(spec) && !spreads(state, spec));
+}
+
+/** The whole project, or if it spreads, the services that a chain of volumes links to this one. */
+export function tiedServices(state: State, spec: RunSpec): readonly Definition[] {
+  const all = siblingsOf(state, spec).filter((it) => isInProject(it.spec));
+  if (!spreads(state, spec)) return all;
+  const namesOf = (it: RunSpec) => sharedVolumesOf(it).map(({ name }) => name);
+  const names = new Set(namesOf(spec));
+  // The loop also visits the names that it adds.
+  for (const name of names)
+    for (const together of all.map((it) => namesOf(it.spec)))
+      for (const other of together.includes(name) ? together : []) names.add(other);
+  return all.filter((it) => namesOf(it.spec).some((name) => names.has(name)));
+}
+
+/** Those that tie the service to an agent, its own first. */
+export function usedVolumes(state: State, spec: RunSpec): readonly SharedVolumeRow[] {
+  if (!isInProject(spec)) return [];
+  const [all, tied] = [projectVolumes(state, spec), tiedServices(state, spec)];
+  const used = all.filter((volume) => tied.some((it) => mounts(state, it.spec, volume)));
+  return [...new Set([...all.filter((it) => mounts(state, spec, it)), ...used])];
 }

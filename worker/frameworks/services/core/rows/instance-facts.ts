@@ -66,3 +66,21 @@ export function startedMsOf({ launch, sinceMs }: InstanceRow): number {
 function unfinishedTasks({ launch }: InstanceRow): readonly Task[] {
   return launch?.tasks.filter(({ state }) => state !== "TASK_FINISHED") ?? [];
 }
+
+/** Its volumes may hold data, and nobody has asked to destroy them. */
+export function mayHaveData(instance: InstanceRow): boolean {
+  const { goal, incarnation, reservation } = instance;
+  const wasCreated = incarnation > 0 || reservation?.isConfirmed === true;
+  return hasVolumes(instance) && goal !== "DECOMMISSIONED" && wasCreated;
+}
+
+export function hasVolumes({ reservation }: InstanceRow): boolean {
+  return reservation !== undefined && reservation.volumeIds.length > 0;
+}
+
+/** A member's id ends in its number, so that its volumes can be told apart without its row. */
+export const MEMBER_DIGITS = 5;
+
+export function memberInId(instanceId: string): number {
+  return Number(instanceId.slice(-MEMBER_DIGITS));
+}

@@ -2,12 +2,11 @@
 
 import { persistentVolumesOf, type RunSpec } from "../../../../protocol/services/run-spec.ts";
 import { formatSpan } from "../../../../std/readable.ts";
-import { usedVolumes } from "../placing/ties.ts";
+import { type Series, type SeriesRow, seriesName } from "../rows/backups.ts";
 import { rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
-import { usersOf } from "../volumes/shared-rows.ts";
-import { newestGoodBackup } from "./newest.ts";
-import type { Series, SeriesRow } from "./rows.ts";
+import { usedVolumes } from "./home.ts";
+import { usersOf } from "./shared-volumes.ts";
 
 interface LostVolume {
   readonly name: string;
@@ -75,4 +74,17 @@ export function restoreAdvice(state: State, volumes: readonly LostVolume[], nowM
     `The newest good backup of ${serviceId}${good.id ? ` (${good.id})` : ""} is ${formatSpan(nowMs - good.atMs)} old; ` +
     `if the data is lost, restore it with ${command}.${omitted && rest}`
   );
+}
+
+/** The newest backup known to have data. Earlier releases did not record its ID. */
+export function newestGoodBackup(
+  state: State,
+  serviceId: string,
+  member: number | undefined,
+): { readonly id?: string | undefined; readonly atMs: number } | undefined {
+  const { last, repository } = state.backups.get(seriesName({ serviceId, member })) ?? {};
+  // A restore reads only the repository that the definition names now.
+  if (repository !== state.services.get(serviceId)?.spec.rimrock.backup?.repository)
+    return undefined;
+  return last && last.bytes !== 0 ? { id: last.id, atMs: last.atMs } : undefined;
 }

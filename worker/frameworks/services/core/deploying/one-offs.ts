@@ -11,13 +11,13 @@ import { authorOf } from "../../../core/rights.ts";
 import { nextAuthor } from "../../../core/tenants.ts";
 import { NO_CHANGE } from "../../model/tree.ts";
 import type { Reply } from "../commands.ts";
-import { planChange } from "../deploying/plan.ts";
+import type { Fleet } from "../lifecycle/fleet.ts";
+import { isWaiting } from "../rows/instance-facts.ts";
 import type { Definition } from "../rows.ts";
 import { definitionAt } from "../selectors.ts";
 import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
-import type { Fleet } from "./fleet.ts";
-import { isWaiting } from "./instance-facts.ts";
+import { planChange } from "./plan.ts";
 
 /** At once, for the services of one owner. */
 const ONE_OFFS_MAX = 50;

@@ -8,7 +8,7 @@ import {
   Rejections,
   type Verdict,
 } from "../../../../sdk/placement/reasons.ts";
-import { isWaiting } from "../instances/instance-facts.ts";
+import { isWaiting } from "../rows/instance-facts.ts";
 import type { ServiceRow, TargetRow } from "../rows.ts";
 import { definitionAt, instancesOfService, listServices } from "../selectors.ts";
 import type { State } from "../state.ts";

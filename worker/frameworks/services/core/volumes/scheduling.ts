@@ -1,0 +1,7 @@
+/** All that `instances/` and `placing/` may ask of volumes. They only read `facts/` besides. */
+
+export { noteContact, noteLoss } from "../volume-store/agent-sync.ts";
+export { createRequestedVolumes, detach, inheritReservation } from "./own.ts";
+export { recordCopiesOf } from "./records.ts";
+export { newReservation, reviewHoldings } from "./reservations.ts";
+export { provideVolumes, sharedMountsOf, whyNoVolumes } from "./shared.ts";
