@@ -1,6 +1,6 @@
 /** Which image a Compose service gets, and where its data is kept. */
 import { chmodSync, mkdirSync, rmSync, symlinkSync, truncateSync } from "node:fs";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { volumeNameOf } from "../../agent/cli/commands/compose/project-tree.ts";
 import { NOT_UPDATED } from "../../worker/protocol/project-files.ts";
 import { machine } from "../frameworks/api/project.ts";
@@ -18,6 +18,21 @@ const mountsOf = ({ container }) =>
   });
 
 describe.skipIf(compose.missing)(compose.title("a Compose project's relative paths"), () => {
+  test("are not deployed if a program writes to them while the command runs", async () => {
+    const { apply, write, cluster, running } = await open(web("volumes: [./db:/db]"), {
+      "db/rows": "1",
+    });
+    const { edge } = cluster.site;
+    const send = edge.fetch.bind(edge);
+    // The files have been packed when the command asks for the plan.
+    vi.spyOn(edge, "fetch").mockImplementation((request) => {
+      if (request.url.includes("plan")) write("db/rows", "2");
+      return send(request);
+    });
+    expect((await apply()).err).toContain("db/rows changed while it was read");
+    expect(running()).toEqual([]);
+  });
+
   test("are views of one tree, and a service that only reads is tied to no machine", async () => {
     const { apply, stored, folder } = await open(
       web(

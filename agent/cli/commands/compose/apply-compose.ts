@@ -85,6 +85,7 @@ async function carryOut(applying: Applying, draft: Plan): Promise<number> {
     await confirmDeletion(context, checked, { ...values, force: true });
   let plan = fillIn(draft, await publishImages(applying, draft, checked), report);
   plan = fillIn(plan, await rescueUnkept(context, plan, report), report);
+  requireUnchangedFiles(plan);
   await uploadFiles(applying, plan, checked);
   let deploy = await resolve(applying, plan, { plan: false });
   // Running services get a stored value at their next start, so a deployment must follow it.
@@ -146,6 +147,13 @@ async function publishImages(applying: Applying, plan: Plan, checked: Changed): 
     images.set(name, { reference, facts: plan.facts.images.get(name)?.facts });
   }
   return { images };
+}
+
+/** A program that still writes to them, such as a local database, would lose its latest data. */
+function requireUnchangedFiles({ services }: Plan): void {
+  // Reading throws a `ChangedFileError`.
+  for (const { archives } of services.values())
+    for (const archive of archives) for (const _ of archive.read());
 }
 
 async function uploadFiles({ context }: Applying, plan: Plan, checked: Changed): Promise<void> {

@@ -34,7 +34,7 @@ type ServiceFile = AppFile & {
   readonly files?: Mounts["files"];
 };
 
-export interface Converted extends Pick<Mounts, "uploads" | "ties"> {
+export interface Converted extends Pick<Mounts, "archives" | "uploads" | "ties"> {
   /** Its ID is relative to the group. */
   readonly definition: ServiceFile;
 }
@@ -67,7 +67,8 @@ export function convertServices(
       reject: (key, message) => report.reject(`services.${name}.${key}`, message),
     };
     const mounts = mountsOf(conversion);
-    return { definition: appOf(conversion, mounts), uploads: mounts.uploads, ties: mounts.ties };
+    const { archives, uploads, ties } = mounts;
+    return { definition: appOf(conversion, mounts), archives, uploads, ties };
   };
   return new Map(services.map(([name, it]) => [name, settled?.get(name) ?? convert(name, it)]));
 }

@@ -31,6 +31,7 @@ const SOCKET_ADVICE =
 export interface Mounts {
   readonly volumes: Volume[];
   readonly files: (string | RunFile)[];
+  readonly archives: Archive[];
   /** The archives that `files` names by their digest. */
   readonly uploads: Archive[];
   /** As values of Docker's `--tmpfs`. */
@@ -46,7 +47,8 @@ export interface Mounts {
 export function mountsOf(conversion: Conversion): Mounts {
   const { project, service, secretVersions } = conversion;
   const mounts: Mounts = {
-    ...{ volumes: [], files: [], uploads: [], imageFolders: [], ties: [], hasData: false },
+    ...{ volumes: [], files: [], archives: [], uploads: [], imageFolders: [], ties: [] },
+    hasData: false,
     tmpfs: [...(service.tmpfs ?? [])],
   };
   for (const mount of service.volumes) addMount(conversion, mounts, mount);
@@ -206,6 +208,7 @@ function addCopy(mounts: Mounts, target: string, source: string | Buffer): void 
 function addArchive(mounts: Mounts, target: string, files: Listing): string {
   const name = `${ARCHIVE_FOLDER}/${fileNameOf(mounts, target)}`;
   const archive = archiveOf(files);
+  mounts.archives.push(archive);
   const inline = mounts.files.map((it) => (typeof it === "string" ? "" : (it.base64 ?? "")));
   if (inline.join("").length + archive.bytes <= INLINE_BYTES) {
     mounts.files.push({ name, base64: Buffer.concat([...archive.read()]).toString("base64") });
