@@ -89,7 +89,12 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "frameworks/limits/services": ["worker/frameworks/services/"],
   "frameworks/marathon/many-apps": ["worker/frameworks/services/"],
   "network/backup-recipes": ["docs/guides/volume-backups.md", "agent/host/backups/"],
-  "network/backups": ["agent/host/backups/", "worker/frameworks/services/core/backups/"],
+  "network/backups": [
+    "agent/host/backups/",
+    "worker/frameworks/services/core/backups/",
+    "worker/frameworks/services/core/rows/backups.ts",
+    "worker/frameworks/services/core/facts/restore-advice.ts",
+  ],
   "network/guard": ["agent/private-network/", "agent/containerizer/network/"],
   "network/https-machines": [
     "agent/ingress/",

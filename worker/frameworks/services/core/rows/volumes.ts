@@ -80,7 +80,7 @@ export interface SharedVolumeRow extends StandaloneFields {
 /** A copy that belongs to no instance. `facts/copies.ts` decodes its state. */
 export type StandaloneRow = OwnVolumeRow | SharedVolumeRow;
 
-/** Which copy of a volume is current: see `records.ts`. */
+/** Which copy of a volume is current: see `volumes/records.ts`. */
 export interface RecordRow extends Row {
   readonly record: VolumeRecord;
   /** It comes from an export or an agent, and no task has run on its copy since. */
@@ -89,7 +89,7 @@ export interface RecordRow extends Row {
   readonly isMissing?: boolean | undefined;
 }
 
-/** An exchange of records that an agent has yet to answer: see `agent-sync.ts`. */
+/** An exchange of records that an agent has yet to answer: see `volume-store/agent-sync.ts`. */
 export interface SyncRow extends Row {
   readonly agentId: string;
   /** Grows with each change, so that a late response does not count. */

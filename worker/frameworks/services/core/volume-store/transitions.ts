@@ -131,7 +131,7 @@ export function recordAbandoned(turn: Turn, id: string): void {
   keep(turn, id);
 }
 
-/** Frees the slot of volumes that are gone (`records.ts`). */
+/** Frees the slot of volumes that are gone (`volumes/records.ts`). */
 function forgetRecords({ state }: Turn, key: string): void {
   for (const slot of [...state.index.slotsOfKey.get(key)]) state.volumeRecords.delete(slot);
 }
