@@ -37,13 +37,16 @@ export function openContest(
   { isFreed }: { readonly isFreed: boolean },
 ): void {
   const { state } = turn;
-  const { contests, contestable, turns } = state.claims;
+  const { contests, contestable } = state.claims;
   const known = contests.get(agentId);
-  const mayLose = (hold: HoldRow): boolean =>
-    !isFull(hold) && turns.get(claimKey(hold.frameworkId, hold.claimId))?.ahead.size !== 0;
+  const mayLose = (hold: HoldRow): boolean => mayBePassed(state, hold) && !isFull(hold);
   if (known ? !isFreed : !state.index.holdsOfAgent(agentId).some(mayLose)) return;
   contests.set(agentId, { ...contestOf(turn, agentId), asked: [], isFreed });
   contestable.add(agentId);
+}
+
+function mayBePassed({ claims }: MasterState, { frameworkId, claimId }: HoldRow): boolean {
+  return claims.turns.get(claimKey(frameworkId, claimId))?.ahead.size !== 0;
 }
 
 /** The agent's contest, or a new one. */
@@ -100,6 +103,8 @@ export function contestsMove(
 export function sparesOffer(turn: Turn, hold: HoldRow, offer: OfferRow): boolean {
   const { state, nowMs, random } = turn;
   const { tables } = state;
+  if (!mayBePassed(state, hold)) return false;
+  state.claims.work -= ORDER_WORK * tables.framework.size;
   const timeoutAtMs = Math.min(offer.createdMs + CONTEST_ANSWER_MS, offer.timeoutAtMs ?? Infinity);
   const claim = tables.claim.get(claimKey(hold.frameworkId, hold.claimId));
   const agent = tables.agent.get(offer.agentId);

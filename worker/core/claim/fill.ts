@@ -23,6 +23,8 @@ import { allowedGrowth, withinLimit } from "./quota.ts";
 
 /** What an agent without holds costs, in the allocator's steps. */
 const EMPTY_WORK = 10;
+/** What it costs to find out whether a hold's growth needs a contest. */
+const CONTEST_WORK = 30;
 
 /** `exhausted`: see `allowedGrowth`. */
 export function fill(turn: Turn, agentId: AgentId, exhausted: Set<string>): void {
@@ -103,6 +105,7 @@ function grow(
     }
     rescindOffer(turn, offer);
   }
+  state.claims.work -= CONTEST_WORK;
   openContest(turn, agent.id, { isFreed: false });
   setRoom(state, hold, add(hold.resources, growth));
   const key = claimKey(hold.frameworkId, hold.claimId);
