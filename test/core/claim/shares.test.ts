@@ -1,5 +1,6 @@
 /** Who gets freed resources while claims wait, one rule at a time. Agents have 4 cpus. */
 import { expect, test } from "vitest";
+import { nextDueMs } from "../../../worker/core/master.ts";
 import { whatIf } from "../../../worker/core/what-if.ts";
 import { cpusIn, Market, type Work } from "./market.ts";
 
@@ -300,4 +301,32 @@ test("when a second large task must wait, the smallest share goes first, not its
   finishOn(market, "a1");
   const [offer] = market.host.state.index.offersOfAgent(market.idOf("a1"));
   expect(market.nameOf(offer.frameworkId)).toBe("bio");
+});
+
+test("under a lottery, the planner comes to rest although many gangs fit only in part", () => {
+  const market = new Market(0, ["web"]);
+  fill(market, "web", "a1", ones(4));
+  fill(market, "web", "a2", ones(4, { endless: true }));
+  market.policy("random");
+  for (let n = 0; n < 12; n++) {
+    market.subscribe(`team${n}`);
+    market.claim(`team${n}`, { count: 2, per_agent: 1, together: true });
+  }
+  for (let turns = 0; turns < 3; turns++) market.apply({ type: "TIMER_DUE" });
+  expect(nextDueMs(market.host.state) ?? Infinity).toBeGreaterThan(market.host.nowMs);
+});
+
+test("a large task starts after an hour, even if its role ran one like it when it was claimed", () => {
+  const market = new Market(0, ["lab", "web"]);
+  market.weight("web", 100);
+  fill(market, "lab", "a1", [{ cpus: 4 }]);
+  fill(market, "lab", "a2", ones(4, { endless: true }));
+  market.claim("lab");
+  let minutes = 0;
+  for (; market.delivered("lab").length === 0 && minutes < 100; minutes++) {
+    market.say("tick 60s");
+    finishOn(market, "a1");
+    for (const offer of market.offers("web")) market.launch(offer, ones(cpusIn(offer)));
+  }
+  expect(minutes).toBeLessThan(70);
 });

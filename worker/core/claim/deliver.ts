@@ -56,7 +56,7 @@ export function deliver(turn: Turn, claim: ClaimRow, outbox: Outbox): void {
     claims.urgent.add(agent.id);
   }
   outbox.send();
-  updatePlan(state, claim, { offered });
+  updatePlan(state, claim, { offered, waitsSinceMs: turn.nowMs });
   claims.changed.add(fitter.key);
   reorderSoon(turn);
 }

@@ -7,11 +7,11 @@
 import { quantityOf } from "../../resources/quantities.ts";
 import { topRole } from "../../resources/roles.ts";
 import { groupsOf } from "../../std/groups.ts";
+import { prng } from "../../std/prng.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import type { ClaimObstacle, ClaimRow, PlanRow } from "../state/claim-rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
-import type { Turn } from "../state/turn.ts";
 
 /** So many claims of one client are in the line, if all but the last of them have no room. */
 const CLIENT_CLAIMS_MAX = 4;
@@ -69,12 +69,14 @@ export function lineOf(state: MasterState): readonly ClaimRow[] {
 }
 
 /** Notes the policy's order for `lineOf`. At equal shares, the client with the older claim wins. */
-export function readPositions({ state, random }: Turn): void {
+export function readPositions(state: MasterState): void {
   const order = allocationOf(state).useOrder();
   const tied = state.tables.claim
     .rows()
     .filter((claim) => claim.ticket !== undefined && order.wantsOffers(claim))
     .sort((a, b) => (a.ticket ?? 0) - (b.ticket ?? 0));
+  // A lottery is drawn only for a new ticket. Each new order would make the claims plan again.
+  const random = prng(tied.at(-1)?.ticket ?? 0);
   state.claims.positions = order.read(
     { random, tied, ties: "WON" },
     (clients) => new Map(Array.from(clients, (client, at) => [clientKey(client), at])),

@@ -15,7 +15,7 @@ import {
 } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
-import type { Prng } from "../../std/prng.ts";
+import { type Prng, prng } from "../../std/prng.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import type { OrderTerms, Shift } from "../allocator/use-order.ts";
 import { holdsResources } from "../facts/task.ts";
@@ -71,7 +71,9 @@ function aheadOf(
     it.frameworkId === claim.frameworkId && it.role === claim.role;
   const mayGoFirst = (client: Client): boolean =>
     (turn?.ahead.has(clientKey(client)) ?? true) && !outranks(state, claim.role, client.role);
-  const ahead = order.read({ ...terms, tied: [claim], ties }, (clients) => {
+  // Both readings must see the same lottery.
+  const seed = terms.random.below(2 ** 31);
+  const ahead = order.read({ ...terms, random: prng(seed), tied: [claim], ties }, (clients) => {
     const found = new Set<Client>();
     for (const client of clients) {
       if (isOwn(client)) break;
@@ -81,7 +83,7 @@ function aheadOf(
   });
   if (!terms.shifts?.length || ahead.size === 0) return [...ahead];
   // The shifts decide only whether the claim waits. Who goes instead depends on the real shares.
-  return order.read({ random: terms.random, tied: [claim], ties }, (clients) => {
+  return order.read({ random: prng(seed), tied: [claim], ties }, (clients) => {
     const found: Client[] = [];
     for (const client of clients) {
       if (ahead.size === 0) break;
@@ -95,7 +97,10 @@ function aheadOf(
 /** The claim has won what was freed on the agent. Starts its turn, or drops who is behind now. */
 export function takeTurn({ state, random }: Turn, claim: ClaimRow, agentId: AgentId): void {
   const { isFirstOfSize = false } = state.claims.turns.get(keyOf.claim(claim)) ?? {};
-  setTurn(state, claim, clientsAhead(state, claim, random, agentId), { isFirstOfSize });
+  setTurn(state, claim, clientsAhead(state, claim, random, agentId), {
+    isFirstOfSize,
+    isFirm: true,
+  });
 }
 
 /**
@@ -111,7 +116,10 @@ export function reviewTurn({ state, random }: Turn, claim: ClaimRow): void {
     state.claims.turns.delete(key);
     if (!state.tables.plan.get(key)?.isRepeat) updatePlan(state, claim, { isRepeat: true });
   } else if (turn?.ahead.size !== 0)
-    setTurn(state, claim, aheadOf(state, claim, { random }), { isFirstOfSize: true });
+    setTurn(state, claim, aheadOf(state, claim, { random }), {
+      isFirstOfSize: true,
+      isFirm: turn?.isFirm === true,
+    });
 }
 
 /**
@@ -122,15 +130,17 @@ export function reviewTurn({ state, random }: Turn, claim: ClaimRow): void {
 export function promoteOverdue({ state, nowMs, random }: Turn): void {
   const { claims, tables } = state;
   for (const [key, claim] of contendersOf(state)) {
-    const { isRepeat, declines = 0, pauses = 0 } = tables.plan.get(key) ?? {};
+    const { waitsSinceMs = claim.createdMs, resumesMs } = tables.plan.get(key) ?? {};
     const turn = claims.turns.get(key);
-    if (nowMs < claim.createdMs + STALL_MS || isRepeat || declines + pauses > 0) continue;
-    if (turn ? turn.ahead.size === 0 : claims.turns.size >= TURNS_MAX) continue;
-    if (runsSameSize(state, claim)) updatePlan(state, claim, { isRepeat: true });
+    if (nowMs < waitsSinceMs + STALL_MS || resumesMs !== undefined) continue;
+    if (turn ? turn.isFirm && turn.ahead.size === 0 : claims.turns.size >= TURNS_MAX) continue;
+    if (runsSameSize(state, claim)) updatePlan(state, claim, { waitsSinceMs: nowMs });
     else {
       const ahead = aheadOf(state, claim, { random });
       const higher = ahead.filter(({ role }) => outranks(state, role, claim.role));
-      setTurn(state, claim, higher, { isFirstOfSize: true });
+      // It must not pass the claims whose turns have begun meanwhile.
+      if (higher.length < ahead.length) claims.turns.delete(key);
+      setTurn(state, claim, higher, { isFirstOfSize: true, isFirm: true });
     }
   }
 }
@@ -139,10 +149,10 @@ function setTurn(
   { claims }: MasterState,
   claim: ClaimRow,
   clients: readonly Client[],
-  { isFirstOfSize }: Pick<ClaimTurn, "isFirstOfSize">,
+  terms: Omit<ClaimTurn, "ahead">,
 ): void {
   claims.work -= ORDER_WORK * clients.length;
-  claims.turns.set(keyOf.claim(claim), { ahead: new Set(clients.map(clientKey)), isFirstOfSize });
+  claims.turns.set(keyOf.claim(claim), { ahead: new Set(clients.map(clientKey)), ...terms });
 }
 
 /**
@@ -166,12 +176,12 @@ export function areRelated(a: Client, b: Client): boolean {
 export function isTurnIdle({ claims, index }: MasterState, key: string): boolean {
   const hasBegun = ({ resources, wanted }: HoldRow): boolean =>
     wanted.every((it) => it.kind !== "SCALAR" || resources.some(({ name }) => name === it.name));
-  return claims.turns.get(key)?.isFirstOfSize === true && !index.holdsOfClaim(key).some(hasBegun);
+  return claims.turns.get(key)?.isFirm === false && !index.holdsOfClaim(key).some(hasBegun);
 }
 
 /** Nobody goes before a claim that preempts: its victims were stopped for it alone. */
 export function keepTurn({ claims }: MasterState, key: string): void {
-  claims.turns.set(key, { ahead: new Set(), isFirstOfSize: false });
+  claims.turns.set(key, { ahead: new Set(), isFirstOfSize: false, isFirm: true });
 }
 
 /** Whether the client already runs work that is as large as what must start at once. */

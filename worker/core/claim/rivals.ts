@@ -5,6 +5,7 @@
  * Only the few claims that hold resources read the policy's order; the others look at those.
  */
 
+import { isEmptyQuantities } from "../../resources/quantities.ts";
 import { prng } from "../../std/prng.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { couldUse } from "../allocator/rules.ts";
@@ -91,13 +92,18 @@ export class Rivals {
     const state = this.#state;
     if (isWithinGuarantee(state, claim)) return false;
     const ahead = isLastTurn ? state.claims.turns.get(keyOf.claim(claim))?.ahead : undefined;
-    // A launch of another client in its role would end its turn, and let other roles go first.
+    // A launch of another client in its role would end its turn, and let others go first.
     const related = this.#clients().filter((it) => areRelated(it, claim));
-    const mayEnd = isTurnIdle(state, keyOf.claim(claim)) && this.#firstWanting(related, claim);
+    const mayEnd =
+      isTurnIdle(state, keyOf.claim(claim)) &&
+      (related.some((it) => this.#hasShownNeed(it)) || this.#firstWanting(related, claim));
+    // No framework in its own role can have a smaller share than none.
+    const usesNothing = isEmptyQuantities(allocationOf(state).useOrder().useOf(claim));
     const others = this.#clients().filter(
       (it) =>
         clientKey(it) !== clientKey(claim) &&
-        ((ahead?.has(clientKey(it)) ?? true) || (mayEnd && !areRelated(it, claim))) &&
+        ((ahead?.has(clientKey(it)) ?? true) ||
+          (mayEnd && !(usesNothing && it.role === claim.role))) &&
         !outranks(state, claim.role, it.role),
     );
     return this.#firstWanting(others, claim) !== undefined;
@@ -105,12 +111,12 @@ export class Rivals {
 
   /** The first client in the policy's order that has shown that it wants more. */
   neediest(): Client | undefined {
-    this.#neediest ??= {
-      client: this.#clients().find(
-        (it) => this.claimants().has(clientKey(it)) || this.#answerOf(it) === "USED",
-      ),
-    };
+    this.#neediest ??= { client: this.#clients().find((it) => this.#hasShownNeed(it)) };
     return this.#neediest.client;
+  }
+
+  #hasShownNeed(client: Client): boolean {
+    return this.claimants().has(clientKey(client)) || this.#answerOf(client) === "USED";
   }
 
   #clients(): readonly Client[] {

@@ -226,7 +226,7 @@ class Planner {
       claims.work -= LINE_WORK * state.tables.framework.size;
       reviewCatchUps(state);
       promoteOverdue(turn);
-      readPositions(turn);
+      readPositions(state);
     } else reorderSoon(turn);
     for (const key of holdersOf(state)) {
       const claim = state.tables.claim.get(key);

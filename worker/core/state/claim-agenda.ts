@@ -35,6 +35,8 @@ export interface ClaimTurn {
   readonly ahead: ReadonlySet<string>;
   /** It began only because its client ran nothing as large, and ends once that changes. */
   readonly isFirstOfSize: boolean;
+  /** It has won freed resources, preempts or is overdue, so no other client's launch ends it. */
+  readonly isFirm: boolean;
 }
 
 /** Offers of an agent's held resources to the clients ahead; see `claim/contest.ts`. */

@@ -135,6 +135,8 @@ export interface PlanRow extends Row {
   readonly obstacle?: ClaimObstacle | undefined;
   /** Its client has run work of its size while it waited; see `claim/precedence.ts`. */
   readonly isRepeat?: true;
+  /** Its last delivery, or when its client last ran such work. Absent = its creation. */
+  readonly waitsSinceMs?: number;
   readonly catchUp?: CatchUp | undefined;
   /** Instances in outstanding offers. */
   readonly offered: number;
