@@ -13,7 +13,6 @@ import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { afterFailure, runStateText } from "../../../../worker/sdk/views/run.ts";
 import { stateCounts } from "../../../../worker/sdk/views/states.ts";
 import type { Next } from "../../../../worker/sdk/views/view.ts";
-import { groupsOf } from "../../../../worker/std/groups.ts";
 import { type CommandContext, fail, oneOperand, orFail } from "../../toolkit/command.ts";
 import { EXIT_NO_STATUS, EXIT_TIMEOUT } from "../../toolkit/exit-code.ts";
 import { runsNamed } from "../../toolkit/lookup/named-runs.ts";
@@ -89,7 +88,10 @@ export async function locate(
 export function exitCodeOf({ state, tasks }: Run): number {
   if (state === "FINISHED") return 0;
   if (state === "TIMED_OUT") return EXIT_TIMEOUT;
-  const bad = groupsOf(tasks, (it) => it.instance)
+  // Every common command loads this file, so it imports no module for grouping.
+  const attempts = new Map<number | undefined, LaunchedTask[]>();
+  for (const it of tasks) attempts.set(it.instance, [...(attempts.get(it.instance) ?? []), it]);
+  const bad = [...attempts.values()]
     .flatMap(decidingTasks)
     .filter(({ exitCode, reason }) => (exitCode !== 0 || reason) && reason !== "GANG_ENDED");
   const cause = bad.find((task) => task.state !== "TASK_KILLED") ?? bad[0];
