@@ -19,6 +19,7 @@ const FOLDER = dirname(LAUNCHER_PATH);
 const WAIT_VARIABLE = "RIMROCK_LAUNCHER_WAIT_SECONDS";
 /** Other members may still be pulling their image. */
 const WAIT_SECONDS = 600;
+const LINGER_MS = 2_000;
 const NOTICE_MS = 10_000;
 const RETRY_MS = { first: 50, most: 1_000 };
 const NAMED_MAX = 5;
@@ -60,7 +61,12 @@ export async function runMember(member: Member): Promise<Result<number, string>>
     return ok(exitCodeOf(null, signal));
   }
   const ready = await awaitMembers(plan);
-  return ready.ok ? await runCommand(member) : ready;
+  if (!ready.ok) return ready;
+  const result = await runCommand(member);
+  // `mpirun` may exit a moment before its daemon here, whose connection would then count as lost.
+  const closed = new Promise((resolve) => listening.value.close(resolve));
+  await Promise.race([closed, sleep(LINGER_MS)]);
+  return result;
 }
 
 async function listen(plan: LauncherPlan, sandbox: string): Promise<Result<Server, string>> {

@@ -35,6 +35,13 @@ describe("with plain processes", () => {
     expect(existsSync(join(gang.sandboxOf(1), "ran"))).toBe(false);
   });
 
+  test("a daemon on member 0 that ends just after the command is not reported as lost", async () => {
+    const daemon = `'touch up; until test -e down; do sleep 0.02; done; sleep 0.1; echo bye'`;
+    const wait = "until test -e up; do sleep 0.02; done; touch down";
+    const gang = await startGang(lab, `$RIMROCK_RSH -n 127.0.0.1 ${daemon} & ${wait}`);
+    expect(await gang.end()).toMatchObject({ state: "TASK_FINISHED", stdout: "bye\n", stderr: "" });
+  });
+
   test("the secret is in no variable, argument or state of the agent", async () => {
     const look = "env; cat /proc/$PPID/cmdline";
     const gang = await startGang(lab, `${look}; $RIMROCK_RSH -n member-1 '${look}'`);
