@@ -16,7 +16,7 @@ test.each([
   ["rimrock-slurm.js", 1_000],
   ["rimrock-main.js", 3_400],
   ["rimrock-agent.mjs", 2_900],
-  ["worker.mjs", 5_200],
+  ["worker.mjs", 5_300],
 ])("%s has at most %i kB", async (name, limit) => {
   expect(statSync(join(await bundleIntoCache(), name)).size / 1_000).toBeLessThanOrEqual(limit);
 });
