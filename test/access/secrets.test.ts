@@ -5,7 +5,7 @@ import { realms } from "../../worker/api/realms.ts";
 import { Keys, newRootSecret } from "../../worker/auth/keys.ts";
 import { openSecret, sealSecret } from "../../worker/auth/sealing.ts";
 import { signAdminToken } from "../../worker/auth/tokens.ts";
-import { SECRET_BYTES } from "../../worker/protocol/secrets.ts";
+import { OLD_VALUES_KEPT, SECRET_BYTES } from "../../worker/protocol/secrets.ts";
 import type { TestDeployment } from "../control-plane/deployment.ts";
 import {
   addAgent,
@@ -198,4 +198,49 @@ test("resealing keeps a value that was set meanwhile", async () => {
     sealed,
   );
   expect(Buffer.from(opened?.value ?? []).toString()).toBe("newer");
+});
+
+test("an old value is delivered by its version, with the secret's current grants", async () => {
+  const { site, put, agent } = await secretLab();
+  await put("db", { value: base64("second") });
+  await put("db", { value: base64("third"), keep_old: true });
+  const { id, launch } = await tenant(site);
+  const launchWith = (name) => launch({ command: commandWith(reference(name)) });
+  expect(await launchWith("db@1")).toContain("has no permission");
+  await put("db", { allow: { roles: ["web"] } });
+  const names = ["db@1", "db@2", "db@3", "db"];
+  for (const name of names) await launchWith(name);
+  const values = async () => Object.values(await agent.fetch(id, names));
+  await rotate(site);
+  expect(await site.json("/secrets/reseal", { method: "POST" })).toEqual({ resealed: 2 });
+  expect(await values()).toEqual(["second", "second", "third", "third"]);
+  await put("db", { value: base64("after a leak") });
+  expect(await values()).toEqual(names.map(() => "after a leak"));
+  expect(site.plane().state.tables.secret.rows()).toHaveLength(1);
+});
+
+test("old values are limited, spare those in use, and go with their secret", async () => {
+  const { site, put, agent } = await secretLab();
+  const { id, launch } = await addFramework(site, site.admin);
+  await launch({ command: commandWith(reference("db@1")) });
+  for (let n = 0; n < 30; n++) await put("db", { value: base64(`${n}`), keep_old: true });
+  const { secrets } = await site.json("/secrets");
+  expect(secrets.map((it) => it.old_versions.length)).toEqual([OLD_VALUES_KEPT]);
+  expect(await agent.fetch(id, ["db@1"])).toEqual({ "db@1": "swordfish" });
+  expect(await launch({ command: commandWith(reference("db@2")) })).toContain("is older than");
+  await site.json("/secrets/db", { method: "DELETE" });
+  expect(site.plane().state.tables.secret.rows()).toEqual([]);
+});
+
+test("only a manager of secrets can compare a value", async () => {
+  const { site } = await secretLab();
+  const asking = (name, value) => ({ body: { name, value: base64(value) } });
+  const same = async (...what) => (await site.json("/secrets/compare", asking(...what))).same;
+  expect([await same("db", "swordfish"), await same("db", "x"), await same("no", "x")]).toEqual([
+    true,
+    false,
+    false,
+  ]);
+  const { token: as } = await site.token({ kind: "framework", principal: "shop", roles: ["web"] });
+  expect(await site.status("/secrets/compare", { as, ...asking("db", "swordfish") })).toBe(403);
 });

@@ -1,8 +1,9 @@
 /**
  * Encrypts the secrets of tasks with AES-256-GCM. A sealed value is base64 of a random nonce, the
- * ciphertext and the tag. It opens only in its cluster and under its name.
+ * ciphertext and the tag. It opens only in its cluster and under its name, with any version.
  */
 
+import { splitVersion } from "../protocol/secrets.ts";
 import { decodeBase64, encodeBase64 } from "../protocol/wire/base64.ts";
 import { defined } from "../std/assert.ts";
 import type { Key, Keys } from "./keys.ts";
@@ -58,5 +59,5 @@ function keysOf(keys: Keys, { clusterId }: SecretPlace): Promise<readonly Key[]>
 }
 
 function algorithm({ name }: SecretPlace, iv: Uint8Array) {
-  return { name: "AES-GCM", iv, additionalData: new TextEncoder().encode(name) };
+  return { name: "AES-GCM", iv, additionalData: new TextEncoder().encode(splitVersion(name).name) };
 }

@@ -502,10 +502,12 @@ export const messageRows: Readonly<Record<string, readonly FieldRow[]>> = {
   "rimrock.operator.RoleStanding": [["priority",1,"double","required","",false], ["share",2,"double","required","",false], ["dominant",3,"string","optional","",false], ["guarantees",4,"map:rimrock.operator.AmountsEntry","repeated","",false], ["limits",5,"map:rimrock.operator.AmountsEntry","repeated","",false], ["consumed",6,"map:rimrock.operator.AmountsEntry","repeated","",false], ["allocated",7,"map:rimrock.operator.AmountsEntry","repeated","",false], ["offered",8,"map:rimrock.operator.AmountsEntry","repeated","",false], ["reserved",9,"map:rimrock.operator.AmountsEntry","repeated","",false], ["frameworks",10,"message:rimrock.operator.FrameworkStanding","repeated","",false], ["notice_seconds",20,"double","optional","",false], ["lends",21,"bool","optional","",false]],
   "rimrock.operator.FrameworkStanding": [["framework_id",1,"string","required","",false], ["share",2,"double","required","",false], ["dominant",3,"string","optional","",false], ["allocated",4,"map:rimrock.operator.AmountsEntry","repeated","",false], ["offered",5,"map:rimrock.operator.AmountsEntry","repeated","",false], ["offers",6,"uint32","required","",false]],
   "rimrock.operator.SecretUsers": [["roles",1,"string","repeated","",false], ["principals",2,"string","repeated","",false]],
-  "rimrock.operator.PutSecret": [["value",1,"bytes","optional","",false], ["allow",2,"message:rimrock.operator.SecretUsers","optional","",false], ["deny",3,"message:rimrock.operator.SecretUsers","optional","",false], ["if_changed",4,"bool","optional","",false]],
-  "rimrock.operator.SetSecret": [["name",1,"string","required","",false], ["sealed",2,"string","optional","",false], ["allow",3,"message:rimrock.operator.SecretUsers","optional","",false], ["deny",4,"message:rimrock.operator.SecretUsers","optional","",false]],
+  "rimrock.operator.PutSecret": [["value",1,"bytes","optional","",false], ["allow",2,"message:rimrock.operator.SecretUsers","optional","",false], ["deny",3,"message:rimrock.operator.SecretUsers","optional","",false], ["if_changed",4,"bool","optional","",false], ["keep_old",5,"bool","optional","",false]],
+  "rimrock.operator.CompareSecret": [["name",1,"string","required","",false], ["value",2,"bytes","required","",false]],
+  "rimrock.operator.SecretComparison": [["same",1,"bool","required","",false]],
+  "rimrock.operator.SetSecret": [["name",1,"string","required","",false], ["sealed",2,"string","optional","",false], ["allow",3,"message:rimrock.operator.SecretUsers","optional","",false], ["deny",4,"message:rimrock.operator.SecretUsers","optional","",false], ["keep_old",5,"bool","optional","",false]],
   "rimrock.operator.RemoveSecret": [["name",1,"string","required","",false]],
-  "rimrock.operator.SecretInfo": [["name",1,"string","required","",false], ["version",2,"uint32","required","",false], ["updated",3,"double","required","",false], ["updated_by",4,"string","optional","",false], ["users",5,"message:rimrock.operator.SecretUsers","required","",false]],
+  "rimrock.operator.SecretInfo": [["name",1,"string","required","",false], ["version",2,"uint32","required","",false], ["updated",3,"double","required","",false], ["updated_by",4,"string","optional","",false], ["users",5,"message:rimrock.operator.SecretUsers","required","",false], ["old_versions",6,"uint32","repeated","",false]],
   "rimrock.operator.Secrets": [["secrets",1,"message:rimrock.operator.SecretInfo","repeated","",false]],
   "rimrock.operator.SealedSecret": [["name",1,"string","required","",false], ["sealed",2,"string","required","",false], ["replaces",3,"string","optional","",false]],
   "rimrock.operator.SealedSecrets": [["secrets",1,"message:rimrock.operator.SealedSecret","repeated","",false]],
@@ -1093,6 +1095,8 @@ export interface Messages {
   "rimrock.operator.FrameworkStanding": operator.FrameworkStanding;
   "rimrock.operator.SecretUsers": operator.SecretUsers;
   "rimrock.operator.PutSecret": operator.PutSecret;
+  "rimrock.operator.CompareSecret": operator.CompareSecret;
+  "rimrock.operator.SecretComparison": operator.SecretComparison;
   "rimrock.operator.SetSecret": operator.SetSecret;
   "rimrock.operator.RemoveSecret": operator.RemoveSecret;
   "rimrock.operator.SecretInfo": operator.SecretInfo;

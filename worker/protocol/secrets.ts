@@ -19,6 +19,14 @@ export const SECRET_NAME_RULE =
 /** Half of what the kernel allows for one environment variable. */
 export const SECRET_BYTES = 64 * 1024;
 export const SECRETS_PER_CLUSTER = 1_000;
+/** For each secret. */
+export const OLD_VALUES_KEPT = 10;
+
+/** A task may ask for `NAME@VERSION`, and an old value is stored under such a name. */
+export function splitVersion(text: string): { readonly name: string; readonly version?: number } {
+  const [, name, version] = /^(\S+)@(\d{1,10})$/.exec(text) ?? [];
+  return name === undefined ? { name: text } : { name, version: Number(version) };
+}
 
 /** The variables of the command and its checks that are secrets. */
 export function secretVariables(holder: SecretHolder): readonly mesos.EnvironmentVariable[] {

@@ -40,10 +40,19 @@ export class Secrets extends RouteGroup {
 
   /**
    * Creates or updates a secret: sets its value, who may use it, or both. With `if_changed`, the
-   * value that it already has does not count as a new version.
+   * value that it already has does not count as a new version. With `keep_old`, the replaced value
+   * is kept for the Compose services that were applied with it. Otherwise, no old value is kept.
    */
   set(name: string, secret: rimrock.PutSecret, options: CallOptions = {}): Promise<void> {
     return this.routes.call("PUT /secrets/:name", { ...options, name }, secret);
+  }
+
+  /** Checks whether a secret has this value, without changing it. */
+  compare(
+    secret: rimrock.CompareSecret,
+    options: CallOptions = {},
+  ): Promise<rimrock.SecretComparison> {
+    return this.routes.call("POST /secrets/compare", options, secret);
   }
 
   /** Deletes a secret. */

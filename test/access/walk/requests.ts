@@ -260,6 +260,7 @@ function accessRequests({ site }: Lab): Requests {
     "/secrets": [
       get(),
       put({ value: KEY }, "/s"),
+      post({ name: "s", value: KEY }, "/compare"),
       remove("/s"),
       post({}, "/reseal"),
       post({}, "/reseal"),

@@ -1,13 +1,17 @@
 /** The secrets of tasks, as the master stores them. It never opens one. */
 
+import { splitVersion } from "../../protocol/secrets.ts";
 import type { Row } from "../../std/table.ts";
 
+/** An old value has a row named `NAME@VERSION`. The row `NAME` says who may use it. */
 export interface SecretRow extends Row {
   readonly name: string;
   /** See `auth/sealing.ts`. */
   readonly sealed: string;
   /** Counts the values that were set, from 1. */
   readonly version: number;
+  /** The first version that gets this value. Lower ones have old values. Default: all get it. */
+  readonly firstVersion?: number;
   /** When the value was set, and by which principal. */
   readonly updatedMs: number;
   readonly updatedBy?: string;
@@ -15,6 +19,15 @@ export interface SecretRow extends Row {
   readonly roles: readonly string[];
   /** So may the tasks that these principals launch. `*` stands for any characters. */
   readonly principals: readonly string[];
+}
+
+export function isOldValue({ name }: Pick<SecretRow, "name">): boolean {
+  return splitVersion(name).version !== undefined;
+}
+
+/** Oldest first. */
+export function oldValuesOf(rows: readonly SecretRow[], name: string): readonly SecretRow[] {
+  return rows.filter((it) => it.name.startsWith(`${name}@`)).sort((a, b) => a.version - b.version);
 }
 
 /** The secrets that a task and its executor refer to, and who launched the task. */

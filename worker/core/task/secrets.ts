@@ -13,14 +13,14 @@ import { checkIdentifier } from "../../protocol/identifiers.ts";
 import { sessionUnder } from "../../protocol/link/keys.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
-import { referencesOf } from "../../protocol/secrets.ts";
+import { OLD_VALUES_KEPT, referencesOf, splitVersion } from "../../protocol/secrets.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { matchesGlob } from "../../std/glob.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import type { Pool } from "../offer/offer.ts";
 import { auditRefusal } from "../state/audit-log.ts";
-import type { SecretRow, SecretUse } from "../state/secret-rows.ts";
+import { isOldValue, oldValuesOf, type SecretRow, type SecretUse } from "../state/secret-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
 
@@ -39,16 +39,33 @@ export function secretUseOf(
     ...(principal !== undefined && { principal }),
     isByOperator: managesSecrets(state, caller),
   };
-  const name = use.names.find((each) => !mayUse(state.tables.secret.get(each), use, role));
+  const name = use.names
+    .map((each) => splitVersion(each).name)
+    .find((each) => !mayUse(state.tables.secret.get(each), use, role));
   if (name !== undefined) {
     if (state.tables.secret.has(name))
       auditRefusal(turn, "LAUNCH", { code: "NOT_AUTHORIZED", action: `USE_SECRET ${name}` });
     return err(refusal(name, use, role));
   }
+  const dropped = use.names.find((each) => rowOf(state.tables, each) === undefined);
+  if (dropped !== undefined)
+    return err(
+      `Secret '${dropped}' is older than the ${OLD_VALUES_KEPT} old values that are kept; apply the project with the value that it needs`,
+    );
   if (agent.resolvesSecrets) return ok(use);
   return err(
     `Agent ${agent.hostname} is too old to use stored secrets (type REFERENCE); upgrade and ` +
       "restart it",
+  );
+}
+
+/** The row with the value that a task's reference stands for. */
+export function rowOf({ secret }: MasterState["tables"], reference: string): SecretRow | undefined {
+  const { name, version = Infinity } = splitVersion(reference);
+  const current = secret.get(name);
+  if (version >= (current?.firstVersion ?? 0)) return current;
+  return oldValuesOf(secret.rows(), name).find(
+    (it) => (it.firstVersion ?? 0) <= version && version <= it.version,
   );
 }
 
@@ -63,11 +80,14 @@ export function secretGrantsOf(
   caller: Identity,
 ): readonly SecretGrant[] | undefined {
   if (managesSecrets(state, caller)) return undefined;
-  return state.tables.secret.rows().map((secret) => ({
-    name: secret.name,
-    updatedMs: secret.updatedMs,
-    ...(!namesPrincipal(secret, caller.value) && { roles: secret.roles }),
-  }));
+  return state.tables.secret
+    .rows()
+    .filter((it) => !isOldValue(it))
+    .map((secret) => ({
+      name: secret.name,
+      updatedMs: secret.updatedMs,
+      ...(!namesPrincipal(secret, caller.value) && { roles: secret.roles }),
+    }));
 }
 
 /** Only operators learn whether a secret exists. */
@@ -115,9 +135,9 @@ export function secretsForAgent(
   for (const { frameworkId, state, role, secretUse: use } of index.tasksOfAgent(agent.id)) {
     if (use === undefined || frameworkId !== framework_id.value || isTerminal(state)) continue;
     for (const name of use.names) {
-      const secret = tables.secret.get(name);
-      if (secret && mayUse(secret, use, role) && wanted.delete(name))
-        found.push({ name, sealed: secret.sealed });
+      if (!mayUse(tables.secret.get(splitVersion(name).name), use, role)) continue;
+      const row = wanted.delete(name) && rowOf(tables, name);
+      if (row) found.push({ name, sealed: row.sealed });
     }
   }
   return found;

@@ -4,7 +4,7 @@
  */
 
 import type { ReadinessCheck } from "../../protocol/rimrock/checks.ts";
-import { SECRET_NAME } from "../../protocol/secrets.ts";
+import { SECRET_NAME, splitVersion } from "../../protocol/secrets.ts";
 import { checkHeaderMistake } from "../../protocol/services/http-rules.ts";
 import { CHECK_NAME_BYTES, CHECKS_PER_TASK, healthChecksOf } from "../../protocol/task-checks.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
@@ -56,7 +56,8 @@ function secretMistake({ type, reference, value }: mesos.Secret): string | undef
   if (type !== "REFERENCE") return "has a secret of an unknown type; use REFERENCE or VALUE";
   if (reference === undefined)
     return "has a secret of type REFERENCE without a 'reference' field to name the stored secret";
-  return SECRET_NAME.test(reference.name) ? undefined : "refers to an invalid secret name";
+  const { name } = splitVersion(reference.name);
+  return SECRET_NAME.test(name) ? undefined : "refers to an invalid secret name";
 }
 
 /** `owner`: "Task" or "Executor". */

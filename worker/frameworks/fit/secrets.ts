@@ -17,6 +17,8 @@ export class KnownSecrets {
   readonly #updatedMs: ReadonlyMap<string, number | undefined>;
   /** Only operators learn whether a secret exists. */
   readonly #isComplete: boolean;
+  /** By name: the version of the newest old value. */
+  readonly #lastOld = new Map<string, number>();
 
   /** Asks the master only if `names` has any. If that fails, nothing is known. */
   static async read(
@@ -31,7 +33,10 @@ export class KnownSecrets {
       const times = secrets.map(
         ({ name, updated }) => [name, Math.round(updated * 1_000)] as const,
       );
-      return new KnownSecrets(caller, new Map(times));
+      const known = new KnownSecrets(caller, new Map(times));
+      for (const { name, old_versions } of secrets)
+        known.#lastOld.set(name, old_versions?.at(-1) ?? 0);
+      return known;
     } catch (error) {
       if (!SchedulerError.is(error)) throw error;
       return new KnownSecrets(caller);
@@ -48,6 +53,11 @@ export class KnownSecrets {
   missing(names: readonly string[]): string | undefined {
     const name = this.#isComplete ? names.find((it) => !this.#updatedMs.has(it)) : undefined;
     return name && `Secret '${name}' does not exist; create it with 'rimrock secret set ${name}'.`;
+  }
+
+  /** Whether a task that asks for this version gets an old value, also after a restart. */
+  isOld(name: string, version = Infinity): boolean {
+    return version <= (this.#lastOld.get(name) ?? 0);
   }
 
   /** Whether the secret got a new value after this time. */

@@ -28,6 +28,7 @@ import { changeRimrock, readRimrock, replyToRead } from "./master-api.ts";
 export const secretRoutes = {
   "GET /secrets": listSecrets,
   "PUT /secrets/:name": withBody(putSecret),
+  "POST /secrets/compare": withBody(compare),
   "POST /secrets/reseal": reseal,
   "DELETE /secrets/:name": (context) =>
     changeRimrock(context, {
@@ -48,7 +49,7 @@ async function listSecrets(context: ContextOf<"GET /secrets">): Promise<Reply<"G
 
 async function putSecret(
   context: ContextOf<"PUT /secrets/:name">,
-  { value, allow, deny, if_changed }: rimrock.PutSecret,
+  { value, allow, deny, if_changed, keep_old }: rimrock.PutSecret,
 ): Promise<Reply<"PUT /secrets/:name">> {
   if (!value && !allow && !deny)
     return invalid("The request must set 'value' (in base64), 'allow' or 'deny'.");
@@ -63,11 +64,30 @@ async function putSecret(
   if (if_changed) {
     const read = await readRimrock(context, { type: "GET_SEALED_SECRETS" });
     if (!read.ok) return read.error;
-    const stored = read.value.sealed_secrets?.secrets?.find((secret) => secret.name === name);
-    const opened = stored && (await openSecret(keys, place, stored.sealed));
-    if (opened?.value.join() === value?.join()) sealed = undefined;
+    if (value && (await hasValue(context, read.value, { name, value }))) sealed = undefined;
   }
-  return changeRimrock(context, { type: "SET_SECRET", set_secret: { name, sealed, allow, deny } });
+  const set_secret = { name, sealed, allow, deny, keep_old };
+  return changeRimrock(context, { type: "SET_SECRET", set_secret });
+}
+
+/** Only for those who manage secrets, who could read any value with a task anyway. */
+async function compare(
+  context: ContextOf<"POST /secrets/compare">,
+  asked: rimrock.CompareSecret,
+): Promise<Reply<"POST /secrets/compare">> {
+  const read = await readRimrock(context, { type: "GET_SEALED_SECRETS" });
+  if (!read.ok) return read.error;
+  return reply(context, { same: await hasValue(context, read.value, asked) });
+}
+
+async function hasValue(
+  { var: { keys, entry } }: EdgeContext,
+  { sealed_secrets }: rimrock.Answer,
+  { name, value }: rimrock.CompareSecret,
+): Promise<boolean> {
+  const stored = sealed_secrets?.secrets?.find((secret) => secret.name === name);
+  const opened = stored && (await openSecret(keys, { clusterId: entry.id, name }, stored.sealed));
+  return opened?.value.join() === value.join();
 }
 
 /** Moves every secret that an older root secret has sealed to the newest one. */

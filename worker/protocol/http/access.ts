@@ -31,6 +31,8 @@ export interface AccessRoutes {
   "GET /secrets": { response: rimrock.Secrets };
   /** Set a secret's value, or who may use it */
   "PUT /secrets/:name": { body: rimrock.PutSecret };
+  /** Check whether a secret has this value, without changing it */
+  "POST /secrets/compare": { body: rimrock.CompareSecret; response: rimrock.SecretComparison };
   /** Re-encrypt all secrets with the newest root secret */
   "POST /secrets/reseal": { response: rimrock.Resealed };
   /** Remove a secret */

@@ -33,6 +33,7 @@ export const routeMessages = {
   "POST /credentials": {"body":"rimrock.operator.ImportCredentials"},
   "GET /secrets": {"response":"rimrock.operator.Secrets"},
   "PUT /secrets/:name": {"body":"rimrock.operator.PutSecret"},
+  "POST /secrets/compare": {"body":"rimrock.operator.CompareSecret","response":"rimrock.operator.SecretComparison"},
   "POST /secrets/reseal": {"response":"rimrock.operator.Resealed"},
   "POST /acls/check": {"body":"rimrock.operator.AccessQuestion","response":"rimrock.operator.AccessAnswer"},
   "GET /isolation": {"response":"rimrock.operator.Isolation"},

@@ -516,6 +516,18 @@ export interface PutSecret {
   readonly allow?: SecretUsers;
   readonly deny?: SecretUsers;
   readonly if_changed?: boolean;
+  readonly keep_old?: boolean;
+}
+
+/** `rimrock.operator.CompareSecret` */
+export interface CompareSecret {
+  readonly name: string;
+  readonly value: Uint8Array;
+}
+
+/** `rimrock.operator.SecretComparison` */
+export interface SecretComparison {
+  readonly same: boolean;
 }
 
 /** `rimrock.operator.SetSecret` */
@@ -524,6 +536,7 @@ export interface SetSecret {
   readonly sealed?: string;
   readonly allow?: SecretUsers;
   readonly deny?: SecretUsers;
+  readonly keep_old?: boolean;
 }
 
 /** `rimrock.operator.RemoveSecret` */
@@ -538,6 +551,7 @@ export interface SecretInfo {
   readonly updated: number;
   readonly updated_by?: string;
   readonly users: SecretUsers;
+  readonly old_versions?: readonly number[];
 }
 
 /** `rimrock.operator.Secrets` */

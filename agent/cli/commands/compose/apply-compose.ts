@@ -14,13 +14,14 @@ import { counted, printable, printJson, warn } from "../../toolkit/terminal/prin
 import { change, confirmDeletion, judgePlan } from "../service/changes.ts";
 import { printPlan } from "../service/plan-text.ts";
 import { conclude } from "../service/wait.ts";
-import { gather, secretVersionsOf } from "./gather.ts";
+import { gather } from "./gather.ts";
 import { factsOf } from "./images.ts";
 import { ChangedFileError } from "./local-folder.ts";
 import { type ChosenImage, idOf, type ProjectReport } from "./model.ts";
 import { fillIn, type Plan, planOf, type Results } from "./plan.ts";
 import { readCompose } from "./read.ts";
 import { rescueUnkept, warnOfUnknown } from "./rescue.ts";
+import { secretVersionsOf } from "./secrets.ts";
 
 type Values = Parameters<typeof change>[1] & {
   print: boolean;
@@ -68,8 +69,6 @@ function printGroup(context: CommandContext, { group }: Plan): number {
 async function preview(applying: Applying, plan: Plan): Promise<number> {
   const { context, values } = applying;
   const check = await resolve(applying, plan, { plan: true });
-  for (const name of plan.secrets.keys())
-    warn(context, `the plan cannot show whether the secret ${name} changed`);
   printTies(applying, plan);
   return await change(context, values, check);
 }
@@ -88,11 +87,11 @@ async function carryOut(applying: Applying, draft: Plan): Promise<number> {
   requireUnchangedFiles(plan);
   await uploadFiles(applying, plan, checked);
   let deploy = await resolve(applying, plan, { plan: false });
-  // Running services get a stored value at their next start, so a deployment must follow it.
+  // Jobs and other services get a stored value at their next start, so a deployment must follow it.
   if (plan.secrets.size > 0) {
     judgePlan((await deploy({ plan: true })).plan, values);
     for (const [name, value] of plan.secrets)
-      await context.operator.secrets.set(name, { value, if_changed: true });
+      await context.operator.secrets.set(name, { value, if_changed: true, keep_old: true });
     plan = fillIn(plan, { secretVersions: await secretVersionsOf(context, plan.secrets) }, report);
     deploy = await resolve(applying, plan, { plan: false });
   }

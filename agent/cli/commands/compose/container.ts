@@ -4,6 +4,7 @@ import { storedDigestOf } from "../../../../worker/protocol/blobs.ts";
 import type { Build } from "../../../../worker/protocol/image-build.ts";
 import type { AppFile } from "../../../../worker/protocol/services/app.ts";
 import { ENTRYPOINT_ARGUMENTS } from "../../../../worker/protocol/services/one-off.ts";
+import { SECRET_VERSIONS } from "../../../../worker/protocol/services/secret-uses.ts";
 import type { Docker } from "../../../../worker/protocol/services/task-fields.ts";
 import { isObject } from "../../../../worker/protocol/wire/descriptor.ts";
 import { hostDevicesOf } from "./devices.ts";
@@ -50,9 +51,11 @@ export function containerOf(
 
 function parametersOf(conversion: Conversion, mounts: Mounts): Parameters {
   const { name, project, service, secretVersions } = conversion;
-  const versions = service.secrets.flatMap(
-    ({ source }) => secretVersions.get(secretNameOf(project, source)) ?? [],
-  );
+  const versions = service.secrets
+    .map(({ source }) => secretNameOf(project, source))
+    .flatMap((secret) =>
+      secret.startsWith(`${idOf(project.name)}/`) ? (secretVersions.get(secret) ?? "") : [],
+    );
   const isOnlyWriter = mounts.hasData && replicasOf(service) <= 1;
   const entrypointArguments = (service.entrypoint?.length ?? 0) - 1;
   const parameters = {
@@ -84,7 +87,7 @@ function parametersOf(conversion: Conversion, mounts: Mounts): Parameters {
     device: hostDevicesOf(service),
     // A changed parameter restarts the service, which then gets the new value.
     label: [
-      ...(versions.length > 0 ? [`rimrock.secret-versions=${versions.join()}`] : []),
+      ...(versions.some(Boolean) ? [SECRET_VERSIONS + versions.join()] : []),
       ...(entrypointArguments > 0 ? [ENTRYPOINT_ARGUMENTS + entrypointArguments] : []),
     ],
   };

@@ -1,17 +1,13 @@
 /** Collects what the conversion needs from the cluster, the registries and this computer. */
 
-import { readFileSync } from "node:fs";
-import { SECRET_BYTES } from "../../../../worker/protocol/secrets.ts";
 import type { App } from "../../../../worker/protocol/services/app.ts";
 import { isPod } from "../../../../worker/protocol/services/run-spec.ts";
-import { SchedulerError } from "../../../../worker/sdk/error.ts";
-import { errnoOf } from "../../../containerizer/host/files.ts";
 import { agentPlatforms } from "../../toolkit/build/publish.ts";
-import { type CommandContext, fail } from "../../toolkit/command.ts";
+import type { CommandContext } from "../../toolkit/command.ts";
 import { chooseImages } from "./images.ts";
 import { type ComposeFiles, type Facts, idOf, type Report } from "./model.ts";
-import { secretNameOf } from "./mounts.ts";
 import { projectMounts } from "./project-tree.ts";
+import { planSecrets, secretsOf } from "./secrets.ts";
 
 /** Without agents. */
 const DEFAULT_PLATFORM = "linux/amd64";
@@ -25,13 +21,12 @@ export async function gather(
   const { project, selected, isLeftAlone } = files;
   const group = `/${idOf(project.name)}`;
   const secrets = secretsOf(files, report);
-  const [volumes, apps, [platform = DEFAULT_PLATFORM], secretVersions] = print
-    ? [new Set<string>(), [], [], new Map([...secrets.keys()].map((name) => [name, 1]))]
+  const [volumes, apps, [platform = DEFAULT_PLATFORM]] = print
+    ? [new Set<string>(), [], []]
     : await Promise.all([
         volumesOf(context, group),
         appsOf(context, group),
         agentPlatforms(context),
-        secretVersionsOf(context, secrets),
       ]);
   const stored = new Map(
     selected.flatMap((name) =>
@@ -40,47 +35,13 @@ export async function gather(
   );
   const kept = apps.filter(({ id }) => isLeftAlone(id.slice(group.length + 1)));
   const known = { ...files, ...report, volumes, stored, kept };
+  const secretVersions = print
+    ? new Map([...secrets.keys()].map((name) => [name, 1]))
+    : await planSecrets(context, { ...known, secrets });
   const images = await chooseImages(selected, { ...known, context, platform, pulls: pull });
   const mounts = projectMounts(selected, known);
   const rescues = new Map();
   return { ...files, volumes, stored, kept, secrets, secretVersions, images, mounts, rescues };
-}
-
-function secretsOf(files: ComposeFiles, report: Report): Map<string, Uint8Array> {
-  const { project, selected, variable } = files;
-  const used = selected.flatMap((name) => project.services[name]?.secrets ?? []);
-  const values = new Map<string, Uint8Array>();
-  for (const [key, { external, file, environment = "" }] of Object.entries(project.secrets)) {
-    if (external || !used.some(({ source }) => source === key)) continue;
-    const origin = file ?? `the variable ${environment}`;
-    const text = file === undefined ? (variable(environment) ?? "") : "";
-    try {
-      const value = file === undefined ? Buffer.from(text) : readFileSync(file);
-      if (value.length === 0 || value.length > SECRET_BYTES)
-        report.reject(`secrets.${key}`, `${origin} must have 1 to ${SECRET_BYTES} bytes`);
-      values.set(secretNameOf(project, key), value);
-    } catch (cause) {
-      report.reject(`secrets.${key}`, `${origin} cannot be read (${errnoOf(cause)})`);
-    }
-  }
-  return values;
-}
-
-export async function secretVersionsOf(
-  { operator }: CommandContext,
-  wanted: Facts["secrets"],
-): Promise<Facts["secretVersions"]> {
-  if (wanted.size === 0) return new Map();
-  const { secrets = [] } = await operator.secrets.list().catch((error: unknown) => {
-    if (!SchedulerError.is(error) || error.status !== 403) throw error;
-    const advice = "have them stored and allowed for your role, and mark them 'external: true'";
-    return fail(
-      `only an operator can store the secrets ${[...wanted.keys()].join(", ")}; ${advice}`,
-    );
-  });
-  return new Map(
-    secrets.flatMap(({ name, version }) => (wanted.has(name) ? [[name, version]] : [])),
-  );
 }
 
 async function volumesOf({ operator }: CommandContext, group: string): Promise<Set<string>> {

@@ -3,12 +3,26 @@
 import { principalProblem, rolesProblem } from "../../../api/identity.ts";
 import type { CallError } from "../../../api/master-errors.ts";
 import type * as rimrock from "../../../protocol/rimrock/operator.ts";
-import { SECRET_NAME, SECRET_NAME_RULE, SECRETS_PER_CLUSTER } from "../../../protocol/secrets.ts";
+import {
+  OLD_VALUES_KEPT,
+  SECRET_NAME,
+  SECRET_NAME_RULE,
+  SECRETS_PER_CLUSTER,
+  splitVersion,
+} from "../../../protocol/secrets.ts";
+import { isTerminal } from "../../../protocol/task-state.ts";
 import { quoted } from "../../../protocol/wire/decode-error.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
-import { type SecretRow, sealedName, sealedTables } from "../../state/secret-rows.ts";
+import {
+  isOldValue,
+  oldValuesOf,
+  type SecretRow,
+  sealedName,
+  sealedTables,
+} from "../../state/secret-rows.ts";
 import { type MasterState, newSeq } from "../../state/state.ts";
 import { carryOut, refuse, type Turn } from "../../state/turn.ts";
+import { rowOf } from "../../task/secrets.ts";
 import type { RimrockReading } from "./reads.ts";
 
 /** The rows stay in memory, and one call reseals them all. */
@@ -17,23 +31,28 @@ const PRINCIPALS_MAX = 100;
 
 /** Without a value, it changes only who may use the secret. */
 export function setSecret(turn: Turn, { set_secret: asked = { name: "" } }: rimrock.Call): void {
-  carryOut(turn, changedRow(turn, asked), (row) => {
+  carryOut(turn, changedRows(turn, asked), (rows) => {
     const { secret } = turn.state.tables;
-    secret.put({ ...row, seq: secret.get(row.name)?.seq ?? newSeq(turn.state) });
+    for (const old of oldValuesOf(secret.rows(), asked.name))
+      if (!rows.includes(old)) secret.delete(old.name);
+    for (const row of rows.filter((it) => it !== secret.get(it.name)))
+      secret.put({ ...row, seq: secret.get(row.name)?.seq ?? newSeq(turn.state) });
   });
 }
 
 type NewRow = Omit<SecretRow, "seq">;
 
-function changedRow(
+/** The secret, and the old values that it then has. */
+function changedRows(
   { state, nowMs, principal }: Turn,
   asked: rimrock.SetSecret,
-): Result<NewRow, CallError> {
+): Result<readonly NewRow[], CallError> {
   const { name, sealed } = asked;
   if (!SECRET_NAME.test(name)) return err({ code: "SECRET_INVALID", problem: SECRET_NAME_RULE });
   const old = state.tables.secret.get(name);
   const update = {
     version: (old?.version ?? 0) + 1,
+    ...(old && asked.keep_old && { firstVersion: old.version + 1 }),
     updatedMs: nowMs,
     ...(principal.value && { updatedBy: principal.value }),
   };
@@ -41,11 +60,31 @@ function changedRow(
   if (content === undefined) return err({ code: "SECRET_NOT_FOUND" });
   const users = changedUsers(old ?? {}, asked);
   if (!users.ok) return err({ code: "SECRET_INVALID", problem: users.error });
-  const row = { ...content, ...users.value };
-  const all = [row, ...state.tables.secret.rows().filter((other) => other !== old)];
+  const rows = [{ ...content, ...users.value }, ...oldValuesAfter(state, asked)];
+  const all = [
+    ...rows,
+    ...state.tables.secret.rows().filter((it) => splitVersion(it.name).name !== name),
+  ];
   const length = all.reduce((sum, each) => sum + lengthOf(each), 0);
-  if (all.length <= SECRETS_PER_CLUSTER && length <= MEGABYTES_MAX * 1024 ** 2) return ok(row);
+  if (all.length <= SECRETS_PER_CLUSTER && length <= MEGABYTES_MAX * 1024 ** 2) return ok(rows);
   return err({ code: "TOO_MANY_SECRETS", most: SECRETS_PER_CLUSTER, megabytes: MEGABYTES_MAX });
+}
+
+/** A value that is set without `keep_old` may replace a leaked one, so no old value survives it. */
+function oldValuesAfter({ tables }: MasterState, asked: rimrock.SetSecret): readonly NewRow[] {
+  const { name, sealed, keep_old } = asked;
+  const [current, olds] = [tables.secret.get(name), oldValuesOf(tables.secret.rows(), name)];
+  if (sealed === undefined) return olds;
+  if (!keep_old || current === undefined) return [];
+  const replaced = { ...current, name: `${name}@${current.version}`, roles: [], principals: [] };
+  if (olds.length < OLD_VALUES_KEPT) return [...olds, replaced];
+  // After many updates that were rolled back, the oldest value is the one that matters.
+  const references = tables.task
+    .rows()
+    .flatMap(({ state, secretUse }) => (isTerminal(state) ? [] : (secretUse?.names ?? [])));
+  const used = new Set([...new Set(references)].map((it) => rowOf(tables, it)));
+  const dropped = olds.find((it) => !used.has(it)) ?? olds[0];
+  return [...olds.filter((it) => it !== dropped), replaced];
 }
 
 /** Base64 takes four characters for three bytes. */
@@ -80,8 +119,11 @@ function changedUsers(
 export function removeSecret(turn: Turn, { remove_secret: asked }: rimrock.Call): void {
   const { secret } = turn.state.tables;
   const row = secret.get(asked?.name ?? "");
-  if (row === undefined) refuse(turn, { code: "SECRET_NOT_FOUND" });
-  else carryOut(turn, ok(row), ({ name }) => secret.delete(name));
+  if (row === undefined || isOldValue(row)) refuse(turn, { code: "SECRET_NOT_FOUND" });
+  else
+    carryOut(turn, ok([row, ...oldValuesOf(secret.rows(), row.name)]), (rows) => {
+      for (const { name } of rows) secret.delete(name);
+    });
 }
 
 /** Skips a secret that was set or removed since the edge read it. */
@@ -99,14 +141,17 @@ export function resealSecrets(turn: Turn, { reseal_secrets: asked }: rimrock.Cal
 }
 
 export function* getSecrets({ tables }: MasterState): RimrockReading {
+  const olds = tables.secret.rows().filter(isOldValue);
   const secrets = tables.secret
     .rows()
+    .filter((it) => !isOldValue(it))
     .map(({ name, version, updatedMs, updatedBy, roles, principals }) => ({
       name,
       version,
       updated: updatedMs / 1_000,
       updated_by: updatedBy,
       users: { roles, principals },
+      old_versions: oldValuesOf(olds, name).map((it) => it.version),
     }));
   yield;
   return ok({ secrets: { secrets: secrets.sort((a, b) => (a.name < b.name ? -1 : 1)) } });

@@ -1,6 +1,7 @@
 /** What is wrong with a service although its instances run. */
 
-import type { RunSpec } from "../../../protocol/services/run-spec.ts";
+import { isPod, type RunSpec } from "../../../protocol/services/run-spec.ts";
+import { secretVersionsIn } from "../../../protocol/services/secret-uses.ts";
 import { formatBytes, formatCount } from "../../../std/readable.ts";
 import { KnownSecrets } from "../../fit/secrets.ts";
 import { secretNamesOf } from "../../task/secrets.ts";
@@ -29,7 +30,11 @@ export function oldSecretsOf(
   const { launch } = instance;
   if (launch === undefined || launch.stop) return [];
   const { spec } = definitionOf(state, instance);
-  return secretNamesOf(spec).filter((name) => secrets.hasChanged(name, spec.role, launch.stagedMs));
+  return secretNamesOf(spec).filter(
+    (name) =>
+      secrets.hasChanged(name, spec.role, launch.stagedMs) &&
+      (isPod(spec) || !secrets.isOld(name, secretVersionsIn(spec).get(name))),
+  );
 }
 
 /** Undefined if there are none. For many services, compute `unprotected` once. */

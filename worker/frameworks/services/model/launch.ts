@@ -4,6 +4,7 @@ import type { Confinable } from "../../../protocol/isolation.ts";
 import type { App } from "../../../protocol/services/app.ts";
 import type { Pod, PodContainer } from "../../../protocol/services/pod.ts";
 import { APP_TASK, executorSizesOf, isPod, portsOf } from "../../../protocol/services/run-spec.ts";
+import { withSecretVersions } from "../../../protocol/services/secret-uses.ts";
 import type { TaskFields } from "../../../protocol/services/task-fields.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { withoutUndefined } from "../../../std/plain-json.ts";
@@ -41,7 +42,7 @@ export function* taskInfos(launch: Launch): Iterable<mesos.TaskInfo> {
     ...(launch.volumeRecords?.length && { volume_records: launch.volumeRecords }),
   };
   if (!isPod(spec)) {
-    yield { ...appTask(spec, launch, ports), rimrock_terms };
+    yield { ...appTask(withSecretVersions(spec), launch, ports), rimrock_terms };
     return;
   }
   for (const [index, container] of spec.containers.entries()) {
