@@ -69,6 +69,12 @@ const DIFFERENCES: Readonly<Record<string, (seen: Seen) => boolean>> = {
   SLURM_MEM_PER_CPU: ({ job, slurm }) => slurm === "unset" && has(job, /^--mem-per-cpu/),
 };
 
+/** Slurm 22.05 crashes on a few calls, and waits forever on others. That leaves nothing to compare. */
+class SlurmFailure extends Error {}
+
+// Without the last setting, Slurm would queue a job that is larger than the cluster.
+const newSlurm = () => startSlurm(2, { settings: [TUNED, PMI, "EnforcePartLimits=ALL"] });
+
 const installed = requirement("slurm");
 
 describe.skipIf(installed.missing)(installed.title("random calls of sbatch and srun"), () => {
@@ -76,37 +82,48 @@ describe.skipIf(installed.missing)(installed.title("random calls of sbatch and s
   const outcomes: string[] = [];
 
   beforeAll(async () => {
-    // Without the last setting, Slurm would queue a job that is larger than the cluster.
-    const settings = [TUNED, PMI, "EnforcePartLimits=ALL"];
     const rimrock = await joinSlurmNodes((await createCluster()).url, 2);
-    systems = { slurm: await startSlurm(2, { settings }), rimrock };
+    systems = { slurm: await newSlurm(), rimrock };
   });
   afterAll(endEverything);
+
+  async function compare(call: Call): Promise<readonly string[]> {
+    const reports: string[] = [];
+    const runs = [run(call, systems.slurm), run(call, systems.rimrock)] as const;
+    await Promise.allSettled(runs);
+    // A failure of Rimrock counts even if Slurm has failed too.
+    let ours = await runs[1];
+    let theirs = await runs[0];
+    const added = sameAllocation(call, theirs[0], ours[0]);
+    if (added) theirs = await run({ ...call, options: [...call.options, ...added] }, systems.slurm);
+    const spare = spareCpus(call, theirs[0], ours[0]);
+    if (spare) ours = await run({ ...call, options: [...call.options, spare] }, systems.rimrock);
+    for (const [at, it] of [call, ...call.steps].entries()) {
+      const [expected, actual] = [theirs[at], ours[at]];
+      if (!expected || !actual) break;
+      const story = [...new Set([call, it])].map(commandOf).join("\n  ");
+      const said = `Slurm ${added?.join(" ") ?? ""}: ${expected.messages}\nRimrock: ${actual.messages}`;
+      const outcome = overfillsNode(it, expected)
+        ? "too large for Slurm"
+        : outcomeOf(expected, actual);
+      outcomes.push(added && at === 0 ? "another allocation" : outcome);
+      const problems =
+        outcome === "ran" ? disagreements({ job: call, call: it }, expected, actual) : [];
+      if (problems.length > 0) reports.push([story, ...problems, said].join("\n"));
+    }
+    return reports;
+  }
 
   test.for(seeds(40))("agree for seed %d", { timeout: 300_000 }, async (seed) => {
     const reports: string[] = [];
     for (const call of randomCalls(seed)) {
-      let [theirs, ours] = await Promise.all([
-        run(call, systems.slurm),
-        run(call, systems.rimrock),
-      ]);
-      const added = sameAllocation(call, theirs[0], ours[0]);
-      if (added)
-        theirs = await run({ ...call, options: [...call.options, ...added] }, systems.slurm);
-      const spare = spareCpus(call, theirs[0], ours[0]);
-      if (spare) ours = await run({ ...call, options: [...call.options, spare] }, systems.rimrock);
-      for (const [at, it] of [call, ...call.steps].entries()) {
-        const [expected, actual] = [theirs[at], ours[at]];
-        if (!expected || !actual) break;
-        const story = [...new Set([call, it])].map(commandOf).join("\n  ");
-        const said = `Slurm ${added?.join(" ") ?? ""}: ${expected.messages}\nRimrock: ${actual.messages}`;
-        const outcome = overfillsNode(it, expected)
-          ? "too large for Slurm"
-          : outcomeOf(expected, actual);
-        outcomes.push(added && at === 0 ? "another allocation" : outcome);
-        const problems =
-          outcome === "ran" ? disagreements({ job: call, call: it }, expected, actual) : [];
-        if (problems.length > 0) reports.push([story, ...problems, said].join("\n"));
+      try {
+        reports.push(...(await compare(call)));
+      } catch (error) {
+        if (!(error instanceof SlurmFailure)) throw error;
+        console.log(`Slurm failed on seed ${seed}, ${commandOf(call)}: ${error.message}`);
+        outcomes.push("Slurm failed");
+        systems = { ...systems, slurm: await newSlurm() };
       }
     }
     if (reports.length > 0) expect.fail(reports.join("\n\n"));
@@ -174,6 +191,7 @@ function disagreements(calls: Calls, theirs: Result, ours: Result): readonly str
 /** The results of the call, and of its steps if it started. */
 async function run(call: Call, system: Variables): Promise<readonly Result[]> {
   const [top = "", ...problems] = (await play({ commands: sessionOf(call) }, system)).split("\n");
+  if (problems.length > 0 && system.SLURM_CONF) throw new SlurmFailure(problems.join("\n"));
   expect(problems, commandOf(call)).toEqual([]);
   const result = resultOf(top, call);
   return [result, ...(result.tasks.length > 0 ? call.steps.map((it) => resultOf(top, it)) : [])];

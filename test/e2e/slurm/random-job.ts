@@ -119,6 +119,8 @@ function draw(random: Prng, folder: string, tool: Call["tool"], choices: Choices
   if (has(/^--multi-prog/) && !has(/^(-n|--ntasks=)/)) options.push("-n2");
   // Slurm then uses only the listed nodes, and Rimrock the most that the range allows.
   if (choices === STEP && has(/^-N1-2/) && has(/^-w/)) options.push("-N2");
+  // Which lines a truncation removes depends on when each task of a parallel array starts.
+  if (has(/^--array/)) options.push("--open-mode=append");
   // Without labels, unfinished lines would join in the order in which the tasks end.
   const plain = has(/^(-l|--label)/) ? "well|unfinished" : "well|well";
   const ending = has(/^(-K$|--kill|-W)/) ? "early" : pick(`${plain}|${plain}|code|signal`);

@@ -87,6 +87,8 @@ function sharedVariables(step: Step): Variables {
   const members = caller.variables.RIMROCK_MEMBER_ADDRESSES ?? "";
   const [, address = "127.0.0.1"] = /^\[?([^,]*?)\]?:\d+(?:,|$)/.exec(members) ?? [];
   const perNode = given.get("ntasks-per-node") ?? given.get("tasks-per-node");
+  // Slurm drops the variable unless it fits the lower end of a range of nodes.
+  const fewest = Math.min(shares.length, Number.parseInt(given.get("nodes") ?? "", 10) || size);
   const [tasks, nodes] = [`${size}`, `${shares.length}`];
   return {
     SLURM_JOB_NAME: given.get("job-name") ?? job.name,
@@ -100,7 +102,7 @@ function sharedVariables(step: Step): Variables {
     SLURM_STEP_TASKS_PER_NODE: counts,
     SLURM_UMASK: process.umask().toString(8).padStart(4, "0"),
     ...(size > 1 && servesPmi(line) && { PMI_SIZE: tasks }),
-    ...(Number(perNode) === Math.floor(size / shares.length) && { SLURM_NTASKS_PER_NODE: perNode }),
+    ...(Number(perNode) === Math.floor(size / fewest) && { SLURM_NTASKS_PER_NODE: perNode }),
     ...(given.has("cpus-per-task") && { SLURM_CPUS_PER_TASK: `${request.taskCpus}` }),
     ...(!given.has("preserve-env") && {
       SLURM_NTASKS: tasks,
