@@ -17,6 +17,12 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
   ],
   "test/e2e/slurm/as-in-slurm.slow.test.ts": [
     { seed: 597144140, bug: "srun padded the labels in a node's files for the whole step" },
+    { seed: 624494337, bug: "a step with a range of nodes lacked SLURM_NTASKS_PER_NODE" },
+    { seed: 624494343, bug: "a step with a range of nodes had it although it did not fit" },
+  ],
+  "test/core/claim/at-random.slow.test.ts": [
+    { seed: 624494324, bug: "a restart ended a gang's turn, and with it its expected start" },
+    { seed: 7023, bug: "a client's second claim kept displacing what blocked its first" },
   ],
   "test/core/what-if-history.slow.test.ts": [
     { seed: 163262452, bug: "a what-if changed the next offer of the random policy" },

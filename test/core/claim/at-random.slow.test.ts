@@ -38,12 +38,13 @@ function play(seed: number): { readonly backfilled: number; readonly restarts: n
 
   const answerOffers = (): void => {
     for (const [role, claims] of waiting) {
-      const offers = market.delivered(role);
-      const [gang] = claims;
-      if (gang && offers.length > 0) {
+      // A role's second gang may start while its first has no room.
+      for (const gang of [...claims]) {
+        const offers = market.delivered(role).filter((it) => it.delivery.claimId === gang.id);
+        if (offers.length === 0) continue;
         expect(offers.map(cpusIn)).toEqual(Array(gang.count).fill(gang.resources.cpus));
         for (const it of offers) market.launch(it, [{ cpus: cpusIn(it), limitSeconds: limit() }]);
-        claims.shift();
+        claims.splice(claims.indexOf(gang), 1);
         market.request(role, { claims });
       }
       for (const it of market.offers(role)) if (!it.delivery) market.decline(it, 1_000);

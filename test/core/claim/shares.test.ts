@@ -216,6 +216,19 @@ test("a client's next claim passes one that has no room", () => {
   ]);
 });
 
+test("a claim that has passed an earlier one keeps its holds when that one finds room", () => {
+  const market = new Market(0, ["web"]);
+  fill(market, "web", "a1", [{ cpus: 1, endless: true }, ...ones(3)]);
+  fill(market, "web", "a2", [{ cpus: 3, endless: true }, ...ones(1)]);
+  market.subscribe("lab");
+  const claims = [4, 2].map((cpus) => ({ id: `${cpus}`, role: "lab", resources: { cpus } }));
+  market.request("lab", { claims });
+  finishOn(market, "a2");
+  market.say("tick 6s");
+  const states = market.standings().map(({ claim, status }) => [claim.id, status.state]);
+  expect(Object.fromEntries(states)).toEqual({ 2: "HOLDING", 4: "HOLDING" });
+});
+
 test("a what-if in the middle of a contest leaves the contest as it was", () => {
   const market = monopoly("web", "bio");
   finishOn(market, "a1");
@@ -329,4 +342,34 @@ test("a large task starts after an hour, even if its role ran one like it when i
     for (const offer of market.offers("web")) market.launch(offer, ones(cpusIn(offer)));
   }
   expect(minutes).toBeLessThan(70);
+});
+
+test("a large task keeps its turn across a restart, although the other share is now smaller", () => {
+  const market = new Market(0, ["lab", "web"]);
+  fill(market, "web", "a1", ones(4, { limitSeconds: 600 }));
+  fill(market, "lab", "a2", ones(3, { endless: true }));
+  market.claim("lab");
+  market.say("tick 1s");
+  for (let left = 4; left > 1; left--) finishOn(market, "a1");
+  const [{ expectedStartMs }] = market.standings();
+  market.say("evict");
+  for (const name of ["web", "lab"]) market.subscribe(name);
+  market.say("tick 2s");
+  expect(expectedStartMs).toBeGreaterThan(market.host.nowMs);
+  expect(market.standings()[0].expectedStartMs).toBe(expectedStartMs);
+});
+
+test("a turn is stored only while it lasts, and never for a claim without an expected start", () => {
+  const stored = (market: Market) => market.host.state.tables.claim.rows().map((it) => it.turn);
+  for (const limitSeconds of [600, undefined]) {
+    const market = new Market(0, ["lab", "web"]);
+    fill(market, "web", "a1", ones(4, { limitSeconds }));
+    market.claim("lab", { count: 2 });
+    market.say("tick 1s");
+    expect(stored(market)).toEqual([limitSeconds && expect.objectContaining({ ahead: [] })]);
+    for (let left = 4; left > 0; left--) finishOn(market, "a1");
+    market.launch(market.delivered("lab")[0], [{ cpus: 4 }]);
+    market.say("tick 1s");
+    expect(stored(market)).toEqual([undefined]);
+  }
 });

@@ -85,7 +85,7 @@ export function readPositions(state: MasterState): void {
 
 /** Of each client's claims, the first that can ever fit, and the next if that has no room now. */
 function firstClaims(
-  { tables }: MasterState,
+  { tables, claims: { ranks, starts } }: MasterState,
   plans: ReadonlyMap<ClaimRow | undefined, PlanRow>,
 ): ClaimRow[] {
   const canFit = (claim: ClaimRow): boolean => {
@@ -99,9 +99,13 @@ function firstClaims(
   for (const claims of groupsOf(tables.claim.rows().filter(canFit), clientOf)) {
     if (claims.length > 1)
       claims.sort((a, b) => lateness(a) - lateness(b) || a.position - b.position);
+    let fitting: ClaimRow | undefined;
     for (const claim of claims.slice(0, CLIENT_CLAIMS_MAX)) {
+      // A claim that has passed an earlier one stays while it holds. It may have displaced what
+      // blocked that one, so if it left, they would take each other's room without end.
+      if (fitting && !(starts.has(keyOf.claim(claim)) && ranks.has(keyOf.claim(fitting)))) continue;
       firsts.push(claim);
-      if (plans.get(claim)?.obstacle?.type !== "NO_ROOM") break;
+      if (plans.get(claim)?.obstacle?.type !== "NO_ROOM") fitting ??= claim;
     }
   }
   return firsts;

@@ -96,8 +96,9 @@ function aheadOf(
 
 /** The claim has won what was freed on the agent. Starts its turn, or drops who is behind now. */
 export function takeTurn({ state, random }: Turn, claim: ClaimRow, agentId: AgentId): void {
-  const { isFirstOfSize = false } = state.claims.turns.get(keyOf.claim(claim)) ?? {};
-  setTurn(state, claim, clientsAhead(state, claim, random, agentId), {
+  const key = keyOf.claim(claim);
+  const { isFirstOfSize = false } = state.claims.turns.get(key) ?? {};
+  setTurn(state, key, clientsAhead(state, claim, random, agentId), {
     isFirstOfSize,
     isFirm: true,
   });
@@ -116,7 +117,7 @@ export function reviewTurn({ state, random }: Turn, claim: ClaimRow): void {
     state.claims.turns.delete(key);
     if (!state.tables.plan.get(key)?.isRepeat) updatePlan(state, claim, { isRepeat: true });
   } else if (turn?.ahead.size !== 0)
-    setTurn(state, claim, aheadOf(state, claim, { random }), {
+    setTurn(state, key, aheadOf(state, claim, { random }), {
       isFirstOfSize: true,
       isFirm: turn?.isFirm === true,
     });
@@ -140,19 +141,20 @@ export function promoteOverdue({ state, nowMs, random }: Turn): void {
       const higher = ahead.filter(({ role }) => outranks(state, role, claim.role));
       // It must not pass the claims whose turns have begun meanwhile.
       if (higher.length < ahead.length) claims.turns.delete(key);
-      setTurn(state, claim, higher, { isFirstOfSize: true, isFirm: true });
+      setTurn(state, key, higher, { isFirstOfSize: true, isFirm: true });
     }
   }
 }
 
 function setTurn(
   { claims }: MasterState,
-  claim: ClaimRow,
+  key: string,
   clients: readonly Client[],
-  terms: Omit<ClaimTurn, "ahead">,
+  terms: Pick<ClaimTurn, "isFirstOfSize" | "isFirm">,
 ): void {
   claims.work -= ORDER_WORK * clients.length;
-  claims.turns.set(keyOf.claim(claim), { ahead: new Set(clients.map(clientKey)), ...terms });
+  const number = claims.turns.get(key)?.number ?? ++claims.lastTurnNumber;
+  claims.turns.set(key, { ahead: new Set(clients.map(clientKey)), ...terms, number });
 }
 
 /**
@@ -180,8 +182,8 @@ export function isTurnIdle({ claims, index }: MasterState, key: string): boolean
 }
 
 /** Nobody goes before a claim that preempts: its victims were stopped for it alone. */
-export function keepTurn({ claims }: MasterState, key: string): void {
-  claims.turns.set(key, { ahead: new Set(), isFirstOfSize: false, isFirm: true });
+export function keepTurn(state: MasterState, key: string): void {
+  setTurn(state, key, [], { isFirstOfSize: false, isFirm: true });
 }
 
 /** Whether the client already runs work that is as large as what must start at once. */

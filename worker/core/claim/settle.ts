@@ -41,6 +41,7 @@ import { meteredOf, type Promised, promise, quotaObstacle } from "./quota.ts";
 import { nextToScan, scan, survey } from "./search.ts";
 import { HOLDING_MAX, holdersOf, surplusOf } from "./slots.ts";
 import { DISCONNECTED_HOLD_MS, pauseOf, readyMsOf, waitingOf } from "./standing.ts";
+import { restoreTurns, storeTurns } from "./stored-turns.ts";
 
 const PLANNING_WORK_PER_TURN = ALLOCATION_WORK_PER_TURN / 2;
 /** While maintenance is scheduled, its windows come nearer and end without any Change. */
@@ -53,6 +54,7 @@ export function settleClaims(turn: Turn, { mayPlan }: { readonly mayPlan: boolea
   const { state } = turn;
   settleNotices(turn);
   if (state.tables.claim.size === 0 && state.claims.isNew) return 0;
+  if (state.claims.isNew) restoreTurns(state);
   state.claims.isNew = false;
   const budget = mayPlan ? PLANNING_WORK_PER_TURN : 0;
   state.claims.work = budget;
@@ -60,6 +62,7 @@ export function settleClaims(turn: Turn, { mayPlan }: { readonly mayPlan: boolea
   const planner = new Planner(turn);
   do planner.repair();
   while (state.claims.work > 0 && planner.advance());
+  storeTurns(state);
   const { claims } = state;
   claims.answers.clear();
   claims.hasWork = claims.work <= 0 && planner.hasWork();

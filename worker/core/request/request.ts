@@ -89,6 +89,7 @@ function replaceClaims(turn: Turn, frameworkId: FrameworkId, asked: readonly Ask
       position,
       createdMs: known?.createdMs ?? nowMs,
       ticket: known?.ticket ?? (last === undefined ? newSeq(state) : undefined),
+      ...(known?.turn && { turn: known.turn }),
     };
     if (known === undefined || !isSame(known, row)) state.tables.claim.put(row);
     if (known !== undefined) countLaunched(state, row, known.count - row.count);

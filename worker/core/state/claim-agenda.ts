@@ -1,4 +1,7 @@
-/** What the planner of claims has still to do (`claim/settle.ts`). A restart begins afresh. */
+/**
+ * What the planner of claims has still to do (`claim/settle.ts`). A restart begins afresh, except
+ * for the turns that `claim/stored-turns.ts` keeps.
+ */
 
 import type { AgentId } from "../../protocol/ids.ts";
 import { least } from "../../std/least.ts";
@@ -37,6 +40,8 @@ export interface ClaimTurn {
   readonly isFirstOfSize: boolean;
   /** It has won freed resources, preempts or is overdue, so no other client's launch ends it. */
   readonly isFirm: boolean;
+  /** Ascends in the order in which the turns began. */
+  readonly number: number;
 }
 
 /** Offers of an agent's held resources to the clients ahead; see `claim/contest.ts`. */
@@ -105,6 +110,9 @@ export class ClaimAgenda {
   starts = new Map<string, number | undefined>();
   /** By claim, in the order in which their turns began. */
   turns = new Map<string, ClaimTurn>();
+  lastTurnNumber = 0;
+  /** Claims whose rows have a turn. */
+  storedTurns = new Set<string>();
 
   /** By service whose instances finish: until when to expect that; see `claim/blockers.ts`. */
   finishing = new Map<string, number>();

@@ -43,6 +43,15 @@ export interface ClaimRow extends Row {
   readonly abilities?: readonly Ability[];
   /** The time limit of its tasks. */
   readonly limitMs?: number;
+  readonly turn?: StoredTurn | undefined;
+}
+
+/** A `ClaimTurn` that must outlast a restart; see `claim/stored-turns.ts`. */
+export interface StoredTurn {
+  readonly ahead: readonly string[];
+  readonly isFirstOfSize: boolean;
+  readonly isFirm: boolean;
+  readonly number: number;
 }
 
 /** A disruption budget: `keep` healthy tasks of the framework with this key must stay. */
