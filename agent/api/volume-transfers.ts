@@ -1,5 +1,5 @@
 /**
- * Downloads, uploads and measures volumes. The master's side has authorized these calls.
+ * Downloads, uploads, links and measures volumes. The master's side has authorized these calls.
  *
  * An upload is unpacked beside the volume, and replaces it only once it is complete and on disk.
  * It may come in several calls, because a request to a Worker has a limited size.
@@ -12,14 +12,18 @@ import { agentErrors, volumeErrors } from "../../worker/api/agent-errors.ts";
 import type { Answer, ErrorAnswer } from "../../worker/api/answer.ts";
 import { REQUEST_BYTES } from "../../worker/protocol/limits.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
+import type { Linked } from "../../worker/protocol/services/volume-rename.ts";
 import type { Uploaded, VolumeUsage } from "../../worker/protocol/services/volumes.ts";
-import { err, type Result } from "../../worker/std/result.ts";
+import { err, ok, type Result } from "../../worker/std/result.ts";
+import { findBeneath, namesOf } from "../containerizer/cgroups/space/beneath.ts";
 import { measureFolder } from "../containerizer/disk-watch.ts";
+import { makeDirectory } from "../containerizer/host/files.ts";
 import { removeTree, runProgram } from "../containerizer/host/programs.ts";
 import { type VolumeName, volumeKey } from "../core/rows.ts";
 import type { LinkedRequest } from "../host/linked-call.ts";
 import type { Log } from "../host/log.ts";
 import { packFolder, type Unpacked, unpackArchive } from "../host/volume-archive.ts";
+import { hasRest, linkFiles, moveOut } from "../host/volume-links.ts";
 import { makeScratchFolder, makeVolume, replaceVolume, volumePath } from "../host/volumes.ts";
 import type { AgentAnswer } from "./exchange.ts";
 
@@ -60,6 +64,7 @@ export class VolumeTransfers {
 
   async answer(asked: link.VolumeCall, call: Call): Promise<AgentAnswer> {
     const volume = { role: asked.role, persistenceId: asked.measured_id ?? asked.persistence_id };
+    if (asked.link !== undefined) return await this.#link(asked.role, asked.link, call.signal);
     if (asked.measured_id !== undefined) return await this.#measure(volume);
     if (asked.upload === undefined) return this.#download(volume, asked);
     const answer = await this.#takePart(volume, asked.upload, call);
@@ -91,6 +96,74 @@ export class VolumeTransfers {
     const bytes = await this.#measured.get(path);
     if (bytes === undefined) return volumeErrors.VOLUME_FAILED(`du cannot measure ${path}`);
     return json({ used_mb: bytes / 1_048_576 });
+  }
+
+  async #link(role: string, asked: link.VolumeLink, signal: AbortSignal): Promise<Answer> {
+    const scratch = makeScratchFolder(this.#facts.workDirectory);
+    if (!scratch.ok) return volumeErrors.VOLUME_FAILED(scratch.error);
+    try {
+      const linked = await this.#linkIn(scratch.value, role, asked, signal);
+      return linked.ok ? json(linked.value) : volumeErrors.LINK_REFUSED(linked.error);
+    } finally {
+      void removeTree(scratch.value);
+    }
+  }
+
+  async #linkIn(
+    scratch: string,
+    role: string,
+    { id, from_role = role, from_id, base_id, from_folder = "", to_folder = "" }: link.VolumeLink,
+    signal: AbortSignal,
+  ): Promise<Result<Linked, string>> {
+    const { workDirectory, stateOf, log } = this.#facts;
+    const [from, names] = [namesOf(from_folder), namesOf(to_folder)];
+    if (!from || !names) return err("a folder must be a relative path inside its volume");
+    const volume = { role, persistenceId: id };
+    const inputs = [
+      ...(from_id ? [{ role: from_role, persistenceId: from_id }] : []),
+      ...(from_id && base_id ? [{ role, persistenceId: base_id }] : []),
+    ];
+    const removesFolder = !from_id && names.length > 0;
+    const obstacle = (): string | undefined => {
+      const isReady = (it: VolumeName) =>
+        stateOf(it) === "IDLE" || (removesFolder && stateOf(it) === "IN_USE");
+      const busy = [volume, ...inputs].find((it) => !isReady(it));
+      if (busy && stateOf(busy) === "RECOVERING") return "the agent is still starting";
+      return busy && `the volume '${busy.persistenceId}' is in use, or is not on this agent`;
+    };
+    const early = obstacle();
+    if (early) return err(early);
+    const folders: string[] = [];
+    for (const it of [volume, ...inputs]) {
+      const folder = makeVolume(workDirectory, it);
+      if (!folder.ok) return folder;
+      folders.push(folder.value);
+    }
+    const [[own = "", path, base], data] = [folders, join(scratch, "data")];
+    if (path === undefined) {
+      makeDirectory(data, 0o755);
+      const removed = removesFolder
+        ? moveOut({ volume: own, names }, join(data, "old"))
+        : replaceVolume(workDirectory, volume, data);
+      return removed.ok ? ok({ has_rest: false }) : removed;
+    }
+    const found = findBeneath(path, from);
+    if (!found.ok) return err(`the volume has no folder '${from_folder}' (${found.error})`);
+    if (!found.value.isFolder && names.length === 0)
+      return err(`'${from_folder}' is a file, so it cannot become a whole volume`);
+    const source = { volume: path, names: from };
+    const has_rest = hasRest(source);
+    const linked = await linkFiles(source, { scratch, base, names }, signal);
+    const synced = linked.ok
+      ? await runProgram(["sync", "-f", scratch], { directory: scratch })
+      : linked;
+    if (!synced.ok) return synced;
+    // Nothing is awaited from here on, so no task can start between the check and the swap.
+    const late = signal.aborted ? "the caller has left" : obstacle();
+    const replaced = late ? err(late) : replaceVolume(workDirectory, volume, data);
+    if (!replaced.ok) return replaced;
+    log(`linked the files of volume ${from_id} into volume ${id}`);
+    return ok({ has_rest });
   }
 
   #download(volume: VolumeName, asked: link.VolumeCall): AgentAnswer {
@@ -219,7 +292,7 @@ async function skipRest(body: Call["body"]): Promise<void> {
   }
 }
 
-function json(body: Uploaded | VolumeUsage): Answer {
+function json(body: Uploaded | VolumeUsage | Linked): Answer {
   const headers = { "Content-Type": "application/json" };
   return { status: 200, headers, body: JSON.stringify(body) };
 }

@@ -91,6 +91,7 @@ test(
       "GET /volumes/usage 404",
       "GET /volumes/archive 404",
       "PUT /volumes/archive 404",
+      "POST /volumes/link 404",
     ]);
     // All other filtered reads have something to hide. `sight.test.ts` covers the master's here.
     const blank = outcomes.filter(

@@ -246,12 +246,15 @@ export const volumeErrors = {
       `started. ${UNCHANGED}`,
   }),
   ...withStatus(422, {
+    LINK_REFUSED: (why: string) => `Cannot take the files: ${why}. ${UNCHANGED}`,
     ARCHIVE_REFUSED: (why: string) => `The archive was rejected: ${why}. ${UNCHANGED}`,
   }),
   ...withStatus(500, {
     VOLUME_FAILED: (why: string) => `The volume transfer failed on the agent: ${why}.`,
   }),
   ...withStatus(501, {
+    LINK_UNKNOWN: (agent: { id: string; hostname?: string }) =>
+      `Agent ${agentLabel(agent)} is too old to rename volumes. Run: rimrock agent upgrade ${shortId(agent.id)}`,
     VOLUME_CALL_UNKNOWN: (agent: { id: string; hostname?: string }) =>
       `Agent ${agentLabel(agent)} is too old to transfer volumes. Run: rimrock agent upgrade ${shortId(agent.id)}`,
   }),

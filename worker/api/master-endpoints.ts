@@ -225,6 +225,11 @@ export const masterEndpoints = {
     permission: BUILT_IN_CHANGE.permission,
     errors: [relayErrors, volumeErrors],
   },
+  "/volumes/link": {
+    kind: "STREAM",
+    permission: BUILT_IN_CHANGE.permission,
+    errors: [relayErrors, volumeErrors],
+  },
   "/volumes/*": definitions("services"),
   "/blobs/check": upload,
   "/blobs/part": upload,

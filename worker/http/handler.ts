@@ -36,6 +36,7 @@ export type Outcome<T> = Success<T> | ErrorAnswer;
 type Unread =
   | RawRoute
   | "GET /volumes/usage"
+  | "POST /volumes/link"
   | `${string} /agent/:agent/${"upgrade" | "port-forward"}`;
 export type Reply<R extends EdgeRoute> = R extends Unread ? EdgeAnswer : Outcome<ResponseOf<R>>;
 export type Handler<R extends EdgeRoute> = (context: ContextOf<R>) => Reply<R> | Promise<Reply<R>>;

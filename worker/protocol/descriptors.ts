@@ -426,7 +426,8 @@ export const messageRows: Readonly<Record<string, readonly FieldRow[]>> = {
   "rimrock.link.PortForward": [["id",1,"string","required","",false], ["ports",2,"message:rimrock.link.ForwardedPort","repeated","",false]],
   "rimrock.link.ForwardedPort": [["number",1,"uint32","required","",false], ["name",2,"string","optional","",false], ["selector",3,"string","required","",false], ["is_host_port",4,"bool","optional","",false]],
   "rimrock.link.TunnelFrame": [["type",1,"enum:rimrock.link.TunnelFrame.Type","optional","",false], ["sequence",2,"double","optional","",false], ["connection",3,"uint32","optional","",false], ["port",4,"uint32","optional","",false], ["credit",5,"uint32","optional","",false], ["data",6,"bytes","optional","",false], ["message",7,"string","optional","",false]],
-  "rimrock.link.VolumeCall": [["role",1,"string","required","",false], ["persistence_id",2,"string","required","",false], ["is_live",3,"bool","optional","",false], ["upload",4,"message:rimrock.link.VolumeUpload","optional","",false], ["measured_id",5,"string","optional","",false]],
+  "rimrock.link.VolumeCall": [["role",1,"string","required","",false], ["persistence_id",2,"string","required","",false], ["is_live",3,"bool","optional","",false], ["upload",4,"message:rimrock.link.VolumeUpload","optional","",false], ["measured_id",5,"string","optional","",false], ["link",6,"message:rimrock.link.VolumeLink","optional","",false]],
+  "rimrock.link.VolumeLink": [["id",1,"string","required","",false], ["from_role",2,"string","optional","",false], ["from_id",3,"string","optional","",false], ["from_folder",4,"string","optional","",false], ["to_folder",5,"string","optional","",false], ["base_id",6,"string","optional","",false]],
   "rimrock.link.VolumeUpload": [["key",1,"string","required","",false], ["offset",2,"double","required","",false], ["more",3,"bool","optional","",false], ["size_mb",4,"double","required","",false], ["keeps_set_id",5,"bool","optional","",false]],
   "rimrock.link.UpgradeCall": [["start",1,"message:rimrock.link.Upgrade","optional","",false]],
   "rimrock.link.Upgrade": [["sha256",1,"string","required","",false], ["timeout_ms",2,"uint32","optional","",false], ["trial_ms",3,"uint32","optional","",false]],
@@ -1020,6 +1021,7 @@ export interface Messages {
   "rimrock.link.ForwardedPort": messages.ForwardedPort;
   "rimrock.link.TunnelFrame": messages.TunnelFrame;
   "rimrock.link.VolumeCall": messages.VolumeCall;
+  "rimrock.link.VolumeLink": messages.VolumeLink;
   "rimrock.link.VolumeUpload": messages.VolumeUpload;
   "rimrock.link.UpgradeCall": messages.UpgradeCall;
   "rimrock.link.Upgrade": messages.Upgrade;

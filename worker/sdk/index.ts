@@ -17,6 +17,7 @@ export type { ServiceEndpoints } from "../protocol/services/endpoints.ts";
 export type { GroupFile } from "../protocol/services/group.ts";
 export type { Pod, PodFile } from "../protocol/services/pod.ts";
 export type { RunSpec, ServiceFile } from "../protocol/services/run-spec.ts";
+export type { VolumeRename } from "../protocol/services/volume-rename.ts";
 export type { ShortJob, ShortRun, ShortService } from "../protocol/short-form.ts";
 export { AGENT_LOG_PATH } from "../protocol/task-output.ts";
 export { isTerminal } from "../protocol/task-state.ts";
@@ -114,5 +115,6 @@ export {
 export { backUpService, listBackups } from "./volume-operations/backups.ts";
 export { moveVolume } from "./volume-operations/move.ts";
 export type { VolumeCallbacks, VolumeQuestion } from "./volume-operations/operation.ts";
+export { type Renamed, renameVolume } from "./volume-operations/rename.ts";
 export type { Replaced } from "./volume-operations/replace.ts";
 export { type Restored, type RestoreOptions, restoreService } from "./volume-operations/restore.ts";

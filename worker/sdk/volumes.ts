@@ -4,6 +4,12 @@ import { REQUEST_BYTES } from "../protocol/limits.ts";
 import type { PageRequest } from "../protocol/services/answers.ts";
 import type { BackupRequest, BackupTask } from "../protocol/services/backups.ts";
 import type {
+  Linked,
+  RenamePlan,
+  VolumeLink,
+  VolumeRename,
+} from "../protocol/services/volume-rename.ts";
+import type {
   Uploaded,
   Volume,
   VolumeFilter,
@@ -49,9 +55,28 @@ export class Volumes extends RouteGroup {
    */
   attach(
     id: string,
-    options: { instance?: string | undefined } & CallOptions = {},
+    options: {
+      instance?: string | undefined;
+      source?: "delete" | "keep" | undefined;
+    } & CallOptions = {},
   ): Promise<VolumeList> {
     return this.routes.call("POST /volumes/attach", { ...options, id });
+  }
+
+  /**
+   * The first step of `renameVolume`: creates the temporary volume with the new name. Fill it with
+   * `link`, and attach it with the option `source`. With `plan`, this only checks the rename.
+   */
+  startRename(rename: VolumeRename & { plan?: boolean } & CallOptions): Promise<RenamePlan> {
+    return this.routes.call("POST /volumes/rename", rename);
+  }
+
+  /** Replaces a volume's files with hard links to another's on its agent. There is no timeout. */
+  link(
+    id: string,
+    { signal = new AbortController().signal, ...link }: Omit<VolumeLink, "id"> & CallOptions,
+  ): Promise<Linked> {
+    return this.routes.call("POST /volumes/link", { ...link, id, signal });
   }
 
   /**
@@ -69,7 +94,7 @@ export class Volumes extends RouteGroup {
   /** Deletes unused volumes with their data. With `plan`, only reports what would be deleted. */
   delete(
     ids: readonly string[],
-    options: { plan?: boolean } & CallOptions = {},
+    options: { plan?: boolean; temporary?: boolean | undefined } & CallOptions = {},
   ): Promise<VolumeList> {
     return this.routes.call("POST /volumes/delete", { ...options, id: ids });
   }

@@ -258,6 +258,64 @@ ${NAMING}`,
   },
 });
 
+const folderFlag = (help: string) => ({ kind: "text", placeholder: "PATH", help }) as const;
+
+const renameCommand = defineCommand({
+  name: "volume rename",
+  summary: "Give a volume another name, group or service, without copying its data",
+  description: `Run it before or after you apply the definition with the new name; a plan that would leave data
+behind prints the command. Services that mount the old name are stopped until you apply. Services
+that mount the new name restart on the data, and the volume that they had is kept, detached.
+If the command is interrupted, repeat it.
+
+${NAMING}`,
+  flags: {
+    group: {
+      kind: "text",
+      placeholder: "GROUP",
+      help: "make it a shared volume of this group (default: its own group)",
+    },
+    service: { kind: "text", placeholder: "SERVICE", help: "make it this service's own volume" },
+    instance: {
+      kind: "text",
+      placeholder: "NAME",
+      help: "instance that gets it, if the service has several",
+    },
+    role: {
+      kind: "text",
+      placeholder: "ROLE",
+      help: "role of the services that will mount it, if that differs",
+    },
+    "from-folder": folderFlag("take only this folder of the volume (the old mount's subPath)"),
+    "to-folder": folderFlag("put the files in this folder (the new mount's subPath)"),
+    ...yesFlag,
+  },
+  operands: { kind: "words", placeholder: "VOLUME NAME" },
+  examples: [
+    "rimrock volume rename 4c1f09ab/data pgdata",
+    "rimrock volume rename 4c1f09ab/data data --group /store",
+    "rimrock volume rename 4c1f09ab/data data --service /shop/postgres",
+  ],
+  run: async ({ yes, "from-folder": from_folder, "to-folder": to_folder, ...target }, context) => {
+    const [id, name, extra] = context.operands.words;
+    if (!id || !name || extra !== undefined) return failUsage("specify a volume and its new name");
+    const { group, service, instance, role } = target;
+    const asked = { id, name, group, service, instance, role, from_folder, to_folder };
+    const { renameVolume } = await import("../../../worker/sdk/volume-operations/rename.ts");
+    const done = await withPrompts(context, { yes }, (callbacks) =>
+      renameVolume(context.operator, asked, callbacks),
+    );
+    const [old, { stopped }] = [done.replaced.map((it) => it.name).join(" "), done];
+    const lines = [
+      `Renamed ${id} to ${described(done.volume)}.`,
+      old && `The replaced volume is kept. To delete it, run: rimrock volume delete ${old}`,
+      stopped.length > 0 &&
+        `Stopped ${stopped.join(", ")}. Now apply the definition with the new name.`,
+    ];
+    return printDone(context, lines.filter(Boolean).join("\n"), done);
+  },
+});
+
 const attach = defineCommand({
   name: "volume attach",
   summary: "Attach a detached volume to its service",
@@ -329,7 +387,7 @@ be deleted together, so specify all of them.`,
 });
 
 export const volumeCommands = [
-  ...[list, show, download, upload, move, create, attach, remove],
+  ...[list, show, download, upload, move, renameCommand, create, attach, remove],
   ...backupCommands,
 ];
 

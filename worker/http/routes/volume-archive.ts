@@ -1,7 +1,7 @@
 /**
  * `/volumes/archive`: streams a volume's data between the caller and its agent. The services
  * framework knows whose volume it is, so it authorizes each request; the data does not pass it.
- * `/volumes/usage` takes the same way.
+ * `/volumes/usage` and `/volumes/link` take the same way.
  */
 
 import { entranceErrors } from "../../api/access-errors.ts";
@@ -12,7 +12,9 @@ import { refusedCall } from "../../api/master-errors.ts";
 import { anyText, truth, wholeNumber } from "../../api/parameters.ts";
 import type { AgentId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
+import type { VolumeLink } from "../../protocol/services/volume-rename.ts";
 import type { Volume, VolumeUse } from "../../protocol/services/volumes.ts";
+import { defined } from "../../std/assert.ts";
 import type { EdgeAnswer, EdgeContext } from "../context.ts";
 import { type Handlers, readQuery } from "../handler.ts";
 import { isCrossSite } from "../shown.ts";
@@ -41,6 +43,17 @@ export const volumeArchiveRoutes = {
     const part = { key: key.slice(0, 128), offset: from, more };
     return transfer(context, { id, use: "upload", part, body: body ?? new Blob([]).stream() });
   },
+  "POST /volumes/link": (context) => {
+    const { headers, url } = context.req.raw;
+    if (context.var.principal.proof === undefined && isCrossSite(headers, url))
+      return entranceErrors.CROSS_SITE_CHANGE();
+    const folders = { from_folder: anyText, to_folder: anyText };
+    const query = readQuery(context, { id: anyText, from: anyText, base: anyText, ...folders });
+    if (!query.ok) return query.error;
+    const { id, ...link } = query.value;
+    // A folder may be removed while tasks use the others. The agent checks all other cases.
+    return transfer(context, { id, use: "download-live", link });
+  },
 } satisfies Partial<Handlers>;
 
 interface Transfer {
@@ -48,29 +61,34 @@ interface Transfer {
   /** Without it, the volume is only measured, which its viewers may do. */
   readonly use?: VolumeUse;
   readonly part?: Pick<link.VolumeUpload, "key" | "offset" | "more">;
+  readonly link?: Omit<VolumeLink, "id">;
   readonly body?: ReadableStream<Uint8Array>;
 }
 
 async function transfer(context: EdgeContext, asked: Transfer): Promise<EdgeAnswer> {
-  const { id = "", use, part, body } = asked;
+  const { id = "", use, part, link, body } = asked;
   const { cluster, principal } = context.var;
   const reading = use ? "DOWNLOAD_VOLUME" : "GET_CONTAINERS";
-  const type = part ? (part.more ? "UPLOAD_VOLUME_PART" : "UPLOAD_VOLUME") : reading;
+  const type = part || link ? (part?.more ? "UPLOAD_VOLUME_PART" : "UPLOAD_VOLUME") : reading;
   const { permission } = use ? BUILT_IN_CHANGE : masterEndpoints["/volumes/usage"];
   const caller = await cluster.master.admit(principal, type, permission);
   if (!caller.ok) return refusedCall(caller.error);
   const { url } = context.req;
-  const checked = await cluster.framework("services").request({
-    type: "VISIT",
-    caller: caller.value,
-    clusterUrl: new URL(url).origin + targetOf(url).prefix,
-    method: "GET",
-    path: `/volumes/volume?${new URLSearchParams({ id, ...(use && { use }) })}`,
-    headers: {},
-  });
-  if (checked.status === 403) await cluster.master.agentRefused(principal, type);
-  if (!checked.ok) return checked;
-  const volume: Volume = JSON.parse(await checked.text());
+  const volumes = new Map<string | undefined, Volume>();
+  for (const each of [id, link?.from, link?.base].flatMap((it) => it ?? [])) {
+    const checked = await cluster.framework("services").request({
+      type: "VISIT",
+      caller: caller.value,
+      clusterUrl: new URL(url).origin + targetOf(url).prefix,
+      method: "GET",
+      path: `/volumes/volume?${new URLSearchParams({ id: each, ...(use && { use }) })}`,
+      headers: {},
+    });
+    if (checked.status === 403) await cluster.master.agentRefused(principal, type);
+    if (!checked.ok) return checked;
+    volumes.set(each, JSON.parse(await checked.text()));
+  }
+  const volume = defined(volumes.get(id), "it was just found");
   // The framework has it from the master.
   const agentId = volume.agent_id as AgentId;
   const found = await cluster.master.relayOf(agentId, principal, type);
@@ -80,12 +98,19 @@ async function transfer(context: EdgeContext, asked: Transfer): Promise<EdgeAnsw
   const call = {
     // An older agent sees only this, and answers 501.
     call: { type: "UNKNOWN" },
-    volume: volumeCall(volume, asked, { isTenant: caller.value.kind === "framework" }),
+    volume: link
+      ? linkCall(volume, link, volumes)
+      : volumeCall(volume, asked, { isTenant: caller.value.kind === "framework" }),
     request_id: principal.requestId,
     ...(principal.proof && { proof: principal.proof }),
   } as const;
   const answer = await cluster.relay(relayId).call(relayId, agentId, call, body);
   if (!(answer instanceof Response)) return relayErrors[answer](agentId);
+  const agent = { id: agentId, hostname: volume.hostname ?? "" };
+  if (link && answer.status === 404) {
+    await answer.body?.cancel();
+    return volumeErrors.LINK_UNKNOWN(agent);
+  }
   if (answer.status !== 501) {
     // A client with single sign-on calls this agent to keep a long download open.
     const named = new Response(answer.body, answer);
@@ -93,7 +118,21 @@ async function transfer(context: EdgeContext, asked: Transfer): Promise<EdgeAnsw
     return named;
   }
   await answer.body?.cancel();
-  return volumeErrors.VOLUME_CALL_UNKNOWN({ id: agentId, hostname: volume.hostname ?? "" });
+  return volumeErrors.VOLUME_CALL_UNKNOWN(agent);
+}
+
+function linkCall(
+  { role, id }: Volume,
+  { from, base, from_folder = "", to_folder = "" }: Omit<VolumeLink, "id">,
+  volumes: ReadonlyMap<string | undefined, Volume>,
+): link.VolumeCall {
+  const [source, based] = [volumes.get(from), volumes.get(base)];
+  const others = {
+    ...(source && { from_role: source.role, from_id: source.id }),
+    ...(based && { base_id: based.id }),
+  };
+  // An agent that cannot link finds no volume, and answers 404, which one that can never does.
+  return { role, persistence_id: "", link: { id, from_folder, to_folder, ...others } };
 }
 
 function volumeCall(

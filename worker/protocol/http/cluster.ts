@@ -5,6 +5,7 @@ import type * as link from "../link/messages.ts";
 import type { ProbeQuery, ProbeResult } from "../probe.ts";
 import type { AddedHook, HookAttempt, HookList, ListedHook } from "../records/hooks.ts";
 import type * as rimrock from "../rimrock/operator.ts";
+import type { Linked, VolumeLink } from "../services/volume-rename.ts";
 import type { OfVolume, Uploaded, UploadPart, VolumeUsage } from "../services/volumes.ts";
 import type { OutputStream } from "../task-output.ts";
 
@@ -86,6 +87,8 @@ export interface ClusterRoutes {
     upload: "application/octet-stream";
     response: Uploaded;
   };
+  /** Replace a volume's content with hard links to the files of another on the same agent */
+  "POST /volumes/link": { query: VolumeLink; response: Linked };
   /** Find which blobs (image layers and large files) a role lacks, and keep the others for a day */
   "POST /blobs/check": {
     query: OfRole;

@@ -8,6 +8,7 @@ import type { BackupRequest, BackupTask } from "../services/backups.ts";
 import type { EndpointFilter, EndpointPage } from "../services/endpoints.ts";
 import type { OneOff, OneOffRequest } from "../services/one-off.ts";
 import type { RunSpec, ServiceFile } from "../services/run-spec.ts";
+import type { RenamePlan, VolumeRename } from "../services/volume-rename.ts";
 import type * as volumes from "../services/volumes.ts";
 import type { ShortJob, ShortRun, ShortService } from "../short-form.ts";
 
@@ -162,8 +163,17 @@ export interface ServiceRoutes {
   };
   /** Attach detached volumes to their service, replacing those of a stopped instance */
   "POST /volumes/attach": {
-    query: volumes.OfVolume & { readonly instance?: string | undefined };
+    query: volumes.OfVolume & {
+      readonly instance?: string | undefined;
+      /** For the last step of a rename: what becomes of the volume with the old name. */
+      readonly source?: "delete" | "keep" | undefined;
+    };
     response: volumes.Volumes;
+  };
+  /** Start to rename a volume: create a temporary one with the new name, to link and then attach */
+  "POST /volumes/rename": {
+    query: VolumeRename & { readonly plan?: boolean };
+    response: RenamePlan;
   };
   /** Stop the writers of the volumes that a detached one would replace for 60 s, and list those */
   "POST /volumes/pause": {
@@ -172,7 +182,12 @@ export interface ServiceRoutes {
   };
   /** Delete unused volumes and their data */
   "POST /volumes/delete": {
-    query: { readonly id: readonly string[]; readonly plan?: boolean };
+    query: {
+      readonly id: readonly string[];
+      readonly plan?: boolean;
+      /** Refuse unless they are incomplete copies from a move, restore or rename. */
+      readonly temporary?: boolean | undefined;
+    };
     response: volumes.Volumes;
   };
   /** Start to back up a service's volumes, list its backups, or restore one into empty volumes */

@@ -302,6 +302,17 @@ export interface VolumeCall {
   readonly is_live?: boolean;
   readonly upload?: VolumeUpload;
   readonly measured_id?: string;
+  readonly link?: VolumeLink;
+}
+
+/** `rimrock.link.VolumeLink` */
+export interface VolumeLink {
+  readonly id: string;
+  readonly from_role?: string;
+  readonly from_id?: string;
+  readonly from_folder?: string;
+  readonly to_folder?: string;
+  readonly base_id?: string;
 }
 
 /** `rimrock.link.VolumeUpload` */

@@ -7,6 +7,7 @@ import type { PublishedPort } from "./network-options.ts";
 import type { OfflineMode } from "./policies.ts";
 import type { RunSpec } from "./run-spec.ts";
 import type { Labels, Sizes } from "./task-fields.ts";
+import type { LeftData } from "./volume-rename.ts";
 import type { Volume } from "./volumes.ts";
 
 /** A service has the first of these states that applies. */
@@ -294,6 +295,8 @@ export interface PlannedService {
   readonly destroys_data: boolean;
   /** Sentences about fields and labels that have no effect, and about the running instances. */
   readonly warnings?: readonly string[] | undefined;
+  /** The warnings about mounts that start empty, with the renames that would fill them. */
+  readonly left_data?: readonly LeftData[] | undefined;
   /** Where routers and proxies serve it, if anywhere: its `.localhost` name, then its hosts. */
   readonly urls?: readonly string[] | undefined;
   /** The fixed ports that it opens on machines. */

@@ -25,14 +25,19 @@ export interface Filling {
   stopWriters(): Promise<readonly Volume[]>;
 }
 
-export interface Replacement {
+export interface Replacement extends Filler {
   readonly service: string;
   /** An agent's id, or "auto". */
   readonly agent: string;
   readonly member?: number | undefined;
+}
+
+interface Filler {
   /** The one to replace, if the service has several with volumes of their own. */
   readonly instance?: string | undefined;
   fill(filling: Filling): Promise<void>;
+  /** For a rename: what becomes of the old volume, which depends on what `fill` has found. */
+  source?(): "delete" | "keep";
 }
 
 /** The result of a move or a restore. */
@@ -49,22 +54,12 @@ export async function replaceVolumes(
 ): Promise<Replaced> {
   const { service, agent, member } = replacement;
   const asked = await context.operator.volumes.create(service, { agent, member, temporary: true });
-  const abort = new AbortController();
-  const interrupt = (): void => abort.abort(new SchedulerError("ABORTED", "interrupted"));
-  context.signal?.addEventListener("abort", interrupt);
-  let done: Replaced;
-  try {
-    failIfAborted(context.signal);
-    done = await fillAndAttach(context, replacement, asked.volumes, abort);
-  } catch (cause) {
-    const error = abort.signal.aborted ? abort.signal.reason : cause;
-    await discard(context, asked.volumes);
-    throw error;
-  } finally {
-    abort.abort();
-    context.signal?.removeEventListener("abort", interrupt);
-  }
-  await untilStarted(context, done);
+  const done = await attachFilled(context, asked.volumes, replacement);
+  const [old] = done.replaced;
+  const undo =
+    old && `; to undo that, stop the services and run: rimrock volume attach ${old.name}`;
+  context.onProgress?.(`Attached the new volumes${undo ?? ""}`);
+  await untilStarted(context, done.volumes);
   const [volumes, replaced] = await Promise.all([
     reread(context, done.volumes),
     reread(context, done.replaced),
@@ -72,9 +67,31 @@ export async function replaceVolumes(
   return { volumes, replaced };
 }
 
+/** Deletes the temporary volumes `asked`, unless they get attached. */
+export async function attachFilled(
+  context: Context,
+  asked: readonly Volume[],
+  filler: Filler,
+): Promise<Replaced> {
+  const abort = new AbortController();
+  const interrupt = (): void => abort.abort(new SchedulerError("ABORTED", "interrupted"));
+  context.signal?.addEventListener("abort", interrupt);
+  try {
+    failIfAborted(context.signal);
+    return await fillAndAttach(context, filler, asked, abort);
+  } catch (cause) {
+    const error = abort.signal.aborted ? abort.signal.reason : cause;
+    await discard(context, asked, { isRename: filler.source !== undefined });
+    throw error;
+  } finally {
+    abort.abort();
+    context.signal?.removeEventListener("abort", interrupt);
+  }
+}
+
 async function fillAndAttach(
   context: Context,
-  { instance, fill }: Replacement,
+  { instance, fill, source }: Filler,
   asked: readonly Volume[],
   abort: AbortController,
 ): Promise<Replaced> {
@@ -95,22 +112,32 @@ async function fillAndAttach(
     }
   };
   const stop = async (): Promise<readonly Volume[]> => {
-    let old = (await pause()).filter(({ state }) => state !== "creating");
+    const old = (await pause()).filter(({ state }) => state !== "creating");
     void renew();
     if (old.length > 0) context.onProgress?.(`Stopping ${usersOf(old).join(", ")}`);
-    while (old.some(({ state, why }) => state === "in-use" && !why)) {
-      await sleep(clock, POLL_MS, signal);
-      signal.throwIfAborted();
-      old = await reread(context, old);
-    }
-    return old;
+    return await untilUnused(context, old, signal);
   };
   let stopping: Promise<readonly Volume[]> | undefined;
   const stopWriters = () => (stopping ??= stop());
   await fill({ volumes, signal, stopWriters });
   const replaced = await stopWriters();
   signal.throwIfAborted();
-  return { ...(await api.attach(id, { instance })), replaced };
+  return { ...(await api.attach(id, { instance, source: source?.() })), replaced };
+}
+
+/** Waits until no reachable task has the volumes mounted. */
+export async function untilUnused(
+  context: Context,
+  volumes: readonly Volume[],
+  signal: AbortSignal,
+): Promise<readonly Volume[]> {
+  let now = volumes;
+  while (now.some(({ state, why }) => state === "in-use" && !why)) {
+    await sleep(context.operator.clock, POLL_MS, signal);
+    signal.throwIfAborted();
+    now = await reread(context, now);
+  }
+  return now;
 }
 
 /** Some may still be in the state `creating`, if their agent has had no room for 30 s. */
@@ -128,30 +155,34 @@ export async function untilCreated(
 }
 
 /** Deleting the new volumes also ends the pause. */
-async function discard(context: Context, asked: readonly Volume[]): Promise<void> {
+async function discard(
+  context: Context,
+  asked: readonly Volume[],
+  { isRename }: { isRename: boolean },
+): Promise<void> {
   try {
     // Only the response to the last step may have been lost.
     const volumes = await reread(context, asked);
-    if (volumes.some(({ state }) => state === "idle" || state === "in-use"))
+    if (volumes.some(({ state }) => state === "idle" || state === "in-use" || state === "kept"))
       return context.onWarning?.("The new volumes are attached. See: rimrock volume list");
-    await context.operator.volumes.delete(volumes.map(({ id }) => id));
+    // After a rename they have the only copy of the data, and its last step may yet arrive.
+    await context.operator.volumes.delete(
+      volumes.map(({ id }) => id),
+      { temporary: isRename || undefined },
+    );
     context.onProgress?.("Deleted the new volumes; the old ones stay attached");
   } catch (cause) {
     context.onWarning?.(`Cannot delete the new volumes: ${reasonOf(cause)}`);
   }
 }
 
-async function untilStarted(context: Context, done: Replaced): Promise<void> {
+export async function untilStarted(context: Context, volumes: readonly Volume[]): Promise<void> {
   const { services, clock } = context.operator;
-  const [old] = done.replaced;
-  const undo =
-    old && `; to undo that, stop the services and run: rimrock volume attach ${old.name}`;
-  context.onProgress?.(`Attached the new volumes${undo ?? ""}`);
-  for (const id of usersOf(done.volumes)) {
+  for (const id of usersOf(volumes)) {
     for (let polls = 1, said = ""; ; polls++) {
       const { counts, definition, instances, why = "" } = await services.get(id);
       // The service's other instances may be down for reasons of their own.
-      const own = instances.find((it) => done.volumes.some((each) => each.instance_id === it.id));
+      const own = instances.find((it) => volumes.some((each) => each.instance_id === it.id));
       if (own?.state === "running" || own?.state === "stopped") break;
       if (definition.rimrock.step || counts.ready >= counts.wanted) break;
       if (polls === START_POLLS) fail(`${id} has its new volumes, but is not ready. ${why}`);

@@ -8,6 +8,7 @@ import { refuse } from "../../route.ts";
 import type { ChangeRequest } from "../core/commands.ts";
 import { type ChangePlan, planChange } from "../core/deploying/plan.ts";
 import { groupOf, lockOf, seesScopes, treeOf } from "../core/selectors.ts";
+import { countBeforeRename } from "../core/volumes/rename.ts";
 import { checkFit, type Fit } from "../fit/fit.ts";
 import { ROOT } from "../model/ids.ts";
 import type { Reading } from "../model/tree.ts";
@@ -27,6 +28,7 @@ export function readingOf(visit: ServicesVisit): Reading {
     tree: treeOf(visit.state()),
     defaultRole: defaultRoleOf(visit.caller),
     clusterHost: new URL(visit.clusterUrl).hostname,
+    countBeforeRename: (id, mounted) => countBeforeRename(visit.state(), id, mounted),
   };
 }
 

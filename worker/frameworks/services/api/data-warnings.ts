@@ -2,36 +2,26 @@
 
 import { IMAGE_VOLUMES } from "../../../protocol/project-files.ts";
 import { instancesOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
-import type { Volume } from "../../../protocol/services/volumes.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { maySee } from "../../core/rights.ts";
 import type { ChangePlan, ServiceChange } from "../core/deploying/plan.ts";
 import { entryBefore, storedVersions } from "../core/deploying/versions.ts";
-import { isAbandoned } from "../core/facts/copies.ts";
-import { findShared } from "../core/facts/shared-volumes.ts";
 import type { Definition, Deployment } from "../core/rows.ts";
 import { affectedIds, instancesOfService, ownedOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import { instancesWithData } from "../core/volumes/own.ts";
-import { backedUpVolumesOf, volumeNamesOf, withCurrentBackup } from "../model/backup.ts";
+import { backedUpVolumesOf, withCurrentBackup } from "../model/backup.ts";
 import { changeKind } from "../model/difference.ts";
-import { parentOf } from "../model/ids.ts";
-import { type Mount, mountLabel, mountsOf } from "../model/mounts.ts";
+import { mountLabel, mountsOf } from "../model/mounts.ts";
 import type { ServicesVisit } from "./asking.ts";
-
-const VOLUMES_NAMED = 3;
 
 /** By service ID. */
 export function dataWarnings(
   visit: ServicesVisit,
   plan: ChangePlan,
-  {
-    isRollBack,
-    listVolumes,
-  }: { isRollBack: boolean | undefined; listVolumes(): readonly Volume[] },
+  { isRollBack }: { isRollBack: boolean | undefined },
 ): ReadonlyMap<string, readonly string[]> {
   const state = visit.state();
-  let unused: readonly UnusedVolume[] | undefined;
   function* warningsOf({ before, spec }: ServiceChange): Iterable<string> {
     if (spec === undefined || (before && !maySee(visit.caller, ownedOf(before)))) return;
     if (before) yield* mountWarnings(before.spec, spec);
@@ -39,10 +29,6 @@ export function dataWarnings(
     if (before) yield* scalingWarnings(state, before.spec, spec);
     const backedUp = before?.spec.rimrock.backup ? before.spec : lastBackedUp(visit, spec);
     if (backedUp) yield* backupWarnings(backedUp, spec);
-    for (const mount of newVolumes(state, before?.spec, spec)) {
-      unused ??= unusedVolumes(listVolumes(), plan).filter((it) => !isReplaced(state, it));
-      yield* emptyWarnings(spec, mount, unused);
-    }
   }
   return new Map(plan.services.map((it) => [it.id, [...new Set(warningsOf(it))]]));
 }
@@ -124,52 +110,4 @@ function lastBackedUp(visit: ServicesVisit, { id, rimrock }: RunSpec): RunSpec |
       return old.spec;
   }
   return undefined;
-}
-
-function newVolumes(state: State, before: RunSpec | undefined, spec: RunSpec): readonly Mount[] {
-  return mountsOf(spec).filter(({ kind, name, key }) => {
-    if (before && mountsOf(before).some((it) => it.key === key)) return false;
-    return kind === "shared volume" ? !findShared(state, spec, name) : kind === "volume";
-  });
-}
-
-/** `isLeft`: this plan takes away its last user. */
-type UnusedVolume = Volume & { readonly isLeft: boolean };
-
-function unusedVolumes(all: readonly Volume[], { services }: ChangePlan): readonly UnusedVolume[] {
-  const names = new Map(services.map(({ id, spec }) => [id, spec ? volumeNamesOf(spec) : []]));
-  return all.flatMap((volume) => {
-    const { service, shared_by: users = [service], path, state } = volume;
-    const isLeft = users.length > 0 && users.every((id) => names.get(id)?.includes(path) === false);
-    return isLeft || (state !== "in-use" && state !== "creating") ? { ...volume, isLeft } : [];
-  });
-}
-
-/** No new instance starts on such a copy. */
-function isReplaced(state: State, { instance_id: id }: Volume): boolean {
-  const row = state.strays.get(id);
-  return row?.kind === "VOLUME" && !row.isKept && isAbandoned(state, id);
-}
-
-/** A rename keeps the volume's name or its group, or leaves the old volume in the same plan. */
-function* emptyWarnings(
-  spec: RunSpec,
-  mount: Mount,
-  unused: readonly UnusedVolume[],
-): Iterable<string> {
-  const group = parentOf(spec.id);
-  // The plan says elsewhere whether it can reattach such a volume.
-  const holder = mount.kind === "volume" ? spec.id : group;
-  if (unused.some(({ service, path }) => service === holder && path === mount.name)) return;
-  const earlier = unused.filter(({ service, shared_by, path, state, isLeft }) => {
-    const isNear = (shared_by ? service : parentOf(service)) === group;
-    if (shared_by && isNear && mount.name !== path && volumeNamesOf(spec).includes(path))
-      return false;
-    if (state === "detached") return false;
-    return isLeft || path === mount.name || (isNear && state === "kept" && service !== spec.id);
-  });
-  const names = earlier.slice(0, VOLUMES_NAMED).map(({ name, service }) => `${name} of ${service}`);
-  if (names.length > 0)
-    yield `The ${mountLabel(mount)} starts empty. If this is a rename, the earlier data stays in ${names.join(", ")}; ` +
-      "keep the old name, or copy the data with 'rimrock volume download' and 'rimrock volume upload'.";
 }

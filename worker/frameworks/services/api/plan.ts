@@ -7,6 +7,7 @@ import {
   isResident,
   type RunSpec,
 } from "../../../protocol/services/run-spec.ts";
+import type { LeftData } from "../../../protocol/services/volume-rename.ts";
 import { PLAN_DIFFS } from "../../../sdk/definition-changes.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { formatCount, formatNumber, formatSpan } from "../../../std/readable.ts";
@@ -33,16 +34,15 @@ import {
 import { volumesLeftBy } from "../core/volumes/shared.ts";
 import type { Fit, Wish } from "../fit/fit.ts";
 import { differences } from "../model/difference.ts";
-import { ROOT } from "../model/ids.ts";
 import { leastInstancesOf } from "../model/pool.ts";
 import { headerWarnings } from "../model/task-checks.ts";
 import { specWarnings } from "../model/warnings.ts";
 import type { ServicesVisit } from "./asking.ts";
 import { dataWarnings } from "./data-warnings.ts";
+import { leftDataOf } from "./left-data.ts";
 import { countsOf } from "./shapes.ts";
 import { sharingWarnings, writerWarnings } from "./sharing-warnings.ts";
 import type { ServiceUrls } from "./urls.ts";
-import { volumesBelow } from "./volumes.ts";
 import { serviceWarnings } from "./warnings.ts";
 
 const KEEPS_BACKUP =
@@ -77,10 +77,8 @@ export function shownPlan(
   const state = visit.state();
   const { specs } = change;
   const ofDependencies = dependencyWarnings(state, visit.caller, change, plan);
-  const ofData = dataWarnings(visit, plan, {
-    isRollBack,
-    listVolumes: () => volumesBelow(visit, ROOT),
-  });
+  const ofData = dataWarnings(visit, plan, { isRollBack });
+  const leftData = leftDataOf(visit, plan);
   const stepOf = new Map(plan.steps.flatMap((step, at) => step.map(({ id }) => [id, at] as const)));
   const left = volumesLeftBy(state, change).filter(
     (it) =>
@@ -118,6 +116,7 @@ export function shownPlan(
       .map((it) => (it.id === lastDeleted?.id ? withShared(it, left, destroysShared) : it))
       .map((it) => ({ ...it, role: specsById.get(it.id)?.role }))
       .map((it) => withWarnings(it, ofData.get(it.id) ?? []))
+      .map((it) => withLeftData(it, leftData.get(it.id) ?? []))
       .map((it) => withWarnings(it, warnings?.get(it.id) ?? []))
       .map((it) => withUrls(it, specsById.get(it.id), urls))
       .map((it) => withWarnings(it, ofDependencies.get(it.id) ?? [])),
@@ -136,6 +135,11 @@ function withShared(
   const volumes = `${formatCount(left.length, "shared volume")} (${left.map(({ name }) => name).join(", ")})`;
   const summary = `${service.summary.replace(/\.$/, "")}. ${destroys ? "Destroys" : "Keeps"} ${volumes}.`;
   return { ...service, summary, destroys_data: service.destroys_data || destroys };
+}
+
+function withLeftData(service: PlannedService, left_data: readonly LeftData[]): PlannedService {
+  const warnings = left_data.map(({ warning }) => warning);
+  return left_data.length > 0 ? withWarnings({ ...service, left_data }, warnings) : service;
 }
 
 function withUrls(

@@ -22,6 +22,7 @@ import {
   listVolumes,
   oneVolume,
   pauseWriters,
+  startRename,
 } from "./volumes.ts";
 
 const ROUTES: Handlers<ServicesVisit, keyof ServiceRoutes> = {
@@ -58,6 +59,7 @@ const ROUTES: Handlers<ServicesVisit, keyof ServiceRoutes> = {
   "POST /volumes/create": createVolumes,
   "POST /volumes/attach": attachVolumes,
   "POST /volumes/pause": pauseWriters,
+  "POST /volumes/rename": startRename,
   "POST /volumes/delete": deleteVolumes,
 };
 

@@ -1,5 +1,6 @@
 /** The routes below `/volumes`. The edge moves the data itself, after asking `oneVolume`. */
 
+import * as v from "valibot";
 import { isAuthorized } from "../../../api/authorizer.ts";
 import {
   anyText,
@@ -12,6 +13,7 @@ import {
 } from "../../../api/parameters.ts";
 import { agentStateWord } from "../../../protocol/records/agent-state.ts";
 import type { ServicePage } from "../../../protocol/services/answers.ts";
+import type { RenamePlan } from "../../../protocol/services/volume-rename.ts";
 import {
   type Volume,
   type VolumePage,
@@ -20,13 +22,17 @@ import {
   type VolumeUse,
   volumeUses,
 } from "../../../protocol/services/volumes.ts";
+import { checkRole } from "../../../resources/roles.ts";
+import { defined } from "../../../std/assert.ts";
 import { cutText } from "../../../std/cut-text.ts";
 import { mayChange, maySee } from "../../core/rights.ts";
 import { parametersOf, refuse, required } from "../../route.ts";
+import { volumeName } from "../../task/task-schema.ts";
 import type { Command } from "../core/commands.ts";
 import { findStandalone, ownedOfStray } from "../core/facts/copies.ts";
 import { divergedText } from "../core/volumes/current-copy.ts";
-import { absoluteId, isBelow, parentOf } from "../model/ids.ts";
+import { absoluteId, isBelow, parentOf, ROOT } from "../model/ids.ts";
+import { id as idSchema } from "../model/shared-schema.ts";
 import { type Asking, accepted, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
 import { chooseAgent } from "./choose-agent.ts";
 import { instanceNamed } from "./kill.ts";
@@ -114,7 +120,47 @@ export async function createVolumes(asking: Asking<"POST /volumes/create">): Pro
 }
 
 export function attachVolumes(asking: Asking<"POST /volumes/attach">): Volumes {
-  return changeVolumes(asking.env, attachCommand(asking.env, parametersOf(asking, ATTACHED)));
+  const asked = parametersOf(asking, { ...ATTACHED, source: oneOf(["delete", "keep"] as const) });
+  const command = attachCommand(asking.env, asked);
+  return changeVolumes(asking.env, { ...command, source: asked.source });
+}
+
+export function startRename(asking: Asking<"POST /volumes/rename">): RenamePlan {
+  const { env: visit } = asking;
+  const { id, group, service, instance, role, from_folder, plan, ...asked } = parametersOf(asking, {
+    ...{ ...ATTACHED, name: anyText, group: anyText, service: anyText, role: anyText },
+    ...{ from_folder: anyText, to_folder: anyText, plan: truth },
+  });
+  const found = volumeNamed(visit, id);
+  const [{ volume: source }, name] = [found, required(asked.name, "name")];
+  checkUse(visit, found, "download-live");
+  if (visit.state().agents.get(source.agent_id)?.isLost)
+    refuse(409, `Cannot rename ${source.name}: agent ${source.hostname} is unreachable.`);
+  if (!v.is(volumeName, name))
+    refuse(400, "The new name must have up to 63 letters, digits, '_', '.' and '-'.");
+  if (group && service) refuse(400, "Specify either a group or a service.");
+  if (instance && !service) refuse(400, "A shared volume has no instance. Omit --instance.");
+  if (role !== undefined && (role === "*" || checkRole(role) !== undefined))
+    refuse(400, `A volume cannot be in the role '${cutText(role, 200)}'.`);
+  for (const folder of [from_folder, asked.to_folder])
+    if (folder?.split("/").some((it) => /^\.{0,2}$/.test(it)))
+      refuse(400, "A folder must be a relative path inside its volume, such as var/lib/data.");
+  const home = source.shared_by ? source.service : parentOf(source.service);
+  const target = {
+    kind: service ? "SERVICE" : "GROUP",
+    id: absoluteId(service ?? group ?? home),
+  } as const;
+  if (!v.is(idSchema, target.id) || (service && target.id === ROOT))
+    refuse(400, `'${cutText(target.id, 200)}' is not a valid ID.`);
+  const replacedId = instance && instanceNamed(visit, target.id, instance).id;
+  const rename = { source, name, target, role, replacedId, folder: from_folder, isPlan: plan };
+  const { volumeKeys = [], renaming } = accepted(
+    visit.command({ type: "START_RENAME", ...rename }),
+  );
+  const { replacedKey, apartKeys, stops } = defined(renaming, "a rename is described");
+  const of = (keys: readonly string[]) => keys.flatMap((key) => volumesOfInstance(visit, key));
+  const replaced = of(replacedKey ? [replacedKey] : []);
+  return { source, volumes: of(volumeKeys), replaced, apart: of(apartKeys), stops };
 }
 
 export function pauseWriters(asking: Asking<"POST /volumes/pause">): Volumes {
@@ -140,12 +186,18 @@ function changeVolumes(visit: ServicesVisit, command: Command): Volumes {
 /** Deletes nothing unless it can delete all. */
 export function deleteVolumes(asking: Asking<"POST /volumes/delete">): Volumes {
   const { env: visit } = asking;
-  const { id, plan } = parametersOf(asking, { id: texts, plan: truth });
+  const { id, plan, temporary } = parametersOf(asking, {
+    id: texts,
+    plan: truth,
+    temporary: truth,
+  });
   const named = [...new Set(required(id, "id"))].map((name) => volumeNamed(visit, name));
   const volumes = new Map(named.map(({ volume }) => [volume.id, volume]));
   for (const { volume, owned } of named) {
     const { name, instance_id } = volume;
     if (!mayChange(visit.caller, owned)) refuse(403, `Not authorized to delete volume ${name}.`);
+    if (temporary && !findStandalone(visit.state(), instance_id)?.isTemporary)
+      refuse(409, `Volume ${name} is complete. See: rimrock volume list`);
     const instance = visit.state().instances.get(instance_id);
     const isWanted = volume.shared_by?.some((user) => countsOf(visit.state(), user).wanted > 0);
     const isShared =

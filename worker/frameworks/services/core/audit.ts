@@ -72,6 +72,11 @@ function entryOf(command: Command, done: Accepted, sides: readonly Sides[]): Ent
         "CREATE_SERVICE_VOLUMES",
         [action(`service ${command.serviceId}`, `volumes created on ${command.hostname}`)],
       ];
+    case "START_RENAME": {
+      const outcome = `created to rename ${command.source.id}`;
+      const created = (done.volumeKeys ?? []).map((key) => action(`volumes ${key}`, outcome));
+      return ["CREATE_SERVICE_VOLUMES", created];
+    }
     case "ATTACH_VOLUMES":
       if (command.onlyPauses)
         return [

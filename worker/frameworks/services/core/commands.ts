@@ -1,6 +1,7 @@
 /** What views ask of the core, and its answers. The core authorizes every command. */
 
 import type { RunSpec } from "../../../protocol/services/run-spec.ts";
+import type { Volume } from "../../../protocol/services/volumes.ts";
 import type { Result } from "../../../std/result.ts";
 import type { TreeChange } from "../model/tree.ts";
 import type { CommandError } from "./errors.ts";
@@ -69,6 +70,19 @@ export type Command =
       readonly replacedId?: string | undefined;
       /** Only stops the writers of the volumes that would be replaced, or keeps them stopped. */
       readonly onlyPauses?: boolean | undefined;
+      /** For a rename: what becomes of the volume with the old name. */
+      readonly source?: "delete" | "keep" | undefined;
+    }
+  /** Requests the copy that gets the files of `source`, or of its `folder`, under a new name. */
+  | {
+      readonly type: "START_RENAME";
+      readonly source: Volume;
+      readonly folder?: string | undefined;
+      readonly name: string;
+      readonly target: { readonly kind: "GROUP" | "SERVICE"; readonly id: string };
+      readonly role?: string | undefined;
+      readonly replacedId?: string | undefined;
+      readonly isPlan?: boolean | undefined;
     }
   | { readonly type: "PUSH_DEMAND"; readonly serviceId: string; readonly demand: number }
   /** `agentId` is the caller's. */
@@ -87,6 +101,12 @@ export interface Accepted {
   readonly killed?: readonly InstanceRow[] | undefined;
   /** The ids of the rows whose volumes were created, attached or paused. */
   readonly volumeKeys?: readonly string[] | undefined;
+  /** For a rename: see `RenamePlan`. */
+  readonly renaming?: {
+    readonly replacedKey: string | undefined;
+    readonly apartKeys: readonly string[];
+    readonly stops: readonly string[];
+  };
   readonly killedStrays?: readonly (StandaloneRow | OrphanedTaskRow)[] | undefined;
 }
 

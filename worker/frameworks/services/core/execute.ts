@@ -39,6 +39,7 @@ import { notify, type Turn } from "./turn.ts";
 import { killOrphanedTask } from "./volume-store/orphaned-tasks.ts";
 import { destroyCopy } from "./volume-store/transitions.ts";
 import { detach } from "./volumes/own.ts";
+import { startRename } from "./volumes/rename.ts";
 import { replaceLostVolumes, volumesLeftBy } from "./volumes/shared.ts";
 import { attachVolumes, createVolumes, IS_HELD } from "./volumes/volume-commands.ts";
 
@@ -63,6 +64,8 @@ export function execute(turn: Turn, caller: Caller, command: Command): Reply {
       return createVolumes(turn, caller, command);
     case "ATTACH_VOLUMES":
       return attachVolumes(turn, caller, command);
+    case "START_RENAME":
+      return startRename(turn, caller, command);
     case "PUSH_DEMAND":
       return pushDemand(turn, caller, command);
     case "REPORT_PEER":

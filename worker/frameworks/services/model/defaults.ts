@@ -59,10 +59,11 @@ export function withDefaultDrain<Spec extends RunSpec>(
 /** A file without a count leaves it to whoever scales the service. Marathon resets it. */
 export function defaultInstances(
   { id, labels, rimrock, volumes }: Omit<Traits, "instances" | "upgrade">,
-  { dialect, tree }: Reading,
+  { dialect, tree, countBeforeRename }: Reading,
 ): number {
   const stored = dialect === "RIMROCK" ? tree.spec(id) : undefined;
-  const count = stored ? instancesOf(stored) : 1;
+  const mounted = volumes.flatMap(({ shared }) => shared?.name ?? []);
+  const count = stored ? instancesOf(stored) || (countBeforeRename?.(id, mounted) ?? 0) : 1;
   const allowsOne =
     rimrock.everyAgent ||
     rimrock.step ||
@@ -89,7 +90,7 @@ interface Traits {
   readonly acceptedResourceRoles: readonly string[] | undefined;
   readonly volumes: readonly {
     readonly persistent?: unknown;
-    readonly shared?: unknown;
+    readonly shared?: { readonly name: string } | undefined;
     readonly external?: { readonly shared?: boolean | undefined } | undefined;
   }[];
   readonly instances: number;

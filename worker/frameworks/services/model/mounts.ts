@@ -10,6 +10,8 @@ export interface Mount {
   readonly key: string;
   readonly path: string;
   readonly isWritable: boolean;
+  /** It shows only this part of a shared volume. */
+  readonly subPath?: string | undefined;
 }
 
 export function mountsOf(spec: RunSpec): readonly Mount[] {
@@ -30,7 +32,8 @@ export function mountsOf(spec: RunSpec): readonly Mount[] {
   const volumes = spec.container?.volumes ?? [];
   return volumes.flatMap(({ containerPath: path, hostPath = "", mode, ...source }) => {
     const at = { path, isWritable: mode !== "RO" };
-    if (source.shared) return mount("shared volume", source.shared.name, at);
+    if (source.shared)
+      return { ...mount("shared volume", source.shared.name, at), subPath: source.shared.subPath };
     if (source.external) return mount("Docker volume", source.external.name, at);
     if (source.persistent) return mount("volume", path, at);
     if (volumes.some((it) => it.persistent && it.containerPath === hostPath))

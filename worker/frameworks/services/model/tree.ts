@@ -24,6 +24,8 @@ export interface Reading {
   readonly defaultRole: string;
   /** The hostname at which the caller has reached the cluster. */
   readonly clusterHost?: string | undefined;
+  /** The count to resume, if a rename has stopped the service, and `mounted` has the new name. */
+  countBeforeRename?(id: string, mounted: readonly string[]): number | undefined;
   /** Collects warnings, by service, about what was sent but is not stored. */
   readonly dropped?: Map<string, readonly string[]> | undefined;
 }

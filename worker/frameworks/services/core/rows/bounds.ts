@@ -55,11 +55,15 @@ export function rollingBounds(
 /** A second copy would open the same files, so no `upgradeStrategy` may start one. */
 function isSharedDatabase(spec: RunSpec): boolean {
   return (
-    !isPod(spec) &&
     sharedVolumesOf(spec).some(({ mode }) => mode !== "RO") &&
     mostInstancesOf(spec) <= 1 &&
-    DATABASE_IMAGE.test(spec.container?.docker?.image ?? "")
+    isDatabase(spec)
   );
+}
+
+/** Whether it runs the image of a well-known database. */
+export function isDatabase(spec: RunSpec): boolean {
+  return !isPod(spec) && DATABASE_IMAGE.test(spec.container?.docker?.image ?? "");
 }
 
 /** It has one instance, which an update stops before it starts the next. */

@@ -24,6 +24,10 @@ interface StandaloneFields extends Row {
   readonly batch?: string | undefined;
   /** A move or restore is filling them. The next attempt destroys them. */
   readonly isTemporary?: boolean | undefined;
+  /** While a rename is filling them: the volume with the old name, and the copy to replace. */
+  readonly renames?:
+    | { readonly volumeId: string; readonly replacedKey?: string | undefined }
+    | undefined;
   /** See `facts/writers.ts`. `instanceId` is the instance that they will replace. */
   readonly pause?:
     | { readonly untilMs: number; readonly instanceId?: string | undefined }

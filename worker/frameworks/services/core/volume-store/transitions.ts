@@ -21,6 +21,7 @@ import { type Turn, wakeGroup } from "../turn.ts";
 /** After that, a task or copy that returns is an orphan, and is left alone. */
 const KEPT_MS = 90 * 86_400_000;
 const PRUNED_PER_RECORD = 4;
+const FILLED = { isTemporary: undefined, pause: undefined, renames: undefined };
 
 type Transition =
   /** It stays CREATING, because its agent's offer did not fit. */
@@ -54,11 +55,11 @@ function flagsAfter(type: Transition["type"], row: StandaloneRow) {
     case "CONFIRM":
       return { pending: undefined };
     case "ATTACH":
-      return { isDetached: undefined, batch: undefined, isTemporary: undefined, pause: undefined };
+      return { isDetached: undefined, batch: undefined, ...FILLED };
     case "DETACH":
       return isShared(row) ? { isDetached: true } : { isKept: undefined };
     case "KEEP":
-      return { isKept: true };
+      return { isKept: true, ...FILLED };
     case "POSTPONE":
     case "BATCH":
     case "PAUSE_WRITERS":

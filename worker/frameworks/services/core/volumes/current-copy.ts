@@ -167,7 +167,10 @@ function rowOfCopy(turn: Turn, record: VolumeRecord): StandaloneRow | undefined 
   if (state.instances.has(id)) return undefined;
   const volumes = record.volumes?.map(({ path, size_mb }) => ({ path, sizeMb: size_mb }));
   if (!findStandalone(state, id)) noteVolumes(turn, { id, role, agentId, hostname, volumes });
-  const { batch, isTemporary, pause, ...row } = defined(findStandalone(state, id), "it was noted");
+  const { batch, isTemporary, pause, renames, ...row } = defined(
+    findStandalone(state, id),
+    "it was noted",
+  );
   return { ...row, owned: { role, owner, user } };
 }
 

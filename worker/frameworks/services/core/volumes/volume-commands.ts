@@ -16,20 +16,28 @@ import { authorOf, mayChange, saveRefusal } from "../../../core/rights.ts";
 import { parentOf } from "../../model/ids.ts";
 import type { Command, Reply } from "../commands.ts";
 import type { CommandError } from "../errors.ts";
-import { findStandalone, groupOf, isShared, ownedOfStray, standaloneOf } from "../facts/copies.ts";
+import {
+  findStandalone,
+  groupOf,
+  isShared,
+  ownedOfStray,
+  standaloneOf,
+  volumeNameOf,
+} from "../facts/copies.ts";
 import { obstacleOf } from "../facts/reach.ts";
 import { sharedOfGroup, siblingsOf, usersOf } from "../facts/shared-volumes.ts";
 import { HOLD_TEXT, holdUntilMs, orphanRefusal, PAUSE_MS } from "../facts/writers.ts";
 import { stopInstance } from "../lifecycle/instances.ts";
 import { memberInId } from "../rows/instance-facts.ts";
-import type { OwnVolumeRow, SharedVolumeRow, VolumeSize } from "../rows/volumes.ts";
+import type { OwnVolumeRow, SharedVolumeRow, StandaloneRow, VolumeSize } from "../rows/volumes.ts";
 import type { InstanceRow, ServiceRow } from "../rows.ts";
 import { definitionOf, findService, instancesOfService, lockOf, ownedOf } from "../selectors.ts";
 import { RECOVERY_KEY, type State } from "../state.ts";
 import { type Turn, wakeGroup } from "../turn.ts";
 import { changeCopy, destroyCopy } from "../volume-store/transitions.ts";
-import { attach, instancesWithData, requestVolumes, volumeSizesOf } from "./own.ts";
+import { attach, detach, instancesWithData, requestVolumes, volumeSizesOf } from "./own.ts";
 import { recordAttached } from "./records.ts";
+import { destroySource, findCopy, ownerOf, sourceRefusal } from "./rename.ts";
 import {
   attachedRivalsOf,
   batchOf,
@@ -164,14 +172,24 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
   if (!mayReplace(state, caller, [...shared, ...old])) return NOT_ALL_USERS;
   if (holdUntilMs(state) !== undefined && !named.pause) return IS_HELD;
   const stray = rows.find((it) => it.kind !== "SHARED");
-  const own = stray && findReplaced(state, caller, stray, command);
+  const { renames } = named;
+  // A volume may be renamed before the service that will have it is deployed.
+  const heir = stray && state.services.get(stray.serviceId)?.spec;
+  const isEarly = stray && renames && !(heir && isResident(heir));
+  const former = stray && findCopy(state, renames?.replacedKey);
+  const replacedId = former && "goal" in former ? former.id : command.replacedId;
+  const own = stray && !isEarly ? findReplaced(state, caller, stray, replacedId) : undefined;
+  if (isEarly && ![stray, former ?? stray].every((it) => mayChange(caller, ownerOf(state, it))))
+    return forbidden(`Not authorized to change the volumes of '${stray.serviceId}'.`);
   if (own && !own.ok) return own;
   if (rows.some(({ pending }) => pending))
     return conflict(`The volume has not been created yet on ${named.hostname}.`);
   const isPaused = named.pause ? nowMs < named.pause.untilMs : command.onlyPauses;
-  if (named.isTemporary && !isPaused)
+  // Only the client that has linked the files knows that the copy is complete.
+  const isUnfinished = renames && !command.source && !command.onlyPauses;
+  if (named.isTemporary && (!isPaused || isUnfinished))
     return conflict(
-      "The move or restore that created this volume did not finish, so its data may be outdated or incomplete. Repeat that command.",
+      "The move, restore or rename that created this volume did not finish, so its data may be outdated or incomplete. Repeat that command.",
     );
   const orphaned = old.map((it) => orphanRefusal(state, it)).find(Boolean);
   if (orphaned) return conflict(orphaned);
@@ -181,29 +199,45 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
     (it) => it.launch && it.lostSinceMs === undefined,
   );
   if (command.onlyPauses) {
-    const killed = running.filter(({ launch }) => !launch?.stop);
-    // Stopping a migration halfway could damage the data.
-    const deploying = killed.map((it) => lockRefusal(state, it.serviceId)).find(Boolean);
-    if (deploying) return deploying;
-    const pause = { untilMs: nowMs + PAUSE_MS, instanceId: replaced[0]?.id };
-    for (const row of rows) changeCopy(turn, row, { type: "PAUSE_WRITERS", pause });
-    for (const it of killed) stopInstance(turn, it);
-    wakeGroup(turn, groupOf(named));
-    return ok({ volumeKeys: oldKeys, killed });
+    const killed = pauseWriters(turn, rows, { running, instanceId: replaced[0]?.id });
+    return killed.ok ? ok({ volumeKeys: oldKeys, killed: killed.value }) : killed;
   }
   const [writer] = running;
   if (writer)
     return conflict(
       `Instance ${instanceName(writer)} of '${writer.serviceId}' is running. Stop the service first: rimrock service stop ${writer.serviceId} --wait`,
     );
+  const inUse = renames && sourceRefusal(state, caller, named);
+  if (inUse) return conflict(inUse);
+  if (former && !("goal" in former)) changeCopy(turn, former, { type: "DETACH" });
+  else if (former && isEarly) detach(turn, former);
+  if (isEarly) changeCopy(turn, stray, { type: "KEEP" });
   if (stray && own) attach(turn, stray, own.value);
   for (const volume of old) detachShared(turn, volume, authorOf(caller));
   for (const row of shared) changeCopy(turn, row, { type: "ATTACH" });
   for (const row of oldKeys.flatMap((id) => findStandalone(state, id) ?? []))
     changeCopy(turn, row, { type: "BATCH", batch: oldKeys[1] });
   for (const { id } of rows) recordAttached(turn, id);
+  if (renames && command.source === "delete") destroySource(turn, caller, named);
   wakeGroup(turn, groupOf(named));
   return ok({ volumeKeys: rows.map(({ id }) => id) });
+}
+
+/** Returns the instances that it stops. */
+function pauseWriters(
+  turn: Turn,
+  rows: readonly StandaloneRow[],
+  { running, instanceId }: { running: readonly InstanceRow[]; instanceId: string | undefined },
+): Result<readonly InstanceRow[], CommandError> {
+  const killed = running.filter(({ launch }) => !launch?.stop);
+  // Stopping a migration halfway could damage the data.
+  const deploying = killed.map((it) => lockRefusal(turn.state, it.serviceId)).find(Boolean);
+  if (deploying) return deploying;
+  const pause = { untilMs: turn.nowMs + PAUSE_MS, instanceId };
+  for (const row of rows) changeCopy(turn, row, { type: "PAUSE_WRITERS", pause });
+  for (const it of killed) stopInstance(turn, it);
+  for (const group of new Set(rows.map(groupOf))) wakeGroup(turn, group);
+  return ok(killed);
 }
 
 function lockRefusal(state: State, id: string): Result<never, CommandError> | undefined {
@@ -221,7 +255,7 @@ function findReplaced(
   state: State,
   caller: Caller,
   stray: OwnVolumeRow,
-  command: Of<"ATTACH_VOLUMES">,
+  replacedId: string | undefined,
 ): Result<{ service: ServiceRow; replaced: InstanceRow | undefined }, CommandError> {
   const { serviceId: id, role, volumes = [] } = stray;
   const service = findService(state, caller, id);
@@ -239,15 +273,15 @@ function findReplaced(
   if (spec.role !== role || !isUsable)
     return conflict(
       `Service '${id}' does not define the volumes ${pathsOf(volumes).join(", ")} in role '${role}'. ` +
-        `Copy the data with 'rimrock volume download' and 'upload'.`,
+        `Give it a name that the service defines: rimrock volume rename ${volumeNameOf(stray)} NAME --service ${id}`,
     );
   const member = spec.rimrock.set && memberInId(stray.id);
   if (member !== undefined && !(member < Math.max(instancesOf(spec), service.stoppedCount ?? 0)))
     return conflict(`The volume does not belong to any current member of the set '${id}'.`);
   const [replaced, other] = instancesOfService(state, id).filter(
-    (it) => it.member === member && it.id === (command.replacedId ?? it.id),
+    (it) => it.member === member && it.id === (replacedId ?? it.id),
   );
-  if (replaced === undefined && command.replacedId !== undefined)
+  if (replaced === undefined && replacedId !== undefined)
     return conflict(
       `The volume belongs to member ${member} and cannot be attached to another member.`,
     );

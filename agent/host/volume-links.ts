@@ -1,0 +1,68 @@
+/**
+ * Gives a volume the files of another through hard links, so no data is copied, and the source
+ * stays whole until it is destroyed. No symlink in a volume is followed on the way to a folder.
+ */
+
+import { closeSync, readdirSync, renameSync } from "node:fs";
+import { join } from "node:path";
+import { err, ok, type Result } from "../../worker/std/result.ts";
+import { findBeneath, openBeneath } from "../containerizer/cgroups/space/beneath.ts";
+import { errnoOf, makeDirectory } from "../containerizer/host/files.ts";
+import { runProgram } from "../containerizer/host/programs.ts";
+
+/** The agent's notes on the project files that it has written to a volume. */
+const NOTES = /^\.rimrock-sent/;
+const PARENT = { kind: "FOLDER", account: undefined, mode: 0o755 } as const;
+
+/** A folder or file in a volume that no task is using. */
+export interface Part {
+  readonly volume: string;
+  readonly names: readonly string[];
+}
+
+/** Builds `scratch/data` from `base`, with `source` at the path `names`. The error is a clause. */
+export async function linkFiles(
+  source: Part,
+  into: { scratch: string; base: string | undefined; names: readonly string[] },
+  signal: AbortSignal,
+): Promise<Result<void, string>> {
+  const { scratch, base, names } = into;
+  const [data, part] = [join(scratch, "data"), join(scratch, "part")];
+  const link = (from: string, to: string) =>
+    runProgram(["cp", "-al", "--", from, to], { directory: scratch, signal });
+  const from = join(source.volume, ...source.names);
+  if (names.length === 0) return await link(from, data);
+  const based = base === undefined ? ok(makeDirectory(data, 0o755)) : await link(base, data);
+  const linked = based.ok ? await link(from, part) : based;
+  if (!linked.ok) return linked;
+  const removed = moveOut({ volume: data, names }, join(scratch, "old"));
+  return removed.ok ? inParent({ volume: data, names }, (path) => renameSync(part, path)) : removed;
+}
+
+/** Succeeds if the part is missing. Tasks may be using the rest of the volume. */
+export function moveOut(part: Part, to: string): Result<void, string> {
+  const found = findBeneath(part.volume, part.names);
+  if (!found.ok && found.error === "ENOENT") return ok(undefined);
+  return inParent(part, (path) => renameSync(path, to));
+}
+
+/** Whether the volume has anything beside the part and the folders that lead to it. */
+export function hasRest({ volume, names }: Part): boolean {
+  return names.some((name, depth) =>
+    readdirSync(join(volume, ...names.slice(0, depth))).some(
+      (it) => it !== name && !(depth === 0 && NOTES.test(it)),
+    ),
+  );
+}
+
+function inParent({ volume, names }: Part, use: (path: string) => void): Result<void, string> {
+  let parent: number | undefined;
+  try {
+    parent = openBeneath(volume, names.slice(0, -1), PARENT);
+    return ok(use(`/proc/self/fd/${parent}/${names.at(-1)}`));
+  } catch (cause) {
+    return err(`cannot replace the folder '${names.join("/")}': ${errnoOf(cause)}`);
+  } finally {
+    if (parent !== undefined) closeSync(parent);
+  }
+}

@@ -1,0 +1,216 @@
+/** Finds the mounts that a plan starts empty, and the renames that would give them earlier data. */
+
+import { IMAGE_VOLUMES } from "../../../protocol/project-files.ts";
+import type { RunSpec } from "../../../protocol/services/run-spec.ts";
+import {
+  type LeftData,
+  renameCommand,
+  type VolumeRename,
+} from "../../../protocol/services/volume-rename.ts";
+import type { Volume } from "../../../protocol/services/volumes.ts";
+import { isWithin } from "../../../std/paths.ts";
+import { maySee } from "../../core/rights.ts";
+import type { ChangePlan, ServiceChange } from "../core/deploying/plan.ts";
+import { isAbandoned } from "../core/facts/copies.ts";
+import { findShared } from "../core/facts/shared-volumes.ts";
+import { isDatabase } from "../core/rows/bounds.ts";
+import { ownedOf } from "../core/selectors.ts";
+import type { State } from "../core/state.ts";
+import { volumeNamesOf } from "../model/backup.ts";
+import { parentOf, ROOT } from "../model/ids.ts";
+import { type Mount, mountLabel, mountsOf } from "../model/mounts.ts";
+import type { ServicesVisit } from "./asking.ts";
+import { volumesBelow } from "./volumes.ts";
+
+const VOLUMES_NAMED = 3;
+/** Bounds the work for each mount, so that a plan's cost stays linear. */
+const CANDIDATES_MAX = 10;
+const VERSIONS_READ = 200;
+
+/** `isLeft`: this plan takes away its last user. */
+type Known = Volume & { readonly isLeft: boolean };
+
+interface Search {
+  readonly state: State;
+  /** The volumes under a heading of `headingsOf`. */
+  find(heading: string): readonly Known[];
+  /** The definitions that were stored for the group's services, also for deleted ones. */
+  pastOf(groupId: string): readonly RunSpec[];
+}
+
+/** `folder`: the part of the volume that has the data. */
+interface Earlier {
+  readonly volume: Known;
+  readonly folder: string | undefined;
+}
+
+/** By service ID. */
+export function leftDataOf(
+  visit: ServicesVisit,
+  plan: ChangePlan,
+): ReadonlyMap<string, readonly LeftData[]> {
+  const search = searchOf(visit, plan);
+  const leftBy = ({ before, spec }: ServiceChange): readonly LeftData[] => {
+    if (spec === undefined || (before && !maySee(visit.caller, ownedOf(before)))) return [];
+    const found = emptyMounts(search.state, before?.spec, spec).flatMap((mount) => {
+      const earlier = earlierData(search, { before: before?.spec, spec }, mount);
+      return earlier.length > 0 ? described(spec, mount, earlier) : [];
+    });
+    return [...new Map(found.map((it) => [it.warning, it])).values()];
+  };
+  return new Map(plan.services.map((it) => [it.id, leftBy(it)]));
+}
+
+/** The outermost mounts of new volumes, and of new parts of the service's volumes. */
+function emptyMounts(state: State, before: RunSpec | undefined, spec: RunSpec): readonly Mount[] {
+  const [old, all] = [before ? mountsOf(before) : [], mountsOf(spec)];
+  return all.filter((mount) => {
+    const { kind, name, key, subPath } = mount;
+    if (all.some((it) => covers(it, mount) && it.subPath !== subPath)) return false;
+    if (old.some((it) => it.key === key)) return !old.some((it) => overlaps(it, mount));
+    return kind === "shared volume" ? !findShared(state, spec, name) : kind === "volume";
+  });
+}
+
+function covers(outer: Mount, { key, subPath = "" }: Mount): boolean {
+  return outer.key === key && (!outer.subPath || isWithin(subPath, outer.subPath));
+}
+
+function overlaps(a: Mount, b: Mount): boolean {
+  return covers(a, b) || covers(b, a);
+}
+
+/** What the service had at that path; otherwise a volume with that name, group or plan. */
+function earlierData(
+  search: Search,
+  { before, spec }: { before: RunSpec | undefined; spec: RunSpec },
+  mount: Mount,
+): readonly Earlier[] {
+  const [group, old, now] = [parentOf(spec.id), before ? mountsOf(before) : [], mountsOf(spec)];
+  const sharedAs = (it: Mount | undefined): Known | undefined =>
+    it?.kind === "shared volume" && it.key !== mount.key
+      ? search.find(`at ${group} ${it.name}`).find((each) => each.state !== "detached")
+      : undefined;
+  const replaced = old.find((it) => it.path === mount.path);
+  const volume = sharedAs(replaced);
+  if (replaced && volume && (volume.isLeft || replaced.subPath))
+    if (!now.some((it) => overlaps(it, replaced))) return [{ volume, folder: replaced.subPath }];
+  if (old.some((it) => it.key === mount.key)) return [];
+  // The image's VOLUMEs are unknown here, but a database has one.
+  const keeper = !replaced && mount.isWritable && isDatabase(spec);
+  const anonymous = keeper && sharedAs(old.find((it) => it.path === IMAGE_VOLUMES));
+  if (anonymous) return [{ volume: anonymous, folder: mount.path.slice(1) }];
+  // The plan says elsewhere whether it can reattach such a volume.
+  const holder = mount.kind === "volume" ? spec.id : group;
+  if (search.find(`at ${holder} ${mount.name}`).some(isUnused)) return [];
+  const isStillMounted = ({ service, shared_by, path }: Volume): boolean =>
+    service === (shared_by ? group : spec.id) &&
+    path !== mount.name &&
+    volumeNamesOf(spec).includes(path);
+  const headings = [`left ${group}`, `named ${mount.name}`, `kept ${group}`, "left"];
+  const candidates = [
+    ...new Set(headings.flatMap((it) => search.find(it).slice(0, CANDIDATES_MAX))),
+  ]
+    .filter((it) => !isStillMounted(it))
+    .flatMap((volume) => {
+      const mounts = pastMounts(search, volume);
+      const same = mounts.find(({ path }) => path === mount.path);
+      // A volume for the image's unknown VOLUMEs has a layout that no other mount can use.
+      if (!same && [mount, ...mounts].some(({ path }) => path === IMAGE_VOLUMES)) return [];
+      // Equal names stand for equal layouts.
+      const { subPath: folder } = volume.path === mount.name ? mount : (same ?? mounts[0] ?? {});
+      return { volume, folder, score: Number(!!same) * 2 + Number(volume.path === mount.name) };
+    });
+  const best = Math.max(...candidates.map(({ score }) => score));
+  return candidates.filter(({ score }) => score === best).slice(0, VOLUMES_NAMED);
+}
+
+function pastMounts({ state, pastOf }: Search, volume: Volume): readonly Mount[] {
+  const { service, shared_by: users = [service], path } = volume;
+  const current = users
+    .slice(0, CANDIDATES_MAX)
+    .flatMap((id) => state.services.get(id)?.spec ?? []);
+  const specs = current.length > 0 || !volume.shared_by ? current : pastOf(service);
+  return specs.flatMap(mountsOf).filter(({ name }) => name === path);
+}
+
+function described(spec: RunSpec, mount: Mount, earlier: readonly Earlier[]): LeftData {
+  const group = parentOf(spec.id);
+  const renames = earlier.map(({ volume, folder }): VolumeRename => {
+    const isOwn = mount.kind === "volume";
+    return {
+      id: volume.name,
+      name: mount.name,
+      ...(isOwn ? { service: spec.id } : groupOf(volume) !== group && { group }),
+      ...(volume.role !== spec.role && { role: spec.role }),
+      ...((folder !== mount.subPath || !isUnused(volume)) && {
+        from_folder: folder,
+        to_folder: mount.subPath,
+      }),
+    };
+  });
+  const names = earlier.map(({ volume }) => `${volume.name} of ${volume.service}`).join(", ");
+  const warning =
+    `The ${mountLabel(mount)} starts empty. If this is a rename, the earlier data stays in ${names}. ` +
+    `To keep using it, run this before or after the change: ${renames.map(renameCommand).join("; or: ")}`;
+  return { code: "DATA_LEFT_BEHIND", warning, renames };
+}
+
+function searchOf(visit: ServicesVisit, { services }: ChangePlan): Search {
+  const state = visit.state();
+  const pasts = new Map<string, readonly RunSpec[]>();
+  let index: Map<string, Known[]> | undefined;
+  const build = (): Map<string, Known[]> => {
+    const built = new Map<string, Known[]>();
+    const names = new Map(services.map(({ id, spec }) => [id, spec ? volumeNamesOf(spec) : []]));
+    for (const volume of volumesBelow(visit, ROOT).filter((it) => !isReplaced(state, it))) {
+      const { service, shared_by: users = [service], path } = volume;
+      const isLeft =
+        users.length > 0 && users.every((id) => names.get(id)?.includes(path) === false);
+      const known = { ...volume, isLeft };
+      for (const heading of headingsOf(known))
+        if (!built.get(heading)?.push(known)) built.set(heading, [known]);
+    }
+    return built;
+  };
+  return {
+    state,
+    find(heading) {
+      index ??= build();
+      return index.get(heading) ?? [];
+    },
+    pastOf(groupId) {
+      const prefix = groupId === ROOT ? ROOT : `${groupId}/`;
+      const read = () =>
+        state.cold.definitions
+          .entries({ prefix, order: "DESCENDING", limit: VERSIONS_READ })
+          .flatMap(([, it]) => (it !== "DELETED" && parentOf(it.id) === groupId ? it.spec : []));
+      const past = pasts.get(groupId) ?? read();
+      pasts.set(groupId, past);
+      return past;
+    },
+  };
+}
+
+function headingsOf(volume: Known): readonly string[] {
+  const { service, path, state, isLeft } = volume;
+  const at = `at ${service} ${path}`;
+  if (!isUnused(volume) || state === "detached" || state === "creating") return [at];
+  const group = groupOf(volume);
+  const near = isLeft ? ["left", `left ${group}`] : state === "kept" ? [`kept ${group}`] : [];
+  return [at, `named ${path}`, ...near];
+}
+
+function isUnused({ isLeft, state }: Known): boolean {
+  return isLeft || (state !== "in-use" && state !== "creating");
+}
+
+function groupOf({ service, shared_by }: Volume): string {
+  return shared_by ? service : parentOf(service);
+}
+
+/** No new instance starts on such a copy. */
+function isReplaced(state: State, { instance_id: id }: Volume): boolean {
+  const row = state.strays.get(id);
+  return row?.kind === "VOLUME" && !row.isKept && isAbandoned(state, id);
+}
