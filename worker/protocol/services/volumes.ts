@@ -3,6 +3,11 @@
 import type { Counts } from "../records/lists.ts";
 import type { Time } from "../records/records.ts";
 
+/** Holds the settings of a Compose service's image, so that applying again needs no registry. */
+export const IMAGE_LABEL = "rimrock.image";
+/** With a shared volume's name, a Compose service's label that sets its `compose_name`. */
+export const VOLUME_LABEL = "rimrock.volume.";
+
 export type VolumeState =
   /** A task has it mounted. */
   | "in-use"
@@ -37,6 +42,10 @@ export interface Volume {
   readonly role: string;
   readonly agent_id: string;
   readonly hostname?: string | undefined;
+  /** Its name in the Compose file that last mounted it, such as `shop_data`, or its local path. */
+  readonly compose_name?: string | undefined;
+  /** The images, with their digests, of the Compose services that last wrote to it. */
+  readonly images?: readonly string[] | undefined;
   /** When its last backup ended. */
   readonly last_backup?: Time | undefined;
   /** Its newest good backup and the restore command, if its agent is lost or the list's filter. */

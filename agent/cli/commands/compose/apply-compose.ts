@@ -7,13 +7,14 @@ import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { isWithin } from "../../../../worker/std/paths.ts";
 import { type PublishOptions, publishImage, requireStore } from "../../toolkit/build/publish.ts";
 import { Uploader } from "../../toolkit/build/upload.ts";
-import { canAsk } from "../../toolkit/change.ts";
+import { canAsk, confirmOrFail } from "../../toolkit/change.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
 import { joinedJson, resolveDefinitions } from "../../toolkit/definitions/definition-file.ts";
 import { counted, printable, printJson, warn } from "../../toolkit/terminal/print.ts";
 import { change, confirmDeletion, judgePlan } from "../service/changes.ts";
 import { printPlan } from "../service/plan-text.ts";
 import { conclude } from "../service/wait.ts";
+import { earlierProjects } from "./earlier-project.ts";
 import { gather } from "./gather.ts";
 import { factsOf } from "./images.ts";
 import { ChangedFileError } from "./local-folder.ts";
@@ -70,7 +71,11 @@ async function preview(applying: Applying, plan: Plan): Promise<number> {
   const { context, values } = applying;
   const check = await resolve(applying, plan, { plan: true });
   printTies(applying, plan);
-  return await change(context, values, check);
+  return await change(context, values, async (how) => {
+    const checked = await check(how);
+    await printTakeovers(applying, plan, checked);
+    return checked;
+  });
 }
 
 async function carryOut(applying: Applying, draft: Plan): Promise<number> {
@@ -80,13 +85,22 @@ async function carryOut(applying: Applying, draft: Plan): Promise<number> {
   if (isUnfit && !context.json) printPlan(context.terminal, checked.plan);
   // Without the images, this plan cannot tell whether a deployment in progress is in the way.
   judgePlan(checked.plan, { ...values, force: true });
-  if (!values.yes && canAsk(context))
+  const hasEarlier = await printTakeovers(applying, draft, checked);
+  if (!values.yes && canAsk(context)) {
+    const left = checked.plan.services
+      .flatMap(({ left_data = [] }) => left_data)
+      .filter(({ renames }) => !draft.facts.takeovers.some((it) => it.name === renames[0]?.name));
+    for (const { warning } of left) warn(context, printable(`warning: ${warning}`));
+    if (hasEarlier || left.length > 0)
+      await confirmOrFail(context, "Start with empty volumes, and leave the earlier data behind?");
     await confirmDeletion(context, checked, { ...values, force: true });
+  }
   let plan = fillIn(draft, await publishImages(applying, draft, checked), report);
   plan = fillIn(plan, await rescueUnkept(context, plan, report), report);
   requireUnchangedFiles(plan);
   await uploadFiles(applying, plan, checked);
   let deploy = await resolve(applying, plan, { plan: false });
+  await takeOver(applying, plan, checked);
   // Jobs and other services get a stored value at their next start, so a deployment must follow it.
   if (plan.secrets.size > 0) {
     judgePlan((await deploy({ plan: true })).plan, values);
@@ -164,6 +178,43 @@ async function uploadFiles({ context }: Applying, plan: Plan, checked: Changed):
       for (const blob of await uploader.missing([archive.digest]))
         await uploader.upload([blob, { ...archive, name }]);
     if (uploader.hasUploaded) await uploader.prune();
+  }
+}
+
+/** Returns whether another project has data that this one may be meant to have. */
+async function printTakeovers(
+  { context }: Applying,
+  plan: Plan,
+  checked: Changed,
+): Promise<boolean> {
+  for (const { id, name } of plan.facts.takeovers)
+    warn(
+      context,
+      printable(`note: this takes over the volume ${id} of a deleted project as ${name}`),
+    );
+  const warnings = await earlierProjects(context, plan, (id) => roleOf(checked, id));
+  for (const text of warnings)
+    warn(
+      context,
+      `warning: ${text}`
+        .split("\n")
+        .map((it) => printable(it))
+        .join("\n"),
+    );
+  return warnings.length > 0;
+}
+
+async function takeOver(
+  { context }: Applying,
+  { facts, group }: Plan,
+  checked: Changed,
+): Promise<void> {
+  for (const rename of facts.takeovers) {
+    const { renameVolume } = await import("../../../../worker/sdk/volume-operations/rename.ts");
+    const user = group.apps.find((app) =>
+      app.container?.volumes?.some((it) => it.shared?.name === rename.name),
+    );
+    await renameVolume(context.operator, { ...rename, role: user && roleOf(checked, user.id) });
   }
 }
 

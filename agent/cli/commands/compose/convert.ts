@@ -3,9 +3,9 @@
 import type { Build } from "../../../../worker/protocol/image-build.ts";
 import type { AppFile } from "../../../../worker/protocol/services/app.ts";
 import { DATABASE_IMAGE } from "../../../../worker/protocol/services/databases.ts";
+import { IMAGE_LABEL, VOLUME_LABEL } from "../../../../worker/protocol/services/volumes.ts";
 import { containerOf, withoutUnset } from "./container.ts";
 import { gpusOf } from "./devices.ts";
-import { IMAGE_LABEL } from "./images.ts";
 import { lifecycleOf } from "./lifecycle.ts";
 import {
   type Conversion,
@@ -52,9 +52,6 @@ export function convertServices(
     report.reject("services", "none is enabled; add one, or set COMPOSE_PROFILES");
   if (/^(?:app|compose|deploy|docker(?:-compose)?|infra|src)$/.test(project.name))
     report.warn("name", `another project named ${project.name} would replace this one; set 'name'`);
-  for (const [key, volume] of Object.entries(project.volumes))
-    if (volume?.name && volume.name !== `${project.name}_${key}`)
-      report.warn(`volumes.${key}.name`, "has no effect: a volume belongs to one project");
   const convert = (name: string, service: Service): Converted => {
     const twin = services.find(([other]) => other < name && idOf(other) === idOf(name))?.[0];
     if (twin) report.reject(`services.${name}`, `would have the same ID as ${twin}; rename one`);
@@ -90,12 +87,20 @@ function appOf(conversion: Conversion, mounts: Mounts): ServiceFile {
   const network = networkOf(conversion, { isRouted: settings.hosts !== undefined });
   const instances = replicasOf(service);
   const isAlone = !lifecycle.rimrock.step && stopsFirst(conversion, hasData && instances <= 1);
+  const volumeLabels = mounts.volumes.flatMap(({ shared }) => {
+    const value = shared && conversion.volumeNames.get(shared.name);
+    return value ? [[VOLUME_LABEL + shared.name, value]] : [];
+  });
   return {
     id: idOf(name),
     instances,
     ...containerOf(conversion, mounts, imageSecret),
     env: { ...withoutUnset(service.environment), ...Object(env) },
-    labels: { ...service.labels, ...(image && { [IMAGE_LABEL]: JSON.stringify(image) }) },
+    labels: {
+      ...service.labels,
+      ...Object.fromEntries(volumeLabels),
+      ...(image && { [IMAGE_LABEL]: JSON.stringify(image) }),
+    },
     ...sizesOf(service),
     gpus: gpusOf(conversion) || undefined,
     ...network,

@@ -7,6 +7,7 @@ import * as v from "valibot";
 import { STORED_IMAGE } from "../../../../worker/protocol/blobs.ts";
 import { type ImageName, imageName } from "../../../../worker/protocol/docker/image-name.ts";
 import type { App } from "../../../../worker/protocol/services/app.ts";
+import { IMAGE_LABEL } from "../../../../worker/protocol/services/volumes.ts";
 import { type Json, objectOf, parseJson, strings } from "../../../containerizer/docker/json.ts";
 import { digestOf } from "../../../containerizer/images/manifest.ts";
 import { type BuiltImage, findLocalImage } from "../../toolkit/build/docker.ts";
@@ -20,8 +21,6 @@ import {
   type Report,
 } from "./model.ts";
 
-/** Holds `ImageFacts`, so that applying again needs neither the registry nor the local Docker. */
-export const IMAGE_LABEL = "rimrock.image";
 /** These check the registry at every apply. */
 const PULLING = /^(?:always|daily|weekly|every_\w+)$/;
 
@@ -37,13 +36,15 @@ export interface ImageSearch extends Report {
   readonly project: Project;
   /** By service name. */
   readonly stored: ReadonlyMap<string, App>;
+  /** The images that last wrote to the volumes that a service starts to use. */
+  lastImagesOf(service: string): readonly string[];
   /** Of most agents, like `linux/amd64`. */
   readonly platform: string;
   /** The flag `--pull`. */
   readonly pulls: boolean;
 }
 
-/** By service name. Services that name the same image get the same one. */
+/** By service name. The same name gets the same image, unless a volume remembers another. */
 export async function chooseImages(
   names: readonly string[],
   search: ImageSearch,
@@ -59,14 +60,19 @@ export async function chooseImages(
     // Until the build, the best guess is that it is like the last one.
     if (builder)
       return [name, { reference: image, builder, facts: inUse(stored.get(name))?.facts }];
-    const lookup = lookups.get(image) ?? chooseImage(image, name, search);
-    lookups.set(image, lookup);
+    const last = search.lastImagesOf(name).find((it) => it.startsWith(`${image}@`));
+    const lookup = lookups.get(last ?? image) ?? chooseImage(image, { user: name, last }, search);
+    lookups.set(last ?? image, lookup);
     return [name, await lookup];
   });
   return new Map(await Promise.all(chosen));
 }
 
-async function chooseImage(text: string, user: string, search: ImageSearch): Promise<ChosenImage> {
+async function chooseImage(
+  text: string,
+  { user, last }: { user: string; last: string | undefined },
+  search: ImageSearch,
+): Promise<ChosenImage> {
   const { context, project, stored, platform, warn, reject } = search;
   const key = `services.${user}.image`;
   const parsed = imageName(text);
@@ -85,6 +91,17 @@ async function chooseImage(text: string, user: string, search: ImageSearch): Pro
     .find((it) => it?.facts?.name === text);
   const local = await findLocalImage(context, text);
   const pulledAs = local && pulledDigestOf(local, name);
+  if (last && asksRegistry && !pulls && (!local || pulledAs) && last !== running?.reference) {
+    const version = last.slice(text.length + 1);
+    const read = await readRegistryImage(context, { ...name, version }, platform);
+    if (read.ok) return { reference: last, facts: factsOf(text, read.value.settings) };
+    if (pulledAs === version && local?.platform === platform) return uploaded(text, local);
+    reject(
+      key,
+      `its volume was last used by ${last}, which cannot be read (${read.error}); to run the newest ${text} on that data, add --pull`,
+    );
+    return { reference: last };
+  }
   // Another computer may have pulled an older image under this tag.
   const isNewer = local && (pulledAs === undefined || !running?.reference.startsWith(text));
   if (running && !pulls && !isNewer) return running;
@@ -105,8 +122,7 @@ async function chooseImage(text: string, user: string, search: ImageSearch): Pro
   const mayBeOlder = isUnpinned && pulledAs !== undefined && !pulls;
   if (local && (isNewer || !running) && !mayBeOlder && local.platform === platform) {
     if (pulls) warn(key, `${why}, so the local Docker's ${text} is used`);
-    const reference = STORED_IMAGE + digestOf(local.config);
-    return { reference, facts: factsOf(text, local.settings), local };
+    return uploaded(text, local);
   }
   if (local && pulledAs === undefined)
     reject(key, `the local ${text} is for ${local.platform}; build it for the agents' ${platform}`);
@@ -118,6 +134,16 @@ async function chooseImage(text: string, user: string, search: ImageSearch): Pro
         "and any VOLUME is kept, which ties the service to one machine. To avoid that, run 'docker login', or set x-rimrock: {ephemeral: [/]}",
     );
   return running ?? { reference: text, isPulledAtStart: pulls };
+}
+
+function uploaded(text: string, local: BuiltImage): ChosenImage {
+  const reference = STORED_IMAGE + digestOf(local.config);
+  return { reference, facts: factsOf(text, local.settings), local };
+}
+
+/** As its Compose file named it. */
+export function imageNameOf(app: App | undefined): string | undefined {
+  return inUse(app)?.facts?.name ?? app?.container?.docker?.image;
 }
 
 /** The digest under which the registry had it. An image that was built here has none. */

@@ -5,6 +5,7 @@
 
 import * as v from "valibot";
 import type { App } from "../../../../worker/protocol/services/app.ts";
+import type { VolumeRename } from "../../../../worker/protocol/services/volume-rename.ts";
 import type { BuiltImage } from "../../toolkit/build/docker.ts";
 import type { Listing } from "./local-folder.ts";
 
@@ -52,6 +53,8 @@ const mount = v.object({
   type: v.string(),
   source: text,
   target: v.string(),
+  /** Our addition to a bind mount. `below`: the rest of a path that starts with `~` or `$PWD`. */
+  origin: v.optional(v.object({ base: v.picklist(["project", "home", "root"]), below: text })),
   read_only: flag,
   tmpfs: part({ size: number, mode: number }),
   volume: part({ subpath: text, nocopy: flag }),
@@ -138,7 +141,7 @@ const content = { file: text, environment: text };
 export const projectSchema = v.object({
   name: v.string(),
   services: mapOf(service),
-  volumes: mapOf(part({ name: text })),
+  volumes: mapOf(part({ name: text, external: flag })),
   networks: mapOf(part({ name: text, internal: flag })),
   secrets: mapOf(v.object({ ...content, name: text, external: flag })),
   configs: mapOf(v.object({ ...content, content: text })),
@@ -167,8 +170,6 @@ export interface ComposeFiles {
   isLeftAlone(id: string): boolean;
   /** The folder that relative paths start from. */
   readonly folder: string;
-  /** Whether the file names this source of a bind mount by a relative path. */
-  isRelative(source: string): boolean;
   /** As Compose sees it, with `.env`. */
   variable(name: string): string | undefined;
 }
@@ -177,6 +178,10 @@ export interface ComposeFiles {
 export interface Facts extends ComposeFiles {
   /** The group's shared volumes in the cluster. */
   readonly volumes: ReadonlySet<string>;
+  /** By volume: what it is to remember as its `compose_name`. */
+  readonly volumeNames: ReadonlyMap<string, string>;
+  /** The volumes of other projects that the file names. */
+  readonly takeovers: readonly VolumeRename[];
   /** The selected services' stored definitions. */
   readonly stored: ReadonlyMap<string, App>;
   /** The stored services that the command leaves alone. */
@@ -241,6 +246,17 @@ export function idOf(name: string): string {
     .replace(/[^a-z0-9-]/g, "-")
     .replace(/^-+|-+$/g, "");
   return /^(?:restart|tasks|versions)$/.test(id) ? `${id}-service` : id;
+}
+
+export function mapMounts(
+  project: Project,
+  map: (mount: Mount, service: string) => Mount,
+): Project {
+  const services = Object.entries(project.services).map(([name, service]) => [
+    name,
+    { ...service, volumes: service.volumes.map((it) => map(it, name)) },
+  ]);
+  return { ...project, services: Object.fromEntries(services) };
 }
 
 export function replicasOf({ deploy, scale }: Service): number {

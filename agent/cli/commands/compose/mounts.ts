@@ -98,7 +98,7 @@ function addMount(conversion: Conversion, mounts: Mounts, mount: Mount): void {
     mounts.ties.push(`the volume ${source}`);
   } else if (SOCKET.test(source)) {
     reject("volumes", `${source} ${SOCKET_ADVICE}`);
-  } else if (!conversion.isRelative(source)) {
+  } else if (mount.origin?.base !== "project") {
     const isData = !isReadOnly && !/^\/etc\/(?:localtime|timezone)$/.test(source);
     const more = isData ? "; keep the service on that machine with x-rimrock.constraints" : "";
     warn("volumes", `${source} is mounted from the agent's machine, and must exist there${more}`);

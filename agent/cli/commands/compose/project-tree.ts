@@ -107,10 +107,10 @@ export function volumeNameOf(key: string): string {
 }
 
 function bindsOf(name: string, search: TreeSearch): readonly Bind[] {
-  const { project, folder, volumes, isRelative } = search;
+  const { project, folder, volumes } = search;
   const [service, real] = [project.services[name], realpathSync(folder)];
-  const binds = (service?.volumes ?? []).flatMap(({ type, source, target, read_only }) =>
-    type === "bind" && source && isRelative(source)
+  const binds = (service?.volumes ?? []).flatMap(({ origin, source, target, read_only }) =>
+    source && origin?.base === "project"
       ? { source: resolve(source), target, isReadOnly: read_only === true }
       : [],
   );

@@ -4,13 +4,20 @@
  */
 
 import { spawnSync } from "node:child_process";
-import { existsSync, statSync } from "node:fs";
-import { dirname, resolve, sep } from "node:path";
+import { existsSync, realpathSync, statSync } from "node:fs";
+import { dirname, resolve } from "node:path";
 import * as v from "valibot";
 import { parseDocument, visit } from "yaml";
-import { isWithin } from "../../../../worker/std/paths.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
-import { type ComposeFiles, idOf, type Project, projectSchema, type Report } from "./model.ts";
+import { originOf, relativePwd } from "./bind-sources.ts";
+import {
+  type ComposeFiles,
+  idOf,
+  mapMounts,
+  type Project,
+  projectSchema,
+  type Report,
+} from "./model.ts";
 import { reportUnread } from "./unread-keys.ts";
 
 const SILENT: Report = { warn: () => {}, reject: () => {} };
@@ -46,10 +53,22 @@ export function readCompose(
     return [projectIn(config(...more), named.length > 0 ? SILENT : to), ...named];
   };
   const projects = read([], report);
-  const project = projects.reduce(merged);
+  let unresolved: Project | undefined;
+  const project = mapMounts(projects.reduce(merged), (mount, name) => {
+    if (mount.type !== "bind") return mount;
+    unresolved ??= read(["--no-path-resolution"], SILENT).reduce(merged);
+    const written = unresolved.services[name]?.volumes.find((it) => it.target === mount.target);
+    const origin = originOf(written?.source ?? "/", folder);
+    if (
+      origin?.base === "project" &&
+      origin.below !== undefined &&
+      resolve(".") !== realpathSync(folder)
+    )
+      report.warn(`services.${name}.volumes`, `$PWD stands for the file's folder, ${folder}`);
+    return { ...mount, origin };
+  });
   const selected = Object.keys(projects.at(-1)?.services ?? {});
   let defined: readonly string[] | undefined;
-  let relative: readonly string[] | undefined;
   return {
     project,
     selected,
@@ -60,14 +79,6 @@ export function readCompose(
       return defined.includes(id);
     },
     folder,
-    isRelative(source) {
-      if (isWithin(source, folder, sep)) return true;
-      relative ??= read(["--no-path-resolution"], SILENT)
-        .flatMap((it) => Object.values(it.services))
-        .flatMap(({ volumes }) => volumes.map(({ source = "" }) => source))
-        .flatMap((written) => (written.startsWith(".") ? resolve(folder, written) : []));
-      return relative.includes(resolve(source));
-    },
     variable: (name) =>
       environment[name] ??
       config("--environment")
@@ -90,8 +101,14 @@ function configCommand(
     : paths.flatMap((it) => ["-f", resolve(it)]);
   const envFiles = environment.COMPOSE_ENV_FILES?.replace(/[^,]+/g, (path) => resolve(path));
   const env = { ...environment, COMPOSE_ENV_FILES: envFiles };
-  const run = ([program = "", ...words]: readonly string[], cwd = ".") =>
-    spawnSync(program, words, { cwd, env, encoding: "utf8", maxBuffer: OUTPUT_BYTES });
+  // With `$PWD` as the folder, the project does not depend on where the command runs.
+  const run = ([program = "", ...words]: readonly string[], cwd = ".", PWD = folder) =>
+    spawnSync(program, words, {
+      cwd,
+      env: { ...env, PWD },
+      encoding: "utf8",
+      maxBuffer: OUTPUT_BYTES,
+    });
   const isUsable = (program: string[]): boolean =>
     run([...program, "config", "--help"]).stdout?.includes("--environment") === true;
   const compose = [["docker", "compose"], ["docker-compose"]].find(isUsable) ?? fail(MISSING);
@@ -99,10 +116,10 @@ function configCommand(
     // The list of services is for finding those of inactive profiles.
     const profiles = flags.includes("--services") ? ["--profile", "*"] : [];
     // With unresolved paths, Compose looks for each env_file in the current directory.
-    const cwd = flags.includes("--no-path-resolution") ? folder : ".";
+    const place = flags.includes("--no-path-resolution") ? [folder, relativePwd(folder)] : [];
     const { status, stdout, stderr, error } = run(
       [...compose, ...files, ...profiles, "config", ...flags],
-      cwd,
+      ...place,
     );
     const messages = messagesIn(stderr ?? "");
     if (status !== 0)

@@ -50,7 +50,6 @@ const REJECTED: Rules = [
     "remove it, and reach other projects through their published ports; x-rimrock.hosts replaces a shared reverse proxy",
   ],
   ["networks.*.driver", "remove it, or use network_mode: host"],
-  ["volumes.*.external", "remove it, and copy the data with rimrock volume upload"],
   [
     "volumes.*.driver volumes.*.driver_opts",
     "mount the storage on the machines, and use its absolute path",

@@ -114,6 +114,8 @@ function ofStandalone(state: State, stray: StandaloneRow): readonly OwnedVolume[
     state: shownState(state, decodeCopy(state, stray)),
     ...(isShared(stray) && {
       shared_by: usersOf(state, stray).map((it) => it.id),
+      compose_name: stray.composeName,
+      images: stray.images,
       why: isOnLostAgent(state, stray) ? `Agent ${hostname} is unreachable.` : undefined,
     }),
     since: timeOf(sinceMs),

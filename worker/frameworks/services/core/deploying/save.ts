@@ -14,6 +14,7 @@ import type { Definition, Version } from "../rows.ts";
 import { EMPTY_ROOT, groupOf, lockOf, ownedOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { announce, notify, type Turn, wakeGroup } from "../turn.ts";
+import { rememberUse } from "../volumes/last-use.ts";
 import { dropUnlisted } from "./history.ts";
 import {
   dropDefinition,
@@ -50,6 +51,7 @@ export function savePlan(turn: Turn, plan: ChangePlan, saving: Saving): Version 
   for (const change of plan.services) {
     const { id, spec, before } = change;
     if (before) noteOldService(state, before, version);
+    for (const it of [before?.spec, spec]) rememberUse(turn, it);
     const after = spec && nextDefinition(state, change, spec, version, { ...saving, specs });
     state.cold.definitions.put(`${id} ${version}`, after ?? "DELETED");
     if (after === undefined) {

@@ -77,6 +77,9 @@ export interface SharedVolumeRow extends StandaloneFields {
   readonly name: string;
   readonly sizeMb: number;
   readonly isOfTenant?: boolean | undefined;
+  /** See `volumes/last-use.ts`. */
+  readonly composeName?: string | undefined;
+  readonly images?: readonly string[] | undefined;
   /** Its group does not mount it. */
   readonly isDetached?: boolean | undefined;
 }

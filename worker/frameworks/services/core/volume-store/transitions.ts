@@ -12,7 +12,7 @@ import type { Author } from "../../../core/contract.ts";
 import { groupOf, isOwn, isShared } from "../facts/copies.ts";
 import { groupInKey } from "../facts/shared-volumes.ts";
 import { hasVolumes } from "../rows/instance-facts.ts";
-import type { OwnVolumeRow, StandaloneRow, Unstored } from "../rows/volumes.ts";
+import type { OwnVolumeRow, SharedVolumeRow, StandaloneRow, Unstored } from "../rows/volumes.ts";
 import type { InstanceRow, ReleaseRow } from "../rows.ts";
 import { rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
@@ -31,6 +31,7 @@ type Transition =
   /** It will be attached together with others. A temporary copy is FILLING until then. */
   | ({ readonly type: "BATCH" } & Pick<StandaloneRow, "batch" | "isTemporary">)
   | ({ readonly type: "PAUSE_WRITERS" } & Pick<StandaloneRow, "pause">)
+  | ({ readonly type: "REMEMBER" } & Pick<SharedVolumeRow, "composeName" | "images">)
   | { readonly type: "DETACH"; readonly batch?: string }
   /** KEEP is for an own copy. A copy that has diverged is stored with the owner in its record. */
   | { readonly type: "ATTACH" | "KEEP" | "DIVERGE" };
@@ -61,6 +62,7 @@ function flagsAfter(type: Transition["type"], row: StandaloneRow) {
     case "KEEP":
       return { isKept: true, ...FILLED };
     case "POSTPONE":
+    case "REMEMBER":
     case "BATCH":
     case "PAUSE_WRITERS":
     case "DIVERGE":

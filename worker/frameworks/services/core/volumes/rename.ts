@@ -146,7 +146,8 @@ function requestCopy(
     });
   }
   const isOfTenant = first ? isTenant(first.author) : wasOfTenant(state, holder ?? source);
-  const shared = { groupId: target.id, name, sizeMb, isOfTenant, isDetached: true };
+  const images = "images" in source ? source.images : undefined;
+  const shared = { groupId: target.id, name, sizeMb, isOfTenant, images, isDetached: true };
   return addCopy<SharedVolumeRow>(turn, { ...common, ...shared, kind: "SHARED" });
 }
 

@@ -41,6 +41,7 @@ import { definitionOf, instancesOfService, ownedOf, rowsOf } from "../selectors.
 import type { State } from "../state.ts";
 import { type Turn, wakeGroup } from "../turn.ts";
 import { addCopy, changeCopy, destroyCopy } from "../volume-store/transitions.ts";
+import { rememberUse } from "./last-use.ts";
 import { detach, forgetFailures } from "./own.ts";
 
 /** Asks for the volumes that do not exist yet. Returns whether the agent has them all. */
@@ -60,6 +61,7 @@ export function provideVolumes(
     if (known) destroyCopy(turn, known, author);
     return requestShared(turn, definition, { agentId, hostname, name, sizeMb });
   });
+  rememberUse(turn, spec);
   return rows.every((it) => !it.pending && it.agentId === agentId);
 }
 

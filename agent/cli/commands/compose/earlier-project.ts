@@ -1,0 +1,103 @@
+/**
+ * Finds the project that a new one may be under another name, because its file has moved, its
+ * checkout has another name, or `name` has changed. To the control plane, that is just another
+ * project, whose data no plan leaves behind.
+ */
+
+import { basename } from "node:path";
+import type { App } from "../../../../worker/protocol/services/app.ts";
+import type { SharedDisk } from "../../../../worker/protocol/services/task-fields.ts";
+import { renameCommand } from "../../../../worker/protocol/services/volume-rename.ts";
+import type { Volume } from "../../../../worker/protocol/services/volumes.ts";
+import type { CommandContext } from "../../toolkit/command.ts";
+import { appsOf, sharedVolumesIn } from "./gather.ts";
+import { imageNameOf } from "./images.ts";
+import type { Plan } from "./plan.ts";
+
+/** Bounds the requests. With more, they are previews or copies of one project. */
+const PROJECTS_READ = 5;
+
+/** A writable mount of a volume that does not exist yet. */
+interface Empty extends SharedDisk {
+  /** Of its service, relative to the group. */
+  readonly id: string;
+  readonly target: string | undefined;
+  /** Whether its service may be the one that ran this image. */
+  isLike(image: string | undefined): boolean;
+  /** The command that gives it this volume, of which the earlier mount showed `subPath`. */
+  command(volume: Volume, subPath: string | undefined): string;
+}
+
+/** A warning for each such project, with the commands that take its data over. */
+export async function earlierProjects(
+  context: CommandContext,
+  plan: Plan,
+  roleOf: (id: string) => string | undefined,
+): Promise<readonly string[]> {
+  const { facts, group } = plan;
+  const empty = facts.stored.size + facts.kept.length > 0 ? [] : emptyMounts(plan, roleOf);
+  if (empty.length === 0) return [];
+  const volumes = (await sharedVolumesIn(context)).filter(({ service }) => service !== group.id);
+  const groups = volumes.flatMap(({ service, shared_by }) =>
+    empty.some(({ id }) => shared_by?.includes(`${service}/${id}`)) ? service : [],
+  );
+  const warnings: string[] = [];
+  for (const other of [...new Set(groups)].slice(0, PROJECTS_READ)) {
+    const apps = await appsOf(context, other);
+    const common = apps.filter((app) => group.apps.some(({ id }) => app.id === `${other}/${id}`));
+    // Unrelated projects often have one service in common, such as `db`.
+    if (common.length * 2 < apps.length) continue;
+    const own = volumes.filter(({ service }) => service === other);
+    const commands = new Set(empty.flatMap((mount) => commandsFor(mount, common, own)));
+    const heading =
+      `the new project ${group.id} starts with empty volumes, and ${other} has the same services. ` +
+      `To update ${other} instead, add 'name: ${other.slice(1)}' to the file. To stop it and take its data over, run:`;
+    if (commands.size > 0) warnings.push([heading, ...commands].join("\n  "));
+  }
+  // Of a deleted project, the control plane finds only the volumes with an equal name.
+  for (const mount of empty) {
+    const folder = basename(facts.volumeNames.get(mount.name) ?? "");
+    for (const volume of volumes.filter((it) => it.state === "kept" && it.path !== mount.name)) {
+      const { service, compose_name: path = "", images = [] } = volume;
+      const isAlike = images.length === 0 || images.some(mount.isLike);
+      if (!path.startsWith("./") || basename(path) !== folder || !isAlike) continue;
+      const heading = `${folder} starts empty, and ${service} has left ${path}. To take that over, run:`;
+      warnings.push(`${heading}\n  ${mount.command(volume, mount.subPath)}`);
+    }
+  }
+  return [...new Set(warnings)];
+}
+
+function emptyMounts(
+  { facts, services, group }: Plan,
+  roleOf: (id: string) => string | undefined,
+): readonly Empty[] {
+  const filled = [...facts.volumes, ...facts.takeovers.map(({ name }) => name)];
+  return [...services].flatMap(([name, { definition }]) =>
+    (definition.container?.volumes ?? []).flatMap(({ shared, containerPath, mode }): Empty[] => {
+      if (!shared?.name || mode !== "RW" || filled.includes(shared.name)) return [];
+      const [{ id }, { build, image } = {}] = [definition, facts.project.services[name]];
+      const own = { ...shared, name: shared.name };
+      const isLike: Empty["isLike"] = (it) => Boolean(build) || untagged(it) === untagged(image);
+      const command: Empty["command"] = (volume, subPath) =>
+        renameCommand({
+          ...{ id: volume.name, name: own.name, group: group.id },
+          ...(roleOf(id) !== volume.role && { role: roleOf(id) }),
+          ...(subPath !== shared.subPath && { from_folder: subPath, to_folder: shared.subPath }),
+        });
+      return [{ ...own, id, target: containerPath, isLike, command }];
+    }),
+  );
+}
+
+/** For the volume that the same service has at the same path. */
+function commandsFor(mount: Empty, apps: readonly App[], volumes: readonly Volume[]): string[] {
+  const app = apps.find(({ id }) => basename(id) === mount.id);
+  const old = app?.container?.volumes.find((it) => it.containerPath === mount.target)?.shared;
+  const volume = volumes.find(({ path }) => path === old?.name);
+  return volume && mount.isLike(imageNameOf(app)) ? [mount.command(volume, old?.subPath)] : [];
+}
+
+function untagged(image = ""): string {
+  return image.replace(/(?::[^/@]*)?(?:@.*)?$/, "");
+}
