@@ -53,6 +53,12 @@ const realPrograms = {
   },
 };
 
+const scriptsAsText = {
+  name: "scripts-as-text",
+  transform: (text: string, path: string) =>
+    /\.(sh|pl)$/.test(path) ? `export default ${JSON.stringify(text)};` : undefined,
+};
+
 const slow = ["test/**/*.slow.test.ts"];
 const emulated = ["test/agent/containerizer/cgroup-v2.slow.test.ts"];
 
@@ -95,6 +101,7 @@ export default defineConfig({
       inWorkerd({ name: "slow-worker", expect, include: ["test/worker/*.slow.test.ts"] }),
       {
         // The agent's parts on this machine's kernel: processes, cgroups, images.
+        plugins: [scriptsAsText],
         test: {
           ...sharedModules,
           name: "agent",
@@ -131,6 +138,7 @@ export default defineConfig({
       },
       {
         // An emulated machine keeps two cores busy, so it runs last and alone.
+        plugins: [scriptsAsText],
         test: { name: "slow-qemu", include: emulated, sequence: { groupOrder: 1 } },
       },
     ],

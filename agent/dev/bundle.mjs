@@ -113,6 +113,7 @@ const EXTRA_SOURCES = [
   "agent/dev/bundle-ui.mjs",
   "agent/dev/licenses.mjs",
   "agent/dev/quick-start.mjs",
+  "agent/dev/text-loaders.mjs",
   "package.json",
   "NOTICE",
   // Stands for the installed packages, which would take longer to check than our own sources.
@@ -152,6 +153,7 @@ export async function bundleInto(folder, { withLibraries }) {
   const { bundleUi } = await import("./bundle-ui.mjs");
   const { writeLicenses } = await import("./licenses.mjs");
   const { DIRECT_BUILTINS, LAZY_STRING_WIDTH, storeHelp } = await import("./quick-start.mjs");
+  const { TEXT_LOADERS } = await import("./text-loaders.mjs");
   const common = {
     absWorkingDir: ROOT,
     outdir: folder,
@@ -160,7 +162,7 @@ export async function bundleInto(folder, { withLibraries }) {
     format: "esm",
     metafile: true,
     logLevel: "error",
-    loader: { ".sql": "text" },
+    loader: TEXT_LOADERS,
     define: { RIMROCK_BUILD: JSON.stringify(buildFacts(ROOT)) },
   };
   const forNode = {

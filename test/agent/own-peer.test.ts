@@ -1,10 +1,12 @@
 /** The routes of an agent that has no tunnel yet, in a network namespace of its own. */
+
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buildSync } from "esbuild";
 import { expect, onTestFinished, test } from "vitest";
+import { TEXT_LOADERS } from "../../agent/dev/text-loaders.mjs";
 import { requirement } from "../support/require.ts";
 
 const needs = requirement("wireguard");
@@ -27,7 +29,14 @@ test.skipIf(needs.missing)(needs.title("a router that cannot report sends no pla
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const outfile = join(folder, "router.mjs");
   const stdin = { contents: ROUTER, resolveDir: import.meta.dirname };
-  buildSync({ stdin, outfile, bundle: true, platform: "node", format: "esm" });
+  buildSync({
+    stdin,
+    outfile,
+    bundle: true,
+    loader: TEXT_LOADERS,
+    platform: "node",
+    format: "esm",
+  });
   const argv = ["--net", process.execPath, outfile, folder];
   const routes = JSON.parse(execFileSync("unshare", argv, { encoding: "utf8" }));
   expect(routes).toEqual(["", "blackhole 10.238.0.0/16 metric 9999", ""]);

@@ -1,9 +1,11 @@
 /** Sequential commits from a request to a built-in framework until the agent has the launch. */
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { build } from "esbuild";
+import { TEXT_LOADERS } from "../../agent/dev/text-loaders.mjs";
 import { ROOT } from "../e2e/harness.ts";
 import { commitChain, LAUNCHINGS, type ownSources } from "../frameworks/support/commit-chain.ts";
 import type { Benchmark, Measured } from "./figure.ts";
@@ -38,7 +40,14 @@ async function sourcesAt(root: string): Promise<typeof ownSources> {
     export { faultyStore } from "./test/control-plane/checked-store.ts";`;
   try {
     const stdin = { contents, resolveDir: root };
-    await build({ stdin, outfile, bundle: true, platform: "node", format: "esm" });
+    await build({
+      stdin,
+      outfile,
+      bundle: true,
+      loader: TEXT_LOADERS,
+      platform: "node",
+      format: "esm",
+    });
     return await import(pathToFileURL(outfile).href);
   } finally {
     rmSync(folder, { recursive: true, force: true });

@@ -35,7 +35,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "docs/guides/production.md",
     "docs/self-hosting/",
     "worker/http/install-script.ts",
-    "worker/http/install-packages.ts",
+    "worker/http/install.sh",
     "test/compose/",
   ],
   "core/allocator/properties/many-agents": ["worker/core/allocator/"],

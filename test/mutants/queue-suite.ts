@@ -1,9 +1,11 @@
 /** Runs the example queue's own test suite under `node --test`, with or without a planted bug. */
+
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { build, type Plugin } from "esbuild";
+import { TEXT_LOADERS } from "../../agent/dev/text-loaders.mjs";
 import { ROOT } from "../e2e/harness.ts";
 import type { PlantedBug } from "./queue-bugs.ts";
 
@@ -39,6 +41,7 @@ export async function runQueueSuite({ seeds, bug, only = [] }: SuiteOptions): Pr
       },
       plugins: bug === undefined ? [] : [planting(bug)],
       bundle: true,
+      loader: TEXT_LOADERS,
       platform: "node",
       format: "esm",
       target: "node20",

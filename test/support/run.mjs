@@ -3,9 +3,11 @@
  * runs it. TypeScript does not run on Node 20; this is plain JavaScript, because it has to run as
  * it is.
  */
+
 import { mkdirSync } from "node:fs";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { build, stop } from "esbuild";
+import { TEXT_LOADERS } from "../../agent/dev/text-loaders.mjs";
 
 const [folder = ""] = process.argv.splice(2, 1);
 const root = fileURLToPath(new URL("../../", import.meta.url));
@@ -17,6 +19,7 @@ await build({
   entryPoints: [`${root}test/${folder}/main.ts`],
   outfile,
   bundle: true,
+  loader: TEXT_LOADERS,
   platform: "node",
   format: "esm",
   target: "node20",

@@ -6,7 +6,7 @@ import { transform } from "esbuild";
 const root = new URL("../../", import.meta.url);
 const optionsOf = (path) => JSON.parse(readFileSync(new URL(path, root), "utf8")).compilerOptions;
 const compilerOptions = { ...optionsOf("tsconfig.json"), ...optionsOf("worker/ui/tsconfig.json") };
-const LOADERS = { ts: "ts", tsx: "tsx", json: "json", sql: "text" };
+const LOADERS = { ts: "ts", tsx: "tsx", json: "json", sql: "text", sh: "text", pl: "text" };
 
 export function resolve(specifier, context, next) {
   // The examples import the package by its name.

@@ -1,4 +1,5 @@
 /** A `TestCluster` repeats itself exactly, and neither hangs nor keeps a process alive. */
+
 import { execFile } from "node:child_process";
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -7,6 +8,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { build } from "esbuild";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import { TEXT_LOADERS } from "../../agent/dev/text-loaders.mjs";
 import { TestCluster } from "../../agent/testing/index.ts";
 import { Operator } from "../../worker/sdk/index.ts";
 import { Launcher } from "./launcher.ts";
@@ -87,7 +89,7 @@ test("a process ends by itself although its clusters are open and a scheduler is
   const resolveDir = fileURLToPath(new URL(".", import.meta.url));
   // Commands are loaded on demand, and this program runs none.
   const external = ["*/command-line.ts", "*/definition-file.ts"];
-  const options = { bundle: true, platform: "node", format: "esm" } as const;
+  const options = { bundle: true, loader: TEXT_LOADERS, platform: "node", format: "esm" } as const;
   await build({ ...options, stdin: { contents, resolveDir }, outfile, external });
   const output = await promisify(execFile)(process.execPath, [outfile], { timeout: 120_000 });
   expect(output).toEqual({ stdout: "running\nrunning\n", stderr: "" });

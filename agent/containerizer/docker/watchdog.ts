@@ -2,24 +2,17 @@
  * Enforces a Docker container's time limit while the agent is down. The watchdog is a shell that
  * outlives the agent, and exits soon after its marker file is removed.
  */
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { scriptText } from "../../../worker/std/script-text.ts";
 import type { LaunchError } from "../containerizer.ts";
 import { errnoOf, writePrivate } from "../host/files.ts";
 import { SYSTEM_PATH } from "../host/programs.ts";
+import watchdogScript from "./watchdog.sh";
 
-/** Arguments: the marker, seconds, and the command that kills. It is repeated until it succeeds. */
-const SCRIPT = `marker=$1 seconds=$2
-shift 2
-sleep "$seconds" &
-timer=$!
-while sleep 2; do
-  [ -e "$marker" ] || { kill "$timer"; exit; }
-  kill -0 "$timer" || break
-done
-wait "$timer" || exit
-while [ -e "$marker" ] && ! "$@"; do sleep 5; done`;
+const SCRIPT = scriptText(watchdogScript);
 
 /** Only the daemon may signal its containers, and Node is the one HTTP client that must exist. */
 const KILL = `const [socketPath, id] = process.argv.slice(1);

@@ -2,28 +2,19 @@
  * A network namespace exists before its first container and after its last, so a shell of its own
  * holds it. A bind mount would do the same, but every container would get a copy of that mount.
  */
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { scriptText } from "../../../worker/std/script-text.ts";
 import { BARE_ENVIRONMENT, describeExit, exitOf } from "../host/programs.ts";
 import { isAlive } from "../supervisor/ends.ts";
 import { signalProcess } from "../supervisor/isolation.ts";
 import { bootId, readProcess } from "../supervisor/process-table.ts";
 import type { ProcessIdentity } from "../supervisor/records.ts";
+import holderScript from "./namespace-holder.sh";
 
-/**
- * As in Docker, any user may listen on low ports and ping; older kernels lack the settings. The
- * shell exits if the agent dies before it has recorded it, and within a minute after the record,
- * its argument, is removed.
- */
-const HOLD = `ip link set lo up || exit
-exec 2>/dev/null
-echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start
-echo 0 2147483647 >/proc/sys/net/ipv4/ping_group_range
-echo ready
-read -r recorded || exit
-exec </dev/null >/dev/null
-while sleep 60; [ -e "$1" ]; do :; done`;
+const HOLD = scriptText(holderScript);
 
 export interface NewHolder {
   readonly identity: ProcessIdentity;

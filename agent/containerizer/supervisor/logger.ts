@@ -10,10 +10,12 @@
  * 4. Once the agent's sockets are closed, it exits after its container's last output.
  * 5. It may run in a template of mounts (`template.ts`), and is then used only for that template.
  */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, constants, fchmodSync, openSync, readlinkSync, statSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { scriptText } from "../../../worker/std/script-text.ts";
 import type { LaunchError } from "../containerizer.ts";
 import { errnoOf, ignoreErrors, readIfReadable } from "../host/files.ts";
 import { identityOf, isAlive, signalName } from "./ends.ts";
@@ -22,6 +24,7 @@ import { MACHINE_DESCRIPTOR } from "./instructions.ts";
 import type { SandboxOutput } from "./output.ts";
 import { bootId } from "./process-table.ts";
 import type { ProcessIdentity } from "./records.ts";
+import loggerScript from "./scripts/logger.sh";
 import { ShellSocket } from "./shell-socket.ts";
 import {
   CONTROL_DESCRIPTOR,
@@ -34,46 +37,7 @@ import { TEMPLATE_DESCRIPTORS, type Template, Templates } from "./template.ts";
 
 export const LOGGER_NAME = "rimrock-logger";
 
-/**
- * A copier reads a log's path from its socket, makes a pipe, reports its PID, and waits until the
- * agent has opened the pipe (descriptor 4). A here-document is a pipe that costs no process, except
- * in bash before 5.1. cat(1) fails on a full disk; it starts again, so that the command gets no
- * SIGPIPE.
- */
-const SCRIPT = `report_pid() {
-  cd -P /proc/self && echo "\${PWD#/proc/}"
-  cd /
-}
-serve() {
-  read -r rest <&4
-  report_pid >&3
-  read -r rest <&3
-  until cat <&4 3<&-; do sleep 0.1; done
-}
-copy() {
-  exec </dev/null 4<&- 9<&-
-  PATH=${SYSTEM_PATH}
-  while read -r log <&3; do
-    exec >>"$log" || exit
-    case $BASH_VERSION in [1-4].* | 5.0.*) ;; *) exec 4<<END
-pipe
-END
-    esac
-    if [ -p /proc/self/fd/4 ]; then serve; else : | serve 4<&0; fi
-    exec >/dev/null 4<&-
-    echo drained >&3
-  done
-}
-copy &
-{ exec 3<&4; copy; } &
-exec 3<&- 4<&-
-trap 'exec <&-; wait' EXIT
-trap : PIPE
-supervise() {
-  report_pid >&0
-  exec "$@" </dev/null
-}
-`;
+const SCRIPT = scriptText(loggerScript, { SYSTEM_PATH });
 
 /** A process that has escaped its container may hold a pipe for ever. */
 const DRAIN_TIMEOUT_MS = 2_000;

@@ -16,6 +16,7 @@
  * The supervisor stays in the outer namespace, where the toolbox and the new root are mounted in a
  * directory. A nested command starts there and takes the same route into its own mount namespace.
  */
+
 import { createHash } from "node:crypto";
 import {
   existsSync,
@@ -29,10 +30,14 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { scriptText } from "../../../worker/std/script-text.ts";
 import { shellQuoted } from "../../../worker/std/shell-words.ts";
 import type { ContainerId, LaunchError, RootFileSystem } from "../containerizer.ts";
 import { findProgram, type HostTools } from "./host-tools.ts";
 import { BECOME_SCRIPT, REFUSED_STATUS } from "./script.ts";
+import rootChange from "./scripts/root-change.sh";
+import rootGate from "./scripts/root-gate.sh";
+import rootHelper from "./scripts/root-helper.sh";
 
 type Folder = Pick<RootFileSystem, "folder">;
 
@@ -69,54 +74,16 @@ export function findRootTools(): Result<RootTools, string> {
   });
 }
 
-/**
- * The helper runs in a copy of the mount namespace, so it keeps the host's programs. It reads EOF
- * if the command shell dies. Descriptor 5 is the namespace whose root it changes. It unlinks the
- * open FIFOs first, because it is killed as soon as a short command ends.
- */
-const HELPER_SCRIPT = `gate=$1 sh=$2 nsenter=$3 pivot=$4 umount=$5 rm=$6
-"$rm" -f "$gate.go" "$gate.done"
-read -r word || exit
-said=$("$nsenter" --mount=/proc/self/fd/5 "$sh" -c 'cd /${BOX_FOLDERS.root} && exec "$1" . .' sh \\
-  "$pivot" 2>&1) &&
-  said=$("$umount" -n -l -N /proc/self/fd/5 / 2>&1) && said=done
-echo $said`;
+const HELPER_SCRIPT = scriptText(rootHelper, { ROOT: BOX_FOLDERS.root });
 
-/**
- * Runs in the command's future mount namespace.
- * Arguments: the toolbox, a name for two FIFOs, the shell, the PROGRAMS, an argv.
- */
-const ROOT_SCRIPT = `box=$1 gate=/${BOX_FOLDERS.run}/$2 sh=$3 unshare=$4 nsenter=$5 pivot=$6 umount=$7 mkfifo=$8 rm=$9
-shift 9
-fail() {
-  echo "rimrock: cannot switch to the image's root file system" >&2
-  exit ${REFUSED_STATUS}
-}
-cd "$box" && "$pivot" . ${BOX_FOLDERS.old} && cd / && "$umount" -n -l /${BOX_FOLDERS.old} || fail
-"$mkfifo" -m 600 "$gate.go" "$gate.done" || fail
-exec 5<>"$gate.go" || fail
-exec 6<"$gate.go" 7>"$gate.go" || fail
-exec 5<>"$gate.done" || fail
-exec 8<"$gate.done" 9>"$gate.done" || fail
-exec 5</proc/self/ns/mnt || fail
-(
-  "$unshare" --mount --propagation private "$sh" -c ${shellQuoted(HELPER_SCRIPT)} sh \\
-    "$gate" "$sh" "$nsenter" "$pivot" "$umount" "$rm" <&6 >&9 6<&- 7>&- 8<&- 9>&- &
-)
-exec 5<&- 6<&- 9>&-
-exec "$@"`;
+const ROOT_SCRIPT = scriptText(rootChange, {
+  RUN: BOX_FOLDERS.run,
+  OLD: BOX_FOLDERS.old,
+  HELPER: shellQuoted(HELPER_SCRIPT),
+  REFUSED_STATUS,
+});
 
-/** Arguments: the working directory, then those of BECOME_SCRIPT. */
-const GATE_SCRIPT = `echo go >&7
-read -r said <&8
-[ "$said" = done ] || {
-  echo "rimrock: cannot switch to the image's root file system: $said" >&2
-  exit ${REFUSED_STATUS}
-}
-exec 7>&- 8<&-
-cd "$1" || exit ${REFUSED_STATUS}
-shift
-${BECOME_SCRIPT}`;
+const GATE_SCRIPT = scriptText(rootGate, { REFUSED_STATUS, BECOME_SCRIPT });
 
 /** The argv prefix that runs before privileges are dropped. */
 export function changeRoot(

@@ -38,6 +38,12 @@
  * otherwise the command starts with both ignored.
  */
 
+import { scriptText } from "../../../worker/std/script-text.ts";
+import become from "./scripts/become.sh";
+import commandFunctions from "./scripts/command-functions.sh";
+import inside from "./scripts/inside.sh";
+import supervisor from "./scripts/supervisor.sh";
+
 /** The outcome that the supervisor records. */
 export type CommandEnd =
   | { readonly kind: "EXITED"; readonly code: number }
@@ -46,150 +52,13 @@ export type CommandEnd =
 /** The exit status of a command that was never started; `.ended` says why. */
 export const REFUSED_STATUS = 125;
 
-/** Exports the NAME=value in each `RIMROCK_ENV_<i>` and execs. Arguments: their count, an argv. */
-export const BECOME_SCRIPT = `unset LC_ALL PWD OLDPWD
-RIMROCK_ENV_COUNT=$1
-shift
-while [ "$RIMROCK_ENV_COUNT" -gt 0 ]; do
-  RIMROCK_ENV_COUNT=$((RIMROCK_ENV_COUNT - 1))
-  eval "export \\"\\$RIMROCK_ENV_$RIMROCK_ENV_COUNT\\"; unset RIMROCK_ENV_$RIMROCK_ENV_COUNT"
-done
-unset RIMROCK_ENV_COUNT
-exec "$@"`;
+export const BECOME_SCRIPT = scriptText(become);
 
-/**
- * Runs after nsenter: closes the namespace descriptors and restores the working directory.
- * Arguments: the directory, then an argv.
- */
-export const INSIDE_SCRIPT = `exec 5<&- 6<&- 7<&- 8<&-
-cd "$1" || exit ${REFUSED_STATUS}
-shift
-exec "$@"`;
+export const INSIDE_SCRIPT = scriptText(inside, { REFUSED_STATUS });
 
-/**
- * The command shell's functions, which `instructions.ts` calls.
- *
- * - `expect` compares device and inode after mounting, to defeat a symlink swapped into a path.
- * - `own_users` starts a process in a new user namespace, writes its maps, and pins it by a mount.
- * - `$machine` leads to the host's files, bypassing the container's mounts.
- * - `mount_all` forces mount(2). From util-linux 2.39, mount(8) uses fsconfig(2), whose limit of
- *   256 bytes per option is too short for an image's layers.
- */
-export const COMMAND_FUNCTIONS = `refuse() {
-  echo "refused $1" >&3
-  exit ${REFUSED_STATUS}
-}
-mount_all() {
-  cd "$2" || refuse "Failed to change to $2"
-  why=$(LIBMOUNT_FORCE_MOUNT2=always "$1" -a -n -c -T "$machine$3" 2>&1) || {
-    set -f
-    set -- $why
-    refuse "Failed to mount: $*"
-  }
-}
-expect() {
-  found=$("$1" -c %d:%i "$2" 2>&1)
-  [ "$found" = "$3" ] || refuse "$2 was replaced while it was being mounted"
-}
-hook() {
-  name=$1 state=\${2%?}
-  shift 2
-  read -r self rest </proc/self/stat
-  why=$(printf '%s,"pid":%s}' "$state" "$self" |
-    "$@" 2>&1 3>&- 4<&- 5<&- 6<&- 7<&- 8<&- 9<&-) || {
-    status=$?
-    set -f
-    set -- $why
-    refuse "$name failed with status $status: $*"
-  }
-}
-name_host() {
-  echo "$1" 2>/dev/null >"$machine/proc/sys/kernel/hostname" ||
-    refuse "Failed to set the host name"
-}
-put() {
-  printf %s "$2" 2>/dev/null >"$1" || refuse "Failed to write $1"
-}
-own_users() {
-  holder=$("$4" --user sleep 60 >/dev/null 2>&1 & echo "$!")
-  tries=0
-  until (echo "0 $1 $2" >"/proc/$holder/uid_map") 2>/dev/null; do
-    tries=$((tries + 1))
-    kill -0 "$holder" 2>/dev/null && [ "$tries" -lt 20000 ] ||
-      refuse "Failed to create the user namespace"
-  done
-  echo "0 $1 $2" 2>/dev/null >"/proc/$holder/gid_map" &&
-    "$5" -n --bind "/proc/$holder/ns/user" "$3" 2>/dev/null ||
-    refuse "Failed to set up the user namespace"
-  kill -9 "$holder"
-}
-join() {
-  echo 0 2>/dev/null >"$machine$1" || refuse "Failed to enter the cgroup by $1"
-}
-limit() {
-  read -r self rest </proc/self/stat
-  why=$($1 --pid "$self" 2>&1) || refuse "Failed to set rlimits: $why"
-}
-go_to() {
-  cd "$1" || refuse "Failed to change to $1"
-}
-trap 'refuse "The agent exited before it sent the command to the container"' EXIT
-`;
+export const COMMAND_FUNCTIONS = scriptText(commandFunctions, { REFUSED_STATUS });
 
-/** Starts the command shell, waits for it, and records how it ended. */
-const LEAD = `forget() {
-  exec </dev/null >/dev/null 2>&1 4<&- 5<&- 6<&- 7<&- 8<&- 9<&-
-  cd /
-}
-begin() {
-  trap - INT QUIT
-  exec "$@" <&9 9<&-
-}
-lead() {
-  if [ -n "$BASH_VERSION" ]; then trap 'jobs >&3' CHLD; fi
-  begin "$@" &
-  [ "$init" = init ] || echo "$!" >&0
-  forget
-  wait "$!"
-  status=$?
-  if [ -n "$BASH_VERSION" ]; then
-    wait "$!"
-    again=$?
-    [ "$again" = 127 ] || status=$again
-  else
-  jobs >&3
-  fi
-  times >&3
-  echo "$status end" >&3
-  [ "$init" != init ] || stay
-}
-stay() {
-  trap - CHLD
-  while [ -g /proc/self/fd/3 ]; do sleep 0.02 || return; done
-}`;
-
-/**
- * Arguments: the record path without suffix; `init` if the container has a new PID namespace, else
- * empty; the command shell's argv.
- */
-export const SUPERVISOR_SCRIPT = `record=$1 init=$2
-shift 2
-${LEAD}
-read -r boot </proc/sys/kernel/random/boot_id
-read -r line </proc/$$/stat
-exec 3>>"$record.ended" 4<&0
-echo >&3 && exec 0>>"$record.started" && echo "$boot $line" >&0 || exit 1
-if [ "$init" != init ]; then
-  lead "$@"
-  exit
-fi
-lead "$@" &
-echo "$!" >&0
-forget
-wait "$!"
-status=$?
-[ "$status" -le 128 ] || echo "[1] + Killed
-$status end" >&3`;
+export const SUPERVISOR_SCRIPT = scriptText(supervisor);
 
 /** Parses `<id>.ended`; undefined until it is complete. */
 export function parseEnded(text: string): CommandEnd | undefined {

@@ -3,6 +3,7 @@
  * Local files are read and archives unpacked as the task's user, so a URI grants no extra access.
  * Cached files are copied, so the task may modify them.
  */
+
 import { constants } from "node:fs";
 import { copyFile, type FileHandle, open, realpath, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
@@ -11,6 +12,7 @@ import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { unreachable } from "../../../worker/std/assert.ts";
 import { megabytes } from "../../../worker/std/readable.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import { scriptText } from "../../../worker/std/script-text.ts";
 import type { Account } from "../../containerizer/containerizer.ts";
 import { errnoOf, withFile } from "../../containerizer/host/files.ts";
 import { runProgram, SYSTEM_PATH } from "../../containerizer/host/programs.ts";
@@ -20,6 +22,7 @@ import type { Outward } from "../../http-client/outward.ts";
 import { proxyFor } from "../../http-client/proxy.ts";
 import { makeFolders } from "../folders.ts";
 import type { FetchCache } from "./cache.ts";
+import copyFileScript from "./copy-file.sh";
 import { type DownloadLimits, download } from "./download.ts";
 import { extract } from "./extract.ts";
 import { type FetchPlaces, type FetchPlan, planFetch, shownUri, type ToolSource } from "./plan.ts";
@@ -209,24 +212,7 @@ async function copy(from: string, fetch: Fetch): Promise<Result<void, string>> {
   return await runProgram(["sh", "-c", COPY_SCRIPT, "sh", from, inside, ...hidden], request);
 }
 
-/**
- * Checks the open file, not the path, whose symlinks could be swapped. Otherwise a task with the
- * agent's user could fetch the agent's private files. Arguments: source, target, hidden paths.
- */
-const COPY_SCRIPT = `exec <"$1"
-at=$(readlink /proc/self/fd/0) || exit 1
-case $at in
-/proc/*|/sys/*) echo "files in /proc and /sys cannot be fetched" >&2; exit 1 ;;
-esac
-to=$2
-shift 2
-for own; do
-  case $at in
-  "$own"|"$own"/*|/etc/rimrock/agent.*|/etc/rimrock/headers)
-    echo "the file is private to the agent" >&2; exit 1 ;;
-  esac
-done
-exec cp -- /proc/self/fd/0 "$to"`;
+const COPY_SCRIPT = scriptText(copyFileScript);
 
 /** Replaces whatever is at the path, without following a symlink. */
 async function createFile(path: string, account: Account | undefined): Promise<FileHandle> {

@@ -1,6 +1,8 @@
 /** The command that runs `launcher.ts`: bundled once, because Node 20 cannot run TypeScript. */
+
 import { existsSync, renameSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { TEXT_LOADERS } from "../../../agent/dev/text-loaders.mjs";
 
 let bundled: Promise<string> | undefined;
 
@@ -28,6 +30,7 @@ export async function bundleTo(entry: string, outfile: string): Promise<void> {
     entryPoints: [fileURLToPath(new URL(entry, import.meta.url))],
     outfile,
     bundle: true,
+    loader: TEXT_LOADERS,
     platform: "node",
     format: "esm",
     target: "node20",

@@ -208,7 +208,7 @@ test("a shell that cannot distinguish exits from signals fails the self-test", a
   const { chmodSync, writeFileSync } = await import("node:fs");
   const shell = join(directory, "poor-sh");
   // It reports every job as done, as a shell without a job table would.
-  const script = `#!/bin/sh\ncase $2 in *supervisor*|record=*) shift; s=$1; shift\nexec /bin/sh -c "$(printf '%s' "$s" | sed 's/^  jobs >.*/  echo "[1] + Done" >"$record.ended"/')" "$@";; *) exec /bin/sh "$@";; esac\n`;
+  const script = `#!/bin/sh\ncase $2 in *supervisor*|record=*) shift; s=$1; shift\nexec /bin/sh -c "$(printf '%s' "$s" | sed 's/^jobs >.*/echo "[1] + Done" >"$record.ended"/')" "$@";; *) exec /bin/sh "$@";; esac\n`;
   writeFileSync(shell, script);
   chmodSync(shell, 0o755);
   const checked = await checkSupervisor(join(directory, "check"), shell);

@@ -17,6 +17,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { build } from "esbuild";
+import { TEXT_LOADERS } from "../../../agent/dev/text-loaders.mjs";
 import { textHash } from "../../../worker/std/text-hash.ts";
 import { KERNEL_OPTIONS, MACHINE } from "../../support/emulation.ts";
 import { guestCache, guestKernel } from "../containerizer/virtual-machine.ts";
@@ -141,7 +142,14 @@ export async function bundle(entry: string, outfile: string): Promise<void> {
   const requires =
     'import { createRequire as requireFrom } from "node:module"; const require = requireFrom("/");';
   await build({
-    ...{ entryPoints: [entry], outfile, bundle: true, platform: "node", format: "esm" },
+    ...{
+      entryPoints: [entry],
+      outfile,
+      bundle: true,
+      loader: TEXT_LOADERS,
+      platform: "node",
+      format: "esm",
+    },
     ...{ target: "node20", logLevel: "error", banner: { js: requires } },
   });
 }

@@ -2,11 +2,13 @@
  * Fills each object through its ordinary admission until every total refuses. Then another process
  * starts it from those rows with its heap capped. Node's pointers are twice as long as workerd's.
  */
+
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { build } from "esbuild";
+import { TEXT_LOADERS } from "../../../agent/dev/text-loaders.mjs";
 import { type Holdings, TOTALS, type TotalName } from "../../../worker/api/totals.ts";
 import { assert } from "../../../worker/std/assert.ts";
 import { ROOT } from "../../e2e/harness.ts";
@@ -59,7 +61,14 @@ export const limitHeaps: readonly Benchmark[] = Object.entries(subjects).map(([n
           `${total} is full: ${JSON.stringify(facts)}`,
         );
       const entryPoints = [join(ROOT, "test/bench/limits/start.ts")];
-      await build({ entryPoints, outfile: script, bundle: true, platform: "node", format: "esm" });
+      await build({
+        entryPoints,
+        outfile: script,
+        bundle: true,
+        loader: TEXT_LOADERS,
+        platform: "node",
+        format: "esm",
+      });
       // The process dies if the cap is not enough, also for a moment.
       const args = [
         `--max-old-space-size=${HEAP_MB}`,

@@ -1,4 +1,5 @@
 /** A workerd without Miniflare or the local proxy, so that its process holds one Worker alone. */
+
 import { once } from "node:events";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { get } from "node:http";
@@ -7,6 +8,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { build, type Plugin, stop } from "esbuild";
 import { workerSettings } from "../../../agent/dev/control-plane.ts";
+import { TEXT_LOADERS } from "../../../agent/dev/text-loaders.mjs";
 import { freePort, newFolder, ROOT, startProcess, textOf, until } from "../../e2e/harness.ts";
 import { cpuMsIn } from "./cluster.ts";
 
@@ -40,13 +42,13 @@ export async function bundleWorker(file: string, root: string): Promise<string> 
   const { outputFiles } = await build({
     entryPoints: [join(ROOT, "test/bench/scale", file)],
     bundle: true,
+    loader: TEXT_LOADERS,
     write: false,
     format: "esm",
     target: "es2024",
     conditions: ["workerd", "worker", "browser"],
     mainFields: ["browser", "module", "main"],
     external: ["cloudflare:*", "node:*"],
-    loader: { ".sql": "text" },
     plugins: [fromRoot],
     logLevel: "error",
   });

@@ -2,12 +2,14 @@
  * An array of 100,000 on emulated agents. The cluster shares this process, so another process
  * replays the inputs of the runs' object with its heap capped, and measures that object alone.
  */
+
 import { execFileSync } from "node:child_process";
 import { closeSync, mkdtempSync, openSync, rmSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { serialize } from "node:v8";
 import { build } from "esbuild";
+import { TEXT_LOADERS } from "../../../agent/dev/text-loaders.mjs";
 import { runsCore } from "../../../worker/frameworks/runs/core/core.ts";
 import { runs } from "../../../worker/frameworks/runs/runs.ts";
 import { RUN_INSTANCES_MAX } from "../../../worker/protocol/runs.ts";
@@ -29,7 +31,14 @@ export const largeArray: Benchmark = {
       const [inputs, script] = [join(folder, "inputs"), join(folder, "replay.mjs")];
       const starts = await runArray(inputs);
       const entryPoints = [join(ROOT, "test/bench/sharing/array-replay.ts")];
-      await build({ entryPoints, outfile: script, bundle: true, platform: "node", format: "esm" });
+      await build({
+        entryPoints,
+        outfile: script,
+        bundle: true,
+        loader: TEXT_LOADERS,
+        platform: "node",
+        format: "esm",
+      });
       // The process dies if the cap is not enough, also for a moment.
       const args = [`--max-old-space-size=${HEAP_MB}`, "--max-semi-space-size=1", script, inputs];
       const { heapMb, ...facts } = JSON.parse(String(execFileSync(process.execPath, args)));

@@ -1,6 +1,8 @@
 /** How fast a test on `TestCluster` is beside one on `LocalCluster`, and whether seeds repeat. */
+
 import { join } from "node:path";
 import { build, stop } from "esbuild";
+import { TEXT_LOADERS } from "../../../agent/dev/text-loaders.mjs";
 import { ROOT, rimrock, startProcess, succeed } from "../../e2e/harness.ts";
 import { type Benchmark, type Figure, type Measured, median, PLAIN_NODE } from "../figure.ts";
 import { type ClusterKind, traceHashes } from "./workloads.ts";
@@ -79,6 +81,7 @@ async function buildProbe() {
     outExtension: { ".js": ".mjs" },
     chunkNames: "testing-probe-[hash]",
     bundle: true,
+    loader: TEXT_LOADERS,
     splitting: true,
     platform: "node",
     format: "esm",

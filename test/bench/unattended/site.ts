@@ -1,7 +1,9 @@
 /** Three machines with a web app, PostgreSQL, a job and arrays, and users who keep using them. */
+
 import { get } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { buildSync } from "esbuild";
+import { TEXT_LOADERS } from "../../../agent/dev/text-loaders.mjs";
 import { ROOT } from "../../e2e/harness.ts";
 import { TestBed } from "../../network/bed.ts";
 import { deploy, nodeService, on, ROUTER_PORT, routerFlags } from "../../network/services.ts";
@@ -49,7 +51,12 @@ const BATCH = { cpus: 0.1, mem: 32, retries: 2 };
 
 /** Tasks may be unable to see the checkout. */
 function installClient(node: Machine): void {
-  const options = { absWorkingDir: ROOT, bundle: true, platform: "node" } as const;
+  const options = {
+    absWorkingDir: ROOT,
+    bundle: true,
+    loader: TEXT_LOADERS,
+    platform: "node",
+  } as const;
   const stdin = { contents: 'module.exports = require("pg")', resolveDir: ROOT };
   node.write(PG_CLIENT, buildSync({ ...options, stdin, write: false }).outputFiles[0].text);
 }

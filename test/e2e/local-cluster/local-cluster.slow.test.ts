@@ -2,6 +2,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
 import { afterEach, expect, onTestFinished, test } from "vitest";
+import { TEXT_LOADERS } from "../../../agent/dev/text-loaders.mjs";
 import { LocalCluster } from "../../../agent/testing/local-cluster.ts";
 import { requirement } from "../../support/require.ts";
 import {
@@ -69,7 +70,13 @@ test("a LocalCluster that nobody closes ends with its process or its worker thre
       await LocalCluster.start({ agents: 0 });
       if (parentPort) parentPort.postMessage(""); else console.log("ready");
     }`;
-  const options = { bundle: true, platform: "node", format: "esm", write: false } as const;
+  const options = {
+    bundle: true,
+    loader: TEXT_LOADERS,
+    platform: "node",
+    format: "esm",
+    write: false,
+  } as const;
   const stdin = { contents, resolveDir: ROOT };
   const { outputFiles } = await build({ ...options, stdin, external: ["esbuild", "yaml"] });
   writeFileSync(join(cwd, "user.mjs"), outputFiles[0]?.text ?? "");

@@ -69,7 +69,7 @@ const DIFFERENCES: Readonly<Record<string, (seen: Seen) => boolean>> = {
   SLURM_MEM_PER_CPU: ({ job, slurm }) => slurm === "unset" && has(job, /^--mem-per-cpu/),
 };
 
-/** Slurm 22.05 crashes on a few calls, and waits forever on others. That leaves nothing to compare. */
+/** Slurm 22.05 crashes on a few calls, and waits forever on others. */
 class SlurmFailure extends Error {}
 
 // Without the last setting, Slurm would queue a job that is larger than the cluster.

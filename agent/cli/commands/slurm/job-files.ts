@@ -55,7 +55,7 @@ export function filesOf(
       `_is_step=$${scripts.STEP_ONLY}`,
       `[ -n "$_is_step" ] || export PATH ${plain}`,
       `export ${ownVariables(submission, around, choices)}`,
-      compact(scripts.WRAPPER),
+      scripts.WRAPPER,
     ].join("\n"),
     common: [
       ...settingLines(submission, around, choices),
@@ -65,11 +65,11 @@ export function filesOf(
       limitCommands(ownLimits(around.environment), submission.line.given.get("propagate")),
       `exec /usr/bin/env $_reset -- ${functions} "$@"; }`,
       `_rimrock() { exec ${cliLine()} "$@"; }`,
-      compact(scripts.COMMON),
+      scripts.COMMON,
     ].join("\n"),
     script: submission.script,
     "bin/srun": scripts.SRUN,
-    "bin/scontrol": compact(scripts.SCONTROL),
+    "bin/scontrol": scripts.SCONTROL,
     ...(around.shape.nodes > 1 && { rsh: scripts.MPI_RSH }),
   };
   return Object.entries(contents).map(([name, content]) => ({
@@ -173,9 +173,4 @@ function jobVariables(
       SLURM_ARRAY_TASK_STEP: /^[\d-]+:(\d+)(?:%|$)/.exec(line.given.get("array") ?? "")?.[1] ?? "1",
     }),
   };
-}
-
-/** Every launch carries these scripts, so they lose their comments and indentation. */
-function compact(script: string): string {
-  return script.replace(/^ *(?:# .*\n|\n)?/gm, "");
 }
