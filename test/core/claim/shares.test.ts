@@ -218,15 +218,18 @@ test("a client's next claim passes one that has no room", () => {
 
 test("a claim that has passed an earlier one keeps its holds when that one finds room", () => {
   const market = new Market(0, ["web"]);
-  fill(market, "web", "a1", [{ cpus: 1, endless: true }, ...ones(3)]);
+  fill(market, "web", "a1", [{ cpus: 1, endless: true }, ...ones(3, { limitSeconds: 600 })]);
   fill(market, "web", "a2", [{ cpus: 3, endless: true }, ...ones(1)]);
   market.subscribe("lab");
   const claims = [4, 2].map((cpus) => ({ id: `${cpus}`, role: "lab", resources: { cpus } }));
   market.request("lab", { claims });
   finishOn(market, "a2");
   market.say("tick 6s");
-  const states = market.standings().map(({ claim, status }) => [claim.id, status.state]);
-  expect(Object.fromEntries(states)).toEqual({ 2: "HOLDING", 4: "HOLDING" });
+  const states = () => market.standings().map(({ claim, status }) => [claim.id, status.state]);
+  expect(Object.fromEntries(states())).toEqual({ 2: "HOLDING", 4: "HOLDING" });
+  market.say("evict");
+  for (const name of ["web", "lab"]) market.subscribe(name);
+  expect(Object.fromEntries(states())).toEqual({ 2: "HOLDING", 4: "HOLDING" });
 });
 
 test("a what-if in the middle of a contest leaves the contest as it was", () => {
@@ -372,4 +375,24 @@ test("a turn is stored only while it lasts, and never for a claim without an exp
     market.say("tick 1s");
     expect(stored(market)).toEqual([undefined]);
   }
+});
+
+test("the launches of a related client do not rewrite a waiting gang's row", () => {
+  const market = new Market(0, ["web"]);
+  fill(market, "web", "a1", ones(4));
+  market.say("framework gang --roles=team/gang");
+  market.say("framework small --roles=team/small");
+  market.claim("gang", { role: "team/gang", together: true });
+  market.say("agent a2 cpus=3");
+  const rows = new Set();
+  for (let launched = 0; launched < 3; market.say("tick 2s")) {
+    const [offer] = market.host.state.tables.offer.rows();
+    if (offer && market.nameOf(offer.frameworkId) !== "small") market.decline(offer, 1_000);
+    else if (offer) {
+      market.launch(offer, ones(1));
+      launched++;
+      rows.add(market.standing("gang").claim);
+    }
+  }
+  expect([...rows].map(({ turn }) => turn)).toEqual([expect.objectContaining({ isFirm: false })]);
 });

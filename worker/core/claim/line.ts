@@ -85,7 +85,7 @@ export function readPositions(state: MasterState): void {
 
 /** Of each client's claims, the first that can ever fit, and the next if that has no room now. */
 function firstClaims(
-  { tables, claims: { ranks, starts } }: MasterState,
+  { tables, claims: { ranks, starts, turns } }: MasterState,
   plans: ReadonlyMap<ClaimRow | undefined, PlanRow>,
 ): ClaimRow[] {
   const canFit = (claim: ClaimRow): boolean => {
@@ -95,15 +95,21 @@ function firstClaims(
   // A claim that can never be complete must not block the later ones of its role.
   const lateness = (claim: ClaimRow): number =>
     Number(plans.get(claim)?.catchUp?.cause === "TOO_LARGE");
+  // A claim that has passed an earlier one stays while it holds or has its turn. It may have
+  // displaced what blocked that one, so if it left, they would take each other's room without end.
+  const staysBeside = (claim: ClaimRow, earlier: ClaimRow): boolean => {
+    const key = keyOf.claim(claim);
+    // After a restart there are no ranks yet.
+    const wereInLine = ranks.size === 0 || (ranks.has(key) && ranks.has(keyOf.claim(earlier)));
+    return wereInLine && (starts.has(key) || turns.has(key));
+  };
   const firsts: ClaimRow[] = [];
   for (const claims of groupsOf(tables.claim.rows().filter(canFit), clientOf)) {
     if (claims.length > 1)
       claims.sort((a, b) => lateness(a) - lateness(b) || a.position - b.position);
     let fitting: ClaimRow | undefined;
     for (const claim of claims.slice(0, CLIENT_CLAIMS_MAX)) {
-      // A claim that has passed an earlier one stays while it holds. It may have displaced what
-      // blocked that one, so if it left, they would take each other's room without end.
-      if (fitting && !(starts.has(keyOf.claim(claim)) && ranks.has(keyOf.claim(fitting)))) continue;
+      if (fitting && !staysBeside(claim, fitting)) continue;
       firsts.push(claim);
       if (plans.get(claim)?.obstacle?.type !== "NO_ROOM") fitting ??= claim;
     }

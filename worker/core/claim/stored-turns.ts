@@ -28,27 +28,30 @@ export function restoreTurns({ claims, tables }: MasterState): void {
 
 export function storeTurns({ claims, tables }: MasterState): void {
   for (const key of claims.storedTurns) {
-    const claim = tables.claim.get(key);
-    if (claim?.turn && claim.turn.number === claims.turns.get(key)?.number) continue;
+    const [claim, turn] = [tables.claim.get(key), claims.turns.get(key)];
+    if (claim?.turn && turn && turn.ahead.size <= STORED_AHEAD_MAX) continue;
     claims.storedTurns.delete(key);
     if (claim?.turn) tables.claim.put({ ...claim, turn: undefined });
   }
+  let lastNumber = 0;
   for (const [key, turn] of claims.turns) {
     const claim = tables.claim.get(key);
     if (claim === undefined || turn.ahead.size > STORED_AHEAD_MAX) continue;
-    const isDue = claim.turn
-      ? !isSame(claim.turn, turn)
-      : claim.together || (claims.starts.get(key) ?? 0) > 0;
-    if (!isDue) continue;
+    const stored = claim.turn;
+    if (!stored && !claim.together && (claims.starts.get(key) ?? 0) === 0) continue;
+    // An idle turn begins again at each launch of a related client. Only its order matters.
+    const isCurrent = stored && stored.number > lastNumber && isSame(stored, turn);
+    lastNumber = isCurrent ? stored.number : turn.number;
+    if (isCurrent) continue;
     claims.storedTurns.add(key);
     tables.claim.put({ ...claim, turn: { ...turn, ahead: [...turn.ahead] } });
   }
 }
 
-/** During one turn, the clients ahead only become fewer. */
 function isSame(stored: StoredTurn, turn: ClaimTurn): boolean {
   return (
     stored.ahead.length === turn.ahead.size &&
+    stored.ahead.every((client) => turn.ahead.has(client)) &&
     stored.isFirm === turn.isFirm &&
     stored.isFirstOfSize === turn.isFirstOfSize
   );
