@@ -55,7 +55,8 @@ export function volumesOfTask(
 function partOf(volume: SharedVolume): Pick<MountedVolume, "part"> {
   const { path, sub_path: subPath = "", no_copy: noCopy = false, archive: name } = volume;
   if (subPath === "" && !noCopy && path !== IMAGE_VOLUMES) return {};
-  const archive = name === undefined ? undefined : { name, version: volume.archive_version ?? "" };
+  const { archive_version: version = "", is_seeded: isSeeded } = volume;
+  const archive = name === undefined ? undefined : { name, version, isSeeded };
   return { part: { subPath, noCopy, archive } };
 }
 

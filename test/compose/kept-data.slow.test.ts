@@ -57,6 +57,57 @@ describe.skipIf(compose.missing)(compose.title("a Compose project's relative pat
     expect([again.out.match(/No changes/g).length, again.err]).toEqual([3, ""]);
   });
 
+  test("restart nothing for another owner or umask, but for the executable bit", async () => {
+    const files = { "a.sql": "", "site/b.html": "", "key.pem": "" };
+    const volumes = "volumes: [./a.sql:/a.sql, ./site:/site:ro, ./key.pem:/key.pem:ro]";
+    const { apply, folder } = await open(web(volumes), files);
+    const chmod = (mode) => {
+      for (const path of Object.keys(files)) chmodSync(`${folder}/${path}`, mode);
+      chmodSync(`${folder}/site`, mode | ((mode & 0o444) >> 2));
+    };
+    chmodSync(`${folder}/key.pem`, 0o640);
+    await apply();
+    for (const mode of [0o664, 0o600, 0o644]) {
+      chmod(mode);
+      expect((await apply()).out).toContain("No changes");
+    }
+    for (const path of Object.keys(files)) {
+      chmodSync(`${folder}/${path}`, 0o755);
+      expect((await apply()).out).not.toContain("No changes");
+    }
+  });
+
+  test.for([1])("are named in the plan, with a seed of %d bytes", async (bytes) => {
+    const files = { "data/rows": "1".repeat(bytes), "data/a.ini": "1", "data/old.ini": "1" };
+    const { apply, write, folder, stored } = await open(web("volumes: [./data:/data]"), files);
+    expect((await apply()).err).toContain("seed the new volume with 3 files");
+    write("data/rows", "2");
+    expect((await apply()).out).toContain("No changes");
+    for (const name of ["a", "new"]) write(`data/${name}.ini`, "2");
+    rmSync(`${folder}/data/old.ini`);
+    expect((await apply("--plan")).err.replace(/\s+/g, " ")).toContain(
+      "add 1 file: data/new.ini replace 1 file: data/a.ini remove 1 file: data/old.ini " +
+        "not send, because they could be data, 1 file: data/rows",
+    );
+    await apply();
+    expect(atob((await stored("web")).fetch[0].uri.split(",")[1])).not.toContain("rows");
+  });
+
+  test("seed only the first start, and leave the definition at the next update", async () => {
+    const file = (version) => web(`volumes: [./data:/data], environment: {V: ${version}}`);
+    const { apply, run, write, cluster, stored } = await open(file(1), { "data/rows": "1" });
+    const isSeeded = () => cluster.tasks()[0].info.rimrock_terms.shared_volumes[0].is_seeded;
+    const hasSeed = async () =>
+      atob((await stored("web")).fetch[0].uri.split(",")[1]).includes("rows");
+    await apply();
+    expect([isSeeded(), await hasSeed()]).toEqual([undefined, true]);
+    write("compose.yaml", file(2));
+    await apply();
+    expect([isSeeded(), await hasSeed()]).toEqual([true, false]);
+    await run("service rollback /shop/web");
+    expect([isSeeded(), await hasSeed()]).toEqual([true, true]);
+  });
+
   test("are merged again by an unchanged apply after a conflict, and only then", async () => {
     const { apply, cluster } = await open(web("volumes: [./conf:/conf]"), { "conf/users": "" });
     await apply();

@@ -19,6 +19,11 @@ export interface ArchiveIndex {
   /** Each folder comes before its entries. The first is the mounted file or folder itself. */
   readonly entries: readonly ArchiveEntry[];
   /** Paths that were left out, which does not mean that they were deleted. */
+  readonly kept?: readonly string[] | undefined;
+  /**
+   * The same in an archive up to format 13, which does not mark its data. Later ones list their
+   * first entry here, so that an agent of those releases removes nothing.
+   */
   readonly omitted: readonly string[];
 }
 
@@ -33,7 +38,10 @@ export interface ArchiveEntry {
   readonly owner?: readonly [number, number] | undefined;
   /** Git ignores it. Other checkouts lack such a file, so its absence deletes nothing. */
   readonly isIgnored?: true | undefined;
-  /** Set if it comes from a container: what the local folder has there, or null for nothing. */
+  /**
+   * Set if it only seeds the volume. Null for data. For an input that was saved from a container,
+   * it is what the local folder has there.
+   */
   readonly local?: Content | null | undefined;
 }
 

@@ -75,7 +75,7 @@ export class ContainerFolders {
   async make(
     asked: ContainerSpec,
     image: StoredImage,
-    warn: Launching["warn"],
+    { warn, signal }: Pick<Launching, "warn" | "signal">,
   ): Promise<Result<ContainerSpec, LaunchError>> {
     const { volumes: imageVolumePaths = [] } = image.config;
     const spec = withImageVolumes(asked, imageVolumePaths);
@@ -114,7 +114,13 @@ export class ContainerFolders {
     } catch (cause) {
       return err(fileError("make", folder, cause));
     }
-    const prepared = await withPreparedParts(spec, { tree, folder, account: account.value, warn });
+    const prepared = await withPreparedParts(spec, {
+      tree,
+      folder,
+      account: account.value,
+      warn,
+      signal,
+    });
     if (!prepared.ok) return prepared;
     const mounted = defaults
       ? withWritableVolumes(prepared.value, imageVolumePaths)

@@ -175,11 +175,12 @@ export class ImagedContainerizer extends ForwardingContainerizer implements Cont
   ): Promise<Result<Launched, LaunchError>> {
     const id = spec.containerId;
     const warnings: string[] = [];
-    const made = await this.#folders.make(spec, stored, (warning) => {
+    const warn = (warning: string): void => {
       warnings.push(warning);
       // Other tasks' programs may rely on an empty stderr, as under Mesos.
       if (spec.image?.overrides) tellTask(spec.sandboxDirectory, warning);
-    });
+    };
+    const made = await this.#folders.make(spec, stored, { warn, signal });
     let launched: Result<Launched, LaunchError> = made.ok
       ? err({ code: "LAUNCH_CANCELLED" })
       : made;

@@ -1,49 +1,62 @@
 /** Reads a project archive (`protocol/project-files.ts`), which the task's author controls. */
 
 import { createHash } from "node:crypto";
-import { closeSync, createReadStream, fstatSync } from "node:fs";
-import { type FileHandle, open } from "node:fs/promises";
+import { closeSync, createReadStream, fstatSync, readSync } from "node:fs";
+import { open } from "node:fs/promises";
 import type { ArchiveEntry, Content } from "../../../worker/protocol/project-files.ts";
 import { namesOf, openBeneath } from "../cgroups/space/beneath.ts";
 import { listOf, objectOf, parseJson, strings } from "../docker/json.ts";
+import { inputsOf } from "./file-kinds.ts";
 
 /** Several times what the CLI's limit of 50,000 files takes. */
 export const INDEX_BYTES_MAX = 32 * 1024 ** 2;
 export const PATH_MAX = 4_096;
+const CHUNK_BYTES = 1024 ** 2;
 const PATH = /^(?:\/(?!\.\.?(?:\/|$))[^/\0]+)*$/;
 const CONTENT = /^(?:folder|sha256:[\da-f]{64}|link:[^\0]+)$/;
 
-export interface ArchivedEntry extends ArchiveEntry {
-  /** Writes a file's content. */
-  copyTo(file: FileHandle): Promise<void>;
+export interface Index<Entry = ArchiveEntry> {
+  readonly entries: readonly Entry[];
+  readonly omitted: readonly string[];
+  /** Its author expects every file to be updated. */
+  readonly isOlder?: true;
 }
 
-export interface ProjectArchive {
-  readonly entries: readonly ArchivedEntry[];
-  readonly omitted: readonly string[];
+export interface ArchivedEntry extends ArchiveEntry {
+  /** A file's content. Each chunk overwrites the one before. */
+  chunks(): Iterable<Buffer>;
 }
+
+export type ProjectArchive = Index<ArchivedEntry>;
 
 /** Throws if the archive cannot be read. */
 export async function withArchive<Value>(
   sandbox: string,
-  name: string,
+  { name, subPath }: { readonly name: string; readonly subPath: string },
   use: (archive: ProjectArchive) => Promise<Value>,
 ): Promise<Value> {
   const descriptor = openBeneath(sandbox, namesOf(name) ?? []);
   try {
     if (!fstatSync(descriptor).isFile()) throw damaged();
-    const path = `/proc/self/fd/${descriptor}`;
-    const line = await readIndex(path);
-    const index = parseJson(line.toString()) ?? {};
+    const line = await readIndex(createReadStream(`/proc/self/fd/${descriptor}`));
+    const index = parseIndex(line, subPath);
+    const buffer = Buffer.allocUnsafe(CHUNK_BYTES);
+    function* chunks(start: number, end: number): Iterable<Buffer> {
+      for (let at = start; at < end; ) {
+        const count = readSync(descriptor, buffer, 0, Math.min(end - at, CHUNK_BYTES), at);
+        if (count === 0) throw damaged();
+        at += count;
+        yield buffer.subarray(0, count);
+      }
+    }
     let next = line.length + 1;
-    const entries = listOf(index.entries).map((entry): ArchivedEntry => {
-      if (!isEntry(entry)) throw damaged();
+    const entries = index.entries.map((entry): ArchivedEntry => {
       const start = next;
       next += entry.bytes ?? 0;
-      return { ...entry, copyTo: (file) => copy(path, { ...entry, start }, file) };
+      return { ...entry, chunks: () => chunks(start, start + (entry.bytes ?? 0)) };
     });
-    if (entries[0]?.path !== "" || next !== fstatSync(descriptor).size) throw damaged();
-    return await use({ entries, omitted: strings(index.omitted) });
+    if (next !== fstatSync(descriptor).size) throw damaged();
+    return await use({ ...index, entries });
   } finally {
     closeSync(descriptor);
   }
@@ -55,24 +68,45 @@ export async function digestOfFile(path: string): Promise<Content> {
   return `sha256:${hash.digest("hex")}`;
 }
 
-async function readIndex(path: string): Promise<Buffer> {
+/** Reads no further than the index. Throws if there is none. */
+export async function readIndex(
+  archive: AsyncIterable<Buffer> | Iterable<Buffer>,
+): Promise<Buffer> {
   const chunks: Buffer[] = [];
-  for await (const chunk of createReadStream(path, { end: INDEX_BYTES_MAX })) {
+  let bytes = 0;
+  for await (const chunk of archive) {
     const end = chunk.indexOf(0);
     chunks.push(end < 0 ? chunk : chunk.subarray(0, end));
     if (end >= 0) return Buffer.concat(chunks);
+    bytes += chunk.length;
+    if (bytes > INDEX_BYTES_MAX) break;
   }
   throw damaged();
 }
 
-async function copy(
-  archive: string,
-  { start, bytes = 0 }: { readonly start: number; readonly bytes?: number | undefined },
-  file: FileHandle,
-): Promise<void> {
-  if (bytes === 0) return;
-  for await (const chunk of createReadStream(archive, { start, end: start + bytes - 1 }))
-    await file.appendFile(chunk);
+/** Marks the data of an older archive by its names. `top`: the path of the first entry. */
+export function parseIndex(line: Buffer, top: string): Index {
+  const index = parseJson(line.toString()) ?? {};
+  const entries = listOf(index.entries);
+  if (!entries.every(isEntry) || entries[0]?.path !== "") throw damaged();
+  if (index.kept !== undefined) return { entries, omitted: strings(index.kept) };
+  const inputs = inputsByName(entries, top);
+  return {
+    entries: entries.map((it) => (inputs.has(it.path) ? it : { ...it, local: null })),
+    omitted: strings(index.omitted),
+    isOlder: true,
+  };
+}
+
+export function inputsByName(
+  entries: readonly Pick<ArchiveEntry, "path" | "content" | "isIgnored">[],
+  top: string,
+): Set<string> {
+  const files = entries.map(({ path, content, isIgnored }) => ({
+    ...{ path, isFolder: content === "folder" },
+    git: isIgnored && ("IGNORED" as const),
+  }));
+  return inputsOf(files, top);
 }
 
 function isEntry(value: unknown): value is ArchiveEntry {

@@ -62,7 +62,9 @@ export interface VolumePart {
   /** It is not filled from the image. */
   readonly noCopy: boolean;
   /** The project archive in the sandbox with which it is updated first. */
-  readonly archive?: { readonly name: string; readonly version: string } | undefined;
+  readonly archive?:
+    | { readonly name: string; readonly version: string; readonly isSeeded?: boolean | undefined }
+    | undefined;
   /** As in `AgentFolder.fill`. */
   readonly scratch: string;
   readonly staged: string;

@@ -1,51 +1,59 @@
 /**
- * Brings the local changes of a project's files into a volume, like a three-way merge. The base is
- * a record of what was last sent, which lies in the volume so that moves and restores keep it.
+ * Seeds a volume with a project's data, and brings the local changes of its inputs into it, like a
+ * three-way merge. The base is a record of what was last sent, which lies in the volume so that
+ * moves and restores keep it.
  *
- * 1. Only what changed locally is touched, and only if no container has changed it too.
- * 2. One conflict stops the whole update: half of another computer's database is worse than none.
- * 3. Nothing is destroyed. A file that was deleted locally moves to `REMOVED`.
- * 4. The record is written last. Repeating an update after a crash finishes it.
- * 5. Containers may change the volume meanwhile, so no path through it follows a link.
+ * 1. Data (`file-kinds.ts`) is written once, as a whole or not at all, and never over a file.
+ * 2. Only an input that changed locally is touched, and only if no container has changed it too.
+ * 3. One conflict stops the whole update: half of a new program is worse than none.
+ * 4. A file that was deleted locally moves to `REMOVED`, and one that is replaced to `REPLACED`.
+ * 5. Files are on disk before they enter the volume, and the record is written last. Repeating an
+ *    update after a crash finishes it.
+ * 6. Containers may change the volume meanwhile, so no path through it follows a link.
  */
 
 import { randomUUID } from "node:crypto";
 import {
   closeSync,
   fchmodSync,
-  fchownSync,
   fstatSync,
-  lchownSync,
+  linkSync,
   lstatSync,
   mkdirSync,
+  readdirSync,
   readFileSync,
   readlinkSync,
   renameSync,
   rmdirSync,
-  rmSync,
   type Stats,
-  symlinkSync,
+  unlinkSync,
+  writeFileSync,
 } from "node:fs";
-import { type FileHandle, open } from "node:fs/promises";
+import { rm } from "node:fs/promises";
 import { join, posix } from "node:path";
-import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Content } from "../../../worker/protocol/project-files.ts";
 import { isWithin } from "../../../worker/std/paths.ts";
 import { namesOf, openBeneath } from "../cgroups/space/beneath.ts";
 import type { Account } from "../containerizer.ts";
 import { objectOf, parseJson } from "../docker/json.ts";
-import { errnoOf, ignoreErrors, isEmptyDirectory, withFile } from "../host/files.ts";
+import { errnoOf, ignoreErrors, isEmptyDirectory } from "../host/files.ts";
+import { parentOf } from "./file-kinds.ts";
 import {
   type ArchivedEntry,
   digestOfFile,
   INDEX_BYTES_MAX,
+  inputsByName,
   PATH_MAX,
   type ProjectArchive,
 } from "./project-archive.ts";
+import { type NewFile, type Pause, pauses, stageFiles } from "./stage-files.ts";
 
 const FILE_BYTES_MAX = 1024 ** 3;
 const RECORD = ".rimrock-sent.json";
 export const REMOVED = ".rimrock-removed";
+const REPLACED = ".rimrock-replaced";
+/** So many updates keep what they replaced. Those files were as an `apply` had sent them. */
+const REPLACED_KEPT = 10;
 
 export interface Update {
   /** A real path that no task controls. */
@@ -56,20 +64,28 @@ export interface Update {
   readonly subPath: string;
   /** Orders the updates of a volume. Absent for a container's own copy, which needs no record. */
   readonly version?: string | undefined;
+  /** The service has run before, so even an empty volume gets no data. */
+  readonly isSeeded?: boolean | undefined;
   readonly account: Account;
+  readonly signal?: AbortSignal | undefined;
 }
 
-/** Both are paths below the mount. With conflicts, nothing was changed. */
+/** All are paths below the mount. With conflicts, nothing was changed. */
 export interface Outcome {
   readonly conflicts: readonly string[];
   readonly removed: readonly string[];
+  /** The data that an older command has sent as a change, without a note in its plan. */
+  readonly skipped?: readonly string[] | undefined;
 }
 
-type Sent = Pick<ArchivedEntry, "content" | "mode" | "isIgnored">;
+/** Records up to format 13 lack `kind`. */
+type Sent = Pick<ArchivedEntry, "content" | "mode" | "isIgnored"> & { kind?: "INPUT" | "DATA" };
 /** "other": a special file, or something in the way of the path. */
 type Found = Content | "other" | undefined;
+/** `path` is in the volume. */
+type Change = { readonly path: string; readonly entry: ArchivedEntry; readonly found: Found };
 
-/** Throws file system errors. The caller runs one update of a volume at a time. */
+/** Throws file system errors, and if it is canceled. The caller runs one per volume at a time. */
 export async function updateFiles(archive: ProjectArchive, update: Update): Promise<Outcome> {
   const { volume, subPath, version } = update;
   const { sent, versions } = readRecord(volume);
@@ -79,76 +95,187 @@ export async function updateFiles(archive: ProjectArchive, update: Update): Prom
   );
   const isDue = (path: string): boolean => !isAtOrBelow(path, newer);
   const scopes = new Set(versions.keys());
-  const omitted = new Set(archive.omitted.map((it) => subPath + it));
   const wanted = new Map(archive.entries.map((it) => [subPath + it.path, it]));
-  const changed = [...wanted].filter(([path, { content, mode, local }]) => {
-    // What was saved from a container is only the volume's first content.
-    if (local !== undefined) return !isAtOrBelow(path, scopes);
+  const due = [...wanted].filter(([path, { content, mode, local }]) => {
+    if (local !== undefined && !update.isSeeded && !isAtOrBelow(path, scopes)) return true;
+    if (local !== undefined) return false;
     const before = sent.get(path);
-    return isDue(path) && (before?.content !== content || before.mode !== mode);
+    return isDue(path) && (before?.content !== content || (before.mode ^ mode) & 0o100);
   });
-  const deleted = [...sent].filter(
-    ([path, { isIgnored }]) =>
-      isWithin(path, subPath) &&
-      !wanted.has(path) &&
-      !isIgnored &&
-      isDue(path) &&
-      !isAtOrBelow(path, omitted),
-  );
+  const deleted = deletedFrom(archive, sent, subPath).filter(isDue);
   // Most starts end here.
-  if (
-    changed.length + deleted.length === 0 &&
-    (!isDue(subPath) || versions.get(subPath) === version)
-  )
+  if (due.length + deleted.length === 0 && (!isDue(subPath) || versions.get(subPath) === version))
     return { conflicts: [], removed: [] };
+  const pause = pauses(update.signal);
   const below = (path: string): string => path.slice(subPath.length);
-  const conflicts = await conflictsOf(volume, changed, sent);
-  if (conflicts.length > 0) return { conflicts: conflicts.map(below), removed: [] };
-  const removed: string[] = [];
-  for (const [path, { content }] of deleted.sort(([a], [b]) => b.length - a.length)) {
-    if ((await contentAt(volume, path)) === content && remove(volume, path, content))
-      removed.push(below(path));
-    sent.delete(path);
+  const all = await inspect(volume, due, pause);
+  const blocked = all.filter((it) => isBlocked(volume, it, sent.get(it.path)));
+  const conflicts = blocked.flatMap((it) => (it.entry.local === undefined ? below(it.path) : []));
+  if (conflicts.length > 0) return { conflicts, removed: [] };
+  // The volume has data of its own, and half of another database is worse than none.
+  const changes = blocked.length > 0 ? all.filter((it) => it.entry.local === undefined) : all;
+  const work = join(update.scratch, randomUUID());
+  mkdirSync(work, 0o700);
+  try {
+    const removed = await carryOut({ ...update, work, pause, sent }, changes, deleted);
+    if (version === undefined) return { conflicts, removed: [] };
+    for (const path of deleted) sent.delete(path);
+    // A seed is the base if the file is declared an input later.
+    for (const { path, entry } of changes.filter((it) => it.entry.local === null))
+      sent.set(path, { content: entry.content, mode: entry.mode, kind: "DATA" });
+    for (const [path, { content, mode, isIgnored, local = content }] of wanted)
+      if (local !== null && isDue(path))
+        sent.set(path, { content: local, mode, isIgnored, kind: "INPUT" });
+    if (isDue(subPath)) versions.set(subPath, version);
+    const record = { sent: Object.fromEntries(sent), versions: Object.fromEntries(versions) };
+    writeFileSync(join(work, RECORD), JSON.stringify(record), { mode: 0o600, flush: true });
+    renameSync(join(work, RECORD), join(volume, RECORD));
+    const isSkipped = ({ path, content, local }: ArchivedEntry): boolean =>
+      local === null && content !== "folder" && sent.get(subPath + path)?.content !== content;
+    const skipped = archive.isOlder && archive.entries.filter(isSkipped).map(({ path }) => path);
+    return { conflicts, removed: removed.map(below), skipped };
+  } finally {
+    await rm(work, { recursive: true, force: true });
   }
-  for (const [path, entry] of changed) await write(update, path, entry, sent.get(path));
-  for (const [path, { content, mode, isIgnored, local = content }] of wanted)
-    if (local !== null && isDue(path)) sent.set(path, { content: local, mode, isIgnored });
-  if (version === undefined) return { conflicts, removed };
-  if (isDue(subPath)) versions.set(subPath, version);
-  const record = { sent: Object.fromEntries(sent), versions: Object.fromEntries(versions) };
-  const staged = await stage(update, (file) => file.writeFile(JSON.stringify(record)));
-  renameSync(staged, join(volume, RECORD));
-  return { conflicts, removed };
+}
+
+/** The input files that were sent before, and that the project no longer has. */
+function deletedFrom(
+  { entries, omitted }: ProjectArchive,
+  sent: ReadonlyMap<string, Sent>,
+  subPath: string,
+): string[] {
+  const wanted = new Set(entries.map((it) => subPath + it.path));
+  const kept = new Set(omitted.map((it) => subPath + it));
+  const known = [...sent].flatMap(([path, it]) =>
+    isWithin(path, subPath) ? { ...it, path: path.slice(subPath.length) } : [],
+  );
+  let guessed: ReadonlySet<string> | undefined;
+  return known.flatMap(({ path: below, content, isIgnored, kind }) => {
+    const path = subPath + below;
+    if (wanted.has(path) || content === "folder" || isIgnored || isAtOrBelow(path, kept)) return [];
+    if (kind !== undefined) return kind === "INPUT" ? path : [];
+    guessed ??= inputsByName(known, subPath);
+    return guessed.has(below) ? path : [];
+  });
 }
 
 function isAtOrBelow(path: string, folders: ReadonlySet<string>): boolean {
-  for (let at = path; at !== "."; at = posix.dirname(at)) if (folders.has(at)) return true;
+  for (let at = path; at !== "" && folders.size > 0; at = parentOf(at))
+    if (folders.has(at)) return true;
   return false;
 }
 
-async function conflictsOf(
+async function inspect(
   volume: string,
-  changed: readonly (readonly [string, ArchivedEntry])[],
-  sent: ReadonlyMap<string, Sent>,
-): Promise<string[]> {
-  const conflicts: string[] = [];
-  let newFolder: string | undefined;
-  for (const [path, { content }] of changed) {
-    const base = sent.get(path)?.content;
-    if (base === content || (newFolder !== undefined && isWithin(path, newFolder))) continue;
-    const found = await contentAt(volume, path);
-    if (content === "folder" && found !== "folder") newFolder = path;
-    if (found === undefined || found === content) continue;
-    // Mounting a missing file has left an empty folder.
-    const isFree = found === "folder" ? at(volume, path, isEmptyDirectory) : found === base;
-    if (!isFree) conflicts.push(path);
+  entries: readonly (readonly [string, ArchivedEntry])[],
+  pause: Pause,
+): Promise<Change[]> {
+  const [changes, newFolders]: [Change[], Set<string>] = [[], new Set()];
+  for (const [path, entry] of entries) {
+    await pause();
+    const found = newFolders.has(parentOf(path)) ? undefined : await contentAt(volume, path);
+    if (entry.content === "folder" && found !== "folder") newFolders.add(path);
+    changes.push({ path, entry, found });
   }
-  return conflicts;
+  return changes;
+}
+
+/** Whether writing it would destroy what a container has written. */
+function isBlocked(volume: string, { path, entry, found }: Change, before?: Sent): boolean {
+  if (found === undefined || found === entry.content || before?.content === entry.content)
+    return false;
+  // Mounting a missing file has left an empty folder.
+  if (found === "folder") return !at(volume, path, isEmptyDirectory);
+  return entry.local !== undefined || found !== before?.content;
+}
+
+interface Working extends Update {
+  /** A new folder in `scratch`. */
+  readonly work: string;
+  readonly pause: Pause;
+  readonly sent: ReadonlyMap<string, Sent>;
+}
+
+/** Returns the files that it has removed. */
+async function carryOut(
+  working: Working,
+  changes: readonly Change[],
+  deleted: readonly string[],
+): Promise<string[]> {
+  const { volume, work, account, pause, sent, signal } = working;
+  const isWritten = ({ path, entry, found }: Change): boolean =>
+    found !== entry.content && sent.get(path)?.content !== entry.content;
+  const files = changes.filter(isWritten).map((it) => newFileOf(working, it));
+  const isDurable = working.version !== undefined;
+  const staged = await stageFiles(files, { folder: work, pause, signal, isDurable });
+  // The time keeps files apart that had the same name.
+  const time = new Date().toISOString();
+  const agent = { userId: process.geteuid?.() ?? 0, groupId: process.getegid?.() ?? 0 };
+  const setAside = (path: string, folder: string, how: typeof renameSync): void =>
+    at(volume, path, (from) =>
+      at(volume, `${folder}/${time}/${path}`, (to) => how(from, to), agent),
+    );
+  const removed: string[] = [];
+  for (const path of deleted) {
+    await pause();
+    if ((await contentAt(volume, path)) !== sent.get(path)?.content) continue;
+    setAside(path, REMOVED, renameSync);
+    removed.push(path);
+    // A folder stays while it holds a container's files.
+    for (let it = parentOf(path); it.length > working.subPath.length; it = parentOf(it))
+      ignoreErrors(() => at(volume, it, (folder) => rmdirSync(folder)));
+  }
+  for (const [path, source] of staged) {
+    await pause();
+    const old = statAt(volume, path);
+    if (old?.isDirectory()) at(volume, path, (it) => rmdirSync(it));
+    else if (old) setAside(path, REPLACED, linkSync);
+    if (old && !old.isDirectory() && lstatSync(source).isDirectory()) at(volume, path, unlinkSync);
+    at(volume, path, (it) => renameSync(source, it), account);
+  }
+  for (const change of changes.filter((it) => !isWritten(it))) setExecutable(working, change);
+  ignoreErrors(() => dropOldReplaced(working));
+  return removed;
+}
+
+function newFileOf({ volume, account, sent }: Working, { path, entry, found }: Change): NewFile {
+  const { content, owner = [account.userId, account.groupId] } = entry;
+  // A task must not put a setuid program where the machine's users could run it.
+  const mode = entry.mode & (content === "folder" ? 0o7777 : 0o777);
+  const old = found && content !== "folder" ? statAt(volume, path) : undefined;
+  if (!old?.isFile()) return { ...entry, path, mode, owner };
+  // A container's chmod is one of its writes, and entrypoints often give files to another user.
+  const isOwnMode = ((old.mode ^ (sent.get(path)?.mode ?? old.mode)) & 0o777) !== 0;
+  return { ...entry, path, mode: isOwnMode ? old.mode & 0o777 : mode, owner: [old.uid, old.gid] };
+}
+
+/** The rest of a mode is the umask of whoever applies the project. */
+function setExecutable({ volume, sent }: Working, { path, entry }: Change): void {
+  const isChanged = ((sent.get(path)?.mode ?? entry.mode) ^ entry.mode) & 0o100;
+  const old = isChanged ? statAt(volume, path) : undefined;
+  if (!old?.isFile()) return;
+  const file = openBeneath(volume, namesOf(path) ?? []);
+  try {
+    fchmodSync(file, (old.mode & 0o666) | (entry.mode & 0o100 ? (old.mode & 0o444) >> 2 : 0));
+  } finally {
+    closeSync(file);
+  }
+}
+
+/** They are deleted with `work`, where no task can redirect that. */
+function dropOldReplaced({ volume, work }: Working): void {
+  at(volume, `${REPLACED}/.`, (folder) => {
+    for (const name of readdirSync(folder).sort().slice(0, -REPLACED_KEPT))
+      renameSync(`${folder}/${name}`, join(work, randomUUID()));
+  });
+}
+
+function statAt(volume: string, path: string): Stats | undefined {
+  return ignoreErrors(() => at(volume, path, (it) => lstatSync(it)));
 }
 
 async function contentAt(volume: string, path: string): Promise<Found> {
-  // Most of the work is synchronous, and the agent has other tasks to look after.
-  await nextTurn();
   let stat: Stats;
   try {
     stat = at(volume, path, (it) => lstatSync(it));
@@ -167,82 +294,6 @@ async function contentAt(volume: string, path: string): Promise<Found> {
   } finally {
     closeSync(file);
   }
-}
-
-async function write(
-  update: Update,
-  path: string,
-  entry: ArchivedEntry,
-  before: Sent | undefined,
-): Promise<void> {
-  const { volume, account } = update;
-  const { content, owner = [account.userId, account.groupId] } = entry;
-  // A task must not put a setuid program where the machine's users could run it.
-  const mask = content === "folder" ? 0o7777 : 0o777;
-  await nextTurn();
-  const old = ignoreErrors(() => at(volume, path, (it) => lstatSync(it)));
-  const isSameKind = content === "folder" ? old?.isDirectory() : old?.isFile();
-  // A container's chmod is one of its writes.
-  const keepsMode = old && before && isSameKind && (old.mode & mask) !== (before.mode & mask);
-  const mode = (keepsMode ? old : entry).mode & mask;
-  const change = (set: (descriptor: number) => void): void => {
-    const descriptor = openBeneath(volume, namesOf(path) ?? []);
-    try {
-      set(descriptor);
-    } finally {
-      closeSync(descriptor);
-    }
-  };
-  if (before?.content === content) {
-    if (isSameKind) change((it) => fchmodSync(it, mode));
-    return;
-  }
-  if (content === "folder") {
-    if (old?.isDirectory()) return;
-    if (old) at(volume, path, (it) => rmSync(it));
-    at(volume, path, (it) => mkdirSync(it, 0o700), account);
-    change((it) => {
-      fchownSync(it, ...owner);
-      fchmodSync(it, mode);
-    });
-    return;
-  }
-  const isLink = content.startsWith("link:");
-  const staged = isLink
-    ? join(update.scratch, randomUUID())
-    : await stage(update, (file) => entry.copyTo(file).then(() => file.chmod(mode)));
-  if (isLink) symlinkSync(content.slice("link:".length), staged);
-  // Entrypoints often give their files to another user.
-  const [userId, groupId] = old && !old.isDirectory() ? [old.uid, old.gid] : owner;
-  lchownSync(staged, userId, groupId);
-  if (old?.isDirectory()) at(volume, path, (it) => rmdirSync(it));
-  at(volume, path, (it) => renameSync(staged, it), account);
-}
-
-/** Returns whether a file or link was moved. A folder stays while it holds a container's files. */
-function remove(volume: string, path: string, content: Content): boolean {
-  if (content === "folder") {
-    ignoreErrors(() => at(volume, path, (it) => rmdirSync(it)));
-    return false;
-  }
-  const agent = { userId: process.geteuid?.() ?? 0, groupId: process.getegid?.() ?? 0 };
-  // The time keeps files apart that had the same name.
-  const aside = `${REMOVED}/${new Date().toISOString().slice(0, 19)}/${path}`;
-  at(volume, path, (from) => at(volume, aside, (to) => renameSync(from, to), agent));
-  return true;
-}
-
-/** Returns the path of a new file. With a record, it is on disk before the record says so. */
-async function stage(
-  { scratch, version }: Update,
-  fill: (file: FileHandle) => Promise<void>,
-): Promise<string> {
-  const path = join(scratch, randomUUID());
-  await withFile(open(path, "wx", 0o600), async (file) => {
-    await fill(file);
-    if (version !== undefined) await file.datasync();
-  });
-  return path;
 }
 
 /** Gives `use` a path in which only the last name can be a link. `owner` gets new parents. */

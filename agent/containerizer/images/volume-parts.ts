@@ -32,6 +32,7 @@ export interface Launching {
   readonly folder: string;
   readonly account: Account;
   readonly warn: (sentences: string) => void;
+  readonly signal: AbortSignal;
 }
 
 /** Replaces the mount at `IMAGE_VOLUMES` with one for each of the image's `declared` volumes. */
@@ -77,6 +78,7 @@ export async function withPreparedParts(
         if (!prepared.ok) return prepared;
       }
     } catch (cause) {
+      if (launching.signal.aborted) return err({ code: "LAUNCH_CANCELLED" });
       const why = `its files cannot be prepared: ${errnoOf(cause)}`;
       return err({ code: "VOLUME_REFUSED", containerPath, why });
     }
@@ -87,10 +89,11 @@ export async function withPreparedParts(
 async function ownCopy(
   { sandboxDirectory }: ContainerSpec,
   mount: VolumeMount,
-  { folder, account, index }: Launching & { readonly index: number },
+  { folder, account, index, signal }: Launching & { readonly index: number },
 ): Promise<VolumeMount> {
-  const update = { volume: folder, scratch: folder, subPath: `copy-${index}`, account };
-  await withArchive(sandboxDirectory, mount.source.path, (it) => updateFiles(it, update));
+  const update = { volume: folder, scratch: folder, subPath: `copy-${index}`, account, signal };
+  const archive = { ...update, name: mount.source.path };
+  await withArchive(sandboxDirectory, archive, (it) => updateFiles(it, update));
   const part = { subPath: update.subPath, noCopy: true, scratch: folder, staged: "" };
   return { ...mount, source: { kind: "AGENT", path: folder }, part };
 }
@@ -98,16 +101,22 @@ async function ownCopy(
 async function prepare(
   { sandboxDirectory }: ContainerSpec,
   { containerPath, source: { path: volume }, part }: VolumeMount & { readonly part: VolumePart },
-  { tree, account, warn }: Launching,
+  { tree, account, warn, signal }: Launching,
 ): Promise<Result<void, LaunchError>> {
   const { subPath, archive, scratch } = part;
   const names = namesOf(subPath);
   if (names === undefined) throw new Error(`'${subPath}' is not a path inside the volume`);
   if (archive !== undefined) {
     makeDirectory(scratch, 0o700);
-    const update = { volume, scratch, subPath: names.join("/"), version: archive.version, account };
+    const update = { ...archive, volume, scratch, subPath: names.join("/"), account, signal };
     const outcome = await inTurn(volume, () =>
-      withArchive(sandboxDirectory, archive.name, (it) => updateFiles(it, update)),
+      withArchive(sandboxDirectory, update, async (files) => {
+        const done = await updateFiles(files, update);
+        // A mounted file of data starts empty in a volume that is not seeded.
+        if (files.entries[0]?.content !== "folder")
+          findBeneath(volume, names, { kind: "FILE", account, mode: 0o644 });
+        return done;
+      }),
     );
     const warning = warningOf(outcome, containerPath);
     if (warning !== undefined) warn(warning);
@@ -136,7 +145,10 @@ async function inTurn(volume: string, update: () => Promise<Outcome>): Promise<O
   }
 }
 
-function warningOf({ conflicts, removed }: Outcome, mounted: string): string | undefined {
+function warningOf(
+  { conflicts, removed, skipped = [] }: Outcome,
+  mounted: string,
+): string | undefined {
   const listed = (paths: readonly string[]): string => {
     const more = paths.length > PATHS_SHOWN ? ` and ${paths.length - PATHS_SHOWN} more` : "";
     const shown = paths.slice(0, PATHS_SHOWN).map((path) => join(mounted, `.${path}`));
@@ -147,7 +159,11 @@ function warningOf({ conflicts, removed }: Outcome, mounted: string): string | u
       `${NOT_UPDATED} in ${mounted}, because these changed both locally and in a container: ${listed(conflicts)}. ` +
       "Make them equal with 'rimrock cp', or list them in x-rimrock.exclude. Then apply the file again."
     );
-  if (removed.length === 0) return undefined;
-  const files = formatCount(removed.length, "file");
-  return `Moved ${files} that the project no longer has to the volume's folder ${REMOVED}: ${listed(removed)}.`;
+  const sentences = [
+    removed.length > 0 &&
+      `Moved ${formatCount(removed.length, "file")} that the project no longer has to the volume's folder ${REMOVED}: ${listed(removed)}.`,
+    skipped.length > 0 &&
+      `Did not write what could be data, although the project has it: ${listed(skipped)}. To send a file, use 'rimrock cp'.`,
+  ];
+  return sentences.filter(Boolean).join(" ") || undefined;
 }

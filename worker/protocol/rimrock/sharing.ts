@@ -93,6 +93,7 @@ export interface SharedVolume {
   readonly no_copy?: boolean;
   readonly archive?: string;
   readonly archive_version?: string;
+  readonly is_seeded?: boolean;
 }
 
 /** `rimrock.sharing.VolumeRecord` */

@@ -23,6 +23,7 @@ import { fillIn, type Plan, planOf, type Results } from "./plan.ts";
 import { readCompose } from "./read.ts";
 import { rescueUnkept, warnOfUnknown } from "./rescue.ts";
 import { secretVersionsOf } from "./secrets.ts";
+import { printFileChanges, withoutSeeds } from "./sent-files.ts";
 
 type Values = Parameters<typeof change>[1] & {
   print: boolean;
@@ -71,6 +72,7 @@ async function preview(applying: Applying, plan: Plan): Promise<number> {
   const { context, values } = applying;
   const check = await resolve(applying, plan, { plan: true });
   printTies(applying, plan);
+  printFileChanges(context, plan.facts);
   return await change(context, values, async (how) => {
     const checked = await check(how);
     await printTakeovers(applying, plan, checked);
@@ -85,6 +87,7 @@ async function carryOut(applying: Applying, draft: Plan): Promise<number> {
   if (isUnfit && !context.json) printPlan(context.terminal, checked.plan);
   // Without the images, this plan cannot tell whether a deployment in progress is in the way.
   judgePlan(checked.plan, { ...values, force: true });
+  printFileChanges(context, draft.facts);
   const hasEarlier = await printTakeovers(applying, draft, checked);
   if (!values.yes && canAsk(context)) {
     const left = checked.plan.services
@@ -97,6 +100,8 @@ async function carryOut(applying: Applying, draft: Plan): Promise<number> {
   }
   let plan = fillIn(draft, await publishImages(applying, draft, checked), report);
   plan = fillIn(plan, await rescueUnkept(context, plan, report), report);
+  const mounts = await withoutSeeds(plan.facts, () => restarting(applying, plan));
+  if (mounts) plan = fillIn(plan, { mounts }, report);
   requireUnchangedFiles(plan);
   await uploadFiles(applying, plan, checked);
   let deploy = await resolve(applying, plan, { plan: false });
@@ -160,6 +165,13 @@ async function publishImages(applying: Applying, plan: Plan, checked: Changed): 
     images.set(name, { reference, facts: plan.facts.images.get(name)?.facts });
   }
   return { images };
+}
+
+/** Whether the plan restarts a service, by its name. */
+async function restarting(applying: Applying, plan: Plan): Promise<(name: string) => boolean> {
+  const checked = await (await resolve(applying, plan, { plan: true }))({ plan: true });
+  const ids = checked.plan.services.flatMap(({ id, action }) => (action === "restart" ? id : []));
+  return (name) => ids.includes(`${plan.group.id}/${idOf(name)}`);
 }
 
 /** A program that still writes to them, such as a local database, would lose its latest data. */

@@ -72,7 +72,7 @@ export function convertServices(
 
 function appOf(conversion: Conversion, mounts: Mounts): ServiceFile {
   const { project, name, service, image } = conversion;
-  const [{ exclude: _, ...common }, { ephemeral: __, ...own }] = [
+  const [{ exclude: _, sync: __, ...common }, { ephemeral: ___, ...own }] = [
     project["x-rimrock"],
     service["x-rimrock"],
   ];

@@ -12,6 +12,7 @@ import { type ComposeFiles, type Facts, idOf, type Report } from "./model.ts";
 import { nameVolumes } from "./named-volumes.ts";
 import { projectMounts, volumeNameOf } from "./project-tree.ts";
 import { planSecrets, secretsOf } from "./secrets.ts";
+import { withFiles } from "./sent-files.ts";
 
 /** Without agents. */
 const DEFAULT_PLATFORM = "linux/amd64";
@@ -53,7 +54,7 @@ export async function gather(
   const secretVersions = print
     ? new Map([...secrets.keys()].map((name) => [name, 1]))
     : await planSecrets(context, { ...known, secrets });
-  const mounts = projectMounts(selected, known);
+  const mounts = await withFiles(context, projectMounts(selected, known), known);
   const taken = named.takeovers.length > 0 ? ((await others()) ?? []) : [];
   const usable = [
     ...own,

@@ -1,18 +1,35 @@
 /** Lists a mounted file or folder as it is, and packs it (`protocol/project-files.ts`). */
 
 import { createHash } from "node:crypto";
-import { lstatSync, readdirSync, readFileSync, readlinkSync, type Stats, statSync } from "node:fs";
+import {
+  closeSync,
+  lstatSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  readSync,
+  type Stats,
+  statSync,
+} from "node:fs";
 import { dirname, join, relative, sep } from "node:path";
-import type { ArchiveEntry, Content } from "../../../../worker/protocol/project-files.ts";
+import type {
+  ArchiveEntry,
+  ArchiveIndex,
+  Content,
+} from "../../../../worker/protocol/project-files.ts";
 import { isWithin } from "../../../../worker/std/paths.ts";
 import { formatBytes, formatCount } from "../../../../worker/std/readable.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import { errnoOf, ignoreErrors } from "../../../containerizer/host/files.ts";
+import { PLACEHOLDER, type ProjectFile } from "../../../containerizer/images/file-kinds.ts";
+import type { Index } from "../../../containerizer/images/project-archive.ts";
 import {
   type Ignoring,
   ignores,
   ignoringAt,
   ignoringBelow,
+  tracks,
 } from "../../toolkit/files/git-ignore.ts";
 import { UPLOADED_BYTES, UPLOADED_ENTRIES_MAX } from "../../toolkit/files/pack.ts";
 
@@ -23,10 +40,7 @@ export interface LocalEntry extends ArchiveEntry {
   readonly read?: (() => Buffer) | undefined;
 }
 
-export interface Listing {
-  readonly entries: readonly LocalEntry[];
-  readonly omitted: readonly string[];
-}
+export type Listing = Index<LocalEntry>;
 
 export interface Archive {
   readonly digest: string;
@@ -34,56 +48,97 @@ export interface Archive {
   read(): Iterable<Buffer>;
 }
 
-interface Found {
-  readonly local: string;
-  readonly stat: Stats;
-  readonly isIgnored: boolean;
+export interface LocalFolder {
+  /** It is followed if it is a link. */
+  readonly source: string;
+  readonly project: string;
+  readonly skipped: readonly string[];
 }
 
-/** `source` exists, and is followed if it is a link. The error is a clause. */
-export function listLocal(
-  source: string,
-  { project, skipped }: { readonly project: string; readonly skipped: readonly string[] },
-): Result<Listing, string> {
-  const [found, omitted]: [Found[], string[]] = [[], []];
+export interface Found extends ProjectFile {
+  readonly local: string;
+  readonly stat: Stats;
+  /** Why a folder's entries are unknown. That is an error only if the folder is sent. */
+  failure?: unknown;
+}
+
+/** Reads no content yet. `source` exists. Throws file system errors. */
+function findLocal({ source, project, skipped }: LocalFolder): Index<Found> {
+  const [entries, omitted]: [Found[], string[]] = [[], []];
   const pathOf = (local: string): string => local.slice(source.length).replaceAll(sep, "/");
-  let bytes = 0;
-  const isTooLarge = (): boolean => bytes > UPLOADED_BYTES || found.length > UPLOADED_ENTRIES_MAX;
-  const add = (local: string, stat: Stats, above: Ignoring): void => {
+  const add = (local: string, stat: Stats | undefined, above: Ignoring): void => {
     const name = local.slice(local.lastIndexOf(sep) + 1);
     // Sockets and pipes hold no data.
-    if (isTooLarge() || !(stat.isFile() || stat.isDirectory() || stat.isSymbolicLink())) return;
-    const isIgnored = ignores(above, { name, isFolder: stat.isDirectory() });
-    found.push({ local, stat, isIgnored });
-    if (stat.isFile()) bytes += stat.size;
-    if (!stat.isDirectory()) return;
+    if (!(stat?.isFile() || stat?.isDirectory() || stat?.isSymbolicLink())) return;
+    const isFolder = stat.isDirectory();
+    const git = tracks(above, name)
+      ? "TRACKED"
+      : ignores(above, { name, isFolder })
+        ? "IGNORED"
+        : undefined;
+    const head = stat.isFile() ? () => ignoreErrors(() => headOf(local)) ?? "\0" : undefined;
+    const found: Found = { local, stat, path: pathOf(local), isFolder, git, head };
+    entries.push(found);
+    if (!isFolder) return;
+    let children: string[];
+    try {
+      children = readdirSync(local).sort();
+    } catch (cause) {
+      // A database that ran on this computer has made its directory private.
+      found.failure = cause;
+      omitted.push(found.path);
+      return;
+    }
     const ignoring = ignoringBelow(above, local, name);
-    for (const child of readdirSync(local).sort()) {
+    for (const child of children) {
       const path = join(local, child);
       // Every git command changes `.git`, and would so restart the service.
       if (child === ".git" || skipped.includes(path)) omitted.push(pathOf(path));
-      else add(path, lstatSync(path), ignoring);
+      else add(path, lstatSync(path, { throwIfNoEntry: false }), ignoring);
     }
   };
+  add(source, statSync(source), ignoringAround(source, project));
+  return { entries, omitted };
+}
+
+/** `choose` returns what is to be read, and may read more. The error is a clause. */
+export function listLocal(
+  folder: LocalFolder,
+  choose: (found: Index<Found>) => readonly Found[] = ({ entries }) => entries,
+): Result<Listing, string> {
   try {
-    add(source, statSync(source), ignoringAround(source, project));
-    if (isTooLarge()) return err(`it exceeds the limit of ${ARCHIVE_LIMIT}`);
-    if (found.length === 0) return err("it is not a file or folder");
-    return ok({ entries: found.map((it) => entryOf(pathOf(it.local), it)), omitted });
+    const found = findLocal(folder);
+    if (found.entries.length === 0) return err("it is not a file or folder");
+    const chosen = choose(found);
+    const bytes = chosen.reduce((sum, { stat }) => sum + (stat.isFile() ? stat.size : 0), 0);
+    if (bytes > UPLOADED_BYTES || chosen.length > UPLOADED_ENTRIES_MAX)
+      return err(`it exceeds the limit of ${ARCHIVE_LIMIT}`);
+    return ok({ entries: chosen.map(entryOf), omitted: found.omitted });
   } catch (cause) {
-    const path = cause instanceof Error && "path" in cause ? String(cause.path) : source;
-    return err(`${relative(project, path)} cannot be read (${errnoOf(cause)})`);
+    const path = cause instanceof Error && "path" in cause ? String(cause.path) : folder.source;
+    return err(`${relative(folder.project, path)} cannot be read (${errnoOf(cause)})`);
+  }
+}
+
+function headOf(path: string): string {
+  const [file, head] = [openSync(path, "r"), Buffer.alloc(512)];
+  try {
+    return head.toString("latin1", 0, readSync(file, head));
+  } finally {
+    closeSync(file);
   }
 }
 
 /** Whether a local folder says nothing about the data, as in a fresh checkout. */
 export function isMissingOrEmpty(source: string): boolean {
   const stat = ignoreErrors(() => statSync(source));
-  return !stat || (stat.isDirectory() && ignoreErrors(() => readdirSync(source).length) === 0);
+  const names = stat?.isDirectory() ? ignoreErrors(() => readdirSync(source)) : undefined;
+  return !stat || names?.every((it) => PLACEHOLDER.test(it)) === true;
 }
 
 export function archiveOf({ entries, omitted }: Listing): Archive {
-  const index = Buffer.from(`${JSON.stringify({ entries, omitted })}\0`);
+  const fields: ArchiveIndex = { entries, kept: omitted, omitted: [""] };
+  const index = Buffer.from(`${JSON.stringify(fields)}\0`);
   function* read(): Iterable<Buffer> {
     yield index;
     for (const entry of entries) if (entry.read) yield entry.read();
@@ -98,13 +153,14 @@ export function digestOfContent(content: Buffer): Content {
   return `sha256:${createHash("sha256").update(content).digest("hex")}`;
 }
 
-function entryOf(path: string, { local, stat, isIgnored }: Found): LocalEntry {
+export function entryOf({ path, local, stat, git, failure }: Found): LocalEntry {
+  if (failure) throw failure;
   const entry = {
     path,
     mode: stat.mode & 0o7777,
     // Docker Desktop shows a mounted file as the container's own.
     owner: process.platform === "linux" ? ([stat.uid, stat.gid] as const) : undefined,
-    isIgnored: isIgnored || undefined,
+    isIgnored: git === "IGNORED" || undefined,
   };
   if (stat.isDirectory()) return { ...entry, content: "folder" };
   if (stat.isSymbolicLink()) return { ...entry, content: `link:${readlinkSync(local)}` };

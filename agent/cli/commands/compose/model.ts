@@ -7,7 +7,8 @@ import * as v from "valibot";
 import type { App } from "../../../../worker/protocol/services/app.ts";
 import type { VolumeRename } from "../../../../worker/protocol/services/volume-rename.ts";
 import type { BuiltImage } from "../../toolkit/build/docker.ts";
-import type { Listing } from "./local-folder.ts";
+import type { Chosen } from "./choose-files.ts";
+import type { Listing, LocalFolder } from "./local-folder.ts";
 
 const text = v.optional(v.string());
 const flag = v.optional(v.boolean());
@@ -145,7 +146,7 @@ export const projectSchema = v.object({
   networks: mapOf(part({ name: text, internal: flag })),
   secrets: mapOf(v.object({ ...content, name: text, external: flag })),
   configs: mapOf(v.object({ ...content, content: text })),
-  "x-rimrock": v.optional(v.looseObject({ exclude: paths }), {}),
+  "x-rimrock": v.optional(v.looseObject({ exclude: paths, sync: paths }), {}),
 });
 
 export type Project = v.InferOutput<typeof projectSchema>;
@@ -227,7 +228,7 @@ export interface ImageFacts {
 }
 
 /** A mount of a relative path, or of a config's file. */
-export interface ProjectMount {
+export interface ProjectMount extends Chosen {
   /** From the project's folder. */
   readonly path: string;
   readonly target: string;
@@ -235,8 +236,8 @@ export interface ProjectMount {
   /** The shared volume that holds it. Default: each container gets a copy. */
   readonly volume?: string | undefined;
   readonly subPath?: string | undefined;
-  /** What is sent. */
-  readonly files?: Listing | undefined;
+  /** Where its files come from, and which of them some service may write to. */
+  readonly local?: (LocalFolder & { isWritten(path: string): boolean }) | undefined;
 }
 
 /** Compose also allows upper case, `_` and names that are routes of Marathon's API. */

@@ -9,6 +9,7 @@ import {
 import type { RunFile } from "../../../../worker/protocol/runs.ts";
 import type { SharedDisk, Volume } from "../../../../worker/protocol/services/task-fields.ts";
 import { isWithin } from "../../../../worker/std/paths.ts";
+import { type Chosen, fingerprintOf } from "./choose-files.ts";
 import { type Archive, archiveOf, type Listing } from "./local-folder.ts";
 import {
   type Conversion,
@@ -52,7 +53,8 @@ export function mountsOf(conversion: Conversion): Mounts {
     tmpfs: [...(service.tmpfs ?? [])],
   };
   for (const mount of service.volumes) addMount(conversion, mounts, mount);
-  for (const mount of conversion.mounts.get(conversion.name) ?? []) addProjectMount(mounts, mount);
+  for (const mount of conversion.mounts.get(conversion.name) ?? [])
+    addProjectMount(conversion, mounts, mount);
   for (const { source, target = source } of service.configs) {
     const { file, content, environment = "" } = project.configs[source] ?? {};
     const text = file ?? content ?? conversion.variable(environment);
@@ -107,31 +109,45 @@ function addMount(conversion: Conversion, mounts: Mounts, mount: Mount): void {
   }
 }
 
-function addProjectMount(mounts: Mounts, mount: ProjectMount): void {
-  const { path, target, isReadOnly, volume: name, subPath, files } = mount;
+function addProjectMount(conversion: Conversion, mounts: Mounts, mount: ProjectMount): void {
+  const { path, target, isReadOnly, volume: name, subPath, files, unchanged } = mount;
+  const wasOrdinary = conversion.stored
+    .get(conversion.name)
+    ?.container?.volumes.some(
+      (it) => it.containerPath === target && it.hostPath?.startsWith("./mounts/"),
+    );
   if (name !== undefined) {
-    const archive = files && addArchive(mounts, target, files);
+    const archive = addArchive(mounts, target, mount);
     addShared(mounts, mount, { name, subPath, noCopy: subPath ? true : undefined, archive });
     const why = isReadOnly ? "a service may write there" : "add :ro if no service writes there";
     mounts.ties.push(`${path.replace(/^(?!\.\.?(?:\/|$))/, "./")} in the volume ${name} (${why})`);
-  } else if (files && isOrdinary(files)) {
+  } else if (files && !unchanged && isOrdinary(files, wasOrdinary ? umaskOf(files) : undefined)) {
     addCopy(mounts, target, path);
   } else if (files) {
-    const hostPath = `./${addArchive(mounts, target, files)}`;
+    const hostPath = `./${addArchive(mounts, target, mount)}`;
     mounts.volumes.push({ hostPath, containerPath: target, mode: "RO" });
   }
 }
 
-/** The field `files` can carry these as they are, and a plan then shows what changed in each. */
-function isOrdinary({ entries, omitted }: Listing): boolean {
+/**
+ * The field `files` can carry these as they are, and a plan then shows what changed in each. What
+ * was sent that way from another checkout stays so under this one's `umask`.
+ */
+function isOrdinary({ entries, omitted }: Listing, umask: number | undefined): boolean {
+  // An editor or `git pull` rewrites single files with the group's write permission.
+  const [mask, ignored] = umask === undefined ? [0o022, 0] : [umask, 0o022];
   return (
     omitted.length === 0 &&
-    entries.every(
-      ({ content, mode }) =>
-        !content.startsWith("link:") &&
-        (mode === 0o755 || (mode === 0o644 && content !== "folder")),
-    )
+    entries.every(({ content, mode }) => {
+      const full = content === "folder" || mode & 0o100 ? 0o777 : 0o666;
+      return !content.startsWith("link:") && (mode | ignored) === ((full & ~mask) | ignored);
+    })
   );
+}
+
+function umaskOf({ entries }: Listing): number {
+  const missing = ~(entries[0]?.mode ?? 0) & 0o066;
+  return missing | ((missing & 0o044) >> 2);
 }
 
 function addImageVolumes(conversion: Conversion, mounts: Mounts): void {
@@ -181,7 +197,7 @@ function addAnonymous(conversion: Conversion, mounts: Mounts, place: Place): voi
     return;
   }
   const files = rescues.get(name)?.get(target);
-  const archive = files && addArchive(mounts, target, files);
+  const archive = addArchive(mounts, target, { files });
   const part = { name: ownVolumeOf(name), subPath: target.slice(1), archive };
   addShared(mounts, place, isLegacy ? { name: legacy } : part);
   const advice = "list it in x-rimrock.ephemeral if it need not be kept";
@@ -205,14 +221,23 @@ function addCopy(mounts: Mounts, target: string, source: string | Buffer): void 
 }
 
 /** Returns its path in the sandbox. */
-function addArchive(mounts: Mounts, target: string, files: Listing): string {
-  const name = `${ARCHIVE_FOLDER}/${fileNameOf(mounts, target)}`;
+function addArchive(mounts: Mounts, target: string, chosen: Chosen): string | undefined {
+  const { files, unchanged } = chosen;
+  let name = `${ARCHIVE_FOLDER}/${fileNameOf(mounts, target)}`;
+  if (unchanged) {
+    const { digest, base64, name: before } = unchanged.file;
+    name += (digest && /\.[\da-f]{12}$/.exec(before)?.[0]) ?? "";
+    mounts.files.push({ name, ...(digest ? { digest } : { base64 }) });
+    return name;
+  }
+  if (files === undefined) return undefined;
   const archive = archiveOf(files);
   mounts.archives.push(archive);
   const inline = mounts.files.map((it) => (typeof it === "string" ? "" : (it.base64 ?? "")));
   if (inline.join("").length + archive.bytes <= INLINE_BYTES) {
     mounts.files.push({ name, base64: Buffer.concat([...archive.read()]).toString("base64") });
   } else {
+    name += fingerprintOf(files);
     mounts.files.push({ name, digest: archive.digest });
     mounts.uploads.push(archive);
   }

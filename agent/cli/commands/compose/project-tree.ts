@@ -15,7 +15,7 @@ import { basename, dirname, join, posix, relative, resolve, sep } from "node:pat
 import type { App } from "../../../../worker/protocol/services/app.ts";
 import { isWithin } from "../../../../worker/std/paths.ts";
 import { realPath } from "../../../containerizer/cgroups/space/volumes.ts";
-import { isMissingOrEmpty, type Listing, listLocal } from "./local-folder.ts";
+import { isMissingOrEmpty } from "./local-folder.ts";
 import { type ComposeFiles, idOf, type ProjectMount, type Report } from "./model.ts";
 
 /** With more, guessing a volume's path from its name would take too long. */
@@ -58,6 +58,14 @@ export function projectMounts(
       app.container?.volumes.some((it) => it.shared?.name === volume && it.mode !== "RO"),
     );
   const written = [...all.filter((it) => !it.isReadOnly), ...stores.filter(isWrittenByKept)];
+  const writers = [...binds].flatMap(([name, own]) => {
+    const targets = project.services[name]?.volumes.map(({ target }) => target) ?? [];
+    return own.flatMap((it) => (it.isReadOnly ? [] : { ...it, hidden: hiddenBy(targets, it) }));
+  });
+  const keptWriters = stores.filter(isWrittenByKept);
+  const isWritten = (path: string): boolean =>
+    keptWriters.some((it) => contains(it.source, path)) ||
+    writers.some((it) => contains(it.source, path) && !it.hidden.some((at) => contains(at, path)));
   const isLive = ({ source }: Bind): boolean =>
     written.some((it) => contains(it.source, source) || contains(source, it.source));
   const storeOf = ({ source }: Bind): Store | undefined => {
@@ -83,7 +91,7 @@ export function projectMounts(
     const covered = [...targets, ...inner.map(({ target }) => target)];
     return [...own, ...inner].map((bind) => {
       const store = isLive(bind) || inner.includes(bind) ? storeOf(bind) : undefined;
-      return mountOf(bind, store, { ...search, name, covered });
+      return mountOf(bind, store, { ...search, name, covered, isWritten });
     });
   };
   for (const [name, own] of binds) {
@@ -162,32 +170,34 @@ function innerBinds(outer: Bind, stores: readonly Store[], targets: readonly str
   });
 }
 
+/** The local paths below a mount that the service's other `targets` cover. */
+function hiddenBy(targets: readonly string[], { source, target }: Bind): string[] {
+  const inner = targets.filter((it) => it !== target && isWithin(it, target));
+  return inner.map((it) => join(source, posix.relative(target, it)));
+}
+
 function mountOf(
   { source, target, isReadOnly }: Bind,
   store: Store | undefined,
-  search: TreeSearch & { readonly name: string; readonly covered: readonly string[] },
+  search: TreeSearch & {
+    readonly name: string;
+    readonly covered: readonly string[];
+    isWritten(path: string): boolean;
+  },
 ): ProjectMount {
-  const { project, folder, name, covered, stored, warn, reject } = search;
+  const { project, folder, name, covered, isWritten, warn, reject } = search;
   const [key, path] = [`services.${name}.volumes`, pathOf(folder, source)];
   const excluded = project["x-rimrock"].exclude.map((it) => resolve(folder, it));
   const isExcluded = excluded.some((it) => contains(it, source));
   const hasFiles = !isExcluded && !isMissingOrEmpty(source);
-  const list = (): Listing | undefined => {
-    const hidden = covered.filter((it) => it !== target && isWithin(it, target));
-    const skipped = [...excluded, ...hidden.map((it) => join(source, posix.relative(target, it)))];
-    const listed = listLocal(source, { project: folder, skipped });
-    const advice = store
-      ? "list it in x-rimrock.exclude; 'Bringing existing data' in docs/guides/compose.md shows how to upload it"
-      : "list what the service does not need in x-rimrock.exclude, or put the files in an image";
-    if (!listed.ok) reject(key, `${path} cannot be sent: ${listed.error}; ${advice}`);
-    return listed.ok ? listed.value : undefined;
-  };
+  const skipped = [...excluded, ...hiddenBy(covered, { source, target, isReadOnly })];
+  const local = isExcluded ? undefined : { source, project: folder, skipped, isWritten };
   const mount = { path, target, isReadOnly };
   if (store === undefined) {
     if (isExcluded) reject(key, `${path} would be empty; remove it from x-rimrock.exclude`);
     else if (!existsSync(source))
       reject(key, `${path} does not exist; create it, or remove the mount`);
-    else return { ...mount, files: list() };
+    else return { ...mount, local };
     return mount;
   }
   const inner = below(store.source, source);
@@ -200,13 +210,7 @@ function mountOf(
     return { ...mount, volume: store.volume, subPath: inner || undefined };
   }
   const top = contains(store.source, folder) ? "project" : basename(store.source);
-  const files = hasFiles ? list() : undefined;
-  const wasSent = stored
-    .get(name)
-    ?.container?.volumes.some((it) => it.containerPath === target && it.shared?.archive);
-  if (wasSent && !hasFiles && !isExcluded)
-    warn(key, `${path} is missing or empty here, so the files in the cluster stay as they are`);
-  return { ...mount, volume: store.volume, subPath: posix.join(top, inner), files };
+  return { ...mount, volume: store.volume, subPath: posix.join(top, inner), local };
 }
 
 function mountsPart({ container }: App, volume: string, subPath: string): boolean {

@@ -123,14 +123,16 @@ function withWritten(mount: ProjectMount, written: ReadonlyMap<string, Saved>): 
   let isChanged = false;
   for (const [key, saved] of written) {
     const path = key.slice(top.length);
-    const local = entries.get(path)?.content ?? null;
+    const own = entries.get(path);
+    const local = own === undefined || own.local === null ? null : own.content;
     if (!isWithin(key, top) || local === saved.content) continue;
     entries.set(path, sent({ ...saved, path }, local));
     isChanged = true;
   }
   if (!isChanged || (count === 0 && !entries.has(""))) return mount;
   const ordered = [...entries.values()].sort((a, b) => a.path.length - b.path.length);
-  return { ...mount, files: { entries: ordered, omitted: mount.files?.omitted ?? [] } };
+  const files = { entries: ordered, omitted: mount.files?.omitted ?? [] };
+  return { ...mount, files, unchanged: undefined };
 }
 
 function sent({ modifiedS: _, ...entry }: Saved, local: ArchiveEntry["local"]): LocalEntry {

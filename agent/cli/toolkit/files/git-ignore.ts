@@ -52,6 +52,10 @@ export function ignores(
   return !tracked.has(path) && (isIgnored || matchesRules(rules, { path, isFolder }));
 }
 
+export function tracks({ prefix, tracked }: Ignoring, name: string): boolean {
+  return tracked.has(prefix + bytesOf(name));
+}
+
 function repositoryOf(folder: string): string | undefined {
   if (existsSync(join(folder, ".git"))) return folder;
   return dirname(folder) === folder ? undefined : repositoryOf(dirname(folder));

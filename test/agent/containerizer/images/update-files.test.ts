@@ -37,13 +37,15 @@ function open(files) {
     }
   };
   writer(local)(files);
-  const list = (below = "", skipped = []) => listLocal(local + below, { project, skipped }).value;
+  // Every file counts as an input here. `seeds.test.ts` has the data.
+  const list = (below = "", skipped = []) =>
+    listLocal({ source: local + below, project, skipped }).value;
   let versions = 0;
   const send = (listing = list(), { below = "", version = ++versions } = {}) => {
     writeFileSync(join(top, "archive"), Buffer.concat([...archiveOf(listing).read()]));
     const account = { userId: process.getuid(), groupId: process.getgid() };
     const update = { volume, scratch: top, subPath: `data${below}`, account };
-    return withArchive(top, "archive", (it) =>
+    return withArchive(top, { ...update, name: "archive" }, (it) =>
       updateFiles(it, { ...update, version: `${version}` }),
     );
   };
@@ -66,7 +68,7 @@ test("local changes arrive, and a container's own changes stay", async () => {
   expect(read()).toEqual({ a: "2", b: "theirs", "d/e": "1", "d/f": "new", upload: "photo" });
 });
 
-test("modes and links arrive as they are, except setuid", async () => {
+test("modes and links arrive as they are, except setuid, and later only the executable bit", async () => {
   const { send, local, kept } = open({ key: "", "private/a": "", program: "" });
   const modes = { key: 0o600, private: 0o2770, program: 0o4755 };
   for (const [path, mode] of Object.entries(modes)) chmodSync(join(local, path), mode);
@@ -76,8 +78,9 @@ test("modes and links arrive as they are, except setuid", async () => {
   expect(Object.keys(modes).map(modeOf)).toEqual([0o600, 0o2770, 0o755]);
   expect(readlinkSync(join(kept, "link"))).toBe("/etc/passwd");
   chmodSync(join(local, "key"), 0o640);
+  chmodSync(join(local, "program"), 0o664);
   await send();
-  expect(modeOf("key")).toBe(0o640);
+  expect([modeOf("key"), modeOf("program")]).toEqual([0o600, 0o644]);
 });
 
 test.for([

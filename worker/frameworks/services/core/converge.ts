@@ -48,6 +48,7 @@ import { announce, notify, type Turn, wakeGroup } from "./turn.ts";
 import { detachUnusable, reuseKeptVolumes } from "./volumes/own.ts";
 import { verifyRecords } from "./volumes/records.ts";
 import { adoptFromStrayTasks } from "./volumes/reservations.ts";
+import { recordSeeds } from "./volumes/shared.ts";
 import { whyUnfinished } from "./why.ts";
 
 /** A stage that changes a row marks the service dirty, and the next call starts over. */
@@ -55,6 +56,7 @@ export function converge(turn: Turn, serviceId: string): void {
   if (!turn.state.targets.has(serviceId)) return;
   const fleet = fleetOf(turn.state, serviceId, turn.nowMs);
   for (const stage of [
+    recordSeeds,
     awaitDependencies,
     tendAll,
     announceStuck,

@@ -93,6 +93,8 @@ export interface TargetRow extends Row {
   readonly ranAs?: Readonly<Record<number, number>> | undefined;
   /** In a set, by number: the instance that was last ready as that member, and its IP address. */
   readonly readyAs?: Readonly<Record<number, ReadyMember>> | undefined;
+  /** The shared volumes with a project's files that a task has run on. Absent: none. */
+  readonly seeded?: readonly string[] | undefined;
   readonly pool?: Pool | undefined;
   readonly rollout?: Rollout | undefined;
   /** Its deployment ended before its step: the target lags until this dependency is deployed. */

@@ -4,4 +4,4 @@ export { noteContact, noteLoss } from "../volume-store/agent-sync.ts";
 export { createRequestedVolumes, detach, inheritReservation } from "./own.ts";
 export { recordCopiesOf } from "./records.ts";
 export { newReservation, reviewHoldings } from "./reservations.ts";
-export { provideVolumes, sharedMountsOf, whyNoVolumes } from "./shared.ts";
+export { provideVolumes, recordSeeds, sharedMountsOf, whyNoVolumes } from "./shared.ts";

@@ -33,6 +33,7 @@ import {
   siblingsOf,
   usersOf,
 } from "../facts/shared-volumes.ts";
+import type { Fleet } from "../lifecycle/fleet.ts";
 import { newInstanceId, stopInstance } from "../lifecycle/instances.ts";
 import { hasVolumes, memberInId } from "../rows/instance-facts.ts";
 import type { SharedVolumeRow, StandaloneRow, Unstored } from "../rows/volumes.ts";
@@ -102,6 +103,7 @@ export function sharedMountsOf(
   state: State,
   { spec, lastConfigChangeAt }: Definition,
 ): readonly SharedVolume[] {
+  const { seeded } = state.targets.get(spec.id) ?? {};
   return sharedVolumesOf(spec).map(({ name, containerPath, mode, subPath, noCopy, archive }) => {
     const { id, role } = defined(findShared(state, spec, name), "a launch waits for its volumes");
     return {
@@ -110,8 +112,26 @@ export function sharedMountsOf(
       ...(noCopy && { no_copy: true }),
       // This also rises with a rollback, which so brings the old files back.
       ...(archive && { archive, archive_version: lastConfigChangeAt }),
+      ...(archive && seeded?.includes(name) && { is_seeded: true }),
     };
   });
+}
+
+/**
+ * A definition's seed is for the first start. The service remembers that start, because a volume
+ * that was restored, deleted or replaced does not.
+ */
+export function recordSeeds({ state, dirty }: Turn, { target, definition, all }: Fleet): void {
+  const known = target.seeded ?? [];
+  const seeded = sharedVolumesOf(definition.spec).flatMap(({ name, archive }) => {
+    const hasRun = (it: InstanceRow): boolean =>
+      it.launch?.tasks.some(({ startedMs }) => startedMs !== undefined) === true &&
+      sharedVolumesOf(definitionOf(state, it).spec).some((own) => own.name === name);
+    return known.includes(name) || (archive && all.some(hasRun)) ? name : [];
+  });
+  if (seeded.join() === known.join()) return;
+  state.targets.put({ ...target, seeded: seeded.length > 0 ? seeded : undefined });
+  dirty.add(target.id);
 }
 
 /** The volumes of the removed groups, and those that only the removed services use. */

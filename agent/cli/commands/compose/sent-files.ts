@@ -1,0 +1,183 @@
+/** Finds out what the cluster has of each mount's files, and describes what an apply changes. */
+
+import { join, resolve, sep } from "node:path";
+import { gunzipSync } from "node:zlib";
+import { isProjectArchive } from "../../../../worker/protocol/project-files.ts";
+import type { App } from "../../../../worker/protocol/services/app.ts";
+import { splitFetch } from "../../../../worker/protocol/task-files.ts";
+import { SchedulerError } from "../../../../worker/sdk/error.ts";
+import { isWithin } from "../../../../worker/std/paths.ts";
+import { formatCount } from "../../../../worker/std/readable.ts";
+import { parseIndex, readIndex } from "../../../containerizer/images/project-archive.ts";
+import type { CommandContext } from "../../toolkit/command.ts";
+import { printable, warn } from "../../toolkit/terminal/print.ts";
+import { chooseCopy, chooseFiles, type FileChanges, type StoredArchive } from "./choose-files.ts";
+import { isMissingOrEmpty } from "./local-folder.ts";
+import { type Facts, idOf, type ProjectMount, type Report } from "./model.ts";
+
+/** What `du` reports for a volume that has only its own directory. */
+const EMPTY_MB = 4 / 1024;
+const PART_TIMEOUT_MS = 600_000;
+/** How many files a note names, and how it says what happens to them. */
+const ACTIONS: readonly (readonly [keyof FileChanges, number, string])[] = [
+  ["seed", 10, "seed the new volume with"],
+  ["send", 50, "add or replace, where they differ,"],
+  ["add", 50, "add"],
+  ["replace", 50, "replace"],
+  ["remove", 50, "remove"],
+  ["skip", 10, "not send, because they could be data,"],
+];
+
+type Known = Report & Pick<Facts, "project" | "folder" | "volumes" | "stored" | "kept">;
+
+/** Reads the local files of `mounts`, and adds what each sends. */
+export async function withFiles(
+  context: CommandContext,
+  mounts: Facts["mounts"],
+  known: Known,
+): Promise<Facts["mounts"]> {
+  const filled = [...mounts].map(async ([name, own]) => {
+    const all = own.map((mount) => fill(context, mount, { ...known, name }));
+    return [name, await Promise.all(all)] as const;
+  });
+  return new Map(await Promise.all(filled));
+}
+
+async function fill(
+  context: CommandContext,
+  mount: ProjectMount,
+  known: Known & { readonly name: string },
+): Promise<ProjectMount> {
+  const { project, folder, stored, name } = known;
+  const { path, local, volume } = mount;
+  if (local === undefined) return mount;
+  const [app, key] = [stored.get(name), `services.${name}.volumes`];
+  const previous = app && (await storedArchive(context, app, mount));
+  if (volume !== undefined && isMissingOrEmpty(local.source)) {
+    if (previous)
+      known.warn(
+        key,
+        `${path} is missing or empty here, so the files in the cluster stay as they are`,
+      );
+    return { ...mount, unchanged: previous };
+  }
+  const synced = project["x-rimrock"].sync.map((it) => resolve(folder, it));
+  const isDeclared = (file: string): boolean =>
+    !local.isWritten(file) || synced.some((it) => isWithin(file, it, sep));
+  const seeds =
+    volume !== undefined && (await needsSeed(context, volume, { ...known, app, previous }));
+  const chosen = volume
+    ? chooseFiles({ ...local, path: path.replaceAll(sep, "/"), previous, seeds, isDeclared })
+    : chooseCopy(local, previous);
+  if (chosen.ok) return { ...mount, ...chosen.value };
+  const advice = volume
+    ? "list it in x-rimrock.exclude; 'Bringing existing data' in docs/guides/compose.md shows how to upload it"
+    : "list what the service does not need in x-rimrock.exclude, or put the files in an image";
+  known.reject(key, `${path} cannot be sent: ${chosen.error}; ${advice}`);
+  return mount;
+}
+
+async function storedArchive(
+  { operator }: CommandContext,
+  { container, fetch, role }: App,
+  { target, volume, subPath }: ProjectMount,
+): Promise<StoredArchive | undefined> {
+  const { shared, hostPath } = container?.volumes.find((it) => it.containerPath === target) ?? {};
+  if (shared?.name !== volume || shared?.subPath !== subPath) return undefined;
+  const name = shared?.archive ?? hostPath?.slice("./".length);
+  const file = splitFetch(fetch).files.find((it) => it.name === name);
+  if (file === undefined || !isProjectArchive(name)) return undefined;
+  const { digest, base64 = "" } = file;
+  async function* download(digest: string): AsyncGenerator<Buffer> {
+    const read = (part?: string): Promise<Response> =>
+      operator.blobs.read({ role, digest, part, signal: AbortSignal.timeout(PART_TIMEOUT_MS) });
+    const parts: readonly string[] = JSON.parse(await (await read()).text());
+    for (const part of parts) yield gunzipSync(await (await read(part)).arrayBuffer());
+  }
+  try {
+    const line = await readIndex(digest ? download(digest) : [Buffer.from(base64, "base64")]);
+    return { file, index: parseIndex(line, subPath ?? "") };
+  } catch (cause) {
+    if (SchedulerError.is(cause) && cause.status === 403) return { file };
+    // As after an import without the uploads, which this apply then repairs.
+    if (SchedulerError.is(cause) && cause.status === 404) return undefined;
+    throw cause;
+  }
+}
+
+/** The control plane and the agent check this again, so a seed too many does no harm. */
+async function needsSeed(
+  { operator }: CommandContext,
+  volume: string,
+  known: Known & { readonly app: App | undefined; readonly previous: StoredArchive | undefined },
+): Promise<boolean> {
+  const { project, volumes, stored, kept, app, previous } = known;
+  if (app && previous) {
+    if (!hasData(previous)) return false;
+    // The first apply may have failed before its seed was written.
+    const { instances } = await operator.services.get(app.id);
+    return (
+      !instances.some(({ tasks }) => tasks[0]?.state === "TASK_RUNNING") &&
+      (!volumes.has(volume) || (await isUnused()))
+    );
+  }
+  const mountsIt = ({ container }: App): boolean =>
+    container?.volumes.some((it) => it.shared?.name === volume) === true;
+  if ([...stored.values(), ...kept].some(mountsIt)) return false;
+  return !volumes.has(volume) || (await isUnused());
+
+  async function isUnused(): Promise<boolean> {
+    const listed = await operator.volumes.list({ service: `/${idOf(project.name)}`, text: volume });
+    const [copy, ...others] = listed.volumes.filter(({ path }) => path === volume);
+    if (copy === undefined || others.length > 0) return false;
+    if (copy.state === "creating") return true;
+    const usage = await operator.volumes.usage(copy.id).catch((cause: unknown) => {
+      // When in doubt, it has data. The plan then names the files that are not sent.
+      if (!SchedulerError.is(cause)) throw cause;
+    });
+    return usage !== undefined && usage.used_mb <= EMPTY_MB;
+  }
+}
+
+function hasData({ index }: StoredArchive): boolean {
+  return index?.entries.some((it) => it.local === null && it.bytes !== undefined) ?? true;
+}
+
+/**
+ * The mounts of the services whose stored seed has been used, without it. That takes a restart, so
+ * it is only for the services that `restarting` names.
+ */
+export async function withoutSeeds(
+  { mounts }: Facts,
+  restarting: () => Promise<(name: string) => boolean>,
+): Promise<Facts["mounts"] | undefined> {
+  const isSpent = ({ volume, files, unchanged }: ProjectMount): boolean =>
+    Boolean(volume && files && unchanged && hasData(unchanged));
+  if (![...mounts.values()].flat().some(isSpent)) return undefined;
+  const restarts = await restarting();
+  const drop = (it: ProjectMount) => (isSpent(it) ? { ...it, unchanged: undefined } : it);
+  return new Map([...mounts].map(([name, own]) => [name, restarts(name) ? own.map(drop) : own]));
+}
+
+export function printFileChanges(context: CommandContext, { mounts }: Facts): void {
+  const notes = [...mounts.values()].flat().map(({ path, changes = {} }) => {
+    const lines = ACTIONS.flatMap(([action, max, text]) => {
+      const paths = changes[action] ?? [];
+      if (paths.length === 0) return [];
+      const shown = paths.slice(0, max).map((it) => `    ${join(path, it)}`);
+      if (paths.length > max) shown.push(`    and ${paths.length - max} more`);
+      return [`  ${text} ${formatCount(paths.length, "file")}:`, ...shown];
+    });
+    if (changes.send?.length)
+      lines.push(
+        "  remove the configuration and code that an earlier apply sent, if it is gone here",
+      );
+    if (changes.skip?.length)
+      lines.push(
+        "  To send such a file, use 'rimrock cp', or list it in x-rimrock.sync. To hide it here, list it in x-rimrock.exclude.",
+      );
+    const heading = `note: in ${path.replace(/^(?!\.\.?(?:\/|$))/, "./")}, apply will:`;
+    return lines.length > 0 ? [heading, ...lines].map((it) => printable(it)).join("\n") : "";
+  });
+  for (const note of new Set(notes)) if (note) warn(context, note);
+}

@@ -1,0 +1,258 @@
+/** A checkout is applied again and again, while an app writes to its volume and to the checkout. */
+import { execFileSync } from "node:child_process";
+import * as fs from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { chooseFiles, fingerprintOf } from "../../../../agent/cli/commands/compose/choose-files.ts";
+import { archiveOf, listLocal } from "../../../../agent/cli/commands/compose/local-folder.ts";
+import {
+  parseIndex,
+  readIndex,
+  withArchive,
+} from "../../../../agent/containerizer/images/project-archive.ts";
+import { updateFiles } from "../../../../agent/containerizer/images/update-files.ts";
+
+const SQLITE = "SQLite format 3\0";
+
+function open(files, subPath = "data") {
+  const top = fs.mkdtempSync(join(tmpdir(), "rimrock-seeds-"));
+  onTestFinished(() => fs.rmSync(top, { recursive: true }));
+  const [project, volume, scratch] = ["project", "volume", "scratch"].map((it) => join(top, it));
+  const [source, kept] = [join(project, subPath), join(volume, subPath)];
+  for (const folder of [volume, scratch]) fs.mkdirSync(folder);
+  /** Null deletes. */
+  const writer = (folder) => (changes) => {
+    for (const [path, text] of Object.entries(changes)) {
+      fs.mkdirSync(dirname(join(folder, path)), { recursive: true });
+      if (text === null) fs.rmSync(join(folder, path), { recursive: true });
+      else fs.writeFileSync(join(folder, path), text);
+    }
+  };
+  writer(source)(files);
+  const read = (folder = kept) =>
+    Object.fromEntries(
+      fs
+        .readdirSync(folder, { recursive: true })
+        .filter((path) => fs.statSync(join(folder, path)).isFile())
+        .map((path) => [path, fs.readFileSync(join(folder, path), "utf8")]),
+    );
+  const folder = { source, project, skipped: [] };
+  const revisions = [];
+  let version = 10;
+  /** A start of the service, with an archive as its definition. */
+  const start = (archive = revisions.at(-1), more = {}) => {
+    revisions.push(archive);
+    fs.writeFileSync(join(top, "archive"), archive);
+    const account = { userId: process.getuid(), groupId: process.getgid() };
+    const update = { volume, scratch, subPath, account, version: `${++version}`, ...more };
+    return withArchive(top, { name: "archive", subPath }, (it) => updateFiles(it, update));
+  };
+  const choose = async (more = {}) => {
+    const [last, file] = [revisions.at(-1), { name: "" }];
+    const previous = last && { file, index: parseIndex(await readIndex([last]), subPath) };
+    const rules = { path: subPath, previous, seeds: !last, isDeclared: () => false };
+    return chooseFiles({ ...folder, ...rules, ...more }).value;
+  };
+  const pack = (listing) => Buffer.concat([...archiveOf(listing).read()]);
+  const apply = async (more) => {
+    const { files, unchanged, changes } = await choose(more);
+    return { ...changes, restarts: !unchanged, ...(!unchanged && (await start(pack(files)))) };
+  };
+  /** Leaves the definition and the volume as format 13 did. */
+  const applyOld = () => {
+    const { entries } = listLocal(folder).value;
+    const index = Buffer.from(`${JSON.stringify({ entries, omitted: [] })}\0`);
+    revisions.push(Buffer.concat([index, ...entries.flatMap((it) => it.read?.() ?? [])]));
+    fs.cpSync(source, kept, { recursive: true });
+    const sent = entries.map(({ path, content, mode }) => [subPath + path, { content, mode }]);
+    const record = { sent: Object.fromEntries(sent), versions: { [subPath]: `${version}` } };
+    fs.writeFileSync(join(volume, ".rimrock-sent.json"), JSON.stringify(record));
+  };
+  const wipe = () => {
+    fs.rmSync(volume, { recursive: true });
+    fs.mkdirSync(volume);
+  };
+  const commit = () => execFileSync("sh", ["-c", "git init -q; git add ."], { cwd: project });
+  const actions = { start, choose, pack, apply, applyOld, wipe, commit, read };
+  return {
+    ...actions,
+    edit: writer(source),
+    app: writer(kept),
+    source,
+    kept,
+    volume,
+    scratch,
+    revisions,
+  };
+}
+
+const DATA = {
+  "app.db": SQLITE,
+  config: SQLITE,
+  "todos.json": "[]",
+  "orders.csv": "a,b",
+  "state.yaml": "a: 1",
+  rows: "1",
+  "uploads/invoice.pdf": "pdf",
+  "uploads/page.html": "<p>",
+  "pg/PG_VERSION": "16",
+  "pg/postgresql.conf": "port = 1",
+};
+const rewritten = (files) =>
+  Object.fromEntries(Object.entries(files).map(([k, v]) => [k, `${v}!`]));
+
+test.for([false, true])("a local run changes and restarts nothing (in git: %s)", async (inGit) => {
+  const { apply, edit, read, commit } = open({ ...DATA, "app.ini": "1" });
+  if (inGit) commit();
+  expect((await apply()).seed).toHaveLength(11);
+  const run = { ...rewritten(DATA), "app.db-wal": "w", "app.db-shm": "s", "uploads/new.png": "p" };
+  edit(run);
+  if (inGit) commit();
+  const { restarts, skip } = await apply();
+  expect([restarts, skip.sort()]).toEqual([
+    false,
+    Object.keys(run)
+      .map((it) => `/${it}`)
+      .sort(),
+  ]);
+  edit({ "app.ini": "2" });
+  expect(await apply()).toMatchObject({ replace: ["/app.ini"], add: [], remove: [] });
+  expect(read()).toEqual({ ...DATA, "app.ini": "2" });
+});
+
+test.for(["apply", "applyOld"])("a fresh clone removes no data after %s", async (first) => {
+  const tree = open({ ...DATA, "app.ini": "1", "old.conf": "1" });
+  fs.mkdirSync(join(tree.source, "pg/pg_tblspc"));
+  await tree[first]();
+  expect((await tree.apply()).restarts).toBe(false);
+  fs.rmSync(tree.source, { recursive: true });
+  tree.edit({ "app.ini": "1", "new.conf": "1", "uploads/.gitkeep": "" });
+  const lists = { add: ["/new.conf"], remove: ["/old.conf"], removed: ["/old.conf"], skip: [] };
+  expect(await tree.apply()).toMatchObject(lists);
+  expect(tree.read()).toEqual({ ...DATA, "app.ini": "1", "new.conf": "1" });
+  expect(fs.existsSync(join(tree.kept, "pg/pg_tblspc"))).toBe(true);
+  // The data has left the definition, and an older agent removes nothing for it.
+  expect(tree.revisions.at(-1).toString()).not.toContain("invoice");
+  expect(JSON.parse(await readIndex([tree.revisions.at(-1)])).omitted).toEqual([""]);
+});
+
+test.for(["apply", "applyOld"])("the data of %s never returns", async (first) => {
+  const tree = open({ ...DATA, "app.ini": "1" });
+  const { apply, edit, app, read, start, wipe, revisions } = tree;
+  await tree[first]();
+  app({ rows: null, "todos.json": "[1]" });
+  const before = read();
+  edit({ "app.ini": "2" });
+  await apply();
+  await start(revisions[0]);
+  expect(read()).toEqual(before);
+  wipe();
+  await start(revisions[0], { isSeeded: true });
+  expect(read()).toEqual({ "app.ini": "1" });
+});
+
+test("an older command's changes to data are reported, not written", async () => {
+  const [production, laptop] = [
+    open({ rows: "1", "a.ini": "1" }),
+    open({ rows: "2", "a.ini": "2" }),
+  ];
+  for (const it of [production, laptop]) it.applyOld();
+  expect((await production.start(laptop.revisions[0])).skipped).toEqual(["/rows"]);
+  expect(production.read()).toEqual({ rows: "1", "a.ini": "2" });
+});
+
+test("a seed is not mixed with the data that a volume has", async () => {
+  const { apply, app, read } = open({ "app.db": "mine", "app.db-wal": "mine", "app.ini": "1" });
+  app({ "app.db": "theirs" });
+  await apply();
+  expect(read()).toEqual({ "app.db": "theirs", "app.ini": "1" });
+});
+
+test("edits of a program arrive, but not what it writes", async () => {
+  const names = [
+    ...["server.js", "package.json", "Caddyfile", ".env", "src/cache/index.ts", "src/db/pool.js"],
+    ...[
+      "public/logo.png",
+      "views/home.html",
+      "config/users",
+      "locales/en.json",
+      "data/config.json",
+    ],
+    "node_modules/cache/data.json",
+  ];
+  const code = Object.fromEntries(names.map((it) => [it, "1"]));
+  const data = { "db.json": "1", "public/uploads/a.png": "1", "config/app.db": "1", "a.log": "1" };
+  const { apply, edit, read } = open({ ...code, ...data }, "project");
+  await apply({ path: "." });
+  edit(rewritten({ ...code, ...data }));
+  await apply({ path: "." });
+  expect(read()).toEqual({ ...rewritten(code), ...data });
+});
+
+test("a declared file is sent, and stays when it counts as data again", async () => {
+  const { apply, edit, read } = open({ rows: "1", "app.ini": "1" });
+  await apply();
+  edit({ rows: "2" });
+  await apply({ isDeclared: () => true });
+  for (const text of ["2", "3"]) {
+    edit({ "app.ini": text });
+    await apply();
+    expect(read()).toEqual({ rows: "2", "app.ini": text });
+  }
+});
+
+test("the last ten updates keep what they replaced", async () => {
+  const { apply, edit, read, volume } = open({ "app.ini": "a" });
+  for (const text of "abcdefghijklm") {
+    edit({ "app.ini": text });
+    await apply();
+  }
+  const replaced = Object.values(read(join(volume, ".rimrock-replaced")));
+  expect(replaced.sort().join("")).toBe("cdefghijkl");
+});
+
+test("only the executable bit of a mode is a change, also if the index cannot be read", async () => {
+  const { apply, choose, source, kept } = open({ "run.sh": "", rows: "1" });
+  const previous = { file: { name: `0-data${fingerprintOf((await choose()).files)}` } };
+  await apply();
+  for (const [mode, restarts] of [
+    [0o664, false],
+    [0o600, false],
+    [0o700, true],
+  ]) {
+    fs.chmodSync(join(source, "run.sh"), mode);
+    expect([(await apply()).restarts, !(await choose({ previous })).unchanged]).toEqual([
+      restarts,
+      restarts,
+    ]);
+  }
+  expect(fs.statSync(join(kept, "run.sh")).mode & 0o777).toBe(0o755);
+});
+
+test("a canceled update leaves nothing behind, and the next one seeds", async () => {
+  const files = Object.fromEntries(Array.from({ length: 50 }, (_, at) => [`${at}.pdf`, "1"]));
+  const { choose, pack, start, read, volume, scratch } = open(files);
+  const archive = pack((await choose()).files);
+  const abort = new AbortController();
+  const { signal } = abort;
+  const check = signal.throwIfAborted.bind(signal);
+  signal.throwIfAborted = () => {
+    if (fs.readdirSync(scratch, { recursive: true }).length > 20) abort.abort();
+    check();
+  };
+  await expect(start(archive, { signal })).rejects.toThrow("aborted");
+  expect([fs.readdirSync(volume), fs.readdirSync(scratch)]).toEqual([[], []]);
+  await start(archive);
+  expect(read()).toEqual(files);
+});
+
+test("no file is written through an archive's own link", async () => {
+  const { choose, pack, start, scratch } = open({ "a/b.ini": "1" });
+  const { entries } = (await choose()).files;
+  const linked = entries.map((it) =>
+    it.path === "/a" ? { ...it, content: `link:${scratch}` } : it,
+  );
+  await expect(start(pack({ entries: linked, omitted: [] }))).rejects.toThrow(/ELOOP|ENOTDIR/);
+  expect(fs.readdirSync(scratch)).toEqual([]);
+});
