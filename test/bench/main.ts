@@ -43,7 +43,7 @@ import { peers } from "./peers/peers.ts";
 import { reads } from "./reads.ts";
 import { scaleParts } from "./scale/parts.ts";
 import { servicesAtRest } from "./services/at-rest.ts";
-import { servicesGrowth } from "./services/growth.ts";
+import { servicesGrowth, servicesPlans } from "./services/growth.ts";
 import { servicesBehindProxy } from "./services/proxy.ts";
 import { servicesSpeed } from "./services/speed.ts";
 import { largeArray } from "./sharing/array.ts";
@@ -85,6 +85,7 @@ const benchmarks: readonly Benchmark[] = [
   servicesBehindProxy,
   servicesAtRest,
   servicesGrowth,
+  servicesPlans,
   ...networkParts,
   jobsSpeed,
   jobsAtRest,

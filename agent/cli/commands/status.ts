@@ -65,7 +65,11 @@ async function printStatus(
   const blocks = shown.map((it) => concernLines(context, it, { fullAgentIds }));
   if (hidden > 0) blocks.push([more]);
   const concerns = blocks.flatMap((lines) => [...lines, ""]);
-  const counts = countRows(found.counts);
+  const { detached_volumes: detached } = found;
+  const volumes = detached
+    ? [["volumes", `${formatNumber(detached)} detached; see: rimrock volume list`]]
+    : [];
+  const counts = [...countRows(found.counts), ...volumes];
   const levels = resources
     .filter(({ name, total }) => name === "cpus" || name === "mem" || (name === "gpus" && total))
     .map(({ name, total, allocated, offered, free, unavailable }) => {

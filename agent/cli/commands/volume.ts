@@ -68,7 +68,7 @@ const list = defineList({
     const volumes = await allPages<"volumes", Volume>("volumes", (page) =>
       operator.volumes.list({ service, agent, ...page }),
     );
-    return printListing<MeasuredVolume>(context, {
+    const code = printListing<MeasuredVolume>(context, {
       items: context.output?.form === "name" ? volumes : await withUsage(operator, volumes),
       columns: { NAME, SERVICE: (it) => it.service, STATE, HOST, SIZE, USED: usedText, ...others },
       wide: {
@@ -79,6 +79,16 @@ const list = defineList({
       },
       empty: (service ?? agent) ? "no volumes match the filters" : "there are no volumes",
     });
+    // One with a reason is unreachable, incomplete or may have newer data.
+    const old = volumes.flatMap(({ state, why, name }) =>
+      state === "detached" && !why ? name : [],
+    );
+    if (old.length > 0 && !context.json && !context.output)
+      warn(
+        context,
+        `no service uses ${counted(old.length, "detached volume")}; once you no longer need the data, run: rimrock volume delete ${old.join(" ")}`,
+      );
+    return code;
   },
 });
 

@@ -13,6 +13,53 @@ export const servicesGrowth: Benchmark = {
   ],
 };
 
+export const servicesPlans: Benchmark = { name: "services/plans", measure: plans };
+
+async function plans(): Promise<Measured[]> {
+  const measured: Measured[] = [];
+  for (const kind of ["name", "shared"] as const)
+    for (const groupSize of [5, 1_000]) {
+      const layout = `${kind === "name" ? "own" : "shared"} volumes, ${groupSize} to a group`;
+      const prepare = (size: number) => planner(size, kind, groupSize);
+      measured.push(
+        await ratio(`planning 1,000 services ÷ 100 (${layout})`, 11, [100, 1_000], prepare),
+      );
+    }
+  return measured;
+}
+
+/** A tenth of the services run already, and the plan renames half of those. */
+async function planner(size: number, kind: "name" | "shared", groupSize: number): Promise<Change> {
+  const resources = "cpus:64;mem:65536;disk:100000;ports:[30000-32000]";
+  const cluster = await startCluster({ agents: Array(4).fill({ resources }) });
+  const file = (count: number, renamedFrom: number) => ({
+    id: "/",
+    groups: [...Array(Math.ceil(count / groupSize)).keys()].map((group) => ({
+      id: `/g${group}`,
+      apps: [...Array(count).keys()].slice(group * groupSize, (group + 1) * groupSize).map((at) => {
+        const name = `${at < renamedFrom ? "a" : "b"}${at}`;
+        const volumes = [{ [kind]: name, path: "data", size: 10 }];
+        return {
+          id: name,
+          cmd: "serve",
+          cpus: 0.01,
+          mem: 32,
+          volumes,
+          rimrock: { proofSeconds: 0 },
+        };
+      }),
+    })),
+  });
+  await deploy(cluster, file(size / 10, size));
+  await cluster.advance(30_000);
+  assert(cluster.tasks().length === size / 10, "all services run");
+  const planned = file(size, size / 20);
+  return async () => {
+    const { status, text } = await cluster.request("POST", "/services?plan=true", planned);
+    assert(status < 300, text);
+  };
+}
+
 type Change = () => Promise<void>;
 
 async function ratio(

@@ -176,3 +176,43 @@ test("removing an agent after a restore asks for no second one, and is not a cra
   await cluster.advance(10_000);
   expect((await cli("status")).out).not.toMatch(/crashed|is down/);
 });
+
+test.each([OWN, SHARED])("status names a copy that returns after a restore: %j", async (data) => {
+  const apps = [app("db", { ...data, ...ONE, rimrock: { backup } })];
+  const { cli, cluster, volumes } = await loseMachine(apps, "/shop/db");
+  const [old] = await volumes();
+  const status = async () => unfolded((await cli("status --all")).out);
+  expect(await cli("volume restore /shop/db --agent auto")).toMatchObject({ code: 0 });
+  expect(await status()).not.toContain("newer data");
+  expect(await status()).toMatch(/volumes +1 detached/);
+  cluster.restartFramework();
+  cluster.agents[0].reconnect();
+  await cluster.advance(60_000);
+  expect(await status()).toMatch(new RegExp(`${old.name} on a is reachable again.*newer data`));
+  expect((await cli("volume list")).err).not.toContain("volume delete");
+  await cli(`volume delete ${old.name}`);
+  expect(await status()).not.toMatch(/newer data|detached/);
+});
+
+test("the list names the copies that restores have left", async () => {
+  const { cli, volumes } = await open([app("db", { ...SHARED, rimrock: { backup } })], "/shop/db");
+  const [old] = await volumes();
+  await cli("volume restore /shop/db");
+  expect((await cli("volume list")).err).toContain(`rimrock volume delete ${old.name}`);
+  expect((await cli("status")).out).not.toContain("newer data");
+});
+
+test("the backups of a renamed service stay on record, and the advice works", async () => {
+  const db = (id) => app(id, { ...SHARED, ...ONE, rimrock: { backup } });
+  const { apply, cli, cluster, volumes } = await open([db("db")], "/shop/db");
+  await apply(db("pg"));
+  cluster.agents[0].disconnect();
+  await cluster.advance(600_000);
+  await cluster.addAgent(machine("b"));
+  const command = "volume restore /shop/pg --from /shop/db --agent auto";
+  expect(await volumes()).toMatchObject([
+    { last_backup: expect.any(String), recovery: expect.stringContaining(command) },
+  ]);
+  expect((await cli("why /shop/pg")).out).not.toContain("no backup");
+  expect(await cli(command)).toMatchObject({ code: 0 });
+});

@@ -36,6 +36,7 @@ export interface Concern {
 
 /** The problems of a built-in framework's services or jobs, and how many are in each state. */
 export interface Findings {
+  readonly detachedVolumes?: number | undefined;
   readonly concerns: readonly Concern[];
   /** Absent if there are too many to count. */
   readonly states: Counts | undefined;

@@ -67,7 +67,7 @@ export async function surveyServices(
     ...budgetConcerns(troubled),
     ...backupConcerns(troubled),
   ];
-  return { concerns, states: troubled.states };
+  return { concerns, states: troubled.states, detachedVolumes: troubled.detached_volumes };
 }
 
 function halfUpdatedConcern({ id, why }: { id: string; why: string }): Concern {

@@ -37,6 +37,8 @@ export interface Survey {
   readonly counts: { readonly [K in ListKind]: Counts } & {
     readonly [K in "services" | "jobs"]?: Counts | undefined;
   };
+  /** The copies that moves, restores and renames have left. They use disk space. */
+  readonly detached_volumes?: number | undefined;
   /** Sentences about what could not be checked. */
   readonly unchecked: readonly string[];
 }
@@ -104,6 +106,7 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
   return {
     concerns: concerns.sort((a, b) => rankOf(a) - rankOf(b)),
     unchecked,
+    detached_volumes: services?.detachedVolumes,
     counts: {
       services: services?.states,
       jobs: jobs?.states,

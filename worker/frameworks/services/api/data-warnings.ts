@@ -10,9 +10,11 @@ import type { Definition, Deployment } from "../core/rows.ts";
 import { affectedIds, instancesOfService, ownedOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import { instancesWithData } from "../core/volumes/own.ts";
+import { jointMounts } from "../core/volumes/sharing-rules.ts";
 import { backedUpVolumesOf, withCurrentBackup } from "../model/backup.ts";
 import { changeKind } from "../model/difference.ts";
-import { mountLabel, mountsOf } from "../model/mounts.ts";
+import { type Mount, mountLabel, mountsOf } from "../model/mounts.ts";
+import { mostInstancesOf } from "../model/pool.ts";
 import type { ServicesVisit } from "./asking.ts";
 
 /** By service ID. */
@@ -27,6 +29,7 @@ export function dataWarnings(
     if (before) yield* mountWarnings(before.spec, spec);
     if (before && isRollBack) yield* downgradeWarnings(before.spec, spec);
     if (before) yield* scalingWarnings(state, before.spec, spec);
+    if (before) yield* writerCountWarnings(before, spec);
     const backedUp = before?.spec.rimrock.backup ? before.spec : lastBackedUp(visit, spec);
     if (backedUp) yield* backupWarnings(backedUp, spec);
   }
@@ -51,6 +54,7 @@ export function cancelWarnings(state: State, deployment: Deployment): readonly s
       warnings.push(
         ...mountWarnings(now.spec, old),
         ...scalingWarnings(state, now.spec, old),
+        ...writerCountWarnings(now, old),
         ...backupWarnings(now.spec, old),
       );
     return [...new Set(warnings)].map((it) => `${id}: ${it}`);
@@ -83,6 +87,20 @@ function* scalingWarnings(state: State, before: RunSpec, after: RunSpec): Iterab
   if (idle > 0)
     yield `The volumes of ${formatCount(idle, "instance")} are kept, ` +
       `but their data will not be served${after.rimrock.backup ? " or backed up" : ""} until you scale up again.`;
+}
+
+function* writerCountWarnings(
+  { spec, stoppedCount = 0 }: Definition,
+  after: RunSpec,
+): Iterable<string> {
+  const count = mostInstancesOf(after);
+  if (count <= 1) return;
+  const wereSeveral = (mostInstancesOf(spec) || stoppedCount * (spec.rimrock.pool?.max ?? 1)) > 1;
+  const has = (mounts: readonly Mount[], { key }: Mount) => mounts.some((it) => it.key === key);
+  for (const mount of jointMounts(after).filter((it) => has(mountsOf(spec), it)))
+    if (!wereSeveral || !has(jointMounts(spec), mount))
+      yield `${after.rimrock.pool ? "Up to " : ""}${count} instances will write to the ${mountLabel(mount)} at once. ` +
+        "That is safe for files such as uploads, but damages a database, including SQLite.";
 }
 
 function* backupWarnings(before: RunSpec, after: RunSpec): Iterable<string> {

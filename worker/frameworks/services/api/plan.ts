@@ -19,10 +19,9 @@ import { nextNumber } from "../core/deploying/version-numbers.ts";
 import { ownedOfStray } from "../core/facts/copies.ts";
 import { possibleAgents } from "../core/facts/home.ts";
 import { unroutedWarnings } from "../core/facts/reach.ts";
-import { mounts } from "../core/facts/shared-volumes.ts";
 import { unprotectedServices } from "../core/instances/preemption.ts";
 import { rollingBounds } from "../core/rows/bounds.ts";
-import type { SharedVolumeRow } from "../core/rows/volumes.ts";
+import { type SharedVolumeRow, sharedKeyOf } from "../core/rows/volumes.ts";
 import { definitionOf, instancesOfService, ownedOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import {
@@ -41,7 +40,7 @@ import type { ServicesVisit } from "./asking.ts";
 import { dataWarnings } from "./data-warnings.ts";
 import { leftDataOf } from "./left-data.ts";
 import { countsOf } from "./shapes.ts";
-import { sharingWarnings, writerWarnings } from "./sharing-warnings.ts";
+import { mountingAfter, sharingWarnings, writerWarnings } from "./sharing-warnings.ts";
 import type { ServiceUrls } from "./urls.ts";
 import { serviceWarnings } from "./warnings.ts";
 
@@ -80,10 +79,11 @@ export function shownPlan(
   const ofData = dataWarnings(visit, plan, { isRollBack });
   const leftData = leftDataOf(visit, plan);
   const stepOf = new Map(plan.steps.flatMap((step, at) => step.map(({ id }) => [id, at] as const)));
+  const mounting = mountingAfter(state, change);
   const left = volumesLeftBy(state, change).filter(
     (it) =>
       maySee(visit.caller, ownedOfStray(state, it)) &&
-      !specs.some((spec) => mounts(state, spec, it)),
+      (it.isDetached || mounting(sharedKeyOf(it)).together.length === 0),
   );
   const lastDeleted = plan.services.findLast(({ kind }) => kind === "DELETE");
   const changed = plan.services
@@ -94,7 +94,7 @@ export function shownPlan(
         misfit: misfits.get(it.id),
       };
       const isEdited = it.spec && it.kind !== "SCALE";
-      return isEdited ? withWarnings(planned, writerWarnings(visit, it.spec, change)) : planned;
+      return isEdited ? withWarnings(planned, writerWarnings(visit, it.spec, mounting)) : planned;
     });
   const unprotected = unprotectedServices(state);
   const unchanged = specs

@@ -1,28 +1,36 @@
 /** What a plan says about the shared volumes that a service mounts. */
 
-import { type RunSpec, sharedVolumesOf } from "../../../protocol/services/run-spec.ts";
+import { isPod, type RunSpec, sharedVolumesOf } from "../../../protocol/services/run-spec.ts";
+import { isSameJson } from "../../../std/plain-json.ts";
+import { maySee } from "../../core/rights.ts";
+import { ownedOfStray, volumeNameOf } from "../core/facts/copies.ts";
 import {
   exclusiveNames,
   findShared,
-  siblingsOf,
+  keyOfMount,
   usersOf,
   writtenNames,
 } from "../core/facts/shared-volumes.ts";
-import { isAtMostOne, rollingBounds } from "../core/rows/bounds.ts";
-import { addedNames, isSibling } from "../core/volumes/sharing-rules.ts";
+import { isAtMostOne, isDatabase, rollingBounds } from "../core/rows/bounds.ts";
+import { rowsOf } from "../core/selectors.ts";
+import type { State } from "../core/state.ts";
+import { addedNames } from "../core/volumes/sharing-rules.ts";
 import { parentOf } from "../model/ids.ts";
 import { mostInstancesOf } from "../model/pool.ts";
 import type { TreeChange } from "../model/tree.ts";
 import type { ServicesVisit } from "./asking.ts";
-import { volumesBelow } from "./volumes.ts";
 
 export function sharingWarnings(visit: ServicesVisit, spec: RunSpec): readonly string[] {
+  const state = visit.state();
   return sharedVolumesOf(spec).flatMap(({ name, size = 0 }) => {
-    const [known, group] = [findShared(visit.state(), spec, name), parentOf(spec.id)];
+    const [known, group] = [findShared(state, spec, name), parentOf(spec.id)];
     const other =
-      !known && volumesBelow(visit, group).find((it) => it.service === group && it.path === name);
+      !known &&
+      rowsOf(state.sharedVolumes, state.index.copiesOfName.get(`${group} ${name}`)).find((it) =>
+        maySee(visit.caller, ownedOfStray(state, it)),
+      );
     if (other)
-      return `The shared volume '${name}' starts empty. Earlier data is in ${other.name}, in the role '${other.role}'.`;
+      return `The shared volume '${name}' starts empty. Earlier data is in ${volumeNameOf(other)}, in the role '${other.role}'.`;
     const reserved = known?.sizeMb ?? size;
     return size > reserved
       ? `The shared volume '${name}' keeps its reservation of ${reserved} MiB: 'size' applies only to a new volume.`
@@ -30,25 +38,54 @@ export function sharingWarnings(visit: ServicesVisit, spec: RunSpec): readonly s
   });
 }
 
+/** Different programs of one file, such as an app and its cron job, share a volume on purpose. */
+function arePartners(a: RunSpec, b: RunSpec): boolean {
+  const [one, other] = [a, b].map((it) =>
+    isPod(it) || isDatabase(it) || !it.container?.docker
+      ? undefined
+      : [it.container.docker.image, it.container.docker.parameters, it.cmd, it.args],
+  );
+  return one !== undefined && other !== undefined && !isSameJson(one, other);
+}
+
+/** By `sharedKeyOf`: the definitions that mount a volume, within a change and outside it. */
+type Mounting = (key: string) => Record<"together" | "outside", readonly RunSpec[]>;
+
+export function mountingAfter(state: State, { specs, removedSpecs }: TreeChange): Mounting {
+  const changed = new Set([...specs.map(({ id }) => id), ...removedSpecs]);
+  const together = new Map<string, RunSpec[]>();
+  for (const spec of specs)
+    for (const key of new Set(sharedVolumesOf(spec).map(({ name }) => keyOfMount(spec, name))))
+      if (!together.get(key)?.push(spec)) together.set(key, [spec]);
+  return (key) => ({
+    together: together.get(key) ?? [],
+    outside: rowsOf(state.services, state.index.servicesOfShared.get(key)).flatMap((it) =>
+      changed.has(it.id) ? [] : it.spec,
+    ),
+  });
+}
+
 /** Whose data a changed service gets, and who else writes to it. */
 export function writerWarnings(
   visit: ServicesVisit,
   spec: RunSpec,
-  change: TreeChange,
+  mounting: Mounting,
 ): readonly string[] {
   const state = visit.state();
   if (sharedVolumesOf(spec).length === 0 || spec.rimrock.step) return [];
-  const together = change.specs.filter((it) => isSibling(it, spec));
-  const changed = new Set([...change.specs.map(({ id }) => id), ...change.removedSpecs]);
-  const outside = siblingsOf(state, spec).flatMap((it) => (changed.has(it.id) ? [] : it.spec));
   const writersAmong = (specs: readonly RunSpec[], name: string): readonly string[] =>
-    specs.flatMap((it) => (writtenNames(it).includes(name) && !it.rimrock.step ? it.id : []));
+    specs.flatMap((it) =>
+      it.id !== spec.id && writtenNames(it).includes(name) && !it.rimrock.step ? it.id : [],
+    );
   const stored = state.services.get(spec.id)?.spec;
   const newlyExclusive = exclusiveNames(spec).filter(
     (it) => stored && !exclusiveNames(stored).includes(it),
   );
   const warnings = [...new Set([...addedNames(state, spec), ...newlyExclusive])].flatMap((name) => {
-    const rivals = exclusiveNames(spec).includes(name) ? together.filter(isAtMostOne) : [];
+    const { together, outside } = mounting(keyOfMount(spec, name));
+    const rivals = exclusiveNames(spec).includes(name)
+      ? together.filter((it) => isAtMostOne(it) && !arePartners(it, spec))
+      : [];
     const writers = writersAmong([...outside, ...rivals], name);
     // The services of a Compose file that name the same folder mean to share it.
     const isFolder = sharedVolumesOf(spec).some((it) => it.name === name && it.noCopy);
@@ -59,9 +96,10 @@ export function writerWarnings(
       ? `The shared volume '${name}' already exists on ${volume.hostname}, with the data of an earlier service.`
       : [];
   });
-  const [own] = writtenNames(spec).filter(
-    (it) => writersAmong([...outside, ...together], it).length === 0,
-  );
+  const [own] = writtenNames(spec).filter((name) => {
+    const { together, outside } = mounting(keyOfMount(spec, name));
+    return [...outside, ...together].every((it) => writersAmong([it], name).length === 0);
+  });
   if (own && mostInstancesOf(spec) === 1 && rollingBounds(spec, { count: 1 }).maxCapacity > 1)
     warnings.push(
       `During an update or restart, two instances write to the shared volume '${own}' at once, which damages a database. ` +

@@ -13,14 +13,14 @@ import {
   type VolumeCopy,
 } from "../core/facts/copies.ts";
 import { restoreAdvice } from "../core/facts/restore-advice.ts";
-import { isOnLostAgent, mountedBy, sharedOfGroup, usersOf } from "../core/facts/shared-volumes.ts";
+import { isMounted, isOnLostAgent, sharedOfGroup, usersOf } from "../core/facts/shared-volumes.ts";
 import { seriesName } from "../core/rows/backups.ts";
 import { hasVolumes, memberInId, startedMsOf } from "../core/rows/instance-facts.ts";
 import type { StandaloneRow, VolumeSize } from "../core/rows/volumes.ts";
 import type { InstanceRow } from "../core/rows.ts";
 import { definitionOf, instancesOfService, ownedOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
-import { divergedText } from "../core/volumes/current-copy.ts";
+import { divergedText, isDiverged } from "../core/volumes/current-copy.ts";
 import { heldSizesOf } from "../core/volumes/own.ts";
 import type { ServicesVisit } from "./asking.ts";
 import { timeOf } from "./shapes.ts";
@@ -61,10 +61,11 @@ export function withRecovery(
     state === "detached"
       ? "The service already uses another volume, which may have the data. "
       : "";
+  const { backup } = visit.state().sharedVolumes.get(volume.instance_id) ?? {};
   const recovery =
-    state === "kept"
+    state === "kept" && !backup
       ? "No service uses it, so no backup is on record; a repository may still have some."
-      : replaced + restoreAdvice(visit.state(), [{ name, users, member }], visit.nowMs());
+      : replaced + restoreAdvice(visit.state(), [{ name, users, member, backup }], visit.nowMs());
   return { ...volume, recovery, why: why && `${why} ${recovery}` };
 }
 
@@ -74,6 +75,8 @@ function withLastBackup(state: State, volume: Volume): Volume {
     const last = state.backups.get(seriesName({ serviceId, member }))?.last;
     return last?.volumeIds.includes(id) ? last.atMs : [];
   });
+  const earlier = state.sharedVolumes.get(volume.instance_id)?.backup;
+  if (earlier) times.push(earlier.atMs);
   return times.length > 0 ? { ...volume, last_backup: timeOf(Math.max(...times)) } : volume;
 }
 
@@ -123,7 +126,7 @@ function ofStandalone(state: State, stray: StandaloneRow): readonly OwnedVolume[
     agent_id: agentId,
     hostname,
     ...(stray.isTemporary && { why: "An incomplete copy from a move or restore." }),
-    ...(state.index.slotsOfDivergedKey.has(id) && { why: divergedText(stray) }),
+    ...(isDiverged(state, stray) && { why: divergedText(stray) }),
     ...(pending && { why: misfit ?? WAITING }),
   });
 }
@@ -131,7 +134,7 @@ function ofStandalone(state: State, stray: StandaloneRow): readonly OwnedVolume[
 function shownState(state: State, { state: name, row }: VolumeCopy): VolumeState {
   if (name !== "ATTACHED" && name !== "KEPT") return name === "CREATING" ? "creating" : "detached";
   if (!("goal" in row) && !isShared(row)) return "detached";
-  if ("goal" in row ? row.launch : mountedBy(state, row).length > 0) return "in-use";
+  if ("goal" in row ? row.launch : isMounted(state, row)) return "in-use";
   return name === "ATTACHED" ? "idle" : "kept";
 }
 

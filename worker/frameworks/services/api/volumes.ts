@@ -29,8 +29,15 @@ import { mayChange, maySee } from "../../core/rights.ts";
 import { parametersOf, refuse, required } from "../../route.ts";
 import { volumeName } from "../../task/task-schema.ts";
 import type { Command } from "../core/commands.ts";
-import { findStandalone, ownedOfStray } from "../core/facts/copies.ts";
-import { divergedText } from "../core/volumes/current-copy.ts";
+import {
+  allStandalone,
+  decodeCopy,
+  findStandalone,
+  ownedOfStray,
+  sizesOf,
+} from "../core/facts/copies.ts";
+import { isOnLostAgent } from "../core/facts/shared-volumes.ts";
+import { divergedText, isDiverged } from "../core/volumes/current-copy.ts";
 import { absoluteId, isBelow, parentOf, ROOT } from "../model/ids.ts";
 import { id as idSchema } from "../model/shared-schema.ts";
 import { type Asking, accepted, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
@@ -134,7 +141,7 @@ export function startRename(asking: Asking<"POST /volumes/rename">): RenamePlan 
   const found = volumeNamed(visit, id);
   const [{ volume: source }, name] = [found, required(asked.name, "name")];
   checkUse(visit, found, "download-live");
-  if (visit.state().agents.get(source.agent_id)?.isLost)
+  if (isOnLostAgent(visit.state(), { agentId: source.agent_id }))
     refuse(409, `Cannot rename ${source.name}: agent ${source.hostname} is unreachable.`);
   if (!v.is(volumeName, name))
     refuse(400, "The new name must have up to 63 letters, digits, '_', '.' and '-'.");
@@ -226,11 +233,17 @@ export function volumesBelow(visit: ServicesVisit, id: string): readonly Volume[
 
 export function divergedVolumes(visit: ServicesVisit): ServicePage["diverged_volumes"] {
   const state = visit.state();
-  const problems = [...state.index.slotsOfDivergedKey.headings()]
-    .flatMap((key) => findStandalone(state, key) ?? [])
-    .filter((it) => maySee(visit.caller, ownedOfStray(state, it)))
+  const problems = allStandalone(state)
+    .filter((it) => isDiverged(state, it) && maySee(visit.caller, ownedOfStray(state, it)))
     .map((it) => ({ id: it.kind === "SHARED" ? it.groupId : it.serviceId, why: divergedText(it) }));
   return problems.length > 0 ? problems.slice(0, 100) : undefined;
+}
+
+export function detachedCount(visit: ServicesVisit): number {
+  const state = visit.state();
+  return allStandalone(state)
+    .filter((it) => decodeCopy(state, it).state === "DETACHED")
+    .flatMap((it) => (maySee(visit.caller, ownedOfStray(state, it)) ? sizesOf(it) : [])).length;
 }
 
 function stopCommand({ service, shared_by: users = [] }: Volume): string {

@@ -37,7 +37,7 @@ import {
 } from "./selectors.ts";
 import { notify, type Turn } from "./turn.ts";
 import { killOrphanedTask } from "./volume-store/orphaned-tasks.ts";
-import { destroyCopy } from "./volume-store/transitions.ts";
+import { destroyCopy, noteAbsent } from "./volume-store/transitions.ts";
 import { detach } from "./volumes/own.ts";
 import { startRename } from "./volumes/rename.ts";
 import { replaceLostVolumes, volumesLeftBy } from "./volumes/shared.ts";
@@ -191,7 +191,10 @@ function kill(
     else if (wipe) decommission(turn, instance, author);
     else stopInstance(turn, instance);
   }
-  if (wipe && keepsVolumes) for (const it of killed) replaceLostVolumes(turn, caller, it);
+  for (const it of wipe && keepsVolumes ? killed : []) {
+    replaceLostVolumes(turn, caller, it);
+    noteAbsent(turn, [it.id]);
+  }
   const killedStrays = strays.filter(({ kind }) => wipe || kind === "TASK");
   for (const stray of killedStrays)
     if (stray.kind === "TASK") killOrphanedTask(turn, stray);

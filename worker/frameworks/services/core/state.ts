@@ -3,6 +3,7 @@
 import { builtInPrincipal } from "../../../protocol/built-in-principal.ts";
 import type { VolumeBackup } from "../../../protocol/services/backups.ts";
 import { dnsLabelOf } from "../../../protocol/services/endpoints.ts";
+import { sharedVolumesOf } from "../../../protocol/services/run-spec.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import type { TaskLedger } from "../../../sdk/scheduler/task-ledger.ts";
 import { memorySize } from "../../../std/memory-size.ts";
@@ -28,7 +29,14 @@ import { keepOf } from "./rows/bounds.ts";
 import { InstanceLists } from "./rows/instance-lists.ts";
 import { OfferLine } from "./rows/offer-line.ts";
 import type { OfferRecord } from "./rows/offer-record.ts";
-import type { RecordRow, RecoveryRow, SharedVolumeRow, StrayRow, SyncRow } from "./rows/volumes.ts";
+import {
+  type RecordRow,
+  type RecoveryRow,
+  type SharedVolumeRow,
+  type StrayRow,
+  type SyncRow,
+  sharedKeyOf,
+} from "./rows/volumes.ts";
 import type * as rows from "./rows.ts";
 import { ServiceUsage } from "./usage.ts";
 
@@ -97,6 +105,11 @@ function emptyIndex() {
     releasesOfRole: new SetIndex(),
     straysOfService: new SetIndex(),
     sharedOfGroup: new SetIndex(),
+    /** Of shared volumes, by group and name. */
+    copiesOfName: new SetIndex(),
+    /** By `sharedKeyOf`. */
+    servicesOfShared: new SetIndex(),
+    targetsOfGroup: new SetIndex(),
     slotsOfKey: new SetIndex(),
     slotsOfDivergedKey: new SetIndex(),
     strayTasksOfAgent: new SetIndex(),
@@ -122,6 +135,11 @@ function emptyIndex() {
 function serviceFollowers(index: Index): Follower<rows.ServiceRow>[] {
   return [
     index.servicesOfGroup.follower(({ id }) => [parentOf(id)]),
+    index.servicesOfShared.follower(({ id, spec }) =>
+      sharedVolumesOf(spec).map(({ name }) =>
+        sharedKeyOf({ groupId: parentOf(id), role: spec.role, name }),
+      ),
+    ),
     index.servicesOfName.follower(({ id }) => [dnsLabelOf(id)]),
     index.servicesOfHost.follower(({ spec }) => hostBucketsOf(spec)),
     index.servicesOfPort.follower(({ spec }) => servicePortsOf(spec)),
@@ -147,6 +165,7 @@ function openTables(tables: Tables, index: Index, ledger: TaskLedger) {
       index.usage.followVersions,
     ]),
     targets: tables.open<rows.TargetRow>("target", idOf, [
+      index.targetsOfGroup.follower(({ id }) => [parentOf(id)]),
       index.poolsOfSource.follower(({ pool }) => (pool?.source ? [pool.source.id] : [])),
       index.waitersOfService.follower(({ awaits }) => (awaits ? [awaits] : [])),
       index.wantingOfRole.follower(({ want }) => want?.roles ?? []),
@@ -198,6 +217,7 @@ function openVolumes(tables: Tables, index: Index, ledger: TaskLedger) {
     ]),
     recovery: tables.open<RecoveryRow>("recovery", () => RECOVERY_KEY),
     sharedVolumes: tables.open<SharedVolumeRow>("shared_volume", idOf, [
+      index.copiesOfName.follower(({ groupId, name }) => [`${groupId} ${name}`]),
       index.sharedOfGroup.follower(({ groupId }) => [groupId]),
       index.unseenVolumesOfRole.follower(({ role, pending }) => (pending ? [role] : [])),
     ]),

@@ -102,6 +102,9 @@ function checkInOrder(visit: Visit<ServicesKinds>, check: FitCheck, wishes: read
   const state = visit.state();
   const misfits = new Map<string, Misfit>();
   const warnings = new Map<string, readonly string[]>();
+  const projects = new Map<string, RunSpec[]>();
+  for (const { spec } of wishes.filter((it) => isInProject(it.spec)))
+    if (!projects.get(projectOf(spec))?.push(spec)) projects.set(projectOf(spec), [spec]);
   let steps = 0;
   for (const wish of wishes) {
     const { spec } = wish;
@@ -118,7 +121,7 @@ function checkInOrder(visit: Visit<ServicesKinds>, check: FitCheck, wishes: read
     const never =
       check.overQuota(needs, instancesOf(spec)) ??
       overCapacity(check, needs, spec) ??
-      overOneAgent(check, { spec, author }, wishes) ??
+      overOneAgent(check, { spec, author }, projects.get(projectOf(spec))) ??
       noRoomToGrow(state, check, spec);
     // Both run, as each keeps count for the services that follow.
     const [room, quota] = never
@@ -169,15 +172,13 @@ function overCapacity(check: FitCheck, needs: Needs, spec: RunSpec): string | un
 function overOneAgent(
   check: FitCheck,
   { spec, author }: Member,
-  wishes: readonly Wish[],
+  project: readonly RunSpec[] = [],
 ): string | undefined {
-  if (!isInProject(spec)) return undefined;
+  if (project[0] !== spec) return undefined;
   const spreads = check.survey.machines.some((it) => it.networks?.some(({ tunnels }) => tunnels));
   if (spreads) return undefined;
-  const [first, ...others] = wishes
-    .filter((it) => isInProject(it.spec) && projectOf(it.spec) === projectOf(spec))
-    .map((it) => ({ spec: it.spec, author }));
-  const why = first?.spec === spec ? check.overCapacity(jointNeeds(first, others), 1) : undefined;
+  const others = project.slice(1).map((it) => ({ spec: it, author }));
+  const why = check.overCapacity(jointNeeds({ spec, author }, others), 1);
   return why && `The services of its group must fit on one agent together. ${why}`;
 }
 

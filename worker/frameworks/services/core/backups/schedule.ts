@@ -5,12 +5,15 @@ import { HOUR_MS, MINUTE_MS } from "../../../../std/periods.ts";
 import { isSameJson } from "../../../../std/plain-json.ts";
 import { nextDueMs } from "../../../jobs/model/schedule.ts";
 import { backupScheduleOf } from "../../model/backup.ts";
+import { parentOf } from "../../model/ids.ts";
+import { sharedOfGroup } from "../facts/shared-volumes.ts";
 import type { Fleet } from "../lifecycle/fleet.ts";
 import { type BackupTaskRow, isActive, type SeriesRow, seriesName } from "../rows/backups.ts";
 import type { Definition } from "../rows.ts";
 import { rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { announce, type Turn } from "../turn.ts";
+import { changeCopy } from "../volume-store/transitions.ts";
 import { membersOf, readySourceOf, sourceOf } from "./source.ts";
 import {
   activeBackup,
@@ -34,12 +37,16 @@ export function hasNewRepository(state: State, { id, spec }: Definition): boolea
   return seriesOf(state, id).every((it) => it.repository !== spec.rimrock.backup?.repository);
 }
 
-export function scheduleBackups(turn: Turn, { target: { id: serviceId } }: Fleet): void {
+export function scheduleBackups(
+  turn: Turn,
+  { target: { id: serviceId }, definition }: Fleet,
+): void {
   const { state } = turn;
   const service = state.services.get(serviceId);
   const members = new Set(service?.spec.rimrock.backup && membersOf(service));
   const dropped = seriesOf(state, serviceId).filter(({ member }) => !members.has(member));
   for (const row of dropped) state.backups.delete(seriesName(row));
+  if (service === undefined) for (const row of dropped) noteBackup(turn, row, definition.spec.role);
   // No next backup will end the alert, which all members of a set share.
   const failing = dropped.filter(isFailing).map(seriesName).join(", ");
   if (service && failing && !seriesOf(state, serviceId).some(isFailing))
@@ -51,6 +58,28 @@ export function scheduleBackups(turn: Turn, { target: { id: serviceId } }: Fleet
     );
   for (const task of backupTasksOf(state, serviceId)) reviewTask(turn, task, service);
   if (service) for (const member of members) reviewSeries(turn, service, member);
+}
+
+/** A shared volume outlasts its services, and a renamed one starts another series. */
+function noteBackup(
+  turn: Turn,
+  { serviceId, member, repository, last }: SeriesRow,
+  role: string,
+): void {
+  if (!last || !repository || last.bytes === 0 || member !== undefined) return;
+  const backup = { serviceId, repository, atMs: last.atMs };
+  for (const volume of sharedOfGroup(turn.state, parentOf(serviceId))) {
+    const isHeld =
+      last.names?.includes(volume.name) ??
+      last.volumeIds.some((id) => id.endsWith(`#${volume.name}`));
+    if (
+      isHeld &&
+      !volume.isDetached &&
+      volume.role === role &&
+      backup.atMs > (volume.backup?.atMs ?? 0)
+    )
+      changeCopy(turn, volume, { type: "NOTE_BACKUP", backup });
+  }
 }
 
 function reviewSeries(turn: Turn, service: Definition, member: number | undefined): void {

@@ -5,9 +5,9 @@ import { isOnPrivateNetwork, projectOf } from "../../../../protocol/networks.ts"
 import type { RunSpec } from "../../../../protocol/services/run-spec.ts";
 import { mayChange } from "../../../core/rights.ts";
 import { parentOf } from "../../model/ids.ts";
-import { siblingsOf } from "../facts/shared-volumes.ts";
+import { instancesOfGroup, siblingsOf } from "../facts/shared-volumes.ts";
 import type { Definition } from "../rows.ts";
-import { definitionOf, instancesOfService, ownedOf } from "../selectors.ts";
+import { definitionOf, ownedOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 
 /** Also for an operator, who would not expect a tenant's task beside a new database. */
@@ -20,9 +20,7 @@ export function foreignProjectRefusal(
   const stored = state.services.get(spec.id);
   if (!isMember(spec) || (stored && isMember(stored.spec))) return undefined;
   // Instances outlive the change or deletion of their service.
-  const live = [...state.index.instancesOfService.headings()]
-    .flatMap((id) => (parentOf(id) === parentOf(spec.id) ? instancesOfService(state, id) : []))
-    .map((it) => definitionOf(state, it));
+  const live = instancesOfGroup(state, parentOf(spec.id)).map((it) => definitionOf(state, it));
   const isForeign = (it: Definition): boolean =>
     !mayChange(caller, ownedOf(it)) || (isTenant(it.author) && it.owner !== owner);
   const isShared =

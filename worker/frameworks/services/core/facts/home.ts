@@ -172,6 +172,7 @@ export function tiedServices(state: State, spec: RunSpec): readonly Definition[]
 export function usedVolumes(state: State, spec: RunSpec): readonly SharedVolumeRow[] {
   if (!isInProject(spec)) return [];
   const [all, tied] = [projectVolumes(state, spec), tiedServices(state, spec)];
-  const used = all.filter((volume) => tied.some((it) => mounts(state, it.spec, volume)));
+  const names = new Set(tied.flatMap((it) => sharedVolumesOf(it.spec).map(({ name }) => name)));
+  const used = all.filter(({ name }) => names.has(name));
   return [...new Set([...all.filter((it) => mounts(state, spec, it)), ...used])];
 }

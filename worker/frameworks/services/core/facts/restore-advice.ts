@@ -3,6 +3,7 @@
 import { persistentVolumesOf, type RunSpec } from "../../../../protocol/services/run-spec.ts";
 import { formatSpan } from "../../../../std/readable.ts";
 import { type Series, type SeriesRow, seriesName } from "../rows/backups.ts";
+import type { EarlierBackup } from "../rows/volumes.ts";
 import { rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { usedVolumes } from "./home.ts";
@@ -13,6 +14,7 @@ interface LostVolume {
   /** The services that mount it. */
   readonly users: readonly string[];
   readonly member?: number | undefined;
+  readonly backup?: EarlierBackup | undefined;
 }
 
 /** For an instance's own volumes and the shared ones that tie it to its agent, if it has any. */
@@ -31,6 +33,7 @@ export function instanceAdvice(
     ...usedVolumes(state, spec).map((it) => ({
       name: it.name,
       users: usersOf(state, it).map(({ id }) => id),
+      backup: it.backup,
     })),
   ];
   return volumes.length > 0 ? restoreAdvice(state, volumes, nowMs) : undefined;
@@ -51,6 +54,10 @@ export function restoreAdvice(state: State, volumes: readonly LostVolume[], nowM
         last?.names?.includes(volume.name) ??
         last?.volumeIds.some((id) => id.endsWith(`#${volume.name}`)),
     );
+  const inherited = volumes.some((it) => holdersOf(it).length > 0)
+    ? undefined
+    : volumes.find((it) => it.backup);
+  if (inherited?.backup) return earlierAdvice(state, inherited, inherited.backup, nowMs);
   // A backup without the volume may have a dump of it.
   const [series] = [...volumes.flatMap(holdersOf), ...volumes.flatMap(seriesOf)];
   const omitted = volumes
@@ -73,6 +80,26 @@ export function restoreAdvice(state: State, volumes: readonly LostVolume[], nowM
   return (
     `The newest good backup of ${serviceId}${good.id ? ` (${good.id})` : ""} is ${formatSpan(nowMs - good.atMs)} old; ` +
     `if the data is lost, restore it with ${command}.${omitted && rest}`
+  );
+}
+
+/** For a volume whose services have been renamed, and have not backed it up since. */
+function earlierAdvice(
+  state: State,
+  { name, users }: LostVolume,
+  { serviceId, repository, atMs }: EarlierBackup,
+  nowMs: number,
+): string {
+  const reader = users.find(
+    (id) => state.services.get(id)?.spec.rimrock.backup?.repository === repository,
+  );
+  const from = reader === serviceId ? "" : ` --from ${serviceId}`;
+  const first = reader
+    ? ""
+    : `give a service that mounts it the backup repository ${repository}, and `;
+  return (
+    `The newest good backup of '${name}' is ${formatSpan(nowMs - atMs)} old, and was made by ${serviceId}; ` +
+    `if the data is lost, ${first}restore it with "rimrock volume restore ${reader ?? users[0] ?? "SERVICE"}${from} --agent auto".`
   );
 }
 

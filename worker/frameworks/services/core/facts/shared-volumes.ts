@@ -3,9 +3,9 @@
 import { type RunSpec, sharedVolumesOf } from "../../../../protocol/services/run-spec.ts";
 import { absoluteId, parentOf, parseTaskId } from "../../model/ids.ts";
 import { isAtMostOne } from "../rows/bounds.ts";
-import type { SharedVolumeRow } from "../rows/volumes.ts";
+import { type SharedVolumeRow, sharedKeyOf } from "../rows/volumes.ts";
 import type { InstanceRow, ServiceRow } from "../rows.ts";
-import { definitionOf, rowsOf } from "../selectors.ts";
+import { definitionOf, instancesOfService, rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 
 export const DEFAULT_SIZE_MB = 256;
@@ -34,7 +34,24 @@ export function projectVolumes(state: State, { id, role }: RunSpec): readonly Sh
 }
 
 export function findShared(state: State, spec: RunSpec, name: string): SharedVolumeRow | undefined {
-  return projectVolumes(state, spec).find((it) => it.name === name);
+  const ids = state.index.copiesOfName.get(`${parentOf(spec.id)} ${name}`);
+  return rowsOf(state.sharedVolumes, ids).find((it) => it.role === spec.role && !it.isDetached);
+}
+
+export function keyOfMount({ id, role }: RunSpec, name: string): string {
+  return sharedKeyOf({ groupId: parentOf(id), role, name });
+}
+
+/** The services of the same group and role that mount the name, even if it has no copy. */
+export function servicesMounting(state: State, spec: RunSpec, name: string): readonly ServiceRow[] {
+  return rowsOf(state.services, state.index.servicesOfShared.get(keyOfMount(spec, name)));
+}
+
+/** Also those of deleted services. */
+export function instancesOfGroup(state: State, groupId: string): readonly InstanceRow[] {
+  const { targetsOfGroup, instancesOfService } = state.index;
+  const ids = [...targetsOfGroup.get(groupId)].flatMap((id) => [...instancesOfService.get(id)]);
+  return rowsOf(state.instances, ids);
 }
 
 /** The services of the same group and role. */
@@ -70,18 +87,28 @@ export function writtenVolumes(state: State, spec: RunSpec): readonly SharedVolu
 
 /** The services whose newest definitions name it. */
 export function usersOf(state: State, volume: SharedVolumeRow): readonly ServiceRow[] {
-  const services = rowsOf(state.services, state.index.servicesOfGroup.get(volume.groupId));
+  const services = rowsOf(state.services, state.index.servicesOfShared.get(sharedKeyOf(volume)));
   return services.filter(({ spec }) => mounts(state, spec, volume));
 }
 
 /** The instances that have it mounted, unless its agent is lost. */
 export function mountedBy(state: State, volume: SharedVolumeRow): readonly InstanceRow[] {
-  return rowsOf(state.instances, state.index.instancesOfAgent.get(volume.agentId)).filter(
-    (it) => it.launch && !it.lostSinceMs && mounts(state, definitionOf(state, it).spec, volume),
-  );
+  return instancesOfGroup(state, volume.groupId).filter((it) => hasMounted(state, it, volume));
 }
 
-export function isOnLostAgent({ agents }: State, { agentId }: SharedVolumeRow): boolean {
+/** In a large group, this is faster than `mountedBy`. */
+export function isMounted(state: State, volume: SharedVolumeRow): boolean {
+  const isUsing = ({ id }: ServiceRow): boolean =>
+    instancesOfService(state, id).some((it) => hasMounted(state, it, volume));
+  return usersOf(state, volume).some(isUsing) || mountedBy(state, volume).length > 0;
+}
+
+export function hasMounted(state: State, it: InstanceRow, volume: SharedVolumeRow): boolean {
+  const isThere = it.launch && !it.lostSinceMs && it.site?.agentId === volume.agentId;
+  return isThere === true && mounts(state, definitionOf(state, it).spec, volume);
+}
+
+export function isOnLostAgent({ agents }: State, { agentId }: { agentId: string }): boolean {
   return !agents.has(agentId) || agents.get(agentId)?.isLost === true;
 }
 

@@ -28,6 +28,8 @@ interface StandaloneFields extends Row {
   readonly renames?:
     | { readonly volumeId: string; readonly replacedKey?: string | undefined }
     | undefined;
+  /** They were replaced while their agent was unreachable, so their data is in no other copy. */
+  readonly absence?: "LOST" | "RETURNED" | undefined;
   /** See `facts/writers.ts`. `instanceId` is the instance that they will replace. */
   readonly pause?:
     | { readonly untilMs: number; readonly instanceId?: string | undefined }
@@ -82,6 +84,19 @@ export interface SharedVolumeRow extends StandaloneFields {
   readonly images?: readonly string[] | undefined;
   /** Its group does not mount it. */
   readonly isDetached?: boolean | undefined;
+  /** Its newest good backup by a service that has been deleted, as a renamed one is. */
+  readonly backup?: EarlierBackup | undefined;
+}
+
+/** Equal for all copies and mounts of a shared volume. */
+export function sharedKeyOf(volume: Pick<SharedVolumeRow, "groupId" | "role" | "name">): string {
+  return `${volume.groupId} ${volume.role} ${volume.name}`;
+}
+
+export interface EarlierBackup {
+  readonly serviceId: string;
+  readonly repository: string;
+  readonly atMs: number;
 }
 
 /** A copy that belongs to no instance. `facts/copies.ts` decodes its state. */

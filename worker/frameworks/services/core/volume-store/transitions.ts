@@ -9,10 +9,16 @@ import { isTenant } from "../../../../api/identity.ts";
 import { isTerminal } from "../../../../protocol/task-state.ts";
 import { defined, unreachable } from "../../../../std/assert.ts";
 import type { Author } from "../../../core/contract.ts";
-import { groupOf, isOwn, isShared } from "../facts/copies.ts";
-import { groupInKey } from "../facts/shared-volumes.ts";
+import { findStandalone, groupOf, isOwn, isShared } from "../facts/copies.ts";
+import { groupInKey, isOnLostAgent } from "../facts/shared-volumes.ts";
 import { hasVolumes } from "../rows/instance-facts.ts";
-import type { OwnVolumeRow, SharedVolumeRow, StandaloneRow, Unstored } from "../rows/volumes.ts";
+import type {
+  EarlierBackup,
+  OwnVolumeRow,
+  SharedVolumeRow,
+  StandaloneRow,
+  Unstored,
+} from "../rows/volumes.ts";
 import type { InstanceRow, ReleaseRow } from "../rows.ts";
 import { rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
@@ -21,7 +27,7 @@ import { type Turn, wakeGroup } from "../turn.ts";
 /** After that, a task or copy that returns is an orphan, and is left alone. */
 const KEPT_MS = 90 * 86_400_000;
 const PRUNED_PER_RECORD = 4;
-const FILLED = { isTemporary: undefined, pause: undefined, renames: undefined };
+const FILLED = { isTemporary: undefined, pause: undefined, renames: undefined, absence: undefined };
 
 type Transition =
   /** It stays CREATING, because its agent's offer did not fit. */
@@ -32,6 +38,9 @@ type Transition =
   | ({ readonly type: "BATCH" } & Pick<StandaloneRow, "batch" | "isTemporary">)
   | ({ readonly type: "PAUSE_WRITERS" } & Pick<StandaloneRow, "pause">)
   | ({ readonly type: "REMEMBER" } & Pick<SharedVolumeRow, "composeName" | "images">)
+  /** A detached copy was replaced while its agent was lost, or that agent has returned since. */
+  | ({ readonly type: "NOTE_ABSENCE" } & Pick<StandaloneRow, "absence">)
+  | { readonly type: "NOTE_BACKUP"; readonly backup: EarlierBackup }
   | { readonly type: "DETACH"; readonly batch?: string }
   /** KEEP is for an own copy. A copy that has diverged is stored with the owner in its record. */
   | { readonly type: "ATTACH" | "KEEP" | "DIVERGE" };
@@ -65,11 +74,20 @@ function flagsAfter(type: Transition["type"], row: StandaloneRow) {
     case "REMEMBER":
     case "BATCH":
     case "PAUSE_WRITERS":
+    case "NOTE_ABSENCE":
+    case "NOTE_BACKUP":
     case "DIVERGE":
       return {};
     default:
       return unreachable(type);
   }
+}
+
+/** Marks those of the replaced copies whose agent is lost, to report them when it returns. */
+export function noteAbsent(turn: Turn, keys: readonly string[]): void {
+  for (const row of keys.flatMap((key) => findStandalone(turn.state, key) ?? []))
+    if (isOnLostAgent(turn.state, row))
+      changeCopy(turn, row, { type: "NOTE_ABSENCE", absence: "LOST" });
 }
 
 /** Removes only the row. If the agent has the copy, an offer brings it back. */

@@ -20,13 +20,13 @@ import {
   strayTasksOn,
   volumeNameOf,
 } from "../facts/copies.ts";
-import { usersOf } from "../facts/shared-volumes.ts";
+import { isOnLostAgent, usersOf } from "../facts/shared-volumes.ts";
 import { hasAnyVolume } from "../facts/writers.ts";
 import { abandonInstance, newInstanceId, putInstance } from "../lifecycle/instances.ts";
 import { hasVolumes } from "../rows/instance-facts.ts";
 import type { RecordRow, StandaloneRow } from "../rows/volumes.ts";
 import { definitionOf, recordOf } from "../selectors.ts";
-import { RECOVERY_KEY } from "../state.ts";
+import { RECOVERY_KEY, type State } from "../state.ts";
 import { type Turn, wakeGroup } from "../turn.ts";
 import {
   askForRecords,
@@ -78,6 +78,9 @@ export function hearRecords(turn: Turn, agentId: string, data: Uint8Array): void
 /** Keeps services from adopting the copy when an offer shows it, or has shown it already. */
 function noteOutdated(turn: Turn, key: string): void {
   const { state } = turn;
+  const copy = findStandalone(state, key);
+  if (copy?.absence === "LOST")
+    changeCopy(turn, copy, { type: "NOTE_ABSENCE", absence: "RETURNED" });
   if (state.instances.has(key) || isAbandoned(state, key)) return;
   recordAbandoned(turn, key);
   const shared = state.sharedVolumes.get(key);
@@ -192,10 +195,19 @@ function overrule(turn: Turn, row: RecordRow, theirs: VolumeRecord): void {
   announceOrphan(turn, copy, divergedText(copy));
 }
 
+/** A copy with data that the attached one lacks, which a person has to attach or delete. */
+export function isDiverged(state: State, copy: StandaloneRow): boolean {
+  const isBack = copy.absence === "RETURNED" || (copy.absence && !isOnLostAgent(state, copy));
+  return isBack || state.index.slotsOfDivergedKey.has(copy.id);
+}
+
 export function divergedText(copy: StandaloneRow): string {
   const name = volumeNameOf(copy);
+  const history = copy.absence
+    ? "is reachable again. It was replaced while its machine was down, and may have newer data than any backup that was restored"
+    : "was the current copy before the control plane returned to an older state";
   return (
-    `Volume ${name} on ${copy.hostname} was the current copy before the control plane returned to an older state. ` +
+    `Volume ${name} on ${copy.hostname} ${history}. ` +
     "The attached copy lacks its data, and may have newer data of its own. " +
     `Save it with 'rimrock volume download ${name} FILE', and then attach or delete it.`
   );

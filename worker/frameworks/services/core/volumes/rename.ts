@@ -36,8 +36,8 @@ import type { InstanceRow, ServiceRow } from "../rows.ts";
 import { definitionOf, ownedOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
-import { addCopy, destroyCopy, recordAbandoned } from "../volume-store/transitions.ts";
-import { heldSizesOf, instancesWithData } from "./own.ts";
+import { addCopy, changeCopy, destroyCopy, recordAbandoned } from "../volume-store/transitions.ts";
+import { detach, heldSizesOf, instancesWithData } from "./own.ts";
 
 type Rename = Extract<Command, { readonly type: "START_RENAME" }>;
 type Copy = InstanceRow | StandaloneRow;
@@ -175,6 +175,11 @@ export function destroySource(turn: Turn, caller: Caller, row: StandaloneRow): v
   const source = sourceOf(turn.state, row);
   if (source && "goal" in source) decommission(turn, source, authorOf(caller));
   else if (source) destroyCopy(turn, source, authorOf(caller));
+}
+
+export function detachCopy(turn: Turn, copy: Copy): void {
+  if ("goal" in copy) detach(turn, copy);
+  else changeCopy(turn, copy, { type: "DETACH" });
 }
 
 /** A stopped service whose volume is gone resumes with the definition that has its new name. */

@@ -25,9 +25,10 @@ import { instanceAdvice } from "../facts/restore-advice.ts";
 import {
   DEFAULT_SIZE_MB,
   findShared,
+  hasMounted,
+  instancesOfGroup,
   isOnLostAgent,
   keyPathOf,
-  mountedBy,
   mounts,
   sharedOfGroup,
   siblingsOf,
@@ -41,7 +42,7 @@ import type { Definition, InstanceRow, InstanceSite } from "../rows.ts";
 import { definitionOf, instancesOfService, ownedOf, rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { type Turn, wakeGroup } from "../turn.ts";
-import { addCopy, changeCopy, destroyCopy } from "../volume-store/transitions.ts";
+import { addCopy, changeCopy, destroyCopy, noteAbsent } from "../volume-store/transitions.ts";
 import { rememberUse } from "./last-use.ts";
 import { detach, forgetFailures } from "./own.ts";
 
@@ -140,16 +141,26 @@ export function volumesLeftBy(
   { removedSpecs, removedGroups }: TreeChange,
 ): SharedVolumeRow[] {
   const groups = new Set([...removedGroups, ...removedSpecs.map(parentOf)]);
-  return [...groups].flatMap((group) =>
-    sharedOfGroup(state, group).filter((volume) => {
-      const running = mountedBy(state, volume).map(
-        (it) => definitionOf(state, it).oneOffOf ?? it.serviceId,
-      );
-      const users = [...usersOf(state, volume).map(({ id }) => id), ...running];
-      const isLeft = users.length > 0 && users.every((id) => removedSpecs.includes(id));
-      return isLeft || removedGroups.includes(group);
-    }),
-  );
+  const [services, whole] = [new Set(removedSpecs), new Set(removedGroups)];
+  return [...groups].flatMap((group) => {
+    // Instances of earlier versions may mount other volumes than their services do.
+    const running = new Map<string, string[]>();
+    for (const it of instancesOfGroup(state, group)) {
+      const { spec, oneOffOf = it.serviceId } = definitionOf(state, it);
+      for (const { name } of sharedVolumesOf(spec)) {
+        const volume = findShared(state, spec, name);
+        if (!volume || !hasMounted(state, it, volume)) continue;
+        if (!running.get(volume.id)?.push(oneOffOf)) running.set(volume.id, [oneOffOf]);
+      }
+    }
+    return sharedOfGroup(state, group).filter((volume) => {
+      const users = [
+        ...usersOf(state, volume).map(({ id }) => id),
+        ...(running.get(volume.id) ?? []),
+      ];
+      return whole.has(group) || (users.length > 0 && users.every((id) => services.has(id)));
+    });
+  });
 }
 
 export function lostVolumes(
@@ -169,6 +180,7 @@ export function replaceLostVolumes(turn: Turn, caller: Identity, instance: Insta
     for (const { id } of usersOf(state, volume).filter((it) => mayChange(caller, ownedOf(it))))
       for (const it of instancesOfService(state, id)) if (it.lostSinceMs) detach(turn, it);
     changeCopy(turn, volume, { type: "DETACH", batch: instance.id });
+    noteAbsent(turn, [volume.id]);
     wakeGroup(turn, volume.groupId);
   }
 }

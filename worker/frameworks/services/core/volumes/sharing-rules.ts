@@ -1,21 +1,33 @@
 /** Which services may mount a shared volume together. */
 
 import { type Identity, isTenant } from "../../../../api/identity.ts";
-import { type RunSpec, sharedVolumesOf } from "../../../../protocol/services/run-spec.ts";
+import {
+  isResident,
+  type RunSpec,
+  sharedVolumesOf,
+} from "../../../../protocol/services/run-spec.ts";
 import { mayChange } from "../../../core/rights.ts";
 import { parentOf, ROOT } from "../../model/ids.ts";
+import { type Mount, mountLabel, mountsOf } from "../../model/mounts.ts";
+import { needsOf } from "../../model/needs.ts";
+import { mostInstancesOf } from "../../model/pool.ts";
 import type { TreeChange } from "../../model/tree.ts";
 import { ownedOfStray } from "../facts/copies.ts";
 import {
   exclusiveNames,
   findShared,
+  servicesMounting,
   siblingsOf,
   usersOf,
   writtenNames,
 } from "../facts/shared-volumes.ts";
+import { isDatabase } from "../rows/bounds.ts";
 import type { Definition } from "../rows.ts";
 import { definitionAt, lockOf, ownedOf } from "../selectors.ts";
 import type { State } from "../state.ts";
+
+/** Where database images read their settings and first scripts. */
+const SETUP = /^\/(?:etc|docker-entrypoint-initdb\.d)(?:\/|$)/;
 
 /** A message, if the service names a volume whose data the caller may not use. */
 export function sharingRefusal(state: State, caller: Identity, spec: RunSpec): string | undefined {
@@ -26,10 +38,9 @@ export function sharingRefusal(state: State, caller: Identity, spec: RunSpec): s
     return `${spec.id} mounts shared volumes on different agents. Bring them together with: rimrock volume move`;
   const foreign = sharedVolumesOf(spec).find(({ name }) => {
     const row = findShared(state, spec, name);
-    const users = siblingsOf(state, spec).filter((it) =>
-      sharedVolumesOf(it.spec).some((volume) => volume.name === name),
-    );
-    const scopes = row ? [ownedOfStray(state, row)] : users.map(ownedOf);
+    const scopes = row
+      ? [ownedOfStray(state, row)]
+      : servicesMounting(state, spec, name).map(ownedOf);
     return !scopes.every((owned) => mayChange(caller, owned));
   });
   return (
@@ -46,8 +57,8 @@ export function tenantVolumeRefusal(
   const isForeign = (name: string): boolean => {
     const row = findShared(state, spec, name);
     if (row?.isOfTenant && row.owned?.owner !== owner) return true;
-    return siblingsOf(state, spec).some(
-      (it) => isTenant(it.author) && it.owner !== owner && namesIn(it.spec).includes(name),
+    return servicesMounting(state, spec, name).some(
+      (it) => isTenant(it.author) && it.owner !== owner,
     );
   };
   const name = addedNames(state, spec).find(isForeign);
@@ -74,7 +85,7 @@ export function secondWriterRefusal(state: State, change: TreeChange): string | 
       ...siblingsOf(state, spec).flatMap((it) =>
         changed.has(it.id) ? [] : possibleSpecs(state, it),
       ),
-      ...writers.filter((it) => parentOf(spec.id) === ROOT && isSibling(it, spec)),
+      ...(parentOf(spec.id) === ROOT ? writers.filter((it) => isSibling(it, spec)) : []),
     ];
     for (const name of added) {
       const other = others.find((it) => exclusiveNames(it).includes(name));
@@ -88,7 +99,38 @@ export function secondWriterRefusal(state: State, change: TreeChange): string | 
   return undefined;
 }
 
-export function isSibling(a: RunSpec, b: RunSpec): boolean {
+/** A database's lock file does not work across containers. Existing writers may stay. */
+export function databaseRefusal(state: State, specs: readonly RunSpec[]): string | undefined {
+  for (const spec of specs.filter(isDatabase)) {
+    const stored = state.services.get(spec.id)?.spec;
+    // With volumes of its own, it uses the others for dumps and the like.
+    const mounts = isResident(spec) ? [] : jointMounts(spec).filter((it) => !SETUP.test(it.path));
+    const allowed = (mount: Mount): number =>
+      stored && isDatabase(stored) && jointMounts(stored).some(({ key }) => key === mount.key)
+        ? mostInstancesOf(stored)
+        : 0;
+    const mount = mounts.find((it) => mostInstancesOf(spec) > Math.max(1, allowed(it)));
+    if (mount)
+      return (
+        `${spec.id} is a database, and ${mostInstancesOf(spec)} instances of it would write to the ${mountLabel(mount)}, which destroys data. ` +
+        "Keep it at one instance, give each instance a volume of its own, or mount this one read-only."
+      );
+  }
+  return undefined;
+}
+
+/** The writable mounts in which several instances of the service would have the same files. */
+export function jointMounts(spec: RunSpec): readonly Mount[] {
+  const isSpread = (): boolean =>
+    spec.rimrock.everyAgent ||
+    (needsOf(spec).constraints ?? []).some(({ operator }) => operator === "UNIQUE");
+  return mountsOf(spec).filter(
+    ({ kind, isWritable }) =>
+      isWritable && kind !== "volume" && (kind === "shared volume" || !isSpread()),
+  );
+}
+
+function isSibling(a: RunSpec, b: RunSpec): boolean {
   return a.id !== b.id && a.role === b.role && parentOf(a.id) === parentOf(b.id);
 }
 

@@ -34,10 +34,10 @@ import type { InstanceRow, ServiceRow } from "../rows.ts";
 import { definitionOf, findService, instancesOfService, lockOf, ownedOf } from "../selectors.ts";
 import { RECOVERY_KEY, type State } from "../state.ts";
 import { type Turn, wakeGroup } from "../turn.ts";
-import { changeCopy, destroyCopy } from "../volume-store/transitions.ts";
-import { attach, detach, instancesWithData, requestVolumes, volumeSizesOf } from "./own.ts";
+import { changeCopy, destroyCopy, noteAbsent } from "../volume-store/transitions.ts";
+import { attach, instancesWithData, requestVolumes, volumeSizesOf } from "./own.ts";
 import { recordAttached } from "./records.ts";
-import { destroySource, findCopy, ownerOf, sourceRefusal } from "./rename.ts";
+import { destroySource, detachCopy, findCopy, ownerOf, sourceRefusal } from "./rename.ts";
 import {
   attachedRivalsOf,
   batchOf,
@@ -209,14 +209,14 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
     );
   const inUse = renames && sourceRefusal(state, caller, named);
   if (inUse) return conflict(inUse);
-  if (former && !("goal" in former)) changeCopy(turn, former, { type: "DETACH" });
-  else if (former && isEarly) detach(turn, former);
+  if (former && !replaced.some(({ id }) => id === former.id)) detachCopy(turn, former);
   if (isEarly) changeCopy(turn, stray, { type: "KEEP" });
   if (stray && own) attach(turn, stray, own.value);
   for (const volume of old) detachShared(turn, volume, authorOf(caller));
   for (const row of shared) changeCopy(turn, row, { type: "ATTACH" });
   for (const row of oldKeys.flatMap((id) => findStandalone(state, id) ?? []))
     changeCopy(turn, row, { type: "BATCH", batch: oldKeys[1] });
+  noteAbsent(turn, oldKeys);
   for (const { id } of rows) recordAttached(turn, id);
   if (renames && command.source === "delete") destroySource(turn, caller, named);
   wakeGroup(turn, groupOf(named));

@@ -1,0 +1,90 @@
+/** A well-known database has one writer on its volume, by whichever route its count changes. */
+import { expect, test } from "vitest";
+import { openProject } from "./project.ts";
+import { app } from "./shell.ts";
+
+const upgradeStrategy = { minimumHealthCapacity: 0, maximumOverCapacity: 0 };
+const DATA = { containerPath: "/data", mode: "RW", shared: { name: "data" } };
+const service = (image, more = {}, volume = DATA) =>
+  app("/shop/db", { container: { type: "MESOS", docker: { image }, volumes: [volume] }, ...more });
+const REJECTED = "instances of it would write to the";
+const said = ({ out, err }) => out + err;
+
+test("no route starts a second database on a volume", async () => {
+  const it = await openProject();
+  await it.deploy(service("redis", { instances: 2 }));
+  const { version } = await it.get("db");
+  expect((await it.deploy(service("postgres:17", { instances: 2 }))).err).toContain(REJECTED);
+  await it.deploy(service("postgres:17", { instances: 1 }), "--wait");
+  const pool = { rimrock: { pool: { min: 1, max: 3 } } };
+  const marathon = (method, path, body) => it.cluster.request(method, `/marathon/v2${path}`, body);
+  for (const text of [
+    (await it.run("scale /shop/db 2")).err,
+    (await it.deploy(service("postgres:17", { instances: 2 }))).err,
+    (await it.deploy(service("postgres:17", pool))).err,
+    (await marathon("PUT", "/apps/shop/db", { instances: 2 })).text,
+    (await marathon("PUT", "/groups/shop", { scaleBy: 2 })).text,
+  ])
+    expect(text).toContain(REJECTED);
+  expect(it.running()).toHaveLength(1);
+  expect(said(await it.run(`rollback /shop/db --to ${version} --plan`))).toContain(
+    "2 instances will write",
+  );
+});
+
+test.each([
+  [REJECTED, { containerPath: "/data", mode: "RW", hostPath: "/srv/pg" }, {}],
+  [
+    "Create",
+    { containerPath: "/data", mode: "RW", hostPath: "/srv/pg" },
+    { constraints: [["hostname", "UNIQUE"]] },
+  ],
+  ["Create", { ...DATA, mode: "RO" }, {}],
+  ["Create", { ...DATA, containerPath: "/docker-entrypoint-initdb.d" }, {}],
+  ["Create", { containerPath: "data", mode: "RW", persistent: { size: 10 } }, {}],
+])("two instances of a database get '%s' with %j %j", async (text, volume, more) => {
+  const it = await openProject();
+  expect(
+    said(await it.deploy(service("mysql", { instances: 2, ...more }, volume), "--plan")),
+  ).toContain(text);
+});
+
+test("a stored database with several writers can be updated and scaled down, but not up", async () => {
+  const it = await openProject();
+  await it.deploy(service("redis", { instances: 3 }));
+  const { services } = it.state();
+  const row = services.get("/shop/db");
+  const container = {
+    ...row.spec.container,
+    docker: { ...row.spec.container.docker, image: "mongo" },
+  };
+  services.put({ ...row, spec: { ...row.spec, container } });
+  expect((await it.run("scale /shop/db 4")).err).toContain(REJECTED);
+  expect(await it.run("restart /shop/db --wait")).toMatchObject({ code: 0 });
+  expect(await it.run("scale /shop/db 2 --wait")).toMatchObject({ code: 0 });
+  expect((await it.run("scale /shop/db 3")).err).toContain(REJECTED);
+  expect(it.running()).toHaveLength(2);
+});
+
+test("replicas share their uploads, with a warning when one writer becomes several", async () => {
+  const it = await openProject();
+  await it.deploy(service("web"));
+  expect(said(await it.run("scale /shop/db 2"))).toContain("2 instances will write to the shared");
+  expect(said(await it.run("scale /shop/db 3"))).not.toContain("will write");
+  expect(it.running()).toHaveLength(3);
+});
+
+test.each([
+  [false, "nextcloud", "/cron.sh"],
+  [true, "nextcloud", "serve"],
+  [true, "postgres", "other"],
+])("a warning about a file's two writers is %s for %s and '%s'", async (warns, image, cmd) => {
+  const it = await openProject();
+  const apps = [
+    service(image, { upgradeStrategy }),
+    { ...service(image, { upgradeStrategy, cmd }), id: "cron" },
+  ];
+  expect(said(await it.deploy({ id: "/shop", apps }, "--plan")).includes("also written")).toBe(
+    warns,
+  );
+});
