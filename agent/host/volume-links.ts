@@ -11,7 +11,7 @@ import { errnoOf, makeDirectory } from "../containerizer/host/files.ts";
 import { runProgram } from "../containerizer/host/programs.ts";
 
 /** The agent's notes on the project files that it has written to a volume. */
-const NOTES = /^\.rimrock-sent/;
+const NOTES = /^\.rimrock-(?:sent|replaced)/;
 const PARENT = { kind: "FOLDER", account: undefined, mode: 0o755 } as const;
 
 /** A folder or file in a volume that no task is using. */

@@ -40,6 +40,7 @@ import { paperLocality } from "./paper/locality.ts";
 import { paperOverhead } from "./paper/overhead.ts";
 import { paperSharing } from "./paper/sharing.ts";
 import { peers } from "./peers/peers.ts";
+import { projectFiles } from "./project-files.ts";
 import { reads } from "./reads.ts";
 import { scaleParts } from "./scale/parts.ts";
 import { servicesAtRest } from "./services/at-rest.ts";
@@ -72,6 +73,7 @@ const benchmarks: readonly Benchmark[] = [
   commits,
   cli,
   agent,
+  projectFiles,
   supervisor,
   supervisorMemory,
   testingSpeed,

@@ -4,6 +4,7 @@ import { describe, expect, test, vi } from "vitest";
 import { volumeNameOf } from "../../agent/cli/commands/compose/project-tree.ts";
 import { NOT_UPDATED } from "../../worker/protocol/project-files.ts";
 import { machine } from "../frameworks/api/project.ts";
+import { MemoryBucket } from "../support/memory-bucket.ts";
 import { requirement } from "../support/require.ts";
 import { open, web } from "./in-memory.ts";
 
@@ -77,9 +78,13 @@ describe.skipIf(compose.missing)(compose.title("a Compose project's relative pat
     }
   });
 
-  test.for([1])("are named in the plan, with a seed of %d bytes", async (bytes) => {
+  test.for([1, 300_000])("are named in the plan, with a seed of %d bytes", async (bytes) => {
     const files = { "data/rows": "1".repeat(bytes), "data/a.ini": "1", "data/old.ini": "1" };
-    const { apply, write, folder, stored } = await open(web("volumes: [./data:/data]"), files);
+    const { apply, write, folder, stored, cluster } = await open(
+      web("volumes: [./data:/data]"),
+      files,
+    );
+    cluster.site.options = { ...cluster.site.options, blobs: new MemoryBucket() };
     expect((await apply()).err).toContain("seed the new volume with 3 files");
     write("data/rows", "2");
     expect((await apply()).out).toContain("No changes");

@@ -10,6 +10,8 @@ import { isWithin } from "../std/paths.ts";
 
 /** In the sandbox. Mounting an archive from here gives the container a copy of its content. */
 export const ARCHIVE_FOLDER = ".rimrock-project";
+/** At the top of a volume: what was sent to it, and in which version to each mounted folder. */
+export const SENT_RECORD = ".rimrock-sent.json";
 /** A shared volume at this container path keeps every `VOLUME` that the image has. */
 export const IMAGE_VOLUMES = "/.image-volumes";
 /** Starts an agent's warning, which the `rimrock` command looks for. */

@@ -31,7 +31,7 @@ import {
 } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join, posix } from "node:path";
-import type { Content } from "../../../worker/protocol/project-files.ts";
+import { type Content, SENT_RECORD } from "../../../worker/protocol/project-files.ts";
 import { isWithin } from "../../../worker/std/paths.ts";
 import { namesOf, openBeneath } from "../cgroups/space/beneath.ts";
 import type { Account } from "../containerizer.ts";
@@ -49,7 +49,6 @@ import {
 import { type NewFile, type Pause, pauses, stageFiles } from "./stage-files.ts";
 
 const FILE_BYTES_MAX = 1024 ** 3;
-const RECORD = ".rimrock-sent.json";
 export const REMOVED = ".rimrock-removed";
 const REPLACED = ".rimrock-replaced";
 /** So many updates keep what they replaced. Those files were as an `apply` had sent them. */
@@ -128,8 +127,8 @@ export async function updateFiles(archive: ProjectArchive, update: Update): Prom
         sent.set(path, { content: local, mode, isIgnored, kind: "INPUT" });
     if (isDue(subPath)) versions.set(subPath, version);
     const record = { sent: Object.fromEntries(sent), versions: Object.fromEntries(versions) };
-    writeFileSync(join(work, RECORD), JSON.stringify(record), { mode: 0o600, flush: true });
-    renameSync(join(work, RECORD), join(volume, RECORD));
+    writeFileSync(join(work, SENT_RECORD), JSON.stringify(record), { mode: 0o600, flush: true });
+    renameSync(join(work, SENT_RECORD), join(volume, SENT_RECORD));
     const isSkipped = ({ path, content, local }: ArchivedEntry): boolean =>
       local === null && content !== "folder" && sent.get(subPath + path)?.content !== content;
     const skipped = archive.isOlder && archive.entries.filter(isSkipped).map(({ path }) => path);
@@ -315,8 +314,8 @@ function at<Value>(
 /** A service that mounts the whole volume could have written anything here. */
 function readRecord(volume: string): { sent: Map<string, Sent>; versions: Map<string, string> } {
   let text = "{}";
-  if (lstatSync(join(volume, RECORD), { throwIfNoEntry: false })) {
-    const file = openBeneath(volume, [RECORD]);
+  if (lstatSync(join(volume, SENT_RECORD), { throwIfNoEntry: false })) {
+    const file = openBeneath(volume, [SENT_RECORD]);
     const stat = fstatSync(file);
     try {
       if (stat.isFile() && stat.size <= INDEX_BYTES_MAX) text = readFileSync(file, "utf8");

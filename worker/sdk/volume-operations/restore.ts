@@ -14,6 +14,7 @@ import type { Operator } from "../operator.ts";
 import { runBackupTask } from "./backups.ts";
 import { type Context, confirmOrFail, fail, type VolumeCallbacks } from "./operation.ts";
 import { copyVolume, counterpartOf, type Replaced, replaceVolumes } from "./replace.ts";
+import { preventSeed } from "./unseeded.ts";
 
 /** The options of `restoreService`. */
 export interface RestoreOptions extends Pick<BackupRequest, "member" | "from">, VolumeCallbacks {
@@ -208,7 +209,9 @@ async function fillOthers(
       context.onWarning?.(`'${path}' of ${user} returns to its backup of ${chosen?.time}`);
     empty = empty.filter((it) => !filled.includes(it));
   }
-  for (const { path } of empty)
-    context.onWarning?.(`no backup has the volume '${path}', so it starts empty`);
+  for (const volume of empty) {
+    context.onWarning?.(`no backup has the volume '${volume.path}', so it starts empty`);
+    await preventSeed(context, volume, counterpartOf(volume, old)?.shared_by ?? []);
+  }
   return users.size > 0;
 }
