@@ -85,7 +85,9 @@ describe.skipIf(compose.missing)(compose.title("a Compose project's relative pat
       files,
     );
     cluster.site.options = { ...cluster.site.options, blobs: new MemoryBucket() };
-    expect((await apply()).err).toContain("seed the new volume with 3 files");
+    cluster.site.newEdge();
+    const { code, out, err } = await apply();
+    expect([code, err], out + err).toEqual([0, expect.stringContaining("new volume with 3 files")]);
     write("data/rows", "2");
     expect((await apply()).out).toContain("No changes");
     for (const name of ["a", "new"]) write(`data/${name}.ini`, "2");
@@ -126,6 +128,18 @@ describe.skipIf(compose.missing)(compose.title("a Compose project's relative pat
     expect(JSON.parse(out)).toHaveProperty("services.plan");
     const [second] = cluster.tasks();
     expect([first.isLive, (await apply()).err, second.isLive]).toEqual([false, "", true]);
+  });
+
+  test("stop sending a file with a conflict once it is excluded", async () => {
+    const [volumes, files] = ["volumes: [./conf:/conf]", { "conf/a": "", "conf/users": "" }];
+    const { apply, cluster, write, stored } = await open(web(volumes), files);
+    await apply();
+    cluster.tasks()[0].report({ rimrock: { warning: `${NOT_UPDATED} in /conf` } });
+    await cluster.advance(1_000);
+    write("compose.yaml", web(volumes, "x-rimrock: {exclude: [conf/users]}"));
+    await apply();
+    const [index] = atob((await stored("web")).fetch[0].uri.split(",")[1]).split("\0");
+    expect(JSON.parse(index).entries.map(({ path }) => path)).toEqual(["", "/a"]);
   });
 
   test("keep their data when a later file mounts a path above or below", async () => {

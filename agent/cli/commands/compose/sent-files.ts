@@ -2,7 +2,7 @@
 
 import { join, resolve, sep } from "node:path";
 import { gunzipSync } from "node:zlib";
-import { isProjectArchive } from "../../../../worker/protocol/project-files.ts";
+import { isProjectArchive, NOT_UPDATED } from "../../../../worker/protocol/project-files.ts";
 import type { App } from "../../../../worker/protocol/services/app.ts";
 import { splitFetch } from "../../../../worker/protocol/task-files.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
@@ -59,7 +59,7 @@ async function fill(
         key,
         `${path} is missing or empty here, so the files in the cluster stay as they are`,
       );
-    return { ...mount, unchanged: previous };
+    return await withoutConflict(context, { ...mount, unchanged: previous }, app);
   }
   const synced = project["x-rimrock"].sync.map((it) => resolve(folder, it));
   const isDeclared = (file: string): boolean =>
@@ -69,12 +69,29 @@ async function fill(
   const chosen = volume
     ? chooseFiles({ ...local, path: path.replaceAll(sep, "/"), previous, seeds, isDeclared })
     : chooseCopy(local, previous);
-  if (chosen.ok) return { ...mount, ...chosen.value };
+  if (chosen.ok) return await withoutConflict(context, { ...mount, ...chosen.value }, app);
   const advice = volume
     ? "list it in x-rimrock.exclude; 'Bringing existing data' in docs/guides/compose.md shows how to upload it"
     : "list what the service does not need in x-rimrock.exclude, or put the files in an image";
   known.reject(key, `${path} cannot be sent: ${chosen.error}; ${advice}`);
   return mount;
+}
+
+/** The stored archive must go if it has a conflict in a file that is no longer sent. */
+async function withoutConflict(
+  { operator }: CommandContext,
+  mount: ProjectMount,
+  app: App | undefined,
+): Promise<ProjectMount> {
+  const sent = new Set(mount.files?.entries.map(({ path }) => path));
+  const hasMore = mount.unchanged?.index?.entries.some(
+    (it) => it.local !== null && !sent.has(it.path),
+  );
+  if (!app || !hasMore) return mount;
+  const { warnings = [] } = await operator.services.get(app.id);
+  return warnings.some((it) => it.includes(NOT_UPDATED))
+    ? { ...mount, unchanged: undefined }
+    : mount;
 }
 
 async function storedArchive(

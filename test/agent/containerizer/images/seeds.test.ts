@@ -12,6 +12,7 @@ import {
   withArchive,
 } from "../../../../agent/containerizer/images/project-archive.ts";
 import { updateFiles } from "../../../../agent/containerizer/images/update-files.ts";
+import { preventSeed } from "../../../../worker/sdk/volume-operations/unseeded.ts";
 
 const SQLITE = "SQLite format 3\0";
 
@@ -149,6 +150,17 @@ test.for(["apply", "applyOld"])("the data of %s never returns", async (first) =>
   expect(read()).toEqual(before);
   wipe();
   await start(revisions[0], { isSeeded: true });
+  expect(read()).toEqual({ "app.ini": "1" });
+});
+
+test("a volume that a restore leaves empty gets no seed, whatever the launch says", async () => {
+  const { apply, read, volume } = open({ rows: "1", "app.ini": "1" });
+  const shared = { name: "data-1", subPath: "data", archive: ".rimrock-project/0-data" };
+  const definition = { container: { volumes: [{ containerPath: "/data", shared }] } };
+  const upload = (_, [input]) => execFileSync("tar", ["-x", "-C", volume], { input });
+  const operator = { services: { get: () => ({ definition }) }, volumes: { upload } };
+  await preventSeed({ operator }, { path: "data-1" }, ["/shop/web"]);
+  await apply();
   expect(read()).toEqual({ "app.ini": "1" });
 });
 
