@@ -261,9 +261,8 @@ function accessRequests({ site }: Lab): Requests {
     "/secrets": [
       get(),
       put({ value: KEY }, "/s"),
-      post({ name: "s", value: KEY }, "/compare"),
       remove("/s"),
-      post({}, "/reseal"),
+      post({ name: "s", value: KEY }, "/compare"),
       post({}, "/reseal"),
     ],
     "/hooks": [
