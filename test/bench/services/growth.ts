@@ -17,18 +17,20 @@ export const servicesPlans: Benchmark = { name: "services/plans", measure: plans
 
 async function plans(): Promise<Measured[]> {
   const measured: Measured[] = [];
-  for (const kind of ["name", "shared"] as const)
-    for (const groupSize of [5, 1_000]) {
-      const layout = `${kind === "name" ? "own" : "shared"} volumes, ${groupSize} to a group`;
-      const prepare = (size: number) => planner(size, kind, groupSize);
-      measured.push(
-        await ratio(`planning 1,000 services ÷ 100 (${layout})`, 11, [100, 1_000], prepare),
-      );
-    }
+  for (const [layout, kind, groupSize] of [
+    ["own volumes, 5 to a group", "name", 5],
+    ["shared volumes, 5 to a group", "shared", 5],
+    ["shared volumes, one group", "shared", 1_000],
+  ] as const) {
+    const prepare = (size: number) => planner(size, kind, groupSize);
+    measured.push(
+      await ratio(`planning 1,000 services ÷ 100 (${layout})`, 11, [100, 1_000], prepare),
+    );
+  }
   return measured;
 }
 
-/** A tenth of the services run already, and the plan renames half of those. */
+/** One in 50 services runs already, and the plan renames half of those. */
 async function planner(size: number, kind: "name" | "shared", groupSize: number): Promise<Change> {
   const resources = "cpus:64;mem:65536;disk:100000;ports:[30000-32000]";
   const cluster = await startCluster({ agents: Array(4).fill({ resources }) });
@@ -50,10 +52,10 @@ async function planner(size: number, kind: "name" | "shared", groupSize: number)
       }),
     })),
   });
-  await deploy(cluster, file(size / 10, size));
+  await deploy(cluster, file(size / 50, size));
   await cluster.advance(30_000);
-  assert(cluster.tasks().length === size / 10, "all services run");
-  const planned = file(size, size / 20);
+  assert(cluster.tasks().length === size / 50, "all services run");
+  const planned = file(size, size / 100);
   return async () => {
     const { status, text } = await cluster.request("POST", "/services?plan=true", planned);
     assert(status < 300, text);

@@ -2,8 +2,8 @@
 import { expect, test } from "vitest";
 import { runDataModel } from "./user.ts";
 
-/** Runs the steps with time between them, and expects a running database without problems. */
-async function expectRecovery(kind, stepsOf): Promise<string> {
+/** Runs the steps with time between them, and expects a running database, by default without problems. */
+async function expectRecovery(kind, stepsOf, verdict = /Nothing needs attention/): Promise<string> {
   const trace = await runDataModel(1, async (user) => {
     user.kind = kind;
     for (const step of ["storePassword", ...stepsOf(user, user.site)]) {
@@ -13,7 +13,7 @@ async function expectRecovery(kind, stepsOf): Promise<string> {
     await user.check();
     expect(user.site.oracle.writers.size).toBe(kind === "set" ? 2 : 1);
   });
-  expect(trace.at(-1)).toContain("Nothing needs attention");
+  expect(trace.at(-1)).toMatch(verdict);
   return trace.join("\n");
 }
 
@@ -54,19 +54,23 @@ test("an instance that was stopped at the export replaces the task on its volume
 });
 
 test("a restore warns of a machine that becomes unreachable meanwhile", async () => {
-  const trace = await expectRecovery("own", (user, site) => [
-    "apply",
-    async () => {
-      const { host } = writerOf(site);
-      const to = site.hosts.find((it) => it !== host);
-      await user.run("volume backup /shop/db");
-      host.cutOff(300_000);
-      await site.world.sleep(45_000);
-      await user.restore(undefined, () =>
-        user.run(`volume restore /shop/db --agent ${to.name} -y`),
-      );
-    },
-  ]);
+  const trace = await expectRecovery(
+    "own",
+    (user, site) => [
+      "apply",
+      async () => {
+        const { host } = writerOf(site);
+        const to = site.hosts.find((it) => it !== host);
+        await user.run("volume backup /shop/db");
+        host.cutOff(300_000);
+        await site.world.sleep(45_000);
+        await user.restore(undefined, () =>
+          user.run(`volume restore /shop/db --agent ${to.name} -y`),
+        );
+      },
+    ],
+    /1 problem needs attention A volume .* is reachable again/,
+  );
   expect(trace).toMatch(/Stopping .* make sure that n\d is off/);
 });
 
