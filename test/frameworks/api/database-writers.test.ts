@@ -1,5 +1,6 @@
 /** A well-known database has one writer on its volume, by whichever route its count changes. */
 import { expect, test } from "vitest";
+import { IMAGE_LABEL } from "../../../worker/protocol/services/volumes.ts";
 import { openProject } from "./project.ts";
 import { app } from "./shell.ts";
 
@@ -64,6 +65,12 @@ test("a stored database with several writers can be updated and scaled down, but
   expect(await it.run("scale /shop/db 2 --wait")).toMatchObject({ code: 0 });
   expect((await it.run("scale /shop/db 3")).err).toContain(REJECTED);
   expect(it.running()).toHaveLength(2);
+});
+
+test("an uploaded image is recognized by the name that it had", async () => {
+  const it = await openProject();
+  const labels = { [IMAGE_LABEL]: JSON.stringify({ name: "postgres:17" }) };
+  expect((await it.deploy(service("stored", { labels, instances: 2 }))).err).toContain(REJECTED);
 });
 
 test("replicas share their uploads, with a warning when one writer becomes several", async () => {

@@ -8,6 +8,7 @@ import {
   schedulingOf,
   sharedVolumesOf,
 } from "../../../../protocol/services/run-spec.ts";
+import { IMAGE_LABEL } from "../../../../protocol/services/volumes.ts";
 import { mostInstancesOf } from "../../model/pool.ts";
 
 /** Whether its instances stay on their agents. An update then stops each before it starts it. */
@@ -63,7 +64,10 @@ function isSharedDatabase(spec: RunSpec): boolean {
 
 /** Whether it runs the image of a well-known database. */
 export function isDatabase(spec: RunSpec): boolean {
-  return !isPod(spec) && DATABASE_IMAGE.test(spec.container?.docker?.image ?? "");
+  if (isPod(spec)) return false;
+  // An uploaded image is stored under its digest, and only this label has its name.
+  const [, name = ""] = /"name":"([^"]*)"/.exec(spec.labels[IMAGE_LABEL] ?? "") ?? [];
+  return [spec.container?.docker?.image ?? "", name].some((it) => DATABASE_IMAGE.test(it));
 }
 
 /** It has one instance, which an update stops before it starts the next. */
