@@ -149,7 +149,7 @@ const builtInRequests: Requests = {
   "/blobs/prune": [post({}, `?role=${ROLE}`)],
   "/volumes/usage": [get("?id=none")],
   "/volumes/archive": [get("?id=none"), put("", "?id=none")],
-  "/volumes/link": [post("", "?id=none")],
+  "/volumes/link": [post({}, "?id=none")],
   "/volumes": [get()],
   "/runs": [get(), post({ command: "true", role })],
   "/jobs": [get(), post({ name: "new", cmd: "true", role }, "?anyway=true")],
