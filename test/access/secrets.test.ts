@@ -200,10 +200,18 @@ test("resealing keeps a value that was set meanwhile", async () => {
   expect(Buffer.from(opened?.value ?? []).toString()).toBe("newer");
 });
 
-test("an old value is delivered by its version, with the secret's current grants", async () => {
+test("a later grant does not reach an old value", async () => {
+  const { site, put } = await secretLab();
+  await put("db", { value: base64("for tests"), keep_old: true });
+  await put("db", { allow: { roles: ["web"] } });
+  const { launch } = await tenant(site);
+  expect(await launch({ command: commandWith(reference("db@1")) })).toContain("has no permission");
+});
+
+test("an old value is delivered by its version, while the secret has its grants", async () => {
   const { site, put, agent } = await secretLab();
-  await put("db", { value: base64("second") });
-  await put("db", { value: base64("third"), keep_old: true });
+  await put("db", { value: base64("second"), allow: { roles: ["web"] } });
+  await put("db", { value: base64("third"), keep_old: true, deny: { roles: ["web"] } });
   const { id, launch } = await tenant(site);
   const launchWith = (name) => launch({ command: commandWith(reference(name)) });
   expect(await launchWith("db@1")).toContain("has no permission");

@@ -199,6 +199,18 @@ describe.skipIf(compose.missing)(compose.title("a volume's last image"), () => {
     },
   );
 
+  test("stays at later applies, although another service has a newer one", async () => {
+    const services = "services: {cron: {image: web}, db: {image: web, volumes: [data:/data]}}";
+    const { apply, run, push, stored } = await open(`${services}\nvolumes: {data: }`);
+    const first = push("web", { Env: ["V=1"] });
+    await apply();
+    const second = push("web", { Env: ["V=2"] });
+    await run("service delete /shop");
+    await apply();
+    await apply();
+    expect([digestOf(await stored("db")), digestOf(await stored("cron"))]).toEqual([first, second]);
+  });
+
   test("goes to a renamed service, and a registry without it is an error", async () => {
     const file = web("volumes: [data:/data]", "volumes: {data: }");
     const { apply, run, push, stored, write, registry } = await open(file);
@@ -217,3 +229,17 @@ describe.skipIf(compose.missing)(compose.title("a volume's last image"), () => {
     });
   });
 });
+
+test.skipIf(compose.missing)(
+  compose.title("a rollback to a former folder is no first start"),
+  async () => {
+    const files = { "data/rows": "1" };
+    const { apply, write, run, cluster } = await open(web("volumes: [./data:/data]"), files);
+    await apply();
+    write("compose.yaml", web("volumes: [rows:/data]", "volumes: {rows: }"));
+    await apply();
+    await run("service rollback /shop/web");
+    const mounts = cluster.tasks().flatMap(({ info }) => info.rimrock_terms.shared_volumes);
+    expect(mounts).toMatchObject([{ path: "/data", is_seeded: true }]);
+  },
+);

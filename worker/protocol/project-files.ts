@@ -38,7 +38,7 @@ export interface ArchiveEntry {
   readonly bytes?: number | undefined;
   /** User and group ID. Default: the container's. */
   readonly owner?: readonly [number, number] | undefined;
-  /** Git ignores it. Other checkouts lack such a file, so its absence deletes nothing. */
+  /** Other checkouts may lack it, as when git ignores it, so its absence deletes nothing. */
   readonly isIgnored?: true | undefined;
   /**
    * Set if it only seeds the volume. Null for data. For an input that was saved from a container,

@@ -1,5 +1,5 @@
 /**
- * Tells a writable folder's *inputs* (configuration and code, which `apply` updates) from its
+ * Sorts a writable folder into *inputs* (configuration and code, which `apply` updates) and
  * *data* (which only seeds the volume). When in doubt, a file is data: an edit that is not sent is
  * named in the plan, whereas a database that is sent replaces production's.
  *
@@ -13,8 +13,10 @@ export interface ProjectFile {
   readonly path: string;
   readonly isFolder: boolean;
   readonly git?: "TRACKED" | "IGNORED" | undefined;
-  /** No service can write to it, or the project says that it is an input. */
+  /** The project says that it is an input. */
   readonly isDeclared?: boolean | undefined;
+  /** No service can write to it now, although one may have done so earlier. */
+  readonly isReadOnly?: boolean | undefined;
   /** Its first bytes, as latin1. */
   readonly head?: (() => string) | undefined;
 }
@@ -40,6 +42,8 @@ const CODE = ending(
   "[cm]?[jt]sx? vue svelte py rb php pl lua sh bash go rs java kt cs exs? c h cpp r jar wasm",
 );
 const MARKUP = ending("ya?ml html? s?css less sql erb ejs hbs j2 jinja2? twig tmpl tpl template");
+/** For a file whose content is unknown. */
+const TEXT = /\.(?:txt|md|json|xml)$|^[^.]*$/i;
 const MEDIA = ending("png jpe?g gif webp avif svg ico woff2? ttf otf");
 
 const PACKAGES = named("node_modules vendor venv site-packages");
@@ -59,8 +63,9 @@ export function inputsOf(files: readonly ProjectFile[], top: string): Set<string
   const inputs = new Set(files[0]?.isFolder ? [""] : []);
   for (const file of files) {
     if (databases.has(parentOf(file.path))) databases.add(file.path);
-    const mayBeInput = !file.isFolder && !databases.has(file.path);
-    if (!file.isDeclared && !(mayBeInput && isInput(file, top))) continue;
+    const isDatabase = databases.has(file.path) || DATA_FILE.test(file.path);
+    const isOwn = file.isReadOnly || (!file.isFolder && kindOf(file, top) !== "DATA");
+    if (!file.isDeclared && (isDatabase || !isOwn)) continue;
     for (let at = file.path; !inputs.has(at); at = parentOf(at)) inputs.add(at);
   }
   return inputs;
@@ -70,31 +75,55 @@ export function parentOf(path: string): string {
   return path.slice(0, Math.max(path.lastIndexOf("/"), 0));
 }
 
-function isInput({ path, git, head }: ProjectFile, top: string): boolean {
+/**
+ * Whether this input's absence from a later checkout means that it was deleted. An upload in
+ * `public` looks like an input too, and a fresh clone lacks it.
+ */
+export function isRemovable(file: ProjectFile, top: string): boolean {
+  if (file.git !== undefined) return file.git === "TRACKED";
+  return file.isDeclared || file.isReadOnly || kindOf(file, top) === "INPUT";
+}
+
+/** LIKELY: only its place, or a common name, suggests an input. */
+type Kind = "INPUT" | "LIKELY" | "DATA";
+
+function kindOf({ path, git, head }: ProjectFile, top: string): Kind {
   const folders = (top + path).split("/");
   const name = folders.pop() ?? "";
-  const kinds = folders.flatMap((it) => FOLDERS.find(([, names]) => names.test(it))?.[0] ?? []);
-  const [place, isIgnored] = [kinds.at(-1), git === "IGNORED"];
-  const outer = folders.find((it) => PACKAGES.test(it) || UPLOADS.test(it));
-  if (outer !== undefined && PACKAGES.test(outer)) return true;
-  if (DATA_FILE.test(name) || PLACEHOLDER.test(name)) return false;
-  if (outer !== undefined) {
+  const placeOf = (folder: string) => FOLDERS.find(([, names]) => names.test(folder))?.[0] ?? [];
+  const places = folders.flatMap(placeOf);
+  const [place, isIgnored, isTracked] = [places.at(-1), git === "IGNORED", git === "TRACKED"];
+  const inputIf = (is: boolean): Kind => (is ? "INPUT" : "DATA");
+  const likelyIf = (is: boolean): Kind => (is ? "LIKELY" : "DATA");
+  const packages = folders.findIndex((it) => PACKAGES.test(it));
+  const isOwned = (folder: string): boolean => UPLOADS.test(folder) || placeOf(folder) === "DATA";
+  if (packages >= 0 && !folders.slice(0, packages).some(isOwned)) return "INPUT";
+  if (PLACEHOLDER.test(name)) return "DATA";
+  if (folders.some((it) => UPLOADS.test(it))) {
     // Users upload files of every type, but programs have folders like `src/uploads` too.
-    const isProgram = git === "TRACKED" || folders.includes("src");
+    const isProgram = isTracked || folders.includes("src");
     const isConfig = CONFIG_FILE.test(name) || /^(?:config|settings)\.\w+$/.test(name);
     const isCode =
       CODE.test(name) || (MARKUP.test(name) && place !== undefined && place !== "DATA");
-    return !isIgnored && (isConfig || (isProgram && isCode));
+    if (isIgnored) return "DATA";
+    return isProgram && isCode ? "INPUT" : likelyIf(isConfig);
   }
-  if (place === "BUILD" || CONFIG_FILE.test(name) || PROJECT_FILE.test(name)) return true;
-  const isText = (): boolean => head?.().includes("\0") !== true;
-  if (CONFIG_NAME.test(name) && (head ? isText() : name.includes("."))) return true;
-  if (CODE.test(name)) return !isIgnored || !kinds.includes("DATA");
-  if (place === "DATA") return /\.ya?ml$/.test(name) && !isIgnored && !DATA_NAME.test(name);
-  if (MARKUP.test(name)) return place !== undefined || !DATA_NAME.test(name);
-  if (["#!", "\x7fELF"].some((it) => head?.().startsWith(it))) return true;
-  if (isIgnored || DATA_NAME.test(name)) return false;
-  if (place === "CONFIG") return isText();
-  const isSource = place === "SOURCE" || git === "TRACKED";
-  return isSource && !RECORDS.test(name) && (MEDIA.test(name) || isText());
+  if (place === "BUILD" || CONFIG_FILE.test(name) || PROJECT_FILE.test(name)) return "INPUT";
+  const isText = (): boolean => (head ? !head().includes("\0") : TEXT.test(name));
+  if (CONFIG_NAME.test(name) && (head ? isText() : name.includes(".")))
+    return /^readme/i.test(name) ? "LIKELY" : "INPUT";
+  if (CODE.test(name)) return inputIf(!isIgnored || !places.includes("DATA"));
+  if (place === "DATA")
+    return likelyIf(/\.ya?ml$/.test(name) && !isIgnored && !DATA_NAME.test(name));
+  if (MARKUP.test(name)) {
+    // An ignored folder of pages is a wiki's data, but an ignored single mount is configuration.
+    const isAlone = path === "";
+    return inputIf(place !== undefined || (!DATA_NAME.test(name) && (isAlone || !isIgnored)));
+  }
+  if (["#!", "\x7fELF"].some((it) => head?.().startsWith(it))) return "INPUT";
+  if (place === "CONFIG" && isTracked) return inputIf(isText());
+  if (isIgnored || DATA_NAME.test(name)) return "DATA";
+  if (place === "CONFIG") return inputIf(isText());
+  const isSource = place === "SOURCE" || isTracked;
+  return likelyIf(isSource && !RECORDS.test(name) && (MEDIA.test(name) || isText()));
 }

@@ -6,7 +6,7 @@ import { open } from "node:fs/promises";
 import type { ArchiveEntry, Content } from "../../../worker/protocol/project-files.ts";
 import { namesOf, openBeneath } from "../cgroups/space/beneath.ts";
 import { listOf, objectOf, parseJson, strings } from "../docker/json.ts";
-import { inputsOf } from "./file-kinds.ts";
+import { inputsOf, isRemovable, type ProjectFile } from "./file-kinds.ts";
 
 /** Several times what the CLI's limit of 50,000 files takes. */
 export const INDEX_BYTES_MAX = 32 * 1024 ** 2;
@@ -90,23 +90,30 @@ export function parseIndex(line: Buffer, top: string): Index {
   const entries = listOf(index.entries);
   if (!entries.every(isEntry) || entries[0]?.path !== "") throw damaged();
   if (index.kept !== undefined) return { entries, omitted: strings(index.kept) };
-  const inputs = inputsByName(entries, top);
   return {
-    entries: entries.map((it) => (inputs.has(it.path) ? it : { ...it, local: null })),
+    entries: sortedByName(entries, top),
     omitted: strings(index.omitted),
     isOlder: true,
   };
 }
 
-export function inputsByName(
-  entries: readonly Pick<ArchiveEntry, "path" | "content" | "isIgnored">[],
+/** Marks the data, and the inputs that a checkout may lack, among entries of up to format 13. */
+export function sortedByName<Entry extends Pick<ArchiveEntry, "path" | "content" | "isIgnored">>(
+  entries: readonly Entry[],
   top: string,
-): Set<string> {
-  const files = entries.map(({ path, content, isIgnored }) => ({
-    ...{ path, isFolder: content === "folder" },
-    git: isIgnored && ("IGNORED" as const),
-  }));
-  return inputsOf(files, top);
+): (Entry & Pick<ArchiveEntry, "local">)[] {
+  const fileOf = ({ path, content, isIgnored }: Entry): ProjectFile => ({
+    path,
+    isFolder: content === "folder",
+    git: isIgnored && "IGNORED",
+  });
+  const inputs = inputsOf(entries.map(fileOf), top);
+  return entries.map((it) => {
+    if (!inputs.has(it.path)) return { ...it, local: null };
+    return it.content === "folder" || isRemovable(fileOf(it), top)
+      ? it
+      : { ...it, isIgnored: true };
+  });
 }
 
 function isEntry(value: unknown): value is ArchiveEntry {

@@ -42,9 +42,9 @@ import {
   type ArchivedEntry,
   digestOfFile,
   INDEX_BYTES_MAX,
-  inputsByName,
   PATH_MAX,
   type ProjectArchive,
+  sortedByName,
 } from "./project-archive.ts";
 import { type NewFile, type Pause, pauses, stageFiles } from "./stage-files.ts";
 
@@ -73,7 +73,7 @@ export interface Update {
 export interface Outcome {
   readonly conflicts: readonly string[];
   readonly removed: readonly string[];
-  /** The data that an older command has sent as a change, without a note in its plan. */
+  /** The data that was sent but not written, without a note in the plan. */
   readonly skipped?: readonly string[] | undefined;
 }
 
@@ -94,7 +94,7 @@ export async function updateFiles(archive: ProjectArchive, update: Update): Prom
   );
   const isDue = (path: string): boolean => !isAtOrBelow(path, newer);
   const scopes = new Set(versions.keys());
-  const wanted = new Map(archive.entries.map((it) => [subPath + it.path, it]));
+  const wanted = entriesByPath(archive, sent, subPath);
   const due = [...wanted].filter(([path, { content, mode, local }]) => {
     if (local !== undefined && !update.isSeeded && !isAtOrBelow(path, scopes)) return true;
     if (local !== undefined) return false;
@@ -107,7 +107,11 @@ export async function updateFiles(archive: ProjectArchive, update: Update): Prom
     return { conflicts: [], removed: [] };
   const pause = pauses(update.signal);
   const below = (path: string): string => path.slice(subPath.length);
-  const all = await inspect(volume, due, pause);
+  const inspected = await inspect(volume, due, pause);
+  const generated = new Set(
+    inspected.flatMap((it) => (isGenerated(volume, it, sent) ? it.path : [])),
+  );
+  const all = inspected.filter(({ path }) => !generated.has(path));
   const blocked = all.filter((it) => isBlocked(volume, it, sent.get(it.path)));
   const conflicts = blocked.flatMap((it) => (it.entry.local === undefined ? below(it.path) : []));
   if (conflicts.length > 0) return { conflicts, removed: [] };
@@ -123,19 +127,53 @@ export async function updateFiles(archive: ProjectArchive, update: Update): Prom
     for (const { path, entry } of changes.filter((it) => it.entry.local === null))
       sent.set(path, { content: entry.content, mode: entry.mode, kind: "DATA" });
     for (const [path, { content, mode, isIgnored, local = content }] of wanted)
-      if (local !== null && isDue(path))
+      if (local !== null && isDue(path) && !generated.has(path))
         sent.set(path, { content: local, mode, isIgnored, kind: "INPUT" });
     if (isDue(subPath)) versions.set(subPath, version);
     const record = { sent: Object.fromEntries(sent), versions: Object.fromEntries(versions) };
     writeFileSync(join(work, SENT_RECORD), JSON.stringify(record), { mode: 0o600, flush: true });
     renameSync(join(work, SENT_RECORD), join(volume, SENT_RECORD));
-    const isSkipped = ({ path, content, local }: ArchivedEntry): boolean =>
-      local === null && content !== "folder" && sent.get(subPath + path)?.content !== content;
-    const skipped = archive.isOlder && archive.entries.filter(isSkipped).map(({ path }) => path);
-    return { conflicts, removed: removed.map(below), skipped };
+    // No plan has named these: an older command's data, or a seed that an empty volume is denied.
+    const isUnannounced = archive.isOlder || (update.isSeeded && scopes.size === 0);
+    const skipped = [...generated, ...(isUnannounced ? unwrittenData(wanted, sent) : [])];
+    return {
+      conflicts,
+      removed: removed.map(below),
+      ...(skipped.length > 0 && { skipped: skipped.map(below) }),
+    };
   } finally {
     await rm(work, { recursive: true, force: true });
   }
+}
+
+/** By their paths in the volume. The record knows better than an older archive's guessed kinds. */
+function entriesByPath(
+  { entries, isOlder }: ProjectArchive,
+  sent: ReadonlyMap<string, Sent>,
+  subPath: string,
+): Map<string, ArchivedEntry> {
+  return new Map(
+    entries.map((it) => {
+      const path = subPath + it.path;
+      const isInput = isOlder && it.local === null && sent.get(path)?.kind === "INPUT";
+      return [path, isInput ? { ...it, local: undefined } : it];
+    }),
+  );
+}
+
+/** Whether the app has made this new input here as well as in the checkout, so that it is data. */
+function isGenerated(volume: string, change: Change, sent: ReadonlyMap<string, Sent>): boolean {
+  const { local, isIgnored = false } = change.entry;
+  return local === undefined && isIgnored && !sent.has(change.path) && isBlocked(volume, change);
+}
+
+function unwrittenData(
+  wanted: ReadonlyMap<string, ArchivedEntry>,
+  sent: ReadonlyMap<string, Sent>,
+): string[] {
+  return [...wanted].flatMap(([path, { content, local }]) =>
+    local === null && content !== "folder" && sent.get(path)?.content !== content ? path : [],
+  );
 }
 
 /** The input files that were sent before, and that the project no longer has. */
@@ -154,7 +192,11 @@ function deletedFrom(
     const path = subPath + below;
     if (wanted.has(path) || content === "folder" || isIgnored || isAtOrBelow(path, kept)) return [];
     if (kind !== undefined) return kind === "INPUT" ? path : [];
-    guessed ??= inputsByName(known, subPath);
+    guessed ??= new Set(
+      sortedByName(known, subPath).flatMap((it) =>
+        it.local === null || it.isIgnored ? [] : it.path,
+      ),
+    );
     return guessed.has(below) ? path : [];
   });
 }

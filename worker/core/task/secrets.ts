@@ -39,13 +39,12 @@ export function secretUseOf(
     ...(principal !== undefined && { principal }),
     isByOperator: managesSecrets(state, caller),
   };
-  const name = use.names
-    .map((each) => splitVersion(each).name)
-    .find((each) => !mayUse(state.tables.secret.get(each), use, role));
-  if (name !== undefined) {
+  const refused = use.names.find((each) => !mayUseValue(state.tables, each, { use, role }));
+  if (refused !== undefined) {
+    const { name } = splitVersion(refused);
     if (state.tables.secret.has(name))
       auditRefusal(turn, "LAUNCH", { code: "NOT_AUTHORIZED", action: `USE_SECRET ${name}` });
-    return err(refusal(name, use, role));
+    return err(refusal(use.isByOperator ? name : refused, use, role));
   }
   const dropped = use.names.find((each) => rowOf(state.tables, each) === undefined);
   if (dropped !== undefined)
@@ -101,6 +100,16 @@ function refusal(name: string, { principal, isByOperator }: SecretUse, role: str
   );
 }
 
+/** An old value needs the grants of its time too: a later one was meant for a later value. */
+function mayUseValue(
+  tables: MasterState["tables"],
+  reference: string,
+  { use, role }: { readonly use: SecretUse; readonly role: string },
+): boolean {
+  const current = tables.secret.get(splitVersion(reference).name);
+  return mayUse(current, use, role) && mayUse(rowOf(tables, reference) ?? current, use, role);
+}
+
 function mayUse(
   secret: SecretRow | undefined,
   { principal, isByOperator }: SecretUse,
@@ -135,7 +144,7 @@ export function secretsForAgent(
   for (const { frameworkId, state, role, secretUse: use } of index.tasksOfAgent(agent.id)) {
     if (use === undefined || frameworkId !== framework_id.value || isTerminal(state)) continue;
     for (const name of use.names) {
-      if (!mayUse(tables.secret.get(splitVersion(name).name), use, role)) continue;
+      if (!mayUseValue(tables, name, { use, role })) continue;
       const row = wanted.delete(name) && rowOf(tables, name);
       if (row) found.push({ name, sealed: row.sealed });
     }

@@ -8,7 +8,12 @@ import type { ArchiveEntry } from "../../../../worker/protocol/project-files.ts"
 import type { RunFile } from "../../../../worker/protocol/runs.ts";
 import { ok, type Result } from "../../../../worker/std/result.ts";
 import { ignoreErrors } from "../../../containerizer/host/files.ts";
-import { inputsOf, PLACEHOLDER, parentOf } from "../../../containerizer/images/file-kinds.ts";
+import {
+  inputsOf,
+  isRemovable,
+  PLACEHOLDER,
+  parentOf,
+} from "../../../containerizer/images/file-kinds.ts";
 import type { Index } from "../../../containerizer/images/project-archive.ts";
 import {
   digestOfContent,
@@ -34,6 +39,7 @@ export interface Choosing extends LocalFolder {
   readonly seeds: boolean;
   /** Whether a local path is an input whatever it looks like. */
   isDeclared(local: string): boolean;
+  isReadOnly?(local: string): boolean;
 }
 
 /** Paths of files, as in an archive. `send` adds or replaces: the volume's files are unknown. */
@@ -51,19 +57,36 @@ export interface Chosen {
 
 /** For a mount in a volume. The error is a clause. */
 export function chooseFiles(choosing: Choosing): Result<Chosen, string> {
-  const { path: top, previous, seeds, isDeclared } = choosing;
+  const { path: top, previous, seeds, isDeclared, isReadOnly } = choosing;
+  const before = previous?.index;
+  // Only git shows that some files are inputs, and an export of the same commit lacks it.
+  const wasTracked = new Set(
+    before?.entries.flatMap((it) =>
+      it.local === null || it.isIgnored || before.isOlder ? [] : it.path,
+    ),
+  );
   let [inputs, data]: [ReadonlySet<string>, readonly Found[]] = [new Set(), []];
   const listed = listLocal(choosing, ({ entries }) => {
-    const files = entries.map((it) => ({ ...it, isDeclared: isDeclared(it.local) }));
+    const files = entries.map(
+      (it): Found => ({
+        ...it,
+        git: it.git ?? (wasTracked.has(it.path) ? "TRACKED" : undefined),
+        isDeclared: isDeclared(it.local),
+        isReadOnly: isReadOnly?.(it.local),
+      }),
+    );
     inputs = inputsOf(files, top);
     data = entries.filter(({ path }) => !inputs.has(path));
-    return seeds ? entries : entries.filter(({ path }) => inputs.has(path));
+    const mayBeLacking = (it: Found): boolean =>
+      inputs.has(it.path) && !it.isFolder && !isRemovable(it, top);
+    return files
+      .filter(({ path }) => seeds || inputs.has(path))
+      .map((it) => (mayBeLacking(it) ? { ...it, git: "IGNORED" } : it));
   });
   if (!listed.ok) return listed;
   const entries = listed.value.entries.map((it) => (inputs.has(it.path) ? it : asData(it)));
-  const before = previous?.index;
   // An input that has become data is missing from the archive, but was not deleted.
-  const dataPaths = new Set(data.map(({ path }) => path));
+  const dataPaths = new Set(data.flatMap(({ path, isFolder }) => (isFolder ? [] : path)));
   const former = before?.entries.filter((it) => it.local !== null && dataPaths.has(it.path)) ?? [];
   const carried = [...former.map(({ path }) => path), ...(before?.omitted ?? [])];
   const omitted = new Set([...listed.value.omitted, ...carried.filter((it) => !inputs.has(it))]);

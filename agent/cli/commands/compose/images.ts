@@ -61,8 +61,10 @@ export async function chooseImages(
     if (builder)
       return [name, { reference: image, builder, facts: inUse(stored.get(name))?.facts }];
     const last = search.lastImagesOf(name).find((it) => it.startsWith(`${image}@`));
-    const lookup = lookups.get(last ?? image) ?? chooseImage(image, { user: name, last }, search);
-    lookups.set(last ?? image, lookup);
+    // Services with the same tag may run different digests, and each keeps its own.
+    const key = `${image} ${last ?? inUse(stored.get(name))?.reference ?? ""}`;
+    const lookup = lookups.get(key) ?? chooseImage(image, { user: name, last }, search);
+    lookups.set(key, lookup);
     return [name, await lookup];
   });
   return new Map(await Promise.all(chosen));

@@ -63,7 +63,10 @@ export async function planSecrets(
         `this may replace the secret ${name} for good; upgrade the control plane to keep old values`,
       );
     });
-    const undo = "'rimrock service rollback' brings the old value back";
+    const isUsed = [...stored.values()].some((app) => secretVersionsIn(app).has(name));
+    const undo = isUsed
+      ? "'rimrock service rollback' brings the old value back"
+      : "no service has a version with the old value to roll back to";
     // These were rolled back, or left out of the apply that stored the value.
     const behind = [...stored.values()].filter(
       (app) => (secretVersionsIn(app).get(name) ?? version) < version,

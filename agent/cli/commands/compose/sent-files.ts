@@ -62,12 +62,14 @@ async function fill(
     return await withoutConflict(context, { ...mount, unchanged: previous }, app);
   }
   const synced = project["x-rimrock"].sync.map((it) => resolve(folder, it));
-  const isDeclared = (file: string): boolean =>
-    !local.isWritten(file) || synced.some((it) => isWithin(file, it, sep));
+  const rules = {
+    isDeclared: (file: string): boolean => synced.some((it) => isWithin(file, it, sep)),
+    isReadOnly: (file: string): boolean => !local.isWritten(file),
+  };
   const seeds =
     volume !== undefined && (await needsSeed(context, volume, { ...known, app, previous }));
   const chosen = volume
-    ? chooseFiles({ ...local, path: path.replaceAll(sep, "/"), previous, seeds, isDeclared })
+    ? chooseFiles({ ...local, path: path.replaceAll(sep, "/"), previous, seeds, ...rules })
     : chooseCopy(local, previous);
   if (chosen.ok) return await withoutConflict(context, { ...mount, ...chosen.value }, app);
   const advice = volume

@@ -268,3 +268,75 @@ test("no file is written through an archive's own link", async () => {
   await expect(start(pack({ entries: linked, omitted: [] }))).rejects.toThrow(/ELOOP|ENOTDIR/);
   expect(fs.readdirSync(scratch)).toEqual([]);
 });
+
+test.for([
+  ["applyOld", "www", "files/a.pdf"],
+  ["applyOld", "config", "a.zip"],
+  ["apply", "public", "images/u1.png"],
+  ["apply", "public", "files/contract.txt"],
+  ["apply", "data", "users.yaml"],
+  ["apply", "data", "notes/README.md"],
+  ["apply", "data", "uploads/a.ini"],
+])("after %s, a clone that lacks %s/%s removes nothing", async ([first, folder, path]) => {
+  const tree = open({ [path]: "mine", "app.ini": "1" }, folder);
+  await tree[first]();
+  tree.edit({ [path]: null, "app.ini": "2" });
+  expect((await tree.apply()).remove).toEqual([]);
+  expect(tree.read()).toEqual({ [path]: "mine", "app.ini": "2" });
+});
+
+test("a file that git tracked is removed with its commit", async () => {
+  const { apply, commit, edit, read } = open({ "logo.png": "1", "a.png": "1" }, "public");
+  commit();
+  await apply();
+  edit({ "logo.png": null });
+  await apply();
+  expect(read()).toEqual({ "a.png": "1" });
+});
+
+test.for([
+  ["data", { "vendor/app.db": SQLITE, "vendor/list.json": "1" }, {}],
+  ["wiki", { "pages/home.html": "1", "users.yml": "1" }, {}],
+  ["data", { "app.db": SQLITE }, { isReadOnly: () => true }],
+])("a local run in an ignored %s replaces none of %j", async ([folder, files, more]) => {
+  const { apply, commit, edit, read } = open({ ...files, "../.gitignore": `/${folder}` }, folder);
+  commit();
+  await apply();
+  edit(rewritten(files));
+  await apply(more);
+  expect(read()).toEqual(files);
+});
+
+test("a file that the app generates everywhere does not block other edits", async () => {
+  const tree = open({ "app.ini": "1", "../.gitignore": "settings.json" });
+  tree.commit();
+  await tree.apply();
+  tree.app({ "settings.json": "production" });
+  for (const text of ["2", "3"]) {
+    tree.edit({ "settings.json": `laptop ${text}`, "app.ini": text });
+    expect((await tree.apply()).skipped).toEqual(["/settings.json"]);
+    expect(tree.read()).toEqual({ "settings.json": "production", "app.ini": text });
+  }
+});
+
+test("the last configuration file of a folder is removed at once", async () => {
+  const { apply, edit, read } = open({ "conf.d/a.conf": "1", "conf.d/.gitkeep": "", "b.ini": "1" });
+  await apply();
+  edit({ "conf.d/a.conf": null });
+  expect((await apply()).remove).toEqual(["/conf.d/a.conf"]);
+  expect(Object.keys(read())).not.toContain("conf.d/a.conf");
+});
+
+test("tracked inputs are also sent from an export without git, and roll back", async () => {
+  const tree = open({ "motd.txt": "1", "config/database.json": "1" }, "app");
+  tree.applyOld();
+  tree.commit();
+  tree.edit({ "motd.txt": "2", "config/database.json": "2" });
+  await tree.apply();
+  fs.rmSync(join(tree.source, "../.git"), { recursive: true });
+  tree.edit({ "motd.txt": "3" });
+  await tree.apply();
+  expect(tree.read()).toEqual({ "motd.txt": "3", "config/database.json": "2" });
+  await tree.start(tree.revisions[0]);
+  expect(tree.read()).toEqual({ "motd.txt": "1", "config/database.json": "1" });
+});

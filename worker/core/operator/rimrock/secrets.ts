@@ -76,7 +76,7 @@ function oldValuesAfter({ tables }: MasterState, asked: rimrock.SetSecret): read
   const [current, olds] = [tables.secret.get(name), oldValuesOf(tables.secret.rows(), name)];
   if (sealed === undefined) return olds;
   if (!keep_old || current === undefined) return [];
-  const replaced = { ...current, name: `${name}@${current.version}`, roles: [], principals: [] };
+  const replaced = { ...current, name: `${name}@${current.version}` };
   if (olds.length < OLD_VALUES_KEPT) return [...olds, replaced];
   // After many updates that were rolled back, the oldest value is the one that matters.
   const references = tables.task

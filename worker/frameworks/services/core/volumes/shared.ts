@@ -102,9 +102,9 @@ function requestShared(
 
 export function sharedMountsOf(
   state: State,
-  { spec, lastConfigChangeAt }: Definition,
+  { spec, lastConfigChangeAt, oneOffOf }: Definition,
 ): readonly SharedVolume[] {
-  const { seeded } = state.targets.get(spec.id) ?? {};
+  const { seeded } = state.targets.get(oneOffOf ?? spec.id) ?? {};
   return sharedVolumesOf(spec).map(({ name, containerPath, mode, subPath, noCopy, archive }) => {
     const { id, role } = defined(findShared(state, spec, name), "a launch waits for its volumes");
     return {
@@ -118,20 +118,23 @@ export function sharedMountsOf(
   });
 }
 
+const FORMER_SEEDS_MAX = 50;
+
 /**
  * A definition's seed is for the first start. The service remembers that start, because a volume
- * that was restored, deleted or replaced does not.
+ * that was restored, deleted or replaced does not. A rollback may mount a former volume again.
  */
 export function recordSeeds({ state, dirty }: Turn, { target, definition, all }: Fleet): void {
   const known = target.seeded ?? [];
-  const seeded = sharedVolumesOf(definition.spec).flatMap(({ name, archive }) => {
+  const mounted = sharedVolumesOf(definition.spec).flatMap(({ name, archive }) => {
     const hasRun = (it: InstanceRow): boolean =>
       it.launch?.tasks.some(({ startedMs }) => startedMs !== undefined) === true &&
       sharedVolumesOf(definitionOf(state, it).spec).some((own) => own.name === name);
     return known.includes(name) || (archive && all.some(hasRun)) ? name : [];
   });
-  if (seeded.join() === known.join()) return;
-  state.targets.put({ ...target, seeded: seeded.length > 0 ? seeded : undefined });
+  if (mounted.every((name) => known.includes(name))) return;
+  const former = known.filter((name) => !mounted.includes(name)).slice(-FORMER_SEEDS_MAX);
+  state.targets.put({ ...target, seeded: [...former, ...new Set(mounted)] });
   dirty.add(target.id);
 }
 
