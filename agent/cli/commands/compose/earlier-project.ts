@@ -17,7 +17,7 @@ import type { Plan } from "./plan.ts";
 /** Bounds the requests. With more, they are previews or copies of one project. */
 const PROJECTS_READ = 5;
 
-/** A writable mount of a volume that does not exist yet. */
+/** A writable mount of a volume that may not exist yet. */
 interface Empty extends SharedDisk {
   /** Of its service, relative to the group. */
   readonly id: string;
@@ -35,9 +35,14 @@ export async function earlierProjects(
   roleOf: (id: string) => string | undefined,
 ): Promise<readonly string[]> {
   const { facts, group } = plan;
-  const empty = facts.stored.size + facts.kept.length > 0 ? [] : emptyMounts(plan, roleOf);
-  if (empty.length === 0) return [];
-  const volumes = (await sharedVolumesIn(context)).filter(({ service }) => service !== group.id);
+  const mounts = facts.stored.size + facts.kept.length > 0 ? [] : writableMounts(plan, roleOf);
+  if (mounts.length === 0) return [];
+  const all = await sharedVolumesIn(context);
+  const volumes = all.filter(({ service }) => service !== group.id);
+  // `facts.volumes` also has the detached ones, on which no service starts.
+  const empty = mounts.filter(
+    ({ name }) => !all.some((it) => it.service === group.id && it.path === name),
+  );
   const groups = volumes.flatMap(({ service, shared_by }) =>
     empty.some(({ id }) => shared_by?.includes(`${service}/${id}`)) ? service : [],
   );
@@ -68,11 +73,11 @@ export async function earlierProjects(
   return [...new Set(warnings)];
 }
 
-function emptyMounts(
+function writableMounts(
   { facts, services, group }: Plan,
   roleOf: (id: string) => string | undefined,
 ): readonly Empty[] {
-  const filled = [...facts.volumes, ...facts.takeovers.map(({ name }) => name)];
+  const filled = facts.takeovers.map(({ name }) => name);
   return [...services].flatMap(([name, { definition }]) =>
     (definition.container?.volumes ?? []).flatMap(({ shared, containerPath, mode }): Empty[] => {
       if (!shared?.name || mode !== "RW" || filled.includes(shared.name)) return [];
