@@ -143,7 +143,7 @@ export class VolumeTransfers {
     if (path === undefined) {
       makeDirectory(data, 0o755);
       const removed = removesFolder
-        ? moveOut({ volume: own, names }, join(data, "old"))
+        ? moveOut({ volume: own, names }, scratch)
         : replaceVolume(workDirectory, volume, data);
       return removed.ok ? ok({ has_rest: false }) : removed;
     }

@@ -5,10 +5,12 @@
 
 import { closeSync, readdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
+import { isWithin } from "../../worker/std/paths.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { findBeneath, openBeneath } from "../containerizer/cgroups/space/beneath.ts";
 import { errnoOf, makeDirectory } from "../containerizer/host/files.ts";
 import { runProgram } from "../containerizer/host/programs.ts";
+import { readRecord, writeRecord } from "../containerizer/images/sent-record.ts";
 
 /** The agent's notes on the project files that it has written to a volume. */
 const NOTES = /^\.rimrock-(?:sent|replaced)/;
@@ -35,15 +37,40 @@ export async function linkFiles(
   const based = base === undefined ? ok(makeDirectory(data, 0o755)) : await link(base, data);
   const linked = based.ok ? await link(from, part) : based;
   if (!linked.ok) return linked;
-  const removed = moveOut({ volume: data, names }, join(scratch, "old"));
-  return removed.ok ? inParent({ volume: data, names }, (path) => renameSync(part, path)) : removed;
+  const target = { volume: data, names };
+  const removed = moveOut(target, scratch);
+  if (!removed.ok) return removed;
+  return inParent(target, (path) => {
+    renameSync(part, path);
+    replaceSent(target, source, scratch);
+  });
 }
 
 /** Succeeds if the part is missing. Tasks may be using the rest of the volume. */
-export function moveOut(part: Part, to: string): Result<void, string> {
+export function moveOut(part: Part, scratch: string): Result<void, string> {
   const found = findBeneath(part.volume, part.names);
   if (!found.ok && found.error === "ENOENT") return ok(undefined);
-  return inParent(part, (path) => renameSync(path, to));
+  return inParent(part, (path) => {
+    replaceSent(part, undefined, scratch);
+    renameSync(path, join(scratch, "old"));
+  });
+}
+
+/**
+ * The record of sent files follows the files. Otherwise, the next update would take each edit for
+ * a conflict, and a missing file for one that a container has deleted.
+ */
+function replaceSent(target: Part, source: Part | undefined, scratch: string): void {
+  const [to, from] = [target.names.join("/"), source?.names.join("/")];
+  const { sent, versions } = readRecord(target.volume);
+  const taken = source && from ? [...readRecord(source.volume).sent] : [];
+  if (sent.size + taken.length === 0) return;
+  for (const path of sent.keys()) if (isWithin(path, to)) sent.delete(path);
+  for (const [path, entry] of taken)
+    if (from && isWithin(path, from)) sent.set(to + path.slice(from.length), entry);
+  // Any definition may update the folder, and none seeds it.
+  versions.set(to, "");
+  writeRecord(target.volume, scratch, { sent, versions });
 }
 
 /** Whether the volume has anything beside the part and the folders that lead to it. */

@@ -21,31 +21,27 @@ import {
   lstatSync,
   mkdirSync,
   readdirSync,
-  readFileSync,
   readlinkSync,
   renameSync,
   rmdirSync,
   type Stats,
   unlinkSync,
-  writeFileSync,
 } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join, posix } from "node:path";
-import { type Content, SENT_RECORD } from "../../../worker/protocol/project-files.ts";
+import type { Content } from "../../../worker/protocol/project-files.ts";
 import { isWithin } from "../../../worker/std/paths.ts";
 import { namesOf, openBeneath } from "../cgroups/space/beneath.ts";
 import type { Account } from "../containerizer.ts";
-import { objectOf, parseJson } from "../docker/json.ts";
 import { errnoOf, ignoreErrors, isEmptyDirectory } from "../host/files.ts";
 import { parentOf } from "./file-kinds.ts";
 import {
   type ArchivedEntry,
   digestOfFile,
-  INDEX_BYTES_MAX,
-  PATH_MAX,
   type ProjectArchive,
   sortedByName,
 } from "./project-archive.ts";
+import { readRecord, type Sent, writeRecord } from "./sent-record.ts";
 import { type NewFile, type Pause, pauses, stageFiles } from "./stage-files.ts";
 
 const FILE_BYTES_MAX = 1024 ** 3;
@@ -77,8 +73,6 @@ export interface Outcome {
   readonly skipped?: readonly string[] | undefined;
 }
 
-/** Records up to format 13 lack `kind`. */
-type Sent = Pick<ArchivedEntry, "content" | "mode" | "isIgnored"> & { kind?: "INPUT" | "DATA" };
 /** "other": a special file, or something in the way of the path. */
 type Found = Content | "other" | undefined;
 /** `path` is in the volume. */
@@ -130,9 +124,7 @@ export async function updateFiles(archive: ProjectArchive, update: Update): Prom
       if (local !== null && isDue(path) && !generated.has(path))
         sent.set(path, { content: local, mode, isIgnored, kind: "INPUT" });
     if (isDue(subPath)) versions.set(subPath, version);
-    const record = { sent: Object.fromEntries(sent), versions: Object.fromEntries(versions) };
-    writeFileSync(join(work, SENT_RECORD), JSON.stringify(record), { mode: 0o600, flush: true });
-    renameSync(join(work, SENT_RECORD), join(volume, SENT_RECORD));
+    writeRecord(volume, work, { sent, versions });
     // No plan has named these: an older command's data, or a seed that an empty volume is denied.
     const isUnannounced = archive.isOlder || (update.isSeeded && scopes.size === 0);
     const skipped = [...generated, ...(isUnannounced ? unwrittenData(wanted, sent) : [])];
@@ -351,29 +343,4 @@ function at<Value>(
   } finally {
     closeSync(parent);
   }
-}
-
-/** A service that mounts the whole volume could have written anything here. */
-function readRecord(volume: string): { sent: Map<string, Sent>; versions: Map<string, string> } {
-  let text = "{}";
-  if (lstatSync(join(volume, SENT_RECORD), { throwIfNoEntry: false })) {
-    const file = openBeneath(volume, [SENT_RECORD]);
-    const stat = fstatSync(file);
-    try {
-      if (stat.isFile() && stat.size <= INDEX_BYTES_MAX) text = readFileSync(file, "utf8");
-    } finally {
-      closeSync(file);
-    }
-  }
-  const entriesOf = <Value>(object: unknown): [string, Value][] =>
-    // The values are only compared, so a wrong shape is at worst a conflict.
-    Object.entries(objectOf(object) as Record<string, Value>).filter(
-      ([path, value]) =>
-        value !== null &&
-        path !== "" &&
-        path.length <= PATH_MAX &&
-        namesOf(path)?.join("/") === path,
-    );
-  const { sent, versions } = parseJson(text) ?? {};
-  return { sent: new Map(entriesOf(sent)), versions: new Map(entriesOf(versions)) };
 }
