@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { runDataModel } from "./user.ts";
 
-/** Runs the steps with time between them, and expects a running database, by default without problems. */
+/** Runs the steps with pauses, and expects a running database, by default without problems. */
 async function expectRecovery(kind, stepsOf, verdict = /Nothing needs attention/): Promise<string> {
   const trace = await runDataModel(1, async (user) => {
     user.kind = kind;
