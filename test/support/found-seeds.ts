@@ -32,6 +32,11 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 600009, bug: "an instance waited forever for an agent whose FAILURE was lost" },
     { seed: 600027, bug: "the checker did not count a deleted job's task as an earlier run" },
   ],
+  "test/simulator/data/compose/compose.slow.test.ts": [
+    { seed: 1, bug: "after a folder was renamed, each edit in it was a conflict" },
+    { seed: 7, bug: "a detached volume kept a renamed project's plan from naming its data" },
+    { seed: 16, bug: "deleting the last configuration file of a folder had no effect" },
+  ],
   "test/simulator/data/data.slow.test.ts": [
     { seed: 8, bug: "a restore did not warn of a machine that became unreachable meanwhile" },
     { seed: 57, bug: "after an import, a launch reused the ID of a task on another agent" },

@@ -1,7 +1,7 @@
 /** A machine with the production agent core. A volume's content is a list of record numbers. */
 import { volumeState } from "../../../agent/core/operations.ts";
 import { type LinkServer, MemoryAgent } from "../../../agent/testing/hosts/agent.ts";
-import type { StartProgram } from "../../../agent/testing/hosts/programs.ts";
+import type { Programs } from "../../../agent/testing/hosts/programs.ts";
 import type { DataWorld } from "./world.ts";
 
 const resources = [
@@ -14,13 +14,14 @@ export class Host extends MemoryAgent {
   readonly established = new Set<string>();
   readonly #world: DataWorld;
 
-  constructor(world: DataWorld, name: string, link: () => LinkServer, task: StartProgram) {
+  constructor(world: DataWorld, name: string, link: () => LinkServer, programs: Partial<Programs>) {
     const controlPlane = {
       serve: new Proxy({}, { get: (_, verb) => link().serve[verb] }),
       acceptSocket: (path: string) => link().acceptSocket(path),
     };
     const info = { hostname: name, port: 5051, resources };
-    super(world, { name, info, controlPlane, link: "auto", programs: { task } });
+    const facts = { limits: { networks: [{ name: "rimrock-private", tunnels: true }] } };
+    super(world, { name, info, controlPlane, link: "auto", programs, facts });
     this.#world = world;
   }
 

@@ -64,7 +64,14 @@ export class Server {
     keyboard.type(input);
     keyboard.end();
     const { clock, random } = this.#world.timing;
-    const after = (ms, action) => clock.after(ms, () => isKilled || action());
+    // A command may import its code first, which takes real time.
+    let loaded = (): void => {};
+    const loading = new Promise<void>((resolve) => (loaded = resolve));
+    void this.#world.real(() => loading);
+    const after = (ms, action) => {
+      loaded();
+      return clock.after(ms, () => isKilled || action());
+    };
     const send = async (request: Request) => {
       await new Promise<void>((resolve) => after(this.#world.delayMs("cli"), resolve));
       return await this.#edge.fetch(request);
@@ -79,7 +86,9 @@ export class Server {
         timing: { random, clock: { ...clock, after } },
         onReaderGone: () => {},
         onInterrupt: () => () => {},
-      }).then(resolve, reject);
+      })
+        .finally(loaded)
+        .then(resolve, reject);
     });
     isKilled = true;
     return { code, text };

@@ -1,40 +1,22 @@
 /** A server, three machines, the programs that run on them, and their faults. */
 import { Backups } from "./backups.ts";
 import { Host } from "./host.ts";
-import { Oracle } from "./oracle.ts";
+import { Oracle, type Writer } from "./oracle.ts";
 import { Server } from "./server.ts";
 import type { DataWorld } from "./world.ts";
 
 /** Shorter and longer than the 75 s after which an agent is unreachable. */
 const OUTAGES_MS = [2_000, 30_000, 120_000, 600_000];
 
-export class Site {
+export abstract class Machines {
   readonly hosts: Host[] = [];
   readonly world: DataWorld;
-  readonly oracle: Oracle;
-  readonly backups: Backups;
   server: Server;
-  /** How long a writer may take to obey SIGTERM. */
-  stopTimesMs = [10, 2_500];
+  abstract readonly oracle: { readonly writers: Iterable<Pick<Writer, "host" | "crash">> };
 
   constructor(world: DataWorld) {
     this.world = world;
-    this.oracle = new Oracle(world, this.hosts);
-    this.backups = new Backups(world);
     this.server = new Server(world, this.hosts);
-    for (const name of ["n1", "n2", "n3"]) {
-      const start = (task, exit) =>
-        task.rimrock_terms?.backup
-          ? this.#startBackup(host, task.rimrock_terms.backup, exit)
-          : this.#startWriter(host, task, exit);
-      const host = new Host(world, name, () => this.server.link, start);
-      this.hosts.push(host);
-    }
-    const write = (): void => {
-      for (const writer of this.oracle.writers) this.oracle.append(writer);
-      world.clock.after(10_000, write);
-    };
-    write();
   }
 
   /** Prefers the machines that have writers. */
@@ -62,6 +44,32 @@ export class Site {
       if (!host.state) host.restart("boots", this.world.between("boot", 0, 20_000));
     }
     await this.world.sleep(150_000);
+  }
+}
+
+export class Site extends Machines {
+  readonly oracle: Oracle;
+  readonly backups: Backups;
+  /** How long a writer may take to obey SIGTERM. */
+  stopTimesMs = [10, 2_500];
+
+  constructor(world: DataWorld) {
+    super(world);
+    this.oracle = new Oracle(world, this.hosts);
+    this.backups = new Backups(world);
+    for (const name of ["n1", "n2", "n3"]) {
+      const start = (task, exit) =>
+        task.rimrock_terms?.backup
+          ? this.#startBackup(host, task.rimrock_terms.backup, exit)
+          : this.#startWriter(host, task, exit);
+      const host = new Host(world, name, () => this.server.link, { task: start });
+      this.hosts.push(host);
+    }
+    const write = (): void => {
+      for (const writer of this.oracle.writers) this.oracle.append(writer);
+      world.clock.after(10_000, write);
+    };
+    write();
   }
 
   /** The agents reach the new server once it has the export. */

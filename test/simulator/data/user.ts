@@ -15,20 +15,12 @@ const WEIGHTS = {
   ...{ restore: 3, deleteOldCopy: 1, export: 2, import: 3, fault: 4, toggleDumps: 1, check: 1 },
 };
 
-/** Returns the trace. A failure has the seed and the trace in its message. */
-export async function runDataModel(
+export function runDataModel(
   seed: number,
   script = (user: User) => user.work(),
 ): Promise<readonly string[]> {
   const world = new DataWorld(seed);
-  try {
-    await world.run(() => script(new User(new Site(world))));
-    return world.lines;
-  } catch (cause) {
-    throw new Error(`seed ${seed}: ${cause.message ?? cause}\n${world.lines.join("\n")}`, {
-      cause,
-    });
-  }
+  return world.traceOf(seed, () => script(new User(new Site(world))));
 }
 
 class User {

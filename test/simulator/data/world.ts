@@ -34,6 +34,11 @@ export class DataWorld extends Environment {
     return new Promise((resolve) => this.clock.after(ms, resolve));
   }
 
+  /** Time stands still during `work`, which must not wait for other real work. */
+  real<Value>(work: () => Promise<Value>): Promise<Value> {
+    return new Promise((...settle) => this.#realWork.push(() => work().then(...settle)));
+  }
+
   /** Lets time pass until `main` has ended. */
   async run(main: () => Promise<void>): Promise<void> {
     const { clock } = this;
@@ -61,6 +66,15 @@ export class DataWorld extends Environment {
     }
   }
 
+  /** Returns the trace. A failure has the seed and the trace in its message. */
+  async traceOf(seed: number, main: () => Promise<void>): Promise<readonly string[]> {
+    await this.run(main).catch((cause) => {
+      const message = `seed ${seed}: ${cause.message ?? cause}\n${this.lines.join("\n")}`;
+      throw new Error(message, { cause });
+    });
+    return this.lines;
+  }
+
   /** WebCrypto and gzip run in other threads, whose speed must not change the order of events. */
   #captureRealWork(): () => void {
     const { DecompressionStream } = globalThis;
@@ -71,8 +85,7 @@ export class DataWorld extends Environment {
     };
     for (const name of CRYPTO_METHODS) {
       const real = crypto.subtle[name].bind(crypto.subtle);
-      crypto.subtle[name] = (...args) =>
-        new Promise((...settle) => this.#realWork.push(() => real(...args).then(...settle)));
+      crypto.subtle[name] = (...args) => this.real(() => real(...args));
     }
     return () => {
       globalThis.DecompressionStream = DecompressionStream;

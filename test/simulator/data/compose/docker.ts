@@ -1,0 +1,57 @@
+/** Stands in for `docker` and the registry, since starting a program takes longer than a seed. */
+import childProcess from "node:child_process";
+import { readFileSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
+import { basename, dirname, resolve } from "node:path";
+import { Registry } from "../../../../agent/containerizer/images/registry.ts";
+import { ok } from "../../../../worker/std/result.ts";
+
+/** `newest` numbers the image that every tag points to. The result ends the imitation. */
+export function imitateDocker(newest: () => number): () => void {
+  const { spawn, spawnSync } = childProcess;
+  const { manifest, config } = Registry.prototype;
+  Object.assign(childProcess, {
+    // The daemon is absent, so there are no local images.
+    spawn(program, ...rest) {
+      if (program === "docker") throw new Error("no daemon");
+      return spawn(program, ...rest);
+    },
+    spawnSync: (program, words, options) =>
+      program === "docker"
+        ? { status: 0, stdout: composeConfig(words) }
+        : spawnSync(program, words, options),
+  });
+  Object.assign(Registry.prototype, {
+    async manifest(version: string) {
+      const digest = version.includes(":") ? version : `sha256:${`${newest()}`.padStart(64, "0")}`;
+      return ok({ digest, content: JSON.stringify({ config: { digest, size: 1 }, layers: [] }) });
+    },
+    config: async () => ok('{"os": "linux", "architecture": "amd64", "rootfs": {"diff_ids": []}}'),
+  });
+  syncBuiltinESMExports();
+  return () => {
+    Object.assign(childProcess, { spawn, spawnSync });
+    Object.assign(Registry.prototype, { manifest, config });
+    syncBuiltinESMExports();
+  };
+}
+
+/** For a file in JSON whose mounts have the short form. */
+function composeConfig(words: readonly string[]): string {
+  if (words.includes("--help")) return "--environment";
+  const file = words[words.indexOf("-f") + 1];
+  const { name = basename(dirname(file)), services } = JSON.parse(readFileSync(file, "utf8"));
+  if (words.includes("--services")) return Object.keys(services).join("\n");
+  const volumes = {};
+  const mountOf = (text: string) => {
+    const [source, target] = text.split(":");
+    const path = words.includes("--no-path-resolution") ? source : resolve(dirname(file), source);
+    if (source.startsWith(".")) return { type: "bind", source: path, target };
+    volumes[source] = { name: `${name}_${source}` };
+    return { type: "volume", source, target };
+  };
+  for (const it of Object.values(services))
+    Object.assign(it, { volumes: it.volumes.map(mountOf), networks: { default: null } });
+  const networks = { default: { name: `${name}_default` } };
+  return JSON.stringify({ name, services, volumes, networks });
+}

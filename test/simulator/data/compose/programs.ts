@@ -1,0 +1,57 @@
+/** The project's three programs, which write the same files on a laptop as in the cluster. */
+import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { dirname, join, relative } from "node:path";
+
+export const PROGRAMS = {
+  /** Has SQLite, uploads and its configuration in one folder. */
+  app: { image: "notes:1", target: "/data" },
+  /** Its replicas share their uploads. */
+  web: { image: "gallery:1", target: "/srv/uploads" },
+  db: { image: "postgres:latest", target: "/var/lib/postgresql/data" },
+};
+export type Program = keyof typeof PROGRAMS;
+export const CONFIG_FILES = ["app.ini", "config.json", "conf.d/site.conf", "conf.d/mail.yaml"];
+
+/** The content of each file, by its path. */
+export type Files = Record<string, string>;
+
+export function append(folder: string, path: string, text: string): void {
+  mkdirSync(dirname(join(folder, path)), { recursive: true });
+  appendFileSync(join(folder, path), text);
+}
+
+/** `record` is one word. `choice` decides which files get it. */
+export function write(program: Program, folder: string, record: string, choice: number): void {
+  const paths = {
+    app: ["app.db-wal", ["app.db-wal", "notes.json", `uploads/${record}.jpg`][choice % 3]],
+    web: [`${record}.${["png", "html", "yaml"][choice % 3]}`],
+    db: ["base/1", "postgresql.auto.conf"],
+  }[program];
+  const mark = { app: "app.db", db: "PG_VERSION" }[program];
+  if (mark) append(folder, mark, "");
+  for (const path of paths) append(folder, path, `${record}\n`);
+}
+
+/** SQLite changes its main file only now, when it is closed. */
+export function checkpoint(folder: string): void {
+  append(folder, "app.db", readFileSync(join(folder, "app.db-wal"), "utf8"));
+  rmSync(join(folder, "app.db-wal"));
+}
+
+export function readFolder(folder: string): { config: Files; data: Files } {
+  const found = { config: {}, data: {} };
+  const all = existsSync(folder) && readdirSync(folder, { recursive: true, withFileTypes: true });
+  for (const it of all || []) {
+    const path = relative(folder, join(it.parentPath, it.name));
+    if (!it.isFile() || /^\.rimrock|\.gitkeep$/.test(path)) continue;
+    const kind = CONFIG_FILES.includes(path) ? "config" : "data";
+    found[kind][path] = readFileSync(join(folder, path), "utf8");
+  }
+  return found;
+}
+
+export function recordsIn(folder: string): string[] {
+  return Object.entries(readFolder(folder).data).flatMap(([path, text]) =>
+    (text.match(/\S+/g) ?? []).map((record) => `${record} in ${path}`),
+  );
+}
