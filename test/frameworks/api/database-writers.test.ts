@@ -1,5 +1,6 @@
 /** A well-known database has one writer on its volume, by whichever route its count changes. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { DATABASE_IMAGE } from "../../../worker/protocol/services/databases.ts";
 import { IMAGE_LABEL } from "../../../worker/protocol/services/volumes.ts";
 import { openProject } from "./project.ts";
 import { app } from "./shell.ts";
@@ -94,4 +95,77 @@ test.each([
   expect(said(await it.deploy({ id: "/shop", apps }, "--plan")).includes("also written")).toBe(
     warns,
   );
+});
+
+const PG = { ...DATA, containerPath: "/var/lib/postgresql/data" };
+
+test.each([
+  "timescale/timescaledb-ha:pg16",
+  "mysql/mysql-server",
+  "percona:8",
+  "mongodb/mongodb-community-server",
+  "tensorchord/pgvecto-rs",
+  "influxdb:2",
+])("%s is a database", async (image) => {
+  const it = await openProject();
+  expect((await it.deploy(service(image, { instances: 2 }))).err).toContain(REJECTED);
+});
+
+test("an image of any name is a database if it writes to PostgreSQL's directory", async () => {
+  const it = await openProject();
+  expect((await it.deploy(service("built", { instances: 2 }, PG))).err).toContain(REJECTED);
+  const env = { PGDATA: "/data/pg" };
+  expect((await it.deploy(service("built", { instances: 2, env }))).err).toContain(REJECTED);
+});
+
+test.each([
+  [REJECTED, "/var/lib/postgresql/data"],
+  [REJECTED, "/var/lib"],
+  ["Create", "/dumps"],
+])("a database with a volume of its own gets '%s' for sharing %s", async (text, containerPath) => {
+  const it = await openProject();
+  const two = service("postgres", { instances: 2 }, { ...DATA, containerPath });
+  two.container.volumes.push({ containerPath: "own", mode: "RW", persistent: { size: 10 } });
+  expect(said(await it.deploy(two, "--plan"))).toContain(text);
+});
+
+test("a database on a host path stops before its successor starts", async () => {
+  const it = await openProject();
+  const volume = { containerPath: "/data", mode: "RW", hostPath: "/srv/pg" };
+  await it.deploy(service("postgres", {}, volume), "--wait");
+  const counts = [];
+  const { onLaunch } = it.cluster;
+  it.cluster.onLaunch = (task) => {
+    onLaunch(task);
+    counts.push(it.cluster.tasks().length);
+  };
+  await it.run("restart /shop/db --wait");
+  expect(counts).toEqual([1]);
+});
+
+async function storedWithThreeWriters() {
+  const it = await openProject();
+  // An earlier release did not have the rule.
+  const rule = vi.spyOn(DATABASE_IMAGE, "test").mockReturnValue(false);
+  await it.deploy(service("mongo", { instances: 3 }), "--wait");
+  rule.mockRestore();
+  return it;
+}
+
+test("a stored database with several writers starts again after a stop", async () => {
+  const it = await storedWithThreeWriters();
+  await it.run("stop /shop/db --wait");
+  expect((await it.run("scale /shop/db 4")).err).toContain(REJECTED);
+  expect(await it.run("start /shop/db --wait")).toMatchObject({ code: 0 });
+  expect(it.running()).toHaveLength(3);
+});
+
+test("neither a cancellation nor a rollback brings several writers back", async () => {
+  const it = await storedWithThreeWriters();
+  const { version } = await it.get("db");
+  await it.deploy(service("mongo:8", { instances: 1, rimrock: { proofSeconds: 300 } }), "-y");
+  expect((await it.run("cancel /shop/db -y")).err).toContain(REJECTED);
+  await it.cluster.advance(400_000);
+  expect((await it.run(`rollback /shop/db --to ${version} -y`)).err).toContain(REJECTED);
+  expect(it.running()).toHaveLength(1);
 });

@@ -1,3 +1,16 @@
 /** Well-known images whose files are damaged if two copies run on them at once. */
 export const DATABASE_IMAGE =
-  /(?:^|\/)(?:postgres(?:ql)?|postgis|pgvector|timescaledb|mysql|mariadb|mongo(?:db)?|mssql\/server|clickhouse-server|(?:elastic|open)search|minio)(?:[:@]|$)/;
+  /(?:^|\/)(?:postgres(?:ql)?|postgis|pgvector|pgvecto-rs|timescaledb(?:-ha)?|mysql(?:-server)?|percona(?:-server)?|mariadb|mongo(?:db(?:-(?:community|enterprise)-server)?)?|influxdb|mssql\/server|clickhouse-server|(?:elastic|open)search|minio)(?:[:@]|$)/;
+
+/** Whatever its name, an image that writes to a volume at one of these paths is a database. */
+export const DATABASE_MOUNT = /^\/var\/lib\/(?:postgresql(?:\/data)?|mysql)\/?$/;
+
+/** Where the well-known images keep their data. */
+export const DATA_DIRECTORIES = [
+  ...["postgresql", "mysql", "clickhouse", "influxdb", "influxdb2"].map((it) => `/var/lib/${it}`),
+  ...["elasticsearch", "opensearch"].map((it) => `/usr/share/${it}/data`),
+  "/bitnami",
+  "/data/db",
+  "/home/postgres/pgdata",
+  "/var/opt/mssql",
+];

@@ -1,14 +1,14 @@
 /** The limits that a definition sets on where its instances run, and on how many run at once. */
 
-import { DATABASE_IMAGE } from "../../../../protocol/services/databases.ts";
+import { DATABASE_IMAGE, DATABASE_MOUNT } from "../../../../protocol/services/databases.ts";
 import {
   isPod,
   isResident,
   type RunSpec,
   schedulingOf,
-  sharedVolumesOf,
 } from "../../../../protocol/services/run-spec.ts";
 import { IMAGE_LABEL } from "../../../../protocol/services/volumes.ts";
+import { type Mount, mountsOf } from "../../model/mounts.ts";
 import { mostInstancesOf } from "../../model/pool.ts";
 
 /** Whether its instances stay on their agents. An update then stops each before it starts it. */
@@ -56,15 +56,17 @@ export function rollingBounds(
 /** A second copy would open the same files, so no `upgradeStrategy` may start one. */
 function isSharedDatabase(spec: RunSpec): boolean {
   return (
-    sharedVolumesOf(spec).some(({ mode }) => mode !== "RO") &&
+    mountsOf(spec).some(({ isWritable }) => isWritable) &&
     mostInstancesOf(spec) <= 1 &&
     isDatabase(spec)
   );
 }
 
-/** Whether it runs the image of a well-known database. */
+/** Whether it runs the image of a well-known database, or one that was built on it. */
 export function isDatabase(spec: RunSpec): boolean {
   if (isPod(spec)) return false;
+  const isData = ({ path, isWritable }: Mount) => isWritable && DATABASE_MOUNT.test(path);
+  if (spec.container?.docker && (spec.env.PGDATA || mountsOf(spec).some(isData))) return true;
   // An uploaded image is stored under its digest, and only this label has its name.
   const [, name = ""] = /"name":"([^"]*)"/.exec(spec.labels[IMAGE_LABEL] ?? "") ?? [];
   return [spec.container?.docker?.image ?? "", name].some((it) => DATABASE_IMAGE.test(it));

@@ -1,11 +1,14 @@
 /** Which services may mount a shared volume together. */
 
 import { type Identity, isTenant } from "../../../../api/identity.ts";
+import { DATA_DIRECTORIES } from "../../../../protocol/services/databases.ts";
 import {
+  isPod,
   isResident,
   type RunSpec,
   sharedVolumesOf,
 } from "../../../../protocol/services/run-spec.ts";
+import { isWithin } from "../../../../std/paths.ts";
 import { mayChange } from "../../../core/rights.ts";
 import { parentOf, ROOT } from "../../model/ids.ts";
 import { type Mount, mountLabel, mountsOf } from "../../model/mounts.ts";
@@ -102,12 +105,11 @@ export function secondWriterRefusal(state: State, change: TreeChange): string | 
 /** A database's lock file does not work across containers. Existing writers may stay. */
 export function databaseRefusal(state: State, specs: readonly RunSpec[]): string | undefined {
   for (const spec of specs.filter(isDatabase)) {
-    const stored = state.services.get(spec.id)?.spec;
-    // With volumes of its own, it uses the others for dumps and the like.
-    const mounts = isResident(spec) ? [] : jointMounts(spec).filter((it) => !SETUP.test(it.path));
+    const { spec: stored, stoppedCount = 0 } = state.services.get(spec.id) ?? {};
+    const mounts = jointMounts(spec).filter(({ path }) => mayHoldDatabase(spec, path));
     const allowed = (mount: Mount): number =>
       stored && isDatabase(stored) && jointMounts(stored).some(({ key }) => key === mount.key)
-        ? mostInstancesOf(stored)
+        ? mostInstancesOf(stored) || stoppedCount * (stored.rimrock.pool?.max ?? 1)
         : 0;
     const mount = mounts.find((it) => mostInstancesOf(spec) > Math.max(1, allowed(it)));
     if (mount)
@@ -117,6 +119,14 @@ export function databaseRefusal(state: State, specs: readonly RunSpec[]): string
       );
   }
   return undefined;
+}
+
+/** With volumes of its own, a database uses mounts outside its data for dumps and the like. */
+function mayHoldDatabase(spec: RunSpec, path: string): boolean {
+  if (!isResident(spec)) return !SETUP.test(path);
+  const chosen = isPod(spec) ? undefined : spec.env.PGDATA;
+  const directories = typeof chosen === "string" ? [chosen] : DATA_DIRECTORIES;
+  return directories.some((it) => isWithin(path, it) || isWithin(it, path));
 }
 
 /** The writable mounts in which several instances of the service would have the same files. */
@@ -145,7 +155,7 @@ function namesIn(spec: RunSpec): readonly string[] {
 }
 
 /** A deployment in progress may still roll back. */
-function possibleSpecs(state: State, { id, spec }: Definition): readonly RunSpec[] {
+export function possibleSpecs(state: State, { id, spec }: Definition): readonly RunSpec[] {
   const proved = lockOf(state, id) && state.targets.get(id)?.provedVersion;
   return proved ? [spec, definitionAt(state, id, proved).spec] : [spec];
 }
