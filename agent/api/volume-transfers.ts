@@ -112,9 +112,10 @@ export class VolumeTransfers {
   async #linkIn(
     scratch: string,
     role: string,
-    { id, from_role = role, from_id, base_id, from_folder = "", to_folder = "" }: link.VolumeLink,
+    asked: link.VolumeLink,
     signal: AbortSignal,
   ): Promise<Result<Linked, string>> {
+    const { id, from_role = role, from_id, base_id, from_folder = "", to_folder = "" } = asked;
     const { workDirectory, stateOf, log } = this.#facts;
     const [from, names] = [namesOf(from_folder), namesOf(to_folder)];
     if (!from || !names) return err("a folder must be a relative path inside its volume");
@@ -124,14 +125,14 @@ export class VolumeTransfers {
       ...(from_id && base_id ? [{ role, persistenceId: base_id }] : []),
     ];
     const removesFolder = !from_id && names.length > 0;
-    const obstacle = (): string | undefined => {
+    const whyUnavailable = (): string | undefined => {
       const isReady = (it: VolumeName) =>
-        stateOf(it) === "IDLE" || (removesFolder && stateOf(it) === "IN_USE");
+        stateOf(it) === "IDLE" || ((removesFolder || asked.is_probe) && stateOf(it) === "IN_USE");
       const busy = [volume, ...inputs].find((it) => !isReady(it));
       if (busy && stateOf(busy) === "RECOVERING") return "the agent is still starting";
       return busy && `the volume '${busy.persistenceId}' is in use, or is not on this agent`;
     };
-    const early = obstacle();
+    const early = whyUnavailable();
     if (early) return err(early);
     const folders: string[] = [];
     for (const it of [volume, ...inputs]) {
@@ -140,26 +141,30 @@ export class VolumeTransfers {
       folders.push(folder.value);
     }
     const [[own = "", path, base], data] = [folders, join(scratch, "data")];
-    if (path === undefined) {
+    const found = findBeneath(path ?? own, from);
+    // A volume that is cut down to a folder that it lacks ends up empty.
+    const keepsNothing = from_id === id && !found.ok && found.error === "ENOENT";
+    if (path === undefined || keepsNothing) {
+      if (asked.is_probe) return ok({ has_rest: false });
       makeDirectory(data, 0o755);
       const removed = removesFolder
         ? moveOut({ volume: own, names }, scratch)
         : replaceVolume(workDirectory, volume, data);
       return removed.ok ? ok({ has_rest: false }) : removed;
     }
-    const found = findBeneath(path, from);
     if (!found.ok) return err(`the volume has no folder '${from_folder}' (${found.error})`);
     if (!found.value.isFolder && names.length === 0)
       return err(`'${from_folder}' is a file, so it cannot become a whole volume`);
     const source = { volume: path, names: from };
     const has_rest = hasRest(source);
+    if (asked.is_probe) return ok({ has_rest });
     const linked = await linkFiles(source, { scratch, base, names }, signal);
     const synced = linked.ok
       ? await runProgram(["sync", "-f", scratch], { directory: scratch })
       : linked;
     if (!synced.ok) return synced;
     // Nothing is awaited from here on, so no task can start between the check and the swap.
-    const late = signal.aborted ? "the caller has left" : obstacle();
+    const late = signal.aborted ? "the request was canceled" : whyUnavailable();
     const replaced = late ? err(late) : replaceVolume(workDirectory, volume, data);
     if (!replaced.ok) return replaced;
     log(`linked the files of volume ${from_id} into volume ${id}`);

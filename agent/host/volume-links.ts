@@ -64,7 +64,7 @@ function replaceSent(target: Part, source: Part | undefined, scratch: string): v
   const [to, from] = [target.names.join("/"), source?.names.join("/")];
   const { sent, versions } = readRecord(target.volume);
   const taken = source && from ? [...readRecord(source.volume).sent] : [];
-  if (sent.size + taken.length === 0) return;
+  if (!source && sent.size === 0) return;
   for (const path of sent.keys()) if (isWithin(path, to)) sent.delete(path);
   for (const [path, entry] of taken)
     if (from && isWithin(path, from)) sent.set(to + path.slice(from.length), entry);

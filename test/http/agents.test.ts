@@ -227,3 +227,14 @@ test("a port forward asks for the right to exec, and names an agent that is too 
   const foreign = { "Sec-Fetch-Site": "cross-site", Origin: "https://other.example" };
   expect((await post("/agent/a-S0/port-forward", start, foreign)).status).toBe(403);
 });
+
+test("a rename's probe names an agent that is too old to link volumes", async () => {
+  const volume = { id: "k#data", role: "web", agent_id: "a-S0", hostname: "node1" };
+  const framework = { request: async () => Response.json(volume) };
+  const admit = async () => ({ ok: true, value: anonymous }) as const;
+  // Such an agent ignores `link`, and looks for a volume without an ID.
+  const call = async () => new Response("", { status: 404 });
+  const { post } = edge({ master: { relayOf, admit }, relay: { call }, framework });
+  const [, text] = await outcome(post("/volumes/link?id=new&from=old&probe=true", ""));
+  expect(text).toMatch(/node1.* is too old to rename volumes. Run: rimrock agent upgrade/);
+});

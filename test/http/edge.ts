@@ -16,6 +16,7 @@ export interface Edge {
 interface Answers {
   readonly master?: Partial<MasterPort>;
   readonly relay?: Partial<RelayPort>;
+  readonly framework?: Partial<ReturnType<Cluster["framework"]>>;
 }
 
 /** Methods that a test does not give must not be reached. */
@@ -26,7 +27,7 @@ export function edge(answers: Answers = {}): Edge {
   const cluster: Cluster = {
     master,
     relay: () => relay,
-    framework: (name) => noting(name, {}, asked),
+    framework: (name) => noting(name, answers.framework ?? {}, asked),
   };
   const app = openApp(cluster);
   const request = async (path: string, init?: RequestInit): Promise<Response> =>

@@ -67,7 +67,9 @@ export class Volumes extends RouteGroup {
    * The first step of `renameVolume`: creates the temporary volume with the new name. Fill it with
    * `link`, and attach it with the option `source`. With `plan`, this only checks the rename.
    */
-  startRename(rename: VolumeRename & { plan?: boolean } & CallOptions): Promise<RenamePlan> {
+  startRename(
+    rename: VolumeRename & { plan?: boolean; unlinked?: boolean } & CallOptions,
+  ): Promise<RenamePlan> {
     return this.routes.call("POST /volumes/rename", rename);
   }
 

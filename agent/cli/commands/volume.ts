@@ -80,8 +80,8 @@ const list = defineList({
       empty: (service ?? agent) ? "no volumes match the filters" : "there are no volumes",
     });
     // One with a reason is unreachable, incomplete or may have newer data.
-    const old = volumes.flatMap(({ state, why, name }) =>
-      state === "detached" && !why ? name : [],
+    const old = volumes.flatMap(({ stays_detached, why, name }) =>
+      stays_detached && !why ? name : [],
     );
     if (old.length > 0 && !context.json && !context.output)
       warn(
@@ -318,7 +318,8 @@ ${NAMING}`,
     const [old, { stopped }] = [done.replaced.map((it) => it.name).join(" "), done];
     const lines = [
       `Renamed ${id} to ${described(done.volume)}.`,
-      old && `The replaced volume is kept. To delete it, run: rimrock volume delete ${old}`,
+      old &&
+        `The files that this replaced are kept, detached. To delete them, run: rimrock volume delete ${old}`,
       stopped.length > 0 &&
         `Stopped ${stopped.join(", ")}. Now apply the definition with the new name.`,
     ];

@@ -166,6 +166,6 @@ test("neither a cancellation nor a rollback brings several writers back", async 
   await it.deploy(service("mongo:8", { instances: 1, rimrock: { proofSeconds: 300 } }), "-y");
   expect((await it.run("cancel /shop/db -y")).err).toContain(REJECTED);
   await it.cluster.advance(400_000);
-  expect((await it.run(`rollback /shop/db --to ${version} -y`)).err).toContain(REJECTED);
+  expect((await it.run(`rollback /shop/db --to ${version}`)).err).toContain(REJECTED);
   expect(it.running()).toHaveLength(1);
 });

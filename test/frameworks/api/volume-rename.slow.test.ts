@@ -1,5 +1,5 @@
 /** `rimrock volume rename` on a real agent, run as a plan prints it. */
-import { mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { Operator, renameVolume } from "../../../worker/sdk/index.ts";
@@ -14,15 +14,16 @@ import {
 } from "../../e2e/harness.ts";
 import { createCluster } from "../../e2e/shared-cluster.ts";
 
-let [operator, url] = [undefined, ""];
+let [operator, url, agent, flags] = [undefined, "", undefined, []];
 const work = newFolder();
 const cli = (...words) => rimrock(words, { env: { RIMROCK_MASTER: url } });
 
 beforeAll(async () => {
   ({ url } = await createCluster());
   operator = new Operator({ master: url });
-  const flags = ["--port", `${await freePort()}`, "--resources", "cpus:8;mem:4096;disk:2000"];
-  await says(startAgent(url, work, flags), /registered as/);
+  flags = ["--port", `${await freePort()}`, "--resources", "cpus:8;mem:4096;disk:2000"];
+  agent = startAgent(url, work, flags);
+  await says(agent, /registered as/);
 }, 120_000);
 afterAll(endEverything);
 
@@ -116,6 +117,88 @@ test("a folder changes its place, and a failed attempt changes nothing", async (
   expect(await list("/part")).toMatchObject([{ id: old.id }]);
   const { volume } = await rename("var/lib");
   expect(readFileSync(file(volume, "data/rows"), "utf8")).toBe("42");
+  // The folder counts as seeded, although no project has sent files to it.
+  expect(readFileSync(file(volume, ".rimrock-sent.json"), "utf8")).toContain('{"data":""}');
   await logOf(old).toBe("/part/db\n");
   expect(() => statSync(file(old, "var/lib"))).toThrow("ENOENT");
 }, 90_000);
+
+/** An operator whose calls of `link` first go to `before`. */
+function linking(before) {
+  const other = new Operator({ master: url });
+  const link = other.volumes.link.bind(other.volumes);
+  other.volumes.link = async (id, asked) => {
+    await before(asked);
+    return await link(id, asked);
+  };
+  return other;
+}
+
+test("a repeat only finishes the cleanup, and the replaced copy shares no file", async () => {
+  await deploy(db("/again/db", own("one"), own("two")));
+  await succeed(cli("service", "delete", "/again/db", "--keep-volumes", "--wait"));
+  const [one, two] = await list("/again/db");
+  await deploy(db("/again/pg", own("one"), own("two")));
+  const asked = { id: one.name, name: "one", service: "/again/pg" };
+  const dying = linking(({ from }) => from ?? Promise.reject(new Error("killed")));
+  await expect(renameVolume(dying, asked)).rejects.toThrow("killed");
+  for (const _ of [1, 2]) expect((await renameVolume(operator, asked)).replaced).toEqual([]);
+  expect(existsSync(file(one, "log"))).toBe(false);
+  const { volume, replaced } = await renameVolume(operator, { ...asked, id: two.id, name: "two" });
+  expect(await list("/again/db")).toEqual([]);
+  expect(replaced.map((it) => existsSync(file(it, "log")))).toEqual([false, true]);
+  const [first] = (await list("/again/pg")).filter((it) => it.instance_id === volume.instance_id);
+  await logOf(first).toMatch(/^\/again\/db\n/);
+}, 90_000);
+
+test("a folder takes its record of project files along, and the replaced copy keeps only its own", async () => {
+  await deploy(db("/sent/db", shared("old"), shared("new")));
+  await succeed(cli("service", "delete", "/sent/db", "--wait"));
+  const [next, old] = (await list("/sent")).sort((a, b) => a.path.localeCompare(b.path));
+  const write = (it, ...folders) => {
+    for (const folder of folders) mkdirSync(file(it, folder));
+    const sent = Object.fromEntries(folders.map((each) => [`${each}/${it.path}`, { mode: 1 }]));
+    const versions = Object.fromEntries(folders.map((each) => [each, "1"]));
+    writeFileSync(file(it, ".rimrock-sent.json"), JSON.stringify({ sent, versions }));
+  };
+  write(old, "a", "ab");
+  write(next, "b", "c");
+  const asked = { id: old.id, name: "new", from_folder: "a", to_folder: "b" };
+  const { volume } = await renameVolume(operator, asked);
+  expect(JSON.parse(readFileSync(file(volume, ".rimrock-sent.json"), "utf8"))).toEqual({
+    sent: { "b/old": { mode: 1 }, "c/new": { mode: 1 } },
+    versions: { b: "", c: "1" },
+  });
+  expect(["b", "c", "log"].filter((it) => existsSync(file(next, it)))).toEqual(["b"]);
+}, 90_000);
+
+test("a mistyped folder stops nothing, and a failed link starts the service again", async () => {
+  await deploy(db("/fail/db", shared("data")));
+  const { version } = await operator.services.get("/fail/db");
+  const asked = { id: "/fail/db", name: "rows" };
+  await expect(renameVolume(operator, { ...asked, from_folder: "x" })).rejects.toThrow("no folder");
+  expect(await operator.services.get("/fail/db")).toMatchObject({ version });
+  const failing = linking(({ probe }) => probe ?? Promise.reject(new Error("cp failed")));
+  await expect(renameVolume(failing, asked)).rejects.toThrow("cp failed");
+  await logOf((await list("/fail"))[0]).toBe("/fail/db\n/fail/db\n");
+}, 90_000);
+
+test("a rename during which the agent restarts loses nothing, and can be repeated", async () => {
+  await deploy(db("/crash/db", shared("data")));
+  const asked = { id: (await list("/crash"))[0].id, name: "rows" };
+  const crashing = linking(async ({ probe }) => {
+    if (probe) return;
+    agent.child.kill("SIGKILL");
+    await agent.ended;
+    agent = startAgent(url, work, flags);
+  });
+  // Whether the call waits for the new process depends on when the relay notices the crash.
+  await renameVolume(crashing, asked).catch(async () => {
+    await succeed(cli("service", "wait", "/crash/db"));
+    await renameVolume(operator, asked);
+  });
+  await deploy(db("/crash/db", shared("rows")));
+  const volumes = await list("/crash");
+  expect(volumes).toMatchObject([{ path: "rows", state: "in-use" }]);
+  await logOf(volumes[0]).toMatch(/^(\/crash\/db\n){2,3}$/);
+}, 150_000);

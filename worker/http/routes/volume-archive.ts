@@ -48,7 +48,13 @@ export const volumeArchiveRoutes = {
     if (context.var.principal.proof === undefined && isCrossSite(headers, url))
       return entranceErrors.CROSS_SITE_CHANGE();
     const folders = { from_folder: anyText, to_folder: anyText };
-    const query = readQuery(context, { id: anyText, from: anyText, base: anyText, ...folders });
+    const query = readQuery(context, {
+      id: anyText,
+      from: anyText,
+      base: anyText,
+      probe: truth,
+      ...folders,
+    });
     if (!query.ok) return query.error;
     const { id, ...link } = query.value;
     // A folder may be removed while tasks use the others. The agent checks all other cases.
@@ -123,12 +129,13 @@ async function transfer(context: EdgeContext, asked: Transfer): Promise<EdgeAnsw
 
 function linkCall(
   { role, id }: Volume,
-  { from, base, from_folder = "", to_folder = "" }: Omit<VolumeLink, "id">,
+  { from, base, probe, from_folder = "", to_folder = "" }: Omit<VolumeLink, "id">,
   volumes: ReadonlyMap<string | undefined, Volume>,
 ): link.VolumeCall {
   const [source, based] = [volumes.get(from), volumes.get(base)];
   const others = {
     ...(source && { from_role: source.role, from_id: source.id }),
+    ...(probe && { is_probe: true }),
     ...(based && { base_id: based.id }),
   };
   // An agent that cannot link finds no volume, and answers 404, which one that can never does.

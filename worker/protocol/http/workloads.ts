@@ -172,7 +172,7 @@ export interface ServiceRoutes {
   };
   /** Start to rename a volume: create a temporary one with the new name, to link and then attach */
   "POST /volumes/rename": {
-    query: VolumeRename & { readonly plan?: boolean };
+    query: VolumeRename & { readonly plan?: boolean; readonly unlinked?: boolean };
     response: RenamePlan;
   };
   /** Stop the writers of the volumes that a detached one would replace for 60 s, and list those */

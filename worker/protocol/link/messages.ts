@@ -313,6 +313,7 @@ export interface VolumeLink {
   readonly from_folder?: string;
   readonly to_folder?: string;
   readonly base_id?: string;
+  readonly is_probe?: boolean;
 }
 
 /** `rimrock.link.VolumeUpload` */

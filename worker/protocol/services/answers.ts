@@ -438,6 +438,8 @@ export type ServicePage = Page<"services", ListedService> & {
   readonly half_updated?: readonly { readonly id: string; readonly why: string }[] | undefined;
   /** Up to 100 detached volumes with data that the attached copy lacks, by service or group. */
   readonly diverged_volumes?: readonly { readonly id: string; readonly why: string }[] | undefined;
+  /** Up to 100 unfinished renames, and services whose data has another name now. */
+  readonly rename_problems?: readonly { readonly id: string; readonly why: string }[] | undefined;
   /** How many volumes no service will use again unless they are attached. */
   readonly detached_volumes?: number | undefined;
   /** Up to 100 services in any state whose backup has failed or is overdue. */

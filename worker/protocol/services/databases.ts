@@ -1,6 +1,9 @@
 /** Well-known images whose files are damaged if two copies run on them at once. */
-export const DATABASE_IMAGE =
-  /(?:^|\/)(?:postgres(?:ql)?|postgis|pgvector|pgvecto-rs|timescaledb(?:-ha)?|mysql(?:-server)?|percona(?:-server)?|mariadb|mongo(?:db(?:-(?:community|enterprise)-server)?)?|influxdb|mssql\/server|clickhouse-server|(?:elastic|open)search|minio)(?:[:@]|$)/;
+export const DATABASE_IMAGE = new RegExp(
+  "(?:^|/)(?:postgres(?:ql)?|postgis|pgvector|pgvecto-rs|timescaledb(?:-ha)?|mariadb|influxdb|" +
+    "(?:mysql|percona)(?:-server)?|mongo(?:db)?|mongodb-(?:community|enterprise)-server|" +
+    "mssql/server|clickhouse-server|(?:elastic|open)search|minio)(?:[:@]|$)",
+);
 
 /** Whatever its name, an image that writes to a volume at one of these paths is a database. */
 export const DATABASE_MOUNT = /^\/var\/lib\/(?:postgresql(?:\/data)?|mysql)\/?$/;
@@ -11,6 +14,5 @@ export const DATA_DIRECTORIES = [
   ...["elasticsearch", "opensearch"].map((it) => `/usr/share/${it}/data`),
   "/bitnami",
   "/data/db",
-  "/home/postgres/pgdata",
   "/var/opt/mssql",
 ];

@@ -31,6 +31,15 @@ export interface RenamePlan extends Volumes {
   readonly replaced: readonly Volume[];
   /** The running services that mount the old name. They have to be stopped. */
   readonly stops: readonly string[];
+  /** The stopped services that have their data afterward, and have to be started. */
+  readonly resumes: readonly string[];
+  /** The source's instance has other volumes with data, so it has to be kept. */
+  readonly has_siblings?: boolean | undefined;
+  /**
+   * For a repeat: `replaced` already have the data. While it is "linked", remove the files from the
+   * source, and report that with `unlinked`.
+   */
+  readonly progress?: "linked" | "finished" | undefined;
   /** The volumes on other agents that must be on one agent with the renamed one. */
   readonly apart: readonly Volume[];
 }
@@ -41,6 +50,8 @@ export interface VolumeLink extends OfVolume, Folders {
   readonly from?: string | undefined;
   /** The volume whose files outside `to_folder` it gets too. */
   readonly base?: string | undefined;
+  /** Only checks that the agent can link, and that `from_folder` exists. */
+  readonly probe?: boolean | undefined;
 }
 
 export interface Linked {

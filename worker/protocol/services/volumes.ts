@@ -46,6 +46,10 @@ export interface Volume {
   readonly compose_name?: string | undefined;
   /** The images, with their digests, of the Compose services that last wrote to it. */
   readonly images?: readonly string[] | undefined;
+  /** It was replaced or created by hand, so no service gets it unless it is attached. */
+  readonly stays_detached?: boolean | undefined;
+  /** When a rename last moved its files to another folder. Earlier backups have the old layout. */
+  readonly layout_since?: Time | undefined;
   /** When its last backup ended. */
   readonly last_backup?: Time | undefined;
   /** Its newest good backup and the restore command, if its agent is lost or the list's filter. */

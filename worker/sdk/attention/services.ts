@@ -63,7 +63,8 @@ export async function surveyServices(
     })),
     ...crashes.flat(),
     ...(troubled.half_updated ?? []).filter(({ id }) => !named.has(id)).map(halfUpdatedConcern),
-    ...divergedConcerns(troubled),
+    ...volumeConcerns(troubled.diverged_volumes, "has two copies with different data"),
+    ...volumeConcerns(troubled.rename_problems, "is between two names"),
     ...budgetConcerns(troubled),
     ...backupConcerns(troubled),
   ];
@@ -81,10 +82,10 @@ function halfUpdatedConcern({ id, why }: { id: string; why: string }): Concern {
   };
 }
 
-function divergedConcerns({ diverged_volumes = [] }: ServicePage): Concern[] {
-  return diverged_volumes.map(({ id, why }) => ({
+function volumeConcerns(problems: ServicePage["diverged_volumes"] = [], clause: string): Concern[] {
+  return problems.map(({ id, why }) => ({
     severity: "failed",
-    what: `A volume of ${id} has two copies with different data`,
+    what: `A volume of ${id} ${clause}`,
     why,
     next: "List the volumes",
     command: ["volume", "list", "--service", id],

@@ -2,6 +2,7 @@
 
 import type { RenamePlan, VolumeRename } from "../../protocol/services/volume-rename.ts";
 import type { Volume } from "../../protocol/services/volumes.ts";
+import { SchedulerError } from "../error.ts";
 import type { Operator } from "../operator.ts";
 import {
   type Context,
@@ -12,7 +13,7 @@ import {
   reasonOf,
   type VolumeCallbacks,
 } from "./operation.ts";
-import { attachFilled, type Filling, untilStarted, untilUnused } from "./replace.ts";
+import { attachFilled, untilStarted, untilUnused } from "./replace.ts";
 
 /** The result of a rename. */
 export interface Renamed {
@@ -36,6 +37,12 @@ export async function renameVolume(
   const context = { ...callbacks, operator };
   const planned = await operator.volumes.startRename({ ...rename, plan: true });
   const { source, stops } = planned;
+  const { from_folder, to_folder } = rename;
+  if (planned.progress) {
+    if (planned.progress === "linked") await cleanUp(context, rename, planned);
+    else context.onProgress?.(`${source.name} was renamed already`);
+    return { volume: namedIn(planned.replaced, rename), replaced: [], stopped: [] };
+  }
   const effects = [
     ...stops.map((id) => `stop ${id}`),
     ...planned.replaced.flatMap(({ id, name }) => (id === source.id ? [] : `detach ${name}`)),
@@ -43,29 +50,46 @@ export async function renameVolume(
   const text = `Rename ${described(source)} to '${rename.name}'${effects.map((it) => `, ${it}`).join("")}?`;
   await confirmOrFail(context, { text, affectsOthers: false });
   const plan = await operator.volumes.startRename({ ...rename, id: source.id });
-  let [keepsSource, stopped]: [boolean, readonly string[]] = [false, []];
+  let keepsSource = false;
+  let stopped: readonly string[] = [];
+  const carried = carriedOver(context, rename, plan);
   const done = await attachFilled(context, plan.volumes, {
     source: () => (keepsSource ? "keep" : "delete"),
     async fill(filling) {
+      const { signal } = filling;
+      const target = namedIn(filling.volumes, rename);
+      const link = { from: source.id, from_folder, to_folder, signal };
+      await operator.volumes.link(target.id, { ...link, probe: true });
       await filling.stopWriters();
       if (plan.stops.length > 0) {
         context.onProgress?.(`Stopping ${plan.stops.join(", ")}`);
-        await operator.services.stop(plan.stops);
         stopped = plan.stops;
+        await operator.services.stop(plan.stops);
       }
-      await untilUnused(context, [source], filling.signal);
-      keepsSource = await linkVolumes(context, rename, plan, filling);
+      await untilUnused(context, [source], signal);
+      for (const { from, to } of carried)
+        if (to.id !== target.id) await operator.volumes.link(to.id, { from: from.id, signal });
+      const base = carried.find(({ to }) => to.id === target.id)?.from.id;
+      const { has_rest } = await operator.volumes.link(target.id, { ...link, base });
+      keepsSource = staysBehind(rename, plan, { hasRest: has_rest });
     },
-  }).catch((cause) => {
-    // The last step may have succeeded unnoticed, and they would then start on an empty volume.
-    if (stopped.length > 0)
-      context.onWarning?.(`Repeat the command, or run: rimrock service start ${stopped.join(" ")}`);
+  }).catch(async (cause) => {
+    if (stopped.length > 0) await startAgain(context, plan);
     throw cause;
   });
-  if (keepsSource)
-    await operator.volumes.link(source.id, { to_folder: rename.from_folder }).catch((cause) => {
-      fail(`the data has its new name, but ${source.name} still links to it: ${reasonOf(cause)}`);
+  if (keepsSource) await cleanUp(context, rename, plan);
+  else await resume(context, plan.resumes);
+  // Otherwise the detached volumes would change with the attached ones.
+  for (const { from, to } of carried.filter((it) => it.from.instance_id !== source.instance_id)) {
+    const kept = to.path === rename.name && { from: from.id, from_folder: to_folder, to_folder };
+    await operator.volumes.link(from.id, kept || {}).catch((cause) => {
+      context.onWarning?.(`${from.name} shares its files with ${to.name}: ${reasonOf(cause)}`);
     });
+  }
+  if (source.last_backup)
+    context.onWarning?.(
+      "Earlier backups have the old name and layout. Once the service runs, run: rimrock volume backup SERVICE",
+    );
   const host = hostOf(source);
   for (const it of plan.apart)
     context.onWarning?.(
@@ -76,36 +100,68 @@ export async function renameVolume(
   if (plan.apart.length === 0) await untilStarted(context, volumes);
   const volume = await operator.volumes.get(namedIn(done.volumes, rename).id);
   const replaced = plan.replaced.filter((it) => it.instance_id !== source.instance_id);
-  return { volume, replaced, stopped };
+  return { volume, replaced, stopped: stopped.filter((id) => !plan.resumes.includes(id)) };
 }
 
-/** Returns whether the source has other data, for which it has to stay. */
-async function linkVolumes(
-  { operator, onWarning }: Context,
-  rename: VolumeRename,
-  { source, replaced, stops }: RenamePlan,
-  { volumes, signal }: Filling,
-): Promise<boolean> {
-  const { from_folder, to_folder } = rename;
-  const target = namedIn(volumes, rename);
-  let base: string | undefined;
-  // What the rename does not replace comes along from the volumes that it detaches.
-  for (const old of replaced.filter(({ state }) => state !== "creating")) {
-    const to = volumes.find(({ path }) => path === old.path);
-    if (to === undefined || (to === target && !to_folder)) continue;
-    if (old.agent_id !== source.agent_id)
-      onWarning?.(`The files of ${old.name} stay on ${hostOf(old)}, in the detached volume.`);
-    else if (to === target) base = old.id;
-    else await operator.volumes.link(to.id, { from: old.id, signal });
-  }
-  const link = { from: source.id, from_folder, to_folder, base, signal };
-  const { has_rest } = await operator.volumes.link(target.id, link);
+/** What the rename does not replace comes along from the volumes that it detaches. */
+function carriedOver(
+  { onWarning }: Context,
+  { name, to_folder }: VolumeRename,
+  { source, replaced, volumes }: RenamePlan,
+): readonly { from: Volume; to: Volume }[] {
+  return replaced.flatMap((from) => {
+    const to = volumes.find(({ path }) => path === from.path);
+    if (!to || from.state === "creating" || (to.path === name && !to_folder)) return [];
+    if (from.agent_id === source.agent_id) return { from, to };
+    onWarning?.(`The files of ${from.name} stay on ${hostOf(from)}, in the detached volume.`);
+    return [];
+  });
+}
+
+/** Whether the source has other data or users, for which it has to stay. */
+function staysBehind(
+  { from_folder }: VolumeRename,
+  { source, replaced, stops, has_siblings = false }: RenamePlan,
+  { hasRest }: { hasRest: boolean },
+): boolean {
   if (replaced.some(({ id }) => id === source.id)) return false;
-  const { service, instance_id: text, shared_by } = source;
   const heirs = replaced.flatMap((it) => it.shared_by ?? it.service);
-  const { count = 0 } = await operator.volumes.list({ service, text: `${text}#`, limit: 1 });
-  const isMounted = shared_by?.some((id) => !stops.includes(id) && heirs.includes(id));
-  return has_rest || count > 1 || (from_folder !== undefined && isMounted === true);
+  const isMounted = source.shared_by?.some((id) => !stops.includes(id) && heirs.includes(id));
+  return hasRest || has_siblings || (from_folder !== undefined && isMounted === true);
+}
+
+/** Removes what was taken from a source that stays. Until then, nothing starts on that part. */
+async function cleanUp(
+  context: Context,
+  rename: VolumeRename,
+  { source, resumes }: RenamePlan,
+): Promise<void> {
+  const { volumes } = context.operator;
+  await volumes.link(source.id, { to_folder: rename.from_folder }).catch((cause) => {
+    fail(
+      `the data has its new name, but ${source.name} still links to it, so repeat the command: ${reasonOf(cause)}`,
+    );
+  });
+  await resume(context, resumes);
+  await volumes.startRename({ ...rename, id: source.id, unlinked: true });
+}
+
+/** If the last step has succeeded unnoticed, the services would start on an empty volume. */
+async function startAgain(context: Context, { volumes: [copy], stops }: RenamePlan): Promise<void> {
+  const isDiscarded = await context.operator.volumes.get(copy?.id ?? "").then(
+    () => false,
+    (cause) => SchedulerError.is(cause, "NOT_FOUND"),
+  );
+  if (isDiscarded) await resume(context, stops);
+  else context.onWarning?.(`Stopped ${stops.join(", ")}. See: rimrock status`);
+}
+
+async function resume({ operator, onWarning }: Context, ids: readonly string[]): Promise<void> {
+  if (ids.length === 0) return;
+  // The deployment that stopped them may not have ended yet.
+  await operator.services.start(ids, { force: true, anyway: true }).catch((cause) => {
+    onWarning?.(`${reasonOf(cause)} Run: rimrock service start ${ids.join(" ")}`);
+  });
 }
 
 function namedIn(volumes: readonly Volume[], { name }: VolumeRename): Volume {

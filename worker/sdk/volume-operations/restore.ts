@@ -76,7 +76,9 @@ export async function restoreService(
         chosen,
       });
       if (filled.length === 0)
-        fail(`${service} has none of the backup's volumes: ${chosen.volumes.join(", ")}`);
+        fail(
+          `${service} has none of the backup's volumes: ${chosen.volumes.join(", ")}; if they were renamed, deploy the old names first`,
+        );
       const rest = volumes.filter((it) => !filled.includes(it));
       const old = await stopWriters();
       // The machine may have become unreachable only now.
@@ -138,7 +140,14 @@ function risksOf(
   const newest = skipped.at(-1);
   const older = all.slice(0, at).findLast(({ tag, suspect }) => !suspect && tag !== chosen.tag);
   const omitted = own.map(({ path }) => path).filter((it) => !chosen.volumes.includes(it));
+  const moved = own.find(
+    ({ path, layout_since = "" }) =>
+      chosen.volumes.includes(path) && Date.parse(layout_since) > Date.parse(chosen.time),
+  );
   return [
+    moved &&
+      `backup ${chosen.id} is from before a rename moved the files of '${moved.path}' to another folder, ` +
+        "so the service will not find them until you move them again with 'rimrock volume rename'",
     newest &&
       `skipping ${formatCount(skipped.length, "newer, suspect backup")}; in ${newest.id} of ${newest.time}, ${newest.suspect}. ` +
         `To restore that one, add --backup ${newest.id}`,

@@ -7,8 +7,9 @@ import { formatCount } from "../../../std/readable.ts";
 import { refuse } from "../../route.ts";
 import type { ChangeRequest } from "../core/commands.ts";
 import { type ChangePlan, planChange } from "../core/deploying/plan.ts";
+import { resumedCount } from "../core/facts/renames.ts";
 import { groupOf, lockOf, seesScopes, treeOf } from "../core/selectors.ts";
-import { countBeforeRename } from "../core/volumes/rename.ts";
+import { volumeWithData } from "../core/volumes/rename.ts";
 import { checkFit, type Fit } from "../fit/fit.ts";
 import { ROOT } from "../model/ids.ts";
 import type { Reading } from "../model/tree.ts";
@@ -28,7 +29,8 @@ export function readingOf(visit: ServicesVisit): Reading {
     tree: treeOf(visit.state()),
     defaultRole: defaultRoleOf(visit.caller),
     clusterHost: new URL(visit.clusterUrl).hostname,
-    countBeforeRename: (id, mounted) => countBeforeRename(visit.state(), id, mounted),
+    resumedCount: (id, mounts) => resumedCount(visit.state().services.get(id), mounts),
+    volumeWithData: (id, path) => volumeWithData(visit.state(), id, path),
   };
 }
 

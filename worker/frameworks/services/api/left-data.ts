@@ -1,7 +1,7 @@
 /** Finds the mounts that a plan starts empty, and the renames that would give them earlier data. */
 
 import { IMAGE_VOLUMES } from "../../../protocol/project-files.ts";
-import type { RunSpec } from "../../../protocol/services/run-spec.ts";
+import { instancesOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import {
   type LeftData,
   renameCommand,
@@ -12,10 +12,12 @@ import { isWithin } from "../../../std/paths.ts";
 import { maySee } from "../../core/rights.ts";
 import type { ChangePlan, ServiceChange } from "../core/deploying/plan.ts";
 import { isAbandoned } from "../core/facts/copies.ts";
+import { isFilledBy, renamedText, renamesBack } from "../core/facts/renames.ts";
 import { findShared } from "../core/facts/shared-volumes.ts";
 import { isDatabase } from "../core/rows/bounds.ts";
 import { ownedOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
+import { findCopy, pathsWithData } from "../core/volumes/rename.ts";
 import { volumeNamesOf } from "../model/backup.ts";
 import { parentOf, ROOT } from "../model/ids.ts";
 import { type Mount, mountLabel, mountsOf } from "../model/mounts.ts";
@@ -52,10 +54,16 @@ export function leftDataOf(
   const search = searchOf(visit, plan);
   const leftBy = ({ before, spec }: ServiceChange): readonly LeftData[] => {
     if (spec === undefined || (before && !maySee(visit.caller, ownedOf(before)))) return [];
+    const backs = before ? renamesBack(before, spec) : [];
     const found = emptyMounts(search.state, before?.spec, spec).flatMap((mount) => {
+      if (backs.some((it) => isFilledBy(it, mount))) return [];
       const earlier = earlierData(search, { before: before?.spec, spec }, mount);
       return earlier.length > 0 ? described(spec, mount, earlier) : [];
     });
+    for (const back of instancesOf(spec) > 0 ? backs : []) {
+      const warning = `The service starts without its data. ${renamedText(back)}`;
+      found.push({ code: "DATA_LEFT_BEHIND", warning, renames: [back] });
+    }
     return [...new Map(found.map((it) => [it.warning, it])).values()];
   };
   return new Map(plan.services.map((it) => [it.id, leftBy(it)]));
@@ -162,11 +170,12 @@ function searchOf(visit: ServicesVisit, { services }: ChangePlan): Search {
   let index: Map<string, Known[]> | undefined;
   const build = (): Map<string, Known[]> => {
     const built = new Map<string, Known[]>();
-    const names = new Map(services.map(({ id, spec }) => [id, spec ? volumeNamesOf(spec) : []]));
+    const mounts = new Map(services.map(({ id, spec }) => [id, spec ? mountsOf(spec) : []]));
     for (const volume of volumesBelow(visit, ROOT).filter((it) => !isReplaced(state, it))) {
       const { service, shared_by: users = [service], path } = volume;
-      const isLeft =
-        users.length > 0 && users.every((id) => names.get(id)?.includes(path) === false);
+      const kind = volume.shared_by ? "shared volume" : "volume";
+      const isOther = (it: Mount): boolean => it.kind !== kind || it.name !== path;
+      const isLeft = users.length > 0 && users.every((id) => mounts.get(id)?.every(isOther));
       const known = { ...volume, isLeft };
       for (const heading of headingsOf(known))
         if (!built.get(heading)?.push(known)) built.set(heading, [known]);
@@ -209,8 +218,10 @@ function groupOf({ service, shared_by }: Volume): string {
   return shared_by ? service : parentOf(service);
 }
 
-/** No new instance starts on such a copy. */
-function isReplaced(state: State, { instance_id: id }: Volume): boolean {
+/** No new instance starts on such a copy, or a rename has emptied the volume. */
+function isReplaced(state: State, { instance_id: id, path }: Volume): boolean {
+  const copy = findCopy(state, id);
+  if (copy?.taken && !pathsWithData(state, copy).includes(path)) return true;
   const row = state.strays.get(id);
   return row?.kind === "VOLUME" && !row.isKept && isAbandoned(state, id);
 }

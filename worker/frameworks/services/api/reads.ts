@@ -52,7 +52,7 @@ import { offlineStatus } from "./offline-status.ts";
 import { listedService, shownFailure, shownInstance, stateOf } from "./shapes.ts";
 import { readRouters, ServiceUrls } from "./urls.ts";
 import { withRecovery } from "./volume-shapes.ts";
-import { detachedCount, divergedVolumes, volumesBelow } from "./volumes.ts";
+import { detachedCount, divergedVolumes, renameProblems, volumesBelow } from "./volumes.ts";
 import { oldSecretsOf, readSecrets, serviceWarnings } from "./warnings.ts";
 
 const LIST_PARAMETERS = {
@@ -134,6 +134,7 @@ export async function list(asking: Asking<"GET /services">): Promise<ServicePage
     half_updated: halfUpdated.length > 0 ? halfUpdated.slice(0, 100) : undefined,
     backup_problems: backupProblemsOf(visit, seen),
     diverged_volumes: divergedVolumes(visit),
+    rename_problems: renameProblems(visit, seen),
     detached_volumes: detachedCount(visit) || undefined,
   };
   return { services, count: matches.length, states, strays, unprotected, ...problems, next };

@@ -13,6 +13,7 @@ import {
 } from "../../../api/parameters.ts";
 import { agentStateWord } from "../../../protocol/records/agent-state.ts";
 import type { ServicePage } from "../../../protocol/services/answers.ts";
+import { instancesOf } from "../../../protocol/services/run-spec.ts";
 import type { RenamePlan } from "../../../protocol/services/volume-rename.ts";
 import {
   type Volume,
@@ -36,8 +37,11 @@ import {
   ownedOfStray,
   sizesOf,
 } from "../core/facts/copies.ts";
+import { renamedText, renamesBack, unfinishedOf, unfinishedText } from "../core/facts/renames.ts";
 import { isOnLostAgent } from "../core/facts/shared-volumes.ts";
+import type { ServiceRow } from "../core/rows.ts";
 import { divergedText, isDiverged } from "../core/volumes/current-copy.ts";
+import { ownerOf } from "../core/volumes/rename.ts";
 import { absoluteId, isBelow, parentOf, ROOT } from "../model/ids.ts";
 import { id as idSchema } from "../model/shared-schema.ts";
 import { type Asking, accepted, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
@@ -64,6 +68,9 @@ const LIST_PARAMETERS = {
   limit: pageSize,
 };
 const ATTACHED = { id: anyText, instance: anyText };
+const FOLDERS = { from_folder: anyText, to_folder: anyText };
+const TARGET = { name: anyText, group: anyText, service: anyText, role: anyText };
+const RENAMED = { ...ATTACHED, ...TARGET, ...FOLDERS, plan: truth, unlinked: truth };
 
 export function listVolumes(asking: Asking<"GET /volumes">): VolumePage {
   const filter = parametersOf(asking, LIST_PARAMETERS);
@@ -134,12 +141,11 @@ export function attachVolumes(asking: Asking<"POST /volumes/attach">): Volumes {
 
 export function startRename(asking: Asking<"POST /volumes/rename">): RenamePlan {
   const { env: visit } = asking;
-  const { id, group, service, instance, role, from_folder, plan, ...asked } = parametersOf(asking, {
-    ...{ ...ATTACHED, name: anyText, group: anyText, service: anyText, role: anyText },
-    ...{ from_folder: anyText, to_folder: anyText, plan: truth },
-  });
+  const asked = parametersOf(asking, RENAMED);
+  const { id, group, service, instance, role, from_folder, to_folder } = asked;
   const found = volumeNamed(visit, id);
-  const [{ volume: source }, name] = [found, required(asked.name, "name")];
+  const source = found.volume;
+  const name = required(asked.name, "name");
   checkUse(visit, found, "download-live");
   if (isOnLostAgent(visit.state(), { agentId: source.agent_id }))
     refuse(409, `Cannot rename ${source.name}: agent ${source.hostname} is unreachable.`);
@@ -149,7 +155,7 @@ export function startRename(asking: Asking<"POST /volumes/rename">): RenamePlan 
   if (instance && !service) refuse(400, "A shared volume has no instance. Omit --instance.");
   if (role !== undefined && (role === "*" || checkRole(role) !== undefined))
     refuse(400, `A volume cannot be in the role '${cutText(role, 200)}'.`);
-  for (const folder of [from_folder, asked.to_folder])
+  for (const folder of [from_folder, to_folder])
     if (folder?.split("/").some((it) => /^\.{0,2}$/.test(it)))
       refuse(400, "A folder must be a relative path inside its volume, such as var/lib/data.");
   const home = source.shared_by ? source.service : parentOf(source.service);
@@ -160,14 +166,27 @@ export function startRename(asking: Asking<"POST /volumes/rename">): RenamePlan 
   if (!v.is(idSchema, target.id) || (service && target.id === ROOT))
     refuse(400, `'${cutText(target.id, 200)}' is not a valid ID.`);
   const replacedId = instance && instanceNamed(visit, target.id, instance).id;
-  const rename = { source, name, target, role, replacedId, folder: from_folder, isPlan: plan };
+  const rename = {
+    source,
+    name,
+    target,
+    role,
+    replacedId,
+    folder: from_folder,
+    toFolder: to_folder,
+  };
   const { volumeKeys = [], renaming } = accepted(
-    visit.command({ type: "START_RENAME", ...rename }),
+    visit.command({
+      type: "START_RENAME",
+      ...rename,
+      isPlan: asked.plan,
+      isUnlinked: asked.unlinked,
+    }),
   );
-  const { replacedKey, apartKeys, stops } = defined(renaming, "a rename is described");
+  const { replacedKey, apartKeys, ...rest } = defined(renaming, "a rename is described");
   const of = (keys: readonly string[]) => keys.flatMap((key) => volumesOfInstance(visit, key));
   const replaced = of(replacedKey ? [replacedKey] : []);
-  return { source, volumes: of(volumeKeys), replaced, apart: of(apartKeys), stops };
+  return { source, volumes: of(volumeKeys), replaced, apart: of(apartKeys), ...rest };
 }
 
 export function pauseWriters(asking: Asking<"POST /volumes/pause">): Volumes {
@@ -236,6 +255,30 @@ export function divergedVolumes(visit: ServicesVisit): ServicePage["diverged_vol
   const problems = allStandalone(state)
     .filter((it) => isDiverged(state, it) && maySee(visit.caller, ownedOfStray(state, it)))
     .map((it) => ({ id: it.kind === "SHARED" ? it.groupId : it.serviceId, why: divergedText(it) }));
+  return problems.length > 0 ? problems.slice(0, 100) : undefined;
+}
+
+export function renameProblems(
+  visit: ServicesVisit,
+  services: readonly ServiceRow[],
+): ServicePage["rename_problems"] {
+  const state = visit.state();
+  const ofServices = services.flatMap((service) => {
+    const { id, spec } = service;
+    const effect =
+      instancesOf(spec) > 0
+        ? `It runs without its data; to accept that, run: rimrock service restart ${id}.`
+        : "It is stopped until it has its data again.";
+    return renamesBack(service).map((it) => ({ id, why: `${effect} ${renamedText(it)}` }));
+  });
+  const copies = [...state.instances.rows().filter(({ taken }) => taken), ...allStandalone(state)];
+  const ofCopies = copies.flatMap((copy) => {
+    const stopping = "renames" in copy && copy.renames?.stops.length ? [copy.renames] : [];
+    return [...stopping, ...unfinishedOf(copy)]
+      .filter(() => maySee(visit.caller, ownerOf(state, copy)))
+      .map((it) => ({ id: it.back.service ?? it.back.group ?? ROOT, why: unfinishedText(it) }));
+  });
+  const problems = [...ofCopies, ...ofServices];
   return problems.length > 0 ? problems.slice(0, 100) : undefined;
 }
 

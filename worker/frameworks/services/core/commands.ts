@@ -1,6 +1,7 @@
 /** What views ask of the core, and its answers. The core authorizes every command. */
 
 import type { RunSpec } from "../../../protocol/services/run-spec.ts";
+import type { RenamePlan } from "../../../protocol/services/volume-rename.ts";
 import type { Volume } from "../../../protocol/services/volumes.ts";
 import type { Result } from "../../../std/result.ts";
 import type { TreeChange } from "../model/tree.ts";
@@ -78,11 +79,14 @@ export type Command =
       readonly type: "START_RENAME";
       readonly source: Volume;
       readonly folder?: string | undefined;
+      readonly toFolder?: string | undefined;
       readonly name: string;
       readonly target: { readonly kind: "GROUP" | "SERVICE"; readonly id: string };
       readonly role?: string | undefined;
       readonly replacedId?: string | undefined;
       readonly isPlan?: boolean | undefined;
+      /** The agent has removed what the rename took from the source. */
+      readonly isUnlinked?: boolean | undefined;
     }
   | { readonly type: "PUSH_DEMAND"; readonly serviceId: string; readonly demand: number }
   /** `agentId` is the caller's. */
@@ -102,10 +106,9 @@ export interface Accepted {
   /** The ids of the rows whose volumes were created, attached or paused. */
   readonly volumeKeys?: readonly string[] | undefined;
   /** For a rename: see `RenamePlan`. */
-  readonly renaming?: {
+  readonly renaming?: Pick<RenamePlan, "stops" | "resumes" | "progress" | "has_siblings"> & {
     readonly replacedKey: string | undefined;
     readonly apartKeys: readonly string[];
-    readonly stops: readonly string[];
   };
   readonly killedStrays?: readonly (StandaloneRow | OrphanedTaskRow)[] | undefined;
 }

@@ -11,6 +11,7 @@ import type {
 import type { Group } from "../../../protocol/services/group.ts";
 import type { OfflineMode } from "../../../protocol/services/policies.ts";
 import type { RunSpec } from "../../../protocol/services/run-spec.ts";
+import type { VolumeRename } from "../../../protocol/services/volume-rename.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import type { FailedLaunch } from "../../../sdk/placement/failures.ts";
 import type { Closure } from "../../../sdk/placement/maintenance.ts";
@@ -18,7 +19,7 @@ import type { Site } from "../../../sdk/placement/site.ts";
 import type { Row } from "../../../std/table.ts";
 import type { Author } from "../../core/contract.ts";
 import type { Owned } from "../../core/rights.ts";
-import type { VolumeSize } from "./rows/volumes.ts";
+import type { RenameHistory, VolumeSize } from "./rows/volumes.ts";
 
 /** When a change was accepted, as `2026-01-31T10:11:12.345Z`. No two changes share a version. */
 export type Version = string;
@@ -46,6 +47,8 @@ export interface Definition {
   readonly restoredBy?: string | undefined;
   /** While it is scaled to 0: the number of instances that it had before. */
   readonly stoppedCount?: number | undefined;
+  /** For each rename that has taken data from the service, the rename that would return it. */
+  readonly renamedAway?: readonly VolumeRename[] | undefined;
   /** For a pool: the service of its demand command, as it was when the command was authorized. */
   readonly demandGrant?: Owned | undefined;
   /** For a step: the version that last asked for a run. Absent after a rollback. */
@@ -236,7 +239,7 @@ export interface Failure {
 /** STOPPED keeps its volumes or its number for a scale-up. DECOMMISSIONED goes for good. */
 export type Goal = "RUNNING" | "STOPPED" | "DECOMMISSIONED";
 
-export interface InstanceRow extends Row {
+export interface InstanceRow extends Row, RenameHistory {
   readonly id: string;
   readonly serviceId: string;
   /** Of its launch, or of its next launch while it has none. */

@@ -12,6 +12,7 @@ import { withoutUndefined } from "../../../std/plain-json.ts";
 import { TASK_DEFAULTS } from "../../task/long-fields.ts";
 import type { Dialect } from "../../task/schema.ts";
 import { segmentsOf } from "./ids.ts";
+import type { Place } from "./mounts.ts";
 import type { Reading, Tree } from "./tree.ts";
 
 /** Nothing can be reserved for the role `*`. */
@@ -59,11 +60,16 @@ export function withDefaultDrain<Spec extends RunSpec>(
 /** A file without a count leaves it to whoever scales the service. Marathon resets it. */
 export function defaultInstances(
   { id, labels, rimrock, volumes }: Omit<Traits, "instances" | "upgrade">,
-  { dialect, tree, countBeforeRename }: Reading,
+  { dialect, tree, resumedCount }: Reading,
 ): number {
   const stored = dialect === "RIMROCK" ? tree.spec(id) : undefined;
-  const mounted = volumes.flatMap(({ shared }) => shared?.name ?? []);
-  const count = stored ? instancesOf(stored) || (countBeforeRename?.(id, mounted) ?? 0) : 1;
+  const mounts = volumes.flatMap(
+    ({ shared, persistent, name, containerPath: path = name ?? "" }): Place[] => {
+      if (shared) return [{ ...shared, kind: "shared volume", path }];
+      return persistent ? [{ kind: "volume", name: path, path }] : [];
+    },
+  );
+  const count = stored ? instancesOf(stored) || (resumedCount?.(id, mounts) ?? 0) : 1;
   const allowsOne =
     rimrock.everyAgent ||
     rimrock.step ||
@@ -89,8 +95,10 @@ interface Traits {
   readonly rimrock: RimrockOptions;
   readonly acceptedResourceRoles: readonly string[] | undefined;
   readonly volumes: readonly {
+    readonly name?: string;
+    readonly containerPath?: string;
     readonly persistent?: unknown;
-    readonly shared?: { readonly name: string } | undefined;
+    readonly shared?: { readonly name: string; readonly subPath?: string | undefined } | undefined;
     readonly external?: { readonly shared?: boolean | undefined } | undefined;
   }[];
   readonly instances: number;

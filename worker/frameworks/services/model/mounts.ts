@@ -14,6 +14,8 @@ export interface Mount {
   readonly subPath?: string | undefined;
 }
 
+export type Place = Pick<Mount, "kind" | "name" | "subPath" | "path">;
+
 export function mountsOf(spec: RunSpec): readonly Mount[] {
   const scopes = { volume: spec.id, "shared volume": `${parentOf(spec.id)} ${spec.role}` };
   const mount = (kind: Mount["kind"], name: string, at: Pick<Mount, "path" | "isWritable">) => {

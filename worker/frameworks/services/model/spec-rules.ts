@@ -165,7 +165,7 @@ const NEW_SERVICE = "If you need to make this change, please create a new servic
 function* updateProblems(
   before: RunSpec,
   after: RunSpec,
-  { dialect, isRollBack }: Reading,
+  { dialect, isRollBack, volumeWithData }: Reading,
 ): Problems {
   const changes = (part: (spec: RunSpec) => unknown) => !isSameJson(part(before), part(after));
   if (changes(({ rimrock }) => rimrock.set === undefined)) {
@@ -179,8 +179,9 @@ function* updateProblems(
   const resizes = dialect !== "MARATHON";
   const has = (spec: RunSpec, path: string) =>
     persistentVolumesOf(spec).some((it) => it.containerPath === path);
+  const mayGo = (path: string) => isRollBack || (volumeWithData && !volumeWithData(after.id, path));
   const isFixed = (path: string) =>
-    !resizes || (has(before, path) && (!isRollBack || has(after, path)));
+    !resizes || (has(before, path) && (has(after, path) || !mayGo(path)));
   const layoutOf = (spec: RunSpec) =>
     persistentVolumesOf(spec)
       .filter((it) => isFixed(it.containerPath))
@@ -200,6 +201,14 @@ function* updateProblems(
         "",
         "Persistent volumes can be added and resized, but not removed or renamed. Volumes of type 'mount' (a whole dedicated disk) cannot be resized",
       ];
+    for (const { containerPath: path } of resizes ? persistentVolumesOf(before) : []) {
+      const volume = !has(after, path) && volumeWithData?.(after.id, path);
+      if (volume)
+        yield [
+          "",
+          `To remove '${path}', first make it a shared volume: rimrock volume rename ${volume} NAME`,
+        ];
+    }
     return;
   }
   if (changes(isResident)) return;

@@ -4,6 +4,7 @@ import type { Group } from "../../../protocol/services/group.ts";
 import type { RunSpec } from "../../../protocol/services/run-spec.ts";
 import type { Dialect } from "../../task/schema.ts";
 import { parentOf, ROOT } from "./ids.ts";
+import type { Place } from "./mounts.ts";
 
 export interface Tree {
   spec(id: string): RunSpec | undefined;
@@ -24,8 +25,10 @@ export interface Reading {
   readonly defaultRole: string;
   /** The hostname at which the caller has reached the cluster. */
   readonly clusterHost?: string | undefined;
-  /** The count to resume, if a rename has stopped the service, and `mounted` has the new name. */
-  countBeforeRename?(id: string, mounted: readonly string[]): number | undefined;
+  /** The count to resume, if a rename took the data that the service stops mounting. */
+  resumedCount?(id: string, mounts: readonly Place[]): number | undefined;
+  /** The name of a volume of the service at that path, unless none has data. */
+  volumeWithData?(id: string, path: string): string | undefined;
   /** Collects warnings, by service, about what was sent but is not stored. */
   readonly dropped?: Map<string, readonly string[]> | undefined;
 }

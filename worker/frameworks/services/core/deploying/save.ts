@@ -7,6 +7,7 @@ import type { Author } from "../../../core/contract.ts";
 import { nextAuthor } from "../../../core/tenants.ts";
 import { changeKind } from "../../model/difference.ts";
 import { ancestorsOf, parentOf, ROOT } from "../../model/ids.ts";
+import { mountsOf } from "../../model/mounts.ts";
 import { isInProject } from "../../model/project.ts";
 import { hasSameCheckHosts } from "../../model/task-checks.ts";
 import { demandGrantOf } from "../autoscaling/pool-rights.ts";
@@ -101,6 +102,12 @@ function nextDefinition(
   // Scaling or rolling back must not change the requests that a proven version has passed.
   const isSameRequest = before?.revision === revision && hasSameCheckHosts(before.spec, spec);
   const proven = restored ?? (isSameRequest ? before : undefined);
+  // Restarting a service on the same mounts accepts that they have started empty.
+  const isAccepted =
+    before?.renamedAway &&
+    change.kind === "RESTART" &&
+    instancesOf(before.spec) > 0 &&
+    isSameJson(mountsOf(before.spec), mountsOf(spec));
   return {
     id,
     spec,
@@ -119,6 +126,7 @@ function nextDefinition(
       ? restored.demandGrant
       : demandGrantOf(state, saving.author, { spec, specs: saving.specs }),
     ...(spec.rimrock.step && runOf(state, change, version, restored)),
+    ...(before?.renamedAway && !isAccepted && { renamedAway: before.renamedAway }),
     stoppedCount:
       before && instancesOf(spec) === 0
         ? instancesOf(before.spec) || before.stoppedCount

@@ -87,7 +87,7 @@ export function restoreAdvice(state: State, volumes: readonly LostVolume[], nowM
 function earlierAdvice(
   state: State,
   { name, users }: LostVolume,
-  { serviceId, repository, atMs }: EarlierBackup,
+  { serviceId, repository, atMs, name: oldName = name }: EarlierBackup,
   nowMs: number,
 ): string {
   const reader = users.find(
@@ -99,6 +99,7 @@ function earlierAdvice(
     : `give a service that mounts it the backup repository ${repository}, and `;
   return (
     `The newest good backup of '${name}' is ${formatSpan(nowMs - atMs)} old, and was made by ${serviceId}; ` +
+    (oldName === name ? "" : `it has the old name '${oldName}', which the service must mount; `) +
     `if the data is lost, ${first}restore it with "rimrock volume restore ${reader ?? users[0] ?? "SERVICE"}${from} --agent auto".`
   );
 }

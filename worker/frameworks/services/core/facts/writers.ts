@@ -22,6 +22,7 @@ import type { InstanceRow } from "../rows.ts";
 import { definitionOf, recordOf, rowsOf, straysOf } from "../selectors.ts";
 import { RECOVERY_KEY, type State } from "../state.ts";
 import { isAbandoned, isTask, standaloneOf, strayTasksOn, volumeNameOf } from "./copies.ts";
+import { needsRename, unfinishedOf, unfinishedText } from "./renames.ts";
 import { instanceAdvice } from "./restore-advice.ts";
 import {
   exclusivelyWritten,
@@ -40,6 +41,10 @@ export function whyBlocked(state: State, instance: InstanceRow, nowMs: number): 
   if (holdUntilMs(state) !== undefined) return HOLD_TEXT;
   const warning = whyMaybeStale(state, spec, instance, nowMs);
   if (warning) return warning;
+  const linked = [instance, ...sharedVolumesOf(spec).map((it) => findShared(state, spec, it.name))]
+    .flatMap(unfinishedOf)
+    .find(({ back }) => needsRename(spec, back));
+  if (linked) return unfinishedText(linked);
   for (const volume of exclusivelyWritten(state, spec)) {
     const writer = otherWriter(state, spec, volume);
     if (writer === undefined) continue;

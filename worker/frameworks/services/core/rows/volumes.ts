@@ -1,6 +1,7 @@
 /** What is stored about volumes, apart from the reservation in an instance's row. */
 
 import type { VolumeRecord } from "../../../../protocol/rimrock/sharing.ts";
+import type { VolumeRename } from "../../../../protocol/services/volume-rename.ts";
 import type { Needs } from "../../../../sdk/placement/needs.ts";
 import type { Row } from "../../../../std/table.ts";
 import type { Author } from "../../../core/contract.ts";
@@ -11,7 +12,25 @@ export interface VolumeSize {
   readonly sizeMb: number;
 }
 
-interface StandaloneFields extends Row {
+export interface RenameRecord {
+  /** As commands take them: the rename, and the one that undoes it. */
+  readonly forward: VolumeRename;
+  readonly back: VolumeRename;
+  /** The services that were stopped for it. */
+  readonly stops: readonly string[];
+  /** The stopped services that have their data afterward. */
+  readonly resumes: readonly string[];
+}
+
+/** It follows a copy between an instance's row and a standalone one. */
+export interface RenameHistory {
+  /** The renames that took a part of it. `isLinked`: the agent has yet to remove that part. */
+  readonly taken?: readonly (RenameRecord & { readonly isLinked: boolean })[] | undefined;
+  /** When a rename last moved its files to another folder. */
+  readonly layoutMs?: number | undefined;
+}
+
+interface StandaloneFields extends Row, RenameHistory {
   /** The key of the volumes' reservation. */
   readonly id: string;
   readonly agentId: string;
@@ -26,7 +45,7 @@ interface StandaloneFields extends Row {
   readonly isTemporary?: boolean | undefined;
   /** While a rename is filling them: the volume with the old name, and the copy to replace. */
   readonly renames?:
-    | { readonly volumeId: string; readonly replacedKey?: string | undefined }
+    | (RenameRecord & { readonly volumeId: string; readonly replacedKey?: string | undefined })
     | undefined;
   /** They were replaced while their agent was unreachable, so their data is in no other copy. */
   readonly absence?: "LOST" | "RETURNED" | undefined;
@@ -97,6 +116,8 @@ export interface EarlierBackup {
   readonly serviceId: string;
   readonly repository: string;
   readonly atMs: number;
+  /** The volume's name in it, if the volume has been renamed since. */
+  readonly name?: string | undefined;
 }
 
 /** A copy that belongs to no instance. `facts/copies.ts` decodes its state. */

@@ -41,6 +41,7 @@ type Transition =
   /** A detached copy was replaced while its agent was lost, or that agent has returned since. */
   | ({ readonly type: "NOTE_ABSENCE" } & Pick<StandaloneRow, "absence">)
   | { readonly type: "NOTE_BACKUP"; readonly backup: EarlierBackup }
+  | ({ readonly type: "NOTE_TAKEN" } & Pick<StandaloneRow, "taken">)
   | { readonly type: "DETACH"; readonly batch?: string }
   /** KEEP is for an own copy. A copy that has diverged is stored with the owner in its record. */
   | { readonly type: "ATTACH" | "KEEP" | "DIVERGE" };
@@ -76,6 +77,7 @@ function flagsAfter(type: Transition["type"], row: StandaloneRow) {
     case "PAUSE_WRITERS":
     case "NOTE_ABSENCE":
     case "NOTE_BACKUP":
+    case "NOTE_TAKEN":
     case "DIVERGE":
       return {};
     default:

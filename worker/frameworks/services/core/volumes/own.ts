@@ -104,6 +104,8 @@ export function detach(
     owned: ownedOf(definition),
     volumes: heldSizesOf(instance, definition.spec),
     incarnation,
+    taken: instance.taken,
+    layoutMs: instance.layoutMs,
     ...marks,
   });
 }
@@ -140,6 +142,7 @@ export function requestVolumes(
     role: spec.role,
     owned: ownedOf(service),
     volumes: volumeSizesOf(spec),
+    layoutMs: replaceable[0]?.layoutMs,
     pending: {
       needs: { ...needsOf(spec), constraints: [], ...(isBeside && { parts: [] }) },
       author,
@@ -225,6 +228,8 @@ export function attach(
     ...createInstance(turn, service, { id, member }),
     goal: replaced?.goal === "RUNNING" ? "RUNNING" : "STOPPED",
     incarnation,
+    taken: stray.taken,
+    layoutMs: stray.layoutMs,
     site: { agentId, hostname, hostPorts: [] },
     reservation: { role, volumeIds, volumes, isConfirmed: true },
     lostSinceMs: agent === undefined || agent.isLost ? nowMs : undefined,

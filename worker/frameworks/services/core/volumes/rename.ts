@@ -5,23 +5,30 @@
  */
 
 import { isTenant } from "../../../../api/identity.ts";
-import { IMAGE_VOLUMES } from "../../../../protocol/project-files.ts";
+import { instanceName } from "../../../../protocol/services/instance-name.ts";
 import {
   instancesOf,
   isResident,
   sharedVolumesOf,
 } from "../../../../protocol/services/run-spec.ts";
-import { isWithin } from "../../../../std/paths.ts";
+import { renameCommand, type VolumeRename } from "../../../../protocol/services/volume-rename.ts";
 import { err, ok, type Result } from "../../../../std/result.ts";
 import type { Caller } from "../../../core/contract.ts";
 import { authorOf, mayChange, type Owned, saveRefusal } from "../../../core/rights.ts";
 import { needsOf } from "../../model/needs.ts";
 import type { Command, Reply } from "../commands.ts";
 import type { CommandError } from "../errors.ts";
-import { findStandalone, isShared, ownedOfStray, sizesOf, standaloneOf } from "../facts/copies.ts";
-import { usedVolumes } from "../facts/home.ts";
 import {
-  findShared,
+  findStandalone,
+  groupOf,
+  isShared,
+  ownedOfStray,
+  sizesOf,
+  standaloneOf,
+} from "../facts/copies.ts";
+import { usedVolumes } from "../facts/home.ts";
+import { needsRename, renamesBack, unfinishedOf, unfinishedText } from "../facts/renames.ts";
+import {
   keyPathOf,
   mountedBy,
   sharedOfGroup,
@@ -29,15 +36,23 @@ import {
   usersOf,
 } from "../facts/shared-volumes.ts";
 import { holdUntilMs, orphanRefusal, orphansOf } from "../facts/writers.ts";
-import { decommission, newInstanceId } from "../lifecycle/instances.ts";
+import { decommission, newInstanceId, putInstance } from "../lifecycle/instances.ts";
 import { memberInId } from "../rows/instance-facts.ts";
-import type { OwnVolumeRow, SharedVolumeRow, StandaloneRow, VolumeSize } from "../rows/volumes.ts";
+import type {
+  OwnVolumeRow,
+  RenameHistory,
+  RenameRecord,
+  SharedVolumeRow,
+  StandaloneRow,
+  VolumeSize,
+} from "../rows/volumes.ts";
 import type { InstanceRow, ServiceRow } from "../rows.ts";
-import { definitionOf, ownedOf } from "../selectors.ts";
+import { definitionOf, ownedOf, rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
-import type { Turn } from "../turn.ts";
+import { type Turn, wakeGroup } from "../turn.ts";
 import { addCopy, changeCopy, destroyCopy, recordAbandoned } from "../volume-store/transitions.ts";
 import { detach, heldSizesOf, instancesWithData } from "./own.ts";
+import { possibleSpecs } from "./sharing-rules.ts";
 
 type Rename = Extract<Command, { readonly type: "START_RENAME" }>;
 type Copy = InstanceRow | StandaloneRow;
@@ -86,30 +101,79 @@ export function startRename(turn: Turn, caller: Caller, command: Rename): Reply 
       ? saveRefusal(caller, { role, users: [], hasPersistentVolumes: true })
       : `Not authorized to change both volume ${volume.name} and the services and volumes of '${target.id}'.`;
   if (refusal !== undefined) return err({ code: "FORBIDDEN", reason: refusal });
+  const repeated = repeatRename(turn, command, { source, holder });
+  if (repeated) return repeated;
   const apart = heirs
     .flatMap(({ spec }) => usedVolumes(state, spec))
     .filter((it) => it.agentId !== volume.agent_id && it.id !== holder?.id);
+  const services = servicesToStop(state, command, { source, heirs });
   const renaming = {
+    ...services,
     replacedKey: holder?.id,
     apartKeys: [...new Set(apart.map(({ id }) => id))],
-    stops: servicesToStop(state, source, { heirs, folder: command.folder }),
+    has_siblings: pathsWithData(state, source).some((it) => it !== volume.path),
   };
   if (command.isPlan) return ok({ renaming });
   const owned = first ? ownedOf(first) : { ...ownerOf(state, holder ?? source), role };
-  const row = requestCopy(turn, caller, command, { source, holder, first, owned });
+  const row = requestCopy(turn, caller, command, { source, holder, first, owned, services });
   return ok({ renaming, volumeKeys: [row.id] });
 }
 
-function requestCopy(
+/** A source that was kept no longer has the data, so a repeat must only finish the cleanup. */
+function repeatRename(
   turn: Turn,
-  caller: Caller,
   command: Rename,
-  found: { source: Copy; holder: Copy | undefined; first: ServiceRow | undefined; owned: Owned },
-): StandaloneRow {
+  { source, holder }: { source: Copy; holder: Copy | undefined },
+): Reply | undefined {
+  const { source: volume, folder, isUnlinked, isPlan } = command;
+  const { taken = [] } = source;
+  const same = taken.find((it) => renameCommand(it.forward) === renameCommand(forwardOf(command)));
+  if (same && (holder || same.isLinked)) {
+    const marked = taken.map((it) => (it === same ? { ...it, isLinked: false } : it));
+    if (isUnlinked && !isPlan) noteTaken(turn, source, marked);
+    const progress = same.isLinked ? "linked" : "finished";
+    const resumes = same.isLinked ? same.resumes : [];
+    return ok({
+      renaming: { replacedKey: holder?.id, apartKeys: [], stops: [], resumes, progress },
+    });
+  }
+  if (isUnlinked) return conflict(`No rename of volume ${volume.name} is unfinished.`);
+  const [unfinished] = [source, holder].flatMap(unfinishedOf);
+  if (unfinished) return conflict(unfinishedText(unfinished));
+  const gone = taken.find(
+    ({ back }) => back.name === volume.path && (!back.to_folder || back.to_folder === folder),
+  );
+  // A service that runs on it again has written new data.
+  return gone && volume.state !== "in-use"
+    ? conflict(`That data of ${volume.name} is now in ${gone.back.id}. Rename that volume instead.`)
+    : undefined;
+}
+
+function forwardOf({ source, name, target, folder, toFolder }: Rename): VolumeRename {
+  const place = target.kind === "GROUP" ? { group: target.id } : { service: target.id };
+  return { id: source.name, name, ...place, from_folder: folder, to_folder: toFolder };
+}
+
+/** `id`: the volume with the new name. */
+function backOf({ source, folder, toFolder }: Rename, id = ""): VolumeRename {
+  const place = source.shared_by ? { group: source.service } : { service: source.service };
+  return { id, name: source.path, ...place, from_folder: toFolder, to_folder: folder };
+}
+
+interface Found {
+  readonly source: Copy;
+  readonly holder: Copy | undefined;
+  readonly first: ServiceRow | undefined;
+  readonly owned: Owned;
+  readonly services: Pick<RenameRecord, "stops" | "resumes">;
+}
+
+function requestCopy(turn: Turn, caller: Caller, command: Rename, found: Found): StandaloneRow {
   const { state } = turn;
   const { source: volume, name, target } = command;
-  const { source, holder, first, owned } = found;
-  const [{ role }, author] = [owned, authorOf(caller)];
+  const { source, holder, first, owned, services } = found;
+  const { role } = owned;
+  const author = authorOf(caller);
   const isOwn = target.kind === "SERVICE";
   const held = (holder ? sizesOfCopy(state, holder) : []).filter(
     ({ path }) => holder?.id !== source.id || path !== volume.path,
@@ -120,9 +184,8 @@ function requestCopy(
   );
   const defined = (isOwn && first && needsOf(first.spec).volumes) || [];
   const volumes = [...new Map([...sizes, ...defined].map((it) => [it.containerPath, it])).values()];
-  const rivals = isOwn ? standaloneOf(state, target.id) : sharedOfGroup(state, target.id);
   // What an interrupted attempt has left holds only links to files that are still in the source.
-  for (const it of rivals) if (it.renames?.volumeId === volume.id) destroyCopy(turn, it, author);
+  for (const it of attemptsOf(state, command)) destroyCopy(turn, it, author);
   const id = newInstanceId(
     turn,
     isOwn ? target.id : keyPathOf(target.id),
@@ -131,9 +194,17 @@ function requestCopy(
   // Otherwise a new instance could adopt it before it is filled.
   recordAbandoned(turn, id);
   state.session.revive(role);
+  const back = backOf(command, `${instanceName({ id })}/${name}`);
+  const record = { ...services, forward: forwardOf(command), back };
   const common = {
-    ...{ id, role, owned, agentId: volume.agent_id, hostname: volume.hostname },
-    ...{ isTemporary: true, renames: { volumeId: volume.id, replacedKey: holder?.id } },
+    id,
+    role,
+    owned,
+    agentId: volume.agent_id,
+    hostname: volume.hostname,
+    isTemporary: true,
+    layoutMs: command.folder === command.toFolder ? source.layoutMs : turn.nowMs,
+    renames: { ...record, volumeId: volume.id, replacedKey: holder?.id },
     pending: { needs: { role, parts: [], volumes }, author },
   };
   if (isOwn) {
@@ -146,8 +217,9 @@ function requestCopy(
     });
   }
   const isOfTenant = first ? isTenant(first.author) : wasOfTenant(state, holder ?? source);
-  const images = "images" in source ? source.images : undefined;
-  const shared = { groupId: target.id, name, sizeMb, isOfTenant, images, isDetached: true };
+  const { images, backup: earlier } = "groupId" in source ? source : {};
+  const backup = earlier && { name: volume.path, ...earlier };
+  const shared = { groupId: target.id, name, sizeMb, isOfTenant, images, backup, isDetached: true };
   return addCopy<SharedVolumeRow>(turn, { ...common, ...shared, kind: "SHARED" });
 }
 
@@ -170,11 +242,54 @@ export function sourceRefusal(
     : undefined;
 }
 
-/** Its files have links in `row`, so two names would otherwise change each other's data. */
-export function destroySource(turn: Turn, caller: Caller, row: StandaloneRow): void {
-  const source = sourceOf(turn.state, row);
-  if (source && "goal" in source) decommission(turn, source, authorOf(caller));
-  else if (source) destroyCopy(turn, source, authorOf(caller));
+/** The source's files have links in `row`, so it is destroyed, or barred until they are removed. */
+export function finishRename(
+  turn: Turn,
+  caller: Caller,
+  row: StandaloneRow,
+  { keepsSource }: { keepsSource: boolean },
+): void {
+  const { state } = turn;
+  const source = sourceOf(state, row);
+  if (!source || !row.renames) return;
+  const { volumeId, replacedKey, ...record } = row.renames;
+  const { forward, back } = record;
+  const { role } = ownerOf(state, source);
+  for (const it of servicesAt(state, back, role))
+    if (possibleSpecs(state, it).some((spec) => needsRename(spec, back))) {
+      const renamedAway = [...(it.renamedAway ?? []), role === row.role ? back : { ...back, role }];
+      state.services.put({ ...it, renamedAway });
+    }
+  for (const it of servicesAt(state, forward, row.role))
+    if (it.renamedAway) {
+      const renamedAway = it.renamedAway.filter((each) => !isSamePlace(each, forward));
+      state.services.put({ ...it, renamedAway });
+    }
+  const others = source.taken?.filter((it) => !isSamePlace(it.back, back)) ?? [];
+  if (keepsSource) noteTaken(turn, source, [...others, { ...record, isLinked: true }]);
+  else if ("goal" in source) decommission(turn, source, authorOf(caller));
+  else destroyCopy(turn, source, authorOf(caller));
+}
+
+function noteTaken(turn: Turn, copy: Copy, taken: RenameHistory["taken"]): void {
+  if ("goal" in copy) putInstance(turn, { ...copy, taken });
+  else changeCopy(turn, copy, { type: "NOTE_TAKEN", taken });
+  if (!("goal" in copy)) wakeGroup(turn, groupOf(copy));
+}
+
+/** The services that can mount what `rename` puts in place. */
+function servicesAt(state: State, { service, group = "" }: VolumeRename, role: string) {
+  if (service) return rowsOf(state.services, state.services.has(service) ? [service] : []);
+  return siblingsOf(state, { id: keyPathOf(group), role });
+}
+
+function isSamePlace(a: VolumeRename, b: VolumeRename): boolean {
+  return a.name === b.name && a.service === b.service && a.to_folder === b.to_folder;
+}
+
+function attemptsOf(state: State, { source, target }: Rename): readonly StandaloneRow[] {
+  const rows = (target.kind === "SERVICE" ? standaloneOf : sharedOfGroup)(state, target.id);
+  return rows.filter((it) => it.renames?.volumeId === source.id);
 }
 
 export function detachCopy(turn: Turn, copy: Copy): void {
@@ -182,18 +297,16 @@ export function detachCopy(turn: Turn, copy: Copy): void {
   else changeCopy(turn, copy, { type: "DETACH" });
 }
 
-/** A stopped service whose volume is gone resumes with the definition that has its new name. */
-export function countBeforeRename(
-  state: State,
-  id: string,
-  mounted: readonly string[],
-): number | undefined {
-  const { spec, stoppedCount } = state.services.get(id) ?? {};
-  if (spec === undefined) return undefined;
-  const old = sharedVolumesOf(spec).map(({ name }) => name);
-  const isGone = old.some((name) => !mounted.includes(name) && !findShared(state, spec, name));
-  const isFound = mounted.some((name) => !old.includes(name) && findShared(state, spec, name));
-  return isGone && isFound ? stoppedCount : undefined;
+export function volumeWithData(state: State, id: string, path: string): string | undefined {
+  const holder = instancesWithData(state, id).find((it) => pathsWithData(state, it).includes(path));
+  return holder && `${instanceName(holder)}/${path}`;
+}
+
+export function pathsWithData(state: State, copy: Copy): readonly string[] {
+  const emptied = copy.taken?.flatMap(({ back }) => (back.to_folder ? [] : back.name)) ?? [];
+  // An instance that runs again may have written to them.
+  const isEmptied = (path: string) => emptied.includes(path) && !("goal" in copy && copy.launch);
+  return sizesOfCopy(state, copy).flatMap(({ path }) => (isEmptied(path) ? [] : path));
 }
 
 /** A member's volume goes to the member with the same number, unless another is chosen. */
@@ -230,22 +343,33 @@ function usersOfTarget(state: State, { name, target }: Rename): readonly Service
     );
 }
 
-/** They would start again on an empty volume. An heir that mounts other folders is only paused. */
+/** The source's users are stopped. An heir that mounts other folders of it is only paused. */
 function servicesToStop(
   state: State,
-  source: Copy,
-  { heirs, folder }: { heirs: readonly ServiceRow[]; folder: string | undefined },
-): readonly string[] {
-  if ("goal" in source) return source.goal === "RUNNING" ? [source.serviceId] : [];
-  if (!isShared(source)) return [];
-  const mountsFolder = ({ spec }: ServiceRow): boolean =>
-    sharedVolumesOf(spec).some(({ name, subPath, containerPath }) => {
-      if (name !== source.name || (folder && containerPath === IMAGE_VOLUMES)) return false;
-      return !folder || !subPath || isWithin(folder, subPath) || isWithin(subPath, folder);
-    });
-  return usersOf(state, source)
+  command: Rename,
+  { source, heirs }: { source: Copy; heirs: readonly ServiceRow[] },
+): Pick<RenameRecord, "stops" | "resumes"> {
+  const stoppedEarlier = attemptsOf(state, command).flatMap((it) => it.renames?.stops ?? []);
+  const losesData = ({ spec }: ServiceRow): boolean => needsRename(spec, backOf(command));
+  const users = "groupId" in source ? usersOf(state, source) : [];
+  const owner =
+    "goal" in source && source.goal === "RUNNING" && state.services.get(source.serviceId);
+  const running = (owner ? [owner] : users)
     .filter((it) => instancesOf(it.spec) > 0 && !it.spec.rimrock.step)
-    .flatMap((it) => (!heirs.includes(it) || mountsFolder(it) ? it.id : []));
+    .filter((it) => !heirs.includes(it) || losesData(it));
+  const stopped = [
+    ...new Set([...running, ...stoppedEarlier.flatMap((id) => state.services.get(id) ?? [])]),
+  ];
+  // A rename back returns their data, unless they lack more.
+  const restored = heirs.filter((it) => {
+    const missing = renamesBack(it);
+    return missing.length > 0 && missing.every((each) => isSamePlace(each, forwardOf(command)));
+  });
+  const resumed = [...stopped, ...restored].filter((it) => !users.includes(it) || !losesData(it));
+  return {
+    stops: stopped.map(({ id }) => id),
+    resumes: resumed.flatMap(({ id }) => ("goal" in source && id === source.serviceId ? [] : id)),
+  };
 }
 
 function sourceOf(state: State, { renames }: StandaloneRow): Copy | undefined {

@@ -275,7 +275,7 @@ export function requestReplacements(
       { ...site, name, sizeMb, needs, room: at === 0 ? room : undefined },
     );
     const { owned, isOfTenant } = known?.owned ? known : row;
-    changeCopy(turn, { ...row, owned, isOfTenant }, { type: "DETACH" });
+    changeCopy(turn, { ...row, owned, isOfTenant, layoutMs: known?.layoutMs }, { type: "DETACH" });
     return defined(state.sharedVolumes.get(row.id), "it was just stored");
   });
 }

@@ -37,7 +37,7 @@ import { type Turn, wakeGroup } from "../turn.ts";
 import { changeCopy, destroyCopy, noteAbsent } from "../volume-store/transitions.ts";
 import { attach, instancesWithData, requestVolumes, volumeSizesOf } from "./own.ts";
 import { recordAttached } from "./records.ts";
-import { destroySource, detachCopy, findCopy, ownerOf, sourceRefusal } from "./rename.ts";
+import { detachCopy, findCopy, finishRename, ownerOf, sourceRefusal } from "./rename.ts";
 import {
   attachedRivalsOf,
   batchOf,
@@ -218,7 +218,7 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
     changeCopy(turn, row, { type: "BATCH", batch: oldKeys[1] });
   noteAbsent(turn, oldKeys);
   for (const { id } of rows) recordAttached(turn, id);
-  if (renames && command.source === "delete") destroySource(turn, caller, named);
+  finishRename(turn, caller, named, { keepsSource: command.source !== "delete" });
   wakeGroup(turn, groupOf(named));
   return ok({ volumeKeys: rows.map(({ id }) => id) });
 }

@@ -1,0 +1,112 @@
+/** What becomes of the services whose volume is renamed, and what `status` says about them. */
+import { expect, test } from "vitest";
+import { machine, openProject } from "./project.ts";
+import { app } from "./shell.ts";
+
+const shared = (name) => ({ shared: name, path: name });
+const own = (name) => ({ name, size: 20 });
+const CLEAN = "Nothing needs attention";
+const said = ({ out, err }) => out + err;
+
+async function opened(...volumes) {
+  const it = await openProject([machine("a")]);
+  const call = (promise) => it.cluster.until(promise);
+  const deploy = async (volumes, more = {}, flag = "-y") => {
+    const { instances, ...definition } = app("/shop/db", { cmd: "db", volumes });
+    const result = await it.deploy({ ...definition, ...more }, flag);
+    await it.cluster.advance(15_000);
+    return said(result);
+  };
+  /** The SDK's steps, without the agent's. */
+  const rename = async (path, asked, source = "delete") => {
+    const { id } = (await it.volumes()).find((each) => each.path === path);
+    const { volumes, stops } = await call(it.operator.volumes.startRename({ id, ...asked }));
+    await it.cluster.advance(3_000);
+    await call(it.operator.volumes.pause(volumes[0].id));
+    if (stops.length > 0) await call(it.operator.services.stop(stops));
+    await it.cluster.advance(15_000);
+    if (source !== "interrupted") await call(it.operator.volumes.attach(volumes[0].id, { source }));
+    await it.cluster.advance(5_000);
+    it.cluster.restartFramework();
+    await it.cluster.advance(5_000);
+    return id;
+  };
+  await deploy(volumes);
+  return { ...it, call, deploy, rename, status: async () => said(await it.cli("status")) };
+}
+
+test.each([
+  [shared("data"), shared("rows"), { name: "rows" }],
+  [shared("data"), own("data"), { name: "data", service: "/shop/db" }],
+  [own("data"), shared("data"), { name: "data", group: "/shop" }],
+])("a service goes from %j to %j, and is reported while stopped", async (before, after, asked) => {
+  const it = await opened(before);
+  expect(await it.deploy([after], {}, "--plan")).toMatch(/rimrock volume rename \w+\/data /);
+  await it.rename("data", asked);
+  expect(said(await it.cli("volume list"))).not.toContain("volume delete");
+  await it.deploy([before]);
+  expect(await it.status()).toContain("is stopped until");
+  await it.deploy([after]);
+  expect(it.running()).toEqual(["db"]);
+  expect(await it.volumes()).toMatchObject([{ state: "in-use" }]);
+  expect(await it.status()).toContain(CLEAN);
+});
+
+test.each([shared("data"), own("data")])(
+  "the old definition with %j does not start empty unnoticed",
+  async (volume) => {
+    const it = await opened(volume);
+    await it.rename("data", { name: "rows" });
+    const back = /rimrock volume rename \w+\/rows data/;
+    expect(await it.deploy([volume], { instances: 1 }, "--plan")).toMatch(back);
+    expect(said(await it.run("start /shop/db --wait"))).toMatch(back);
+    expect(await it.status()).toMatch(back);
+    await it.run("restart /shop/db --wait");
+    expect(await it.status()).toContain(CLEAN);
+  },
+);
+
+test("a deployment that is rolled back after a rename is reported, and the next one resumes", async () => {
+  const it = await opened(shared("data"));
+  await it.rename("data", { name: "rows" });
+  await it.deploy([shared("rows")], { rimrock: { proofSeconds: 300 } });
+  await it.run("cancel /shop/db -y --wait");
+  expect(await it.status()).toContain("is stopped until");
+  await it.deploy([shared("rows")]);
+  expect(it.running()).toEqual(["db"]);
+});
+
+test("a rename whose client has died is reported, and its repeat knows what it stopped", async () => {
+  const it = await opened(shared("data"));
+  const id = await it.rename("data", { name: "rows" }, "interrupted");
+  expect(await it.status()).toMatch(/unfinished.*rimrock volume rename \w+\/data rows/s);
+  const { stops } = await it.call(it.operator.volumes.startRename({ id, name: "rows" }));
+  expect(stops).toEqual(["/shop/db"]);
+});
+
+test("nothing starts on a source that still shares its files", async () => {
+  const it = await opened(own("one"), own("two"));
+  const id = await it.rename("one", { name: "rows" }, "keep");
+  const start = (asked) => it.call(it.operator.volumes.startRename({ id, name: "rows", ...asked }));
+  await it.run("start /shop/db");
+  await it.cluster.advance(15_000);
+  expect(it.running()).toEqual([]);
+  expect(await it.status()).toContain("unfinished");
+  await expect(start({ name: "other" })).rejects.toThrow("unfinished");
+  expect(await start({})).toMatchObject({ volumes: [], progress: "linked" });
+  await start({ unlinked: true });
+  await it.cluster.advance(15_000);
+  expect(it.running()).toEqual(["db"]);
+  expect(await start({})).toMatchObject({ volumes: [], progress: "finished" });
+});
+
+test("a renamed volume keeps its backup on record, and says since when it has its layout", async () => {
+  const it = await opened(shared("data"));
+  const { sharedVolumes } = it.state();
+  const backup = { serviceId: "/shop/old", repository: "/repo", atMs: 1_000 };
+  sharedVolumes.put({ ...sharedVolumes.rows()[0], backup });
+  await it.rename("data", { name: "rows", to_folder: "data" });
+  const [volume] = (await it.call(it.operator.volumes.list({ agent: "a" }))).volumes;
+  expect(volume.recovery).toMatch(/made by \/shop\/old.*old name 'data'/);
+  expect(volume.layout_since).toBeDefined();
+});
