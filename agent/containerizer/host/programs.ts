@@ -27,13 +27,14 @@ interface Exit {
 export async function captureProgram(
   file: string,
   argv: readonly string[],
-  options: SpawnOptions & { readonly input?: string },
+  options: SpawnOptions & { readonly input?: string; readonly stdoutKept?: number },
 ): Promise<Exit & { readonly stdout: string }> {
+  const { stdoutKept = STDOUT_KEPT } = options;
   let stdout = "";
   try {
     const child = spawn(file, argv, options);
     child.stdout?.setEncoding("utf8").on("data", (text: string) => {
-      stdout = (stdout + text).slice(-STDOUT_KEPT);
+      stdout = (stdout + text).slice(-stdoutKept);
     });
     // If the program does not read its input, its exit status shows that.
     child.stdin?.on("error", () => {}).end(options.input);

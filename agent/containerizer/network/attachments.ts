@@ -23,6 +23,7 @@ import { Semaphore } from "../host/waiting.ts";
 import type { ProcessIdentity } from "../supervisor/records.ts";
 import { admitMappedPorts, forgetUdpFlows, mayLeaveRules, removeRules } from "./firewall-rules.ts";
 import type { BridgePort } from "./guard.ts";
+import { removeLeftoverChains } from "./leftover-chains.ts";
 import { MachineView } from "./machine-view.ts";
 import { withMachineMtu } from "./mtu.ts";
 import { endHolder, namespacePath, startHolder } from "./namespace-holder.ts";
@@ -32,7 +33,7 @@ import type { NetworkOptions } from "./options.ts";
 import { addressesIn, mapsUdp, pluginInputs, requestedAddresses } from "./plugin-messages.ts";
 import { type RunProgram, withPrograms } from "./plugin-runner.ts";
 import type { Addressing, Member } from "./projects.ts";
-import { currentRules, type KeptRules, repairsFor } from "./repairs.ts";
+import { currentRules, type KeptRules, repairsFor, withoutNeighbors } from "./repairs.ts";
 import type { NamedNetwork, NetworkError } from "./spec.ts";
 
 /** The content of record.json. */
@@ -99,11 +100,20 @@ export class Attachments {
     return names.map(containerId).flatMap((id) => (id.ok ? id.value : []));
   }
 
+  /** In the background. Runs no program on a machine that has never had such a network. */
+  removeLeftovers(): void {
+    const { directory, log } = this.#options;
+    if (existsSync(directory)) void removeLeftoverChains(log);
+  }
+
   /** Undefined if no plugin was called. Throws if the record is unreadable. */
   read(id: ContainerId): AttachmentRecord | undefined {
     const content = readIfExists(this.#recordOf(id));
+    if (content === undefined) return undefined;
     // Written whole by `save`.
-    return content === undefined ? undefined : JSON.parse(content);
+    const record: AttachmentRecord = JSON.parse(content);
+    if (record.rules !== undefined) record.rules = withoutNeighbors(record);
+    return record;
   }
 
   /** Syncs, because a plugin's own files may survive a power failure. */

@@ -7,7 +7,8 @@ import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../host/programs
 
 const READ_TIMEOUT_MS = 10_000;
 
-export type Firewall = "iptables" | "ip6tables";
+export const FIREWALLS = ["iptables", "ip6tables"] as const;
+export type Firewall = (typeof FIREWALLS)[number];
 /** A line of iptables-save after its table's name: "nat -A OUTPUT …", or "filter :FORWARD DROP". */
 export type Rule = string;
 
@@ -17,7 +18,7 @@ export class MachineView {
   #links: Promise<Result<readonly Json[], string>> | undefined;
 
   rules(firewall: Firewall): Promise<Result<ReadonlySet<Rule>, string>> {
-    this.#rules[firewall] ??= read(`${firewall}-save`, [], (text) => new Set(rulesIn(text)));
+    this.#rules[firewall] ??= readRules(firewall, READ_TIMEOUT_MS);
     return this.#rules[firewall];
   }
 
@@ -34,14 +35,24 @@ export class MachineView {
   }
 }
 
+export function readRules(
+  firewall: Firewall,
+  timeoutMs: number,
+): Promise<Result<ReadonlySet<Rule>, string>> {
+  return read(`${firewall}-save`, [], (text) => new Set(rulesIn(text)), timeoutMs);
+}
+
 async function read<T>(
   file: string,
   argv: readonly string[],
   parse: (text: string) => T,
+  timeoutMs = READ_TIMEOUT_MS,
 ): Promise<Result<T, string>> {
   const exit = await captureProgram(file, argv, {
     env: BARE_ENVIRONMENT,
-    timeout: READ_TIMEOUT_MS,
+    timeout: timeoutMs,
+    // Rules that were cut off would count as missing.
+    stdoutKept: Infinity,
   });
   if (exit.code !== 0) return err(describeExit(file, exit));
   const parsed = ignoreErrors(() => parse(exit.stdout));

@@ -130,6 +130,7 @@ export class NetworkedContainerizer extends ForwardingContainerizer implements C
       }
     }
     await this.#projects?.recover(joined);
+    this.#attachments.removeLeftovers();
     const releases = unused.map((id) => this.#release(id));
     if (releases.length > 0) await atMost(RELEASE_WAIT_MS, Promise.all(releases));
     const containers = recovery.containers.map((container) => ({

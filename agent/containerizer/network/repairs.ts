@@ -4,7 +4,7 @@ import { isIPv6 } from "node:net";
 import { ok, type Result } from "../../../worker/std/result.ts";
 import { type Json, listOf, objectOf, text } from "../docker/json.ts";
 import { readIfReadable } from "../host/files.ts";
-import type { Firewall, MachineView, Rule } from "./machine-view.ts";
+import { FIREWALLS, type Firewall, type MachineView, type Rule } from "./machine-view.ts";
 import type { PluginConfig } from "./network-file.ts";
 import { addressesIn } from "./plugin-messages.ts";
 import { restorationOf, rulesOf } from "./rule-repair.ts";
@@ -30,7 +30,13 @@ export interface Repair {
   readonly input: string;
 }
 
-const FIREWALLS = ["iptables", "ip6tables"] as const;
+/** Earlier releases also recorded rules of the container's neighbors, which must not come back. */
+export function withoutNeighbors({ id, networks, rules }: Attached): KeptRules {
+  const addresses = networks.flatMap(({ result }) => addressesIn(result));
+  return Object.fromEntries(
+    Object.entries(rules ?? {}).map(([name, all]) => [name, rulesOf(all, { id, addresses })]),
+  );
+}
 
 /** The rules as iptables spells them now, unless some of the recorded ones are missing. */
 export async function currentRules(record: Attached, machine: MachineView): Promise<KeptRules> {

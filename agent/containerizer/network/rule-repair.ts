@@ -8,6 +8,8 @@ import type { Rule } from "./machine-view.ts";
 
 /** Not CNI-ADMIN, whose rules are the operator's. */
 const SHARED_CHAIN = /^CNI-(?:FORWARD|HOSTPORT-\w+|ISOLATION-STAGE-\d)$/;
+/** `portmap` creates one for each container. */
+const MAPPING_CHAIN = /^CNI-DN-[0-9a-f]{21}$/;
 /** The plugins insert these at the top of their chains, and append all others. */
 const GOES_FIRST = /^filter -A FORWARD | -j CNI-(?:ADMIN|HOSTPORT-MASQ)$/;
 
@@ -24,7 +26,8 @@ export function rulesOf(
   const ownChains = new Set(rules.filter(isMarked).map(targetOf));
   return rules.filter((rule) => {
     if (isMarked(rule) || ownChains.has(chainOf(rule))) return true;
-    if (rule.includes(' id: \\"')) return false;
+    // Another container's port mappings jump to a shared chain too.
+    if (rule.includes(' id: \\"') || MAPPING_CHAIN.test(chainOf(rule))) return false;
     const address = /^filter -A CNI-FORWARD -[sd] ([^/ ]+)/.exec(rule)?.[1];
     if (address !== undefined) return addresses.includes(address);
     return SHARED_CHAIN.test(chainOf(rule)) || SHARED_CHAIN.test(targetOf(rule));
@@ -56,4 +59,18 @@ export function restorationOf(wanted: readonly Rule[], present: ReadonlySet<Rule
   return [...commands]
     .map(([table, lines]) => `*${table}\n${[...lines].join("\n")}\nCOMMIT\n`)
     .join("");
+}
+
+/**
+ * The chains of ended containers that earlier releases restored in part: they only mark packets,
+ * and nothing jumps to them. A complete chain, of whatever program, also redirects packets.
+ */
+export function leftoverChains(all: Iterable<Rule>): ReadonlySet<string> {
+  const rules = [...all].filter((rule) => rule.startsWith("nat -A "));
+  const chains = new Set(rules.map(chainOf).filter((chain) => MAPPING_CHAIN.test(chain)));
+  for (const rule of rules) {
+    if (targetOf(rule) !== "CNI-HOSTPORT-SETMARK") chains.delete(chainOf(rule));
+    chains.delete(/ -[jg] (CNI-DN-\w+)$/.exec(rule)?.[1] ?? "");
+  }
+  return chains;
 }
