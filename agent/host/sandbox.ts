@@ -183,7 +183,12 @@ function guarded(path: string, make: () => Result<string, string>): Result<strin
 }
 
 function runsPath(workDirectory: string, place: SandboxPlace): string {
-  const { agentId, frameworkId, executorId } = place;
-  const executors = ["slaves", agentId, "frameworks", frameworkId, "executors", executorId];
-  return join(workDirectory, ...executors, "runs");
+  return join(executorsPath(workDirectory, place), place.executorId, "runs");
+}
+
+export function executorsPath(
+  workDirectory: string,
+  { agentId, frameworkId }: Pick<SandboxPlace, "agentId" | "frameworkId">,
+): string {
+  return join(workDirectory, "slaves", agentId, "frameworks", frameworkId, "executors");
 }

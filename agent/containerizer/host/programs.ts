@@ -56,21 +56,21 @@ export async function succeeds(file: string, argv: readonly string[]): Promise<b
  * Node's `rm` works by path, so a task could swap a directory for a symlink between the check and
  * the descent. rm(1) works by descriptor.
  */
-export async function removeTree(path: string): Promise<Result<void, string>> {
-  const removed = await runRm(path);
+export async function removeTree(...paths: readonly string[]): Promise<Result<void, string>> {
+  const removed = await runRm(paths);
   if (removed.ok || process.geteuid?.() === 0) return removed;
   // Only root can empty a read-only directory, such as those of Go's module cache. Files keep their
   // modes, because they may have hard links elsewhere. The second attempt reports what is left.
-  const locked = [path, "-xdev", "-type", "d", "!", "-perm", "-700"];
+  const locked = [...paths, "-xdev", "-type", "d", "!", "-perm", "-700"];
   await captureProgram("find", [...locked, "-exec", "chmod", "u+rwx", "{}", ";"], {
     env: BARE_ENVIRONMENT,
     stdio: "ignore",
   });
-  return runRm(path);
+  return runRm(paths);
 }
 
-async function runRm(path: string): Promise<Result<void, string>> {
-  const argv = ["-rf", "--one-file-system", "--", path];
+async function runRm(paths: readonly string[]): Promise<Result<void, string>> {
+  const argv = ["-rf", "--one-file-system", "--", ...paths];
   const { code, error, stderr } = await captureProgram("rm", argv, {
     env: { PATH: "/usr/bin:/bin", LC_ALL: "C" },
     stdio: ["ignore", "ignore", "pipe"],

@@ -7,7 +7,7 @@
  * 3. Nothing is persisted: `scan` finds earlier sandboxes and finishes interrupted removals.
  */
 import { randomUUID } from "node:crypto";
-import { readlinkSync, renameSync, rmdirSync, unlinkSync } from "node:fs";
+import { existsSync, readlinkSync, renameSync, rmdirSync, unlinkSync } from "node:fs";
 import { lstat, readdir, readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Change } from "../../../worker/std/table.ts";
@@ -19,7 +19,7 @@ import { type CompletedRunRow, executorContainer } from "../../core/rows.ts";
 import type { AgentState } from "../../core/state.ts";
 import type { Log } from "../log.ts";
 import { keepStartReserve, releaseStartReserve } from "../reserve-space.ts";
-import { sandboxPath } from "../sandbox.ts";
+import { executorsPath } from "../sandbox.ts";
 import { roomOn } from "./launch-watch.ts";
 
 export interface SandboxCollectorOptions {
@@ -40,14 +40,24 @@ export interface SandboxCollectorOptions {
   readonly diskUsage?: () => Promise<number>;
 }
 
+/** A busy agent has hundreds of thousands, so they share the long start of their paths. */
 interface Ended {
-  readonly path: string;
+  /** The `executors` directory of its framework. */
+  readonly parent: string;
+  readonly executorId: string;
   readonly endedMs: number;
 }
+
+/** How many executors' directories `scan` reads at once. */
+const SCAN_BATCH = 32;
+/** With one `rm` for each sandbox, a busy agent would create them faster than it removes them. */
+const REMOVAL_BATCH_MAX = 64;
 
 export class SandboxCollector {
   readonly #options: SandboxCollectorOptions;
   readonly #ended = new Map<ContainerId, Ended>();
+  /** One copy of each `parent` that `follow` has seen since the last collection. */
+  readonly #parents = new Map<string, string>();
   readonly #trash: string;
   #running: Promise<void> | undefined;
   #isDiskShort = false;
@@ -71,22 +81,25 @@ export class SandboxCollector {
   async scan(): Promise<void> {
     const { workDirectory, state } = this.#options;
     const endings = new Map([...state.completedRun.values()].map((row) => endingOf(row)));
-    let folders = [join(workDirectory, "slaves")];
-    for (const level of ["*", "frameworks", "*", "executors", "*", "runs", "*"]) {
-      const deeper = await Promise.all(
-        folders.map(async (folder) => {
-          if (level !== "*") return [join(folder, level)];
-          return (await foldersIn(folder)).map((name) => join(folder, name));
-        }),
-      );
-      folders = deeper.flat();
-    }
-    for (const path of folders) {
-      // The agent named the directory after the container's id.
-      const containerId = path.slice(path.lastIndexOf("/") + 1) as ContainerId;
-      const endedMs = endings.get(containerId) ?? (await lstat(path).catch(() => {}))?.mtimeMs;
-      if (endedMs !== undefined && !this.#ended.has(containerId)) {
-        this.#ended.set(containerId, { path, endedMs });
+    const scanRuns = async (parent: string, executorId: string): Promise<void> => {
+      const runs = join(parent, executorId, "runs");
+      for (const name of await foldersIn(runs)) {
+        // The agent named the directory after the container's id.
+        const id = name as ContainerId;
+        const endedMs = endings.get(id) ?? (await lstat(join(runs, id)).catch(() => {}))?.mtimeMs;
+        if (endedMs !== undefined && !this.#ended.has(id))
+          this.#ended.set(id, { parent, executorId, endedMs });
+      }
+    };
+    for (const agentId of await foldersIn(join(workDirectory, "slaves"))) {
+      const frameworks = join(workDirectory, "slaves", agentId, "frameworks");
+      for (const frameworkId of await foldersIn(frameworks)) {
+        const parent = executorsPath(workDirectory, { agentId, frameworkId });
+        const executorIds = await readdir(parent).catch(() => []);
+        for (let start = 0; start < executorIds.length; start += SCAN_BATCH) {
+          const batch = executorIds.slice(start, start + SCAN_BATCH);
+          await Promise.all(batch.map((executorId) => scanRuns(parent, executorId)));
+        }
       }
     }
     const left = await readdir(this.#trash).catch(() => []);
@@ -101,9 +114,13 @@ export class SandboxCollector {
       const row = after as CompletedRunRow;
       const [containerId, endedMs] = endingOf(row);
       const { agentId, frameworkId, executorId } = row;
-      const place = { agentId, frameworkId, executorId, containerId };
-      const path = sandboxPath(this.#options.workDirectory, place);
-      this.#ended.set(containerId, { path, endedMs });
+      const parent = executorsPath(this.#options.workDirectory, { agentId, frameworkId });
+      if (!this.#parents.has(parent)) this.#parents.set(parent, parent);
+      this.#ended.set(containerId, {
+        parent: this.#parents.get(parent) ?? parent,
+        executorId,
+        endedMs,
+      });
     }
   }
 
@@ -124,41 +141,62 @@ export class SandboxCollector {
 
   async #collect(): Promise<void> {
     await this.#updateMaxAge();
-    const oldestFirst = [...this.#ended].sort(([, a], [, b]) => a.endedMs - b.endedMs);
-    for (const [containerId, { path, endedMs }] of oldestFirst) {
-      if (this.#options.nowMs() - endedMs < this.ageAllowedMs) return;
+    this.#parents.clear();
+    const isExpired = ({ endedMs }: Ended): boolean =>
+      this.#options.nowMs() - endedMs >= this.ageAllowedMs;
+    const expired: [ContainerId, Ended][] = [];
+    for (const entry of this.#ended) if (isExpired(entry[1])) expired.push(entry);
+    const batch: string[] = [];
+    let batchSize = 1;
+    for (const [containerId, ended] of expired.sort(([, a], [, b]) => a.endedMs - b.endedMs)) {
+      if (!isExpired(ended)) break;
       if (this.#isLive(containerId)) continue;
       if (await this.#options.isHeld?.(containerId, { isDiskShort: this.#isDiskShort })) continue;
       this.#ended.delete(containerId);
-      const removed = await this.#remove(path);
-      if (removed === undefined) this.succeeded++;
-      else {
-        this.failed++;
-        this.#options.log(
-          `cannot remove the sandbox ${path}: ${removed}; this directory of a finished task still uses disk space`,
-        );
-      }
-      // Each removal frees space, which may spare the next sandbox.
+      batch.push(join(ended.parent, ended.executorId, "runs", containerId));
+      if (batch.length < batchSize) continue;
+      await this.#remove(batch.splice(0));
+      // Each removal frees space, which may spare the next sandbox. So the batches start small.
       await this.#updateMaxAge();
+      batchSize = Math.min(2 * batchSize, REMOVAL_BATCH_MAX);
     }
+    if (batch.length > 0) await this.#remove(batch);
   }
 
-  /** Returns an error clause, or undefined on success. */
-  async #remove(path: string): Promise<string | undefined> {
+  async #remove(paths: readonly string[]): Promise<void> {
     const mounts = parseMountPoints(await readFile("/proc/self/mountinfo", "utf8"));
-    const inside = mounts.find((mount) => mount === path || mount.startsWith(`${path}/`));
-    if (inside !== undefined) return `${inside} is still mounted inside it`;
-    const moved = join(this.#trash, randomUUID());
     const hasReserve = this.#makeTrash();
-    try {
-      renameSync(path, moved);
-    } catch (cause) {
-      return errnoOf(cause) === "ENOENT" ? undefined : errnoOf(cause);
+    const trashed = new Map<string, string>();
+    for (const path of paths) {
+      const inside = mounts.find((mount) => mount === path || mount.startsWith(`${path}/`));
+      if (inside !== undefined) {
+        this.#count(path, `${inside} is still mounted inside it`);
+        continue;
+      }
+      const moved = join(this.#trash, randomUUID());
+      try {
+        renameSync(path, moved);
+        trashed.set(path, moved);
+        prune(path, this.#options.workDirectory);
+      } catch (cause) {
+        this.#count(path, errnoOf(cause) === "ENOENT" ? undefined : errnoOf(cause));
+      }
     }
-    prune(path, this.#options.workDirectory);
-    const removed = await removeTree(moved);
+    const removed = await removeTree(...trashed.values());
     if (!hasReserve) keepStartReserve(this.#options.metaDirectory);
-    return removed.ok ? undefined : removed.error;
+    for (const [path, moved] of trashed)
+      this.#count(path, !removed.ok && existsSync(moved) ? removed.error : undefined);
+  }
+
+  /** `error` is a clause. */
+  #count(path: string, error: string | undefined): void {
+    if (error === undefined) this.succeeded++;
+    else {
+      this.failed++;
+      this.#options.log(
+        `cannot remove the sandbox ${path}: ${error}; this directory of a finished task still uses disk space`,
+      );
+    }
   }
 
   /** False if it had to use the space reserved for the next start. */

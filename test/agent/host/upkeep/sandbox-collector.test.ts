@@ -12,8 +12,9 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { afterEach, describe, expect, test } from "vitest";
+import { afterEach, describe, expect, test, vi } from "vitest";
 import type { ContainerId } from "../../../../agent/containerizer/containerizer.ts";
+import * as programs from "../../../../agent/containerizer/host/programs.ts";
 import type { CompletedRunRow, RunRow } from "../../../../agent/core/rows.ts";
 import type { AgentState } from "../../../../agent/core/state.ts";
 import { keepStartReserve } from "../../../../agent/host/reserve-space.ts";
@@ -118,6 +119,19 @@ describe("age", () => {
     Object.defineProperty(disk, "usage", { get: () => (existsSync(older) ? 0.8 : 0.5) });
     await collector.collect();
     expect([existsSync(older), existsSync(newer)]).toEqual([false, true]);
+  });
+
+  test("hundreds are found by a scan, and removed by a few processes", async () => {
+    const { collector, make, workDirectory } = lab({ usage: 1 });
+    for (let n = 0; n < 300; n++) utimesSync(make(`c${n}`, `e${n}`), 1, 1);
+    const removals = vi.spyOn(programs, "removeTree");
+    cleanups.push(() => removals.mockRestore());
+    await collector.scan();
+    await collector.collect();
+    expect(collector).toMatchObject({ succeeded: 300, failed: 0, pending: 0 });
+    for (const folder of ["slaves", "meta/trash"])
+      expect(readdirSync(join(workDirectory, folder))).toEqual([]);
+    expect(removals).toHaveBeenCalledTimes(10);
   });
 });
 
