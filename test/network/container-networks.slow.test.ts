@@ -6,11 +6,9 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { defined } from "../../worker/std/assert.ts";
-import { busyboxLayer } from "../agent/containerizer/images/image-lab.ts";
 import { ROOT } from "../e2e/harness.ts";
-import { digestOf } from "../support/image-registry.ts";
 import { requirement } from "../support/require.ts";
-import { tarOf } from "../support/tar.ts";
+import { shellImage } from "../support/shell-image.ts";
 import type { Machine } from "../workloads/machine.ts";
 import { TestBed } from "./bed.ts";
 
@@ -40,20 +38,6 @@ const BRIDGED = [{ mode: "container/bridge" }];
 const serve = (port: string | number) =>
   `mkdir -p www; echo $MESOS_CONTAINER_IP >www/index.html; exec busybox httpd -f -p ${port} -h www`;
 
-function imageArchive(): Buffer {
-  const layer = busyboxLayer();
-  const config = {
-    os: "linux",
-    config: { Env: ["PATH=/bin"] },
-    rootfs: { diff_ids: [digestOf(layer)] },
-  };
-  return tarOf([
-    { name: "manifest.json", content: JSON.stringify([{ Config: "config", Layers: ["layer"] }]) },
-    { name: "config", content: JSON.stringify(config) },
-    { name: "layer", content: layer },
-  ]);
-}
-
 const bed: TestBed = new TestBed({
   agentFlags: (node) => (node.name === "node3" ? NO_PLUGINS : IMAGES),
   prepare: async (node) => {
@@ -65,7 +49,7 @@ const bed: TestBed = new TestBed({
     await node.sh(`iptables -P FORWARD DROP\n${GUIDE.match(/^iptables .*/gm)?.join("\n")}`);
     // The machine's root is an overlay, which cannot hold the layers of another.
     await node.sh("mkdir -p /srv/images; mount -t tmpfs tmpfs /srv/images");
-    writeFileSync(node.pathOf("/srv/images/shell.tar"), imageArchive());
+    writeFileSync(node.pathOf("/srv/images/shell.tar"), shellImage());
     if (node.name === "node1") node.write("/etc/rimrock/cni/mesos", JSON.stringify(MESOS_FILE));
   },
 });

@@ -192,7 +192,7 @@ export class CgroupIsolation implements Isolation {
     const name = this.#name(spec);
     const joinFiles = joinFilesOf(this.#hierarchy, name, { hasLimits: isLeaf });
     if (outer !== undefined) {
-      const call = this.#runtimes.enter(outer, spec, root);
+      const call = this.#runtimes.enter(outer, container, root);
       if (!call.ok) return call;
       const space = joinedNamespaces(outer);
       return space.ok ? ok({ joinFiles, space: space.value, runtime: call.value }) : space;

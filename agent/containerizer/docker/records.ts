@@ -11,7 +11,8 @@ import { existsSync, linkSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ok, type Result } from "../../../worker/std/result.ts";
 import type { ContainerId, ContainerTermination, FileError, Limitation } from "../containerizer.ts";
-import { ignoreErrors, listRecords, readIfExists, replacePrivate, tryFile } from "../host/files.ts";
+import { ignoreErrors, readIfExists, replacePrivate, tryFile } from "../host/files.ts";
+import { RecordFolders } from "../host/record-folders.ts";
 
 /**
  * CREATING: start was not requested. STARTING: it was, but the response has not been seen. INSIDE:
@@ -51,9 +52,11 @@ export const OWNER_FILE = "docker-owner";
 
 export class DockerRecords {
   readonly directory: string;
+  readonly #folders: RecordFolders;
 
   constructor(directory: string) {
     this.directory = directory;
+    this.#folders = new RecordFolders(directory);
   }
 
   /** A random id. A path would not do: agents in separate containers may have the same one. */
@@ -67,11 +70,11 @@ export class DockerRecords {
   }
 
   has(id: ContainerId): boolean {
-    return existsSync(join(this.directory, id + RECORD));
+    return existsSync(this.#pathOf(id, RECORD));
   }
 
   list(): ContainerId[] {
-    return listRecords(this.directory, RECORD);
+    return this.#folders.list(RECORD);
   }
 
   /** Claims the id before anything else is created. */
@@ -80,7 +83,8 @@ export class DockerRecords {
     sandboxDirectory: string,
     state: "CREATING" | "INSIDE" = "CREATING",
   ): Result<void, FileError> {
-    const path = join(this.directory, id + RECORD);
+    if (state === "INSIDE") this.#folders.chooseForNested(id);
+    const path = this.#pathOf(id, RECORD);
     const own = `${path}.${process.pid}`;
     const reserved = tryFile("create", path, () => {
       writeFileSync(own, JSON.stringify({ stage: { state }, sandboxDirectory }), { mode: 0o600 });
@@ -92,23 +96,23 @@ export class DockerRecords {
   }
 
   write(id: ContainerId, record: DockerRecord): Result<void, FileError> {
-    return replacePrivate(join(this.directory, id + RECORD), JSON.stringify(record), "~");
+    return replacePrivate(this.#pathOf(id, RECORD), JSON.stringify(record), "~");
   }
 
   read(id: ContainerId): DockerRecord | undefined {
-    return this.#read(id + RECORD);
+    return this.#read(this.#pathOf(id, RECORD));
   }
 
   writePosition(id: ContainerId, position: LogPosition): Result<void, FileError> {
-    return replacePrivate(join(this.directory, id + POSITION), JSON.stringify(position), "~");
+    return replacePrivate(this.#pathOf(id, POSITION), JSON.stringify(position), "~");
   }
 
   position(id: ContainerId): LogPosition | undefined {
-    return this.#read(id + POSITION);
+    return this.#read(this.#pathOf(id, POSITION));
   }
 
   limitMarker(id: ContainerId): string {
-    return join(this.directory, id + LIMIT);
+    return this.#pathOf(id, LIMIT);
   }
 
   endLimit(id: ContainerId): void {
@@ -118,15 +122,20 @@ export class DockerRecords {
   remove(id: ContainerId): void {
     // `devices/pool.ts` and `disk-watch.ts` write `.gpus` and `.disk`.
     for (const suffix of [POSITION, ".gpus", ".disk", LIMIT, RECORD])
-      rmSync(join(this.directory, id + suffix), { force: true });
+      rmSync(this.#pathOf(id, suffix), { force: true });
+    this.#folders.forget(id);
+  }
+
+  #pathOf(id: ContainerId, suffix: string): string {
+    return join(this.#folders.of(id), id + suffix);
   }
 
   /**
    * Throws if unreadable. Only this class writes the files, atomically, so the shape is known. A
    * power cut may empty one, which then counts as missing.
    */
-  #read<T>(name: string): T | undefined {
-    const text = readIfExists(join(this.directory, name));
+  #read<T>(path: string): T | undefined {
+    const text = readIfExists(path);
     return text === undefined ? undefined : ignoreErrors(() => JSON.parse(text));
   }
 }

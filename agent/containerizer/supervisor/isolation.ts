@@ -111,6 +111,8 @@ export interface Preparation {
   readonly spec: ContainerSpec;
   /** Default: the agent's. */
   readonly account: Account | undefined;
+  /** The path of its records, without a suffix. */
+  readonly record: string;
   /** The running parent of a nested container. */
   readonly outer: Confined | undefined;
   /** A running container that is in the group's IPC namespace. */

@@ -31,15 +31,9 @@ import {
   type FileError,
   type Limitation,
 } from "../containerizer.ts";
-import {
-  ignoreErrors,
-  listRecords,
-  makeDirectory,
-  readIfExists,
-  tryFile,
-  writePrivate,
-} from "../host/files.ts";
+import { ignoreErrors, makeDirectory, readIfExists, tryFile, writePrivate } from "../host/files.ts";
 import { deleteFile } from "../host/quick-delete.ts";
+import { RecordFolders } from "../host/record-folders.ts";
 import { parseStat } from "./process-table.ts";
 import { type CommandEnd, parseCpuSeconds, parseEnded } from "./script.ts";
 
@@ -86,14 +80,16 @@ const SPARE_SUFFIXES = [".ended", ".started"] as const;
 
 export class Records {
   readonly directory: string;
+  readonly #folders: RecordFolders;
 
   constructor(directory: string) {
     this.directory = directory;
+    this.#folders = new RecordFolders(directory);
   }
 
   /** The path that the supervisor appends its suffixes to. */
   pathOf(id: ContainerId): string {
-    return join(this.directory, id);
+    return join(this.#folders.of(id), id);
   }
 
   /** The errno that prevents writing records, if any. */
@@ -105,11 +101,12 @@ export class Records {
   }
 
   list(): ContainerId[] {
-    return listRecords(this.directory, ".started");
+    return this.#folders.list(".started");
   }
 
   /** Claims the id before anything else is created, so that a crash always leaves a trace. */
-  reserve(id: ContainerId): Result<void, FileError> {
+  reserve({ containerId: id, inside }: Place): Result<void, FileError> {
+    if (inside !== undefined) this.#folders.chooseForNested(id);
     const path = `${this.pathOf(id)}.started`;
     return tryFile("create", path, () => closeSync(openSync(path, "wx", 0o600)));
   }
@@ -261,6 +258,7 @@ export class Records {
     const paths = SUFFIXES.toReversed().map((suffix) => record + suffix);
     // Most do not exist, and deleting builds an error for each of those.
     for (const path of paths.filter(existsSync)) deleteFile(path);
+    this.#folders.forget(id);
   }
 }
 

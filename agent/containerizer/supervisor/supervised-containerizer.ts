@@ -282,7 +282,7 @@ export class SupervisedContainerizer implements Containerizer {
   async #start(facts: Omit<CommandPlan, "entry">): Promise<Result<Launched, LaunchError>> {
     const { spec, account } = facts;
     const { containerId: id, sandboxDirectory } = spec;
-    const reserved = this.#records.reserve(id);
+    const reserved = this.#records.reserve(spec);
     if (!reserved.ok) {
       const exists = reserved.error.errno === "EEXIST";
       return exists ? err({ code: "CONTAINER_EXISTS", containerId: id }) : reserved;
@@ -326,7 +326,8 @@ export class SupervisedContainerizer implements Containerizer {
     account: Account | undefined,
   ): Promise<Result<Entry, LaunchError>> {
     const { containerId: id, inside } = spec;
-    const alone = { spec, account, outer: undefined, peer: undefined };
+    const record = this.#records.pathOf(id);
+    const alone = { spec, account, record, outer: undefined, peer: undefined };
     if (inside !== undefined) {
       const written = this.#records.write(id, ".inside", inside);
       if (!written.ok) return written;

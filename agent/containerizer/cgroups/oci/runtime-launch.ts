@@ -47,6 +47,8 @@ import { type Rights, type RightsPolicy, rightsOf } from "./rights.ts";
 
 export type RuntimeRoot = RootFileSystem & { readonly runtime: OciRuntime };
 
+type Recorded = Pick<NewContainer, "spec" | "record">;
+
 export interface RuntimeContainer extends NewContainer {
   readonly root: RuntimeRoot;
   /** The cgroup of its processes. `isLeaf`: the limits are on its parent. */
@@ -131,7 +133,7 @@ export class RuntimeLaunches {
     ].join("");
     const defaults = spec.image?.overrides?.dockerDefaults;
     const call: RuntimeCall = {
-      ...this.#call(spec, root, ["run", "--bundle", bundle]),
+      ...this.#call(container, root, ["run", "--bundle", bundle]),
       initLink: pidNamespace === initLinkOf(root) ? pidNamespace : undefined,
       umask: plan.value.umask,
       initStays: defaults === undefined,
@@ -141,7 +143,8 @@ export class RuntimeLaunches {
   }
 
   /** The nested container's cgroup must be a child of its parent's processes' cgroup. */
-  enter(outer: Confined, spec: ContainerSpec, root: RuntimeRoot): Result<RuntimeCall, LaunchError> {
+  enter(outer: Confined, nested: Recorded, root: RuntimeRoot): Result<RuntimeCall, LaunchError> {
+    const { spec } = nested;
     const { containerId: id } = spec;
     const seen = `/proc/${outer.started?.supervisor.pid}/root${bundleOf(root)}`;
     const read = tryFile("read", INHERITED_FILE, (): Inherited => {
@@ -176,7 +179,7 @@ export class RuntimeLaunches {
     if (!written.ok) return written;
     const terminal = spec.terminal === undefined ? [] : ["--tty"];
     const options = ["--process", join(bundleOf(root), name), "--cgroup", id, ...terminal];
-    return ok({ ...this.#call(spec, root, ["exec", ...options]), umask, emptyInput: "ENDED" });
+    return ok({ ...this.#call(nested, root, ["exec", ...options]), umask, emptyInput: "ENDED" });
   }
 
   release(id: string): void {
@@ -272,12 +275,11 @@ export class RuntimeLaunches {
   }
 
   #call(
-    spec: ContainerSpec,
+    { spec, record }: Recorded,
     root: RuntimeRoot,
     action: readonly string[],
   ): Omit<RuntimeCall, "umask"> {
     const { path, perl } = root.runtime;
-    const record = join(this.#space.runtimeDirectory, spec.containerId);
     const pidFile = `${record}.pid`;
     const log = ["--log", `${record}.errors`, "--log-format", "json"];
     const hash = createHash("sha256").update(spec.containerId).digest("hex");
