@@ -18,7 +18,7 @@ interface Options {
 
 /** Call it before the object's first write. */
 export function meterOf(storage: DurableObjectStorage, env: Env, options: Options): Meter {
-  const { kv, sql } = storage;
+  const { kv } = storage;
   const { runtime, inUseKey } = options;
   const meter = new Meter({
     runtime,
@@ -28,14 +28,23 @@ export function meterOf(storage: DurableObjectStorage, env: Env, options: Option
     mayStore: () => inUseKey === undefined || kv.get(inUseKey) !== undefined,
     store: (ledger) => kv.put(LEDGER_KEY, ledger),
   });
-  // On the storage itself, so that no writer can be forgotten.
-  afterEachCall(sql, "exec", (cursor: SqlStorageCursor<never>, query) => {
-    if (cursor.rowsWritten > 0 && !MIGRATION.test(String(query))) meter.wrote(cursor.rowsWritten);
-  });
-  for (const method of ["put", "delete"]) afterEachCall(kv, method, () => meter.wrote(1));
-  for (const method of ["put", "delete", "setAlarm", "deleteAlarm"])
-    afterEachCall(storage, method, () => meter.wrote(1));
+  countWrites(storage, new WeakRef(meter));
   return meter;
+}
+
+/**
+ * On the storage itself, so that no writer can be forgotten. workerd never collects the storage of
+ * an evicted object once its `kv` was used, so the storage must not keep the meter alive.
+ */
+function countWrites(storage: DurableObjectStorage, meter: WeakRef<Meter>): void {
+  const { kv, sql } = storage;
+  const wrote = (rows: number): void => meter.deref()?.wrote(rows);
+  afterEachCall(sql, "exec", (cursor: SqlStorageCursor<never>, query) => {
+    if (cursor.rowsWritten > 0 && !MIGRATION.test(String(query))) wrote(cursor.rowsWritten);
+  });
+  for (const method of ["put", "delete"]) afterEachCall(kv, method, () => wrote(1));
+  for (const method of ["put", "delete", "setAlarm", "deleteAlarm"])
+    afterEachCall(storage, method, () => wrote(1));
 }
 
 function afterEachCall<Result>(
