@@ -43,6 +43,7 @@ import {
 import { readOnlyHook, setupForRuntime } from "../space/root-space.ts";
 import { type ContainerPlan, ociConfig, ociProcess, ociText } from "./config.ts";
 import { ociDevices } from "./devices.ts";
+import { FilterCache } from "./filter-cache.ts";
 import { type Rights, type RightsPolicy, rightsOf } from "./rights.ts";
 
 export type RuntimeRoot = RootFileSystem & { readonly runtime: OciRuntime };
@@ -80,6 +81,7 @@ export class RuntimeLaunches {
   readonly #unified: readonly string[];
   /** The configuration of each nested container, in its parent's bundle. */
   readonly #processFiles = new Map<string, string>();
+  readonly #filters = new FilterCache();
 
   constructor(space: SpaceContext, version: CgroupVersion, options: ContainerizerOptions) {
     const [hasNnp, isNamed] = [space.facts.isolators.has("linux/nnp"), options.isolation];
@@ -194,7 +196,7 @@ export class RuntimeLaunches {
     const defaults = spec.image?.overrides?.dockerDefaults;
     const rights = rightsOf(spec, this.#policy);
     if (!rights.ok) return rights;
-    const filter = this.#filter(spec, rights.value);
+    const filter = this.#filter(container, rights.value);
     if (!filter.ok) return filter;
     const devices = ociDevices(container.devices, defaults);
     if (!devices.ok) return devices;
@@ -236,14 +238,21 @@ export class RuntimeLaunches {
     });
   }
 
-  #filter(spec: ContainerSpec, rights: Rights): Result<ContainerPlan["filter"], LaunchError> {
+  #filter(
+    { spec, root }: RuntimeContainer,
+    rights: Rights,
+  ): Result<ContainerPlan["filter"], LaunchError> {
     if (spec.seccomp?.kind === "UNCONFINED" || rights.isPrivileged) return ok({ kind: "NONE" });
     const compiled = compiledFilter(this.#space.seccomp, spec, rights.bounding);
     if (!compiled.ok) return compiled;
     if (compiled.value !== undefined)
       return ok({ kind: "COMPILED", program: Buffer.from(compiled.value).toString("base64") });
+    if (!rights.hasMasks) return ok({ kind: "NONE" });
+    const { name, path } = root.runtime;
+    const program =
+      name === "crun" ? this.#filters.programFor(path, architecture(), rights.bounding) : undefined;
     return ok(
-      rights.hasMasks ? { kind: "DEFAULT", architecture: architecture() } : { kind: "NONE" },
+      program ? { kind: "COMPILED", program } : { kind: "DEFAULT", architecture: architecture() },
     );
   }
 

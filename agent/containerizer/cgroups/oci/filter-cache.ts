@@ -1,0 +1,79 @@
+/**
+ * Has crun compile the default filter once for each set of capabilities, instead of for each
+ * container. Its own cache needs hard links, which cannot reach our containers' separate state.
+ * So one small container prints the program that crun has stored for it.
+ */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { scriptText } from "../../../../worker/std/script-text.ts";
+import type { CapabilityName } from "../../containerizer.ts";
+import { BARE_ENVIRONMENT, captureProgram } from "../../host/programs.ts";
+import type { Architecture } from "../seccomp/system-calls.ts";
+import compileFilter from "./compile-filter.sh";
+import { defaultFilter } from "./default-filter.ts";
+
+/** Covering it also hides a hybrid hierarchy, which crun rejects. */
+const FOLDER = "/sys/fs/cgroup";
+const SYSTEM_FOLDERS = ["/usr", "/bin", "/lib", "/lib64"];
+const TIMEOUT_MS = 60_000;
+/** Tasks choose their capabilities, so there can be many sets. */
+const PROGRAMS_MAX = 64;
+
+export class FilterCache {
+  /** In base64. Undefined while it is being compiled, or if that has failed. */
+  readonly #programs = new Map<string, string | undefined>();
+
+  /** Until it returns a program, crun must be given the same filter's rules. */
+  programFor(
+    crun: string,
+    architecture: Architecture,
+    capabilities: readonly CapabilityName[],
+  ): string | undefined {
+    const key = capabilities.join();
+    if (!this.#programs.has(key) && this.#programs.size < PROGRAMS_MAX) {
+      this.#programs.set(key, undefined);
+      void compile(crun, architecture, capabilities).then((it) => this.#programs.set(key, it));
+    }
+    return this.#programs.get(key);
+  }
+}
+
+/** The root must not be the machine's own, in which crun would replace `/dev/ptmx`. */
+async function compile(
+  crun: string,
+  architecture: Architecture,
+  capabilities: readonly CapabilityName[],
+): Promise<string | undefined> {
+  const bind = (source: string, destination = source) => ({
+    source,
+    destination,
+    type: "bind",
+    options: ["rbind", "ro"],
+  });
+  const config = {
+    ociVersion: "1.0.2",
+    root: { path: "root" },
+    mounts: [
+      ...SYSTEM_FOLDERS.filter(existsSync).map((it) => bind(it)),
+      bind(join(FOLDER, "state"), "/state"),
+    ],
+    process: {
+      cwd: "/",
+      user: { uid: 0, gid: 0 },
+      noNewPrivileges: true,
+      env: [`PATH=${BARE_ENVIRONMENT.PATH}`],
+      args: ["base64", "-w", "0", "/state/filter/seccomp.bpf"],
+    },
+    linux: {
+      namespaces: [{ type: "mount" }, { type: "pid" }],
+      seccomp: defaultFilter(architecture, capabilities),
+    },
+  };
+  const argv = ["--mount", "sh", "-c", scriptText(compileFilter), "sh", crun, FOLDER];
+  const { code, stdout } = await captureProgram("unshare", argv, {
+    input: JSON.stringify(config),
+    env: BARE_ENVIRONMENT,
+    timeout: TIMEOUT_MS,
+  });
+  return code === 0 && stdout !== "" ? stdout : undefined;
+}
