@@ -161,7 +161,7 @@ function isRefusal({ name, kind, permission }: Step, status: number, text: strin
   if (permission.kind === "SECRET") return [404, 409, 410].includes(status);
   // The volumes of others look unknown. `frameworks/api/volumes.slow.test.ts` asks for
   // one that exists.
-  if (/\/volumes\/(archive|usage)$/.test(name)) return text.includes("There is no volume");
+  if (/\/volumes\/(archive|usage|link)$/.test(name)) return text.includes("There is no volume");
   if (name === "scheduler SUBSCRIBE") return text.includes('"message":"Not authorized');
   // Mesos answers another principal's call with 400.
   return name.startsWith("scheduler ") && status === 400 && text.includes("principal");
