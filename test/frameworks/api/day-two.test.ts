@@ -1,4 +1,5 @@
 /** One-off tasks, commands for a whole group, and short names. */
+import { execSync } from "node:child_process";
 import { describe, expect, test } from "vitest";
 import { machine, openProject } from "./project.ts";
 import { app, WITH_VOLUME } from "./shell.ts";
@@ -55,6 +56,16 @@ describe("a one-off task", () => {
     const entrypoint = info.container.docker.parameters.find(({ key }) => key === "entrypoint");
     expect([entrypoint?.value ?? [], info.command.arguments].flat()).toEqual(words);
     expect(info.container.hostname).toBeUndefined();
+  });
+
+  test("gets its words exactly, also through the shell of a MESOS container", async () => {
+    const it = await openProject();
+    const container = { type: "MESOS", docker: { image: "box" } };
+    await it.apply(app("db", { instances: 0, container }));
+    await it.services.run("/shop/db", { command: ["printf", "one\n\t'two'\x1b"] });
+    await it.cluster.advance(1_000);
+    const [{ info }] = it.cluster.tasks();
+    expect(execSync(info.command.value, { encoding: "utf8" })).toBe("one\n\t'two'\x1b");
   });
 
   test("that finds no room within a minute never runs", async () => {

@@ -165,3 +165,10 @@ test.for(["", "4pm", "25:00", "13:00pm", "10:60", "2027-02-30", "13/01", "now+1m
   "--begin=%s is rejected",
   (text) => expect(() => values.parseBegin(text, EVENING_MS)).toThrow("invalid --begin"),
 );
+
+test("a host list has a limit for all its ranges together", () => {
+  expect(values.expandHosts("r[1-2]n[08-10,12],login").join()).toBe(
+    "r1n08,r1n09,r1n10,r1n12,r2n08,r2n09,r2n10,r2n12,login",
+  );
+  expect(() => values.expandHosts("r[1-10000]n[1-10000]")).toThrow("more than 1000000 hosts");
+});

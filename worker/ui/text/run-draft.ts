@@ -9,7 +9,7 @@ import { parseBytes } from "../../std/bytes.ts";
 import { parseDurationMs } from "../../std/duration.ts";
 import { repeatedKey } from "../../std/repeated-key.ts";
 import { err, ok, type Result } from "../../std/result.ts";
-import { shellLine } from "../../std/shell-words.ts";
+import { shellCommand } from "../../std/shell-words.ts";
 
 export type Draft = Readonly<Record<string, unknown>>;
 
@@ -101,7 +101,7 @@ export function parseDraft(text: string): Result<Draft, string> {
 
 export function fieldText(value: unknown): string {
   const plain = (part: unknown) => (typeof part === "string" ? part : JSON.stringify(part));
-  if (Array.isArray(value)) return shellLine(value.map(plain));
+  if (Array.isArray(value)) return shellCommand(value.map(plain));
   if (!isObject(value)) return plain(value ?? "");
   return Object.entries(value)
     .map(([key, each]) => `${key}=${plain(each)}`)

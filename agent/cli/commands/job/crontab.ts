@@ -2,7 +2,7 @@
 
 import type { JobDefinition } from "../../../../worker/protocol/jobs/job.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
-import { shellLine, shellQuoted } from "../../../../worker/std/shell-words.ts";
+import { shellCommand, shellQuoted } from "../../../../worker/std/shell-words.ts";
 
 export const crontabForms = ["user", "system"] as const;
 
@@ -119,7 +119,7 @@ function entryOf(
   const job: JobDefinition = {
     name: `${prefix}-${programOf(command)}`,
     schedule: isAtBoot ? undefined : { cron: times.replace(/\s+/g, " "), zone: CRON_TZ || zone },
-    cmd: shellLineOf(command, input, env),
+    cmd: shellCommandOf(command, input, env),
     env: { ...env, ...(MAILTO !== undefined && { MAILTO }) },
     owner: MAILTO || undefined,
     ...(form === "system" && { user }),
@@ -142,7 +142,7 @@ function splitAtPercent(text: string): { command: string; input: string | undefi
  * Like cron, it starts in the home folder. Cron leaves background commands running, but the end of
  * a task kills them, so the shell waits for them.
  */
-function shellLineOf(
+function shellCommandOf(
   written: string,
   input: string | undefined,
   { HOME, SHELL }: Variables,
@@ -153,7 +153,7 @@ function shellLineOf(
   const command = waits ? `trap wait EXIT; ${written}` : written;
   if (shell === "/bin/sh" && input === undefined) return start + command;
   const feed = input === undefined ? "exec" : `printf %s ${shellQuoted(input)} |`;
-  return `${start}${feed} ${shellLine([shell])} -c ${shellQuoted(command)}`;
+  return `${start}${feed} ${shellCommand([shell])} -c ${shellQuoted(command)}`;
 }
 
 const NOT_THE_WORK = /^(\[\[?|test|cd|command|sleep|export|source|\.|fi)$/;

@@ -124,15 +124,21 @@ export function splitList(text: string): readonly string[] {
   return text.match(/(?:\[[^\]]*\]|[^,\s])+/g) ?? [];
 }
 
+const HOSTS_MAX = 1_000_000;
+
 /** Expands `node[01-03],login`. */
 export function expandHosts(text: string): readonly string[] {
-  return splitList(text).flatMap((host) => {
-    const [, before, ranges, after] = /^(.*?)\[([\d,-]+)\](.*)$/.exec(host) ?? [];
-    if (ranges === undefined) return [host];
-    return ranges.split(",").flatMap((range) => {
+  const hosts: string[] = [];
+  const expand = (done: string, rest: string): void => {
+    const [, before, ranges, after = ""] = /^(.*?)\[([\d,-]+)\](.*)$/.exec(rest) ?? [];
+    if (ranges === undefined && hosts.push(done + rest) > HOSTS_MAX)
+      fail(`the host list '${text}' has more than ${HOSTS_MAX} hosts; check its ranges`);
+    for (const range of ranges?.split(",") ?? []) {
       const width = range.split("-")[0]?.length ?? 0;
-      const numbers = parseIndexes(range).map((number) => String(number).padStart(width, "0"));
-      return numbers.flatMap((number) => expandHosts(`${before}${number}${after}`));
-    });
-  });
+      for (const number of parseIndexes(range))
+        expand(`${done}${before}${String(number).padStart(width, "0")}`, after);
+    }
+  };
+  for (const host of splitList(text)) expand("", host);
+  return hosts;
 }

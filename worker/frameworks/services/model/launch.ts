@@ -8,7 +8,7 @@ import { withSecretVersions } from "../../../protocol/services/secret-uses.ts";
 import type { TaskFields } from "../../../protocol/services/task-fields.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { withoutUndefined } from "../../../std/plain-json.ts";
-import { shellLine } from "../../../std/shell-words.ts";
+import { shellCommand } from "../../../std/shell-words.ts";
 import { confinableOf, containerInfo, linuxInfoOf, volumeOf } from "../../task/container-info.ts";
 import { TASK_DEFAULTS } from "../../task/long-fields.ts";
 import { networkInfos } from "../../task/networks.ts";
@@ -79,8 +79,8 @@ function withCustomExecutor(
   app: App,
   launch: Launch,
 ): mesos.TaskInfo {
-  const program = shellLine([app.executor]);
-  const value = `[ -x ${program} ] || chmod ug+rx ${program}; exec ${program} ${app.cmd ?? shellLine(app.args)}`;
+  const program = shellCommand([app.executor]);
+  const value = `[ -x ${program} ] || chmod ug+rx ${program}; exec ${program} ${app.cmd ?? shellCommand(app.args)}`;
   const executor = withoutUndefined({
     executor_id: { value: `marathon-${task.task_id.value}` },
     framework_id: { value: launch.frameworkId },

@@ -10,7 +10,7 @@ import {
 import { isPod, isResident, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import { withoutUndefined } from "../../../std/plain-json.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
-import { shellLine } from "../../../std/shell-words.ts";
+import { shellCommand } from "../../../std/shell-words.ts";
 import { fields, listOf, mapOf, text, whole } from "../../task/schema.ts";
 import { image, word } from "../../task/task-schema.ts";
 import { segmentsOf } from "./ids.ts";
@@ -76,7 +76,7 @@ function programOf(
   if (type !== "DOCKER") {
     if (args.length === 0) return ok({ cmd: app.cmd, args: app.args });
     // Mesos would keep the first word of an image's CMD before the arguments.
-    return ok(docker ? { cmd: `exec ${shellLine(args)}`, args: [] } : { cmd: undefined, args });
+    return ok(docker ? { cmd: `exec ${shellCommand(args)}`, args: [] } : { cmd: undefined, args });
   }
   // Outside Compose, a service's `command` replaces the entrypoint, and so does this one.
   const isWhole = !image && !app.rimrock.plainEnvironment && (stored ?? app.cmd) !== undefined;
