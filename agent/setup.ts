@@ -430,17 +430,18 @@ export function makeUpkeep(
   const { isEnabled, collection = IMAGE_COLLECTION } = config.images;
   // Images must be gone by the time that all sandboxes are deleted.
   const headroom = Math.max(collection.headroom, config.collection.headroom);
-  const prune = (excluded: readonly string[]) =>
-    containerizer.pruneImages([...excluded, ...imagesToRestart(state)]);
-  const images =
-    isEnabled && config.containerizer === "cgroups"
-      ? new ImageCollector({
-          config: { ...collection, headroom },
-          log,
-          directory: imageStore(setup),
-          prune,
-        })
-      : undefined;
+  const rule = { config: { ...collection, headroom }, log };
+  const kept = (excluded: readonly string[]) => [...excluded, ...imagesToRestart(state)];
+  const images: ImageCollector[] = [];
+  const docker = containerizer.dockerImages();
+  if (isEnabled && config.containerizer === "cgroups") {
+    const prune = (excluded: readonly string[]) => containerizer.pruneImages(kept(excluded));
+    images.push(new ImageCollector({ ...rule, directory: imageStore(setup), prune }));
+  }
+  if (docker) {
+    const prune = (excluded: readonly string[]) => docker.prune(kept(excluded));
+    images.push(new ImageCollector({ ...rule, directory: () => docker.directory(), prune }));
+  }
   const onDiskPressure = (percent: number | undefined) => setup.devices.setDiskPressure(percent);
   return new Upkeep({ ...common, collector, rotation: config.rotation, images, onDiskPressure });
 }

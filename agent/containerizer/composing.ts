@@ -20,6 +20,8 @@ import {
   type ResourceLimits,
 } from "./containerizer.ts";
 import { DevicePool } from "./devices/pool.ts";
+import { DockerContainerizer } from "./docker/docker-containerizer.ts";
+import type { PulledImages } from "./docker/pulled-images.ts";
 import { DockerRecords } from "./docker/records.ts";
 import { ForwardingContainerizer } from "./forwarding.ts";
 import { errnoOf } from "./host/files.ts";
@@ -241,6 +243,12 @@ export class ComposingContainerizer extends ForwardingContainerizer implements C
   /** Deletes unused images, except those named. Docker's images are left alone. */
   async pruneImages(excluded: readonly string[]): Promise<Pruned> {
     return (await this.#composed.images?.prune(excluded)) ?? { images: [], bytes: 0 };
+  }
+
+  /** Undefined if the agent does not use Docker. */
+  dockerImages(): PulledImages | undefined {
+    const { docker } = this.#composed;
+    return docker instanceof DockerContainerizer ? docker.pulledImages : undefined;
   }
 
   /** Returns a clause for each container whose CNI network stays broken. */

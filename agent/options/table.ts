@@ -341,7 +341,7 @@ export const agentOptions = {
   },
   "image-gc-config": {
     placeholder: "JSON",
-    help: 'Remove unused images from --docker-store-dir to keep a fraction of its disk free, like {"image_disk_headroom": 0.1}',
+    help: 'Remove unused images that the agent pulled, to keep a fraction of their disk free, like {"image_disk_headroom": 0.1}',
     otherwise: "a fraction of 0.2; never less than --gc-disk-headroom",
     parse: values.imageGcConfig,
   },

@@ -206,7 +206,9 @@ async function askHelper(
   const parsed = parse(printed.value, program);
   if (!parsed.ok) return parsed;
   const [username, password] = [text(parsed.value.Username), text(parsed.value.Secret)];
-  if (username === undefined || password === undefined) return ok(undefined);
+  // Some helpers print empty strings if they have no login.
+  if (username === undefined || password === undefined || username + password === "")
+    return ok(undefined);
   if (username === "<token>") return ok({ identitytoken: password, serveraddress: server });
   return ok({ username, password, serveraddress: server });
 }

@@ -52,6 +52,7 @@ import { Images } from "./images.ts";
 import { type Inspected, memoryLimitation, statisticsOf, terminationOf } from "./inspected.ts";
 import { LogPump } from "./log-pump.ts";
 import { ranOutOfMemory } from "./out-of-memory.ts";
+import { PulledImages } from "./pulled-images.ts";
 import { DockerRecords } from "./records.ts";
 import type { DockerOptions } from "./spec.ts";
 import { startDockerWatchdog } from "./watchdog.ts";
@@ -61,6 +62,7 @@ const KILL_RETRY_MAX_MS = 2_000;
 const REMOVED = "The container was removed from Docker outside of Rimrock";
 
 export class DockerContainerizer implements Containerizer {
+  readonly pulledImages: PulledImages;
   readonly #options: DockerOptions;
   readonly #log: (line: string) => void;
   readonly #engine: Engine;
@@ -96,10 +98,12 @@ export class DockerContainerizer implements Containerizer {
     const { config, allowPrivileged, pullStallMs } = options;
     const pulled = (tookMs: number): void => given.imagePulled?.("DOCKER", tookMs);
     const pull = { engine: this.#engine, log: this.#log, stallMs: pullStallMs, pulled };
+    this.pulledImages = new PulledImages(this.#engine, runtimeDirectory, this.#log);
     this.#tools = {
       calls: this.#calls,
       records: this.#records,
       images: new Images(pull),
+      pulledImages: this.pulledImages,
       config,
       allowPrivileged,
       resolvers: given.resolvers,

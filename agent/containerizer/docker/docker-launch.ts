@@ -42,6 +42,7 @@ import { guardMounts, type HostGuard } from "./host-mounts.ts";
 import type { Images } from "./images.ts";
 import { type Inspected, terminationOf } from "./inspected.ts";
 import type { LogPump } from "./log-pump.ts";
+import type { PulledImages } from "./pulled-images.ts";
 import type { DockerRecords } from "./records.ts";
 import { withResolver } from "./resolver.ts";
 import type { DockerSpec } from "./spec.ts";
@@ -49,6 +50,7 @@ import type { DockerSpec } from "./spec.ts";
 export interface LaunchTools {
   readonly calls: EngineCalls;
   readonly images: Images;
+  readonly pulledImages: PulledImages;
   readonly records: DockerRecords;
   /** The operator's registry credentials. */
   readonly config: string | undefined;
@@ -180,7 +182,7 @@ async function create(
   container: DockerContainer,
   body: ReturnType<typeof createBody>,
   { spec, docker }: { readonly spec: ContainerSpec; readonly docker: DockerSpec },
-  { calls, images, config }: LaunchTools,
+  { calls, images, pulledImages, config }: LaunchTools,
 ): Promise<Result<string, DockerError>> {
   const { image, forcePull, overrides } = docker;
   const { platform } = overrides;
@@ -190,8 +192,10 @@ async function create(
   }
   const credentials = { config, own: docker.credentials, sandboxDirectory: spec.sandboxDirectory };
   const { signal } = container.cancel;
-  const pulled = await images.pull({ image, platform, credentials, signal });
-  return pulled.ok ? calls.create(spec.containerId, body, platform) : pulled;
+  return await pulledImages.recording(image, async () => {
+    const pulled = await images.pull({ image, platform, credentials, signal });
+    return pulled.ok ? calls.create(spec.containerId, body, platform) : pulled;
+  });
 }
 
 const FILES = ["/etc/passwd", "/etc/group"] as const;

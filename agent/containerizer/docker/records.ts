@@ -2,6 +2,7 @@
  * The Docker containerizer's files in the runtime directory, each replaced atomically:
  *
  *   docker-owner      this agent's id in Docker labels; created once
+ *   docker-images     the images that it has pulled: see `pulled-images.ts`
  *   <id>.docker       how far the container got, and how it ended
  *   <id>.docker-log   how much of its output is in its sandbox
  *   <id>.docker-limit its time limit is in force: see `watchdog.ts`

@@ -176,6 +176,8 @@ export interface ChosenImage {
   readonly digest: string;
   readonly config: Descriptor;
   readonly layers: readonly Descriptor[];
+  /** Of the outermost index, if the version names one. */
+  readonly indexDigest?: string;
 }
 
 /** A registry, or a folder that is laid out like one. */
@@ -204,7 +206,8 @@ export async function chooseImage(
     return err(`the image index is nested more than ${LISTS_MAX} levels deep`);
   let refused: Result<ChosenImage, string> = err("the image index lists no platforms");
   for (const { digest, isSure } of manifest.value.candidates) {
-    const chosen = await chooseImage(source, digest, { platforms, lists: lists + 1 });
+    const inner = await chooseImage(source, digest, { platforms, lists: lists + 1 });
+    const chosen = inner.ok ? ok({ ...inner.value, indexDigest: read.value.digest }) : inner;
     if (isSure) return chosen;
     const config = chosen.ok ? await source.config(chosen.value.config) : chosen;
     const why = config.ok ? configObjection(config.value, platforms) : config.error;

@@ -91,11 +91,20 @@ export class Pulls {
     const { signal } = job;
     const registry = new Registry({ ...this.#options, ...this.#placeOf(name), login, signal });
     const platforms = platformsOf(machineFacts());
+    const current = this.#stored(name.text) && (await registry.head(name.version));
+    // A prune may have run meanwhile.
+    const known = this.#stored(name.text);
+    if (
+      known &&
+      current?.state === "FOUND" &&
+      current.digest === (known.indexDigest ?? known.digest)
+    )
+      return ok(known);
     const chosen = await chooseImage(registry, name.version, { platforms });
     if (!chosen.ok) return chosen;
-    const { digest, config: configAt, layers } = chosen.value;
+    const { digest, indexDigest, config: configAt, layers } = chosen.value;
     const stored = this.#stored(name.text);
-    if (stored?.digest === digest) return ok(stored);
+    if (stored?.digest === digest) return await this.#add({ ...stored, indexDigest }, [], job);
     const content = await registry.config(configAt);
     if (!content.ok) return content;
     const config = parseConfig(content.value, layers.length);
@@ -109,7 +118,11 @@ export class Pulls {
         download: (file, progress) => registry.blob(from, file, progress),
       };
     });
-    return await this.#add({ name: name.text, digest, config: config.value }, sources, job);
+    return await this.#add(
+      { name: name.text, digest, indexDigest, config: config.value },
+      sources,
+      job,
+    );
   }
 
   async #pullBuilt(name: ImageName, blobs: RoleBlobs, job: PullJob): Promise<Pulled> {

@@ -64,6 +64,11 @@ class TemporaryError extends Error {
   }
 }
 
+/** MISSING includes denied: registries do not reveal whether a private repository exists. */
+export type Presence =
+  | { readonly state: "FOUND"; readonly digest: string | undefined }
+  | { readonly state: "MISSING" | "UNKNOWN" };
+
 /** The errors are clauses. */
 export class Registry {
   readonly #options: RegistryOptions;
@@ -85,6 +90,25 @@ export class Registry {
     const digest = digestOf(read.value);
     if (version.includes(":") && version !== digest) return err(wrongDigest(version, digest));
     return ok({ content: read.value.toString("utf8"), digest });
+  }
+
+  /** Asks only for the manifest's digest, which Docker Hub does not count as a pull. */
+  async head(version: string): Promise<Presence> {
+    try {
+      const answer = await this.#request(
+        `manifests/${version}`,
+        { accept: MANIFEST_TYPES.join(", ") },
+        "HEAD",
+      );
+      if (!answer.ok) return { state: "MISSING" };
+      const { status, headers, body } = answer.value;
+      body.resume();
+      if (status === 200) return { state: "FOUND", digest: text(headers["docker-content-digest"]) };
+      return { state: [401, 403, 404].includes(status) ? "MISSING" : "UNKNOWN" };
+    } catch (cause) {
+      if (!(cause instanceof TemporaryError)) throw cause;
+      return { state: "UNKNOWN" };
+    }
   }
 
   /** Reads a small blob into memory. */
@@ -171,10 +195,14 @@ export class Registry {
   }
 
   /** Authenticates after a 401. */
-  async #request(path: string, headers: OutgoingHttpHeaders): Promise<Result<Answer, string>> {
+  async #request(
+    path: string,
+    headers: OutgoingHttpHeaders,
+    method = "GET",
+  ): Promise<Result<Answer, string>> {
     const { url, repository } = this.#options;
     const target = new URL(`/v2/${repository}/${path}`, url);
-    const sent = { method: "GET", headers };
+    const sent = { method, headers };
     const answer = await this.#follow(target, sent, this.#authorization);
     if (!answer.ok || answer.value.status !== 401) return answer;
     const retry = await this.#authenticate(answer.value);

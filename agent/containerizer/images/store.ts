@@ -29,6 +29,8 @@ export interface StoredImage {
   readonly role?: string | undefined;
   /** The manifest's digest. */
   readonly digest: string;
+  /** Of the index that its name stood for at the last pull. */
+  readonly indexDigest?: string | undefined;
   readonly config: ImageConfig;
 }
 
@@ -212,7 +214,7 @@ export class ImageStore {
     if (json === undefined || name === undefined || digest === undefined) return undefined;
     // Only `writeImage` writes these files, and a torn one would not parse.
     const config = objectOf(json.config) as unknown as ImageConfig;
-    return { name, role: text(json.role), digest, config };
+    return { name, role: text(json.role), digest, indexDigest: text(json.indexDigest), config };
   }
 
   async #writeWhole(path: string, content: string): Promise<void> {

@@ -268,8 +268,8 @@ export interface ImageGcConfig {
 
 interface ImageCollectorOptions {
   readonly config: ImageGcConfig;
-  /** Any directory on the disk to watch. */
-  readonly directory: string;
+  /** Any directory on the disk to watch. A function may find that there is nothing to collect. */
+  readonly directory: string | (() => Promise<string | undefined>);
   readonly prune: (excluded: readonly string[]) => Promise<Pruned>;
   readonly log: Log;
   /** Overrides the measured free fraction of the disk. */
@@ -290,7 +290,9 @@ export class ImageCollector {
   }
 
   async collect(): Promise<void> {
-    const { config, directory, prune, log, freeShare = shareOn } = this.#options;
+    const { config, directory: where, prune, log, freeShare = shareOn } = this.#options;
+    const directory = typeof where === "string" ? where : await where();
+    if (directory === undefined) return;
     const free = await freeShare(directory);
     if (free >= config.headroom) return;
     const { images, bytes } = await prune(config.excluded);

@@ -19,8 +19,8 @@ import type { ImageCollector, SandboxCollector } from "./sandbox-collector.ts";
 
 export interface UpkeepOptions extends LogWatchOptions {
   readonly collector: SandboxCollector;
-  /** Undefined disables image collection. */
-  readonly images?: ImageCollector | undefined;
+  /** Of the agent's own store and of Docker, with the same interval. */
+  readonly images?: readonly ImageCollector[] | undefined;
   /** Interval between disk checks. */
   readonly diskWatchMs: number;
   /** Called when the result of `diskPressure` changes. */
@@ -49,7 +49,7 @@ export class Upkeep {
     void this.#guarded(() => collector.scan().then(() => this.#makeRoom()));
     this.#every(diskWatchMs, () => this.#makeRoom());
     this.#every(PRESSURE_WATCH_MS, () => this.#checkPressure());
-    if (images !== undefined) this.#every(images.everyMs, () => this.#collectImages());
+    if (images?.[0]) this.#every(images[0].everyMs, () => this.#collectImages());
     logs.cutEnded();
     this.#every(LOG_WATCH_MS, () => logs.rotateAll());
     this.#every(GROWTH_WATCH_MS, () => logs.checkGrowth());
@@ -88,7 +88,10 @@ export class Upkeep {
 
   /** Concurrent calls share one run, so that none returns before the space is free. */
   #collectImages(): Promise<void> {
-    this.#pruning ??= this.#guarded(async () => this.#options.images?.collect()).finally(() => {
+    const collect = async (): Promise<void> => {
+      for (const each of this.#options.images ?? []) await this.#guarded(() => each.collect());
+    };
+    this.#pruning ??= collect().finally(() => {
       this.#pruning = undefined;
     });
     return this.#pruning;

@@ -223,11 +223,13 @@ describe("registry credentials", () => {
     vi.stubEnv("PATH", `${folder}:${process.env.PATH}`);
     helper("good", `read s; echo "{\\"Username\\":\\"me\\",\\"Secret\\":\\"$s\\"}"`);
     helper("none", "echo credentials not found in native keychain; exit 1");
+    helper("empty", `echo '{"Username":"","Secret":""}'`);
     helper("bad", "echo locked; exit 1");
     const from = (credsStore: string) => JSON.stringify({ credsStore });
     const told = { username: "me", password: "r.example.com", serveraddress: "r.example.com" };
     assert.deepEqual(await authOf("r.example.com", from("good")), told);
     assert.equal(await authOf("r.example.com", from("none")), undefined);
+    assert.equal(await authOf("r.example.com", from("empty")), undefined);
     assert.match(
       String(await authOf("r.example.com", from("bad"))),
       /docker-credential-bad: locked/,

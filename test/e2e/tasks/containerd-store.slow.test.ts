@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { gzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { chooseImages } from "../../../agent/cli/commands/compose/images.ts";
 import { type DockerDaemon, startDockerDaemon } from "../../support/docker-daemon.ts";
 import { startImageRegistry } from "../../support/image-registry.ts";
 import { requirement } from "../../support/require.ts";
@@ -89,6 +90,29 @@ describe.skipIf(need.missing)(need.title("build with the containerd store"), () 
     expect(first).toContain("from a registry");
     expect(await push()).toContain(`digest: ${/shop@(sha256:\w+)/.exec(first)[1]}`);
     expect(await temporaryTags()).toBe("");
+  }, 120_000);
+
+  test("Compose uploads an image that was built here, but not one that was pulled", async () => {
+    const registry = await startImageRegistry();
+    onTestFinished(() => registry.close());
+    const image = `${registry.host}/public/app:1`;
+    const digest = registry.push("public/app:1", { layers: [daemon.files] });
+    const environment = { ...variables, DOCKER_HOST: `unix://${daemon.socketPath}` };
+    const search = {
+      context: { environment, onInterrupt: () => () => {} },
+      project: { services: { app: { image } } },
+      stored: new Map(),
+      platform: `linux/${process.arch === "x64" ? "amd64" : process.arch}`,
+      lastImagesOf: () => [],
+      warn: expect.fail,
+    };
+    const choose = async () => (await chooseImages(["app"], search)).get("app");
+    await docker("pull", image);
+    expect((await choose()).reference).toBe(`${image}@${digest}`);
+    const folder = newFolder();
+    writeFileSync(join(folder, "Dockerfile"), "FROM rimrock-test:1\nENV REBUILT=yes");
+    await docker("build", "--tag", image, folder);
+    expect((await choose()).local.settings.Env).toContain("REBUILT=yes");
   }, 120_000);
 
   test("layers that docker save omits are reported, and the advice helps", async () => {

@@ -11,7 +11,7 @@ import { IMAGE_LABEL } from "../../../../worker/protocol/services/volumes.ts";
 import { type Json, objectOf, parseJson, strings } from "../../../containerizer/docker/json.ts";
 import { digestOf } from "../../../containerizer/images/manifest.ts";
 import { type BuiltImage, findLocalImage } from "../../toolkit/build/docker.ts";
-import { readRegistryImage } from "../../toolkit/build/registry-image.ts";
+import { presenceInRegistry, readRegistryImage } from "../../toolkit/build/registry-image.ts";
 import type { CommandContext } from "../../toolkit/command.ts";
 import {
   type ChosenImage,
@@ -92,7 +92,7 @@ async function chooseImage(
     .map((each) => inUse(stored.get(each)))
     .find((it) => it?.facts?.name === text);
   const local = await findLocalImage(context, text);
-  const pulledAs = local && pulledDigestOf(local, name);
+  const pulledAs = local && (await pulledDigestOf(local, name, { ...search, key, running }));
   if (last && asksRegistry && !pulls && (!local || pulledAs) && last !== running?.reference) {
     const version = last.slice(text.length + 1);
     const read = await readRegistryImage(context, { ...name, version }, platform);
@@ -148,12 +148,29 @@ export function imageNameOf(app: App | undefined): string | undefined {
   return inUse(app)?.facts?.name ?? app?.container?.docker?.image;
 }
 
-/** The digest under which the registry had it. An image that was built here has none. */
-function pulledDigestOf({ repoDigests }: BuiltImage, name: ImageName): string | undefined {
+/**
+ * The digest under which the registry had it, or undefined if it was built here. With containerd's
+ * store, Docker reports the image's own ID as its digest in both cases, so only the registry knows.
+ */
+async function pulledDigestOf(
+  { id, repoDigests }: BuiltImage,
+  name: ImageName,
+  asking: ImageSearch & { readonly key: string; readonly running: ChosenImage | undefined },
+): Promise<string | undefined> {
+  const { context, warn, key, running } = asking;
+  if (name.text.includes("@")) return name.version;
   const short = (repository: string) => repository.replace(/^docker\.io\/(?:library\/)?/, "");
   const prefix = `${short(name.repository)}@`;
   const found = repoDigests.map(short).find((it) => it.startsWith(prefix));
-  return name.text.includes("@") ? name.version : found?.slice(prefix.length);
+  const digest = found?.slice(prefix.length);
+  if (digest !== id || running?.reference.endsWith(`@${id}`)) return digest;
+  const presence = await presenceInRegistry(context, { ...name, version: id });
+  if (presence === "UNKNOWN" && running?.reference.startsWith(name.text))
+    warn(
+      key,
+      `the local ${name.text} is not used, because its registry cannot be asked whether it was built here`,
+    );
+  return presence === "MISSING" ? undefined : digest;
 }
 
 function inUse(app: App | undefined): ChosenImage | undefined {

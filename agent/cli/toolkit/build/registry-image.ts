@@ -10,7 +10,7 @@ import { describeDockerError } from "../../../containerizer/docker/errors.ts";
 import { type Json, objectOf, parseJson } from "../../../containerizer/docker/json.ts";
 import { chooseImage, type ManifestSource } from "../../../containerizer/images/manifest.ts";
 import { platformsOf } from "../../../containerizer/images/platforms.ts";
-import { placeOf, Registry } from "../../../containerizer/images/registry.ts";
+import { type Presence, placeOf, Registry } from "../../../containerizer/images/registry.ts";
 import { Outward } from "../../../http-client/outward.ts";
 import type { CommandContext } from "../command.ts";
 
@@ -25,25 +25,14 @@ export interface RegistryImage {
 }
 
 /** `platform`: like `linux/arm64`. The error is a clause. */
-export async function readRegistryImage(
-  { environment }: CommandContext,
+export function readRegistryImage(
+  context: CommandContext,
   name: ImageName,
   platform: string,
 ): Promise<Result<RegistryImage, string>> {
-  const place = placeOf(name, undefined);
-  const folder = environment.DOCKER_CONFIG ?? join(environment.HOME ?? homedir(), ".docker");
-  const file = join(folder, "config.json");
-  const login = await findLogin(place.registry, { config: existsSync(file) ? file : "{}" });
-  if (!login.ok) return err(describeDockerError(login.error));
-  const outward = new Outward({ keepAlive: true });
-  const signal = AbortSignal.timeout(TIMEOUT_MS);
-  const options = { ...place, outward, signal, stallMs: STALL_MS, login: login.value };
-  const registry = new Registry(options);
-  // The agent's messages go on with advice about its own options.
-  const failed = (why: string) => err(signal.aborted ? "it timed out" : why.replace(/;.*/s, ""));
-  try {
+  return withRegistry(context, name, async (registry) => {
     const first = await registry.manifest(name.version);
-    if (!first.ok) return failed(first.error);
+    if (!first.ok) return first;
     const source: ManifestSource = {
       manifest: async (version) => (version === name.version ? first : registry.manifest(version)),
       config: (descriptor) => registry.config(descriptor),
@@ -52,8 +41,37 @@ export async function readRegistryImage(
     const platforms = platformsOf({ architecture, endianness: "LE", processorFlags: new Set() });
     const chosen = await chooseImage(source, name.version, { platforms });
     const config = chosen.ok ? await registry.config(chosen.value.config) : chosen;
-    if (!config.ok) return failed(config.error);
+    if (!config.ok) return config;
     return ok({ digest: first.value.digest, settings: objectOf(parseJson(config.value)?.config) });
+  });
+}
+
+export async function presenceInRegistry(
+  context: CommandContext,
+  name: ImageName,
+): Promise<Presence["state"]> {
+  const found = await withRegistry(context, name, async (it) => ok(await it.head(name.version)));
+  return found.ok ? found.value.state : "UNKNOWN";
+}
+
+async function withRegistry<T>(
+  { environment }: CommandContext,
+  name: ImageName,
+  use: (registry: Registry) => Promise<Result<T, string>>,
+): Promise<Result<T, string>> {
+  const place = placeOf(name, undefined);
+  const folder = environment.DOCKER_CONFIG ?? join(environment.HOME ?? homedir(), ".docker");
+  const file = join(folder, "config.json");
+  const login = await findLogin(place.registry, { config: existsSync(file) ? file : "{}" });
+  if (!login.ok) return err(describeDockerError(login.error));
+  const outward = new Outward({ keepAlive: true });
+  const signal = AbortSignal.timeout(TIMEOUT_MS);
+  const options = { ...place, outward, signal, stallMs: STALL_MS, login: login.value };
+  try {
+    const used = await use(new Registry(options));
+    if (used.ok) return used;
+    // The agent's messages go on with advice about its own options.
+    return err(signal.aborted ? "it timed out" : used.error.replace(/;.*/s, ""));
   } finally {
     outward.close();
   }

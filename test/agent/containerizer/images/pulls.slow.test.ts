@@ -121,6 +121,21 @@ describe.skipIf(root.missing)(root.title("an image"), () => {
     expect(registry.asked.filter((path) => path.includes("/blobs/"))).toHaveLength(2);
   });
 
+  test.for([false, true])(
+    "that is unchanged is confirmed by HEAD (in a list: %s)",
+    async (isOci) => {
+      const name = at(`public/still-${isOci}:1`);
+      registry.push(`public/still-${isOci}:1`, { layers: [low], isOci });
+      const first = await pull(name);
+      const methods = [];
+      registry.intercept = ({ method }) => methods.push(method) < 0;
+      const again = await pull(name, { spec: { cached: false } }).finally(() => {
+        registry.intercept = undefined;
+      });
+      expect([again, methods]).toEqual([first, ["HEAD"]]);
+    },
+  );
+
   test("that many tasks want is fetched once, even if one of them cancels", async () => {
     registry.push("public/wanted:1", { layers: [low, high] });
     const pulls = pullsOf();

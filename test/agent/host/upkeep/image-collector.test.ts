@@ -42,7 +42,7 @@ test("unused images are gone before any sandbox is collected", async () => {
     state: { run: new Map(), executor: new Map() },
     log: (line) => order.push(line),
     diskWatchMs: 60_000,
-    images: { everyMs: 60_000, collect: () => setImmediate().then(() => order.push("images")) },
+    images: [{ everyMs: 60_000, collect: () => setImmediate().then(() => order.push("images")) }],
     collector: { scan: async () => {}, collect: async () => order.push("sandboxes") },
   });
   upkeep.start(() => {});
