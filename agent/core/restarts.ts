@@ -146,5 +146,8 @@ export function refreshPolicies(state: AgentState, context: StepContext): void {
 /** No container protects these images while their tasks are down. */
 export function imagesToRestart(state: AgentState): readonly string[] {
   const runs = [...state.run.values()].filter((run) => isLive(run) && mayRestart(run));
-  return runs.flatMap((run) => imageOf(taskInfo(state, run).container)?.name ?? []);
+  return runs.flatMap((run) => {
+    const { container } = taskInfo(state, run);
+    return imageOf(container)?.name ?? container?.docker?.image ?? [];
+  });
 }

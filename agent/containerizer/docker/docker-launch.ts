@@ -192,10 +192,11 @@ async function create(
   }
   const credentials = { config, own: docker.credentials, sandboxDirectory: spec.sandboxDirectory };
   const { signal } = container.cancel;
-  return await pulledImages.recording(image, async () => {
-    const pulled = await images.pull({ image, platform, credentials, signal });
-    return pulled.ok ? calls.create(spec.containerId, body, platform) : pulled;
-  });
+  return await pulledImages.pulling(
+    image,
+    () => images.pull({ image, platform, credentials, signal }),
+    () => calls.create(spec.containerId, body, platform),
+  );
 }
 
 const FILES = ["/etc/passwd", "/etc/group"] as const;

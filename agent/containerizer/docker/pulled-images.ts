@@ -35,17 +35,22 @@ export class PulledImages {
     this.#log = log;
   }
 
-  /** Runs `launch`, which may pull the image, and records the image if it is new. */
-  async recording<T>(name: string, launch: () => Promise<T>): Promise<T> {
+  /** Records the image if it is new. Until `use` has ended, a prune leaves it alone. */
+  async pulling<T>(
+    name: string,
+    pull: () => Promise<Result<void, DockerError>>,
+    use: () => Promise<Result<T, DockerError>>,
+  ): Promise<Result<T, DockerError>> {
     this.#launching.push(name);
     try {
       const before = await this.#inspect(name);
       const isOurs = isStatus(before, 404) || (before.ok && this.#has(name, before.value));
-      const launched = await launch();
+      const pulled = await pull();
+      if (!pulled.ok) return pulled;
       const after = isOurs ? await this.#inspect(name) : undefined;
       if (after?.ok && !this.#has(name, after.value))
         this.#write([...this.#read(), { name, id: text(after.value.Id) ?? "" }]);
-      return launched;
+      return await use();
     } finally {
       this.#launching.splice(this.#launching.indexOf(name), 1);
     }
@@ -64,12 +69,15 @@ export class PulledImages {
   async prune(excluded: readonly string[]): Promise<Pruned> {
     const images: string[] = [];
     let bytes = 0;
+    // One image can have several names, such as a tag and a digest.
+    const spared = await Promise.all(excluded.map((name) => this.#inspect(name)));
     for (const image of this.#read()) {
       const { name, id } = image;
       const [named, found] = [await this.#inspect(name), await this.#inspect(id)];
       if (!(found.ok || isStatus(found, 404)) || !(named.ok || isStatus(named, 404))) break;
       const hasName = named.ok && named.value.Id === id;
-      if (this.#launching.includes(name) || (hasName && excluded.includes(name))) continue;
+      if (this.#launching.includes(name) || spared.some((it) => it.ok && it.value.Id === id))
+        continue;
       // An image that has only other names is the operator's now, or has another record.
       if (found.ok && (hasName || listOf(found.value.RepoTags).length === 0)) {
         const path = `/images/${hasName ? name : id}`;
@@ -85,7 +93,11 @@ export class PulledImages {
 
   #inspect(image: string): Promise<Result<Json, DockerError>> {
     const operation = `inspect the image '${image}'`;
-    return this.#engine.json({ method: "GET", path: `/images/${image}/json`, operation });
+    return this.#engine.json({
+      method: "GET",
+      path: `/images/${encodeURI(image)}/json`,
+      operation,
+    });
   }
 
   #has(name: string, { Id }: Json): boolean {

@@ -63,7 +63,7 @@ export function inputsOf(files: readonly ProjectFile[], top: string): Set<string
   const inputs = new Set(files[0]?.isFolder ? [""] : []);
   for (const file of files) {
     if (databases.has(parentOf(file.path))) databases.add(file.path);
-    const isDatabase = databases.has(file.path) || DATA_FILE.test(file.path);
+    const isDatabase = databases.has(file.path) || DATA_FILE.test(top + file.path);
     const isOwn = file.isReadOnly || (!file.isFolder && kindOf(file, top) !== "DATA");
     if (!file.isDeclared && (isDatabase || !isOwn)) continue;
     for (let at = file.path; !inputs.has(at); at = parentOf(at)) inputs.add(at);

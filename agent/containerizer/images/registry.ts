@@ -64,10 +64,10 @@ class TemporaryError extends Error {
   }
 }
 
-/** MISSING includes denied: registries do not reveal whether a private repository exists. */
+/** DENIED is also the answer for a repository that does not exist, as on Docker Hub. */
 export type Presence =
   | { readonly state: "FOUND"; readonly digest: string | undefined }
-  | { readonly state: "MISSING" | "UNKNOWN" };
+  | { readonly state: "MISSING" | "DENIED" | "UNKNOWN" };
 
 /** The errors are clauses. */
 export class Registry {
@@ -100,11 +100,12 @@ export class Registry {
         { accept: MANIFEST_TYPES.join(", ") },
         "HEAD",
       );
-      if (!answer.ok) return { state: "MISSING" };
+      if (!answer.ok) return { state: "DENIED" };
       const { status, headers, body } = answer.value;
       body.resume();
       if (status === 200) return { state: "FOUND", digest: text(headers["docker-content-digest"]) };
-      return { state: [401, 403, 404].includes(status) ? "MISSING" : "UNKNOWN" };
+      if (status === 404) return { state: "MISSING" };
+      return { state: status === 401 || status === 403 ? "DENIED" : "UNKNOWN" };
     } catch (cause) {
       if (!(cause instanceof TemporaryError)) throw cause;
       return { state: "UNKNOWN" };

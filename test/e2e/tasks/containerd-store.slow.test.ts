@@ -113,6 +113,16 @@ describe.skipIf(need.missing)(need.title("build with the containerd store"), () 
     writeFileSync(join(folder, "Dockerfile"), "FROM rimrock-test:1\nENV REBUILT=yes");
     await docker("build", "--tag", image, folder);
     expect((await choose()).local.settings.Env).toContain("REBUILT=yes");
+    // Without a login, it could as well be an older download.
+    const warnings = [];
+    Object.assign(search, {
+      lastImagesOf: () => [`${image}@${digest}`],
+      warn: (_, text) => warnings.push(text),
+    });
+    registry.intercept = ({ method }, response) =>
+      method === "HEAD" && Boolean(response.writeHead(403).end());
+    expect((await choose()).reference).toBe(`${image}@${digest}`);
+    expect(warnings).toEqual([expect.stringContaining("docker login")]);
   }, 120_000);
 
   test("layers that docker save omits are reported, and the advice helps", async () => {

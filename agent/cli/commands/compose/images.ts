@@ -92,7 +92,9 @@ async function chooseImage(
     .map((each) => inUse(stored.get(each)))
     .find((it) => it?.facts?.name === text);
   const local = await findLocalImage(context, text);
-  const pulledAs = local && (await pulledDigestOf(local, name, { ...search, key, running }));
+  const pulledAs =
+    local &&
+    (await pulledDigestOf(local, name, { ...search, key, used: last ?? running?.reference }));
   if (last && asksRegistry && !pulls && (!local || pulledAs) && last !== running?.reference) {
     const version = last.slice(text.length + 1);
     const read = await readRegistryImage(context, { ...name, version }, platform);
@@ -155,21 +157,24 @@ export function imageNameOf(app: App | undefined): string | undefined {
 async function pulledDigestOf(
   { id, repoDigests }: BuiltImage,
   name: ImageName,
-  asking: ImageSearch & { readonly key: string; readonly running: ChosenImage | undefined },
+  asking: ImageSearch & { readonly key: string; readonly used: string | undefined },
 ): Promise<string | undefined> {
-  const { context, warn, key, running } = asking;
+  const { context, warn, key, used } = asking;
   if (name.text.includes("@")) return name.version;
   const short = (repository: string) => repository.replace(/^docker\.io\/(?:library\/)?/, "");
   const prefix = `${short(name.repository)}@`;
   const found = repoDigests.map(short).find((it) => it.startsWith(prefix));
   const digest = found?.slice(prefix.length);
-  if (digest !== id || running?.reference.endsWith(`@${id}`)) return digest;
+  if (digest !== id || used?.endsWith(`@${id}`)) return digest;
   const presence = await presenceInRegistry(context, { ...name, version: id });
-  if (presence === "UNKNOWN" && running?.reference.startsWith(name.text))
-    warn(
-      key,
-      `the local ${name.text} is not used, because its registry cannot be asked whether it was built here`,
-    );
+  if (presence === "FOUND") return digest;
+  if (!used?.startsWith(`${name.text}@`)) return presence === "UNKNOWN" ? digest : undefined;
+  // It could be an older image that was pulled, so it replaces a pulled one only with a warning.
+  const outcome =
+    presence === "MISSING"
+      ? "is used, because its registry lacks it; if it is an outdated download, add --pull"
+      : "is not used, because its registry did not say whether it has it; check 'docker login'";
+  warn(key, `the local ${name.text} ${outcome}`);
   return presence === "MISSING" ? undefined : digest;
 }
 

@@ -58,7 +58,11 @@ export interface ContainerPlan extends ProcessPlan {
   /** COMPILED: one of the operator's profiles, as BPF in base64. Only crun accepts that. */
   readonly filter:
     | { readonly kind: "NONE" }
-    | { readonly kind: "DEFAULT"; readonly architecture: Architecture }
+    | {
+        readonly kind: "DEFAULT";
+        readonly architecture: Architecture;
+        readonly program?: string | undefined;
+      }
     | { readonly kind: "COMPILED"; readonly program: string };
   readonly hooks: readonly Omit<Hook, "state">[];
   /** The runtime's log, which also gets the error of a hook. */
@@ -116,7 +120,9 @@ export function ociConfig(plan: ContainerPlan): object {
       }),
     },
     annotations: {
-      ...(filter.kind === "COMPILED" && { "run.oci.seccomp_bpf_data": filter.program }),
+      // The default filter's rules stay too, for a crun that would ignore its compiled form.
+      ...(filter.kind !== "NONE" &&
+        filter.program && { "run.oci.seccomp_bpf_data": filter.program }),
     },
     linux: {
       namespaces: [

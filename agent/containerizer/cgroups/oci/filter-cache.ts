@@ -5,9 +5,10 @@
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import { scriptText } from "../../../../worker/std/script-text.ts";
 import type { CapabilityName } from "../../containerizer.ts";
-import { BARE_ENVIRONMENT, captureProgram } from "../../host/programs.ts";
+import { BARE_ENVIRONMENT, captureProgram, describeExit } from "../../host/programs.ts";
 import type { Architecture } from "../seccomp/system-calls.ts";
 import compileFilter from "./compile-filter.sh";
 import { defaultFilter } from "./default-filter.ts";
@@ -22,8 +23,13 @@ const PROGRAMS_MAX = 64;
 export class FilterCache {
   /** In base64. Undefined while it is being compiled, or if that has failed. */
   readonly #programs = new Map<string, string | undefined>();
+  readonly #log: ((line: string) => void) | undefined;
 
-  /** Until it returns a program, crun must be given the same filter's rules. */
+  constructor(log: ((line: string) => void) | undefined) {
+    this.#log = log;
+  }
+
+  /** Undefined until the first call's compilation has ended. */
   programFor(
     crun: string,
     architecture: Architecture,
@@ -32,7 +38,11 @@ export class FilterCache {
     const key = capabilities.join();
     if (!this.#programs.has(key) && this.#programs.size < PROGRAMS_MAX) {
       this.#programs.set(key, undefined);
-      void compile(crun, architecture, capabilities).then((it) => this.#programs.set(key, it));
+      void compile(crun, architecture, capabilities).then((compiled) => {
+        if (compiled.ok) this.#programs.set(key, compiled.value);
+        else
+          this.#log?.(`crun will compile the seccomp filter for each container: ${compiled.error}`);
+      });
     }
     return this.#programs.get(key);
   }
@@ -43,7 +53,7 @@ async function compile(
   crun: string,
   architecture: Architecture,
   capabilities: readonly CapabilityName[],
-): Promise<string | undefined> {
+): Promise<Result<string, string>> {
   const bind = (source: string, destination = source) => ({
     source,
     destination,
@@ -70,10 +80,10 @@ async function compile(
     },
   };
   const argv = ["--mount", "sh", "-c", scriptText(compileFilter), "sh", crun, FOLDER];
-  const { code, stdout } = await captureProgram("unshare", argv, {
+  const ran = await captureProgram("unshare", argv, {
     input: JSON.stringify(config),
     env: BARE_ENVIRONMENT,
     timeout: TIMEOUT_MS,
   });
-  return code === 0 && stdout !== "" ? stdout : undefined;
+  return ran.code === 0 && ran.stdout !== "" ? ok(ran.stdout) : err(describeExit(crun, ran));
 }

@@ -81,13 +81,14 @@ export class RuntimeLaunches {
   readonly #unified: readonly string[];
   /** The configuration of each nested container, in its parent's bundle. */
   readonly #processFiles = new Map<string, string>();
-  readonly #filters = new FilterCache();
+  readonly #filters: FilterCache;
 
   constructor(space: SpaceContext, version: CgroupVersion, options: ContainerizerOptions) {
     const [hasNnp, isNamed] = [space.facts.isolators.has("linux/nnp"), options.isolation];
     const mounts = parseMounts(readFileSync("/proc/self/mountinfo", "utf8"));
     this.#space = space;
     this.#version = version;
+    this.#filters = new FilterCache(options.log);
     this.#unified = mounts.flatMap((it) =>
       version === 1 && it.type === "cgroup2" ? it.directory : [],
     );
@@ -251,9 +252,7 @@ export class RuntimeLaunches {
     const { name, path } = root.runtime;
     const program =
       name === "crun" ? this.#filters.programFor(path, architecture(), rights.bounding) : undefined;
-    return ok(
-      program ? { kind: "COMPILED", program } : { kind: "DEFAULT", architecture: architecture() },
-    );
+    return ok({ kind: "DEFAULT", architecture: architecture(), program });
   }
 
   /** Docker leaves the soft limit on open files as high as Node does. */

@@ -49,7 +49,7 @@ test.skipIf(runtimes.missing || process.arch !== "x64")(title, async () => {
         (it) => readFileSync(`/proc/${it}/comm`, "utf8") === "sleep\n",
       );
       const bundle = `/proc/${readProcess(sleep).parentPid}/cwd`;
-      isCompiled = !JSON.parse(readFileSync(`${bundle}/config.json`, "utf8")).linux.seccomp;
+      isCompiled = readFileSync(`${bundle}/config.json`, "utf8").includes("seccomp_bpf_data");
       await lab.containerizer.remove(containerId);
     }
   });

@@ -6,6 +6,7 @@ import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { chooseFiles, fingerprintOf } from "../../../../agent/cli/commands/compose/choose-files.ts";
 import { archiveOf, listLocal } from "../../../../agent/cli/commands/compose/local-folder.ts";
+import { inputsOf } from "../../../../agent/containerizer/images/file-kinds.ts";
 import {
   parseIndex,
   readIndex,
@@ -339,4 +340,8 @@ test("tracked inputs are also sent from an export without git, and roll back", a
   expect(tree.read()).toEqual({ "motd.txt": "3", "config/database.json": "2" });
   await tree.start(tree.revisions[0]);
   expect(tree.read()).toEqual({ "motd.txt": "1", "config/database.json": "1" });
+});
+
+test.for(["build/app.db", "config/app.log"])("a single mounted %s is data", (top) => {
+  expect([...inputsOf([{ path: "", isFolder: false, head: () => "" }], top)]).toEqual([]);
 });
