@@ -21,6 +21,15 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "agent/host/crash-points": ["agent/core/", "agent/host/", "agent/containerizer/"],
   "agent/host/full-disk": ["agent/host/"],
   "agent/host/networks": ["agent/containerizer/network/"],
+  "aging/aging": [
+    "agent/containerizer/",
+    "agent/host/",
+    "agent/private-network/",
+    "worker/durable/",
+    "worker/frameworks/",
+    "worker/objects/",
+    "test/aging/",
+  ],
   "bench/peers/peers": ["test/bench/peers/"],
   "compose/as-in-compose": [
     "agent/cli/commands/compose/",

@@ -31,10 +31,14 @@ export async function setUpLaptop({ control }: TestBed): Promise<void> {
   );
 }
 
-/** Gives a machine Compose and a Docker daemon of its own. */
-export async function startDocker(machine: Machine): Promise<void> {
+export function installCompose(machine: Machine): void {
   const compose = execFileSync("which", ["docker-compose"], { encoding: "utf8" }).trim();
   copyFileSync(compose, machine.pathOf("/usr/local/bin/docker-compose"));
+}
+
+/** Gives a machine Compose and a Docker daemon of its own. */
+export async function startDocker(machine: Machine): Promise<void> {
+  installCompose(machine);
   // Debian's client, which then builds with BuildKit as Compose does.
   machine.write("/usr/local/bin/docker", '#!/bin/sh\nexec /usr/bin/docker "$@"\n', 0o755);
   machine.write("/etc/docker/daemon.json", '{"features": {"buildkit": true}}');

@@ -32,6 +32,8 @@ const DATA = "/var/lib/rimrock";
 export interface BedOptions {
   /** More flags for the agent of a machine. */
   readonly agentFlags?: (machine: Machine) => readonly string[];
+  /** Flags for the agents' Node. */
+  readonly nodeFlags?: readonly string[];
   /** What each agent offers. */
   readonly resources?: string;
   /** Runs before the machine's agent first starts after a boot. */
@@ -155,6 +157,7 @@ export class TestBed {
   startAgent(node: Machine, ...flags: readonly string[]): TestProcess {
     const argv = [
       process.execPath,
+      ...(this.#options.nodeFlags ?? []),
       join(this.#options.agentRoot ?? ROOT, "agent/bin/rimrock-agent.mjs"),
     ];
     // Each machine would otherwise offer what this host has.
