@@ -49,7 +49,11 @@ const BOUNDS: [name: RegExp, growth: number, bound: string][] = [
     perRound(TASKS, 150) + perRound(10, 1_000),
     "The agent keeps 150 for each framework, and 1,000 in all.",
   ],
-  [/^files in meta/, perRound(3, 3 * 200), "It keeps three for each of the last 200 sessions."],
+  [
+    /^files in meta/,
+    3 + perRound(3, 3 * 200),
+    "It keeps three for each of the last 200 sessions. A few, such as log.1, appear late.",
+  ],
   [
     /^kB in the work directory/,
     4_000 + 4 * perRound(ALL_TASKS, 1_000),
