@@ -169,3 +169,24 @@ test("neither a cancellation nor a rollback brings several writers back", async 
   expect((await it.run(`rollback /shop/db --to ${version}`)).err).toContain(REJECTED);
   expect(it.running()).toHaveLength(1);
 });
+
+test.each([
+  ["a volume", service("postgres", {}, { ...DATA, mode: "RO" })],
+  ["an image", service("redis")],
+])("%s that a stopped service gains does not start several writers", async (_, before) => {
+  const it = await openProject();
+  await it.deploy({ ...before, instances: 3 }, "--wait");
+  const stopped = service("postgres", { instances: 0 });
+  expect((await it.deploy(stopped, "-y")).err).toContain(REJECTED);
+  await it.run("stop /shop/db --wait");
+  expect((await it.deploy(stopped, "-y")).err).toContain(REJECTED);
+  await it.deploy(service("postgres", { instances: 1 }), "--wait");
+  expect(it.running()).toHaveLength(1);
+});
+
+test("a client that only has the database's variables can be scaled", async () => {
+  const it = await openProject();
+  const env = { PGDATA: "/var/lib/postgresql/data" };
+  await it.deploy(service("web", { instances: 2, env }), "--wait");
+  expect(it.running()).toHaveLength(2);
+});

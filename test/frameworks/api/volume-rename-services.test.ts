@@ -1,5 +1,6 @@
 /** What becomes of the services whose volume is renamed, and what `status` says about them. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { renameVolume } from "../../../worker/sdk/volume-operations/rename.ts";
 import { machine, openProject } from "./project.ts";
 import { app } from "./shell.ts";
 
@@ -109,4 +110,90 @@ test("a renamed volume keeps its backup on record, and says since when it has it
   const [volume] = (await it.call(it.operator.volumes.list({ agent: "a" }))).volumes;
   expect(volume.recovery).toMatch(/made by \/shop\/old.*old name 'data'/);
   expect(volume.layout_since).toBeDefined();
+});
+
+test("a volume that was written to again is not lost with its sibling", async () => {
+  const it = await opened(own("one"), own("two"));
+  const id = await it.rename("one", { name: "rows" }, "keep");
+  await it.call(it.operator.volumes.startRename({ id, name: "rows", unlinked: true }));
+  const sibling = { id: id.replace(/one$/, "two"), name: "other", plan: true };
+  const plan = () => it.call(it.operator.volumes.startRename(sibling));
+  expect(await plan()).toMatchObject({ has_siblings: false });
+  await it.run("start /shop/db --wait");
+  await it.run("stop /shop/db --wait");
+  expect(await plan()).toMatchObject({ has_siblings: true });
+});
+
+test("a shared folder that was written to again can be renamed again", async () => {
+  const it = await opened(shared("data"));
+  const asked = { name: "rows", from_folder: "sub" };
+  const id = await it.rename("data", asked, "keep");
+  const start = (more) => it.call(it.operator.volumes.startRename({ id, ...asked, ...more }));
+  await start({ unlinked: true });
+  await expect(start({ name: "other" })).rejects.toThrow("is now in");
+  await it.run("start /shop/db --wait");
+  await it.run("stop /shop/db --wait");
+  expect(await start({ name: "other" })).toMatchObject({ volumes: [{ path: "other" }] });
+});
+
+test.each([{}, { service: "/shop/new" }])(
+  "a repeat of %j starts over if the new volume was deleted",
+  async (place) => {
+    const it = await opened(own("one"), own("two"));
+    const id = await it.rename("one", { name: "rows", ...place }, "keep");
+    const start = (asked) => it.call(it.operator.volumes.startRename(asked));
+    const { id: made } = (await it.volumes()).find(({ path }) => path === "rows");
+    // Otherwise the files would be linked in a third copy, of which the record does not know.
+    await expect(start({ id: made, name: "third" })).rejects.toThrow("unfinished");
+    await it.call(it.operator.volumes.delete([made]));
+    const again = { id, name: "rows", ...place };
+    expect((await start({ ...again, plan: true })).progress).toBeUndefined();
+    const { volumes, stops } = await start(again);
+    expect(stops).toEqual(["/shop/db"]);
+    await it.cluster.advance(5_000);
+    await it.call(it.operator.volumes.delete([volumes[0].id]));
+    await it.run("start /shop/db --wait");
+    expect(it.running()).toEqual(["db"]);
+    expect(await it.status()).toContain(CLEAN);
+  },
+);
+
+test("a repeat that fails early starts what the first attempt stopped", async () => {
+  const it = await opened(shared("data"));
+  const id = await it.rename("data", { name: "rows" }, "interrupted");
+  vi.spyOn(it.operator.volumes, "link").mockRejectedValue(new Error("no links"));
+  await expect(it.call(renameVolume(it.operator, { id, name: "rows" }))).rejects.toThrow("links");
+  await it.cluster.advance(15_000);
+  expect(it.running()).toEqual(["db"]);
+});
+
+test("a service that a finished rename has yet to start is reported until it starts", async () => {
+  const it = await opened(shared("data"));
+  await it.rename("data", { name: "rows" });
+  await it.rename("rows", { name: "data" });
+  expect(await it.status()).toContain("rimrock service start /shop/db");
+  await it.run("start /shop/db --wait");
+  await it.run("stop /shop/db --wait");
+  expect(await it.status()).toContain(CLEAN);
+});
+
+test("the replaced copy stops sharing its files even if the cleanup fails", async () => {
+  const it = await opened(shared("data"), shared("rows"));
+  const [data, rows] = (await it.volumes()).sort((a, b) => a.path.localeCompare(b.path));
+  const link = vi.spyOn(it.operator.volumes, "link").mockImplementation(async (id) => {
+    if (id === data.id) throw new Error("agent is gone");
+    return { has_rest: true };
+  });
+  const asked = { id: data.id, name: "rows", from_folder: "a", to_folder: "b" };
+  await expect(it.call(renameVolume(it.operator, asked))).rejects.toThrow("still links");
+  expect(link.mock.calls.map(([id]) => id)).toContain(rows.id);
+});
+
+test("a return to the old name is reported after later deployments too", async () => {
+  const it = await opened(shared("data"));
+  await it.rename("data", { name: "rows" });
+  await it.deploy([shared("rows")]);
+  await it.run("restart /shop/db --wait");
+  await it.deploy([shared("data")]);
+  expect(await it.status()).toContain("It runs without its data");
 });

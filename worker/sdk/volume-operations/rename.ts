@@ -74,18 +74,18 @@ export async function renameVolume(
       keepsSource = staysBehind(rename, plan, { hasRest: has_rest });
     },
   }).catch(async (cause) => {
-    if (stopped.length > 0) await startAgain(context, plan);
+    await startAgain(context, plan, stopped[0] ? stopped : await stoppedEarlier(context, plan));
     throw cause;
   });
-  if (keepsSource) await cleanUp(context, rename, plan);
-  else await resume(context, plan.resumes);
-  // Otherwise the detached volumes would change with the attached ones.
+  // Otherwise the detached volumes would change with the attached ones. A repeat skips this.
   for (const { from, to } of carried.filter((it) => it.from.instance_id !== source.instance_id)) {
     const kept = to.path === rename.name && { from: from.id, from_folder: to_folder, to_folder };
     await operator.volumes.link(from.id, kept || {}).catch((cause) => {
       context.onWarning?.(`${from.name} shares its files with ${to.name}: ${reasonOf(cause)}`);
     });
   }
+  if (keepsSource) await cleanUp(context, rename, plan);
+  else await resume(context, plan.resumes);
   if (source.last_backup)
     context.onWarning?.(
       "Earlier backups have the old name and layout. Once the service runs, run: rimrock volume backup SERVICE",
@@ -146,8 +146,21 @@ async function cleanUp(
   await volumes.startRename({ ...rename, id: source.id, unlinked: true });
 }
 
+/** The services that an interrupted attempt has stopped. */
+async function stoppedEarlier(context: Context, { stops }: RenamePlan): Promise<string[]> {
+  const read = await Promise.allSettled(stops.map((id) => context.operator.services.get(id)));
+  // Starting one that runs is less harmful than leaving one stopped.
+  const isRunning = read.map((it) => it.status === "fulfilled" && it.value.counts.wanted > 0);
+  return stops.filter((_, at) => !isRunning[at]);
+}
+
 /** If the last step has succeeded unnoticed, the services would start on an empty volume. */
-async function startAgain(context: Context, { volumes: [copy], stops }: RenamePlan): Promise<void> {
+async function startAgain(
+  context: Context,
+  { volumes: [copy] }: RenamePlan,
+  stops: readonly string[],
+): Promise<void> {
+  if (stops.length === 0) return;
   const isDiscarded = await context.operator.volumes.get(copy?.id ?? "").then(
     () => false,
     (cause) => SchedulerError.is(cause, "NOT_FOUND"),

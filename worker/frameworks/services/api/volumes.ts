@@ -269,7 +269,10 @@ export function renameProblems(
       instancesOf(spec) > 0
         ? `It runs without its data; to accept that, run: rimrock service restart ${id}.`
         : "It is stopped until it has its data again.";
-    return renamesBack(service).map((it) => ({ id, why: `${effect} ${renamedText(it)}` }));
+    const backs = renamesBack(service);
+    if (service.awaitsStart && backs.length === 0)
+      return { id, why: `A volume's rename has left it stopped. Run: rimrock service start ${id}` };
+    return backs.map((it) => ({ id, why: `${effect} ${renamedText(it)}` }));
   });
   const copies = [...state.instances.rows().filter(({ taken }) => taken), ...allStandalone(state)];
   const ofCopies = copies.flatMap((copy) => {

@@ -49,6 +49,8 @@ export interface Definition {
   readonly stoppedCount?: number | undefined;
   /** For each rename that has taken data from the service, the rename that would return it. */
   readonly renamedAway?: readonly VolumeRename[] | undefined;
+  /** A rename has stopped it and is complete, but nothing has started it since. */
+  readonly awaitsStart?: boolean | undefined;
   /** For a pool: the service of its demand command, as it was when the command was authorized. */
   readonly demandGrant?: Owned | undefined;
   /** For a step: the version that last asked for a run. Absent after a rollback. */

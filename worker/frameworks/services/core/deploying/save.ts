@@ -11,6 +11,7 @@ import { mountsOf } from "../../model/mounts.ts";
 import { isInProject } from "../../model/project.ts";
 import { hasSameCheckHosts } from "../../model/task-checks.ts";
 import { demandGrantOf } from "../autoscaling/pool-rights.ts";
+import { needsRename } from "../facts/renames.ts";
 import type { Definition, Version } from "../rows.ts";
 import { EMPTY_ROOT, groupOf, lockOf, ownedOf } from "../selectors.ts";
 import type { State } from "../state.ts";
@@ -108,6 +109,7 @@ function nextDefinition(
     change.kind === "RESTART" &&
     instancesOf(before.spec) > 0 &&
     isSameJson(mountsOf(before.spec), mountsOf(spec));
+  const renamedAway = before?.renamedAway?.filter((it) => !(isAccepted && needsRename(spec, it)));
   return {
     id,
     spec,
@@ -126,7 +128,8 @@ function nextDefinition(
       ? restored.demandGrant
       : demandGrantOf(state, saving.author, { spec, specs: saving.specs }),
     ...(spec.rimrock.step && runOf(state, change, version, restored)),
-    ...(before?.renamedAway && !isAccepted && { renamedAway: before.renamedAway }),
+    ...(renamedAway?.[0] && { renamedAway }),
+    ...(before?.awaitsStart && instancesOf(spec) === 0 && { awaitsStart: true }),
     stoppedCount:
       before && instancesOf(spec) === 0
         ? instancesOf(before.spec) || before.stoppedCount

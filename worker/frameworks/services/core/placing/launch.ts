@@ -34,6 +34,7 @@ import { notify, notifyOfAllTasks, type Turn } from "../turn.ts";
 import {
   inheritReservation,
   newReservation,
+  noteReuse,
   provideVolumes,
   recordCopiesOf,
   sharedMountsOf,
@@ -356,14 +357,13 @@ function launch(
   });
   pool.launch(placement, operation, inTrace(author, lockOf(state, spec.id)?.traceparent));
   const staged = stagedLaunch(turn, spec, { id, incarnation });
-  notifyOfAllTasks(
-    turn,
-    putInstance(turn, {
-      ...instance,
-      incarnation,
-      launch: staged,
-      retryMs: undefined,
-      deferredUntilMs: undefined,
-    }),
-  );
+  const launched = putInstance(turn, {
+    ...instance,
+    incarnation,
+    launch: staged,
+    retryMs: undefined,
+    deferredUntilMs: undefined,
+  });
+  notifyOfAllTasks(turn, launched);
+  noteReuse(turn, launched, spec);
 }

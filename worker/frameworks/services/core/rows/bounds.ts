@@ -8,6 +8,7 @@ import {
   schedulingOf,
 } from "../../../../protocol/services/run-spec.ts";
 import { IMAGE_LABEL } from "../../../../protocol/services/volumes.ts";
+import { isWithin } from "../../../../std/paths.ts";
 import { type Mount, mountsOf } from "../../model/mounts.ts";
 import { mostInstancesOf } from "../../model/pool.ts";
 
@@ -65,8 +66,15 @@ function isSharedDatabase(spec: RunSpec): boolean {
 /** Whether it runs the image of a well-known database, or one that was built on it. */
 export function isDatabase(spec: RunSpec): boolean {
   if (isPod(spec)) return false;
-  const isData = ({ path, isWritable }: Mount) => isWritable && DATABASE_MOUNT.test(path);
-  if (spec.container?.docker && (spec.env.PGDATA || mountsOf(spec).some(isData))) return true;
+  // The variable alone proves nothing: a client often shares its database's env_file.
+  const { PGDATA: chosen } = spec.env;
+  const isChosen = (path: string): boolean =>
+    typeof chosen === "string" &&
+    chosen !== "" &&
+    (isWithin(path, chosen) || isWithin(chosen, path));
+  const isData = ({ path, isWritable }: Mount) =>
+    isWritable && (DATABASE_MOUNT.test(path) || isChosen(path));
+  if (spec.container?.docker && mountsOf(spec).some(isData)) return true;
   // An uploaded image is stored under its digest, and only this label has its name.
   const [, name = ""] = /"name":"([^"]*)"/.exec(spec.labels[IMAGE_LABEL] ?? "") ?? [];
   return [spec.container?.docker?.image ?? "", name].some((it) => DATABASE_IMAGE.test(it));

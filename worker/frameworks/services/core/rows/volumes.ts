@@ -22,10 +22,17 @@ export interface RenameRecord {
   readonly resumes: readonly string[];
 }
 
+interface TakenPart extends RenameRecord {
+  /** The agent has yet to remove that part. */
+  readonly isLinked: boolean;
+  /** A task has started on the emptied part, so it may have new data. */
+  readonly isReused?: boolean | undefined;
+}
+
 /** It follows a copy between an instance's row and a standalone one. */
 export interface RenameHistory {
-  /** The renames that took a part of it. `isLinked`: the agent has yet to remove that part. */
-  readonly taken?: readonly (RenameRecord & { readonly isLinked: boolean })[] | undefined;
+  /** The renames that took a part of it. */
+  readonly taken?: readonly TakenPart[] | undefined;
   /** When a rename last moved its files to another folder. */
   readonly layoutMs?: number | undefined;
 }

@@ -9,6 +9,7 @@ import { instanceName } from "../../../../protocol/services/instance-name.ts";
 import {
   instancesOf,
   isResident,
+  type RunSpec,
   sharedVolumesOf,
 } from "../../../../protocol/services/run-spec.ts";
 import { renameCommand, type VolumeRename } from "../../../../protocol/services/volume-rename.ts";
@@ -19,6 +20,7 @@ import { needsOf } from "../../model/needs.ts";
 import type { Command, Reply } from "../commands.ts";
 import type { CommandError } from "../errors.ts";
 import {
+  allStandalone,
   findStandalone,
   groupOf,
   isShared,
@@ -29,6 +31,7 @@ import {
 import { usedVolumes } from "../facts/home.ts";
 import { needsRename, renamesBack, unfinishedOf, unfinishedText } from "../facts/renames.ts";
 import {
+  findShared,
   keyPathOf,
   mountedBy,
   sharedOfGroup,
@@ -64,8 +67,11 @@ const conflict = (reason: string): Result<never, CommandError> =>
 export function startRename(turn: Turn, caller: Caller, command: Rename): Reply {
   const { state } = turn;
   const { source: volume, name, target } = command;
-  const source = findCopy(state, volume.instance_id);
-  if (source === undefined) return conflict(`Volume ${volume.name} no longer exists.`);
+  const stored = findCopy(state, volume.instance_id);
+  if (stored === undefined) return conflict(`Volume ${volume.name} no longer exists.`);
+  // If the new volume was deleted, the source has the only links, so that rename counts as undone.
+  const undone = unfinishedOf(stored).filter((it) => !allCopies(state).some(isCopyOf(state, it)));
+  const source = { ...stored, taken: stored.taken?.filter((it) => !undone.includes(it)) };
   if (holdUntilMs(state) !== undefined)
     return conflict("The agents have yet to report which copy of each volume is current. Retry.");
   if ("isTemporary" in source && source.isTemporary)
@@ -106,7 +112,7 @@ export function startRename(turn: Turn, caller: Caller, command: Rename): Reply 
   const apart = heirs
     .flatMap(({ spec }) => usedVolumes(state, spec))
     .filter((it) => it.agentId !== volume.agent_id && it.id !== holder?.id);
-  const services = servicesToStop(state, command, { source, heirs });
+  const services = servicesToStop(state, command, { source, heirs, undone });
   const renaming = {
     ...services,
     replacedKey: holder?.id,
@@ -114,6 +120,8 @@ export function startRename(turn: Turn, caller: Caller, command: Rename): Reply 
     has_siblings: pathsWithData(state, source).some((it) => it !== volume.path),
   };
   if (command.isPlan) return ok({ renaming });
+  if (undone.length > 0) noteTaken(turn, source, source.taken);
+  for (const { back } of undone) forgetRenamedAway(state, back, ownerOf(state, source).role);
   const owned = first ? ownedOf(first) : { ...ownerOf(state, holder ?? source), role };
   const row = requestCopy(turn, caller, command, { source, holder, first, owned, services });
   return ok({ renaming, volumeKeys: [row.id] });
@@ -138,15 +146,27 @@ function repeatRename(
     });
   }
   if (isUnlinked) return conflict(`No rename of volume ${volume.name} is unfinished.`);
-  const [unfinished] = [source, holder].flatMap(unfinishedOf);
+  const copies = holder ? [source, holder] : [source];
+  // Files that are still linked to an earlier source must stay where its record looks for them.
+  const incoming = allCopies(turn.state)
+    .flatMap(unfinishedOf)
+    .filter((it) => copies.some(isCopyOf(turn.state, it)));
+  const [unfinished] = [...copies.flatMap(unfinishedOf), ...incoming];
   if (unfinished) return conflict(unfinishedText(unfinished));
-  const gone = taken.find(
+  const gone = emptiedOf(source).find(
     ({ back }) => back.name === volume.path && (!back.to_folder || back.to_folder === folder),
   );
-  // A service that runs on it again has written new data.
-  return gone && volume.state !== "in-use"
+  return gone
     ? conflict(`That data of ${volume.name} is now in ${gone.back.id}. Rename that volume instead.`)
     : undefined;
+}
+
+function allCopies(state: State): readonly Copy[] {
+  return [...state.instances.values(), ...allStandalone(state)];
+}
+
+function isCopyOf({ cold }: State, { back }: RenameRecord): (copy: Copy) => boolean {
+  return ({ id }) => back.id.startsWith(`${instanceName({ id })}/`) && !cold.wiped.get(id);
 }
 
 function forwardOf({ source, name, target, folder, toFolder }: Rename): VolumeRename {
@@ -260,15 +280,37 @@ export function finishRename(
       const renamedAway = [...(it.renamedAway ?? []), role === row.role ? back : { ...back, role }];
       state.services.put({ ...it, renamedAway });
     }
-  for (const it of servicesAt(state, forward, row.role))
-    if (it.renamedAway) {
-      const renamedAway = it.renamedAway.filter((each) => !isSamePlace(each, forward));
-      state.services.put({ ...it, renamedAway });
-    }
+  forgetRenamedAway(state, forward, row.role);
+  // The client starts them, but may die first. A source that stays has its own record of them.
+  for (const it of keepsSource ? [] : record.resumes.flatMap((id) => state.services.get(id) ?? []))
+    if (instancesOf(it.spec) === 0) state.services.put({ ...it, awaitsStart: true });
   const others = source.taken?.filter((it) => !isSamePlace(it.back, back)) ?? [];
   if (keepsSource) noteTaken(turn, source, [...others, { ...record, isLinked: true }]);
   else if ("goal" in source) decommission(turn, source, authorOf(caller));
   else destroyCopy(turn, source, authorOf(caller));
+}
+
+/** The data is back where `rename` puts it. */
+function forgetRenamedAway(state: State, rename: VolumeRename, role: string): void {
+  for (const it of servicesAt(state, rename, role))
+    if (it.renamedAway) {
+      const renamedAway = it.renamedAway.filter((each) => !isSamePlace(each, rename));
+      state.services.put({ ...it, renamedAway });
+    }
+}
+
+/** A launch may write new data where a rename has taken the old, so those places count again. */
+export function noteReuse(turn: Turn, instance: InstanceRow, spec: RunSpec): void {
+  const shared = sharedVolumesOf(spec).flatMap((it) => findShared(turn.state, spec, it.name) ?? []);
+  for (const copy of new Set([instance, ...shared])) {
+    const reused = emptiedOf(copy).filter((it) => !it.isLinked && needsRename(spec, it.back));
+    const taken = copy.taken?.map((it) => (reused.includes(it) ? { ...it, isReused: true } : it));
+    if (reused.length > 0) noteTaken(turn, copy, taken);
+  }
+}
+
+function emptiedOf({ taken = [] }: Copy) {
+  return taken.filter(({ isReused }) => !isReused);
 }
 
 function noteTaken(turn: Turn, copy: Copy, taken: RenameHistory["taken"]): void {
@@ -303,10 +345,8 @@ export function volumeWithData(state: State, id: string, path: string): string |
 }
 
 export function pathsWithData(state: State, copy: Copy): readonly string[] {
-  const emptied = copy.taken?.flatMap(({ back }) => (back.to_folder ? [] : back.name)) ?? [];
-  // An instance that runs again may have written to them.
-  const isEmptied = (path: string) => emptied.includes(path) && !("goal" in copy && copy.launch);
-  return sizesOfCopy(state, copy).flatMap(({ path }) => (isEmptied(path) ? [] : path));
+  const emptied = emptiedOf(copy).flatMap(({ back }) => (back.to_folder ? [] : back.name));
+  return sizesOfCopy(state, copy).flatMap(({ path }) => (emptied.includes(path) ? [] : path));
 }
 
 /** A member's volume goes to the member with the same number, unless another is chosen. */
@@ -347,9 +387,11 @@ function usersOfTarget(state: State, { name, target }: Rename): readonly Service
 function servicesToStop(
   state: State,
   command: Rename,
-  { source, heirs }: { source: Copy; heirs: readonly ServiceRow[] },
+  found: { source: Copy; heirs: readonly ServiceRow[]; undone: readonly RenameRecord[] },
 ): Pick<RenameRecord, "stops" | "resumes"> {
-  const stoppedEarlier = attemptsOf(state, command).flatMap((it) => it.renames?.stops ?? []);
+  const { source, heirs, undone } = found;
+  const attempts = attemptsOf(state, command).flatMap((it) => it.renames ?? []);
+  const stoppedEarlier = [...attempts, ...undone].flatMap(({ stops }) => stops);
   const losesData = ({ spec }: ServiceRow): boolean => needsRename(spec, backOf(command));
   const users = "groupId" in source ? usersOf(state, source) : [];
   const owner =

@@ -3,6 +3,7 @@
 import { type Identity, isTenant } from "../../../../api/identity.ts";
 import { DATA_DIRECTORIES } from "../../../../protocol/services/databases.ts";
 import {
+  instancesOf,
   isPod,
   isResident,
   type RunSpec,
@@ -13,7 +14,6 @@ import { mayChange } from "../../../core/rights.ts";
 import { parentOf, ROOT } from "../../model/ids.ts";
 import { type Mount, mountLabel, mountsOf } from "../../model/mounts.ts";
 import { needsOf } from "../../model/needs.ts";
-import { mostInstancesOf } from "../../model/pool.ts";
 import type { TreeChange } from "../../model/tree.ts";
 import { ownedOfStray } from "../facts/copies.ts";
 import {
@@ -106,15 +106,18 @@ export function secondWriterRefusal(state: State, change: TreeChange): string | 
 export function databaseRefusal(state: State, specs: readonly RunSpec[]): string | undefined {
   for (const spec of specs.filter(isDatabase)) {
     const { spec: stored, stoppedCount = 0 } = state.services.get(spec.id) ?? {};
+    // A stopped service counts with the instances that starting it would bring back.
+    const lastCount = (stored && instancesOf(stored)) || stoppedCount;
+    const mostOf = (it: RunSpec) => (instancesOf(it) || lastCount) * (it.rimrock.pool?.max ?? 1);
     const mounts = jointMounts(spec).filter(({ path }) => mayHoldDatabase(spec, path));
     const allowed = (mount: Mount): number =>
       stored && isDatabase(stored) && jointMounts(stored).some(({ key }) => key === mount.key)
-        ? mostInstancesOf(stored) || stoppedCount * (stored.rimrock.pool?.max ?? 1)
+        ? mostOf(stored)
         : 0;
-    const mount = mounts.find((it) => mostInstancesOf(spec) > Math.max(1, allowed(it)));
+    const mount = mounts.find((it) => mostOf(spec) > Math.max(1, allowed(it)));
     if (mount)
       return (
-        `${spec.id} is a database, and ${mostInstancesOf(spec)} instances of it would write to the ${mountLabel(mount)}, which destroys data. ` +
+        `${spec.id} is a database, and ${mostOf(spec)} instances of it would write to the ${mountLabel(mount)}, which destroys data. ` +
         "Keep it at one instance, give each instance a volume of its own, or mount this one read-only."
       );
   }
