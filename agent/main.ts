@@ -25,6 +25,7 @@ import { storeCopy } from "./endpoints/stored-copy.ts";
 import { Gateway } from "./gateway/gateway.ts";
 import { openRouter } from "./gateway/router.ts";
 import { AgentRunner } from "./host/agent-runner.ts";
+import { whyResticIsTooOld } from "./host/backups/restic-program.ts";
 import { Checkpoint, describeCheckpointError } from "./host/checkpoint.ts";
 import { ContainerInputs } from "./host/containers/container-input.ts";
 import { ExecutorStreams } from "./host/executor-streams.ts";
@@ -65,7 +66,9 @@ import {
   agentFacts,
   configuredInfo,
   describeAgent,
+  type Found,
   launchParts,
+  limitsOf,
   MESOS_VERSION,
   makeContainerizer,
   makePeer,
@@ -217,9 +220,17 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   keepStartReserve(metaDirectory);
   startRepairs({ ...parts, submit, poster: link.poster, publisher: startPublisher(setup, state) });
   shareCertificates({ ...parts, submit });
-  setup.devices.watch((agentInfo) => submit({ type: "INFO_CHANGED", agentInfo }));
+  watchMachine(setup, { isolators, containerizer }, submit);
   upkeep.start((obstacle) => submit({ type: "LAUNCH_OBSTACLE", obstacle }));
   counters.recoverySeconds = (Date.now() - view.startedMs) / 1_000;
+}
+
+function watchMachine(setup: Setup, found: Found, submit: AgentRunner["host"]["submit"]): void {
+  setup.devices.watch((agentInfo) => submit({ type: "INFO_CHANGED", agentInfo }));
+  found.containerizer.imageSupport?.watch(() =>
+    submit({ type: "LIMITS_CHANGED", limits: limitsOf(setup, found) }),
+  );
+  void whyResticIsTooOld().then((why) => why && setup.log(why));
 }
 
 function checkIdentity({ config, work }: Setup, { facts }: AgentState): void {

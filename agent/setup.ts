@@ -24,7 +24,11 @@ import { machineFacts } from "./containerizer/images/machine.ts";
 import { platformsOf } from "./containerizer/images/platforms.ts";
 import { type Isolator, STRICT_ISOLATORS } from "./containerizer/isolators.ts";
 import { DEFAULT_PRIVATE_RANGE, rangeConflict } from "./containerizer/network/default-bridge.ts";
-import { readNetworks, reportedNetworks } from "./containerizer/network/networks.ts";
+import {
+  afterFirewallTrial,
+  readNetworks,
+  reportedNetworks,
+} from "./containerizer/network/networks.ts";
 import { accountToBecome } from "./containerizer/supervisor/users.ts";
 import { hasPort } from "./core/docker-spec.ts";
 import { liveRunsOf, taskInfo } from "./core/facts.ts";
@@ -240,9 +244,9 @@ export function configuredInfo(config: Config, port: number): mesos.AgentInfo {
 }
 
 /** What the agent has found to work on this machine. */
-interface Found {
+export interface Found {
   readonly isolators: readonly Isolator[];
-  readonly containerizer: Pick<ComposingContainerizer, "runtime">;
+  readonly containerizer: Pick<ComposingContainerizer, "imageSupport">;
 }
 
 export function agentFacts(
@@ -278,7 +282,7 @@ export function agentFacts(
 }
 
 /** Frameworks place tasks by these. */
-function limitsOf(
+export function limitsOf(
   { config, endpoints, log }: Setup,
   { isolators, containerizer }: Found,
 ): AgentLimits {
@@ -287,7 +291,7 @@ function limitsOf(
     config.containerizers.includes("docker"),
   ];
   const cgroups = mesos && config.containerizer === "cgroups";
-  const networks = cgroups ? readNetworks(config.networks) : undefined;
+  const networks = cgroups ? afterFirewallTrial(readNetworks(config.networks)) : undefined;
   for (const sentence of networks?.skipped ?? []) log(sentence);
   const tunnels = endpoints.tunnelRange !== undefined;
   const reported =
@@ -296,8 +300,9 @@ function limitsOf(
       it.name === PRIVATE_NETWORK && !it.problem ? { ...it, tunnels } : it,
     );
   // An image's files would belong to nobody in a user namespace.
-  const images = cgroups && config.images.isEnabled && config.isolation.users === undefined;
-  const runtime = images && containerizer.runtime?.ok === true;
+  const support = config.isolation.users === undefined ? containerizer.imageSupport : undefined;
+  const images = support !== undefined && support.problem === undefined;
+  const runtime = images && support.runtime.ok;
   const { allowPrivileged } = config.docker;
   const { allowedCapabilities = runtime ? DOCKER_CAPABILITIES : DEFAULT_CAPABILITIES } =
     config.isolation;

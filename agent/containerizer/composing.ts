@@ -5,7 +5,7 @@
 
 import { defined } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { describeRuntime, findRuntime } from "./cgroups/oci/find-runtime.ts";
+import { findRuntime } from "./cgroups/oci/find-runtime.ts";
 import {
   type ContainerId,
   type Containerizer,
@@ -28,6 +28,7 @@ import { errnoOf } from "./host/files.ts";
 import { ImagedContainerizer } from "./images/imaged-containerizer.ts";
 import type { ImageOptions, ImageRequest, RuntimeChoice } from "./images/options.ts";
 import { ImageStore, type Pruned } from "./images/store.ts";
+import type { ImageSupport } from "./images/support.ts";
 import { type ContainerizerKind, containerizers, type MesosContainerizerKind } from "./index.ts";
 import type { MachineView } from "./network/machine-view.ts";
 import { NetworkedContainerizer } from "./network/networked-containerizer.ts";
@@ -95,7 +96,7 @@ export async function composeContainerizers(
   );
 }
 
-/** Only the store must work at startup. Other obstacles refuse the launch that meets them. */
+/** Only the store must work at startup. With other obstacles, the agent offers no images. */
 async function withImages(
   mesos: Containerizer,
   options: ContainerizerOptions,
@@ -103,10 +104,16 @@ async function withImages(
 ): Promise<Result<ImagedContainerizer, string>> {
   try {
     const { temporaryDirectory } = new ImageStore(images.storeDirectory);
-    const runtime = await findRuntime(images.runtimeChoice, options, temporaryDirectory);
-    options.log?.(describeRuntime(runtime));
-    const pulled = (tookMs: number): void => options.imagePulled?.("MESOS", tookMs);
-    return ok(new ImagedContainerizer(mesos, { ...images, runtime, pulled }));
+    const find = (appArmorProfile?: string) =>
+      findRuntime(images.runtimeChoice, { ...options, appArmorProfile }, temporaryDirectory);
+    const imaged = new ImagedContainerizer(mesos, {
+      ...images,
+      ...(images.runtimeChoice === "none" ? { runtime: await find() } : { findRuntime: find }),
+      pulled: (tookMs) => options.imagePulled?.("MESOS", tookMs),
+      log: options.log,
+    });
+    await imaged.support.refresh();
+    return ok(imaged);
   } catch (cause) {
     const where = `--docker-store-dir ${images.storeDirectory}`;
     return err(`cannot store images in ${where}: ${errnoOf(cause)}; choose another directory`);
@@ -118,7 +125,7 @@ export interface Composed {
   readonly mesos?: Containerizer;
   readonly docker?: Containerizer;
   /** The image functions of `mesos`. */
-  readonly images?: Pick<ImagedContainerizer, "prune" | "fetchImage" | "runtime">;
+  readonly images?: Pick<ImagedContainerizer, "prune" | "fetchImage" | "support">;
   readonly capsCpus?: boolean;
   readonly resolvers?: Resolvers | undefined;
   readonly devices?: DevicePool;
@@ -140,8 +147,8 @@ export class ComposingContainerizer extends ForwardingContainerizer implements C
   }
 
   /** Undefined if this agent runs no images itself. */
-  get runtime(): ImageOptions["runtime"] {
-    return this.#composed.images?.runtime;
+  get imageSupport(): ImageSupport | undefined {
+    return this.#composed.images?.support;
   }
 
   async recover(known: readonly ContainerRecord[]): Promise<Recovery> {

@@ -154,6 +154,8 @@ export interface RootFileSystem {
   readonly account?: Required<Account>;
   /** Starts the command. Default: the host's shell and util-linux do. */
   readonly runtime?: OciRuntime | undefined;
+  /** The name of a loaded profile. */
+  readonly appArmorProfile?: string | undefined;
 }
 
 export interface Account {

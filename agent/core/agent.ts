@@ -67,6 +67,7 @@ function take(state: AgentState, context: StepContext, input: Input): void {
     case "REGISTERED":
     case "REGISTER_AGAIN":
     case "INFO_CHANGED":
+    case "LIMITS_CHANGED":
       takeRegistration(state, context, input);
       return;
     case "GONE":
@@ -120,11 +121,14 @@ function take(state: AgentState, context: StepContext, input: Input): void {
 function takeRegistration(
   state: AgentState,
   context: StepContext,
-  input: Input & { readonly type: "REGISTERED" | "REGISTER_AGAIN" | "INFO_CHANGED" },
+  input: Input & {
+    readonly type: "REGISTERED" | "REGISTER_AGAIN" | "INFO_CHANGED" | "LIMITS_CHANGED";
+  },
 ): void {
   const { link } = state;
-  if (input.type === "INFO_CHANGED") {
-    state.facts = { ...state.facts, agentInfo: input.agentInfo };
+  if (input.type === "INFO_CHANGED" || input.type === "LIMITS_CHANGED") {
+    const { type: _type, ...changed } = input;
+    state.facts = { ...state.facts, ...changed };
     if (link.state === "UNREGISTERED") state.link = { ...link, isOutdated: true };
   }
   if (input.type === "REGISTERED") registered(state, context, input.agentId);

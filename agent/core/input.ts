@@ -1,6 +1,7 @@
 /** Everything that can reach the agent. One Input is one `step`. */
 import type { AgentId } from "../../worker/protocol/ids.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
+import type { AgentLimits } from "../../worker/protocol/rimrock/checks.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type {
   ContainerId,
@@ -95,6 +96,8 @@ export type Input =
   | { readonly type: "LAUNCH_OBSTACLE"; readonly obstacle: string | undefined }
   /** A GPU has failed or recovered, or devices were found. */
   | { readonly type: "INFO_CHANGED"; readonly agentInfo: mesos.AgentInfo }
+  /** A trial that failed before has passed. */
+  | { readonly type: "LIMITS_CHANGED"; readonly limits: AgentLimits }
   /** `why`: a clause, if clients cannot reach the task at its published address. */
   | {
       readonly type: "REACHABILITY";

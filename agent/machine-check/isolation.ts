@@ -3,22 +3,32 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { DEFAULT_CAPABILITIES } from "../../worker/protocol/isolation.ts";
+import type { Result } from "../../worker/std/result.ts";
 import { parseMounts } from "../containerizer/cgroups/hierarchy.ts";
-import { describeRuntime, findRuntime } from "../containerizer/cgroups/oci/find-runtime.ts";
+import { findRuntime } from "../containerizer/cgroups/oci/find-runtime.ts";
 import { readFilter, whyNoFilters } from "../containerizer/cgroups/seccomp/filters.ts";
 import { reportIsolation, whyNoUserNamespaces } from "../containerizer/cgroups/space/host-facts.ts";
 import { delegatedRoot } from "../containerizer/cgroups/systemd-scope.ts";
 import type { SeccompOptions } from "../containerizer/containerizer.ts";
 import { errnoOf, readIfReadable } from "../containerizer/host/files.ts";
 import { captureProgram } from "../containerizer/host/programs.ts";
+import { loadProfile } from "../containerizer/images/apparmor.ts";
 import { whyNoImages } from "../containerizer/images/machine.ts";
 import { DEFAULT_REGISTRY } from "../containerizer/images/options.ts";
+import type { OciRuntime } from "../containerizer/images/spec.ts";
+import { describeRuntime } from "../containerizer/images/support.ts";
 import { containerizers } from "../containerizer/index.ts";
+import type { Config } from "../options/config.ts";
 import type { ContainerizerReason } from "../options/containers.ts";
 import type { Check, Finding } from "./machine.ts";
 
 /** Not worth a warning: the host has no GPU, or a private /dev does the job. */
 const HARMLESS: readonly string[] = ["gpu/nvidia", "cgroups/devices"];
+
+const NO_IMAGES: Finding = {
+  state: "OK",
+  detail: "not needed, because the agent does not run images itself",
+};
 
 /** How to enable isolation, by the reason that it is off. */
 const ADVICE: { readonly [R in ContainerizerReason]: string } = {
@@ -122,6 +132,17 @@ export const selinuxCheck: Check = {
   },
 };
 
+export const appArmorCheck: Check = {
+  title: "AppArmor",
+  run: ({ config }): Finding => {
+    if (config.containerizer !== "cgroups" || !config.images.isEnabled) return NO_IMAGES;
+    const profile = loadProfile();
+    if (!profile.ok) return { state: "LACKING", detail: profile.error };
+    const detail = profile.value ? `containers get the profile ${profile.value}` : "not in use";
+    return { state: "OK", detail };
+  },
+};
+
 export const seccompCheck: Check = {
   title: "seccomp",
   run: ({ config }): Finding => {
@@ -211,7 +232,7 @@ export const imagesCheck: Check = {
     const wanted = storeDirectory ?? join(config.workDirectory, "images");
     const directory = mkdtempSync(join(existing(wanted), "rimrock-check-"));
     try {
-      const why = await whyNoImages(directory);
+      const why = await whyNoImages(directory, { hasRuntime: (await runtimeOf(config)).ok });
       if (why !== undefined) return { state: "LACKING", detail: why };
       const from = source.kind === "FOLDER" ? source.path : (source.url?.href ?? DEFAULT_REGISTRY);
       return { state: "OK", detail: `stored in ${wanted}; default registry: ${from}` };
@@ -224,26 +245,38 @@ export const imagesCheck: Check = {
 export const runtimeCheck: Check = {
   title: "OCI runtime",
   run: async ({ config }): Promise<Finding> => {
-    const { isEnabled, runtimeChoice, storeDirectory } = config.images;
-    if (config.containerizer !== "cgroups" || !isEnabled)
-      return { state: "OK", detail: "not needed, because the agent does not run images itself" };
-    const wanted = storeDirectory ?? join(config.workDirectory, "images");
-    const runtimeDirectory = mkdtempSync(join(existing(wanted), "rimrock-check-"));
-    try {
-      const root = await delegatedRoot({ unit: `rimrock-check-oci-${process.pid}.scope` });
-      const cgroupRoot = (root.ok && root.value) || "rimrock-check";
-      const options = { ...config.isolation, runtimeDirectory, cgroupRoot };
-      const runtime = await findRuntime(runtimeChoice, options, runtimeDirectory);
-      const detail = describeRuntime(runtime);
-      if (!runtime.ok) return { state: "LACKING", detail };
-      if (runtime.value.init) return { state: "OK", detail };
-      const init = "`init: true` uses the agent's own init, whose /proc/1/fd no container can open";
-      return { state: "OK", detail: `${detail}; without tini or catatonit, ${init}` };
-    } finally {
-      rmSync(runtimeDirectory, { recursive: true, force: true });
-    }
+    if (config.containerizer !== "cgroups" || !config.images.isEnabled) return NO_IMAGES;
+    const runtime = await runtimeOf(config);
+    const detail = describeRuntime(runtime);
+    if (!runtime.ok) return { state: "LACKING", detail };
+    if (runtime.value.init) return { state: "OK", detail };
+    const init = "`init: true` uses the agent's own init, whose /proc/1/fd no container can open";
+    return { state: "OK", detail: `${detail}; without tini or catatonit, ${init}` };
   },
 };
+
+/** Two checks share one trial. */
+const runtimes = new WeakMap<Config, Result<OciRuntime, string>>();
+
+async function runtimeOf(config: Config): Promise<Result<OciRuntime, string>> {
+  const known = runtimes.get(config);
+  if (known !== undefined) return known;
+  const { runtimeChoice, storeDirectory } = config.images;
+  const wanted = storeDirectory ?? join(config.workDirectory, "images");
+  const runtimeDirectory = mkdtempSync(join(existing(wanted), "rimrock-check-"));
+  try {
+    const root = await delegatedRoot({ unit: `rimrock-check-oci-${process.pid}.scope` });
+    const cgroupRoot = (root.ok && root.value) || "rimrock-check";
+    const profile = loadProfile();
+    const appArmorProfile = profile.ok ? profile.value : undefined;
+    const options = { ...config.isolation, runtimeDirectory, cgroupRoot, appArmorProfile };
+    const runtime = await findRuntime(runtimeChoice, options, runtimeDirectory);
+    runtimes.set(config, runtime);
+    return runtime;
+  } finally {
+    rmSync(runtimeDirectory, { recursive: true, force: true });
+  }
+}
 
 /** The nearest existing ancestor: only the file system matters. */
 function existing(path: string): string {

@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { explainBlock, MITIGATED_HEADER } from "../../worker/protocol/cloudflare-blocks.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
 import { findHostTools, findProgram } from "../containerizer/supervisor/host-tools.ts";
+import { findRestic, whyResticIsTooOld } from "../host/backups/restic-program.ts";
 import { agentHeaders, describeRedirect } from "../http-client/headers.ts";
 import { proxyFor, proxyShown } from "../http-client/proxy.ts";
 import { outwardTransport } from "../http-client/transport.ts";
@@ -77,6 +78,19 @@ export const programsCheck: Check = {
       detail: missing.map(({ name, use }) => `${name} not found (needed for ${use})`).join("; "),
       advice: `install ${packages}`,
     };
+  },
+};
+
+export const resticCheck: Check = {
+  title: "restic",
+  run: async () => {
+    const program = findRestic();
+    if (program === undefined) {
+      const detail = "not found, so volumes cannot be backed up or restored here";
+      return { state: "LACKING", detail, advice: "install restic" };
+    }
+    const why = await whyResticIsTooOld(program);
+    return why ? { state: "LACKING", detail: why } : { state: "OK", detail: program };
   },
 };
 

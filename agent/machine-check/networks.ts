@@ -6,6 +6,7 @@ import { whyNoGuard } from "../containerizer/network/guard.ts";
 import { MachineView } from "../containerizer/network/machine-view.ts";
 import { deviceMtu, machineMtu, networkMtu } from "../containerizer/network/mtu.ts";
 import {
+  afterFirewallTrial,
   type Networks,
   readNetworks,
   reportedNetworks,
@@ -21,7 +22,7 @@ export const networksCheck: Check = {
       const detail = [only, ...(await mtuProblems(new Map()))].join(". ");
       return { state: "LACKING", detail, advice: "other tasks need --containerizer cgroups" };
     }
-    const found = readNetworks(config.networks);
+    const found = afterFirewallTrial(readNetworks(config.networks));
     const networks = reportedNetworks(found);
     const problems = [...found.skipped, ...(await mtuProblems(found.byName))];
     if ([...found.byName.values()].some((it) => it.ok))

@@ -1,20 +1,29 @@
 /** Turns advice such as "install zstd and unzip" into the command of this distribution. */
 
-import { RED_HAT_NAMES } from "../../worker/protocol/packages.ts";
+import { DISTRIBUTIONS, FEATURE_PACKAGES } from "../../worker/protocol/packages.ts";
 
-const SAME =
-  "bash bzip2 containernetworking-plugins coreutils crun gzip runc tar unzip util-linux wireguard-go wireguard-tools zstd";
-const PACKAGE = `(?:${[...Object.keys(RED_HAT_NAMES), ...SAME.split(" ")].join("|")})`;
+const NAMES = [
+  ...DISTRIBUTIONS.flatMap(({ names }) => Object.keys(names)),
+  ...FEATURE_PACKAGES.map(({ name }) => name),
+  ...["bash", "coreutils", "runc"],
+];
+/** The longest first, because one name can start with another. */
+const PACKAGE = `(?:${NAMES.sort((a, b) => b.length - a.length).join("|")})`;
 /** Advice that names a version asks for more than the distribution has. */
 const ADVICE = new RegExp(`\\binstall (${PACKAGE}(?: and ${PACKAGE})*)\\b(?! \\d)`, "g");
 
-/** `osRelease`: from /etc/os-release. Undefined without a package or a known distribution. */
-export function installCommand(message: string, osRelease: string): string | undefined {
-  const names = [...message.matchAll(ADVICE)].flatMap(([, list = ""]) => list.split(" and "));
-  if (names.length === 0) return undefined;
-  const family = osRelease.match(/^ID(?:_LIKE)?=.*$/gm)?.join(" ") ?? "";
-  if (/debian|ubuntu/.test(family))
-    return `apt-get update && apt-get install ${[...new Set(names)].join(" ")}`;
-  if (!/rhel|fedora/.test(family)) return undefined;
-  return `dnf install ${[...new Set(names.map((name) => RED_HAT_NAMES[name] ?? name))].join(" ")}`;
+/**
+ * Clauses: where to get what the distribution lacks, and last "run: COMMAND" for the rest. None
+ * without a package or a known distribution. `osRelease`: from /etc/os-release.
+ */
+export function installAdvice(message: string, osRelease: string): readonly string[] {
+  const found = DISTRIBUTIONS.find(({ pattern }) => new RegExp(pattern, "m").test(osRelease));
+  if (found === undefined) return [];
+  const { manager, names, notes } = found;
+  const named = [...message.matchAll(ADVICE)].flatMap(([, list = ""]) => list.split(" and "));
+  const clauses = [...new Set(named.flatMap((name) => notes[name] ?? []))];
+  const own = [...new Set(named.map((name) => names[name] ?? name))].filter(Boolean);
+  if (own.length === 0) return clauses;
+  const update = manager === "apt-get" ? "apt-get update && " : "";
+  return [...clauses, `run: ${update}${manager} install ${own.join(" ")}`];
 }

@@ -6,6 +6,7 @@ import { devicesCheck, gpusCheck } from "./devices.ts";
 import { dnsCheck } from "./dns.ts";
 import { firewallCheck } from "./firewall.ts";
 import {
+  appArmorCheck,
   cgroupsCheck,
   containerizerChecks,
   imagesCheck,
@@ -24,10 +25,11 @@ import {
   nodeCheck,
   optionsCheck,
   programsCheck,
+  resticCheck,
   workDirectoryCheck,
 } from "./machine.ts";
 import { networksCheck } from "./networks.ts";
-import { installCommand } from "./packages.ts";
+import { installAdvice } from "./packages.ts";
 import { wireGuardCheck } from "./private-network.ts";
 
 /** To add a check, add a line here. */
@@ -37,10 +39,12 @@ export const checks: readonly Check[] = [
   accountCheck,
   workDirectoryCheck,
   programsCheck,
+  resticCheck,
   cgroupsCheck,
   namespacesCheck,
   seccompCheck,
   selinuxCheck,
+  appArmorCheck,
   gpusCheck,
   devicesCheck,
   ...containerizerChecks,
@@ -78,9 +82,9 @@ export async function runChecks(context: CheckContext): Promise<number> {
 
 function withInstallCommand(finding: Finding): Finding {
   if (finding.state === "OK") return finding;
-  const command = installCommand(sentence(finding), readIfReadable("/etc/os-release") ?? "");
-  if (command === undefined) return finding;
-  return { ...finding, advice: [finding.advice, `run: ${command}`].filter(Boolean).join("; ") };
+  const clauses = installAdvice(sentence(finding), readIfReadable("/etc/os-release") ?? "");
+  if (clauses.length === 0) return finding;
+  return { ...finding, advice: [finding.advice, ...clauses].filter(Boolean).join("; ") };
 }
 
 function sentence(finding: Finding): string {

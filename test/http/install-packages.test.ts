@@ -2,15 +2,28 @@
 import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { installScript } from "../../worker/http/install-script.ts";
 import { FEATURE_PACKAGES } from "../../worker/protocol/packages.ts";
 
 const APT = "install -y --no-install-recommends conntrack restic";
 
-/** `typed`: what the user types, if there is a terminal. `set`: the variables of the flags. */
-function offer({ os = "ID=debian", set = "", typed = "", lacks = "conntrack restic", status = 0 }) {
+const ROCKY_10 = 'ID="rocky"\nID_LIKE="rhel centos fedora"\nPLATFORM_ID="platform:el10"';
+const JAMMY = "ID=ubuntu\nID_LIKE=debian\nUBUNTU_CODENAME=jammy";
+
+/**
+ * `typed`: what the user types, if there is a terminal. `set`: the variables of the flags.
+ * `lacks`: programs and kernel modules. `crun`: its version.
+ */
+function offer({
+  os = "ID=debian",
+  set = "",
+  typed = "",
+  lacks = "conntrack restic",
+  crun = "1.21",
+  status = 0,
+}) {
   const folder = fs.mkdtempSync(join(tmpdir(), "rimrock-packages-"));
   onTestFinished(() => fs.rmSync(folder, { recursive: true }));
   const write = (path: string, text: string): void => {
@@ -19,9 +32,17 @@ function offer({ os = "ID=debian", set = "", typed = "", lacks = "conntrack rest
   };
   write("etc/os-release", `${os}\n`);
   write("calls", "");
-  for (const { name, program } of FEATURE_PACKAGES)
-    if (!lacks.includes(name))
-      write(`usr/${program === "portmap" ? "lib/cni" : "sbin"}/${program}`, "");
+  const paths = [
+    ...FEATURE_PACKAGES.map(
+      ({ program: it }) => `usr/${it === "portmap" ? "lib/cni" : "sbin"}/${it}`,
+    ),
+    ...["wireguard", "xt_comment", "sch_ingress"].map((name) => `sys/module/${name}/`),
+    "usr/bin/crun",
+  ];
+  for (const path of paths.filter((it) => !lacks.split(" ").includes(basename(it))))
+    if (path.endsWith("/")) write(`${path}refcnt`, "");
+    else write(path, path.endsWith("crun") ? `#!/bin/sh\necho crun version ${crun}\n` : "");
+  write("path/uname", "#!/bin/sh\necho 6.12.0\n");
   for (const name of ["apt-get", "dnf"])
     write(`path/${name}`, `#!/bin/sh\necho ${name} "$@" >>calls; exit ${status}\n`);
   for (const name of ["sh", "grep", "head", "timeout"])
@@ -29,7 +50,7 @@ function offer({ os = "ID=debian", set = "", typed = "", lacks = "conntrack rest
   const steps = `PATH=$PWD/path root= dry_run=no packages=no ${set}; find_packages; offer_packages`;
   // The folder stands for the machine's disk, also without --root.
   const script = installScript({ controlPlane: "", digest: "" }).replace(
-    /\$root(?=\$folder|\/etc\/os-release)/g,
+    /\$root(?=\$folder|\/etc\/os-release)|(?=\/sys\/module)/g,
     ".",
   );
   write(
@@ -54,6 +75,20 @@ test.each([{ typed: "y\n" }, { set: "packages=yes" }])("%o installs what is miss
 test("Red Hat's family gets its own names", () => {
   const { calls } = offer({ os: 'ID="rocky"\nID_LIKE="rhel centos fedora"', set: "packages=yes" });
   expect(calls).toBe("dnf install -y --setopt=strict=0 conntrack-tools restic\n");
+});
+
+test.each([
+  [{ lacks: "ip tc perl tar crun" }, "iproute2 perl-base tar crun", ""],
+  [{ lacks: "wireguard xt_comment" }, "wireguard-go", ""],
+  [{ lacks: "", crun: "0.17" }, "runc", ""],
+  [{ lacks: "", crun: "1.2" }, "runc", ""],
+  [{ lacks: "crun restic", os: JAMMY }, "runc", "download restic 0.14"],
+  [{ lacks: "script tc", os: "ID=fedora" }, "util-linux-script iproute iproute-tc", ""],
+  [{ lacks: "portmap xt_comment", os: ROCKY_10 }, "kernel-modules-extra-6.12.0", "/opt/cni/bin"],
+])("%o installs %s", (given, packages, note) => {
+  const { said, calls } = offer({ ...given, set: "packages=yes" });
+  expect(/install -y \S+ (.*)/.exec(calls)?.[1]).toBe(packages);
+  expect(said).toContain(note);
 });
 
 test.each([

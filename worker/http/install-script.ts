@@ -13,8 +13,8 @@
 
 import {
   DEFAULT_PLUGIN_DIRECTORIES,
+  DISTRIBUTIONS,
   FEATURE_PACKAGES,
-  RED_HAT_NAMES,
 } from "../protocol/packages.ts";
 import { USER_AGENT } from "../protocol/user-agent.ts";
 import { filledIn } from "../std/script-text.ts";
@@ -30,9 +30,11 @@ export interface InstallFacts {
 }
 
 export function installScript({ controlPlane, digest }: InstallFacts): string {
-  const checks = FEATURE_PACKAGES.map(
-    ({ name, program }) => `need_program ${program} ${name} ${RED_HAT_NAMES[name] ?? name}`,
-  );
+  const checks = FEATURE_PACKAGES.map((it) => `has_program ${it.program} || need ${it.name}`);
+  const distributions = DISTRIBUTIONS.map(({ pattern, manager, names, notes }) => {
+    const words = [pattern, manager, tableOf(names), tableOf(notes)];
+    return `is_distribution ${words.map(shellQuoted).join(" ")}`;
+  });
   return filledIn(script, {
     CONTROL_PLANE: shellQuoted(controlPlane),
     DIGEST: digest,
@@ -41,6 +43,12 @@ export function installScript({ controlPlane, digest }: InstallFacts): string {
     NODE_SHA256_X64: PINNED_NODE.x64,
     NODE_SHA256_ARM64: PINNED_NODE.arm64,
     PLUGIN_DIRECTORIES: DEFAULT_PLUGIN_DIRECTORIES.join(" "),
+    DISTRIBUTION_CHECKS: distributions.join(" ||\n    "),
     PACKAGE_CHECKS: checks.join("\n  "),
   });
+}
+
+/** For the script's `look_up`. */
+function tableOf(values: Readonly<Record<string, string>>): string {
+  return ["", ...Object.entries(values).map((entry) => entry.join("=")), ""].join("|");
 }

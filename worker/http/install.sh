@@ -30,8 +30,8 @@ Installs the Rimrock agent for the control plane $control_plane.
   --node PATH            Node.js 20.19 or newer for the agent (default: the system's, or else
                          a private copy of @NODE_VERSION@, which is downloaded)
   --node-mirror URL      where to download that copy (default: https://nodejs.org/dist)
-  --install-packages     install the distribution's packages that Compose projects, the private
-                         network and backups need, without asking (default: ask on a terminal)
+  --install-packages     install the distribution's packages that images, Compose projects, the
+                         private network and backups need, without asking (default: ask on a terminal)
   --no-upgrades          disable 'rimrock agent upgrade' until you remove this setting from agent.json
   --keep-secrets         store services' secrets unencrypted on this disk, so that they start after
                          a reboot while the control plane is unreachable
@@ -140,23 +140,62 @@ download_node() {
 # 2. A package counts as present if its program is, so a copy from elsewhere is left alone.
 # 3. The question has a time limit, because tools such as Ansible run scripts on a terminal too.
 
-# need_program PROGRAM DEBIAN_PACKAGE RED_HAT_PACKAGE
-need_program() {
+# Sets $program to the path of the program $1.
+has_program() {
   for folder in /usr/local/sbin /usr/local/bin /usr/sbin /usr/bin /sbin /bin @PLUGIN_DIRECTORIES@; do
-    [ ! -x "$root$folder/$1" ] || return 0
+    program=$root$folder/$1
+    [ ! -x "$program" ] || return 0
   done
-  missing="$missing $2" missing_rpms="$missing_rpms $3"
+  return 1
+}
+
+# With --root, the running kernel is not the one that the agent will have.
+has_module() {
+  [ -n "$root" ] || [ -d "/sys/module/$1" ] || { has_program modprobe && "$program" --dry-run "$1" 2>/dev/null; }
+}
+
+# crun works since 1.3.
+has_runtime() {
+  has_program runc || { has_program crun && ! "$program" --version 2>/dev/null | grep -Eq '^crun version (0\.|1\.[0-2]([^0-9]|$))'; }
+}
+
+# is_distribution PATTERN MANAGER NAMES NOTES: the last two are tables like "|KEY=VALUE|KEY=VALUE|".
+is_distribution() {
+  grep -Eqs "$1" "$root/etc/os-release" && manager=$2 names=$3 notes=$4
+}
+
+# look_up TABLE KEY DEFAULT: sets $value.
+look_up() {
+  case $1 in
+    *"|$2="*) value=${1#*"|$2="} && value=${value%%|*} ;;
+    *) value=$3 ;;
+  esac
+}
+
+# need PACKAGE: by Debian's name.
+need() {
+  look_up "$notes" "$1" ""
+  [ -z "$value" ] || say "$value"
+  look_up "$names" "$1" "$1"
+  case "$missing " in *" $value "*) ;; *) missing=$missing${value:+ $value} ;; esac
 }
 
 # Sets $missing, and $package_command if the distribution is supported.
 find_packages() {
-  missing= missing_rpms= package_command=
+  missing= manager= names= notes= package_command=
+  @DISTRIBUTION_CHECKS@ || true
   @PACKAGE_CHECKS@
-  case $(grep -Es '^ID(_LIKE)?=' "$root/etc/os-release" || true) in
+  has_runtime || if has_program crun; then need runc; else need "crun or runc"; fi
+  has_module wireguard || has_program wireguard-go || need wireguard-go
+  case $manager in
     # wireguard-tools recommends another kernel.
-    *debian* | *ubuntu*) package_command="apt-get update && apt-get install -y --no-install-recommends$missing" ;;
-    # RHEL has restic only in EPEL, which must not keep the others from being installed.
-    *rhel* | *fedora*) package_command="dnf install -y --setopt=strict=0$missing_rpms" ;;
+    apt-get) package_command="apt-get update && apt-get install -y --no-install-recommends$missing" ;;
+    dnf)
+      # Cloud images lack the modules for iptables and for tc.
+      { has_module xt_comment && has_module sch_ingress; } || need kernel-modules-extra
+      # RHEL has restic only in EPEL, which must not keep the others from being installed.
+      package_command="dnf install -y --setopt=strict=0$missing"
+      ;;
   esac
 }
 
@@ -170,7 +209,7 @@ user_agrees() {
 
 offer_packages() {
   [ -n "$missing" ] || return 0
-  say "Compose projects, the private network and volume backups need these missing packages:$missing"
+  say "images, Compose projects, the private network, backups and archives need these missing packages:$missing"
   if [ -z "$package_command" ]; then
     say "the installer can add packages only on Debian, Ubuntu, RHEL, Fedora and their derivatives; install the equivalents yourself"
   elif [ -n "$root" ]; then

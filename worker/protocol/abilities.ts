@@ -76,7 +76,7 @@ export type Ability =
 type CapabilityAbility = `capability:${string}`;
 
 export const INSTALL_RUNTIME =
-  "run 'apt-get install crun' and 'rimrock-agent check', and restart or upgrade the agent";
+  "run 'apt-get install crun' (on Ubuntu 22.04: runc) and 'rimrock-agent check', and restart or upgrade the agent";
 
 /** Each completes "3 agents are …" as well as "Agent node1 is …". */
 const PHRASES: { readonly [A in AgentFeature | "any_image" | "any_runtime"]: string } = {
@@ -86,10 +86,12 @@ const PHRASES: { readonly [A in AgentFeature | "any_image" | "any_runtime"]: str
   mesos:
     "limited to Docker containers (use a Docker image, or add mesos to the agent's --containerizers)",
   cgroups: "unable to mount volumes or isolate tasks (needs --containerizer cgroups)",
-  images: "unable to run images without Docker (needs --containerizer cgroups)",
+  images:
+    "unable to run images without Docker (needs --containerizer cgroups; see rimrock-agent check)",
   docker:
     "unable to run Docker containers (install Docker, or add `container: {type: MESOS}` to run the image without Docker)",
-  any_image: "unable to run container images (needs Docker, or --containerizer cgroups)",
+  any_image:
+    "unable to run container images (needs Docker, or --containerizer cgroups; see rimrock-agent check)",
   privileged: "not allowed to run privileged containers (needs --docker-allow-privileged)",
   relative_uris:
     "unable to fetch a relative path (use a full URL, or start rimrock-agent with --frameworks-home BASE_DIR)",

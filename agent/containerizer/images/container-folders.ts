@@ -32,10 +32,10 @@ import { addDockerFiles, asInDocker, runtimeFor, withWritableVolumes } from "./d
 import { withFilledVolumes } from "./fill-volumes.ts";
 import { LayeredTree, makeImplied, makeMountPoint } from "./layered-tree.ts";
 import type { ImageConfig } from "./manifest.ts";
-import type { ImageOptions } from "./options.ts";
 import { type HostMount, hostMountsOf } from "./program-files.ts";
 import type { OciRuntime, StopSignal } from "./spec.ts";
 import type { ImageStore, StoredImage } from "./store.ts";
+import type { ImageSupport } from "./support.ts";
 import {
   type Launching,
   mountPointsOf,
@@ -63,12 +63,12 @@ interface RootRecord {
 
 export class ContainerFolders {
   readonly #store: ImageStore;
-  readonly #runtime: Result<OciRuntime, string>;
+  readonly #support: Pick<ImageSupport, "runtime">;
   #toolbox: string | undefined;
 
-  constructor(store: ImageStore, runtime: ImageOptions["runtime"]) {
+  constructor(store: ImageStore, support: Pick<ImageSupport, "runtime">) {
     this.#store = store;
-    this.#runtime = runtime ?? err("the agent has no OCI runtime");
+    this.#support = support;
   }
 
   /** Creates the container's root, and returns the spec to launch it with. */
@@ -85,7 +85,7 @@ export class ContainerFolders {
       err({ code: "IMAGE_FAILED", image: image.name, why });
     if (layers === undefined)
       return unusable("a layer was removed from the agent's image store; try again");
-    const runtime = runtimeFor(spec, this.#runtime);
+    const runtime = runtimeFor(spec, this.#support.runtime);
     if (!runtime.ok) return runtime;
     const defaults = runtime.value && spec.image?.overrides?.dockerDefaults;
     const command = commandOf(spec, config);

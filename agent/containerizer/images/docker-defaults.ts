@@ -7,6 +7,7 @@ import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { ContainerSpec, LaunchError, RootFileSystem } from "../containerizer.ts";
 import { ignoreErrors } from "../host/files.ts";
 import { tellTask } from "../supervisor/output.ts";
+import { findRootTools } from "../supervisor/root-change.ts";
 import type { ImageAccount } from "./accounts.ts";
 import { hasOtherName } from "./command.ts";
 import { type LayeredTree, makeMountPoint } from "./layered-tree.ts";
@@ -18,9 +19,10 @@ export function runtimeFor(
   found: Result<OciRuntime, string>,
 ): Result<OciRuntime | undefined, LaunchError> {
   const defaults = image?.overrides?.dockerDefaults;
-  // A runtime cannot set argv[0] exactly. Tenants use one anyway, for its seccomp filter.
-  if (!defaults && !confinement && command.value !== "" && hasOtherName(command))
-    return ok(undefined);
+  // A runtime cannot set argv[0] exactly. Tenants use one anyway, for its seccomp filter, and so
+  // does a machine that has no other way.
+  const needsOtherName = command.value !== "" && hasOtherName(command);
+  if (!defaults && !confinement && needsOtherName && findRootTools().ok) return ok(undefined);
   if (found.ok && (found.value.name === "crun" || seccomp?.kind !== "PROFILE")) return found;
   const why = found.ok ? "runc cannot load the task's seccomp profile; install crun" : found.error;
   const need = runtimeNeedOf(defaults);

@@ -25,11 +25,11 @@ import {
 import { ForwardingContainerizer } from "../forwarding.ts";
 import { tellTask } from "../supervisor/output.ts";
 import { ContainerFolders } from "./container-folders.ts";
-import { whyNoImages } from "./machine.ts";
 import type { ImageOptions, ImageRequest } from "./options.ts";
 import { Pulls } from "./pulls.ts";
 import type { ImageSpec } from "./spec.ts";
 import { ImageStore, type Pruned, type StoredImage } from "./store.ts";
+import { ImageSupport } from "./support.ts";
 
 interface Launching {
   readonly abort: AbortController;
@@ -37,24 +37,22 @@ interface Launching {
 }
 
 export class ImagedContainerizer extends ForwardingContainerizer implements Containerizer {
-  readonly runtime: ImageOptions["runtime"];
+  readonly support: ImageSupport;
   readonly #inner: Containerizer;
   readonly #store: ImageStore;
   readonly #pulls: Pulls;
   readonly #folders: ContainerFolders;
-  /** The host has passed `whyNoImages`. */
-  #isHostChecked = false;
   readonly #launching = new Map<ContainerId, Launching>();
 
   /** Throws if the store's directory is unusable. */
   constructor(inner: Containerizer, options: ImageOptions) {
     super();
-    this.runtime = options.runtime;
     this.#inner = inner;
     this.#store = new ImageStore(options.storeDirectory);
     this.#store.claim(options.owner);
     this.#pulls = new Pulls(this.#store, options);
-    this.#folders = new ContainerFolders(this.#store, options.runtime);
+    this.support = new ImageSupport(options, this.#store.temporaryDirectory);
+    this.#folders = new ContainerFolders(this.#store, this.support);
   }
 
   async recover(known: readonly ContainerRecord[]): Promise<Recovery> {
@@ -74,7 +72,7 @@ export class ImagedContainerizer extends ForwardingContainerizer implements Cont
     const { containerId: id, image, inside } = spec;
     if (inside !== undefined) {
       const inRoot = this.#folders.inside(inside, spec);
-      return inRoot.ok ? await this.#inner.launch(inRoot.value) : inRoot;
+      return inRoot.ok ? await this.#launchInRoot(inRoot.value) : inRoot;
     }
     if (image === undefined) return await this.#inner.launch(spec);
     if (this.#launching.has(id)) return err({ code: "CONTAINER_EXISTS", containerId: id });
@@ -117,6 +115,7 @@ export class ImagedContainerizer extends ForwardingContainerizer implements Cont
   }
 
   close(): void {
+    this.support.close();
     this.#inner.close?.();
   }
 
@@ -141,11 +140,10 @@ export class ImagedContainerizer extends ForwardingContainerizer implements Cont
     const report = (line: string): void => tellTask(sandboxDirectory, line);
     const name = imageName(image.name);
     if (!name.ok) return name;
-    const why = this.#isHostChecked ? undefined : await whyNoImages(this.#store.temporaryDirectory);
+    const why = await this.support.beforeLaunch();
     if (why !== undefined) {
       return err({ code: "NOT_SUPPORTED", what: `the image '${image.name}'`, why });
     }
-    this.#isHostChecked = true;
     const wanted = { name: name.value, spec: image, sandboxDirectory, signal, report };
     const pulled = await this.#pulls.get(wanted);
     if (!signal.aborted) return pulled.ok ? pulled : failed(request, pulled.error);
@@ -184,12 +182,17 @@ export class ImagedContainerizer extends ForwardingContainerizer implements Cont
     let launched: Result<Launched, LaunchError> = made.ok
       ? err({ code: "LAUNCH_CANCELLED" })
       : made;
-    if (made.ok && !signal.aborted) launched = await this.#inner.launch(made.value);
+    if (made.ok && !signal.aborted) launched = await this.#launchInRoot(made.value);
     if (launched.ok) this.#folders.removeAfter(id, this.#inner.wait(id));
     // On CONTAINER_EXISTS the directory belongs to the other container.
     else if (launched.error.code !== "CONTAINER_EXISTS") await this.#folders.remove(id);
     if (!launched.ok || warnings.length === 0) return launched;
     return ok({ ...launched.value, warning: warnings.join(" ") });
+  }
+
+  #launchInRoot(spec: ContainerSpec): Promise<Result<Launched, LaunchError>> {
+    const root = spec.root && { ...spec.root, appArmorProfile: this.support.profile() };
+    return this.#inner.launch({ ...spec, root });
   }
 }
 

@@ -43,6 +43,9 @@ export interface ImageOptions {
   readonly stallMs: number;
   /** The error says why this machine has none, as a clause. Default: none. */
   readonly runtime?: Result<OciRuntime, string>;
+  /** Looks for a runtime while there is none. It gets the AppArmor profile of containers. */
+  readonly findRuntime?: (profile: string | undefined) => Promise<Result<OciRuntime, string>>;
+  readonly log?: ((line: string) => void) | undefined;
   /** Called after each download. */
   readonly pulled?: (tookMs: number) => void;
 }

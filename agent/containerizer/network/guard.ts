@@ -136,7 +136,7 @@ async function runTc(
   commands: readonly string[],
 ): Promise<Result<void, string>> {
   if (!findProgram("tc"))
-    return err("the program tc is missing; install iproute2, or iproute-tc on Red Hat");
+    return err("the program tc is missing; install iproute2 (on Red Hat: iproute-tc)");
   const [file = "", ...argv] = [...prefix, "tc", "-batch", "-"];
   const input = `${commands.join("\n")}\n`;
   const exit = await captureProgram(file, argv, {

@@ -16,6 +16,7 @@ import {
   rangeConflict,
   subnetConflict,
 } from "./default-bridge.ts";
+import { whyNoFirewallRules } from "./firewall-trial.ts";
 import {
   addressPluginOf,
   mapsPorts,
@@ -64,6 +65,15 @@ export function readNetworks(options: NetworkOptions): Networks {
     if (missing !== undefined) byName.set(name, err(missing));
   }
   return { byName, skipped };
+}
+
+/** A network that needs iptables stays usable only if the kernel accepts trial rules. */
+export function afterFirewallTrial({ byName, skipped }: Networks): Networks {
+  const names = [...byName].flatMap(([name, it]) => (it.ok && usesIptables(it.value) ? name : []));
+  const why = names.length === 0 ? undefined : whyNoFirewallRules();
+  if (why === undefined) return { byName, skipped };
+  const failed = names.map((name) => [name, err(why)] as const);
+  return { byName: new Map([...byName, ...failed]), skipped };
 }
 
 /** The network for a launch. The error is a sentence for the task's status. */
@@ -126,13 +136,8 @@ function missingProgram({ plugins }: PluginList, options: NetworkOptions): strin
   const { pluginDirectories, programPath = SYSTEM_PATH } = options;
   const types = new Set(plugins.flatMap((one) => [one.type, addressPluginOf(one) ?? one.type]));
   const missing = [...types].filter((type) => findPlugin(pluginDirectories, type) === undefined);
-  const usesIptables = plugins.some(
-    ({ type, ipMasq, backend, ipMasqBackend }) =>
-      (type === "portmap" && backend !== "nftables") ||
-      (type === "firewall" && backend !== "firewalld") ||
-      (ipMasq === true && ipMasqBackend !== "nftables"),
-  );
-  const lacksIptables = usesIptables && !findPlugin(programPath.split(":"), "iptables");
+  const lacksIptables =
+    usesIptables({ plugins }) && !findPlugin(programPath.split(":"), "iptables");
   if (missing.length === 0) {
     // The agent needs it for the loopback interface.
     if (!findPlugin(SYSTEM_PATH.split(":"), "ip"))
@@ -146,6 +151,15 @@ function missingProgram({ plugins }: PluginList, options: NetworkOptions): strin
     : "install the missing programs there";
   const where = pluginDirectories.join(":");
   return `the CNI ${subject} not in ${where}; ${install}, or set --network-cni-plugins-dir`;
+}
+
+function usesIptables({ plugins }: Pick<PluginList, "plugins">): boolean {
+  return plugins.some(
+    ({ type, ipMasq, backend, ipMasqBackend }) =>
+      (type === "portmap" && backend !== "nftables") ||
+      (type === "firewall" && backend !== "firewalld") ||
+      (ipMasq === true && ipMasqBackend !== "nftables"),
+  );
 }
 
 function isFile(path: string): boolean {

@@ -110,8 +110,18 @@ function throughRuntime(plan: CommandPlan, call: RuntimeCall): Result<CommandLin
   const exported = Object.entries(environment).map((variable) => variable.join("="));
   if (isTooLong({ exported, argv: command.shell ? [command.value] : command.arguments }))
     return err({ code: "SPAWN_FAILED", path: call.argv[0] ?? "", errno: "E2BIG" });
-  const argv = [...joinNamespaces(plan), ...waiterArgv(call)];
+  const runtime = [...outsideOwnProfile(plan), ...call.argv];
+  const argv = [...joinNamespaces(plan), ...waiterArgv({ ...call, argv: runtime })];
   return ok({ exported: [`PATH=${SYSTEM_PATH}`], argv });
+}
+
+/**
+ * AppArmor 4 has a profile for crun. With no_new_privs, crun would stack the container's profile on
+ * that one, through which the machine's other profiles would still attach.
+ */
+function outsideOwnProfile({ spec: { root }, tools }: CommandPlan): readonly string[] {
+  if (root?.appArmorProfile === undefined || root.runtime?.name !== "crun") return [];
+  return [tools.setpriv ?? "setpriv", "--apparmor-profile=unconfined"];
 }
 
 /** The host's programs are unreachable after the root changes, so the last shell does the rest. */
@@ -216,7 +226,12 @@ function joinNamespaces({ spec, entry, tools }: CommandPlan): readonly string[] 
 }
 
 function changePrivileges({ spec, account, entry, tools }: CommandPlan): readonly string[] {
-  const { privileges = [], seccompFilter, userNamespace } = entry;
+  const { seccompFilter, userNamespace } = entry;
+  const profile = spec.root?.appArmorProfile;
+  const privileges = [
+    ...(entry.privileges ?? []),
+    ...(profile === undefined ? [] : [`--apparmor-profile=${profile}`]),
+  ];
   const setpriv = tools.setpriv ?? "setpriv";
   // A separate call, because setpriv(1) would load the filter before it changes the user. It runs
   // before the container's environment is set, which could prevent the load.

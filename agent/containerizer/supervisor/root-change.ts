@@ -61,7 +61,9 @@ type RootTools = { readonly [P in (typeof PROGRAMS)[number]]: string };
 export function findRootTools(): Result<RootTools, string> {
   const missing = PROGRAMS.find((name) => findProgram(name) === undefined);
   if (missing !== undefined) {
-    return err(`the program ${missing} is missing; install util-linux and coreutils`);
+    // Debian has moved pivot_root to a package of its own.
+    const names = missing === "pivot_root" ? "util-linux-extra" : "util-linux and coreutils";
+    return err(`the program ${missing} is missing; install ${names}`);
   }
   const find = (name: (typeof PROGRAMS)[number]): string => findProgram(name) ?? name;
   return ok({

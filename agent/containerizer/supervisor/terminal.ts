@@ -27,7 +27,9 @@ export function atTerminal(
   const { tools, shellVariable } = options;
   const { script, stty, env, sh } = tools;
   if (script === undefined) {
-    return err("a terminal needs the program script; install util-linux (on Debian: bsdutils)");
+    return err(
+      "a terminal needs the program script; install util-linux (on Debian: bsdutils; on Fedora: util-linux-script)",
+    );
   }
   if (stty === undefined) return err("a terminal needs the program stty; install coreutils");
   // script(1) runs its command with $SHELL, which the container may set to anything.

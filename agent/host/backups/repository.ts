@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { NEWER_RESTIC } from "../../../worker/protocol/packages.ts";
 import type { BackupTerms } from "../../../worker/protocol/rimrock/sharing.ts";
 import { copyTag, tagValue, type VolumeBackup } from "../../../worker/protocol/services/backups.ts";
 import { type Restic, type ResticExit, volumeNameOf } from "./restic.ts";
@@ -19,6 +20,7 @@ const CAUSES = [
   [/no space left|quota exceeded|minimum free/i, "a disk is full"],
   [/dial tcp|connection reset|timeout/, "the repository is unreachable"],
   [/Access Denied|Access Key|signature/, "the repository rejected the access key"],
+  [/unsupported repository version/, `this machine's restic is too old; ${NEWER_RESTIC}`],
   [/no matching ID found/, "the backup no longer exists; see 'rimrock volume backups'"],
 ] as const;
 

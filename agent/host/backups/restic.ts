@@ -16,18 +16,22 @@ import {
   captureProgram,
   describeExit,
   exitOf,
-  SYSTEM_PATH,
 } from "../../containerizer/host/programs.ts";
 import { loaderOf } from "./loader.ts";
+import { findRestic } from "./restic-program.ts";
 
 const HOST_FILES = [
   "/dev/null",
   "/etc/resolv.conf",
   "/etc/hosts",
   "/etc/ld.so.cache",
+  // Every bundle of certificate authorities that Go looks for (crypto/x509/root_linux.go).
   "/etc/ssl/certs/ca-certificates.crt",
-  "/etc/ssl/ca-bundle.pem",
   "/etc/pki/tls/certs/ca-bundle.crt",
+  "/etc/ssl/ca-bundle.pem",
+  "/etc/pki/tls/cacert.pem",
+  "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
+  "/etc/ssl/cert.pem",
 ];
 /** The arguments: for each mount its source, mode, target and expected inode; `--`; a command. */
 const MOUNT = `while [ "$1" != -- ]; do
@@ -75,12 +79,9 @@ export function volumeNameOf(path: string): string {
 /** Throws an error whose message is a clause. */
 export async function prepareRestic(options: ResticOptions): Promise<Restic> {
   const { repository, secrets, folders, confinement } = options;
-  const program = `${process.env.PATH}:${SYSTEM_PATH}`
-    .split(":")
-    .map((folder) => join(folder, "restic"))
-    .find((path) => path.startsWith("/") && existsSync(path));
+  const program = findRestic();
   if (!program)
-    throw new Error("restic is not installed; install it there, as with 'apt install restic'");
+    throw new Error("restic is not installed; 'rimrock-agent check' there says how to install it");
   const isIsolated =
     (await captureProgram("unshare", ["--mount", "true"], { env: BARE_ENVIRONMENT })).code === 0;
   if (confinement && !isIsolated)

@@ -66,7 +66,7 @@ test.skipIf(cgroups.missing)(
       const umount = join(directory, "umount");
       const refusal = 'case " $* " in *" -N "*) echo "invalid option -- \'N\'" >&2; exit 1; esac';
       writeFileSync(umount, `#!/bin/sh\n${refusal}\nexec umount "$@"\n`, { mode: 0o755 });
-      expect(await whyNoImages(directory, umount)).toMatch(
+      expect(await whyNoImages(directory, { umount })).toMatch(
         /^umount cannot .*invalid option -- 'N'.*; images need util-linux 2.33 or newer$/,
       );
     } finally {

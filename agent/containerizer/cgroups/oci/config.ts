@@ -170,6 +170,8 @@ export function ociProcess(plan: ProcessPlan): object {
     consoleSize: terminal && { height: terminal.rows, width: terminal.columns },
     capabilities: { bounding, permitted, effective: permitted, inheritable: ambient, ambient },
     noNewPrivileges: rights.noNewPrivileges,
+    // As under Docker, a privileged container may load and enter profiles itself.
+    apparmorProfile: rights.isPrivileged ? undefined : root.appArmorProfile,
     oomScoreAdj: plan.oomScoreAdjust,
     rlimits: limits.map(({ name, amounts = { soft: UNLIMITED, hard: UNLIMITED } }) => {
       return { type: `RLIMIT_${name.toUpperCase()}`, ...amounts };

@@ -4,8 +4,9 @@ import { join } from "node:path";
 import { DOCKER_DEFAULTS } from "../../../../worker/protocol/docker/docker-defaults.ts";
 import { AS_DOCKER, imageOverrides } from "../../../../worker/protocol/docker/image-overrides.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
-import type { ContainerizerOptions, VolumeMount } from "../../containerizer.ts";
+import type { ContainerizerOptions, RootFileSystem, VolumeMount } from "../../containerizer.ts";
 import { errnoOf } from "../../host/files.ts";
+import { versionBelow } from "../../host/versions.ts";
 import { makeRootFolder } from "../../images/container-folders.ts";
 import type { RuntimeChoice } from "../../images/options.ts";
 import type { OciRuntime } from "../../images/spec.ts";
@@ -16,13 +17,18 @@ import { architectureHere } from "../seccomp/filters.ts";
 
 const TRIALS = { plain: [], docker: [AS_DOCKER, DOCKER_DEFAULTS] };
 
+/** The first versions with `exec --cgroup`. */
+const VERSION_MIN = { crun: "1.3", runc: "1.1" };
+
 /** Static programs that can be PID 1 in any image. */
 const INITS = ["docker-init", "tini-static", "catatonit"];
+
+type TrialOptions = ContainerizerOptions & Pick<RootFileSystem, "appArmorProfile">;
 
 /** `directory` exists on the image store's file system. The error is a clause with advice. */
 export async function findRuntime(
   choice: RuntimeChoice,
-  options: ContainerizerOptions,
+  options: TrialOptions,
   directory: string,
 ): Promise<Result<OciRuntime, string>> {
   if (choice === "none") return err("the agent was started with --oci-runtime none");
@@ -34,8 +40,8 @@ export async function findRuntime(
   });
   const perl = findProgram("perl");
   if (installed.length === 0 || perl === undefined) {
-    const missing = [...(installed.length === 0 ? [names[0]] : []), ...(perl ? [] : ["perl-base"])];
-    const what = installed.length === 0 ? names.join(" or ") : "perl";
+    const wanted = installed.length === 0 ? [names.join(" or ")] : [];
+    const [what = "perl", missing] = [wanted[0], [...wanted, ...(perl ? [] : ["perl-base"])]];
     return err(`the machine has no ${what}; install ${missing.join(" and ")}`);
   }
   const init = INITS.map((name) => findProgram(name)).find(Boolean);
@@ -47,21 +53,25 @@ export async function findRuntime(
         ? "it cannot load the filter of --seccomp-profile-name; install crun"
         : await whyUnusable(runtime, options, directory);
     if (why === undefined) return ok(runtime);
-    problems.push(`${program.path} does not work: ${why}`);
+    problems.push(`${program.path} does not work: ${(await whyTooOld(runtime, choice)) ?? why}`);
   }
   return err(problems.join("; "));
 }
 
-export function describeRuntime(runtime: Result<OciRuntime, string>): string {
-  return runtime.ok
-    ? `images are started by ${runtime.value.path}`
-    : `images run without Docker's defaults and its seccomp filter, because ${runtime.error}`;
+async function whyTooOld(
+  { name, path }: OciRuntime,
+  choice: RuntimeChoice,
+): Promise<string | undefined> {
+  const version = await versionBelow([path, "--version"], VERSION_MIN[name]);
+  const other = name === "crun" ? "runc" : "crun";
+  const advice = `install ${other}${choice === "auto" ? "" : ", and remove --oci-runtime"}`;
+  return version && `it is version ${version}, but ${VERSION_MIN[name]} is needed; ${advice}`;
 }
 
 /** Runs the host's shell in an image that has only mount points, in each of the usual ways. */
 async function whyUnusable(
   runtime: OciRuntime,
-  options: ContainerizerOptions,
+  { appArmorProfile, ...options }: TrialOptions,
   directory: string,
 ): Promise<string | undefined> {
   let store: string | undefined;
@@ -79,7 +89,7 @@ async function whyUnusable(
       makeRootFolder(folder);
       const overrides = imageOverrides(parameters);
       const image = { name, cached: true, overrides: overrides.ok ? overrides.value : undefined };
-      const root = { folder, toolbox, layers, workingDirectory: "/", runtime };
+      const root = { folder, toolbox, layers, workingDirectory: "/", runtime, appArmorProfile };
       const tried = await tryContainer(
         options,
         { image, root, volumes },
