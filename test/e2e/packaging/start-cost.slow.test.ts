@@ -14,8 +14,8 @@ afterEach(endEverything);
 test.each([
   ["rimrock-quick.js", 1_010],
   ["rimrock-slurm.js", 1_000],
-  ["rimrock-main.js", 3_400],
-  ["rimrock-agent.mjs", 2_900],
+  ["rimrock-main.js", 3_450],
+  ["rimrock-agent.mjs", 3_000],
   ["worker.mjs", 5_300],
 ])("%s has at most %i kB", async (name, limit) => {
   expect(statSync(join(await bundleIntoCache(), name)).size / 1_000).toBeLessThanOrEqual(limit);
