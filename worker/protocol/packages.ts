@@ -36,7 +36,9 @@ const RHEL = {
 
 /** restic opens the repositories that later releases create since this version. */
 export const RESTIC_VERSION_MIN = "0.14";
-export const NEWER_RESTIC = `download restic ${RESTIC_VERSION_MIN} or newer from https://github.com/restic/restic/releases to /usr/local/bin/restic`;
+export const NEWER_RESTIC =
+  `download restic ${RESTIC_VERSION_MIN} or newer from https://github.com/restic/restic/releases, ` +
+  "unpack it with bunzip2, and install it as the executable /usr/local/bin/restic";
 
 /** The first match counts. */
 export const DISTRIBUTIONS: readonly Distribution[] = [
@@ -45,7 +47,7 @@ export const DISTRIBUTIONS: readonly Distribution[] = [
     manager: "apt-get",
     names: { ...DEBIAN_NAMES, "crun or runc": "runc", crun: "", restic: "" },
     notes: {
-      crun: "this Ubuntu's crun is too old, so download it from https://github.com/containers/crun/releases to /usr/bin/crun",
+      crun: "this Ubuntu's crun is too old, so download it from https://github.com/containers/crun/releases as the executable /usr/bin/crun",
       restic: `this Ubuntu's restic is too old, so ${NEWER_RESTIC}`,
     },
   },

@@ -71,6 +71,8 @@ export class PulledImages {
     let bytes = 0;
     // One image can have several names, such as a tag and a digest.
     const spared = await Promise.all(excluded.map((name) => this.#inspect(name)));
+    if (!spared.every((it) => it.ok || isStatus(it, 404) || isStatus(it, 400)))
+      return { images, bytes };
     for (const image of this.#read()) {
       const { name, id } = image;
       const [named, found] = [await this.#inspect(name), await this.#inspect(id)];

@@ -57,6 +57,8 @@ export async function succeeds(file: string, argv: readonly string[]): Promise<b
  * the descent. rm(1) works by descriptor.
  */
 export async function removeTree(...paths: readonly string[]): Promise<Result<void, string>> {
+  // Without a path, find(1) would start in the current directory.
+  if (paths.length === 0) return ok(undefined);
   const removed = await runRm(paths);
   if (removed.ok || process.geteuid?.() === 0) return removed;
   // Only root can empty a read-only directory, such as those of Go's module cache. Files keep their

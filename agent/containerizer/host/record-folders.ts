@@ -27,7 +27,7 @@ export class RecordFolders {
   }
 
   of(id: ContainerId): string {
-    return this.#moved.has(id) ? this.#inMemory : this.#onDisk;
+    return this.#moved.has(id) && this.#isOwn() ? this.#inMemory : this.#onDisk;
   }
 
   /** Call it before the first record. If memory is unusable too, the disk's error is reported. */

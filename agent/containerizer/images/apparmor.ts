@@ -37,7 +37,12 @@ export function loadProfile(): LoadedProfile {
   if (parser === undefined) return ok(undefined);
   const input = existsSync(`/etc/apparmor.d/${ABI}`) ? `abi <${ABI}>,\n${PROFILE}` : PROFILE;
   const options = { env: BARE_ENVIRONMENT, input, encoding: "utf8", timeout: 60_000 } as const;
-  const { status, stderr, error } = spawnSync(parser, ["--replace", "--skip-cache"], options);
+  const loaded = spawnSync(parser, ["--replace", "--skip-cache"], options);
+  // An agent that is itself confined may load a profile that it is not allowed to enter.
+  const setpriv = loaded.status === 0 ? findProgram("setpriv") : undefined;
+  const { status, stderr, error } = setpriv
+    ? spawnSync(setpriv, [`--apparmor-profile=${NAME}`, "true"], { ...options, input: "" })
+    : loaded;
   if (status === 0) return ok(NAME);
   const why = error?.message ?? stderr.trim().split("\n").at(-1);
   return err(

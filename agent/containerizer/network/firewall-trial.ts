@@ -23,6 +23,6 @@ export function whyNoFirewallRules(programPath = SYSTEM_PATH): string | undefine
   const { status, stderr } = spawnSync("unshare", ["--net", "iptables-restore"], options);
   const [line] = (status !== 0 && MISSING_MODULE.exec(stderr)) || [];
   const advice =
-    "on Red Hat's family, install kernel-modules-extra; after a kernel upgrade, reboot";
+    "on Red Hat's family, install kernel-modules-extra and restart the agent; after a kernel upgrade, reboot";
   return line && `the kernel lacks modules for iptables (${line}); ${advice}`;
 }

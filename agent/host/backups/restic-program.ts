@@ -1,8 +1,9 @@
 /** Finds the machine's restic, and checks its version. */
 
-import { existsSync } from "node:fs";
+import { constants } from "node:fs";
 import { join } from "node:path";
 import { NEWER_RESTIC, RESTIC_VERSION_MIN } from "../../../worker/protocol/packages.ts";
+import { canAccess } from "../../containerizer/host/files.ts";
 import { SYSTEM_PATH } from "../../containerizer/host/programs.ts";
 import { versionBelow } from "../../containerizer/host/versions.ts";
 
@@ -10,7 +11,7 @@ export function findRestic(): string | undefined {
   return `${process.env.PATH}:${SYSTEM_PATH}`
     .split(":")
     .map((folder) => join(folder, "restic"))
-    .find((path) => path.startsWith("/") && existsSync(path));
+    .find((path) => path.startsWith("/") && canAccess(path, constants.X_OK));
 }
 
 /** A clause. An old restic still works with the repositories that it has created. */

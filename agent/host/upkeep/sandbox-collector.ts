@@ -82,6 +82,8 @@ export class SandboxCollector {
     const { workDirectory, state } = this.#options;
     const endings = new Map([...state.completedRun.values()].map((row) => endingOf(row)));
     const scanRuns = async (parent: string, executorId: string): Promise<void> => {
+      const executor = await lstat(join(parent, executorId)).catch(() => {});
+      if (!executor?.isDirectory()) return;
       const runs = join(parent, executorId, "runs");
       for (const name of await foldersIn(runs)) {
         // The agent named the directory after the container's id.
