@@ -60,7 +60,10 @@ const scriptsAsText = {
 };
 
 const slow = ["test/**/*.slow.test.ts"];
-const emulated = ["test/agent/containerizer/cgroup-v2.slow.test.ts"];
+const emulated = [
+  "test/agent/containerizer/cgroup-v2.slow.test.ts",
+  "test/agent/installed/unstable.slow.test.ts",
+];
 
 /**
  * A run that starts a long file last ends waiting for it. A project's files stay together, because

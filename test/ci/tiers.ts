@@ -30,6 +30,15 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "worker/objects/",
     "test/aging/",
   ],
+  "agent/installed/unstable": [
+    "agent/containerizer/",
+    "agent/host/backups/",
+    "agent/machine-check/",
+    "worker/http/install-script.ts",
+    "worker/http/install.sh",
+    "worker/protocol/packages.ts",
+    "test/agent/installed/",
+  ],
   "bench/peers/peers": ["test/bench/peers/"],
   "compose/as-in-compose": [
     "agent/cli/commands/compose/",

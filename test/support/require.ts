@@ -20,6 +20,7 @@ export type RequirementName =
   | "newer-caddy"
   | "django-app"
   | "qemu"
+  | "debian-guest"
   | "postgres"
   | "redis"
   | "mesos-go"
@@ -112,6 +113,10 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
       ? undefined
       : `${absent.join(", ")} missing; apt-get install qemu-system-x86 cpio busybox-static`;
   },
+  "debian-guest": () =>
+    ["mmdebstrap", "mke2fs", "xz"].every(onPath)
+      ? (probes.qemu() ?? probes["debian-packages"]() ?? probes.root() ?? probes.compose())
+      : "mmdebstrap or its tools missing; apt-get install mmdebstrap e2fsprogs xz-utils",
   postgres: () =>
     postgresPrograms() ? undefined : "PostgreSQL missing; apt-get install postgresql",
   redis: () => (onPath("redis-server") ? undefined : "Redis missing; apt-get install redis-server"),

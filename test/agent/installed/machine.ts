@@ -6,7 +6,6 @@
 import { execFileSync, spawn } from "node:child_process";
 import {
   copyFileSync,
-  cpSync,
   existsSync,
   linkSync,
   mkdirSync,
@@ -23,8 +22,8 @@ import { KERNEL_OPTIONS, MACHINE } from "../../support/emulation.ts";
 import { guestCache, guestKernel } from "../containerizer/virtual-machine.ts";
 
 const PACKAGES = "systemd,systemd-sysv,curl,util-linux,procps";
-const DISK = "1500M";
-/** The modules that the kernel needs to find its disk, in dependency order. */
+const DISK = "3G";
+/** The modules that the kernel needs to find its disk, in dependency order. Some are built in. */
 const MODULES = [
   "virtio_ring",
   "virtio",
@@ -37,7 +36,7 @@ const MODULES = [
 const INIT = `#!/bin/busybox sh
 /bin/busybox mount -t proc proc /proc
 /bin/busybox mount -t devtmpfs dev /dev
-for module in ${MODULES.join(" ")}; do /bin/busybox insmod /modules/$module.ko; done
+for module in /modules/*; do /bin/busybox insmod $module; done
 /bin/busybox mount -t ext4 /dev/vda /disk
 /bin/busybox umount /proc
 /bin/busybox mount --move /dev /disk/dev
@@ -57,6 +56,8 @@ export interface Guest {
   readonly script: string;
   /** More of Debian's packages, joined by commas. */
   readonly packages?: string;
+  /** Default: Debian 12, with the kernel of `guestKernel`. Otherwise `packages` needs a kernel. */
+  readonly suite?: "unstable";
   /** Whether Node.js is installed system-wide. */
   readonly hasNode: boolean;
   /** Adds files to the machine, whose root directory is at this path. */
@@ -75,33 +76,44 @@ export async function runMachine(guest: Guest, say: (line: string) => void): Pro
 
 /** Puts the machine's files into the folder `work`, and returns QEMU's arguments. */
 export async function prepareMachine(work: string, guest: Guest): Promise<string[]> {
-  const { image, modules } = guestKernel();
+  const root = join(work, "root");
+  await fillRoot(root, guest);
+  const { image, modules } = guest.suite
+    ? { image: join(root, "vmlinuz"), modules: join(root, "usr/lib/modules") }
+    : guestKernel();
+  const [kernel, disk] = [join(work, "kernel"), join(work, "disk.img")];
+  copyFileSync(image, kernel);
+  const initrd = makeInitrd(work, modules);
+  execFileSync("truncate", ["-s", DISK, disk]);
+  execFileSync("mke2fs", ["-q", "-t", "ext4", "-d", root, disk]);
+  rmSync(root, { recursive: true });
   return [
-    ...[...MACHINE.split(" "), "-serial", "stdio"],
-    ...["-kernel", image, "-initrd", makeInitrd(work, modules)],
+    ...[...MACHINE.split(" "), "-serial", "stdio", "-kernel", kernel, "-initrd", initrd],
     ...["-append", `${KERNEL_OPTIONS} systemd.show_status=0`],
-    ...["-drive", `file=${await makeDisk(work, guest)},if=virtio,format=raw,cache=unsafe`],
+    ...["-drive", `file=${disk},if=virtio,format=raw,cache=unsafe`],
   ];
 }
 
-/** Debian's packages as a tar file, made once. */
-function debian(packages: string): string {
-  const tar = join(guestCache, `debian-${textHash(packages)}.tar`);
+/** Debian's packages as a tar file, made once. The variant "extract" only unpacks them. */
+export function debian(packages: string, { suite = "bookworm", variant = "minbase" } = {}): string {
+  const tar = join(guestCache, `${suite}-${variant}-${textHash(packages)}.tar`);
   if (existsSync(tar)) return tar;
   mkdirSync(guestCache, { recursive: true });
-  const options = ["--variant=minbase", `--include=${packages}`, "bookworm", `${tar}.new`];
+  // A mirror that is a snapshot needs this setting, so the guest gets it if the host has it.
+  const expiry = execFileSync("apt-config", ["dump", "Acquire::Check-Valid-Until"]).toString();
+  const options = [`--variant=${variant}`, `--include=${packages}`, suite, `${tar}.new`];
+  if (expiry !== "") options.unshift(`--aptopt=${expiry.trim()}`);
   execFileSync("mmdebstrap", ["--quiet", "--format=tar", ...options], { stdio: "inherit" });
   execFileSync("mv", [`${tar}.new`, tar]);
   return tar;
 }
 
-async function makeDisk(work: string, guest: Guest): Promise<string> {
-  const root = join(work, "root");
+async function fillRoot(root: string, guest: Guest): Promise<void> {
   mkdirSync(join(root, "guest"), { recursive: true });
   const unwanted = ["./dev/*", "./usr/share/doc", "./usr/share/man", "./usr/share/locale"];
   const excludes = [...unwanted, "./var/cache/apt/*"].map((path) => `--exclude=${path}`);
   const packages = guest.packages ? `${PACKAGES},${guest.packages}` : PACKAGES;
-  execFileSync("tar", ["-C", root, "-xf", debian(packages), ...excludes]);
+  execFileSync("tar", ["-C", root, "-xf", debian(packages, guest), ...excludes]);
   copyFileSync(process.execPath, join(root, "guest/node"));
   if (guest.hasNode) linkSync(join(root, "guest/node"), join(root, "usr/local/bin/node"));
   writeFileSync(join(root, "guest/script"), guest.script);
@@ -113,11 +125,6 @@ async function makeDisk(work: string, guest: Guest): Promise<string> {
   for (const unit of ["getty.target", "serial-getty@ttyS0.service"]) {
     execFileSync("ln", ["-sf", "/dev/null", join(units, unit)]);
   }
-  const image = join(work, "disk.img");
-  execFileSync("truncate", ["-s", DISK, image]);
-  execFileSync("mke2fs", ["-q", "-t", "ext4", "-d", root, image]);
-  rmSync(root, { recursive: true });
-  return image;
 }
 
 function makeInitrd(work: string, modules: string): string {
@@ -127,9 +134,11 @@ function makeInitrd(work: string, modules: string): string {
   }
   const busybox = execFileSync("which", ["busybox"], { encoding: "utf8" }).trim();
   copyFileSync(busybox, join(root, "bin/busybox"));
-  for (const module of MODULES) {
-    const found = execFileSync("find", [modules, "-name", `${module}.ko`], { encoding: "utf8" });
-    cpSync(found.trim(), join(root, "modules", `${module}.ko`));
+  for (const [index, module] of MODULES.entries()) {
+    const found = execFileSync("find", [modules, "-name", `${module}.ko*`], { encoding: "utf8" });
+    if (found === "") continue;
+    // With these options, xz copies a file that is not compressed.
+    writeFileSync(join(root, `modules/${index}.ko`), execFileSync("xz", ["-dcf", found.trim()]));
   }
   writeFileSync(join(root, "init"), INIT, { mode: 0o755 });
   const initrd = join(work, "initrd");

@@ -12,7 +12,8 @@ import { startDocker } from "../../compose/laptop.ts";
 import { ROOT, until } from "../../e2e/harness.ts";
 import { OUTSIDE, TestBed } from "../../network/bed.ts";
 import { bridged, ROUTER_PORT, routerFlags } from "../../network/services.ts";
-import { NetworkMachine, PATIENCE_MS, VM_ADDRESS } from "./network-machine.ts";
+import { NetworkMachine, VM_ADDRESS } from "./network-machine.ts";
+import { PATIENCE_MS } from "./shell-machine.ts";
 
 export interface Site {
   readonly bed: TestBed;
