@@ -244,6 +244,8 @@ async function administration(checker: OpenApiChecker) {
   await tokens.revoke(id);
   await secrets.set("db/password", { value: Uint8Array.of(0, 255), allow: { roles: ["web"] } });
   expect((await secrets.list()).secrets).toMatchObject([{ name: "db/password" }]);
+  const compared = await secrets.compare({ name: "db/password", value: Uint8Array.of(0, 255) });
+  expect(compared.same).toBe(true);
   await secrets.reseal();
   await secrets.remove("db/password");
   await acls.set({ view_flags: [{ principals: { values: ["p"] }, flags: { type: "NONE" } }] });
@@ -297,9 +299,11 @@ async function volumes(checker: OpenApiChecker) {
   await volumes.upload(id, [Buffer.from("new")]);
   expect(await new Response(await volumes.download(id)).text()).toBe("new");
   await volumes.usage(id);
+  expect(await volumes.link(id, { from: old.id, probe: true })).toEqual({ has_rest: false });
   await volumes.pause(id);
   await volumes.attach(id);
   await volumes.delete([old.id]);
+  await volumes.startRename({ id, name: "rows", group: "/shop", plan: true });
   await services.start("/db");
   const task = await volumes.startBackupTask({ service: "/db", action: "list" });
   await volumes.getBackupTask(task.id);

@@ -255,7 +255,8 @@ export class TestAgent {
       .catch(() => {});
   }
 
-  async #transfer(call_id: string, { upload, measured_id }: link.VolumeCall): Promise<void> {
+  async #transfer(call_id: string, call: link.VolumeCall): Promise<void> {
+    const { upload, measured_id } = call;
     const { relayId } = this.#registered;
     const relay = this.#site.plane.cluster.relay(relayId);
     const ids = { ...this.#sender(), call_id };
@@ -264,6 +265,7 @@ export class TestAgent {
     if (this.archive === undefined) return void reply(501, "text/plain", new Uint8Array());
     const usage = JSON.stringify({ used_mb: this.archive.length / 2 ** 20 });
     if (measured_id) return void reply(200, "application/json", Buffer.from(usage));
+    if (call.link) return void reply(200, "application/json", Buffer.from('{"has_rest":false}'));
     if (upload === undefined) return void reply(200, "application/gzip", this.archive);
     const pieces = [this.archive.subarray(0, upload.offset)];
     for (let last = false; !last; ) {
