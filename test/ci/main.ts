@@ -1,5 +1,5 @@
 /** The tests of `.ci/run`. Appends to the files of its summary, in the folder that it names. */
-import { execFileSync, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { appendFileSync, chmodSync, mkdtempSync, readdirSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,6 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { defined } from "../../worker/std/assert.ts";
 import recorded from "./durations.json";
+import { changedSince } from "./files.ts";
 import { processesUsing } from "./leftovers.ts";
 import { type Runtime, runTests, type Stage } from "./run-tests.ts";
 import { installerNode, ordinaryUser, recentWorkerd } from "./runtimes.ts";
@@ -39,7 +40,7 @@ const allFiles = readdirSync("test", { recursive: true, encoding: "utf8" })
   .filter((path) => path.endsWith(".test.ts"))
   .map((path) => `test/${path}`);
 const first = allFiles.filter((file) => !SECOND_TIER.has(file));
-const changed = changedSince(values.since);
+const changed = values.since === undefined ? [] : changedSince(values.since);
 const second = values.full ? [...SECOND_TIER.keys()] : affectedBy(changed);
 const onInstallerNode = filesOf(ON_INSTALLER_NODE);
 const onRecentWorkerd = filesOf(ON_RECENT_WORKERD);
@@ -94,14 +95,6 @@ for (const [name, rows] of Object.entries({
   appendFileSync(join(folder, name), text);
 }
 writeDurations();
-
-function changedSince(commit: string | undefined): readonly string[] {
-  if (commit === undefined) return [];
-  return [
-    ["diff", "--name-only", "--no-renames", "-z", commit, "--"],
-    ["ls-files", "--others", "--exclude-standard", "-z"],
-  ].flatMap((args) => execFileSync("git", args, { encoding: "utf8" }).split("\0"));
-}
 
 function slowStage(name: string, paths: readonly string[]): Stage[] {
   const slow = paths.filter((path) => path.endsWith(".slow.test.ts"));
