@@ -26,7 +26,7 @@ import {
 const BUDGETS: Readonly<Record<string, number>> = {
   "npm test": 1.4,
   "first tier": 4.5,
-  "second tier": 10,
+  "second tier": 12,
 };
 const VITEST = ["node_modules/.bin/vitest", "run", "--config", "test/vitest.config.ts"] as const;
 const NEW_DURATIONS = "node_modules/.rimrock/durations.json";

@@ -3,15 +3,26 @@ import { expect, test } from "vitest";
 import { affectedBy, ON_INSTALLER_NODE, ON_RECENT_WORKERD, SECOND_TIER } from "./tiers.ts";
 
 const QEMU = "test/agent/containerizer/cgroup-v2.slow.test.ts";
+const JAVA = "test/compat/java-driver.slow.test.ts";
+const GO = "test/compat/mesos-go.slow.test.ts";
 
 test("the second tier names files and covered paths that exist", () => {
   const paths = [...SECOND_TIER, ON_INSTALLER_NODE.covered, ON_RECENT_WORKERD.covered];
   expect(paths.flat(2).filter((path) => !existsSync(path))).toEqual([]);
 });
 
-test("compatibility and access control stay in the first tier", () => {
+test("compatibility and access control stay in the first tier, unless they need Java or Go", () => {
   const kept = /^test\/(?:compat|access)\//;
-  expect([...SECOND_TIER.keys()].filter((file) => kept.test(file))).toEqual([]);
+  expect([...SECOND_TIER.keys()].filter((file) => kept.test(file))).toEqual([JAVA, GO]);
+});
+
+test.each([
+  ["worker/sdk/java/build.mjs", JAVA],
+  ["worker/protocol/wire/record-io.ts", GO],
+  ["wrangler.toml", "test/e2e/cloudflare/wrangler.slow.test.ts"],
+  ["package.json", "test/e2e/packaging/package.slow.test.ts"],
+])("a change of %s selects %s", (path, file) => {
+  expect(affectedBy([path])).toContain(file);
 });
 
 test("a change selects the files that cover it, and a changed test selects itself", () => {

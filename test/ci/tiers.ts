@@ -1,21 +1,43 @@
+/** What a client of the Mesos API depends on. */
+const MESOS_API = [
+  "worker/api/",
+  "worker/auth/",
+  "worker/core/",
+  "worker/durable/",
+  "worker/http/",
+  "worker/protocol/v1/",
+  "worker/protocol/wire/",
+  "test/compat/known-failures.txt",
+];
+/** What decides how the Worker and the programs are built and started. */
+const BUILD = ["package.json", "package-lock.json", "wrangler.toml", "agent/bin/", "agent/dev/"];
+
 /**
  * CI's second tier: slow files that repeat a feature of the first tier at a larger scale, for a
  * longer time or with another program. Each names the paths that it covers, for `--since`.
  *
- * Tests of stored formats, earlier releases, access control and unmodified clients never go here,
- * and neither does the only real test of a feature.
+ * The four files that need another toolchain are here too: Java, Go, wrangler and npm's package.
+ *
+ * Otherwise, tests of stored formats, earlier releases, access control and unmodified clients never
+ * go here, and neither does the only real test of a feature.
  */
 const COVERED: Readonly<Record<string, readonly string[]>> = {
   "agent/api/containers": ["agent/api/", "agent/containerizer/"],
   "agent/api/executor": ["agent/api/", "agent/core/"],
   "agent/api/fuzz": ["agent/api/"],
   "agent/api/sessions": ["agent/api/", "agent/containerizer/"],
+  "agent/containerizer/cdi": ["agent/containerizer/", "test/agent/containerizer/"],
   "agent/containerizer/cgroup-v2": ["agent/containerizer/", "test/agent/containerizer/"],
   "agent/containerizer/containerizer": ["agent/containerizer/", "test/agent/containerizer/"],
   "agent/containerizer/docker": ["agent/containerizer/docker/"],
   "agent/containerizer/docker-contract": ["agent/containerizer/", "test/agent/containerizer/"],
   "agent/containerizer/docker-faults": ["agent/containerizer/docker/"],
   "agent/containerizer/images/images": ["agent/containerizer/"],
+  "agent/containerizer/images/runtime": [
+    "agent/containerizer/",
+    "worker/protocol/docker/",
+    "test/agent/containerizer/",
+  ],
   "agent/containerizer/runtime-contract": ["agent/containerizer/", "test/agent/containerizer/"],
   "agent/host/clock": ["agent/host/"],
   "agent/host/crash-points": ["agent/core/", "agent/host/", "agent/containerizer/"],
@@ -40,6 +62,17 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "test/agent/installed/",
   ],
   "bench/peers/peers": ["test/bench/peers/"],
+  "compat/java-driver": [...MESOS_API, "agent/api/", "worker/sdk/java/", "test/compat/java/"],
+  "compat/mesos-go": [...MESOS_API, "test/compat/mesos-go/"],
+  "compose/apps": [
+    "agent/cli/commands/compose/",
+    "agent/cli/toolkit/build/",
+    "agent/containerizer/",
+    "agent/private-network/",
+    "agent/router/",
+    "worker/frameworks/services/",
+    "test/compose/",
+  ],
   "compose/as-in-compose": [
     "agent/cli/commands/compose/",
     "agent/containerizer/images/",
@@ -58,17 +91,41 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   ],
   "core/allocator/properties/many-agents": ["worker/core/allocator/"],
   "core/claim/fairness": ["worker/core/claim/"],
+  "core/fair-shares/fair-shares": ["worker/core/", "worker/frameworks/", "test/core/fair-shares/"],
   "core/framework/slow-reader": ["worker/core/framework/", "worker/durable/"],
   "e2e/packaging/checkout": ["agent/bin/", "agent/dev/"],
   "e2e/cloudflare/cost": ["worker/durable/", "worker/objects/", "worker/relay/"],
+  "e2e/cloudflare/wrangler": [
+    ...BUILD,
+    ".dev.vars",
+    "agent/deploy/",
+    "worker/config/",
+    "worker/index.ts",
+    "worker/objects/",
+    "test/e2e/cloudflare/",
+  ],
   "e2e/examples/demo-sharing": ["agent/cli/", "worker/core/claim/", "worker/frameworks/runs/"],
   "e2e/front-door/hang-ups": ["agent/dev/front-door/", "worker/http/", "worker/durable/"],
   "e2e/front-door/hostile-bytes": ["agent/dev/front-door/"],
   "e2e/failures/hostile-cluster": ["worker/http/", "worker/protocol/wire/"],
   "e2e/local-cluster/idle-supervisor": ["agent/dev/"],
+  "e2e/tasks/containerd-store": [
+    "agent/cli/commands/compose/images.ts",
+    "agent/cli/toolkit/build/",
+    "worker/http/blobs/",
+  ],
   "e2e/tasks/large-image": ["worker/http/blobs/", "agent/cli/toolkit/build/"],
   "e2e/failures/large-tasks": ["worker/durable/", "worker/relay/", "agent/host/link/"],
   "e2e/failures/memory": ["worker/runtime/", "worker/http/", "worker/durable/"],
+  "e2e/packaging/package": [
+    ...BUILD,
+    "README.md",
+    "docs/",
+    "agent/testing/",
+    "worker/cloudflare-imitation/",
+    "worker/sdk/",
+    "test/e2e/packaging/",
+  ],
   "e2e/packaging/package-from-git": ["package.json", "agent/dev/"],
   "e2e/agents/paper-agents": ["test/bench/paper-agents/", "worker/protocol/link/"],
   "e2e/networking/port-forward-networks": ["agent/port-forward/", "agent/containerizer/network/"],
