@@ -99,6 +99,9 @@ export class VolumeTransfers {
   }
 
   async #link(role: string, asked: link.VolumeLink, signal: AbortSignal): Promise<Answer> {
+    // The master offers a new volume before the agent has heard of it.
+    if (asked.is_probe && this.#facts.stateOf({ role, persistenceId: asked.id }) === "MISSING")
+      return volumeErrors.VOLUME_PENDING(asked.id);
     const scratch = makeScratchFolder(this.#facts.workDirectory);
     if (!scratch.ok) return volumeErrors.VOLUME_FAILED(scratch.error);
     try {

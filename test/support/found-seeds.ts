@@ -36,6 +36,9 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 1, bug: "after a folder was renamed, each edit in it was a conflict" },
     { seed: 7, bug: "a detached volume kept a renamed project's plan from naming its data" },
     { seed: 16, bug: "deleting the last configuration file of a folder had no effect" },
+    { seed: 29, bug: "a rename failed if the agent had not heard of the new volume yet" },
+    { seed: 64, bug: "a plan advised renaming a volume that had been deleted" },
+    { seed: 108, bug: "a plan advised renaming a volume that had been renamed again" },
   ],
   "test/simulator/data/data.slow.test.ts": [
     { seed: 8, bug: "a restore did not warn of a machine that became unreachable meanwhile" },

@@ -252,6 +252,9 @@ export const volumeErrors = {
   ...withStatus(500, {
     VOLUME_FAILED: (why: string) => `The volume transfer failed on the agent: ${why}.`,
   }),
+  ...withStatus(503, {
+    VOLUME_PENDING: (id: string) => `The agent has not created the volume '${id}' yet. Try again.`,
+  }),
   ...withStatus(501, {
     LINK_UNKNOWN: (agent: { id: string; hostname?: string }) =>
       `Agent ${agentLabel(agent)} is too old to rename volumes. Run: rimrock agent upgrade ${shortId(agent.id)}`,

@@ -1,5 +1,6 @@
 /** What becomes of the services whose volume is renamed, and what `status` says about them. */
 import { expect, test, vi } from "vitest";
+import { SchedulerError } from "../../../worker/sdk/error.ts";
 import { renameVolume } from "../../../worker/sdk/volume-operations/rename.ts";
 import { machine, openProject } from "./project.ts";
 import { app } from "./shell.ts";
@@ -196,4 +197,68 @@ test("a return to the old name is reported after later deployments too", async (
   await it.run("restart /shop/db --wait");
   await it.deploy([shared("data")]);
   expect(await it.status()).toContain("It runs without its data");
+});
+
+test("an upload into a volume that a rename has emptied is rejected, since that counts as empty", async () => {
+  const it = await opened(own("one"), own("two"));
+  const id = await it.rename("one", { name: "rows" }, "keep");
+  await it.call(it.operator.volumes.startRename({ id, name: "rows", unlinked: true }));
+  const upload = (id) => {
+    const query = new URLSearchParams({ id, use: "upload" });
+    return it.cluster.fetch(`${it.cluster.url}/volumes/volume?${query}`);
+  };
+  const rejected = await upload(id);
+  expect([rejected.status, await rejected.text()]).toEqual([409, expect.stringContaining("/rows")]);
+  expect((await upload(id.replace(/one$/, "two"))).status).toBe(200);
+  await it.run("start /shop/db --wait");
+  await it.run("stop /shop/db --wait");
+  expect((await upload(id)).status).toBe(200);
+});
+
+test.each([
+  [{}, {}, ""],
+  [{ to_folder: "a" }, { from_folder: "a", to_folder: "b" }, " --from-folder b"],
+  [{ to_folder: "a" }, { to_folder: "b" }, " --from-folder b/a"],
+  [{}, { from_folder: "a", to_folder: "b" }, " --from-folder b --to-folder a"],
+])("the advice follows data that is renamed with %j, then %j", async (first, second, flags) => {
+  const it = await opened(shared("data"));
+  await it.rename("data", { name: "rows", ...first });
+  await it.rename("rows", { name: "third", ...second });
+  const [{ name }] = await it.volumes();
+  expect((await it.status()).replace(/\s+/g, " ")).toMatch(
+    new RegExp(`rimrock volume rename ${name} data --group /shop${flags}(?! --)`),
+  );
+});
+
+test("the advice follows data that is moved", async () => {
+  const it = await opened(shared("data"));
+  await it.rename("data", { name: "rows" });
+  await it.deploy([shared("rows")]);
+  await it.run("stop /shop/db --wait");
+  const [{ agent_id: agent }] = await it.volumes();
+  const { volumes } = await it.call(it.operator.volumes.create("/shop/db", { agent }));
+  await it.cluster.advance(5_000);
+  await it.call(it.operator.volumes.attach(volumes[0].id));
+  const plan = await it.deploy([shared("data")], { instances: 1 }, "--plan");
+  expect(plan).toContain(`rimrock volume rename ${volumes[0].name} data`);
+});
+
+test("no advice names data that was deleted", async () => {
+  const it = await opened(shared("data"));
+  await it.rename("data", { name: "rows" });
+  await it.call(it.operator.volumes.delete([(await it.volumes())[0].id]));
+  expect(await it.status()).toContain("rimrock service start /shop/db");
+  expect(said(await it.run("start /shop/db"))).not.toContain("volume rename");
+  expect(it.running()).toEqual(["db"]);
+  await it.run("stop /shop/db --wait");
+  expect(await it.status()).toContain(CLEAN);
+});
+
+test("a rename waits for an agent that has yet to hear of the new volume", async () => {
+  const it = await opened(shared("data"));
+  vi.spyOn(it.operator.volumes, "link")
+    .mockRejectedValueOnce(new SchedulerError("UNAVAILABLE", "not created yet"))
+    .mockResolvedValue({ has_rest: false });
+  await it.call(renameVolume(it.operator, { id: (await it.volumes())[0].id, name: "rows" }));
+  expect(await it.volumes()).toMatchObject([{ path: "rows" }]);
 });

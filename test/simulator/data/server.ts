@@ -55,10 +55,15 @@ export class Server {
   }
 
   /** `code` is undefined if the command was killed. */
-  async cli(line: string, input = ""): Promise<{ code: number | undefined; text: string }> {
+  async cli(
+    line: string,
+    input = "",
+    onText = (_text: string) => {},
+  ): Promise<{ code: number | undefined; text: string }> {
     let [text, isKilled] = ["", false];
     const print = (piece) => {
       text += Buffer.from(piece);
+      onText(text);
     };
     const keyboard = Object.assign(new FakeKeyboard(), { isRedirected: true });
     keyboard.type(input);

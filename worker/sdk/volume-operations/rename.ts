@@ -2,6 +2,7 @@
 
 import type { RenamePlan, VolumeRename } from "../../protocol/services/volume-rename.ts";
 import type { Volume } from "../../protocol/services/volumes.ts";
+import { sleep } from "../clock.ts";
 import { SchedulerError } from "../error.ts";
 import type { Operator } from "../operator.ts";
 import {
@@ -14,6 +15,9 @@ import {
   type VolumeCallbacks,
 } from "./operation.ts";
 import { attachFilled, untilStarted, untilUnused } from "./replace.ts";
+
+const PROBES_MAX = 5;
+const PROBE_INTERVAL_MS = 1_000;
 
 /** The result of a rename. */
 export interface Renamed {
@@ -59,7 +63,7 @@ export async function renameVolume(
       const { signal } = filling;
       const target = namedIn(filling.volumes, rename);
       const link = { from: source.id, from_folder, to_folder, signal };
-      await operator.volumes.link(target.id, { ...link, probe: true });
+      await probe(context, () => operator.volumes.link(target.id, { ...link, probe: true }));
       await filling.stopWriters();
       if (plan.stops.length > 0) {
         context.onProgress?.(`Stopping ${plan.stops.join(", ")}`);
@@ -101,6 +105,18 @@ export async function renameVolume(
   const volume = await operator.volumes.get(namedIn(done.volumes, rename).id);
   const replaced = plan.replaced.filter((it) => it.instance_id !== source.instance_id);
   return { volume, replaced, stopped: stopped.filter((id) => !plan.resumes.includes(id)) };
+}
+
+/** A probe changes nothing, and may arrive before the agent has created the new volume. */
+async function probe({ operator, signal }: Context, call: () => Promise<unknown>): Promise<void> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return void (await call());
+    } catch (cause) {
+      if (attempt === PROBES_MAX || !SchedulerError.is(cause, "UNAVAILABLE")) throw cause;
+      await sleep(operator.clock, PROBE_INTERVAL_MS, signal);
+    }
+  }
 }
 
 /** What the rename does not replace comes along from the volumes that it detaches. */

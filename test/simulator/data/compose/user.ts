@@ -57,6 +57,8 @@ class User {
   readonly #history: Files[] = [];
   /** What the cluster runs, unless another command has changed that since. */
   #applied: { commit: string; config: Files } | undefined;
+  /** A rollback has undone a change of names, which the next `apply` makes again. */
+  #hasOldNames = false;
   #hasFaults = false;
   #count = 0;
 
@@ -182,6 +184,7 @@ class User {
     const { code, text } = await this.run(`service rollback ${this.#idOf(program)} --force`);
     if (code !== 0) return;
     this.#applied = undefined;
+    this.#hasOldNames ||= text.includes("volume rename");
     await this.#takeOver(text);
     await this.check();
   }
@@ -216,6 +219,8 @@ class User {
     const [before, commit] = [this.#applied, JSON.stringify(layout)];
     const line = `apply -f ${project.file} -y --force --anyway`;
     project.save();
+    this.site.oracle.maySeed ||= this.#hasOldNames;
+    this.#hasOldNames = false;
     // Another layout is worth a look at the plan.
     const plan = before?.commit !== commit && renamesFirst && (await this.insist(`${line} --plan`));
     if (plan) await this.#takeOver(plan);
@@ -268,9 +273,11 @@ class User {
     const { world, server, oracle } = this.site;
     const note = (text: string) => world.note(text.replaceAll(this.#root, ""));
     note(`$ ${line}`);
-    const { code, text } = await server.cli(line);
+    const { code, text } = await server.cli(line, "", (printed) => {
+      // The second writer may start before the command has ended.
+      oracle.mayShare ||= /warning: .* instances (will )?write to/.test(printed);
+    });
     note(`  ${code}: ${text.replace(BOILERPLATE, "").replace(/\s+/g, " ")}`);
-    if (/warning: .* instances (will )?write to/.test(text)) oracle.mayShare = true;
     return { code, text };
   }
 

@@ -54,7 +54,7 @@ export function leftDataOf(
   const search = searchOf(visit, plan);
   const leftBy = ({ before, spec }: ServiceChange): readonly LeftData[] => {
     if (spec === undefined || (before && !maySee(visit.caller, ownedOf(before)))) return [];
-    const backs = before ? renamesBack(before, spec) : [];
+    const backs = before ? renamesBack(search.state, before, spec) : [];
     const found = emptyMounts(search.state, before?.spec, spec).flatMap((mount) => {
       if (backs.some((it) => isFilledBy(it, mount))) return [];
       const earlier = earlierData(search, { before: before?.spec, spec }, mount);

@@ -37,11 +37,17 @@ import {
   ownedOfStray,
   sizesOf,
 } from "../core/facts/copies.ts";
-import { renamedText, renamesBack, unfinishedOf, unfinishedText } from "../core/facts/renames.ts";
+import {
+  lostToRename,
+  renamedText,
+  renamesBack,
+  unfinishedOf,
+  unfinishedText,
+} from "../core/facts/renames.ts";
 import { isOnLostAgent } from "../core/facts/shared-volumes.ts";
 import type { ServiceRow } from "../core/rows.ts";
 import { divergedText, isDiverged } from "../core/volumes/current-copy.ts";
-import { ownerOf } from "../core/volumes/rename.ts";
+import { ownerOf, uploadRefusal } from "../core/volumes/rename.ts";
 import { absoluteId, isBelow, parentOf, ROOT } from "../model/ids.ts";
 import { id as idSchema } from "../model/shared-schema.ts";
 import { type Asking, accepted, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
@@ -102,6 +108,9 @@ export function oneVolume(asking: Asking<"GET /volumes/volume">): Volume {
   const { id, use } = parametersOf(asking, { id: anyText, use: oneOf(volumeUses) });
   const found = volumeNamed(visit, id, { isReading: use !== "upload" });
   if (use !== undefined) checkUse(visit, found, use);
+  const { instance_id: key, path } = found.volume;
+  const renamed = use === "upload" && uploadRefusal(visit.state(), key, path);
+  if (renamed) refuse(409, renamed);
   return withRecovery(visit, found.volume);
 }
 
@@ -269,8 +278,9 @@ export function renameProblems(
       instancesOf(spec) > 0
         ? `It runs without its data; to accept that, run: rimrock service restart ${id}.`
         : "It is stopped until it has its data again.";
-    const backs = renamesBack(service);
-    if (service.awaitsStart && backs.length === 0)
+    const backs = renamesBack(state, service);
+    const isStopped = service.awaitsStart || (instancesOf(spec) === 0 && lostToRename(service));
+    if (isStopped && backs.length === 0)
       return { id, why: `A volume's rename has left it stopped. Run: rimrock service start ${id}` };
     return backs.map((it) => ({ id, why: `${effect} ${renamedText(it)}` }));
   });

@@ -11,7 +11,7 @@ import { mountsOf } from "../../model/mounts.ts";
 import { isInProject } from "../../model/project.ts";
 import { hasSameCheckHosts } from "../../model/task-checks.ts";
 import { demandGrantOf } from "../autoscaling/pool-rights.ts";
-import { needsRename } from "../facts/renames.ts";
+import { canRename, needsRename } from "../facts/renames.ts";
 import type { Definition, Version } from "../rows.ts";
 import { EMPTY_ROOT, groupOf, lockOf, ownedOf } from "../selectors.ts";
 import type { State } from "../state.ts";
@@ -109,7 +109,9 @@ function nextDefinition(
     change.kind === "RESTART" &&
     instancesOf(before.spec) > 0 &&
     isSameJson(mountsOf(before.spec), mountsOf(spec));
-  const renamedAway = before?.renamedAway?.filter((it) => !(isAccepted && needsRename(spec, it)));
+  const renamedAway = before?.renamedAway?.filter(
+    (it) => canRename(state, it) && !(isAccepted && needsRename(spec, it)),
+  );
   return {
     id,
     spec,

@@ -50,12 +50,12 @@ import type {
   VolumeSize,
 } from "../rows/volumes.ts";
 import type { InstanceRow, ServiceRow } from "../rows.ts";
-import { definitionOf, ownedOf, rowsOf } from "../selectors.ts";
+import { definitionOf, ownedOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { type Turn, wakeGroup } from "../turn.ts";
 import { addCopy, changeCopy, destroyCopy, recordAbandoned } from "../volume-store/transitions.ts";
 import { detach, heldSizesOf, instancesWithData } from "./own.ts";
-import { possibleSpecs } from "./sharing-rules.ts";
+import { forgetRenamedAway, isSamePlace, noteRenamedAway } from "./renamed-away.ts";
 
 type Rename = Extract<Command, { readonly type: "START_RENAME" }>;
 type Copy = InstanceRow | StandaloneRow;
@@ -273,30 +273,15 @@ export function finishRename(
   const source = sourceOf(state, row);
   if (!source || !row.renames) return;
   const { volumeId, replacedKey, ...record } = row.renames;
-  const { forward, back } = record;
   const { role } = ownerOf(state, source);
-  for (const it of servicesAt(state, back, role))
-    if (possibleSpecs(state, it).some((spec) => needsRename(spec, back))) {
-      const renamedAway = [...(it.renamedAway ?? []), role === row.role ? back : { ...back, role }];
-      state.services.put({ ...it, renamedAway });
-    }
-  forgetRenamedAway(state, forward, row.role);
+  noteRenamedAway(state, record, { role, newRole: row.role, keepsSource });
   // The client starts them, but may die first. A source that stays has its own record of them.
   for (const it of keepsSource ? [] : record.resumes.flatMap((id) => state.services.get(id) ?? []))
     if (instancesOf(it.spec) === 0) state.services.put({ ...it, awaitsStart: true });
-  const others = source.taken?.filter((it) => !isSamePlace(it.back, back)) ?? [];
+  const others = source.taken?.filter((it) => !isSamePlace(it.back, record.back)) ?? [];
   if (keepsSource) noteTaken(turn, source, [...others, { ...record, isLinked: true }]);
   else if ("goal" in source) decommission(turn, source, authorOf(caller));
   else destroyCopy(turn, source, authorOf(caller));
-}
-
-/** The data is back where `rename` puts it. */
-function forgetRenamedAway(state: State, rename: VolumeRename, role: string): void {
-  for (const it of servicesAt(state, rename, role))
-    if (it.renamedAway) {
-      const renamedAway = it.renamedAway.filter((each) => !isSamePlace(each, rename));
-      state.services.put({ ...it, renamedAway });
-    }
 }
 
 /** A launch may write new data where a rename has taken the old, so those places count again. */
@@ -309,24 +294,27 @@ export function noteReuse(turn: Turn, instance: InstanceRow, spec: RunSpec): voi
   }
 }
 
-function emptiedOf({ taken = [] }: Copy) {
+function emptiedOf({ taken = [] }: RenameHistory) {
   return taken.filter(({ isReused }) => !isReused);
+}
+
+/**
+ * A message, if a rename has emptied the volume or has yet to. Only a launch makes it count as
+ * filled again, so what an upload put there could be deleted with it.
+ */
+export function uploadRefusal(state: State, key: string, path: string): string | undefined {
+  const taken = emptiedOf(findCopy(state, key) ?? {}).find(
+    ({ back, isLinked }) => back.name === path && (isLinked || !back.to_folder),
+  );
+  if (!taken || taken.isLinked) return taken && unfinishedText(taken);
+  const { forward, back } = taken;
+  return `Volume ${forward.id} was renamed to ${back.id}. Upload there, or start its service first.`;
 }
 
 function noteTaken(turn: Turn, copy: Copy, taken: RenameHistory["taken"]): void {
   if ("goal" in copy) putInstance(turn, { ...copy, taken });
   else changeCopy(turn, copy, { type: "NOTE_TAKEN", taken });
   if (!("goal" in copy)) wakeGroup(turn, groupOf(copy));
-}
-
-/** The services that can mount what `rename` puts in place. */
-function servicesAt(state: State, { service, group = "" }: VolumeRename, role: string) {
-  if (service) return rowsOf(state.services, state.services.has(service) ? [service] : []);
-  return siblingsOf(state, { id: keyPathOf(group), role });
-}
-
-function isSamePlace(a: VolumeRename, b: VolumeRename): boolean {
-  return a.name === b.name && a.service === b.service && a.to_folder === b.to_folder;
 }
 
 function attemptsOf(state: State, { source, target }: Rename): readonly StandaloneRow[] {
@@ -404,7 +392,7 @@ function servicesToStop(
   ];
   // A rename back returns their data, unless they lack more.
   const restored = heirs.filter((it) => {
-    const missing = renamesBack(it);
+    const missing = renamesBack(state, it);
     return missing.length > 0 && missing.every((each) => isSamePlace(each, forwardOf(command)));
   });
   const resumed = [...stopped, ...restored].filter((it) => !users.includes(it) || !losesData(it));

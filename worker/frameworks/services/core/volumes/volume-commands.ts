@@ -38,6 +38,7 @@ import { changeCopy, destroyCopy, noteAbsent } from "../volume-store/transitions
 import { attach, instancesWithData, requestVolumes, volumeSizesOf } from "./own.ts";
 import { recordAttached } from "./records.ts";
 import { detachCopy, findCopy, finishRename, ownerOf, sourceRefusal } from "./rename.ts";
+import { noteReplaced } from "./renamed-away.ts";
 import {
   attachedRivalsOf,
   batchOf,
@@ -202,11 +203,7 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
     const killed = pauseWriters(turn, rows, { running, instanceId: replaced[0]?.id });
     return killed.ok ? ok({ volumeKeys: oldKeys, killed: killed.value }) : killed;
   }
-  const [writer] = running;
-  if (writer)
-    return conflict(
-      `Instance ${instanceName(writer)} of '${writer.serviceId}' is running. Stop the service first: rimrock service stop ${writer.serviceId} --wait`,
-    );
+  if (running[0]) return stillRunning(running[0]);
   const inUse = renames && sourceRefusal(state, caller, named);
   if (inUse) return conflict(inUse);
   if (former && !replaced.some(({ id }) => id === former.id)) detachCopy(turn, former);
@@ -218,9 +215,16 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
     changeCopy(turn, row, { type: "BATCH", batch: oldKeys[1] });
   noteAbsent(turn, oldKeys);
   for (const { id } of rows) recordAttached(turn, id);
+  noteReplaced(state, oldKeys, rows);
   finishRename(turn, caller, named, { keepsSource: command.source !== "delete" });
   wakeGroup(turn, groupOf(named));
   return ok({ volumeKeys: rows.map(({ id }) => id) });
+}
+
+function stillRunning(writer: InstanceRow): Reply {
+  return conflict(
+    `Instance ${instanceName(writer)} of '${writer.serviceId}' is running. Stop the service first: rimrock service stop ${writer.serviceId} --wait`,
+  );
 }
 
 /** Returns the instances that it stops. */
