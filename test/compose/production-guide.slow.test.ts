@@ -74,6 +74,8 @@ const substitute = (text: string): string =>
     .replace("https://ACCOUNT.r2.cloudflarestorage.com", "http://10.77.0.1:9000")
     .replace("image: redis:7", "build: /srv/redis")
     .replace("--acme ", `--acme --acme-directory ${ACME} --program caddy `)
+    // The machines already have Node, and cannot download it.
+    .replace(/^curl .*nodejs\.org.*\n/m, "")
     // What the user types at a prompt.
     .replace(/^rimrock secret set/gm, `printf ${KEY} | $&`)
     .replace(/^rimrock hook add/gm, "echo http://127.0.0.1:8099/ | $&");

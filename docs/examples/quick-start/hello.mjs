@@ -2,7 +2,7 @@ import { isTerminal, Scheduler, takeResources } from "rimrock/sdk";
 
 const framework = { name: "hello", user: "" };
 const scheduler = new Scheduler({ master: "http://127.0.0.1:5050", framework });
-const queue = [{ name: "hello", task_id: { value: "1" }, command: { value: "echo hello" } }];
+const queue = [{ name: "hello", task_id: "1", command: { value: "echo hello" } }];
 
 for await (const event of scheduler.subscribe()) {
   if (event.type === "OFFERS") {
@@ -10,7 +10,7 @@ for await (const event of scheduler.subscribe()) {
       const fit = takeResources(offer.resources, { cpus: 0.1, mem: 32 });
       const task = fit.ok && queue.pop();
       if (task) await scheduler.launch(offer, [{ ...task, resources: fit.taken }]);
-      else await scheduler.decline({ offer_ids: [offer.id] });
+      else await scheduler.decline(offer);
     }
   } else if (event.type === "UPDATE") {
     console.log(event.status.state);
