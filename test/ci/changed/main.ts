@@ -96,7 +96,7 @@ async function check(changed: readonly string[], isOutdated: () => boolean): Pro
   const errors = (await checks).join("");
   const left = fast.filter((path) => !finished.has(path));
   if (errors) console.log(errors);
-  if (left.length > 0) console.log(`Not run (add -- --all):${some(left)}`);
+  if (left.length > 0) console.log(`Not run, or interrupted (add -- --all):${some(left)}`);
   if (slow.length > 0) console.log(`Not run (npm run test:slow -- PATH):${some(slow)}`);
   const verdict = hasFailed || errors ? "FAILED" : "PASSED";
   const ran = `${finished.size} of ${fast.length} affected test files`;
