@@ -199,6 +199,32 @@ describe.skipIf(compose.missing)(compose.title("a volume's last image"), () => {
     },
   );
 
+  const file = web("volumes: [data:/data]", "volumes: {data: }");
+  test.for([
+    ["a renamed project", `name: store\n${file}`, "/store/web", false],
+    ["a project that was deleted and renamed", `name: store\n${file}`, "/store/web", true],
+    [
+      "a service that is renamed with its volume",
+      file.replace("web:", "db:").replace(/data(?=:)/g, "rows"),
+      "/shop/db",
+      false,
+    ],
+  ])("goes to %s, which may take the volume over later", async ([_, text, id, isDeleted]) => {
+    const { apply, run, push, write, services } = await open(file);
+    const first = push("web", { Env: ["V=1"] });
+    await apply();
+    const second = push("web", { Env: ["V=2"] });
+    if (isDeleted) await run("service delete /shop");
+    write("compose.yaml", text);
+    expect((await apply("--plan --pull")).err).not.toContain("last used");
+    for (const flags of ["--plan", ""])
+      expect((await apply(flags)).err).toMatch(/last used the data.*--pull/);
+    await apply();
+    expect(digestOf(await services.definition(id))).toBe(first);
+    await apply("--pull");
+    expect(digestOf(await services.definition(id))).toBe(second);
+  });
+
   test("stays at later applies, although another service has a newer one", async () => {
     const services = "services: {cron: {image: web}, db: {image: web, volumes: [data:/data]}}";
     const { apply, run, push, stored } = await open(`${services}\nvolumes: {data: }`);
@@ -212,7 +238,6 @@ describe.skipIf(compose.missing)(compose.title("a volume's last image"), () => {
   });
 
   test("goes to a renamed service, and a registry without it is an error", async () => {
-    const file = web("volumes: [data:/data]", "volumes: {data: }");
     const { apply, run, push, stored, write, registry } = await open(file);
     const first = push("web", { Env: ["V=1"] });
     await apply();

@@ -14,7 +14,7 @@ import { counted, printable, printJson, warn } from "../../toolkit/terminal/prin
 import { change, confirmDeletion, judgePlan } from "../service/changes.ts";
 import { printPlan } from "../service/plan-text.ts";
 import { conclude } from "../service/wait.ts";
-import { earlierProjects } from "./earlier-project.ts";
+import { earlierProjects, withEarlierImages } from "./earlier-project.ts";
 import { gather } from "./gather.ts";
 import { factsOf } from "./images.ts";
 import { ChangedFileError } from "./local-folder.ts";
@@ -75,7 +75,7 @@ async function preview(applying: Applying, plan: Plan): Promise<number> {
   printFileChanges(context, plan.facts);
   return await change(context, values, async (how) => {
     const checked = await check(how);
-    await printTakeovers(applying, plan, checked);
+    await planTakeovers(applying, plan, checked);
     return checked;
   });
 }
@@ -88,7 +88,7 @@ async function carryOut(applying: Applying, draft: Plan): Promise<number> {
   // Without the images, this plan cannot tell whether a deployment in progress is in the way.
   judgePlan(checked.plan, { ...values, force: true });
   printFileChanges(context, draft.facts);
-  const hasEarlier = await printTakeovers(applying, draft, checked);
+  const { pinned, hasEarlier } = await planTakeovers(applying, draft, checked);
   if (!values.yes && canAsk(context)) {
     const left = checked.plan.services
       .flatMap(({ left_data = [] }) => left_data)
@@ -98,7 +98,7 @@ async function carryOut(applying: Applying, draft: Plan): Promise<number> {
       await confirmOrFail(context, "Start with empty volumes, and leave the earlier data behind?");
     await confirmDeletion(context, checked, { ...values, force: true });
   }
-  let plan = fillIn(draft, await publishImages(applying, draft, checked), report);
+  let plan = fillIn(pinned, await publishImages(applying, pinned, checked), report);
   plan = fillIn(plan, await rescueUnkept(context, plan, report), report);
   const mounts = await withoutSeeds(plan.facts, () => restarting(applying, plan));
   if (mounts) plan = fillIn(plan, { mounts }, report);
@@ -193,18 +193,18 @@ async function uploadFiles({ context }: Applying, plan: Plan, checked: Changed):
   }
 }
 
-/** Returns whether another project has data that this one may be meant to have. */
-async function printTakeovers(
-  { context }: Applying,
+/** Prints them. `hasEarlier`: another project has data that this one may be meant to have. */
+async function planTakeovers(
+  { context, values, report }: Applying,
   plan: Plan,
   checked: Changed,
-): Promise<boolean> {
+): Promise<{ readonly pinned: Plan; readonly hasEarlier: boolean }> {
   for (const { id, name } of plan.facts.takeovers)
     warn(
       context,
       printable(`note: this takes over the volume ${id} of a deleted project as ${name}`),
     );
-  const warnings = await earlierProjects(context, plan, (id) => roleOf(checked, id));
+  const { warnings, takeovers } = await earlierProjects(context, plan, (id) => roleOf(checked, id));
   for (const text of warnings)
     warn(
       context,
@@ -213,7 +213,10 @@ async function printTakeovers(
         .map((it) => printable(it))
         .join("\n"),
     );
-  return warnings.length > 0;
+  const left = checked.plan.services.flatMap(({ left_data = [] }) => left_data);
+  const advised = values.pull ? [] : [...takeovers, ...left.flatMap(({ renames }) => renames)];
+  const pinned = await withEarlierImages(context, plan, advised, report);
+  return { pinned, hasEarlier: warnings.length > 0 };
 }
 
 async function takeOver(

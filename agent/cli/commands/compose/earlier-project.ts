@@ -9,10 +9,12 @@ import type { App } from "../../../../worker/protocol/services/app.ts";
 import type { SharedDisk } from "../../../../worker/protocol/services/task-fields.ts";
 import { renameCommand } from "../../../../worker/protocol/services/volume-rename.ts";
 import type { Volume } from "../../../../worker/protocol/services/volumes.ts";
+import { agentPlatforms } from "../../toolkit/build/publish.ts";
 import type { CommandContext } from "../../toolkit/command.ts";
-import { appsOf, sharedVolumesIn } from "./gather.ts";
-import { imageNameOf } from "./images.ts";
-import type { Plan } from "./plan.ts";
+import { appsOf, DEFAULT_PLATFORM, sharedVolumesIn } from "./gather.ts";
+import { chooseImages, imageNameOf } from "./images.ts";
+import type { ProjectReport } from "./model.ts";
+import { fillIn, type Plan } from "./plan.ts";
 
 /** Bounds the requests. With more, they are previews or copies of one project. */
 const PROJECTS_READ = 5;
@@ -28,15 +30,23 @@ interface Empty extends SharedDisk {
   command(volume: Volume, subPath: string | undefined): string;
 }
 
+/** The volume `id` may get the `name` of an empty one. */
+interface Takeover {
+  readonly id: string;
+  readonly name: string;
+  /** Of its service. A volume of an earlier release remembers none. */
+  readonly image?: string | undefined;
+}
+
 /** A warning for each such project, with the commands that take its data over. */
 export async function earlierProjects(
   context: CommandContext,
   plan: Plan,
   roleOf: (id: string) => string | undefined,
-): Promise<readonly string[]> {
+): Promise<{ readonly warnings: readonly string[]; readonly takeovers: readonly Takeover[] }> {
   const { facts, group } = plan;
   const mounts = facts.stored.size + facts.kept.length > 0 ? [] : writableMounts(plan, roleOf);
-  if (mounts.length === 0) return [];
+  if (mounts.length === 0) return { warnings: [], takeovers: [] };
   const all = await sharedVolumesIn(context);
   const volumes = all.filter(({ service }) => service !== group.id);
   // `facts.volumes` also has the detached ones, on which no service starts.
@@ -47,13 +57,16 @@ export async function earlierProjects(
     empty.some(({ id }) => shared_by?.includes(`${service}/${id}`)) ? service : [],
   );
   const warnings: string[] = [];
+  const takeovers: Takeover[] = [];
   for (const other of [...new Set(groups)].slice(0, PROJECTS_READ)) {
     const apps = await appsOf(context, other);
     const common = apps.filter((app) => group.apps.some(({ id }) => app.id === `${other}/${id}`));
     // Unrelated projects often have one service in common, such as `db`.
     if (common.length * 2 < apps.length) continue;
     const own = volumes.filter(({ service }) => service === other);
-    const commands = new Set(empty.flatMap((mount) => commandsFor(mount, common, own)));
+    const found = empty.flatMap((mount) => takeoversFor(mount, common, own));
+    const commands = new Set(found.map(({ command }) => command));
+    takeovers.push(...found);
     const heading =
       `the new project ${group.id} starts with empty volumes, and ${other} has the same services. ` +
       `To update ${other} instead, add 'name: ${other.slice(1)}' to the file. To stop it and take its data over, run:`;
@@ -68,9 +81,46 @@ export async function earlierProjects(
       if (!path.startsWith("./") || basename(path) !== folder || !isAlike) continue;
       const heading = `${folder} starts empty, and ${service} has left ${path}. To take that over, run:`;
       warnings.push(`${heading}\n  ${mount.command(volume, mount.subPath)}`);
+      takeovers.push({ id: volume.name, name: mount.name });
     }
   }
-  return [...new Set(warnings)];
+  return { warnings: [...new Set(warnings)], takeovers };
+}
+
+/**
+ * A takeover may follow the apply, and changes no definition. So a service that starts empty gets
+ * the image that last used the data.
+ */
+export async function withEarlierImages(
+  context: CommandContext,
+  plan: Plan,
+  takeovers: readonly Takeover[],
+  report: ProjectReport,
+): Promise<Plan> {
+  if (takeovers.length === 0) return plan;
+  const { facts, services, group } = plan;
+  const all = await sharedVolumesIn(context);
+  const [platform = DEFAULT_PLATFORM] = await agentPlatforms(context);
+  const lastImagesOf = (name: string): readonly string[] => {
+    const mounts = services.get(name)?.definition.container?.volumes ?? [];
+    const written = mounts.flatMap(({ mode, shared }) => (mode === "RW" && shared?.name) || []);
+    // Its own data has already decided.
+    if (all.some((it) => it.service === group.id && written.includes(it.path))) return [];
+    return takeovers
+      .filter((it) => written.includes(it.name))
+      .flatMap(({ id, image = "" }) => [image, ...(all.find((it) => it.name === id)?.images ?? [])])
+      .filter((it) => it.startsWith(`${facts.project.services[name]?.image}@`));
+  };
+  const names = [...facts.images].flatMap(([name, { reference }]) =>
+    (lastImagesOf(name)[0] ?? reference) === reference ? [] : name,
+  );
+  const search = { ...facts, ...report, context, platform, pulls: false, lastImagesOf };
+  const images = await chooseImages(names, search);
+  const why = "which last used the data that it may take over; for the newest image, add --pull";
+  for (const [name, { reference }] of images)
+    if (reference === lastImagesOf(name)[0])
+      report.warn(`services.${name}.image`, `this runs ${reference}, ${why}`);
+  return fillIn(plan, { images }, report);
 }
 
 function writableMounts(
@@ -96,11 +146,17 @@ function writableMounts(
 }
 
 /** For the volume that the same service has at the same path. */
-function commandsFor(mount: Empty, apps: readonly App[], volumes: readonly Volume[]): string[] {
+function takeoversFor(
+  mount: Empty,
+  apps: readonly App[],
+  volumes: readonly Volume[],
+): (Takeover & { readonly command: string })[] {
   const app = apps.find(({ id }) => basename(id) === mount.id);
   const old = app?.container?.volumes.find((it) => it.containerPath === mount.target)?.shared;
   const volume = volumes.find(({ path }) => path === old?.name);
-  return volume && mount.isLike(imageNameOf(app)) ? [mount.command(volume, old?.subPath)] : [];
+  if (!volume || !mount.isLike(imageNameOf(app))) return [];
+  const [image, command] = [app?.container?.docker?.image, mount.command(volume, old?.subPath)];
+  return [{ id: volume.name, name: mount.name, image, command }];
 }
 
 function untagged(image = ""): string {

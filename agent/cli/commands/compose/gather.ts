@@ -15,7 +15,7 @@ import { planSecrets, secretsOf } from "./secrets.ts";
 import { withFiles } from "./sent-files.ts";
 
 /** Without agents. */
-const DEFAULT_PLATFORM = "linux/amd64";
+export const DEFAULT_PLATFORM = "linux/amd64";
 
 /** With `print`, it assumes an empty cluster. */
 export async function gather(

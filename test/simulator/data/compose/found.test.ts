@@ -33,6 +33,13 @@ test("an edit arrives after its folder was renamed", () =>
     await user.edit("config.json", true);
   }));
 
+test("a renamed project keeps its database's image, although it takes the data over later", () =>
+  expectHealthy(async (user) => {
+    user.publish();
+    user.renamesFirst = false;
+    await user.renameProject("store");
+  }));
+
 test("a project takes its data back to a name that has a detached volume", () =>
   expectHealthy(async (user) => {
     user.renamesFirst = false;
