@@ -5,6 +5,7 @@ import { realms } from "../../worker/api/realms.ts";
 import { Keys, newRootSecret } from "../../worker/auth/keys.ts";
 import { openSecret, sealSecret } from "../../worker/auth/sealing.ts";
 import { signAdminToken } from "../../worker/auth/tokens.ts";
+import { REMOVED_NAMES_KEPT } from "../../worker/core/state/secret-rows.ts";
 import { OLD_VALUES_KEPT, SECRET_BYTES } from "../../worker/protocol/secrets.ts";
 import type { TestDeployment } from "../control-plane/deployment.ts";
 import {
@@ -238,6 +239,25 @@ test("old values are limited, spare those in use, and go with their secret", asy
   expect(await launch({ command: commandWith(reference("db@2")) })).toContain("is older than");
   await site.json("/secrets/db", { method: "DELETE" });
   expect(site.plane().state.tables.secret.rows()).toEqual([]);
+});
+
+test("a removed secret's versions are never used again, however many others follow", async () => {
+  const { site, put } = await secretLab();
+  const set = async (name) => {
+    await put(name, { value: base64("new") });
+    return (await site.json("/secrets")).secrets.find((it) => it.name === name).version;
+  };
+  const remove = (name) => site.json(`/secrets/${name}`, { method: "DELETE" });
+  await remove("db");
+  expect([await set("db"), await set("other")]).toEqual([2, 1]);
+  await remove("db");
+  for (let n = 0; n <= REMOVED_NAMES_KEPT; n++) {
+    await put(`s${n}`, { value: base64("new") });
+    await remove(`s${n}`);
+  }
+  const { removedSecrets } = site.plane().state.tables.cluster.get("cluster");
+  expect(removedSecrets.last).toHaveLength(REMOVED_NAMES_KEPT);
+  expect(await set("db")).toBe(3);
 });
 
 test("only a manager of secrets can compare a value", async () => {

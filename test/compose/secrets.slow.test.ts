@@ -26,6 +26,17 @@ describe.skipIf(compose.missing)(compose.title("a Compose project's secret"), ()
     expect((await apply()).err).toBe("");
   });
 
+  test.for(["apply", "secret set"])("that was removed gets a new version from %s", async (by) => {
+    const { apply, write, run, cluster, folder, launched } = await open(FILE, { key: "leaked" });
+    await apply();
+    expect((await run("secret remove shop/key -y")).code).toBe(0);
+    write("key", "new");
+    if (by !== "apply") await run(`secret set shop/key --from-file ${folder}/key`);
+    for (const flags of ["--plan", ""])
+      expect((await apply(flags)).err).toMatch(/replaces .*secret shop\/key/);
+    expect([launched.length, askedBy(cluster)]).toEqual([2, ["shop/key@2"]]);
+  });
+
   test("has its own version beside external secrets, also one with the project's prefix", async () => {
     const { apply, cluster, write, run, folder } = await open(
       web(

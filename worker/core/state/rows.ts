@@ -41,7 +41,7 @@ import type {
 import type { CommandRow } from "./command-rows.ts";
 import type { HookRow } from "./hook-rows.ts";
 import type { KeptStatuses } from "./kept-statuses.ts";
-import type { SecretRow, SecretUse } from "./secret-rows.ts";
+import type { RemovedSecrets, SecretRow, SecretUse } from "./secret-rows.ts";
 
 /** The cluster itself: one row, made at the first start. */
 export interface ClusterRow extends Row {
@@ -51,6 +51,7 @@ export interface ClusterRow extends Row {
   readonly policy: string;
   /** Absent until an operator sets it, which counts as trusted. */
   readonly isolation?: IsolationSetting;
+  readonly removedSecrets?: RemovedSecrets;
   /** The latest import or restore, each of which replaces `id`. */
   readonly renewal?: {
     readonly atMs: number;

@@ -8,7 +8,7 @@ export interface SecretRow extends Row {
   readonly name: string;
   /** See `auth/sealing.ts`. */
   readonly sealed: string;
-  /** Counts the values that were set, from 1. */
+  /** Counts the values that were set, from 1, and goes on after a removal. */
   readonly version: number;
   /** The first version that gets this value. Lower ones have old values. Default: all get it. */
   readonly firstVersion?: number;
@@ -19,6 +19,16 @@ export interface SecretRow extends Row {
   readonly roles: readonly string[];
   /** So may the tasks that these principals launch. `*` stands for any characters. */
   readonly principals: readonly string[];
+}
+
+export const REMOVED_NAMES_KEPT = 100;
+
+/** Definitions ask for a secret by its version, so no version may stand for two values. */
+export interface RemovedSecrets {
+  /** Oldest first. */
+  readonly last: readonly Pick<SecretRow, "name" | "version">[];
+  /** The highest version of those that `last` has dropped. */
+  readonly floor: number;
 }
 
 export function isOldValue({ name }: Pick<SecretRow, "name">): boolean {

@@ -54,8 +54,12 @@ export async function planSecrets(
   const versions = new Map(await secretVersionsOf(context, secrets));
   for (const [name, value] of secrets) {
     const version = versions.get(name);
-    if (version === undefined) continue;
     const key = `secrets.${name.slice(name.indexOf("/") + 1)}`;
+    const isUsed = [...stored.values()].some((app) => secretVersionsIn(app).has(name));
+    if (version === undefined) {
+      if (isUsed) warn(key, `this replaces the removed secret ${name}, and restarts its services`);
+      continue;
+    }
     const compared = await context.operator.secrets.compare({ name, value }).catch((error) => {
       if (!SchedulerError.is(error) || error.status !== 400) throw error;
       warn(
@@ -63,7 +67,6 @@ export async function planSecrets(
         `this may replace the secret ${name} for good; upgrade the control plane to keep old values`,
       );
     });
-    const isUsed = [...stored.values()].some((app) => secretVersionsIn(app).has(name));
     const undo = isUsed
       ? "'rimrock service rollback' brings the old value back"
       : "no service has a version with the old value to roll back to";

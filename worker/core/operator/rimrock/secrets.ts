@@ -12,10 +12,12 @@ import {
 } from "../../../protocol/secrets.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import { quoted } from "../../../protocol/wire/decode-error.ts";
+import { defined } from "../../../std/assert.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
 import {
   isOldValue,
   oldValuesOf,
+  REMOVED_NAMES_KEPT,
   type SecretRow,
   sealedName,
   sealedTables,
@@ -51,7 +53,7 @@ function changedRows(
   if (!SECRET_NAME.test(name)) return err({ code: "SECRET_INVALID", problem: SECRET_NAME_RULE });
   const old = state.tables.secret.get(name);
   const update = {
-    version: (old?.version ?? 0) + 1,
+    version: (old?.version ?? removedVersion(state, name)) + 1,
     ...(old && asked.keep_old && { firstVersion: old.version + 1 }),
     updatedMs: nowMs,
     ...(principal.value && { updatedBy: principal.value }),
@@ -123,7 +125,22 @@ export function removeSecret(turn: Turn, { remove_secret: asked }: rimrock.Call)
   else
     carryOut(turn, ok([row, ...oldValuesOf(secret.rows(), row.name)]), (rows) => {
       for (const { name } of rows) secret.delete(name);
+      noteRemoval(turn.state, row);
     });
+}
+
+function noteRemoval({ tables }: MasterState, { name, version }: SecretRow): void {
+  const row = defined(tables.cluster.get("cluster"), "the cluster has its row");
+  const { last: before = [], floor = 0 } = row.removedSecrets ?? {};
+  const last = [...before.filter((it) => it.name !== name), { name, version }];
+  const dropped = last.length > REMOVED_NAMES_KEPT ? last.shift() : undefined;
+  const removedSecrets = { last, floor: Math.max(floor, dropped?.version ?? 0) };
+  tables.cluster.put({ ...row, removedSecrets });
+}
+
+function removedVersion({ tables }: MasterState, name: string): number {
+  const { last = [], floor = 0 } = tables.cluster.get("cluster")?.removedSecrets ?? {};
+  return last.find((it) => it.name === name)?.version ?? floor;
 }
 
 /** Skips a secret that was set or removed since the edge read it. */
