@@ -41,6 +41,7 @@ export function registerRequest(state: AgentState): link.RegisterRequest {
     runs_launcher: true,
     sends_signals: true,
     runs_projects: true,
+    seeds_once: true,
     ...(facts.enforcesStrictIsolation && { enforces_strict_isolation: true }),
     ...(facts.limits && { limits: facts.limits }),
     ...(resources === undefined ? {} : { resources }),

@@ -209,6 +209,26 @@ describe.skipIf(compose.missing)(compose.title("a Compose project's relative pat
     expect(mountsOf((await printed()).web)).toEqual(["/data data:data RW"]);
   });
 
+  test.for([[["seeding"]], [[]]])("get warnings if their agent lacks %j", async ([lacks]) => {
+    const agents = [machine("a", 8, { lacks })];
+    const project = await open(web("volumes: [./data:/data]"), { "data/app.ini": "1" }, agents);
+    const { apply, run, write, stored, services, cluster } = project;
+    const warningOf = ({ out }) => /Agent a .*/.exec(out)?.[0];
+    const expected = (text) => (lacks.length > 0 ? expect.stringMatching(text) : undefined);
+    expect(warningOf(await apply())).toBeUndefined();
+    const app = await stored("web");
+    const older = { entries: [{ path: "", content: "folder", mode: 0o755 }], omitted: [] };
+    const uri = app.fetch[0].uri.replace(/,.*/, `,${btoa(`${JSON.stringify(older)}\0`)}`);
+    await services.deploy({ ...app, fetch: [{ ...app.fetch[0], uri }] });
+    await cluster.advance(30_000);
+    write("data/app.ini", "2");
+    for (const flags of ["--plan", ""])
+      expect(warningOf(await apply(flags))).toEqual(expected(/seed \/data again.*agent upgrade a/));
+    expect(warningOf(await run("service rollback /shop/web --plan"))).toEqual(
+      expected(/replace or remove data in \/data.*agent upgrade a/),
+    );
+  });
+
   test("are rejected on agents that would ignore a part of the mount", async () => {
     const old = machine("a", 8, { lacks: ["projects"] });
     const { apply } = await open(web("volumes: [./data:/data]"), {}, [old]);

@@ -36,6 +36,7 @@ export const AGENT_FEATURES = [
   "oci_runtime",
   "ipc_namespaces",
   "projects",
+  "seeding",
 ] as const;
 
 export type AgentFeature = (typeof AGENT_FEATURES)[number];
@@ -58,6 +59,7 @@ export const FEATURE_NAMES: { readonly [F in AgentFeature]: string } = {
   oci_runtime: "an OCI runtime (crun)",
   ipc_namespaces: "IPC namespaces",
   projects: "project folders and separate networks",
+  seeding: "seeding project folders only once",
 };
 
 /**
@@ -104,6 +106,7 @@ const PHRASES: { readonly [A in AgentFeature | "any_image" | "any_runtime"]: str
   ipc_namespaces: "unable to set IPC sysctls (add namespaces/ipc to --isolation)",
   projects:
     "too old to mount project folders and image volumes, or to separate networks (see rimrock agent upgrade)",
+  seeding: "too old to seed project folders only once (see rimrock agent upgrade)",
 };
 
 const ABSOLUTE_URI = /^(?:\/|data:|[a-z][a-z0-9+.-]*:\/\/)/i;

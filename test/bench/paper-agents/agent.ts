@@ -63,6 +63,7 @@ export class PaperAgent {
         runs_launcher: true,
         sends_signals: true,
         runs_projects: true,
+        seeds_once: true,
         last_command: this.#acknowledged,
         resources: this.#resources,
         ...this.#tasks.inventory(),

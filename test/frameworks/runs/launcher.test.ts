@@ -11,6 +11,7 @@ test("a gang with a launcher avoids agents that are too old for it, and says why
     "launcher",
     "signals",
     "projects",
+    "seeding",
     "oci_runtime",
   ]);
   const { api, cluster } = await startRuns({ agents: [{ lacks: ["launcher"] }] });

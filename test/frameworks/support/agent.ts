@@ -151,6 +151,7 @@ export class TestAgent {
       runs_launcher: true,
       sends_signals: true,
       runs_projects: !this.limits?.lacks_projects,
+      seeds_once: !this.limits?.lacks_seeding,
       limits: this.limits,
       enforces_strict_isolation: !this.limits?.lacks_strict_isolation,
       last_command: this.#acknowledged,

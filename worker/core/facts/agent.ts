@@ -110,6 +110,7 @@ export function lacksOf({
   runsLauncher,
   sendsSignals,
   runsProjects,
+  seedsOnce,
   platform,
   hasOciRuntime,
   lacks = [],
@@ -120,6 +121,7 @@ export function lacksOf({
   | "runsLauncher"
   | "sendsSignals"
   | "runsProjects"
+  | "seedsOnce"
   | "mountsSharedVolumes"
   | "platform"
   | "hasOciRuntime"
@@ -134,6 +136,7 @@ export function lacksOf({
     ...(runsLauncher ? [] : (["launcher"] as const)),
     ...(sendsSignals ? [] : (["signals"] as const)),
     ...(runsProjects ? [] : (["projects"] as const)),
+    ...(seedsOnce ? [] : (["seeding"] as const)),
     // A runtime is of no use to an agent that runs no images itself.
     ...(hasOciRuntime || lacks.includes("images") ? [] : (["oci_runtime"] as const)),
   ];

@@ -24,6 +24,7 @@ export interface RegisterRequest {
   readonly runs_launcher?: boolean;
   readonly sends_signals?: boolean;
   readonly runs_projects?: boolean;
+  readonly seeds_once?: boolean;
   readonly enforces_strict_isolation?: boolean;
   readonly limits?: checks.AgentLimits;
   readonly platform?: string;

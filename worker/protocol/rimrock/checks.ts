@@ -147,6 +147,7 @@ export interface AgentLimits {
   readonly lacks_oci_runtime?: boolean;
   readonly lacks_ipc_namespaces?: boolean;
   readonly lacks_projects?: boolean;
+  readonly lacks_seeding?: boolean;
   readonly allowed_capabilities?: string;
   readonly networks?: readonly AgentNetwork[];
 }

@@ -10,6 +10,7 @@ import {
   portsOf,
   type RunSpec,
   scalarsOf,
+  sharedVolumesOf,
   withInstances,
 } from "../../../protocol/services/run-spec.ts";
 import { mayUse, topRole } from "../../../resources/roles.ts";
@@ -30,6 +31,7 @@ import { leastInstancesOf } from "../model/pool.ts";
 import { isInProject } from "../model/project.ts";
 import { noRoomToGrow } from "./growth.ts";
 import { runtimeWarnings } from "./runtimes.ts";
+import { seedingWarnings } from "./seeding.ts";
 
 /** Agents looked at plus instances placed, in one request. */
 const STEPS_MAX = 25_000;
@@ -86,7 +88,7 @@ async function checkAgents(visit: Visit<ServicesKinds>, wishes: readonly Wish[])
       const check = await FitCheck.read(visit, agents, { wantsDetails });
       const fit = checkInOrder(visit, check, wishes);
       // An instance with volumes can only use its own agent, which may not be among the first.
-      const isPinned = wishes.some(({ spec, restarts }) => restarts && isResident(spec));
+      const isPinned = wishes.some(({ spec, restarts }) => restarts && needsOwnAgent(spec));
       const isSettled = fit.misfits.size === 0 && !(isPinned && check.isPartial);
       if (check.survey.isComplete || isSettled) return fit;
     }
@@ -95,6 +97,10 @@ async function checkAgents(visit: Visit<ServicesKinds>, wishes: readonly Wish[])
     reason = error.message;
   }
   return { misfits: new Map(), unchecked: `Cluster capacity was not checked: ${reason}` };
+}
+
+function needsOwnAgent(spec: RunSpec): boolean {
+  return isResident(spec) || sharedVolumesOf(spec).some(({ archive }) => archive);
 }
 
 /** The services of one change compete for what is free, in the order given. */
@@ -117,7 +123,8 @@ function checkInOrder(visit: Visit<ServicesKinds>, check: FitCheck, wishes: read
     steps += check.survey.machines.length + instancesOf(spec);
     const author = nextAuthor(visit.caller, state.services.get(spec.id)?.author);
     const needs = needsFor(author, checkedNeeds(check, spec));
-    warnings.set(spec.id, runtimeWarnings(check, spec, needs));
+    const ofSeeding = seedingWarnings(state, check, spec);
+    warnings.set(spec.id, [...runtimeWarnings(check, spec, needs), ...ofSeeding]);
     const never =
       check.overQuota(needs, instancesOf(spec)) ??
       overCapacity(check, needs, spec) ??
