@@ -63,7 +63,7 @@ export async function addAgent(site: TestDeployment, more = {}) {
       runs_launcher: true,
       sends_signals: true,
       runs_projects: true,
-      seeds_once: true,
+      features: ["seeds_once"],
       ...more,
     }),
   ).toBe("ok");

@@ -63,7 +63,7 @@ export class PaperAgent {
         runs_launcher: true,
         sends_signals: true,
         runs_projects: true,
-        seeds_once: true,
+        features: ["seeds_once"],
         last_command: this.#acknowledged,
         resources: this.#resources,
         ...this.#tasks.inventory(),

@@ -151,7 +151,7 @@ export class TestAgent {
       runs_launcher: true,
       sends_signals: true,
       runs_projects: !this.limits?.lacks_projects,
-      seeds_once: !this.limits?.lacks_seeding,
+      features: this.limits?.lacks_seeding ? [] : ["seeds_once"],
       limits: this.limits,
       enforces_strict_isolation: !this.limits?.lacks_strict_isolation,
       last_command: this.#acknowledged,

@@ -212,7 +212,7 @@ function agentFacts(request: link.RegisterRequest, total: Resources): AgentFacts
     runsLauncher: request.runs_launcher,
     sendsSignals: request.sends_signals,
     runsProjects: request.runs_projects,
-    seedsOnce: request.seeds_once,
+    features: request.features?.filter((name) => name.length <= 64).slice(0, 32),
     enforcesStrictIsolation: request.enforces_strict_isolation,
     platform: request.platform?.slice(0, 64),
     lacks:

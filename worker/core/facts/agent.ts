@@ -4,6 +4,7 @@
  */
 
 import type { AgentFeature } from "../../protocol/abilities.ts";
+import { SEEDS_ONCE_FEATURE } from "../../protocol/link/features.ts";
 import { LOST_CONNECTION } from "../../protocol/records/agent-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
@@ -110,7 +111,7 @@ export function lacksOf({
   runsLauncher,
   sendsSignals,
   runsProjects,
-  seedsOnce,
+  features,
   platform,
   hasOciRuntime,
   lacks = [],
@@ -121,7 +122,7 @@ export function lacksOf({
   | "runsLauncher"
   | "sendsSignals"
   | "runsProjects"
-  | "seedsOnce"
+  | "features"
   | "mountsSharedVolumes"
   | "platform"
   | "hasOciRuntime"
@@ -136,7 +137,7 @@ export function lacksOf({
     ...(runsLauncher ? [] : (["launcher"] as const)),
     ...(sendsSignals ? [] : (["signals"] as const)),
     ...(runsProjects ? [] : (["projects"] as const)),
-    ...(seedsOnce ? [] : (["seeding"] as const)),
+    ...(features?.includes(SEEDS_ONCE_FEATURE) ? [] : (["seeding"] as const)),
     // A runtime is of no use to an agent that runs no images itself.
     ...(hasOciRuntime || lacks.includes("images") ? [] : (["oci_runtime"] as const)),
   ];

@@ -43,7 +43,7 @@ function leanAgent(row: AgentRow, { shared, index }: MasterState, before?: Agent
     runsLauncher: row.runsLauncher,
     sendsSignals: row.sendsSignals,
     runsProjects: row.runsProjects,
-    seedsOnce: row.seedsOnce,
+    features: row.features && shared.json(row.features),
     enforcesStrictIsolation: row.enforcesStrictIsolation,
     lacks: row.lacks && shared.json(row.lacks),
     hasOciRuntime: row.hasOciRuntime,

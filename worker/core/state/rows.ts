@@ -152,7 +152,7 @@ export interface AgentRow extends Row {
   readonly runsLauncher?: boolean | undefined;
   readonly sendsSignals?: boolean | undefined;
   readonly runsProjects?: boolean | undefined;
-  readonly seedsOnce?: boolean | undefined;
+  readonly features?: readonly string[] | undefined;
   /** Such as "linux/amd64". An agent that reports it can download blobs. */
   readonly platform?: string | undefined;
   readonly enforcesStrictIsolation?: boolean | undefined;

@@ -24,7 +24,7 @@ export interface RegisterRequest {
   readonly runs_launcher?: boolean;
   readonly sends_signals?: boolean;
   readonly runs_projects?: boolean;
-  readonly seeds_once?: boolean;
+  readonly features?: readonly string[];
   readonly enforces_strict_isolation?: boolean;
   readonly limits?: checks.AgentLimits;
   readonly platform?: string;
@@ -106,6 +106,7 @@ export interface Command {
   readonly launch?: CommandLaunch;
   readonly traceparent?: string;
   readonly watch_usage_ms?: number;
+  readonly estimate_spare_ms?: number;
 }
 
 /** `rimrock.link.Command.Type` */
@@ -370,6 +371,13 @@ export interface ReportRequest {
   readonly executor_exits?: readonly ExecutorExit[];
   readonly standing?: Standing;
   readonly usage?: UsageReport;
+  readonly spare?: SpareEstimate;
+}
+
+/** `rimrock.link.SpareEstimate` */
+export interface SpareEstimate {
+  readonly number: number;
+  readonly cpus: number;
 }
 
 /** `rimrock.link.Standing` */
