@@ -40,6 +40,7 @@ function* agentFacts({ agents }: Engine): Generator<string> {
   for (const slot of agents.slots()) {
     const { id } = agents.rowAt(slot);
     yield `${id} has mode ${mode[slot]} and mismatches ${mismatches[slot]}`;
+    yield `${id} has ${agents.spare[slot]} spare CPUs`;
     if (ranges[slot] !== NO_RANGES) yield `${id} has free ranges`;
     for (const [kind, n] of free.entries(slot)) yield `${id} has ${n} ${kinds.nameOf(kind)} free`;
   }

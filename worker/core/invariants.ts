@@ -3,7 +3,7 @@
  * simulator check them after every step.
  *
  * 1. Resources held on an agent fit its total, unless it was over-committed from outside and has no
- *    offers. No port or set item is held twice.
+ *    offers. No port or set item is held twice. Spare CPUs are offered only within the estimate.
  * 2. Every offer names a connected framework subscribed to its role, and an agent in service. Every
  *    inverse offer is the only one for a connected framework and a connected agent whose machine is
  *    scheduled for maintenance.
@@ -29,6 +29,7 @@ import { meteredIn, quantityOf } from "../resources/quantities.ts";
 import type { Resource, Resources } from "../resources/resource.ts";
 import { topRole } from "../resources/roles.ts";
 import { covers } from "../resources/shared.ts";
+import { drawnFrom, hasSpare } from "../resources/spare.ts";
 import { checkClaims } from "./claim/invariants.ts";
 import { isInService } from "./facts/agent.ts";
 import { consumptionOf } from "./facts/role.ts";
@@ -62,7 +63,7 @@ export function checkInvariants(state: MasterState): readonly Violation[] {
 export function overcommitted(state: MasterState): ReadonlySet<string> {
   const ids = new Set<string>();
   for (const agent of state.tables.agent.values()) {
-    if (!covers(agent.total, state.allocation.held(agent.id))) ids.add(agent.id);
+    if (state.allocation.free(agent) === undefined) ids.add(agent.id);
   }
   return ids;
 }
@@ -81,11 +82,14 @@ function* checkHolds(state: MasterState): Generator<Violation> {
     if (!equals(sum, state.allocation.held(agent.id))) {
       yield { invariant: 7, fact: `what is held of ${agent.id} is not what is noted` };
     }
-    if (!covers(agent.total, sum) && offers.length + claimed.length > 0) {
+    const fits = covers(agent.total, drawnFrom(agent.total, sum));
+    if (state.allocation.spareLeft(agent.id) < 0 && offers.some((it) => hasSpare(it.resources)))
+      yield { invariant: 1, fact: `${agent.id} is offered with more spare CPUs than it has` };
+    if (!fits && offers.length + claimed.length > 0) {
       yield { invariant: 1, fact: `over-committed ${agent.id} has outstanding offers or holds` };
     }
     const twice = heldTwice(holds);
-    if (twice !== undefined && covers(agent.total, sum)) {
+    if (twice !== undefined && fits) {
       yield { invariant: 1, fact: `${twice} of ${agent.id} is held twice` };
     }
   }

@@ -108,6 +108,8 @@ function createTables(record: Recorder, state: () => MasterState): Tables {
     subscriber: table("subscriber"),
     relay: table("relay"),
     relayWatch: table("relayWatch"),
+    spare: table("spare"),
+    spareLease: table("spareLease"),
   };
 }
 

@@ -18,6 +18,7 @@ import { registerAgent } from "./agent/register.ts";
 import { forgetAgent } from "./agent/remove.ts";
 import { introduceAgents, relayBatch, relaySilent, watchAllRelays } from "./agent/reports.ts";
 import { endMoves, settleDrains } from "./agent/service.ts";
+import { settleSpare, spareLeaseDue } from "./agent/spare.ts";
 import { reportUndeliveredEnds } from "./agent/unreachable.ts";
 import { watchAgent } from "./agent/watch.ts";
 import { allocate, prepareAllocation } from "./allocator/allocate.ts";
@@ -87,6 +88,7 @@ export function step(state: MasterState, stamped: StampedInput, probe?: Probe): 
   state.filters.expire(turn.nowMs);
   handleDueRows(turn);
   settleDrains(turn);
+  settleSpare(turn);
   settleBackoffs(turn);
   liftBrakesOfEndedTasks(turn);
   sendBacklogs(turn);
@@ -231,6 +233,7 @@ const whenDue: { readonly [T in TableName]?: (turn: Turn, row: Rows[T]) => void 
   operation: resendStatus,
   inverseAnswer: inverseFilterEnded,
   relayWatch: relaySilent,
+  spareLease: spareLeaseDue,
   credential: ({ state }, row) => state.tables.credential.put({ ...row, isExpiring: true }),
   hook: hookDue,
 };

@@ -11,7 +11,7 @@ export const SPARE_LEASE_MS = 600_000;
 /** How often the master asks again. One request may get lost before a lease ends. */
 export const SPARE_RENEW_MS = 240_000;
 
-/** In thousandths of a CPU. Estimates are rounded down to a multiple, so that they change rarely. */
+/** In thousandths of a CPU. Estimates are rounded down to a multiple, so they change rarely. */
 export const SPARE_STEP = 250;
 
 /** The `rimrock_preempted_by` of a task that starved because the owners used their CPUs. */

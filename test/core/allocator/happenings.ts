@@ -24,6 +24,7 @@ const draws: readonly (readonly [number, Draw])[] = [
   [8, accept],
   [8, decline],
   [5, endTask],
+  [5, estimateSpare],
   [2, reviveOrSuppress],
   [2, setQuota],
   [1, setWeight],
@@ -119,6 +120,7 @@ function register(history: History, random: Prng): Decision | undefined {
       ip: "10.0.0.1",
       version: "1.12.0",
       capabilities,
+      features: ["spare_cpus"],
       tasks: [],
     },
   });
@@ -210,12 +212,17 @@ function taskOf(offer: OfferRow, random: Prng): mesos.TaskInfo {
     ...scalar(kind, Math.max(least, (quantityOf(has, kind) * (1 + random.below(4))) / 4_000)),
     allocation_info,
   });
+  const spare = quantityOf(quantitiesOf(offer.resources.filter((r) => r.revocable)), "cpus");
+  const cpus =
+    spare > 0 && random.below(2) === 0
+      ? { ...scalar("cpus", spare / (1 + random.below(2)) / 1_000), revocable: {}, allocation_info }
+      : part("cpus", 0.01);
   const id = `t${random.below(1e9)}`;
   return {
     name: id,
     task_id: { value: id },
     agent_id: { value: offer.agentId },
-    resources: [part("cpus", 0.01), part("mem", 32)],
+    resources: [cpus, part("mem", 32)],
     command: { value: "true" },
   };
 }
@@ -257,6 +264,20 @@ function reportOfEnd({ tables }: MasterState, task: TaskRow, random: Prng): Inpu
   };
   const relayId = agent?.relayId ?? ("" as never);
   return { type: "RELAY_BATCH", relayId, messages: [{ type: "REPORT", report }] };
+}
+
+/** An agent's spare CPUs rise, fall or vanish. */
+function estimateSpare(history: History, random: Prng): Decision | undefined {
+  const agent = some(history.state.tables.agent.values(), random);
+  if (agent === undefined) return undefined;
+  const report = {
+    agent_id: { value: agent.id },
+    session_id: agent.sessionId,
+    report_number: 1,
+    spare: { number: 1, cpus: random.below(8) / 2 },
+  };
+  const { relayId } = agent;
+  return history.apply({ type: "RELAY_BATCH", relayId, messages: [{ type: "REPORT", report }] });
 }
 
 function reviveOrSuppress(history: History, random: Prng): Decision | undefined {

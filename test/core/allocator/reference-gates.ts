@@ -34,18 +34,23 @@ export function withoutUnknown({ capabilities }: FrameworkRow, resources: Resour
   return resources.filter(isUnderstood);
 }
 
-/** Something, and at least one of the sets that the framework (or else Mesos) takes as enough. */
+/**
+ * Something, and at least one of the sets that the framework (or else Mesos) takes as enough.
+ * Spare CPUs count only toward the framework's own sets.
+ */
 export function isEnough(
   { offerMinimums = [] }: FrameworkRow,
   role: string,
   resources: Resources,
+  spare: Resources = [],
 ): boolean {
   if (resources.length === 0) return false;
   const own = offerMinimums.find((minimum) => minimum.role === role);
   const sets = own?.anyOf ?? [{ cpus: 10 }, { mem: 32_000 }];
   if (sets.length === 0) return true;
+  const counted = own === undefined ? resources : [...resources, ...spare];
   return sets.some((set) =>
-    Object.entries(set).every(([name, least]) => amountOf(resources, name) >= least),
+    Object.entries(set).every(([name, least]) => amountOf(counted, name) >= least),
   );
 }
 

@@ -7,8 +7,10 @@
  * resources and the verdict on offer constraints, which have tests of their own, and nothing of the
  * allocator.
  */
+
 import { admits, constraintsOf } from "../../../worker/core/facts/offer-constraints.ts";
 import type * as rows from "../../../worker/core/state/rows.ts";
+import type { SpareRow } from "../../../worker/core/state/spare-rows.ts";
 import type { MasterState } from "../../../worker/core/state/state.ts";
 import { add, contains, resourcesFor, subtract } from "../../../worker/resources/algebra.ts";
 import type { Resources } from "../../../worker/resources/resource.ts";
@@ -45,6 +47,8 @@ export interface Snapshot {
   readonly refusals: readonly Refused[];
   /** Tasks, executors and offers that hold something of an agent. */
   readonly holds: readonly Given[];
+  /** The agents' estimates of spare CPUs. */
+  readonly estimates: readonly SpareRow[];
 }
 
 export function snapshotOf(state: MasterState): Snapshot {
@@ -60,6 +64,7 @@ export function snapshotOf(state: MasterState): Snapshot {
     frameworks: [...tables.framework.values()],
     roles: [...tables.role.values()],
     refusals: filtersIn(state),
+    estimates: [...tables.spare.values()],
     holds: [
       ...[...tables.task.values()].filter(isThere),
       ...tables.executor.values(),
@@ -121,9 +126,11 @@ export function allocateByHand(
         const constraints = constraintsOf(framework);
         if (constraints !== undefined && !admits(constraints, role, agent)) continue;
         const wanted = withoutUnknown(framework, resourcesFor(free, role));
-        if (!isEnough(framework, role, wanted)) continue;
-        const resources = cutToQuota(books(), role, wanted, stage);
-        if (!isEnough(framework, role, resources)) continue;
+        const spare = withoutUnknown(framework, spareOf(books(), agent));
+        if (!isEnough(framework, role, wanted, spare)) continue;
+        const cut = cutToQuota(books(), role, wanted, stage);
+        if (!isEnough(framework, role, cut, spare)) continue;
+        const resources = add(cut, spare);
         const isRefused = ({ blocksAll, resources: refused, ...filter }: Refused): boolean =>
           filter.frameworkId === framework.id &&
           filter.agentId === agentId &&
@@ -135,7 +142,7 @@ export function allocateByHand(
         if (count >= snapshot.offersMost) continue;
         given.push({ frameworkId: framework.id, role, agentId, resources });
         turns.took(role, framework.id);
-        free = subtract(free, resources);
+        free = subtract(free, cut);
       }
     }
   }
@@ -151,11 +158,24 @@ function freeOf(
   { id, total }: rows.AgentRow,
   given: readonly Given[],
 ): Resources {
+  const declares = total.some(({ revocable }) => revocable);
   const held = holds
     .filter(({ agentId }) => agentId === id)
-    .reduce<Resources>((sum, { resources }) => add(sum, resources), []);
+    .reduce<Resources>((sum, { resources }) => add(sum, resources), [])
+    .filter(({ revocable }) => declares || !revocable);
   if (!covers(total, held)) return [];
   const ofAgent = given.filter(({ agentId }) => agentId === id);
   const volumes = pooled(ofAgent.map(({ resources }) => shared(resources)));
   return subtract(leftOf(total, held), volumes);
+}
+
+/** The part of the agent's estimate that nobody has. */
+function spareOf({ holds, estimates }: Books, { id }: rows.AgentRow): Resources {
+  let thousandths = estimates.find(({ agentId }) => agentId === id)?.thousandths ?? 0;
+  for (const { agentId, resources } of holds) {
+    for (const it of agentId === id ? resources : [])
+      if (it.revocable && it.kind === "SCALAR") thousandths -= it.thousandths;
+  }
+  if (thousandths <= 0) return [];
+  return [{ name: "cpus", reservations: [], revocable: true, kind: "SCALAR", thousandths }];
 }

@@ -2,7 +2,9 @@
  * The allocator gives the offers that the reference gives, whatever has happened before; under the
  * policy `random`, offers that the reference can give in some order of the clients.
  */
+
 import { expect, test } from "vitest";
+import { hasSpare } from "../../../worker/resources/spare.ts";
 import { prng } from "../../../worker/std/prng.ts";
 import { auditAllocation } from "../../support/audit-allocation.ts";
 import { demandsCoverage, seeds } from "../../support/search.ts";
@@ -17,6 +19,7 @@ test.each(searches)(
   { timeout: 3_600_000 },
   (_, policy, happen) => {
     let offers = 0;
+    let withSpare = 0;
     for (const seed of HISTORIES) {
       const random = prng(seed);
       const history = new History(seed, policy);
@@ -29,12 +32,15 @@ test.each(searches)(
         if (!isSame(made, expected)) expect(made, where).toEqual(expected);
         expect(missed, `left lying: ${where}`).toEqual([]);
         offers += made.length;
+        const { spare } = history.state.tables;
+        withSpare += made.filter((it) => spare.has(it.agentId) && hasSpare(it.resources)).length;
         // What is kept is what would be made of the rows; as dear as a start, so not every time.
         if (step % 7 === 0) expect(auditAllocation(history.state), where).toEqual([]);
       }
     }
     // A history in which nothing is ever offered would prove nothing.
     if (demandsCoverage) expect(offers).toBeGreaterThan(5 * HISTORIES.length);
+    if (demandsCoverage) expect(withSpare).toBeGreaterThan(HISTORIES.length / 4);
   },
 );
 

@@ -16,6 +16,7 @@ import { reply, sendCommands, type Turn } from "../state/turn.ts";
 import { updatesReported } from "../task/update.ts";
 import { executorExited, messageFromExecutor } from "./executors.ts";
 import { linkChanged, standingReported } from "./service.ts";
+import { spareReported } from "./spare.ts";
 import { dropUndelivered } from "./undelivered.ts";
 import { agentSilent } from "./unreachable.ts";
 
@@ -100,8 +101,9 @@ function agentMessage(turn: Turn, message: AgentMessage): RelayReply | undefined
       for (const sent of executor_messages) messageFromExecutor(turn, agent, sent);
       // After the updates: an executor outlives its tasks.
       for (const exit of message.report.executor_exits ?? []) executorExited(turn, agent, exit);
-      const { standing } = message.report;
+      const { standing, spare } = message.report;
       if (standing !== undefined) standingReported(turn, agent, standing);
+      if (spare !== undefined) spareReported(turn, agent, spare);
       return undefined;
     }
     default:

@@ -2,12 +2,14 @@
  * Gives each agent a small number, its slot, and keeps its free resources in arrays by slot.
  * A change only marks the agent, because a launch changes it twice. Call `settle` before reading.
  */
+
 import type { AgentId } from "../../protocol/ids.ts";
 import { isEmpty, NO_RESOURCES } from "../../resources/algebra.ts";
 import { isIndivisible } from "../../resources/compare.ts";
 import { isMetered } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { covers, leftOf } from "../../resources/shared.ts";
+import { drawnFrom, hasSpare, spareIn } from "../../resources/spare.ts";
 import { defined } from "../../std/assert.ts";
 import { isInService } from "../facts/agent.ts";
 import type { AgentRow } from "../state/rows.ts";
@@ -31,6 +33,9 @@ export class AgentTable {
   mismatches = new Uint8Array(16);
   /** An id for the free ranges and sets: equal ids mean equal contents. */
   ranges = new Int32Array(16);
+  /** The spare CPUs that nothing holds, in thousandths. */
+  spare = new Float64Array(16);
+  #estimates = new Float64Array(16);
   readonly #master: MasterDomain;
   readonly #numbers = new Slots();
   #slots = new Map<AgentId, number>();
@@ -86,6 +91,17 @@ export class AgentTable {
       this.#setStale(slot, 1);
     } else if (isEmpty(held)) this.#heldWithoutSlot.delete(id);
     else this.#heldWithoutSlot.set(id, held);
+  }
+
+  setEstimate(slot: number, thousandths: number): void {
+    this.#estimates[slot] = thousandths;
+    this.#setStale(slot, 1);
+  }
+
+  /** The estimate less what is held of it: negative after it has fallen. */
+  spareLeft(slot: number): number {
+    if (hasSpare(this.rowAt(slot).total)) return 0;
+    return (this.#estimates[slot] ?? 0) - spareIn(this.#held[slot] ?? NO_RESOURCES);
   }
 
   /** In creation order, even after what-if has removed and restored an agent. */
@@ -158,6 +174,8 @@ export class AgentTable {
     this.mode = withRoom(this.mode, slot + 1);
     this.mismatches = withRoom(this.mismatches, slot + 1);
     this.ranges = withRoom(this.ranges, slot + 1);
+    this.spare = withRoom(this.spare, slot + 1);
+    this.#estimates = withRoom(this.#estimates, slot + 1);
     this.#isPlain = withRoom(this.#isPlain, slot + 1);
     this.#allRanges = withRoom(this.#allRanges, slot + 1);
     this.#isStale = withRoom(this.#isStale, slot + 1);
@@ -179,14 +197,16 @@ export class AgentTable {
     for (const [kind] of this.free.entries(slot)) this.#setFree(slot, kind, 0);
     this.mode[slot] = Mode.NONE;
     this.ranges[slot] = NO_RANGES;
+    this.spare[slot] = 0;
   }
 
   #refresh(slot: number): void {
     const row = this.rowAt(slot);
     if (!isInService(row)) return;
     const { total } = row;
-    const held = this.#held[slot] ?? NO_RESOURCES;
-    if (this.#isPlain[slot] && (held.length === 0 || held === total)) {
+    const held = drawnFrom(total, this.#held[slot] ?? NO_RESOURCES);
+    this.spare[slot] = this.#estimates[slot] ? Math.max(0, this.spareLeft(slot)) : 0;
+    if (this.#isPlain[slot] && (held.length === 0 || hasSameEntries(held, total))) {
       this.#setWhole(slot, total, held.length === 0 ? "FREE" : "HELD");
       return;
     }
@@ -244,6 +264,11 @@ export class AgentTable {
     this.#rangeIds.set(text, ++this.#lastRangeId);
     return this.#lastRangeId;
   }
+}
+
+/** Compares by identity: the entries of rows are interned. */
+function hasSameEntries(a: Resources, b: Resources): boolean {
+  return a === b || (a.length === b.length && a.every((entry, at) => entry === b[at]));
 }
 
 /** Whether any role may use all of it, and each scalar is one divisible amount with a column. */

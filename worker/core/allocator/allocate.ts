@@ -5,6 +5,7 @@
  * rules allow. The engine does the same faster where it can, and calls back here where it cannot.
  * When the turn's budget runs out, the next turn continues at once (`nextDueMs`).
  */
+
 import type { FrameworkId } from "../../protocol/ids.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { add, isEmpty, subtract } from "../../resources/algebra.ts";
@@ -25,6 +26,7 @@ import { portionsOf } from "../state/outflow.ts";
 import type { Client, FrameworkRow } from "../state/rows.ts";
 import { sendEvent, type Turn } from "../state/turn.ts";
 import { type Allocation, allocationOf } from "./allocation.ts";
+import { withSpare } from "./capabilities.ts";
 import type { Budget, Grant, OfferMaker } from "./engine/engine.ts";
 import type { QuotaStage } from "./quota.ts";
 import { rescindOverCommitted, rescindOverLimits } from "./rescind.ts";
@@ -97,7 +99,8 @@ class TurnOfferMaker implements OfferMaker {
     const { agents, queue } = this.#allocation;
     const { frameworkId, role } = client;
     const framework = this.#framework(frameworkId);
-    const candidate = { state, nowMs, framework, role, agent: agents.rowAt(agent), stage };
+    const spare = agents.spareLeft(agent);
+    const candidate = { state, nowMs, framework, role, agent: agents.rowAt(agent), stage, spare };
     const { rejectedBy, resources, isCutByQuota } = applyRules(candidate, this.#free(agent));
     this.#budget.work -= RULES_WORK;
     if (isCutByQuota && stage === "REST") queue.waitForQuota(agent);
@@ -113,7 +116,7 @@ class TurnOfferMaker implements OfferMaker {
 
   isFiltered(client: Client, agent: number, grant: Grant): boolean {
     const { filters } = this.#turn.state;
-    return filters.matching(client, agent, this.#resourcesOf(agent, grant)) !== undefined;
+    return filters.matching(client, agent, this.#resourcesOf(client, agent, grant)) !== undefined;
   }
 
   offer(slot: number, agent: number, grant: Grant): boolean {
@@ -121,7 +124,7 @@ class TurnOfferMaker implements OfferMaker {
     const client = this.#allocation.engine().sorter.clientAt(slot);
     const isAtCap = queue.isAtCap(client.frameworkId);
     if (isAtCap) queue.waitForCap(client.frameworkId, agent);
-    else this.#make(client, agent, this.#resourcesOf(agent, grant));
+    else this.#make(client, agent, this.#resourcesOf(client, agent, grant));
     return !isAtCap;
   }
 
@@ -174,7 +177,13 @@ class TurnOfferMaker implements OfferMaker {
     return free;
   }
 
-  #resourcesOf(agent: number, grant: Grant): Resources {
+  #resourcesOf({ frameworkId }: Client, agent: number, grant: Grant): Resources {
+    const granted = this.#granted(agent, grant);
+    const spare = this.#allocation.agents.spare[agent];
+    return spare ? withSpare(this.#framework(frameworkId), granted, spare) : granted;
+  }
+
+  #granted(agent: number, grant: Grant): Resources {
     if (grant.isWhole) return this.#free(agent);
     const { kinds } = this.#allocation.agents;
     return this.#free(agent).flatMap((resource): Resources => {

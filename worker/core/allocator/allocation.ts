@@ -2,11 +2,13 @@
  * The allocator's state: follows the tables' Changes, and updates the agent table, the agent queue,
  * the sorter, the quota ledger and the engine. Nothing here is stored; a restart rebuilds it.
  */
+
 import type { AgentId } from "../../protocol/ids.ts";
 import { add, isEmpty, subtract } from "../../resources/algebra.ts";
 import { addQuantities, quantitiesOf, subtractQuantities } from "../../resources/quantities.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import { covers, leftOf } from "../../resources/shared.ts";
+import { drawnFrom } from "../../resources/spare.ts";
 import { assert, defined } from "../../std/assert.ts";
 import type { Prng } from "../../std/prng.ts";
 import type { Change } from "../../std/table.ts";
@@ -18,11 +20,12 @@ import type { HoldRow } from "../state/claim-rows.ts";
 import type { Filters } from "../state/filters.ts";
 import type { AgentRow, Client, FrameworkRow, RoleRow } from "../state/rows.ts";
 import type { MasterSettings } from "../state/settings.ts";
+import type { SpareRow } from "../state/spare-rows.ts";
 import type { Allocator, MasterState } from "../state/state.ts";
 import type { Tables } from "../state/tables.ts";
 import { AgentQueue } from "./agent-queue.ts";
 import { AgentTable } from "./agent-table.ts";
-import { mismatchBits } from "./capabilities.ts";
+import { mismatchBits, takesSpare } from "./capabilities.ts";
 import { Engine } from "./engine/engine.ts";
 import { DEFAULT_MINIMUM, minimumOf } from "./minimum.ts";
 import { isPolicyName, policies } from "./policies/index.ts";
@@ -49,6 +52,7 @@ export class Allocation implements Allocator {
   #roleUse: RoleUse | undefined;
   #useOrder: UseOrder | undefined;
   #rolesWithQuota = 0;
+  #spareTakers = 0;
 
   constructor(tables: Tables, filters: Filters, settings: MasterSettings) {
     this.#tables = tables;
@@ -62,9 +66,17 @@ export class Allocation implements Allocator {
   }
 
   free(agent: AgentRow): Resources | undefined {
-    const held = this.held(agent.id);
+    const held = drawnFrom(agent.total, this.held(agent.id));
     if (isEmpty(held)) return agent.total;
     return covers(agent.total, held) ? leftOf(agent.total, held) : undefined;
+  }
+
+  spareLeft(id: AgentId): number {
+    return this.agents.spareLeft(this.slotOf(id));
+  }
+
+  isSpareWanted(): boolean {
+    return this.#spareTakers > 0;
   }
 
   slotOf(id: AgentId): number {
@@ -176,6 +188,8 @@ export class Allocation implements Allocator {
     // The table name determines the row type.
     if (table === "agent") this.#followAgent(before as AgentRow, after as AgentRow);
     else if (table === "role") this.#followRole(before as RoleRow, after as RoleRow);
+    else if (table === "spare")
+      this.#followSpare(((after ?? before) as SpareRow).agentId, after as SpareRow);
     else if (table === "cluster") this.#engine = undefined;
     else if (table === "framework") {
       this.#followFramework(before as FrameworkRow, after as FrameworkRow);
@@ -223,6 +237,8 @@ export class Allocation implements Allocator {
       this.#quota?.countReserved(after, 1);
       this.#roleUse?.countReserved(after, 1);
       const slot = this.agents.put(after);
+      // What-if restores a removed agent after its estimate.
+      if (before === undefined) this.#followSpare(after.id, this.#tables.spare.get(after.id));
       this.queue.add(slot);
       const isSame = before?.total === after.total && isInService(after);
       if (!isSame) this.#engine?.filters.uncoverAgent(slot);
@@ -237,22 +253,34 @@ export class Allocation implements Allocator {
     this.queue.noteFreed();
   }
 
+  #followSpare(agentId: AgentId, row: SpareRow | undefined): void {
+    const slot = this.agents.slotOf(agentId);
+    if (slot === undefined) return;
+    const before = this.agents.spareLeft(slot);
+    this.agents.setEstimate(slot, row?.thousandths ?? 0);
+    if (this.agents.spareLeft(slot) > Math.max(0, before)) this.queue.add(slot);
+  }
+
   #followFramework(before: FrameworkRow | undefined, after: FrameworkRow | undefined): void {
     const { id: frameworkId } = defined(after ?? before, "a change has a row");
     const [old, now] = [activeRoles(before), activeRoles(after)];
+    const wasTaker = old.length > 0 && before !== undefined && takesSpare(before);
+    const isTaker = now.length > 0 && after !== undefined && takesSpare(after);
+    this.#spareTakers += Number(isTaker) - Number(wasTaker);
     for (const role of old) {
       if (!now.includes(role)) this.#engine?.deactivate({ frameworkId, role });
     }
     if (now.length === 0) this.queue.forgetFramework(frameworkId);
     if (after?.connection.state !== "CONNECTED") return;
-    if (this.#engine !== undefined) this.#activate(this.#engine, after);
+    const isNewTaker = isTaker && !wasTaker;
+    if (this.#engine !== undefined) this.#activate(this.#engine, after, { isNewTaker });
     // A new subscription may bring capabilities that open up more agents.
     const isNew = before?.connection !== after.connection;
-    if (isNew || now.some((role) => !old.includes(role))) this.queueAll();
+    if (isNew || isNewTaker || now.some((role) => !old.includes(role))) this.queueAll();
   }
 
   /** Also refreshes active clients: capabilities, minimums and constraints can change. */
-  #activate(engine: Engine, framework: FrameworkRow): void {
+  #activate(engine: Engine, framework: FrameworkRow, { isNewTaker = false } = {}): void {
     const isStrict = strictIsolation(this.#tables) !== undefined;
     for (const role of activeRoles(framework)) {
       const client = { frameworkId: framework.id, role };
@@ -262,7 +290,8 @@ export class Allocation implements Allocator {
         mismatches: mismatchBits((each) => each.client(framework, role, isStrict)),
         needsRules: isConstrained || minimumOf(framework, role) !== DEFAULT_MINIMUM,
       });
-      if (wasActive) continue;
+      // Filters that covered an agent may not cover its spare CPUs.
+      if (wasActive && !isNewTaker) continue;
       for (const agent of this.#filters.agentsOf(client)) engine.filters.add(agent, slot);
     }
   }

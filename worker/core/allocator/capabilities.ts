@@ -9,9 +9,11 @@
  * An agent needs MULTI_ROLE to serve a MULTI_ROLE framework, and HIERARCHICAL_ROLE to serve a
  * nested role.
  */
+
 import { GPU_MODEL_ATTRIBUTE } from "../../protocol/gpu-attributes.ts";
-import { withoutRefinements } from "../../resources/algebra.ts";
+import { add, withoutRefinements } from "../../resources/algebra.ts";
 import type { Resources } from "../../resources/resource.ts";
+import { spareCpus } from "../../resources/spare.ts";
 import { agentAttributes, agentDomain } from "../facts/agent.ts";
 import { hasCapability } from "../facts/framework.ts";
 import type { AgentRow, FrameworkRow } from "../state/rows.ts";
@@ -101,4 +103,13 @@ export function strip(framework: FrameworkRow, resources: Resources): Resources 
   const shared = hasCapability(framework, "SHARED_RESOURCES");
   const kept = refined ? resources : withoutRefinements(resources);
   return kept.filter((r) => (revocable || !r.revocable) && (shared || !r.shared));
+}
+
+export function takesSpare(framework: FrameworkRow): boolean {
+  return hasCapability(framework, "REVOCABLE_RESOURCES");
+}
+
+/** Adds so many thousandths of spare CPUs, if the framework takes them. */
+export function withSpare(framework: FrameworkRow, resources: Resources, spare = 0): Resources {
+  return spare > 0 && takesSpare(framework) ? add(resources, [spareCpus(spare)]) : resources;
 }

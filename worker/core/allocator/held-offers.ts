@@ -48,7 +48,10 @@ export function rescindHeldOffers(turn: Turn, { rescindDueMs: _, ...stream }: St
 
 function isWanted({ state, nowMs }: Turn, framework: FrameworkRow, offer: OfferRow): boolean {
   const agent = defined(state.tables.agent.get(offer.agentId), "an offer has its agent");
+  const spare = state.allocation.spareLeft(agent.id);
   return framework.roles
     .filter((role) => !framework.suppressedRoles.includes(role))
-    .some((role) => couldUse({ state, nowMs, framework, role, agent, stage: "REST" }, offer));
+    .some((role) =>
+      couldUse({ state, nowMs, framework, role, agent, stage: "REST", spare }, offer),
+    );
 }

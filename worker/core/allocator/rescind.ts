@@ -1,10 +1,13 @@
 /**
  * Rescinds offers that conflict with a quota or with an agent's total. The cause is always outside
- * the allocator: a new limit, a reservation, or a lost task that turns out to be running.
+ * the allocator: a new limit, a reservation, a lost task that turns out to be running, or a lower
+ * estimate of spare CPUs.
  */
+
 import type { AgentId } from "../../protocol/ids.ts";
 import { meteredIn } from "../../resources/quantities.ts";
 import { topRole } from "../../resources/roles.ts";
+import { hasSpare } from "../../resources/spare.ts";
 import { rescindOffer, rescindOffersOfAgent } from "../offer/offer.ts";
 import type { AgentRow, ExecutorRow, TaskRow } from "../state/rows.ts";
 import type { Turn } from "../state/turn.ts";
@@ -48,12 +51,16 @@ export function rescindOverCommitted(turn: Turn): void {
     const agent = tables.agent.get(id);
     if (agent === undefined || index.offersOfAgent(id).length === 0) continue;
     if (allocation.free(agent) === undefined) rescindOffersOfAgent(turn, id);
+    if (allocation.spareLeft(id) >= 0) continue;
+    for (const offer of index.offersOfAgent(id).reverse())
+      if (hasSpare(offer.resources) && allocation.spareLeft(id) < 0) rescindOffer(turn, offer);
   }
 }
 
 function touchedAgents({ state }: Turn): ReadonlySet<AgentId> {
   const ids = new Set<AgentId>();
-  for (const { table, after } of state.changes) {
+  for (const { table, key, after } of state.changes) {
+    if (table === "spare") ids.add(key as AgentId);
     if (after === undefined) continue;
     // The table name determines the row type.
     if (table === "agent") ids.add((after as AgentRow).id);

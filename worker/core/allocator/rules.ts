@@ -14,12 +14,16 @@
  * scalars are cut so that the role stays within its limit and enough remains for all unmet
  * guarantees (the *headroom*). A MOUNT disk is never split. An offer needs 0.01 cpus or 32 MB,
  * unless the framework's `offer_filters` set another minimum for the role.
+ *
+ * Spare CPUs are never offered alone: they go along with other resources, as ports do.
  */
+
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { add, contains, isEmpty, resourcesFor } from "../../resources/algebra.ts";
 import { isMetered } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
+import { hasSpare } from "../../resources/spare.ts";
 import { defined } from "../../std/assert.ts";
 import { agentDomain } from "../facts/agent.ts";
 import { strictIsolation } from "../facts/isolation.ts";
@@ -28,8 +32,8 @@ import type { Filter } from "../state/filters.ts";
 import type { AgentRow, FrameworkRow, OfferRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { allocationOf } from "./allocation.ts";
-import { type MismatchReason, mismatchOf, strip } from "./capabilities.ts";
-import { amountIn, isAllocatable, minimumOf } from "./minimum.ts";
+import { type MismatchReason, mismatchOf, strip, withSpare } from "./capabilities.ts";
+import { amountIn, DEFAULT_MINIMUM, isAllocatable, minimumOf } from "./minimum.ts";
 import type { QuotaLedger, QuotaStage } from "./quota.ts";
 
 /** An offer under consideration. */
@@ -42,6 +46,8 @@ export interface Candidate {
   readonly stage: QuotaStage;
   /** For an offer that cannot repeat by itself, so the rate limits of decision 6 are not needed. */
   readonly skipsBrakes?: boolean;
+  /** Thousandths of spare CPUs that go along. The planner of claims offers none. */
+  readonly spare?: number | undefined;
 }
 
 interface Rule {
@@ -105,22 +111,32 @@ const constraintRule: Rule = {
 
 /** Keeps what the role may use and the framework understands, if that is worth an offer. */
 const minimumRule: Rule = {
-  allow({ framework, role }, resources) {
-    const usable = strip(framework, resourcesFor(resources, role));
-    return isAllocatable(framework, role, usable) ? usable : undefined;
+  allow(candidate, resources) {
+    const usable = strip(candidate.framework, resourcesFor(resources, candidate.role));
+    return isWorthOffer(candidate, usable) ? usable : undefined;
   },
   explain: () => ({ reason: "BELOW_MINIMUM" }),
 };
 
+/** Spare CPUs count only toward a framework's own minimum: the default asks for CPUs or memory. */
+function isWorthOffer({ framework, role, spare }: Candidate, resources: Resources): boolean {
+  if (isAllocatable(framework, role, resources)) return true;
+  if (!spare || isEmpty(resources) || minimumOf(framework, role) === DEFAULT_MINIMUM) return false;
+  return isAllocatable(framework, role, withSpare(framework, resources, spare));
+}
+
 const quotaRule: Rule = {
-  allow({ state, framework, role, stage }, resources) {
+  allow(candidate, resources) {
+    const { state, role, stage } = candidate;
     const cut = allocationOf(state).quota()?.within(role, resources, stage) ?? resources;
-    return cut === resources || isAllocatable(framework, role, cut) ? cut : undefined;
+    return cut === resources || isWorthOffer(candidate, cut) ? cut : undefined;
   },
-  explain({ state, framework, role }, resources) {
+  explain({ state, framework, role, spare }, resources) {
     const quota = defined(allocationOf(state).quota(), "a role has a quota");
     // Quota does not withhold reserved or revocable resources.
-    const exempt = resources.filter((resource) => !isMetered(resource));
+    const exempt = withSpare(framework, resources, spare).filter(
+      (resource) => !isMetered(resource),
+    );
     for (const [kind, least] of minimumOf(framework, role).flatMap((set) => Object.entries(set))) {
       const wanted = least - amountIn(exempt, kind);
       const shortage = wanted > 0 && quotaShortage(quota, role, kind, wanted);
@@ -166,7 +182,9 @@ export function applyRules(candidate: Candidate, free: Resources): Verdict {
     const allowed = rule.allow(candidate, resources);
     if (rule === quotaRule) isCutByQuota = allowed !== resources;
     if (allowed === undefined) return { rejectedBy: rule, resources, isCutByQuota };
-    resources = allowed;
+    // After quota, which they are exempt from, and before the filters, which must see them.
+    resources =
+      rule === quotaRule ? withSpare(candidate.framework, allowed, candidate.spare) : allowed;
   }
   return { rejectedBy: undefined, resources, isCutByQuota };
 }
@@ -186,9 +204,12 @@ export function couldUse(
   const allocation = allocationOf(state);
   const [quota, top] = [allocation.quota(), topRole(role)];
   const isAtLimit = (kind: string) => quota && quota.leftOf(top, quota.kinds.numberOf(kind)) <= 0;
-  if (top !== topRole(offer.role) && ["cpus", "mem"].some(isAtLimit)) return false;
   const usable = minimumRule.allow(candidate, add(allocation.free(agent) ?? [], offer.resources));
-  return usable !== undefined && filterOf(candidate, usable) === undefined;
+  if (usable === undefined) return false;
+  const all = withSpare(candidate.framework, usable, candidate.spare);
+  const needed = hasSpare(all) ? ["mem"] : ["cpus", "mem"];
+  if (top !== topRole(offer.role) && needed.some(isAtLimit)) return false;
+  return filterOf(candidate, all) === undefined;
 }
 
 function filterOf(

@@ -14,6 +14,7 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 import { add, common, isEmpty, subtract } from "../../resources/algebra.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { covers, leftOf } from "../../resources/shared.ts";
+import { drawnFrom } from "../../resources/spare.ts";
 import { assert } from "../../std/assert.ts";
 import { isStale } from "../facts/stale.ts";
 import { rescindOffer } from "../offer/offer.ts";
@@ -115,7 +116,7 @@ function freeWithoutOffers(turn: Turn, agent: AgentRow): Resources {
   const { allocation, index } = turn.state;
   const offers = [...index.offersOfAgent(agent.id), ...index.holdsOfAgent(agent.id)];
   const offered = offers.reduce<Resources>((sum, offer) => add(sum, offer.resources), []);
-  const kept = subtract(allocation.held(agent.id), offered);
+  const kept = drawnFrom(agent.total, subtract(allocation.held(agent.id), offered));
   return covers(agent.total, kept) ? leftOf(agent.total, kept) : [];
 }
 

@@ -36,6 +36,7 @@ const dueMs: { readonly [T in TableName]?: (row: Rows[T]) => number | undefined 
   inverseAnswer: (row) => row.askAgainMs,
   subscriber: (row) => row.heartbeatDueMs,
   relayWatch: (row) => row.dueMs,
+  spareLease: (row) => row.dueMs,
   credential: (row) => (row.isExpiring ? undefined : tokenWarningMs(row)),
   hook: hookDueMs,
 };

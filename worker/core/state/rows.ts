@@ -42,6 +42,7 @@ import type { CommandRow } from "./command-rows.ts";
 import type { HookRow } from "./hook-rows.ts";
 import type { KeptStatuses } from "./kept-statuses.ts";
 import type { RemovedSecrets, SecretRow, SecretUse } from "./secret-rows.ts";
+import type { SpareLeaseRow, SpareRow } from "./spare-rows.ts";
 
 /** The cluster itself: one row, made at the first start. */
 export interface ClusterRow extends Row {
@@ -422,6 +423,8 @@ export interface Rows {
   subscriber: SubscriberRow;
   relay: RelayRow;
   relayWatch: RelayWatchRow;
+  spare: SpareRow;
+  spareLease: SpareLeaseRow;
 }
 export type TableName = keyof Rows;
 
@@ -459,6 +462,8 @@ export const durable: { readonly [T in TableName]: (row: Rows[T]) => boolean } =
   subscriber: () => false,
   relay: () => true,
   relayWatch: () => false,
+  spare: () => false,
+  spareLease: () => false,
 };
 
 /** Whether the framework gets TASK_LOST for an unreachable task, and so considers it ended. */

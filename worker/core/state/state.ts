@@ -28,8 +28,12 @@ export interface Allocator {
   follow(change: Change): void;
   /** What tasks, executors, offers and claims hold, with each copy of a shared volume. */
   held(agentId: AgentId): Resources;
-  /** Undefined while more is held than the agent has: it shrank, or lost tasks came back. */
+  /** Without spare CPUs. Undefined while more is held than the agent has, as when it shrank. */
   free(agent: Rows["agent"]): Resources | undefined;
+  /** Thousandths of the agent's estimate that nothing holds; negative if more is held. */
+  spareLeft(agentId: AgentId): number;
+  /** Whether a framework that takes spare CPUs wants offers. */
+  isSpareWanted(): boolean;
   /** The small number that indexes the agent in arrays. Undoing its removal restores it. */
   slotOf(agentId: AgentId): number;
   /** Thousandths that the tasks, executors and reservations of top-level roles use. */

@@ -21,6 +21,8 @@ export const keyOf: { readonly [T in TableName]: (row: Rows[T]) => string } = {
   relay: (row) => row.id,
   relayWatch: (row) => row.relayId,
   agent: (row) => row.id,
+  spare: (row) => row.agentId,
+  spareLease: () => "spareLease",
   goneAgent: (row) => row.id,
   framework: (row) => row.id,
   completedFramework: (row) => row.id,

@@ -11,11 +11,13 @@ import type { TaskId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import { taskUseOf } from "../../protocol/link/usage.ts";
 import { skipsStarting } from "../../protocol/skip-starting.ts";
+import { PREEMPTED_BY_OWNER } from "../../protocol/spare.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { encodeBase64 } from "../../protocol/wire/base64.ts";
 import { encodeJson } from "../../protocol/wire/json.ts";
+import { hasSpare } from "../../resources/spare.ts";
 import { assert } from "../../std/assert.ts";
 import { isRegistered } from "../facts/agent.ts";
 import { frameworkInfo } from "../facts/framework.ts";
@@ -318,8 +320,13 @@ const GROUNDS = {
 };
 
 /** An executor may report a task that it has killed as failed. Only the master names a claim. */
-function withPreemptor({ preemption }: TaskRow, status: mesos.TaskStatus): mesos.TaskStatus {
-  const { state, message, rimrock_preempted_by: claimed } = status;
+function withPreemptor(task: TaskRow, status: mesos.TaskStatus): mesos.TaskStatus {
+  const { preemption } = task;
+  const { state, message, source, reason, rimrock_preempted_by: claimed } = status;
+  const isStarved =
+    state === "TASK_KILLED" && source === "SOURCE_AGENT" && reason === "REASON_CONTAINER_PREEMPTED";
+  if (isStarved && preemption === undefined && hasSpare(task.resources))
+    return { ...status, rimrock_preempted_by: PREEMPTED_BY_OWNER };
   const isCause =
     state === "TASK_KILLED" || (state === "TASK_FAILED" && preemption?.stage !== "NOTIFIED");
   if (preemption === undefined || !isCause)

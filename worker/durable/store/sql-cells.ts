@@ -18,6 +18,8 @@ const tables: { readonly [T in CellTable]: Table | undefined } = {
   inverseOffer: undefined,
   subscriber: undefined,
   relayWatch: undefined,
+  spare: undefined,
+  spareLease: undefined,
 };
 
 /** A BLOB is a compressed text. */

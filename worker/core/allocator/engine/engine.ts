@@ -30,7 +30,7 @@ export interface OfferMaker {
   waitForQuota(agent: number): void;
 }
 
-/** The scalars of an offer, by kind; all free ranges and sets go along. The object is reused. */
+/** The scalars of an offer, by kind; free ranges, sets and spare CPUs go along. It is reused. */
 export interface Grant {
   thousandths: Float64Array;
   /** Quota has cut nothing. */

@@ -8,7 +8,7 @@
 import { type AgentTable, NO_RANGES } from "../agent-table.ts";
 import { Amounts, clearBit, hasBit, NONE, Slots, setBit, withRoom } from "../arrays.ts";
 
-type FreeResources = Pick<AgentTable, "free" | "ranges">;
+type FreeResources = Pick<AgentTable, "free" | "ranges" | "spare">;
 
 export class FilterMasks {
   readonly #agents: FreeResources;
@@ -20,6 +20,7 @@ export class FilterMasks {
   unchecked = new Int32Array(0);
   readonly #basis = new Amounts();
   #basisRanges = new Int32Array(16);
+  #basisSpare = new Float64Array(16);
   /** 1 if a client may be covered. */
   #hasBasis = new Uint8Array(16);
 
@@ -119,6 +120,7 @@ export class FilterMasks {
     this.covered = withRoom(this.covered, (row + 1) * this.#words);
     this.unchecked = withRoom(this.unchecked, (row + 1) * this.#words);
     this.#basisRanges = withRoom(this.#basisRanges, row + 1);
+    this.#basisSpare = withRoom(this.#basisSpare, row + 1);
     this.#hasBasis = withRoom(this.#hasBasis, row + 1);
     this.#basis.reserve(row);
     return row;
@@ -127,7 +129,8 @@ export class FilterMasks {
   #isWithinBasis(agent: number, row: number): boolean {
     const ranges = this.#agents.ranges[agent] ?? NO_RANGES;
     if (ranges !== NO_RANGES && ranges !== this.#basisRanges[row]) return false;
-    const { free } = this.#agents;
+    const { free, spare } = this.#agents;
+    if ((spare[agent] ?? 0) > (this.#basisSpare[row] ?? 0)) return false;
     const basis = this.#basis;
     for (let kind = 0; kind < free.stride; kind++) {
       const most = kind < basis.stride ? (basis.columns[row * basis.stride + kind] ?? 0) : 0;
@@ -137,7 +140,8 @@ export class FilterMasks {
   }
 
   #isBasis(agent: number, row: number): boolean {
-    const { free, ranges } = this.#agents;
+    const { free, ranges, spare } = this.#agents;
+    if (spare[agent] !== this.#basisSpare[row]) return false;
     const basis = this.#basis;
     if (ranges[agent] !== this.#basisRanges[row] || free.stride !== basis.stride) return false;
     for (let kind = 0; kind < free.stride; kind++) {
@@ -153,6 +157,7 @@ export class FilterMasks {
       this.#basis.set(row, kind, free.columns[agent * free.stride + kind] ?? 0);
     }
     this.#basisRanges[row] = ranges[agent] ?? NO_RANGES;
+    this.#basisSpare[row] = this.#agents.spare[agent] ?? 0;
     this.#hasBasis[row] = 1;
   }
 
