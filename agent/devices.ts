@@ -7,6 +7,7 @@ import {
   GPU_FAILURES_ATTRIBUTE,
   GPU_MEMORY_ATTRIBUTE,
   GPU_MODEL_ATTRIBUTE,
+  GPU_SHARE,
 } from "../worker/protocol/gpu-attributes.ts";
 import { DISK_PRESSURE_ATTRIBUTE } from "../worker/protocol/records/agent-state.ts";
 import type * as mesos from "../worker/protocol/v1/mesos.ts";
@@ -39,10 +40,10 @@ export class AgentDevices {
   #onChange: ((info: mesos.AgentInfo) => void) | undefined;
 
   constructor(config: Config, { metaDirectory, runtimeDirectory }: WorkDirectory, log: Log) {
-    const { gpuDevices: chosen, deviceKinds: kinds } = config.isolation;
+    const { gpuDevices: chosen, deviceKinds: kinds, gpuShares } = config.isolation;
     const [smi, file] = [new NvidiaSmi(), join(metaDirectory, "gpus.json")];
     const checkGpus = (): Promise<void> => this.#poll({ counts: false });
-    this.pool = new DevicePool({ runtimeDirectory, kinds, checkGpus, log });
+    this.pool = new DevicePool({ runtimeDirectory, kinds, gpuShares, checkGpus, log });
     this.#monitor = new GpuMonitor({ smi, deviceDirectory: "/dev", chosen, file, log });
     this.#config = config;
     this.#log = log;
@@ -60,6 +61,10 @@ export class AgentDevices {
     const isIsolating = containerizer === "cgroups" || containerizers.includes("docker");
     if (isolation.deviceKinds.length > 0 && !isIsolating)
       return err("--devices needs --containerizer cgroups or Docker; run the agent as root");
+    const shared = [...(isolation.gpuShares?.keys() ?? [])];
+    const excluded = shared.find((minor) => isolation.gpuDevices?.includes(minor) === false);
+    if (excluded !== undefined)
+      return err(`--shared-gpus has GPU ${excluded}, so --nvidia-gpu-devices must list it too`);
     if (isolation.gpuDevices?.length !== 0) await this.#poll({ counts: true });
     if (isIsolating && this.#monitor.gpus.length > 0) await awaitCdiRefresh(this.#log);
     this.#missingKinds = await this.pool.findDevices();
@@ -67,7 +72,9 @@ export class AgentDevices {
     const lacks = this.#missingKinds.map(
       (kind) => `no CDI spec in /etc/cdi or /var/run/cdi has a device of the kind ${kind}`,
     );
-    const absent = isolation.gpuDevices?.find((minor) => !gpus.some((it) => it.minor === minor));
+    const absent = (isolation.gpuDevices ?? shared).find(
+      (minor) => !gpus.some((it) => it.minor === minor),
+    );
     if (problem !== undefined && gpus.length === 0) {
       const failure = `${problem}; check the NVIDIA driver`;
       // A machine may have the program, and neither a GPU nor its driver.
@@ -120,6 +127,7 @@ export class AgentDevices {
     const { isolation, resources } = this.#config;
     return (
       isolation.gpuDevices !== undefined ||
+      isolation.gpuShares !== undefined ||
       isolation.isolation?.has("gpu/nvidia") === true ||
       resources.some(({ name }) => name === "gpus")
     );
@@ -155,12 +163,16 @@ export class AgentDevices {
         ? []
         : [{ name, type: "SCALAR", scalar: { value }, reservations }],
     );
-    const failed = gpus.filter(({ failure }) => failure !== undefined).length;
-    let left = failed > 0 || problem !== undefined ? (counts.get("gpus") ?? 0) - failed : Infinity;
+    // Otherwise `--resources` may declare GPUs that nvidia-smi does not list.
+    const isLimited =
+      problem !== undefined || counts.has(GPU_SHARE) || gpus.some(({ failure }) => failure);
+    const left = new Map(this.pool.counts("HEALTHY"));
     return [...given, ...found].flatMap((resource) => {
-      if (resource.name !== "gpus") return [resource];
-      const value = Math.min(left, resource.scalar?.value ?? 0);
-      left -= value;
+      const { name, scalar } = resource;
+      if (name !== "gpus" && name !== GPU_SHARE) return [resource];
+      const most = isLimited ? (left.get(name) ?? 0) : Infinity;
+      const value = Math.min(most, scalar?.value ?? 0);
+      left.set(name, most - value);
       return value > 0 ? [{ ...resource, scalar: { value } }] : [];
     });
   }

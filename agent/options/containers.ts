@@ -133,6 +133,7 @@ export function readIsolationOptions(given: GivenOptions) {
     },
     capsCpus: given.has("cgroups-enable-cfs"),
     gpuDevices: given.value("nvidia-gpu-devices"),
+    gpuShares: given.value("shared-gpus"),
     deviceKinds: given.value("devices") ?? [],
   };
 }

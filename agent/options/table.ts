@@ -249,6 +249,12 @@ export const agentOptions = {
     otherwise: "all that nvidia-smi lists",
     parse: values.gpuDevices,
   },
+  "shared-gpus": {
+    placeholder: "GPU:SHARES,...",
+    help: "NVIDIA GPUs to offer as shares instead of whole, by device minor number, like 0:4. The tasks that share a GPU also share its memory",
+    otherwise: "none",
+    parse: values.gpuShares,
+  },
   devices: {
     placeholder: "KIND[:SHARES],...",
     help: "CDI device kinds to offer as resources, like amd.com/gpu or example.com/fuse:100. SHARES tasks can use each device at once (default: 1)",

@@ -2,6 +2,7 @@
 
 import { isAbsolute, resolve } from "node:path";
 import { parseDomainText } from "../../worker/protocol/domain-text.ts";
+import { GPU_SHARE } from "../../worker/protocol/gpu-attributes.ts";
 import { HOST_NAME } from "../../worker/protocol/identifiers.ts";
 import type { Address } from "../../worker/protocol/services/endpoints.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
@@ -229,6 +230,19 @@ export function gpuDevices(text: string): Parsed<readonly number[]> {
   return err(`'${text}' is not a list of GPUs; use distinct device minor numbers, like 0,1`);
 }
 
+/** By minor number. */
+export function gpuShares(text: string): Parsed<ReadonlyMap<number, number>> {
+  const shares = new Map<number, number>();
+  for (const word of commaList(text)) {
+    const [, minor, count] = /^(\d{1,4}):([1-9]\d{0,3})$/.exec(word) ?? [];
+    if (minor === undefined || count === "1")
+      return err(`'${word}' is not GPU:SHARES (2 to 9999), like 0:4 for four shares of GPU 0`);
+    if (shares.has(Number(minor))) return err(`lists GPU ${minor} twice`);
+    shares.set(Number(minor), Number(count));
+  }
+  return ok(shares);
+}
+
 export function deviceKinds(text: string): Parsed<readonly DeviceKind[]> {
   const kinds: DeviceKind[] = [];
   for (const word of commaList(text)) {
@@ -237,7 +251,8 @@ export function deviceKinds(text: string): Parsed<readonly DeviceKind[]> {
       return err(`'${word}' is not KIND or KIND:SHARES (1 to 9999), like example.com/fuse:100`);
     if (kind === NVIDIA_KIND)
       return err(`must not list ${kind}: NVIDIA GPUs are offered without it`);
-    if (kind === AMD_KIND && shares !== "1") return err(`'${word}': GPUs cannot be shared`);
+    if (kind === GPU_SHARE) return err(`must not list ${kind}; use --shared-gpus`);
+    if (kind === AMD_KIND && shares !== "1") return err(`'${word}': AMD GPUs cannot be shared`);
     if (kinds.some((it) => it.kind === kind)) return err(`lists ${kind} twice`);
     kinds.push({ kind, shares: Number(shares) });
   }

@@ -7,6 +7,9 @@ export const GPU_MEMORY_ATTRIBUTE = "gpu.memory";
 /** Text: which GPUs the agent has withdrawn, and why. Absent while all are healthy. */
 export const GPU_FAILURES_ATTRIBUTE = "gpu.failures";
 
+/** The resource for a share of a GPU. NVIDIA's plugin for Kubernetes uses the same name. */
+export const GPU_SHARE = "nvidia.com/gpu.shared";
+
 /** Begins the message of a task that a failed GPU has stopped, or kept from starting. */
 export const GPU_FAILURE = "GPU failure: ";
 

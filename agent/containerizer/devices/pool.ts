@@ -4,7 +4,7 @@
  */
 import { rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { GPU_FAILURE } from "../../../worker/protocol/gpu-attributes.ts";
+import { GPU_FAILURE, GPU_SHARE } from "../../../worker/protocol/gpu-attributes.ts";
 import { HOUR_MS } from "../../../worker/std/periods.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type {
@@ -55,6 +55,8 @@ export interface GpuState extends GpuDevice {
 export interface PoolOptions {
   readonly runtimeDirectory: string;
   readonly kinds?: readonly DeviceKind[];
+  /** By minor number: the shares of each GPU that is not offered as a whole. */
+  readonly gpuShares?: ReadonlyMap<number, number> | undefined;
   readonly cdiDirectories?: readonly string[];
   /** Resolves once `setGpus` has been called with fresh readings. */
   readonly checkGpus?: () => Promise<void>;
@@ -124,11 +126,13 @@ export class DevicePool {
     return missing;
   }
 
-  /** By resource name. Includes the GPUs that are withdrawn. */
-  counts(): ReadonlyMap<string, number> {
+  /** By resource name. The GPUs that are withdrawn count only toward "ALL". */
+  counts(which: "ALL" | "HEALTHY" = "ALL"): ReadonlyMap<string, number> {
     const counts = new Map<string, number>();
-    for (const { resource, shares } of this.#slots())
-      counts.set(resource, (counts.get(resource) ?? 0) + shares);
+    for (const { resource, shares, gpu } of this.#slots()) {
+      const count = which === "HEALTHY" && gpu?.failure ? 0 : shares;
+      counts.set(resource, (counts.get(resource) ?? 0) + count);
+    }
     return counts;
   }
 
@@ -139,8 +143,8 @@ export class DevicePool {
   ): Promise<Result<ContainerSpec, LaunchError>> {
     const { containerId: id, inside } = spec;
     // Other resources may have a name like a CDI kind too.
-    const wanted = Object.entries(spec.deviceCounts ?? {}).filter(([name]) =>
-      this.#options.kinds?.some(({ kind }) => kind === name),
+    const wanted = Object.entries(spec.deviceCounts ?? {}).filter(
+      ([name]) => name === GPU_SHARE || this.#options.kinds?.some(({ kind }) => kind === name),
     );
     const gpuCount = spec.docker?.gpus ?? spec.gpus ?? 0;
     if (gpuCount > 0) wanted.push(["gpus", gpuCount]);
@@ -158,11 +162,14 @@ export class DevicePool {
     const devices = describe(described, registry);
     if (!devices.ok) return devices;
     const edits = editsOf(devices.value);
-    const gpus = slots.value.flatMap(({ gpu }) => gpu ?? []);
+    const distinct = [...new Set(slots.value)];
+    const gpus = distinct.flatMap(({ gpu }) => gpu ?? []);
     const assigned = { gpus, cdiNames: devices.value.map(({ name }) => name), edits };
     const unusable = isIsolated ? whyUnusable(spec, assigned, registry) : undefined;
     if (unusable !== undefined) return err(unusable);
-    const gpuIds = slots.value.flatMap((it) => (it.resource === "gpus" ? it.id : [])).join(",");
+    const gpuIds = distinct
+      .flatMap((it) => (it.gpu || it.resource === "gpus" ? it.id : []))
+      .join(",");
     const environment = {
       ...Object.fromEntries(edits.env.map((it) => it.split(/=(.*)/s, 2))),
       ...(gpuIds && { RIMROCK_GPUS: gpuIds }),
@@ -247,11 +254,13 @@ export class DevicePool {
     const seconds = (nowMs - this.#accruedMs) / 1_000;
     this.#accruedMs = nowMs;
     for (const gpu of this.#gpus) {
-      const [holder] = this.#holders(gpuId(gpu), gpu);
-      if (holder === undefined || gpu.utilization !== 0 || !this.#activeMs.has(gpuId(gpu)))
+      const holders = this.#holders(gpuId(gpu), gpu);
+      if (holders.length === 0 || gpu.utilization !== 0 || !this.#activeMs.has(gpuId(gpu)))
         this.#activeMs.set(gpuId(gpu), nowMs);
-      if (holder === undefined || gpu.utilization === undefined) continue;
-      this.#gpuSeconds.set(holder, (this.#gpuSeconds.get(holder) ?? 0) + gpu.utilization * seconds);
+      if (gpu.utilization === undefined) continue;
+      // The driver does not report who computes, so each share gets an equal part.
+      const part = (gpu.utilization * seconds) / holders.length;
+      for (const id of holders) this.#gpuSeconds.set(id, (this.#gpuSeconds.get(id) ?? 0) + part);
     }
   }
 
@@ -290,7 +299,10 @@ export class DevicePool {
   }
 
   #slots(): readonly Slot[] {
-    const gpus = this.#gpus.map((gpu) => ({ id: gpuId(gpu), resource: "gpus", shares: 1, gpu }));
+    const gpus = this.#gpus.map((gpu) => {
+      const shares = this.#options.gpuShares?.get(gpu.minor);
+      return { id: gpuId(gpu), resource: shares ? GPU_SHARE : "gpus", shares: shares ?? 1, gpu };
+    });
     return [...gpus, ...this.#others];
   }
 

@@ -8,6 +8,7 @@ import { describeLaunchError } from "../../../agent/containerizer/containerizer.
 import { distinctDevices, readCdi } from "../../../agent/containerizer/devices/cdi.ts";
 import { DevicePool, type GpuState } from "../../../agent/containerizer/devices/pool.ts";
 import { createBody } from "../../../agent/containerizer/docker/create-body.ts";
+import { GPU_SHARE } from "../../../worker/protocol/gpu-attributes.ts";
 import { dockerSpec, newContainerId, specOf } from "./harness.ts";
 
 const A: GpuState = { uuid: "GPU-a", minor: 1, files: [], utilization: 0 };
@@ -196,4 +197,32 @@ test("a GPU is idle after an hour with one container and without any use", async
   expect(pool.takeUse(containerId)).toEqual({ seconds: 0.5, idle: 1 });
   pool.setGpus([{ ...A, utilization: 0.1 }, B]);
   expect(pool.takeUse(containerId)?.idle).toBe(0);
+});
+
+test("a shared GPU serves several containers, also after a restart, and splits its use", async () => {
+  const { pool, restart, take, assign } = machine([A, B], { gpuShares: new Map([[0, 3]]) });
+  const share = (count) => ({
+    containerId: newContainerId(),
+    deviceCounts: { [GPU_SHARE]: count },
+  });
+  expect(Object.fromEntries(pool.counts())).toEqual({ gpus: 1, [GPU_SHARE]: 3 });
+  vi.useFakeTimers({ toFake: ["performance"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const [one, two] = [await take(share(1)), await take(share(2))];
+  for (const it of [one, two]) {
+    expect(it.environment.RIMROCK_GPUS).toBe("GPU-b");
+    expect(it.devices.gpus).toEqual([B]);
+  }
+  vi.advanceTimersByTime(6_000);
+  expect([one, two].map((it) => pool.takeUse(it.containerId).seconds)).toEqual([1, 2]);
+
+  const next = restart();
+  next.recover([one.containerId, two.containerId]);
+  expect(await assign(share(1), next)).toMatchObject({ error: { code: "NOT_SUPPORTED" } });
+  expect((await take({ gpus: 1 }, next)).environment.RIMROCK_GPUS).toBe("GPU-a");
+  const stopped = [];
+  next.onFailure = (id) => stopped.push(id);
+  next.setGpus([A, { ...B, failure: "lost", isBroken: true }]);
+  expect(stopped).toEqual([one.containerId, two.containerId]);
+  expect(Object.fromEntries(next.counts("HEALTHY"))).toEqual({ gpus: 1, [GPU_SHARE]: 0 });
 });

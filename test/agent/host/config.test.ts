@@ -268,6 +268,15 @@ describe("isolation", () => {
     });
   });
 
+  test("GPUs are shared by minor number", () => {
+    const { gpuShares } = isolationOf("--shared-gpus", "0:4,2:2");
+    expect(Object.fromEntries(gpuShares)).toEqual({ 0: 4, 2: 2 });
+    for (const text of ["0", "0:0", "0:1", "a:2", "0:2,0:3"])
+      expect(
+        JSON.stringify(readCommandLine(["--master", "http://x", "--shared-gpus", text], {})),
+      ).toMatch(/GPU:SHARES|twice/);
+  });
+
   test("Mesos' names are read, and those that stand for several", () => {
     const { isolation } = isolationOf("--isolation", "cgroups/all, posix/disk,filesystem/posix");
     expect([...(isolation ?? [])].toSorted()).toEqual([

@@ -25,6 +25,7 @@ import {
 } from "../harness.ts";
 
 const cgroups = requirement("cgroups");
+const compose = requirement("compose");
 const SMALL = { cpus: 0.1, mem: 32 };
 /** Runs until the test ends, and shows its GPUs in its first line of output. */
 const HOLD = 'echo "$RIMROCK_GPUS"; exec sleep 1000';
@@ -156,6 +157,60 @@ describe.skipIf(cgroups.missing).concurrent(cgroups.title("machines with GPUs"),
     await post("/runs", { ...SMALL, command: HOLD, gpus: 1, gpuModel: "alpha" });
     expect(await it.holders(3)).toEqual({ ...after, "GPU-alpha-0": expect.any(String) });
   });
+
+  test.skipIf(compose.missing)(
+    "two Compose services share one GPU, and one is updated",
+    async () => {
+      const it = await machineOf("shared", 1, "--containerizer", "cgroups", "--shared-gpus", "0:3");
+      writeFileSync(join(it.machine.cdiDirectory, "nvidia.yaml"), NVIDIA_SPEC);
+      it.start();
+      const shares = async () => (await it.record())?.total["nvidia.com/gpu.shared"] ?? 0;
+      await eventually(async () => expect(await shares()).toBe(3));
+      await it.offers(0);
+      const registry = await startImageRegistry();
+      registry.push("public/model:latest", {
+        layers: [busyboxLayer()],
+        config: { Env: ["PATH=/bin"] },
+      });
+      const file = join(newFolder(), "compose.yaml");
+      const apply = (version: number) => {
+        const service = (text: string) => ({
+          image: `${registry.host}/public/model`,
+          command: ["sh", "-c", `echo ${text} $$RIMROCK_GPUS /dev/nvidia?; exec sleep 1000`],
+          network_mode: "host",
+          stop_grace_period: "1s",
+          deploy: { update_config: { order: "start-first" } },
+          gpus: [{ count: 1 }],
+          "x-rimrock": { ...SMALL, gpuModel: "shared" },
+        });
+        const services = { chat: service(`chat${version}`), speech: service("speech") };
+        writeFileSync(file, JSON.stringify({ name: "models", services }));
+        return cli("apply", "-f", file, "-y");
+      };
+      const [speech, chat1, chat2] = ["speech", "chat1", "chat2"].map(
+        (name) => `${name} GPU-shared-0 /dev/nvidia0`,
+      );
+      try {
+        await apply(1);
+        const before = await it.holders(2);
+        expect(Object.keys(before).sort()).toEqual([chat1, speech]);
+        await cli("service", "wait", "/models/chat");
+        await apply(2);
+        await cli("service", "wait", "/models/chat");
+        const after = await it.holders(2, chat1);
+        expect(after).toEqual({ [chat2]: expect.any(String), [speech]: before[speech] });
+        expect(await cli("agent", "list")).toMatch(/3 shares × shared 80 GB \(2\)/);
+
+        it.set({ "GPU-shared-0": "lost" });
+        await eventually(async () => expect(await shares()).toBe(0));
+        it.set({});
+        await eventually(async () => expect(await shares()).toBe(3));
+        expect(Object.keys(await it.holders(2)).sort()).toEqual([chat2, speech]);
+      } finally {
+        await registry.close();
+      }
+    },
+  );
 
   test.for(["socket", "poll"])("logs and exec outlast a GPU's failure, by %s", async (link) => {
     const it = await machineOf(link, 2, "--containerizer", "process", "--link", link);

@@ -1,6 +1,7 @@
 /** Rules for the fields of one task that a schema cannot express. The sentences are Marathon's. */
 
 import type { CommonFields } from "../../protocol/common-fields.ts";
+import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
 import { PRIVATE_NETWORK, TASK_NETWORKS_MAX } from "../../protocol/networks.ts";
 import type {
   Artifact,
@@ -49,7 +50,8 @@ export function* taskProblems(task: TaskFields): Problems {
 
 export function* deviceProblems(task: CommonFields): Problems {
   for (const name of ["gpuModel", "gpuMemory"] as const)
-    if (task[name] !== undefined && !task.gpus) yield [`/${name}`, "needs 'gpus' of 1 or more"];
+    if (task[name] !== undefined && !task.gpus && !task.devices?.[GPU_SHARE])
+      yield [`/${name}`, "needs 'gpus' of 1 or more"];
   for (const kind of Object.keys(task.devices ?? {})) {
     const problem = deviceKindProblem(kind);
     if (problem !== undefined) yield ["/devices", `'${kind}' ${problem}`];

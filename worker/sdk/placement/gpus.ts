@@ -1,7 +1,11 @@
 /** The GPUs and other devices that a task asks for, and the agents that have such GPUs. */
 
 import type { CommonFields } from "../../protocol/common-fields.ts";
-import { GPU_MEMORY_ATTRIBUTE, GPU_MODEL_ATTRIBUTE } from "../../protocol/gpu-attributes.ts";
+import {
+  GPU_MEMORY_ATTRIBUTE,
+  GPU_MODEL_ATTRIBUTE,
+  GPU_SHARE,
+} from "../../protocol/gpu-attributes.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { formatAmount } from "../../std/readable.ts";
 import { scalarOf } from "../resources.ts";
@@ -15,6 +19,11 @@ export function gpuConstraints({ gpuModel, gpuMemory }: CommonFields): readonly 
     { field: GPU_MEMORY_ATTRIBUTE, operator: "GPU_MEMORY", value: gpuMemory?.toString() },
   ] as const;
   return all.filter(({ value }) => value !== undefined);
+}
+
+/** `scalars`: what a task needs, by resource name. */
+export function wantsGpus(scalars: ReadonlyMap<string, number>): boolean {
+  return scalars.has("gpus") || scalars.has(GPU_SHARE);
 }
 
 /** An agent of an earlier release has no attribute, so only its free GPUs show. */

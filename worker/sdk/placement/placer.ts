@@ -11,7 +11,7 @@ import { Candidates } from "./candidates.ts";
 import { admits, meets, type Peers } from "./constraints.ts";
 import { EXCLUDED } from "./failure-text.ts";
 import { busyPortsOn, type Failures, failureCounts, patienceEndMs } from "./failures.ts";
-import { gpuMismatch, hasGpus } from "./gpus.ts";
+import { gpuMismatch, hasGpus, wantsGpus } from "./gpus.ts";
 import { maintenanceConflict } from "./maintenance.ts";
 import { type Constraint, constraintText, type Needs, totalScalars } from "./needs.ts";
 import { type Leftovers, roomFor } from "./packing.ts";
@@ -225,7 +225,7 @@ export class Placer {
       needs.constraints ?? [],
       spread,
       this.#failures,
-      totalScalars(needs).has("gpus") ? () => false : hasGpus,
+      wantsGpus(totalScalars(needs)) ? () => false : hasGpus,
       needs.placement === "pack" ? (lot) => roomFor(needs, lot.resources) : undefined,
     );
   }

@@ -7,6 +7,7 @@ import { err, ok, type Result } from "../../std/result.ts";
 import { scalarOf, toThousandths } from "../resources.ts";
 import { admits } from "./constraints.ts";
 import { shortagePhrase } from "./failure-text.ts";
+import { wantsGpus } from "./gpus.ts";
 import { type Needs, totalScalars, type VolumeNeeds } from "./needs.ts";
 import { type Misfit, REJECTION_REASONS, type RejectionReason } from "./reasons.ts";
 import {
@@ -151,7 +152,7 @@ function shortages(resources: readonly mesos.Resource[], needs: Needs): readonly
     const reason = SHORTAGES.get(name) ?? "DeclinedScarceResources";
     misfits.push({ reason, phrase: shortagePhrase(shortage), shortage });
   }
-  if (needs.sparesGpus && !total.has("gpus") && scalarOf(resources, "gpus") > 0) {
+  if (needs.sparesGpus && !wantsGpus(total) && scalarOf(resources, "gpus") > 0) {
     misfits.push({
       reason: "DeclinedScarceResources",
       phrase: "reserved for tasks that request GPUs",

@@ -15,11 +15,16 @@ import { gpuMemoryText } from "../placement/gpus.ts";
 const NOT_MODEL = /^(?:NVIDIA |Tesla |GeForce )+|[- ](?:SXM\d*|PCIE|HBM\w+|\d+GB)\b/gi;
 
 /** "2 × A100 80 GB", or "2" if the agent does not describe them. Empty if it has none. */
-export function gpusText(count = 0, attributes: Readonly<Record<string, string>>): string {
+export function gpusText(
+  count = 0,
+  attributes: Readonly<Record<string, string>>,
+  shares = 0,
+): string {
   const { [GPU_MODEL_ATTRIBUTE]: model, [GPU_MEMORY_ATTRIBUTE]: memory } = attributes;
-  if (model === undefined) return count > 0 ? String(count) : "";
+  const amounts = [count > 0 ? count : [], shares > 0 ? `${shares} shares` : []].flat().join(" + ");
+  if (model === undefined) return amounts;
   const size = Number(memory) > 0 ? ` ${gpuMemoryText(Number(memory))}` : "";
-  return `${count} × ${model.replace(NOT_MODEL, "")}${size}`;
+  return `${amounts || 0} × ${model.replace(NOT_MODEL, "")}${size}`;
 }
 
 /** "1 cpu, 64 MB mem, 2 gpus (a100, at least 40 GB), 1 example.com/fuse" */

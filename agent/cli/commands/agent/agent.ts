@@ -2,6 +2,7 @@ import { FEATURE_NAMES } from "../../../../worker/protocol/abilities.ts";
 import {
   GPU_MEMORY_ATTRIBUTE,
   GPU_MODEL_ATTRIBUTE,
+  GPU_SHARE,
 } from "../../../../worker/protocol/gpu-attributes.ts";
 import { agentLabel } from "../../../../worker/protocol/ids.ts";
 import { describeNetworks } from "../../../../worker/protocol/networks.ts";
@@ -69,7 +70,7 @@ stopped), ended (permanently removed) and faulty (unreachable, or unable to star
         "MEM MB (ALLOCATED)": (agent) => usage(agent, "mem"),
         ...(agents.some((agent) => gpusOf(agent)) && {
           "GPUS (ALLOCATED)": (agent: PlainAgent) =>
-            gpusOf(agent) ? `${gpusOf(agent)} (${scalarIn(agent.allocated, "gpus")})` : "-",
+            gpusOf(agent) ? `${gpusOf(agent)} (${allocatedGpus(agent)})` : "-",
         }),
         ATTRIBUTES: ({ attributes }) => {
           const { [GPU_MODEL_ATTRIBUTE]: _, [GPU_MEMORY_ATTRIBUTE]: __, ...others } = attributes;
@@ -110,8 +111,12 @@ function usage({ resources, allocated }: PlainAgent, name: string): string {
   return `${scalarIn(resources, name)} (${scalarIn(allocated, name)})`;
 }
 
+function allocatedGpus({ allocated }: PlainAgent): number {
+  return scalarIn(allocated, "gpus") + scalarIn(allocated, GPU_SHARE);
+}
+
 function gpusOf({ resources, attributes }: PlainAgent): string {
-  return gpusText(scalarIn(resources, "gpus"), attributes);
+  return gpusText(scalarIn(resources, "gpus"), attributes, scalarIn(resources, GPU_SHARE));
 }
 
 const agentShow = defineCommand({

@@ -6,6 +6,7 @@ import { DATABASE_IMAGE } from "../../../../worker/protocol/services/databases.t
 import { IMAGE_LABEL, VOLUME_LABEL } from "../../../../worker/protocol/services/volumes.ts";
 import { containerOf, withoutUnset } from "./container.ts";
 import { gpusOf } from "./devices.ts";
+import { gpuFields } from "./gpu-shares.ts";
 import { lifecycleOf } from "./lifecycle.ts";
 import {
   type Conversion,
@@ -102,12 +103,12 @@ function appOf(conversion: Conversion, mounts: Mounts): ServiceFile {
       ...(image && { [IMAGE_LABEL]: JSON.stringify(image) }),
     },
     ...sizesOf(service),
-    gpus: gpusOf(conversion) || undefined,
     ...network,
     files,
     ...lifecycle,
     ...(isAlone && { upgradeStrategy: STOP_FIRST }),
     ...settingsOf(true),
+    ...gpuFields(conversion, gpusOf(conversion), settingsOf(true)),
     rimrock: {
       plainEnvironment: true,
       confidential: true,

@@ -7,6 +7,7 @@ import { agentPlatforms } from "../../toolkit/build/publish.ts";
 import type { CommandContext } from "../../toolkit/command.ts";
 import { allPages } from "../../toolkit/list/pages.ts";
 import { settleBinds } from "./bind-sources.ts";
+import { gpuAgentsOf } from "./gpu-shares.ts";
 import { chooseImages } from "./images.ts";
 import { type ComposeFiles, type Facts, idOf, type Report } from "./model.ts";
 import { nameVolumes } from "./named-volumes.ts";
@@ -65,8 +66,9 @@ export async function gather(
   const lastImagesOf = (name: string) => lastImages(name, { ...known, mounts }, { apps, usable });
   const search = { ...known, context, platform, pulls: pull, lastImagesOf };
   const images = await chooseImages(selected, search);
-  const rescues = new Map();
-  return { ...files, volumes, stored, kept, secrets, secretVersions, images, mounts, rescues };
+  const gpuAgents = print ? [] : await gpuAgentsOf(context, given, own);
+  const found = { volumes, stored, kept, secrets, secretVersions, images, mounts, gpuAgents };
+  return { ...files, ...found, rescues: new Map() };
 }
 
 /** Empty if the service goes on writing to a volume, since its own image is then the last one. */

@@ -4,6 +4,7 @@
  */
 
 import * as v from "valibot";
+import type { ListedAgent } from "../../../../worker/protocol/records/lists.ts";
 import type { App } from "../../../../worker/protocol/services/app.ts";
 import type { VolumeRename } from "../../../../worker/protocol/services/volume-rename.ts";
 import type { BuiltImage } from "../../toolkit/build/docker.ts";
@@ -193,6 +194,8 @@ export interface Facts extends ComposeFiles {
   readonly secretVersions: ReadonlyMap<string, number>;
   readonly images: ReadonlyMap<string, ChosenImage>;
   readonly mounts: ReadonlyMap<string, readonly ProjectMount[]>;
+  /** The agents whose GPUs the project could use. */
+  readonly gpuAgents: readonly Partial<ListedAgent>[];
   /** By path: what a running container has where nothing has kept it so far. */
   readonly rescues: ReadonlyMap<string, ReadonlyMap<string, Listing>>;
 }

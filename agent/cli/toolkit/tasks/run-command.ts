@@ -2,6 +2,7 @@
 
 import { GPU_MODEL_LENGTH } from "../../../../worker/protocol/claim-limits.ts";
 import type { CommonFields } from "../../../../worker/protocol/common-fields.ts";
+import { GPU_SHARE } from "../../../../worker/protocol/gpu-attributes.ts";
 import type { RunVolume } from "../../../../worker/protocol/runs.ts";
 import { deviceKindProblem } from "../../../../worker/sdk/placement/gpus.ts";
 import { isTaskName, NAME_RULE } from "../../../../worker/sdk/run-task.ts";
@@ -62,8 +63,10 @@ export const taskFlags = {
 export function deviceFields(values: FlagValues<typeof taskFlags>): Result<CommonFields, string> {
   const { "gpu-model": gpuModel, "gpu-memory": gpuMemory } = values;
   const isChosen = gpuModel !== undefined || gpuMemory !== undefined;
-  const { gpus = isChosen ? 1 : undefined } = values;
-  if (isChosen && gpus === 0) return err("--gpu-model and --gpu-memory conflict with --gpus 0");
+  const hasShare = values.device.some((text) => text.split(":")[0] === GPU_SHARE);
+  const { gpus = isChosen && !hasShare ? 1 : undefined } = values;
+  if (isChosen && !hasShare && gpus === 0)
+    return err("--gpu-model and --gpu-memory conflict with --gpus 0");
   if (gpuModel === "" || (gpuModel ?? "").length > GPU_MODEL_LENGTH)
     return err(`--gpu-model must have 1 to ${GPU_MODEL_LENGTH} characters, such as a100`);
   const devices = new Map<string, number>();

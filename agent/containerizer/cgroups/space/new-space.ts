@@ -191,7 +191,7 @@ function needsOf(
       needs.push([isolator, `the image '${spec.image.name}'`]);
     }
   }
-  if ((spec.gpus ?? 0) > 0) needs.push(["gpu/nvidia", "GPUs"]);
+  if (spec.gpus || spec.devices?.gpus.length) needs.push(["gpu/nvidia", "GPUs"]);
   for (const name of spec.devices?.cdiNames ?? []) needs.push(["filesystem/linux", name]);
   return needs;
 }

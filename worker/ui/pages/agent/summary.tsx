@@ -1,6 +1,7 @@
 /** The first view of an agent. */
 
 import { FEATURE_NAMES } from "../../../protocol/abilities.ts";
+import { GPU_SHARE } from "../../../protocol/gpu-attributes.ts";
 import { describeNetworks } from "../../../protocol/networks.ts";
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
 import { gpusText } from "../../../sdk/views/resources.ts";
@@ -54,7 +55,7 @@ function Machine({ attributes, lacks = [], networks, state, service, total }: Li
       <Facts
         facts={{
           "Scheduling state": service && service !== state && stateWord(service),
-          GPUs: gpusText(total.gpus, attributes),
+          GPUs: gpusText(total.gpus, attributes, total[GPU_SHARE]),
           Attributes:
             pairs.length === 0 ? (
               "none"

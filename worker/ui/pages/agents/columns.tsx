@@ -1,5 +1,6 @@
 /** The columns of the table of agents, and the keys of its rows. */
 
+import { GPU_SHARE } from "../../../protocol/gpu-attributes.ts";
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
 import { agentWord } from "../../../sdk/views/agent.ts";
 import { gpusText } from "../../../sdk/views/resources.ts";
@@ -70,11 +71,11 @@ export const gpuAgentColumns = agentColumns.map(
           width: "5fr",
           sort: "-allocated.gpus",
           cell: ({ total, allocated, attributes }) => {
-            const text = gpusText(total.gpus, attributes);
+            const text = gpusText(total.gpus, attributes, total[GPU_SHARE]);
             return (
               text && (
                 <span>
-                  {text} <small>({allocated.gpus ?? 0})</small>
+                  {text} <small>({(allocated.gpus ?? 0) + (allocated[GPU_SHARE] ?? 0)})</small>
                 </span>
               )
             );
