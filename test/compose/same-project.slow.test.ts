@@ -225,6 +225,19 @@ describe.skipIf(compose.missing)(compose.title("a volume's last image"), () => {
     expect(digestOf(await services.definition(id))).toBe(second);
   });
 
+  test("is in the plan of a similar project, which can do without it", async () => {
+    const { apply, push, write, services, registry } = await open(file);
+    const first = push("web", { Env: ["V=1"] });
+    await apply();
+    const second = push("web", { Env: ["V=2"] });
+    write("compose.yaml", `name: preview\n${file}`);
+    expect((await apply("--plan --json")).out).not.toContain(second);
+    registry.intercept = ({ url }, response) =>
+      url.includes(first) && Boolean(response.writeHead(404).end());
+    expect((await apply()).err).toContain("would run a newer image");
+    expect(digestOf(await services.definition("/preview/web"))).toBe(second);
+  });
+
   test("stays at later applies, although another service has a newer one", async () => {
     const services = "services: {cron: {image: web}, db: {image: web, volumes: [data:/data]}}";
     const { apply, run, push, stored } = await open(`${services}\nvolumes: {data: }`);

@@ -262,3 +262,47 @@ test("a rename waits for an agent that has yet to hear of the new volume", async
   await it.call(renameVolume(it.operator, { id: (await it.volumes())[0].id, name: "rows" }));
   expect(await it.volumes()).toMatchObject([{ path: "rows" }]);
 });
+
+test("a renamed volume remembers the image that stopping its service has recorded", async () => {
+  const it = await opened(shared("data"));
+  const { id } = (await it.volumes())[0];
+  const { volumes } = await it.call(it.operator.volumes.startRename({ id, name: "rows" }));
+  await it.cluster.advance(3_000);
+  const { sharedVolumes } = it.state();
+  const source = sharedVolumes.rows().find(({ name }) => name === "data");
+  sharedVolumes.put({ ...source, images: ["db@sha256:1"] });
+  await it.call(it.operator.volumes.pause(volumes[0].id));
+  await it.run("stop /shop/db --wait");
+  await it.call(it.operator.volumes.attach(volumes[0].id, { source: "delete" }));
+  expect(await it.volumes()).toMatchObject([{ path: "rows", images: ["db@sha256:1"] }]);
+});
+
+test("an unfinished rename does not start over after its new volume has moved", async () => {
+  const it = await opened(shared("data"));
+  const asked = { name: "rows", from_folder: "sub" };
+  const id = await it.rename("data", asked, "keep");
+  const old = (await it.volumes()).find(({ path }) => path === "rows");
+  await it.deploy([shared("rows")]);
+  await it.run("stop /shop/db --wait");
+  const made = await it.call(it.operator.volumes.create("/shop/db", { agent: old.agent_id }));
+  await it.cluster.advance(5_000);
+  await it.call(it.operator.volumes.attach(made.volumes[0].id));
+  await it.call(it.operator.volumes.delete([old.id]));
+  const { progress } = await it.call(it.operator.volumes.startRename({ id, ...asked, plan: true }));
+  expect(progress).toBe("linked");
+});
+
+test("the advice follows data that a second rename carries to a service's new copy", async () => {
+  const it = await opened(shared("one"), shared("two"));
+  for (const name of ["one", "two"]) await it.rename(name, { name, service: "/shop/new" });
+  const { name } = (await it.volumes()).find((v) => v.path === "one" && !v.stays_detached);
+  expect((await it.status()).replace(/\s+/g, " ")).toContain(`rimrock volume rename ${name} one`);
+});
+
+test("a service whose renamed data was deleted is reported as stopped after a deployment too", async () => {
+  const it = await opened(shared("data"));
+  await it.rename("data", { name: "rows" });
+  await it.call(it.operator.volumes.delete([(await it.volumes())[0].id]));
+  await it.deploy([shared("data")], { cmd: "db2" });
+  expect(await it.status()).toContain("rimrock service start /shop/db");
+});

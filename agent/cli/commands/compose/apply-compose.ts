@@ -75,8 +75,8 @@ async function preview(applying: Applying, plan: Plan): Promise<number> {
   printFileChanges(context, plan.facts);
   return await change(context, values, async (how) => {
     const checked = await check(how);
-    await planTakeovers(applying, plan, checked);
-    return checked;
+    const { pinned } = await planTakeovers(applying, plan, checked);
+    return pinned === plan ? checked : (await resolve(applying, pinned, { plan: true }))(how);
   });
 }
 

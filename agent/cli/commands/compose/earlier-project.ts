@@ -13,7 +13,7 @@ import { agentPlatforms } from "../../toolkit/build/publish.ts";
 import type { CommandContext } from "../../toolkit/command.ts";
 import { appsOf, DEFAULT_PLATFORM, sharedVolumesIn } from "./gather.ts";
 import { chooseImages, imageNameOf } from "./images.ts";
-import type { ProjectReport } from "./model.ts";
+import type { ChosenImage, ProjectReport } from "./model.ts";
 import { fillIn, type Plan } from "./plan.ts";
 
 /** Bounds the requests. With more, they are previews or copies of one project. */
@@ -115,7 +115,19 @@ export async function withEarlierImages(
     (lastImagesOf(name)[0] ?? reference) === reference ? [] : name,
   );
   const search = { ...facts, ...report, context, platform, pulls: false, lastImagesOf };
-  const images = await chooseImages(names, search);
+  const images = new Map<string, ChosenImage>();
+  for (const name of names) {
+    // The project may only resemble the other one, and then needs none of its images.
+    let isReadable = true;
+    const reject = (key: string): void => {
+      isReadable = false;
+      const last = lastImagesOf(name)[0];
+      report.warn(key, `${last} cannot be read, so a takeover would run a newer image on its data`);
+    };
+    const chosen = (await chooseImages([name], { ...search, reject })).get(name);
+    if (chosen && isReadable) images.set(name, chosen);
+  }
+  if (images.size === 0) return plan;
   const why = "which last used the data that it may take over; for the newest image, add --pull";
   for (const [name, { reference }] of images)
     if (reference === lastImagesOf(name)[0])

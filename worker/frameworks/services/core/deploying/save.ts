@@ -112,6 +112,9 @@ function nextDefinition(
   const renamedAway = before?.renamedAway?.filter(
     (it) => canRename(state, it) && !(isAccepted && needsRename(spec, it)),
   );
+  const hasLostData = before?.renamedAway?.some(
+    (it) => needsRename(spec, it) && !canRename(state, it),
+  );
   return {
     id,
     spec,
@@ -131,7 +134,7 @@ function nextDefinition(
       : demandGrantOf(state, saving.author, { spec, specs: saving.specs }),
     ...(spec.rimrock.step && runOf(state, change, version, restored)),
     ...(renamedAway?.[0] && { renamedAway }),
-    ...(before?.awaitsStart && instancesOf(spec) === 0 && { awaitsStart: true }),
+    ...((before?.awaitsStart || hasLostData) && instancesOf(spec) === 0 && { awaitsStart: true }),
     stoppedCount:
       before && instancesOf(spec) === 0
         ? instancesOf(before.spec) || before.stoppedCount

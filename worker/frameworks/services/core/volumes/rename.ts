@@ -55,7 +55,13 @@ import type { State } from "../state.ts";
 import { type Turn, wakeGroup } from "../turn.ts";
 import { addCopy, changeCopy, destroyCopy, recordAbandoned } from "../volume-store/transitions.ts";
 import { detach, heldSizesOf, instancesWithData } from "./own.ts";
-import { forgetRenamedAway, isSamePlace, noteRenamedAway } from "./renamed-away.ts";
+import {
+  changeRenamedAway,
+  follower,
+  forgetRenamedAway,
+  isSamePlace,
+  noteRenamedAway,
+} from "./renamed-away.ts";
 
 type Rename = Extract<Command, { readonly type: "START_RENAME" }>;
 type Copy = InstanceRow | StandaloneRow;
@@ -275,6 +281,14 @@ export function finishRename(
   const { volumeId, replacedKey, ...record } = row.renames;
   const { role } = ownerOf(state, source);
   noteRenamedAway(state, record, { role, newRole: row.role, keepsSource });
+  // Stopping the source's services may have recorded their images since the copy was requested.
+  const attached = state.sharedVolumes.get(row.id);
+  if (attached && "groupId" in source && source.images)
+    changeCopy(turn, attached, {
+      type: "REMEMBER",
+      composeName: attached.composeName,
+      images: source.images,
+    });
   // The client starts them, but may die first. A source that stays has its own record of them.
   for (const it of keepsSource ? [] : record.resumes.flatMap((id) => state.services.get(id) ?? []))
     if (instancesOf(it.spec) === 0) state.services.put({ ...it, awaitsStart: true });
@@ -282,6 +296,21 @@ export function finishRename(
   if (keepsSource) noteTaken(turn, source, [...others, { ...record, isLinked: true }]);
   else if ("goal" in source) decommission(turn, source, authorOf(caller));
   else destroyCopy(turn, source, authorOf(caller));
+}
+
+/** The volumes of `rows` continue those of the same name in the copies `oldKeys`. */
+export function noteReplaced(
+  turn: Turn,
+  oldKeys: readonly string[],
+  rows: readonly StandaloneRow[],
+): void {
+  const follow = follower(oldKeys, rows);
+  changeRenamedAway(turn.state, (it) => [follow(it)]);
+  for (const copy of allCopies(turn.state)) {
+    const { taken = [] } = copy;
+    const followed = taken.map((it) => ({ ...it, back: follow(it.back) }));
+    if (taken.some(({ back }) => follow(back) !== back)) noteTaken(turn, copy, followed);
+  }
 }
 
 /** A launch may write new data where a rename has taken the old, so those places count again. */

@@ -17,7 +17,7 @@ export function noteRenamedAway(
   { forward, back }: RenameRecord,
   { role, newRole, keepsSource }: { role: string; newRole: string; keepsSource: boolean },
 ): void {
-  changeAll(state, (it) => {
+  changeRenamedAway(state, (it) => {
     if (it.id !== forward.id) return [it];
     const moved = afterRename(it, forward);
     if (!moved) return [it];
@@ -45,12 +45,11 @@ function afterRename(back: VolumeRename, rename: VolumeRename): VolumeRename | u
   return { ...back, from_folder: rename.to_folder, to_folder };
 }
 
-/** The volumes of `rows` continue those of the same name in the copies `oldKeys`. */
-export function noteReplaced(
-  state: State,
+/** Redirects a rename from a volume of the copies `oldKeys` to the one of `rows` with its name. */
+export function follower(
   oldKeys: readonly string[],
   rows: readonly StandaloneRow[],
-): void {
+): (back: VolumeRename) => VolumeRename {
   const names = new Map<string, string>();
   for (const row of rows)
     for (const { path } of sizesOf(row)) {
@@ -60,10 +59,10 @@ export function noteReplaced(
       for (const id of oldKeys)
         names.set(`${instanceName({ id })}/${path}`, `${instanceName({ id: row.id })}/${path}`);
     }
-  changeAll(state, (it) => {
-    const id = names.get(it.id);
-    return [id ? { ...it, id } : it];
-  });
+  return (back) => {
+    const id = names.get(back.id);
+    return id ? { ...back, id } : back;
+  };
 }
 
 /** The data is back where `rename` puts it. */
@@ -79,7 +78,10 @@ export function isSamePlace(a: VolumeRename, b: VolumeRename): boolean {
   return a.name === b.name && a.service === b.service && a.to_folder === b.to_folder;
 }
 
-function changeAll(state: State, change: (back: VolumeRename) => readonly VolumeRename[]): void {
+export function changeRenamedAway(
+  state: State,
+  change: (back: VolumeRename) => readonly VolumeRename[],
+): void {
   for (const it of state.services.rows().filter(({ renamedAway }) => renamedAway)) {
     const renamedAway = it.renamedAway?.flatMap(change);
     if (renamedAway?.some((each, at) => each !== it.renamedAway?.[at]))

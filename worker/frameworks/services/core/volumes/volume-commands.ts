@@ -37,8 +37,14 @@ import { type Turn, wakeGroup } from "../turn.ts";
 import { changeCopy, destroyCopy, noteAbsent } from "../volume-store/transitions.ts";
 import { attach, instancesWithData, requestVolumes, volumeSizesOf } from "./own.ts";
 import { recordAttached } from "./records.ts";
-import { detachCopy, findCopy, finishRename, ownerOf, sourceRefusal } from "./rename.ts";
-import { noteReplaced } from "./renamed-away.ts";
+import {
+  detachCopy,
+  findCopy,
+  finishRename,
+  noteReplaced,
+  ownerOf,
+  sourceRefusal,
+} from "./rename.ts";
 import {
   attachedRivalsOf,
   batchOf,
@@ -215,7 +221,7 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
     changeCopy(turn, row, { type: "BATCH", batch: oldKeys[1] });
   noteAbsent(turn, oldKeys);
   for (const { id } of rows) recordAttached(turn, id);
-  noteReplaced(state, oldKeys, rows);
+  noteReplaced(turn, former ? [...oldKeys, former.id] : oldKeys, rows);
   finishRename(turn, caller, named, { keepsSource: command.source !== "delete" });
   wakeGroup(turn, groupOf(named));
   return ok({ volumeKeys: rows.map(({ id }) => id) });
