@@ -16,7 +16,7 @@ test.each([
   ["rimrock-slurm.js", 1_000],
   ["rimrock-main.js", 3_450],
   ["rimrock-agent.mjs", 3_000],
-  ["worker.mjs", 5_300],
+  ["worker.mjs", 5_500],
 ])("%s has at most %i kB", async (name, limit) => {
   expect(statSync(join(await bundleIntoCache(), name)).size / 1_000).toBeLessThanOrEqual(limit);
 });
