@@ -30,6 +30,7 @@ export function settingsText(settings: RunSettings): string {
     after?.length && `after ${after.map(dependencyText).join(" and ")}`,
     settings.startAt && `not before ${settings.startAt}`,
     settings.hold && "held",
+    settings.spare && "may use spare CPUs",
     requeue === false && "not requeued if preempted",
   ]
     .filter(Boolean)
@@ -94,6 +95,11 @@ export function commandText({ command, image }: RunTask): string {
   if (typed) return `${shellText(typed)} (interactive)`;
   if (command.length === 0) return `the default command of ${image}`;
   return typeof command === "string" ? command : shellText(command);
+}
+
+/** Where an attempt of a run or job ran. */
+export function hostText(hostname: string, { spare }: { readonly spare?: true }): string {
+  return spare ? `${hostname} (spare CPUs)` : hostname;
 }
 
 /** Why a task ended, and for whom it was preempted. */

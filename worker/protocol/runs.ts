@@ -133,6 +133,11 @@ export interface RunSettings {
    */
   readonly requeue?: boolean;
   /**
+   * Lets an instance start on spare CPUs, which other tasks hold but do not use, if no
+   * ordinary CPU is free. It is preempted if those tasks keep using them. Default: false.
+   */
+  readonly spare?: boolean;
+  /**
    * The networks of each instance, which the tasks of a group share. Default: the agent's own, or
    * the bridge if `ports` has `HOST:CONTAINER`.
    */
@@ -324,6 +329,8 @@ export interface LaunchedTask {
   /** The container of its group. */
   readonly parentContainerId?: string;
   readonly sidecar?: true;
+  /** Set if it was launched on spare CPUs. */
+  readonly spare?: true;
   /** The number of its instance, from 1. Earlier releases leave it out. */
   readonly instance?: number;
   /**

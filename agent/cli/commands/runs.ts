@@ -4,6 +4,7 @@ import {
   commandText,
   endText,
   failuresFirst,
+  hostText,
   settingsText,
 } from "../../../worker/protocol/run-text.ts";
 import type { ListedRun, Run, RunDefinition } from "../../../worker/protocol/runs.ts";
@@ -182,13 +183,13 @@ the most recent one. Up to ${TASKS_SHOWN} tasks are listed, failures first.`,
     const rows = shown.map((task) => [
       task.id,
       task.state,
-      task.agent.hostname,
+      hostText(task.agent.hostname, task),
       ...(parameters.size > 0 ? [parameters.get(task.instance) ?? ""] : []),
       task.message ? endText(task) : "",
     ]);
     const earlier = (run.earlierTasks ?? []).map((task) => [
       task.id,
-      task.agent.hostname,
+      hostText(task.agent.hostname, task),
       task.ended ?? "",
       endText(task),
     ]);

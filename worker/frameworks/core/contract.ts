@@ -43,6 +43,8 @@ export interface Demand {
   readonly wanting: readonly string[];
   /** The wanting roles that can also use an agent without free CPUs and memory. */
   readonly withoutMinimum?: readonly string[];
+  /** Some work can use spare CPUs. Only then do the agents estimate them. */
+  readonly wantsSpare?: boolean;
 }
 
 export interface Stored {

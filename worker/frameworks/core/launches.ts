@@ -4,6 +4,7 @@
  */
 
 import { commandExitCode } from "../../protocol/exit-code.ts";
+import { PREEMPTED_BY_OWNER } from "../../protocol/spare.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { neverRan } from "../../sdk/never-ran.ts";
 import { cutText } from "../../std/cut-text.ts";
@@ -36,7 +37,10 @@ export function wasOvertaken({ state, reason }: mesos.TaskStatus, known: mesos.T
   return state === known && reason !== "REASON_RECONCILIATION";
 }
 
-export function storedMessage({ message }: mesos.TaskStatus): string | undefined {
+export function storedMessage(status: mesos.TaskStatus): string | undefined {
+  if (status.rimrock_preempted_by === PREEMPTED_BY_OWNER)
+    return "Preempted because the tasks that own its spare CPUs kept using them";
+  const { message } = status;
   return message && cutText(message, MESSAGE_LENGTH);
 }
 

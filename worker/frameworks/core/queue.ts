@@ -1,9 +1,11 @@
 /**
  * Launches pending work on a batch of offers, in order and within a budget of bytes. Work that does
  * not fit holds up no other, until the master holds resources for its claim (`claims.ts`).
+ * Work that may use spare CPUs gets them last, after all other work has had the offers' memory.
  */
 
 import { REQUEST_BYTES } from "../../protocol/limits.ts";
+import { usesSpareCpus } from "../../protocol/spare.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Peers } from "../../sdk/placement/constraints.ts";
 import type { Failures } from "../../sdk/placement/failures.ts";
@@ -64,7 +66,9 @@ export interface PreparedLaunch {
   readonly bytes: number;
 }
 
-/** One for each size. The pool only shrinks, so a size that is unmet stays so. */
+type CpuKind = "ORDINARY" | "SPARE";
+
+/** One for each size and kind of CPU. The pool only shrinks, so a size that is unmet stays so. */
 interface Search {
   readonly placer: Placer;
   readonly isShared: boolean;
@@ -89,18 +93,19 @@ export function launchQueue<Item>(
     ),
   );
   const sizeOf = sizesIn(batch);
+  const unplacedSpare: Item[] = [];
 
   /** False if the budget was spent or a placement went unused, so the offers must come again. */
-  function serve(item: Item, pending: Pending): boolean {
+  function serve(item: Item, pending: Pending, cpus: CpuKind): boolean {
     const { id, needs } = pending;
     if (bytesLeft <= 0) return false;
-    const size = sizeOf(pending);
+    const size = `${cpus} ${sizeOf(pending)}`;
     let search = searches.get(size);
     if (!search?.isUnmet) {
       const request = queue.request(item);
       if (request === undefined) return true;
       if (request.peers || request.failures || !search?.isShared)
-        search = newSearch(session, pool, pending, request);
+        search = newSearch(session, pool, pending, request, cpus);
       searches.set(size, search);
       const frameworkId = defined(session.frameworkId, "offers come with a subscription");
       const gang = pending.together
@@ -124,15 +129,22 @@ export function launchQueue<Item>(
       if (search.hasPostponed) searches.delete(size);
     }
     if (search.isUnmet && search.reason !== undefined) queue.recordReason(item, search.reason);
+    if (search.isUnmet && needs.spare && cpus === "ORDINARY") unplacedSpare.push(item);
     return true;
   }
 
-  for (const item of deliveredFirst(queue, batch)) {
-    const pending = queue.pendingOf(item);
-    if (!endsInTime(pending, batch) || serve(item, pending)) continue;
-    batch.unused.delete(pending.id);
-    session.revive(pending.needs.role);
+  function serveAll(items: Iterable<Item>, cpus: CpuKind): void {
+    for (const item of items) {
+      const pending = queue.pendingOf(item);
+      if (!endsInTime(pending, batch) || serve(item, pending, cpus)) continue;
+      batch.unused.delete(pending.id);
+      session.revive(pending.needs.role);
+    }
   }
+
+  serveAll(deliveredFirst(queue, batch), "ORDINARY");
+  if (unplacedSpare.length > 0 && batch.offers.some((it) => usesSpareCpus(it.resources)))
+    serveAll(unplacedSpare, "SPARE");
 }
 
 /** Work of one size can use the same offers of the batch. */
@@ -168,6 +180,7 @@ function newSearch(
   pool: OfferPool<Author>,
   pending: Pending,
   request: LaunchRequest,
+  cpus: CpuKind,
 ): Search {
   const { id, needs, sinceMs } = pending;
   const limitMs = limitMsOf(pending, session.batch.nowMs);
@@ -182,7 +195,8 @@ function newSearch(
   };
   const { instances, spread } = peers ?? { instances: 1, spread: new Spread() };
   const rejections = { record };
-  const placer = pool.placer({ needs, instances, spread, failures, sinceMs, limitMs, rejections });
+  const wish = { needs, instances, spread, failures, sinceMs, limitMs, rejections };
+  const placer = pool.placer({ ...wish, onSpareCpus: cpus === "SPARE" });
   const search: Search = {
     placer,
     isShared: !peers && !failures,

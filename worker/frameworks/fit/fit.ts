@@ -77,7 +77,9 @@ export class FitCheck {
 
   /** A message, if the instances together exceed a quota limit. */
   overQuota(needs: Needs, instances: number): string | undefined {
-    return this.quota.excess(needs.role, times(Object.fromEntries(totalScalars(needs)), instances));
+    // Spare CPUs count toward no quota.
+    const counted = totalScalars(needs.spare ? withoutCpus(needs) : needs);
+    return this.quota.excess(needs.role, times(Object.fromEntries(counted), instances));
   }
 
   /** A message, if quota cannot cover all instances at once. It knows only the visible roles. */
@@ -179,7 +181,8 @@ export async function fitOf(context: FitContext, needs: Needs, instances: number
   const quota = reasons.find(({ reason }) => reason.startsWith("QUOTA"));
   const isPassing = reasons.some(({ reason }) => OFFERED.test(reason));
   const held = isPassing ? undefined : reasons.find(({ reason }) => reason === "HELD_FOR_CLAIM");
-  const sentence = check.overQuota(needs, instances) ?? quota?.text ?? held?.text;
+  const sentence =
+    check.overQuota({ ...needs, spare: false }, instances) ?? quota?.text ?? held?.text;
   return sentence === undefined ? fit : { starts: "LATER", sentence, agents: [] };
 }
 
@@ -214,6 +217,11 @@ export async function mastersReasons(
 ): Promise<readonly WhyGroup[]> {
   const { groups = [] } = await askWhy(operator, needs);
   return groups.some(({ reason }) => reason === "AVAILABLE") ? [] : groups;
+}
+
+function withoutCpus(needs: Needs): Needs {
+  const parts = needs.parts.map((it) => ({ ...it, scalars: { ...it.scalars, cpus: 0 } }));
+  return { ...needs, parts };
 }
 
 function fitOn(check: FitCheck, needs: Needs, instances: number): RunFit {

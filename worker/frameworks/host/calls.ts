@@ -16,7 +16,8 @@ import type { Demand, MasterEvent } from "../core/contract.ts";
 const FAILOVER_SECONDS = 200 * 365 * 86_400;
 
 /** In a fixed order. Beyond the master's limit, the roles that want nothing are left out first. */
-export function boundedDemand({ roles, wanting, withoutMinimum = [] }: Demand): Demand {
+export function boundedDemand(demand: Demand): Demand {
+  const { roles, wanting, withoutMinimum = [], wantsSpare } = demand;
   const first = [...new Set(wanting)].slice(0, ROLES_PER_FRAMEWORK).sort();
   return {
     roles: [...new Set([...first, ...roles])].slice(0, ROLES_PER_FRAMEWORK).sort(),
@@ -24,13 +25,14 @@ export function boundedDemand({ roles, wanting, withoutMinimum = [] }: Demand): 
     ...(withoutMinimum.length > 0 && {
       withoutMinimum: first.filter((role) => withoutMinimum.includes(role)),
     }),
+    ...(wantsSpare && { wantsSpare }),
   };
 }
 
 export function frameworkRequest(
   name: string,
   id: mesos.FrameworkID,
-  { roles, wanting, withoutMinimum }: Demand,
+  { roles, wanting, withoutMinimum, wantsSpare }: Demand,
 ): scheduler.CallUpdateFramework {
   const info = longLived({
     id,
@@ -55,6 +57,7 @@ export function frameworkRequest(
         ...(info.capabilities ?? []),
         { type: "GPU_RESOURCES" },
         { type: "REGION_AWARE" },
+        ...(wantsSpare ? [{ type: "REVOCABLE_RESOURCES" } as const] : []),
       ],
     },
     suppressed_roles: roles.filter((role) => !wanted.has(role)),

@@ -155,6 +155,7 @@ const settings = {
   taskKillGracePeriodSeconds: taskEntries.taskKillGracePeriodSeconds,
   timeLimitSeconds: v.optional(duration(amount(0.001))),
   requeue: queue.requeue,
+  spare: queue.spare,
   networks: taskEntries.networks,
   gang: v.optional(
     fields({ perAgent: v.optional(whole(1, GANG_PER_AGENT_MAX)), launcher: v.optional(flag) }),

@@ -24,6 +24,8 @@ export function* gangProblems(definition: RunDefinition): Problems {
   if (each) yield ["/each", "conflicts with 'gang'; tell members apart by RIMROCK_MEMBER_INDEX"];
   if (definition.maxFailedInstances !== undefined)
     yield ["/maxFailedInstances", "conflicts with 'gang', which stops at its first failure"];
+  if (definition.spare)
+    yield ["/spare", "conflicts with 'gang': one member without CPU time would stall all"];
   if (!isOnHost(networks) && !isOnPrivateNetwork({ networks }))
     yield [
       "/networks",

@@ -98,6 +98,7 @@ export function needsOf(definition: RunDefinition): Needs {
       ...(hasUploads ? (["blobs"] as const) : []),
     ],
     ...(definition.placement && { placement: definition.placement }),
+    ...(definition.spare && { spare: true }),
   };
   return memberNeeds(needs, definition);
 }

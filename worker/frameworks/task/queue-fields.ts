@@ -19,6 +19,7 @@ import {
 
 export const priority = v.optional(whole(-PRIORITY_MAX, PRIORITY_MAX));
 export const requeue = v.optional(flag);
+export const spare = v.optional(flag);
 export const placement = v.optional(oneOf("spread", "pack"));
 export const instances = v.optional(whole(1, RUN_INSTANCES_MAX));
 export const parallel = instances;

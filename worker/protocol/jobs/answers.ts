@@ -82,6 +82,8 @@ export interface JobAttempt {
   readonly state: TaskState;
   readonly agent_id: string;
   readonly hostname: string;
+  /** Set if it ran on spare CPUs. */
+  readonly spare?: true | undefined;
   readonly started: Time;
   readonly ended?: Time | undefined;
   readonly exit_code?: number | undefined;

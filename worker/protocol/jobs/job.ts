@@ -166,6 +166,11 @@ export interface Job extends TaskFields {
    */
   readonly requeue?: boolean | undefined;
   /**
+   * Lets an attempt start on spare CPUs, which other tasks hold but do not use, if no
+   * ordinary CPU is free. It is preempted if those tasks keep using them. Default: false.
+   */
+  readonly spare?: boolean | undefined;
+  /**
    * `spread` distributes tasks over zones and hosts. `pack` fills the busiest agents first, so that
    * whole agents stay free. Default: `spread`.
    */

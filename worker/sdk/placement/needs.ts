@@ -31,6 +31,8 @@ export interface Needs {
   readonly placement?: "spread" | "pack" | undefined;
   /** The most instances that one agent may run. Default: no limit. */
   readonly perAgent?: number | undefined;
+  /** It may run on spare CPUs. Place it with `Wish.onSpareCpus` once no ordinary ones are left. */
+  readonly spare?: boolean | undefined;
 }
 
 /** The resources of one task or executor. */

@@ -19,6 +19,7 @@ import type { Misfit, Rejections } from "./reasons.ts";
 import { type Holder, persistenceId } from "./reservations.ts";
 import { findVolume, type Share, takeShare, usableResources } from "./share.ts";
 import { fieldOf, type Site } from "./site.ts";
+import { takeSpareShare } from "./spare.ts";
 
 /** The time, randomness and framework details that placement depends on. */
 export interface Circumstances {
@@ -62,6 +63,11 @@ export interface Wish extends Peers {
    * time. Default: five minutes.
    */
   readonly limitMs?: number | undefined;
+  /**
+   * Takes only spare CPUs, which are offered to frameworks with the capability REVOCABLE_RESOURCES.
+   * They cannot be reserved, so the instance must have no volumes.
+   */
+  readonly onSpareCpus?: boolean | undefined;
 }
 
 /** The requirements of one specific instance, in addition to its service's `Needs`. */
@@ -243,9 +249,8 @@ export class Placer {
       abilityMisfit(lot, needs) ??
       this.#maintenanceMisfit(lot);
     const busyPorts = busyPortsOn(failures?.launches ?? [], site.agentId);
-    const taken = obstacle
-      ? err(obstacle)
-      : takeShare(resources, needs, { holder, random, busyPorts });
+    const take = this.#wish.onSpareCpus ? takeSpareShare : takeShare;
+    const taken = obstacle ? err(obstacle) : take(resources, needs, { holder, random, busyPorts });
     const mayWait = taken.ok && agentId === undefined && this.#undo === undefined;
     const postponed = mayWait ? (this.#postpone(lot) ?? this.#awaitFuller(lot)) : undefined;
     const misfit = taken.ok ? postponed : taken.error;

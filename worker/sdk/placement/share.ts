@@ -32,6 +32,8 @@ export interface Share {
   readonly preparations: readonly mesos.OfferOperation[];
   /** The preparations resize or add a volume, which can only be used on a later offer. */
   readonly isResizing?: true | undefined;
+  /** Its CPUs are spare ones. */
+  readonly isSpare?: true | undefined;
 }
 
 export interface PartShare {

@@ -82,7 +82,7 @@ const sharedFields: readonly DraftField[] = [
 
 /** They belong to the run, but have no text field. */
 const OTHER_SETTINGS =
-  "each requeue gang placement backoff taskKillGracePeriodSeconds networks kind $schema";
+  "each requeue spare gang placement backoff taskKillGracePeriodSeconds networks kind $schema";
 
 export function runFields(draft: Draft): readonly DraftField[] {
   return isGroup(draft) ? [...sharedFields, { ...name, label: "Group name" }] : sharedFields;

@@ -93,6 +93,7 @@ export const definitionFlags = {
   parallel: queueFlags.parallel,
   priority: queueFlags.priority,
   "max-failed": queueFlags["max-failed"],
+  spare: queueFlags.spare,
   "no-requeue": queueFlags["no-requeue"],
   pack: { kind: "switch", help: "fill the busiest agents first, so that whole agents stay free" },
   ...settingFlags,
@@ -113,13 +114,14 @@ export async function definitionOf(
   const [from, to] = hours?.split(/-(.*)/) ?? [];
   const parameters = values.param.map((text) => text.split(/=(.*)/s));
   const queued = await batchSettings({ ...values, array: undefined }, context);
-  const { instances, each, parallel, priority, requeue, maxFailedInstances } = queued;
+  const { instances, each, parallel, priority, requeue, spare, maxFailedInstances } = queued;
   return {
     instances: each ? undefined : instances,
     each,
     parallel,
     priority,
     requeue,
+    spare,
     maxFailedInstances,
     placement: values.pack ? "pack" : undefined,
     description,

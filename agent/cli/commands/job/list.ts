@@ -3,6 +3,7 @@ import {
   jobRunStates,
   type ListedJob,
 } from "../../../../worker/protocol/jobs/answers.ts";
+import { hostText } from "../../../../worker/protocol/run-text.ts";
 import { jobStateFilter, jobStateViews, jobTable } from "../../../../worker/sdk/views/job.ts";
 import { statesHelp, stateWord } from "../../../../worker/sdk/views/states.ts";
 import type { Columns } from "../../../../worker/sdk/views/view.ts";
@@ -52,7 +53,10 @@ export const runColumns = {
   DURATION: ({ started, ended }) =>
     started && ended ? formatSpan(Date.parse(ended) - Date.parse(started)) : "-",
   ATTEMPTS: ({ attempts }) => String(attempts.length),
-  HOST: ({ attempts }) => attempts.at(-1)?.hostname ?? "-",
+  HOST: ({ attempts }) => {
+    const last = attempts.at(-1);
+    return last ? hostText(last.hostname, last) : "-";
+  },
   TRIGGER: ({ by, cause }) => by ?? (cause === "hand" ? "manual" : cause),
   REASON: ({ why = "", span }) =>
     span ? `${formatCount(span.count, "scheduled time")} until ${span.last}. ${why}` : why,

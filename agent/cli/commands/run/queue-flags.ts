@@ -95,6 +95,10 @@ export const queueFlags = {
     help: "time from SIGTERM to SIGKILL when a task is stopped (default: 3s)",
     minimum: 0,
   },
+  spare: {
+    kind: "switch",
+    help: "if no CPU is free, start on CPUs that other tasks hold but do not use",
+  },
   "no-requeue": {
     kind: "switch",
     help: "start an instance again only by --retries, and never after a preemption",
@@ -167,6 +171,7 @@ export async function batchSettings(
     maxFailedInstances: values["max-failed"],
     timeLimitSeconds: limit && limit / 1_000,
     requeue: values["no-requeue"] ? false : undefined,
+    spare: values.spare || undefined,
   };
 }
 

@@ -197,6 +197,7 @@ function shownAttempt(attempt: Attempt): JobAttempt {
     state: attempt.state,
     agent_id: attempt.site.agentId,
     hostname: attempt.site.hostname,
+    spare: attempt.isSpare,
     started: timeOf(attempt.startedMs ?? attempt.launchedMs),
     ended: timeOf(attempt.endedMs),
     exit_code: attempt.exitCode,

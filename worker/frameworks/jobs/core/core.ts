@@ -25,9 +25,10 @@ export const jobsCore = scheduler<JobsKinds>({
     if (unchecked.size > 0) return [0];
     return [nextWakeMs(state), timers.nextDueMs(), imported?.askAtMs];
   },
-  demand: ({ roles, queues }) => ({
+  demand: ({ roles, queues, spareRuns }) => ({
     roles: roles.rows().map(({ role }) => role),
     wanting: [...queues.headings()],
+    wantsSpare: spareRuns > 0,
   }),
   wishes: wishesOf,
   begin: (turn) => turn,

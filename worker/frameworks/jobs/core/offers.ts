@@ -135,6 +135,7 @@ function launch(
     taskId: task.task_id.value,
     frameworkId,
     site: { ...placement.site, attributes: {} },
+    ...(placement.isSpare && { isSpare: true }),
     state: "TASK_STAGING",
     launchedMs: nowMs,
   };

@@ -107,6 +107,8 @@ export interface Attempt {
   readonly taskId: string;
   readonly frameworkId: string;
   readonly site: Site;
+  /** It runs on spare CPUs. */
+  readonly isSpare?: true | undefined;
   readonly state: mesos.TaskState;
   /** All by the cluster's clock, not the agent's. */
   readonly launchedMs: number;

@@ -53,6 +53,8 @@ export class State {
   readonly queues = new SetIndex();
   /** By job, the keys of the runs whose agents are unreachable. */
   readonly absent = new SetIndex();
+  /** How many runs wait for spare CPUs, or run on them. */
+  spareRuns = 0;
   /** The jobs that this step still has to tend. */
   readonly untended = new Set<string>();
   /** While memory is crowded: the agenda's last entry that was left to wait. */
@@ -93,6 +95,9 @@ export class State {
       ),
       (_, before, after) => this.usage.followRun(before, after),
       (_, before, after) => this.#followTask(before, after),
+      (_, before, after) => {
+        this.spareRuns += Number(wantsSpare(after)) - Number(wantsSpare(before));
+      },
     ]);
     this.strays = this.tables.open<StrayRow>("stray", ({ taskId }) => taskId, [
       this.#straysOfJob.follower(({ name, isAbandoned }) => (isAbandoned ? [] : [name])),
@@ -181,6 +186,11 @@ export class State {
     ledger.add(task.taskId, task.site.agentId);
     if (after?.state === "RUNNING" && after.stop) ledger.kill(task.taskId);
   }
+}
+
+function wantsSpare(run: LiveRun | undefined): boolean {
+  if (run?.state !== "WAITING") return liveTaskOf(run)?.isSpare === true;
+  return run.wait.for === "OFFER" && run.wait.needs.spare === true;
 }
 
 export function liveTaskOf(run: Run | undefined): Attempt | undefined {

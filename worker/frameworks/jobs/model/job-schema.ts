@@ -140,6 +140,7 @@ export const jobSchema = fields(
     highPriority: v.optional(flag),
     priority: queue.priority,
     requeue: queue.requeue,
+    spare: queue.spare,
     placement: queue.placement,
     instances: queue.instances,
     each: queue.each,

@@ -53,6 +53,7 @@ export function needsOf(job: Job): Needs {
       ...(secretsOf(job).length > 0 ? (["secrets"] as const) : []),
     ],
     ...(job.placement && { placement: job.placement }),
+    ...(job.spare && { spare: true }),
   };
 }
 

@@ -40,9 +40,10 @@ export const runsCore = scheduler<RunsKinds>({
     checks.nextDueMs(),
     archive.needsSweep ? 0 : undefined,
   ],
-  demand: ({ roles }) => ({
+  demand: ({ roles, spareRuns }) => ({
     roles: [...roles.keys()],
     wanting: [...roles].filter(([, { waiting }]) => waiting.size > 0).map(([role]) => role),
+    wantsSpare: spareRuns > 0,
   }),
   wishes: wishesOf,
   begin(turn) {

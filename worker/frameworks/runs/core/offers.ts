@@ -108,6 +108,7 @@ function requestOf(turn: RunsTurn, run: RunRow): LaunchRequest | undefined {
           id,
           state: "TASK_STAGING",
           sidecar: given[at]?.sidecar || undefined,
+          spare: placement.isSpare,
         }),
       );
       // Runs spread by zone and host alone.

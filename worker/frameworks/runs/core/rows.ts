@@ -163,7 +163,10 @@ export interface Launch {
 }
 
 export interface TaskEntry
-  extends Pick<LaunchedTask, "containerId" | "parentContainerId" | "preemptedBy" | "sidecar"> {
+  extends Pick<
+    LaunchedTask,
+    "containerId" | "parentContainerId" | "preemptedBy" | "sidecar" | "spare"
+  > {
   readonly id: string;
   readonly state: mesos.TaskState;
   readonly message?: string;

@@ -76,6 +76,8 @@ export class State {
   readonly ended = new Holdings();
   /** The roles of live runs. `waiting`: the runs that want to launch an instance. */
   readonly roles = new Map<string, { runs: number; readonly waiting: Set<string> }>();
+  /** How many live runs may use spare CPUs. */
+  spareRuns = 0;
   readonly #ends = new Map<Holder, TimerQueue<string>>();
   /** By run, the instances that have rows. */
   readonly #rows = new Map<string, { readonly counts: Counts; readonly numbers: Set<number> }>();
@@ -247,6 +249,7 @@ export class State {
     if (endedMs !== undefined) return;
     this.liveRoles.add(owner, role, by);
     this.turns.countRun(run, by);
+    if (run.needs.spare) this.spareRuns += by;
     const entry = this.roles.get(role) ?? { runs: 0, waiting: new Set() };
     entry.runs += by;
     if (entry.runs === 0) this.roles.delete(role);

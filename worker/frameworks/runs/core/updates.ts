@@ -2,6 +2,7 @@
 
 import { decidingTasks } from "../../../protocol/run-text.ts";
 import type { InstanceState } from "../../../protocol/runs.ts";
+import { PREEMPTED_BY_OWNER } from "../../../protocol/spare.ts";
 import { isFinal } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { formatSpan } from "../../../std/readable.ts";
@@ -177,6 +178,7 @@ function updated(run: RunRow, task: TaskEntry, status: mesos.TaskStatus, nowMs: 
   const entry = {
     id: task.id,
     sidecar: task.sidecar,
+    spare: task.spare,
     state: status.state,
     message: storedMessage(status),
     containerId: container?.value ?? task.containerId,
@@ -185,8 +187,10 @@ function updated(run: RunRow, task: TaskEntry, status: mesos.TaskStatus, nowMs: 
     endedMs: task.endedMs ?? (isFinal(status.state) ? nowMs : undefined),
   };
   const cause = isOver(entry) ? causeOf(status) : undefined;
-  if (cause === "PREEMPTED")
-    return { ...entry, reason: cause, preemptedBy: status.rimrock_preempted_by };
+  if (cause === "PREEMPTED") {
+    const by = status.rimrock_preempted_by;
+    return { ...entry, reason: cause, preemptedBy: by === PREEMPTED_BY_OWNER ? undefined : by };
+  }
   if (cause === "DRAINED") {
     const why = isMaintenance(status)
       ? "machine was taken down for maintenance"

@@ -3,6 +3,7 @@
 import { type Child, useRef } from "hono/jsx/dom";
 import type { JobAttempt, JobRun, ShownJob } from "../../../protocol/jobs/answers.ts";
 import { JOBS_FRAMEWORK } from "../../../protocol/jobs/framework.ts";
+import { hostText } from "../../../protocol/run-text.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
 import { runMarks } from "../../../sdk/views/job.ts";
 import { shellLine } from "../../../std/shell-words.ts";
@@ -149,7 +150,7 @@ function attemptColumns(
     },
     {
       head: "Agent",
-      cell: ({ agent_id, hostname }) => <a href={agentLink(agent_id)}>{hostname}</a>,
+      cell: (it) => <a href={agentLink(it.agent_id)}>{hostText(it.hostname, it)}</a>,
     },
     { head: "Started", kind: "extra", cell: ({ started }) => <Time at={started} /> },
     { head: "Duration", kind: "number", cell: (attempt) => durationOf(attempt, nowMs) },

@@ -1,5 +1,6 @@
 /** The log of one instance or member. The parameters `instance` and `task` choose it. */
 import { type Child, useRef } from "hono/jsx/dom";
+import { hostText } from "../../../protocol/run-text.ts";
 import type { LaunchedTask, Run, RunInstance } from "../../../protocol/runs.ts";
 import { get } from "../../client/api.ts";
 import { agentLink, taskLink } from "../../client/links.ts";
@@ -98,7 +99,7 @@ function Attempts({ run, instance, frameworkId, wanted }: AttemptsProps) {
   const named = { id: task.id, framework: { id: frameworkId } };
   const links = (
     <span class="controls">
-      <a href={agentLink(task.agent.id)}>{task.agent.hostname}</a>
+      <a href={agentLink(task.agent.id)}>{hostText(task.agent.hostname, task)}</a>
       <a href={taskLink(named)}>Open the task</a>
       <a href={taskLink(named, "log")}>Full log</a>
     </span>
@@ -137,7 +138,10 @@ function taskColumns(chosen: LaunchedTask): readonly Column<LaunchedTask>[] {
         </OutputLink>
       ),
     },
-    { head: "Agent", cell: ({ agent }) => <a href={agentLink(agent.id)}>{agent.hostname}</a> },
+    {
+      head: "Agent",
+      cell: (task) => <a href={agentLink(task.agent.id)}>{hostText(task.agent.hostname, task)}</a>,
+    },
     { head: "Message", kind: "text", cell: ({ message }) => message },
   ];
 }

@@ -1,0 +1,110 @@
+/** Runs and jobs on spare CPUs. The agents declare theirs, so no estimate is involved. */
+
+import { expect, test } from "vitest";
+import { usesSpareCpus } from "../../../worker/protocol/spare.ts";
+import { FakeCli } from "../../sdk/cli/fake-cli.ts";
+import { startRuns } from "./cluster.ts";
+
+const scalar = (name, value) => ({ name, type: "SCALAR", scalar: { value } });
+const agent = (hostname, cpus, spare, mem = 1_024) => ({
+  hostname,
+  resources: JSON.stringify([
+    scalar("cpus", cpus),
+    { ...scalar("cpus", spare), revocable: {} },
+    scalar("mem", mem),
+    scalar("disk", 1_000),
+  ]),
+});
+
+async function start(agents = [agent("a", 2, 2)]) {
+  const { cluster, operator, api } = await startRuns({ agents });
+  const tasks = [];
+  cluster.onLaunch = (task) => {
+    tasks.push(task);
+    task.run();
+  };
+  const rimrock = async (line) => {
+    const cli = new FakeCli();
+    cli.master.other = (request) => cluster.fetch(request);
+    await cli.run(...line.split(" "));
+    await cluster.advance(2_000);
+    return cli.out + cli.err;
+  };
+  const kinds = () => tasks.map((it) => (usesSpareCpus(it.info.resources) ? "spare" : "ordinary"));
+  const asksForSpare = async () =>
+    JSON.stringify(await operator.ask({ type: "GET_FRAMEWORKS" }), (_, it) =>
+      typeof it === "bigint" ? 0 : it,
+    ).includes("REVOCABLE_RESOURCES");
+  return { cluster, operator, api, tasks, rimrock, kinds, asksForSpare };
+}
+
+test("a run takes the ordinary CPUs of all agents before any spare ones", async () => {
+  const { rimrock, kinds } = await start([agent("a", 1, 1), agent("b", 1, 1)]);
+  await rimrock("run -d --name batch --spare --cpus 1 --instances 5 work");
+  expect(kinds().sort()).toEqual(["ordinary", "ordinary", "spare", "spare"]);
+  const shown = await rimrock("runs show batch");
+  expect(shown).toContain("may use spare CPUs");
+  expect(shown).toMatch(/batch-\w+\.2\S* +TASK_RUNNING +[ab]\n/);
+  expect(shown).toMatch(/batch-\w+\.3\S* +TASK_RUNNING +[ab] \(spare CPUs\)/);
+});
+
+test("a task does not mix the two kinds, and other work gets no spare CPUs", async () => {
+  const { rimrock, kinds } = await start([agent("a", 2, 1.5)]);
+  await rimrock("run -d --cpus 1 work");
+  await rimrock("run -d --spare --cpus 2 work");
+  await rimrock("run -d --cpus 1.5 work");
+  expect(kinds()).toEqual(["ordinary"]);
+});
+
+test("a group and its executor run on spare CPUs together", async () => {
+  const { rimrock, api, cluster, kinds } = await start();
+  await rimrock("run -d --cpus 1.8 work");
+  const tasks = ["one", "two"].map((name) => ({ name, command: "work", cpus: 0.5 }));
+  const { id } = await api.create({ tasks, spare: true });
+  await cluster.advance(2_000);
+  expect(kinds()).toEqual(["ordinary", "spare", "spare"]);
+  expect((await api.get(id)).state).toBe("RUNNING");
+});
+
+test("memory goes first to the work that can have ordinary CPUs", async () => {
+  const { rimrock, tasks, kinds, cluster } = await start();
+  await rimrock("run -d --cpus 1 --mem 64 work");
+  await rimrock("run -d --cpus 0.5 --mem 900 work");
+  await rimrock("run -d --spare --cpus 2 --mem 600 work");
+  await rimrock("run -d --cpus 1 --mem 600 work");
+  tasks[1].end("TASK_FINISHED");
+  await cluster.advance(2_000);
+  expect(kinds()).toEqual(["ordinary", "ordinary", "ordinary"]);
+});
+
+test.each([
+  ["runs", ["run -d --spare --cpus 2 work"], "runs show work"],
+  ["jobs", ["job add work --spare --cpus 2 --command work", "job run work"], "job history work"],
+])("%s ask for spare CPUs only while they have such work", async (_, lines, show) => {
+  const { rimrock, tasks, kinds, cluster, asksForSpare } = await start();
+  await rimrock("run -d --name owner --cpus 2 work");
+  expect(await asksForSpare()).toBe(false);
+  for (const line of lines) await rimrock(line);
+  expect(kinds()).toEqual(["ordinary", "spare"]);
+  expect(await rimrock(show)).toContain("a (spare CPUs)");
+  expect(await asksForSpare()).toBe(true);
+  tasks[1].end("TASK_FINISHED");
+  await cluster.advance(2_000);
+  expect(await asksForSpare()).toBe(false);
+});
+
+test("spare work may exceed its role's CPU quota, but not its memory quota", async () => {
+  const { rimrock, api, kinds } = await start();
+  await rimrock("quota set batch --limit cpus=1 --limit mem=512");
+  const run = { command: "work", role: "batch", cpus: 2 };
+  expect((await api.plan(run)).starts).toBe("NEVER");
+  expect((await api.plan({ ...run, spare: true })).starts).toBe("LATER");
+  expect((await api.plan({ ...run, spare: true, mem: 600 })).starts).toBe("NEVER");
+  await rimrock("run -d --spare --role batch --cpus 2 work");
+  expect(kinds()).toEqual(["spare"]);
+});
+
+test("a gang cannot use spare CPUs", async () => {
+  const { rimrock } = await start();
+  expect(await rimrock("run -d --spare --gang 2 work")).toContain("conflicts with 'gang'");
+});
