@@ -20,6 +20,8 @@ export interface Shape {
   readonly roleEach?: true;
   /** A task has half of every agent, and its ports are in 16 pieces. */
   readonly halfUsed?: true;
+  /** Frameworks take spare CPUs, and agents can estimate them. */
+  readonly spare?: true;
 }
 
 /** What it took until no agent waited any more, ms. */
@@ -37,13 +39,13 @@ export class BenchCluster {
   nowMs = 1_000;
   #turn = 0;
 
-  constructor({ agents, frameworks, roleEach, halfUsed }: Shape) {
+  constructor({ agents, frameworks, roleEach, halfUsed, spare }: Shape) {
     const settings = { ...defaultSettings, maxOffersPerFramework: undefined };
     this.state = createState({ cold: { get: () => undefined, range: () => [] }, settings });
     this.apply({ type: "RESTARTED" });
     for (let n = 0; n < frameworks; n++)
-      this.apply(subscription(n, roleEach ? `role-${n}` : "web"));
-    for (let n = 0; n < agents; n++) this.apply(registration(n, halfUsed ? 16 : 1));
+      this.apply(subscription(n, roleEach ? `role-${n}` : "web", spare));
+    for (let n = 0; n < agents; n++) this.apply(registration(n, halfUsed ? 16 : 1, spare));
     if (halfUsed) this.useHalf();
   }
 
@@ -65,6 +67,20 @@ export class BenchCluster {
   wantOffers(): void {
     const { framework } = this.state.tables;
     for (const row of this.frameworks()) framework.put({ ...row, suppressedRoles: [] });
+  }
+
+  /** Every agent reports spare CPUs: 0.25 to 12 if `hasSome`, and otherwise none. */
+  estimateSpare({ hasSome }: { readonly hasSome: boolean }): void {
+    const { agent, relay } = this.state.tables;
+    for (const { id: relayId } of relay.rows()) {
+      const messages = this.state.index.agentsOfRelay(relayId).map(({ id, sessionId, seq }) => {
+        const spare = { number: this.#turn, cpus: hasSome ? (1 + (seq % 48)) / 4 : 0 };
+        const report = { agent_id: { value: id }, session_id: sessionId, report_number: 0, spare };
+        return { type: "REPORT", report } as const;
+      });
+      this.apply({ type: "RELAY_BATCH", relayId, messages });
+    }
+    if (this.state.tables.spare.size !== agent.size) throw new Error("an estimate was ignored");
   }
 
   /** All offers end at once, so that all agents have to be looked at. */
@@ -113,20 +129,24 @@ export class BenchCluster {
   }
 }
 
-function subscription(n: number, role: string): Input {
+function subscription(n: number, role: string, spare?: true): Input {
   const framework_info: mesos.FrameworkInfo = {
     user: "root",
     name: `framework-${n}`,
     failover_timeout: 60,
     roles: [role],
-    capabilities: [{ type: "MULTI_ROLE" }, { type: "RESERVATION_REFINEMENT" }],
+    capabilities: [
+      { type: "MULTI_ROLE" },
+      { type: "RESERVATION_REFINEMENT" },
+      ...(spare ? [{ type: "REVOCABLE_RESOURCES" } as const] : []),
+    ],
   };
   const subscribe = { framework_info, suppressed_roles: [role] };
   const streamId = `stream-${n}` as StreamId;
   return { type: "SUBSCRIBE", streamId, call: { type: "SUBSCRIBE", subscribe } };
 }
 
-function registration(n: number, pieces: number): Input {
+function registration(n: number, pieces: number, spare?: true): Input {
   const scalar = (name: string, value: number): mesos.Resource => ({
     name,
     type: "SCALAR",
@@ -152,6 +172,7 @@ function registration(n: number, pieces: number): Input {
       },
       ip: "10.0.0.1",
       version: "1.12.0",
+      features: spare && ["spare_cpus"],
       capabilities: [{ type: "MULTI_ROLE" }, { type: "HIERARCHICAL_ROLE" }],
     },
   };

@@ -11,6 +11,7 @@ import { err, ok } from "../../worker/std/result.ts";
 import { endEverything, ROOT } from "../e2e/harness.ts";
 import { agent } from "./agent.ts";
 import { allocator } from "./allocator.ts";
+import { allocatorSpare } from "./allocator-spare.ts";
 import { measureApart, type Outcome, reportOutcome } from "./apart.ts";
 import { auth } from "./auth.ts";
 import { cli } from "./cli.ts";
@@ -67,6 +68,7 @@ import { why } from "./why.ts";
 
 const benchmarks: readonly Benchmark[] = [
   allocator,
+  allocatorSpare,
   memory,
   tasks,
   distant,

@@ -100,6 +100,7 @@ function register(
       ? agentCapabilities.filter((type) => !list(options.get("lacks")).includes(type))
       : agentCapabilities
     ).map((type) => ({ type })),
+    features: options.get("features")?.split(","),
     tasks: named,
     last_command: BigInt(options.get("last") ?? "0"),
     frameworks: frameworks.filter((known) => known !== undefined),
@@ -329,13 +330,26 @@ const update: Command = (world, { args, options }) => {
           status: {
             task_id: { value: taskId },
             state: state as mesos.TaskState,
-            source: "SOURCE_EXECUTOR",
+            source: (options.get("source") ?? "SOURCE_EXECUTOR") as mesos.TaskStatusSource,
+            ...(options.has("reason") && {
+              reason: options.get("reason") as mesos.TaskStatusReason,
+            }),
             agent_id: { value: known.id },
             uuid,
           },
         },
       ],
     },
+  });
+};
+
+/** spare AGENT CPUS [--number=N] : the agent reports its estimate of spare CPUs. */
+const spare: Command = (world, { args: [name = "", cpus = ""], options }) => {
+  const { id, sessionId } = agentOf(world, name);
+  const estimate = { number: Number(options.get("number") ?? 1), cpus: Number(cpus) };
+  return world.relay(name, {
+    type: "REPORT",
+    report: { agent_id: { value: id }, session_id: sessionId, report_number: 1, spare: estimate },
   });
 };
 
@@ -470,6 +484,7 @@ export const commands: Readonly<Record<string, Command>> = {
   update,
   exited,
   says,
+  spare,
   got,
   silent,
   disconnected,

@@ -181,8 +181,13 @@ function connectionChange(
   return before === after ? undefined : `${nameOf(change.key)} ${before} -> ${after}`;
 }
 
-/** Resources as a transcript writes them (`cpus=1 ports=[31000-31001]`) as messages. */
+/** Resources as a transcript writes them (`cpus=1 ports=[31000-31001]`, `spare=1`) as messages. */
 export function resourceMessages(words: readonly string[]): mesos.Resource[] {
+  const spare = words.find((word) => word.startsWith("spare="));
+  if (spare !== undefined) {
+    const [cpus] = resourceMessages([spare.replace("spare", "cpus")]);
+    return [{ ...cpus, revocable: {} }, ...resourceMessages(words.filter((it) => it !== spare))];
+  }
   const text = words.map((word) => word.replace("=", ":")).join(";");
   const parsed = parseResourcesText(text);
   if (parsed.ok) return renderResources(parsed.value, { refinedReservations: false });

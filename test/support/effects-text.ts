@@ -163,6 +163,7 @@ function statusText(status: mesos.TaskStatus, nameOf: NameOf): string {
 
 function commandText(command: link.Command, nameOf: NameOf): string {
   const numbered = command.number === undefined ? "" : " #";
+  if (command.estimate_spare_ms !== undefined) return "ESTIMATE_SPARE";
   switch (command.type) {
     case "RUN_TASK":
       return `RUN_TASK${numbered} ${command.run_task?.task.task_id.value}`;

@@ -2,7 +2,12 @@
 
 import type { RefusingCall } from "../core/allocator/rules.ts";
 import type { WhatIfFacts } from "../core/operator/rimrock/what-if/what-if.ts";
-import type { Explained, Finding, NamedClient } from "../core/operator/rimrock/why/finding.ts";
+import type {
+  Explained,
+  Finding,
+  NamedClient,
+  SpareStanding,
+} from "../core/operator/rimrock/why/finding.ts";
 import { HIDDEN_NAME } from "../core/operator/rimrock/why/hidden.ts";
 import type { WhyFacts } from "../core/operator/rimrock/why/why.ts";
 import { waitsForText } from "../core/records/waits-for.ts";
@@ -32,10 +37,17 @@ export function whatIfInWords(facts: WhatIfFacts): rimrock.WhatIfAnswer {
 }
 
 function inWords(group: Explained): rimrock.WhyGroup {
-  const { waitsFor, ...facts } = group;
+  const { waitsFor, spare, ...facts } = group;
   const { text, help } = wordsOf(group, agentName(group), group);
-  return { ...facts, text: waitsFor ? `${text} ${waitsForText(waitsFor)}` : text, help };
+  const sentences = [text, spare && SPARE_TEXTS[spare], waitsFor && waitsForText(waitsFor)];
+  return { ...facts, text: sentences.filter(Boolean).join(" "), help };
 }
+
+const SPARE_TEXTS: Readonly<Record<SpareStanding, string>> = {
+  ENOUGH: "The agent has enough spare CPUs for work that accepts them.",
+  TOO_FEW: "The agent has too few spare CPUs now.",
+  UNSUPPORTED: "The agent cannot offer spare CPUs. To see why, run there: rimrock-agent check",
+};
 
 interface Words {
   readonly text: string;

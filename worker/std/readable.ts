@@ -43,7 +43,8 @@ export function formatAmount(name: string, value = 0): string {
 /** "1 cpu", "0.5 cpus", "64 MB mem". Other resources have the names that operators gave them. */
 export function formatResource(name: string, value = 0): string {
   const amount = formatAmount(name, value);
-  return `${amount} ${amount === "1" ? name.replace(/^(cpu|gpu|port)s$/, "$1") : name}`;
+  const plural = name === "cpus_revocable" ? "spare cpus" : name;
+  return `${amount} ${amount === "1" ? plural.replace(/^((spare )?cpu|gpu|port)s$/, "$1") : plural}`;
 }
 
 /** "0.5 cpus, 64 MB mem" */

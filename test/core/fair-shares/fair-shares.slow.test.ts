@@ -20,3 +20,33 @@ test.each(Object.keys(EXAMPLES))("the example %s is shared fairly", (name) =>
 test.each(seeds(2))("the cluster of seed %i is shared fairly", (seed) =>
   expectFair(generate(seed)),
 );
+
+test.each([
+  ["offers", "offers"],
+  ["array", "offers"],
+  ["array", "job"],
+] as const)("%s and %s share spare CPUs that come and go by their weights", async (a, b) => {
+  const [seed] = seeds(1);
+  const size = { cpus: 1, mem: 512, seconds: 20 };
+  const scenario = {
+    agents: Array(3).fill({ cpus: 8, mem: 32_768 }),
+    spareParts: [0, 0.5, 1, 1],
+    weights: { a: 3 },
+    teams: [
+      { ...size, role: "a", kind: a, startSeconds: 15 },
+      { ...size, role: "b", kind: b },
+    ],
+    restarts: 1,
+    seed,
+  };
+  const used = await play(scenario);
+  // The teams share what there was on average.
+  const cpus = used[0] + used[1];
+  const { verdicts } = judge({ ...scenario, agents: [{ cpus, mem: 3 * 32_768 }] }, used);
+  expect(
+    verdicts.filter(({ isFair }) => !isFair),
+    scenarioText(scenario, verdicts),
+  ).toEqual([]);
+  expect(cpus).toBeGreaterThan(4);
+  expect(cpus).toBeLessThanOrEqual(24);
+});

@@ -40,6 +40,7 @@ export async function runFramework(
           name,
           type: "SCALAR",
           scalar: { value: work[name] },
+          revocable: resources.find((it) => it.name === name).revocable,
         })),
       }),
     );
@@ -58,7 +59,8 @@ export async function runFramework(
   }
 
   for (;;) {
-    const framework_info = { id, name, role, user: "root", failover_timeout: 86_400 };
+    const capabilities = work.spare ? [{ type: "REVOCABLE_RESOURCES" }] : [];
+    const framework_info = { id, name, role, user: "root", failover_timeout: 86_400, capabilities };
     const call = { type: "SUBSCRIBE", framework_id: id, subscribe: { framework_info } };
     const response = await master.subscribe({}, call, "application/json");
     if (!(response instanceof Response)) throw new Error(`${name}: ${JSON.stringify(response)}`);

@@ -1,5 +1,5 @@
 /** Runs a scenario on the production control plane and built-in frameworks, on virtual time. */
-import { prng } from "../../../worker/std/prng.ts";
+import { type Prng, prng } from "../../../worker/std/prng.ts";
 import { type ScriptedCluster, startCluster } from "../../frameworks/support/cluster.ts";
 import { runFramework } from "./offers-framework.ts";
 import { type Scenario, type Team, windowOf } from "./scenario.ts";
@@ -8,7 +8,7 @@ const QUEUED_RUNS = 6;
 
 /** Returns how many tasks each team had on the agents, averaged over the scenario's window. */
 export async function play(scenario: Scenario): Promise<number[]> {
-  const { agents, teams, weights = {}, bystander, restarts = 0, seed = 1 } = scenario;
+  const { agents, teams, weights = {}, bystander, restarts = 0, seed = 1, spareParts } = scenario;
   const random = prng(seed);
   const startMs = Date.UTC(2026, 0, 1);
   const cluster = await startCluster({
@@ -28,13 +28,17 @@ export async function play(scenario: Scenario): Promise<number[]> {
   if (bystander !== undefined)
     runFramework(cluster.plane, "bystander", "bystander", bystander).catch((it) => clock.fail(it));
 
+  if (spareParts) await lendCpus(cluster, scenario, random.fork("spare"));
+
   const used = teams.map(() => 0);
   const drawMs = (team: Team) => team.seconds * (700 + random.below(601));
   // The test's own requests are made between the clock's actions, because they settle the cluster.
   const chores: (() => Promise<void>)[] = [];
   const cpus = agents.reduce((sum, agent) => sum + agent.cpus, 0);
   const submitLater = (at: number) =>
-    chores.push(() => submit(cluster, teams[at], `team${at}`, cpus));
+    chores.push(() =>
+      submit(cluster, { ...teams[at], spare: spareParts && true }, `team${at}`, cpus),
+    );
   /** The members of a gang end together. */
   const lengthsMs = new Map<string, number>();
   const undoings = new WeakMap<object, () => void>();
@@ -76,6 +80,21 @@ export async function play(scenario: Scenario): Promise<number[]> {
   return used;
 }
 
+/** Starts the service that holds all CPUs of the equal agents, and their changing estimates. */
+async function lendCpus(cluster: ScriptedCluster, { agents, spareParts }: Scenario, random: Prng) {
+  const [{ cpus }] = agents;
+  const owner = { name: "owner", role: "owner", command: "idle", cpus, mem: 32 };
+  await post(cluster, "/services", { ...owner, instances: agents.length });
+  await cluster.advance(2_000);
+  for (const agent of cluster.agents) {
+    const change = () => {
+      agent.estimateSpare(cpus * spareParts[random.below(spareParts.length)]);
+      cluster.plane.clock.after(30_000 + random.below(60_000), change);
+    };
+    change();
+  }
+}
+
 function isQueue({ kind }: Team): boolean {
   return kind === "runs" || kind === "gangs" || kind === "slurm";
 }
@@ -84,7 +103,7 @@ async function submit(cluster: ScriptedCluster, team: Team, name: string, cluste
   const { kind, role, cpus, mem, members, demand } = team;
   const task = { name, role, cpus, mem, command: name };
   const timeLimitSeconds = team.hasTimeLimit ? Math.ceil(team.seconds * 1.5) : undefined;
-  const run = { ...task, timeLimitSeconds };
+  const run = { ...task, timeLimitSeconds, spare: team.spare };
   const array = { ...run, instances: 100_000, parallel: demand };
   switch (kind) {
     case "array":

@@ -21,6 +21,8 @@ export interface Team extends Size {
   /** The most tasks that it wants at a time. Default: more than the cluster has room for. */
   readonly demand?: number;
   readonly startSeconds?: number;
+  /** It takes spare CPUs. `play` sets it for all teams of a scenario that has some. */
+  readonly spare?: boolean;
 }
 
 export interface Scenario {
@@ -30,6 +32,8 @@ export interface Scenario {
   /** A framework in its own role, which declines all offers for so many seconds, or keeps them. */
   readonly bystander?: number | "ignores";
   readonly restarts?: number;
+  /** A service holds all CPUs. Each agent's spare part changes among these, about once a minute. */
+  readonly spareParts?: readonly number[];
   /** Decides the lengths of tasks, the times of restarts and the master's random choices. */
   readonly seed?: number;
 }

@@ -48,6 +48,7 @@ export class TestAgent {
   #acknowledged = 0n;
   #number = 0;
   #isResending = false;
+  #spareCpus = 0;
 
   constructor(
     site: AgentSite,
@@ -67,6 +68,17 @@ export class TestAgent {
 
   seconds(): number {
     return this.#site.plane.clock.nowMs / 1_000;
+  }
+
+  /** Reports its estimate now, and whenever the master asks. */
+  estimateSpare(cpus: number): void {
+    this.#spareCpus = cpus;
+    const spare = { number: ++this.#number, cpus };
+    const { relayId } = this.#registered;
+    this.#site.plane.cluster
+      .relay(relayId)
+      .report(relayId, { ...this.#sender(), report_number: spare.number, spare }, 0)
+      .catch(() => {});
   }
 
   /** Its tasks go on. The master calls it unreachable after 75 s. */
@@ -151,7 +163,7 @@ export class TestAgent {
       runs_launcher: true,
       sends_signals: true,
       runs_projects: !this.limits?.lacks_projects,
-      features: this.limits?.lacks_seeding ? [] : ["seeds_once"],
+      features: ["spare_cpus", ...(this.limits?.lacks_seeding ? [] : ["seeds_once"])],
       limits: this.limits,
       enforces_strict_isolation: !this.limits?.lacks_strict_isolation,
       last_command: this.#acknowledged,
@@ -225,6 +237,7 @@ export class TestAgent {
       this.tasks.get(asked.task_id.value)?.setGauges(asked.gauges ?? []);
     if (command.framework_message?.executor_id.value === VOLUME_SYNC)
       this.#syncVolumes(command.framework_message);
+    if (command.estimate_spare_ms && this.#spareCpus > 0) this.estimateSpare(this.#spareCpus);
     if (command.drain) this.#kill(() => true);
     if (acknowledge) this.#acknowledge(acknowledge);
     if (command.resume_updates) this.#send(this.tasks.values());

@@ -1,5 +1,6 @@
 /** Translates the names and units of `/metrics/snapshot` into those of Prometheus. */
 
+import { SPARE_NAME } from "../../resources/spare.ts";
 import type { Exposition, Family, Labels } from "./exposition.ts";
 
 export interface Series {
@@ -57,5 +58,6 @@ export const USUAL_RESOURCES: readonly string[] = ["cpus", "mem", "disk", "gpus"
 export function resourceUnit(resource: string): Required<Omit<Series, "family">> {
   if (resource === "mem" || resource === "disk")
     return { labels: { resource, unit: "byte" }, divisor: 2 ** -20 };
-  return { labels: { resource, unit: resource === "cpus" ? "core" : "item" }, divisor: 1 };
+  const isCpus = resource === "cpus" || resource === SPARE_NAME;
+  return { labels: { resource, unit: isCpus ? "core" : "item" }, divisor: 1 };
 }

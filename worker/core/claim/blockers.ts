@@ -1,6 +1,7 @@
 /** Which tasks a hold waits for, and when they end. */
 
 import { common, subtract } from "../../resources/algebra.ts";
+import { hasSpare, withoutSpare } from "../../resources/spare.ts";
 import { holdsResources, isEndless } from "../facts/task.ts";
 import type { HoldRow } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
@@ -9,6 +10,8 @@ import type { MasterState } from "../state/state.ts";
 /** Later than any time limit, but before `NEVER`. */
 export const UNKNOWN = Number.MAX_SAFE_INTEGER;
 export const NEVER = Number.POSITIVE_INFINITY;
+/** A time in the past. 0 would mean that the resources are free. */
+export const OVERDUE = 1;
 /** Like the window of Slurm's backfill scheduler. */
 const HORIZON_MS = 24 * 3_600_000;
 
@@ -19,6 +22,8 @@ export function isDistant(endMs: number, nowMs: number): boolean {
 
 /** When the task frees its resources. The planner learns the end of a task only from here. */
 export function endMsOf(state: MasterState, task: TaskRow): number {
+  // It is overdue from its launch: `evictFor` ends it as soon as that helps.
+  if (hasSpare(task.resources)) return task.launchedMs || OVERDUE;
   const { terms, preemption } = task;
   const { finishing } = state.claims;
   const stays =
@@ -64,7 +69,8 @@ export function blockersOf(state: MasterState, hold: HoldRow): readonly TaskRow[
     .filter((task) => holdsResources(task) && endMsOf(state, task) <= latestMs)
     .filter(
       ({ resources }) =>
-        resources.some(({ name }) => kinds.has(name)) || common(lacking, resources).length > 0,
+        withoutSpare(resources).some(({ name }) => kinds.has(name)) ||
+        common(lacking, resources).length > 0,
     )
     .sort((a, b) => endMsOf(state, a) - endMsOf(state, b));
 }

@@ -4,6 +4,7 @@ import type { AgentId } from "../../protocol/ids.ts";
 import { addQuantities, meteredIn, quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
+import { hasSpare } from "../../resources/spare.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { noticeOf } from "../facts/role.ts";
 import { holdsResources } from "../facts/task.ts";
@@ -92,7 +93,9 @@ export function unitsByAgent(
   entitlement: Entitlement,
 ): ReadonlyMap<AgentId, readonly Members[]> {
   const { task: allTasks, executor: allExecutors } = state.tables;
-  const isBeaten = ({ role }: TaskRow | ExecutorRow) => entitlement.noticeOf(role) !== undefined;
+  // What runs on spare CPUs counts as room already.
+  const isBeaten = ({ role, resources }: TaskRow | ExecutorRow) =>
+    entitlement.noticeOf(role) !== undefined && !hasSpare(resources);
   const tasks = allTasks.rows().filter((task) => holdsResources(task) && isBeaten(task));
   const isStaying = ({ preemption, killedBy }: TaskRow): boolean => !preemption && !killedBy;
   const units = unitsIn(tasks)
@@ -201,12 +204,19 @@ export function excessOf(state: MasterState): ReadonlyMap<string, Quantities> {
     ]);
     if (amounts.length > 0) excess.set(name, Object.fromEntries(amounts));
   }
-  for (const task of leavingIn(state)) {
+  // Their memory must not expose a role's ordinary tasks, since tasks on spare CPUs go first.
+  const spare = excess.size > 0 ? onSpareCpus(state) : [];
+  for (const task of new Set([...leavingIn(state), ...spare])) {
     const amounts = excess.get(topRole(task.role)) ?? {};
     for (const kind of Object.keys(amounts))
       amounts[kind] = quantityOf(amounts, kind) - quantityOf(meteredIn(task.resources), kind);
   }
   return excess;
+}
+
+function onSpareCpus({ tables }: MasterState): readonly (TaskRow | ExecutorRow)[] {
+  const rows = [...tables.task.rows().filter(holdsResources), ...tables.executor.rows()];
+  return rows.filter(({ resources }) => hasSpare(resources));
 }
 
 /**

@@ -9,6 +9,7 @@ import { add, common, contains, resourcesFor, subtract } from "../../resources/a
 import { isIndivisible } from "../../resources/compare.ts";
 import { quantitiesOf } from "../../resources/quantities.ts";
 import type { Quantities, Resource, Resources } from "../../resources/resource.ts";
+import { hasSpare } from "../../resources/spare.ts";
 import { defined } from "../../std/assert.ts";
 import { mismatchOf, strip } from "../allocator/capabilities.ts";
 import { isInService, machineOf } from "../facts/agent.ts";
@@ -21,7 +22,7 @@ import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { AgentRow, ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
-import { endMsOf, NEVER, UNKNOWN } from "./blockers.ts";
+import { endMsOf, NEVER, OVERDUE, UNKNOWN } from "./blockers.ts";
 import { isPorts, portAmounts, portFits, portNeeds, takePorts } from "./ports.ts";
 
 /** A task, an executor or a delivered offer. */
@@ -66,7 +67,8 @@ function executorEndMs(
   const { frameworkId, id, role, preemption } = executor;
   const own = tasks.filter((task) => task.frameworkId === frameworkId && task.executorId === id);
   const exits = own.length > 0 && own.every(({ group }) => group);
-  const lastMs = own.reduce((ms, task) => Math.max(ms, endMsOf(state, task)), exits ? 0 : UNKNOWN);
+  const idleMs = hasSpare(executor.resources) ? OVERDUE : UNKNOWN;
+  const lastMs = own.reduce((ms, task) => Math.max(ms, endMsOf(state, task)), exits ? 0 : idleMs);
   const notice = preemption ?? own.find((it) => it.preemption && it.role === role)?.preemption;
   return Math.min(lastMs, notice?.endsMs ?? lastMs);
 }

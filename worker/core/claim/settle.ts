@@ -22,6 +22,7 @@ import { reviewCatchUps } from "./catch-up.ts";
 import { noteChange } from "./changes.ts";
 import { advanceContest, contestsMove } from "./contest.ts";
 import { deliver, rescindDelivery } from "./deliver.ts";
+import { evictFor } from "./evict.ts";
 import { fill } from "./fill.ts";
 import { drawTicket, lineOf, readPositions } from "./line.ts";
 import { Fitter } from "./openings.ts";
@@ -293,7 +294,9 @@ class Planner {
     if (key === undefined) claims.ripe.clear();
     claims.ripe.delete(key ?? "");
     const claim = this.#state.tables.claim.get(key ?? "");
-    if (claim !== undefined) deliver(this.#turn, claim, this.#outbox);
+    if (claim === undefined) return;
+    deliver(this.#turn, claim, this.#outbox);
+    evictFor(this.#turn, claim);
   }
 
   #preemptFirst(): void {

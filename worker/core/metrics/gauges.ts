@@ -5,6 +5,7 @@
 
 import { operations } from "../../operation/index.ts";
 import type { Resource, Resources } from "../../resources/resource.ts";
+import { SPARE_NAME, spareCpus, spareIn } from "../../resources/spare.ts";
 import { isInService, registeredAgents } from "../facts/agent.ts";
 import { operationInfo } from "../operation/feedback.ts";
 import { type Counters, increment } from "../state/counters.ts";
@@ -67,6 +68,7 @@ export function resourceMetrics(state: MasterState): Metrics {
     total.add(agent.total);
     held.add(state.allocation.held(agent.id));
   }
+  for (const { thousandths } of state.tables.spare.values()) total.add([spareCpus(thousandths)]);
   for (const { agentId, resources } of state.tables.offer.values()) {
     if (state.tables.agent.get(agentId)?.connection.state === "CONNECTED") offered.add(resources);
   }
@@ -108,21 +110,30 @@ class Shares {
 /** Sums of scalars by kind, in thousandths; ranges and sets are not counted. */
 export class ScalarSums {
   readonly #sums = new Map<string, number>();
+  #spare = 0;
 
   /** `counts` selects the resources to add; the default is all. */
   add(resources: Resources, counts?: (resource: Resource) => boolean): void {
     for (const resource of resources) {
       if (resource.kind !== "SCALAR" || counts?.(resource) === false) continue;
       this.#add(resource.name, resource.thousandths);
+      if (resource.revocable) this.#spare += spareIn([resource]);
     }
   }
 
   addAll(other: ScalarSums): void {
     for (const [kind, amount] of other.entries()) this.#add(kind, amount);
+    this.#spare += other.#spare;
   }
 
   of(kind: string): number {
     return this.#sums.get(kind) ?? 0;
+  }
+
+  /** Like `of`, but with spare CPUs apart. */
+  shown(kind: string): number {
+    if (kind === SPARE_NAME) return this.#spare;
+    return this.of(kind) - (kind === "cpus" ? this.#spare : 0);
   }
 
   entries(): Iterable<readonly [kind: string, thousandths: number]> {

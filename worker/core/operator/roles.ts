@@ -12,6 +12,7 @@ import { compareText } from "../../resources/compare.ts";
 import { addQuantities, quantitiesOf } from "../../resources/quantities.ts";
 import type { Quantities, Resource, Resources } from "../../resources/resource.ts";
 import { ANY_ROLE, isStrictlyBelow } from "../../resources/roles.ts";
+import { SPARE_NAME, shownName, shownQuantities, spareAsCpus } from "../../resources/spare.ts";
 import { unreachable } from "../../std/assert.ts";
 import { DEFAULT_ROLE_SETTINGS } from "../allocator/policy.ts";
 import { type DominantShare, dominantShare, noticeOf } from "../facts/role.ts";
@@ -98,7 +99,7 @@ function frameworkStanding(
   { used, offered, offers }: Holding,
   total: Quantities,
 ): rimrock.FrameworkStanding {
-  const share = dominantShare(addQuantities(used, offered), total);
+  const share = dominantShare(spareAsCpus(addQuantities(used, offered)), total);
   return {
     framework_id: frameworkId,
     ...share,
@@ -120,7 +121,7 @@ export function addAmounts(a: Amounts, b: Amounts): Amounts {
 /** Sorted by name. */
 export function amountsOf(resources: Iterable<Resource>): Amounts {
   const sums = new Map<string, number>();
-  for (const resource of resources) increment(sums, resource.name, thousandthsIn(resource));
+  for (const resource of resources) increment(sums, shownName(resource), thousandthsIn(resource));
   return unitsOf(Object.fromEntries(sums));
 }
 
@@ -183,7 +184,7 @@ function* sumsOf(snapshot: SnapshotRows): Generator<undefined, RoleHoldings> {
     return holding;
   };
   const use = (holding: Holding, resources: Resources): void => {
-    holding.used = addQuantities(holding.used, quantitiesOf(resources));
+    holding.used = addQuantities(holding.used, shownQuantities(resources));
   };
   for (const { id, roles } of snapshot.frameworks) {
     for (const role of roles) note({ role, frameworkId: id });
@@ -201,7 +202,7 @@ function* sumsOf(snapshot: SnapshotRows): Generator<undefined, RoleHoldings> {
   yield* inSteps(snapshot.offers, (offer) => {
     const holding = note(offer);
     addTo(offered, offer);
-    holding.offered = addQuantities(holding.offered, quantitiesOf(offer.resources));
+    holding.offered = addQuantities(holding.offered, shownQuantities(offer.resources));
     holding.offers++;
   });
   yield* inSteps(snapshot.agents, (agent) => {
@@ -243,7 +244,7 @@ export function getRoles(snapshot: Snapshot): LongMessage<"mesos.v1.master.Respo
 
 function scalarMessages(amounts: Amounts): readonly mesos.Resource[] {
   return Object.entries(amounts).map(([name, value]) => ({
-    name,
+    ...(name === SPARE_NAME ? { name: "cpus", revocable: {} } : { name }),
     type: "SCALAR",
     scalar: { value },
   }));

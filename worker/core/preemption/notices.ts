@@ -27,16 +27,21 @@ import { ownExecutorOf } from "./units.ts";
 const LAST_GRACE_MS = 1_000;
 const NOTICES_PER_EVENT = 100;
 
+interface VictimTerms extends Pick<Preemption, "ground" | "endsMs"> {
+  readonly claim: ClaimRow;
+  readonly stage?: Preemption["stage"];
+}
+
 /** Stores the notice. `announce` must follow in this turn, unless the notice is removed again. */
 export function markVictim(
   { state }: Turn,
   task: TaskRow,
-  { claim, ground, endsMs }: { readonly claim: ClaimRow } & Pick<Preemption, "ground" | "endsMs">,
-): void {
+  { claim, ground, endsMs, stage = "NOTIFIED" }: VictimTerms,
+): TaskRow {
   const { frameworkId, id: claimId, seq } = claim;
   const alias = isHidden(state, claim, task) && { alias: `claim-${seq}` };
-  const preemption = { frameworkId, claimId, ...alias, ground, endsMs, stage: "NOTIFIED" } as const;
-  state.tables.task.put({ ...task, preemption });
+  const preemption = { frameworkId, claimId, ...alias, ground, endsMs, stage };
+  return state.tables.task.put({ ...task, preemption });
 }
 
 /** Sends each marked task's inverse offer or kill. */
@@ -55,6 +60,13 @@ export function announce(turn: Turn, victims: readonly TaskRow[]): void {
     kill(turn, task, noticeMs);
   }
   sendNotices(turn, notified);
+}
+
+/** Kills a task on spare CPUs for the claim, without notice. */
+export function evictTask(turn: Turn, task: TaskRow, claim: ClaimRow): void {
+  const stage = killingStage(turn, task);
+  const endsMs = turn.nowMs + LAST_GRACE_MS;
+  kill(turn, markVictim(turn, task, { claim, ground: "SPARE", endsMs, stage }), LAST_GRACE_MS);
 }
 
 /** A claim's id may name a tenant's work. */

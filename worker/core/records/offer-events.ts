@@ -3,6 +3,7 @@
 import type { EventBody, TypeOf } from "../../protocol/records/events.ts";
 import type { Amounts, FrameworkRef } from "../../protocol/records/records.ts";
 import type { Resources } from "../../resources/resource.ts";
+import { shownName } from "../../resources/spare.ts";
 import { increment } from "../state/counters.ts";
 import type { OfferRow } from "../state/rows.ts";
 import type { TurnView } from "./turn-view.ts";
@@ -58,7 +59,8 @@ function totalOf(counts: Sum["counts"]): Amounts {
   const total = new Map<string, number>();
   for (const [resources, times] of counts) {
     for (const resource of resources) {
-      if (resource.kind === "SCALAR") increment(total, resource.name, resource.thousandths * times);
+      if (resource.kind === "SCALAR")
+        increment(total, shownName(resource), resource.thousandths * times);
     }
   }
   return amountsOf(Object.fromEntries(total));

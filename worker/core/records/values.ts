@@ -2,8 +2,8 @@
 
 import type { Amounts } from "../../protocol/records/records.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
-import { quantitiesOf } from "../../resources/quantities.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";
+import { shownQuantities } from "../../resources/spare.ts";
 import { cutText } from "../../std/cut-text.ts";
 import { Recent } from "../../std/recent.ts";
 
@@ -19,7 +19,7 @@ export function amountsOf(quantities: Quantities): Amounts {
 const recentAmounts = new Recent<Resources, Amounts>(16);
 
 export function amountsIn(resources: Resources): Amounts {
-  return recentAmounts.of(resources, () => amountsOf(quantitiesOf(resources)));
+  return recentAmounts.of(resources, () => amountsOf(shownQuantities(resources)));
 }
 
 /** Sums scalars that may not have passed validation. */

@@ -82,8 +82,8 @@ export interface Preemption {
   readonly claimId: string;
   /** What the task's owner sees instead of the claim's id, if that is another tenant's. */
   readonly alias?: string;
-  /** The claim is within its role's guarantee, or its role has the higher priority. */
-  readonly ground: "GUARANTEE" | "PRIORITY";
+  /** The claim is within its guarantee or has the higher priority, or the task has spare CPUs. */
+  readonly ground: "GUARANTEE" | "PRIORITY" | "SPARE";
   /** The end of the notice. */
   readonly endsMs: number;
   /** NOTIFIED: the kill is unsent. LEFT_TO_EXECUTOR: another role's executor may ignore it. */

@@ -317,6 +317,7 @@ function acknowledgeToAgent(
 const GROUNDS = {
   GUARANTEE: "work within another role's quota guarantee",
   PRIORITY: "work with a higher priority",
+  SPARE: "other work, because it ran on spare CPUs",
 };
 
 /** An executor may report a task that it has killed as failed. Only the master names a claim. */

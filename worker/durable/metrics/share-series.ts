@@ -11,6 +11,7 @@ import { ScalarSums } from "../../core/metrics/gauges.ts";
 import { dominantShare, largest, ROOT, type RoleSums } from "../../core/metrics/roles.ts";
 import type { FrameworkRow } from "../../core/state/rows.ts";
 import type { Quantities } from "../../resources/resource.ts";
+import { SPARE_NAME } from "../../resources/spare.ts";
 import { defined } from "../../std/assert.ts";
 import { eachInSteps } from "../../std/each-in-steps.ts";
 import type { Rates } from "../records/usage/tally.ts";
@@ -59,7 +60,10 @@ export function* addResourceSeries(
   sums: RoleSums,
   outOfService: Rates,
 ): Generator<undefined, void> {
+  const roles = sums.roles();
+  const root = defined(roles.get(ROOT), "every caller sees the root");
   const present = [...sums.total.entries()].map(([kind]) => kind).sort();
+  if (root.held.shown(SPARE_NAME) + sums.total.shown(SPARE_NAME) > 0) present.unshift(SPARE_NAME);
   const allKinds = [...new Set([...USUAL_RESOURCES, ...present])];
   const kinds = allKinds.slice(0, KINDS_MAX);
   const add = (family: Family, amountOf: AmountOf, labels: Labels = {}): void => {
@@ -69,11 +73,9 @@ export function* addResourceSeries(
         into.add(family, amount / 1_000 / unit.divisor, { ...labels, ...unit.labels });
     }
   };
-  const roles = sums.roles();
-  const root = defined(roles.get(ROOT), "every caller sees the root");
-  add(capacity, (kind) => sums.total.of(kind));
-  add(allocated, (kind) => root.held.of(kind) - root.offered.of(kind));
-  add(offered, (kind) => root.offered.of(kind));
+  add(capacity, (kind) => sums.total.shown(kind));
+  add(allocated, (kind) => root.held.shown(kind) - root.offered.shown(kind));
+  add(offered, (kind) => root.offered.shown(kind));
   const unused = new Map(outOfService);
   add(unavailable, (kind) => unused.get(`unavailable:${kind}`) ?? 0);
 
@@ -89,8 +91,8 @@ export function* addResourceSeries(
   for (const { name: role, amounts, quota } of shown) {
     yield;
     into.add(roleShare, dominantShare(amounts, sums.total), { role });
-    add(roleAllocated, (kind) => amounts.held.of(kind) - amounts.offered.of(kind), { role });
-    add(roleOffered, (kind) => amounts.offered.of(kind), { role });
+    add(roleAllocated, (kind) => amounts.held.shown(kind) - amounts.offered.shown(kind), { role });
+    add(roleOffered, (kind) => amounts.offered.shown(kind), { role });
     if (quota === undefined) continue;
     add(consumed, (kind) => amounts.consumed.of(kind), { role });
     add(guarantee, listedIn(quota.guarantees), { role });

@@ -113,8 +113,8 @@ export interface AgentHold {
 export interface PreemptionRecord {
   /** Absent if the claim is hidden from the caller, or has left the queue. */
   readonly claim?: ClaimRecord | undefined;
-  /** The claim was within its role's quota guarantee, or its role had the higher priority. */
-  readonly ground: "GUARANTEE" | "PRIORITY";
+  /** The claim was within its guarantee or had the higher priority, or the task had spare CPUs. */
+  readonly ground: "GUARANTEE" | "PRIORITY" | "SPARE";
 }
 
 export interface ClaimFilter {

@@ -122,11 +122,14 @@ function describeTask(task: TaskRecord, phrase: string): string {
 
 function describePreemption(task: TaskRecord, { claim, ground }: PreemptionRecord): string {
   const role = claim ? `role ${claim.role}` : "its role";
+  const reasons = {
+    GUARANTEE: `${role} was below its quota guarantee`,
+    PRIORITY: `${role} has a higher priority than role ${task.role}`,
+    SPARE: "it ran on spare CPUs",
+  };
   return explained(
     `${taskName(task)} on ${nameOf(task.agent)} was preempted for ${claim?.name ?? "other work"}`,
-    ground === "GUARANTEE"
-      ? `${role} was below its quota guarantee`
-      : `${role} has a higher priority than role ${task.role}`,
+    reasons[ground],
   );
 }
 

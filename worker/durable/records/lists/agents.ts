@@ -14,8 +14,9 @@ import type { MasterState } from "../../../core/state/state.ts";
 import type { ListedAgent, ListFilter } from "../../../protocol/records/lists.ts";
 import { type AgentState, type Amounts, timeOf } from "../../../protocol/records/records.ts";
 import { reservedRoles } from "../../../resources/algebra.ts";
-import { quantitiesOf, quantityOf } from "../../../resources/quantities.ts";
+import { quantityOf } from "../../../resources/quantities.ts";
 import { mayUse } from "../../../resources/roles.ts";
+import { shownQuantities } from "../../../resources/spare.ts";
 import { ok } from "../../../std/result.ts";
 import type { QueryContext, Querying } from "../query.ts";
 import { type Held, heldBy, heldFields, tallyOf } from "./holdings.ts";
@@ -127,7 +128,7 @@ function maintenanceOf(state: MasterState, agent: AgentRow): ListedAgent["mainte
 function freeOf({ row, state, held }: AgentEntry, sees: Sight | undefined): Amounts {
   const taken = tallyOf(held.allocated.concat(held.offers), sees);
   const free: Record<string, number> = {};
-  for (const [name, total] of Object.entries(quantitiesOf(row?.total ?? []))) {
+  for (const [name, total] of Object.entries(shownQuantities(row?.total ?? []))) {
     free[name] = state === "ACTIVE" ? Math.max(total - taken.thousandths(name), 0) / 1_000 : 0;
   }
   return free;
@@ -147,7 +148,7 @@ function sortsOf(sees: Sight | undefined): Omit<AgentList["sorts"], "measured"> 
     zone: ({ row }) => (row ? zoneOf(row) : ""),
     version: ({ row }) => row?.version ?? "",
     tasks: ({ held }) => held.tasks.length,
-    total: ({ row }, name) => quantityOf(quantitiesOf(row?.total ?? []), name),
+    total: ({ row }, name) => quantityOf(shownQuantities(row?.total ?? []), name),
     allocated: ({ held }, name) => tallyOf(held.allocated, sees).thousandths(name),
     offered: ({ held }, name) => tallyOf(held.offers, sees).thousandths(name),
     free: (agent, name) => quantityOf(freeOf(agent, sees), name),

@@ -1,4 +1,5 @@
 /** Searches the frameworks, including the removed ones that the archive has. */
+
 import { sightOf } from "../../../api/authorizer.ts";
 import type { Sight } from "../../../api/rights/actions.ts";
 import { seesFramework } from "../../../api/rights/seen-records.ts";
@@ -13,6 +14,7 @@ import type { MasterState } from "../../../core/state/state.ts";
 import type { ListFilter } from "../../../protocol/records/lists.ts";
 import { type FrameworkRecord, timeOf } from "../../../protocol/records/records.ts";
 import { mayUse } from "../../../resources/roles.ts";
+import { spareAsCpus } from "../../../resources/spare.ts";
 import { ok } from "../../../std/result.ts";
 import { eventsIn, type Pack } from "../archive/shelves.ts";
 import type { QueryContext, Querying } from "../query.ts";
@@ -51,9 +53,9 @@ export function* searchFrameworks(
     agent.rows(),
     (row) => isRegistered(row) && tally.add({ agentId: row.id, resources: row.total }),
   );
-  const total = tally.amounts();
+  const total = spareAsCpus(tally.amounts());
   const shareOf = ({ held }: FrameworkEntry) =>
-    dominantShare(tallyOf(held.allocated.concat(held.offers)).amounts(), total);
+    dominantShare(spareAsCpus(tallyOf(held.allocated.concat(held.offers)).amounts()), total);
   const list: FrameworkList = {
     batches: entriesOf(rows, packs, heldOf),
     tests: testsOf(state, query.filter, sees),

@@ -15,6 +15,7 @@ import type { Counts } from "../../../protocol/records/lists.ts";
 import type { Amounts } from "../../../protocol/records/records.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import { reservedRole } from "../../../resources/algebra.ts";
+import { shownName } from "../../../resources/spare.ts";
 import { defined } from "../../../std/assert.ts";
 import { inBatches } from "./list.ts";
 import { taskSight } from "./task-sight.ts";
@@ -85,7 +86,7 @@ export class Tally {
         if (this.#volumes.has(volume)) continue;
         this.#volumes.add(volume);
       }
-      increment(this.#sums, resource.name, resource.thousandths);
+      increment(this.#sums, shownName(resource), resource.thousandths);
     }
     return this;
   }

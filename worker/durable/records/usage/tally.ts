@@ -1,7 +1,8 @@
 /** Sums of resources over time. They are whole numbers, so what is taken back cancels exactly. */
+
 import type { Amounts } from "../../../protocol/records/records.ts";
-import { quantitiesOf } from "../../../resources/quantities.ts";
 import type { Resources } from "../../../resources/resource.ts";
+import { shownQuantities } from "../../../resources/spare.ts";
 
 /** By column, which is `measure:resource`. The colon keeps it apart from an object's own names. */
 export type Tally = Record<string, number>;
@@ -34,7 +35,7 @@ export function resourceRates(measure: string): (resources: Resources) => Rates 
   return (resources) => {
     let rates = known.get(resources);
     if (rates === undefined) {
-      rates = Object.entries(quantitiesOf(resources)).map(([name, value]) => [
+      rates = Object.entries(shownQuantities(resources)).map(([name, value]) => [
         `${measure}:${name}`,
         value,
       ]);

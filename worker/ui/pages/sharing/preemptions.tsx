@@ -44,6 +44,7 @@ const columns: readonly Column<Preemption>[] = [
 ];
 
 function causeOf({ claim, ground, task }: Preemption): string {
+  if (ground === "SPARE") return "It ran on spare CPUs";
   const role = claim?.role ?? "Its role";
   return ground === "GUARANTEE"
     ? `${role} was below its guarantee`

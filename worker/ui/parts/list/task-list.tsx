@@ -1,9 +1,11 @@
 /** The table of tasks, on its own page and on those of agents, frameworks and siblings. */
+
 import { type Child, useLayoutEffect } from "hono/jsx/dom";
 import { Box } from "lucide";
 import type { ListFilter } from "../../../protocol/records/lists.ts";
 import type { TaskRecord } from "../../../protocol/records/records.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
+import { SPARE_NAME } from "../../../resources/spare.ts";
 import { formatAmount, formatCount, formatResource } from "../../../std/readable.ts";
 import { agentLink, frameworkLink, type TaskTab, taskLink } from "../../client/links.ts";
 import { newEvents } from "../../client/live.ts";
@@ -63,8 +65,8 @@ export const taskColumns: readonly ListColumn<TaskRecord>[] = [
     kind: "extra",
     width: "130px",
     sort: "-resources.cpus",
-    cell: ({ resources: { cpus, mem } }) =>
-      `${formatResource("cpus", cpus)}, ${formatAmount("mem", mem)}`,
+    cell: ({ resources: { cpus, [SPARE_NAME]: spare, mem } }) =>
+      `${formatResource(spare ? SPARE_NAME : "cpus", spare ?? cpus)}, ${formatAmount("mem", mem)}`,
   },
   {
     head: "Updated",

@@ -9,11 +9,14 @@ import { add, reservedRole, resourcesFor } from "../../../../resources/algebra.t
 import { quantitiesOf } from "../../../../resources/quantities.ts";
 import type { Quantities, Resources } from "../../../../resources/resource.ts";
 import { notShared } from "../../../../resources/shared.ts";
+import { drawnFrom, spareIn } from "../../../../resources/spare.ts";
 import { defined, unreachable } from "../../../../std/assert.ts";
+import { canEstimate } from "../../../agent/spare.ts";
 import { allocationOf } from "../../../allocator/allocation.ts";
-import { strip } from "../../../allocator/capabilities.ts";
+import { strip, takesSpare, withSpare } from "../../../allocator/capabilities.ts";
 import {
   amountIn,
+  DEFAULT_MINIMUM,
   isAllocatable,
   LEAST_CPUS,
   LEAST_MEM,
@@ -30,7 +33,13 @@ import type { ClaimRow } from "../../../state/claim-rows.ts";
 import type { AgentRow, Client, FrameworkRow, OfferRow } from "../../../state/rows.ts";
 import type { MasterState } from "../../../state/state.ts";
 import { Contention } from "./contention.ts";
-import { ANY_FRAMEWORK, type Finding, type NamedClient, type Problem } from "./finding.ts";
+import {
+  ANY_FRAMEWORK,
+  type Finding,
+  type NamedClient,
+  type Problem,
+  type SpareStanding,
+} from "./finding.ts";
 import { type Held, Holds } from "./held.ts";
 import { findingSeen } from "./hidden.ts";
 import { Standings } from "./standings.ts";
@@ -80,6 +89,8 @@ export interface AgentScene {
   readonly offers: readonly OfferRow[];
   /** Undefined if the agent is over-committed. */
   readonly free: Resources | undefined;
+  /** Thousandths of spare CPUs that are free, and that would be without the offers. */
+  readonly spare: { readonly free: number; readonly withoutOffers: number };
   readonly held: Held | undefined;
   /** The claims that have chosen the agent, even if they hold nothing yet. */
   readonly claims: readonly ClaimRow[];
@@ -93,7 +104,10 @@ export function agentScene(scene: Scene, agent: AgentRow): AgentScene {
   const free = state.allocation.free(agent);
   const held = holds.on(agent.id, nameOf);
   const claims = contention.claimsOn(agent.id);
-  return { agent, offers, free, held, claims, finding: agentFinding(agent, free, nowMs) };
+  const left = state.allocation.spareLeft(agent.id);
+  const offered = canEstimate(agent) ? spareIn(offers.flatMap((it) => it.resources)) : 0;
+  const spare = { free: left, withoutOffers: left + offered };
+  return { agent, offers, free, spare, held, claims, finding: agentFinding(agent, free, nowMs) };
 }
 
 function agentFinding(
@@ -129,7 +143,23 @@ function standingFinding(standing: AgentStanding | undefined, nowMs: number): Fi
 }
 
 export function explain(scene: Scene, asker: Asker, place: AgentScene): Finding {
-  return findingSeen(scene.seen, contended(scene, asker, place, findingOf(scene, asker, place)));
+  const finding = contended(scene, asker, place, findingOf(scene, asker, place));
+  const lacksCpus = finding.reason === "IN_USE" && finding.kind === "cpus";
+  const isTaker = takesSpare(asker.framework) && asker.framework.id !== ANY_FRAMEWORK;
+  const spare = lacksCpus && isTaker && { spare: spareStanding(place, finding.wanted) };
+  return findingSeen(scene.seen, { ...finding, ...spare });
+}
+
+function spareStanding({ agent, spare }: AgentScene, wanted: number): SpareStanding {
+  if (!canEstimate(agent)) return "UNSUPPORTED";
+  return spare.withoutOffers >= wanted * 1_000 ? "ENOUGH" : "TOO_FEW";
+}
+
+/** A built-in framework takes spare CPUs for some work only, so a question does not imply them. */
+function spareFor({ framework, role }: Asker, thousandths: number): number {
+  const isAsked = minimumOf(framework, role) !== DEFAULT_MINIMUM;
+  const isMixed = isAsked && builtInOfPrincipal(framework.principal) !== undefined;
+  return isMixed || framework.id === ANY_FRAMEWORK ? 0 : thousandths;
 }
 
 /** Adds who goes first on a full agent. Declining what is left there is not why a client waits. */
@@ -141,7 +171,7 @@ function contended(scene: Scene, asker: Asker, place: AgentScene, finding: Findi
   // It would not get the agent even if all of it came free.
   if (isRefusal && rejectionOf(scene, asker, place.agent, place.agent.total)?.reason === "REFUSED")
     return finding;
-  const lack = isRefusal ? exhaustion(scene, place) : finding;
+  const lack = isRefusal ? exhaustion(scene, asker, place) : finding;
   if (lack === undefined && place.claims.length === 0) return finding;
   const waitsFor = scene.contention.waitOf({ frameworkId: framework.id, role }, place.claims);
   if (waitsFor === undefined) return lack ?? finding;
@@ -150,9 +180,10 @@ function contended(scene: Scene, asker: Asker, place: AgentScene, finding: Findi
 }
 
 /** Undefined while both CPUs and memory are left, so that a task could start. */
-function exhaustion(scene: Scene, place: AgentScene): Finding | undefined {
+function exhaustion(scene: Scene, asker: Asker, place: AgentScene): Finding | undefined {
   const { agent, held } = place;
-  const left = freeWithoutOffers(place);
+  const spare = spareFor(asker, place.spare.withoutOffers);
+  const left = withSpare(asker.framework, freeWithoutOffers(place), spare);
   const kind = ["cpus", "mem"].find((it) => !amountIn(left, it) && amountIn(agent.total, it));
   if (kind === undefined) return undefined;
   if (held && amountIn(held.resources, kind) > 0) return held.finding;
@@ -168,7 +199,7 @@ function findingOf(scene: Scene, asker: Asker, place: AgentScene): Finding {
   if (offered !== undefined) return offeredSince(offered, scene.nowMs);
   if (place.finding !== undefined) return place.finding;
   const free = defined(place.free, "an agent without a finding is not over-committed");
-  const rejection = rejectionOf(scene, asker, place.agent, free);
+  const rejection = rejectionOf(scene, asker, place.agent, free, place.spare.free);
   if (rejection?.reason === "BELOW_MINIMUM") return explainLack(scene, asker, place);
   // A framework declines the rest of an agent while its own claim waits there.
   const held = place.held?.finding;
@@ -185,9 +216,10 @@ function offeredSince({ createdMs }: OfferRow, nowMs: number): Finding {
   return { reason: "OFFERED", since_seconds: secondsSince(createdMs, nowMs) };
 }
 
-/** What would be free if the outstanding offers were declined. */
-export function freeWithoutOffers({ offers, free = [] }: AgentScene): Resources {
-  return offers.reduce((sum, { resources }) => add(sum, notShared(resources)), free);
+/** What would be free if the outstanding offers were declined, without spare CPUs. */
+export function freeWithoutOffers({ agent, offers, free = [] }: AgentScene): Resources {
+  const all = offers.reduce((sum, { resources }) => add(sum, notShared(resources)), free);
+  return drawnFrom(agent.total, all);
 }
 
 /** Too little is free: finds out where the rest is. */
@@ -197,7 +229,13 @@ function explainLack(scene: Scene, asker: Asker, place: AgentScene): Finding {
   const amount = amountText(minimumOf(framework, role));
   const whole = wholeFinding(asker, agent, amount);
   if (whole !== undefined) return whole;
-  const rejection = rejectionOf(scene, asker, agent, freeWithoutOffers(place));
+  const rejection = rejectionOf(
+    scene,
+    asker,
+    agent,
+    freeWithoutOffers(place),
+    place.spare.withoutOffers,
+  );
   if (rejection === undefined) {
     const other = offers.find((offer) => !isOf(asker, offer));
     if (other !== undefined) return lostTo(scene, asker, other);
@@ -231,11 +269,14 @@ function wholeFinding(
 /** Undefined if the rules allow an offer in either stage. */
 function rejectionOf(
   { state, nowMs }: Scene,
-  { framework, role }: Asker,
+  asker: Asker,
   agent: AgentRow,
   free: Resources,
+  freeSpare = 0,
 ): Rejection | undefined {
-  const candidate: Candidate = { state, nowMs, framework, role, agent, stage: "REST" };
+  const { framework, role } = asker;
+  const spare = spareFor(asker, freeSpare);
+  const candidate: Candidate = { state, nowMs, framework, role, agent, stage: "REST", spare };
   if (allocationOf(state).quota()?.lacksGuarantee(role)) {
     const first = applyRules({ ...candidate, stage: "GUARANTEED" }, free);
     if (first.rejectedBy === undefined) return undefined;

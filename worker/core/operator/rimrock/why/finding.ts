@@ -8,7 +8,10 @@ import type { Because, Rejection } from "../../../allocator/rules.ts";
 /** The id of the imaginary framework that stands in when a question names only resources. */
 export const ANY_FRAMEWORK = "" as FrameworkId;
 
-export type Finding = Cause & Contended;
+export type Finding = Cause & Contended & { readonly spare?: SpareStanding };
+
+/** The agent's spare CPUs, for a framework that takes them and lacks others. Only in the text. */
+export type SpareStanding = "ENOUGH" | "TOO_FEW" | "UNSUPPORTED";
 
 /** Who gets the agent's freed resources first. The response has only its text and its shares. */
 export type Contended = Pick<rimrock.WhyGroup, "share" | "other_share"> & {
@@ -73,6 +76,7 @@ export function keyOf(finding: Finding): string {
     "claim" in finding ? finding.claim : "",
     "isSinceStart" in finding ? finding.isSinceStart : "",
     holder === undefined ? "" : `${holder.framework_id} ${holder.role}`,
+    finding.spare ?? "",
     finding.waitsFor === undefined ? "" : JSON.stringify(finding.waitsFor),
   ];
   return parts.join("\n");
