@@ -2,7 +2,9 @@
  * Gangs in two roles among small tasks that take whatever they can, while agents come free in turn
  * and the master restarts. Every turn checks the invariants; the end checks that all gangs ran.
  */
+
 import { expect, test } from "vitest";
+import { shownQuantities } from "../../../worker/resources/spare.ts";
 import { type Prng, prng } from "../../../worker/std/prng.ts";
 import { demandsCoverage, seeds } from "../../support/search.ts";
 import { cpusIn, Market } from "./market.ts";
@@ -153,4 +155,55 @@ test("the invariants hold and the planner comes to rest, whatever happens", () =
       }
     }
   }
+});
+
+test("no claim waits for tasks on spare CPUs, which never end by themselves", () => {
+  let evicted = 0;
+  for (const seed of seeds(3)) {
+    const random = prng(seed);
+    const market = new Market(0, []);
+    const subscribe = () => {
+      market.say(
+        "framework batch --roles=batch --capabilities=REVOCABLE_RESOURCES --failover=9999",
+      );
+      market.subscribe("lab");
+    };
+    const agents = ["a1", "a2", "a3"];
+    for (const name of agents) market.say(`agent ${name} cpus=4 mem=400 --features=spare_cpus`);
+    subscribe();
+    const claim = {
+      resources: { cpus: 1 + random.below(2), mem: 100 * (1 + random.below(2)) },
+      count: 2 + random.below(3),
+      together: random.below(2) === 0,
+    };
+    for (let round = 0; claim.count > 0; round++) {
+      expect(round, `seed ${seed}: the claim starves`).toBeLessThan(40);
+      for (const name of agents) market.say(`spare ${name} ${random.below(5)}`);
+      if (round === 8) market.claim("lab", claim);
+      const delivered = market.delivered("lab");
+      for (const { id, delivery } of delivered) {
+        const { cpus, mem } = claim.resources;
+        const size = `cpus=${cpus * delivery.instances} mem=${mem * delivery.instances}`;
+        market.say(`accept lab ${id} launch ${id} ${size}`);
+        claim.count -= delivery.instances;
+      }
+      if (delivered.length > 0) market.request("lab", { claims: [] });
+      if (delivered.length > 0 && claim.count > 0) market.claim("lab", claim);
+      for (const offer of market.offers("lab")) if (!offer.delivery) market.decline(offer, 1_000);
+      for (const offer of market.offers("batch")) {
+        const { cpus_revocable: spare, mem } = shownQuantities(offer.resources);
+        const task = spare >= 500 && mem >= 100_000 ? ` launch ${offer.id} spare=0.5 mem=100` : "";
+        market.say(`accept batch ${offer.id}${task} --refuse=1`);
+      }
+      market.say("tick 2s");
+      for (const { agentId, id } of market.host.state.index.victims()) {
+        market.say(`update ${market.nameOf(agentId)} batch ${id} TASK_KILLED`);
+        evicted++;
+      }
+      if (random.below(10) > 0) continue;
+      market.say("evict");
+      subscribe();
+    }
+  }
+  if (demandsCoverage) expect(evicted).toBeGreaterThan(0);
 });
