@@ -7,7 +7,7 @@ import { BenchCluster } from "./allocator-cluster.ts";
 import { type Benchmark, median } from "./figure.ts";
 
 const FRAMEWORKS = 200;
-const PAIRS = 5;
+const PAIRS = 3;
 
 export const allocatorSpare: Benchmark = {
   name: "allocator-spare",
@@ -40,14 +40,17 @@ export const allocatorSpare: Benchmark = {
   },
 };
 
+/** CPU time, garbage collection included. */
 function cycleMs(cluster: BenchCluster, { hasSome }: { readonly hasSome: boolean }): number {
   const { agent, offer } = cluster.state.tables;
   cluster.estimateSpare({ hasSome });
   cluster.cycle();
   cluster.endOffers();
-  const { totalMs } = cluster.cycle();
+  const before = process.cpuUsage();
+  cluster.cycle();
+  const { user, system } = process.cpuUsage(before);
   const withSpare = offer.rows().filter(({ resources }) => hasSpare(resources)).length;
   if (offer.size !== agent.size || withSpare !== (hasSome ? agent.size : 0))
     throw new Error(`${offer.size} offers were made, ${withSpare} with spare CPUs`);
-  return totalMs;
+  return (user + system) / 1_000;
 }

@@ -10,7 +10,7 @@ import { parseDurationMs } from "../../worker/std/duration.ts";
 import { exited, operatorOperations, registeredBooks, says } from "./executor-words.ts";
 import { audit, own, unwatch, watch } from "./operator-words.ts";
 import { operator, scheduler, subscribe, subscribeAs } from "./raw-calls.ts";
-import { whatIf, why } from "./rimrock-words.ts";
+import { spare, whatIf, why } from "./rimrock-words.ts";
 import { attributeMessages, type NamedAgent, resourceMessages, type World } from "./world.ts";
 
 export interface Words {
@@ -340,16 +340,6 @@ const update: Command = (world, { args, options }) => {
         },
       ],
     },
-  });
-};
-
-/** spare AGENT CPUS [--number=N] : the agent reports its estimate of spare CPUs. */
-const spare: Command = (world, { args: [name = "", cpus = ""], options }) => {
-  const { id, sessionId } = agentOf(world, name);
-  const estimate = { number: Number(options.get("number") ?? 1), cpus: Number(cpus) };
-  return world.relay(name, {
-    type: "REPORT",
-    report: { agent_id: { value: id }, session_id: sessionId, report_number: 1, spare: estimate },
   });
 };
 

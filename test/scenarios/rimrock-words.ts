@@ -130,3 +130,13 @@ function split(arg: string): readonly [string, string] {
   const equals = arg.indexOf("=");
   return [arg.slice(0, equals), arg.slice(equals + 1)];
 }
+
+/** spare AGENT CPUS [--number=N] : the agent reports its estimate of spare CPUs. */
+export function spare(world: World, { args: [name = "", cpus = ""], options }: Words): string[] {
+  const { id, sessionId } = world.agents.get(name);
+  const estimate = { number: Number(options.get("number") ?? 1), cpus: Number(cpus) };
+  return world.relay(name, {
+    type: "REPORT",
+    report: { agent_id: { value: id }, session_id: sessionId, report_number: 1, spare: estimate },
+  });
+}
