@@ -186,6 +186,7 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
     version: versionFacts(MESOS_VERSION, buildFacts),
     collector: upkeep.collector,
     verbosity: new Verbosity(),
+    spareCpus: () => runner.spare?.offered ?? 0,
     startedMs: Date.now(),
   };
   const [transfers, streams] = [makeTransfers(setup, state), new ExecutorStreams()];
@@ -213,8 +214,7 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   const upgrader = serveUpgrades(setup, upgrade, state, runner.host);
   handleSignals(runner.host, { ...config, runtimeDirectory: setup.work.runtimeDirectory }, log);
   const submit = runner.host.submit.bind(runner.host);
-  const { isTokenOptional } = config.executors;
-  const executors = { state, tokens, streams, isTokenOptional, submit };
+  const executors = { ...config.executors, state, tokens, streams, submit };
   listener.serve(view, { access, log, executors });
   await runner.start().catch((cause) => failRecovery(cause, log));
   keepStartReserve(metaDirectory);

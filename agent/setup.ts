@@ -8,6 +8,7 @@ import { DEFAULT_CAPABILITIES, UNPRIVILEGED_USER } from "../worker/protocol/isol
 import { PRIVATE_NETWORK, TUNNEL_PORT } from "../worker/protocol/networks.ts";
 import type { AgentLimits } from "../worker/protocol/rimrock/checks.ts";
 import { routerAttributes } from "../worker/protocol/router.ts";
+import { usesSpareCpus } from "../worker/protocol/spare.ts";
 import type * as mesos from "../worker/protocol/v1/mesos.ts";
 import { quantitiesOf, quantityOf } from "../worker/resources/quantities.ts";
 import { renderResources } from "../worker/resources/render.ts";
@@ -65,6 +66,7 @@ import type { WorkDirectory } from "./host/work-directory.ts";
 import type { Outward } from "./http-client/outward.ts";
 import { findDocker } from "./machine-resources/docker.ts";
 import { readMachine, withDiscovered } from "./machine-resources/machine.ts";
+import { findSpareParent } from "./machine-resources/spare-cpus.ts";
 import { type Config, UNIT } from "./options/config.ts";
 import { describeChoice } from "./options/containers.ts";
 import { OwnPeer } from "./private-network/own-peer.ts";
@@ -171,6 +173,7 @@ export async function makeContainerizer(
       ...(await withDelegation(setup, containerizerOptions(setup))),
       resolvers: setup.dns.resolvers,
       projects: setup.projects,
+      spare: await findSpareParent(config, setup.log),
       devices: setup.devices.pool,
     },
     config.images.isEnabled ? images : undefined,
@@ -246,7 +249,7 @@ export function configuredInfo(config: Config, port: number): mesos.AgentInfo {
 /** What the agent has found to work on this machine. */
 export interface Found {
   readonly isolators: readonly Isolator[];
-  readonly containerizer: Pick<ComposingContainerizer, "imageSupport">;
+  readonly containerizer: Pick<ComposingContainerizer, "imageSupport" | "runsOnSpareCpus">;
 }
 
 export function agentFacts(
@@ -275,6 +278,7 @@ export function agentFacts(
     platform: `linux/${platformsOf(machineFacts())[0]?.architecture}`,
     enforcesStrictIsolation: unable === undefined,
     keepsSecrets: config.keepsSecrets,
+    offersSpareCpus: found.containerizer.runsOnSpareCpus && !usesSpareCpus(info.resources),
     sessionId: randomUUID(),
     executorTimes: config.executors.times,
     hasMachineRestarted: clock.isFirstSinceBoot,

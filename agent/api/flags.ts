@@ -2,6 +2,7 @@
  * The agent's flags, for `/flags`, `/state` and GET_FLAGS. A Mesos flag that applies here has its
  * real value; the others have Mesos' notation for off, none, no wait or forever.
  */
+
 import { encodeJson } from "../../worker/protocol/wire/json.ts";
 import { formatExactBytes } from "../../worker/std/bytes.ts";
 import { formatDuration } from "../../worker/std/duration.ts";
@@ -12,6 +13,7 @@ import { DEFAULT_REGISTRY, type ImageSource } from "../containerizer/images/opti
 import { COMPLETED_EXECUTORS_PER_FRAMEWORK_MAX } from "../core/limits.ts";
 import { FETCH_LIMITS } from "../host/fetcher/fetcher.ts";
 import type { ImageGcConfig } from "../host/upkeep/sandbox-collector.ts";
+import { SPARE_ROUND_MS } from "../host/usage/spare-watch.ts";
 import type { AgentView } from "./view.ts";
 
 export interface Flag {
@@ -140,18 +142,18 @@ const flags: Readonly<Record<string, string | ((view: AgentView) => string | und
   network_cni_plugins_dir: (view) =>
     usesCgroups(view) ? view.config.networks.pluginDirectories.join(":") : undefined,
   network_cni_root_dir_persist: OFF,
-  oversubscribed_resources_interval: FOR_EVER,
+  oversubscribed_resources_interval: spareInterval,
   perf_duration: NOT_AWAITED,
   perf_interval: FOR_EVER,
   port: ({ port }) => String(port),
-  qos_correction_interval_min: FOR_EVER,
+  qos_correction_interval_min: spareInterval,
   quiet: OFF,
   reconfiguration_policy: ({ config }) => config.reconfigurationPolicy,
   recover: "reconnect",
   recovery_timeout: FOR_EVER,
   registration_backoff_factor: NOT_AWAITED,
   resources: ({ config }) => config.texts.resources,
-  revocable_cpu_low_priority: OFF,
+  revocable_cpu_low_priority: ({ state }) => String(state.facts.offersSpareCpus === true),
   runtime_dir: ({ config }) => `${config.workDirectory}/meta/runtime`,
   sandbox_directory: (view) => (usesDocker(view) || hasImages(view) ? DOCKER_SANDBOX : NONE),
   seccomp_config_dir: ({ config }) => config.isolation.seccomp?.configDirectory,
@@ -164,3 +166,7 @@ const flags: Readonly<Record<string, string | ((view: AgentView) => string | und
   work_dir: ({ config }) => config.workDirectory,
   zk_session_timeout: NOT_AWAITED,
 };
+
+function spareInterval({ state }: AgentView): string {
+  return state.facts.offersSpareCpus ? formatDuration(SPARE_ROUND_MS) : FOR_EVER;
+}

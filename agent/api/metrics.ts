@@ -72,17 +72,21 @@ export async function expositionOf(view: AgentView, nowMs: number): Promise<stri
   return exposition.text();
 }
 
-function resourceMetrics({ state }: AgentView): Record<string, number> {
-  const [has, used] = [total(state), allocated(state)].map(quantitiesOf);
+function resourceMetrics({ state, spareCpus }: AgentView): Record<string, number> {
+  const both = [total(state), allocated(state)];
   const metrics: Record<string, number> = {};
-  for (const kind of ["cpus", "disk", "gpus", "mem"]) {
-    const [most, taken] = [has, used].map((each) => quantityOf(each ?? {}, kind) / 1_000);
-    metrics[`slave/${kind}_total`] = most ?? 0;
-    metrics[`slave/${kind}_used`] = taken ?? 0;
-    metrics[`slave/${kind}_percent`] = most ? (taken ?? 0) / most : 0;
-    // The agent does not oversubscribe, so it has no revocable resources.
-    for (const figure of ["total", "used", "percent"]) {
-      metrics[`slave/${kind}_revocable_${figure}`] = 0;
+  for (const isRevocable of [false, true]) {
+    const [has, used] = both.map((all) =>
+      quantitiesOf(all.filter(({ revocable }) => Boolean(revocable) === isRevocable)),
+    );
+    for (const kind of ["cpus", "disk", "gpus", "mem"]) {
+      const name = `slave/${kind}${isRevocable ? "_revocable" : ""}`;
+      const spare = isRevocable && kind === "cpus" ? (spareCpus?.() ?? 0) : 0;
+      const most = quantityOf(has ?? {}, kind) / 1_000 + spare;
+      const taken = quantityOf(used ?? {}, kind) / 1_000;
+      metrics[`${name}_total`] = most;
+      metrics[`${name}_used`] = taken;
+      metrics[`${name}_percent`] = most ? taken / most : 0;
     }
   }
   return metrics;

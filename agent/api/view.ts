@@ -22,6 +22,8 @@ import type { LogStreams } from "./log-streams.ts";
 import type { Verbosity } from "./verbosity.ts";
 
 export interface AgentView {
+  /** The estimate that the master has. */
+  readonly spareCpus?: () => number;
   /** The API never changes it. */
   readonly state: AgentState;
   readonly history: History;

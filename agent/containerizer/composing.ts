@@ -6,6 +6,7 @@
 import { defined } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { findRuntime } from "./cgroups/oci/find-runtime.ts";
+import type { SpareParent } from "./cgroups/spare-parent.ts";
 import {
   type ContainerId,
   type Containerizer,
@@ -59,7 +60,10 @@ export async function composeContainerizers(
     /** Caps each container at the CPUs that it requests. */
     readonly capsCpus?: boolean;
   },
-  options: ContainerizerOptions & WithResolvers & WithProjects & { devices?: DevicePool },
+  options: ContainerizerOptions &
+    WithResolvers &
+    WithProjects &
+    Pick<Composed, "devices" | "spare">,
   images?: ImageSettings,
 ): Promise<Result<ComposingContainerizer, string>> {
   const made: { [N in ContainerizerName]?: Containerizer } = {};
@@ -90,6 +94,7 @@ export async function composeContainerizers(
       isDocker,
       images: imaged?.value,
       resolvers: options.resolvers,
+      spare: options.spare,
       devices: options.devices ?? new DevicePool(options),
       isUnisolated: choice.containerizer === "process",
     }),
@@ -129,6 +134,8 @@ export interface Composed {
   readonly capsCpus?: boolean;
   readonly resolvers?: Resolvers | undefined;
   readonly devices?: DevicePool;
+  /** The error says why the agent cannot run containers on spare CPUs. */
+  readonly spare?: Result<SpareParent, string> | undefined;
   /** Containers of `mesos` see all devices of the machine. */
   readonly isUnisolated?: boolean;
   /** Whether the container has a Docker record on disk. */
@@ -149,6 +156,10 @@ export class ComposingContainerizer extends ForwardingContainerizer implements C
   /** Undefined if this agent runs no images itself. */
   get imageSupport(): ImageSupport | undefined {
     return this.#composed.images?.support;
+  }
+
+  get runsOnSpareCpus(): boolean {
+    return this.#composed.spare?.ok === true;
   }
 
   async recover(known: readonly ContainerRecord[]): Promise<Recovery> {
@@ -178,6 +189,7 @@ export class ComposingContainerizer extends ForwardingContainerizer implements C
     }
     const containers = known.flatMap((record) => found.get(record.containerId) ?? []);
     await this.#composed.resolvers?.recover(containers);
+    this.#releaseSpare();
     return { containers, orphans };
   }
 
@@ -197,11 +209,24 @@ export class ComposingContainerizer extends ForwardingContainerizer implements C
     const isOnHost = docker === undefined && spec.network === undefined;
     const resolving = (isOnHost && assigned.ok && resolvers?.onHost(assigned.value)) || assigned;
     const launched = resolving.ok
-      ? await containerizer.launch({ ...resolving.value, limits })
+      ? await this.#launchIn(containerizer, { ...resolving.value, limits })
       : resolving;
     if (launched.ok) resolvers?.started(containerId, launched.value.pid);
     else this.#forget(containerId);
     return launched;
+  }
+
+  async #launchIn(containerizer: Containerizer, spec: ContainerSpec) {
+    if (!spec.isSpare || spec.inside !== undefined) return await containerizer.launch(spec);
+    const { spare = err("it has no idle cgroup") } = this.#composed;
+    if (!spare.ok)
+      return err<LaunchError>({ code: "NOT_SUPPORTED", what: "spare CPUs", why: spare.error });
+    const docker = spec.docker && { ...spec.docker, cgroupParent: spare.value.dockerName };
+    return await spare.value.launching(() => containerizer.launch({ ...spec, docker }));
+  }
+
+  #releaseSpare(): void {
+    if (this.#composed.spare?.ok) this.#composed.spare.value.release();
   }
 
   override update(id: ContainerId, limits: ResourceLimits) {
@@ -225,6 +250,7 @@ export class ComposingContainerizer extends ForwardingContainerizer implements C
 
   #forget(id: ContainerId): void {
     this.#names.delete(id);
+    this.#releaseSpare();
     this.#composed.resolvers?.release(id);
     this.#composed.devices?.forget(id);
   }

@@ -48,10 +48,7 @@ export function generatedId(text: string): ContainerId {
   return id.value;
 }
 
-/**
- * With `shell`, runs `/bin/sh -c value`. Without, runs the file `value`, found through the
- * container's PATH, with `arguments` as its whole argv, including argv[0].
- */
+/** Runs `/bin/sh -c value`, or the file `value` from the PATH, with `arguments` from argv[0] on. */
 export type ContainerCommand =
   | { readonly shell: true; readonly value: string }
   | { readonly shell: false; readonly value: string; readonly arguments: readonly string[] };
@@ -189,6 +186,8 @@ export interface ContainerSpec {
   /** Absolute and existing: the working directory, and where `stdout` and `stderr` are appended. */
   readonly sandboxDirectory: string;
   readonly limits: ResourceLimits;
+  /** It runs on spare CPUs, and must yield to all other work. */
+  readonly isSpare?: true | undefined;
   /** Kills it after this long even if no agent runs, unless `terminate` came first. Not Docker. */
   readonly killAfterMs?: number;
   readonly group?: ContainerGroup;

@@ -29,6 +29,7 @@ import { nextUpdateMs, reportDone, reportFailed, sendDueUpdates } from "./report
 import { noteContact } from "./restart-policy.ts";
 import { restartDueRuns } from "./restarts.ts";
 import { isLive, volumeKey } from "./rows.ts";
+import { preemptStarved } from "./spare.ts";
 import { hearOfSuccessor, makeWayFor } from "./stand-ins.ts";
 import { settleStanding } from "./standing.ts";
 import { type AgentState, registeredAgent, type StepContext } from "./state.ts";
@@ -106,6 +107,9 @@ function take(state: AgentState, context: StepContext, input: Input): void {
       return;
     case "SUCCESSOR":
       hearOfSuccessor(state, context, input);
+      return;
+    case "STARVED":
+      preemptStarved(state, context, input.containerId);
       return;
     case "TIMER_DUE":
       state.timerMs = undefined;

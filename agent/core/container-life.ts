@@ -57,6 +57,7 @@ import {
   endStatus,
   executorEndStatus,
   hasCapability,
+  ifStarved,
   runningStatus,
   type StatusFacts,
   startingStatus,
@@ -234,7 +235,7 @@ export function finish(
     complete(state, run, context.nowMs);
     return;
   }
-  const status = report(state, context, run, facts);
+  const status = report(state, context, run, ifStarved(run, facts));
   state.run.put({ ...withStatus(run, status), stage: { state: "ENDED", endedMs: context.nowMs } });
   if (run.parentId === undefined) return;
   state.executorsToCheck.add(run.parentId);

@@ -41,6 +41,7 @@ export interface SpecFacts {
   readonly volumes?: readonly VolumeMount[];
   readonly traceparent?: string;
   readonly confinement?: Confinement | undefined;
+  readonly isSpare?: boolean;
 }
 
 /** The PATH of a container that sets none. */
@@ -82,6 +83,7 @@ export function containerSpec(
       killAfterMs: Number(limit.nanoseconds) / 1e6 + limitGraceMs(task) + WATCHDOG_DELAY_MS,
     }),
     ...(facts.confinement && { confinement: facts.confinement }),
+    ...(facts.isSpare && { isSpare: true }),
     ...deviceCounts(task),
     ...partsOf(task, environment, facts),
   };

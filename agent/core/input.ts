@@ -112,6 +112,8 @@ export type Input =
       readonly containerId: ContainerId;
       readonly successor: "NOT_PENDING" | "UNKNOWN";
     }
+  /** The tasks of this executor run on spare CPUs, which their owners keep using. */
+  | { readonly type: "STARVED"; readonly containerId: ContainerId }
   /** A due time has come (or may have come: a wake-up too early does nothing). */
   | { readonly type: "TIMER_DUE" }
   | { readonly type: "SHUTDOWN"; readonly reason: ShutdownReason };

@@ -1,8 +1,10 @@
 /** Builds the agent's registration and handles the master's answer. */
+
 import type { AgentId } from "../../worker/protocol/ids.ts";
 import { REQUEST_BYTES } from "../../worker/protocol/limits.ts";
 import { SEEDS_ONCE_FEATURE } from "../../worker/protocol/link/features.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
+import { SPARE_FEATURE } from "../../worker/protocol/spare.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { roughLength } from "../../worker/std/rough-length.ts";
 import { abandon } from "./commands.ts";
@@ -42,7 +44,7 @@ export function registerRequest(state: AgentState): link.RegisterRequest {
     runs_launcher: true,
     sends_signals: true,
     runs_projects: true,
-    features: [SEEDS_ONCE_FEATURE],
+    features: [SEEDS_ONCE_FEATURE, ...(facts.offersSpareCpus ? [SPARE_FEATURE] : [])],
     ...(facts.enforcesStrictIsolation && { enforces_strict_isolation: true }),
     ...(facts.limits && { limits: facts.limits }),
     ...(resources === undefined ? {} : { resources }),

@@ -163,6 +163,8 @@ export interface RunRow extends Row, RunKey, SandboxIds, Launchable {
   readonly deferredGraceEndsMs?: number;
   /** Its end has been reported, and it runs again unknown to the master (`stand-ins.ts`). */
   readonly isStandIn?: true;
+  /** It is preempted from spare CPUs. Not a `KillCause`, which an earlier release would reject. */
+  readonly isStarved?: true;
   /** The uuids of its custom executor's most recent updates, in base64, oldest first. */
   readonly receivedUuids?: readonly string[];
   /** TaskInfo as wire JSON. */

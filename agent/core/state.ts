@@ -41,6 +41,8 @@ export interface AgentFacts {
   readonly platform?: string;
   /** It stores the secrets of the tasks that it may restart. */
   readonly keepsSecrets?: boolean;
+  /** It can keep tasks on spare CPUs from slowing down others. */
+  readonly offersSpareCpus?: boolean;
   /** Unique to this process. */
   readonly sessionId: string;
   readonly executorTimes: ExecutorTimes;

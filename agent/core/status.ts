@@ -267,6 +267,19 @@ function killedStatus(cause: KillCause, how: string): StatusFacts {
   }
 }
 
+/** Reports the end of a starved task as a preemption, unless it has succeeded or failed by itself. */
+export function ifStarved<S extends StatusFacts>(run: RunRow, status: S): S {
+  const isKilled = status.state === "TASK_KILLED" || status.reason === "REASON_EXECUTOR_TERMINATED";
+  if (!run.isStarved || !isKilled) return status;
+  return {
+    ...status,
+    state: "TASK_KILLED",
+    message: "Preempted: the task ran on spare CPUs, and their owners kept using them",
+    source: "SOURCE_AGENT",
+    reason: "REASON_CONTAINER_PREEMPTED",
+  };
+}
+
 function executorTerminated(message: string): StatusFacts {
   return {
     state: "TASK_FAILED",
@@ -301,7 +314,8 @@ export function entrustedStatus(
   // Routers and DNS send traffic to these addresses, so the executor must not choose them.
   const isAssigned = executor && networksOf(state, executor).length > 0;
   const fixed = { container_id, ...(isAssigned && { network_infos }) };
-  return { ...status, container_status: { ...known, ...status.container_status, ...fixed } };
+  const container_status = { ...known, ...status.container_status, ...fixed };
+  return ifStarved(run, { ...status, container_status });
 }
 
 /** Mesos' default executor reports an end after the container is gone, so only its id is left. */

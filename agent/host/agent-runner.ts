@@ -1,6 +1,7 @@
 /** Runs the agent's host on Node: real timers, the checkpoint, containers, volumes and checks. */
 
 import { randomInt } from "node:crypto";
+import { availableParallelism } from "node:os";
 import { LAUNCHER_PATH } from "../../worker/protocol/launcher.ts";
 import { referencesOf, secretVariables } from "../../worker/protocol/secrets.ts";
 import { SLURM_JOB } from "../../worker/protocol/slurm-job.ts";
@@ -45,6 +46,8 @@ import { KeptSecrets } from "./secrets/kept-secrets.ts";
 import { TaskSecrets } from "./secrets/task-secrets.ts";
 import type { SteadyClock } from "./steady-clock.ts";
 import { Sampler } from "./usage/sampler.ts";
+import { SpareReadings } from "./usage/spare-readings.ts";
+import { SpareWatch } from "./usage/spare-watch.ts";
 import { finishReplacements, makeVolume, removeVolume, sweepRemovedVolumes } from "./volumes.ts";
 
 interface AgentRunnerOptions extends LauncherOptions {
@@ -87,6 +90,8 @@ function nodeRuntime({ clock, log }: AgentRunnerOptions): Runtime {
 
 export class AgentRunner {
   readonly host: AgentHost;
+  /** Undefined if the agent offers no spare CPUs. */
+  readonly spare: SpareWatch | undefined;
   readonly #options: AgentRunnerOptions;
   readonly #launcher: Launcher;
   readonly #checker: Checker;
@@ -121,10 +126,14 @@ export class AgentRunner {
       send: (batch, confirmed) => this.host.session.sendUsage(batch, confirmed),
       // A full disk is the checkpoint's to report.
       keep: (text) => replacePrivate(options.usageFile, text, ".new"),
+      // Searching a task's text is cheaper than decoding it, and a false match costs one reading.
+      started: ({ info }) => info.includes('"revocable"') && this.spare?.spareTaskStarted(),
     });
+    this.spare = options.state.facts.offersSpareCpus ? this.#watchSpareCpus(runtime) : undefined;
     this.host = new AgentHost(options.state, {
       runtime,
       usage: this.#sampler,
+      spare: this.spare,
       transport: options.transport,
       endpoints: options.endpoints,
       commit: (batch) => this.#commit(batch),
@@ -140,6 +149,17 @@ export class AgentRunner {
       this.host.session,
       new KeptSecrets(options.workDirectory, options.log),
     );
+  }
+
+  #watchSpareCpus(runtime: Runtime): SpareWatch {
+    const readings = new SpareReadings(this.#options.state);
+    return new SpareWatch({
+      runtime,
+      cores: 1_000 * availableParallelism(),
+      read: async (done) => done(readings.of(await this.#sampler.readAll(), runtime.nowMs())),
+      send: (spare, confirmed) => this.host.session.sendOnce({ spare }, confirmed),
+      preempt: (containerId) => this.host.submit({ type: "STARVED", containerId }),
+    });
   }
 
   /** Finds what the last process left, then registers. */
@@ -219,6 +239,7 @@ export class AgentRunner {
     this.#options.executorStreams.closeAll();
     this.#checker.close();
     this.#sampler.close();
+    this.spare?.close();
     this.#launcher.close();
     this.#secrets.close();
     this.#options.containerizer.close?.();

@@ -40,6 +40,7 @@ import type { Launch } from "../core/effect.ts";
 import { type ContainerOwner, containerOf, liveRunsOf } from "../core/facts.ts";
 import { hasImage } from "../core/mesos-image.ts";
 import { ipAddressOf, namedNetworks } from "../core/networks.ts";
+import { isSpare } from "../core/spare.ts";
 import type { AgentState } from "../core/state.ts";
 import { volumesOf, volumesOfTask } from "../core/volumes.ts";
 import { type SandboxPlace, sandboxPath, taskSandboxPath } from "./sandbox.ts";
@@ -118,6 +119,7 @@ export class ContainerSpecs {
       sandboxDirectory: this.sandboxPath(launch),
       user: userOf(launch, taskDefaults),
       traceparent: launch.traceparent,
+      isSpare: isSpare(state, task, executor?.info),
       confinement: confinement && {
         ...confinement,
         ...(sharedDirectories?.length && { sharedDirectories }),

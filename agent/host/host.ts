@@ -18,12 +18,13 @@ import { registerRequest } from "../core/registration.ts";
 import { holdBack, lastStanding } from "../core/standing.ts";
 import type { AgentState } from "../core/state.ts";
 import { Session } from "./link/session.ts";
-import type { EndpointFollower, Runtime, Transport, UsageSource } from "./ports.ts";
+import type { EndpointFollower, Runtime, SpareSource, Transport, UsageSource } from "./ports.ts";
 
 export interface HostPorts {
   readonly runtime: Runtime;
   readonly transport: Transport;
   readonly usage?: UsageSource;
+  readonly spare?: SpareSource | undefined;
   readonly endpoints?: EndpointFollower;
   /** Writes all of the batch's Changes or none. A batch may have no Changes. */
   commit(batch: Batch): Result<void, CommitError>;

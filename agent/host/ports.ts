@@ -28,6 +28,11 @@ export interface UsageSource {
   watch(durationMs: number): void;
 }
 
+export interface SpareSource {
+  /** The master asks for the estimate of spare CPUs. */
+  ask(durationMs: number): void;
+}
+
 /** What the session needs of the agent's copy of the services' endpoints. */
 export interface EndpointFollower {
   /** Undefined: it wants no changes. */

@@ -1,4 +1,5 @@
 /** Checks of the isolation that containers would get with the current options. */
+
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -18,6 +19,8 @@ import { DEFAULT_REGISTRY } from "../containerizer/images/options.ts";
 import type { OciRuntime } from "../containerizer/images/spec.ts";
 import { describeRuntime } from "../containerizer/images/support.ts";
 import { containerizers } from "../containerizer/index.ts";
+import { findDocker } from "../machine-resources/docker.ts";
+import { findSpareParent } from "../machine-resources/spare-cpus.ts";
 import type { Config } from "../options/config.ts";
 import type { ContainerizerReason } from "../options/containers.ts";
 import type { Check, Finding } from "./machine.ts";
@@ -61,6 +64,18 @@ export const isolationCheck: Check = {
     const advice =
       "install util-linux, run the agent as root, or remove these isolators from --isolation";
     return { state: "LACKING", detail: `${works}; not available: ${lacks}`, advice };
+  },
+};
+
+export const spareCpusCheck: Check = {
+  title: "spare CPUs",
+  run: async ({ config }): Promise<Finding> => {
+    const hasDocker = config.looksForDocker && (await findDocker(config.docker, () => {}));
+    const containerizers = hasDocker ? (["mesos", "docker"] as const) : config.containerizers;
+    const found = await findSpareParent({ ...config, containerizers });
+    if (found.ok) return { state: "OK", detail: "tasks on them run under cpu.idle" };
+    const detail = `not offered, because tasks on them could slow down others: ${found.error}`;
+    return { state: "LACKING", detail };
   },
 };
 

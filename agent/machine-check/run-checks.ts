@@ -15,6 +15,7 @@ import {
   runtimeCheck,
   seccompCheck,
   selinuxCheck,
+  spareCpusCheck,
 } from "./isolation.ts";
 import {
   accountCheck,
@@ -49,6 +50,7 @@ export const checks: readonly Check[] = [
   devicesCheck,
   ...containerizerChecks,
   isolationCheck,
+  spareCpusCheck,
   imagesCheck,
   runtimeCheck,
   networksCheck,

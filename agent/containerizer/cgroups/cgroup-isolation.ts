@@ -65,6 +65,7 @@ import {
 } from "./space/new-space.ts";
 import { strictRefusalOf } from "./space/strict.ts";
 import { realPath } from "./space/volumes.ts";
+import { spareRoot } from "./spare-parent.ts";
 import { checkHeld } from "./systemd-scope.ts";
 import { cgroupTotals } from "./totals.ts";
 import {
@@ -87,9 +88,10 @@ export class CgroupIsolation implements Isolation {
   readonly #hierarchy: Hierarchy;
   /** Like "rimrock"; may have several components. */
   readonly #root: string;
-  readonly #formerRoots: readonly string[];
-  /** The recovered containers that are under one of those. */
-  readonly #formerRootOf = new Map<ContainerId, string>();
+  /** The root for spare CPUs, and those of earlier agents. */
+  readonly #otherRoots: readonly string[];
+  /** The containers that are under one of those. */
+  readonly #otherRootOf = new Map<ContainerId, string>();
   readonly #offeredCpus: number | undefined;
   readonly #space: SpaceContext;
   readonly #disk: DiskWatch;
@@ -110,7 +112,7 @@ export class CgroupIsolation implements Isolation {
     this.#hierarchy = hierarchy;
     this.#limits = new LimitWatch(hierarchy, options.log);
     this.#root = options.cgroupRoot;
-    this.#formerRoots = options.formerCgroupRoots ?? [];
+    this.#otherRoots = [spareRoot(hierarchy), ...(options.formerCgroupRoots ?? [])];
     this.#offeredCpus = options.offeredCpus;
     this.#space = {
       facts: readHostFacts(options, hierarchy.version),
@@ -141,11 +143,11 @@ export class CgroupIsolation implements Isolation {
     if (inside !== undefined) {
       const isBelow = (root: string): boolean =>
         this.#exists(`${root}/${inside}/${LEAF}/${containerId}`);
-      if ([this.#root, ...this.#formerRoots].some(isBelow)) this.#belowLeaf.add(containerId);
+      if ([this.#root, ...this.#otherRoots].some(isBelow)) this.#belowLeaf.add(containerId);
       return;
     }
-    const former = this.#formerRoots.find((root) => this.#exists(`${root}/${containerId}`));
-    if (former !== undefined) this.#formerRootOf.set(containerId, former);
+    const other = this.#otherRoots.find((root) => this.#exists(`${root}/${containerId}`));
+    if (other !== undefined) this.#otherRootOf.set(containerId, other);
     this.#memory?.add(containerId);
     this.#limits.keep(this.#name({ containerId }));
     this.#groupProcesses.recover(containerId);
@@ -281,7 +283,14 @@ export class CgroupIsolation implements Isolation {
   }
 
   async killAll(place: Confined): Promise<boolean> {
-    return killAllIn(this.#hierarchy.version, this.#processDirectory(place));
+    const directory = this.#processDirectory(place);
+    const isSpare = this.#name(place).startsWith(`${spareRoot(this.#hierarchy)}/`);
+    const starving = isSpare ? processesIn(directory) : [];
+    const wasEmpty = killAllIn(this.#hierarchy.version, directory);
+    // Exiting takes CPU time, for which an idle cgroup may wait for minutes, holding its memory.
+    for (const pid of starving)
+      writeCgroupFile(directoryOf(this.#hierarchy, "cpu", ""), "cgroup.procs", pid);
+    return wasEmpty;
   }
 
   limitation(place: Place): Limitation | undefined {
@@ -315,9 +324,9 @@ export class CgroupIsolation implements Isolation {
     this.#memory?.delete(containerId);
     this.#groupProcesses.delete(containerId);
     await removeCgroup(this.#hierarchy, this.#name(place));
-    const former = this.#formerRootOf.get(containerId);
-    if (former !== undefined) removeEmptyParents(this.#hierarchy, former);
-    this.#formerRootOf.delete(containerId);
+    const other = this.#otherRootOf.get(containerId);
+    if (other !== undefined) removeEmptyParents(this.#hierarchy, other);
+    this.#otherRootOf.delete(containerId);
     this.#belowLeaf.delete(containerId);
     this.#runtimes.release(containerId);
     this.#present.delete(containerId);
@@ -329,11 +338,13 @@ export class CgroupIsolation implements Isolation {
     spec: ContainerSpec,
     account: Account | undefined,
   ): Result<readonly DeviceFile[], LaunchError> {
-    const held = checkHeld(directoryOf(this.#hierarchy, "freezer", this.#root));
+    const root = spec.isSpare ? spareRoot(this.#hierarchy) : this.#root;
+    if (spec.isSpare) this.#otherRootOf.set(spec.containerId, root);
+    const held = checkHeld(directoryOf(this.#hierarchy, "freezer", root));
     if (!held.ok) return held;
     const created = createCgroup(this.#hierarchy, this.#name(spec));
     if (!created.ok) return created;
-    const weighted = this.#weightRoot();
+    const weighted = spec.isSpare ? ok(undefined) : this.#weightRoot();
     if (!weighted.ok) return weighted;
     const applied = this.#applyLimits(spec, spec.limits);
     if (!applied.ok) return applied;
@@ -385,7 +396,7 @@ export class CgroupIsolation implements Isolation {
   }
 
   #name({ containerId, inside }: Place): string {
-    const root = this.#formerRootOf.get(inside ?? containerId) ?? this.#root;
+    const root = this.#otherRootOf.get(inside ?? containerId) ?? this.#root;
     const leaf = this.#belowLeaf.has(containerId) ? [LEAF] : [];
     return [root, ...(inside === undefined ? [] : [inside]), ...leaf, containerId].join("/");
   }

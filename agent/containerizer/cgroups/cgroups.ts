@@ -33,7 +33,7 @@ const EVERYTHING: ReadonlySet<Isolator> = new Set(isolatorNames);
 const ROOT_NAME = /^\w[\w.@:\\-]*(?:\/\w[\w.@:\\-]*)*$/;
 
 /** Agents in different containers share the cgroup tree, and may have the same pid. */
-function trialName(): string {
+export function trialName(): string {
   return `check-${statSync("/proc/self/ns/pid").ino}-${process.pid}`;
 }
 

@@ -16,7 +16,7 @@ import { fileError, makeDirectory, readIfReadable, tryFile } from "../host/files
 import { BARE_ENVIRONMENT, captureProgram, describeExit, exitOf } from "../host/programs.ts";
 import { writeCgroupFile } from "./cgroup-file.ts";
 import { weightOf } from "./controllers/cpu.ts";
-import { detectHierarchy } from "./hierarchy.ts";
+import { detectHierarchy, directoryOf, type Hierarchy } from "./hierarchy.ts";
 
 export interface Scope {
   /** Like "rimrock-tasks.scope". */
@@ -41,13 +41,13 @@ const RETRY_MS = 10_000;
  * The error is a clause.
  */
 export async function delegatedRoot(scope: Scope): Promise<Result<string | undefined, string>> {
-  if (process.geteuid?.() !== 0 || !existsSync("/run/systemd/system")) return ok(undefined);
+  if (process.geteuid?.() !== 0) return ok(undefined);
   const hierarchy = detectHierarchy();
-  if (!hierarchy.ok || hierarchy.value.version !== 2) return ok(undefined);
+  if (!hierarchy.ok || !isSystemdTree(hierarchy.value)) return ok(undefined);
   for (let tries = 1; ; tries++) {
     const [file, ...argv] = (await cgroupOf(scope)) ? (["cat"] as const) : createCommand(scope);
     const holder = spawn(file, argv, { cwd: "/", env: BARE_ENVIRONMENT, detached: true });
-    const held = await hold(scope, holder, hierarchy.value.root);
+    const held = await hold(scope, holder, directoryOf(hierarchy.value, "cpu", ""));
     if (held.ok) {
       for (const pipe of holder.stdio) if (pipe instanceof Socket) pipe.unref();
       holder
@@ -60,6 +60,22 @@ export async function delegatedRoot(scope: Scope): Promise<Result<string | undef
     if (tries === TRIES) return err(`systemd did not delegate ${scope.unit}: ${held.error}`);
     await sleep(PAUSE_MS * tries);
   }
+}
+
+export function isSystemdTree({ version }: Hierarchy): boolean {
+  return version === 2 && existsSync("/run/systemd/system");
+}
+
+/** 0 if it is unknown. */
+export async function systemdVersion(): Promise<number> {
+  return Number(/^systemd (\d+)/.exec((await systemctl("--version")).stdout)?.[1] ?? 0);
+}
+
+/** systemd would undo a `cpu.idle` that it has not set itself. The error is a clause. */
+export async function makeIdle(slice: string): Promise<Result<void, string>> {
+  const exit = await systemctl("set-property", "--runtime", slice, "CPUWeight=idle");
+  if (exit.code === 0) return ok(undefined);
+  return err(`cannot set the CPU weight of ${slice}: ${describeExit("systemctl", exit)}`);
 }
 
 /** An operator has stopped the scope, and its tasks may take a while to exit. */

@@ -110,6 +110,7 @@ function hostConfigOf(spec: ContainerSpec, docker: DockerSpec, covers: readonly 
     ...boundsOf(spec.limits),
     ...resolver.fields,
     ...overrides,
+    ...(docker.cgroupParent && { CgroupParent: docker.cgroupParent }),
     NetworkMode: networkMode(docker.network),
     PortBindings: bindings(docker),
     Binds: [...binds.flatMap((bind) => bind ?? []), ...textsOf(overrides.Binds)],

@@ -32,6 +32,8 @@ export interface DockerVolume {
 }
 
 export interface DockerSpec {
+  /** Set for a container on spare CPUs. Default: the daemon's. */
+  readonly cgroupParent?: string;
   /** As the task names it: a name with a tag or a digest. */
   readonly image: string;
   /** The task's registry credentials: JSON as `docker login` writes it. */

@@ -172,6 +172,7 @@ function commonSpec({ id, request, around }: LaunchFacts) {
     ...(inside !== undefined && { inside }),
     ...(group !== undefined && { group }),
     ...(confinement !== undefined && { confinement }),
+    ...(around.isSpare && { isSpare: true as const }),
     ...(user !== undefined && { user }),
     ...(request.terminal !== undefined && { terminal: request.terminal }),
   };

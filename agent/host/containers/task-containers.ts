@@ -1,4 +1,5 @@
 /** The containers of tasks and executors, as parents of clients' containers. */
+
 import { type Confinement, confinementOf } from "../../../worker/protocol/isolation.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import type {
@@ -12,6 +13,7 @@ import { frameworkOf } from "../../core/container-launch.ts";
 import { DEFAULT_PATH, resourceLimits } from "../../core/container-spec.ts";
 import { type ContainerOwner, customExecutor, mayHaveContainer } from "../../core/facts.ts";
 import type { ExecutorRow, RunRow } from "../../core/rows.ts";
+import { isSpare } from "../../core/spare.ts";
 import type { AgentState } from "../../core/state.ts";
 import { decodeStored } from "../../core/stored.ts";
 import { volumesOf } from "../../core/volumes.ts";
@@ -37,6 +39,7 @@ export interface ParentContext {
   readonly sandboxDirectory: string;
   readonly limits: ResourceLimits;
   readonly confinement?: Confinement | undefined;
+  readonly isSpare?: boolean | undefined;
   /** The group to join if the parent has no process. */
   readonly group?: ContainerGroup;
   readonly network?: ContainerSpec["network"];
@@ -114,6 +117,7 @@ export function parentContextOf(container: TaskContainer, options: ParentOptions
     users,
     sandboxDirectory,
     confinement: confinementOf(info),
+    isSpare: isSpare(options.state, info),
     group: { id: row.containerId, sandboxDirectory },
     network: groupNetwork(options.state, row.containerId, info),
     ...volumeMounts(workDirectory, volumesOf(info.resources)),
@@ -122,8 +126,9 @@ export function parentContextOf(container: TaskContainer, options: ParentOptions
 }
 
 function insideOf(owner: ContainerOwner, { specs, users }: ParentOptions): ParentContext {
-  const { environment, user, sandboxDirectory, limits, docker, confinement } = specs.of(owner);
-  const around = { environment, user, sandboxDirectory, limits, confinement };
+  const { environment, user, sandboxDirectory, limits, docker, confinement, isSpare } =
+    specs.of(owner);
+  const around = { environment, user, sandboxDirectory, limits, confinement, isSpare };
   return { inside: owner.containerId, users: docker === undefined ? users : undefined, ...around };
 }
 

@@ -21,6 +21,7 @@ import type {
   LinkError,
   LinkRequest,
   Runtime,
+  SpareSource,
   Transport,
   UsageSource,
   Verb,
@@ -46,6 +47,12 @@ interface Registration {
   readonly sender: Pick<link.PollRequest, "agent_id" | "session_id">;
 }
 
+interface Sources {
+  readonly usage?: UsageSource;
+  readonly spare?: SpareSource | undefined;
+  readonly endpoints?: EndpointFollower;
+}
+
 type Outcome = Result<unknown, LinkError>;
 
 export class Session {
@@ -55,6 +62,7 @@ export class Session {
   readonly #runtime: Runtime;
   readonly #submit: (input: Input) => void;
   readonly #usage: UsageSource | undefined;
+  readonly #spare: SpareSource | undefined;
   readonly #endpoints: EndpointFollower | undefined;
   #acceptsUsage = false;
   /** Rises whenever a registration ends or is updated. */
@@ -76,9 +84,10 @@ export class Session {
     transport: Transport,
     runtime: Runtime,
     submit: (input: Input) => void,
-    { usage, endpoints }: { usage?: UsageSource; endpoints?: EndpointFollower } = {},
+    { usage, spare, endpoints }: Sources = {},
   ) {
     this.#usage = usage;
+    this.#spare = spare;
     this.#endpoints = endpoints;
     this.transport = transport;
     this.#runtime = runtime;
@@ -162,8 +171,12 @@ export class Session {
 
   /** Tries once, if the master accepts samples. */
   sendUsage(usage: link.UsageReport, confirmed: () => void): void {
-    if (this.#registration === undefined || !this.#acceptsUsage) return;
-    this.#send("report", { ...this.#sender(), report_number: 0, usage }, (answer) => {
+    if (this.#acceptsUsage) this.sendOnce({ usage }, confirmed);
+  }
+
+  sendOnce(part: Pick<link.ReportRequest, "usage" | "spare">, confirmed: () => void): void {
+    if (this.#registration === undefined) return;
+    this.#send("report", { ...this.#sender(), report_number: 0, ...part }, (answer) => {
       if (answer.ok) confirmed();
     });
   }
@@ -223,6 +236,7 @@ export class Session {
       const decoded = decodeTasks(command);
       if (!decoded.ok) return malformed(decoded.error);
       commands.push(decoded.value);
+      if (command.estimate_spare_ms !== undefined) this.#spare?.ask(command.estimate_spare_ms);
       if (command.watch_usage_ms === undefined) continue;
       // The master may have been upgraded since the registration.
       this.#acceptsUsage = true;

@@ -25,6 +25,8 @@ export interface SamplerPorts {
   send(batch: link.UsageReport, confirmed: () => void): void;
   /** Stores a text for the next process's `start`. */
   keep(text: string): void;
+  /** A task has started, or was recovered. */
+  started?(run: RunRow): void;
 }
 
 /** Young tasks are read more often, so that short ones have totals for their memory too. */
@@ -50,7 +52,7 @@ export class Sampler implements UsageSource {
 
   start(runs: Iterable<RunRow>, kept: string | undefined): void {
     this.#meters.recover(runs, kept);
-    if (this.#meters.running().length > 0) this.#taskStarted();
+    for (const { run } of this.#meters.running()) this.#taskStarted(run);
   }
 
   /** Takes committed Changes, before their effects are performed. */
@@ -61,7 +63,7 @@ export class Sampler implements UsageSource {
         this.#meters.forgetContainer((before as ExecutorRow).containerId);
       if (table !== "run") continue;
       if (after === undefined) this.#meters.forgetRun(before as RunRow);
-      else if (this.#meters.follow(after as RunRow)) this.#taskStarted();
+      else if (this.#meters.follow(after as RunRow)) this.#taskStarted(after as RunRow);
     }
   }
 
@@ -87,7 +89,24 @@ export class Sampler implements UsageSource {
     this.#keep();
   }
 
-  #taskStarted(): void {
+  /** Reads the running tasks now, without taking a sample. */
+  async readAll(): Promise<readonly MeteredRun[]> {
+    await this.#read(() => true);
+    return this.#meters.running();
+  }
+
+  async #read(isWanted: (meter: MeteredRun["meter"]) => boolean): Promise<void> {
+    await this.#meters
+      .read(isWanted)
+      .catch((cause) =>
+        this.#ports.runtime.log(
+          `cannot measure the resource usage of tasks: ${cause}; the tasks are not affected, and the agent will try again`,
+        ),
+      );
+  }
+
+  #taskStarted(run: RunRow): void {
+    this.#ports.started?.(run);
     const nowMs = this.#ports.runtime.nowMs();
     if (this.#sampleDueMs === undefined) {
       this.#sampleDueMs = nowMs + this.#intervalMs(nowMs);
@@ -120,18 +139,10 @@ export class Sampler implements UsageSource {
     if (isSample) this.#sampleDueMs = nowMs + this.#intervalMs(nowMs);
     this.#youngDueMs = undefined;
     this.#isReading = true;
-    await this.#meters
-      .read(
-        (meter) =>
-          isSample ||
-          !meter.used ||
-          (isYoung(meter) && nowMs - meter.readMs > YOUNG_READING_MS / 2),
-      )
-      .catch((cause) =>
-        runtime.log(
-          `cannot measure the resource usage of tasks: ${cause}; the tasks are not affected, and the agent will try again`,
-        ),
-      );
+    await this.#read(
+      (meter) =>
+        isSample || !meter.used || (isYoung(meter) && nowMs - meter.readMs > YOUNG_READING_MS / 2),
+    );
     this.#isReading = false;
     if (this.#isClosed) return;
     const meters = this.#meters.running().map(({ meter }) => meter);

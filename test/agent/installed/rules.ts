@@ -20,8 +20,12 @@ const runNumbers = new Map<string, bigint>();
 const CONFIG = "/etc/rimrock/agent.json";
 
 /** Its process id on the machine: its own shell would see another. */
-async function runWaiting({ master, until, sh }: Machine, taskId: string): Promise<number> {
-  runNumbers.set(taskId, master.run(taskId, `exec sleep ${SECONDS_OF[taskId]}`));
+async function runWaiting(
+  { master, until, sh }: Machine,
+  taskId: string,
+  more: Partial<mesos.TaskInfo> = {},
+): Promise<number> {
+  runNumbers.set(taskId, master.run(taskId, `exec sleep ${SECONDS_OF[taskId]}`, more));
   await until(`${taskId} runs`, () => statusOf(master, taskId, "TASK_RUNNING"));
   const find = `pgrep -x -f 'sleep ${SECONDS_OF[taskId]}'`;
   // The task is running, and its shell is about to exec the command.
@@ -29,7 +33,12 @@ async function runWaiting({ master, until, sh }: Machine, taskId: string): Promi
 }
 
 /** Identifies a task among the machine's processes. */
-const SECONDS_OF: Readonly<Record<string, number>> = { long: 100_001, cut: 100_002, last: 100_003 };
+const SECONDS_OF: Readonly<Record<string, number>> = {
+  long: 100_001,
+  cut: 100_002,
+  last: 100_003,
+  spare: 100_005,
+};
 
 function statusOf(
   { updates }: Machine["master"],
@@ -132,6 +141,32 @@ export const rules: readonly Rule[] = [
       assert.match(read(`/sys/fs/cgroup${cgroup.slice(3).trim()}/../pids.max`) ?? "", /^\d+/);
       assert.equal(await machine.sh("cd /sys/fs/cgroup; echo rimrock*"), "rimrock.slice\n");
       assert.equal(read("/sys/fs/cgroup/rimrock.slice/cpu.weight"), "200\n");
+    },
+  },
+  {
+    rule: "a task on spare CPUs runs in an idle slice, survives a restart, and leaves no cgroup",
+    inBoot: 1,
+    check: async (machine) => {
+      const { master, sh, until } = machine;
+      const slice = "/sys/fs/cgroup/rimrockspare.slice";
+      assert.ok(master.registrations[0]?.features?.includes("spare_cpus"));
+      assert.equal(existsSync(slice), false);
+      const cpus = { name: "cpus", type: "SCALAR", scalar: { value: 1 }, revocable: {} } as const;
+      const pid = await runWaiting(machine, "spare", { resources: [cpus] });
+      const cgroup = read(`/proc/${pid}/cgroup`) ?? "";
+      assert.match(cgroup, /^0::\/rimrockspare\.slice\/rimrock-spare\.scope\/tasks\//);
+      await survives(machine, () => sh(`systemctl daemon-reload; systemctl restart ${UNIT}`));
+      assert.equal(read(`/proc/${pid}/cgroup`), cgroup);
+      assert.equal(read(`${slice}/cpu.idle`), "1\n");
+      const kill_task = {
+        framework_id: { value: "f1" },
+        task_id: { value: "spare" },
+        run_number: runNumbers.get("spare") ?? 0n,
+        kill_policy: { grace_period: { nanoseconds: 0n } },
+      };
+      master.send({ type: "KILL_TASK", kill_task });
+      await until("its end", () => statusOf(master, "spare", "TASK_KILLED"));
+      await until("no scope", () => !existsSync(`${slice}/rimrock-spare.scope`) || undefined);
     },
   },
   {

@@ -1,0 +1,55 @@
+/** Makes the readings for the estimate of spare CPUs from the tasks' meters. */
+import { cpus } from "node:os";
+import { amountOf } from "../../core/amount.ts";
+import { taskInfo } from "../../core/facts.ts";
+import { executorContainer, killCause } from "../../core/rows.ts";
+import { isSpare } from "../../core/spare.ts";
+import type { AgentState } from "../../core/state.ts";
+import { decodeStored } from "../../core/stored.ts";
+import type { Meter } from "./meter.ts";
+import type { MeteredRun } from "./meters.ts";
+import type { CpuTime, TaskReading } from "./spare-estimator.ts";
+import type { Readings } from "./spare-watch.ts";
+
+export class SpareReadings {
+  readonly #state: AgentState;
+  /** Saves decoding each task in each round. */
+  readonly #requests = new WeakMap<Meter, { request: number; isSpare: boolean }>();
+  #idle: CpuTime | undefined;
+
+  constructor(state: AgentState) {
+    this.#state = state;
+  }
+
+  of(runs: readonly MeteredRun[], nowMs: number): Readings {
+    const before = this.#idle;
+    const seconds = cpus().reduce((sum, { times }) => sum + times.idle / 1_000, 0);
+    // Without /proc/stat, Node reports no time at all.
+    this.#idle = seconds > 0 ? { atMs: nowMs, seconds } : undefined;
+    return {
+      tasks: runs.toSorted((a, b) => a.run.seq - b.run.seq).map((it) => this.#readingOf(it)),
+      idle: before && (1e6 * (seconds - before.seconds)) / (nowMs - before.atMs),
+    };
+  }
+
+  #readingOf({ run, meter }: MeteredRun): TaskReading {
+    let known = this.#requests.get(meter);
+    if (known === undefined) {
+      const task = taskInfo(this.#state, run);
+      const row = run.parentId && this.#state.executor.get(run.parentId);
+      const executor = row ? decodeStored("mesos.v1.ExecutorInfo", row.info) : undefined;
+      const request = Math.round(1_000 * amountOf(task.resources, "cpus"));
+      known = { request, isSpare: isSpare(this.#state, task, executor) };
+      this.#requests.set(meter, known);
+    }
+    const isEnding = run.isStarved || killCause(run.stage) !== undefined;
+    return {
+      id: run.containerId,
+      executor: executorContainer(run),
+      request: known.request,
+      kind: !known.isSpare ? "OWNER" : isEnding ? "ENDING" : "SPARE",
+      latest: { atMs: meter.readMs, seconds: meter.used?.cpu_seconds ?? 0 },
+      earlier: { atMs: meter.sampledMs, seconds: meter.sampledCpuSeconds },
+    };
+  }
+}

@@ -1,0 +1,123 @@
+/** Tasks on spare CPUs, on a real agent with real cgroups. */
+import { spawnSync } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import {
+  detectHierarchy,
+  directoryOf,
+  parseMounts,
+} from "../../../agent/containerizer/cgroups/hierarchy.ts";
+import { SPARE_FEATURE, SPARE_LEASE_MS } from "../../../worker/protocol/spare.ts";
+import { type DockerDaemon, startDockerDaemon, TEST_IMAGE } from "../../support/docker-daemon.ts";
+import { type ImageRegistry, startImageRegistry } from "../../support/image-registry.ts";
+import { requirement } from "../../support/require.ts";
+import { endMasters, joined } from "./agent-lab.ts";
+import { cleanUp, startAgent } from "./agent-process.ts";
+
+const docker = requirement("docker");
+const cpus = (value, more = {}) => [{ name: "cpus", type: "SCALAR", scalar: { value }, ...more }];
+const resources = cpus(1, { revocable: {} });
+
+/** The cgroup in the tree of the CPU controller. */
+function cgroupOf(seconds) {
+  const pid = spawnSync("pgrep", ["-x", "-f", `sleep ${seconds}`], { encoding: "utf8" }).stdout;
+  const text = pid && readFileSync(`/proc/${pid.trim()}/cgroup`, "utf8");
+  return (/^\d+:(?:\w+,)?cpu(?:,\w+)?:(.*)$/m.exec(text) ?? /^0::(.*)$/m.exec(text))?.[1];
+}
+
+afterEach(endMasters);
+afterAll(() => cleanUp());
+
+describe.skipIf(docker.missing)(docker.title("spare CPUs"), () => {
+  let daemon: DockerDaemon;
+  let registry: ImageRegistry;
+  beforeAll(async () => {
+    daemon = await startDockerDaemon();
+    registry = await startImageRegistry();
+    registry.push("public/app:1", { layers: [daemon.files], config: { Env: ["PATH=/bin"] } });
+  }, 60_000);
+  afterAll(async () => {
+    await registry.close();
+    await daemon.remove();
+  }, 60_000);
+  const flags = () => [
+    ...["--containerizer", "cgroups", "--containerizers", "mesos,docker", "--no-task-dns"],
+    ...["--docker-socket", daemon.socketPath],
+  ];
+
+  test("every kind of task runs under an idle parent, survives a restart, and leaves nothing", async () => {
+    const { master, agent, args } = await joined(...flags());
+    expect(master.registrations[0].features).toContain(SPARE_FEATURE);
+    const image = { type: "DOCKER", docker: { name: `${registry.host}/public/app:1` } };
+    const containers = {
+      73001: undefined,
+      73002: { type: "MESOS", mesos: { image } },
+      73003: { type: "DOCKER", docker: { image: TEST_IMAGE } },
+    };
+    const runs = new Map();
+    for (const [id, container] of Object.entries(containers))
+      runs.set(id, master.run(id, `exec sleep ${id}`, { resources, container }));
+    runs.set("73004", master.runGroup("pod", { 73004: "exec sleep 73004" }, { resources }));
+    master.run("owner", "exec sleep 73005");
+    const tops = () => [...runs.keys(), 73005].map((id) => cgroupOf(id)?.split("/")[1]);
+    const expected = [...Array(4).fill("rimrock-spare"), "rimrock"];
+    for (const id of runs.keys()) await master.state(id, "TASK_RUNNING");
+    await master.until("all have started", () => tops().every(Boolean) || undefined);
+    expect(tops()).toEqual(expected);
+    const parent = directoryOf(detectHierarchy().value, "cpu", "rimrock-spare");
+    expect(readFileSync(`${parent}/cpu.idle`, "utf8")).toBe("1\n");
+
+    agent.child.kill("SIGKILL");
+    await agent.ended;
+    await startAgent(args);
+    const again = await master.until("it registers again", () => master.registrations[1], 60_000);
+    expect(again.tasks.map(({ task }) => task.state)).toEqual(Array(5).fill("TASK_RUNNING"));
+    expect(tops()).toEqual(expected);
+    const { body } = await master.call({ type: "GET_CONTAINERS" });
+    expect(body.match(/"cpus_user_time_secs"/g).length).toBeGreaterThanOrEqual(5);
+
+    for (const [value, run_number] of runs) {
+      const kill_policy = { grace_period: { nanoseconds: 0n } };
+      const ids = { framework_id: { value: "f1" }, task_id: { value }, run_number };
+      master.send({ type: "KILL_TASK", kill_task: { ...ids, kill_policy } });
+    }
+    for (const id of runs.keys()) await master.state(id, "TASK_KILLED");
+    const trees = parseMounts(readFileSync("/proc/self/mountinfo", "utf8"));
+    const isLeft = ({ directory }) => existsSync(`${directory}/rimrock-spare`);
+    await master.until("the parent is removed", () => !trees.some(isLeft) || undefined);
+    expect(tops()).toEqual([...Array(4).fill(undefined), "rimrock"]);
+    expect(master.reports.filter(({ spare }) => spare)).toEqual([]);
+  }, 120_000);
+
+  test("the agent reports what an idle task holds, once the master asks", async () => {
+    const { master } = await joined(...flags());
+    master.run("owner", "exec sleep 73006", { resources: cpus(1) });
+    await master.state("owner", "TASK_RUNNING");
+    master.sendVolatile({ type: "UNKNOWN", estimate_spare_ms: SPARE_LEASE_MS });
+    const find = () => master.reports.find(({ spare }) => spare)?.spare;
+    expect(await master.until("an estimate", find, 60_000)).toEqual({ number: 1, cpus: 1 });
+    const { body } = await master.call({ type: "GET_METRICS", get_metrics: {} });
+    expect(body).toMatch(/cpus_revocable_total","value":1\b/);
+  }, 120_000);
+});
+
+test("an agent that cannot protect the owner offers none, refuses them, and says why", async () => {
+  const { master, args } = await joined();
+  const why = "the agent needs --containerizer cgroups";
+  expect(master.registrations[0].features).not.toContain(SPARE_FEATURE);
+  master.run("batch", "true", { resources });
+  expect((await master.state("batch", "TASK_FAILED")).message).toContain(`spare CPUs: ${why}`);
+  const check = await startAgent(["check", ...args]);
+  let said = "";
+  check.child.stdout.on("data", (chunk) => {
+    said += chunk;
+  });
+  await check.ended;
+  expect(said).toMatch(new RegExp(`^warning +spare CPUs +not offered, .*: ${why}$`, "m"));
+}, 120_000);
+
+test("revocable CPUs that an agent declares need no protection", async () => {
+  const { master } = await joined("--resources", JSON.stringify([...cpus(1), ...resources]));
+  master.run("batch", "true", { resources });
+  await master.state("batch", "TASK_FINISHED");
+});
