@@ -30,6 +30,7 @@ import {
   readNetworks,
   reportedNetworks,
 } from "./containerizer/network/networks.ts";
+import { findSpareParent } from "./containerizer/spare-support.ts";
 import { accountToBecome } from "./containerizer/supervisor/users.ts";
 import { hasPort } from "./core/docker-spec.ts";
 import { liveRunsOf, taskInfo } from "./core/facts.ts";
@@ -66,7 +67,6 @@ import type { WorkDirectory } from "./host/work-directory.ts";
 import type { Outward } from "./http-client/outward.ts";
 import { findDocker } from "./machine-resources/docker.ts";
 import { readMachine, withDiscovered } from "./machine-resources/machine.ts";
-import { findSpareParent } from "./machine-resources/spare-cpus.ts";
 import { type Config, UNIT } from "./options/config.ts";
 import { describeChoice } from "./options/containers.ts";
 import { OwnPeer } from "./private-network/own-peer.ts";

@@ -267,7 +267,7 @@ function killedStatus(cause: KillCause, how: string): StatusFacts {
   }
 }
 
-/** Reports the end of a starved task as a preemption, unless it has succeeded or failed by itself. */
+/** Reports a starved task's end as a preemption, unless it succeeded or failed by itself. */
 export function ifStarved<S extends StatusFacts>(run: RunRow, status: S): S {
   const isKilled = status.state === "TASK_KILLED" || status.reason === "REASON_EXECUTOR_TERMINATED";
   if (!run.isStarved || !isKilled) return status;

@@ -54,6 +54,7 @@ import { sharingPreemption } from "./sharing/preemption.ts";
 import { sharingQueue } from "./sharing/queue.ts";
 import { realGangs } from "./sharing/real-gangs.ts";
 import { simulatedGangs } from "./sharing/simulated-gangs.ts";
+import { spareCpus } from "./sharing/spare.ts";
 import { slurm } from "./slurm/slurm.ts";
 import { strictRestarts } from "./strict-restarts.ts";
 import { supervisor } from "./supervisor.ts";
@@ -100,6 +101,7 @@ const benchmarks: readonly Benchmark[] = [
   planning,
   simulatedGangs,
   realGangs,
+  spareCpus,
   paperSharing,
   paperLocality,
   paperOverhead,
@@ -144,6 +146,7 @@ if (values.help || unknown !== undefined) {
   console.log("With --beside: [--pairs N] measures both N times, in alternating order");
   console.log("For scale: [--agents N[,N…]]");
   console.log("For paper: [--chart] redraws docs/images/paper.svg; [--job-seconds N], default 60");
+  console.log("For sharing/spare, only by name: [--chart] redraws its chart; [--quick] is a trial");
   console.log("For cost/restarts: [--job-seconds N], default 600");
   console.log("For peers, which downloads Nomad and runs only by name: [--quick] is a short trial");
   console.log("For unattended, which runs only by name: [--quick] has one fault of each kind");

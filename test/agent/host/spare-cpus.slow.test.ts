@@ -1,6 +1,6 @@
 /** Tasks on spare CPUs, on a real agent with real cgroups. */
 import { spawnSync } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import {
   detectHierarchy,
@@ -61,12 +61,18 @@ describe.skipIf(docker.missing)(docker.title("spare CPUs"), () => {
     master.run("owner", "exec sleep 73005");
     const tops = () => [...runs.keys(), 73005].map((id) => cgroupOf(id)?.split("/")[1]);
     const expected = [...Array(4).fill("rimrock-spare"), "rimrock"];
-    for (const id of runs.keys()) await master.state(id, "TASK_RUNNING");
-    await master.until("all have started", () => tops().every(Boolean) || undefined);
+    // On a busy machine, whatever runs in an idle cgroup takes long.
+    const reach = (state) => {
+      const look = () => [...runs.keys()].every((id) => master.statesOf(id).includes(state));
+      return master.until(state, () => look() || undefined, 120_000);
+    };
+    await reach("TASK_RUNNING");
+    await expect.poll(() => tops().every(Boolean), { timeout: 60_000, interval: 250 }).toBe(true);
     expect(tops()).toEqual(expected);
     const parent = directoryOf(detectHierarchy().value, "cpu", "rimrock-spare");
     expect(readFileSync(`${parent}/cpu.idle`, "utf8")).toBe("1\n");
 
+    const cgroups = [...runs.keys()].map((id) => cgroupOf(id).replace("/.tasks", ""));
     agent.child.kill("SIGKILL");
     await agent.ended;
     await startAgent(args);
@@ -81,13 +87,16 @@ describe.skipIf(docker.missing)(docker.title("spare CPUs"), () => {
       const ids = { framework_id: { value: "f1" }, task_id: { value }, run_number };
       master.send({ type: "KILL_TASK", kill_task: { ...ids, kill_policy } });
     }
-    for (const id of runs.keys()) await master.state(id, "TASK_KILLED");
+    await reach("TASK_KILLED");
     const trees = parseMounts(readFileSync("/proc/self/mountinfo", "utf8"));
-    const isLeft = ({ directory }) => existsSync(`${directory}/rimrock-spare`);
-    await master.until("the parent is removed", () => !trees.some(isLeft) || undefined);
+    // Other agents on this machine may keep the parent, but then it has children.
+    const isLeft = ({ directory }) =>
+      cgroups.some((name) => existsSync(directory + name)) ||
+      statSync(`${directory}/rimrock-spare`, { throwIfNoEntry: false })?.nlink === 2;
+    await master.until("the parent is removed", () => !trees.some(isLeft) || undefined, 60_000);
     expect(tops()).toEqual([...Array(4).fill(undefined), "rimrock"]);
     expect(master.reports.filter(({ spare }) => spare)).toEqual([]);
-  }, 120_000);
+  }, 300_000);
 
   test("the agent reports what an idle task holds, once the master asks", async () => {
     const { master } = await joined(...flags());
@@ -102,12 +111,12 @@ describe.skipIf(docker.missing)(docker.title("spare CPUs"), () => {
 });
 
 test("an agent that cannot protect the owner offers none, refuses them, and says why", async () => {
-  const { master, args } = await joined();
+  const { master } = await joined();
   const why = "the agent needs --containerizer cgroups";
   expect(master.registrations[0].features).not.toContain(SPARE_FEATURE);
   master.run("batch", "true", { resources });
   expect((await master.state("batch", "TASK_FAILED")).message).toContain(`spare CPUs: ${why}`);
-  const check = await startAgent(["check", ...args]);
+  const check = await startAgent(["check", "--containerizer", "process"]);
   let said = "";
   check.child.stdout.on("data", (chunk) => {
     said += chunk;

@@ -24,6 +24,11 @@ interface Panel {
 const FILE = join(ROOT, "docs/images/paper.svg");
 const [WIDTH, HEIGHT] = [820, 290];
 const BARS = { left: 145, top: 52, width: 190, height: 17, rowHeight: 48 };
+const TEXTS = {
+  title: "Speedup and data locality in the Mesos paper, and of Rimrock with modeled workloads.",
+  gray: "Mesos paper, real workloads",
+  blue: "Rimrock, modeled workloads on virtual time",
+};
 const PANELS = {
   sharing: {
     title: "Speedup of sharing over static partitions",
@@ -47,7 +52,7 @@ export function redrawChart(name: keyof typeof PANELS, rows: readonly ChartRow[]
       ? panelOf(name, rows)
       : (new RegExp(`  <g id="${id}".*?</g>\n`, "s").exec(before)?.[0] ?? ""),
   );
-  writeFileSync(FILE, pageOf(panels.join("")));
+  writeFileSync(FILE, pageOf(panels.join(""), TEXTS));
 }
 
 function panelOf(name: keyof typeof PANELS, rows: readonly ChartRow[]): string {
@@ -74,9 +79,10 @@ function panelOf(name: keyof typeof PANELS, rows: readonly ChartRow[]): string {
   return `  <g id="${name}" transform="translate(${left})">\n${body}  </g>\n`;
 }
 
-function pageOf(panels: string): string {
+/** `texts`: the description, and the legend of each color. */
+export function pageOf(panels: string, texts: typeof TEXTS): string {
   return `<svg xmlns="http://www.w3.org/2000/svg" width="${WIDTH}" height="${HEIGHT}" viewBox="0 0 ${WIDTH} ${HEIGHT}" role="img">
-  <title>Speedup and data locality in the Mesos paper, and of Rimrock with modeled workloads.</title>
+  <title>${texts.title}</title>
   <style>
     svg { font: 13px system-ui, "Segoe UI", Helvetica, Arial, sans-serif }
     text { fill: #1f2328 }
@@ -97,9 +103,9 @@ function pageOf(panels: string): string {
   </style>
   <rect class="page" width="${WIDTH}" height="${HEIGHT}" rx="6"/>
 ${panels}  <rect class="paper" x="130" y="260" width="14" height="14"/>
-  <text x="150" y="272">Mesos paper, real workloads</text>
+  <text x="150" y="272">${texts.gray}</text>
   <rect class="ours" x="380" y="260" width="14" height="14"/>
-  <text x="400" y="272">Rimrock, modeled workloads on virtual time</text>
+  <text x="400" y="272">${texts.blue}</text>
 </svg>
 `;
 }

@@ -90,6 +90,17 @@ const killed = (effects: readonly Effect[], bench: GroupBench, taskId: string) =
   effects.some((one) => one.type === "TERMINATE" && one.containerId === bench.container(taskId));
 
 describe("a group", () => {
+  test("is preempted as a whole if it starves on spare CPUs", () => {
+    const bench = runningGroup();
+    const [{ containerId }] = [...bench.state.executor.values()];
+    const effects = bench.input({ type: "STARVED", containerId });
+    for (const id of ["a", "b"]) {
+      expect(killed(effects, bench, id)).toBe(true);
+      expect(statuses(bench.end(id, KILLED))[0].reason).toBe("REASON_CONTAINER_PREEMPTED");
+      bench.settle();
+    }
+  });
+
   test("is one container per task, all of one executor and one number", () => {
     const bench = new GroupBench();
     const effects = bench.runGroup(1, [task("a"), task("b")]);

@@ -1,27 +1,31 @@
 /** Finds out whether tasks on spare CPUs can be kept from slowing down the CPUs' owners. */
 import { existsSync } from "node:fs";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { writeCgroupFile } from "../containerizer/cgroups/cgroup-file.ts";
-import { trialName } from "../containerizer/cgroups/cgroups.ts";
-import {
-  detectHierarchy,
-  directoryOf,
-  type Hierarchy,
-} from "../containerizer/cgroups/hierarchy.ts";
-import { SpareParent } from "../containerizer/cgroups/spare-parent.ts";
-import { isSystemdTree, systemdVersion } from "../containerizer/cgroups/systemd-scope.ts";
-import { createCgroup, removeCgroup } from "../containerizer/cgroups/tree.ts";
-import { describeLaunchError } from "../containerizer/containerizer.ts";
-import { Engine } from "../containerizer/docker/engine.ts";
-import { listOf } from "../containerizer/docker/json.ts";
-import type { Config } from "../options/config.ts";
+import { writeCgroupFile } from "./cgroups/cgroup-file.ts";
+import { trialName } from "./cgroups/cgroups.ts";
+import { detectHierarchy, directoryOf, type Hierarchy } from "./cgroups/hierarchy.ts";
+import { SpareParent } from "./cgroups/spare-parent.ts";
+import { isSystemdTree, systemdVersion } from "./cgroups/systemd-scope.ts";
+import { createCgroup, removeCgroup } from "./cgroups/tree.ts";
+import type { ContainerizerName } from "./composing.ts";
+import { type ContainerizerOptions, describeLaunchError } from "./containerizer.ts";
+import { Engine } from "./docker/engine.ts";
+import { listOf } from "./docker/json.ts";
+import type { MesosContainerizerKind } from "./index.ts";
+
+interface Choice {
+  readonly containerizers: readonly ContainerizerName[];
+  readonly containerizer: MesosContainerizerKind;
+  readonly isolation: Pick<ContainerizerOptions, "isolation">;
+  readonly docker: { readonly socketPath: string };
+}
 
 /** The first with `CPUWeight=idle`. */
 const SYSTEMD_MIN = 252;
 
 /** The error is a clause. */
 export async function findSpareParent(
-  { containerizers, containerizer, isolation, docker }: Config,
+  { containerizers, containerizer, isolation, docker }: Choice,
   log?: (line: string) => void,
 ): Promise<Result<SpareParent, string>> {
   if (containerizers.includes("mesos")) {
