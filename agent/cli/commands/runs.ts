@@ -155,6 +155,11 @@ the most recent one. Up to ${TASKS_SHOWN} tasks are listed, failures first.`,
   examples: ["rimrock runs show backup", "rimrock runs show backup-5f3a9c1e --json"],
   run: async (_values, context) => {
     const run = await context.operator.runs.get(await idOf(context, runOperand(context)));
+    const { adviseRun, sizeFacts } = await import("../../../worker/sdk/size-advice.ts");
+    const size = await adviseRun(
+      (route, query) => context.operator.records.read(route, query),
+      run,
+    );
     const { why, message, role, owner, created, deadline, ended, definition } = run;
     const commands = (definition ? tasksOf(definition) : []).flatMap((task) =>
       labeledRows(
@@ -170,6 +175,7 @@ the most recent one. Up to ${TASKS_SHOWN} tasks are listed, failures first.`,
       message,
       instances: stateCounts(run.counts),
       resources: definition && tasksOf(definition).map((task) => runRequestText(task, definition)),
+      ...sizeFacts(size),
       settings: definition && settingsText(definition),
       labels: Object.entries(run.labels ?? {}).map(([name, value]) => `${name}=${value}`),
       role,
@@ -211,7 +217,7 @@ the most recent one. Up to ${TASKS_SHOWN} tasks are listed, failures first.`,
           },
         ],
         next: runSteps(run),
-        json: run,
+        json: { ...run, size },
       },
       context,
     );

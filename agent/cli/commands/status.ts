@@ -80,8 +80,20 @@ async function printStatus(
         `${text(allocated)} of ${text(total)} allocated, ${text(offered)} offered, ${text(free)} free${rest}`,
       ];
     });
+  const { idle_cpus: idle } = found;
+  const hints = idle
+    ? [
+        ["hint", printable(idle.message)],
+        [
+          "",
+          printable(
+            `Batch work is waiting, and can use them with --spare. See: rimrock why ${idle.waiting}`,
+          ),
+        ],
+      ]
+    : [];
   terminal.out(
-    `${[paint(terminal, "bold", verdictOf(found)), ...concerns, ...alignColumns([...counts, ...levels])].join("\n")}\n`,
+    `${[paint(terminal, "bold", verdictOf(found)), ...concerns, ...alignColumns([...counts, ...levels, ...hints])].join("\n")}\n`,
   );
   for (const sentence of found.unchecked) warn(context, printable(sentence));
   await warnIfIsolationUnset(context);

@@ -62,8 +62,9 @@ export function takeSample(meter: Meter): void {
   // The clock was set back, so begin a new interval.
   if (used !== undefined && intervalMs < 0) beginInterval(meter, used);
   if (used === undefined || intervalMs < INTERVAL_MIN_MS) return;
-  const cpus = measuredAmount(((used.cpu_seconds - meter.sampledCpuSeconds) * 1_000) / intervalMs);
-  const sample = { clock_ms: readMs, cpus, mem: measuredAmount(mem), used: taskUseOf(used) };
+  const cpus = cpusSinceSample(meter, used, intervalMs);
+  meter.used = { ...used, cpu_peak: Math.max(used.cpu_peak ?? 0, cpus) };
+  const sample = { clock_ms: readMs, cpus, mem: measuredAmount(mem), used: taskUseOf(meter.used) };
   const gpus = used.gpu_seconds !== undefined && {
     gpus: measuredAmount(
       ((used.gpu_seconds - (meter.sampledGpuSeconds ?? 0)) * 1_000) / intervalMs,
@@ -72,6 +73,10 @@ export function takeSample(meter: Meter): void {
   };
   meter.unsent = [...meter.unsent, { ...sample, ...gpus }].slice(-SAMPLES_MAX);
   beginInterval(meter, used);
+}
+
+function cpusSinceSample(meter: Meter, used: link.Used, intervalMs: number): number {
+  return measuredAmount(((used.cpu_seconds - meter.sampledCpuSeconds) * 1_000) / intervalMs);
 }
 
 function beginInterval(meter: Meter, used: link.Used): void {
@@ -98,4 +103,12 @@ export function closeMeter(
     cpu_seconds: Math.max(cpuSeconds, meter.used?.cpu_seconds ?? 0),
     ...(memoryPeakBytes !== undefined && { mem_peak: memoryPeakBytes / MEGABYTE }),
   };
+  // The time after the last sample may have been the busiest.
+  const { used } = meter;
+  const restMs = (endMs ?? 0) - meter.sampledMs;
+  if (used.cpu_peak !== undefined && restMs >= INTERVAL_MIN_MS)
+    meter.used = {
+      ...used,
+      cpu_peak: Math.max(used.cpu_peak, cpusSinceSample(meter, used, restMs)),
+    };
 }

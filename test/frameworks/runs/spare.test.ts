@@ -1,4 +1,4 @@
-/** Runs and jobs on spare CPUs. The agents declare theirs, so no estimate is involved. */
+/** Runs and jobs on spare CPUs, which most agents here declare instead of estimating them. */
 
 import { expect, test } from "vitest";
 import { usesSpareCpus } from "../../../worker/protocol/spare.ts";
@@ -107,4 +107,33 @@ test("spare work may exceed its role's CPU quota, but not its memory quota", asy
 test("a gang cannot use spare CPUs", async () => {
   const { rimrock } = await start();
   expect(await rimrock("run -d --spare --gang 2 work")).toContain("conflicts with 'gang'");
+});
+
+test.each([
+  ["run", ["run -d --spare --cpus 2 --mem 600 work"], "runs show work"],
+  [
+    "job",
+    ["job add work --spare --cpus 2 --mem 600 --retries 0 --command work", "job run work"],
+    "job history work --json",
+  ],
+])("a starved %s starts again without a retry, and says why", async (_, lines, show) => {
+  const { rimrock, tasks, kinds, cluster } = await start([{ resources: "cpus:2;mem:1024" }]);
+  const estimate = async (cpus) => {
+    await cluster.until(cluster.agents[0].offerSpare(cpus));
+    await cluster.advance(60_000);
+  };
+  // Its time limit gives the waiting work's claim a reason to hold the free memory.
+  await rimrock("run -d --name owner --cpus 2 --limit 1h work");
+  for (const line of lines) await rimrock(line);
+  await estimate(0);
+  expect(kinds()).toEqual(["ordinary"]);
+  await estimate(2);
+  expect(kinds()).toEqual(["ordinary", "spare"]);
+  await estimate(0);
+  tasks[1].end("TASK_KILLED", "Starved", "REASON_CONTAINER_PREEMPTED");
+  await cluster.advance(60_000);
+  expect(await rimrock(show)).toContain("the tasks that own its spare CPUs kept using them");
+  expect(kinds()).toHaveLength(2);
+  await estimate(2);
+  expect(kinds()).toEqual(["ordinary", "spare", "spare"]);
 });

@@ -3,6 +3,7 @@
 import { gaugesIn } from "../../../agent/core/gauges.ts";
 import { agentCapabilities } from "../../../agent/core/registration.ts";
 import { isOnOutdatedCopy, mergeRecords, writtenBy } from "../../../agent/core/volume-records.ts";
+import { addReading, newMeter, takeSample } from "../../../agent/host/usage/meter.ts";
 import type { ControlPlane } from "../../../agent/testing/hosts/control-plane.ts";
 import type { AgentId, RelayId } from "../../../worker/protocol/ids.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
@@ -104,6 +105,27 @@ export class TestAgent {
     this.disconnect();
     for (const task of this.tasks.values()) task.end("TASK_GONE", "The machine has restarted");
     this.reconnect();
+  }
+
+  /** Reports that the task has used so much in each of the last minutes, as a real agent would. */
+  measureMinutes(task: TestTask, minutes: readonly { cpus: number; mem: number }[]): void {
+    const { clock, cluster } = this.#site.plane;
+    const meter = newMeter(clock.nowMs - minutes.length * 60_000);
+    for (const { cpus, mem } of minutes) {
+      addReading(meter, { cpuSeconds: cpus * 60, mem }, meter.readMs + 60_000);
+      takeSample(meter);
+    }
+    const { launch } = task;
+    const key = {
+      framework_id: frameworkIdOf(launch),
+      task_id: launch.task.task_id,
+      run_number: launch.run_number,
+    };
+    const usage = { clock_ms: clock.nowMs, tasks: [{ task: key, samples: meter.unsent }] };
+    const { relayId } = this.#registered;
+    void cluster
+      .relay(relayId)
+      .report(relayId, { ...this.#sender(), report_number: ++this.#number, usage }, 0);
   }
 
   /** The tasks of a group fail together, and their executor ends with the last one. */
@@ -371,6 +393,14 @@ export class TestAgent {
       this.#isResending = false;
       this.#send(this.tasks.values());
     });
+  }
+
+  /** Reports an estimate of its spare CPUs. */
+  async offerSpare(cpus: number): Promise<void> {
+    const { relayId } = this.#registered;
+    const number = ++this.#number;
+    const report = { ...this.#sender(), report_number: number, spare: { number, cpus } };
+    await this.#site.plane.cluster.relay(relayId).report(relayId, report, 0);
   }
 
   /** Reports one sample for each of its tasks. */

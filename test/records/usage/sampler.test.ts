@@ -1,5 +1,6 @@
 /** The agent's side, on virtual time. Each container takes half a core and 100 MB. */
 import { expect, test } from "vitest";
+import { addReading, closeMeter, newMeter, takeSample } from "../../../agent/host/usage/meter.ts";
 import { Sampler } from "../../../agent/host/usage/sampler.ts";
 import { Clock } from "../../../agent/testing/hosts/clock.ts";
 import { MINUTE_MS } from "../../../worker/std/periods.ts";
@@ -70,6 +71,7 @@ test("samples leave every ten minutes, the rest with the task's end, and then th
   expect(machine.sent).toMatchObject(Array(2).fill(Array(10).fill({ cpus: 0.5, mem: 100 })));
   expect(machine.end("task")).toEqual({
     cpu_seconds: 705,
+    cpu_peak: 0.5,
     mem_seconds: 141_000,
     mem_peak: 100,
     samples: 3,
@@ -102,7 +104,12 @@ test("an agent without a master keeps an hour of samples, and its totals across 
   machine.sampler.start([run], machine.kept);
   await machine.clock.runUntil(110 * MINUTE_MS);
   expect(machine.sent[0]).toHaveLength(60);
-  expect(machine.end("task")).toEqual({ cpu_seconds: 3_300, mem_seconds: 600_600, mem_peak: 100 });
+  expect(machine.end("task")).toEqual({
+    cpu_seconds: 3_300,
+    cpu_peak: 0.5,
+    mem_seconds: 600_600,
+    mem_peak: 100,
+  });
 });
 
 test("a task that ends before any reading has its CPU time and no memory", async () => {
@@ -122,7 +129,25 @@ test("the tasks of a custom executor share its container", async () => {
       stage: { state: "ENTRUSTED" },
     });
   await machine.clock.runUntil(MINUTE_MS);
-  expect(machine.end("a")).toEqual({ cpu_seconds: 15, mem_seconds: 3_000, mem_peak: 50 });
+  expect(machine.end("a")).toEqual({
+    cpu_seconds: 15,
+    cpu_peak: 0.25,
+    mem_seconds: 3_000,
+    mem_peak: 50,
+  });
   await machine.clock.runUntil(2 * MINUTE_MS);
   expect(machine.end("b")).toMatchObject({ cpu_seconds: 45, mem_seconds: 9_000 });
+});
+
+test.each([
+  [5, 0.9],
+  [30, 3],
+])("the CPU peak is that of the busiest sample, or of the last %d CPU seconds", (last, peak) => {
+  const meter = newMeter(0);
+  for (const [at, cpuSeconds] of [6, 54, 6].entries()) {
+    addReading(meter, { cpuSeconds, mem: 1 }, (at + 1) * MINUTE_MS);
+    takeSample(meter);
+  }
+  closeMeter(meter, { cpuSeconds: 66 + last }, 3 * MINUTE_MS + 10_000);
+  expect(meter.used.cpu_peak).toBe(peak);
 });

@@ -6,6 +6,7 @@
 import type { Amounts } from "../../protocol/records/records.ts";
 import type { WhyGroup } from "../../protocol/rimrock/operator.ts";
 import type { RunFit } from "../../protocol/runs.ts";
+import { idleText, taskLoads } from "../../sdk/idle-services.ts";
 import type { Operator } from "../../sdk/operator.ts";
 import { type Capacity, capacityFor, type KnownAgent } from "../../sdk/placement/capacity.ts";
 import { unavailableText } from "../../sdk/placement/failure-text.ts";
@@ -123,6 +124,14 @@ export class FitCheck {
     });
   }
 
+  /** Whether one instance would fit now on that agent, or else on any. */
+  hasRoom(needs: Needs, agentId?: string): boolean {
+    const agents = agentId ? [this.#active.get(agentId) ?? []].flat() : [...this.#active.values()];
+    const free = agents.map((it) => withRoom(it.machine, it.free));
+    const wish = { needs, instances: 1, homeRegion: this.#homeRegion };
+    return capacityFor(free, wish).sites.length > 0;
+  }
+
   /** A message, if a gang fits now only across regions, and waits for one that is large enough. */
   shortOfRegion(needs: Needs, instances: number): string | undefined {
     const machines = [...this.#active.values()];
@@ -170,6 +179,37 @@ const OFFERED = /^OFFERED|_SHARE$|^HIGHER_PRIORITY$|^CAME_LATER$|^DRAWN$/;
 /** When and where instances would start that may run one after the other. */
 export async function fitOf(context: FitContext, needs: Needs, instances: number): Promise<RunFit> {
   const check = await FitCheck.read(context, "first");
+  const fit = await ordinaryFitOf(context, check, needs, instances);
+  const isWaiting = fit.starts === "LATER" && fit.agents.length === 0;
+  // Only gangs have a limit per agent, and even one of a single member cannot use spare CPUs.
+  if (!isWaiting || needs.perAgent !== undefined) return fit;
+  const hint = await spareHint(context, check, needs);
+  return hint === undefined ? fit : { ...fit, sentence: `${fit.sentence} ${hint}` };
+}
+
+/** What spare CPUs could do for work that lacks nothing but CPUs. */
+async function spareHint(
+  { operator: { records } }: FitContext,
+  check: FitCheck,
+  needs: Needs,
+): Promise<string | undefined> {
+  const rest = withoutCpus(needs);
+  if (!check.hasRoom(rest) || check.shortOfQuota(rest, 1)) return undefined;
+  if (check.hasRoom(needs) && !check.shortOfQuota(needs, 1)) return undefined;
+  if (needs.spare) return "It also starts if one agent has enough spare CPUs.";
+  const tasks = await taskLoads((route, query) => records.read(route, query));
+  const usable = tasks.filter(({ agentId }) => check.hasRoom(rest, agentId));
+  const idle = idleText(usable, totalScalars(needs).get("cpus") ?? 0);
+  return idle && `${idle} To run on them, use --spare ('spare: true').`;
+}
+
+/** Without spare CPUs, whose amounts only the master knows. */
+async function ordinaryFitOf(
+  context: FitContext,
+  check: FitCheck,
+  needs: Needs,
+  instances: number,
+): Promise<RunFit> {
   const never = check.overQuota(needs, 1);
   if (never !== undefined) return { starts: "NEVER", sentence: never, agents: [] };
   let fit = fitOn(check, needs, instances);

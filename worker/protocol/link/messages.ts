@@ -402,6 +402,7 @@ export interface Used {
   readonly mem_seconds?: number;
   readonly mem_peak?: number;
   readonly gpu_seconds?: number;
+  readonly cpu_peak?: number;
 }
 
 /** `rimrock.link.UsageReport` */

@@ -20,9 +20,11 @@ export function measuredAmount(value: number): number {
   return value > 0 && value <= AMOUNT_MAX ? Math.round(value * 1_000) / 1_000 : 0;
 }
 
-export function taskUseOf({ cpu_seconds, mem_seconds, mem_peak, gpu_seconds }: link.Used): TaskUse {
+export function taskUseOf(used: link.Used): TaskUse {
+  const { cpu_seconds, cpu_peak, mem_seconds, mem_peak, gpu_seconds } = used;
   return {
     cpu_seconds: measuredAmount(cpu_seconds),
+    ...(cpu_peak !== undefined && { cpu_peak: measuredAmount(cpu_peak) }),
     ...(mem_seconds !== undefined && { mem_seconds: measuredAmount(mem_seconds) }),
     ...(mem_peak !== undefined && { mem_peak: measuredAmount(mem_peak) }),
     ...(gpu_seconds !== undefined && { gpu_seconds: measuredAmount(gpu_seconds) }),

@@ -38,6 +38,8 @@ export interface StatusRecord {
 /** What a task's processes took in all. */
 export interface TaskUse {
   readonly cpu_seconds: number;
+  /** The most CPUs of any sample, which is usually a minute's mean. Absent without a sample. */
+  readonly cpu_peak?: number | undefined;
   /** Megabyte-seconds. Memory is absent if the task ended before it could be measured. */
   readonly mem_seconds?: number | undefined;
   /** Megabytes. */

@@ -83,6 +83,8 @@ export interface Measured {
   readonly mem: number;
   /** 1 is one GPU that computes all the time. Absent if none was measured. */
   readonly gpus?: number | undefined;
+  /** Only for a task: its totals and peaks up to this sample. */
+  readonly used?: TaskUse | undefined;
   /** Only for an agent: how many allocated GPUs have computed nothing for an hour. */
   readonly idle_gpus?: number | undefined;
 }

@@ -3,6 +3,7 @@
 import { claimRef, claimSubject, type ListedClaim } from "../../protocol/records/claims.ts";
 import { formatCount, formatSpan } from "../../std/readable.ts";
 import type { Get } from "../get.ts";
+import { idleText, taskLoads } from "../idle-services.ts";
 import type { Concern } from "./concerns.ts";
 
 const LONG_WAIT_MS = 600_000;
@@ -17,6 +18,27 @@ export async function surveyClaims(get: Get): Promise<readonly ListedClaim[]> {
     if (error instanceof Error && "status" in error && error.status === 404) return [];
     throw error;
   }
+}
+
+export interface IdleCpus {
+  /** "run ID" or "job NAME". */
+  readonly waiting: string;
+  readonly message: string;
+}
+
+/** It is a hint and not a concern: the work may lack something else too, which `why` explains. */
+export async function surveyIdleCpus(
+  get: Get,
+  claims: readonly ListedClaim[],
+): Promise<IdleCpus | undefined> {
+  const batch = claims.filter(
+    ({ id, together, status }) =>
+      /^(?:run|job):/.test(id) && !together && (status === "PENDING" || status === "HOLDING"),
+  );
+  const cpusOf = ({ resources }: ListedClaim): number => resources.cpus ?? Infinity;
+  const [smallest] = batch.sort((a, b) => cpusOf(a) - cpusOf(b));
+  const message = smallest && idleText(await taskLoads(get), cpusOf(smallest));
+  return smallest && message ? { waiting: smallest.name, message } : undefined;
 }
 
 /** Leaves out the claims of services and jobs that `known` already reports. */

@@ -11,7 +11,7 @@ import { formatCount } from "../../std/readable.ts";
 import { type Clock, systemClock } from "../clock.ts";
 import { type Get, searchList } from "../get.ts";
 import { surveyAccess } from "./access.ts";
-import { claimConcerns, surveyClaims } from "./claims.ts";
+import { claimConcerns, type IdleCpus, surveyClaims, surveyIdleCpus } from "./claims.ts";
 import {
   agentConcerns,
   type Concern,
@@ -39,6 +39,8 @@ export interface Survey {
   };
   /** The copies that moves, restores and renames have left. They use disk space. */
   readonly detached_volumes?: number | undefined;
+  /** Set while a run or job waits, and services leave as many CPUs idle as it needs. */
+  readonly idle_cpus?: IdleCpus | undefined;
   /** Sentences about what could not be checked. */
   readonly unchecked: readonly string[];
 }
@@ -65,22 +67,18 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
   ]);
   const nowMs = clock.now();
   const faulty = await currentFaults(get, tasks, nowMs);
-  const [services, jobs, access = [], stuckRuns = [], gpus = [], disks = []] = await Promise.all([
-    surveyServices(get, { frameworks, tasks: faulty, nowMs }).catch(note("services")),
-    surveyJobs(get, frameworks).catch(note("jobs")),
-    surveyAccess(get, metrics ?? {}, nowMs).catch(note("webhooks and tokens")),
-    surveyRuns(get, frameworks).catch(note("runs")),
-    surveyGpus(get, metrics ?? {}).catch(note("GPUs")),
-    surveyDisks(get, clock).catch(note("disks")),
-  ]);
-  const explained = async (concern: Concern, at: number): Promise<Concern> => {
-    if (at >= EXPLAINED || concern.severity !== "waiting" || !("id" in concern.about))
-      return concern;
-    const answer = await get("GET /why", { framework: concern.about.id }).catch(
-      note("why a framework gets no offers"),
-    );
-    return { ...concern, why: (answer && mainReason(answer)?.text) ?? concern.why };
-  };
+  const [services, jobs, access = [], stuckRuns = [], gpus = [], disks = [], idle] =
+    await Promise.all([
+      surveyServices(get, { frameworks, tasks: faulty, nowMs }).catch(note("services")),
+      surveyJobs(get, frameworks).catch(note("jobs")),
+      surveyAccess(get, metrics ?? {}, nowMs).catch(note("webhooks and tokens")),
+      surveyRuns(get, frameworks).catch(note("runs")),
+      surveyGpus(get, metrics ?? {}).catch(note("GPUs")),
+      surveyDisks(get, clock).catch(note("disks")),
+      surveyIdleCpus(get, claims).catch(note("idle CPUs")),
+    ]);
+  const explained = (concern: Concern, at: number) =>
+    at < EXPLAINED ? withReason(get, concern, note("why a framework gets no offers")) : concern;
   const known = [...(services?.concerns ?? []), ...(jobs?.concerns ?? [])];
   // What a removed framework's tasks did is history.
   const isCurrent = ({ framework }: FaultyTask): boolean =>
@@ -107,6 +105,7 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
     concerns: concerns.sort((a, b) => rankOf(a) - rankOf(b)),
     unchecked,
     detached_volumes: services?.detachedVolumes,
+    idle_cpus: idle,
     counts: {
       services: services?.states,
       jobs: jobs?.states,
@@ -115,6 +114,16 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
       frameworks: frameworks.states,
     },
   };
+}
+
+async function withReason(
+  get: Get,
+  concern: Concern,
+  onError: (error: Error) => undefined,
+): Promise<Concern> {
+  if (concern.severity !== "waiting" || !("id" in concern.about)) return concern;
+  const answer = await get("GET /why", { framework: concern.about.id }).catch(onError);
+  return { ...concern, why: (answer && mainReason(answer)?.text) ?? concern.why };
 }
 
 /** The unhealthy tasks, and those of `page` that failed recently. */

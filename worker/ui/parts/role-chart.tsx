@@ -51,7 +51,12 @@ export function RoleChart(props: RoleChartProps) {
 export function RoleBandsChart(props: RoleChartProps & { readonly series: ResourceSeries }) {
   const { resource, role, guarantee, limit, height, series } = props;
   const { time } = series;
-  const { total = [], allocated = [], roles = {} } = series.resources[resource] ?? {};
+  const {
+    total = [],
+    allocated = [],
+    measured = [],
+    roles = {},
+  } = series.resources[resource] ?? {};
   const own = Object.entries(roles).filter(
     ([name]) => role === undefined || `${name}/`.startsWith(`${role}/`),
   );
@@ -61,6 +66,7 @@ export function RoleBandsChart(props: RoleChartProps & { readonly series: Resour
       : time.map((_, at) => own.reduce((sum, [, values]) => sum + (values[at] ?? 0), 0));
   const { named, other } = roleBands(Object.fromEntries(own), whole, BANDS);
   const names = named.map(([name]) => name);
+  const showsUse = role === undefined && measured.some(Boolean);
   const hasQuota = Boolean(guarantee || limit);
   const lines: Line[] = [
     ...named.map(([name, values]) => ({
@@ -70,12 +76,15 @@ export function RoleBandsChart(props: RoleChartProps & { readonly series: Resour
       values,
     })),
     { label: "other", colour: "--field", isFilled: true, values: other },
+    // Use is not measured by role.
+    { label: "used", colour: "--text", values: showsUse ? measured : [] },
     mark("guarantee", time, guarantee),
     mark("limit", time, limit),
     // Beside the capacity, the quota of a small role would be too low to read.
     mark("capacity", time, hasQuota ? 0 : total),
   ];
   const [now, capacity] = [whole, total].map((values) => formatAmount(resource, latestOf(values)));
+  const used = showsUse ? `, ${formatAmount(resource, latestOf(measured))} used` : "";
   return (
     <Chart
       resource={resource}
@@ -84,7 +93,7 @@ export function RoleBandsChart(props: RoleChartProps & { readonly series: Resour
       isStacked
       height={height}
       title={props.title ?? role ?? resourceTitle(resource)}
-      note={role === undefined ? `${now} of ${capacity} allocated` : `${now} allocated`}
+      note={role === undefined ? `${now} of ${capacity} allocated${used}` : `${now} allocated`}
     />
   );
 }

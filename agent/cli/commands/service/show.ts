@@ -7,6 +7,7 @@ import type {
 import { publishedText } from "../../../../worker/protocol/services/endpoints.ts";
 import { isPod, type RunSpec } from "../../../../worker/protocol/services/run-spec.ts";
 import { hostLabels } from "../../../../worker/sdk/placement/failure-text.ts";
+import { adviseService, type SizeAdvice, sizeFacts } from "../../../../worker/sdk/size-advice.ts";
 import { missingBackupText } from "../../../../worker/sdk/views/backup.ts";
 import { requestText } from "../../../../worker/sdk/views/resources.ts";
 import { failureLine, serviceSteps, surplusText } from "../../../../worker/sdk/views/service.ts";
@@ -50,14 +51,15 @@ export const show = defineCommand({
   operands: serviceOperand,
   examples: ["rimrock service show web", "rimrock service show web --definition"],
   run: async ({ definition, at, history: limit }, context) => {
-    const { services } = context.operator;
+    const { services, records } = context.operator;
     const id = await serviceIn(context);
     if (definition || at !== undefined)
       return printJson(context, await services.definition(id, { version: at }));
-    const [service, { versions }, { deployments }] = await Promise.all([
+    const [service, { versions }, { deployments }, size] = await Promise.all([
       services.get(id),
       services.versions(id, { limit }),
       services.history(id, { limit }),
+      adviseService((route, query) => records.read(route, query), id),
     ]);
     const instances = service.instances.map((it) =>
       it.why === service.why ? { ...it, why: undefined } : it,
@@ -70,15 +72,15 @@ export const show = defineCommand({
       versions: tableOf(versionColumns, versions),
     }).map(([title, rows]) => ({ title, rows }));
     const title = `${service.kind === "pod" ? "pod" : "service"} ${service.id} is ${stateWord(service.state)}`;
-    const json = { ...service, versions, deployments };
+    const json = { ...service, versions, deployments, size };
     return printPage(
-      { title, facts: factsOf(service), tables, next: serviceSteps(service), json },
+      { title, facts: factsOf(service, size), tables, next: serviceSteps(service), json },
       context,
     );
   },
 });
 
-function factsOf(service: Service): Page["facts"] {
+function factsOf(service: Service, size: readonly SizeAdvice[]): Page["facts"] {
   const { why, counts, resources, role, labels, last_failure: failure } = service;
   return {
     reason: [why, surplusText(counts)].filter(Boolean).join(" "),
@@ -95,6 +97,7 @@ function factsOf(service: Service): Page["facts"] {
       ? service.definition.containers.map(({ artifacts }) => fileNames(artifacts)).filter(Boolean)
       : fileNames(service.definition.fetch),
     "per instance": requestText({ ...service.definition, ...resources }),
+    ...sizeFacts(size),
     backup: missingBackupText(service),
     offline: service.offline?.summary,
     role,

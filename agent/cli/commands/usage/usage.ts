@@ -6,12 +6,14 @@ import {
   USAGE_PAGE_MAX,
   type UsageReport,
 } from "../../../../worker/protocol/records/usage-report.ts";
+import type { ServiceFilter } from "../../../../worker/sdk/idle-services.ts";
+import { oversizedServices, peakText, suggestionText } from "../../../../worker/sdk/size-advice.ts";
 import { MOMENT_FORM, parseMomentMs } from "../../../../worker/std/moment.ts";
 import { type CommandContext, failUsage } from "../../toolkit/command.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
 import { printListing } from "../../toolkit/list/listing.ts";
 import { csvText } from "../../toolkit/terminal/csv.ts";
-import { printJson, warn } from "../../toolkit/terminal/print.ts";
+import { alignColumns, printable, printJson, warn } from "../../toolkit/terminal/print.ts";
 import { usageColumns, usageCsv, usageLines } from "./table.ts";
 
 export const usage = defineList({
@@ -23,6 +25,9 @@ columns), in CPU-hours, GB-hours and GPU-hours. The time range is rounded outwar
 hours, and days are in UTC. A user is the principal that saved a service, job or run, or that of
 a framework. If RIMROCK_PRICES is set on the master, each row also shows the cost of the
 allocated resources.
+
+A report that reaches to the present also lists running services that could request less, on
+standard error, unless it has --framework.
 
 --csv adds the resources that were offered to frameworks. --json reports seconds and MB instead
 of hours and GB.`,
@@ -70,16 +75,34 @@ of hours and GB.`,
     if ((since ?? "") < oldest) warn(context, `usage data goes back only to ${oldest}`);
     if (!csv) {
       const items = report.usage.length > 0 ? usageLines(report) : [];
-      return printListing(context, {
+      const code = await printListing(context, {
         items,
         columns: usageColumns(report, by),
         empty: "no usage data matches",
       });
+      if ((until ?? framework) === undefined) await printOversized(context, { role, agent });
+      return code;
     }
     context.terminal.out(csvText(usageCsv(report, by)));
     return 0;
   },
 });
+
+/** On standard error, since programs may read the table. */
+async function printOversized(
+  { operator: { records }, terminal }: CommandContext,
+  filter: ServiceFilter,
+): Promise<void> {
+  const oversized = await oversizedServices((route, query) => records.read(route, query), filter);
+  if (oversized.length === 0) return;
+  const rows = oversized.map((it) =>
+    [it.part ? `${it.service} (${it.part})` : it.service, peakText(it), suggestionText(it)].map(
+      printable,
+    ),
+  );
+  const lines = alignColumns([["SERVICE", "PEAK USE", "SUGGESTED SIZE"], ...rows]);
+  terminal.err(`\nServices that could request less:\n${lines.join("\n")}\n`);
+}
 
 function dimensionsIn(given: readonly string[]): readonly UsageDimension[] {
   const names = new Set(given.flatMap((text) => text.split(",")).map((name) => name.trim()));

@@ -20,8 +20,8 @@ import { isCurrent, Latest } from "./latest.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Series } from "./series.ts";
 import { ratesOf } from "./tally.ts";
-import { addSample, newTrack, type Track, type TrackPoint, thin, trackEndMs } from "./track.ts";
-import { AgentText, keepTracks } from "./track-texts.ts";
+import { addSample, newTrack, type Track, thin, trackEndMs } from "./track.ts";
+import { AgentText, keepTracks, type TrackEnd } from "./track-texts.ts";
 
 /** Points of one task. On a crowded agent, the tasks share `perAgent`. */
 const POINTS = { most: 180, least: 10, perAgent: 18_000 };
@@ -59,18 +59,19 @@ export class Samples implements Follower {
   /** Returns a reader of tasks' latest samples, for one query. It reads one row per agent. */
   taskReader(nowMs: number): (task: TaskRow) => Measured | undefined {
     const { tables, cold } = this.#context.state;
-    const byAgent = new Map<number, ReadonlyMap<number, TrackPoint>>();
+    const byAgent = new Map<number, ReadonlyMap<number, TrackEnd>>();
     return (task) => {
       const seq = tables.agent.get(task.agentId)?.seq;
       if (seq === undefined || !holdsResources(task)) return undefined;
-      const points = byAgent.get(seq) ?? new AgentText(cold, seq).latestPoints();
-      byAgent.set(seq, points);
-      const point = points.get(task.seq);
+      const ends = byAgent.get(seq) ?? new AgentText(cold, seq).trackEnds();
+      byAgent.set(seq, ends);
+      const { points: [point] = [], used } = ends.get(task.seq) ?? {};
       const measured = point && {
         time: timeOf(point[0]),
         cpus: point[1],
         mem: point[2],
         gpus: point[3],
+        used,
       };
       return measured && isCurrent(measured, nowMs) ? measured : undefined;
     };

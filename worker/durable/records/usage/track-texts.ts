@@ -6,7 +6,7 @@ import type { ColdReader } from "../../../core/state/cold.ts";
 import type { Measured } from "../../../protocol/records/series.ts";
 import { textHash } from "../../../std/text-hash.ts";
 import type { FollowedTurn } from "../follower.ts";
-import type { Track, TrackPoint } from "./track.ts";
+import type { Track } from "./track.ts";
 
 /** Buckets have the numbers below this; an agent's text has this plus the seq of its row. */
 const BUCKETS = 8_191;
@@ -17,6 +17,9 @@ export interface AgentHead {
   readonly writer?: number;
   readonly measured?: Measured | undefined;
 }
+
+/** It has only the last point. */
+export type TrackEnd = Pick<Track, "points" | "used">;
 
 /** A head line, then a track on each line. Most readers need only one of them. */
 export class AgentText {
@@ -48,16 +51,17 @@ export class AgentText {
     return line && JSON.parse(line);
   }
 
-  /** The last point of each track, by run. It leaves the many earlier points unparsed. */
-  latestPoints(): Map<number, TrackPoint> {
-    const points = new Map<number, TrackPoint>();
+  /** The end of each track, by run. It leaves the many earlier points unparsed. */
+  trackEnds(): Map<number, TrackEnd> {
+    const ends = new Map<number, TrackEnd>();
     for (const line of this.#text?.split("\n").slice(1) ?? []) {
       // Quotes within strings are escaped, so no name can imitate these keys.
       const end = line.lastIndexOf(']],"clockMs":') + 1;
       const run = Number(/,"run":(\d+)/.exec(line)?.[1]);
-      if (end > 0) points.set(run, JSON.parse(line.slice(line.lastIndexOf("[", end), end)));
+      if (end > 0)
+        ends.set(run, JSON.parse(`{"points":[${line.slice(line.lastIndexOf("[", end))}`));
     }
-    return points;
+    return ends;
   }
 
   replace(head: AgentHead, tracks: readonly Track[], write: FollowedTurn["write"]): void {

@@ -7,6 +7,7 @@ import { commandText, messageText, settingsText } from "../../../protocol/run-te
 import type { Run, RunDefinition } from "../../../protocol/runs.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
 import { tasksOf } from "../../../sdk/run-task.ts";
+import { adviseRun } from "../../../sdk/size-advice.ts";
 import { shownState } from "../../../sdk/views/run.ts";
 import { stateMark } from "../../../sdk/views/states.ts";
 import { formatSpan } from "../../../std/readable.ts";
@@ -16,6 +17,7 @@ import { type Read, useRead } from "../../client/read.ts";
 import { Id } from "../../parts/copy.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
 import { Empty, Facts, Page, Section } from "../../parts/page.tsx";
+import { SizeFacts } from "../../parts/size-advice.tsx";
 import { Time } from "../../parts/time.tsx";
 import { isArray, kindOf } from "../../text/runs.ts";
 import { actionsOf } from "./actions.tsx";
@@ -130,12 +132,18 @@ function Details({ run }: { readonly run: Run }) {
       <div>
         <Output key={choice.instance} run={run} choice={choice} />
       </div>
-      <div>{run.definition && <Definition definition={run.definition} />}</div>
+      <div>{run.definition && <Definition run={run} definition={run.definition} />}</div>
     </div>
   );
 }
 
-function Definition({ definition }: { readonly definition: RunDefinition }) {
+function Definition({
+  run,
+  definition,
+}: {
+  readonly run: Run;
+  readonly definition: RunDefinition;
+}) {
   const tasks = tasksOf(definition);
   const each = (text: (task: (typeof tasks)[number]) => string | undefined) => {
     const texts = tasks.flatMap((task) => text(task) ?? []);
@@ -152,6 +160,7 @@ function Definition({ definition }: { readonly definition: RunDefinition }) {
           User: definition.user,
         }}
       />
+      <SizeFacts load={() => adviseRun(get, run)} keys={[run.id, run.state]} />
     </Section>
   );
 }

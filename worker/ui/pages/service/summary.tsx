@@ -1,7 +1,10 @@
 /** Is a service healthy, where is it reached, what does it use, and what changed last? */
 
 import type { Service } from "../../../protocol/services/answers.ts";
+import { adviseService } from "../../../sdk/size-advice.ts";
+import { get } from "../../client/api.ts";
 import { Section } from "../../parts/page.tsx";
+import { SizeFacts } from "../../parts/size-advice.tsx";
 import { UseCharts } from "../../parts/use-charts.tsx";
 import { Autoscaling } from "./autoscaling.tsx";
 import { Configuration } from "./configuration.tsx";
@@ -26,6 +29,10 @@ export function Summary({ service }: { readonly service: Service }) {
       <Instances service={service} />
       <Section title="Usage" aside={<span class="muted">All instances, last hour</span>}>
         <UseCharts service={service} />
+        <SizeFacts
+          load={() => adviseService(get, service.id)}
+          keys={[service.id, service.counts.ready, service.resources]}
+        />
       </Section>
       <div class="columns">
         <div>

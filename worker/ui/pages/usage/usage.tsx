@@ -19,6 +19,7 @@ import { Time } from "../../parts/time.tsx";
 import { resourceNames } from "../../text/agent-verdict.ts";
 import { resourceTitle } from "../../text/chart.ts";
 import { UsageCharts } from "./charts.tsx";
+import { Oversized } from "./oversized.tsx";
 
 type Line = UsageGroup & Priced;
 
@@ -52,6 +53,7 @@ export function UsagePage() {
         tabs={{ "1d": "Day", "": "Week", "30d": "Month", "365d": "Year" }}
       />
       <UsageCharts since={asked.since} />
+      <Oversized />
       <Section title="Totals" aside={<Tabs label="Grouping" parameter="by" tabs={tabs} />}>
         <Loaded read={read} what="the usage" show={(report) => <Report {...report} />} />
       </Section>

@@ -1,0 +1,25 @@
+/** Requests against measured peaks, and the smaller request that would do. */
+import { type SizeAdvice, sizeFacts } from "../../sdk/size-advice.ts";
+import { useRead } from "../client/read.ts";
+import { ReadProblem } from "./loaded.tsx";
+import { Facts } from "./page.tsx";
+
+interface SizeFactsProps {
+  readonly load: () => Promise<readonly SizeAdvice[]>;
+  /** What `load` depends on. */
+  readonly keys: readonly unknown[];
+}
+
+export function SizeFacts({ load, keys }: SizeFactsProps) {
+  const read = useRead(load, { keys, everyMs: 60_000 });
+  const facts = Object.entries(sizeFacts(read.data ?? [])).map(([label, lines]) => [
+    label.replace(/^./, (first) => first.toUpperCase()),
+    lines.length > 0 && lines.map((line) => <div>{line}</div>),
+  ]);
+  return (
+    <div>
+      <ReadProblem read={read} what="the peak use" />
+      {Boolean(read.data?.length) && <Facts facts={Object.fromEntries(facts)} />}
+    </div>
+  );
+}
