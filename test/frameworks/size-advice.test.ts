@@ -95,7 +95,7 @@ test("a service's early peak outlasts its samples, and is advised on after an ho
   const { rimrock, measure } = await start();
   expect(await rimrock("service show web")).not.toContain("peak use");
   await measure([IDLE]);
-  expect(await rimrock("service show web")).toContain("none (measured for less than 1 h)");
+  expect(await rimrock("service show web")).toContain("none (measured for less than 60 min)");
   expect(await rimrock("usage")).not.toContain("request less");
   await measure([{ cpus: 0.5, mem: 200 }, ...Array(118).fill(IDLE)]);
   const shown = await rimrock("service show web");

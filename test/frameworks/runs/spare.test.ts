@@ -122,7 +122,7 @@ test.each([
     await cluster.until(cluster.agents[0].offerSpare(cpus));
     await cluster.advance(60_000);
   };
-  // Its time limit gives the waiting work's claim a reason to hold the free memory.
+  // There is memory for one instance, which a claim of the waiting work would hold.
   await rimrock("run -d --name owner --cpus 2 --limit 1h work");
   for (const line of lines) await rimrock(line);
   await estimate(0);
@@ -130,7 +130,11 @@ test.each([
   await estimate(2);
   expect(kinds()).toEqual(["ordinary", "spare"]);
   await estimate(0);
-  tasks[1].end("TASK_KILLED", "Starved", "REASON_CONTAINER_PREEMPTED");
+  tasks[1].report({
+    state: "TASK_KILLED",
+    source: "SOURCE_AGENT",
+    reason: "REASON_CONTAINER_PREEMPTED",
+  });
   await cluster.advance(60_000);
   expect(await rimrock(show)).toContain("the tasks that own its spare CPUs kept using them");
   expect(kinds()).toHaveLength(2);
