@@ -13,8 +13,7 @@ const task = (cpu_peak, mem_peak, { ms = HOUR_MS, cpus = 4, name = "web" } = {})
   status: { time: new Date(ms).toISOString() },
   used: { cpu_seconds: 1, cpu_peak, mem_peak },
 });
-const advise = (tasks, more = {}) =>
-  adviseSize(tasks, { partOf: ({ name }) => name, leastMs: HOUR_MS, ...more });
+const advise = (tasks) => adviseSize(tasks, { partOf: ({ name }) => name, leastMs: HOUR_MS });
 
 test.each([
   ["an idle task gets the smallest size", [task(0, 1)], { cpus: 0.1, mem: 32 }],
@@ -30,11 +29,16 @@ test.each([
   expect(advise(tasks).map((it) => it.suggested)).toEqual([suggested]);
 });
 
-test("starved tasks get no advice on CPUs, and each task of a pod gets its own", () => {
+test("tasks on spare CPUs count for memory, and rule out advice on CPUs", () => {
+  const spare = { ...task(0, 100), resources: { cpus_revocable: 4, mem: 1_024 } };
+  expect(advise([task(0, 1), spare])[0].suggested).toEqual({ mem: 160 });
+});
+
+test("each task of a pod gets its own advice", () => {
   const tasks = [task(0, 1), task(0, 100, { name: "proxy" })];
-  expect(advise(tasks, { mayHaveStarved: true }).map((it) => [it.part, it.suggested])).toEqual([
-    ["web", { mem: 32 }],
-    ["proxy", { mem: 160 }],
+  expect(advise(tasks).map((it) => [it.part, it.suggested])).toEqual([
+    ["web", { cpus: 0.1, mem: 32 }],
+    ["proxy", { cpus: 0.1, mem: 160 }],
   ]);
 });
 

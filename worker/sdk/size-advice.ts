@@ -4,6 +4,7 @@ import type { ListedTask } from "../protocol/records/lists.ts";
 import { RUNS_FRAMEWORK } from "../protocol/run-tasks.ts";
 import type { Run } from "../protocol/runs.ts";
 import { SERVICES_FRAMEWORK } from "../protocol/services/framework.ts";
+import { SPARE_NAME } from "../resources/spare.ts";
 import { groupsOf } from "../std/groups.ts";
 import { HOUR_MS, MINUTE_MS } from "../std/periods.ts";
 import { formatAmount, formatCount, formatResource, formatSpan } from "../std/readable.ts";
@@ -58,8 +59,6 @@ interface Evidence {
   readonly leastMs: number;
   /** Why there is no suggestion, however long the tasks were measured. */
   readonly withheld?: string | undefined;
-  /** The tasks may have wanted more CPU time than they got. */
-  readonly mayHaveStarved?: boolean;
 }
 
 const TOO_MANY = `more than ${formatCount(TASKS_MAX, "task")} to compare`;
@@ -89,7 +88,6 @@ export async function adviseRun(get: Get, run: Run): Promise<readonly SizeAdvice
     leastMs: RUN_MEASURED_MS,
     // A run that has not reached its end may not have reached its peak.
     withheld: run.state === "FINISHED" ? page?.next && TOO_MANY : "the run has not succeeded",
-    mayHaveStarved: run.tasks.some(({ spare }) => spare),
   });
 }
 
@@ -122,9 +120,9 @@ export function adviseSize(tasks: readonly SizedTask[], evidence: Evidence): Siz
   return parts.flatMap((all): SizeAdvice | [] => {
     const [newest] = all;
     if (newest === undefined) return [];
-    const requested = { cpus: newest.resources.cpus, mem: newest.resources.mem };
+    const requested = requestOf(newest);
     const uses = all
-      .filter(({ resources }) => KINDS.every((kind) => resources[kind] === requested[kind]))
+      .filter((task) => KINDS.every((kind) => requestOf(task)[kind] === requested[kind]))
       .flatMap(useOf);
     const [cpus, mem] = KINDS.map((kind) => uses.filter((it) => it[kind] !== undefined));
     const peak = { cpus: highest(cpus, "cpus"), mem: highest(mem, "mem") };
@@ -134,8 +132,10 @@ export function adviseSize(tasks: readonly SizedTask[], evidence: Evidence): Siz
     const withheld =
       evidence.withheld ??
       (isBrief ? `measured for less than ${formatSpan(evidence.leastMs)}` : undefined);
+    // A task on spare CPUs may have wanted more CPU time than it got.
+    const mayHaveStarved = all.some(({ resources }) => resources[SPARE_NAME]);
     // An older agent reports no CPU peak, however long it has measured.
-    const knowsCpus = !evidence.mayHaveStarved && (highest(cpus, "ms") ?? 0) >= evidence.leastMs;
+    const knowsCpus = !mayHaveStarved && (highest(cpus, "ms") ?? 0) >= evidence.leastMs;
     const suggest = (kind: Kind) => smallerRequest(kind, requested[kind], peak[kind]);
     return {
       part: parts.length > 1 ? evidence.partOf(newest) : undefined,
@@ -149,6 +149,10 @@ export function adviseSize(tasks: readonly SizedTask[], evidence: Evidence): Siz
       withheld,
     };
   });
+}
+
+function requestOf({ resources }: SizedTask): Size {
+  return { cpus: resources.cpus ?? resources[SPARE_NAME], mem: resources.mem };
 }
 
 type Use = Size & { readonly ms: number };

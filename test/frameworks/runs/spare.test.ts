@@ -119,7 +119,7 @@ test.each([
 ])("a starved %s starts again without a retry, and says why", async (_, lines, show) => {
   const { rimrock, tasks, kinds, cluster } = await start([{ resources: "cpus:2;mem:1024" }]);
   const estimate = async (cpus) => {
-    await cluster.until(cluster.agents[0].offerSpare(cpus));
+    cluster.agents[0].estimateSpare(cpus);
     await cluster.advance(60_000);
   };
   // There is memory for one instance, which a claim of the waiting work would hold.

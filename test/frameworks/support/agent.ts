@@ -395,14 +395,6 @@ export class TestAgent {
     });
   }
 
-  /** Reports an estimate of its spare CPUs. */
-  async offerSpare(cpus: number): Promise<void> {
-    const { relayId } = this.#registered;
-    const number = ++this.#number;
-    const report = { ...this.#sender(), report_number: number, spare: { number, cpus } };
-    await this.#site.plane.cluster.relay(relayId).report(relayId, report, 0);
-  }
-
   /** Reports one sample for each of its tasks. */
   async measure(figures: Partial<link.UsageSample>): Promise<void> {
     const { cluster, clock } = this.#site.plane;

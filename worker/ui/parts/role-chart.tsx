@@ -23,6 +23,8 @@ interface RoleChartProps {
   readonly limit?: number | undefined;
   /** Default: the resource's name, or the role's. */
   readonly title?: string | undefined;
+  /** Adds what all tasks used, which is not measured by role. */
+  readonly showsUse?: boolean;
   readonly height?: number | undefined;
 }
 
@@ -66,7 +68,7 @@ export function RoleBandsChart(props: RoleChartProps & { readonly series: Resour
       : time.map((_, at) => own.reduce((sum, [, values]) => sum + (values[at] ?? 0), 0));
   const { named, other } = roleBands(Object.fromEntries(own), whole, BANDS);
   const names = named.map(([name]) => name);
-  const showsUse = role === undefined && measured.some(Boolean);
+  const showsUse = props.showsUse && measured.some(Boolean);
   const hasQuota = Boolean(guarantee || limit);
   const lines: Line[] = [
     ...named.map(([name, values]) => ({
@@ -76,7 +78,6 @@ export function RoleBandsChart(props: RoleChartProps & { readonly series: Resour
       values,
     })),
     { label: "other", colour: "--field", isFilled: true, values: other },
-    // Use is not measured by role.
     { label: "used", colour: "--text", values: showsUse ? measured : [] },
     mark("guarantee", time, guarantee),
     mark("limit", time, limit),

@@ -8,9 +8,11 @@ interface SizeFactsProps {
   readonly load: () => Promise<readonly SizeAdvice[]>;
   /** What `load` depends on. */
   readonly keys: readonly unknown[];
+  /** Other facts, to list above in the same columns. */
+  readonly above?: Parameters<typeof Facts>[0]["facts"];
 }
 
-export function SizeFacts({ load, keys }: SizeFactsProps) {
+export function SizeFacts({ load, keys, above }: SizeFactsProps) {
   const read = useRead(load, { keys, everyMs: 60_000 });
   const facts = Object.entries(sizeFacts(read.data ?? [])).map(([label, lines]) => [
     label.replace(/^./, (first) => first.toUpperCase()),
@@ -19,7 +21,9 @@ export function SizeFacts({ load, keys }: SizeFactsProps) {
   return (
     <div>
       <ReadProblem read={read} what="the peak use" />
-      {Boolean(read.data?.length) && <Facts facts={Object.fromEntries(facts)} />}
+      {Boolean(above ?? read.data?.length) && (
+        <Facts facts={{ ...above, ...Object.fromEntries(facts) }} />
+      )}
     </div>
   );
 }

@@ -32,7 +32,7 @@ export function Capacity() {
     >
       <div class="charts capacity">
         {charted.map((resource) => (
-          <RoleChart key={resource} resource={resource} range={range} />
+          <RoleChart key={resource} resource={resource} range={range} showsUse />
         ))}
       </div>
       <ReadProblem read={now} what="the other resources" />

@@ -16,7 +16,7 @@ import { NEW_RUN, pageLink, roleLink } from "../../client/links.ts";
 import { type Read, useRead } from "../../client/read.ts";
 import { Id } from "../../parts/copy.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
-import { Empty, Facts, Page, Section } from "../../parts/page.tsx";
+import { Empty, Page, Section } from "../../parts/page.tsx";
 import { SizeFacts } from "../../parts/size-advice.tsx";
 import { Time } from "../../parts/time.tsx";
 import { isArray, kindOf } from "../../text/runs.ts";
@@ -151,8 +151,10 @@ function Definition({
   };
   return (
     <Section title="Definition">
-      <Facts
-        facts={{
+      <SizeFacts
+        load={() => adviseRun(get, run)}
+        keys={[run.id, run.state]}
+        above={{
           Command: <code>{each(commandText)}</code>,
           Image: each(({ image }) => image),
           "Resources per task": each((task) => runRequestText(task, definition)),
@@ -160,7 +162,6 @@ function Definition({
           User: definition.user,
         }}
       />
-      <SizeFacts load={() => adviseRun(get, run)} keys={[run.id, run.state]} />
     </Section>
   );
 }
