@@ -76,6 +76,7 @@ async function play(trial: Trial): Promise<SpareResult> {
   const waitFor = (what: string, look: () => Promise<boolean>) =>
     until(look, { what: () => `${what}; the agent says:\n${textOf(agent)}`, withinMs: 120_000 });
   try {
+    await waitFor("the agent joins", async () => textOf(agent).includes("registered as"));
     await operator.services.deploy(serviceOf(port, trial));
     await waitFor("the service responds", () => client.request().then(Boolean, () => false));
     const run = { command: "while :; do :; done", cpus: 1, mem: 32, instances: 2 * CORES };
