@@ -25,6 +25,7 @@ interface NodeOptions extends Omit<AgentOptions, "programs" | "witness"> {
 export class AgentNode extends MemoryAgent {
   readonly #world: World;
   readonly #controlPlane: ControlPlane;
+  #estimates = 0;
 
   constructor(world: World, options: NodeOptions) {
     super(world, {
@@ -41,6 +42,7 @@ export class AgentNode extends MemoryAgent {
     const world = this.#world;
     const { nowMs } = world.clock;
     this.#tickMachine();
+    if (world.options.spareCpus) this.#estimateSpare();
     if (world.fault("agentDiskFull")) {
       this.diskFullUntilMs = nowMs + world.between("disk", 500, 100_000);
     }
@@ -88,6 +90,14 @@ export class AgentNode extends MemoryAgent {
 
   protected serveCall(): void {
     throw new Violation(`${this.name} gets a call that no operator made`);
+  }
+
+  /** Its reports may be lost, late or repeated, like any other. */
+  #estimateSpare(): void {
+    const dice = this.#world.dice("spare");
+    if (this.state === undefined || dice.below(2) > 0) return;
+    const spare = { number: ++this.#estimates, cpus: dice.below(4) };
+    this.session?.sendOnce({ spare }, () => {});
   }
 
   #tickMachine(): void {

@@ -3,6 +3,7 @@
  * reconciles, changes its mind.
  */
 
+import { usesSpareCpus } from "../../worker/protocol/spare.ts";
 import type { MasterPort } from "../../worker/ports/ports.ts";
 import { skipsStarting } from "../../worker/protocol/skip-starting.ts";
 import { isTerminal } from "../../worker/protocol/task-state.ts";
@@ -164,14 +165,20 @@ export class FrameworkScript {
   }
 
   /** Tasks of their own, tasks in a group, or something done with what was offered. */
-  #operationsFor(offer: mesos.Offer): readonly mesos.OfferOperation[] {
+  #operationsFor(whole: mesos.Offer): readonly mesos.OfferOperation[] {
+    const ordinary = { ...whole, resources: whole.resources?.filter((it) => !it.revocable) };
     const what = this.#world.dice("operation").below(4);
     if (what === 0 && this.#world.faultsOn) {
-      const operations = this.#operations.operations(offer);
+      const operations = this.#operations.operations(ordinary);
       if (operations.length > 0) return operations;
     }
     if (this.#launchesLeft === 0 || this.#world.dice("script").below(4) === 0) return [];
+    // A task takes only one kind of CPUs.
+    const isSpare = usesSpareCpus(whole.resources) && this.#world.dice("spare").below(4) > 0;
+    const resources = whole.resources?.filter((it) => it.name !== "cpus" || it.revocable);
+    const offer = isSpare ? { ...whole, resources } : ordinary;
     const tasks = this.#makeTasks(offer);
+    if (isSpare) this.#world.trace(this.name, () => "launches on spare CPUs");
     const grouped =
       what === 1
         ? this.#operations.group(offer, tasks)

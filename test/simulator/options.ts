@@ -139,6 +139,8 @@ export interface Options {
   readonly maxOffersPerFramework: number;
   readonly maxOfferBackoffMs: number | undefined;
   readonly minFailoverTimeoutMs: number | undefined;
+  /** Agents report spare CPUs that come and go, and scripted frameworks take them. */
+  readonly spareCpus: boolean;
   readonly faults: FaultRates;
   /**
    * After every turn another master is made of what is on disk, restarted and checked; and the
@@ -191,6 +193,7 @@ export function optionsOf(
     maxOffersPerFramework: seed % 4 === 0 ? 1 : 1_000,
     maxOfferBackoffMs: seed % 3 === 1 ? 20_000 : undefined,
     minFailoverTimeoutMs: seed % 7 === 1 ? 30_000 : undefined,
+    spareCpus: builtIns === undefined && seed % 2 === 0,
     faults: chooseFaults(random, without, builtIns ? BUILT_IN_RATE : 1),
     restartAlways: false,
   };

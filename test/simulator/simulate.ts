@@ -86,12 +86,14 @@ class Simulation {
       const name = `agent${at + 1}`;
       const controlPlane = clusterLink(plane);
       const link = linkModes[world.dice("link").below(linkModes.length)];
-      return new AgentNode(world, { name, info: randomAgent(name, world), controlPlane, link });
+      const facts = { offersSpareCpus: options.spareCpus };
+      return new AgentNode(world, { name, info: randomAgent(name, world), controlPlane, link, facts });
     });
     this.#frameworks = Array.from({ length: options.frameworks }, (_, at) => {
       const name = `f${at + 1}`;
       const { tasks } = options;
-      return new FrameworkScript(world, { name, info: frameworkInfo(name, at), master, tasks });
+      const info = frameworkInfo(name, at, options);
+      return new FrameworkScript(world, { name, info, master, tasks });
     });
   }
 
@@ -181,7 +183,7 @@ function randomAgent(name: string, world: World): mesos.AgentInfo {
   return agentInfo(name, { cpus: size(), mem: 512 * size(), disk: 256, ports: 10 });
 }
 
-function frameworkInfo(name: string, at: number): mesos.FrameworkInfo {
+function frameworkInfo(name: string, at: number, { spareCpus }: Options): mesos.FrameworkInfo {
   const types: mesos.FrameworkInfoCapabilityType[][] = [
     [
       "MULTI_ROLE",
@@ -195,6 +197,7 @@ function frameworkInfo(name: string, at: number): mesos.FrameworkInfo {
     ["PARTITION_AWARE"],
   ];
   const capabilities = types[at % types.length] ?? [];
+  if (spareCpus && at < 2) capabilities.push("REVOCABLE_RESOURCES");
   const multiRole = capabilities.includes("MULTI_ROLE");
   const info = {
     user: "root",

@@ -21,3 +21,12 @@ test("another seed gives another audit", async () => {
   };
   expect(new Set(await Promise.all([1, 2, 3, 4].map(digest))).size).toBe(4);
 });
+
+test("some tasks run on spare CPUs", async () => {
+  const lines = [];
+  for (const seed of [2, 4, 6]) {
+    const onTrace = (line) => lines.push(JSON.stringify(line));
+    await simulate(optionsOf(seed, { long: false }), { checked: false, onTrace });
+  }
+  expect(lines.some((line) => line.includes("launches on spare CPUs"))).toBe(true);
+});

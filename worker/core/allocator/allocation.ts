@@ -72,7 +72,8 @@ export class Allocation implements Allocator {
   }
 
   spareLeft(id: AgentId): number {
-    return this.agents.spareLeft(this.slotOf(id));
+    const slot = this.agents.slotOf(id);
+    return slot === undefined ? 0 : this.agents.spareLeft(slot);
   }
 
   isSpareWanted(): boolean {

@@ -1,0 +1,25 @@
+/** What the commands show while a service holds all CPUs, and a run uses three of them again. */
+import { expect, test } from "vitest";
+import { app, openShell } from "./shell.ts";
+
+test("spare CPUs are shown apart from allocated ones", async () => {
+  const resources = "cpus:4;mem:4096;disk:9000;ports:[31000-31099]";
+  const shell = await openShell({ agents: [{ resources }] });
+  const { cluster, operator } = shell;
+  const rimrock = async (line) => (await shell.start(line).end()).out;
+  await cluster.request("POST", "/services", app("/web", { role: "web", cpus: 4, instances: 1 }));
+  await cluster.advance(2_000);
+  cluster.agents[0].estimateSpare(3);
+  await operator.runs.create({ role: "batch", cpus: 1, instances: 3, command: "x", spare: true });
+  await cluster.advance(10_000);
+  expect(cluster.tasks()).toHaveLength(4);
+  await cluster.advance(360_000);
+  const shown = {};
+  for (const line of ["status", "role list", "agent list", "ps", "usage", "framework list"]) shown[line] = await rimrock(line);
+  console.log(Object.values(shown).join("\n"));
+  expect(shown.status).toMatch(/cpus +4 of 4 allocated/);
+  expect(shown["agent list"]).toContain("4 (4)");
+  const { text } = await cluster.request("GET", "/metrics");
+  expect(text).toContain('rimrock_resource_allocated{resource="cpus",unit="core"} 4\n');
+  expect(text).toContain('rimrock_resource_allocated{resource="cpus_revocable",unit="core"} 3\n');
+});
