@@ -3,9 +3,9 @@
  * reconciles, changes its mind.
  */
 
-import { usesSpareCpus } from "../../worker/protocol/spare.ts";
 import type { MasterPort } from "../../worker/ports/ports.ts";
 import { skipsStarting } from "../../worker/protocol/skip-starting.ts";
+import { usesSpareCpus } from "../../worker/protocol/spare.ts";
 import { isTerminal } from "../../worker/protocol/task-state.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type * as scheduler from "../../worker/protocol/v1/scheduler.ts";
@@ -175,6 +175,9 @@ export class FrameworkScript {
     if (this.#launchesLeft === 0 || this.#world.dice("script").below(4) === 0) return [];
     // A task takes only one kind of CPUs.
     const isSpare = usesSpareCpus(whole.resources) && this.#world.dice("spare").below(4) > 0;
+    // The first estimates come after the first offers, which would use up its launches.
+    const takesSpare = this.#info.capabilities?.some((it) => it.type === "REVOCABLE_RESOURCES");
+    if (takesSpare && !usesSpareCpus(whole.resources) && this.#launchesLeft <= 3) return [];
     const resources = whole.resources?.filter((it) => it.name !== "cpus" || it.revocable);
     const offer = isSpare ? { ...whole, resources } : ordinary;
     const tasks = this.#makeTasks(offer);

@@ -20,6 +20,7 @@ import {
 import { shownName } from "../toolkit/lookup/task-aliases.ts";
 import { allTasks, uniqueName } from "../toolkit/tasks/task-place.ts";
 import {
+  cpusText,
   firstRows,
   type Page,
   plainResources,
@@ -71,7 +72,7 @@ and ended.`,
         NAME: ({ name }) => name,
         STATE: ({ state }) => state,
         ROLES: ({ roles }) => roles.join(","),
-        CPUS: ({ allocated }) => String(scalarIn(allocated, "cpus")),
+        CPUS: ({ allocated }) => cpusText(allocated),
         "MEM MB": ({ allocated }) => String(scalarIn(allocated, "mem")),
         "BUILT-IN": (framework) =>
           (isBuiltIn(framework) && BUILT_IN_FOR.get(framework.name)) || "-",

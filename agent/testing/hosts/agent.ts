@@ -34,7 +34,10 @@ export interface AgentOptions extends MachineOptions {
   readonly info: mesos.AgentInfo;
   readonly controlPlane: LinkServer;
   readonly facts?: Partial<
-    Pick<AgentFacts, "ip" | "limits" | "keepsSecrets" | "enforcesStrictIsolation">
+    Pick<
+      AgentFacts,
+      "ip" | "limits" | "keepsSecrets" | "enforcesStrictIsolation" | "offersSpareCpus"
+    >
   >;
   /** Absent: poll. */
   readonly link?: LinkMode | undefined;

@@ -14,11 +14,12 @@ test("spare CPUs are shown apart from allocated ones", async () => {
   await cluster.advance(10_000);
   expect(cluster.tasks()).toHaveLength(4);
   await cluster.advance(360_000);
-  const shown = {};
-  for (const line of ["status", "role list", "agent list", "ps", "usage", "framework list"]) shown[line] = await rimrock(line);
-  console.log(Object.values(shown).join("\n"));
-  expect(shown.status).toMatch(/cpus +4 of 4 allocated/);
-  expect(shown["agent list"]).toContain("4 (4)");
+  expect(await rimrock("status")).toMatch(/cpus +4 of 4 allocated/);
+  expect(await rimrock("agent list")).toContain("4 (4)");
+  expect(await rimrock("role list")).toMatch(/batch .* 75% of cpus +3 spare/);
+  expect(await rimrock("framework list")).toMatch(/batch +3 spare/);
+  expect(await rimrock("ps")).toMatch(/x-1 +TASK_RUNNING +1 spare/);
+  expect(await rimrock("usage")).toMatch(/CPUS REVOCABLE-H.*batch +0 +\S+ +0\.3/s);
   const { text } = await cluster.request("GET", "/metrics");
   expect(text).toContain('rimrock_resource_allocated{resource="cpus",unit="core"} 4\n');
   expect(text).toContain('rimrock_resource_allocated{resource="cpus_revocable",unit="core"} 3\n');

@@ -11,7 +11,13 @@ import { isShortForm, printListing } from "../../toolkit/list/listing.ts";
 import { searchAll, searchFlags, searchIn } from "../../toolkit/list/search.ts";
 import { frameworkIdOf } from "../../toolkit/lookup/known-frameworks.ts";
 import { shownName } from "../../toolkit/lookup/task-aliases.ts";
-import { cutToWidth, plainResources, printable, scalarIn } from "../../toolkit/terminal/print.ts";
+import {
+  cpusText,
+  cutToWidth,
+  plainResources,
+  printable,
+  scalarIn,
+} from "../../toolkit/terminal/print.ts";
 
 const FRAMEWORK_WIDTH = 24;
 
@@ -49,7 +55,7 @@ and faulty (failed, lost or unhealthy).`,
         ID: ({ id }) => id,
         NAME: ({ name }) => name,
         STATE: ({ state }) => state,
-        CPUS: ({ resources }) => String(scalarIn(resources, "cpus")),
+        CPUS: ({ resources }) => cpusText(resources),
         "MEM MB": ({ resources }) => String(scalarIn(resources, "mem")),
         AGENT: ({ agent_id }) => agent_id,
         FRAMEWORK: ({ framework_id }) => framework_id,

@@ -140,7 +140,9 @@ export type PlainResources = Record<string, number | string | string[]>;
 
 export function plainResources(resources: readonly mesos.Resource[] = []): PlainResources {
   const plain: PlainResources = {};
-  for (const { name, scalar, ranges, set } of resources) {
+  for (const { name: kind, revocable, scalar, ranges, set } of resources) {
+    // Added to `cpus`, spare CPUs would exceed the total.
+    const name = revocable && kind === "cpus" ? "cpus_revocable" : kind;
     const before = plain[name];
     if (scalar !== undefined) {
       const sum = (typeof before === "number" ? before : 0) + scalar.value;
@@ -159,6 +161,12 @@ export function plainResources(resources: readonly mesos.Resource[] = []): Plain
 export function scalarIn(resources: PlainResources, name: string): number {
   const value = resources[name];
   return typeof value === "number" ? value : 0;
+}
+
+/** "2", "3 spare" or "2 + 3 spare". */
+export function cpusText(resources: PlainResources): string {
+  const [cpus, spare] = [scalarIn(resources, "cpus"), scalarIn(resources, "cpus_revocable")];
+  return spare === 0 ? String(cpus) : `${cpus === 0 ? "" : `${cpus} + `}${spare} spare`;
 }
 
 export function attributeText(attribute: mesos.Attribute): string {
