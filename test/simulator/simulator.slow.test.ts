@@ -25,7 +25,7 @@ test("another seed gives another audit", async () => {
 test("some tasks run on spare CPUs", async () => {
   const lines = [];
   for (const seed of [2, 4, 6]) {
-    const onTrace = (line) => lines.push(JSON.stringify(line));
+    const onTrace = (line) => lines.push(line.text());
     await simulate(optionsOf(seed, { long: false }), { checked: false, onTrace });
   }
   expect(lines.some((line) => line.includes("launches on spare CPUs"))).toBe(true);
