@@ -13,6 +13,7 @@ export const LOADERS: ReadonlyMap<string, Loader> = new Map<string, Loader>([
   ["files", async () => (await import("./commands/files/files.ts")).filesCommands],
   ["framework", async () => (await import("./commands/framework.ts")).frameworkCommands],
   ["job", async () => (await import("./commands/job/index.ts")).jobCommands],
+  ["runs", async () => (await import("./commands/runs/index.ts")).runsCommands],
   ["secret", async () => (await import("./commands/secret.ts")).secretCommands],
   ["service", async () => (await import("./commands/service/index.ts")).serviceCommands],
   ["slurm", async () => (await import("./commands/slurm/slurm.ts")).slurmCommands],

@@ -12,7 +12,7 @@ export const QUICK_LOADERS: ReadonlyMap<string, Loader> = new Map<string, Loader
   ["exec", async () => [(await import("./commands/exec.ts")).exec]],
   ["logs", async () => [(await import("./commands/logs.ts")).logs]],
   ["run", async () => [(await import("./commands/run/run.ts")).run]],
-  ["runs", async () => (await import("./commands/runs.ts")).runsCommands],
+  ["runs", async () => (await import("./commands/runs.ts")).quickRunsCommands],
   ["task", async () => (await import("./commands/task/task.ts")).taskCommands],
 ]);
 

@@ -9,7 +9,7 @@ import { frameworkCommands } from "../cli/commands/framework.ts";
 import { jobCommands } from "../cli/commands/job/index.ts";
 import { maintenanceCommands } from "../cli/commands/maintenance.ts";
 import { roleCommands } from "../cli/commands/role.ts";
-import { runsCommands } from "../cli/commands/runs.ts";
+import { runsCommands } from "../cli/commands/runs/index.ts";
 import { secretCommands } from "../cli/commands/secret.ts";
 import { serviceCommands } from "../cli/commands/service/index.ts";
 import { taskCommands } from "../cli/commands/task/task.ts";

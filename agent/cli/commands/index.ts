@@ -33,7 +33,7 @@ import { maintenanceCommands } from "./maintenance.ts";
 import { portForward } from "./port-forward.ts";
 import { roleCommands } from "./role.ts";
 import { run } from "./run/run.ts";
-import { runsCommands } from "./runs.ts";
+import { runsCommands } from "./runs/index.ts";
 import { secretCommands } from "./secret.ts";
 import { serviceCommands } from "./service/index.ts";
 import { slurmCommands } from "./slurm/slurm.ts";

@@ -1,16 +1,7 @@
 /** `rimrock runs`: the runs that the cluster looks after, from `run --detach` or the web UI. */
 
-import {
-  commandText,
-  endText,
-  failuresFirst,
-  hostText,
-  settingsText,
-} from "../../../worker/protocol/run-text.ts";
 import type { ListedRun, Run, RunDefinition } from "../../../worker/protocol/runs.ts";
 import { sleep } from "../../../worker/sdk/clock.ts";
-import { nameOf, tasksOf } from "../../../worker/sdk/run-task.ts";
-import { runRequestText } from "../../../worker/sdk/views/resources.ts";
 import { runStateText, runSteps, runTable } from "../../../worker/sdk/views/run.ts";
 import { stateCounts } from "../../../worker/sdk/views/states.ts";
 import { formatAge, formatCount, formatNumber } from "../../../worker/std/readable.ts";
@@ -30,7 +21,7 @@ import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
 import { allPages } from "../toolkit/list/pages.ts";
 import { untilInterrupted } from "../toolkit/tasks/log-view.ts";
-import { labeledRows, printable, printPage, scriptLines, warn } from "../toolkit/terminal/print.ts";
+import { printable, warn } from "../toolkit/terminal/print.ts";
 import { runsGet } from "./runs/get.ts";
 import { runsLogs } from "./runs/logs.ts";
 import { runsQueue } from "./runs/queue.ts";
@@ -48,7 +39,6 @@ import {
 /** The pauses while a new run gets the chance to start, so that its log can be read at once. */
 const START_PAUSES_MS = [20, 50, 100, 200, 400, 700];
 const PROGRESS_MS = 5_000;
-const TASKS_SHOWN = 20;
 const operands = { kind: "words", placeholder: "RUN" } as const;
 
 /** Prints only the id on stdout, for scripts. */
@@ -145,98 +135,6 @@ close the terminal. Start one with "rimrock run --detach" or "rimrock runs submi
     });
   },
 });
-
-const show = defineCommand({
-  name: "runs show",
-  summary: "Show a detached run's tasks, or why it is pending",
-  description: `RUN is a run ID, ID prefix, number or name. A name selects the active run with that name, or else
-the most recent one. Up to ${TASKS_SHOWN} tasks are listed, failures first.`,
-  operands,
-  examples: ["rimrock runs show backup", "rimrock runs show backup-5f3a9c1e --json"],
-  run: async (_values, context) => {
-    const run = await context.operator.runs.get(await idOf(context, runOperand(context)));
-    const { adviseRun, sizeFacts } = await import("../../../worker/sdk/size-advice.ts");
-    const size = await adviseRun(
-      (route, query) => context.operator.records.read(route, query),
-      run,
-    );
-    const { why, message, role, owner, created, deadline, ended, definition } = run;
-    const commands = (definition ? tasksOf(definition) : []).flatMap((task) =>
-      labeledRows(
-        nameOf(task) + (task.sidecar ? " (sidecar)" : ""),
-        scriptLines(commandText(task)),
-      ),
-    );
-    const facts = {
-      number: run.number?.toString(),
-      state: runStateText(run),
-      "waits for": run.after?.join(", "),
-      why,
-      message,
-      instances: stateCounts(run.counts),
-      resources: definition && tasksOf(definition).map((task) => runRequestText(task, definition)),
-      ...sizeFacts(size),
-      settings: definition && settingsText(definition),
-      labels: Object.entries(run.labels ?? {}).map(([name, value]) => `${name}=${value}`),
-      role,
-      owner,
-      created,
-      deadline,
-      ended,
-    };
-    const shown = failuresFirst(run.tasks).slice(0, TASKS_SHOWN);
-    const parameters = await parametersOf(context, run, shown);
-    const rows = shown.map((task) => [
-      task.id,
-      task.state,
-      hostText(task.agent.hostname, task),
-      ...(parameters.size > 0 ? [parameters.get(task.instance) ?? ""] : []),
-      task.message ? endText(task) : "",
-    ]);
-    const earlier = (run.earlierTasks ?? []).map((task) => [
-      task.id,
-      hostText(task.agent.hostname, task),
-      task.ended ?? "",
-      endText(task),
-    ]);
-    const title =
-      shown.length < run.tasks.length ? `${shown.length} of its tasks, failures first` : "tasks";
-    return printPage(
-      {
-        title: run.id,
-        facts,
-        tables: [
-          { title: "commands", rows: commands },
-          { title, rows },
-          {
-            title:
-              earlier.length > TASKS_SHOWN
-                ? `${TASKS_SHOWN} of its earlier attempts`
-                : "earlier attempts",
-            rows: earlier.slice(0, TASKS_SHOWN),
-          },
-        ],
-        next: runSteps(run),
-        json: { ...run, size },
-      },
-      context,
-    );
-  },
-});
-
-/** By instance. Empty if the run has none, or the caller may not see them. */
-async function parametersOf(
-  { operator, json }: CommandContext,
-  { id, hasParameters, definition }: Run,
-  tasks: Run["tasks"],
-): Promise<ReadonlyMap<number | undefined, string | undefined>> {
-  if (json || !hasParameters || definition === undefined) return new Map();
-  const pages = tasks.map(({ instance = 1 }) =>
-    operator.runs.instances(id, { cursor: String(instance - 1), limit: 1 }),
-  );
-  const instances = (await Promise.all(pages)).flatMap((page) => page.instances);
-  return new Map(instances.map(({ number, parameter }) => [number, parameter]));
-}
 
 const wait = defineCommand({
   name: "runs wait",
@@ -346,10 +244,10 @@ async function killInstance(context: CommandContext, number: number): Promise<nu
   return printDone(context, `Instance ${number} of ${run.id} is ${state}`, run);
 }
 
-export const runsCommands = [
+/** Without `runs show`, which needs too many modules for the script of the common commands. */
+export const quickRunsCommands = [
   list,
   runsQueue,
-  show,
   runsLogs,
   runsGet,
   wait,
