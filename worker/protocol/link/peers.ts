@@ -130,6 +130,14 @@ export function whyApart(a: Peer, b: Peer, all: readonly Peer[]): string | undef
   return `allow UDP to ${a.endpoint} or ${b.endpoint}, or set --network-private-endpoint`;
 }
 
+/**
+ * Whether both have found their link dead, with no relay in its place. Probes show that within
+ * seconds, so it is a reason to alert, but not yet one to move instances.
+ */
+export function isCut(a: Peer, b: Peer): boolean {
+  return a.links?.[b.subnet] === "DEAD" && b.links?.[a.subnet] === "DEAD";
+}
+
 /** A clause that names both. Jobs and runs recognize its wording, and try another agent. */
 export function apartText(a: Peer, b: Peer, all: readonly Peer[]): string | undefined {
   const why = whyApart(a, b, all);

@@ -95,14 +95,14 @@ export function reachWarnings(state: State, spec: RunSpec): readonly string[] {
 }
 
 /** Without a host port, only the tunnel leads from another machine's router to this port. */
-function tunneledPortOf(spec: RunSpec): Port | undefined {
+export function tunneledPortOf(spec: RunSpec): Port | undefined {
   if (!hasSegments(spec)) return undefined;
   const shared = publishedOf(spec).filter((_, at) => !spec.rimrock.publish?.[at]?.hostIp);
   const route = [...routesOf(spec), ...shared].find(({ port }) => isPrivatePort(spec, port));
   return route && portsOf(spec)[route.port];
 }
 
-function routersOf({ agents }: State): readonly AgentRow[] {
+export function routersOf({ agents }: State): readonly AgentRow[] {
   return agents.rows().filter(({ attributes }) => ROUTER_ATTRIBUTE in attributes);
 }
 
@@ -111,6 +111,11 @@ export function unroutedObstacle(state: State, spec: RunSpec) {
   if (!siblingsOf(state, spec).some((it) => tunneledPortOf(it.spec))) return undefined;
   const ips = new Set<string | undefined>(routersOf(state).map(({ ip }) => ip));
   return (id: string) => (ips.has(state.agents.get(id)?.ip) ? undefined : "without a router");
+}
+
+export function lacksTunnelTo(state: State, router: AgentRow, { ip, tunnels }: AgentRow): boolean {
+  const hasTunnel = router.tunnels || state.peers.get(router.agentId)?.publicKey;
+  return ip !== router.ip && !(tunnels && hasTunnel);
 }
 
 /** `placesOf`: where the service runs, or may run. */
@@ -124,8 +129,7 @@ export function unroutedWarnings(
   const agents = placesOf();
   const advice = `Install WireGuard, or add a host port: hostPort: 0, or in Compose ports: ["${port.containerPort}"].`;
   const texts = routersOf(state).flatMap((router) => {
-    const hasTunnel = router.tunnels || state.peers.get(router.agentId)?.publicKey;
-    const apart = agents.filter(({ ip, tunnels }) => ip !== router.ip && !(tunnels && hasTunnel));
+    const apart = agents.filter((it) => lacksTunnelTo(state, router, it));
     const names = [...new Set(apart.map(({ hostname }) => hostname))].slice(0, 5).join(", ");
     const fact = `The router on ${router.hostname} cannot reach ${names} without WireGuard on both`;
     return names ? `${fact}, so its requests fail if the service runs there. ${advice}` : [];

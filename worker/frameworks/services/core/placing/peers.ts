@@ -76,7 +76,10 @@ function putPeer(turn: Turn, row: PeerRow): void {
   const before = state.peers.get(row.agentId);
   if (isSameJson(before, row)) return;
   state.peers.put(row);
-  if (isSameJson({ ...before, members: [] }, { ...row, members: [] })) return;
+  if (isSameJson({ ...before, members: [] }, { ...row, members: [] })) {
+    // A broken link concerns the projects that are on both of its ends.
+    if (row.silent.length === 0 && !Object.values(row.links ?? {}).includes("DEAD")) return;
+  }
   for (const { id, spec } of state.services.rows()) if (isInProject(spec)) dirty.add(id);
   reviewWitnesses(turn);
 }
