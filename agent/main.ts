@@ -61,7 +61,7 @@ import { readTextFile } from "./options/text-files.ts";
 import { DIAL_ARGUMENT, serveDials } from "./port-forward/dialer.ts";
 import { PortForwards } from "./port-forward/forward.ts";
 import { PrivateNetwork } from "./private-network/private-network.ts";
-import { startRepairs } from "./repair.ts";
+import { obstacleReporter, startRepairs } from "./repair.ts";
 import {
   agentFacts,
   configuredInfo,
@@ -218,10 +218,12 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   listener.serve(view, { access, log, executors });
   await runner.start().catch((cause) => failRecovery(cause, log));
   keepStartReserve(metaDirectory);
-  startRepairs({ ...parts, submit, poster: link.poster, publisher: startPublisher(setup, state) });
+  const obstruct = obstacleReporter(submit);
+  const publisher = startPublisher(setup, state);
+  startRepairs({ ...parts, submit, obstruct, poster: link.poster, publisher });
   shareCertificates({ ...parts, submit });
   watchMachine(setup, { isolators, containerizer }, submit);
-  upkeep.start((obstacle) => submit({ type: "LAUNCH_OBSTACLE", obstacle }));
+  upkeep.start((obstacle) => obstruct("machine", obstacle));
   counters.recoverySeconds = (Date.now() - view.startedMs) / 1_000;
 }
 

@@ -19,6 +19,7 @@ import type { Poster } from "./host/link/poster.ts";
 import { isOnTrial } from "./host/on-trial.ts";
 import { successorQuestions } from "./host/successors.ts";
 import type { Setup } from "./setup.ts";
+import { isPaused } from "./task-checks/paused.ts";
 import { type PublishedPort, probePort } from "./task-checks/published-ports.ts";
 import { digestOf } from "./upgrade/installation.ts";
 
@@ -27,7 +28,20 @@ interface Parts extends Pick<Setup, "gateway" | "dns" | "projects" | "peer" | "e
   readonly poster: Poster;
   readonly state: AgentState;
   readonly containerizer: ComposingContainerizer;
+  readonly obstruct: Obstruct;
   submit(input: Input): void;
+}
+
+type Obstruct = (source: "machine" | "docker", obstacle: string | undefined) => void;
+
+/** The agent reports one reason why it cannot launch tasks. A full disk may have stopped Docker. */
+export function obstacleReporter(submit: Parts["submit"]): Obstruct {
+  const found: Partial<Record<Parameters<Obstruct>[0], string | undefined>> = {};
+  return (source, obstacle) => {
+    if (found[source] === obstacle) return;
+    found[source] = obstacle;
+    submit({ type: "LAUNCH_OBSTACLE", obstacle: found.machine ?? found.docker });
+  };
 }
 
 interface Finding {
@@ -47,6 +61,7 @@ export function startRepairs(parts: Parts): void {
   let findings = new Map<ContainerId, Finding>();
   repeat(() => gateway.repair());
   repeat(() => repairProjects(parts));
+  repeat(() => checkDocker(parts));
   repeat(successorQuestions(parts));
   repeat(async () => {
     const machine = new MachineView();
@@ -54,12 +69,11 @@ export function startRepairs(parts: Parts): void {
     await parts.peer.repair(machine);
     const unrepaired = await containerizer.repairNetworks(machine);
     await parts.publisher.update(machine);
-    const runs = [...state.run.values()].filter(
-      (it) => it.stage.state === "RUNNING" && it.ipAddresses?.length,
-    );
+    const runs = [...state.run.values()].filter((it) => it.stage.state === "RUNNING");
+    const hasNetworks = runs.some((it) => it.ipAddresses?.length);
     // An agent that is not root cannot read the rules, and relies on connecting.
     const read =
-      runs.length > 0 && process.geteuid?.() === 0 ? await machine.rules("iptables") : undefined;
+      hasNetworks && process.geteuid?.() === 0 ? await machine.rules("iptables") : undefined;
     const rules = read?.ok ? [...read.value] : [];
     const general = rules.filter(
       (it) => !/^\w+ (?:-A |:)(?:CNI-(?!ADMIN)|DOCKER )| id: |MASQUERADE/.test(it),
@@ -68,12 +82,14 @@ export function startRepairs(parts: Parts): void {
     await dns.repair(firewall);
     // After a rollback, an earlier release would never withdraw a report.
     if (isOnTrial()) return;
+    const frameworkIds = [...new Set(runs.map(({ frameworkId }) => frameworkId))];
+    const ofServices = frameworkIds.filter((id) => isServices(state, id));
     const checks = runs
-      .filter((run) => isService(state, run))
+      .filter(({ frameworkId }) => ofServices.includes(frameworkId))
       .map(async (run) => {
         const { containerId } = run;
         const last = findings.get(containerId);
-        const why = unrepaired.get(containerId) ?? parts.projects.problemOf(containerId);
+        const why = whyNoProcess(parts, run) ?? unrepaired.get(containerId) ?? parts.projects.problemOf(containerId);
         const found = why
           ? { why, reached: last?.reached.map((it) => it && "") ?? [] }
           : await probeRun(state, run, { rules, firewall, last });
@@ -84,6 +100,23 @@ export function startRepairs(parts: Parts): void {
       });
     findings = new Map(await Promise.all(checks));
   });
+}
+
+/** Tasks that would not be started again keep waiting for Docker, which has their exit code. */
+async function checkDocker({ state, containerizer: { docker }, obstruct }: Parts): Promise<void> {
+  const outage = await docker?.checkDaemon();
+  // First, so that the replacements go to other agents.
+  obstruct("docker", outage);
+  for (const { containerId, restart } of outage ? state.run.values() : []) {
+    const mode = restart?.policy.failure_mode ?? restart?.policy.mode ?? "never";
+    if (mode !== "never") docker?.abandon(containerId);
+  }
+}
+
+function whyNoProcess({ containerizer }: Parts, { containerId, pid }: RunRow): string | undefined {
+  if (containerizer.docker?.hasLostProcess(containerId))
+    return "its process has exited, and the Docker daemon is not responding";
+  return pid !== undefined && isPaused(pid) ? "its process is paused" : undefined;
 }
 
 /** Also reports the published ports that are not open, with the tasks of their services. */
@@ -98,7 +131,7 @@ async function repairProjects({ state, projects, publisher, submit }: Parts): Pr
   }
 }
 
-function isService(state: AgentState, { frameworkId }: RunRow): boolean {
+function isServices(state: AgentState, frameworkId: RunRow["frameworkId"]): boolean {
   const info = state.framework.get(frameworkId)?.info;
   return (
     builtInOfPrincipal(info && decodeStored("mesos.v1.FrameworkInfo", info).principal) ===
@@ -119,6 +152,7 @@ export async function probeRun(
     last,
   }: { rules: readonly Rule[]; firewall: string; last: Finding | undefined },
 ): Promise<Finding> {
+  if (!run.ipAddresses?.length) return { why: undefined, reached: [] };
   const { http } = taskInfo(state, run).health_check ?? {};
   const probes = publishedPorts(state, run).map(async (port, index) => {
     const fingerprint = `${firewall} ${run.pid} ${rules.filter((it) => it.includes(port.containerIp)).length}`;

@@ -442,7 +442,7 @@ export function makeUpkeep(
   const rule = { config: { ...collection, headroom }, log };
   const kept = (excluded: readonly string[]) => [...excluded, ...imagesToRestart(state)];
   const images: ImageCollector[] = [];
-  const docker = containerizer.dockerImages();
+  const docker = containerizer.docker?.pulledImages;
   if (isEnabled && config.containerizer === "cgroups") {
     const prune = (excluded: readonly string[]) => containerizer.pruneImages(kept(excluded));
     images.push(new ImageCollector({ ...rule, directory: imageStore(setup), prune }));

@@ -22,7 +22,6 @@ import {
 } from "./containerizer.ts";
 import { DevicePool } from "./devices/pool.ts";
 import { DockerContainerizer } from "./docker/docker-containerizer.ts";
-import type { PulledImages } from "./docker/pulled-images.ts";
 import { DockerRecords } from "./docker/records.ts";
 import { ForwardingContainerizer } from "./forwarding.ts";
 import { errnoOf } from "./host/files.ts";
@@ -279,9 +278,9 @@ export class ComposingContainerizer extends ForwardingContainerizer implements C
   }
 
   /** Undefined if the agent does not use Docker. */
-  dockerImages(): PulledImages | undefined {
+  get docker(): DockerContainerizer | undefined {
     const { docker } = this.#composed;
-    return docker instanceof DockerContainerizer ? docker.pulledImages : undefined;
+    return docker instanceof DockerContainerizer ? docker : undefined;
   }
 
   /** Returns a clause for each container whose CNI network stays broken. */

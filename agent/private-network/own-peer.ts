@@ -42,6 +42,8 @@ import {
 export const SUBNET_FILE = "private-subnet";
 const UNREACHABLE = "the control plane is unreachable";
 const TIMEOUT_MS = 10_000;
+/** When a link heals, the first handshake comes before the first response to a probe. */
+const FIREWALL_NOTE_MS = 10_000;
 
 interface Options {
   readonly facts: Pick<Peer, "hostname" | "range" | "endpoint" | "isRouter">;
@@ -67,6 +69,8 @@ export class OwnPeer {
   readonly #report = coalesced(() => this.#send());
   readonly #options: Options;
   readonly #tunnel: Tunnel;
+  /** By subnet, for the peers that are back but have not responded to a probe. */
+  readonly #firewallNotes = new Map<string, NodeJS.Timeout>();
   #subnet: string | undefined;
   #facts: Omit<PeerReport, "heard" | "silent" | "members"> | undefined;
   #isNeeded = false;
@@ -190,14 +194,17 @@ export class OwnPeer {
       .catch((cause) => this.#options.log(`cannot remove the tunnel: ${cause}`));
   }
 
-  #noteProbes({ hostname }: Peer, now: ProbeState | undefined, before?: ProbeState): void {
+  #noteProbes({ hostname, subnet }: Peer, now: ProbeState | undefined, before?: ProbeState): void {
     const { log } = this.#options;
-    const wasDown = before === "SUSPECT" || before === "DEAD";
+    clearTimeout(this.#firewallNotes.get(subnet));
+    const wasDown = this.#firewallNotes.delete(subnet) || before === "SUSPECT" || before === "DEAD";
     if (now === "SUSPECT") log(`${hostname} does not respond, so new connections avoid it`);
     else if (wasDown && now === "UP") log(`${hostname} responds again`);
     else if (wasDown && now === "RELAYED") log(`${hostname} responds again, through a relay`);
-    else if (wasDown && now === "UNKNOWN")
-      log(`${hostname} is up, but its firewall drops TCP port ${PROBE_PORT} on ${TUNNEL_DEVICE}`);
+    else if (wasDown && now === "UNKNOWN") {
+      const note = `${hostname} is up, but its firewall drops TCP port ${PROBE_PORT} on ${TUNNEL_DEVICE}`;
+      this.#firewallNotes.set(subnet, setTimeout(log, FIREWALL_NOTE_MS, note).unref());
+    }
     this.onProbes?.();
     void this.#report();
   }

@@ -5,7 +5,8 @@
  * 1. A record exists before any request to Docker, and until `remove`.
  * 2. `wait` resolves once, after all output is in the sandbox.
  * 3. Only containers with this work directory's label are touched.
- * 4. An unreachable daemon makes no container ended or lost; we ask again when it is back.
+ * 4. An unreachable daemon makes no container ended or lost; we ask again when it is back. The
+ *    exception is `abandon`, which also gives up the output that was not yet read.
  */
 import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -35,7 +36,7 @@ import {
 import { DiskWatch, measureFolder } from "../disk-watch.ts";
 import { makePrivateDirectory } from "../host/files.ts";
 import type { WithResolvers } from "../resolvers.ts";
-import { lost } from "../supervisor/ends.ts";
+import { isAlive, lost } from "../supervisor/ends.ts";
 import { OWNER_LABEL } from "./create-body.ts";
 import {
   DockerContainer,
@@ -52,6 +53,7 @@ import { Images } from "./images.ts";
 import { type Inspected, memoryLimitation, statisticsOf, terminationOf } from "./inspected.ts";
 import { LogPump } from "./log-pump.ts";
 import { ranOutOfMemory } from "./out-of-memory.ts";
+import { initOf, Outage } from "./outage.ts";
 import { PulledImages } from "./pulled-images.ts";
 import { DockerRecords } from "./records.ts";
 import type { DockerOptions } from "./spec.ts";
@@ -60,6 +62,7 @@ import { startDockerWatchdog } from "./watchdog.ts";
 const KILL_RETRY_MIN_MS = 20;
 const KILL_RETRY_MAX_MS = 2_000;
 const REMOVED = "The container was removed from Docker outside of Rimrock";
+const ABANDONED = "The container's process has exited, and the Docker daemon is not responding";
 
 export class DockerContainerizer implements Containerizer {
   readonly pulledImages: PulledImages;
@@ -70,6 +73,7 @@ export class DockerContainerizer implements Containerizer {
   readonly #records: DockerRecords;
   readonly #tools: LaunchTools;
   readonly #execs: Execs;
+  readonly #outage: Outage;
   readonly #disk: DiskWatch | undefined;
   readonly #containers = new Map<ContainerId, DockerContainer>();
   #watch: EventWatch | undefined;
@@ -83,6 +87,7 @@ export class DockerContainerizer implements Containerizer {
     this.#log = log ?? (() => {});
     this.#engine = new Engine(options.socketPath);
     this.#calls = new EngineCalls(this.#engine, this.#log);
+    this.#outage = new Outage(this.#engine);
     this.#records = new DockerRecords(runtimeDirectory);
     const dockerIdOf = (id: ContainerId): string | undefined => {
       const container = this.#running(id);
@@ -166,6 +171,7 @@ export class DockerContainerizer implements Containerizer {
       this.#watchDisk(spec);
       this.#run(container, started.value);
     } else {
+      if (started.error.code === "DOCKER_UNREACHABLE") this.#outage.suspect();
       await this.#undo(container);
       // If the daemon was down when a restart removed the last container, that still has the name.
       if (started.error.code === "DOCKER_REFUSED" && started.error.status === 409)
@@ -271,6 +277,29 @@ export class DockerContainerizer implements Containerizer {
     this.#stopWatchIfIdle();
   }
 
+  /** A clause, while the daemon is down. That is no fault on a machine that does not use it. */
+  async checkDaemon(): Promise<string | undefined> {
+    const wasSuspected = this.#outage.isSuspected;
+    if (this.#containers.size === 0 && !wasSuspected) return undefined;
+    const why = await this.#outage.check();
+    if (wasSuspected && !this.#outage.isSuspected) await this.#sweep();
+    return why;
+  }
+
+  /** Whether it has ended, but the daemon cannot say how. With `live-restore`, it keeps running. */
+  hasLostProcess(id: ContainerId): boolean {
+    const init = this.#containers.get(id)?.init;
+    return this.#outage.isSuspected && init !== undefined && !isAlive(init);
+  }
+
+  /** Reports such a container as lost, instead of waiting for its exit code. */
+  abandon(id: ContainerId): void {
+    const container = this.#containers.get(id);
+    if (container?.state !== "RUNNING" || !this.hasLostProcess(id)) return;
+    container.pump?.close();
+    void this.#finish(container, ABANDONED);
+  }
+
   async #undo(container: DockerContainer): Promise<void> {
     const { containerId: id, dockerId } = container;
     this.#containers.delete(id);
@@ -301,6 +330,7 @@ export class DockerContainerizer implements Containerizer {
   #run(container: DockerContainer, found: Inspected): void {
     container.state = "RUNNING";
     container.stopSignal = found.stopSignal;
+    container.init = initOf(found);
     const { containerId: id, dockerId, sandboxDirectory } = container;
     container.pump = new LogPump({
       engine: this.#engine,
@@ -327,7 +357,7 @@ export class DockerContainerizer implements Containerizer {
     if (container.state !== "RUNNING") return;
     const found = await this.#calls.inspect(container.dockerId);
     if (!found.ok) return;
-    if (found.value?.status !== "RUNNING") return this.#finish(container, found.value);
+    if (found.value?.status !== "RUNNING") return this.#finish(container, found.value ?? REMOVED);
     if (container.isOutOfMemory || found.value.isOutOfMemory) {
       const limitation = memoryLimitation(found.value);
       if (limitation !== undefined) return this.#exceeded(container.containerId, limitation);
@@ -338,18 +368,19 @@ export class DockerContainerizer implements Containerizer {
     await this.kill(container.containerId, signal);
   }
 
-  async #finish(container: DockerContainer, found: Inspected | undefined): Promise<void> {
+  /** `found`: a text says why it is lost. */
+  async #finish(container: DockerContainer, found: Inspected | string): Promise<void> {
     if (container.state !== "RUNNING") return;
     container.state = "ENDING";
     const { containerId: id, dockerId, sandboxDirectory, isDestroyed } = container;
     await this.#execs.destroyInside(id);
     await container.pump?.finish();
-    if (found !== undefined && (await ranOutOfMemory(container, found))) {
+    if (typeof found !== "string" && (await ranOutOfMemory(container, found))) {
       container.limitation ??= memoryLimitation(found);
     }
     const termination: ContainerTermination =
-      found === undefined
-        ? { kind: "LOST", message: REMOVED }
+      typeof found === "string"
+        ? lost(found)
         : terminationOf(found, { destroyed: isDestroyed, limitation: container.limitation });
     const stage = { state: "ENDED", dockerId, termination } as const;
     const written = this.#records.write(id, { stage, sandboxDirectory });

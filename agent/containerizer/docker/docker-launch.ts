@@ -33,6 +33,7 @@ import type { Resolvers } from "../resolvers.ts";
 import { EMPTY_COMMAND, invalidText } from "../supervisor/command-line.ts";
 import { lost } from "../supervisor/ends.ts";
 import { openOutput } from "../supervisor/output.ts";
+import type { ProcessIdentity } from "../supervisor/records.ts";
 import { accountToBecome } from "../supervisor/users.ts";
 import { createBody } from "./create-body.ts";
 import { type EngineCalls, isStatus, lacksImage } from "./engine-calls.ts";
@@ -335,6 +336,8 @@ export class DockerContainer {
   /** Empty until Docker has created it. */
   dockerId = "";
   pump: LogPump | undefined;
+  /** Its first process, if the agent can see that. */
+  init: ProcessIdentity | undefined;
   /** The agent is killing it. */
   isDestroyed = false;
   /** Set if it is being killed for exceeding a limit. */

@@ -54,7 +54,7 @@ function splitsOf(state: State, spec: RunSpec): readonly Signal[] {
 /** A router that reaches some instances sends all requests to those. */
 function cutOffRoutersOf(state: State, spec: RunSpec): readonly Signal[] {
   if (routesOf(spec).length + publishedOf(spec).length === 0) return [];
-  const routers = routersOf(state).filter(({ agentId }) => !state.peers.get(agentId)?.isLost);
+  const routers = routersOf(state).filter((it) => !it.isLost && !state.peers.get(it.agentId)?.isLost);
   if (routers.length === 0) return [];
   const running = instancesOfService(state, spec.id).filter((it) => it.launch && !it.lostSinceMs);
   const agents = [...new Set(running.flatMap((it) => agentOf(state, it) ?? []))];

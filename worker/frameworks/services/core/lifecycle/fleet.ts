@@ -7,7 +7,7 @@ import { offlineModeOf } from "../facts/offline-mode.ts";
 import { delayedUntilMs } from "../facts/queue.ts";
 import { obstacleOf } from "../facts/reach.ts";
 import { pausedUntilMs, whyBlocked } from "../facts/writers.ts";
-import { staysInPlace } from "../rows/bounds.ts";
+import { runsOnce, staysInPlace } from "../rows/bounds.ts";
 import { isCompleted, isDone, isWaiting } from "../rows/instance-facts.ts";
 import type { Definition, InstanceRow, TargetRow } from "../rows.ts";
 import { definitionAt, instancesOfService, targetOf } from "../selectors.ts";
@@ -60,11 +60,13 @@ export function fleetOf(state: State, serviceId: string, nowMs: number): Fleet {
   const obstacle = obstacleOf(state, definition.spec);
   const agents = isInProject(definition.spec) ? state.agents.rows() : [];
   const cutOff = new Set(agents.map(({ agentId }) => agentId).filter(obstacle));
-  const isClosed = (id: string) => cutOff.has(id) || state.index.closuresOfAgent.has(id);
+  const isClosed = (id: string, { launch, exit }: InstanceRow) =>
+    state.index.closuresOfAgent.has(id) ||
+    (cutOff.has(id) && !(runsOnce(definition.spec) && (launch || exit)));
   const mayMove =
     (state.maintenance.size + cutOff.size > 0 || home) && !staysInPlace(definition.spec);
-  const mustLeave = ({ site }: InstanceRow) =>
-    site && (home ? site.agentId !== home.agentId : isClosed(site.agentId));
+  const mustLeave = (it: InstanceRow) =>
+    it.site && (home ? it.site.agentId !== home.agentId : isClosed(it.site.agentId, it));
   const unwanted = unsettled.filter((it) => it.goal !== "RUNNING");
   const outgoing = unwanted.filter((it) => it.launch);
   return {

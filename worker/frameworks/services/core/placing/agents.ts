@@ -1,10 +1,12 @@
 /** Agents come into view by their offers, and leave it when the master reports their loss. */
 
 import { TASKS_PER_RECONCILE } from "../../../../protocol/limits.ts";
+import { ROUTER_ATTRIBUTE } from "../../../../protocol/router.ts";
 import { isAway } from "../../../../protocol/task-state.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import type { Site } from "../../../../sdk/placement/site.ts";
 import { isSameJson } from "../../../../std/plain-json.ts";
+import { isInProject } from "../../model/project.ts";
 import { strayTasksOn } from "../facts/copies.ts";
 import { fleetOf } from "../lifecycle/fleet.ts";
 import { forgetLostAgent, putInstance } from "../lifecycle/instances.ts";
@@ -51,7 +53,10 @@ export function meetAgent(turn: Turn, site: Omit<AgentRow, "seq">): void {
   const { state } = turn;
   const known = state.agents.get(site.agentId);
   const row = { ...site, seq: known?.seq ?? state.tables.newSeq() };
-  if (!isSameJson(known, row)) state.agents.put(row);
+  if (!isSameJson(known, row)) {
+    state.agents.put(row);
+    wakeRouted(turn, [known, row]);
+  }
   noteContact(turn, site.agentId);
   if (known === undefined || known.isLost)
     for (const { id } of strayTasksOn(state, site.agentId)) state.session.ledger.ask(id);
@@ -73,6 +78,12 @@ export function meetAgent(turn: Turn, site: Omit<AgentRow, "seq">): void {
   }
 }
 
+/** A router that comes, goes or changes may begin or end a fault of theirs (`signals.ts`). */
+function wakeRouted({ state, dirty }: Turn, agents: readonly (AgentRow | undefined)[]): void {
+  if (!agents.some((it) => it && ROUTER_ATTRIBUTE in it.attributes)) return;
+  for (const { id, spec } of state.services.rows()) if (isInProject(spec)) dirty.add(id);
+}
+
 /** Instances with a launch hear of the loss through their tasks. */
 export function loseAgent(turn: Turn, agentId: string): void {
   const { state, nowMs } = turn;
@@ -80,6 +91,7 @@ export function loseAgent(turn: Turn, agentId: string): void {
   noteLoss(turn, agentId);
   if (agent === undefined || agent.isLost) return;
   state.agents.put({ ...agent, isLost: true });
+  wakeRouted(turn, [agent]);
   state.index.line.forgetAgent(agentId);
   for (const volume of state.sharedVolumes.values())
     if (volume.agentId === agentId) wakeGroup(turn, volume.groupId);

@@ -13,7 +13,7 @@ import { type RunSpec, schedulingOf } from "../../../../protocol/services/run-sp
 import { isTied } from "../facts/home.ts";
 import { mustNotRunTwice } from "../facts/offline-mode.ts";
 import { putInstance } from "../lifecycle/instances.ts";
-import { staysInPlace } from "../rows/bounds.ts";
+import { runsOnce, staysInPlace } from "../rows/bounds.ts";
 import type { PeerRow } from "../rows.ts";
 import { definitionOf, rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
@@ -83,7 +83,7 @@ function isReplacedEarly(state: State, spec: RunSpec): boolean {
   const { unreachableStrategy: strategy } = schedulingOf(spec);
   if (strategy === "disabled" || strategy.inactiveAfterSeconds + strategy.expungeAfterSeconds > 0)
     return false;
-  return !(staysInPlace(spec) || mustNotRunTwice(spec) || isTied(state, spec) || spec.rimrock.step);
+  return !(staysInPlace(spec) || mustNotRunTwice(spec) || isTied(state, spec) || runsOnce(spec));
 }
 
 /** For a machine that has returned without a reboot. After one, each task gets a status update. */

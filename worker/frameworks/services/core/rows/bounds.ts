@@ -17,6 +17,11 @@ export function staysInPlace(spec: RunSpec): boolean {
   return spec.rimrock.everyAgent || reserves(spec);
 }
 
+/** A failure of the network or of a machine must not start its program a second time. */
+export function runsOnce({ rimrock }: RunSpec): boolean {
+  return rimrock.restart === "no" || Boolean(rimrock.step);
+}
+
 /** A set without volumes reserves too, so that nobody takes a member's ports. */
 export function reserves(spec: RunSpec): boolean {
   return isResident(spec) || spec.rimrock.set !== undefined;
