@@ -61,7 +61,7 @@ import { readTextFile } from "./options/text-files.ts";
 import { DIAL_ARGUMENT, serveDials } from "./port-forward/dialer.ts";
 import { PortForwards } from "./port-forward/forward.ts";
 import { PrivateNetwork } from "./private-network/private-network.ts";
-import { obstacleReporter, startRepairs } from "./repair.ts";
+import { startRepairs } from "./repair.ts";
 import {
   agentFacts,
   configuredInfo,
@@ -218,12 +218,10 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
   listener.serve(view, { access, log, executors });
   await runner.start().catch((cause) => failRecovery(cause, log));
   keepStartReserve(metaDirectory);
-  const obstruct = obstacleReporter(submit);
-  const publisher = startPublisher(setup, state);
-  startRepairs({ ...parts, submit, obstruct, poster: link.poster, publisher });
+  const repairs = startRepairs({ ...parts, ...link, submit }, startPublisher(setup, state));
   shareCertificates({ ...parts, submit });
   watchMachine(setup, { isolators, containerizer }, submit);
-  upkeep.start((obstacle) => obstruct("machine", obstacle));
+  upkeep.start(repairs.reportObstacle);
   counters.recoverySeconds = (Date.now() - view.startedMs) / 1_000;
 }
 

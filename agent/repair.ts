@@ -15,6 +15,7 @@ import type { RunRow } from "./core/rows.ts";
 import type { AgentState } from "./core/state.ts";
 import { decodeStored } from "./core/stored.ts";
 import type { Publisher } from "./gateway/publisher.ts";
+import { TrafficReports } from "./gateway/traffic-reports.ts";
 import type { Poster } from "./host/link/poster.ts";
 import { isOnTrial } from "./host/on-trial.ts";
 import { successorQuestions } from "./host/successors.ts";
@@ -23,19 +24,18 @@ import { isPaused } from "./task-checks/paused.ts";
 import { type PublishedPort, probePort } from "./task-checks/published-ports.ts";
 import { digestOf } from "./upgrade/installation.ts";
 
-interface Parts extends Pick<Setup, "gateway" | "dns" | "projects" | "peer" | "endpoints" | "log"> {
+interface Parts extends Omit<Setup, "work" | "devices" | "outward" | "counters"> {
   readonly publisher: Publisher;
   readonly poster: Poster;
   readonly state: AgentState;
   readonly containerizer: ComposingContainerizer;
-  readonly obstruct: Obstruct;
   submit(input: Input): void;
 }
 
 type Obstruct = (source: "machine" | "docker", obstacle: string | undefined) => void;
 
 /** The agent reports one reason why it cannot launch tasks. A full disk may have stopped Docker. */
-export function obstacleReporter(submit: Parts["submit"]): Obstruct {
+function obstacleReporter(submit: Parts["submit"]): Obstruct {
   const found: Partial<Record<Parameters<Obstruct>[0], string | undefined>> = {};
   return (source, obstacle) => {
     if (found[source] === obstacle) return;
@@ -50,8 +50,11 @@ interface Finding {
   readonly reached: readonly (string | undefined)[];
 }
 
-export function startRepairs(parts: Parts): void {
+/** `reportObstacle` is for the machine's other reasons not to launch tasks. */
+export function startRepairs(given: Omit<Parts, "publisher">, publisher: Publisher) {
+  const parts = { ...given, publisher };
   const { state, containerizer, gateway, dns, log } = parts;
+  const obstruct = obstacleReporter(parts.submit);
   const repeat = (act: () => Promise<void>): void => {
     const timer = setTimeout(async () => {
       await act().catch((cause) => log(`cannot check the machine's network setup: ${cause}`));
@@ -61,7 +64,10 @@ export function startRepairs(parts: Parts): void {
   let findings = new Map<ContainerId, Finding>();
   repeat(() => gateway.repair());
   repeat(() => repairProjects(parts));
-  repeat(() => checkDocker(parts));
+  repeat(() => checkDocker(parts, obstruct));
+  const agentId = () => state.agent.get("agent")?.id;
+  const traffic = new TrafficReports({ ...parts, hostname: parts.config.hostname, agentId });
+  if (parts.router) repeat(() => traffic.round(Date.now()));
   repeat(successorQuestions(parts));
   repeat(async () => {
     const machine = new MachineView();
@@ -89,7 +95,10 @@ export function startRepairs(parts: Parts): void {
       .map(async (run) => {
         const { containerId } = run;
         const last = findings.get(containerId);
-        const why = whyNoProcess(parts, run) ?? unrepaired.get(containerId) ?? parts.projects.problemOf(containerId);
+        const why =
+          whyNoProcess(parts, run) ??
+          unrepaired.get(containerId) ??
+          parts.projects.problemOf(containerId);
         const found = why
           ? { why, reached: last?.reached.map((it) => it && "") ?? [] }
           : await probeRun(state, run, { rules, firewall, last });
@@ -100,10 +109,14 @@ export function startRepairs(parts: Parts): void {
       });
     findings = new Map(await Promise.all(checks));
   });
+  return { reportObstacle: (obstacle: string | undefined) => obstruct("machine", obstacle) };
 }
 
 /** Tasks that would not be started again keep waiting for Docker, which has their exit code. */
-async function checkDocker({ state, containerizer: { docker }, obstruct }: Parts): Promise<void> {
+async function checkDocker(
+  { state, containerizer: { docker } }: Parts,
+  obstruct: Obstruct,
+): Promise<void> {
   const outage = await docker?.checkDaemon();
   // First, so that the replacements go to other agents.
   obstruct("docker", outage);

@@ -126,6 +126,12 @@ export class Gateway implements DnsHost {
     return this.#status.metrics;
   }
 
+  async takeTraffic(): Promise<NonNullable<Status["traffic"]>> {
+    const request = { type: "UPDATE", settings: {}, takesTraffic: true } as const;
+    const reply = await this.#inTurn(() => this.#call(request));
+    return (reply.ok && reply.value.traffic) || {};
+  }
+
   /** Replaces a process that has ended or hangs, and repeats what has failed. */
   async repair(): Promise<void> {
     await this.#inTurn(async () => {

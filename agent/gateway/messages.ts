@@ -13,6 +13,7 @@ import type { ProcessIdentity } from "../containerizer/supervisor/records.ts";
 import type { DnsRole, TaskSettings } from "../dns/task-server.ts";
 import type { Trust } from "../host/trusted-proxies.ts";
 import type { TableChange } from "../router/table.ts";
+import type { TrafficSample } from "../router/traffic.ts";
 
 export const VERSION = 1;
 
@@ -40,6 +41,8 @@ export interface Update {
   readonly type: "UPDATE";
   readonly settings: Settings;
   readonly services?: { readonly change: TableChange; readonly isWhole: boolean } | undefined;
+  /** Asks for `traffic` in the reply. */
+  readonly takesTraffic?: true;
 }
 
 export type Request =
@@ -55,6 +58,8 @@ export interface Status {
   /** Absent: its release cannot publish ports. */
   readonly published?: readonly PortKey[];
   readonly metrics: Record<string, number>;
+  /** By service ID: the requests since it was last asked for. */
+  readonly traffic?: Readonly<Record<string, TrafficSample>>;
   readonly addresses: { readonly [R in Role]?: Address };
 }
 

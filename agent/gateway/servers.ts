@@ -70,7 +70,9 @@ export class Servers {
     this.#turns.run(async () => {
       if (this.drained) return undefined;
       const done = await this.#perform(request);
-      return done.ok ? ok(this.#status()) : done;
+      const takesTraffic = request.type === "UPDATE" && request.takesTraffic;
+      const traffic = takesTraffic && { traffic: this.table.takeTraffic() };
+      return done.ok ? ok({ ...this.#status(), ...traffic }) : done;
     });
 
   inherit({ mark, metrics }: Status, update: Update): void {

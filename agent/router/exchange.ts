@@ -28,6 +28,7 @@ import { type Page, sendPage } from "./pages.ts";
 import type { Head } from "./response-head.ts";
 import { ResponseReader } from "./response-reader.ts";
 import type { RouteTable } from "./table.ts";
+import type { Traffic } from "./traffic.ts";
 import type { Upstreams } from "./upstreams.ts";
 
 /** RFC 9110, section 9.2.2. */
@@ -71,6 +72,8 @@ export class Exchange implements SocketUser {
   #hasContinued = false;
   #upstream: Attempt | undefined;
   #pause: NodeJS.Timeout | undefined;
+  /** Its service's, from when that is known until the request is counted. */
+  #traffic: Traffic | undefined;
 
   constructor(parts: Parts, response: ServerResponse, onSwitch?: Switch) {
     this.#parts = parts;
@@ -82,6 +85,8 @@ export class Exchange implements SocketUser {
 
   start(): void {
     this.#response.on("close", () => {
+      // The router's own page, or no response at all.
+      this.#count(this.#response.headersSent ? this.#response.statusCode : undefined);
       clearTimeout(this.#pause);
       this.#replay = undefined;
       this.#leaveUpstream()?.destroy();
@@ -97,11 +102,20 @@ export class Exchange implements SocketUser {
     const target = table.find(this.#request);
     if (target === "NO_TABLE") return void this.#waitOr(target);
     if (typeof target === "string") return void sendPage(this.#response, target);
+    if (this.#traffic === undefined) {
+      this.#traffic = target.traffic;
+      this.#traffic.begin();
+    }
     const address = upstreams.choose(target, this.#tried);
     if (address === undefined)
       return void this.#waitOr(target.addresses.length > 0 ? "UNREACHABLE" : "NO_INSTANCE");
     if (this.#hasFailed) this.#parts.counts.add("retries");
     this.#send(address);
+  }
+
+  #count(status: number | undefined): void {
+    this.#traffic?.end(status, performance.now() - this.#startMs);
+    this.#traffic = undefined;
   }
 
   #waitOr(page: Page): void {
@@ -234,6 +248,7 @@ export class Exchange implements SocketUser {
     const { socket, reader } = attempt;
     if (this.#onSwitch === undefined || !head.upgrade) return void this.#broke(attempt, "GARBLED");
     this.#leaveUpstream();
+    this.#count(head.statusCode);
     socket.user = "STREAM";
     this.#onSwitch(head, socket);
     socket.push(bufferOf(reader.rest));
@@ -287,6 +302,7 @@ export class Exchange implements SocketUser {
   }
 
   #respond(head: Head): void {
+    this.#count(head.statusCode);
     this.#replay = undefined;
     const passed = responseHeaders(head);
     if (risksCaching(this.#request, head)) passed.push("Cloudflare-CDN-Cache-Control", "no-store");

@@ -8,8 +8,11 @@ import { DOT_SEGMENT } from "../../worker/protocol/services/http-rules.ts";
 import { overlaps } from "../../worker/std/subnets.ts";
 import { type Listed, UNKNOWN } from "../endpoints/copy.ts";
 import { isLocalVisitor } from "./headers.ts";
+import { Traffic, type TrafficSample } from "./traffic.ts";
 
 export interface Target {
+  /** Its service's. */
+  readonly traffic: Traffic;
   readonly addresses: readonly Address[];
   /** The index of the instance that was chosen last. */
   turn: number;
@@ -43,6 +46,8 @@ export class RouteTable {
   #hasLocalNames: boolean;
   #services: Map<string, Listed> | undefined;
   #tables: Tables | undefined;
+  /** By service ID, for those that have had a request. */
+  readonly #traffic = new Map<string, Traffic>();
   #avoided: readonly string[] = [];
 
   constructor({ hasLocalNames }: { readonly hasLocalNames: boolean }) {
@@ -90,10 +95,24 @@ export class RouteTable {
     const known = tables.targets.get(claim);
     if (known !== undefined) return known;
     const addresses = addressesOf(claim.service, claim.route.port, this.#avoided);
+    const traffic = this.#traffic.get(claim.service.id) ?? new Traffic();
+    this.#traffic.set(claim.service.id, traffic);
     // In a cluster that keeps changing, a fixed start would favor the first instances.
-    const target = { addresses, turn: Math.floor(Math.random() * addresses.length) };
+    const target = { traffic, addresses, turn: Math.floor(Math.random() * addresses.length) };
     tables.targets.set(claim, target);
     return target;
+  }
+
+  /** By service ID: the requests since the last call. */
+  takeTraffic(): Record<string, TrafficSample> {
+    const samples: Record<string, TrafficSample> = {};
+    for (const [id, traffic] of this.#traffic) {
+      const [taken, service] = [traffic.take(), this.#services?.get(id)?.service];
+      if (service === undefined) this.#traffic.delete(id);
+      else if (taken && service !== UNKNOWN)
+        samples[id] = { ...taken, hasInstances: service.instances.length > 0 };
+    }
+    return samples;
   }
 
   hasHost(host: string): boolean {

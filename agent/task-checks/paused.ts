@@ -13,7 +13,8 @@ const DEPTH_MAX = 8;
  */
 export function isPaused(pid: number, depth = 0): boolean {
   if (readProcess(pid)?.state === "T") return true;
-  const [only, ...others] = readIfReadable(`/proc/${pid}/task/${pid}/children`)?.match(/\d+/g) ?? [];
+  const [only, ...others] =
+    readIfReadable(`/proc/${pid}/task/${pid}/children`)?.match(/\d+/g) ?? [];
   const isWrapper = only !== undefined && others.length === 0 && depth < DEPTH_MAX;
   return isWrapper ? isPaused(Number(only), depth + 1) : isFrozen(pid);
 }

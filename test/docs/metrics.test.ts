@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { expectCurrent, table } from "./generated.ts";
 
-const DECLARATION = /\b(gauge|counter|summary)\(\s*(?:"(\w+)",\s*"((?:[^"\\]|\\.)*)",?\s*\))?/g;
+const DECLARATION =
+  /\b(gauge|counter|summary|histogram)\(\s*(?:"(\w+)",\s*"((?:[^"\\]|\\.)*)",?\s*\))?/g;
 
 /** Marathon's gauges are not among them: they have their own helper and their own endpoint. */
 const IMPORT = /import \{[^}]*\b(?:gauge|counter|summary)\b[^}]*\} from "[^"]*\/exposition\.ts"/;

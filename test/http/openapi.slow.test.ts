@@ -173,6 +173,7 @@ async function services(checker: OpenApiChecker) {
   await operator.call("POST /why", {}, { agent: task.agent.id });
   await operator.allocation.whatIf({ tasks: [{ resources: "cpus:4", count: 9 }] });
   await operator.killTask({ framework_id: ids.framework, task_id: ids.task });
+  await services.traffic("/shop/web");
   await services.drainPlan([task.agent.id]);
   await operator.drainAgent({ agent_id: task.agent.id, deadline_seconds: 3_600 });
   cluster.agents[0].disconnect();

@@ -28,6 +28,7 @@ import type {
 } from "../protocol/services/endpoints.ts";
 import type { OneOff, OneOffRequest } from "../protocol/services/one-off.ts";
 import type { RunSpec, ServiceFile } from "../protocol/services/run-spec.ts";
+import type { ServiceTraffic } from "../protocol/services/traffic.ts";
 import type { ShortService } from "../protocol/short-form.ts";
 import { type FollowEventsOptions, followMessages } from "./follow-events.ts";
 import type { CallOptions } from "./master-client.ts";
@@ -66,6 +67,14 @@ export class Services extends RouteGroup {
   /** Lists orphaned tasks and volumes, which belong to no service. Pass their IDs to `kill`. */
   strays(options: CallOptions = {}): Promise<{ readonly strays: readonly Stray[] }> {
     return this.routes.call("GET /services/strays", options);
+  }
+
+  /** Returns the HTTP requests that routers passed to a service, for an hour or for two days. */
+  traffic(
+    id: string,
+    options: CallOptions & { readonly step?: "minute" | "hour" } = {},
+  ): Promise<ServiceTraffic> {
+    return this.routes.call("GET /services/traffic", { ...options, id });
   }
 
   /** Reports how `operator.drainAgent` would affect services. `agent` is a list of agent IDs. */

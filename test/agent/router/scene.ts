@@ -55,6 +55,7 @@ export async function startRouter(limits: Partial<Limits> = {}, { hasLocalNames 
   return {
     port,
     server,
+    table,
     open,
     send,
     /** Like "200 hello". */

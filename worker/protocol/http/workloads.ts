@@ -8,6 +8,7 @@ import type { BackupRequest, BackupTask } from "../services/backups.ts";
 import type { EndpointFilter, EndpointPage } from "../services/endpoints.ts";
 import type { OneOff, OneOffRequest } from "../services/one-off.ts";
 import type { RunSpec, ServiceFile } from "../services/run-spec.ts";
+import type { ServiceTraffic } from "../services/traffic.ts";
 import type { RenamePlan, VolumeRename } from "../services/volume-rename.ts";
 import type * as volumes from "../services/volumes.ts";
 import type { ShortJob, ShortRun, ShortService } from "../short-form.ts";
@@ -63,6 +64,14 @@ export interface ServiceRoutes {
   "GET /services/strays": { response: { readonly strays: readonly services.Stray[] } };
   /** Get only the service metrics from `/metrics` */
   "GET /services/metrics": { file: "text/plain" };
+  /** Get the number, errors and latency of a service's HTTP requests */
+  "GET /services/traffic": {
+    query: OfService & {
+      /** `minute` (the default) covers the last hour, and `hour` the last two days. */
+      readonly step?: "minute" | "hour";
+    };
+    response: ServiceTraffic;
+  };
   /** Preview how draining the given agents would affect services */
   "GET /services/drain-plan": {
     query: { readonly agent: readonly string[] };

@@ -6,12 +6,15 @@ import type {
 } from "../../../../worker/protocol/services/answers.ts";
 import { publishedText } from "../../../../worker/protocol/services/endpoints.ts";
 import { isPod, type RunSpec } from "../../../../worker/protocol/services/run-spec.ts";
+import type { ServiceTraffic } from "../../../../worker/protocol/services/traffic.ts";
+import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { hostLabels } from "../../../../worker/sdk/placement/failure-text.ts";
 import { adviseService, type SizeAdvice, sizeFacts } from "../../../../worker/sdk/size-advice.ts";
 import { missingBackupText } from "../../../../worker/sdk/views/backup.ts";
 import { requestText } from "../../../../worker/sdk/views/resources.ts";
 import { failureLine, serviceSteps, surplusText } from "../../../../worker/sdk/views/service.ts";
 import { stateWord } from "../../../../worker/sdk/views/states.ts";
+import { trafficText } from "../../../../worker/sdk/views/traffic.ts";
 import type { Columns } from "../../../../worker/sdk/views/view.ts";
 import { defineCommand } from "../../toolkit/command.ts";
 import { fileNames } from "../../toolkit/definitions/change-text.ts";
@@ -61,6 +64,7 @@ export const show = defineCommand({
       services.history(id, { limit }),
       adviseService((route, query) => records.read(route, query), id),
     ]);
+    const traffic = service.urls?.length ? await services.traffic(id).catch(ifTooOld) : undefined;
     const instances = service.instances.map((it) =>
       it.why === service.why ? { ...it, why: undefined } : it,
     );
@@ -72,15 +76,25 @@ export const show = defineCommand({
       versions: tableOf(versionColumns, versions),
     }).map(([title, rows]) => ({ title, rows }));
     const title = `${service.kind === "pod" ? "pod" : "service"} ${service.id} is ${stateWord(service.state)}`;
-    const json = { ...service, versions, deployments, size };
+    const json = { ...service, versions, deployments, size, traffic };
     return printPage(
-      { title, facts: factsOf(service, size), tables, next: serviceSteps(service), json },
+      { title, facts: factsOf(service, size, traffic), tables, next: serviceSteps(service), json },
       context,
     );
   },
 });
 
-function factsOf(service: Service, size: readonly SizeAdvice[]): Page["facts"] {
+/** A control plane of an earlier release counts no requests. */
+function ifTooOld(cause: unknown): undefined {
+  if (!(cause instanceof SchedulerError && cause.status === 404)) throw cause;
+  return undefined;
+}
+
+function factsOf(
+  service: Service,
+  size: readonly SizeAdvice[],
+  traffic?: ServiceTraffic,
+): Page["facts"] {
   const { why, counts, resources, role, labels, last_failure: failure } = service;
   return {
     reason: [why, surplusText(counts)].filter(Boolean).join(" "),
@@ -90,6 +104,7 @@ function factsOf(service: Service, size: readonly SizeAdvice[]): Page["facts"] {
       .concat(service.author ? `, saved by ${service.author}` : ""),
     ready: `${counts.ready} of ${counts.wanted}`,
     URL: service.urls?.join(" "),
+    "last hour": traffic && trafficText(traffic.total),
     published: publishedText(service.definition.rimrock.publish),
     ...poolFacts(service.pool),
     command: scriptLines(programOf(service.definition)),

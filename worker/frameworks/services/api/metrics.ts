@@ -1,9 +1,18 @@
 /** The services' part of a Prometheus scrape. */
 
-import { EXPOSITION_TYPE, Exposition, gauge } from "../../../api/metrics/exposition.ts";
+import {
+  counter,
+  EXPOSITION_TYPE,
+  Exposition,
+  gauge,
+  histogram,
+  type Labels,
+} from "../../../api/metrics/exposition.ts";
+import { BUCKETS_MS, requestsIn, TALLY, type Tally } from "../../../protocol/link/traffic.ts";
 import { serviceStates } from "../../../protocol/services/answers.ts";
 import { parametersOf } from "../../route.ts";
 import { listServices } from "../core/selectors.ts";
+import { TOTAL_KEY } from "../core/traffic.ts";
 import type { Asking } from "./asking.ts";
 import { listedService } from "./shapes.ts";
 
@@ -18,6 +27,19 @@ const wanted = gauge("service_instances_wanted", "Desired instances of the servi
 const ready = gauge(
   "service_instances_ready",
   "Instances that are running and pass all their checks.",
+);
+
+const requests = counter(
+  "service_requests_total",
+  "HTTP requests that routers got for the service.",
+);
+const failures = counter(
+  "service_request_failures_total",
+  "Requests with a status from 500 (error), or whose client left without a response (abandoned).",
+);
+const durations = histogram(
+  "service_request_duration_seconds",
+  "Time until the response began, or the client left.",
 );
 
 const POOL_GAUGES = [
@@ -43,7 +65,9 @@ export function metrics(asking: Asking<"GET /services/metrics">): Response {
     ...services.filter(({ counts }) => counts.ready < counts.wanted),
     ...services.filter(({ counts }) => counts.ready >= counts.wanted),
   ].slice(0, SERVICES_MAX);
+  const { tallies = {} } = state.cold.traffic.get(TOTAL_KEY) ?? {};
   for (const { id: service, role, counts, pool } of shown) {
+    if (tallies[service]) addTraffic(into, tallies[service], { service, role });
     into.add(wanted, counts.wanted, { service, role });
     into.add(ready, counts.ready, { service, role });
     for (const [field, metric] of POOL_GAUGES) {
@@ -53,4 +77,17 @@ export function metrics(asking: Asking<"GET /services/metrics">): Response {
   }
   into.add(omitted, services.length - shown.length);
   return new Response(into.text(), { headers: { "Content-Type": EXPOSITION_TYPE } });
+}
+
+function addTraffic(into: Exposition, tally: Tally, labels: Labels): void {
+  into.add(requests, requestsIn(tally), labels);
+  into.add(failures, tally[TALLY.errors] ?? 0, { ...labels, reason: "error" });
+  into.add(failures, tally[TALLY.abandoned] ?? 0, { ...labels, reason: "abandoned" });
+  for (const [at, ms] of [...BUCKETS_MS, undefined].entries()) {
+    const le = ms === undefined ? "+Inf" : String(ms / 1_000);
+    const upTo = requestsIn(tally.slice(0, TALLY.buckets + at + 1));
+    into.add(durations, upTo, { ...labels, le }, "_bucket");
+  }
+  into.add(durations, (tally[TALLY.sumMs] ?? 0) / 1_000, labels, "_sum");
+  into.add(durations, requestsIn(tally), labels, "_count");
 }

@@ -10,6 +10,12 @@ import {
   REPORT_PATH,
   SUCCESSOR_PATH,
 } from "../../../protocol/link/peers.ts";
+import {
+  REPORTED_SERVICES_MAX,
+  REQUEST_FAULTS,
+  TALLY_LENGTH,
+  TRAFFIC_PATH,
+} from "../../../protocol/link/traffic.ts";
 import { isOnPrivateNetwork, MEMBER_NAME, projectOf } from "../../../protocol/networks.ts";
 import { SEGMENT_NAME, SEGMENTS_MAX } from "../../../protocol/segments.ts";
 import { mayChange } from "../../core/rights.ts";
@@ -52,6 +58,20 @@ const reportSchema = v.object({
   doubtedBy: v.optional(subnets),
   members: v.pipe(v.array(v.object({ ...member, service: optional, name })), v.maxLength(256)),
 });
+const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
+const byService = <T>(value: v.GenericSchema<unknown, T>) =>
+  v.pipe(v.record(text, value), v.maxEntries(REPORTED_SERVICES_MAX));
+const trafficSchema = v.object({
+  hostname: text,
+  faults: v.optional(byService(v.picklist(REQUEST_FAULTS))),
+  batch: v.optional(
+    v.object({
+      id: v.pipe(text, v.maxLength(36)),
+      ageMs: count,
+      tallies: byService(v.pipe(v.array(count), v.length(TALLY_LENGTH))),
+    }),
+  ),
+});
 const admissionSchema = v.object({
   group: text,
   role: text,
@@ -68,6 +88,14 @@ export const peerPaths: Paths<ServicesVisit> = {
       const report = { ...parsed(reportSchema, body), keyId };
       accepted(visit.command({ type: "REPORT_PEER", agentId, report }));
       return new Response(visit.state().peers.get(agentId)?.subnet);
+    },
+  },
+  [TRAFFIC_PATH]: {
+    POST: async (asking) => {
+      const [visit, body] = [asking.env, await bodyOf(asking)];
+      const [agentId, report] = [callingAgent(visit, body), parsed(trafficSchema, body)];
+      accepted(visit.command({ type: "REPORT_TRAFFIC", agentId, report }));
+      return new Response();
     },
   },
   [ADMIT_PATH]: {

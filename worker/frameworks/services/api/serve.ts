@@ -15,6 +15,7 @@ import { runOneOff } from "./one-off.ts";
 import { peerPaths } from "./peers.ts";
 import { pushDemand } from "./pool.ts";
 import { definition, instances, list, oneService, versions } from "./reads.ts";
+import { traffic } from "./traffic.ts";
 import {
   attachVolumes,
   createVolumes,
@@ -34,6 +35,7 @@ const ROUTES: Handlers<ServicesVisit, keyof ServiceRoutes> = {
   "GET /services/definition": definition,
   "GET /services/strays": ({ env }) => ({ strays: seenStrays(env) }),
   "GET /services/metrics": metrics,
+  "GET /services/traffic": traffic,
   "GET /services/drain-plan": drainPlan,
   "GET /services/endpoints": endpoints,
   "GET /services/endpoints/events": endpointEvents,

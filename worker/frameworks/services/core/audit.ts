@@ -89,6 +89,7 @@ function entryOf(command: Command, done: Accepted, sides: readonly Sides[]): Ent
     // A demand is a measurement, which may arrive every second.
     case "PUSH_DEMAND":
     case "REPORT_PEER":
+    case "REPORT_TRAFFIC":
     case "REMARK":
       return undefined;
     default:

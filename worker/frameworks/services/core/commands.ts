@@ -1,5 +1,6 @@
 /** What views ask of the core, and its answers. The core authorizes every command. */
 
+import type { TrafficReport } from "../../../protocol/link/traffic.ts";
 import type { RunSpec } from "../../../protocol/services/run-spec.ts";
 import type { RenamePlan } from "../../../protocol/services/volume-rename.ts";
 import type { Volume } from "../../../protocol/services/volumes.ts";
@@ -91,6 +92,7 @@ export type Command =
   | { readonly type: "PUSH_DEMAND"; readonly serviceId: string; readonly demand: number }
   /** `agentId` is the caller's. */
   | { readonly type: "REPORT_PEER"; readonly agentId: string; readonly report: KeyedReport }
+  | { readonly type: "REPORT_TRAFFIC"; readonly agentId: string; readonly report: TrafficReport }
   | { readonly type: "START_BACKUP_TASK"; readonly work: BackupWork }
   | { readonly type: "START_ONE_OFF"; readonly serviceId: string; readonly spec: RunSpec }
   /** Also ends a crash-loop stop. */

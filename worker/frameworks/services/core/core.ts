@@ -42,12 +42,15 @@ const TIMERS_PER_TURN = 250;
 /** Enough for a load balancer to reconnect and reload. */
 const RECONNECT_MS = 5_000;
 
+import { expireFaults } from "./traffic.ts";
+
 export const servicesCore = scheduler<ServicesKinds, Turn>({
   load: loadState,
   dueTimes: (state) => [
     state.index.timers.nextDueMs(),
     state.index.maintenanceTimers.nextDueMs(),
     state.index.peerTimers.nextDueMs(),
+    state.index.faultTimers.nextDueMs(),
     nextProbeMs(state),
     nextSyncMs(state),
   ],
@@ -176,6 +179,7 @@ function handleEvent(turn: Turn, event: OtherEvent): void {
 function takeTimers(turn: Turn): void {
   const { state, nowMs, dirty } = turn;
   if ((state.index.peerTimers.nextDueMs() ?? Infinity) <= nowMs) reviewWitnesses(turn);
+  expireFaults(turn);
   while (dirty.size < TIMERS_PER_TURN) {
     const id = state.index.timers.takeDue(nowMs);
     if (id === undefined) return;

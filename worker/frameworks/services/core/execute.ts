@@ -35,6 +35,7 @@ import {
   seesScopes,
   targetOf,
 } from "./selectors.ts";
+import { reportTraffic } from "./traffic.ts";
 import { notify, type Turn } from "./turn.ts";
 import { killOrphanedTask } from "./volume-store/orphaned-tasks.ts";
 import { destroyCopy, noteAbsent } from "./volume-store/transitions.ts";
@@ -70,6 +71,8 @@ export function execute(turn: Turn, caller: Caller, command: Command): Reply {
       return pushDemand(turn, caller, command);
     case "REPORT_PEER":
       return reportPeer(turn, command.agentId, command.report);
+    case "REPORT_TRAFFIC":
+      return reportTraffic(turn, command.agentId, command.report);
     case "START_BACKUP_TASK":
       return requestBackupTask(turn, caller, command.work);
     case "START_ONE_OFF":

@@ -29,6 +29,7 @@ import { keepOf } from "./rows/bounds.ts";
 import { InstanceLists } from "./rows/instance-lists.ts";
 import { OfferLine } from "./rows/offer-line.ts";
 import type { OfferRecord } from "./rows/offer-record.ts";
+import type { RouterFaultsRow, TrafficRow } from "./rows/traffic.ts";
 import {
   type RecordRow,
   type RecoveryRow,
@@ -126,6 +127,7 @@ function emptyIndex() {
     deadlines: new TimerQueue<string>(),
     maintenanceTimers: new TimerQueue<string>(),
     peerTimers: new TimerQueue<string>(),
+    faultTimers: new TimerQueue<string>(),
     closuresOfAgent: new SetIndex(),
     line: new OfferLine(),
     usage: new ServiceUsage(),
@@ -194,6 +196,9 @@ function openTables(tables: Tables, index: Index, ledger: TaskLedger) {
     agents: tables.open<rows.AgentRow>("agent", ({ agentId }) => agentId),
     peers: tables.open<rows.PeerRow>("peer", ({ agentId }) => agentId, [
       dueTimes(index.peerTimers, ({ dueMs }) => dueMs),
+    ]),
+    routerFaults: tables.open<RouterFaultsRow>("router_faults", ({ agentId }) => agentId, [
+      dueTimes(index.faultTimers, ({ dueMs }) => dueMs),
     ]),
     maintenance: tables.open<rows.MaintenanceRow>("maintenance", idOf, [
       index.closuresOfAgent.follower(({ agentId, isClosed }) => (isClosed ? [agentId] : [])),
@@ -265,6 +270,8 @@ function openCold(stored: Stored) {
     completedRuns: stored.cold<rows.Version>("completed_run"),
     /** By the id of a backup task, while it has a row. */
     backupResults: stored.cold<readonly VolumeBackup[]>("backup_result"),
+    /** The totals, and by "minute N" or "hour N". */
+    traffic: stored.cold<TrafficRow>("traffic"),
     /** By service id, while it is queued. */
     offers: stored.cold<OfferRecord>("offers"),
     /** By instance or task id: when it was given up while it might still run. */

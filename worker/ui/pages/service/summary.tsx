@@ -15,6 +15,7 @@ import { Instances } from "./instances.tsx";
 import { Problems } from "./problems.tsx";
 import { Rollout } from "./rollout.tsx";
 import { Secrets, Volumes } from "./storage.tsx";
+import { Traffic } from "./traffic.tsx";
 
 export function Summary({ service }: { readonly service: Service }) {
   const { last_deployment: last, pool } = service;
@@ -27,6 +28,7 @@ export function Summary({ service }: { readonly service: Service }) {
         <EndpointsPanel service={service} />
       </div>
       <Instances service={service} />
+      <div>{service.urls?.length ? <Traffic id={service.id} /> : null}</div>
       <Section title="Usage" aside={<span class="muted">All instances, last hour</span>}>
         <UseCharts service={service} />
         <SizeFacts

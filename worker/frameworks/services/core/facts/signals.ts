@@ -4,6 +4,7 @@
  */
 
 import { isCut, whyApart } from "../../../../protocol/link/peers.ts";
+import { REQUEST_FAULTS } from "../../../../protocol/link/traffic.ts";
 import { projectOf } from "../../../../protocol/networks.ts";
 import type { RunSpec } from "../../../../protocol/services/run-spec.ts";
 import { routesOf } from "../../model/hosts.ts";
@@ -30,8 +31,22 @@ export function linkFaults(state: State, spec: RunSpec): readonly Signal[] {
 }
 
 /** The routers at which the service's requests have failed, or hung, for 30 s. */
-export function requestFaults(_state: State, _serviceId: string): readonly Signal[] {
-  return [];
+export function requestFaults(state: State, serviceId: string): readonly Signal[] {
+  const routers = state.routerFaults.rows().filter((it) => !state.agents.get(it.agentId)?.isLost);
+  return REQUEST_FAULTS.flatMap((code) => {
+    const at = routers
+      .filter(({ faults }) => faults[serviceId] === code)
+      .sort((a, b) => (a.agentId < b.agentId ? -1 : 1))
+      .slice(0, SIGNALS_MAX);
+    if (at.length === 0) return [];
+    const names = at
+      .map(({ hostname }) => hostname)
+      .sort()
+      .join(", ");
+    const what = code === "REQUESTS_FAIL" ? "fail with a 5xx status" : "get no response";
+    const text = `Its requests ${what} at the router${at.length > 1 ? "s" : ""} on ${names}.`;
+    return { code, agentIds: at.map(({ agentId }) => agentId), text };
+  });
 }
 
 /** All services of the project get the same text for one link. */
@@ -54,7 +69,9 @@ function splitsOf(state: State, spec: RunSpec): readonly Signal[] {
 /** A router that reaches some instances sends all requests to those. */
 function cutOffRoutersOf(state: State, spec: RunSpec): readonly Signal[] {
   if (routesOf(spec).length + publishedOf(spec).length === 0) return [];
-  const routers = routersOf(state).filter((it) => !it.isLost && !state.peers.get(it.agentId)?.isLost);
+  const routers = routersOf(state).filter(
+    (it) => !it.isLost && !state.peers.get(it.agentId)?.isLost,
+  );
   if (routers.length === 0) return [];
   const running = instancesOfService(state, spec.id).filter((it) => it.launch && !it.lostSinceMs);
   const agents = [...new Set(running.flatMap((it) => agentOf(state, it) ?? []))];

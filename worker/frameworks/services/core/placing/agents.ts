@@ -82,6 +82,8 @@ export function meetAgent(turn: Turn, site: Omit<AgentRow, "seq">): void {
 function wakeRouted({ state, dirty }: Turn, agents: readonly (AgentRow | undefined)[]): void {
   if (!agents.some((it) => it && ROUTER_ATTRIBUTE in it.attributes)) return;
   for (const { id, spec } of state.services.rows()) if (isInProject(spec)) dirty.add(id);
+  for (const { faults } of state.routerFaults.rows())
+    for (const id of Object.keys(faults)) if (state.services.has(id)) dirty.add(id);
 }
 
 /** Instances with a launch hear of the loss through their tasks. */

@@ -1,0 +1,142 @@
+/** The router's counts for each service, and what the agent concludes and reports from them. */
+import { once } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
+import { expect, test } from "vitest";
+import { deferred } from "../../../agent/containerizer/host/waiting.ts";
+import { TrafficReports } from "../../../agent/gateway/traffic-reports.ts";
+import { Traffic } from "../../../agent/router/traffic.ts";
+import { requestsIn, TALLY } from "../../../worker/protocol/link/traffic.ts";
+import { routeTo } from "./scene.ts";
+
+function taken({ table }) {
+  const { tally, ...rest } = table.takeTraffic()["/web"];
+  const [errors, abandoned] = [tally[TALLY.errors], tally[TALLY.abandoned]];
+  return { requests: requestsIn(tally), errors, abandoned, ...rest };
+}
+
+test("each request counts once for its service, including the router's own errors", async () => {
+  const app = ({ url }, response) => response.writeHead(Number(url.slice(1))).end();
+  const router = await routeTo([app], { emptyWaitMs: 0 });
+  for (const path of ["/200", "/404", "/500"]) await router.ask({ path });
+  await router.ask({ headers: { host: "unknown.example.com" } });
+  const usual = { abandoned: 0, waiting: 0 };
+  expect(taken(router)).toEqual({ ...usual, requests: 3, errors: 1, hasInstances: true });
+  expect(router.table.takeTraffic()).toEqual({});
+  router.publish({ ports: [] });
+  expect(await router.ask()).toMatch(/^503/);
+  await expect.poll(() => router.metric("responses_5xx")).toBe(2);
+  expect(taken(router)).toEqual({ ...usual, requests: 1, errors: 1, hasInstances: false });
+  await router.ask();
+  router.publish();
+  expect(router.table.takeTraffic()).toEqual({});
+});
+
+test("a stream counts at its head, and a request without one waits until its client leaves", async () => {
+  const arrived = deferred();
+  const app = ({ url }, response) => (url === "/stream" ? response.write("a") : arrived.resolve());
+  const router = await routeTo([app]);
+  const stream = await router.send({ path: "/stream" });
+  const hung = router.open({ path: "/hang" }).end();
+  await arrived.promise;
+  expect(taken(router)).toMatchObject({ requests: 1, waiting: 1 });
+  await sleep(1_050);
+  stream.destroy();
+  await once(hung.destroy(), "error");
+  await expect.poll(() => taken(router)).toMatchObject({ requests: 1, abandoned: 1, waiting: 0 });
+});
+
+/** An agent that has run for a minute. `run` calls `each` every 5 s. */
+async function openAgent() {
+  const traffic = new Traffic();
+  const agent = { nowMs: 6e8, reports: [], hasInstances: true, response: { ok: true } };
+  const takeTraffic = async () => {
+    const sample = traffic.take();
+    return sample ? { "/web": { ...sample, hasInstances: agent.hasInstances } } : {};
+  };
+  const post = async (_, body) => agent.reports.push(JSON.parse(body)) && agent.response;
+  const parts = { hostname: "a", agentId: () => "1", log: () => {} };
+  const reports = new TrafficReports({ ...parts, gateway: { takeTraffic }, poster: { post } });
+  const run = async (seconds, each = () => {}) => {
+    for (let at = 0; at < seconds; at += 5) {
+      each(at);
+      agent.nowMs += 5_000;
+      await reports.round(agent.nowMs);
+    }
+    return agent.reports.at(-1)?.faults?.["/web"];
+  };
+  const serve = (count, status, ms = 10) => {
+    for (let n = 0; n < count; n++) {
+      traffic.begin();
+      traffic.end(status, ms);
+    }
+  };
+  await run(60);
+  return { agent, traffic, run, serve };
+}
+
+test("an idle router sends nothing, and a busy one each request once, in a report a minute", async () => {
+  const { agent, run, serve } = await openAgent();
+  await run(3_600);
+  expect(agent.reports).toEqual([]);
+  await run(600, () => serve(10, 200));
+  await run(3_600);
+  expect(agent.reports.length).toBeLessThanOrEqual(11);
+  const counts = agent.reports.map(({ batch }) => requestsIn(batch.tallies["/web"]));
+  expect(counts.reduce((a, b) => a + b)).toBe(1_200);
+});
+
+test("a batch keeps its ID until it arrives, and an earlier control plane is not retried", async () => {
+  const { agent, run, serve } = await openAgent();
+  agent.response = { ok: false, error: { code: "STATUS", status: 503, body: "" } };
+  await run(120, () => serve(1, 200));
+  expect(new Set(agent.reports.map(({ batch }) => batch.id)).size).toBe(1);
+  agent.response = { ok: false, error: { code: "STATUS", status: 404, body: "" } };
+  agent.reports = [];
+  await run(600);
+  expect(agent.reports.map(({ batch }) => requestsIn(batch.tallies["/web"]))).toEqual([1, 23]);
+});
+
+test("errors are a fault after 30 s, until responses are good or requests stop", async () => {
+  const { run, serve } = await openAgent();
+  const third = () => [serve(2, 200), serve(1, 500)];
+  expect(await run(30, third)).toBeUndefined();
+  expect(await run(5, third)).toBe("REQUESTS_FAIL");
+  expect(await run(10, () => serve(3, 200))).toBe("REQUESTS_FAIL");
+  expect(await run(5, () => serve(3, 200))).toBeUndefined();
+  expect(await run(60, (at) => at % 10 || serve(1, 502))).toBe("REQUESTS_FAIL");
+  expect(await run(120)).toBeUndefined();
+});
+
+test("requests hang if their clients give up, or if they pile up", async () => {
+  const { run, serve, traffic } = await openAgent();
+  expect(await run(35, () => serve(1, undefined, 3_000))).toBe("REQUESTS_HANG");
+  expect(await run(20, () => serve(1, 200))).toBeUndefined();
+  expect(await run(35, () => traffic.begin())).toBe("REQUESTS_HANG");
+});
+
+test.each([
+  ["a few errors", ({ serve }) => [serve(90, 200), serve(10, 500)]],
+  ["a burst of errors", ({ serve }, at) => serve(100, at % 60 < 20 ? 503 : 200)],
+  ["slow responses", ({ serve }) => serve(10, 200, 20_000)],
+  ["canceled requests", ({ serve }) => [serve(1, 200), serve(9, undefined, 200)]],
+  [
+    "long polls",
+    ({ traffic }, at) => {
+      for (let n = 0; at % 60 === 0 && n < 10; n++) {
+        if (at > 0) traffic.end(200, 60_000);
+        traffic.begin();
+      }
+    },
+  ],
+  [
+    "requests to a stopped service",
+    ({ serve, agent }) => {
+      agent.hasInstances = false;
+      serve(10, 503);
+    },
+  ],
+])("no fault: %s", async (_, each) => {
+  const scene = await openAgent();
+  await scene.run(600, (at) => each(scene, at));
+  expect(scene.agent.reports.flatMap(({ faults }) => Object.keys(faults))).toEqual([]);
+});
