@@ -19,6 +19,7 @@ nft list ruleset 2>/dev/null | grep '^\t' | tr , '\\n' | count 'nftables rules a
 ip -o link | count links
 count mounts </proc/self/mountinfo
 ls -d /proc/[0-9]* | count processes
+cat /proc/[0-9]*/comm 2>/dev/null | sort | uniq -c | awk '{ print $1, "processes named", $2 }'
 for own in $(cat /proc/[0-9]*/cgroup 2>/dev/null | grep -o ':/rimrock/[^/]*' | cut -c2- | sort -u); do
   find /sys/fs/cgroup$own /sys/fs/cgroup/*$own -type d 2>/dev/null || :
 done | count cgroups
