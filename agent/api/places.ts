@@ -21,6 +21,9 @@ export interface Named {
   readonly path?: string;
 }
 
+/** The sandbox itself, a log, or the times of a log. */
+const LOG_FILE = /^(?:std(?:out|err)(?:\.\d+)?|\.std(?:out|err)(?:\.\d+)?\.times)?$/;
+
 type Occupant = RunRow | ExecutorRow | CompletedRunRow;
 
 /** At least one place. `latest` stands for every run of its executor, because it can move. */
@@ -51,7 +54,7 @@ async function sandboxPlaces(view: AgentView, path: string): Promise<readonly Pl
 /** Whether the path leads to more than the logs, or their list, of a confidential service. */
 export async function isConfidentialFile(view: AgentView, { path = "" }: Named): Promise<boolean> {
   const ids = sandboxIdsOf(filesRoot(view), path);
-  if (ids === undefined || /^(?:std(?:out|err)(?:\.\d+)?)?$/.test(ids.below)) return false;
+  if (ids === undefined || LOG_FILE.test(ids.below)) return false;
   const row = occupants(view).find(
     ({ frameworkId, executorId }) =>
       frameworkId === ids.frameworkId && executorId === ids.executorId,

@@ -3,6 +3,9 @@
 export const outputStreams = ["stdout", "stderr"] as const;
 export type OutputStream = (typeof outputStreams)[number];
 
+/** The agent reports the download of an image in the task's stderr, in lines that begin so. */
+export const IMAGE_NOTES = { fetching: "Fetching the image '", fetched: "Fetched the image '" };
+
 /** The settings of the bucket, besides its secret key. */
 export const OUTPUT_VARIABLES = [
   "RIMROCK_OUTPUT_BUCKET",

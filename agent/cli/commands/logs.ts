@@ -2,11 +2,13 @@
 
 import { shortId } from "../../../worker/protocol/ids.ts";
 import type { TaskRecord } from "../../../worker/protocol/records/records.ts";
+import { taskIdPrefixOf } from "../../../worker/protocol/services/framework.ts";
 import { type OutputStream, outputStreams } from "../../../worker/protocol/task-output.ts";
 import { isTerminal } from "../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { pause } from "../../../worker/sdk/back-off.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
+import { readMarks } from "../../../worker/sdk/task-io/log-marks.ts";
 import {
   findOutput,
   type KeptOutput,
@@ -24,8 +26,9 @@ import { changes } from "../toolkit/list/changes.ts";
 import { groupNotice, servicesInGroup, shortMatches } from "../toolkit/lookup/names.ts";
 import { TASK_HELP, taskLabel } from "../toolkit/lookup/task-aliases.ts";
 import { isAlive, lookUpTask } from "../toolkit/lookup/task-lookup.ts";
-import { readMarks, type TimeChoice } from "../toolkit/tasks/log-times.ts";
+import type { TimeChoice } from "../toolkit/tasks/log-times.ts";
 import { type LogView, lastLines, printLog, untilInterrupted } from "../toolkit/tasks/log-view.ts";
+import { hasStarted, pastLaunches } from "../toolkit/tasks/past-launches.ts";
 import { idsOf, outputSink } from "../toolkit/tasks/task-place.ts";
 import { failIfNamedRunWaits, failIfWaiting, untilLaunched } from "../toolkit/tasks/waiting-run.ts";
 import { errorText } from "../toolkit/terminal/error-line.ts";
@@ -301,10 +304,13 @@ export async function showGroupLogs(
   choice: LogChoice,
 ): Promise<number | undefined> {
   const { operator } = context;
-  if ((await servicesInGroup(operator, group)).length === 0) return undefined;
+  const serviceIds = await servicesInGroup(operator, group);
+  if (serviceIds.length === 0) return undefined;
   const { ids } = await shortMatches(operator, group);
   if (ids.length > 0) warn(context, groupNotice(group, ids));
   const base = `/${group}/`.replace(/\/+/g, "/");
+  const labeled = ({ id }: TaskRecord) =>
+    [id, taskLabel({ task_id: { value: id } }).slice(base.length)] as const;
   /** The tasks that had ended before the first round, except the last one of an idle service. */
   let past: ReadonlySet<string> | undefined;
   const current = async (): Promise<Tasks> => {
@@ -312,7 +318,7 @@ export async function showGroupLogs(
     const older: TaskRecord[] = [];
     for (const id of await servicesInGroup(operator, group)) {
       // A pod's tasks are named after its containers, so search by the start of the ID.
-      const text = `${id.slice(1).replaceAll("/", "_")}.instance-`;
+      const text = taskIdPrefixOf(id);
       const { tasks } = await operator.records.search("tasks", { text, limit: GROUP_TASKS_MAX });
       const own = tasks.filter((it) => it.id.startsWith(text) && hasStarted(it));
       const ended = own.filter(({ state }) => isTerminal(state));
@@ -321,37 +327,52 @@ export async function showGroupLogs(
     }
     past ??= new Set(older.map(({ id }) => id));
     const shown = all.filter(({ id }) => !past?.has(id));
-    return shown.map(({ id }) => [id, taskLabel({ task_id: { value: id } }).slice(base.length)]);
+    return shown.map(labeled);
   };
-  return await untilInterrupted(context, async (signal) =>
-    choice.follow
-      ? await followAll(context, current, { ...choice, signal }, GROUP_TASKS_MAX)
-      : await showAll(context, await current(), { ...choice, signal }),
+  const { sinceMs } = choice;
+  const ended = sinceMs === undefined ? [] : await pastLaunches(context, serviceIds, sinceMs);
+  const all = { earlier: ended.map(labeled), current, most: GROUP_TASKS_MAX };
+  return await untilInterrupted(context, (signal) =>
+    showLaunches(context, all, { ...choice, signal }),
   );
 }
 
-function hasStarted({ state, status }: TaskRecord): boolean {
-  return state !== "TASK_STAGING" && status?.reason !== "REASON_TASK_KILLED_DURING_LAUNCH";
+interface Launches {
+  /** They have ended, and come first. */
+  readonly earlier: Tasks;
+  current(): Promise<Tasks>;
+  /** How many to follow at once. */
+  readonly most: number;
 }
 
-export async function showAll(
+/** Returns the exit code. */
+export async function showLaunches(
   context: CommandContext,
-  tasks: Tasks,
-  { signal, ...choice }: Choice,
-) {
+  { earlier, current, most }: Launches,
+  choice: Choice,
+): Promise<number> {
+  const code = await showAll(context, earlier, { ...choice, follow: false });
+  const shown = new Set(earlier.map(([id]) => id));
+  const others = async (): Promise<Tasks> => (await current()).filter(([id]) => !shown.has(id));
+  if (choice.follow) return await followAll(context, others, choice, most);
+  return code | (await showAll(context, await others(), choice));
+}
+
+async function showAll(context: CommandContext, tasks: Tasks, { signal, ...choice }: Choice) {
   let code = 0;
   for (const [taskId, prefix] of tasks) {
+    if (signal.aborted) break;
     const task = await lookUpTask(context, taskId);
     code |= await showLogs(context, { ...choice, task, prefix }, signal);
   }
   return code;
 }
 
-export async function followAll(
+async function followAll(
   context: CommandContext,
   current: () => Promise<Tasks>,
   { signal, ...choice }: Choice,
-  most = TASKS_MAX,
+  most: number,
 ): Promise<number> {
   const seen = new Set<string>();
   let open = 0;

@@ -2,11 +2,13 @@
  * Brings images into the store, from a registry or a directory of archives. Concurrent requests
  * share a pull, which is aborted only when all of them are cancelled.
  */
+
 import { randomUUID } from "node:crypto";
 import { type FileHandle, open, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { storedDigestOf } from "../../../worker/protocol/blobs.ts";
 import type { ImageName } from "../../../worker/protocol/docker/image-name.ts";
+import { IMAGE_NOTES } from "../../../worker/protocol/task-output.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { findLogin, type RegistryLogin } from "../docker/credentials.ts";
 import { describeDockerError } from "../docker/errors.ts";
@@ -273,7 +275,7 @@ class Progress {
     this.#report = report;
     if (sizes.length > 0) {
       const total = this.#total > 0 ? `, ${megabytes(this.#total)}` : "";
-      report(`Fetching the image '${image}': ${sizes.length} layers${total}`);
+      report(`${IMAGE_NOTES.fetching}${image}': ${sizes.length} layers${total}`);
     }
   }
 
@@ -283,7 +285,7 @@ class Progress {
     this.#reportedMs = performance.now();
     const total = this.#total > 0 ? ` of ${megabytes(this.#total)}` : "";
     this.#report(
-      `Fetching the image '${this.#image}': ${megabytes(this.#bytes)}${total}, ` +
+      `${IMAGE_NOTES.fetching}${this.#image}': ${megabytes(this.#bytes)}${total}, ` +
         `${this.#done} of ${this.#layers} layers done`,
     );
   }
@@ -295,7 +297,7 @@ class Progress {
   end(): void {
     if (this.#layers === 0) return;
     const seconds = (performance.now() - this.#startMs) / 1_000;
-    this.#report(`Fetched the image '${this.#image}' in ${seconds.toFixed(1)} s`);
+    this.#report(`${IMAGE_NOTES.fetched}${this.#image}' in ${seconds.toFixed(1)} s`);
   }
 }
 

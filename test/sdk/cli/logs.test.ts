@@ -1,9 +1,9 @@
 /** `rimrock logs`, on a master with tasks and an agent with files. */
 import { expect, test } from "vitest";
-import { readMarks } from "../../../agent/cli/toolkit/tasks/log-times.ts";
 import { findTail, lastLines, printLog } from "../../../agent/cli/toolkit/tasks/log-view.ts";
 import { readPieces } from "../../../agent/cli/toolkit/tasks/read-pieces.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
+import { readMarks } from "../../../worker/sdk/task-io/log-marks.ts";
 import { FakeFiles } from "../fake-files.ts";
 import { MASTER_URL } from "../scripted-master.ts";
 

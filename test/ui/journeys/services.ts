@@ -52,8 +52,13 @@ export const journeys: Journeys = {
     await heading("/store/cart");
     await shows(page, "running", "2 of 2");
     await page.keyboard.press("l");
-    await page.getByText(`first ${MARKUP}`).waitFor();
+    const lines = page.getByRole("log").getByText(`first ${MARKUP}`);
+    await lines.nth(1).waitFor();
+    expect(await lines.first().textContent()).toMatch(/\d\d:\d\d:\d\d.* cart\/\w{8} first/);
     await inspect("service-logs");
+    await page.getByLabel("Task", { exact: true }).selectOption("project");
+    await lines.nth(1).waitFor();
+    await page.getByLabel("Task", { exact: true }).selectOption({ index: 2 });
     await follow("Open the task");
     await follow("/store/cart");
     await follow("Endpoints");

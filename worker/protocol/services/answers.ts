@@ -3,6 +3,7 @@
 import type { Counts } from "../records/lists.ts";
 import type { Time } from "../records/records.ts";
 import type { TaskState } from "../v1/mesos.ts";
+import type { BackupSeries } from "./backups.ts";
 import type { PublishedPort } from "./network-options.ts";
 import type { OfflineMode } from "./policies.ts";
 import type { RunSpec } from "./run-spec.ts";
@@ -118,6 +119,8 @@ export interface Service extends ListedService {
   readonly launched_versions?: readonly LaunchedVersion[] | undefined;
   /** Earlier releases omit it. */
   readonly offline?: OfflineStatus | undefined;
+  /** If it has backups: one entry, or one for each member of a set. Earlier releases omit it. */
+  readonly backup_series?: readonly BackupSeries[] | undefined;
 }
 
 /** What agents do for a service while the control plane is unreachable. */

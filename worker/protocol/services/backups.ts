@@ -28,6 +28,15 @@ export interface BackupOptions {
   readonly volumes?: readonly string[] | undefined;
 }
 
+/** The state of a service's or member's scheduled backups. */
+export interface BackupSeries {
+  readonly member?: number | undefined;
+  /** When the next backup is due. Absent while the service is stopped. */
+  readonly next?: string | undefined;
+  /** The last restore. */
+  readonly restored?: { readonly backup: string; readonly at: string } | undefined;
+}
+
 /** The most that can be kept, and that are listed. */
 export const BACKUPS_MAX = 500;
 

@@ -4,6 +4,11 @@ import type { TaskRecord } from "../records/records.ts";
 
 export const SERVICES_FRAMEWORK = "marathon";
 
+/** The IDs of the service's tasks start with this, also those of a pod. */
+export function taskIdPrefixOf(serviceId: string): string {
+  return `${serviceId.slice(1).replaceAll("/", "_")}.instance-`;
+}
+
 /** The id of the service that launched a task. */
 export function serviceOf({
   id,

@@ -8,6 +8,11 @@ export const IMAGE_LABEL = "rimrock.image";
 /** With a shared volume's name, a Compose service's label that sets its `compose_name`. */
 export const VOLUME_LABEL = "rimrock.volume.";
 
+/** Whether `apply` has set the label for its own use, which it does only for Compose services. */
+export function isComposeLabel(name: string): boolean {
+  return name === IMAGE_LABEL || name.startsWith(VOLUME_LABEL);
+}
+
 export type VolumeState =
   /** A task has it mounted. */
   | "in-use"

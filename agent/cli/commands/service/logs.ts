@@ -1,19 +1,21 @@
+import type { TaskRecord } from "../../../../worker/protocol/records/records.ts";
 import type {
   InstanceTask,
   ServiceInstance,
 } from "../../../../worker/protocol/services/answers.ts";
 import { instanceName, isNamed } from "../../../../worker/protocol/services/instance-name.ts";
+import { APP_TASK } from "../../../../worker/protocol/services/run-spec.ts";
 import { type CommandContext, defineCommand, fail, failUsage } from "../../toolkit/command.ts";
 import { lookUpTask } from "../../toolkit/lookup/task-lookup.ts";
 import { untilInterrupted } from "../../toolkit/tasks/log-view.ts";
+import { pastLaunches } from "../../toolkit/tasks/past-launches.ts";
 import { printable, warn } from "../../toolkit/terminal/print.ts";
 import {
   type Choice,
-  followAll,
   logChoice,
   logFlags,
-  showAll,
   showGroupLogs,
+  showLaunches,
   showLogs,
   TASKS_MAX,
   type Tasks,
@@ -26,7 +28,8 @@ export const logs = defineCommand({
   summary: "Show the logs of a service's instances",
   description: `Prints the instances' stdout to stdout and their stderr to stderr, with the instance name
 before each line. If no instance is running, shows the logs of the last failed task. With -f,
-also follows instances that start later, until Ctrl-C.
+also follows instances that start later, until Ctrl-C. With --since, first prints the launches
+that have ended since then, such as those that crashed.
 
 For a group, such as a Compose project, prints the logs of all its services, including the last
 task of each one that has exited or is stopped.`,
@@ -55,8 +58,12 @@ task of each one that has exited or is stopped.`,
     if (unknown !== undefined)
       fail(`${id} has no instance "${unknown}"; see: rimrock service show ${id}`);
     const tasks = tasksOf(instances, names);
+    const { sinceMs } = choice;
+    const ended =
+      sinceMs === undefined || values.failed ? [] : await pastLaunches(context, [id], sinceMs);
+    const earlier = ended.flatMap((it) => launchOf(it, instances, names));
     return await untilInterrupted(context, async (signal) => {
-      if (values.failed || (tasks.length === 0 && !values.follow))
+      if (values.failed || (tasks.length + earlier.length === 0 && !values.follow))
         return await showFailure(context, id, {
           ...logChoice(values, { json: false }),
           signal,
@@ -67,9 +74,10 @@ task of each one that has exited or is stopped.`,
           context,
           `showing ${TASKS_MAX} of ${tasks.length} tasks; specify instance names to see the others`,
         );
-      const current = async () => tasksOf(await allInstances(context, id), names);
-      if (values.follow) return await followAll(context, current, { ...choice, signal });
-      return await showAll(context, tasks.slice(0, TASKS_MAX), { ...choice, signal });
+      const current = async (): Promise<Tasks> =>
+        values.follow ? tasksOf(await allInstances(context, id), names) : tasks.slice(0, TASKS_MAX);
+      const all = { earlier, current, most: TASKS_MAX };
+      return await showLaunches(context, all, { ...choice, signal });
     });
   },
 });
@@ -82,6 +90,20 @@ function tasksOf(instances: readonly ServiceInstance[], names: readonly string[]
       .map((task) => [task.id, prefixOf(instance, task)] as const)
       .filter(([, prefix]) => isWhole || names.includes(prefix));
   });
+}
+
+/** An ended launch, if `names` include it. Its instance may have been replaced since. */
+function launchOf(
+  { id }: TaskRecord,
+  instances: readonly ServiceInstance[],
+  names: readonly string[],
+): Tasks {
+  const instance = instances.find((it) => id.startsWith(`${it.id}.`));
+  const [, hash = "", container] = /\.instance-(.{8}).{28}\.(.*?)(?:\.\d+)?$/.exec(id) ?? [];
+  const prefix =
+    (instance ? instanceName(instance) : hash) + (container === APP_TASK ? "" : `/${container}`);
+  const isWanted = names.some((name) => name === prefix || (instance && isNamed(instance, name)));
+  return names.length === 0 || isWanted ? [[id, prefix]] : [];
 }
 
 function prefixOf(instance: ServiceInstance, { container }: InstanceTask): string {

@@ -25,7 +25,7 @@ import { maySee } from "../../core/rights.ts";
 import { Explainer, type Explanation } from "../../fit/explainer.ts";
 import type { KnownSecrets } from "../../fit/secrets.ts";
 import { parametersOf, refuse } from "../../route.ts";
-import { backupWarning } from "../core/backups/schedule.ts";
+import { backupSeriesOf, backupWarning } from "../core/backups/schedule.ts";
 import { isHalfUpdated } from "../core/deploying/newer-data.ts";
 import { numberOf, versionNumbers } from "../core/deploying/version-numbers.ts";
 import { findVersion, versionsOf } from "../core/deploying/versions.ts";
@@ -208,6 +208,7 @@ export async function oneService(asking: Asking<"GET /services/service">): Promi
       ? state.targets.get(service.id)?.lastRun?.taskId
       : undefined,
     ...(volumes.length > 0 && { volumes }),
+    backup_series: backupSeriesOf(state, service.id),
     checks: checkStatuses(state, shown),
     offline: offlineStatus(service.spec, instancesOfService(state, service.id)),
     launched_versions: launchedVersions(visit, service),

@@ -61,7 +61,7 @@ function healthFacts(metrics: Metrics) {
     "Load (1, 5, 15 min)": show([1, 5, 15].map((minutes) => `system/load_${minutes}min`)),
     Cores: show(["system/cpus_total"]),
     Memory: show(["system/mem_free_bytes", "system/mem_total_bytes"], formatBytes, " free of "),
-    Disk: show(
+    "File system": show(
       ["rimrock/disk/available_bytes", "rimrock/disk/size_bytes"],
       formatBytes,
       " free of ",

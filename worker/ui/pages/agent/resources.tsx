@@ -47,7 +47,7 @@ export function Resources({ agent }: { readonly agent: ListedAgent }) {
     },
     sum("Allocated", allocated),
     sum("Offered", offered),
-    sum("Free", free),
+    sum("Unallocated", free),
     sum("Total", total),
     sum("Reserved", ...Object.values(reserved)),
     {

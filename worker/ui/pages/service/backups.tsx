@@ -11,7 +11,7 @@ import { operator } from "../../client/operator.ts";
 import { useRead } from "../../client/read.ts";
 import { Confirm, fieldValue, openDialog } from "../../parts/dialog.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
-import { Empty, Section } from "../../parts/page.tsx";
+import { Empty, Facts, Section } from "../../parts/page.tsx";
 import { RowActions } from "../../parts/row-actions.tsx";
 import { State } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
@@ -40,8 +40,33 @@ export function Backups({ service }: { readonly service: Service }) {
           ))}
         </select>
       </p>
+      <BackupSchedule service={service} member={member} />
       <BackupList key={`${service.id} ${member}`} service={service} member={member} />
     </div>
+  );
+}
+
+function BackupSchedule({ service, member }: Series) {
+  const { schedule = "", repository, keep } = service.definition.rimrock.backup ?? {};
+  const { next, restored } = service.backup_series?.find((it) => it.member === member) ?? {};
+  const words = typeof schedule === "string" ? [schedule] : Object.values(schedule);
+  return (
+    <Section title="Schedule">
+      <Facts
+        facts={{
+          Schedule: <code>{words.join(" ")}</code>,
+          "Next backup": next && <Time at={next} exact />,
+          Repository: repository,
+          "Backups kept": keep,
+          "Last restore": restored && (
+            <span>
+              {`Backup ${restored.backup}, `}
+              <Time at={restored.at} />
+            </span>
+          ),
+        }}
+      />
+    </Section>
   );
 }
 

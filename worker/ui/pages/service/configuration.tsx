@@ -2,6 +2,7 @@
 
 import type { Service } from "../../../protocol/services/answers.ts";
 import { constraintsOf, dependenciesOf } from "../../../protocol/services/run-spec.ts";
+import { isComposeLabel } from "../../../protocol/services/volumes.ts";
 import { serviceLink } from "../../client/links.ts";
 import { linkWith } from "../../client/location.ts";
 import { Copyable } from "../../parts/copy.tsx";
@@ -43,7 +44,11 @@ export function Configuration({ service: { definition, labels } }: { readonly se
               ))}
             </span>
           ),
-          Labels: tags(Object.entries(labels).map((pair) => pair.join("="))),
+          Labels: tags(
+            Object.entries(labels).flatMap((pair) =>
+              isComposeLabel(pair[0]) ? [] : pair.join("="),
+            ),
+          ),
         }}
       />
     </Section>

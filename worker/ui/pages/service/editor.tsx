@@ -1,6 +1,7 @@
 /** Edits a service file beside its plan. */
 
 import type { Plan, Service } from "../../../protocol/services/answers.ts";
+import { isComposeLabel } from "../../../protocol/services/volumes.ts";
 import { send } from "../../client/api.ts";
 import { pageLink, serviceLink } from "../../client/links.ts";
 import { navigate } from "../../client/location.ts";
@@ -26,7 +27,17 @@ export function openEditor(service?: Service): void {
     kind: "service",
     name: service?.id,
     start: service?.definition ?? EXAMPLE,
-    show: (draft) => <Editor {...draft} />,
+    show: (draft) => (
+      <div>
+        {Object.keys(service?.labels ?? {}).some(isComposeLabel) && (
+          <p class="warning">
+            This service comes from a Compose file. The next <code>rimrock apply</code> of that file
+            undoes changes that you make here.
+          </p>
+        )}
+        <Editor {...draft} />
+      </div>
+    ),
   });
 }
 

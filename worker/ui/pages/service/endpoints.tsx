@@ -1,4 +1,5 @@
 /** Where a service can be reached now. */
+import { PRIVATE_NETWORK } from "../../../protocol/networks.ts";
 import type { Service } from "../../../protocol/services/answers.ts";
 import {
   addressText,
@@ -8,6 +9,7 @@ import {
   type ServingInstance,
 } from "../../../protocol/services/endpoints.ts";
 import { instanceName } from "../../../protocol/services/instance-name.ts";
+import { portsOf } from "../../../protocol/services/run-spec.ts";
 import { linkWith } from "../../client/location.ts";
 import { useServices } from "../../client/services.ts";
 import { Command, Copyable } from "../../parts/copy.tsx";
@@ -24,7 +26,7 @@ export function EndpointsPanel({ service }: { readonly service: Service }) {
   const read = useServices("GET /services/endpoints", { id: [id] }, 10_000);
   const show = ({ ports = [], instances = [] }: Partial<ServiceEndpoints> = {}) => {
     const addresses = ports.slice(0, SHOWN_IN_PANEL).map(({ name }, at) => {
-      const texts = instances.flatMap(({ addresses }) => addresses[at] ?? []).map(addressText);
+      const texts = instances.flatMap((it) => addressAt(service, it, at) ?? []).map(addressText);
       return [ports.length > 1 ? `Address (${name ?? at})` : "Address", <Some texts={texts} />];
     });
     return (
@@ -36,10 +38,9 @@ export function EndpointsPanel({ service }: { readonly service: Service }) {
             </div>
           )),
           "Published ports": publishedText(service.definition.rimrock.publish),
-          "DNS name": <Copyable text={dnsNameOf(id)} />,
+          ...namesOf(service, ports),
           ...Object.fromEntries(addresses),
           "IP addresses": ports.length === 0 && <Some texts={instances.map(({ ip }) => ip)} />,
-          "Service ports": ports.flatMap(({ servicePort }) => servicePort ?? []).join(", "),
         }}
       />
     );
@@ -49,6 +50,31 @@ export function EndpointsPanel({ service }: { readonly service: Service }) {
       <Loaded read={read} what="the endpoints" show={({ services: [found] }) => show(found)} />
     </Section>
   );
+}
+
+function isPrivate({ definition }: Service): boolean {
+  return definition.networks.some(({ name }) => name === PRIVATE_NETWORK);
+}
+
+/** How other services find it. On the private network, those of its project use its short name. */
+function namesOf(service: Service, ports: ServiceEndpoints["ports"]) {
+  const { id, definition } = service;
+  if (!isPrivate(service))
+    return {
+      "DNS name": <Copyable text={dnsNameOf(id)} />,
+      "Service ports": ports.flatMap(({ servicePort }) => servicePort ?? []).join(", "),
+    };
+  const name = id.slice(id.lastIndexOf("/") + 1);
+  const texts = portsOf(definition).flatMap((it) =>
+    it.containerPort ? `${name}:${it.containerPort}` : [],
+  );
+  return { "In its project": <Some texts={texts.length > 0 ? texts : [name]} /> };
+}
+
+/** A port that is only on the private network has the container's address. */
+function addressAt(service: Service, { addresses, ip }: ServingInstance, at: number) {
+  const port = isPrivate(service) ? portsOf(service.definition)[at]?.containerPort : undefined;
+  return addresses[at] ?? (port ? { ip, port } : undefined);
 }
 
 function Some({ texts }: { readonly texts: readonly string[] }) {
@@ -67,35 +93,42 @@ function Some({ texts }: { readonly texts: readonly string[] }) {
   );
 }
 
-export function Endpoints({ service: { id } }: { readonly service: Service }) {
-  const read = useServices("GET /services/endpoints", { id: [id] }, 10_000);
+export function Endpoints({ service }: { readonly service: Service }) {
+  const read = useServices("GET /services/endpoints", { id: [service.id] }, 10_000);
   return (
     <Loaded
       read={read}
       what="the endpoints"
-      show={({ services: [found] }) => found && <Addresses {...found} />}
+      show={({ services: [found] }) => found && <Addresses {...found} service={service} />}
     />
   );
 }
 
-function Addresses({ id, ports, instances }: ServiceEndpoints) {
+function Addresses({
+  id,
+  ports,
+  instances,
+  service,
+}: ServiceEndpoints & { readonly service: Service }) {
   const columns: readonly Column<ServingInstance>[] = [
     { head: "Instance", cell: instanceName },
     { head: "Host", cell: ({ hostname }) => hostname },
     {
       head: "Addresses",
       kind: "text",
-      cell: ({ addresses, ip }) => (
+      cell: (instance) => (
         <span class="words">
-          {ports.length === 0 && <Copyable text={ip} />}
-          {addresses.map(
-            (address, at) =>
-              address && (
-                <span>
-                  {ports[at]?.name} <Copyable text={addressText(address)} />
-                </span>
-              ),
-          )}
+          {ports.length === 0 && <Copyable text={instance.ip} />}
+          {ports
+            .map((_, at) => addressAt(service, instance, at))
+            .map(
+              (address, at) =>
+                address && (
+                  <span>
+                    {ports[at]?.name} <Copyable text={addressText(address)} />
+                  </span>
+                ),
+            )}
         </span>
       ),
     },
@@ -105,9 +138,8 @@ function Addresses({ id, ports, instances }: ServiceEndpoints) {
       <Section title="Service discovery">
         <Facts
           facts={{
-            "DNS name": <Copyable text={dnsNameOf(id)} />,
-            "Service ports": ports.flatMap(({ servicePort }) => servicePort ?? []).join(", "),
-            "HAProxy configuration": ports.length > 0 && (
+            ...namesOf(service, ports),
+            "HAProxy configuration": ports.length > 0 && !isPrivate(service) && (
               <Command words={["service", "proxy", "--haproxy", id]} />
             ),
           }}

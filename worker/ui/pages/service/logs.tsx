@@ -1,9 +1,13 @@
-/** The log of one of a service's latest tasks, which may have ended. */
+/** The logs of a service's or its project's latest tasks merged, or the log of one task. */
 
-import { useRef } from "hono/jsx/dom";
 import type { TaskRecord } from "../../../protocol/records/records.ts";
 import type { Service } from "../../../protocol/services/answers.ts";
-import { SERVICES_FRAMEWORK, serviceOf } from "../../../protocol/services/framework.ts";
+import {
+  SERVICES_FRAMEWORK,
+  serviceOf,
+  taskIdPrefixOf,
+} from "../../../protocol/services/framework.ts";
+import { isTerminal } from "../../../protocol/task-state.ts";
 import { stateWord } from "../../../sdk/views/states.ts";
 import { search } from "../../client/api.ts";
 import { pageLink, taskLink } from "../../client/links.ts";
@@ -11,27 +15,37 @@ import { setParameters, useParameters } from "../../client/location.ts";
 import { useRead } from "../../client/read.ts";
 import { fieldValue } from "../../parts/dialog.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
+import { MergedLogView } from "../../parts/log/log-view.tsx";
+import type { Source } from "../../parts/log/merged.ts";
 import { TaskLog } from "../../parts/log/task-log.tsx";
 import { Empty } from "../../parts/page.tsx";
 
+/** Each that runs is polled. */
+const MERGED_MAX = 20;
+/** In the parameter `task`. */
+const PROJECT = "project";
+
 /** It also finds the services whose ids end in this one. */
 export function taskFilter({ id, framework_id = SERVICES_FRAMEWORK }: Service) {
-  return { framework: framework_id, text: `${id.slice(1).replaceAll("/", "_")}.instance-` };
+  return { framework: framework_id, text: taskIdPrefixOf(id) };
 }
 
 export function Logs({ service }: { readonly service: Service }) {
-  const filter = taskFilter(service);
+  const wanted = useParameters().get("task");
+  const group = service.id.slice(0, service.id.lastIndexOf("/"));
+  const isProject = wanted === PROJECT && group !== "";
+  const own = taskFilter(service);
+  const filter = isProject ? { ...own, text: `${group.slice(1).replaceAll("/", "_")}_` } : own;
   const read = useRead(() => search("tasks", { ...filter, limit: 200 }), {
+    keys: [filter],
     on: { types: ["task"], framework: filter.framework },
   });
-  const tasks = read.data?.tasks.filter((task) => serviceOf(task) === service.id) ?? [];
-  // A newer task must not replace the log that is being read.
-  const shownId = useRef<string>(null);
-  const wanted = useParameters().get("task") ?? shownId.current;
-  const task = tasks.find(({ id }) => id === wanted) ?? tasks[0];
-  shownId.current = task?.id ?? null;
+  const found = read.data?.tasks ?? [];
+  const tasks = found.filter((task) => serviceOf(task) === service.id);
+  const task = tasks.find(({ id }) => id === wanted);
+  const all = isProject ? found.filter((it) => serviceOf(it)?.startsWith(`${group}/`)) : tasks;
   const show = () =>
-    task === undefined ? (
+    all.length === 0 && !isProject ? (
       <Empty>No logs: this service has no recent tasks.</Empty>
     ) : (
       <div>
@@ -40,22 +54,51 @@ export function Logs({ service }: { readonly service: Service }) {
             aria-label="Task"
             onChange={(event) => setParameters({ task: fieldValue(event) })}
           >
+            <option value="" selected={!task && !isProject}>{`All tasks of ${service.id}`}</option>
+            {group && (
+              <option value={PROJECT} selected={isProject}>{`All services of ${group}`}</option>
+            )}
             {tasks.map((each) => (
               <option key={each.id} value={each.id} selected={each === task}>
                 {titleOf(each)}
               </option>
             ))}
           </select>
-          <a href={taskLink(task)}>Open the task</a>
+          {task ? (
+            <a href={taskLink(task)}>Open the task</a>
+          ) : (
+            <span class="muted">
+              {`The last lines of each task${all.length > MERGED_MAX ? `, for ${MERGED_MAX} of ${all.length} tasks` : ""}`}
+            </span>
+          )}
           <a href={pageLink("tasks", filter)}>All tasks</a>
         </div>
-        <TaskLog key={`${task.id} ${task.container_id}`} task={task} />
+        {task ? (
+          <TaskLog key={`${task.id} ${task.container_id}`} task={task} />
+        ) : (
+          <MergedLogView key={filter.text} sources={sourcesOf(all, group)} />
+        )}
       </div>
     );
   return <Loaded read={read} what="the tasks" show={show} />;
 }
 
+/** `tasks` are newest first. Those that run count before those that have ended. */
+function sourcesOf(tasks: readonly TaskRecord[], group: string): readonly Source[] {
+  return tasks
+    .filter(({ state }) => state !== "TASK_STAGING" && state !== "TASK_ERROR")
+    .sort((a, b) => Number(isTerminal(a.state)) - Number(isTerminal(b.state)))
+    .slice(0, MERGED_MAX)
+    .map((task) => ({
+      task,
+      label: `${serviceOf(task)?.slice(group.length + 1)}/${task.id.replace(TASK_ID, "$1$2")}`,
+    }));
+}
+
+/** The instance, a pod's container, and the number of the launch. */
+const TASK_ID = /^.*\.instance-(.{8}).{28}(?:\._app)?(.*)\.(\d+)$/;
+
 function titleOf({ id, agent, state }: TaskRecord): string {
-  const name = id.replace(/^.*\.instance-(.{8}).{28}(?:\._app)?(.*)\.(\d+)$/, "$1$2, launch $3");
+  const name = id.replace(TASK_ID, "$1$2, launch $3");
   return `${name} on ${agent.hostname ?? agent.id}: ${stateWord(state)}`;
 }

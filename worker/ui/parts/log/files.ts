@@ -1,7 +1,8 @@
 /** Files on agents as logs and as downloads. */
 
+import { outputStreams } from "../../../protocol/task-output.ts";
 import { type AgentPlace, openFile } from "../../../sdk/task-io/agent-files.ts";
-import type { FoundOutput } from "../../../sdk/task-io/task-output.ts";
+import { type FoundOutput, findOutput, type TaskIds } from "../../../sdk/task-io/task-output.ts";
 import { formatBytes } from "../../../std/readable.ts";
 import { operator } from "../../client/operator.ts";
 import { errorOf } from "../../client/read.ts";
@@ -15,6 +16,10 @@ export function fileAt({ agentId, path }: AgentPlace): LogFile {
     return { source: "SANDBOX", agentId, path, size };
   };
   return { name: path.slice(path.lastIndexOf("/") + 1), find };
+}
+
+export function outputFiles(task: TaskIds): readonly LogFile[] {
+  return outputStreams.map((name) => ({ name, find: () => findOutput(operator, task, name) }));
 }
 
 /** A download passes through the page's memory. */

@@ -1,6 +1,7 @@
 /** A log that follows its end, and stays put once the reader scrolls up. */
 import "./log.css";
-import { memo, useLayoutEffect, useMemo, useRef, useState } from "hono/jsx/dom";
+import { type Child, memo, useLayoutEffect, useMemo, useRef, useState } from "hono/jsx/dom";
+import { IMAGE_NOTES } from "../../../protocol/task-output.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { useActions } from "../../client/actions.ts";
@@ -13,7 +14,8 @@ import { Problem } from "../loaded.tsx";
 import { notify } from "../notice.tsx";
 import { Time } from "../time.tsx";
 import { download } from "./files.ts";
-import { type Chunk, Log, type LogFile } from "./log.ts";
+import { type Chunk, Log, type LogFile, type ShownLog } from "./log.ts";
+import { MergedLog, type Source } from "./merged.ts";
 
 interface LogProps {
   /** Read once: give the view a `key` that changes with them. */
@@ -26,13 +28,51 @@ interface LogProps {
 const BRIEF_BYTES = 4_096;
 
 export function LogView({ files, hasEnded = false, isBrief }: LogProps) {
-  const log = useMemo(() => new Log(files, isBrief ? BRIEF_BYTES : undefined), []);
+  const log = useMemo(
+    () => new Log(files, { openingBytes: isBrief ? BRIEF_BYTES : undefined }),
+    [],
+  );
   log.hasEnded = hasEnded;
   useLayoutEffect(() => {
     const stop = new AbortController();
     void log.follow(stop.signal);
     return () => stop.abort();
   }, []);
+  const downloads = files.map((file) => (
+    <button type="button" onClick={() => download(file)}>{`Download ${file.name}`}</button>
+  ));
+  return <Frame log={log} isBrief={isBrief} buttons={downloads} remark={() => remarkOn(log)} />;
+}
+
+/** Several tasks' lines, each with its time and its task. */
+export function MergedLogView({ sources }: { readonly sources: readonly Source[] }) {
+  const log = useMemo(() => new MergedLog(), []);
+  useLayoutEffect(() => log.show(sources));
+  useLayoutEffect(() => () => log.show([]), []);
+  const remark = () =>
+    log.parts.map(({ task, label, log: { problem, isKept } }) => {
+      if (!problem && !isKept) return undefined;
+      const text = problem
+        ? `Could not read the log of ${label}: ${sentenceOf(problem.error)}`
+        : `The log of ${label} is the copy in object storage, so its lines have the time of its end.`;
+      return (
+        <p key={task.id} class="warning">
+          {text}
+        </p>
+      );
+    });
+  return <Frame log={log} remark={remark} />;
+}
+
+interface FrameProps {
+  readonly log: ShownLog;
+  readonly isBrief?: boolean | undefined;
+  readonly buttons?: Child;
+  /** What is wrong with the log now. */
+  remark(): Child;
+}
+
+function Frame({ log, isBrief, buttons, remark }: FrameProps) {
   const parameters = useParameters();
   const wanted = (!isBrief && parameters.get("text")) || "";
   const wraps = parameters.get("wrap") !== "no";
@@ -46,17 +86,15 @@ export function LogView({ files, hasEnded = false, isBrief }: LogProps) {
           <button type="button" aria-pressed={wraps ? "true" : "false"} onClick={toggleWrap}>
             Wrap
           </button>
-          {files.map((file) => (
-            <button type="button" onClick={() => download(file)}>{`Download ${file.name}`}</button>
-          ))}
+          {buttons}
         </div>
       )}
-      <Text log={log} wanted={wanted.toLowerCase()} />
+      <Text log={log} remark={remark} wanted={wanted.toLowerCase()} />
     </div>
   );
 }
 
-function Text({ log, wanted }: { readonly log: Log; readonly wanted: string }) {
+function Text({ log, remark, wanted }: FrameProps & { readonly wanted: string }) {
   const isRead = useStore(log.version) > 0;
   const box = useRef<HTMLDivElement>(null);
   const [leftAt, setLeftAt] = useState<number | undefined>(undefined);
@@ -74,6 +112,7 @@ function Text({ log, wanted }: { readonly log: Log; readonly wanted: string }) {
     log.readEarlier().catch((error: Error) => notify(sentenceOf(error)));
   };
   const chunks = [...log.chunks, ...log.unfinished];
+  const remarked = remark();
   const unseen = log.arrived - (leftAt ?? log.arrived);
   return (
     <div>
@@ -95,7 +134,9 @@ function Text({ log, wanted }: { readonly log: Log; readonly wanted: string }) {
             <Lines key={chunk.key} chunk={chunk} wanted={wanted} />
           ))}
         </div>
-        <div class="muted">{isRead && chunks.length === 0 && !log.problem ? "No output." : ""}</div>
+        <div class="muted">
+          {isRead && chunks.length === 0 && ![remarked].flat().some(Boolean) ? "No output." : ""}
+        </div>
       </div>
       <div class="log-new">
         {unseen > 0 && (
@@ -106,7 +147,7 @@ function Text({ log, wanted }: { readonly log: Log; readonly wanted: string }) {
           >{`${formatCount(unseen, "new line")} ↓`}</button>
         )}
       </div>
-      <div>{remarkOn(log)}</div>
+      <div>{remarked}</div>
     </div>
   );
 }
@@ -140,25 +181,26 @@ function remarkOn({ problem, isKept, hasEnded, arrived }: Log) {
   );
 }
 
-const Lines = memo(
-  ({ chunk: { name, lines }, wanted }: { readonly chunk: Chunk; readonly wanted: string }) => {
-    const shown = lines.map(spansOf).filter((spans) =>
-      spans
-        .map(({ text }) => text)
-        .join("")
-        .toLowerCase()
-        .includes(wanted),
-    );
-    return (
-      <div class={name === "stderr" ? "log-lines stderr" : "log-lines"}>
-        {shown.map((spans) => (
-          <div>
-            {spans.map(({ text, classes }) =>
-              classes ? <span class={classes}>{text}</span> : text,
-            )}
-          </div>
-        ))}
-      </div>
-    );
-  },
-);
+const Lines = memo(({ chunk, wanted }: { readonly chunk: Chunk; readonly wanted: string }) => {
+  const { name, lines, source, timeMs } = chunk;
+  const shown = lines
+    .map(spansOf)
+    .map((spans) => ({ spans, line: spans.map(({ text }) => text).join("") }))
+    .filter(({ line }) => `${source ?? ""} ${line}`.toLowerCase().includes(wanted));
+  const isNote = (line: string): boolean =>
+    name === "stderr" && Object.values(IMAGE_NOTES).some((it) => line.startsWith(it));
+  return (
+    <div class={name === "stderr" ? "log-lines stderr" : "log-lines"}>
+      {shown.map(({ spans, line }) => (
+        <div class={isNote(line) ? "log-note" : ""}>
+          {source && (
+            <span class="log-source">
+              {timeMs && <Time at={timeMs} exact />} {source}{" "}
+            </span>
+          )}
+          {spans.map(({ text, classes }) => (classes ? <span class={classes}>{text}</span> : text))}
+        </div>
+      ))}
+    </div>
+  );
+});

@@ -5,6 +5,7 @@
  */
 import { pause } from "../../../sdk/back-off.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
+import { readMarks } from "../../../sdk/task-io/log-marks.ts";
 import { RotatedLog } from "../../../sdk/task-io/rotated-log.ts";
 import type { FoundOutput } from "../../../sdk/task-io/task-output.ts";
 import { operator } from "../../client/operator.ts";
@@ -18,9 +19,24 @@ export interface LogFile {
 }
 
 export interface Chunk {
-  readonly key: number;
+  readonly key: number | string;
   readonly name: string;
   readonly lines: readonly string[];
+  /** In a dated log: when the lines were written. The bucket's copy has no times. */
+  readonly timeMs?: number | undefined;
+  /** In a merged log: the task that wrote them. */
+  readonly source?: string;
+}
+
+/** What a view needs of a log. */
+export type ShownLog = Pick<
+  Log,
+  "version" | "arrived" | "isFollowing" | "hasEarlier" | "readEarlier" | "unfinished"
+> & { readonly chunks: readonly Chunk[] };
+
+interface LogOptions {
+  readonly openingBytes?: number | undefined;
+  readonly isDated?: boolean;
 }
 
 interface Reader extends LogFile {
@@ -30,6 +46,8 @@ interface Reader extends LogFile {
   /** Where the shown text begins in the file; 0 once nothing fits before it. */
   start: number;
   isOpen: boolean;
+  /** In a dated log: when the last bytes that were read were written. */
+  timeMs?: number | undefined;
 }
 
 const PIECE_BYTES = 64 * 1024;
@@ -50,9 +68,14 @@ export class Log {
   hasEnded = false;
   readonly #readers: readonly Reader[];
   readonly #openingBytes: number;
+  readonly #isDated: boolean;
   #keys = 0;
 
-  constructor(files: readonly LogFile[], openingBytes = PIECE_BYTES) {
+  constructor(
+    files: readonly LogFile[],
+    { openingBytes = PIECE_BYTES, isDated = false }: LogOptions = {},
+  ) {
+    this.#isDated = isDated;
     this.#readers = files.map((file) => ({
       ...file,
       splitter: new LineSplitter(),
@@ -63,8 +86,8 @@ export class Log {
   }
 
   get unfinished(): readonly Chunk[] {
-    return this.#readers.flatMap(({ name, splitter: { rest } }, at) =>
-      rest ? { key: -1 - at, name, lines: [rest] } : [],
+    return this.#readers.flatMap(({ name, timeMs, splitter: { rest } }, at) =>
+      rest ? { key: -1 - at, name, lines: [rest], timeMs } : [],
     );
   }
 
@@ -107,7 +130,7 @@ export class Log {
       if (reader.start !== start) continue;
       const splitter = new LineSplitter();
       const lines = splitter.push(fromWholeLine(reader, offset, data));
-      this.chunks.unshift(...this.#chunked(name, lines.concat(splitter.rest || [])));
+      this.chunks.unshift(...this.#chunked({ name }, lines.concat(splitter.rest || [])));
     }
     this.#changed();
   }
@@ -115,13 +138,13 @@ export class Log {
   async #read(reader: Reader, signal: AbortSignal): Promise<void> {
     if (reader.isOpen) {
       for await (const bytes of reader.log?.next(this.hasEnded) ?? [])
-        this.#add(reader.name, reader.splitter.push(bytes));
+        this.#take(reader, bytes, Date.now());
       return;
     }
     const found = await reader.find();
     if (found.source === "BUCKET") {
       this.isKept = true;
-      this.#add(reader.name, reader.splitter.push(found.data));
+      this.#take(reader, found.data, undefined);
     } else {
       const offset = Math.max(0, found.size - this.#openingBytes);
       const { data } = await operator.readFile(
@@ -129,8 +152,10 @@ export class Log {
         { path: found.path, offset, length: PIECE_BYTES },
         { signal },
       );
+      const marks =
+        this.#isDated && data.length > 0 ? await readMarks(operator, found, "NEWEST") : [];
       const onGap = (): void =>
-        this.#add(reader.name, [
+        this.#add(reader, [
           "[some output is missing: the log was rotated before it could be read]",
         ]);
       reader.place = found;
@@ -140,13 +165,26 @@ export class Log {
         signal,
         onGap,
       });
-      this.#add(reader.name, reader.splitter.push(fromWholeLine(reader, offset, data)));
+      const whole = fromWholeLine(reader, offset, data);
+      const { start } = reader;
+      let from = 0;
+      for (const { size, timeMs } of marks.filter(({ size }) => size > start)) {
+        this.#take(reader, whole.subarray(from, size - start), timeMs);
+        from = size - start;
+      }
+      this.#take(reader, whole.subarray(from), Date.now());
     }
     reader.isOpen = true;
   }
 
-  #add(name: string, lines: readonly string[]): void {
-    this.chunks.push(...this.#chunked(name, lines));
+  #take(reader: Reader, bytes: Uint8Array, timeMs: number | undefined): void {
+    if (bytes.length === 0) return;
+    if (this.#isDated) reader.timeMs = timeMs;
+    this.#add(reader, reader.splitter.push(bytes));
+  }
+
+  #add(reader: Reader, lines: readonly string[]): void {
+    this.chunks.push(...this.#chunked(reader, lines));
     this.arrived += lines.length;
     // The opening is kept whole, or a long stderr would push stdout out.
     if (!this.isFollowing || this.version.get() === 0) return;
@@ -156,10 +194,11 @@ export class Log {
     }
   }
 
-  #chunked(name: string, lines: readonly string[]): Chunk[] {
+  #chunked({ name, timeMs }: Pick<Reader, "name" | "timeMs">, lines: readonly string[]): Chunk[] {
     return Array.from({ length: Math.ceil(lines.length / CHUNK_LINES) }, (_, at) => ({
       key: this.#keys++,
       name,
+      timeMs,
       lines: lines.slice(at * CHUNK_LINES, (at + 1) * CHUNK_LINES),
     }));
   }

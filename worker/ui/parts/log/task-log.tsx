@@ -1,11 +1,10 @@
 /** A task's stdout and stderr. */
 import type { TaskRecord } from "../../../protocol/records/records.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
-import { findOutput } from "../../../sdk/task-io/task-output.ts";
-import { operator } from "../../client/operator.ts";
 import { type TaskName, useTask } from "../../client/task.ts";
 import { Loaded } from "../loaded.tsx";
 import { Empty } from "../page.tsx";
+import { outputFiles } from "./files.ts";
 import { LogView } from "./log-view.tsx";
 
 export function TaskLog({
@@ -17,11 +16,7 @@ export function TaskLog({
 }) {
   if (task.state === "TASK_ERROR")
     return <p class="problem">The task never started. {task.status?.message}</p>;
-  const files = (["stdout", "stderr"] as const).map((name) => ({
-    name,
-    find: () => findOutput(operator, task, name),
-  }));
-  return <LogView files={files} hasEnded={isTerminal(task.state)} isBrief={isBrief} />;
+  return <LogView files={outputFiles(task)} hasEnded={isTerminal(task.state)} isBrief={isBrief} />;
 }
 
 /** Looks the task up first. */

@@ -1,5 +1,7 @@
 /** Starts the backups that are due, and reports those that are late. Missed times count as one. */
 
+import { timeOf } from "../../../../protocol/records/records.ts";
+import type { Service } from "../../../../protocol/services/answers.ts";
 import { instancesOf } from "../../../../protocol/services/run-spec.ts";
 import { HOUR_MS, MINUTE_MS } from "../../../../std/periods.ts";
 import { isSameJson } from "../../../../std/plain-json.ts";
@@ -160,6 +162,21 @@ export function backupTimesOf(state: State, serviceId: string): readonly number[
     ...seriesOf(state, serviceId).flatMap((row) => timesOf(state, row)),
     ...backupTasksOf(state, serviceId).map(({ dueMs }) => dueMs),
   ];
+}
+
+/** Undefined unless the service has scheduled backups. */
+export function backupSeriesOf(state: State, serviceId: string): Service["backup_series"] {
+  const all = seriesOf(state, serviceId).map((row) => {
+    const { member, restored, replacedMs = 0 } = row;
+    const [startMs] = timesOf(state, row);
+    const isRestored = restored !== undefined && replacedMs >= restored.atMs;
+    return {
+      member,
+      next: Number.isFinite(startMs) ? timeOf(startMs) : undefined,
+      restored: isRestored ? { backup: restored.id, at: timeOf(restored.atMs) } : undefined,
+    };
+  });
+  return all.length > 0 ? all : undefined;
 }
 
 function isFailing({ failure, isOverdue }: SeriesRow): boolean {

@@ -221,6 +221,8 @@ function endTask(turn: Turn, task: BackupTaskRow, report: BackupReport): void {
   if (state.index.pendingBackupsOfRole.has(role)) state.session.revive(role);
   const name = seriesName(task);
   const [series, service] = [state.backups.get(name), state.services.get(serviceId)];
+  if (series && action === "restore" && task.snapshot && !why)
+    state.backups.put({ ...series, restored: { id: task.snapshot.slice(0, 8), atMs } });
   if (!series || !service || task.from) return;
   const good = report.good ?? newestGood(backups);
   const found = good &&

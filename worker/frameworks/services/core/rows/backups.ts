@@ -38,6 +38,8 @@ export interface SeriesRow extends Series, Row {
     | { readonly atMs: number; readonly why: string; readonly isSuspect?: boolean | undefined }
     | undefined;
   readonly isOverdue?: boolean | undefined;
+  /** The last backup that was written into new volumes. They may never have been attached. */
+  readonly restored?: { readonly id: string; readonly atMs: number } | undefined;
 }
 
 export interface BackupWork extends Series {
