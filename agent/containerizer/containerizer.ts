@@ -10,6 +10,7 @@
  * 3. `wait` resolves when the command has ended *and* its leftover processes are killed. After
  *    `terminate` they get time to exit.
  */
+import { KNOWN } from "../../worker/protocol/known-messages.ts";
 import { GPU_FAILURE } from "../../worker/protocol/gpu-attributes.ts";
 import type { Confinement } from "../../worker/protocol/isolation.ts";
 import type {
@@ -468,7 +469,7 @@ export function describeLaunchError(error: LaunchError | KillError | ResizeError
     case "GPU_FAILED":
       return GPU_FAILURE + error.why;
     case "SANDBOX_UNUSABLE":
-      return `Failed to write to the sandbox ${error.path}: ${error.errno}`;
+      return `${KNOWN.sandboxUnwritable} ${error.path}: ${error.errno}`;
     case "USER_UNKNOWN":
       return `User '${error.user}' was not found in ${error.path} or a directory service; create the user on the agent's machine`;
     case "USER_SWITCH_FORBIDDEN":
@@ -484,9 +485,9 @@ export function describeLaunchError(error: LaunchError | KillError | ResizeError
 export function describeTermination(termination: ContainerTermination): string {
   switch (termination.kind) {
     case "EXITED":
-      return `Command exited with status ${termination.code}`;
+      return `Command ${KNOWN.exited}${termination.code}`;
     case "SIGNALED":
-      return `Command terminated with signal ${termination.signal}`;
+      return `Command ${KNOWN.signaled}${termination.signal}`;
     case "LIMITED":
     case "NOT_STARTED":
     case "LOST":

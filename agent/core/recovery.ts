@@ -3,6 +3,7 @@
  * after a crash between any two effects. An accepted task that was never launched is launched now,
  * unless its command may have run: a task without a restart policy runs at most once.
  */
+import { REBOOTED_MESSAGE } from "../../worker/protocol/known-messages.ts";
 import { unreachable } from "../../worker/std/assert.ts";
 import type {
   ContainerRecord,
@@ -43,7 +44,7 @@ export const NO_TRACE: ContainerTermination = {
 /** The records of a start are not synced, so a power cut may leave them empty or missing. */
 const POWER_CUT: ContainerTermination = {
   kind: "LOST",
-  message: "The machine was restarted while the container was running",
+  message: REBOOTED_MESSAGE,
 };
 
 const SHUT_DOWN: ContainerTermination = { kind: "LOST", message: "the machine was shut down" };

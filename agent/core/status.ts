@@ -3,6 +3,7 @@
  * semantics.md#commands).
  */
 
+import { KNOWN } from "../../worker/protocol/known-messages.ts";
 import { signalWords } from "../../worker/protocol/exit-code.ts";
 import type { FrameworkId } from "../../worker/protocol/ids.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
@@ -183,7 +184,7 @@ export function endStatus(
 export function launchFailedStatus(why: string): StatusFacts {
   return {
     state: "TASK_FAILED",
-    message: `Failed to launch container: ${why}`,
+    message: `${KNOWN.launchFailed}${why}`,
     source: "SOURCE_AGENT",
     reason: "REASON_CONTAINER_LAUNCH_FAILED",
   };
@@ -295,11 +296,11 @@ function commandMessage(
 ): string {
   if (termination.kind === "EXITED") {
     const what = task.container?.type === "DOCKER" ? "Container" : "Command";
-    return `${what} exited with status ${termination.code}${termination.why ? `: ${termination.why}` : ""}`;
+    return `${what} ${KNOWN.exited}${termination.code}${termination.why ? `: ${termination.why}` : ""}`;
   }
   const dumped = (termination.waitStatus & 0x80) !== 0 ? " (core dumped)" : "";
   const { signal } = termination;
-  return `Command terminated with signal ${signalWords(signal)}${dumped}`;
+  return `Command ${KNOWN.signaled}${signalWords(signal)}${dumped}`;
 }
 
 /** Adds the container details that only the agent knows to a custom executor's status. */

@@ -7,7 +7,7 @@
  *    wrangler refuses to deploy to any other Worker than the build's own.
  */
 import { rootSecretNames } from "../../worker/protocol/deployment.ts";
-import { REQUEST_ID_HEADER } from "../../worker/protocol/trace.ts";
+import { ERROR_CODE_HEADER, REQUEST_ID_HEADER } from "../../worker/protocol/trace.ts";
 import { USER_AGENT } from "../../worker/protocol/user-agent.ts";
 import { fail, failUsage } from "../cli/toolkit/command.ts";
 import { urlsOf } from "./addresses.ts";
@@ -93,7 +93,7 @@ async function checkAccepted(url: string, { openTransport, sleep, warn }: Ports)
     // The placeholder responds with 200 too.
     if (response?.headers.has(REQUEST_ID_HEADER)) {
       if (response.ok) return;
-      if (text.startsWith("This deployment "))
+      if (["MISCONFIGURED", "NO_ROOT_SECRET"].includes(response.headers.get(ERROR_CODE_HEADER) ?? ""))
         fail(`${text.trim()}\nIt rejects every request until you correct this under ${SETTINGS}.`);
     }
     await sleep(PAUSE_MS);

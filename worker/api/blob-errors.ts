@@ -1,4 +1,5 @@
 /** Why a built image or a large file cannot be stored or read. */
+import { roleDeniedText } from "../protocol/known-messages.ts";
 import { withStatus } from "./answer.ts";
 
 export const blobErrors = {
@@ -6,7 +7,7 @@ export const blobErrors = {
     BLOB_INVALID: (problem: string) => `The upload is not valid: ${problem}.`,
   }),
   ...withStatus(403, {
-    BLOB_ROLE_DENIED: (role: string) => `Not authorized to use the role '${role}'.`,
+    BLOB_ROLE_DENIED: roleDeniedText,
   }),
   ...withStatus(404, {
     NO_BLOB_STORE: () =>

@@ -164,6 +164,6 @@ export class LongReads {
   }
 }
 
-class LifeOver extends Error {
+export class LifeOver extends Error {
   override readonly message = "the master is restarting; send the request again";
 }

@@ -12,7 +12,7 @@ import type { Cluster, ClusterEntry, Deployment, MeteredRequest } from "../ports
 import type { MessageName, Messages } from "../protocol/descriptors.ts";
 import { REQUEST_BYTES } from "../protocol/limits.ts";
 import { cursorHeaders, type EventCursor } from "../protocol/records/events.ts";
-import { REQUEST_ID_HEADER, type Traced } from "../protocol/trace.ts";
+import { ERROR_CODE_HEADER, REQUEST_ID_HEADER, type Traced } from "../protocol/trace.ts";
 import { decodeJson } from "../protocol/wire/json.ts";
 import type { writeLog } from "../runtime/log.ts";
 import { readRequestBody } from "../runtime/request-body.ts";
@@ -68,7 +68,8 @@ export type Route = (context: EdgeContext) => EdgeAnswer | Promise<EdgeAnswer>;
 export function toResponse(answer: EdgeAnswer, requestId: string): Response {
   if (answer instanceof Response) return withHeaders(answer, { [REQUEST_ID_HEADER]: requestId });
   const { status, body } = answer;
-  const headers = { ...answer.headers, [REQUEST_ID_HEADER]: requestId };
+  const code = "code" in answer && { [ERROR_CODE_HEADER]: String(answer.code) };
+  const headers = { ...answer.headers, ...code, [REQUEST_ID_HEADER]: requestId };
   // The platform would give an empty string a Content-Type.
   return new Response(body === "" ? null : body, { status, headers });
 }

@@ -1,13 +1,15 @@
 /** How an agent says that it did not start a task because another program has its ports. */
 
+import { KNOWN } from "./known-messages.ts";
 import type * as mesos from "./v1/mesos.ts";
 
-const PATTERN = /^Failed to launch container: another program is using the host ports? ([\d, ]+);/;
+const BUSY = "another program is using the host";
+const PATTERN = new RegExp(`^${KNOWN.launchFailed}${BUSY} ports? ([\\d, ]+);`);
 
-/** Continues "Failed to launch container: ". */
+/** Continues `KNOWN.launchFailed`. */
 export function busyPortsText(ports: readonly number[]): string {
   const named = `${ports.length === 1 ? "port" : "ports"} ${ports.join(", ")}`;
-  return `another program is using the host ${named}; stop it, or leave the port out of the agent's --resources`;
+  return `${BUSY} ${named}; stop it, or leave the port out of the agent's --resources`;
 }
 
 /** Undefined if the task ended for any other reason. */

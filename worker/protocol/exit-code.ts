@@ -1,5 +1,7 @@
 /** Mesos has no field for a command's exit code, and states it in the status message. */
 
+import { KNOWN } from "./known-messages.ts";
+
 /** The signals that end a process on Linux: number, name, and the words of strsignal(3). */
 const SIGNALS: readonly (readonly [number, string, string])[] = [
   [1, "SIGHUP", "Hangup"],
@@ -27,16 +29,20 @@ const SIGNALS: readonly (readonly [number, string, string])[] = [
   [31, "SIGSYS", "Bad system call"],
 ];
 
+const EXITED = new RegExp(String.raw`\b${KNOWN.exited}(\d{1,9})\b`);
+const EXPLAINED = new RegExp(String.raw`\b${KNOWN.exited}\d+: `);
+const SIGNALED = new RegExp(String.raw`\b${KNOWN.signaled}(.{1,40}?)(?: \(core dumped\))?$`);
+
 export function signalWords(signal: string): string {
   return SIGNALS.find(([, name]) => name === signal)?.[2] ?? signal;
 }
 
 /** The command's exit code as a shell would report it; undefined if unknown. */
 export function commandExitCode(message: string): number | undefined {
-  const [, code] = /\bexited with status (\d{1,9})\b/.exec(message) ?? [];
+  const [, code] = EXITED.exec(message) ?? [];
   if (code !== undefined) return Number(code);
   const [, signal = ""] =
-    /\bterminated with signal (.{1,40}?)(?: \(core dumped\))?$/.exec(message) ?? [];
+    SIGNALED.exec(message) ?? [];
   const number = /^\d{1,3}$/.test(signal)
     ? Number(signal)
     : SIGNALS.find((row) => row.includes(signal))?.[0];
@@ -45,5 +51,5 @@ export function commandExitCode(message: string): number | undefined {
 
 /** Whether the agent has added a cause to the exit code. */
 export function explainsExit(message: string): boolean {
-  return /\bexited with status \d+: /.test(message);
+  return EXPLAINED.test(message);
 }

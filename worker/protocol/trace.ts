@@ -3,6 +3,8 @@
 import type { LogFields } from "../std/log-line.ts";
 
 export const REQUEST_ID_HEADER = "X-Request-Id";
+/** The name of an error, such as CLUSTER_NOT_FOUND. Unlike its message, that never changes. */
+export const ERROR_CODE_HEADER = "Rimrock-Error";
 
 export interface Traced {
   readonly requestId?: string | undefined;

@@ -1,6 +1,6 @@
 /** Adds a caller's credentials and headers to the requests for one origin, and to no others. */
 import { encodeBase64 } from "../protocol/wire/base64.ts";
-import { SchedulerError } from "./error.ts";
+import { TokenError, SchedulerError } from "./error.ts";
 import type { RequestMaker } from "./transport.ts";
 
 /**
@@ -85,8 +85,7 @@ async function renewed(token: () => string | Promise<string>): Promise<string> {
   try {
     return await token();
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause);
-    throw new SchedulerError("UNAVAILABLE", `cannot get a token: ${why}`, { cause });
+    throw new TokenError(cause);
   }
 }
 

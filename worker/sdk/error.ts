@@ -68,6 +68,8 @@ export class SchedulerError extends Error {
   readonly url: string | undefined;
   /** The text of that error response, without the status and URL that `message` adds. */
   readonly serverMessage: string | undefined;
+  /** The name that the server has for this error, such as `CLUSTER_NOT_FOUND`, if it has one. */
+  readonly serverCode: string | undefined;
   /** True if the server reported that the call had no effect, so that repeating it is safe. */
   readonly hadNoEffect: boolean;
 
@@ -80,6 +82,7 @@ export class SchedulerError extends Error {
       readonly requestId?: string;
       readonly url?: string;
       readonly serverMessage?: string;
+      readonly serverCode?: string;
       readonly hadNoEffect?: boolean;
       readonly cause?: unknown;
     } = {},
@@ -91,6 +94,7 @@ export class SchedulerError extends Error {
     this.requestId = options.requestId;
     this.url = options.url;
     this.serverMessage = options.serverMessage;
+    this.serverCode = options.serverCode;
     this.hadNoEffect = options.hadNoEffect ?? false;
   }
 
@@ -105,6 +109,14 @@ export class SchedulerError extends Error {
   }
 }
 
+/** The caller's function for tokens has thrown `cause`. */
+export class TokenError extends SchedulerError {
+  constructor(cause: unknown) {
+    const why = cause instanceof Error ? cause.message : String(cause);
+    super("UNAVAILABLE", `cannot get a token: ${why}`, { cause });
+  }
+}
+
 /** A proxy or a sign-in page responded in place of the master. */
 export class InterceptedError extends SchedulerError {
   /** `serverMessage` describes the response, and says what to do. */
@@ -114,12 +126,22 @@ export class InterceptedError extends SchedulerError {
   }
 }
 
+/** How the errors begin that agents and earlier control planes send without their code. */
+const UNCODED = [
+  ["There is nothing at ", "NOT_FOUND"],
+  ["There is no cluster '", "CLUSTER_NOT_FOUND"],
+  ["An upgrade is in progress, and the master", "MASTER_OLDER"],
+  ["Point-in-time restore is available only", "NO_RECOVERY"],
+  ["This control plane has no root secret", "NO_SIGNING_KEY"],
+] as const;
+
 /** The error for an HTTP error response. Its message begins with the server's own text. */
 export function responseError(
   response: { readonly url: string; readonly status: number; readonly body: string },
   details: {
     readonly retryAfterMs?: number;
     readonly requestId?: string;
+    readonly serverCode?: string;
     readonly hadNoEffect?: boolean;
   } = {},
 ): SchedulerError {
@@ -127,7 +149,8 @@ export function responseError(
   const serverMessage = body.slice(0, 1_000);
   const origin = `HTTP ${status} from ${url}`;
   const message = body === "" ? origin : `${serverMessage} (${origin})`;
-  const options = { ...details, status, url, serverMessage };
+  const serverCode = details.serverCode ?? UNCODED.find(([text]) => body.startsWith(text))?.[1];
+  const options = { ...details, status, url, serverMessage, serverCode };
   return new SchedulerError(codeOfStatus(status, body), message, options);
 }
 

@@ -6,7 +6,7 @@
 import { explainBlock, MITIGATED_HEADER } from "../protocol/cloudflare-blocks.ts";
 import type { MessageName, Messages } from "../protocol/descriptors.ts";
 import { ANSWER_JSON } from "../protocol/limits.ts";
-import { REQUEST_ID_HEADER, UNDELIVERED_HEADER } from "../protocol/trace.ts";
+import { ERROR_CODE_HEADER, REQUEST_ID_HEADER, UNDELIVERED_HEADER } from "../protocol/trace.ts";
 import { USER_AGENT } from "../protocol/user-agent.ts";
 import { decodeJsonWithin, describeDecodeError, encodeJson } from "../protocol/wire/json.ts";
 import { retryAfterMsOf } from "./back-off.ts";
@@ -226,6 +226,7 @@ export class MasterClient {
       {
         retryAfterMs: retryAfterMsOf(response, this.timing.clock.now()),
         requestId: response.headers.get(REQUEST_ID_HEADER) ?? undefined,
+        serverCode: response.headers.get(ERROR_CODE_HEADER) ?? undefined,
         hadNoEffect: response.status === 429 || response.headers.has(UNDELIVERED_HEADER),
       },
     );

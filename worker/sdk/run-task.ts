@@ -1,5 +1,6 @@
 /** What a run's task becomes on the wire, whether `rimrock run` or the cluster launches it. */
 
+import { KNOWN } from "../protocol/known-messages.ts";
 import { DOCKER_DEFAULTS } from "../protocol/docker/docker-defaults.ts";
 import { AS_DOCKER } from "../protocol/docker/image-overrides.ts";
 import type { RunDefinition, RunTask } from "../protocol/runs.ts";
@@ -49,7 +50,7 @@ export function isOutputFile(name: string): boolean {
 
 /** Whether a failed task's message shows that its agent is too old for `data:` URIs. */
 export function isFromOldAgent(message: string): boolean {
-  return message.includes(`Failed to fetch '${FIRST_URI}'`);
+  return message.includes(`${KNOWN.fetchFailed}'${FIRST_URI}'`);
 }
 
 /** The task's own variables win. `number` is the instance's, from 1. */

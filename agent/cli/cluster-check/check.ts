@@ -102,10 +102,10 @@ export async function orSkipIfOlder<T>(call: Promise<T>): Promise<T> {
     return await call;
   } catch (error) {
     if (!SchedulerError.is(error)) throw error;
-    const { status, serverMessage = "" } = error;
-    const lacksRoute = status === 404 && !serverMessage.includes("There is no cluster");
+    const { status, serverCode } = error;
+    const lacksRoute = status === 404 && serverCode !== "CLUSTER_NOT_FOUND";
     if (lacksRoute) throw new Skip("the control plane is too old for this check; upgrade it");
-    if (status === 503 && serverMessage.includes("previous version"))
+    if (serverCode === "MASTER_OLDER")
       throw new Skip("an upgrade is still under way; try again in five minutes");
     throw error;
   }

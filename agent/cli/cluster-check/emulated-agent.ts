@@ -4,6 +4,7 @@
  *
  * It repeats no request and reopens no socket, because a check wants to see the first problem.
  */
+import { SchedulerError } from "../../../worker/sdk/error.ts";
 import { randomBytes, randomUUID } from "node:crypto";
 import { EventEmitter } from "node:events";
 import { readFileSync } from "node:fs";
@@ -66,7 +67,7 @@ export class EmulatedAgent extends EventEmitter<{ task: []; input: [] }> {
       .create({ kind: "join", uses: 1 }, { signal })
       .catch((error: unknown) => {
         // A cluster without a root secret admits agents without credentials.
-        if (/root secret/.test(String(error))) return undefined;
+        if (SchedulerError.is(error) && error.serverCode === "NO_SIGNING_KEY") return undefined;
         throw error;
       });
     signal.throwIfAborted();

@@ -131,7 +131,7 @@ export const restoreCheck: Check = {
     try {
       await backups.restore({ to }, { signal });
     } catch (error) {
-      if (SchedulerError.is(error) && error.message.includes("available only on Cloudflare"))
+      if (SchedulerError.is(error) && error.serverCode === "NO_RECOVERY")
         return skipped("point-in-time restore exists only on Cloudflare");
       throw error;
     }

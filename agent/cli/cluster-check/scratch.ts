@@ -74,8 +74,7 @@ export class Scratches {
         await this.#operator.clusters.delete(name, { force: true });
         return [];
       } catch (error) {
-        const { serverMessage = "" } = SchedulerError.is(error) ? error : {};
-        if (serverMessage.includes("There is no cluster")) return [];
+        if (SchedulerError.is(error) && error.serverCode === "CLUSTER_NOT_FOUND") return [];
         // A repeated deletion finishes an interrupted one.
         if (attempt === 2) return [{ name, why: messageOf(error) }];
       }

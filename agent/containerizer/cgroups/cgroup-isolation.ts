@@ -5,6 +5,7 @@
  * runtime may do without the leaf, and accepts a nested cgroup only below that of the processes.
  */
 
+import { KNOWN } from "../../../worker/protocol/known-messages.ts";
 import { chmodSync, existsSync, mkdirSync, rmSync } from "node:fs";
 import { totalmem } from "node:os";
 import { dirname } from "node:path";
@@ -306,7 +307,7 @@ export class CgroupIsolation implements Isolation {
     const { wasAtLimit, limitBytes, peakBytes } = memory.value;
     if (!wasAtLimit) return undefined;
     const used = `limit ${megabytes(limitBytes)}, peak usage ${megabytes(peakBytes)}`;
-    return { reason: "MEMORY", message: `Memory limit exceeded: ${used}` };
+    return { reason: "MEMORY", message: `${KNOWN.outOfMemory}: ${used}` };
   }
 
   #checkForKills(place: Place): void {

@@ -1,4 +1,5 @@
 /** Docker errors and their messages. The Engine's text is kept, with advice where it confuses. */
+import { KNOWN } from "../../../worker/protocol/known-messages.ts";
 import { unreachable } from "../../../worker/std/assert.ts";
 
 export type DockerError =
@@ -25,7 +26,7 @@ export type DockerError =
 export function describeDockerError(error: DockerError): string {
   switch (error.code) {
     case "DOCKER_UNREACHABLE":
-      return `The Docker daemon at ${error.socketPath} is not responding (${error.errno}); ${whatToDo(error.errno)}`;
+      return `${KNOWN.dockerDaemon}${error.socketPath}${KNOWN.notResponding} (${error.errno}); ${whatToDo(error.errno)}`;
     case "DOCKER_REFUSED":
       return `Docker failed to ${error.operation}: ${withAdvice(error.message || `HTTP status ${error.status}`)}`;
     case "DOCKER_VERSION":

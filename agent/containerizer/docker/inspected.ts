@@ -1,5 +1,6 @@
 /** Parses the Engine's inspect and stats responses. */
 
+import { KNOWN } from "../../../worker/protocol/known-messages.ts";
 import type { ResourceStatistics } from "../../../worker/protocol/v1/mesos.ts";
 import { megabytes } from "../../../worker/std/readable.ts";
 import type { ContainerTermination, Limitation } from "../containerizer.ts";
@@ -104,7 +105,7 @@ export function terminationOf(
 /** The limitation for an OOM kill of any process. Without a limit, the host ran out of memory. */
 export function memoryLimitation({ memoryLimitBytes }: Inspected): Limitation | undefined {
   if (memoryLimitBytes <= 0) return undefined;
-  const message = `Memory limit exceeded: limit ${megabytes(memoryLimitBytes)}`;
+  const message = `${KNOWN.outOfMemory}: limit ${megabytes(memoryLimitBytes)}`;
   return { reason: "MEMORY", message };
 }
 

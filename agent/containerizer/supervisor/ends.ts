@@ -1,4 +1,5 @@
 /** Detects and interprets a container's end, from its records and the process table. */
+import { KNOWN, REBOOTED_MESSAGE } from "../../../worker/protocol/known-messages.ts";
 import { type FSWatcher, watch } from "node:fs";
 import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -10,7 +11,7 @@ import type { ProcessIdentity, Records, StartedRecord } from "./records.ts";
 import { REFUSED_STATUS, waitStatusOf } from "./script.ts";
 import { runtimeFailure } from "./waiter.ts";
 
-const NO_INSTRUCTIONS = "The agent exited before it sent the command to the container";
+const NO_INSTRUCTIONS = `The agent exited ${KNOWN.notSent} to the container`;
 const KILLED = {
   kind: "SIGNALED",
   signal: "SIGKILL",
@@ -67,7 +68,7 @@ export function unrecordedEnd(
   const errno = records.whyUnwritable();
   const cause =
     errno === undefined ? "" : `: nothing can be written to ${records.directory} (${errno})`;
-  return { kind: "NOT_STARTED", message: `${why}, before it started the command${cause}` };
+  return { kind: "NOT_STARTED", message: `${why}, ${KNOWN.notStarted}${cause}` };
 }
 
 export function supervisorExited(how: string): string {
@@ -90,7 +91,7 @@ export function whyGone(started: StartedRecord | "RESERVED" | "ABSENT", director
   if (started === "ABSENT") return `The agent has no record of the container in ${directory}`;
   if (started === "RESERVED") return "The agent exited";
   if (started.supervisor.bootId !== bootId())
-    return "The machine was restarted while the container was running";
+    return REBOOTED_MESSAGE;
   return "The container's supervisor process was killed while the agent was not running";
 }
 

@@ -3,6 +3,7 @@
  * They have no container, so they end with the agent's process, and the framework repeats them.
  */
 
+import { KNOWN } from "../../../worker/protocol/known-messages.ts";
 import { existsSync, lstatSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { confinementOf } from "../../../worker/protocol/isolation.ts";
@@ -129,7 +130,7 @@ async function perform(work: Work): Promise<BackupReport> {
     terms.action === "backup" ? volumes.map((it) => orThrow(volumePath(workDirectory, it))) : [];
   const confinement = confinementOf(launch.task);
   const isNew = terms.action === "list" ? "a service's first backup creates it; otherwise " : "";
-  const missing = `there is no repository at ${terms.repository}; ${isNew}mount it, or start a new one with 'rimrock volume backup SERVICE --init'`;
+  const missing = `${KNOWN.noRepository} at ${terms.repository}; ${isNew}mount it, or start a new one with 'rimrock volume backup SERVICE --init'`;
   if (terms.repository.startsWith("/") && !confinement && !existsSync(terms.repository)) {
     if (!terms.may_create) throw new Error(missing);
     mkdirSync(terms.repository, 0o700);
@@ -279,7 +280,7 @@ async function runCommand(work: Work, command: string): Promise<void> {
   if (result.kind === "NONE") throw new Error(`the backup's command failed: ${result.why}`);
   if (result.kind === "EXIT_CODE" && result.code !== 0)
     throw new Error(
-      `the backup's command exited with status ${result.code}; its output is in the service's logs`,
+      `${KNOWN.backupCommand}${KNOWN.exited}${result.code}; its output is in the service's logs`,
     );
 }
 

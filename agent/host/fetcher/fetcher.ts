@@ -4,6 +4,7 @@
  * Cached files are copied, so the task may modify them.
  */
 
+import { KNOWN } from "../../../worker/protocol/known-messages.ts";
 import { constants } from "node:fs";
 import { copyFile, type FileHandle, open, realpath, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
@@ -81,7 +82,7 @@ export function checkUris(uris: FetchRequest["uris"], places?: FetchPlaces): str
 }
 
 function fetchFailure({ value }: mesos.CommandInfoURI, reason: string): string {
-  return `Failed to fetch '${shownUri(value)}': ${reason}`;
+  return `${KNOWN.fetchFailed}'${shownUri(value)}': ${reason}`;
 }
 
 interface Fetch {

@@ -8,6 +8,7 @@
  * its run is on disk.
  */
 
+import { REBOOTED_MESSAGE } from "../../../worker/protocol/known-messages.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { assert, defined, unreachable } from "../../../worker/std/assert.ts";
 import type { Change } from "../../../worker/std/table.ts";
@@ -115,7 +116,7 @@ export class Machine {
     for (const id of this.#containers.keys())
       this.#end(id, {
         kind: "LOST",
-        message: "The machine was restarted while the container was running",
+        message: REBOOTED_MESSAGE,
       });
   }
 

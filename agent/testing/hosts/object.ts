@@ -7,6 +7,7 @@
  * 4. A replaced instance gets no new calls, and runs on until it writes.
  * 5. An instance may sleep while it has no timer and no open call, in or out. Else it is billed.
  */
+import { LifeOver } from "../../../worker/durable/long-reads.ts";
 import type { Counts } from "../../../worker/ports/meter.ts";
 import { MemoryBudget } from "../../../worker/runtime/memory.ts";
 import type { ObjectPorts, Runtime } from "../../../worker/runtime/runtime.ts";
@@ -140,7 +141,7 @@ export class MemoryObject<H extends Host> {
       };
       started.then(serve).catch((thrown: unknown) => {
         // A master whose write has failed breaks off its long reads on purpose.
-        const isMeant = String(thrown).includes("the master is restarting; send");
+        const isMeant = String(thrown).includes(new LifeOver().message);
         if (instance.status !== "ENDED" && !isMeant) this.#options.clock.fail(thrown);
         reject(thrown);
       });

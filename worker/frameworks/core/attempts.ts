@@ -1,5 +1,6 @@
 /** Why an attempt of a run, gang or job ended, and whether another one follows. */
 
+import { KNOWN } from "../../protocol/known-messages.ts";
 import { type Backoff, DEFAULT_BACKOFF } from "../../protocol/batch.ts";
 import { busyPortsOf } from "../../protocol/busy-ports.ts";
 import { GPU_FAILURE, isGpuFailure } from "../../protocol/gpu-attributes.ts";
@@ -66,13 +67,10 @@ const CAUSE_OF_STATE: { readonly [S in mesos.TaskState]?: Cause } = {
 const MACHINE_FAULTS = [
   /\b(ENOSPC|EDQUOT|EROFS|EIO|EMFILE|ENFILE|ENOMEM|EAGAIN)\b/,
   /no space left on|disk quota exceeded|input\/output error/i,
-  /Failed to write to the sandbox/,
-  /before it (started|sent) the command/,
-  / cannot reach each other \(/,
-  new RegExp(GPU_FAILURE),
 ];
+const AGENT_FAULTS = [KNOWN.sandboxUnwritable, KNOWN.notStarted, KNOWN.notSent, KNOWN.apart, GPU_FAILURE];
 /** Docker may have started the container before it stopped responding. */
-const DOCKER_SILENT = /The Docker daemon at .* is not responding/;
+const DOCKER_SILENT = new RegExp(`${KNOWN.dockerDaemon}.*${KNOWN.notResponding}`);
 
 export type LastStatus = Pick<
   mesos.TaskStatus,
@@ -95,11 +93,12 @@ export function isMaintenance({ state, reason }: LastStatus): boolean {
 }
 
 function causeOfFailure({ message = "" }: LastStatus): Cause {
-  if (message.startsWith("The machine was restarted")) return "REBOOTED";
+  if (message.startsWith(KNOWN.rebooted)) return "REBOOTED";
   if (isGpuFailure(message)) return "GPU_FAILED";
-  if (!message.startsWith("Failed to launch container: ")) return "FAILED";
+  if (!message.startsWith(KNOWN.launchFailed)) return "FAILED";
   if (DOCKER_SILENT.test(message)) return "FALSE_START";
   if (busyPortsOf({ message }) !== undefined) return "NOT_STARTED";
+  if (AGENT_FAULTS.some((it) => message.includes(it))) return "NOT_STARTED";
   return MACHINE_FAULTS.some((it) => it.test(message)) ? "NOT_STARTED" : "FAILED";
 }
 

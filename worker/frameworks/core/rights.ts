@@ -3,6 +3,7 @@
  * definition like a framework that belongs to the definition's owner.
  */
 
+import { roleDeniedText } from "../../protocol/known-messages.ts";
 import { isAuthorized, mayAttempt, mayUseRole, sightOf } from "../../api/authorizer.ts";
 import type { Identity } from "../../api/identity.ts";
 import { coversRole } from "../../api/rights/acls.ts";
@@ -51,7 +52,7 @@ export function mayWrite(caller: Identity): boolean {
 export function saveRefusal(caller: Identity, claims: Claims): string | undefined {
   const { role, users, secrets = [], hasPersistentVolumes } = claims;
   if (!mayWrite(caller)) return "Not authorized to run tasks.";
-  if (!mayUseRole(caller, role)) return `Not authorized to use the role '${role}'.`;
+  if (!mayUseRole(caller, role)) return roleDeniedText(role);
   for (const user of users) {
     if (isAuthorized(caller, { type: "RUN_TASK", user: user ?? "" })) continue;
     const who = user

@@ -3,6 +3,7 @@
  * which assigns its subnet, and pushes all reports with the endpoints.
  */
 
+import { KNOWN } from "../known-messages.ts";
 import { addressIn } from "../../std/subnets.ts";
 
 /** Takes a `PeerReport`, and responds with the agent's subnet as text. */
@@ -121,7 +122,7 @@ export function whyApart(a: Peer, b: Peer, all: readonly Peer[]): string | undef
   if (a.range !== b.range) return "their --network-private-range differs";
   if (a.machine === b.machine) return undefined;
   for (const { hostname, publicKey, problem, subnet } of [a, b]) {
-    if (!publicKey) return `${hostname} has no WireGuard; run rimrock-agent check there`;
+    if (!publicKey) return `${hostname}${KNOWN.noWireGuard}; run rimrock-agent check there`;
     // A failed command does not break a tunnel that works.
     if (problem && !all.some((it) => !it.isLost && it.heard.includes(subnet)))
       return `on ${hostname}, ${problem}`;
@@ -141,5 +142,5 @@ export function isCut(a: Peer, b: Peer): boolean {
 /** A clause that names both. Jobs and runs recognize its wording, and try another agent. */
 export function apartText(a: Peer, b: Peer, all: readonly Peer[]): string | undefined {
   const why = whyApart(a, b, all);
-  return why && `${a.hostname} and ${b.hostname} cannot reach each other (${why})`;
+  return why && `${a.hostname} and ${b.hostname}${KNOWN.apart}${why})`;
 }

@@ -1,5 +1,6 @@
 /** A task's story: its verdict, and where the time went. */
 
+import { KNOWN } from "../../protocol/known-messages.ts";
 import { jobOf } from "../../protocol/jobs/framework.ts";
 import type { StatusRecord, TaskRecord } from "../../protocol/records/records.ts";
 import { statusText } from "../../protocol/records/status-text.ts";
@@ -33,7 +34,7 @@ export function taskVerdict({ state, status, launched }: TaskRecord): string | u
 export function verdictDetail({ state, status }: TaskRecord): string | undefined {
   const text = statusText(status);
   const isSaid =
-    state === "TASK_FAILED" && text === `Command exited with status ${status?.exit_code}`;
+    state === "TASK_FAILED" && text === `Command ${KNOWN.exited}${status?.exit_code}`;
   return isSaid ? undefined : text;
 }
 

@@ -1,5 +1,7 @@
 /** Applies a Compose project. Nothing is built or stored until the cluster accepts its plan. */
 
+import { NESTED_VOLUME_PROBLEM } from "../../../../worker/protocol/isolation.ts";
+import { roleDeniedText } from "../../../../worker/protocol/known-messages.ts";
 import { stringify } from "yaml";
 import { NOT_UPDATED } from "../../../../worker/protocol/project-files.ts";
 import type { Changed } from "../../../../worker/protocol/services/answers.ts";
@@ -328,9 +330,9 @@ function nameServices(error: unknown, source: string, names: readonly string[]):
     names[+at] ? `service ${names[+at]}: ` : whole,
   );
   if (named !== text) fail(`${source}: ${named} (--print shows the converted services)`);
-  if (text.includes("use the role 'marathon'"))
+  if (text.includes(roleDeniedText("marathon")))
     fail(`${text} Name a role of your token, other than *, with x-rimrock: {role: NAME}.`);
-  if (text.includes("inside another volume"))
+  if (text.includes(NESTED_VOLUME_PROBLEM))
     fail(
       `${text} An image's VOLUME counts too, as --print shows. Mount one named volume there, and put the inner files into the image.`,
     );

@@ -1,5 +1,6 @@
 /** What squeue, sacct and scontrol can show about a job. */
 
+import { KNOWN } from "../../../../worker/protocol/known-messages.ts";
 import { resolve } from "node:path";
 import { PRIORITY_MAX } from "../../../../worker/protocol/runs.ts";
 import { type Field, fieldsOf, type Table } from "./columns.ts";
@@ -291,7 +292,7 @@ function nodesOf({ tasks }: Job): string {
 /** A task's exit code is 128 + the number of a signal, unless the message says that it exited. */
 export function exitOf({ state, tasks: [task] }: Job): { code: number; signal: number } {
   const code = task?.exitCode ?? (state === "FAILED" ? 1 : 0);
-  const isSignal = code > 128 && !task?.message?.includes("exited with status");
+  const isSignal = code > 128 && !task?.message?.includes(KNOWN.exited);
   return isSignal ? { code: 0, signal: code - 128 } : { code, signal: 0 };
 }
 

@@ -1,5 +1,6 @@
 /** Runs as Slurm's jobs: finding them by ID, and their states. */
 
+import { KNOWN } from "../../../../worker/protocol/known-messages.ts";
 import { spawnSync } from "node:child_process";
 import { userInfo } from "node:os";
 import type {
@@ -328,6 +329,6 @@ function stateOf(state: string, task: LaunchedTask | undefined): JobState {
   if (state === "TIMED_OUT" || task?.reason === "TIME_LIMIT") return "TIMEOUT";
   if (task?.reason === "PREEMPTED") return "PREEMPTED";
   if (state === "KILLED") return "CANCELLED";
-  if (task?.message?.includes("Memory limit exceeded")) return "OUT_OF_MEMORY";
+  if (task?.message?.includes(KNOWN.outOfMemory)) return "OUT_OF_MEMORY";
   return /LOST|GONE|UNREACHABLE|UNKNOWN|DROPPED/.test(task?.state ?? "") ? "NODE_FAIL" : "FAILED";
 }

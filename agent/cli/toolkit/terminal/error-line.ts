@@ -1,5 +1,6 @@
 /** Words an error for the terminal: the server's own message, or what failed and a next step. */
 
+import { TokenError } from "../../../../worker/sdk/error.ts";
 import { SchedulerError, type SchedulerErrorCode } from "../../../../worker/sdk/error.ts";
 
 /** The next step for each code. The error's message says what happened and where. */
@@ -61,9 +62,9 @@ export function errorText(error: unknown): string {
 }
 
 /** The master's own message, which has its own advice. A bare 404 may come from any server. */
-function masterMessage({ status, url, serverMessage = "" }: SchedulerError): string | undefined {
+function masterMessage({ status, url, serverCode, serverMessage = "" }: SchedulerError): string | undefined {
   const text = oneLine(serverMessage);
-  if (url === undefined || text.startsWith("There is nothing at ")) return undefined;
+  if (url === undefined || serverCode === "NOT_FOUND") return undefined;
   const isRejection = (status === 400 || status === 409) && /^[^<]/.test(text);
   if (!isRejection && !isSentence(text)) return undefined;
   const message = COMMANDS.reduce((all, [advice, command]) => all.replace(advice, command), text);
@@ -94,6 +95,6 @@ function hintFor(error: SchedulerError): string {
   if (code === "REFUSED" && message.includes("Not authorized")) {
     return 'list your roles with "rimrock whoami", and choose one with "rimrock run --role ROLE"';
   }
-  if (status === 429 || message.startsWith("cannot get a token")) return "";
+  if (status === 429 || error instanceof TokenError) return "";
   return HINTS[code];
 }

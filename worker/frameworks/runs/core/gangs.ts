@@ -4,6 +4,7 @@
  * becomes unreachable ends nothing until `unreachable.ts` gives it up.
  */
 
+import { KNOWN } from "../../../protocol/known-messages.ts";
 import { RETURN_WINDOW_MS } from "../../../protocol/batch.ts";
 import { isAway } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
@@ -155,7 +156,7 @@ function repeatIfAllowed(turn: RunsTurn, run: RunRow): void {
   for (const member of members) state.instances.put(repeated(turn, member, action, gangEnd.cause));
   // All members fail if one has no tunnel, and the first of them need not be that one.
   const cutOff = members.find((it) =>
-    gangEnd.message.includes(`(${launchOf(it).site.hostname} has no WireGuard`),
+    gangEnd.message.includes(`(${launchOf(it).site.hostname}${KNOWN.noWireGuard}`),
   );
   if (avoidsAgent(gangEnd.cause)) noteFailure(turn, run.id, launchOf(cutOff ?? culprit));
   state.session.revive(run.role);

@@ -1,5 +1,6 @@
 /** A service's backups. They have a tab of their own, because listing them starts a task. */
 
+import { KNOWN } from "../../../protocol/known-messages.ts";
 import { useState } from "hono/jsx/dom";
 import type { Service } from "../../../protocol/services/answers.ts";
 import type { VolumeBackup } from "../../../protocol/services/backups.ts";
@@ -83,7 +84,7 @@ function BackupList(series: Series) {
     }).catch((cause) => {
       // The first backup creates the repository, so until then its absence is not a failure.
       const isNew = !series.service.volumes?.some((it) => it.last_backup);
-      if (!isNew || !String(cause).includes("there is no repository")) throw cause;
+      if (!isNew || !String(cause).includes(KNOWN.noRepository)) throw cause;
       warnings.push("there is no repository yet; the first backup creates it");
       return [];
     });

@@ -3,6 +3,8 @@
  * master's checks of their author, secrets and isolation, and reliable status updates.
  */
 
+import { commandExitCode } from "../../../../protocol/exit-code.ts";
+import { KNOWN } from "../../../../protocol/known-messages.ts";
 import {
   type BackupOptions,
   type BackupReport,
@@ -51,6 +53,7 @@ const PIPEFAIL = "(set -o pipefail) 2>/dev/null && set -o pipefail";
 /** These options make bash behave like dash. */
 const BASH = "bash --posix -O xpg_echo -o pipefail";
 const PIPE = /[^|]\|[^|]/;
+const NOT_FOUND_CODE = 127;
 const SHELL_ADVICE =
   ". Either a program is missing, or the command has a pipeline, which needs bash or a /bin/sh with pipefail";
 const PIPE_ADVICE =
@@ -206,8 +209,8 @@ function endTask(turn: Turn, task: BackupTaskRow, report: BackupReport): void {
   const { state, nowMs: atMs } = turn;
   // Agents do not know about PIPEFAIL, which also fails a pipeline such as `ls | head -1`.
   const hasPipe = PIPE.test(backupOptionsOf(state, task)?.command ?? "");
-  const advice = problem?.includes("status 127") ? SHELL_ADVICE : PIPE_ADVICE;
-  const why = hasPipe && problem?.includes("command exited") ? problem + advice : problem;
+  const advice = commandExitCode(problem ?? "") === NOT_FOUND_CODE ? SHELL_ADVICE : PIPE_ADVICE;
+  const why = hasPipe && problem?.includes(KNOWN.backupCommand + KNOWN.exited) ? problem + advice : problem;
   const { id, serviceId, role, action, repository, volumeIds = [] } = task;
   state.backupTasks.put({
     ...task,

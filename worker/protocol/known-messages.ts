@@ -1,0 +1,29 @@
+/**
+ * The parts of messages by which other programs recognize a cause. A task's status has no code for
+ * them, and installed agents send this wording, so it must never change.
+ */
+export const KNOWN = {
+  rebooted: "The machine was restarted",
+  launchFailed: "Failed to launch container: ",
+  sandboxUnwritable: "Failed to write to the sandbox",
+  notStarted: "before it started the command",
+  /** `command-functions.sh` writes it too. */
+  notSent: "before it sent the command",
+  apart: " cannot reach each other (",
+  noWireGuard: " has no WireGuard",
+  dockerDaemon: "The Docker daemon at ",
+  notResponding: " is not responding",
+  outOfMemory: "Memory limit exceeded",
+  fetchFailed: "Failed to fetch ",
+  exited: "exited with status ",
+  signaled: "terminated with signal ",
+  backupCommand: "the backup's command ",
+  noRepository: "there is no repository",
+} as const;
+
+export const REBOOTED_MESSAGE = `${KNOWN.rebooted} while the container was running`;
+
+/** Built-in frameworks reject a request with a sentence alone. */
+export function roleDeniedText(role: string): string {
+  return `Not authorized to use the role '${role}'.`;
+}
