@@ -6,7 +6,7 @@
 import { defined } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { findRuntime } from "./cgroups/oci/find-runtime.ts";
-import type { SpareParent } from "./cgroups/spare-parent.ts";
+import type { WithSpare } from "./cgroups/spare-parent.ts";
 import {
   type ContainerId,
   type Containerizer,
@@ -124,7 +124,7 @@ async function withImages(
   }
 }
 
-export interface Composed {
+export interface Composed extends WithSpare {
   /** Absent if not enabled. */
   readonly mesos?: Containerizer;
   readonly docker?: Containerizer;
@@ -133,8 +133,6 @@ export interface Composed {
   readonly capsCpus?: boolean;
   readonly resolvers?: Resolvers | undefined;
   readonly devices?: DevicePool;
-  /** The error says why the agent cannot run containers on spare CPUs. */
-  readonly spare?: Result<SpareParent, string> | undefined;
   /** Containers of `mesos` see all devices of the machine. */
   readonly isUnisolated?: boolean;
   /** Whether the container has a Docker record on disk. */

@@ -10,9 +10,10 @@
  * 3. `wait` resolves when the command has ended *and* its leftover processes are killed. After
  *    `terminate` they get time to exit.
  */
-import { KNOWN } from "../../worker/protocol/known-messages.ts";
+
 import { GPU_FAILURE } from "../../worker/protocol/gpu-attributes.ts";
 import type { Confinement } from "../../worker/protocol/isolation.ts";
+import { KNOWN } from "../../worker/protocol/known-messages.ts";
 import type {
   CapabilityInfoCapability,
   ResourceStatistics,

@@ -93,7 +93,9 @@ async function checkAccepted(url: string, { openTransport, sleep, warn }: Ports)
     // The placeholder responds with 200 too.
     if (response?.headers.has(REQUEST_ID_HEADER)) {
       if (response.ok) return;
-      if (["MISCONFIGURED", "NO_ROOT_SECRET"].includes(response.headers.get(ERROR_CODE_HEADER) ?? ""))
+      if (
+        ["MISCONFIGURED", "NO_ROOT_SECRET"].includes(response.headers.get(ERROR_CODE_HEADER) ?? "")
+      )
         fail(`${text.trim()}\nIt rejects every request until you correct this under ${SETTINGS}.`);
     }
     await sleep(PAUSE_MS);

@@ -20,6 +20,8 @@ describe.skipIf(compose.missing)(compose.title("a Compose service with a GPU"), 
     ["gpus: [{count: 2}]", [2, 0], "a100"],
     [`${ONE}, x-rimrock: {gpus: 1}`, [1, 0], "a100"],
     [`${ONE}, x-rimrock: {gpuModel: a100}`, [1, 0], "a100"],
+    [`${ONE}, x-rimrock: {constraints: [[hostname, IS, a100]]}`, [1, 0], "a100"],
+    ["devices: [amd.com/gpu=0]", [1, 0], "a100"],
     [`${ONE}, x-rimrock: {gpuModel: t4}`, [0, 1], "t4"],
   ])("with %s gets %j whole and shared GPUs on %s", async (keys, kind, host) => {
     const { apply, stored, hosts } = await open(web(keys), {}, [WHOLE, SHARED]);

@@ -23,6 +23,7 @@ test.each([
   ["a task that ran out of memory counts", [task(4, 10), task(4, 1_024, { ms: 1 })], {}],
   ["a short measurement is not enough", [task(0, 1, { ms: HOUR_MS - 1 })], {}],
   ["an earlier request does not count", [task(0, 1, { ms: 1 }), task(0, 1, { cpus: 8 })], {}],
+  ["its memory does", [task(0, 1), task(0, 900, { cpus: 8 })], { cpus: 0.1 }],
   ["an older agent has no CPU peak", [task(0, 1, { ms: 1 }), task(undefined, 1)], { mem: 32 }],
   ["unmeasured memory stays", [task(0, undefined)], { cpus: 0.1 }],
 ])("%s", (_, tasks, suggested) => {
@@ -66,6 +67,13 @@ async function start({ cpus = 4 } = {}) {
 
 const IDLE = { cpus: 0.02, mem: 40 };
 const HINT = "Services hold idle CPUs: /shop/web uses 0.02 of 4.";
+
+test("no hint is given for work that lacks memory too", async () => {
+  const { rimrock, measure } = await start();
+  await measure([IDLE, IDLE]);
+  await rimrock("run -d --name batch --cpus 4 --mem 2000 work");
+  expect(await rimrock("status")).not.toContain("idle");
+});
 
 test("why and status name the idle service behind which a run or job waits", async () => {
   const { rimrock, measure } = await start();

@@ -3,8 +3,8 @@ import { expect, test } from "vitest";
 import { causeOf } from "../../worker/frameworks/core/attempts.ts";
 import { commandExitCode } from "../../worker/protocol/exit-code.ts";
 import { KNOWN } from "../../worker/protocol/known-messages.ts";
-import { Operator } from "../../worker/sdk/operator.ts";
 import { responseError } from "../../worker/sdk/error.ts";
+import { Operator } from "../../worker/sdk/operator.ts";
 import { inProcessTransport } from "../../worker/sdk/transport.ts";
 import { startCluster } from "../frameworks/support/cluster.ts";
 

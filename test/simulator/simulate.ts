@@ -87,7 +87,13 @@ class Simulation {
       const controlPlane = clusterLink(plane);
       const link = linkModes[world.dice("link").below(linkModes.length)];
       const facts = { offersSpareCpus: options.spareCpus };
-      return new AgentNode(world, { name, info: randomAgent(name, world), controlPlane, link, facts });
+      return new AgentNode(world, {
+        name,
+        info: randomAgent(name, world),
+        controlPlane,
+        link,
+        facts,
+      });
     });
     this.#frameworks = Array.from({ length: options.frameworks }, (_, at) => {
       const name = `f${at + 1}`;

@@ -105,6 +105,7 @@ const forms: { readonly [K in ListKind]: ListForm<K> } = {
       "total",
       "reserved",
       "free",
+      "features",
       "holds",
       "lacks",
       "networks",

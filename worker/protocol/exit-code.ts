@@ -41,8 +41,7 @@ export function signalWords(signal: string): string {
 export function commandExitCode(message: string): number | undefined {
   const [, code] = EXITED.exec(message) ?? [];
   if (code !== undefined) return Number(code);
-  const [, signal = ""] =
-    SIGNALED.exec(message) ?? [];
+  const [, signal = ""] = SIGNALED.exec(message) ?? [];
   const number = /^\d{1,3}$/.test(signal)
     ? Number(signal)
     : SIGNALS.find((row) => row.includes(signal))?.[0];

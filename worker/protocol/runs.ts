@@ -396,6 +396,8 @@ export interface RunPage {
   /** How many match the filter. */
   readonly count: number;
   readonly next?: string;
+  /** For `stuck`: the oldest run that waits for spare CPUs while none of its instances runs. */
+  readonly awaitsSpare?: Pick<ListedRun, "id" | "created">;
 }
 
 export interface QueueFilter {

@@ -1,6 +1,6 @@
 /** Adds a caller's credentials and headers to the requests for one origin, and to no others. */
 import { encodeBase64 } from "../protocol/wire/base64.ts";
-import { TokenError, SchedulerError } from "./error.ts";
+import { SchedulerError, TokenError } from "./error.ts";
 import type { RequestMaker } from "./transport.ts";
 
 /**

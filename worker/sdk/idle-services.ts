@@ -1,6 +1,8 @@
 /** The CPUs that running services hold and do not use, by their latest samples. */
 
+import type { Amounts } from "../protocol/records/records.ts";
 import { SERVICES_FRAMEWORK, serviceOf } from "../protocol/services/framework.ts";
+import { SPARE_FEATURE } from "../protocol/spare.ts";
 import { groupsOf } from "../std/groups.ts";
 import { formatCount, formatNumber } from "../std/readable.ts";
 import { SchedulerError } from "./error.ts";
@@ -8,6 +10,7 @@ import { type Get, searchList } from "./get.ts";
 
 /** The largest tasks. Each of their agents costs the master a read from disk. */
 const TASKS_READ = 200;
+const AGENTS_READ = 1_000;
 const NAMED_MAX = 3;
 /** Even an idle service uses a small share of its request, which agents' estimates ignore too. */
 const NOISE = 0.05;
@@ -35,7 +38,7 @@ export function unlessUnavailable<T>(read: Promise<T>): Promise<T | undefined> {
   });
 }
 
-export async function taskLoads(get: Get, filter: ServiceFilter = {}): Promise<TaskLoad[]> {
+async function taskLoads(get: Get, filter: ServiceFilter = {}): Promise<TaskLoad[]> {
   const page = await unlessUnavailable(
     searchList(get, "tasks", {
       ...filter,
@@ -51,6 +54,29 @@ export async function taskLoads(get: Get, filter: ServiceFilter = {}): Promise<T
     const used = task.measured?.cpus;
     return service && requested ? { service, agentId: task.agent.id, requested, used } : [];
   });
+}
+
+/** Those on agents that can offer spare CPUs, and have the rest of `wanted` free. */
+export async function spareLoads(get: Get, wanted: Amounts = {}): Promise<TaskLoad[]> {
+  const tasks = await taskLoads(get);
+  if (tasks.every((it) => idleOf(it) <= 0)) return [];
+  const page = await unlessUnavailable(
+    searchList(get, "agents", {
+      state: ["ACTIVE"],
+      sort: "-allocated.cpus",
+      limit: AGENTS_READ,
+      fields: ["id", "features", "free"],
+    }),
+  );
+  const able = (page?.agents ?? []).filter(
+    ({ features, free }) =>
+      features?.includes(SPARE_FEATURE) &&
+      Object.entries(wanted).every(
+        ([name, amount]) => name === "cpus" || (free[name] ?? 0) >= amount,
+      ),
+  );
+  const ids = new Set(able.map(({ id }) => id));
+  return tasks.filter(({ agentId }) => ids.has(agentId));
 }
 
 /** The service with the most idle CPUs comes first. */

@@ -273,8 +273,7 @@ export class Operator extends UntypedCalls {
     const started = await this.#routes
       .call("POST /agent/:agent/port-forward", { agent: agentId, signal }, task)
       .catch((error: unknown) => {
-        if (!SchedulerError.is(error) || error.serverCode !== "NOT_FOUND")
-          throw error;
+        if (!SchedulerError.is(error) || error.serverCode !== "NOT_FOUND") throw error;
         const serverMessage = "The control plane is too old to forward ports. Upgrade it.";
         const { status, url } = error;
         throw new SchedulerError("UNSUPPORTED", serverMessage, { status, url, serverMessage });

@@ -1,8 +1,8 @@
 /** What a run's task becomes on the wire, whether `rimrock run` or the cluster launches it. */
 
-import { KNOWN } from "../protocol/known-messages.ts";
 import { DOCKER_DEFAULTS } from "../protocol/docker/docker-defaults.ts";
 import { AS_DOCKER } from "../protocol/docker/image-overrides.ts";
+import { KNOWN } from "../protocol/known-messages.ts";
 import type { RunDefinition, RunTask } from "../protocol/runs.ts";
 import { SECRET_NAME } from "../protocol/secrets.ts";
 import { artifactOf } from "../protocol/task-files.ts";

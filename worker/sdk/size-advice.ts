@@ -114,7 +114,7 @@ function readTasks(
   );
 }
 
-/** `tasks`: the newest first. Those with another request than the newest one do not count. */
+/** `tasks`: the newest first. Of those with another request, only the peak of memory counts. */
 export function adviseSize(tasks: readonly SizedTask[], evidence: Evidence): SizeAdvice[] {
   const parts = groupsOf(tasks, evidence.partOf);
   return parts.flatMap((all): SizeAdvice | [] => {
@@ -124,7 +124,8 @@ export function adviseSize(tasks: readonly SizedTask[], evidence: Evidence): Siz
     const uses = all
       .filter((task) => KINDS.every((kind) => requestOf(task)[kind] === requested[kind]))
       .flatMap(useOf);
-    const [cpus, mem] = KINDS.map((kind) => uses.filter((it) => it[kind] !== undefined));
+    const cpus = uses.filter((it) => it.cpus !== undefined);
+    const mem = all.flatMap(useOf).filter((it) => it.mem !== undefined);
     const peak = { cpus: highest(cpus, "cpus"), mem: highest(mem, "mem") };
     if ((peak.cpus ?? peak.mem) === undefined) return [];
     const measuredMs = highest(uses, "ms") ?? 0;

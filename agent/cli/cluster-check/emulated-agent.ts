@@ -4,7 +4,7 @@
  *
  * It repeats no request and reopens no socket, because a check wants to see the first problem.
  */
-import { SchedulerError } from "../../../worker/sdk/error.ts";
+
 import { randomBytes, randomUUID } from "node:crypto";
 import { EventEmitter } from "node:events";
 import { readFileSync } from "node:fs";
@@ -12,6 +12,7 @@ import type { Messages } from "../../../worker/protocol/descriptors.ts";
 import { RELEASE } from "../../../worker/protocol/link/frames.ts";
 import type * as link from "../../../worker/protocol/link/messages.ts";
 import { encodeJson } from "../../../worker/protocol/wire/json.ts";
+import { SchedulerError } from "../../../worker/sdk/error.ts";
 import type { Operator } from "../../../worker/sdk/operator.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { Secret } from "../../../worker/std/secret.ts";

@@ -5,11 +5,11 @@
  * runtime may do without the leaf, and accepts a nested cgroup only below that of the processes.
  */
 
-import { KNOWN } from "../../../worker/protocol/known-messages.ts";
 import { chmodSync, existsSync, mkdirSync, rmSync } from "node:fs";
 import { totalmem } from "node:os";
 import { dirname } from "node:path";
 import { DEFAULT_CAPABILITIES } from "../../../worker/protocol/isolation.ts";
+import { KNOWN } from "../../../worker/protocol/known-messages.ts";
 import type { ResourceStatistics } from "../../../worker/protocol/v1/mesos.ts";
 import { megabytes } from "../../../worker/std/readable.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";

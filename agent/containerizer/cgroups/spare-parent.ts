@@ -3,12 +3,15 @@
  * when nothing else wants a CPU. That setting counts only among siblings, so the parent is at the
  * top of the tree: inside `rimrock`, it would compete at full weight with Docker's containers.
  */
+
 import { existsSync, readFileSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { describeLaunchError, type LaunchError } from "../containerizer.ts";
 import { ignoreErrors } from "../host/files.ts";
+import { signalProcess } from "../supervisor/isolation.ts";
 import { writeCgroupFile } from "./cgroup-file.ts";
+import { processesIn } from "./controllers/freezer.ts";
 import { directoryOf, type Hierarchy, parseMounts } from "./hierarchy.ts";
 import { delegatedRoot, isSystemdTree, makeIdle } from "./systemd-scope.ts";
 import { createCgroup } from "./tree.ts";
@@ -21,6 +24,11 @@ const SCOPE = "rimrock-spare.scope";
 /** The cgroup in which the cgroups containerizer creates them. */
 export function spareRoot(hierarchy: Hierarchy): string {
   return isSystemdTree(hierarchy) ? `${SLICE}/${SCOPE}/tasks` : PLAIN;
+}
+
+export interface WithSpare {
+  /** The error says why the agent cannot run containers on spare CPUs. */
+  readonly spare?: Result<SpareParent, string> | undefined;
 }
 
 export class SpareParent {
@@ -66,6 +74,16 @@ export class SpareParent {
       return launched;
     } finally {
       this.#launches--;
+    }
+  }
+
+  /** Kills a Docker container if it is here. Exiting takes CPU time, which it might never get. */
+  killDocker(dockerId: string): void {
+    if (!this.#mayExist) return;
+    const child = this.#dockerDriver === "systemd" ? `docker-${dockerId}.scope` : dockerId;
+    for (const pid of processesIn(join(this.#directory(), child))) {
+      signalProcess(pid, "SIGKILL");
+      writeCgroupFile(directoryOf(this.#hierarchy, "cpu", ""), "cgroup.procs", pid);
     }
   }
 

@@ -8,10 +8,12 @@
  * 4. An unreachable daemon makes no container ended or lost; we ask again when it is back. The
  *    exception is `abandon`, which also gives up the output that was not yet read.
  */
+
 import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ResourceStatistics } from "../../../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
+import type { SpareParent, WithSpare } from "../cgroups/spare-parent.ts";
 import {
   type ContainerId,
   type Containerizer,
@@ -69,6 +71,7 @@ export class DockerContainerizer implements Containerizer {
   readonly #options: DockerOptions;
   readonly #log: (line: string) => void;
   readonly #engine: Engine;
+  readonly #spare: SpareParent | undefined;
   readonly #calls: EngineCalls;
   readonly #records: DockerRecords;
   readonly #tools: LaunchTools;
@@ -81,7 +84,8 @@ export class DockerContainerizer implements Containerizer {
   /** Orphans cannot be identified before recovery. */
   #isRecovered = false;
 
-  constructor(given: ContainerizerOptions & WithResolvers, options: DockerOptions) {
+  constructor(given: ContainerizerOptions & WithResolvers & WithSpare, options: DockerOptions) {
+    this.#spare = given.spare?.ok ? given.spare.value : undefined;
     const { runtimeDirectory, log } = given;
     this.#options = options;
     this.#log = log ?? (() => {});
@@ -258,6 +262,7 @@ export class DockerContainerizer implements Containerizer {
     await this.#execs.destroyInside(id);
     let pauseMs = KILL_RETRY_MIN_MS;
     while (container.state === "RUNNING") {
+      this.#spare?.killDocker(container.dockerId);
       const sent = await this.#calls.kill(container.dockerId, "SIGKILL");
       if (!sent.ok || !sent.value) await this.#check(container);
       await Promise.race([container.ended, sleep(pauseMs, undefined, { ref: false })]);

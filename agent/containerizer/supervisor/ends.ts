@@ -1,8 +1,9 @@
 /** Detects and interprets a container's end, from its records and the process table. */
-import { KNOWN, REBOOTED_MESSAGE } from "../../../worker/protocol/known-messages.ts";
+
 import { type FSWatcher, watch } from "node:fs";
 import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
+import { KNOWN, REBOOTED_MESSAGE } from "../../../worker/protocol/known-messages.ts";
 import { type ContainerId, type ContainerTermination, containerId } from "../containerizer.ts";
 import { errnoOf } from "../host/files.ts";
 import type { Confined } from "./isolation.ts";
@@ -90,8 +91,7 @@ export function isAlive(identity: ProcessIdentity): boolean {
 export function whyGone(started: StartedRecord | "RESERVED" | "ABSENT", directory: string): string {
   if (started === "ABSENT") return `The agent has no record of the container in ${directory}`;
   if (started === "RESERVED") return "The agent exited";
-  if (started.supervisor.bootId !== bootId())
-    return REBOOTED_MESSAGE;
+  if (started.supervisor.bootId !== bootId()) return REBOOTED_MESSAGE;
   return "The container's supervisor process was killed while the agent was not running";
 }
 

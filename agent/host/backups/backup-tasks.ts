@@ -3,10 +3,10 @@
  * They have no container, so they end with the agent's process, and the framework repeats them.
  */
 
-import { KNOWN } from "../../../worker/protocol/known-messages.ts";
 import { existsSync, lstatSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { confinementOf } from "../../../worker/protocol/isolation.ts";
+import { KNOWN } from "../../../worker/protocol/known-messages.ts";
 import type { BackupTerms } from "../../../worker/protocol/rimrock/sharing.ts";
 import {
   BACKUPS_MAX,

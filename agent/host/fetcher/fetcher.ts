@@ -4,10 +4,10 @@
  * Cached files are copied, so the task may modify them.
  */
 
-import { KNOWN } from "../../../worker/protocol/known-messages.ts";
 import { constants } from "node:fs";
 import { copyFile, type FileHandle, open, realpath, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
+import { KNOWN } from "../../../worker/protocol/known-messages.ts";
 import { archiveParts } from "../../../worker/protocol/task-files.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { unreachable } from "../../../worker/std/assert.ts";

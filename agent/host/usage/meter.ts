@@ -46,6 +46,13 @@ export function addReading(
   meter.mem = mem;
 }
 
+/** The kernel's peak includes the spikes between two readings. */
+export function addMemoryPeak(meter: Meter, totals: ContainerTotals | undefined): void {
+  const peak = (totals?.memoryPeakBytes ?? 0) / MEGABYTE;
+  if (meter.used && peak > (meter.used.mem_peak ?? 0))
+    meter.used = { ...meter.used, mem_peak: peak };
+}
+
 export function addGpuUse(meter: Meter, { seconds, idle }: GpuUse): void {
   const { cpu_seconds = 0, gpu_seconds = 0 } = meter.used ?? {};
   meter.used = { ...meter.used, cpu_seconds, gpu_seconds: gpu_seconds + seconds };
@@ -63,8 +70,15 @@ export function takeSample(meter: Meter): void {
   if (used !== undefined && intervalMs < 0) beginInterval(meter, used);
   if (used === undefined || intervalMs < INTERVAL_MIN_MS) return;
   const cpus = cpusSinceSample(meter, used, intervalMs);
-  meter.used = { ...used, cpu_peak: Math.max(used.cpu_peak ?? 0, cpus) };
-  const sample = { clock_ms: readMs, cpus, mem: measuredAmount(mem), used: taskUseOf(meter.used) };
+  // An earlier release sampled it without a peak, so one from now on would understate it.
+  if (used.cpu_peak !== undefined || meter.sampledCpuSeconds === 0)
+    meter.used = { ...used, cpu_peak: Math.max(used.cpu_peak ?? 0, cpus) };
+  const sample = {
+    clock_ms: readMs,
+    cpus,
+    mem: measuredAmount(mem),
+    used: taskUseOf(meter.used ?? used),
+  };
   const gpus = used.gpu_seconds !== undefined && {
     gpus: measuredAmount(
       ((used.gpu_seconds - (meter.sampledGpuSeconds ?? 0)) * 1_000) / intervalMs,

@@ -5,7 +5,15 @@ import { taskUseOf } from "../../../worker/protocol/link/usage.ts";
 import type { ContainerId, Containerizer } from "../../containerizer/containerizer.ts";
 import { ignoreErrors } from "../../containerizer/host/files.ts";
 import { executorContainer, isLive, isRestarting, type RunRow } from "../../core/rows.ts";
-import { addGpuUse, addReading, closeMeter, MEGABYTE, type Meter, newMeter } from "./meter.ts";
+import {
+  addGpuUse,
+  addMemoryPeak,
+  addReading,
+  closeMeter,
+  MEGABYTE,
+  type Meter,
+  newMeter,
+} from "./meter.ts";
 
 export type Measurer = Pick<Containerizer, "usage" | "totals" | "takeGpuUse">;
 
@@ -144,6 +152,7 @@ export class Meters {
     const gpus = this.#containerizer.takeGpuUse?.(id);
     for (const [at, meter] of sharing.entries()) {
       addReading(meter, share, this.#nowMs());
+      if (meters.length === 1) addMemoryPeak(meter, this.#containerizer.totals?.(id));
       if (gpus)
         addGpuUse(meter, { seconds: gpus.seconds / sharing.length, idle: at ? 0 : gpus.idle });
       this.#unseen.delete(meter);

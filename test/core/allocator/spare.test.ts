@@ -314,3 +314,65 @@ test("why tells a framework that takes spare CPUs about them", () => {
   expect(why("framework=batch agent=older resources=cpus:1")).toContain("cannot offer spare CPUs");
   expect(why("agent=a1 resources=cpus:1")).toMatch(/Insufficient free resources(?!.*spare)/);
 });
+
+test("a claim ends a task on spare CPUs whose memory uses up its role's limit", () => {
+  const market = withSpare(3, { owned: 3 });
+  market.start("batch", [1, 2, 3].map((n) => `launch t${n} spare=1 mem=100`).join(" "));
+  market.say(quota("batch", { limits: { mem: 300 } }));
+  market.say("revive batch");
+  market.claim("batch", { resources: { cpus: 1, mem: 100 } });
+  market.say("tick 1s");
+  expect(market.victims()).toEqual(["t3"]);
+  market.say("update a1 batch t3 TASK_KILLED");
+  market.say("tick 3s");
+  expect(market.victims()).toEqual([]);
+  expect(market.delivered("batch")).toHaveLength(1);
+});
+
+test("a framework that keeps declining stops ending tasks on spare CPUs", () => {
+  const market = withSpare(3, { owned: 3 });
+  market.start("batch", "launch t0 spare=1 mem=900");
+  market.subscribe("lab");
+  let victims = 0;
+  for (let round = 1; round <= 8; round++) {
+    market.claim("lab", { id: `c${round}`, resources: { cpus: 1, mem: 400 } });
+    market.say("tick 3s");
+    const [victim] = market.victims();
+    if (victim === undefined) continue;
+    victims++;
+    market.say(`update a1 batch ${victim} TASK_KILLED`);
+    market.say("tick 3s");
+    for (let offers = market.offers("lab"); offers[0]; offers = market.offers("lab"))
+      market.decline(offers[0], 86_400);
+    market.request("lab", { claims: [] });
+    for (const offer of market.offers("batch")) market.decline(offer);
+    market.say("revive batch");
+    market.say("tick 1s");
+    for (const offer of market.offers("lab")) market.decline(offer, 86_400);
+    market.say("tick 1s");
+    market.start("batch", `launch t${round} spare=1 mem=900`);
+  }
+  expect(victims).toBe(3);
+});
+
+test.each([
+  [undefined, {}],
+  [{}, undefined],
+])("an executor with revocable %j does not run a task with %j", (ofExecutor, ofTask) => {
+  const market = withSpare(3, { owned: 3 });
+  const [offer] = market.offers("batch");
+  const sized = (revocable) => [
+    { name: "cpus", type: "SCALAR", scalar: { value: 0.5 }, revocable },
+    { name: "mem", type: "SCALAR", scalar: { value: 32 } },
+  ];
+  const executor = {
+    executor_id: { value: "e" },
+    command: { value: "e" },
+    resources: sized(ofExecutor),
+  };
+  const ids = { name: "t", task_id: { value: "t" }, agent_id: { value: offer.agentId } };
+  const launch = { task_infos: [{ ...ids, executor, resources: sized(ofTask) }] };
+  const accept = { offer_ids: [{ value: offer.id }], operations: [{ type: "LAUNCH", launch }] };
+  expect(String(market.call("batch", { type: "ACCEPT", accept }))).toContain("TASK_ERROR");
+  expect(market.host.state.tables.executor.size).toBe(0);
+});

@@ -1,6 +1,6 @@
 /** Runs and jobs on spare CPUs, which most agents here declare instead of estimating them. */
 
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { usesSpareCpus } from "../../../worker/protocol/spare.ts";
 import { FakeCli } from "../../sdk/cli/fake-cli.ts";
 import { startRuns } from "./cluster.ts";
@@ -140,4 +140,26 @@ test.each([
   expect(kinds()).toHaveLength(2);
   await estimate(2);
   expect(kinds()).toEqual(["ordinary", "spare", "spare"]);
+});
+
+test("a held run asks for no spare CPUs", async () => {
+  const { api, cluster, rimrock, asksForSpare } = await start();
+  const { id } = await api.create({ command: "work", spare: true, hold: true });
+  await cluster.advance(2_000);
+  expect(await asksForSpare()).toBe(false);
+  await rimrock(`runs release ${id}`);
+  expect(await asksForSpare()).toBe(true);
+});
+
+test("runs that wait for spare CPUs leave the claims to others, and status reports them", async () => {
+  const { rimrock, cluster } = await start([{ resources: "cpus:2;mem:1024" }]);
+  await rimrock("run -d --cpus 2 work");
+  for (let size = 0; size < 9; size++)
+    await rimrock(`run -d --spare --cpus 1 --mem ${64 + size} work`);
+  await rimrock("run -d --name ordinary --cpus 1 work");
+  await cluster.advance(660_000);
+  expect(await rimrock("claim list")).toContain("ordinary");
+  vi.useFakeTimers({ toFake: ["Date"], now: cluster.nowMs() });
+  onTestFinished(() => void vi.useRealTimers());
+  expect(await rimrock("status")).toContain("is waiting for spare CPUs");
 });

@@ -61,6 +61,9 @@ export const journeys: Journeys = {
     await inspect("backups-restore");
     await confirm("Restore");
     await expect.poll(() => readFileSync(found, "utf8")).toBe(rows);
+    await page.getByText("Last restore").waitFor();
+    await page.getByText("Next backup").waitFor();
+    await inspect("backups-restored");
 
     writeFileSync(found, "");
     const [{ hostname }] = (await volumes.list({ service: "/ledger" })).volumes;

@@ -6,28 +6,37 @@
 import type { AgentId } from "../../protocol/ids.ts";
 import { add, common, contains, NO_RESOURCES } from "../../resources/algebra.ts";
 import type { Resources } from "../../resources/resource.ts";
+import { topRole } from "../../resources/roles.ts";
 import { hasSpare } from "../../resources/spare.ts";
 import { defined } from "../../std/assert.ts";
 import { holdsResources } from "../facts/task.ts";
 import { evictTask, markExecutor } from "../preemption/notices.ts";
 import { executorsOf, unitsIn } from "../preemption/units.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
+import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { isCoveredByQuota, type Members } from "./candidates.ts";
 import { Fitter, without } from "./openings.ts";
+import { keepsDeclining } from "./preempt.ts";
+
+/** Bounds the search for those that use up a quota. */
+const QUOTA_VICTIMS_MAX = 100;
 
 export function evictFor(turn: Turn, claim: ClaimRow): void {
   const { state, nowMs } = turn;
   const { allocation, claims, index, tables } = state;
   const key = keyOf.claim(claim);
-  const holds = index.holdsOfClaim(key);
-  const blocked = holds.filter(
-    ({ agentId, resources, wanted }) =>
-      hasSpare(allocation.held(agentId)) && !contains(resources, wanted),
-  );
-  if (blocked.length === 0) return;
+  const isCapped = (agentId: AgentId): boolean =>
+    index.spareKeys.size > 0 && claims.capped.has(agentId);
+  const blocked = index
+    .holdsOfClaim(key)
+    .filter(
+      ({ agentId, resources, wanted }) =>
+        (hasSpare(allocation.held(agentId)) || isCapped(agentId)) && !contains(resources, wanted),
+    );
+  if (blocked.length === 0 || keepsDeclining(turn, claim)) return;
   if (tables.framework.get(claim.frameworkId)?.connection.state !== "CONNECTED") return;
   if (claim.together && (claims.starts.get(key) ?? Infinity) > nowMs) return;
   const fitter = new Fitter(state, claim);
@@ -36,15 +45,43 @@ export function evictFor(turn: Turn, claim: ClaimRow): void {
     .filter(({ agentId }) => !claims.contests.has(agentId))
     .map((hold) => chooseOn(state, fitter, hold));
   let count = 0;
-  for (const { instances, victims } of choices) {
+  for (const { instances, victims } of choices.filter((it) => it.instances > 0)) {
     count += instances;
-    // Otherwise the freed memory would go to the next task on spare CPUs, again and again.
-    if (victims.length === 0 || !isCoveredByQuota(state, claim, { count, victims })) continue;
-    for (const { members, executors } of victims) {
+    for (const { members, executors } of withQuota(state, claim, { count, victims })) {
       for (const task of members) evictTask(turn, task, claim);
       if (members.length === 0) for (const idle of executors) markExecutor(turn, idle, nowMs);
     }
   }
+}
+
+/**
+ * Adds the youngest units, on any agent, whose memory uses up the quota that the claim needs. Empty
+ * if that is not enough: what they free would only go to the next task on spare CPUs.
+ */
+function withQuota(
+  state: MasterState,
+  claim: ClaimRow,
+  { count, victims }: { readonly count: number; readonly victims: readonly Members[] },
+): readonly Members[] {
+  const isEnough = (more: readonly Members[]): boolean =>
+    isCoveredByQuota(state, claim, { count, victims: [...victims, ...more] });
+  if (isEnough([])) return victims;
+  const chosen = new Set(victims.flatMap(({ members }) => members));
+  const tasks = [...state.index.spareKeys]
+    .flatMap((key) => state.tables.task.get(key) ?? [])
+    .filter((it) => !chosen.has(it))
+    .sort((a, b) => a.seq - b.seq);
+  state.claims.work -= tasks.length;
+  const isOwn = ({ role }: Members): number => Number(topRole(role) === topRole(claim.role));
+  let more = spareUnits(state, tasks)
+    .sort((a, b) => isOwn(a) - isOwn(b))
+    .slice(-QUOTA_VICTIMS_MAX);
+  if (!isEnough(more)) return [];
+  for (const unit of more) {
+    const rest = more.filter((it) => it !== unit);
+    if (isEnough(rest)) more = rest;
+  }
+  return [...victims, ...more];
 }
 
 /** The youngest units that must go, so that the `instances` can start. */
@@ -78,14 +115,22 @@ function stayingUnits(state: MasterState, agentId: AgentId): readonly Members[] 
   const { index } = state;
   const tasks = index.tasksOfAgent(agentId).filter(holdsResources);
   const busy = new Set(executorsOf(state, tasks));
-  const staying = tasks.filter((it) => hasSpare(it.resources) && !it.preemption);
-  const units = unitsIn(staying).map((members) => ({
+  const idle = index
+    .executorsOfAgent(agentId)
+    .filter((it) => hasSpare(it.resources) && !it.preemption && !busy.has(it));
+  return [
+    ...spareUnits(state, tasks),
+    ...idle.map((it) => ({ role: it.role, members: [], executors: [it] })),
+  ];
+}
+
+function spareUnits(state: MasterState, tasks: readonly TaskRow[]): Members[] {
+  const staying = tasks.filter(
+    (it) => holdsResources(it) && hasSpare(it.resources) && !it.preemption,
+  );
+  return unitsIn(staying).map((members) => ({
     role: members[0]?.role ?? "",
     members,
     executors: executorsOf(state, members).filter((it) => hasSpare(it.resources)),
   }));
-  const idle = index
-    .executorsOfAgent(agentId)
-    .filter((it) => hasSpare(it.resources) && !it.preemption && !busy.has(it));
-  return [...units, ...idle.map((it) => ({ role: it.role, members: [], executors: [it] }))];
 }

@@ -163,22 +163,27 @@ function dueTo(state: MasterState, claim: ClaimRow): number {
 
 function mayPreempt(turn: Turn, claim: ClaimRow, entitlement: Entitlement): boolean {
   const { state } = turn;
-  const backoff = backoffOf(turn, claim);
-  if (backoff && backoff.declines >= DECLINES_MAX) {
-    reviewAt(state.claims, backoff.expiresMs);
-    return false;
-  }
+  if (keepsDeclining(turn, claim)) return false;
   const key = keyOf.claim(claim);
-  const { declines = 0, obstacle } = state.tables.plan.get(key) ?? {};
+  const { obstacle } = state.tables.plan.get(key) ?? {};
   return (
     dueTo(state, claim) > 0 &&
     state.claims.starts.get(key) !== 0 &&
     state.tables.framework.get(claim.frameworkId)?.connection.state === "CONNECTED" &&
-    declines < DECLINES_MAX &&
     (obstacle === undefined || obstacle.type === "NO_ROOM") &&
     entitlement.isPossible() &&
     [...contendersOf(state)].some(([other]) => other === key)
   );
+}
+
+/** Whether the framework has declined too often for any more tasks to end for its sake. */
+export function keepsDeclining(turn: Turn, claim: ClaimRow): boolean {
+  const backoff = backoffOf(turn, claim);
+  if (backoff && backoff.declines >= DECLINES_MAX) {
+    reviewAt(turn.state.claims, backoff.expiresMs);
+    return true;
+  }
+  return (turn.state.tables.plan.get(keyOf.claim(claim))?.declines ?? 0) >= DECLINES_MAX;
 }
 
 /** Chooses further victims and plans the claim on their room. Nobody is told yet. */

@@ -2,6 +2,7 @@
 
 import { tokenWarningMs } from "../../protocol/records/expiry.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
+import { hasSpare } from "../../resources/spare.ts";
 import { defined } from "../../std/assert.ts";
 import { least } from "../../std/least.ts";
 import type { Change, Row } from "../../std/table.ts";
@@ -73,6 +74,8 @@ export class Index {
   readonly movingAgents = new Set<string>();
   /** The keys of the tasks that have a notice of preemption and have not ended. */
   readonly victimKeys = new Set<string>();
+  /** The keys of the tasks on spare CPUs. */
+  readonly spareKeys = new Set<string>();
 
   readonly tasksOfAgent = this.#by("task", (row) => row.agentId);
   readonly tasksOfFramework = this.#by("task", (row) => row.frameworkId);
@@ -137,6 +140,8 @@ export class Index {
   /** Not part of `dueMs`, which would cost every change of every task a look-up. */
   #followVictim({ key, before, after }: Change): void {
     const [old, task] = [before as TaskRow | undefined, after as TaskRow | undefined];
+    if (task === undefined) this.spareKeys.delete(key);
+    else if (old === undefined && hasSpare(task.resources)) this.spareKeys.add(key);
     if (old?.preemption === undefined && task?.preemption === undefined) return;
     const isVictim = task?.preemption !== undefined && !isTerminal(task.state);
     if (isVictim) this.victimKeys.add(key);

@@ -31,6 +31,7 @@ import { confined, confinementRefusal } from "./confine.ts";
 import { overShares } from "./room.ts";
 import { secretUseOf } from "./secrets.ts";
 import {
+  mixedCpus,
   notLeft,
   validateCustomExecutor,
   validateGroupExecutor,
@@ -130,6 +131,8 @@ function validateTask(
   if (task.rimrock && task.executor) return err(`Task ${CHECKS_NEED_AGENT}`);
   const executor = executorOfTask(turn.state, framework, task, pool);
   if (!executor.ok) return executor;
+  const mixed = executor.value && mixedCpus(executor.value, resources.value);
+  if (mixed) return err(`Task ${mixed}`);
   const use = secretUseOf(turn, { task, executor: task.executor }, pool);
   if (!use.ok) return use;
   const valid = { resources: resources.value, executor: executor.value, secretUse: use.value };
@@ -364,6 +367,8 @@ function validateGroup(
   const resources = executorResources.value;
   const executor = taskExecutor(turn.state, framework, { info, resources }, pool);
   if (!executor.ok) return fail(executor.error);
+  const mixed = tasks.map((it) => mixedCpus(executor.value, it.resources)).find(Boolean);
+  if (mixed) return fail(`A task of the group ${mixed}`);
   const group = { executor: executor.value, tasks };
   const full = overShares(turn, framework, {
     ...group,

@@ -15,6 +15,7 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 import { allocationRoles, describeResourceError, parseResources } from "../../resources/parse.ts";
 import { quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
+import { hasSpare } from "../../resources/spare.ts";
 import { formatResources } from "../../resources/text.ts";
 import { describeError, type ErrorOf } from "../../std/error-table.ts";
 import { err, ok, type Result } from "../../std/result.ts";
@@ -261,4 +262,11 @@ export function checkOneTask(resources: Resources): OneTaskError | undefined {
 /** A clause that follows "Task ...: ". */
 export function describeOneTaskError(error: OneTaskError): string {
   return describeError(oneTaskErrors, error);
+}
+
+/** The end of a sentence. An executor's cgroup is idle or not for all of its tasks. */
+export function mixedCpus(executor: { resources: Resources }, task: Resources): string | undefined {
+  return hasSpare(executor.resources) === hasSpare(task)
+    ? undefined
+    : "and its executor must both have revocable cpus, or neither; use another executor for each kind";
 }

@@ -1,9 +1,9 @@
 /** Why an attempt of a run, gang or job ended, and whether another one follows. */
 
-import { KNOWN } from "../../protocol/known-messages.ts";
 import { type Backoff, DEFAULT_BACKOFF } from "../../protocol/batch.ts";
 import { busyPortsOf } from "../../protocol/busy-ports.ts";
 import { GPU_FAILURE, isGpuFailure } from "../../protocol/gpu-attributes.ts";
+import { KNOWN } from "../../protocol/known-messages.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { formatCount } from "../../std/readable.ts";
 
@@ -68,7 +68,13 @@ const MACHINE_FAULTS = [
   /\b(ENOSPC|EDQUOT|EROFS|EIO|EMFILE|ENFILE|ENOMEM|EAGAIN)\b/,
   /no space left on|disk quota exceeded|input\/output error/i,
 ];
-const AGENT_FAULTS = [KNOWN.sandboxUnwritable, KNOWN.notStarted, KNOWN.notSent, KNOWN.apart, GPU_FAILURE];
+const AGENT_FAULTS = [
+  KNOWN.sandboxUnwritable,
+  KNOWN.notStarted,
+  KNOWN.notSent,
+  KNOWN.apart,
+  GPU_FAILURE,
+];
 /** Docker may have started the container before it stopped responding. */
 const DOCKER_SILENT = new RegExp(`${KNOWN.dockerDaemon}.*${KNOWN.notResponding}`);
 

@@ -190,6 +190,8 @@ export class Claims {
       items++;
       if (limitSeconds !== undefined && !backfillRoles.has(needs.role) && isDue(sinceMs))
         backfillRoles.add(needs.role);
+      // Spare CPUs are offered only with free memory, so its own hold could keep it from them.
+      if (needs.spare) continue;
       const sizes = firsts.get(needs.role) ?? new Map<string, Size>();
       firsts.set(needs.role, sizes);
       if (sizes.size >= CLAIMS_PER_ROLE && !this.has(id)) continue;

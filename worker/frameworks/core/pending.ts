@@ -89,8 +89,6 @@ export function claimOf(
   }: { readonly avoided: readonly string[]; readonly homeRegion: string | undefined },
 ): sharing.Claim | undefined {
   const { id, needs, count, together, agents, retriedMs, sinceMs } = pending;
-  // Spare CPUs are offered only with free memory, so the work's own hold could keep it from them.
-  if (needs.spare) return undefined;
   // Not the time that is left, because a claim that changes loses its holds.
   const limitSeconds = (limitMsOf(pending, retriedMs ?? sinceMs) ?? Infinity) / 1_000;
   const resources = resourcesOf(needs);

@@ -3,11 +3,11 @@
  * definition like a framework that belongs to the definition's owner.
  */
 
-import { roleDeniedText } from "../../protocol/known-messages.ts";
 import { isAuthorized, mayAttempt, mayUseRole, sightOf } from "../../api/authorizer.ts";
 import type { Identity } from "../../api/identity.ts";
 import { coversRole } from "../../api/rights/acls.ts";
 import { seesDefinition } from "../../api/rights/seen-records.ts";
+import { roleDeniedText } from "../../protocol/known-messages.ts";
 import type { Author } from "./contract.ts";
 
 /** A saved definition, as far as rights concern it. */

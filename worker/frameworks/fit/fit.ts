@@ -6,7 +6,7 @@
 import type { Amounts } from "../../protocol/records/records.ts";
 import type { WhyGroup } from "../../protocol/rimrock/operator.ts";
 import type { RunFit } from "../../protocol/runs.ts";
-import { idleText, taskLoads } from "../../sdk/idle-services.ts";
+import { idleText, spareLoads } from "../../sdk/idle-services.ts";
 import type { Operator } from "../../sdk/operator.ts";
 import { type Capacity, capacityFor, type KnownAgent } from "../../sdk/placement/capacity.ts";
 import { unavailableText } from "../../sdk/placement/failure-text.ts";
@@ -197,7 +197,7 @@ async function spareHint(
   if (!check.hasRoom(rest) || check.shortOfQuota(rest, 1)) return undefined;
   if (check.hasRoom(needs) && !check.shortOfQuota(needs, 1)) return undefined;
   if (needs.spare) return "It also starts if one agent has enough spare CPUs.";
-  const tasks = await taskLoads((route, query) => records.read(route, query));
+  const tasks = await spareLoads((route, query) => records.read(route, query));
   const usable = tasks.filter(({ agentId }) => check.hasRoom(rest, agentId));
   const idle = idleText(usable, totalScalars(needs).get("cpus") ?? 0);
   return idle && `${idle} To run on them, use --spare ('spare: true').`;

@@ -3,8 +3,8 @@
  * which assigns its subnet, and pushes all reports with the endpoints.
  */
 
-import { KNOWN } from "../known-messages.ts";
 import { addressIn } from "../../std/subnets.ts";
+import { KNOWN } from "../known-messages.ts";
 
 /** Takes a `PeerReport`, and responds with the agent's subnet as text. */
 export const REPORT_PATH = "/services/network/report";

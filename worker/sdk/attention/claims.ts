@@ -3,10 +3,10 @@
 import { claimRef, claimSubject, type ListedClaim } from "../../protocol/records/claims.ts";
 import { formatCount, formatSpan } from "../../std/readable.ts";
 import type { Get } from "../get.ts";
-import { idleText, taskLoads } from "../idle-services.ts";
+import { idleText, spareLoads } from "../idle-services.ts";
 import type { Concern } from "./concerns.ts";
 
-const LONG_WAIT_MS = 600_000;
+export const LONG_WAIT_MS = 600_000;
 /** Of each kind; the rest share one line. */
 const NAMED_MAX = 3;
 
@@ -26,7 +26,7 @@ export interface IdleCpus {
   readonly message: string;
 }
 
-/** It is a hint and not a concern: the work may lack something else too, which `why` explains. */
+/** It is a hint and not a concern, for work that lacks nothing but CPUs. */
 export async function surveyIdleCpus(
   get: Get,
   claims: readonly ListedClaim[],
@@ -37,7 +37,7 @@ export async function surveyIdleCpus(
   );
   const cpusOf = ({ resources }: ListedClaim): number => resources.cpus ?? Infinity;
   const [smallest] = batch.sort((a, b) => cpusOf(a) - cpusOf(b));
-  const message = smallest && idleText(await taskLoads(get), cpusOf(smallest));
+  const message = smallest && idleText(await spareLoads(get, smallest.resources), cpusOf(smallest));
   return smallest && message ? { waiting: smallest.name, message } : undefined;
 }
 

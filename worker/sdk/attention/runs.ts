@@ -3,10 +3,12 @@
 import type { UnreachableAttempt } from "../../protocol/batch.ts";
 import type { ListPage } from "../../protocol/records/lists.ts";
 import { RUNS_FRAMEWORK } from "../../protocol/run-tasks.ts";
+import type { RunPage } from "../../protocol/runs.ts";
 import { formatCount } from "../../std/readable.ts";
 import { SchedulerError } from "../error.ts";
 import type { Get } from "../get.ts";
 import { hasBuiltIn } from "./built-in.ts";
+import { LONG_WAIT_MS } from "./claims.ts";
 import type { Concern } from "./concerns.ts";
 
 const NAMED = 10;
@@ -14,16 +16,18 @@ const NAMED = 10;
 export async function surveyRuns(
   get: Get,
   frameworks: ListPage<"frameworks">,
+  nowMs: number,
 ): Promise<readonly Concern[]> {
   if (!(await hasBuiltIn(get, RUNS_FRAMEWORK, frameworks))) return [];
-  const { runs, count } = await get("GET /runs", { state: "stuck", limit: NAMED }).catch(
-    (error: unknown) => {
-      // An earlier release does not have this filter.
-      if (SchedulerError.is(error) && error.status === 400) return { runs: [], count: 0 };
-      throw error;
-    },
-  );
-  return runs.flatMap(({ id, unreachable, held }, at): Concern | [] => {
+  const { runs, count, awaitsSpare } = await get("GET /runs", {
+    state: "stuck",
+    limit: NAMED,
+  }).catch((error: unknown): RunPage => {
+    // An earlier release does not have this filter.
+    if (SchedulerError.is(error) && error.status === 400) return { runs: [], count: 0 };
+    throw error;
+  });
+  const stuck = runs.flatMap(({ id, unreachable, held }, at): Concern | [] => {
     const isLast = at === NAMED - 1 && count > NAMED;
     const subject = isLast
       ? `Run ${id}, like ${formatCount(count - NAMED, "more run")},`
@@ -40,6 +44,14 @@ export async function surveyRuns(
       };
     return stuckConcern(subject, about, unreachable) ?? [];
   });
+  if (!awaitsSpare || nowMs - Date.parse(awaitsSpare.created) < LONG_WAIT_MS) return stuck;
+  const { id, created: since } = awaitsSpare;
+  const why = "Nothing is held for it, so other work may keep overtaking it.";
+  const [what, about] = [`Run ${id} is waiting for spare CPUs`, { kind: "run", id } as const];
+  return [
+    ...stuck,
+    { severity: "waiting", what, why, since, next: "See why", command: ["why", "run", id], about },
+  ];
 }
 
 /** Undefined if the work goes on without a person. */

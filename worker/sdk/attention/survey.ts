@@ -72,7 +72,7 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
       surveyServices(get, { frameworks, tasks: faulty, nowMs }).catch(note("services")),
       surveyJobs(get, frameworks).catch(note("jobs")),
       surveyAccess(get, metrics ?? {}, nowMs).catch(note("webhooks and tokens")),
-      surveyRuns(get, frameworks).catch(note("runs")),
+      surveyRuns(get, frameworks, nowMs).catch(note("runs")),
       surveyGpus(get, metrics ?? {}).catch(note("GPUs")),
       surveyDisks(get, clock).catch(note("disks")),
       surveyIdleCpus(get, claims).catch(note("idle CPUs")),

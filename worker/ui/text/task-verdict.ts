@@ -1,7 +1,7 @@
 /** A task's story: its verdict, and where the time went. */
 
-import { KNOWN } from "../../protocol/known-messages.ts";
 import { jobOf } from "../../protocol/jobs/framework.ts";
+import { KNOWN } from "../../protocol/known-messages.ts";
 import type { StatusRecord, TaskRecord } from "../../protocol/records/records.ts";
 import { statusText } from "../../protocol/records/status-text.ts";
 import { serviceOf } from "../../protocol/services/framework.ts";
@@ -33,8 +33,7 @@ export function taskVerdict({ state, status, launched }: TaskRecord): string | u
 /** What the task's status adds to its verdict. */
 export function verdictDetail({ state, status }: TaskRecord): string | undefined {
   const text = statusText(status);
-  const isSaid =
-    state === "TASK_FAILED" && text === `Command ${KNOWN.exited}${status?.exit_code}`;
+  const isSaid = state === "TASK_FAILED" && text === `Command ${KNOWN.exited}${status?.exit_code}`;
   return isSaid ? undefined : text;
 }
 

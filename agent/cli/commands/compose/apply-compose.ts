@@ -1,8 +1,8 @@
 /** Applies a Compose project. Nothing is built or stored until the cluster accepts its plan. */
 
+import { stringify } from "yaml";
 import { NESTED_VOLUME_PROBLEM } from "../../../../worker/protocol/isolation.ts";
 import { roleDeniedText } from "../../../../worker/protocol/known-messages.ts";
-import { stringify } from "yaml";
 import { NOT_UPDATED } from "../../../../worker/protocol/project-files.ts";
 import type { Changed } from "../../../../worker/protocol/services/answers.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";

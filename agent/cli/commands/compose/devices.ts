@@ -15,6 +15,12 @@ export function hostDevicesOf({ devices }: Service): readonly string[] {
   return texts.filter((text) => !CDI_NAME.test(text));
 }
 
+export function asksForAmd({ devices, deploy }: Service): boolean {
+  const reserved = deploy?.resources?.reservations?.devices ?? [];
+  const names = [...devices, ...reserved.flatMap((it) => it.device_ids ?? [])];
+  return names.some((it) => (isObject(it) ? it.source : it)?.startsWith("amd.com/gpu="));
+}
+
 /** The machine is chosen later, so neither all of its GPUs nor particular ones can be requested. */
 export function gpusOf({ service, warn, reject }: Conversion): number {
   const reserved = service.deploy?.resources?.reservations?.devices ?? [];

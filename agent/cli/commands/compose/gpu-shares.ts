@@ -7,6 +7,7 @@ import type { Volume } from "../../../../worker/protocol/services/volumes.ts";
 import { gpuAdmits, gpuConstraints } from "../../../../worker/sdk/placement/gpus.ts";
 import type { CommandContext } from "../../toolkit/command.ts";
 import { allPages } from "../../toolkit/list/pages.ts";
+import { asksForAmd } from "./devices.ts";
 import type { ComposeFiles, Conversion } from "./model.ts";
 
 /** The agents that can run the project, if it may ask for GPUs. `volumes` tie it to theirs. */
@@ -31,7 +32,7 @@ export async function gpuAgentsOf(
  * whole ones. A service keeps its kind of GPU while an agent offers that, so that it runs on.
  */
 export function gpuFields(
-  { gpuAgents, stored, name, warn }: Conversion,
+  { gpuAgents, stored, name, service, warn }: Conversion,
   count: number,
   settings: CommonFields,
 ): Pick<CommonFields, "gpus" | "devices"> {
@@ -42,10 +43,14 @@ export function gpuFields(
       gpuAdmits({ ...it, value: String(it.value) }, attributes[it.field] ?? ""),
     ),
   );
-  const isOffered = (resource: string): boolean => agents.some(({ total = {} }) => total[resource]);
+  const offering = (resource: string) => agents.filter(({ total = {} }) => total[resource]);
+  const [whole, shared] = [offering("gpus"), offering(GPU_SHARE)];
   const hadShare = stored.get(name)?.devices?.[GPU_SHARE] !== undefined;
-  const staysWhole = Boolean(stored.get(name)?.gpus) && isOffered("gpus");
-  const isShare = isOffered(GPU_SHARE) ? !staysWhole : hadShare && !isOffered("gpus");
+  // Constraints may exclude the agents with shares.
+  const prefersWhole = stored.get(name)?.gpus || "constraints" in settings || asksForAmd(service);
+  const isShare = hadShare
+    ? shared.length > 0 || whole.length === 0
+    : shared.some(({ state }) => state === "ACTIVE") && !(prefersWhole && whole.length > 0);
   if (!isShare && !devices?.[GPU_SHARE]) return { gpus: 1, devices };
   if (!hadShare && !devices?.[GPU_SHARE])
     warn(

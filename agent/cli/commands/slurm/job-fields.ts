@@ -1,7 +1,7 @@
 /** What squeue, sacct and scontrol can show about a job. */
 
-import { KNOWN } from "../../../../worker/protocol/known-messages.ts";
 import { resolve } from "node:path";
+import { KNOWN } from "../../../../worker/protocol/known-messages.ts";
 import { PRIORITY_MAX } from "../../../../worker/protocol/runs.ts";
 import { type Field, fieldsOf, type Table } from "./columns.ts";
 import { type JobRow, totalUse } from "./job-details.ts";

@@ -1,8 +1,8 @@
 /** Runs as Slurm's jobs: finding them by ID, and their states. */
 
-import { KNOWN } from "../../../../worker/protocol/known-messages.ts";
 import { spawnSync } from "node:child_process";
 import { userInfo } from "node:os";
+import { KNOWN } from "../../../../worker/protocol/known-messages.ts";
 import type {
   Dependency,
   InstancePage,

@@ -1,7 +1,10 @@
 /** Words an error for the terminal: the server's own message, or what failed and a next step. */
 
-import { TokenError } from "../../../../worker/sdk/error.ts";
-import { SchedulerError, type SchedulerErrorCode } from "../../../../worker/sdk/error.ts";
+import {
+  SchedulerError,
+  type SchedulerErrorCode,
+  TokenError,
+} from "../../../../worker/sdk/error.ts";
 
 /** The next step for each code. The error's message says what happened and where. */
 const HINTS: { readonly [C in SchedulerErrorCode]: string } = {
@@ -62,7 +65,12 @@ export function errorText(error: unknown): string {
 }
 
 /** The master's own message, which has its own advice. A bare 404 may come from any server. */
-function masterMessage({ status, url, serverCode, serverMessage = "" }: SchedulerError): string | undefined {
+function masterMessage({
+  status,
+  url,
+  serverCode,
+  serverMessage = "",
+}: SchedulerError): string | undefined {
   const text = oneLine(serverMessage);
   if (url === undefined || serverCode === "NOT_FOUND") return undefined;
   const isRejection = (status === 400 || status === 409) && /^[^<]/.test(text);

@@ -76,6 +76,7 @@ export function* searchAgents(
           free: freeOf(entry, sees),
           holds: claims.holdsOn(entry.id),
           lacks: entry.row && lacksIn(state.tables, entry.row),
+          features: entry.row?.features,
           platform: entry.row?.platform,
           networks: entry.row?.networks,
           allowed_capabilities: entry.row?.allowedCapabilities,

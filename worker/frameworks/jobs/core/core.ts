@@ -25,10 +25,11 @@ export const jobsCore = scheduler<JobsKinds>({
     if (unchecked.size > 0) return [0];
     return [nextWakeMs(state), timers.nextDueMs(), imported?.askAtMs];
   },
-  demand: ({ roles, queues, spareRuns }) => ({
+  demand: ({ roles, queues, spareRuns, absent, jobs }) => ({
     roles: roles.rows().map(({ role }) => role),
     wanting: [...queues.headings()],
-    wantsSpare: spareRuns > 0,
+    // The replacement of a run on an unreachable agent may need them too.
+    wantsSpare: spareRuns > 0 || [...absent.headings()].some((name) => jobs.get(name)?.needs.spare),
   }),
   wishes: wishesOf,
   begin: (turn) => turn,

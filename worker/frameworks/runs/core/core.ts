@@ -43,7 +43,7 @@ export const runsCore = scheduler<RunsKinds>({
   demand: ({ roles, spareRuns }) => ({
     roles: [...roles.keys()],
     wanting: [...roles].filter(([, { waiting }]) => waiting.size > 0).map(([role]) => role),
-    wantsSpare: spareRuns > 0,
+    wantsSpare: spareRuns.size > 0,
   }),
   wishes: wishesOf,
   begin(turn) {

@@ -73,7 +73,17 @@ export function listRuns(state: State, caller: Identity, filter: RunFilter): Run
     runs: page.map((run) => listedRun(state, run)).reverse(),
     count: matching.length,
     next: older.length > limit ? String(page[0]?.seq) : undefined,
+    awaitsSpare: filter.state === "stuck" ? awaitingSpare(state, caller) : undefined,
   };
+}
+
+/** Such work makes no claim, from which `status` could learn that it waits. */
+function awaitingSpare(state: State, caller: Identity): RunPage["awaitsSpare"] {
+  const [oldest] = [...state.spareRuns]
+    .map((id) => state.run(id))
+    .filter((run) => maySee(caller, run) && state.countsOf(run).RUNNING === 0)
+    .sort((a, b) => a.seq - b.seq);
+  return oldest && { id: oldest.id, created: new Date(oldest.createdMs).toISOString() };
 }
 
 export function listedRun(state: State, run: RunRow): ListedRun {

@@ -76,8 +76,8 @@ export class State {
   readonly ended = new Holdings();
   /** The roles of live runs. `waiting`: the runs that want to launch an instance. */
   readonly roles = new Map<string, { runs: number; readonly waiting: Set<string> }>();
-  /** How many live runs may use spare CPUs. */
-  spareRuns = 0;
+  /** The runs that may use spare CPUs, while they run or want to launch an instance. */
+  readonly spareRuns = new Set<string>();
   readonly #ends = new Map<Holder, TimerQueue<string>>();
   /** By run, the instances that have rows. */
   readonly #rows = new Map<string, { readonly counts: Counts; readonly numbers: Set<number> }>();
@@ -240,6 +240,7 @@ export class State {
     if (after?.number) this.#idOfNumber.set(String(after.number), after.id);
     this.#lastNumber = Math.max(this.#lastNumber, after?.lastNumber ?? after?.number ?? 0);
     if (before && !after) this.#rows.delete(before.id);
+    if (before && !after) this.spareRuns.delete(before.id);
     if (after) this.#requeue(after);
   }
 
@@ -249,7 +250,6 @@ export class State {
     if (endedMs !== undefined) return;
     this.liveRoles.add(owner, role, by);
     this.turns.countRun(run, by);
-    if (run.needs.spare) this.spareRuns += by;
     const entry = this.roles.get(role) ?? { runs: 0, waiting: new Set() };
     entry.runs += by;
     if (entry.runs === 0) this.roles.delete(role);
@@ -277,8 +277,12 @@ export class State {
 
   #requeue(run: RunRow): void {
     const waiting = this.roles.get(run.role)?.waiting;
-    if (this.wantedCount(run) > 0) waiting?.add(run.id);
+    const isWaiting = this.wantedCount(run) > 0;
+    if (isWaiting) waiting?.add(run.id);
     else waiting?.delete(run.id);
+    if (run.needs.spare && (isWaiting || this.countsOf(run).RUNNING > 0))
+      this.spareRuns.add(run.id);
+    else this.spareRuns.delete(run.id);
   }
 
   #followTasks(key: string, before: InstanceRow | undefined, after: InstanceRow | undefined): void {

@@ -1,7 +1,7 @@
 /** A service's backups. They have a tab of their own, because listing them starts a task. */
 
-import { KNOWN } from "../../../protocol/known-messages.ts";
 import { useState } from "hono/jsx/dom";
+import { KNOWN } from "../../../protocol/known-messages.ts";
 import type { Service } from "../../../protocol/services/answers.ts";
 import type { VolumeBackup } from "../../../protocol/services/backups.ts";
 import { backupColumns, missingBackupText } from "../../../sdk/views/backup.ts";

@@ -210,7 +210,8 @@ function endTask(turn: Turn, task: BackupTaskRow, report: BackupReport): void {
   // Agents do not know about PIPEFAIL, which also fails a pipeline such as `ls | head -1`.
   const hasPipe = PIPE.test(backupOptionsOf(state, task)?.command ?? "");
   const advice = commandExitCode(problem ?? "") === NOT_FOUND_CODE ? SHELL_ADVICE : PIPE_ADVICE;
-  const why = hasPipe && problem?.includes(KNOWN.backupCommand + KNOWN.exited) ? problem + advice : problem;
+  const why =
+    hasPipe && problem?.includes(KNOWN.backupCommand + KNOWN.exited) ? problem + advice : problem;
   const { id, serviceId, role, action, repository, volumeIds = [] } = task;
   state.backupTasks.put({
     ...task,
