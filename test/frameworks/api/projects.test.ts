@@ -1,5 +1,8 @@
 /** Services with shared volumes or on the private network run together. */
 import { expect, test } from "vitest";
+import { linkFaults } from "../../../worker/frameworks/services/core/facts/signals.ts";
+import { REPORT_PATH } from "../../../worker/protocol/link/peers.ts";
+import { projectOf } from "../../../worker/protocol/networks.ts";
 import * as sdk from "../../../worker/sdk/index.ts";
 import { machine, openProject } from "./project.ts";
 import { app } from "./shell.ts";
@@ -261,6 +264,44 @@ test("a project spreads over the agents with WireGuard, and volumes tie only the
   await it.deploy(member("/shop/late", at("plain")));
   await it.cluster.advance(5_000);
   expect((await it.get("late")).why).toContain("without WireGuard");
+});
+
+test("a broken link is a fault at once, and later moves services, but no one-shot", async () => {
+  const it = await openProject([meshed("a")]);
+  await it.apply(member("import", { rimrock: { restart: "no" } }), member("web"));
+  await it.cluster.addAgent(meshed("b"));
+  await it.deploy(member("/shop/db", { cmd: "db", ...mounting("data"), ...at("b") }));
+  await it.cluster.advance(5_000);
+  const report = async (n, link, handshakes = "heard") => {
+    const { id: agentId, hostname } = it.cluster.agents[n];
+    const [subnet, other] = [`10.238.${n}.0/24`, `10.238.${1 - n}.0/24`];
+    const members = it
+      .state()
+      .instances.rows()
+      .filter(({ site }) => site?.agentId === agentId)
+      .map(({ id, serviceId: service }) => {
+        const project = projectOf(it.state().services.get(service).spec);
+        return { ip: `10.238.${n}.2`, launch: `${id}.1`, service, project };
+      });
+    const body = {
+      ...{ agentId, hostname, machine: hostname, range: "10.238.0.0/15", subnet, members },
+      ...{ endpoint: `10.0.0.${n}:51837`, publicKey: `${"AB"[n].repeat(42)}A=`, isRouter: false },
+      ...{ heard: [], silent: [], [handshakes]: [other], links: { [other]: link } },
+    };
+    expect((await it.cluster.request("POST", REPORT_PATH, body, { token: "" })).status).toBe(200);
+  };
+  const faults = (id) => linkFaults(it.state(), it.state().services.get(id).spec);
+  await report(0, "DEAD");
+  await report(1, "UP");
+  expect(faults("/shop/web")).toEqual([]);
+  await report(1, "DEAD");
+  expect(faults("/shop/web")).toMatchObject([{ text: expect.stringContaining("a and b cannot") }]);
+  expect(faults("/shop/db")).toEqual(faults("/shop/web"));
+  await it.cluster.advance(60_000);
+  expect(places(it)).toBe("db@b import@a web@a");
+  for (const n of [0, 1]) await report(n, "DEAD", "silent");
+  await it.cluster.advance(60_000);
+  expect(places(it)).toBe("db@b import@a web@b");
 });
 
 test("a project that needs an agent without WireGuard stays there as a whole", async () => {

@@ -141,6 +141,7 @@ test.each([
   ["at most one copy that is replaced", { ...STOP_FIRST, ...after(0, 0) }],
   ["its own timing", after(0, 600)],
   ["no replacement", { unreachableStrategy: "disabled" }],
+  ["restart: no", { rimrock: { restart: "no" } }],
   ["a volume", { volumes: [{ name: "data", size: 10 }] }],
   ["a shared volume", { volumes: [{ shared: "data", path: "data" }] }],
   ["numbered members", { rimrock: { set: { replaceAfterSeconds: 1 } } }],
