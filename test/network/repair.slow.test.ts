@@ -166,7 +166,7 @@ describe.skipIf(needs.missing)(needs.title("repairs"), () => {
     await soon(() => Promise.all(ids.map(endpointsOf))).toEqual([[], [], []]);
     const shown = await bed.sh(ids.map((id) => `rimrock service show ${id}`).join("\n"));
     expect(shown.replace(/\s+/g, " ")).toMatch(
-      /cannot be reached at its published address: timed out.*other machines cannot connect.*unmapped.*restart Docker/,
+      /is not serving: .*timed out.*other machines cannot connect.*unmapped.*restart Docker/,
     );
     await blockedNode.sh("iptables -F OUTPUT");
     await dockerNode.sh('echo "$saved" | iptables-restore', { saved });

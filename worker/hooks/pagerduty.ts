@@ -19,6 +19,7 @@ const CONDITIONS: readonly Condition[] = [
     begins: ["agent.unreachable", "agent.obstructed", "agent.stopped"],
     ends: ["agent.returned", "agent.gone", "agent.removed"],
   },
+  { begins: ["agent.down"], ends: ["agent.up"] },
   {
     kind: "disk",
     begins: ["agent.disk_filling"],
@@ -29,6 +30,7 @@ const CONDITIONS: readonly Condition[] = [
     begins: ["service.crash_loop", "service.stuck"],
     ends: ["service.recovered", "service.deployed", "service.deleted"],
   },
+  { kind: "outage", begins: ["service.down", "service.degraded"], ends: ["service.up"] },
   // A rollback lets the service recover, but its new version still needs a fix.
   { kind: "deployment", begins: ["service.failed"], ends: ["service.deployed", "service.deleted"] },
   {
@@ -46,7 +48,8 @@ const CONDITIONS: readonly Condition[] = [
 
 /** By the verb of the event's type. The others are `info`. */
 const SEVERITIES = [
-  ["critical", /\.crash_loop$/],
+  ["critical", /^service\.(crash_loop|down)$/],
+  ["error", /\.(down|degraded)$/],
   [
     "error",
     /\.(failed|failing|error|lost|dropped|gone|unreachable|obstructed|silent|stuck|disabled)$/,

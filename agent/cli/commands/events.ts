@@ -25,7 +25,7 @@ after a lost connection, and exits with an error if it has missed events.`,
     type: {
       kind: "texts",
       placeholder: "TYPE",
-      help: "event type (task.failed), category (agent), or * for all",
+      help: "event type (task.failed), category (agent), alerts, or * for all",
     },
     ...concernFlags,
     since: {
@@ -48,6 +48,7 @@ after a lost connection, and exits with an error if it has missed events.`,
   examples: [
     "rimrock events",
     "rimrock events --follow --type task.failed --role web",
+    "rimrock events --type alerts --since 1d",
     "rimrock events --since 1h --json",
   ],
   run: async ({ follow, type, role, framework, agent, task, since, limit, after }, context) => {

@@ -26,6 +26,9 @@ const add = defineCommand({
   description: `Each event is sent as a signed POST request, and retried if delivery fails. After three days of
 failures, the webhook is disabled.
 
+With --on alerts, it reports all that needs an operator, such as when a service or a machine goes
+down, and when it is back.
+
 The signing secret is printed only once. If the URL itself is secret, pass "-" to read it from a
 prompt or standard input. The webhook receives only the events that you have permission to see,
 and stops when your credential expires or is revoked. It sends a warning two weeks before the
@@ -37,7 +40,7 @@ is optional. The events that resolve the chosen alerts are added to --on.`,
     on: {
       kind: "texts",
       placeholder: "TYPE",
-      help: "event type (task.failed), category (agent), or * for all",
+      help: "alerts, an event type (task.failed), a category (agent), or * for all",
     },
     ...concernFlags,
     format: {
@@ -54,8 +57,8 @@ is optional. The events that resolve the chosen alerts are added to --on.`,
   operands: { kind: "words", placeholder: "URL" },
   examples: [
     "rimrock hook add https://example.com/rimrock --on task.failed --role web",
-    "rimrock hook add - --name chat --format slack --on agent.unreachable,hook.disabled",
-    "rimrock hook add --format pagerduty --on service.crash_loop,job.failing",
+    "rimrock hook add - --name chat --format slack --on alerts",
+    "rimrock hook add --format pagerduty --on alerts",
   ],
   run: async ({ on, name, format, role, framework, agent, task }, context) => {
     if (format !== undefined && !hookFormats.some((known) => known === format))

@@ -82,6 +82,15 @@ export class TestAgent {
       .catch(() => {});
   }
 
+  /** Reports why it cannot start tasks, or that it can again. */
+  obstruct(obstacle: string | undefined): void {
+    const standing = { number: ++this.#number, obstacle };
+    const { relayId } = this.#registered;
+    void this.#site.plane.cluster
+      .relay(relayId)
+      .report(relayId, { ...this.#sender(), report_number: standing.number, standing }, 0);
+  }
+
   /** Its tasks go on. The master calls it unreachable after 75 s. */
   disconnect(): void {
     this.#connection = undefined;

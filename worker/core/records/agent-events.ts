@@ -1,5 +1,6 @@
 /** The events of one change to an agent's row. */
 
+import { GPU_FAILURES_ATTRIBUTE } from "../../protocol/gpu-attributes.ts";
 import { DISK_PRESSURE_ATTRIBUTE } from "../../protocol/records/agent-state.ts";
 import type { EventBody, TypeOf } from "../../protocol/records/events.ts";
 import { type AgentState, timeOf } from "../../protocol/records/records.ts";
@@ -31,14 +32,35 @@ export function agentEvents(
   view: TurnView,
 ): readonly EventBody[] {
   const agent = agentRecord(defined(after ?? before, "a change has a row"));
+  const alerts = alertTypesOf(before, after);
   if (after !== undefined) {
     const types = before ? typesOfChange(before, after) : (["agent.added"] as const);
-    return [...types, ...diskTypes(before, after)].map((type) => ({ type, agent }));
+    return [...types, ...diskTypes(before, after), ...alerts].map((type) => ({ type, agent }));
   }
-  const ended = { ...agent, since: timeOf(view.stamped.nowMs), obstacle: undefined };
-  return view.state.tables.goneAgent.has(agent.id)
-    ? [{ type: "agent.gone", agent: { ...ended, state: "GONE" } }]
-    : [{ type: "agent.removed", agent: { ...ended, state: "REMOVED" } }];
+  const [end, state] = view.state.tables.goneAgent.has(agent.id)
+    ? (["agent.gone", "GONE"] as const)
+    : (["agent.removed", "REMOVED"] as const);
+  const ended = { ...agent, state, since: timeOf(view.stamped.nowMs), obstacle: undefined };
+  return [end, ...alerts].map((type) => ({ type, agent: ended }));
+}
+
+/** One event when a fault begins, and one when it ends, whatever it has turned into meanwhile. */
+function alertTypesOf(
+  before: AgentRow | undefined,
+  after: AgentRow | undefined,
+): readonly AgentType[] {
+  const [was = 0, is = 0] = [before, after].map((row) => row && faultLevelOf(row));
+  if (is > was) return ["agent.down"];
+  return was > 0 && is === 0 ? ["agent.up"] : [];
+}
+
+/** A GPU may stay withdrawn for weeks, which must not hide the loss of the whole machine. */
+function faultLevelOf(row: AgentRow): 0 | 1 | 2 {
+  if (row.service.state === "DRAINED") return 0;
+  // A stopped agent is usually restarting. If not, it soon becomes unreachable.
+  const trouble = troubleOf(row);
+  if (trouble !== undefined && trouble !== "agent.stopped") return 2;
+  return GPU_FAILURES_ATTRIBUTE in attributePairs(row) ? 1 : 0;
 }
 
 function typesOfChange(before: AgentRow, after: AgentRow): readonly AgentType[] {

@@ -22,7 +22,7 @@ export const eventRoutes = {
 
 const filters = {
   types: listOf(
-    single(`a category such as task, or one of ${eventTypes.join(", ")}`, (text) =>
+    single(`a category such as task or alerts, or one of ${eventTypes.join(", ")}`, (text) =>
       typesMatching(text).length > 0 ? text : undefined,
     ),
   ),

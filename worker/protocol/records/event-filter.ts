@@ -1,11 +1,11 @@
 /** Chooses events by type and by what they concern. */
-import { type EventBody, eventTypes } from "./events.ts";
+import { ALERTS, alertTypes, type EventBody, eventTypes } from "./events.ts";
 import type { AgentRef, FrameworkRef } from "./records.ts";
 import { matchesUsage } from "./usage.ts";
 
 /** An event must match every field that is given. */
 export interface EventFilter {
-  /** `task.failed`, or all of a subject: `task` or `task.*`. */
+  /** `task.failed`, all of a subject (`task` or `task.*`), or `alerts`. */
   readonly types?: readonly string[] | undefined;
   /** Includes the roles below it. */
   readonly role?: string | undefined;
@@ -17,6 +17,7 @@ export interface EventFilter {
 
 /** Empty if the pattern is unknown. */
 export function typesMatching(pattern: string): readonly string[] {
+  if (pattern === ALERTS) return alertTypes;
   const prefix = `${pattern.replace(/\.\*$/, "")}.`;
   return eventTypes.filter(
     (type) => pattern === "*" || type === pattern || type.startsWith(prefix),

@@ -2,6 +2,7 @@
 
 import { formatCount, formatSpan } from "../../std/readable.ts";
 import { isBuiltIn } from "../built-in-principal.ts";
+import { GPU_FAILURES_ATTRIBUTE } from "../gpu-attributes.ts";
 import { shortId } from "../ids.ts";
 import { JOBS_FRAMEWORK, jobOf } from "../jobs/framework.ts";
 import { SERVICES_FRAMEWORK, serviceOf } from "../services/framework.ts";
@@ -10,7 +11,14 @@ import { claimSize, claimSubject, type PreemptionRecord } from "./claims.ts";
 import type { EventBody, Quota } from "./events.ts";
 import { HOOK_ADVICE, TOKEN_ADVICE, takeOverCommand, tokenLabel } from "./expiry.ts";
 import type { HookRecord } from "./hooks.ts";
-import type { AgentRef, Amounts, AuditRecord, FrameworkRef, TaskRecord } from "./records.ts";
+import type {
+  AgentRecord,
+  AgentRef,
+  Amounts,
+  AuditRecord,
+  FrameworkRef,
+  TaskRecord,
+} from "./records.ts";
 
 /** The other verbs read well as they are. */
 const PHRASES: Readonly<Record<string, string>> = {
@@ -60,6 +68,8 @@ export function describeEvent(event: EventBody): string {
   if ("task" in event) return describeTask(event.task, phrase);
   if (event.type === "agent.disk_filling")
     return `The disk of agent ${nameOf(event.agent)} is ${event.agent.attributes[DISK_PRESSURE_ATTRIBUTE]} % full`;
+  if (event.type === "agent.down") return describeFault(event.agent);
+  if (event.type === "agent.up") return describeFaultEnd(event.agent);
   if ("agent" in event)
     return explained(`Agent ${nameOf(event.agent)} ${phrase}`, event.agent.obstacle);
   if ("framework" in event) {
@@ -112,6 +122,21 @@ export function describeEvent(event: EventBody): string {
   if (!("after" in event)) return `The ${subject} ${phrase}`;
   const owner = "role" in event ? ` of role ${event.role}` : "";
   return `The ${subject}${owner} changed from ${describeValue(event.before)} to ${describeValue(event.after)}`;
+}
+
+function describeFault(agent: AgentRecord): string {
+  const name = `Agent ${nameOf(agent)}`;
+  if (agent.state === "UNREACHABLE") return `${name} is unreachable`;
+  return agent.state === "OBSTRUCTED"
+    ? explained(`${name} cannot start tasks`, agent.obstacle)
+    : explained(`${name} has withdrawn GPUs`, agent.attributes[GPU_FAILURES_ATTRIBUTE]);
+}
+
+function describeFaultEnd(agent: AgentRecord): string {
+  const state = ["GONE", "REMOVED", "STOPPED"].includes(agent.state) ? agent.state : agent.service;
+  return state === "ACTIVE"
+    ? `Agent ${nameOf(agent)} is healthy again`
+    : `The alert for agent ${nameOf(agent)} has ended: it is ${state.toLowerCase()}`;
 }
 
 function describeTask(task: TaskRecord, phrase: string): string {

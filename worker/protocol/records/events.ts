@@ -55,6 +55,8 @@ const verbs = {
     "updated",
     "gone",
     "removed",
+    "down",
+    "up",
   ],
   framework: ["added", "updated", "disconnected", "reconnected", "removed"],
   executor: ["added", "removed"],
@@ -91,6 +93,9 @@ const verbs = {
     "demand_failed",
     "stuck",
     "recovered",
+    "down",
+    "degraded",
+    "up",
   ],
   run: ["created", "finished", "failed", "killed", "stuck"],
   job: [
@@ -118,10 +123,36 @@ export const eventTypes: readonly string[] = Object.entries(verbs).flatMap(([sub
   list.map((verb) => `${subject}.${verb}`),
 );
 
-/** Without those that are frequent and seldom news. */
+/** Without those that are frequent and seldom news, or that only sum up other events. */
 export const newsTypes = eventTypes.filter(
-  (type) => !/^(?:offer\.|usage\.|task\.completed)/.test(type),
+  (type) => !/^(?:offer\.|usage\.|task\.completed|agent\.(?:down|up)$)/.test(type),
 );
+
+/** The filter for `alertTypes`. Webhooks store the word, so they get the types added later too. */
+export const ALERTS = "alerts";
+
+/** What needs an operator, and the events that end an outage or a fault. */
+export const alertTypes: readonly { [S in Subject]: TypeOf<S> }[Subject][] = [
+  "service.down",
+  "service.degraded",
+  "service.up",
+  "service.failed",
+  "service.backup_failed",
+  "service.backup_overdue",
+  "agent.down",
+  "agent.up",
+  "agent.disk_filling",
+  "agent.disk_freed",
+  "job.failing",
+  "job.missed",
+  "job.silent",
+  "job.stuck",
+  "job.recovered",
+  "run.stuck",
+  "hook.disabled",
+  "hook.expiring",
+  "token.expiring",
+];
 
 export interface Quota {
   readonly guarantees: Amounts;

@@ -19,9 +19,11 @@ export type HistoryKind = (typeof historyKinds)[number];
 
 export type HistoryEvent = ClusterEvent<"task" | "framework" | "agent" | "operation" | "audit">;
 
-/** `updated` is left out: a framework causes one with every SUPPRESS and REVIVE. */
+/** A framework is `updated` with every SUPPRESS and REVIVE. `down` and `up` repeat other events. */
 const changesOf = (subject: string): readonly string[] =>
-  eventTypes.filter((type) => type.startsWith(`${subject}.`) && type !== `${subject}.updated`);
+  eventTypes.filter(
+    (type) => type.startsWith(`${subject}.`) && !/\.(?:updated|down|up)$/.test(type),
+  );
 
 export const historyTypes: { readonly [K in HistoryKind]: readonly string[] } = {
   tasks: ["task.completed"],

@@ -6,6 +6,7 @@ import type { TaskState } from "../v1/mesos.ts";
 import type { BackupSeries } from "./backups.ts";
 import type { PublishedPort } from "./network-options.ts";
 import type { OfflineMode } from "./policies.ts";
+import type { ServiceProblem } from "./problems.ts";
 import type { RunSpec } from "./run-spec.ts";
 import type { Labels, Sizes } from "./task-fields.ts";
 import type { LeftData } from "./volume-rename.ts";
@@ -87,7 +88,7 @@ export interface ListedService {
   readonly secrets?: readonly string[] | undefined;
   /** The id of the deployment under way. */
   readonly deployment?: string | undefined;
-  /** One sentence, unless it is running or suspended. */
+  /** One sentence, unless it is running or suspended. `GET /services/service` adds its problem. */
   readonly why?: string | undefined;
   /** What is wrong even if all its instances run, such as a secret that has changed. */
   readonly warnings?: readonly string[] | undefined;
@@ -437,6 +438,8 @@ export type ServicePage = Page<"services", ListedService> & {
    * them. `ids` has the first few. It ignores the filter `state`.
    */
   readonly unprotected?: { readonly count: number; readonly ids: readonly string[] } | undefined;
+  /** The first 100 services that fail their users, in any state. Earlier releases omit it. */
+  readonly problems?: readonly ServiceProblem[] | undefined;
   /** Up to 100 services with data that still have old instances after a deployment. */
   readonly half_updated?: readonly { readonly id: string; readonly why: string }[] | undefined;
   /** Up to 100 detached volumes with data that the attached copy lacks, by service or group. */

@@ -13,7 +13,7 @@ export type FaultyTask = Pick<TaskRecord, "id" | "run" | "name" | "state" | "fra
 
 export interface Concern {
   readonly severity: "failed" | "away" | "waiting";
-  /** A service that should be running has no ready instance. */
+  /** A service fails its users, as when it has no ready instance. */
   readonly outage?: true | undefined;
   readonly what: string;
   readonly why: string;
@@ -36,6 +36,8 @@ export interface Concern {
 
 /** The problems of a built-in framework's services or jobs, and how many are in each state. */
 export interface Findings {
+  /** The agents that the failing services use. */
+  readonly agentIds?: readonly string[] | undefined;
   readonly detachedVolumes?: number | undefined;
   readonly concerns: readonly Concern[];
   /** Absent if there are too many to count. */
@@ -128,11 +130,13 @@ export function stemOf(name: string): string {
 /** `agents` are the first of `count`. */
 export function agentConcerns(agents: readonly ListedAgent[], count: number): Concern[] {
   if (count > agents.length) {
+    const unready = agents.find((it) => agentWord(it) === "unready");
+    const reason = unready ? `. On ${unready.hostname}: ${unready.obstacle}` : "";
     return [
       {
         severity: "away",
         what: `${formatCount(count, "agent")} cannot run new tasks`,
-        why: `Including ${agents.map(agentLabel).join(", ")}`,
+        why: `Including ${agents.map(agentLabel).join(", ")}${reason}`,
         since: agents[0]?.since,
         next: "List the agents",
         command: ["agent", "list", "--state", "faulty,away"],

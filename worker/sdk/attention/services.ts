@@ -5,9 +5,10 @@ import { timeOf } from "../../protocol/records/records.ts";
 import { statusText } from "../../protocol/records/status-text.ts";
 import type { ListedService, ServicePage } from "../../protocol/services/answers.ts";
 import { SERVICES_FRAMEWORK, serviceOf } from "../../protocol/services/framework.ts";
+import type { ServiceProblem } from "../../protocol/services/problems.ts";
 import { formatCount } from "../../std/readable.ts";
 import type { Get } from "../get.ts";
-import { hasCrashed, serviceVerdict, troubledStates } from "../views/service.ts";
+import { hasCrashed, isPartial, serviceVerdict, troubledStates } from "../views/service.ts";
 import { hasBuiltIn } from "./built-in.ts";
 import {
   type Concern,
@@ -26,6 +27,8 @@ const TROUBLED_MAX = 1_000;
 const DEPLOYING_MAX = 100;
 /** Each costs a request. */
 const FAULTY_MAX = 20;
+
+type Entry = readonly [serviceId: string, concern: Concern];
 
 interface Known {
   readonly frameworks: ListPage<"frameworks">;
@@ -52,23 +55,89 @@ export async function surveyServices(
     .sort(([, a], [, b]) => b.length - a.length)
     .slice(0, FAULTY_MAX);
   const crashes = await Promise.all(
-    faulty.map(([id, own]) => faultConcerns(get, { id, tasks: own, nowMs })),
+    faulty.map(async ([id, own]) =>
+      (await faultConcerns(get, { id, tasks: own, nowMs })).map((it): Entry => [id, it]),
+    ),
   );
-  const concerns = [
-    ...troubleConcerns(troubled),
-    ...slow.map((service) => ({
-      ...concernOf(service),
-      what: `Service ${service.id} is still being deployed`,
-      since: service.version,
-    })),
+  const { problems = [] } = troubled;
+  const rank = ({ state }: ListedService): number => troubledStates.indexOf(state);
+  const found = new Map([
+    ...troubled.services
+      .toSorted((a, b) => rank(a) - rank(b))
+      .map((service): Entry => [service.id, concernOf(service)]),
+    ...slow.map((service): Entry => {
+      const what = `Service ${service.id} is still being deployed`;
+      return [service.id, { ...concernOf(service), what, since: service.version }];
+    }),
     ...crashes.flat(),
+  ]);
+  const concerns = [
+    ...withProblems(found, problems),
+    ...unlistedConcerns(troubled),
     ...(troubled.half_updated ?? []).filter(({ id }) => !named.has(id)).map(halfUpdatedConcern),
     ...volumeConcerns(troubled.diverged_volumes, "has two copies with different data"),
     ...volumeConcerns(troubled.rename_problems, "is between two names"),
     ...budgetConcerns(troubled),
     ...backupConcerns(troubled),
   ];
-  return { concerns, states: troubled.states, detachedVolumes: troubled.detached_volumes };
+  const agentIds = problems.flatMap(({ agent_ids }) => agent_ids);
+  return {
+    concerns,
+    agentIds,
+    states: troubled.states,
+    detachedVolumes: troubled.detached_volumes,
+  };
+}
+
+/**
+ * Adds the problems that the control plane sends alerts for.
+ *
+ * `found` has what the lists of services and tasks have shown, by service. Such a concern keeps its
+ * wording, since only a read can ask the master why an instance is pending.
+ */
+function withProblems(
+  found: ReadonlyMap<string, Concern>,
+  problems: readonly ServiceProblem[],
+): Concern[] {
+  const concerns = new Map(found);
+  const ofLink = new Map<string | undefined, string[]>();
+  for (const problem of problems) {
+    const { id, code, cause } = problem;
+    concerns.set(id, problemConcern(problem, found.get(id)));
+    if (code === "network") ofLink.set(cause, [...(ofLink.get(cause) ?? []), id]);
+  }
+  for (const [id = "", ...others] of ofLink.values()) {
+    const first = concerns.get(id);
+    if (first === undefined || others.length === 0) continue;
+    const what = `Services ${[id, ...others].join(", ")} have a network problem`;
+    concerns.set(id, { ...first, what });
+    for (const other of others) concerns.delete(other);
+  }
+  const effects = new Set(problems.flatMap(({ id, cause_id }) => (cause_id ? id : [])));
+  return [...concerns]
+    .sort(([a], [b]) => Number(effects.has(a)) - Number(effects.has(b)))
+    .map(([, concern]) => concern);
+}
+
+function problemConcern(problem: ServiceProblem, found: Concern | undefined): Concern {
+  const { id, code, since, summary, cause, cause_id } = problem;
+  const isSignal = code === "network" || code === "requests_fail" || code === "requests_hang";
+  const own: Concern = (isSignal ? undefined : found) ?? {
+    severity: "failed",
+    what: summary,
+    why: problem.why,
+    next: "View the service",
+    command: ["service", "show", id],
+    about: { kind: "service", id },
+  };
+  // The cause has an entry of its own, with the details.
+  const lead = cause_id ? `The likely cause is ${cause_id}.` : cause;
+  return {
+    ...own,
+    ...(!isPartial(code) && { severity: "failed", outage: true }),
+    why: [lead, own.why].filter(Boolean).join(" "),
+    since: own.since ?? since,
+  };
 }
 
 function halfUpdatedConcern({ id, why }: { id: string; why: string }): Concern {
@@ -136,10 +205,8 @@ function concernOf(service: ListedService): Concern {
 }
 
 /** Takes the first page of the troubled services. */
-function troubleConcerns({ services, count }: ServicePage): Concern[] {
-  const rank = ({ state }: ListedService): number => troubledStates.indexOf(state);
-  const named = services.toSorted((a, b) => rank(a) - rank(b)).map(concernOf);
-  if (count <= services.length) return named;
+function unlistedConcerns({ services, count }: ServicePage): Concern[] {
+  if (count <= services.length) return [];
   const rest: Concern = {
     severity: "waiting",
     what: `${formatCount(count - services.length, "more service needs", "more services need")} attention`,
@@ -148,7 +215,7 @@ function troubleConcerns({ services, count }: ServicePage): Concern[] {
     command: ["service", "list", "--state", troubledStates.join()],
     about: { kind: "services" },
   };
-  return [...named, rest];
+  return [rest];
 }
 
 /** For a service whose state looks fine right now. Failures count only since its last change. */

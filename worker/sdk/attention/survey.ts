@@ -31,7 +31,7 @@ import { surveyRuns } from "./runs.ts";
 import { surveyServices } from "./services.ts";
 
 export interface Survey {
-  /** Outages first, then failures, then what only waits. */
+  /** Outages first, each after its cause, then failures, then what only waits. */
   readonly concerns: readonly Concern[];
   /** By state. Those of services and jobs are absent if they could not be counted. */
   readonly counts: { readonly [K in ListKind]: Counts } & {
@@ -101,8 +101,9 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
     ...(await Promise.all(frameworkConcerns(frameworks.frameworks, nowMs).map(explained))),
     ...roleConcerns(roles.roles),
   ];
+  const used = new Set(services?.agentIds);
   return {
-    concerns: concerns.sort((a, b) => rankOf(a) - rankOf(b)),
+    concerns: concerns.sort((a, b) => rankOf(a, used) - rankOf(b, used)),
     unchecked,
     detached_volumes: services?.detachedVolumes,
     idle_cpus: idle,
@@ -143,7 +144,10 @@ async function currentFaults(
   return [...recent, ...tasks.filter(isRunning)];
 }
 
-function rankOf({ outage, severity }: Concern): number {
+/** `used`: the agents of the failing services. A fault of one of those is the likely cause. */
+function rankOf({ outage, severity, about }: Concern, used: ReadonlySet<string>): number {
+  const isCause = about.kind === "agent" ? used.has(about.id) : about.kind === "agents";
+  if (isCause && severity === "away" && used.size > 0) return -1;
   if (outage) return 0;
   return severity === "waiting" ? 2 : 1;
 }

@@ -10,6 +10,7 @@ import type {
   ServiceState,
 } from "../../protocol/services/answers.ts";
 import { poolText } from "../../protocol/services/pool-text.ts";
+import type { ProblemCode } from "../../protocol/services/problems.ts";
 import { formatCount, formatNumber } from "../../std/readable.ts";
 import { type Mark, type StateView, stateWord } from "./states.ts";
 import { applicable, type Next, type TableView } from "./view.ts";
@@ -80,6 +81,11 @@ export const troubledStates: readonly string[] = Object.entries(serviceStateView
 
 export function hasCrashed(state: ServiceState): boolean {
   return state === "stopped" || state === "failing";
+}
+
+/** Whether the service still has instances that serve. */
+export function isPartial(code: ProblemCode): boolean {
+  return code === "stuck" || code === "degraded";
 }
 
 export function serviceVerdict({ id, state, counts }: ListedService): string {

@@ -13,11 +13,15 @@ import { type Column, Table } from "./table.tsx";
 import { Time } from "./time.tsx";
 
 function markOf({ type }: ClusterEvent): Mark {
-  if (/\.(?:fail|error|dropped|crash|obstructed|impossible|missed|stuck|demand)/.test(type))
+  if (
+    /\.(?:fail|error|dropped|crash|obstructed|impossible|missed|stuck|demand|down|degraded)/.test(
+      type,
+    )
+  )
     return "failed";
   if (/\.(?:unreachable|lost|gone|stopped|disconnected)/.test(type)) return "away";
   if (/\.(?:preempted|rolled_back|paused|late|long|silent|disabled)/.test(type)) return "waiting";
-  return /\.(?:running|deployed|recovered|returned)/.test(type) ? "running" : "idle";
+  return /\.(?:running|deployed|recovered|returned|up$)/.test(type) ? "running" : "idle";
 }
 
 const columns: readonly Column<ClusterEvent>[] = [

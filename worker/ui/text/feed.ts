@@ -33,6 +33,9 @@ const KINDS = {
   "service.backup_overdue": ["failure", "has an overdue backup"],
   "service.stuck": ["failure", "needs an operator"],
   "service.recovered": ["recovery", "recovered"],
+  "service.down": ["failure", "went down"],
+  "service.degraded": ["failure", "became degraded"],
+  "service.up": ["recovery", "came back"],
   "job.failing": ["failure", "failed"],
   "job.missed": ["failure", "missed a run"],
   "job.paused": ["pause", "was paused"],
@@ -149,6 +152,9 @@ function announced({
       action: "was autoscaled",
       detail: message.replace(/^Autoscaled from/, "From"),
     };
+  // The line already names the service.
+  if (/\.(?:down|degraded|up)$/.test(type))
+    return { subject: id, detail: message.replace(`Service ${id}`, "It") };
   // These messages only repeat the action, or name the deployment by its ID.
   if (!/deployed|rolled_back|deleted/.test(type)) return { subject: id, detail: message };
   if (deployed === undefined) return { subject: id };

@@ -1,7 +1,7 @@
 /** The calls that add, remove, enable and disable webhooks. URLs arrive checked and sealed. */
 import type { CallError } from "../../../api/master-errors.ts";
 import { typesMatching } from "../../../protocol/records/event-filter.ts";
-import { eventTypes } from "../../../protocol/records/events.ts";
+import { ALERTS, eventTypes } from "../../../protocol/records/events.ts";
 import { HOOK_NAME, type HookFilter, hookFormats } from "../../../protocol/records/hooks.ts";
 import type * as rimrock from "../../../protocol/rimrock/operator.ts";
 import { quoted } from "../../../protocol/wire/decode-error.ts";
@@ -85,7 +85,7 @@ function filterProblem({ types, ...concerns }: HookFilter): string | undefined {
     );
   const unknown = types.find((type) => typesMatching(type).length === 0);
   if (unknown !== undefined) {
-    const meant = nearest(quoted(unknown), eventTypes);
+    const meant = nearest(quoted(unknown), [ALERTS, ...eventTypes]);
     const advice = meant ? `Did you mean ${meant}?` : `Valid types: ${eventTypes.join(", ")}.`;
     return `'${quoted(unknown)}' is not an event type. ${advice}`;
   }

@@ -19,6 +19,7 @@ import {
   type ServiceVersion,
   serviceStates,
 } from "../../../protocol/services/answers.ts";
+import type { ServiceProblem } from "../../../protocol/services/problems.ts";
 import type { RunSpec } from "../../../protocol/services/run-spec.ts";
 import { cutText } from "../../../std/cut-text.ts";
 import { maySee } from "../../core/rights.ts";
@@ -29,7 +30,10 @@ import { backupSeriesOf, backupWarning } from "../core/backups/schedule.ts";
 import { isHalfUpdated } from "../core/deploying/newer-data.ts";
 import { numberOf, versionNumbers } from "../core/deploying/version-numbers.ts";
 import { findVersion, versionsOf } from "../core/deploying/versions.ts";
+import { diagnose, problemText } from "../core/diagnosis.ts";
 import { unprotectedServices } from "../core/instances/preemption.ts";
+import { fleetOf } from "../core/lifecycle/fleet.ts";
+import { shownProblemOf } from "../core/problems.ts";
 import { isServing } from "../core/rows/instance-facts.ts";
 import type { Definition, ServiceRow } from "../core/rows.ts";
 import {
@@ -131,6 +135,7 @@ export async function list(asking: Asking<"GET /services">): Promise<ServicePage
       why: `Its deployment ended while instances still ran an older version. To update them, run: rimrock service restart ${id}`,
     }));
   const problems = {
+    problems: problemsOf(visit, seen),
     half_updated: halfUpdated.length > 0 ? halfUpdated.slice(0, 100) : undefined,
     backup_problems: backupProblemsOf(visit, seen),
     diverged_volumes: divergedVolumes(visit),
@@ -138,6 +143,22 @@ export async function list(asking: Asking<"GET /services">): Promise<ServicePage
     detached_volumes: detachedCount(visit) || undefined,
   };
   return { services, count: matches.length, states, strays, unprotected, ...problems, next };
+}
+
+/** Without those that were deleted while the request waited. */
+function problemsOf(
+  visit: ServicesVisit,
+  seen: readonly ServiceRow[],
+): readonly ServiceProblem[] | undefined {
+  const [state, nowMs] = [visit.state(), visit.nowMs()];
+  const problems = seen
+    .flatMap(({ id }) => {
+      const problem = shownProblemOf(state, id, nowMs);
+      return problem ? { id, problem } : [];
+    })
+    .slice(0, DEFAULT_PAGE_SIZE)
+    .map(({ id, problem }) => diagnose(state, fleetOf(state, id, nowMs), problem));
+  return problems.length > 0 ? problems : undefined;
 }
 
 function backupProblemsOf(
@@ -214,7 +235,12 @@ export async function oneService(asking: Asking<"GET /services/service">): Promi
     launched_versions: launchedVersions(visit, service),
   };
   const { next, why, ...page } = await explainedInstances(visit, service.id, secrets, {});
-  return { ...known, why: isSettled(known.state) ? undefined : why, ...page, next_instances: next };
+  // All its instances may be ready while it keeps crashing, or its requests fail.
+  const [problem] = problemsOf(visit, [service]) ?? [];
+  const reason = isSettled(known.state)
+    ? problem && problemText(problem)
+    : [problem?.cause, why].filter(Boolean).join(" ") || undefined;
+  return { ...known, why: reason, ...page, next_instances: next };
 }
 
 function launchedVersions(visit: ServicesVisit, service: ServiceRow): readonly LaunchedVersion[] {

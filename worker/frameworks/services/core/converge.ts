@@ -39,6 +39,7 @@ import { awaitedOf, type Fleet, fleetOf } from "./lifecycle/fleet.ts";
 import { retire } from "./lifecycle/instances.ts";
 import { keepOnePerAgent } from "./placing/every-agent.ts";
 import { gatheringEndMs, wantOf } from "./placing/want.ts";
+import { problemTimesOf, reviewProblem } from "./problems.ts";
 import { staysInPlace } from "./rows/bounds.ts";
 import { isCompleted, isDone, isWaiting } from "./rows/instance-facts.ts";
 import type { InstanceRow, Rollout } from "./rows.ts";
@@ -212,6 +213,7 @@ function rest(turn: Turn, fleet: Fleet): void {
   const { target, definition, all, active, old } = fleet;
   const { id } = target;
   const scopes = [ownedOf(definition)];
+  const reviewed = { ...target, ...reviewProblem(turn, fleet) };
   if (all.length === 0 && !state.services.has(id)) {
     state.targets.delete(id);
     if (definition.oneOffOf) forgetOneOff(state, definition);
@@ -230,7 +232,7 @@ function rest(turn: Turn, fleet: Fleet): void {
   const times = fleet.unsettled
     .filter(needsTending)
     .flatMap((instance) => timesOf(state, fleet, instance));
-  times.push(gatheredMs, expiryMsOf(definition), recoveryMsOf(fleet));
+  times.push(gatheredMs, expiryMsOf(definition), recoveryMsOf(fleet), ...problemTimesOf(reviewed));
   for (const ms of [...poolTimesOf(fleet), ...gaugeTimesOf(fleet), ...policyTimesOf(fleet)])
     times.push(ms);
   for (const ms of backupTimesOf(state, id)) times.push(ms);
@@ -239,7 +241,7 @@ function rest(turn: Turn, fleet: Fleet): void {
   for (const { id: waiter } of rowsOf(state.targets, state.index.waitersOfService.get(id)))
     if (state.services.get(waiter)?.spec.rimrock.dependsOn) turn.dirty.add(waiter);
   const rested = {
-    ...target,
+    ...reviewed,
     queuedMs,
     home: isInProject(definition.spec)
       ? (fleet.home?.agentId ?? [...fleet.cutOff].filter((it) => state.peers.has(it)).join())

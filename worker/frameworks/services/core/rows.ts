@@ -19,6 +19,7 @@ import type { Site } from "../../../sdk/placement/site.ts";
 import type { Row } from "../../../std/table.ts";
 import type { Author } from "../../core/contract.ts";
 import type { Owned } from "../../core/rights.ts";
+import type { Problem, Relapses } from "./rows/problems.ts";
 import type { RenameHistory, VolumeSize } from "./rows/volumes.ts";
 
 /** When a change was accepted, as `2026-01-31T10:11:12.345Z`. No two changes share a version. */
@@ -107,6 +108,8 @@ export interface TargetRow extends Row {
   readonly backoff?: Backoff | undefined;
   /** `service.crash_loop` or `service.stuck` was announced, and `service.recovered` not yet. */
   readonly isAlerting?: boolean | undefined;
+  readonly problem?: Problem | undefined;
+  readonly relapses?: Relapses | undefined;
   readonly lastFailure?: Failure | undefined;
   readonly failedOn?: FailedOn | undefined;
   readonly lastRun?: StepRun | undefined;

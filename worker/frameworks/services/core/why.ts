@@ -9,6 +9,7 @@ import { instanceAdvice } from "./facts/restore-advice.ts";
 import { HOLD_TEXT } from "./facts/writers.ts";
 import { crashLoopText, failureClause } from "./instances/backoff.ts";
 import { exitsOf, exitText, isFailure } from "./instances/exits.ts";
+import { hasJustFailed } from "./instances/relapses.ts";
 import { failedRunText, hasFailed } from "./instances/steps.ts";
 import { instanceLabel, whyStuck } from "./instances/stuck.ts";
 import { expungeMsOf } from "./instances/tend.ts";
@@ -23,7 +24,7 @@ import { whyNoVolumes } from "./volumes/shared.ts";
 export function whyWaiting(state: State, serviceId: string, nowMs: number): string | undefined {
   const target = state.targets.get(serviceId);
   const lock = lockOf(state, serviceId);
-  if (lock !== undefined && target?.rollout === undefined) {
+  if (lock !== undefined && target?.rollout === undefined && target?.problem === undefined) {
     const ids = pendingTargets(state, lock.id).map(({ id }) => id);
     const others = `${ids.slice(0, 3).join(", ")}${ids.length > 3 ? " and other services" : ""}`;
     const later = lock.steps.slice(lock.step + 1);
@@ -134,8 +135,11 @@ function whyInFleet(
   }
   if (launch?.isPresumedLost && goal === "RUNNING")
     return `${name} on ${site?.hostname} is being replaced: its agent does not respond, and other machines cannot reach it.`;
-  if (launch !== undefined)
-    return `${name} on ${site?.hostname} ${launchClause(instance, launch)}.`;
+  if (launch !== undefined) {
+    const isRetry = !launch.stop && hasJustFailed(fleet.target, instance);
+    const failure = isRetry ? failureClause(fleet.target.lastFailure) : "";
+    return `${name} on ${site?.hostname} ${launchClause(instance, launch)}${failure}.`;
+  }
   if (!isWaiting(instance)) return `${name} is stopped; its volumes are kept on ${site?.hostname}.`;
   const blocked = fleet.whyBlocked(instance);
   if (blocked) return blocked;
@@ -159,13 +163,14 @@ function launchClause(instance: InstanceRow, { stop, tasks }: Launch): string {
     return "is stopping";
   if (!isRunning(instance)) return "is starting";
   const because = (cause: string | undefined) => (cause ? `: ${cause.replace(/\.$/, "")}` : "");
+  // A frozen process also fails its health check, which says less.
+  const cut = tasks.find((task) => task.unreachable)?.unreachable;
+  if (cut) return `is not serving${because(cut)}`;
   const health = tasks.flatMap((task) => task.health).find(({ isAlive }) => !isAlive);
   if (health !== undefined) {
     const verb = health.isAlive === false ? "is failing" : "has not yet passed";
     return `${verb} its health check${because(health.lastFailureCause)}`;
   }
-  const cut = tasks.find((task) => task.unreachable)?.unreachable;
-  if (cut) return `cannot be reached at its published address${because(cut)}`;
   const unready = tasks.find(({ isReady }) => !isReady);
   if (unready === undefined)
     return "has started, and must keep running briefly to count as healthy";

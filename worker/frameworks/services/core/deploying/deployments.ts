@@ -147,8 +147,10 @@ export function beginAction(turn: Turn, deployment: Deployment, action: Action):
     const target = state.targets.get(id);
     releaseSource(turn, target);
     wakeWaiters(turn, id);
-    if (target)
-      state.targets.put({ seq: target.seq, id, version: target.version, count: 0, rollout });
+    if (target) {
+      const { seq, version, problem } = target;
+      state.targets.put({ seq, id, version, count: 0, rollout, problem });
+    }
     state.cold.offers.delete(id);
     for (const it of instancesOfService(state, id)) {
       if (keepsVolumes && mayHaveData(it)) retire(turn, it);

@@ -5,7 +5,7 @@ import { type FailedLaunch, withFailure } from "../../../../sdk/placement/failur
 import { defined } from "../../../../std/assert.ts";
 import { formatCount, formatSpan } from "../../../../std/readable.ts";
 import { delayedUntilMs } from "../facts/queue.ts";
-import { startedMsOf } from "../rows/instance-facts.ts";
+import { isServing, startedMsOf } from "../rows/instance-facts.ts";
 import type {
   Definition,
   Failure,
@@ -17,6 +17,7 @@ import type {
 } from "../rows.ts";
 import { definitionAt, instancesOfService, targetOf } from "../selectors.ts";
 import { announce, type Turn } from "../turn.ts";
+import { relapsesAfterCrash } from "./relapses.ts";
 
 /** A failure after so long in service begins a new row of failures. */
 export const STABLE_MS = 60_000;
@@ -44,7 +45,13 @@ export function recordFailure({ state, nowMs }: Turn, instance: InstanceRow, tas
   const failedOn = wasStable(instance, nowMs)
     ? target.failedOn
     : { revision, launches, lastMs: nowMs };
-  state.targets.put({ ...target, lastFailure, failedOn });
+  // Users notice neither a worker that ends by design, nor a new version beside one that serves.
+  const isUnnoticed =
+    (task.state === "TASK_FINISHED" && wasStable(instance, nowMs)) ||
+    (target.rollout !== undefined &&
+      instancesOfService(state, target.id).some((it) => it.revision !== revision && isServing(it)));
+  const relapses = isUnnoticed ? target.relapses : relapsesAfterCrash(target, instance, nowMs);
+  state.targets.put({ ...target, lastFailure, failedOn, relapses });
 }
 
 /** The failures that steer the revision's next launch. */

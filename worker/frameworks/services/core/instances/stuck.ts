@@ -25,7 +25,7 @@ export function announceStuck(turn: Turn, fleet: Fleet): void {
 /** Its agent has already tried to repair the network. */
 export function announceCutOff(turn: Turn, instance: InstanceRow, why: string): void {
   const name = `${instanceLabel(instance)} on ${instance.site?.hostname}`;
-  const text = `${name} cannot be reached at its published address: ${why}`;
+  const text = `${name} is not serving: ${why}`;
   alert(turn, definitionOf(turn.state, instance), text);
 }
 

@@ -1,0 +1,185 @@
+/** Puts a service's problem into words, and looks for its first cause. */
+
+import { timeOf } from "../../../protocol/records/records.ts";
+import type { ProblemCode, ServiceProblem } from "../../../protocol/services/problems.ts";
+import { dependenciesOf, instancesOf } from "../../../protocol/services/run-spec.ts";
+import { isPartial } from "../../../sdk/views/service.ts";
+import { unreachable } from "../../../std/assert.ts";
+import { isInProject } from "../model/project.ts";
+import { agentsOf } from "./facts/reach.ts";
+import { siblingsOf } from "./facts/shared-volumes.ts";
+import { linkFaults, requestFaults } from "./facts/signals.ts";
+import { hasAnyVolume } from "./facts/writers.ts";
+import { crashLoopText, failureClause } from "./instances/backoff.ts";
+import { whyStuck } from "./instances/stuck.ts";
+import { type Fleet, fleetOf } from "./lifecycle/fleet.ts";
+import type { Problem } from "./rows/problems.ts";
+import type { Definition } from "./rows.ts";
+import { servicesBelow } from "./selectors.ts";
+import type { State } from "./state.ts";
+import { whyUnfinished } from "./why.ts";
+
+const AGENTS_MAX = 20;
+
+/** `depth`: the lower, the less likely it is that another service has caused the symptom. */
+const SYMPTOMS: Readonly<Record<ProblemCode, { readonly phrase: string; readonly depth: number }>> =
+  {
+    lost: { phrase: "is down", depth: 0 },
+    interrupted: { phrase: "is down", depth: 0 },
+    stuck: { phrase: "has an instance that needs an operator", depth: 0 },
+    network: { phrase: "has a network problem", depth: 0 },
+    down: { phrase: "is down", depth: 1 },
+    crashing: { phrase: "keeps failing", depth: 1 },
+    unhealthy: { phrase: "is down", depth: 2 },
+    degraded: { phrase: "has failing instances", depth: 2 },
+    requests_fail: { phrase: "responds with errors", depth: 3 },
+    requests_hang: { phrase: "does not respond", depth: 3 },
+  };
+
+interface Suspect {
+  readonly service: Definition;
+  readonly problem: Problem;
+}
+
+export function diagnose(state: State, fleet: Fleet, problem: Problem): ServiceProblem {
+  const { target, definition, unsettled, all, nowMs } = fleet;
+  const { spec } = definition;
+  const links = linkFaults(state, spec);
+  const first = firstCause(state, { service: definition, problem });
+  const other = first
+    ? `The likely cause is ${first.service.id}, which ${SYMPTOMS[first.problem.code].phrase}. ` +
+      ownText(state, fleetOf(state, first.service.id, nowMs), first.problem.code)
+    : stoppedText(state, definition, problem);
+  const agentIds = new Set([
+    ...links.flatMap((it) => it.agentIds),
+    ...(target.lastFailure && target.lastFailure.atMs >= problem.sinceMs
+      ? [target.lastFailure.agentId]
+      : []),
+    ...[...unsettled, ...all.slice(0, AGENTS_MAX)].flatMap(({ site }) => site?.agentId ?? []),
+    ...(isInProject(spec) ? agentsOf(state, spec).all : []),
+  ]);
+  return {
+    id: target.id,
+    code: problem.code,
+    since: timeOf(problem.sinceMs),
+    summary: `Service ${target.id} ${SYMPTOMS[problem.code].phrase}`,
+    cause: [...links.map(({ text }) => text), other].filter(Boolean).join(" ") || undefined,
+    cause_id: first?.service.id,
+    why: ownText(state, fleet, problem.code),
+    agent_ids: stuckText(state, fleet) ? [] : [...agentIds].slice(0, AGENTS_MAX),
+  };
+}
+
+export function problemText({ summary, why, cause }: ServiceProblem): string {
+  return [`${summary}.`, why, cause].filter(Boolean).join(" ");
+}
+
+function ownText(state: State, fleet: Fleet, code: ProblemCode): string {
+  const { target, unsettled, nowMs } = fleet;
+  switch (code) {
+    case "lost":
+    case "stuck": {
+      const host = unsettled.find((it) => it.lostSinceMs !== undefined)?.site?.hostname;
+      return (
+        stuckText(state, fleet) ??
+        `Agent ${host} is unreachable. ${whyUnfinished(state, target.id, nowMs)}`
+      );
+    }
+    case "down":
+    case "unhealthy":
+    case "interrupted":
+    case "degraded":
+      return whyUnfinished(state, target.id, nowMs);
+    case "crashing":
+      return target.backoff?.isCrashLoop ? crashLoopText(target) : relapseText(fleet);
+    case "network":
+      return "";
+    case "requests_fail":
+    case "requests_hang":
+      return requestFaults(state, target.id)
+        .map(({ text }) => text)
+        .join(" ");
+    default:
+      return unreachable(code);
+  }
+}
+
+/** It names the agent, and ends with the command that frees the instance. */
+function stuckText(state: State, fleet: Fleet): string | undefined {
+  const { unsettled, nowMs } = fleet;
+  const stuck = unsettled.find((it) => whyStuck({ state, nowMs }, fleet, it));
+  return stuck && whyStuck({ state, nowMs }, fleet, stuck);
+}
+
+function relapseText({ target: { id, relapses, lastFailure }, all }: Fleet): string {
+  const count = `It has failed ${relapses?.count} times in quick succession`;
+  if (lastFailure && lastFailure.atMs >= (relapses?.lastMs ?? 0))
+    return `${count}${failureClause(lastFailure)}. See: rimrock service logs ${id} --failed`;
+  const checks = all.flatMap(({ launch }) => launch?.tasks.flatMap(({ health }) => health) ?? []);
+  const cause = checks.find((it) => it.lastFailureCause)?.lastFailureCause?.replace(/\.$/, "");
+  return `${count}, last in its health check${cause ? `: ${cause}` : ""}.`;
+}
+
+/** Follows the failing services that each one needs, to the last. Undefined if it needs none. */
+function firstCause(state: State, start: Suspect): Suspect | undefined {
+  const seen = new Set([start.service.id]);
+  let last = start;
+  while (SYMPTOMS[last.problem.code].depth > 0) {
+    const { declared, siblings } = neededBy(state, last.service);
+    const failing = (services: readonly Definition[]): Suspect[] =>
+      services
+        .flatMap((service) => {
+          const problem = state.targets.get(service.id)?.problem;
+          const isDown = problem && problem.clearedMs === undefined && !isPartial(problem.code);
+          const isOwn = isDown && problem.code !== "network";
+          const isNew = !seen.has(service.id) && maySeeBoth(start.service, service);
+          return isOwn && isNew ? { service, problem } : [];
+        })
+        .sort(bySuspicion);
+    const current = last;
+    const isUpstream = (it: Suspect): boolean =>
+      bySuspicion(it, current) < 0 && !dependenciesOf(it.service.spec).includes(current.service.id);
+    const next = failing(declared)[0] ?? failing(siblings).find(isUpstream);
+    if (next === undefined) break;
+    seen.add(next.service.id);
+    last = next;
+  }
+  return last === start ? undefined : last;
+}
+
+/** Compose files often omit `depends_on`, so a project's other services are suspects too. */
+function neededBy(state: State, { spec }: Definition) {
+  return {
+    declared: dependenciesOf(spec).flatMap(
+      (id) => state.services.get(id) ?? servicesBelow(state, id),
+    ),
+    siblings: isInProject(spec) ? siblingsOf(state, spec) : [],
+  };
+}
+
+/** An app fails with its database far more often than the other way around. */
+function bySuspicion(a: Suspect, b: Suspect): number {
+  return (
+    Number(hasAnyVolume(b.service.spec)) - Number(hasAnyVolume(a.service.spec)) ||
+    SYMPTOMS[a.problem.code].depth - SYMPTOMS[b.problem.code].depth ||
+    a.problem.sinceMs - b.problem.sinceMs
+  );
+}
+
+/** A service that was stopped has no problem of its own, but may cause one. */
+function stoppedText(state: State, service: Definition, { code }: Problem): string | undefined {
+  if (SYMPTOMS[code].depth === 0) return undefined;
+  const { declared, siblings } = neededBy(state, service);
+  const stopped = [...declared, ...siblings].find(
+    (it) => it.stoppedCount && instancesOf(it.spec) === 0 && maySeeBoth(service, it),
+  );
+  return (
+    stopped &&
+    `It may need ${stopped.id}, which is stopped. To start that, run: rimrock service start ${stopped.id}`
+  );
+}
+
+/** The text goes to all who may see the first service. */
+function maySeeBoth(a: Definition, b: Definition): boolean {
+  return a.owner === b.owner && a.spec.role === b.spec.role;
+}

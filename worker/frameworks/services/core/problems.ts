@@ -1,0 +1,156 @@
+/**
+ * Decides whether a service fails its users. `rimrock status` shows the stored problem, and its
+ * changes are the events `service.down`, `service.degraded` and `service.up`, so the two agree.
+ *
+ * A timer runs only while a problem is about to be announced or to end. Neither a healthy service
+ * nor a lasting outage wakes anything.
+ */
+
+import type { ProblemCode } from "../../../protocol/services/problems.ts";
+import { instancesOf, type RunSpec, tasksOf } from "../../../protocol/services/run-spec.ts";
+import { isPartial } from "../../../sdk/views/service.ts";
+import { formatSpan } from "../../../std/readable.ts";
+import { routesOf } from "../model/hosts.ts";
+import { isRequiredTo } from "./deploying/conditions.ts";
+import { diagnose, problemText } from "./diagnosis.ts";
+import { linkFaults, requestFaults } from "./facts/signals.ts";
+import { hasJustFailed, relapsingUntilMs, withRelapse } from "./instances/relapses.ts";
+import { whyStuck } from "./instances/stuck.ts";
+import type { Fleet } from "./lifecycle/fleet.ts";
+import { healthOf, isRunning, isServing } from "./rows/instance-facts.ts";
+import type { Problem } from "./rows/problems.ts";
+import type { InstanceRow, TargetRow } from "./rows.ts";
+import { definitionAt, isInformed } from "./selectors.ts";
+import type { State } from "./state.ts";
+import { announce, type Turn } from "./turn.ts";
+
+/** Long enough for a restart, or for a link to heal. */
+const GRACE_MS = 30_000;
+/** A problem that returns sooner is still the same one. */
+const CALM_MS = 20_000;
+
+/** How long a symptom must last to be announced. */
+const ALERT_AFTER_MS: Readonly<Record<ProblemCode, number>> = {
+  // These have taken a while to establish.
+  lost: 0,
+  stuck: 0,
+  crashing: 0,
+  down: GRACE_MS,
+  unhealthy: GRACE_MS,
+  degraded: GRACE_MS,
+  network: GRACE_MS,
+  // A router's report outlasts the short interruption that may have caused it.
+  requests_fail: GRACE_MS,
+  requests_hang: GRACE_MS,
+  // Planned work delays an alert, but a drain that leaves a database down is still an outage.
+  interrupted: 75_000,
+};
+
+/** Sends the events that are due, and returns what the caller must store in the target. */
+export function reviewProblem(turn: Turn, fleet: Fleet): Pick<TargetRow, "problem" | "relapses"> {
+  const { state, nowMs } = turn;
+  const { target, definition } = fleet;
+  const { problem: old } = target;
+  let { relapses } = target;
+  // Otherwise a restart of the control plane could send alerts, or end them.
+  if (!isInformed(state) && target.count > 0) return { problem: old, relapses };
+  const code = symptomOf(state, fleet);
+  if (code === undefined) return { problem: old && cleared(turn, fleet, old), relapses };
+  // A check that fails and passes in turn ends no task, so nothing else counts it.
+  if (code === "unhealthy" && (old?.code !== code || old.clearedMs !== undefined))
+    relapses = withRelapse(target, nowMs);
+  const type = isPartial(code) ? "service.degraded" : "service.down";
+  const isNews = old?.announced !== type && old?.announced !== "service.down";
+  const alertMs = Math.min(old?.alertMs ?? Infinity, nowMs + ALERT_AFTER_MS[code]);
+  const problem = { code, sinceMs: old?.sinceMs ?? nowMs, announced: old?.announced };
+  if (!isNews) return { problem, relapses };
+  if (nowMs < alertMs) return { problem: { ...problem, alertMs }, relapses };
+  announce(turn, definition, type, problemText(diagnose(state, fleet, problem)));
+  return { problem: { ...problem, announced: type }, relapses };
+}
+
+function cleared(turn: Turn, { target, definition }: Fleet, old: Problem): Problem | undefined {
+  const { announced, sinceMs, clearedMs = turn.nowMs } = old;
+  if (announced === undefined) return undefined;
+  if (target.count > 0 && turn.nowMs < clearedMs + CALM_MS)
+    return { ...old, alertMs: undefined, clearedMs };
+  const end = target.count > 0 ? "is up again" : "was stopped or deleted";
+  const span = formatSpan(clearedMs - sinceMs);
+  announce(turn, definition, "service.up", `Service ${target.id} ${end}, after ${span}.`);
+  return undefined;
+}
+
+/** When to review the problem again. Some are past, or infinite. */
+export function problemTimesOf(target: TargetRow): readonly number[] {
+  if (target.problem === undefined) return [];
+  const { alertMs = Infinity, clearedMs = Infinity } = target.problem;
+  return [alertMs, clearedMs + CALM_MS, crashingUntilMs(target)];
+}
+
+/** `status` is never later than the alert, and is silent about a short planned interruption. */
+export function shownProblemOf(state: State, id: string, nowMs: number): Problem | undefined {
+  const problem = state.targets.get(id)?.problem;
+  if (problem === undefined || problem.clearedMs !== undefined) return undefined;
+  const isRoutine = problem.code === "interrupted" && nowMs < problem.sinceMs + GRACE_MS;
+  return isRoutine && !problem.announced ? undefined : problem;
+}
+
+/** A failed step or one-off task is reported by its deployment or its command. */
+function symptomOf(state: State, fleet: Fleet): ProblemCode | undefined {
+  const { target, definition, all, pending, unsettled, nowMs } = fleet;
+  const { spec } = definition;
+  if (target.count === 0 || spec.rimrock.step || definition.oneOffOf) return undefined;
+  const outage = all.some(isServing) ? undefined : outageOf(state, fleet);
+  if (outage === "lost") return outage;
+  const isRelapsing = outage !== "unhealthy" && nowMs < crashingUntilMs(target);
+  if (target.backoff?.isCrashLoop || isRelapsing) return "crashing";
+  if (outage === "down") return outage;
+  if (linkFaults(state, spec).length > 0) return "network";
+  if (outage) return outage;
+  const [requests] = requestFaults(state, target.id);
+  if (requests) return requests.code === "REQUESTS_HANG" ? "requests_hang" : "requests_fail";
+  if (unsettled.some((it) => whyStuck({ state, nowMs }, fleet, it))) return "stuck";
+  // A new version that fails beside the old one fails its deployment instead.
+  const fails = (it: InstanceRow) => isBroken(target, it) || failsChecks(it);
+  return !target.rollout && pending.some(fails) ? "degraded" : undefined;
+}
+
+/** For a service without a ready instance. Undefined if nobody can expect one yet, or anymore. */
+function outageOf(state: State, fleet: Fleet): ProblemCode | undefined {
+  const { target, definition, all, pending } = fleet;
+  const { spec } = definition;
+  const wanted = all.filter(({ goal }) => goal === "RUNNING");
+  if (wanted.some((it) => it.lostSinceMs !== undefined && !it.isDrained)) return "lost";
+  if (pending.some((it) => isBroken(target, it) || it.exit)) return "down";
+  if (pending.some(failsChecks)) return "unhealthy";
+  if (wanted.length > 0 && wanted.every(({ exit }) => exit))
+    return isServer(spec) && !isRequiredTo(state, target.id, "completed") ? "down" : undefined;
+  const isStarting = target.rollout ? !hasServed(state, target) : spec.rimrock.pool?.min === 0;
+  return isStarting ? undefined : "interrupted";
+}
+
+/** Its process has ended or is frozen, or nothing reaches it. */
+function isBroken(target: TargetRow, instance: InstanceRow): boolean {
+  if (isServing(instance) || instance.launch?.stop) return false;
+  const tasks = instance.launch?.tasks ?? [];
+  return hasJustFailed(target, instance) || tasks.some((it) => it.unreachable || it.restart?.down);
+}
+
+function failsChecks(instance: InstanceRow): boolean {
+  return isRunning(instance) && healthOf(instance) === false;
+}
+
+/** Then even an exit with code 0 leaves clients without it. */
+function isServer(spec: RunSpec): boolean {
+  return routesOf(spec).length > 0 || tasksOf(spec).some(({ healthChecks }) => healthChecks > 0);
+}
+
+function hasServed(state: State, { id, provedVersion, provedExit }: TargetRow): boolean {
+  if (provedVersion === undefined || provedExit) return false;
+  return instancesOf(definitionAt(state, id, provedVersion).spec) > 0;
+}
+
+/** The wait before `service.up` is part of the quiet time. */
+function crashingUntilMs(target: TargetRow): number {
+  return relapsingUntilMs(target) - CALM_MS;
+}

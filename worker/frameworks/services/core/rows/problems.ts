@@ -1,0 +1,23 @@
+/** What a target stores while its service fails its users. The text is derived when it is read. */
+
+import type { ProblemCode } from "../../../../protocol/services/problems.ts";
+
+export interface Problem {
+  /** The latest symptom. */
+  readonly code: ProblemCode;
+  readonly sinceMs: number;
+  /** The event that `service.up` has yet to end. */
+  readonly announced?: "service.degraded" | "service.down" | undefined;
+  /** When the symptom is announced, if it lasts. */
+  readonly alertMs?: number | undefined;
+  /** Since when an announced problem has had no symptom. */
+  readonly clearedMs?: number | undefined;
+}
+
+/** A series of failures, each soon after the service had come back from the one before. */
+export interface Relapses {
+  readonly count: number;
+  readonly lastMs: number;
+  /** How long the service had been up before the last one. */
+  readonly upMs: number;
+}
