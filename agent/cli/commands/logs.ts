@@ -2,13 +2,13 @@
 
 import { shortId } from "../../../worker/protocol/ids.ts";
 import type { TaskRecord } from "../../../worker/protocol/records/records.ts";
-import { taskIdPrefixOf } from "../../../worker/protocol/services/framework.ts";
+import { serviceOf, taskIdPrefixOf } from "../../../worker/protocol/services/framework.ts";
 import { type OutputStream, outputStreams } from "../../../worker/protocol/task-output.ts";
 import { isTerminal } from "../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { pause } from "../../../worker/sdk/back-off.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
-import { readMarks } from "../../../worker/sdk/task-io/log-marks.ts";
+import { readMarks } from "../../../worker/sdk/task-io/rotated-log.ts";
 import {
   findOutput,
   type KeptOutput,
@@ -26,9 +26,8 @@ import { changes } from "../toolkit/list/changes.ts";
 import { groupNotice, servicesInGroup, shortMatches } from "../toolkit/lookup/names.ts";
 import { TASK_HELP, taskLabel } from "../toolkit/lookup/task-aliases.ts";
 import { isAlive, lookUpTask } from "../toolkit/lookup/task-lookup.ts";
-import type { TimeChoice } from "../toolkit/tasks/log-times.ts";
+import type { TimeChoice } from "../toolkit/tasks/log-view.ts";
 import { type LogView, lastLines, printLog, untilInterrupted } from "../toolkit/tasks/log-view.ts";
-import { hasStarted, pastLaunches } from "../toolkit/tasks/past-launches.ts";
 import { idsOf, outputSink } from "../toolkit/tasks/task-place.ts";
 import { failIfNamedRunWaits, failIfWaiting, untilLaunched } from "../toolkit/tasks/waiting-run.ts";
 import { errorText } from "../toolkit/terminal/error-line.ts";
@@ -402,4 +401,51 @@ async function followAll(
     }
   }
   return 0;
+}
+
+/** Each costs several requests to its agent. */
+const LAUNCHES_MAX = 200;
+
+function hasStarted({ state, status }: TaskRecord): boolean {
+  const isRefused = state === "TASK_ERROR" || state === "TASK_DROPPED";
+  return (
+    !isRefused && state !== "TASK_STAGING" && status?.reason !== "REASON_TASK_KILLED_DURING_LAUNCH"
+  );
+}
+
+/** Those that have ended since `sinceMs`, oldest first. Warns if it leaves some out. */
+export async function pastLaunches(
+  context: CommandContext,
+  serviceIds: readonly string[],
+  sinceMs: number,
+): Promise<readonly TaskRecord[]> {
+  const { records } = context.operator;
+  const found = new Map<string, TaskRecord>();
+  for (const id of serviceIds) {
+    const query = { text: taskIdPrefixOf(id), limit: 1_000 };
+    // The master keeps a limited number of ended tasks, and the history may lag behind it.
+    const [recent, older] = await Promise.all([
+      records.search("tasks", query),
+      records
+        .history("tasks", { ...query, since: new Date(sinceMs).toISOString() })
+        .catch((error) => {
+          if (!SchedulerError.is(error)) throw error;
+          warn(context, `older launches of ${id} may be missing: ${errorText(error)}`);
+          return undefined;
+        }),
+    ]);
+    for (const task of [...(older?.tasks ?? []), ...recent.tasks])
+      if (serviceOf(task) === id) found.set(task.id, task);
+  }
+  const ended = [...found.values()]
+    .filter((it) => isTerminal(it.state) && hasStarted(it))
+    .filter(({ status }) => status === undefined || Date.parse(status.time) >= sinceMs)
+    .sort((a, b) => (a.launched ?? "").localeCompare(b.launched ?? ""));
+  const first = ended.at(-LAUNCHES_MAX);
+  if (first && ended.length > LAUNCHES_MAX)
+    warn(
+      context,
+      `showing only the last ${LAUNCHES_MAX} launches, from ${first.launched}; for earlier ones, see: rimrock history tasks`,
+    );
+  return ended.slice(-LAUNCHES_MAX);
 }

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { findTail, lastLines, printLog } from "../../../agent/cli/toolkit/tasks/log-view.ts";
 import { readPieces } from "../../../agent/cli/toolkit/tasks/read-pieces.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
-import { readMarks } from "../../../worker/sdk/task-io/log-marks.ts";
+import { readMarks } from "../../../worker/sdk/task-io/rotated-log.ts";
 import { FakeFiles } from "../fake-files.ts";
 import { MASTER_URL } from "../scripted-master.ts";
 

@@ -8,12 +8,12 @@ import { APP_TASK } from "../../../../worker/protocol/services/run-spec.ts";
 import { type CommandContext, defineCommand, fail, failUsage } from "../../toolkit/command.ts";
 import { lookUpTask } from "../../toolkit/lookup/task-lookup.ts";
 import { untilInterrupted } from "../../toolkit/tasks/log-view.ts";
-import { pastLaunches } from "../../toolkit/tasks/past-launches.ts";
 import { printable, warn } from "../../toolkit/terminal/print.ts";
 import {
   type Choice,
   logChoice,
   logFlags,
+  pastLaunches,
   showGroupLogs,
   showLaunches,
   showLogs,

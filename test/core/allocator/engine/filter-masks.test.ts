@@ -10,7 +10,7 @@ function isCovered(masks: FilterMasks, agent: number, client: number): boolean {
 
 /** One agent with that many thousandths of a CPU free. */
 function made(free: number) {
-  const columns = { free: new Amounts(), ranges: new Int32Array(2) };
+  const columns = { free: new Amounts(), ranges: new Int32Array(2), spare: new Float64Array(2) };
   columns.free.set(0, CPUS, free);
   return { masks: new FilterMasks(columns), columns, agent: 0 };
 }

@@ -12,7 +12,7 @@ import { spansOf } from "../../text/log-lines.ts";
 import { SearchField } from "../list/filter-bar.tsx";
 import { Problem } from "../loaded.tsx";
 import { notify } from "../notice.tsx";
-import { Time } from "../time.tsx";
+import { exactTime, Time } from "../time.tsx";
 import { download } from "./files.ts";
 import { type Chunk, Log, type LogFile, type ShownLog } from "./log.ts";
 import { MergedLog, type Source } from "./merged.ts";
@@ -195,7 +195,7 @@ const Lines = memo(({ chunk, wanted }: { readonly chunk: Chunk; readonly wanted:
         <div class={isNote(line) ? "log-note" : ""}>
           {source && (
             <span class="log-source">
-              {timeMs && <Time at={timeMs} exact />} {source}{" "}
+              {timeMs && exactTime(timeMs)} {source}{" "}
             </span>
           )}
           {spans.map(({ text, classes }) => (classes ? <span class={classes}>{text}</span> : text))}

@@ -5,8 +5,7 @@
  */
 import { pause } from "../../../sdk/back-off.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
-import { readMarks } from "../../../sdk/task-io/log-marks.ts";
-import { RotatedLog } from "../../../sdk/task-io/rotated-log.ts";
+import { RotatedLog, readMarks } from "../../../sdk/task-io/rotated-log.ts";
 import type { FoundOutput } from "../../../sdk/task-io/task-output.ts";
 import { operator } from "../../client/operator.ts";
 import { errorOf } from "../../client/read.ts";
