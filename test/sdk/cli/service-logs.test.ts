@@ -41,6 +41,7 @@ test("--since prints every launch in that time, oldest first", async () => {
   expect((await logs("service logs web")).lines).toEqual(["web 3"]);
   expect((await logs(`service logs web ${ALWAYS}`)).lines).toEqual(["web 1", "web 2", "web 3"]);
   expect((await logs(`service logs web --since ${between}`)).lines).toEqual(["web 2", "web 3"]);
+  expect((await logs(`service logs shop/web ${ALWAYS}`)).lines).toHaveLength(3);
   const { lines } = await logs(`logs /shop ${ALWAYS}`);
   expect([lines.slice(0, 2), lines.slice(2).sort()]).toEqual([
     ["web 1", "web 2"],

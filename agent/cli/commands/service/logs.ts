@@ -59,8 +59,10 @@ task of each one that has exited or is stopped.`,
       fail(`${id} has no instance "${unknown}"; see: rimrock service show ${id}`);
     const tasks = tasksOf(instances, names);
     const { sinceMs } = choice;
+    // Users may omit the first slash.
+    const ids = [id.replace(/^\/?/, "/")];
     const ended =
-      sinceMs === undefined || values.failed ? [] : await pastLaunches(context, [id], sinceMs);
+      sinceMs === undefined || values.failed ? [] : await pastLaunches(context, ids, sinceMs);
     const earlier = ended.flatMap((it) => launchOf(it, instances, names));
     return await untilInterrupted(context, async (signal) => {
       if (values.failed || (tasks.length + earlier.length === 0 && !values.follow))
