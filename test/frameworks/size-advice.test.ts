@@ -128,3 +128,10 @@ test("a run gets a suggestion once it has succeeded", async () => {
   await cluster.advance(2_000);
   expect(await rimrock("runs show batch")).toMatch(/suggested size +cpus: 1.3, mem: 160\n/);
 });
+
+test("a service that is named without its first slash gets the same advice", async () => {
+  const { rimrock, measure } = await start();
+  await measure([IDLE, IDLE]);
+  for (const name of ["/shop/web", "shop/web"])
+    expect(await rimrock(`service show ${name}`), name).toContain("peak use");
+});

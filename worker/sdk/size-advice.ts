@@ -3,7 +3,7 @@
 import type { ListedTask } from "../protocol/records/lists.ts";
 import { RUNS_FRAMEWORK } from "../protocol/run-tasks.ts";
 import type { Run } from "../protocol/runs.ts";
-import { SERVICES_FRAMEWORK } from "../protocol/services/framework.ts";
+import { SERVICES_FRAMEWORK, taskIdPrefixOf } from "../protocol/services/framework.ts";
 import { SPARE_NAME } from "../resources/spare.ts";
 import { groupsOf } from "../std/groups.ts";
 import { HOUR_MS, MINUTE_MS } from "../std/periods.ts";
@@ -64,7 +64,7 @@ interface Evidence {
 const TOO_MANY = `more than ${formatCount(TASKS_MAX, "task")} to compare`;
 
 export async function adviseService(get: Get, id: string): Promise<readonly SizeAdvice[]> {
-  const prefix = `${id.slice(1).replaceAll("/", "_")}.instance-`;
+  const prefix = taskIdPrefixOf(id);
   const [live, ended] = await Promise.all([
     readTasks(get, { framework: SERVICES_FRAMEWORK, id_prefix: prefix, state: ["live"] }),
     readTasks(get, { framework: SERVICES_FRAMEWORK, id_prefix: prefix, state: ["ended"] }),

@@ -4,9 +4,9 @@ import type { TaskRecord } from "../records/records.ts";
 
 export const SERVICES_FRAMEWORK = "marathon";
 
-/** The IDs of the service's tasks start with this, also those of a pod. */
+/** The IDs of the service's tasks start with this, also a pod's. The first slash is optional. */
 export function taskIdPrefixOf(serviceId: string): string {
-  return `${serviceId.slice(1).replaceAll("/", "_")}.instance-`;
+  return `${serviceId.replace(/^\//, "").replaceAll("/", "_")}.instance-`;
 }
 
 /** The id of the service that launched a task. */
