@@ -112,18 +112,16 @@ export function startRepairs(given: Omit<Parts, "publisher">, publisher: Publish
   return { reportObstacle: (obstacle: string | undefined) => obstruct("machine", obstacle) };
 }
 
-/** Tasks that would not be started again keep waiting for Docker, which has their exit code. */
-async function checkDocker(
+/** A task that must not be repeated after a success waits for Docker, which has its exit code. */
+export async function checkDocker(
   { state, containerizer: { docker } }: Parts,
   obstruct: Obstruct,
 ): Promise<void> {
   const outage = await docker?.checkDaemon();
   // First, so that the replacements go to other agents.
   obstruct("docker", outage);
-  for (const { containerId, restart } of outage ? state.run.values() : []) {
-    const mode = restart?.policy.failure_mode ?? restart?.policy.mode ?? "never";
-    if (mode !== "never") docker?.abandon(containerId);
-  }
+  for (const { containerId, restart } of outage ? state.run.values() : [])
+    if ((restart?.policy.mode ?? "never") !== "never") docker?.abandon(containerId);
 }
 
 function whyNoProcess({ containerizer }: Parts, { containerId, pid }: RunRow): string | undefined {

@@ -323,6 +323,18 @@ test("no test is skipped without saying why, and none is focused", () => {
   expect(offences).toEqual([]);
 });
 
+test("every test file belongs to a project, since only slow ones are found in any folder", () => {
+  const config = readFileSync(join(root, "test/vitest.config.ts"), "utf8");
+  const folders = [...config.matchAll(/"test\/\{?([\w,]+)\}?\/\*\*\/\*\.test\.ts"/g)].flatMap(
+    ([, names]) => names.split(","),
+  );
+  const offences = all
+    .map(({ path }) => path)
+    .filter((path) => /^test\/.+\/.+(?<!\.slow)\.test\.ts$/.test(path))
+    .filter((path) => !folders.includes(path.split("/")[1]));
+  expect(offences).toEqual([]);
+});
+
 test("nothing committed names a path of a developer's machine", () => {
   const offences = all
     .filter(({ path }) => path !== relative(root, fileURLToPath(import.meta.url)))

@@ -354,7 +354,7 @@ export interface Containerizer {
   /** Replaces all limits of a running container. */
   update(id: ContainerId, limits: ResourceLimits): Promise<Result<void, UpdateError>>;
   usage(id: ContainerId): Promise<Result<ResourceStatistics, UsageError>>;
-  /** From the container's end until `remove`. Undefined if they are not known. */
+  /** So far, and after the container's end until `remove`. Undefined if they are not known. */
   totals?(id: ContainerId): ContainerTotals | undefined;
   /** Undefined unless it has a GPU that reports its utilization. */
   takeGpuUse?(id: ContainerId): GpuUse | undefined;

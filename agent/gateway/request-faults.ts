@@ -7,6 +7,8 @@ import type { TrafficSample } from "../router/traffic.ts";
 const FAILED_SHARE = 0.2;
 const FAILED_MIN = 5;
 export const FAULT_MS = 30_000;
+/** Two groups of long polls that begin at different times look like a pile. */
+const SAMPLES_MIN = 3;
 /** It ends after this long with good responses, or without requests. */
 const RECOVERED_MS = 15_000;
 const QUIET_MS = 120_000;
@@ -15,6 +17,8 @@ const QUIET_MS = 120_000;
 export interface Streak {
   readonly sinceMs: number;
   readonly lastFailedMs: number;
+  /** Those with failures. */
+  readonly samples: number;
   readonly errors: number;
   readonly stalled: number;
   /** As of the last sample. */
@@ -46,7 +50,9 @@ export function nextStreak(
   const sinceMs = streak?.sinceMs ?? nowMs;
   const errors = (streak?.errors ?? 0) + newErrors;
   const stalled = (streak?.stalled ?? 0) + abandoned + piled;
-  const hasLasted = nowMs - sinceMs >= FAULT_MS && errors + stalled >= FAILED_MIN;
+  const samples = (streak?.samples ?? 0) + 1;
+  const hasLasted =
+    nowMs - sinceMs >= FAULT_MS && errors + stalled >= FAILED_MIN && samples >= SAMPLES_MIN;
   const fault = !hasLasted ? undefined : errors >= stalled ? "REQUESTS_FAIL" : "REQUESTS_HANG";
-  return { sinceMs, lastFailedMs: nowMs, errors, stalled, waiting, fault };
+  return { sinceMs, lastFailedMs: nowMs, samples, errors, stalled, waiting, fault };
 }

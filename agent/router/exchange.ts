@@ -74,6 +74,8 @@ export class Exchange implements SocketUser {
   #pause: NodeJS.Timeout | undefined;
   /** Its service's, from when that is known until the request is counted. */
   #traffic: Traffic | undefined;
+  /** It is the service's turn. A client that withholds its body says nothing about the service. */
+  #isAwaited = false;
 
   constructor(parts: Parts, response: ServerResponse, onSwitch?: Switch) {
     this.#parts = parts;
@@ -104,7 +106,7 @@ export class Exchange implements SocketUser {
     if (typeof target === "string") return void sendPage(this.#response, target);
     if (this.#traffic === undefined) {
       this.#traffic = target.traffic;
-      this.#traffic.begin();
+      if (!hasBody(this.#request)) this.#await();
     }
     const address = upstreams.choose(target, this.#tried);
     if (address === undefined)
@@ -113,8 +115,14 @@ export class Exchange implements SocketUser {
     this.#send(address);
   }
 
+  #await(): void {
+    if (!this.#isAwaited) this.#traffic?.begin();
+    this.#isAwaited = true;
+  }
+
   #count(status: number | undefined): void {
-    this.#traffic?.end(status, performance.now() - this.#startMs);
+    if (status !== undefined) this.#await();
+    if (this.#isAwaited) this.#traffic?.end(status, performance.now() - this.#startMs);
     this.#traffic = undefined;
   }
 
@@ -172,6 +180,7 @@ export class Exchange implements SocketUser {
     const onEnd = (): void => {
       if (isChunked) socket.write("0\r\n\r\n");
       attempt.sent = "ALL";
+      this.#await();
     };
     for (const piece of this.#replay ?? []) write(piece);
     if (request.readableEnded) return void onEnd();

@@ -4,6 +4,8 @@ import { BUCKETS_MS, TALLY, TALLY_LENGTH, type Tally } from "../../worker/protoc
 
 /** A client that leaves sooner has changed its mind, which says nothing about the service. */
 const PATIENCE_MS = 1_000;
+/** For a method or an HTTP version, as scanners send them. */
+const UNSUPPORTED = [501, 505];
 
 export interface TrafficSample {
   readonly tally: Tally;
@@ -25,7 +27,7 @@ export class Traffic {
     this.#waiting--;
     if (status === undefined && tookMs < PATIENCE_MS) return;
     if (status === undefined) this.#add(TALLY.abandoned, 1);
-    else if (status >= 500) this.#add(TALLY.errors, 1);
+    else if (status >= 500 && !UNSUPPORTED.includes(status)) this.#add(TALLY.errors, 1);
     this.#add(TALLY.sumMs, tookMs);
     let bucket = 0;
     while (tookMs > (BUCKETS_MS[bucket] ?? Infinity)) bucket++;

@@ -12,7 +12,9 @@ const DEPTH_MAX = 8;
  * first process from `pid` downward that has no child, or several.
  */
 export function isPaused(pid: number, depth = 0): boolean {
-  if (readProcess(pid)?.state === "T") return true;
+  const { state, hasTerminal } = readProcess(pid) ?? {};
+  // At a terminal, such as one that a web app serves, people stop their programs with Ctrl-Z.
+  if (state === "T" && !hasTerminal) return true;
   const [only, ...others] =
     readIfReadable(`/proc/${pid}/task/${pid}/children`)?.match(/\d+/g) ?? [];
   const isWrapper = only !== undefined && others.length === 0 && depth < DEPTH_MAX;

@@ -32,6 +32,7 @@ test("the other phrases keep their wording", () => {
     fetchFailed: "Failed to fetch ",
     backupCommand: "the backup's command ",
     noRepository: "there is no repository",
+    notAuthorized: "Not authorized",
   });
 });
 

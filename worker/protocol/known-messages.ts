@@ -19,11 +19,13 @@ export const KNOWN = {
   signaled: "terminated with signal ",
   backupCommand: "the backup's command ",
   noRepository: "there is no repository",
+  /** Mesos' master refuses a subscription in the same words. */
+  notAuthorized: "Not authorized",
 } as const;
 
 export const REBOOTED_MESSAGE = `${KNOWN.rebooted} while the container was running`;
 
 /** Built-in frameworks reject a request with a sentence alone. */
 export function roleDeniedText(role: string): string {
-  return `Not authorized to use the role '${role}'.`;
+  return `${KNOWN.notAuthorized} to use the role '${role}'.`;
 }

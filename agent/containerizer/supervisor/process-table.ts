@@ -17,6 +17,7 @@ export interface ProcessStat {
   readonly parentPid: number;
   readonly groupId: number;
   readonly sessionId: number;
+  readonly hasTerminal: boolean;
   /** Includes the time of reaped children. */
   readonly userTicks: number;
   readonly systemTicks: number;
@@ -46,6 +47,7 @@ export function parseStat(line: string): ProcessStat | undefined {
     parentPid: field(4),
     groupId: field(5),
     sessionId: field(6),
+    hasTerminal: field(7) !== 0,
     userTicks: field(14) + field(16),
     systemTicks: field(15) + field(17),
     threads: field(20),

@@ -154,13 +154,14 @@ export class SupervisedContainerizer implements Containerizer {
   }
 
   totals(id: ContainerId): ContainerTotals | undefined {
-    return this.#containers.get(id)?.totals ?? this.#records.totals(id);
+    const found = this.#containers.get(id);
+    if (found?.state === "RUNNING") return found.totals ?? this.#isolation.totals?.(found);
+    return found?.totals ?? this.#records.totals(id);
   }
 
   wait(id: ContainerId): Promise<ContainerTermination> {
-    const container = this.#containers.get(id);
-    if (container !== undefined) return container.ended;
-    return Promise.resolve(lost(`Container ${id} is not known to this agent`));
+    const ended = this.#containers.get(id)?.ended;
+    return ended ?? Promise.resolve(lost(`Container ${id} is not known to this agent`));
   }
 
   async hasEnded(id: ContainerId): Promise<boolean> {

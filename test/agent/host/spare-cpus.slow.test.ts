@@ -7,6 +7,7 @@ import {
   directoryOf,
   parseMounts,
 } from "../../../agent/containerizer/cgroups/hierarchy.ts";
+import { SpareParent } from "../../../agent/containerizer/cgroups/spare-parent.ts";
 import { SPARE_FEATURE, SPARE_LEASE_MS } from "../../../worker/protocol/spare.ts";
 import { type DockerDaemon, startDockerDaemon, TEST_IMAGE } from "../../support/docker-daemon.ts";
 import { type ImageRegistry, startImageRegistry } from "../../support/image-registry.ts";
@@ -97,6 +98,16 @@ describe.skipIf(docker.missing)(docker.title("spare CPUs"), () => {
     expect(tops()).toEqual([...Array(4).fill(undefined), "rimrock"]);
     expect(master.reports.filter(({ spare }) => spare)).toEqual([]);
   }, 300_000);
+
+  test("the agent kills a Docker container on spare CPUs itself, since it may be starved", async () => {
+    const { master } = await joined(...flags());
+    const container = { type: "DOCKER", docker: { image: TEST_IMAGE } };
+    master.run("starved", "exec sleep 73007", { resources, container });
+    await expect.poll(() => cgroupOf(73007), { timeout: 120_000, interval: 250 }).toBeTruthy();
+    const dockerId = cgroupOf(73007).split("/").at(-1);
+    new SpareParent(detectHierarchy().value, {}).killDocker(dockerId);
+    expect((await master.state("starved", "TASK_FAILED")).message).toMatch(/137|Killed/);
+  }, 180_000);
 
   test("the agent reports what an idle task holds, once the master asks", async () => {
     const { master } = await joined(...flags());

@@ -45,6 +45,21 @@ test("a stream counts at its head, and a request without one waits until its cli
   await expect.poll(() => taken(router)).toMatchObject({ requests: 1, abandoned: 1, waiting: 0 });
 });
 
+test("a client that withholds its body is not the service's fault", async () => {
+  const arrived = deferred();
+  const router = await routeTo([() => arrived.resolve()]);
+  const upload = () => router.open({ method: "POST", headers: { "content-length": "2" } });
+  const unfinished = upload();
+  unfinished.write("a");
+  await arrived.promise;
+  expect(router.table.takeTraffic()).toEqual({});
+  const whole = upload().end("ab");
+  await expect.poll(() => router.table.takeTraffic()["/web"]?.waiting).toBe(1);
+  await sleep(1_050);
+  for (const request of [unfinished, whole]) await once(request.destroy(), "error");
+  await expect.poll(() => taken(router)).toMatchObject({ requests: 1, abandoned: 1, waiting: 0 });
+});
+
 /** An agent that has run for a minute. `run` calls `each` every 5 s. */
 async function openAgent() {
   const traffic = new Traffic();
@@ -126,6 +141,13 @@ test.each([
         if (at > 0) traffic.end(200, 60_000);
         traffic.begin();
       }
+    },
+  ],
+  ["a scanner's odd methods", ({ serve }) => serve(5, 501)],
+  [
+    "long polls that begin at two times",
+    ({ traffic }, at) => {
+      for (let n = 0; n < ({ 0: 5, 35: 1 }[at] ?? 0); n++) traffic.begin();
     },
   ],
   [

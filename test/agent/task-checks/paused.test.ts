@@ -1,6 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { expect, onTestFinished, test } from "vitest";
+import { readProcess } from "../../../agent/containerizer/supervisor/process-table.ts";
 import { isPaused } from "../../../agent/task-checks/paused.ts";
 
 /** Returns the PIDs of the shell, and of the child that it prints. */
@@ -24,4 +25,12 @@ test("one stopped worker of several does not pause a task", async () => {
   process.kill(worker, "SIGSTOP");
   await expect.poll(() => isPaused(worker)).toBe(true);
   expect(isPaused(shell)).toBe(false);
+});
+
+test("a program that is stopped at a terminal does not pause a task", async () => {
+  const [server, editor] = await start("exec script -qc 'sleep 100 & echo $!; wait' /dev/null");
+  onTestFinished(() => void process.kill(editor, "SIGKILL"));
+  process.kill(editor, "SIGSTOP");
+  await expect.poll(() => readProcess(editor).state).toBe("T");
+  expect(isPaused(server)).toBe(false);
 });

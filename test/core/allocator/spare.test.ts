@@ -356,13 +356,15 @@ test("a framework that keeps declining stops ending tasks on spare CPUs", () => 
 });
 
 test.each([
-  [undefined, {}],
-  [{}, undefined],
-])("an executor with revocable %j does not run a task with %j", (ofExecutor, ofTask) => {
+  ["ordinary", "revocable", "rejects"],
+  ["revocable", "ordinary", "rejects"],
+  ["revocable", "no", "runs"],
+])("an executor with %s CPUs, given a task with %s CPUs, %s it", (ofExecutor, ofTask, result) => {
   const market = withSpare(3, { owned: 3 });
   const [offer] = market.offers("batch");
-  const sized = (revocable) => [
-    { name: "cpus", type: "SCALAR", scalar: { value: 0.5 }, revocable },
+  const cpus = { name: "cpus", type: "SCALAR", scalar: { value: 0.5 } };
+  const sized = (kind) => [
+    ...{ ordinary: [cpus], revocable: [{ ...cpus, revocable: {} }], no: [] }[kind],
     { name: "mem", type: "SCALAR", scalar: { value: 32 } },
   ];
   const executor = {
@@ -373,6 +375,7 @@ test.each([
   const ids = { name: "t", task_id: { value: "t" }, agent_id: { value: offer.agentId } };
   const launch = { task_infos: [{ ...ids, executor, resources: sized(ofTask) }] };
   const accept = { offer_ids: [{ value: offer.id }], operations: [{ type: "LAUNCH", launch }] };
-  expect(String(market.call("batch", { type: "ACCEPT", accept }))).toContain("TASK_ERROR");
-  expect(market.host.state.tables.executor.size).toBe(0);
+  const answer = String(market.call("batch", { type: "ACCEPT", accept }));
+  expect(answer.includes("TASK_ERROR")).toBe(result === "rejects");
+  expect(market.host.state.tables.executor.size).toBe(result === "rejects" ? 0 : 1);
 });

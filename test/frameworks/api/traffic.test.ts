@@ -48,6 +48,14 @@ test("the routers' counts are summed once, and last for an hour by minute and tw
   expect((await total("hour")).requests).toBe(0);
 });
 
+test("unknown services do not displace the counts of known ones", async () => {
+  const { count, report, total } = await open();
+  await count(0, "a");
+  const many = Array.from({ length: 500 }, (_, at) => [`/none${at}`, TALLY.with(3, 1e6)]);
+  await report(1, { batch: { id: "b", ageMs: 0, tallies: Object.fromEntries(many) } });
+  expect((await total()).requests).toBe(100);
+});
+
 test("invalid counts and unknown services are rejected", async () => {
   const { count, services } = await open();
   expect(await count(0, "a", { tally: [1] })).toBe(400);

@@ -163,3 +163,29 @@ test("runs that wait for spare CPUs leave the claims to others, and status repor
   onTestFinished(() => void vi.useRealTimers());
   expect(await rimrock("status")).toContain("is waiting for spare CPUs");
 });
+
+test("a job's run on an unreachable agent is replaced on spare CPUs", async () => {
+  const sizes = ["cpus:2;mem:1024", "cpus:2;mem:1024"].map((resources) => ({ resources }));
+  const { rimrock, cluster, kinds, tasks } = await start(sizes);
+  await rimrock("run -d --name owner --cpus 2 work");
+  await rimrock("job add work --spare --cpus 2 --unreachable 1m --command work");
+  await rimrock("job run work");
+  expect(kinds()).toEqual(["ordinary", "ordinary"]);
+  const [owners, lost] = tasks.map((task) =>
+    cluster.agents.find(({ id }) => id === task.info.agent_id.value),
+  );
+  lost.disconnect();
+  await cluster.advance(300_000);
+  owners.estimateSpare(2);
+  await cluster.advance(60_000);
+  expect(kinds()).toEqual(["ordinary", "ordinary", "spare"]);
+});
+
+test("status reports a job that waits for spare CPUs", async () => {
+  const { rimrock, cluster } = await start([{ resources: "cpus:2;mem:1024" }]);
+  await rimrock("run -d --cpus 2 work");
+  await rimrock("job add work --spare --cpus 1 --command work");
+  await rimrock("job run work");
+  await cluster.advance(660_000);
+  expect(await rimrock("status")).toContain("Job work is behind schedule");
+});

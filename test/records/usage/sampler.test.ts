@@ -12,6 +12,7 @@ class Machine {
   readonly sent = [];
   isConnected = true;
   megabytes = 100n;
+  peakMegabytes: number | undefined;
   timers = 0;
   kept: string | undefined;
   sampler = this.newSampler();
@@ -28,7 +29,13 @@ class Machine {
       containerizer: {
         usage: async () =>
           ok({ cpus_user_time_secs: clock.nowMs / 2_000, mem_rss_bytes: this.megabytes << 20n }),
-        totals: (id) => (id === "task" ? { cpuSeconds: clock.nowMs / 2_000 } : undefined),
+        totals: (id) =>
+          id === "task"
+            ? {
+                cpuSeconds: clock.nowMs / 2_000,
+                memoryPeakBytes: this.peakMegabytes && this.peakMegabytes * 2 ** 20,
+              }
+            : undefined,
       },
       send: ({ tasks }, confirmed) => {
         if (!this.isConnected) return;
@@ -150,4 +157,21 @@ test.each([
   }
   closeMeter(meter, { cpuSeconds: 66 + last }, 3 * MINUTE_MS + 10_000);
   expect(meter.used.cpu_peak).toBe(peak);
+});
+
+test("a running task's peak of memory includes a spike between two readings", async () => {
+  const machine = new Machine();
+  machine.put("task");
+  machine.peakMegabytes = 900;
+  await machine.clock.runUntil(10.5 * MINUTE_MS);
+  expect(machine.sent[0].at(-1)).toMatchObject({ mem: 100, used: { mem_peak: 900 } });
+});
+
+test("a task that an earlier release sampled has no CPU peak, instead of one that is too low", () => {
+  const meter = { ...newMeter(0), sampledCpuSeconds: 500, used: { cpu_seconds: 500 } };
+  addReading(meter, { cpuSeconds: 1, mem: 1 }, MINUTE_MS);
+  takeSample(meter);
+  closeMeter(meter, { cpuSeconds: 502 }, 2 * MINUTE_MS);
+  expect(meter.used.cpu_seconds).toBe(502);
+  expect(meter.used).not.toHaveProperty("cpu_peak");
 });

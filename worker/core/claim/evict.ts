@@ -47,7 +47,10 @@ export function evictFor(turn: Turn, claim: ClaimRow): void {
   let count = 0;
   for (const { instances, victims } of choices.filter((it) => it.instances > 0)) {
     count += instances;
-    for (const { members, executors } of withQuota(state, claim, { count, victims })) {
+    const enough = withQuota(state, claim, { count, victims });
+    // More instances would need more quota still, and each search reads every task on spare CPUs.
+    if (enough === undefined) return;
+    for (const { members, executors } of enough) {
       for (const task of members) evictTask(turn, task, claim);
       if (members.length === 0) for (const idle of executors) markExecutor(turn, idle, nowMs);
     }
@@ -55,14 +58,14 @@ export function evictFor(turn: Turn, claim: ClaimRow): void {
 }
 
 /**
- * Adds the youngest units, on any agent, whose memory uses up the quota that the claim needs. Empty
- * if that is not enough: what they free would only go to the next task on spare CPUs.
+ * Adds the youngest units, on any agent, whose memory uses up the quota that the claim needs.
+ * Undefined if that is not enough: what they free would only go to the next task on spare CPUs.
  */
 function withQuota(
   state: MasterState,
   claim: ClaimRow,
   { count, victims }: { readonly count: number; readonly victims: readonly Members[] },
-): readonly Members[] {
+): readonly Members[] | undefined {
   const isEnough = (more: readonly Members[]): boolean =>
     isCoveredByQuota(state, claim, { count, victims: [...victims, ...more] });
   if (isEnough([])) return victims;
@@ -76,7 +79,7 @@ function withQuota(
   let more = spareUnits(state, tasks)
     .sort((a, b) => isOwn(a) - isOwn(b))
     .slice(-QUOTA_VICTIMS_MAX);
-  if (!isEnough(more)) return [];
+  if (!isEnough(more)) return undefined;
   for (const unit of more) {
     const rest = more.filter((it) => it !== unit);
     if (isEnough(rest)) more = rest;

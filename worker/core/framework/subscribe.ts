@@ -16,6 +16,7 @@
 import { mayAttempt } from "../../api/authorizer.ts";
 import { isTenant } from "../../api/identity.ts";
 import type { FrameworkId, StreamId } from "../../protocol/ids.ts";
+import { KNOWN } from "../../protocol/known-messages.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { err, ok } from "../../std/result.ts";
 import {
@@ -88,7 +89,7 @@ function checkSubscribe(
     const granted = turn.principal.roles?.join(", ");
     const hint = granted === undefined ? "" : ` (the credential has the roles ${granted})`;
     return deny(
-      `Not authorized to register a framework in roles ${rolesOf(info).join(", ")}${hint}`,
+      `${KNOWN.notAuthorized} to register a framework in roles ${rolesOf(info).join(", ")}${hint}`,
     );
   }
   const id = idOf(info);

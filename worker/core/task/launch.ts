@@ -131,7 +131,7 @@ function validateTask(
   if (task.rimrock && task.executor) return err(`Task ${CHECKS_NEED_AGENT}`);
   const executor = executorOfTask(turn.state, framework, task, pool);
   if (!executor.ok) return executor;
-  const mixed = executor.value && mixedCpus(executor.value, resources.value);
+  const mixed = executor.value && mixedCpus(pool, executor.value, resources.value);
   if (mixed) return err(`Task ${mixed}`);
   const use = secretUseOf(turn, { task, executor: task.executor }, pool);
   if (!use.ok) return use;
@@ -367,7 +367,7 @@ function validateGroup(
   const resources = executorResources.value;
   const executor = taskExecutor(turn.state, framework, { info, resources }, pool);
   if (!executor.ok) return fail(executor.error);
-  const mixed = tasks.map((it) => mixedCpus(executor.value, it.resources)).find(Boolean);
+  const mixed = tasks.map((it) => mixedCpus(pool, executor.value, it.resources)).find(Boolean);
   if (mixed) return fail(`A task of the group ${mixed}`);
   const group = { executor: executor.value, tasks };
   const full = overShares(turn, framework, {

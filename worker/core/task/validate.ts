@@ -265,7 +265,13 @@ export function describeOneTaskError(error: OneTaskError): string {
 }
 
 /** The end of a sentence. An executor's cgroup is idle or not for all of its tasks. */
-export function mixedCpus(executor: { resources: Resources }, task: Resources): string | undefined {
+export function mixedCpus(
+  { agent }: Pool,
+  executor: { resources: Resources },
+  task: Resources,
+): string | undefined {
+  // Revocable CPUs that an agent declares have no idle cgroup.
+  if (hasSpare(agent.total) || !task.some(({ name }) => name === "cpus")) return undefined;
   return hasSpare(executor.resources) === hasSpare(task)
     ? undefined
     : "and its executor must both have revocable cpus, or neither; use another executor for each kind";

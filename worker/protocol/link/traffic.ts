@@ -8,8 +8,9 @@ export const REPORTED_SERVICES_MAX = 500;
 export const BUCKETS_MS = [5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000];
 
 /**
- * Positions in a `Tally`. `errors`: responses with a status from 500. `abandoned`: the client left
- * without a response. Latency is the time until the response's head, or until the client left.
+ * Positions in a `Tally`. `errors`: responses with a status from 500, except 501 and 505.
+ * `abandoned`: the client left without a response. Latency is the time until the response's head,
+ * or until the client left.
  */
 export const TALLY = { errors: 0, abandoned: 1, sumMs: 2, buckets: 3 } as const;
 export const TALLY_LENGTH = TALLY.buckets + BUCKETS_MS.length + 1;

@@ -45,12 +45,12 @@ export async function surveyRuns(
     return stuckConcern(subject, about, unreachable) ?? [];
   });
   if (!awaitsSpare || nowMs - Date.parse(awaitsSpare.created) < LONG_WAIT_MS) return stuck;
-  const { id, created: since } = awaitsSpare;
+  const { id } = awaitsSpare;
   const why = "Nothing is held for it, so other work may keep overtaking it.";
   const [what, about] = [`Run ${id} is waiting for spare CPUs`, { kind: "run", id } as const];
   return [
     ...stuck,
-    { severity: "waiting", what, why, since, next: "See why", command: ["why", "run", id], about },
+    { severity: "waiting", what, why, next: "See why", command: ["why", "run", id], about },
   ];
 }
 

@@ -86,12 +86,18 @@ export class RotatedLog {
   /** Numbered files that were read or are too old; undefined before the first listing. */
   #known: ReadonlySet<string> | undefined;
   #isAtEnd = false;
+  #isInNewest = false;
 
   constructor(operator: Operator, options: RotatedLogOptions) {
     this.#operator = operator;
     this.#options = options;
     this.#offset = options.offset;
     this.#known = options.older && new Set(options.older.map(({ id }) => id));
+  }
+
+  /** Where the last piece ends in the newest file. 0 if it was from a rotated one. */
+  get newestOffset(): number {
+    return this.#isInNewest ? this.#offset : 0;
   }
 
   /** Whether the last read reached the end. */
@@ -105,6 +111,7 @@ export class RotatedLog {
    */
   async *next(hasEnded: boolean): AsyncGenerator<Uint8Array, void> {
     this.#isAtEnd = false;
+    this.#isInNewest = false;
     this.#known ??= new Set(await this.#older());
     const piece = await this.#read(0, this.#offset, this.#tail);
     if (piece === undefined) return yield* this.#moved();
@@ -113,6 +120,7 @@ export class RotatedLog {
     const isSure = this.#tail.length > 0 || isUnrotated || (live.length === 0 && !hasEnded);
     if (!isSure && (await this.#hasFresh())) return yield* this.#moved();
     this.#isAtEnd = live.length === 0;
+    this.#isInNewest = true;
     this.#advance(live);
     if (live.length > 0) yield live;
   }

@@ -5,6 +5,7 @@ import {
   lackOf,
   limitsLacking,
 } from "../../../../worker/protocol/abilities.ts";
+import { KNOWN } from "../../../../worker/protocol/known-messages.ts";
 import {
   LAUNCHER_DEFAULT_MEM,
   RUN_DEFAULTS,
@@ -354,7 +355,7 @@ async function requireCapableAgent(
 
 /** The first role of the caller's token, if `error` says that it may not use the default one. */
 async function ownRole({ operator }: CommandContext, error: unknown): Promise<string | undefined> {
-  if (!SchedulerError.is(error, "REFUSED") || !error.message.includes("Not authorized"))
+  if (!SchedulerError.is(error, "REFUSED") || !error.message.includes(KNOWN.notAuthorized))
     return undefined;
   // A master of Mesos has no such call. The refusal is the error to report then.
   const { roles = [] } = await operator.whoami().catch(() => ({ roles: [] }));

@@ -1,5 +1,6 @@
 /** Words an error for the terminal: the server's own message, or what failed and a next step. */
 
+import { KNOWN } from "../../../../worker/protocol/known-messages.ts";
 import {
   SchedulerError,
   type SchedulerErrorCode,
@@ -100,7 +101,7 @@ function hintFor(error: SchedulerError): string {
     return "this master cannot move services off an agent before draining it; use --now to kill the agent's tasks immediately";
   if (isOurs)
     return "Apache Mesos does not support this request, and an older Rimrock may not either";
-  if (code === "REFUSED" && message.includes("Not authorized")) {
+  if (code === "REFUSED" && message.includes(KNOWN.notAuthorized)) {
     return 'list your roles with "rimrock whoami", and choose one with "rimrock run --role ROLE"';
   }
   if (status === 429 || error instanceof TokenError) return "";

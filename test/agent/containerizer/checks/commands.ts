@@ -157,6 +157,9 @@ export const commandChecks: Checks = {
         `${spent} s in ${passed} s`,
       );
       assert.ok((after.value.mem_rss_bytes ?? 0n) > 50_000n, `${after.value.mem_rss_bytes} B`);
+      const soFar = lab.containerizer.totals?.(spec.containerId);
+      if (kind === "cgroups")
+        assert.ok(soFar.memoryPeakBytes > 50_000, `${soFar.memoryPeakBytes} B`);
       await lab.containerizer.destroy(spec.containerId);
       const { cpuSeconds = -1 } = lab.containerizer.totals?.(spec.containerId) ?? {};
       // Only a cgroup counts a child that its parent has not waited for.

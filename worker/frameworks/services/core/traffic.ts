@@ -48,7 +48,9 @@ function count(state: State, batch: NonNullable<TrafficReport["batch"]>, atMs: n
   const { traffic } = state.cold;
   const { tallies: total = {}, batchIds = [] } = traffic.get(TOTAL_KEY) ?? {};
   if (batchIds.includes(batch.id)) return;
-  const plus = (before: Tallies) => ofKnownServices(state, mergeTallies(before, batch.tallies));
+  // Before the merge, in which unknown services would displace known ones.
+  const added = ofKnownServices(state, batch.tallies);
+  const plus = (before: Tallies) => mergeTallies(ofKnownServices(state, before), added);
   traffic.put(TOTAL_KEY, {
     tallies: plus(total),
     batchIds: [...batchIds, batch.id].slice(-BATCH_IDS_MAX),

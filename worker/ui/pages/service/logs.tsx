@@ -30,17 +30,25 @@ export function taskFilter({ id, framework_id = SERVICES_FRAMEWORK }: Service) {
   return { framework: framework_id, text: taskIdPrefixOf(id) };
 }
 
+/** Newest first. A service that keeps crashing must not displace the tasks that run. */
+async function recentTasks(filter: ReturnType<typeof taskFilter>): Promise<readonly TaskRecord[]> {
+  const { tasks, next } = await search("tasks", { ...filter, limit: 200 });
+  if (next === undefined) return tasks;
+  const running = await search("tasks", { ...filter, state: ["TASK_RUNNING"], limit: 200 });
+  return [...tasks, ...running.tasks.filter(({ id }) => !tasks.some((it) => it.id === id))];
+}
+
 export function Logs({ service }: { readonly service: Service }) {
   const wanted = useParameters().get("task");
   const group = service.id.slice(0, service.id.lastIndexOf("/"));
   const isProject = wanted === PROJECT && group !== "";
   const own = taskFilter(service);
   const filter = isProject ? { ...own, text: `${group.slice(1).replaceAll("/", "_")}_` } : own;
-  const read = useRead(() => search("tasks", { ...filter, limit: 200 }), {
+  const read = useRead(() => recentTasks(filter), {
     keys: [filter],
     on: { types: ["task"], framework: filter.framework },
   });
-  const found = read.data?.tasks ?? [];
+  const found = read.data ?? [];
   const tasks = found.filter((task) => serviceOf(task) === service.id);
   const task = tasks.find(({ id }) => id === wanted);
   const all = isProject ? found.filter((it) => serviceOf(it)?.startsWith(`${group}/`)) : tasks;

@@ -3,6 +3,7 @@
  *
  * Text is only ever added to, or cut at its beginning: a failure never empties the view.
  */
+import type { OutputMark } from "../../../protocol/output-times.ts";
 import { pause } from "../../../sdk/back-off.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
 import { RotatedLog, readMarks } from "../../../sdk/task-io/rotated-log.ts";
@@ -47,8 +48,13 @@ interface Reader extends LogFile {
   isOpen: boolean;
   /** In a dated log: when the last bytes that were read were written. */
   timeMs?: number | undefined;
+  /** In a dated log: the times of the bytes that are yet to be read. */
+  marks: readonly OutputMark[];
+  readMs: number;
 }
 
+/** What is read within this time of the last read was written just now. */
+const CURRENT_MS = 10_000;
 const PIECE_BYTES = 64 * 1024;
 const PAUSE_MS = { least: 300, most: 3_000 };
 /** While the view is at the end, older lines go. Otherwise reading stops at the larger bound. */
@@ -80,6 +86,8 @@ export class Log {
       splitter: new LineSplitter(),
       start: 0,
       isOpen: false,
+      marks: [],
+      readMs: 0,
     }));
     this.#openingBytes = openingBytes;
   }
@@ -135,11 +143,7 @@ export class Log {
   }
 
   async #read(reader: Reader, signal: AbortSignal): Promise<void> {
-    if (reader.isOpen) {
-      for await (const bytes of reader.log?.next(this.hasEnded) ?? [])
-        this.#take(reader, bytes, Date.now());
-      return;
-    }
+    if (reader.isOpen) return this.#readMore(reader);
     const found = await reader.find();
     if (found.source === "BUCKET") {
       this.isKept = true;
@@ -151,7 +155,7 @@ export class Log {
         { path: found.path, offset, length: PIECE_BYTES },
         { signal },
       );
-      const marks =
+      reader.marks =
         this.#isDated && data.length > 0 ? await readMarks(operator, found, "NEWEST") : [];
       const onGap = (): void =>
         this.#add(reader, [
@@ -165,15 +169,31 @@ export class Log {
         onGap,
       });
       const whole = fromWholeLine(reader, offset, data);
-      const { start } = reader;
-      let from = 0;
-      for (const { size, timeMs } of marks.filter(({ size }) => size > start)) {
-        this.#take(reader, whole.subarray(from, size - start), timeMs);
-        from = size - start;
-      }
-      this.#take(reader, whole.subarray(from), Date.now());
+      this.#takeDated(reader, whole, reader.start);
     }
     reader.isOpen = true;
+    reader.readMs = Date.now();
+  }
+
+  async #readMore(reader: Reader): Promise<void> {
+    const { log, place } = reader;
+    if (!log || !place) return;
+    if (this.#isDated && Date.now() - reader.readMs > CURRENT_MS)
+      reader.marks = await readMarks(operator, place, "NEWEST");
+    for await (const bytes of log.next(this.hasEnded))
+      this.#takeDated(reader, bytes, log.newestOffset - bytes.length);
+    reader.readMs = Date.now();
+  }
+
+  /** `start`: their offset in the newest file. Earlier bytes get the time of its first mark. */
+  #takeDated(reader: Reader, bytes: Uint8Array, start: number): void {
+    let from = 0;
+    for (const { size, timeMs } of reader.marks.filter(({ size }) => size > start)) {
+      this.#take(reader, bytes.subarray(from, size - start), timeMs);
+      from = size - start;
+    }
+    this.#take(reader, bytes.subarray(from), Date.now());
+    reader.marks = reader.marks.filter(({ size }) => size > start + bytes.length);
   }
 
   #take(reader: Reader, bytes: Uint8Array, timeMs: number | undefined): void {
