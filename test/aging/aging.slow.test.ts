@@ -88,6 +88,11 @@ const BOUNDS: [name: RegExp, growth: number, bound: string][] = [
     "A service keeps 50 versions, until 30 days after its deletion, and a job 1,000 runs.",
   ],
   [/^rows in cold\/(wiped|expiry)$/, perRound(3), "Destroyed volumes are remembered for 90 days."],
+  [
+    /^rows in cold\/traffic$/,
+    108,
+    "The routers' counts have a row for each of 60 minutes and 48 hours.",
+  ],
   [/^rows in \w+\/backup_(task|result)$/, 20, "The result of a backup stays for two minutes."],
 ];
 
@@ -210,14 +215,16 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, () => {
       await sleep(1_000);
       return Number(await node.sh(spares)) <= SPARE_SUPERVISORS;
     });
-    const lowest: Census = {};
+    let lowest: Census | undefined;
     // Longer than the interval of the agent's repairs.
     for (let unchanged = 0; unchanged < 4; unchanged++) {
       await sleep(2_000);
       const counts = { ...(await countOnMachine(node)), ...(await countInControlPlane(bed)) };
-      for (const [name, count] of Object.entries(counts)) {
-        if (count < (lowest[name] ?? 0)) unchanged = 0;
-        lowest[name] = Math.min(count, lowest[name] ?? count);
+      lowest ??= counts;
+      for (const name of Object.keys(lowest)) {
+        const count = counts[name] ?? 0;
+        if (count < lowest[name]) unchanged = 0;
+        lowest[name] = Math.min(count, lowest[name]);
       }
     }
     return lowest;

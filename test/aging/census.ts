@@ -18,8 +18,10 @@ nft list ruleset 2>/dev/null | grep '^\t' | tr , '\\n' | count 'nftables rules a
 (ip route show table all; ip rule; ip -o address) | count 'routes and addresses'
 ip -o link | count links
 count mounts </proc/self/mountinfo
-ls -d /proc/[0-9]* | count processes
-cat /proc/[0-9]*/comm 2>/dev/null | sort | uniq -c | awk '{ print $1, "processes named", $2 }'
+# Listed outside a pipeline, whose own processes would be counted or not by chance.
+set -- /proc/[0-9]*/comm
+echo "$# processes"
+cat "$@" 2>/dev/null | sort | uniq -c | awk '{ print $1, "processes named", $2 }'
 for own in $(cat /proc/[0-9]*/cgroup 2>/dev/null | grep -o ':/rimrock/[^/]*' | cut -c2- | sort -u); do
   find /sys/fs/cgroup$own /sys/fs/cgroup/*$own -type d 2>/dev/null || :
 done | count cgroups
