@@ -8,6 +8,13 @@ import type { Command } from "./toolkit/command.ts";
  */
 export const LOADERS: ReadonlyMap<string, Loader> = new Map<string, Loader>([
   ...QUICK_LOADERS,
+  [
+    "agent",
+    async () => [
+      ...(await import("./commands/agent/agent.ts")).agentCommands,
+      (await import("./commands/agent/retire.ts")).agentRetire,
+    ],
+  ],
   ["apply", async () => [(await import("./commands/apply.ts")).apply]],
   ["events", async () => [(await import("./commands/events.ts")).events]],
   ["files", async () => (await import("./commands/files/files.ts")).filesCommands],

@@ -19,7 +19,8 @@ const CLIENT_VARIABLES = [
 
 /**
  * Returns the root secrets by variable, newest first: those of the environment, or else the data
- * folder's own. Removes all credentials from `environment`, so that no child inherits them.
+ * folder's own. That one is the first generation, so it stays valid beside `RIMROCK_SECRET_2` until
+ * its file is deleted. Removes all credentials from `environment`, so that no child inherits them.
  */
 export function takeRootSecrets(
   dataDir: string,
@@ -28,11 +29,12 @@ export function takeRootSecrets(
   const names = rootSecretNames(Object.keys(environment)).filter((name) => environment[name]);
   const given = Object.fromEntries(names.map((name) => [name, environment[name] ?? ""]));
   for (const name of [...names, ...CLIENT_VARIABLES]) delete environment[name];
-  if (names.length > 0) return given;
   const path = join(dataDir, "root-secret");
+  const isFirstRotation = names.join() === "RIMROCK_SECRET_2" && existsSync(path);
+  if (names.length > 0 && !isFirstRotation) return given;
   if (!existsSync(path)) writeWholeFile(path, `${newRootSecret().reveal()}\n`);
   const secret = readFileSync(path, "utf8").trim();
-  if (/^[\x20-\x7e]{32,}$/.test(secret)) return { RIMROCK_SECRET: secret };
+  if (/^[\x20-\x7e]{32,}$/.test(secret)) return { ...given, RIMROCK_SECRET: secret };
   throw new Error(
     `${path} is corrupt: restore it from a backup, or delete it, which invalidates all tokens and stored secrets`,
   );

@@ -73,6 +73,19 @@ test("the folder's root secret is private and lasts; a damaged one is not replac
   expect(() => takeRootSecrets(user.home, {})).toThrow("corrupt");
 });
 
+test("the folder's root secret stays valid beside the second one, until it is retired", async () => {
+  const { home } = new User(await TestDeployment.start());
+  const second = { RIMROCK_SECRET_2: "new" };
+  expect(takeRootSecrets(home, { ...second })).toEqual(second);
+  const first = takeRootSecrets(home, {});
+  expect(Object.entries(takeRootSecrets(home, { ...second }))).toEqual(
+    Object.entries({ ...second, ...first }),
+  );
+  expect(takeRootSecrets(home, { RIMROCK_SECRET_3: "newer" })).toEqual({
+    RIMROCK_SECRET_3: "newer",
+  });
+});
+
 test("the environment's newest root secret signs, and no credential stays there", async () => {
   const { site, home } = new User(await TestDeployment.start());
   const environment = {

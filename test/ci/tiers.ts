@@ -61,6 +61,11 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "worker/protocol/packages.ts",
     "test/agent/installed/",
   ],
+  "network/retire": [
+    "agent/cli/commands/agent/",
+    "agent/cli/commands/ingress/",
+    "worker/sdk/volume-operations/",
+  ],
   "bench/peers/peers": ["test/bench/peers/"],
   "compat/java-driver": [...MESOS_API, "agent/api/", "worker/sdk/java/", "test/compat/java/"],
   "compat/mesos-go": [...MESOS_API, "test/compat/mesos-go/"],

@@ -1,5 +1,5 @@
 /**
- * The files and commands of docs/guides/production.md, read from the page, and their output.
+ * The files and commands of docs/guides/production.md and routine.md, read from the pages.
  *
  * The machines cannot reach the internet, so these have stand-ins:
  * - systemd: SYSTEMCTL runs the units' own command lines, as root.
@@ -42,6 +42,10 @@ start() {
 }
 case $* in
   "enable --now rimrock-server.service "*) [ -e /run/$3.pid ] || start $3 ;;
+  "restart rimrock-server")
+    pid=$(cat /run/$2.service.pid); pkill -P $pid
+    while pgrep -P $pid >/dev/null; do sleep 1; done; start $2.service
+    curl -fsS --retry 60 --retry-delay 1 --retry-all-errors https://rimrock.example.com/health >/run/curl.log 2>&1 ;;
   # Without this directory, the agent does not ask systemd for a cgroup.
   "restart rimrock-agent.service") rmdir /run/systemd/system; start $2 ;;
   "reload-or-restart caddy")
@@ -115,6 +119,8 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, { timeout: 600_000 
     "# On your computer": [control],
     "# On the server, as root": [control],
     "# On each machine": nodes,
+    "# On the retired machine": [nodes[0]],
+    "# In CI": [control],
   };
   let receiver: ReturnType<Machine["start"]>;
   const run = async (machine: Machine, script: string): Promise<string> =>
@@ -164,6 +170,38 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, { timeout: 600_000 
       }
     }
     expect(textOf(receiver)).toMatch(/"text":.*test/i);
+  });
+
+  test("the commands of routine.md succeed, and the app keeps its data", async () => {
+    const visit = async () =>
+      Number(
+        /\d+/.exec(
+          await run(
+            control,
+            "curl -fs --retry 30 --retry-all-errors --retry-delay 1 https://shop.example.com",
+          ),
+        ),
+      );
+    // The database is on the machine that is retired.
+    await run(control, "rimrock volume move /shop/db --agent node1");
+    await control.sh("mkdir -p /root");
+    let visits = await visit();
+    for (const { text } of codeBlocks("docs/guides/routine.md")) {
+      const [heading = ""] = text.split("\n");
+      const ci = "export RIMROCK_TOKEN=$(cat ci-token); echo '# changed' >>app.py\n";
+      const output = await run(places[heading][0], (heading === "# In CI" ? ci : "") + text);
+      if (heading === "# In CI")
+        expect(await run(control, "rimrock service versions /shop/web")).toMatch(/ ci\b/);
+      if (text.includes("--uninstall")) expect(output).toMatch(/only copy.*\n.*volumes\/roles/);
+      const next = await visit();
+      expect(next, text).toBeGreaterThan(visits);
+      visits = next;
+    }
+    await expect(
+      run(control, "RIMROCK_TOKEN=$(cat ci-token) rimrock service list"),
+    ).rejects.toThrow(/token/);
+    // The backup needs the stored secrets, and the machines' keys.
+    await run(control, "rimrock volume backup /shop/db; rimrock hook test ops");
   });
 
   test("a second setup keeps the passphrase and the settings, and rejects bad arguments", async () => {

@@ -156,6 +156,7 @@ async function services(checker: OpenApiChecker) {
   await services.kill("/db", [instance.id], { mode: "wipe" });
   await services.cancel((await services.restart("/pod")).deployment.id, { keep: true });
   await services.scale("/pod", 2);
+  await services.transfer("/shop", "ci");
   await services.deploy(app("/pool", { cpus: 0.1, rimrock: { pool: { max: 1 } } }));
   await services.demand("/pool", 1);
   await services.rollback("/shop/web");

@@ -43,8 +43,8 @@ export async function sendMessage(
   const target = await openTarget(ports, hook);
   if (target === undefined)
     return failed(
-      "the webhook's URL cannot be decrypted with the current RIMROCK_SECRET; remove the webhook " +
-        "and add it again",
+      "the webhook's URL cannot be decrypted with the current RIMROCK_SECRET; add the old root " +
+        "secret again, or remove the webhook and add it again",
     );
   // The setting may have narrowed since the hook was added.
   const url = checkHookUrl(ports.network.reach, target.url);

@@ -221,7 +221,7 @@ offer_packages() {
       fail "'$package_command' failed, so the agent was not installed; fix that, or install the agent without the packages"
     find_packages
     [ -z "$missing" ] || say "these packages are still missing, so install them from another source:$missing"
-    say "to check this machine with the new packages, run: rimrock-agent check"
+    has_new_packages=yes
   else
     say "no packages were installed; run this again with --install-packages, or run as root: $package_command && systemctl restart $service"
   fi
@@ -371,10 +371,20 @@ start_service() {
   systemctl daemon-reload
   systemctl enable --quiet "$service"
   sync /etc/systemd/system/multi-user.target.wants
+  find_work_dir
+  earlier=$(registrations)
   systemctl restart "$service"
   sleep 2
-  systemctl is-active --quiet "$service" || fail "the agent exited right after starting; see: journalctl -eu $service"
+  for _ in $(seq 30); do
+    systemctl is-active --quiet "$service" || fail "the agent exited right after starting; see: journalctl -eu $service"
+    [ "$(registrations)" = "$earlier" ] || { say "the agent has joined the cluster" && return; }
+    sleep 1
+  done
+  say "the agent has not joined within 30 s, and keeps trying"
 }
+
+# The lines with which the agent has logged that it joined.
+registrations() { grep -s 'registered as ' "$work_dir/meta/log/log" || true; }
 
 apply() {
   [ "$node" != "$work/node" ] || do_it "install Node.js as $root$private_node" put "$root$private_node" 755 <"$node"
@@ -408,7 +418,19 @@ apply() {
 # Waits until the tasks have ended and the master has heard of it, for two minutes at most.
 end_tasks() { /usr/local/bin/rimrock-agent --shutdown --config /etc/rimrock/agent.json; }
 
+# Sets $work_dir from the installed configuration. Node.js may be gone already.
+find_work_dir() {
+  work_dir=$(sed -n 's/.*"work[-_]dir"[[:space:]]*:[[:space:]]*"\([^"]*\)".*/\1/p' "$root/etc/rimrock/agent.json" 2>/dev/null) || true
+  work_dir=$root${work_dir:-/var/lib/rimrock-agent}
+}
+
 uninstall() {
+  find_work_dir
+  volumes=$(du -sh "$work_dir"/volumes/roles/*/* 2>/dev/null) || true
+  if [ -n "$volumes" ]; then
+    say "these persistent volumes stay on this machine; unless 'rimrock agent retire' has moved them, they may be the only copy of their data:"
+    printf '%s\n' "$volumes" | sed 's/^/    /'
+  fi
   if has_systemd; then
     if systemctl is-active --quiet "$service"; then
       do_it "stop the tasks of $service, then the agent" end_tasks || true
@@ -424,9 +446,15 @@ uninstall() {
     [ "$dry_run" = yes ] || rmdir "$root/$folder" 2>/dev/null || true
   done
   if has_systemd && [ "$dry_run" = no ]; then systemctl daemon-reload; fi
-  say "the work directory was kept; delete it when you no longer need the task files in it"
+  if [ -n "$volumes" ]; then
+    say "$work_dir was kept, with the volumes above; to use them again, install the agent again with the same --work-dir"
+  else
+    say "$work_dir was kept; delete it when you no longer need the task files in it"
+  fi
   say "if this machine joined a cluster, the work directory contains its key; find it with 'rimrock token list' and revoke it"
 }
+
+check_machine() { "$node" "$agent" check --config "$work/check.json"; }
 
 need_value() { [ "$2" -ge 2 ] || fail "$1 needs a value; see --help"; }
 
@@ -518,11 +546,15 @@ main() {
   configuration "$ca_installed" /etc/rimrock/headers "$@" >"$work/agent.json"
   configuration "$ca" "$headers" "$@" >"$work/check.json"
   say "checking this machine:"
-  if ! "$node" "$agent" check --config "$work/check.json"; then
-    [ "$force" = yes ] || fail "nothing was installed; fix the FAILED checks, turn off the affected features (see --help), or use --force"
+  # The report waits for the packages, so that it does not warn about those that are installed next.
+  if ! check_machine >"$work/report" 2>&1 && [ "$force" = no ]; then
+    cat "$work/report"
+    fail "nothing was installed; fix the FAILED checks, turn off the affected features (see --help), or use --force"
   fi
   find_packages
+  has_new_packages=no
   offer_packages
+  if [ "$has_new_packages" = yes ]; then check_machine || true; else cat "$work/report"; fi
   apply
 }
 

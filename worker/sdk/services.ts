@@ -20,6 +20,7 @@ import type {
   ServicePage,
   ServiceVersion,
   Stray,
+  Transferred,
 } from "../protocol/services/answers.ts";
 import type {
   EndpointFilter,
@@ -138,6 +139,11 @@ export class Services extends RouteGroup {
   /** Replaces all of a service's instances in a new deployment. */
   restart(id: Several, options: ChangeOptions = {}): Promise<Changed> {
     return this.routes.call("POST /services/restart", { ...options, id });
+  }
+
+  /** Makes the principal `to` the owner of a group or a service. It grants no role or secret. */
+  transfer(id: string, to: string, options: CallOptions = {}): Promise<Transferred> {
+    return this.routes.call("POST /services/transfer", { ...options, id, to });
   }
 
   /** Starts a one-off task, as `rimrock service run` does. It waits for a client to attach. */

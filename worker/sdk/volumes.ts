@@ -44,7 +44,12 @@ export class Volumes extends RouteGroup {
   /** Creates empty, detached volumes for one instance of a service on the agent with ID `agent`. */
   create(
     service: string,
-    options: { agent: string; member?: number | undefined; temporary?: boolean } & CallOptions,
+    options: {
+      agent: string;
+      avoid?: string | undefined;
+      member?: number | undefined;
+      temporary?: boolean;
+    } & CallOptions,
   ): Promise<VolumeList> {
     return this.routes.call("POST /volumes/create", { ...options, service });
   }

@@ -3,6 +3,7 @@
 import type { Command } from "../toolkit/command.ts";
 import { aclCommands } from "./acl.ts";
 import { agentCommands } from "./agent/agent.ts";
+import { agentRetire } from "./agent/retire.ts";
 import { apply } from "./apply.ts";
 import { audit } from "./audit.ts";
 import { backupCommands } from "./backup/backup.ts";
@@ -66,6 +67,7 @@ export const commands: readonly Command[] = [
   ...volumeCommands,
   ...jobCommands,
   ...agentCommands,
+  agentRetire,
   ...taskCommands,
   logs,
   exec,

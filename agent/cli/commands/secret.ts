@@ -174,7 +174,7 @@ default cluster, it also re-encrypts the client secrets of OIDC issuers.`,
       ? 0
       : fail(
           `these secrets cannot be decrypted, because the root secret (master key) ` +
-            `that encrypted them is no longer valid; store them again with ${remedies.join("; ")}`,
+            `that encrypted them is no longer valid; add that root secret again and repeat this command, or store them again with ${remedies.join("; ")}`,
         );
   },
 });

@@ -240,7 +240,11 @@ interrupted before the copy is attached, they start again where they were, and y
 
 ${NAMING}`,
   flags: {
-    agent: { kind: "text", placeholder: "AGENT", help: "agent to move the volume to" },
+    agent: {
+      kind: "text",
+      placeholder: "AGENT",
+      help: 'agent to move the volume to, or "auto" for one with room',
+    },
     ...yesFlag,
   },
   operands: oneVolume,
@@ -248,7 +252,10 @@ ${NAMING}`,
   run: async ({ agent: word, yes }, context) => {
     const { operator } = context;
     const name = oneOperand(context, "specify one volume");
-    const agent = await agentIdOf(operator, word ?? failUsage("specify an agent with --agent"));
+    const agent =
+      word === "auto"
+        ? word
+        : await agentIdOf(operator, word ?? failUsage("specify an agent with --agent"));
     const moved = await withPrompts(context, { yes }, (callbacks) =>
       moveVolume(operator, name, { ...callbacks, agent }),
     );

@@ -224,6 +224,7 @@ export class Session {
     if (!this.#everRegistered) {
       this.#trouble = undefined;
       this.#everRegistered = true;
+      // The installer waits for this line.
       this.#runtime.log(`registered as ${agent_id.value} at ${this.transport.address}`);
     }
     // The one place where an agent id comes from the wire.

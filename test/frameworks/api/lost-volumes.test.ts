@@ -28,9 +28,9 @@ async function open(apps, backedUp?: string) {
 async function loseMachine(apps, backedUp?: string) {
   const project = await open(apps, backedUp);
   const { cluster, cli, start, get } = project;
-  const texts = { drain: (await cli("agent drain a --plan")).out };
   cluster.agents[0].disconnect();
   await cluster.advance(600_000);
+  const texts = { drain: (await cli("agent drain a --plan")).out };
   for (const agent of [machine("tiny", 0.5), machine("b")]) await cluster.addAgent(agent);
   const kill = `service kill /shop/db ${(await get("db")).instances[0].id} --replace`;
   for (const line of [

@@ -27,7 +27,7 @@ import { AGENT_INFO_LENGTH_MAX } from "../state/constants.ts";
 import { count } from "../state/counters.ts";
 import type { Registration } from "../state/input.ts";
 import type { AgentRow } from "../state/rows.ts";
-import { clusterId, countAbove, newSeq, takeNumber } from "../state/state.ts";
+import { clusterId, countAbove, type MasterState, newSeq, takeNumber } from "../state/state.ts";
 import { refuse, reply, type Turn } from "../state/turn.ts";
 import { checkAdmission, outOfBounds } from "./admission.ts";
 import { catchUpAgent, forgetEarlierRuns } from "./catch-up.ts";
@@ -158,6 +158,14 @@ function newAgent(turn: Turn, request: link.RegisterRequest, total: Resources): 
     connection: connectionAtRegistration(turn, request, undefined),
     service: { state: "ACTIVE" },
   };
+}
+
+/** Whether the ID has a key or a number of this cluster, although its agent may be forgotten. */
+export function hasJoined(state: MasterState, id: string): boolean {
+  const [, prefix, number] = /^(.+)-S(0|[1-9]\d*)$/.exec(id) ?? [];
+  if (prefix === undefined) return false;
+  const isIssued = prefix === clusterId(state) && Number(number) < (state.next.get("agent") ?? 0);
+  return isIssued || state.index.keysOfAgent(id).length > 0;
 }
 
 function newAgentId(turn: Turn): string {

@@ -3,6 +3,7 @@
  * Unreachable and gone agents are remembered for a while, as in Mesos (semantics.md#lost-agents).
  */
 
+import type { AgentId } from "../../protocol/ids.ts";
 import { keyOfSession } from "../../protocol/link/keys.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
@@ -13,7 +14,7 @@ import { operationsGone } from "../operation/feedback.ts";
 import { removeFromRelay } from "../relay/assign.ts";
 import { GONE_AGENTS_MAX } from "../state/constants.ts";
 import { count } from "../state/counters.ts";
-import type { AgentRow, TaskRow } from "../state/rows.ts";
+import type { AgentRow, GoneAgentRow, TaskRow } from "../state/rows.ts";
 import { newSeq } from "../state/state.ts";
 import { executorKey, taskKey } from "../state/tables.ts";
 import { sendCommands, sendEvent, type Turn } from "../state/turn.ts";
@@ -60,7 +61,7 @@ export function forgetAgent(turn: Turn, agent: AgentRow): void {
 }
 
 /** The services framework then asks about the agent, and takes it off the private network. */
-export function notifyServices(turn: Turn, { id }: AgentRow): void {
+export function notifyServices(turn: Turn, { id }: Pick<AgentRow, "id">): void {
   for (const framework of turn.state.tables.framework.rows().filter(runsServices))
     sendEvent(turn, framework, { type: "FAILURE", failure: { agent_id: { value: id } } });
 }
@@ -116,24 +117,29 @@ export function boundUnreachable(turn: Turn, most: number): void {
 
 /** Irreversible: its id and its key are refused from now on, and whatever it ran counts as lost. */
 export function markGone(turn: Turn, agent: AgentRow): void {
-  const { goneAgent, credential } = turn.state.tables;
-  for (const { id } of turn.state.index.keysOfAgent(agent.id)) credential.delete(id);
   const keyId = keyOfSession(agent.sessionId);
-  goneAgent.put({
-    seq: newSeq(turn.state),
-    id: agent.id,
-    hostname: agent.hostname,
-    goneMs: turn.nowMs,
-    ...(keyId && { keyId }),
-  });
-  for (const oldest of goneAgent.values()) {
-    if (goneAgent.size <= GONE_AGENTS_MAX) break;
-    goneAgent.delete(oldest.id);
-  }
+  recordGone(turn, { id: agent.id, hostname: agent.hostname, ...(keyId && { keyId }) });
   removeAgent(turn, agent, {
     state: "TASK_GONE_BY_OPERATOR",
     reason: "REASON_AGENT_REMOVED_BY_OPERATOR",
     message: `An operator marked agent ${agent.hostname} (${agent.id}) as permanently gone`,
     advice: "to join as a new agent, start it with a new --work-dir",
   });
+}
+
+/** An at-most-one service still waits for a forgotten agent, whose key is also still valid. */
+export function markForgottenGone(turn: Turn, id: AgentId): void {
+  const keyId = turn.state.index.keysOfAgent(id)[0]?.id;
+  recordGone(turn, { id, ...(keyId && { keyId }) });
+  notifyServices(turn, { id });
+}
+
+function recordGone(turn: Turn, gone: Omit<GoneAgentRow, "seq" | "goneMs">): void {
+  const { goneAgent, credential } = turn.state.tables;
+  for (const { id } of turn.state.index.keysOfAgent(gone.id)) credential.delete(id);
+  goneAgent.put({ seq: newSeq(turn.state), ...gone, goneMs: turn.nowMs });
+  for (const oldest of goneAgent.values()) {
+    if (goneAgent.size <= GONE_AGENTS_MAX) break;
+    goneAgent.delete(oldest.id);
+  }
 }

@@ -1,6 +1,7 @@
 /** Agents as operators see them, and the calls that take them out of service and back. */
 
 import type { CallError } from "../../api/master-errors.ts";
+import type { AgentId } from "../../protocol/ids.ts";
 import { DRAIN_DEADLINE_SECONDS, DRAIN_SECONDS_MAX } from "../../protocol/limits.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import type * as master from "../../protocol/v1/master.ts";
@@ -9,7 +10,8 @@ import type * as protobuf from "../../protocol/v1/protobuf.ts";
 import { type LongMessage, longMessage } from "../../protocol/wire/long-message.ts";
 import { renderForDocuments } from "../../resources/render.ts";
 import { err, ok, type Result } from "../../std/result.ts";
-import { markGone } from "../agent/remove.ts";
+import { hasJoined } from "../agent/register.ts";
+import { markForgottenGone, markGone } from "../agent/remove.ts";
 import { deactivateAgent, drainAgent, drainSafely, reactivateAgent } from "../agent/service.ts";
 import { agentInfo, isInService, machineOf } from "../facts/agent.ts";
 import { drainConfigMessage } from "../relay/commands.ts";
@@ -130,18 +132,21 @@ function nanosecondsOf(duration: protobuf.Duration | undefined): bigint | undefi
   return (duration.seconds ?? 0n) * 1_000_000_000n + BigInt(duration.nanos ?? 0);
 }
 
-/** Also accepts an agent that is unreachable or already gone. */
+/** Also accepts an agent that is unreachable, forgotten or already gone. */
 export function markAgentGone(turn: Turn, { mark_agent_gone: call }: master.Call): void {
-  carryOut(turn, checkGone(turn, call?.agent_id.value ?? ""), (agent) => {
-    if (agent !== undefined) markGone(turn, agent);
+  const { agent, goneAgent } = turn.state.tables;
+  carryOut(turn, checkGone(turn, call?.agent_id.value ?? ""), (id) => {
+    const row = agent.get(id);
+    if (row !== undefined) markGone(turn, row);
+    else if (!goneAgent.has(id)) markForgottenGone(turn, id);
   });
 }
 
-function checkGone(turn: Turn, agentId: string): Result<AgentRow | undefined, CallError> {
-  const { agent, goneAgent } = turn.state.tables;
-  const row = agent.get(agentId);
-  if (row !== undefined || goneAgent.has(agentId)) return ok(row);
-  return err({ code: "AGENT_NOT_FOUND", agentId });
+function checkGone({ state }: Turn, agentId: string): Result<AgentId, CallError> {
+  const { agent, goneAgent } = state.tables;
+  const isKnown = agent.has(agentId) || goneAgent.has(agentId) || hasJoined(state, agentId);
+  // Each of these shows that it is an agent's ID.
+  return isKnown ? ok(agentId as AgentId) : err({ code: "AGENT_NOT_FOUND", agentId });
 }
 
 /** Stops offering the agent and keeps its tasks. A drained agent stays drained. */

@@ -2,6 +2,7 @@
 
 import { tokenWarningMs } from "../../protocol/records/expiry.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
+import { isPersistentVolume } from "../../resources/conversion.ts";
 import { hasSpare } from "../../resources/spare.ts";
 import { defined } from "../../std/assert.ts";
 import { least } from "../../std/least.ts";
@@ -24,8 +25,9 @@ const dueMs: { readonly [T in TableName]?: (row: Rows[T]) => number | undefined 
     connection.state === "CONNECTED" ? undefined : connection.removeAtMs,
   agent: (row) => {
     const { connection } = row;
-    const isAway = connection.state === "UNREACHABLE";
-    return movingUntilMs(row) ?? (isAway ? connection.sinceMs + AGENT_MEMORY_MS : undefined);
+    // An agent that has data stays listed until an operator gives that up.
+    const expires = connection.state === "UNREACHABLE" && !row.total.some(isPersistentVolume);
+    return movingUntilMs(row) ?? (expires ? connection.sinceMs + AGENT_MEMORY_MS : undefined);
   },
   goneAgent: (row) => row.goneMs + AGENT_MEMORY_MS,
   stream: (row) => row.heartbeatDueMs ?? row.rescindDueMs,

@@ -105,6 +105,11 @@ export interface ServiceRoutes {
   "POST /services/restart": { query: ChangeOfSeveral; response: services.Changed };
   /** Start a one-off task with a service's definition, which waits for a client to attach */
   "POST /services/run": { query: OfService; body: OneOffRequest; response: OneOff };
+  /** Give a group or a service to another principal, without restarting it */
+  "POST /services/transfer": {
+    query: OfService & { readonly to: string };
+    response: services.Transferred;
+  };
   /** Roll a service back to an earlier version */
   "POST /services/rollback": {
     query: ServiceChange & OfVersion;
@@ -164,6 +169,8 @@ export interface ServiceRoutes {
       readonly service: string;
       /** An agent's ID, or `auto` for the current agent if it is active, and else one with room. */
       readonly agent: string;
+      /** The ID of an agent that `auto` must not choose. */
+      readonly avoid?: string | undefined;
       readonly member?: number | undefined;
       /** Unless they are attached by then, the next such request for the service deletes them. */
       readonly temporary?: boolean | undefined;

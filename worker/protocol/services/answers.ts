@@ -390,6 +390,13 @@ export interface Stray {
   readonly since: Time;
 }
 
+export interface Transferred {
+  readonly services: readonly string[];
+  /** What the new owner needs to deploy these services: their roles, and access to their secrets. */
+  readonly roles: readonly string[];
+  readonly secrets: readonly string[];
+}
+
 export interface Killed {
   /** Sentences about the backups of the volumes that are replaced or wiped. */
   readonly recovery?: readonly string[] | undefined;

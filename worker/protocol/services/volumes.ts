@@ -57,7 +57,10 @@ export interface Volume {
   readonly layout_since?: Time | undefined;
   /** When its last backup ended. */
   readonly last_backup?: Time | undefined;
-  /** Its newest good backup and the restore command, if its agent is lost or the list's filter. */
+  /**
+   * How to keep its data. If its agent is lost, that is its newest good backup. In a list of one
+   * agent's volumes, it is a move or a download, and absent for a copy that another has replaced.
+   */
   readonly recovery?: string | undefined;
   /** Why it cannot be reached or created now. */
   readonly why?: string | undefined;

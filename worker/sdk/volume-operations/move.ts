@@ -8,6 +8,7 @@ import { copyVolume, counterpartOf, type Replaced, replaceVolumes } from "./repl
 /**
  * Stops the instances that use a volume, copies it through this process to the agent with the ID
  * `agent`, and waits until they run there. If it is there already, nothing is replaced.
+ * "auto" chooses another agent that has room.
  */
 export async function moveVolume(
   operator: Operator,
@@ -33,6 +34,7 @@ export async function moveVolume(
   await confirmOrFail(context, { text, affectsOthers: false });
   return await replaceVolumes(context, {
     ...{ agent, member, service: shared_by?.[0] ?? volume.service },
+    avoid: agent === "auto" ? volume.agent_id : undefined,
     instance: shared_by ? undefined : volume.instance_id,
     async fill({ volumes, signal, stopWriters }) {
       for (const from of await stopWriters()) {

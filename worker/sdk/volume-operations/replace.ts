@@ -29,6 +29,8 @@ export interface Replacement extends Filler {
   readonly service: string;
   /** An agent's id, or "auto". */
   readonly agent: string;
+  /** The ID of an agent that "auto" must not choose. */
+  readonly avoid?: string | undefined;
   readonly member?: number | undefined;
 }
 
@@ -52,8 +54,13 @@ export async function replaceVolumes(
   context: Context,
   replacement: Replacement,
 ): Promise<Replaced> {
-  const { service, agent, member } = replacement;
-  const asked = await context.operator.volumes.create(service, { agent, member, temporary: true });
+  const { service, agent, avoid, member } = replacement;
+  const asked = await context.operator.volumes.create(service, {
+    agent,
+    avoid,
+    member,
+    temporary: true,
+  });
   const done = await attachFilled(context, asked.volumes, replacement);
   const [old] = done.replaced;
   const undo =

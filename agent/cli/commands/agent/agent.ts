@@ -9,7 +9,6 @@ import { describeNetworks } from "../../../../worker/protocol/networks.ts";
 import type { ListedAgent } from "../../../../worker/protocol/records/lists.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
-import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { agentWord, attributesText } from "../../../../worker/sdk/views/agent.ts";
 import { gpusText } from "../../../../worker/sdk/views/resources.ts";
 import type { Next } from "../../../../worker/sdk/views/view.ts";
@@ -35,8 +34,8 @@ import {
   resourcesText,
   scalarIn,
   span,
-  warn,
 } from "../../toolkit/terminal/print.ts";
+import { warnOfData } from "./data.ts";
 import { agentDrain } from "./drain.ts";
 import { agentLogs } from "./logs.ts";
 import { listAgents } from "./search.ts";
@@ -250,7 +249,8 @@ const agentGone = defineCommand({
 frameworks can replace them. A connected agent shuts down, and an agent that reconnects later is
 rejected. This cannot be undone.
 
-The command first names the backups of the agent's volumes, for "rimrock volume restore".
+For a machine that still works, use "rimrock agent retire", which moves its data first.
+This command only names each volume that it gives up, and how to keep or restore it.
 Service instances that you have not restored start elsewhere with empty volumes; the old data
 stays on the machine's disk. To use the machine again, start an agent with a new --work-dir.
 
@@ -263,18 +263,7 @@ ${AGENT_HELP}`,
       noun: "agent",
       resolve: namedAgent,
       done: "is marked as gone and cannot rejoin the cluster",
-      warnOf: async (agent) => {
-        try {
-          const { volumes } = await context.operator.volumes.list({ agent, limit: 1_000 });
-          for (const { name, service, recovery } of volumes)
-            if (recovery)
-              warn(context, `this gives up the volume ${name} of ${service}. ${recovery}`);
-        } catch (error) {
-          if (!SchedulerError.is(error)) throw error;
-          if (error.status !== 404)
-            warn(context, `could not check the agent's volumes: ${error.message}`);
-        }
-      },
+      warnOf: (id) => warnOfData(context, id),
       question: (names) =>
         `Permanently remove ${names.join(", ")}? Tasks there may be restarted on other agents, without their volumes' data.`,
       call: (value) => ({ type: "MARK_AGENT_GONE", mark_agent_gone: { agent_id: { value } } }),

@@ -25,6 +25,7 @@ import { lastOf, type Named } from "../../toolkit/lookup/names.ts";
 import { untilInterrupted } from "../../toolkit/tasks/log-view.ts";
 import { errorText } from "../../toolkit/terminal/error-line.ts";
 import { counted, printable, printJson, tableLines, warn } from "../../toolkit/terminal/print.ts";
+import { warnOfData } from "./data.ts";
 
 const POLL_MS = 500;
 const TASKS_LISTED = 1_000;
@@ -129,6 +130,7 @@ async function confirm(
   const names = agents.map(({ label }) => label).join(", ");
   const disrupted = values.now ? [] : await disruptions(context, ids);
   for (const { id, message } of disrupted) warn(context, printable(`${id}: ${message}`));
+  for (const id of values["mark-gone"] ? ids : []) await warnOfData(context, id);
   if (values.yes) return;
   if (values["mark-gone"]) await confirmOrFail(context, `Drain and permanently remove ${names}?`);
   else if (disrupted.length > 0) await confirmOrFail(context, `Drain ${names} anyway?`);
@@ -263,7 +265,7 @@ async function printPlan(
   return 0;
 }
 
-async function awaitDrained(
+export async function awaitDrained(
   context: CommandContext,
   agents: readonly Named[],
   { signal, untilMs }: { readonly signal: AbortSignal; readonly untilMs: number },

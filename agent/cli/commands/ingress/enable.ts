@@ -2,6 +2,7 @@
 
 import { INGRESS_SERVICE } from "../../../../worker/protocol/router.ts";
 import { SECRET_BYTES } from "../../../../worker/protocol/secrets.ts";
+import type { Service } from "../../../../worker/protocol/services/answers.ts";
 import { HOSTNAME } from "../../../../worker/protocol/services/hosts.ts";
 import {
   type CommandContext,
@@ -102,11 +103,7 @@ omit keep their values, and empty input keeps the stored token.`,
       tokenUpdated(context),
       routerAgents(context, "live"),
     ]);
-    // Another user could have created it with a program of their own, which would get the token.
-    if (service !== undefined && updated === undefined)
-      fail(
-        `the service ${INGRESS_SERVICE} exists without its secret ${TOKEN_SECRET}; run "rimrock ingress disable" first`,
-      );
+    checkTrusted(service, updated);
     const stored = settingsOf(service?.labels);
     if (usesCaddy(stored, values))
       return await enableHttps(context, values, {
@@ -149,6 +146,21 @@ omit keep their values, and empty input keeps the stored token.`,
     return 0;
   },
 });
+
+/** Another user could have created it with a program of their own, which would get the token. */
+function checkTrusted(service: Service | undefined, updated: string | undefined): void {
+  if (service !== undefined && updated === undefined)
+    fail(
+      `the service ${INGRESS_SERVICE} exists without its secret ${TOKEN_SECRET}; run "rimrock ingress disable" first`,
+    );
+}
+
+/** For a command that deploys it again with the settings in its labels. */
+export async function readTrustedIngress(context: CommandContext): Promise<Service | undefined> {
+  const service = await readIngress(context);
+  if (service) checkTrusted(service, await tokenUpdated(context));
+  return service;
+}
 
 function usesCaddy(stored: Settings, values: Values): boolean {
   if (stored.agent === undefined && !asksForHttps(values)) return false;

@@ -5,11 +5,11 @@ import { formatCount } from "../../../../worker/std/readable.ts";
 import { confirmOrFail, printDone, yesFlag } from "../../toolkit/change.ts";
 import { defineCommand, EXIT_FAILED } from "../../toolkit/command.ts";
 import { printPage } from "../../toolkit/terminal/print.ts";
-import { programOf } from "../service/show.ts";
+import { CADDY_IMAGE } from "./caddy.ts";
 import { enable } from "./enable.ts";
 import { readMachines } from "./machines.ts";
 import { cloudflareOf, readIngress, routedHosts, setupFacts } from "./state.ts";
-import { settingsOf, TOKEN_SECRET } from "./tunnel.ts";
+import { IMAGE, settingsOf, TOKEN_SECRET } from "./tunnel.ts";
 
 const status = defineCommand({
   name: "ingress status",
@@ -34,7 +34,7 @@ It cannot check DNS records, or the route at Cloudflare.`,
       reason: why,
       warning: warnings?.join(" "),
       "last failure": counts.ready < counts.wanted ? failure?.message : undefined,
-      runs: programOf(service.definition),
+      runs: settings.program ?? settings.image ?? (settings.agent ? CADDY_IMAGE : IMAGE),
       ...setupFacts(settings),
       hosts: hosts.length > 0 ? hosts : "none",
     };

@@ -6,7 +6,8 @@ import type {
   Plan,
 } from "../../../../worker/protocol/services/answers.ts";
 import { isObject } from "../../../../worker/protocol/wire/descriptor.ts";
-import { ask, canAsk, confirmOrFail, yesFlag } from "../../toolkit/change.ts";
+import { shellQuoted } from "../../../../worker/std/shell-words.ts";
+import { ask, canAsk, confirmOrFail, printDone, yesFlag } from "../../toolkit/change.ts";
 import {
   type CommandContext,
   defineCommand,
@@ -14,6 +15,7 @@ import {
   type FlagValues,
   fail,
   failUsage,
+  oneOperand,
   someOperands,
 } from "../../toolkit/command.ts";
 import { openSpareConnections } from "../../toolkit/connection/spare-connections.ts";
@@ -244,6 +246,30 @@ were rolled back are skipped. To roll back a deployment that is still in progres
         version: values.to,
       }),
     ),
+});
+
+export const transfer = defineCommand({
+  name: "service transfer",
+  summary: "Hand a project or a service over to another principal, such as CI",
+  description: `The principal becomes the owner of the services and their volumes, and may use the secrets that
+they name. Nothing restarts, and the services keep their role. Only an operator can do this.`,
+  flags: { to: { kind: "text", placeholder: "PRINCIPAL", help: "the new owner" } },
+  operands: serviceOperand,
+  examples: ["rimrock service transfer /shop --to ci"],
+  run: async (values, context) => {
+    const { services, secrets } = context.operator;
+    const id = oneOperand(context, "specify one project or service, such as /shop");
+    const to = values.to || failUsage("specify the new owner with --to");
+    const done = await services.transfer(id, to);
+    for (const name of done.secrets) await secrets.set(name, { allow: { principals: [to] } });
+    const roles = done.roles.map((role) => ` --role ${shellQuoted(role)}`).join("");
+    const lines = [
+      `${to} now owns ${lastOf(done.services, 10)}`,
+      ...(done.secrets.length > 0 ? [`${to} may use the secrets ${done.secrets.join(", ")}`] : []),
+      `To create its token, run: rimrock token create --kind framework --principal ${shellQuoted(to)}${roles}`,
+    ];
+    return printDone(context, lines.join("\n"), done);
+  },
 });
 
 export const remove = defineCommand({

@@ -1,6 +1,6 @@
 /** `rimrock service`, in the order of the help. */
 
-import { deploy, remove, restart, rollback, scale, start, stop } from "./changes.ts";
+import { deploy, remove, restart, rollback, scale, start, stop, transfer } from "./changes.ts";
 import { cancel, promote, wait } from "./deployments.ts";
 import { serviceEndpoints } from "./endpoints.ts";
 import { importServices } from "./import.ts";
@@ -34,6 +34,7 @@ export const serviceCommands = [
   cancel,
   kill,
   remove,
+  transfer,
   importServices,
   strays,
 ];

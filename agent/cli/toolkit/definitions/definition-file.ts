@@ -155,7 +155,11 @@ async function parse(text: string, path: string): Promise<Result<unknown, string
   if (text.trim() === "") return ok([]);
   if (/^\.[cm]?[jt]s$/.test(ending)) return await runModule(path);
   const isJson = ending === ".json" || (!/^\.ya?ml$/.test(ending) && /^\s*[[{]/.test(text));
-  return isJson ? parseJsonFile(text) : await parseYaml(text);
+  if (!isJson) return await parseYaml(text);
+  const json = parseJsonFile(text);
+  // YAML's flow style also starts with a bracket. A quoted first key means JSON, and its errors.
+  const isFlow = ending !== ".json" && /^[\s[]*\{\s*[a-z]/i.test(text);
+  return json.ok || !isFlow ? json : await parseYaml(text);
 }
 
 /** Refuses the values that JSON would silently turn into "not given". */

@@ -1,7 +1,7 @@
 /** The routes that change definitions. */
 
 import { anyText, truth, wholeNumber } from "../../../api/parameters.ts";
-import type { Changed } from "../../../protocol/services/answers.ts";
+import type { Changed, Transferred } from "../../../protocol/services/answers.ts";
 import {
   dependenciesOf,
   instancesOf,
@@ -14,14 +14,14 @@ import { pastDeployments } from "../core/deploying/history.ts";
 import { VERSIONS_KEPT, versionsOf } from "../core/deploying/versions.ts";
 import type { ServiceRow } from "../core/rows.ts";
 import { groupOf, listServices, treeOf } from "../core/selectors.ts";
-import { withCurrentBackup } from "../model/backup.ts";
+import { backupSecretsOf, withCurrentBackup } from "../model/backup.ts";
 import { changeFile, changeSpecs } from "../model/changes.ts";
 import { changeKind } from "../model/difference.ts";
 import { ROOT } from "../model/ids.ts";
 import { beforeIdOf } from "../model/steps.ts";
 import { NO_CHANGE, removeGroup, type TreeChange } from "../model/tree.ts";
 import { apply, CHANGE_PARAMETERS, readingOf } from "./apply.ts";
-import { type Asking, idOf, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
+import { type Asking, accepted, idOf, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
 import { seenVersion, versionNamed } from "./reads.ts";
 import { volumesBelow } from "./volumes.ts";
 
@@ -163,6 +163,26 @@ export function remove(asking: Asking<"POST /services/delete">): Promise<Changed
       ? removeGroup(id, treeOf(visit.state()))
       : { ...NO_CHANGE, removedSpecs: [serviceNamed(visit, id).id] },
   }));
+}
+
+export function transfer(asking: Asking<"POST /services/transfer">): Transferred {
+  const { env: visit } = asking;
+  const { id: given, to } = parametersOf(asking, { id: anyText, to: anyText });
+  const [id, owner] = [idOf(given), required(to, "to")];
+  if (id === ROOT) refuse(400, "The root group '/' cannot be transferred. Name a project.");
+  if (!/^[^\s\p{C}]{1,200}$/u.test(owner)) refuse(400, "'to' must be the name of a principal.");
+  const below = listServices(visit.state(), visit.caller, id);
+  const specs = (below.length > 0 ? below : [serviceNamed(visit, id)]).map(({ spec }) => spec);
+  accepted(visit.command({ type: "TRANSFER", id, owner }));
+  const secrets = specs.flatMap((spec) => [
+    ...Object.values(spec.secrets).flatMap(({ source }) => source.split(":", 1)),
+    ...backupSecretsOf(spec),
+  ]);
+  return {
+    services: specs.map((spec) => spec.id),
+    roles: [...new Set(specs.map(({ role }) => role))],
+    secrets: [...new Set(secrets)],
+  };
 }
 
 /** Its `instances` is 1, or 0 while it is suspended. */

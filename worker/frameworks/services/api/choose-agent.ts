@@ -21,9 +21,11 @@ export async function chooseAgent(
   visit: ServicesVisit,
   service: Definition,
   replaced: readonly Volume[],
+  avoidedId?: string,
 ): Promise<string> {
   const filter = { state: ["active"], limit: 1_000 };
-  const { agents } = await visit.operator.records.search("agents", filter);
+  const page = await visit.operator.records.search("agents", filter);
+  const agents = page.agents.filter(({ id }) => id !== avoidedId);
   const current = agents.find(({ id }) => id === replaced[0]?.agent_id);
   if (current) return current.id;
   const state = visit.state();
@@ -60,7 +62,7 @@ export async function chooseAgent(
     best?.id ??
     refuse(
       409,
-      `There is no active agent that has room for ${service.id} and meets its constraints. Add one, or choose one with --agent.`,
+      `There is no ${avoidedId ? "other " : ""}active agent that has room for ${service.id} and meets its constraints. Add one, or choose one with --agent.`,
     )
   );
 }

@@ -8,7 +8,7 @@ import { FitCheck } from "../../fit/fit.ts";
 import { parametersOf, required } from "../../route.ts";
 import { wasLastSeenBusy } from "../core/autoscaling/pool-readings.ts";
 import { homeText } from "../core/facts/home.ts";
-import { instanceAdvice } from "../core/facts/restore-advice.ts";
+import { keepAdvice } from "../core/facts/restore-advice.ts";
 import { canMove } from "../core/instances/moves.ts";
 import { type Fleet, fleetOf } from "../core/lifecycle/fleet.ts";
 import { forbidsOverlap, staysInPlace } from "../core/rows/bounds.ts";
@@ -60,7 +60,7 @@ function planOf(planning: Planning, fleet: Fleet): DrainedService | undefined {
     return { ...subject, action: "stop", disrupted: false, message };
   }
   const advice = new Set(
-    here.flatMap((it) => instanceAdvice(planning.state, spec, it, planning.nowMs) ?? []),
+    here.flatMap((it) => keepAdvice(planning.state, it, planning.nowMs) ?? []),
   );
   const advised = (message: string): string => [message, ...advice].join(" ");
   if (fleet.home?.isPinned) {

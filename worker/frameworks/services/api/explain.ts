@@ -1,6 +1,5 @@
 /** Says why a service waits: for a delay of its own, or for an offer. */
 
-import { shortId } from "../../../protocol/ids.ts";
 import { scalarsOf } from "../../../protocol/services/run-spec.ts";
 import type { Explainer, Explanation } from "../../fit/explainer.ts";
 import { homeOf, homeText } from "../core/facts/home.ts";
@@ -8,7 +7,7 @@ import { offerStatisticsOf } from "../core/facts/queue.ts";
 import { claimIdOf } from "../core/placing/claims.ts";
 import { isWaiting } from "../core/rows/instance-facts.ts";
 import { instancesOfService } from "../core/selectors.ts";
-import { pinnedText, whyWaiting } from "../core/why.ts";
+import { pinnedText, unpinText, whyWaiting } from "../core/why.ts";
 import type { ServicesVisit } from "./asking.ts";
 
 const NO_OFFER = "Waiting for an agent with enough free resources.";
@@ -36,12 +35,12 @@ export async function explain(
   const pinned = instancesOfService(state, id).find((it) => isWaiting(it) && it.site);
   const agentState = pinned?.site && (await explainer.inactiveState(pinned.site.agentId));
   if (pinned && agentState)
-    return { why: pinnedText(pinned, agentState.toLowerCase()), obstacles: [] };
+    return { why: pinnedText(state, pinned, agentState.toLowerCase()), obstacles: [] };
   if (together) {
     const inactive = home && (await explainer.inactiveState(home.agentId));
     const phrase = latest.find(({ site }) => site.agentId === home?.agentId)?.misfit?.phrase;
     const why = inactive
-      ? `That agent is ${inactive.toLowerCase()}. Run: rimrock agent reactivate ${shortId(home.agentId)}`
+      ? `That agent is ${inactive.toLowerCase()}. ${unpinText(state, instancesOfService(state, id)[0], home.agentId)}`
       : home
         ? phrase && `That agent is ${phrase}.`
         : latest.length > 0 && sentence;

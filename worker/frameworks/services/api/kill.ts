@@ -12,9 +12,9 @@ import { cutText } from "../../../std/cut-text.ts";
 import { maySee } from "../../core/rights.ts";
 import { parametersOf, refuse, required } from "../../route.ts";
 import { scaleDownRequest } from "../core/deploying/plan.ts";
-import { instanceAdvice } from "../core/facts/restore-advice.ts";
+import { keepAdvice } from "../core/facts/restore-advice.ts";
 import type { InstanceRow } from "../core/rows.ts";
-import { definitionOf, instancesOfService } from "../core/selectors.ts";
+import { instancesOfService } from "../core/selectors.ts";
 import { lostVolumes } from "../core/volumes/shared.ts";
 import { type Asking, accepted, idOf, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
 import { currentDeployment } from "./deployments.ts";
@@ -47,7 +47,7 @@ export function kill(asking: Asking<"POST /services/kill">): Killed {
   const lost = mode === "replace" ? rows.flatMap((it) => lostVolumes(state, visit.caller, it)) : [];
   const recovery = (mode === "replace" || mode === "wipe" ? rows : [])
     .filter((it) => lost.length > 0 || it.reservation?.volumeIds.length)
-    .flatMap((it) => instanceAdvice(state, definitionOf(state, it).spec, it, visit.nowMs()) ?? []);
+    .flatMap((it) => keepAdvice(state, it, visit.nowMs()) ?? []);
   const found = {
     ...(recovery.length > 0 && { recovery: [...new Set(recovery)] }),
     ...(lost.length > 0 && {
@@ -103,6 +103,6 @@ function checkMode(instance: InstanceRow, mode: KillMode): void {
     refuse(
       409,
       `Instance ${name} cannot be replaced: its volumes are on agent ${site?.hostname}, which is still reachable. ` +
-        `To move the volumes, see: rimrock volume create --help`,
+        `To move the volumes, see: rimrock volume move --help`,
     );
 }

@@ -4,7 +4,7 @@ import type { ServiceRoutes } from "../../../protocol/http/workloads.ts";
 import { type Handlers, ownDialect, pathsOf, routerOf } from "../../route.ts";
 import type { ServicesVisit } from "./asking.ts";
 import { oneBackupTask, startBackupTask } from "./backups.ts";
-import { deploy, remove, restart, rollback, scale, start, stop } from "./changes.ts";
+import { deploy, remove, restart, rollback, scale, start, stop, transfer } from "./changes.ts";
 import { cancel, deploymentEvents, history, oneDeployment, promote } from "./deployments.ts";
 import { drainPlan } from "./drain-plan.ts";
 import { endpointEvents, endpoints } from "./endpoints.ts";
@@ -47,6 +47,7 @@ const ROUTES: Handlers<ServicesVisit, keyof ServiceRoutes> = {
   "POST /services/run": runOneOff,
   "POST /services/rollback": rollback,
   "POST /services/delete": remove,
+  "POST /services/transfer": transfer,
   "POST /services/kill": kill,
   "POST /services/import": importMarathon,
   "GET /services/deployments": history,

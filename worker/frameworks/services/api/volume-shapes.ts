@@ -6,13 +6,14 @@ import { persistenceId } from "../../../sdk/placement/reservations.ts";
 import type { Owned } from "../../core/rights.ts";
 import {
   decodeCopy,
+  findStandalone,
   isShared,
   ownedOfStray,
   sizesOf,
   standaloneOf,
   type VolumeCopy,
 } from "../core/facts/copies.ts";
-import { restoreAdvice } from "../core/facts/restore-advice.ts";
+import { moveCommand, restoreAdvice } from "../core/facts/restore-advice.ts";
 import { isMounted, isOnLostAgent, sharedOfGroup, usersOf } from "../core/facts/shared-volumes.ts";
 import { seriesName } from "../core/rows/backups.ts";
 import { hasVolumes, memberInId, startedMsOf } from "../core/rows/instance-facts.ts";
@@ -55,8 +56,9 @@ export function withRecovery(
   const { service, shared_by: users = [service], path: name, member, state, why } = volume;
   const agent = visit.state().agents.get(volume.agent_id);
   const isLost = agent === undefined || agent.isLost === true;
-  const isObsolete = state === "detached" && !volume.last_backup;
-  if (!(isLost || isAtRisk) || state === "creating" || isObsolete) return volume;
+  if (state === "creating") return volume;
+  if (!isLost) return isAtRisk ? withRescue(visit.state(), volume) : volume;
+  if (state === "detached" && !volume.last_backup) return volume;
   const replaced =
     state === "detached"
       ? "The service already uses another volume, which may have the data. "
@@ -67,6 +69,34 @@ export function withRecovery(
       ? "No service uses it, so no backup is on record; a repository may still have some."
       : replaced + restoreAdvice(visit.state(), [{ name, users, member, backup }], visit.nowMs());
   return { ...volume, recovery, why: why && `${why} ${recovery}` };
+}
+
+/** A restore would lose the newest data, which can still be copied. */
+function withRescue(state: State, volume: Volume): Volume {
+  if (volume.state === "detached" && isSuperseded(state, volume)) return volume;
+  const { name, service } = volume;
+  const isMovable =
+    (volume.state === "in-use" || volume.state === "idle") &&
+    !state.services.get(service)?.spec.rimrock.everyAgent;
+  const recovery = isMovable
+    ? `It is the only current copy. To keep it, run "${moveCommand(name)}".`
+    : `It may be the only copy of its data. To save it, run "rimrock volume download ${name} ${name.replaceAll("/", "-")}.tar.gz${volume.state === "in-use" ? " --live" : ""}".`;
+  return { ...volume, recovery };
+}
+
+/** Whether a move or a restore has left this detached copy behind, and another one is in use. */
+function isSuperseded(state: State, { instance_id, service, path, member }: Volume): boolean {
+  const row = findStandalone(state, instance_id);
+  if (row === undefined || isDiverged(state, row)) return false;
+  if (row.isTemporary) return !row.renames;
+  if (decodeCopy(state, row).state !== "DETACHED") return false;
+  return (isShared(row) ? volumesOfGroup : volumesOfService)(state, service).some(
+    ({ volume: it }) =>
+      it.path === path &&
+      it.member === member &&
+      it.state !== "detached" &&
+      it.state !== "creating",
+  );
 }
 
 function withLastBackup(state: State, volume: Volume): Volume {

@@ -117,8 +117,9 @@ export function oneVolume(asking: Asking<"GET /volumes/volume">): Volume {
 export async function createVolumes(asking: Asking<"POST /volumes/create">): Promise<Volumes> {
   const { env: visit } = asking;
   const table = { service: anyText, agent: anyText, member: wholeNumber({ min: 0, max: 99_999 }) };
-  const { service, agent, member, temporary } = parametersOf(asking, {
+  const { service, agent, member, temporary, avoid } = parametersOf(asking, {
     ...table,
+    avoid: anyText,
     temporary: truth,
   });
   const definition = serviceNamed(visit, required(service, "service"));
@@ -127,7 +128,9 @@ export async function createVolumes(asking: Asking<"POST /volumes/create">): Pro
     (it) => it.state !== "detached" && (it.member ?? member) === member,
   );
   const agentId =
-    agent === "auto" ? await chooseAgent(visit, definition, replaced) : required(agent, "agent");
+    agent === "auto"
+      ? await chooseAgent(visit, definition, replaced, avoid)
+      : required(agent, "agent");
   const fields = ["id", "hostname", "state"] as const;
   const { agents } = await visit.operator.records.search("agents", { id: agentId, fields });
   const { hostname, state } =

@@ -84,6 +84,8 @@ function entryOf(command: Command, done: Accepted, sides: readonly Sides[]): Ent
           (done.killed ?? []).map(({ id }) => action(`instance ${id}`, "paused")),
         ];
       return ["ATTACH_SERVICE_VOLUMES", [action(`volumes ${command.key}`, "attached")]];
+    case "TRANSFER":
+      return ["TRANSFER_SERVICES", [action(`services ${command.id}`, `given to ${command.owner}`)]];
     case "RESET_DELAY":
       return ["RESET_SERVICE_DELAY", [action(`service ${command.serviceId}`, "delay reset")]];
     // A demand is a measurement, which may arrive every second.

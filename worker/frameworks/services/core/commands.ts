@@ -95,6 +95,8 @@ export type Command =
   | { readonly type: "REPORT_TRAFFIC"; readonly agentId: string; readonly report: TrafficReport }
   | { readonly type: "START_BACKUP_TASK"; readonly work: BackupWork }
   | { readonly type: "START_ONE_OFF"; readonly serviceId: string; readonly spec: RunSpec }
+  /** `id` is a group's or a service's. */
+  | { readonly type: "TRANSFER"; readonly id: string; readonly owner: string }
   /** Also ends a crash-loop stop. */
   | { readonly type: "RESET_DELAY"; readonly serviceId: string }
   | { readonly type: "REMARK"; readonly remark: Remark };

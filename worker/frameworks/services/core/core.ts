@@ -132,16 +132,17 @@ function handleEvent(turn: Turn, event: OtherEvent): void {
       for (const { id } of turn.state.maintenance.rows()) dropInverseOffer(turn, id);
       break;
     }
-    case "FAILURE":
+    case "FAILURE": {
       if (!event.agent_id || event.executor_id) break;
-      loseAgent(turn, event.agent_id.value);
+      const agentId = event.agent_id.value;
+      const wasLost = turn.state.agents.get(agentId)?.isLost;
+      loseAgent(turn, agentId);
       // The event does not say whether the agent is unreachable or removed.
-      if (
-        turn.state.peers.has(event.agent_id.value) ||
-        turn.state.volumeSyncs.has(event.agent_id.value)
-      )
-        askAboutAgents(turn, [event.agent_id.value]);
+      const isAwaited = wasLost && turn.state.index.instancesOfAgent.has(agentId);
+      if (isAwaited || turn.state.peers.has(agentId) || turn.state.volumeSyncs.has(agentId))
+        askAboutAgents(turn, [agentId]);
       break;
+    }
     case "MESSAGE": {
       const [agentId, executorId] = [event.agent_id.value, event.executor_id.value];
       if (executorId === VOLUME_SYNC) {

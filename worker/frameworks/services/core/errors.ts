@@ -7,6 +7,8 @@ const ERRORS = {
   LOCKED: ({ deploymentIds }: { deploymentIds: readonly string[] }) =>
     `Deployment ${deploymentIds.join(", ")} is still in progress for this service. ` +
     "Wait for it ('rimrock service wait'), cancel it ('rimrock service cancel'), or override it with --force (API: force=true).",
+  TRANSFER_LOCKED: ({ id }: { id: string }) =>
+    `A deployment of ${id} is in progress. Transfer it when that has ended.`,
   OVER_SHARE: ({ reason }: { reason: string }) => `${reason}.`,
   TOO_LARGE:
     "The change affects too many services for one deployment. Deploy them in smaller batches.",
@@ -30,6 +32,7 @@ export type CommandError = ErrorOf<typeof ERRORS>;
 export const ERROR_STATUS = {
   FORBIDDEN: 403,
   LOCKED: 409,
+  TRANSFER_LOCKED: 409,
   OVER_SHARE: 409,
   TOO_LARGE: 413,
   SERVICE_NOT_FOUND: 404,

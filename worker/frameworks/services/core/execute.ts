@@ -18,6 +18,7 @@ import { startOneOff } from "./deploying/one-offs.ts";
 import { planChange } from "./deploying/plan.ts";
 import { undoDeployment } from "./deploying/roll-back.ts";
 import { reportSaved, savePlan } from "./deploying/save.ts";
+import { transfer } from "./deploying/transfer.ts";
 import type { CommandError } from "./errors.ts";
 import { findOrphanedTask, findStandalone, ownedOfStray } from "./facts/copies.ts";
 import { holdUntilMs } from "./facts/writers.ts";
@@ -77,6 +78,8 @@ export function execute(turn: Turn, caller: Caller, command: Command): Reply {
       return requestBackupTask(turn, caller, command.work);
     case "START_ONE_OFF":
       return startOneOff(turn, caller, command.serviceId, command.spec);
+    case "TRANSFER":
+      return transfer(turn, caller, command);
     case "RESET_DELAY":
       return resetDelay(turn, caller, command.serviceId);
     case "REMARK":

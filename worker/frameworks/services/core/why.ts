@@ -5,7 +5,7 @@ import { formatSpan } from "../../../std/readable.ts";
 import { isRequiredTo, unmetCondition } from "./deploying/conditions.ts";
 import { homeText } from "./facts/home.ts";
 import { offerStatisticsOf } from "./facts/queue.ts";
-import { instanceAdvice } from "./facts/restore-advice.ts";
+import { instanceAdvice, instanceMove } from "./facts/restore-advice.ts";
 import { HOLD_TEXT } from "./facts/writers.ts";
 import { crashLoopText, failureClause } from "./instances/backoff.ts";
 import { exitsOf, exitText, isFailure } from "./instances/exits.ts";
@@ -103,10 +103,23 @@ export function whyInstancesWait(
 }
 
 /** For an instance whose agent an operator has taken out of service. */
-export function pinnedText(instance: InstanceRow, agentState: string): string {
+export function pinnedText(state: State, instance: InstanceRow, agentState: string): string {
   const host = instance.site?.hostname;
   const pinned = `${instanceLabel(instance)} is pinned to agent ${host}${hasVolumes(instance) ? " by its volume" : ""}`;
-  return `${pinned}, and that agent is ${agentState}. Run: rimrock agent reactivate ${shortId(instance.site?.agentId ?? "")}`;
+  return `${pinned}, and that agent is ${agentState}. ${unpinText(state, instance, instance.site?.agentId ?? "")}`;
+}
+
+/** The ways to start an instance that needs an agent which is out of service. */
+export function unpinText(
+  state: State,
+  instance: InstanceRow | undefined,
+  agentId: string,
+): string {
+  const move = instance && instanceMove(state, instance);
+  const run = move
+    ? `To continue on another agent with the current data, run "${move}". To stay, run`
+    : "Run";
+  return `${run}: rimrock agent reactivate ${shortId(agentId)}`;
 }
 
 function whyInFleet(
@@ -125,7 +138,7 @@ function whyInFleet(
     if (leftMs <= 0)
       return `${name} on ${site?.hostname} is unreachable. The instance is removed once its replacement is running.`;
     const host = site?.hostname;
-    if (instance.isDrained) return pinnedText(instance, "drained");
+    if (instance.isDrained) return pinnedText(state, instance, "drained");
     const waits = `${name} is assigned to agent ${host}, which is unreachable`;
     const advice = instanceAdvice(state, fleet.definition.spec, instance, nowMs);
     return (

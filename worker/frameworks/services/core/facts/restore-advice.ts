@@ -1,13 +1,19 @@
-/** What every message about a lost volume says first: its newest good backup, if it has one. */
+/**
+ * How to keep a volume's data: a move while its agent can be reached, which loses nothing, and
+ * otherwise its newest good backup, if it has one.
+ */
 
+import { instanceName } from "../../../../protocol/services/instance-name.ts";
 import { persistentVolumesOf, type RunSpec } from "../../../../protocol/services/run-spec.ts";
 import { formatSpan } from "../../../../std/readable.ts";
 import { type Series, type SeriesRow, seriesName } from "../rows/backups.ts";
+import { hasVolumes } from "../rows/instance-facts.ts";
 import type { EarlierBackup } from "../rows/volumes.ts";
-import { rowsOf } from "../selectors.ts";
+import type { InstanceRow } from "../rows.ts";
+import { definitionOf, rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { usedVolumes } from "./home.ts";
-import { usersOf } from "./shared-volumes.ts";
+import { isOnLostAgent, usersOf } from "./shared-volumes.ts";
 
 interface LostVolume {
   readonly name: string;
@@ -15,6 +21,34 @@ interface LostVolume {
   readonly users: readonly string[];
   readonly member?: number | undefined;
   readonly backup?: EarlierBackup | undefined;
+}
+
+/** `name` is a volume's. Those that must be on one agent move with it. */
+export function moveCommand(name: string): string {
+  return `rimrock volume move ${name} --agent auto`;
+}
+
+/** The command that moves the volumes that pin the instance, if it has any that can be reached. */
+export function instanceMove(state: State, instance: InstanceRow): string | undefined {
+  const { spec } = definitionOf(state, instance);
+  // Such volumes belong to their machine.
+  if (spec.rimrock.everyAgent) return undefined;
+  const [own] = hasVolumes(instance) ? persistentVolumesOf(spec) : [];
+  const [volume] =
+    own && instance.site
+      ? [{ id: instance.id, name: own.containerPath, agentId: instance.site.agentId }]
+      : usedVolumes(state, spec).filter(({ pending }) => !pending);
+  if (volume === undefined || isOnLostAgent(state, volume)) return undefined;
+  return moveCommand(`${instanceName({ id: volume.id })}/${volume.name}`);
+}
+
+/** For a change that is about to stop the instance, or to give up its volumes. */
+export function keepAdvice(state: State, instance: InstanceRow, nowMs: number): string | undefined {
+  const { site } = instance;
+  if (!site || isOnLostAgent(state, site))
+    return instanceAdvice(state, definitionOf(state, instance).spec, instance, nowMs);
+  const move = instanceMove(state, instance);
+  return move && `To continue on another agent with the current data, run "${move}".`;
 }
 
 /** For an instance's own volumes and the shared ones that tie it to its agent, if it has any. */

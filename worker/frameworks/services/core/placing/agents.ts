@@ -136,4 +136,9 @@ export function hearOfAgent(turn: Turn, { task_id, state, message }: mesos.TaskS
   const agentId = task_id.value.slice(QUESTION_PREFIX.length);
   loseAgent(turn, agentId);
   losePeer(turn, agentId, { state, message });
+  if (state !== "TASK_GONE_BY_OPERATOR") return;
+  // The master sends no updates for the tasks of an agent that it had forgotten.
+  const { instances, index, session } = turn.state;
+  for (const { launch } of rowsOf(instances, index.instancesOfAgent.get(agentId)))
+    for (const task of launch?.tasks ?? []) session.ledger.ask(task.id);
 }

@@ -175,6 +175,10 @@ export function migrateSharedVolumes(state: State): void {
   }
 }
 
+export function changeOwner(state: State, row: StandaloneRow, owner: string): void {
+  if (row.owned) put(state, { ...row, owned: { ...row.owned, owner } });
+}
+
 function put<R extends StandaloneRow>(state: State, row: R): R {
   const copy: StandaloneRow = row;
   if (isShared(copy)) state.sharedVolumes.put(copy);

@@ -1,0 +1,48 @@
+/** The data that is lost with an agent. */
+
+import { INGRESS_SERVICE } from "../../../../worker/protocol/router.ts";
+import type { Volume } from "../../../../worker/protocol/services/volumes.ts";
+import { SchedulerError } from "../../../../worker/sdk/error.ts";
+import type { CommandContext } from "../../toolkit/command.ts";
+import { allPages } from "../../toolkit/list/pages.ts";
+import { printable, warn } from "../../toolkit/terminal/print.ts";
+
+export interface AgentData {
+  /** The services' volumes, without the copies that a move or a restore has replaced. */
+  readonly volumes: readonly Volume[];
+  /** The persistence IDs of other frameworks' volumes. Known only while the agent is listed. */
+  readonly foreign: readonly string[];
+}
+
+export async function dataOn({ operator }: CommandContext, agent: string): Promise<AgentData> {
+  const all = await allPages<"volumes", Volume>("volumes", (page) =>
+    operator.volumes.list({ ...page, agent }),
+  );
+  const { get_agents } = await operator.ask({ type: "GET_AGENTS" });
+  const listed = get_agents?.agents?.find(({ agent_info }) => agent_info.id?.value === agent);
+  // Caddy's volume is no longer listed while it is being destroyed.
+  const isOurs = (id: string): boolean =>
+    all.some((it) => it.id === id) || id.startsWith(`${INGRESS_SERVICE.slice(1)}.`);
+  const ids = (listed?.total_resources ?? []).flatMap(({ disk }) => disk?.persistence?.id ?? []);
+  return { volumes: all.filter((it) => it.recovery), foreign: ids.filter((id) => !isOurs(id)) };
+}
+
+/** One sentence for each volume, which continues "this gives up". */
+export function lossesOf({ volumes, foreign }: AgentData): readonly string[] {
+  return [
+    ...volumes.map((it) => `the volume ${it.name} of ${it.service}. ${it.recovery}`),
+    ...foreign.map((id) => `the volume ${id} of another framework, which may be its only copy.`),
+  ].map((it) => printable(it));
+}
+
+/** A master can remove an agent while the services framework is unavailable. */
+export async function warnOfData(context: CommandContext, agent: string): Promise<void> {
+  try {
+    for (const loss of lossesOf(await dataOn(context, agent)))
+      warn(context, `this gives up ${loss}`);
+  } catch (error) {
+    if (!SchedulerError.is(error)) throw error;
+    if (error.status !== 404)
+      warn(context, `could not check the agent's volumes: ${error.message}`);
+  }
+}

@@ -1,0 +1,245 @@
+/**
+ * `rimrock agent retire`. It stores nothing: each step follows from what the agent still has, so
+ * repeating the command continues it. The drain comes last, because after a failed move the
+ * services must be able to start again where they were.
+ */
+
+import { agentLabel, shortId } from "../../../../worker/protocol/ids.ts";
+import { INGRESS_SERVICE } from "../../../../worker/protocol/router.ts";
+import type { DrainedService } from "../../../../worker/protocol/services/answers.ts";
+import type { Volume } from "../../../../worker/protocol/services/volumes.ts";
+import { moveVolume } from "../../../../worker/sdk/volume-operations/move.ts";
+import { formatSpan } from "../../../../worker/std/readable.ts";
+import { ask, canAsk, confirmOrFail, printDone, yesFlag } from "../../toolkit/change.ts";
+import {
+  type CommandContext,
+  defineCommand,
+  fail,
+  failUsage,
+  oneOperand,
+} from "../../toolkit/command.ts";
+import { searchAll } from "../../toolkit/list/search.ts";
+import {
+  AGENT_HELP,
+  agentAmong,
+  type KnownAgent,
+  knownAgents,
+} from "../../toolkit/lookup/known-agents.ts";
+import { untilInterrupted } from "../../toolkit/tasks/log-view.ts";
+import { printable, warn } from "../../toolkit/terminal/print.ts";
+import { withPrompts } from "../../toolkit/volume-callbacks.ts";
+import { type HandOver, planHandOver, runCaddyOn, startSuccessor } from "../ingress/hand-over.ts";
+import { type AgentData, dataOn, lossesOf } from "./data.ts";
+import { awaitDrained } from "./drain.ts";
+
+interface Options {
+  readonly to: string | undefined;
+  readonly plan: boolean;
+  readonly "discard-data": boolean;
+  readonly yes: boolean;
+}
+
+/** What the agent still has. */
+interface Remains {
+  readonly movable: readonly Volume[];
+  readonly unmovable: AgentData;
+  readonly services: readonly DrainedService[];
+}
+
+export const agentRetire = defineCommand({
+  name: "agent retire",
+  summary: "Move an agent's volumes, ingress and services away, then remove it",
+  description: `Shows its plan, and then moves each volume with "rimrock volume move", which stops the volume's
+services while it is copied. It takes Caddy off the machine once another one has the
+certificates, drains the agent, and removes it permanently. It cannot change DNS records.
+
+The command stops before the removal if the machine still has the only copy of any data.
+If it is interrupted or fails, repeat it: it continues with what is left.
+
+${AGENT_HELP}`,
+  flags: {
+    to: {
+      kind: "text",
+      placeholder: "AGENT",
+      help: "agent that gets the volumes and Caddy (default: one with room)",
+    },
+    plan: { kind: "switch", help: "only show the plan; exit with 1 if it would be rejected" },
+    "discard-data": { kind: "switch", help: "give up the volumes that cannot be moved" },
+    ...yesFlag,
+  },
+  operands: { kind: "words", placeholder: "AGENT" },
+  examples: ["rimrock agent retire node1 --plan", "rimrock agent retire node1 --to node4"],
+  run: (values, context) => retire(context, values),
+});
+
+async function retire(context: CommandContext, options: Options): Promise<number> {
+  const { operator } = context;
+  const word = oneOperand(context, "specify one agent, by hostname or ID; see: rimrock agent list");
+  const known = await knownAgents(operator);
+  const gone = await goneAgent(context, known, word);
+  if (gone) return printRetired(context, gone);
+  const agent = agentAmong(known, word);
+  const label = `agent ${agentLabel(agent)}`;
+  if (agent.state === "UNREACHABLE" || agent.state === "LEFT")
+    fail(
+      `${label} is not connected, so nothing can be moved from it; start it again, or see what is lost with it: rimrock agent gone ${agent.id}`,
+    );
+  const target = options.to === undefined ? undefined : agentAmong(known, options.to);
+  if (target?.id === agent.id) failUsage("--to must name another agent");
+  if (target && target.state !== "ACTIVE") fail(`agent ${agentLabel(target)} is not active`);
+  const remains = await remainsOn(context, agent);
+  const ingress = await planHandOver(context, agent.hostname, target?.hostname);
+  const steps = stepsOf(remains, ingress, { known, target });
+  const lines = [`To retire ${label}:`, ...steps.map((it, at) => `  ${at + 1}. ${it}`)];
+  if (options.plan) printDone(context, lines.join("\n"), { id: agent.id, steps });
+  else context.terminal.err(`${lines.join("\n")}\n`);
+  checkData(remains.unmovable, options);
+  checkCapacity(remains, agent);
+  if (options.plan) return 0;
+  if (!options.yes) await confirmOrFail(context, `Retire and permanently remove ${label}?`);
+
+  if (ingress) await startSuccessor(context, ingress);
+  await moveVolumes(context, agent, target);
+  if (ingress) await stopCaddy(context, ingress, options);
+  checkCapacity(await remainsOn(context, agent), agent);
+  if (agent.service !== "DRAINING" && agent.service !== "DRAINED")
+    await operator.drainAgent({ agent_id: agent.id });
+  const code = await untilInterrupted(context, (signal) =>
+    awaitDrained(context, [{ id: agent.id, label }], { signal, untilMs: Infinity }),
+  );
+  if (code !== 0) return code;
+  // A volume may have been created here before the drain began.
+  const { unmovable } = await moveVolumes(context, agent, target);
+  checkData(unmovable, options);
+  for (const loss of lossesOf(unmovable)) warn(context, `this gives up ${loss}`);
+  const agent_id = { value: agent.id };
+  await operator.change({ type: "MARK_AGENT_GONE", mark_agent_gone: { agent_id } });
+  return printRetired(context, agent);
+}
+
+type Named = Pick<KnownAgent, "id" | "hostname">;
+
+/** A hostname means the current agent, if the machine has joined again. */
+async function goneAgent(
+  { operator }: CommandContext,
+  known: readonly Named[],
+  word: string,
+): Promise<Named | undefined> {
+  const isNamed = ({ id, hostname }: Named): boolean => [id, shortId(id), hostname].includes(word);
+  if (known.some(isNamed)) return undefined;
+  const fields = ["id", "hostname"] as const;
+  return (await searchAll(operator, "agents", { state: ["ended"], fields })).find(isNamed);
+}
+
+async function remainsOn(context: CommandContext, { id }: Named): Promise<Remains> {
+  const { services } = context.operator;
+  const { volumes, foreign } = await dataOn(context, id);
+  const [movable, others]: [Volume[], Volume[]] = [[], []];
+  // Caddy's certificates are copied by Caddy's own means.
+  for (const volume of volumes.filter(({ service }) => service !== INGRESS_SERVICE)) {
+    const { state, shared_by, service } = volume;
+    const canMove =
+      (state === "in-use" || state === "idle") &&
+      (shared_by || !(await services.get(service)).definition.rimrock.everyAgent);
+    (canMove ? movable : others).push(volume);
+  }
+  const plan = await services.drainPlan([id]);
+  return { movable, unmovable: { volumes: others, foreign }, services: plan.services };
+}
+
+function stepsOf(
+  { movable, unmovable, services }: Remains,
+  ingress: HandOver | undefined,
+  { known, target }: { known: readonly KnownAgent[]; target: Named | undefined },
+): readonly string[] {
+  const withAddress = (name: string): string =>
+    `${name} (${known.find(({ hostname }) => hostname === name)?.ip ?? "address unknown"})`;
+  const usersOf = (it: Volume): readonly string[] => it.shared_by ?? [it.service];
+  const moved = new Set([INGRESS_SERVICE, ...movable.flatMap(usersOf)]);
+  // The drain would stop those that volumes pin, but they have left with the volumes by then.
+  const drained = services.filter(
+    ({ id, action }) => action !== "stop" || !(moved.has(id) || movable.some(isBeside(id))),
+  );
+  return [
+    ...(ingress?.isNew ? [`Start Caddy on ${ingress.to.at(-1)}, with the certificates.`] : []),
+    ...movable.map(
+      (it) =>
+        `Move the volume ${it.name} to ${target?.hostname ?? "an agent with room"}. This pauses ${usersOf(it).join(", ")}.`,
+    ),
+    ...(ingress
+      ? [
+          `Stop Caddy. By then, DNS records must point to ${ingress.to.map(withAddress).join(", ")}, and not to ${withAddress(ingress.from)}.`,
+        ]
+      : []),
+    ...drained.map(({ id, message }) => `Drain ${id}. ${message}`),
+    "Let jobs and runs finish, and stop the other tasks.",
+    ...lossesOf(unmovable).map((loss) => `Give up ${loss}`),
+    "Remove the agent permanently.",
+  ].map((it) => printable(it));
+}
+
+/** Matches the shared volumes of the service's project. */
+function isBeside(serviceId: string): (volume: Volume) => boolean {
+  return ({ shared_by, service }) => shared_by !== undefined && serviceId.startsWith(`${service}/`);
+}
+
+function checkData({ volumes, foreign }: AgentData, options: Options): void {
+  const names = [...volumes.map(({ name }) => name), ...foreign];
+  if (names.length > 0 && !options["discard-data"])
+    fail(
+      `these volumes cannot be moved, and may be the only copy of their data: ${names.join(", ")}; save what you need, and then add --discard-data`,
+    );
+}
+
+/** The drain would wait until its deadline, and then stop such a service. */
+function checkCapacity({ services }: Remains, agent: Named): void {
+  const stuck = services.find(({ action, disrupted }) => action === "move" && disrupted);
+  if (stuck)
+    fail(
+      `${stuck.id} cannot move. ${stuck.message} Add capacity, or to accept that, first run: rimrock agent drain ${agent.id} --wait`,
+    );
+}
+
+/** Lists them again after each move, because the volumes of a project move together. */
+async function moveVolumes(
+  context: CommandContext,
+  agent: Named,
+  target: Named | undefined,
+): Promise<Remains> {
+  const { operator, terminal } = context;
+  for (;;) {
+    const remains = await remainsOn(context, agent);
+    const [volume] = remains.movable;
+    if (volume === undefined) return remains;
+    const startMs = operator.clock.now();
+    const { volumes } = await withPrompts(context, { yes: true }, (callbacks) =>
+      moveVolume(operator, volume.id, { ...callbacks, agent: target?.id ?? "auto" }),
+    );
+    const span = formatSpan(operator.clock.now() - startMs);
+    terminal.err(
+      `Moved ${volume.name} to ${volumes[0]?.hostname}, with a pause of at most ${span}\n`,
+    );
+  }
+}
+
+async function stopCaddy(
+  context: CommandContext,
+  { from, to }: HandOver,
+  { yes }: Options,
+): Promise<void> {
+  if (!yes && canAsk(context)) {
+    const question = `Stop Caddy on ${from}? No DNS record may point there any more. [y/N] `;
+    if (!/^\s*y(es)?\s*$/i.test((await ask(context, question)) ?? ""))
+      fail(`Caddy still runs on ${from}; repeat this command when the DNS records have changed`);
+  }
+  await runCaddyOn(context, to);
+  context.terminal.err(`Caddy now runs on ${to.join(", ")}\n`);
+}
+
+function printRetired(context: CommandContext, { id, hostname }: Named): number {
+  const lines = [
+    `agent ${agentLabel({ id, hostname })} is retired. To uninstall it, run this on the machine:`,
+    `  curl -fsSL ${context.master.url}/agent/install | sudo sh -s -- --uninstall`,
+  ];
+  return printDone(context, lines.join("\n"), { id, hostname });
+}

@@ -1,0 +1,158 @@
+/** Routine work on a cluster in memory. `test/network/retire.slow.test.ts` moves real files. */
+
+import { expect, test } from "vitest";
+import { machine, openProject } from "./project.ts";
+import { app } from "./shell.ts";
+
+const OWN = { volumes: [{ name: "data", size: 10 }] };
+const SHARED = { volumes: [{ shared: "data", path: "data" }] };
+const ONE = { upgradeStrategy: { minimumHealthCapacity: 0, maximumOverCapacity: 0 } };
+const DAY_MS = 86_400_000;
+
+/** The services are on the machine `a`. */
+async function open(...apps) {
+  const project = await openProject([machine("a")]);
+  await project.apply(...apps);
+  const agents = async () => JSON.parse((await project.cli("agent list --json")).out);
+  return { ...project, agents };
+}
+
+test("retire moves the services, removes the agent, and can be repeated", async () => {
+  const { cluster, cli, hosts, agents } = await open(app("web", { instances: 2 }));
+  const refused = await cli("agent retire a");
+  expect([refused.code, refused.err]).toEqual([
+    1,
+    expect.stringContaining("/shop/web cannot move"),
+  ]);
+  await cluster.addAgent(machine("b"));
+  expect(await cli("agent retire a --plan")).toMatchObject({
+    code: 0,
+    out: expect.stringContaining("Drain /shop/web"),
+  });
+  expect(await agents()).toMatchObject([{ state: "ACTIVE" }, { state: "ACTIVE" }]);
+  for (const word of ["a", "a", "S0"]) {
+    const { code, out, err } = await cli(`agent retire ${word}`);
+    expect([code, out], err).toEqual([0, expect.stringMatching(/is retired.*--uninstall/s)]);
+  }
+  expect(hosts()).toEqual(["b"]);
+  expect(await agents()).toMatchObject([{ hostname: "b" }]);
+});
+
+test("retire rejects a bad target, and an agent that it cannot reach", async () => {
+  const { cluster, cli } = await open(app("db", OWN));
+  await cluster.addAgent(machine("b"));
+  expect((await cli("agent retire a --to a")).code).toBe(2);
+  expect((await cli("agent retire nowhere")).code).toBe(1);
+  await cli("agent deactivate b");
+  expect((await cli("agent retire a --to b")).err).toContain("is not active");
+  expect((await cli("agent retire a")).err).toContain("no other active agent");
+  cluster.agents[0].disconnect();
+  await cluster.advance(600_000);
+  expect((await cli("agent retire a")).err).toContain("is not connected");
+});
+
+test.each([
+  ["of a deleted service", SHARED, "service delete /shop/db --yes --wait"],
+  ["of a service on every agent", { ...OWN, rimrock: { everyAgent: true } }, "agent list"],
+])("retire gives up the volume %s only with --discard-data", async (_, fields, line) => {
+  const { cluster, cli, agents } = await open(app("db", fields));
+  await cli(line);
+  await cluster.addAgent(machine("b"));
+  const refused = await cli("agent retire a --yes");
+  expect([refused.code, refused.err]).toEqual([
+    1,
+    expect.stringMatching(/volume download.*only copy/s),
+  ]);
+  expect(await agents()).toMatchObject([{ state: "ACTIVE" }, { state: "ACTIVE" }]);
+  const { code, err } = await cli("agent retire a --discard-data");
+  expect([code, err]).toEqual([0, expect.stringContaining("this gives up the volume")]);
+});
+
+test.each([OWN, SHARED])("reachable data is moved, and never restored: %j", async (data) => {
+  const { cluster, cli, start, volumes } = await open(app("db", { ...data, ...ONE }));
+  const [{ name }] = await volumes();
+  const lines = ["agent drain a --mark-gone", "agent gone a", "agent drain a --plan"];
+  const said = [];
+  for (const line of lines) said.push(await start(line, { answer: "n\n" }).end());
+  expect(said[0].err + said[1].err).toMatch(/only current copy.*only current copy/s);
+  said.push(await cli("agent drain a --wait"));
+  await cluster.advance(120_000);
+  said.push(await cli("why /shop/db"), await start("agent gone a", { answer: "n\n" }).end());
+  for (const { out, err } of said) {
+    expect.soft(out + err).toContain(`rimrock volume move ${name} --agent auto`);
+    expect.soft(out + err).not.toMatch(/restore|backup/);
+  }
+  expect((await cli("agent gone a --yes")).code).toBe(0);
+});
+
+test("a transfer restarts nothing, and lets only the new owner deploy", async () => {
+  const { cluster, operator, cli, start, launched, volumes } = await openProject([machine("a")]);
+  await cluster.until(operator.secrets.set("key", { value: Buffer.from("x") }));
+  const apps = [app("db", { ...SHARED, env: { KEY: { secret: "key" } } }), app("files", OWN)];
+  const deploy = (environment, more = []) =>
+    start("service deploy -", {
+      input: { id: "/shop", apps: [...apps, ...more] },
+      environment,
+    }).end();
+  const tokenOf = async (line) => ({ RIMROCK_TOKEN: (await cli(line)).out.trim() });
+  const other = await tokenOf("token create --kind framework --principal eve --role marathon");
+  expect((await deploy({})).code).toBe(0);
+  await cluster.advance(10_000);
+  const before = (await volumes()).map(({ id }) => id);
+  for (const id of ["/", "/none", "/shop/db"])
+    expect((await cli(`service transfer ${id} --to ci`)).code).toBe(1);
+  const { out } = await cli("service transfer /shop --to ci");
+  const ci = await tokenOf(/run: rimrock (.*)/.exec(out)[1]);
+  const refusals = [other, ci].map((environment) =>
+    start("service transfer /shop --to eve", { environment }),
+  );
+  expect((await refusals[0].end()).err).toContain("There is no service");
+  expect((await refusals[1].end()).err).toContain("Only an operator");
+  cluster.plane.framework("services").evict();
+  await cluster.advance(10_000);
+  expect(launched).toHaveLength(2);
+  expect((await deploy(other)).err).toContain("another principal");
+  const { code, err } = await deploy(ci, [app("reader", SHARED)]);
+  expect(code, err).toBe(0);
+  await cluster.advance(10_000);
+  expect(launched).toHaveLength(3);
+  expect((await volumes()).map(({ id }) => id)).toEqual(before);
+});
+
+test.each([
+  ["that waits for it", ONE, 0],
+  ["with a volume", OWN, 1],
+  ["that was replaced", {}, 0],
+])(
+  "after a month, the agent of a service %s is remembered or not, and can return",
+  async (_, fields, count) => {
+    const { cluster, cli, agents, get } = await open(app("db", fields));
+    cluster.agents[0].disconnect();
+    await cluster.addAgent(machine("b"));
+    await cluster.advance(3_600_000);
+    cluster.agents[1].disconnect();
+    for (const days of [15, 15]) await cluster.advance(days * DAY_MS);
+    expect((await agents()).filter(({ hostname }) => hostname === "a")).toHaveLength(count);
+    cluster.agents[0].reconnect();
+    await cluster.advance(600_000);
+    expect((await get("db")).instances).toMatchObject([{ hostname: "a", state: "running" }]);
+    expect((await cli("agent gone a --yes")).code).toBe(0);
+  },
+);
+
+test("a service waits for a forgotten agent until the advised command has removed it", async () => {
+  const { cluster, cli, get, launched } = await open(app("db", ONE));
+  cluster.agents[0].disconnect();
+  await cluster.advance(30 * DAY_MS);
+  await cluster.addAgent(machine("b"));
+  await cluster.advance(600_000);
+  expect(launched).toHaveLength(1);
+  expect((await cli("agent gone S77777")).code).toBe(1);
+  const [, advice] = /: rimrock (agent gone .*)/.exec((await cli("why service /shop/db")).out);
+  expect((await cli(advice)).code).toBe(0);
+  await cluster.advance(600_000);
+  expect((await get("db")).instances).toMatchObject([{ hostname: "b", state: "running" }]);
+  cluster.agents[0].reconnect();
+  await cluster.advance(600_000);
+  expect((await cli("agent list -o name")).out.trim().split("\n")).toHaveLength(1);
+});
