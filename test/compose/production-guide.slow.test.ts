@@ -76,6 +76,7 @@ const RECEIVER = `http.createServer((request, response) => {
 const substitute = (text: string): string =>
   text
     .replace("https://ACCOUNT.r2.cloudflarestorage.com", "http://10.77.0.1:9000")
+    .replace("ACCESS_KEY_ID:SECRET_ACCESS_KEY", `${KEY}:${KEY}`)
     .replace("image: redis:7", "build: /srv/redis")
     .replace("--acme ", `--acme --acme-directory ${ACME} --program caddy `)
     // The machines already have Node, and cannot download it.
@@ -152,6 +153,8 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, { timeout: 600_000 
     copyFileSync(String(execFileSync("which", ["minio"])).trim(), control.pathOf("/run/minio"));
     const login = { MINIO_ROOT_USER: KEY, MINIO_ROOT_PASSWORD: KEY, HOME: "/srv" };
     control.start(["/run/minio", "server", "/srv/minio"], { ...login, MINIO_UPDATE: "off" });
+    await control.sh(`curl -fs --retry 60 --retry-delay 1 --retry-all-errors -X PUT -u ${KEY}:${KEY} \
+      --aws-sigv4 aws:amz:us-east-1:s3 -H x-amz-content-sha256:UNSIGNED-PAYLOAD 127.0.0.1:9000/logs`);
     receiver = control.start([process.execPath, "-e", RECEIVER]);
     await says(receiver, /listening/);
   }, 600_000);
@@ -186,12 +189,19 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, { timeout: 600_000 
     await run(control, "rimrock volume move /shop/db --agent node1");
     await control.sh("mkdir -p /root");
     let visits = await visit();
+    // A router reports its counts once a minute.
+    await run(
+      control,
+      "for _ in $(seq 45); do rimrock service show /shop/web | grep -q p95 && break; sleep 2; done",
+    );
     for (const { text } of codeBlocks("docs/guides/routine.md")) {
       const [heading = ""] = text.split("\n");
       const ci = "export RIMROCK_TOKEN=$(cat ci-token); echo '# changed' >>app.py\n";
       const output = await run(places[heading][0], (heading === "# In CI" ? ci : "") + text);
       if (heading === "# In CI")
         expect(await run(control, "rimrock service versions /shop/web")).toMatch(/ ci\b/);
+      if (text.includes("--since")) expect(output).toContain("Ready to accept connections");
+      if (text.includes("service show")) expect(output).toMatch(/\d+ requests?, \d+ errors?/);
       if (text.includes("--uninstall")) expect(output).toMatch(/only copy.*\n.*volumes\/roles/);
       const next = await visit();
       expect(next, text).toBeGreaterThan(visits);
@@ -200,6 +210,7 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, { timeout: 600_000 
     await expect(
       run(control, "RIMROCK_TOKEN=$(cat ci-token) rimrock service list"),
     ).rejects.toThrow(/token/);
+    expect(await control.sh("find /srv/minio/logs -name stdout")).toContain("shop");
     // The backup needs the stored secrets, and the machines' keys.
     await run(control, "rimrock volume backup /shop/db; rimrock hook test ops");
   });

@@ -117,3 +117,36 @@ test("a failure of the package manager stops the installation", () => {
   expect(said).toContain("failed, so the agent was not installed");
   expect(said).not.toContain("continued");
 });
+
+/** Runs the end of the installer: from the check to the start, with stand-ins for what it calls. */
+function finish(standIns: string): string {
+  const folder = fs.mkdtempSync(join(tmpdir(), "rimrock-install-"));
+  onTestFinished(() => fs.rmSync(folder, { recursive: true }));
+  const script = installScript({ controlPlane: "", digest: "" });
+  const [end] = /say "checking this machine:".*?\n {2}apply\n/s.exec(script);
+  const steps = `work=$PWD root=$PWD force=no log=$PWD/var/lib/rimrock-agent/meta/log/log
+    mkdir -p "$(dirname $log)"; echo "1 registered as S0" >$log
+    check_machine() { [ -e installed ] && echo "ok restic" || echo "warning restic"; }
+    find_packages() { :; }; offer_packages() { :; }; apply() { start_service; }
+    systemctl() { :; }; sync() { :; }; sleep() { :; }
+    ${standIns}
+    ${end}`;
+  const input = script.replace(/main "\$@"\n$/, () => steps);
+  const { stdout, stderr } = spawnSync("sh", ["-s"], { cwd: folder, input, encoding: "utf8" });
+  return stdout + stderr;
+}
+
+test("the check's report appears once, and warns only of packages that stay missing", () => {
+  const installs = "offer_packages() { touch installed; has_new_packages=yes; }";
+  expect(finish("").match(/\w+ restic/g)).toEqual(["warning restic"]);
+  expect(finish(installs).match(/\w+ restic/g)).toEqual(["ok restic"]);
+});
+
+test.each([
+  ['[ $1 != restart ] || echo "2 registered as S0" >>$log', "the agent has joined"],
+  [":", "has not joined within 30 s"],
+  ["[ $1 != restart ] || mv $log $log.1", "has not joined within 30 s"],
+  ["[ $1 != is-active ]", "exited right after starting"],
+])("the installer waits for a new registration: %s", (systemctl, message) => {
+  expect(finish(`systemctl() { ${systemctl}; }`)).toContain(message);
+});

@@ -372,19 +372,19 @@ start_service() {
   systemctl enable --quiet "$service"
   sync /etc/systemd/system/multi-user.target.wants
   find_work_dir
-  earlier=$(registrations)
+  earlier=$(last_registration)
   systemctl restart "$service"
   sleep 2
   for _ in $(seq 30); do
     systemctl is-active --quiet "$service" || fail "the agent exited right after starting; see: journalctl -eu $service"
-    [ "$(registrations)" = "$earlier" ] || { say "the agent has joined the cluster" && return; }
+    [ "$(last_registration)" = "$earlier" ] || { say "the agent has joined the cluster" && return; }
     sleep 1
   done
   say "the agent has not joined within 30 s, and keeps trying"
 }
 
-# The lines with which the agent has logged that it joined.
-registrations() { grep -s 'registered as ' "$work_dir/meta/log/log" || true; }
+# The line with which the agent last logged that it joined, also if the log has been rotated since.
+last_registration() { grep -hs 'registered as ' "$work_dir/meta/log/log.1" "$work_dir/meta/log/log" | tail -n 1; }
 
 apply() {
   [ "$node" != "$work/node" ] || do_it "install Node.js as $root$private_node" put "$root$private_node" 755 <"$node"

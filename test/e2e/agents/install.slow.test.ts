@@ -100,6 +100,30 @@ test("an upgrade keeps the configuration, and --uninstall removes all but the wo
   expect(execFileSync("find", [root, "-type", "f"], { encoding: "utf8" })).toBe("");
 });
 
+test.each([
+  ["/var/lib/rimrock-agent", {}],
+  ["/srv/my work", { "work-dir": "/srv/my work" }],
+  ["/srv/work", { work_dir: "/srv/work" }],
+])("--uninstall lists the volumes in %s, and never calls them deletable", async (work, config) => {
+  const { url } = await createCluster();
+  const root = newFolder();
+  const uninstall = async () => {
+    mkdirSync(join(root, "etc/rimrock"), { recursive: true });
+    writeFileSync(join(root, "etc/rimrock/agent.json"), JSON.stringify({ master: url, ...config }));
+    const removed = install(url, `--root ${root} --uninstall`);
+    expect(await removed.ended, textOf(removed)).toBe(0);
+    return textOf(removed);
+  };
+  expect(await uninstall()).toContain(`${root}${work} was kept; delete it`);
+  const volume = join(root, work, "volumes/roles/marathon/db#data");
+  mkdirSync(volume, { recursive: true });
+  writeFileSync(join(volume, "rows"), "1\n");
+  const said = await uninstall();
+  expect(said).toMatch(/only copy of their data:\n +\d\S*\t.*db#data\n.*remove/s);
+  expect(said).not.toContain("delete");
+  expect(readFileSync(join(volume, "rows"), "utf8")).toBe("1\n");
+});
+
 test("a later option is added to the earlier ones, and to those written by hand", async () => {
   const { url } = await createCluster();
   const [root, work] = [newFolder(), newFolder()];

@@ -38,6 +38,31 @@ test("retire moves the services, removes the agent, and can be repeated", async 
   expect(await agents()).toMatchObject([{ hostname: "b" }]);
 });
 
+test("retire does not stop a single copy that has no room elsewhere", async () => {
+  const { cluster, cli, agents } = await open(app("db", ONE));
+  await cluster.addAgent(machine("tiny", 0.5));
+  const { code, err } = await cli("agent retire a");
+  expect([code, err]).toEqual([1, expect.stringContaining("/shop/db cannot move")]);
+  expect(await agents()).toMatchObject([{ state: "ACTIVE" }, { state: "ACTIVE" }]);
+});
+
+test("retire and gone name a detached copy, which may have other data than the current one", async () => {
+  const { cluster, cli, start, operator, agents } = await open(app("db", OWN));
+  const [{ id: agent }] = await agents();
+  const { volumes } = await cluster.until(operator.volumes.create("/shop/db", { agent }));
+  await cluster.advance(10_000);
+  const loss = `the detached volume ${volumes[0].name}`;
+  expect((await cli("agent retire a --plan")).out).toContain(loss);
+  expect((await start("agent gone a", { answer: "n\n" }).end()).err).toContain(loss);
+});
+
+test("retire does not call a forgotten agent retired", async () => {
+  const { cluster, cli } = await open(app("db", ONE));
+  cluster.agents[0].disconnect();
+  await cluster.advance(15 * DAY_MS);
+  expect(await cli("agent retire a")).toMatchObject({ code: 1, out: "" });
+});
+
 test("retire rejects a bad target, and an agent that it cannot reach", async () => {
   const { cluster, cli } = await open(app("db", OWN));
   await cluster.addAgent(machine("b"));
@@ -117,6 +142,56 @@ test("a transfer restarts nothing, and lets only the new owner deploy", async ()
   await cluster.advance(10_000);
   expect(launched).toHaveLength(3);
   expect((await volumes()).map(({ id }) => id)).toEqual(before);
+  expect((await cli("events --type service.saved --since 1h")).out).toMatch(/reader.* by ci/);
+});
+
+/** Transfers `id`, and returns a function that runs a command with the advised token. */
+async function handOver({ cli, start, cluster }, id) {
+  const { out, err } = await cli(`service transfer ${id} --to ci`);
+  expect(out, err).toContain("ci now owns");
+  // A shell would remove the quotes around the role `*`.
+  const advice = /run: rimrock (.*)/.exec(out)[1].replaceAll("'", "");
+  const environment = { RIMROCK_TOKEN: (await cli(advice)).out.trim() };
+  return async (line, input?) => {
+    const result = await start(line, { input, environment }).end();
+    expect(result.code, result.err).toBe(0);
+    await cluster.advance(10_000);
+    return result.out;
+  };
+}
+
+test("the new owner keeps the volume of an instance that runs an older version", async () => {
+  const project = await open(app("db", OWN));
+  const { cluster, cli, volumes } = project;
+  await cli("service scale /shop/db 2");
+  await cluster.advance(10_000);
+  const ids = async () => (await volumes()).map(({ id }) => id).sort();
+  const before = await ids();
+  const asCi = await handOver(project, "/shop");
+  await asCi("service deploy - -y", { id: "/shop", apps: [app("other")] });
+  await asCi("service deploy - -y", { id: "/shop", apps: [app("db", { ...OWN, instances: 2 })] });
+  expect(await ids()).toEqual(before);
+  expect(await volumes()).toMatchObject([{ state: "in-use" }, { state: "in-use" }]);
+});
+
+test("what the new owner deploys still gets the addresses of the unchanged services", async () => {
+  const db = app("db", { portDefinitions: [{ name: "sql" }] });
+  const project = await open(db, app("web", { cmd: "old" }));
+  const asCi = await handOver(project, "/shop");
+  await asCi("service deploy -", { id: "/shop", apps: [db, app("web", { cmd: "new" })] });
+  const { variables } = project.task("new").info.command.environment;
+  expect(variables.map(({ name }) => name).join()).toMatch(/DB_\w*HOST/);
+});
+
+test("a single service is transferred with its step, and a pool with its grant", async () => {
+  const pool = { max: 2, demand: { command: "echo 1", from: "/shop/web" } };
+  const project = await open(app("web"), app("worker", { rimrock: { pool } }));
+  await handOver(project, "/shop");
+  expect(project.state().services.get("/shop/worker").demandGrant.owner).toBe("ci");
+  await project.deploy(app("/solo", { rimrock: { before: "migrate" } }));
+  await project.end("migrate");
+  await handOver(project, "/solo");
+  expect(project.state().services.get("/solo.before").owner).toBe("ci");
 });
 
 test.each([

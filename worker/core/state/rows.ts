@@ -181,7 +181,7 @@ export interface AgentRow extends Row {
 /** An agent that an operator marked gone, which may never return; the oldest rows go first. */
 export interface GoneAgentRow extends Row {
   readonly id: AgentId;
-  /** Absent if it was marked gone before format 5. */
+  /** Absent if it was marked gone before format 5, or after it had been forgotten. */
   readonly hostname?: string;
   readonly goneMs: number;
   /** The key that its machine had. */

@@ -475,5 +475,7 @@ export interface DrainedService {
   readonly action: "move" | "restart" | "stop";
   /** The service will be down, or short of instances. */
   readonly disrupted: boolean;
+  /** With `restart`: no other agent has room, so the service would stay down. */
+  readonly is_stranded?: boolean | undefined;
   readonly message: string;
 }

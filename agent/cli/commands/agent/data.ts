@@ -10,6 +10,8 @@ import { printable, warn } from "../../toolkit/terminal/print.ts";
 export interface AgentData {
   /** The services' volumes, without the copies that a move or a restore has replaced. */
   readonly volumes: readonly Volume[];
+  /** Those copies. After a restore, one may have data that the volume in use lacks. */
+  readonly detached: readonly Volume[];
   /** The persistence IDs of other frameworks' volumes. Known only while the agent is listed. */
   readonly foreign: readonly string[];
 }
@@ -24,13 +26,18 @@ export async function dataOn({ operator }: CommandContext, agent: string): Promi
   const isOurs = (id: string): boolean =>
     all.some((it) => it.id === id) || id.startsWith(`${INGRESS_SERVICE.slice(1)}.`);
   const ids = (listed?.total_resources ?? []).flatMap(({ disk }) => disk?.persistence?.id ?? []);
-  return { volumes: all.filter((it) => it.recovery), foreign: ids.filter((id) => !isOurs(id)) };
+  return {
+    volumes: all.filter((it) => it.recovery),
+    detached: all.filter((it) => !it.recovery && it.state === "detached"),
+    foreign: ids.filter((id) => !isOurs(id)),
+  };
 }
 
 /** One sentence for each volume, which continues "this gives up". */
-export function lossesOf({ volumes, foreign }: AgentData): readonly string[] {
+export function lossesOf({ volumes, detached, foreign }: AgentData): readonly string[] {
   return [
     ...volumes.map((it) => `the volume ${it.name} of ${it.service}. ${it.recovery}`),
+    ...detached.map((it) => `the detached volume ${it.name}, which ${it.service} no longer uses.`),
     ...foreign.map((id) => `the volume ${id} of another framework, which may be its only copy.`),
   ].map((it) => printable(it));
 }

@@ -111,7 +111,9 @@ async function retire(context: CommandContext, options: Options): Promise<number
   // A volume may have been created here before the drain began.
   const { unmovable } = await moveVolumes(context, agent, target);
   checkData(unmovable, options);
-  for (const loss of lossesOf(unmovable)) warn(context, `this gives up ${loss}`);
+  // The plan has named the detached copies, apart from those that the moves have left.
+  for (const loss of lossesOf({ ...unmovable, detached: [] }))
+    warn(context, `this gives up ${loss}`);
   const agent_id = { value: agent.id };
   await operator.change({ type: "MARK_AGENT_GONE", mark_agent_gone: { agent_id } });
   return printRetired(context, agent);
@@ -128,12 +130,13 @@ async function goneAgent(
   const isNamed = ({ id, hostname }: Named): boolean => [id, shortId(id), hostname].includes(word);
   if (known.some(isNamed)) return undefined;
   const fields = ["id", "hostname"] as const;
-  return (await searchAll(operator, "agents", { state: ["ended"], fields })).find(isNamed);
+  // Not every agent that has ended: one that was only forgotten still has a valid key.
+  return (await searchAll(operator, "agents", { state: ["gone"], fields })).find(isNamed);
 }
 
 async function remainsOn(context: CommandContext, { id }: Named): Promise<Remains> {
   const { services } = context.operator;
-  const { volumes, foreign } = await dataOn(context, id);
+  const { volumes, ...rest } = await dataOn(context, id);
   const [movable, others]: [Volume[], Volume[]] = [[], []];
   // Caddy's certificates are copied by Caddy's own means.
   for (const volume of volumes.filter(({ service }) => service !== INGRESS_SERVICE)) {
@@ -144,7 +147,7 @@ async function remainsOn(context: CommandContext, { id }: Named): Promise<Remain
     (canMove ? movable : others).push(volume);
   }
   const plan = await services.drainPlan([id]);
-  return { movable, unmovable: { volumes: others, foreign }, services: plan.services };
+  return { movable, unmovable: { ...rest, volumes: others }, services: plan.services };
 }
 
 function stepsOf(
@@ -193,7 +196,7 @@ function checkData({ volumes, foreign }: AgentData, options: Options): void {
 
 /** The drain would wait until its deadline, and then stop such a service. */
 function checkCapacity({ services }: Remains, agent: Named): void {
-  const stuck = services.find(({ action, disrupted }) => action === "move" && disrupted);
+  const stuck = services.find((it) => it.is_stranded || (it.action === "move" && it.disrupted));
   if (stuck)
     fail(
       `${stuck.id} cannot move. ${stuck.message} Add capacity, or to accept that, first run: rimrock agent drain ${agent.id} --wait`,

@@ -6,7 +6,7 @@ import type {
   Plan,
 } from "../../../../worker/protocol/services/answers.ts";
 import { isObject } from "../../../../worker/protocol/wire/descriptor.ts";
-import { shellQuoted } from "../../../../worker/std/shell-words.ts";
+import { shellLine } from "../../../../worker/std/shell-words.ts";
 import { ask, canAsk, confirmOrFail, printDone, yesFlag } from "../../toolkit/change.ts";
 import {
   type CommandContext,
@@ -252,7 +252,8 @@ export const transfer = defineCommand({
   name: "service transfer",
   summary: "Hand a project or a service over to another principal, such as CI",
   description: `The principal becomes the owner of the services and their volumes, and may use the secrets that
-they name. Nothing restarts, and the services keep their role. Only an operator can do this.`,
+they name. Nothing restarts, and the services keep their role. Only an operator can do this.
+Tasks run with the rights of whoever deployed them, until the new owner changes their service.`,
   flags: { to: { kind: "text", placeholder: "PRINCIPAL", help: "the new owner" } },
   operands: serviceOperand,
   examples: ["rimrock service transfer /shop --to ci"],
@@ -262,11 +263,11 @@ they name. Nothing restarts, and the services keep their role. Only an operator 
     const to = values.to || failUsage("specify the new owner with --to");
     const done = await services.transfer(id, to);
     for (const name of done.secrets) await secrets.set(name, { allow: { principals: [to] } });
-    const roles = done.roles.map((role) => ` --role ${shellQuoted(role)}`).join("");
+    const flags = ["--principal", to, ...done.roles.flatMap((role) => ["--role", role])];
     const lines = [
       `${to} now owns ${lastOf(done.services, 10)}`,
       ...(done.secrets.length > 0 ? [`${to} may use the secrets ${done.secrets.join(", ")}`] : []),
-      `To create its token, run: rimrock token create --kind framework --principal ${shellQuoted(to)}${roles}`,
+      `To create its token, run: rimrock token create --kind framework ${shellLine(flags)}`,
     ];
     return printDone(context, lines.join("\n"), done);
   },

@@ -11,6 +11,7 @@ import {
 import { isSameJson } from "../../../std/plain-json.ts";
 import { bodyOf, parametersOf, refuse, required, valid } from "../../route.ts";
 import { pastDeployments } from "../core/deploying/history.ts";
+import { servicesToTransfer } from "../core/deploying/transfer.ts";
 import { VERSIONS_KEPT, versionsOf } from "../core/deploying/versions.ts";
 import type { ServiceRow } from "../core/rows.ts";
 import { groupOf, listServices, treeOf } from "../core/selectors.ts";
@@ -171,9 +172,9 @@ export function transfer(asking: Asking<"POST /services/transfer">): Transferred
   const [id, owner] = [idOf(given), required(to, "to")];
   if (id === ROOT) refuse(400, "The root group '/' cannot be transferred. Name a project.");
   if (!/^[^\s\p{C}]{1,200}$/u.test(owner)) refuse(400, "'to' must be the name of a principal.");
-  const below = listServices(visit.state(), visit.caller, id);
-  const specs = (below.length > 0 ? below : [serviceNamed(visit, id)]).map(({ spec }) => spec);
+  if (listServices(visit.state(), visit.caller, id).length === 0) serviceNamed(visit, id);
   accepted(visit.command({ type: "TRANSFER", id, owner }));
+  const specs = servicesToTransfer(visit.state(), id).map(({ spec }) => spec);
   const secrets = specs.flatMap((spec) => [
     ...Object.values(spec.secrets).flatMap(({ source }) => source.split(":", 1)),
     ...backupSecretsOf(spec),

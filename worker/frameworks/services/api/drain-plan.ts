@@ -90,7 +90,8 @@ function planOf(planning: Planning, fleet: Fleet): DrainedService | undefined {
       : "";
   if (!isMoved) {
     const message = `The service must not run two instances at once, so it is down until it has restarted on another agent.${shortage ? ` ${shortage}` : ""}`;
-    return { ...subject, action: "restart", disrupted: true, message: message + wait };
+    const stranded = shortage !== undefined && { is_stranded: true };
+    return { ...subject, action: "restart", disrupted: true, ...stranded, message: message + wait };
   }
   const isStopFirst = forbidsOverlap(spec, target.count);
   const how = isStopFirst

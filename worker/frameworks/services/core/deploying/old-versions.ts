@@ -11,7 +11,13 @@ import { instancesOfService, lockOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { dropUnlisted } from "./history.ts";
 import { deleteVersion } from "./version-numbers.ts";
-import { dropVersions, VERSIONS_KEPT } from "./versions.ts";
+import {
+  ALL_VERSIONS,
+  dropVersions,
+  findVersion,
+  storedVersions,
+  VERSIONS_KEPT,
+} from "./versions.ts";
 
 /** For the keys of a version, and its entry in the history of deployments. */
 const OVERHEAD_BYTES = 1_000;
@@ -32,6 +38,24 @@ export function dropDefinition(state: State, id: string, version: Version): void
   const stored = state.cold.definitions.get(`${id} ${version}`);
   deleteVersion(state, id, version);
   if (stored !== undefined && stored !== "DELETED") forget(state, stored.owner, keyOf(stored));
+}
+
+/** For a change of owner: each version of the service then counts against the new one's share. */
+export function rewriteVersions(
+  state: State,
+  service: Definition,
+  change: (stored: Definition) => Definition,
+): void {
+  const { definitions, oldVersions } = state.cold;
+  for (const version of storedVersions(definitions, service.id, ALL_VERSIONS)) {
+    const before = findVersion(state, service, version);
+    if (before === undefined) continue;
+    const [after, old] = [change(before), oldVersions.get(keyOf(before))];
+    definitions.put(`${service.id} ${version}`, after);
+    state.recent.delete(`${service.id} ${version}`);
+    forget(state, before.owner, keyOf(before));
+    if (old) noteOldService(state, after, old.replacedAt);
+  }
 }
 
 /** The versions that a target or an instance names. */

@@ -3,13 +3,24 @@
 import { type Identity, isTenant } from "../../../../api/identity.ts";
 import { err, ok } from "../../../../std/result.ts";
 import { mayChange } from "../../../core/rights.ts";
-import { parentOf } from "../../model/ids.ts";
+import { parentOf, ROOT } from "../../model/ids.ts";
+import { sourceIdOf } from "../../model/pool.ts";
 import { isInProject } from "../../model/project.ts";
+import { beforeIdOf } from "../../model/steps.ts";
 import type { Command, Reply } from "../commands.ts";
 import { allStandalone, isShared } from "../facts/copies.ts";
+import type { Definition, ServiceRow } from "../rows.ts";
 import { lockOf, ownedOf, servicesBelow } from "../selectors.ts";
+import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import { changeOwner } from "../volume-store/transitions.ts";
+import { rewriteVersions } from "./old-versions.ts";
+
+/** The services of a group, or one service with its `before` step. */
+export function servicesToTransfer(state: State, id: string): readonly ServiceRow[] {
+  if (!state.services.has(id)) return servicesBelow(state, id);
+  return [id, beforeIdOf(id)].flatMap((each) => state.services.get(each) ?? []);
+}
 
 export function transfer(
   { state }: Turn,
@@ -17,21 +28,28 @@ export function transfer(
   { id, owner }: Extract<Command, { type: "TRANSFER" }>,
 ): Reply {
   const single = state.services.get(id);
-  const services = single ? [single] : servicesBelow(state, id);
+  const services = servicesToTransfer(state, id);
   if (isTenant(caller) || !services.every((it) => mayChange(caller, ownedOf(it))))
     return err({ code: "FORBIDDEN", reason: "Only an operator can transfer services." });
   if (single && isInProject(single.spec)) {
-    const reason = `${id} may share volumes and a network with the other services of ${parentOf(id)}. Transfer that group instead.`;
+    const advice =
+      parentOf(id) === ROOT ? "It cannot be transferred" : "Transfer that group instead";
+    const reason = `${id} may share volumes and a network with the other services of ${parentOf(id)}. ${advice}.`;
     return err({ code: "FORBIDDEN", reason });
   }
   // A deployment remembers the owners, and its rollback would bring them back.
   if (services.some((it) => lockOf(state, it.id))) return err({ code: "TRANSFER_LOCKED", id });
-  for (const { seq, ...before } of services) {
-    const after = { ...before, owner };
-    state.services.put({ ...after, seq });
-    state.cold.definitions.put(`${after.id} ${after.version}`, after);
-  }
   const isIncluded = (each: string): boolean => `${each}/`.startsWith(`${id}/`);
+  const handOver = <D extends Definition>(it: D): D => {
+    // A pool's demand command stays authorized if its source changes hands with it.
+    const grant = isIncluded(sourceIdOf(it.spec) ?? ROOT) && it.demandGrant;
+    return { ...it, owner, ...(grant && { demandGrant: { ...grant, owner } }) };
+  };
+  for (const service of services) {
+    state.services.put(handOver(service));
+    // An instance may run an older version, whose owner its volumes would get when they are kept.
+    rewriteVersions(state, service, handOver);
+  }
   for (const group of state.groups.rows())
     if (isIncluded(group.id)) state.groups.put({ ...group, owner });
   for (const volume of allStandalone(state))

@@ -22,7 +22,7 @@ type Variables = Readonly<Record<string, string>>;
 
 /** What the launches on one batch of offers share. No instance becomes ready between them. */
 interface Shared {
-  /** By group and tenant. */
+  /** By group, tenant and owner. */
   readonly newest: Map<string, readonly ServiceRow[]>;
   readonly ofService: Map<string, Variables>;
   readonly forDefinition: Map<Definition, Variables>;
@@ -56,11 +56,13 @@ export function addressVariables(state: State, batch: object, definition: Defini
 
 /** Its dependencies first. */
 function neighborsOf(state: State, shared: Shared, definition: Definition): ServiceRow[] {
-  const { spec } = definition;
+  const { spec, owner } = definition;
   const [group, tenant] = [parentOf(spec.id), tenantOf(definition)];
+  // After a transfer, the new owner has deployed only some of its services.
   const isNeighbor = (it: ServiceRow): boolean =>
-    tenantOf(it) === tenant && parentOf(it.id) === group;
-  const newest = kept(shared.newest, `${group} ${tenant}`, () =>
+    (tenantOf(it) === tenant || (owner !== undefined && it.owner === owner)) &&
+    parentOf(it.id) === group;
+  const newest = kept(shared.newest, `${group} ${tenant} ${owner}`, () =>
     rowsOf(state.services, state.index.servicesOfGroup.get(group))
       .filter(isNeighbor)
       .slice(-NEWEST_SERVICES)
