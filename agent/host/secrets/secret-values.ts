@@ -59,7 +59,8 @@ export class SecretValues {
     const { value } = secret;
     if (value === undefined)
       return err(
-        "was encrypted with a root secret that is no longer valid; add that root secret to the control plane again, or set the value again with `rimrock secret set`",
+        "was encrypted with a root secret that is no longer valid; " +
+          "add that root secret to the control plane again, or set the value again with `rimrock secret set`",
       );
     return key ? memberOf(value, key) : ok(value);
   }

@@ -30,7 +30,10 @@ async function loseMachine(apps, backedUp?: string) {
   const { cluster, cli, start, get } = project;
   cluster.agents[0].disconnect();
   await cluster.advance(600_000);
-  const texts = { drain: (await cli("agent drain a --plan")).out };
+  // While the agent is connected, a drain advises a move. Afterward, its plan lists only the
+  // instances that wait for the agent.
+  const waits = apps.some((it) => it.upgradeStrategy || it.volumes?.[0].name);
+  const texts = waits ? { drain: (await cli("agent drain a --plan")).out } : {};
   for (const agent of [machine("tiny", 0.5), machine("b")]) await cluster.addAgent(agent);
   const kill = `service kill /shop/db ${(await get("db")).instances[0].id} --replace`;
   for (const line of [

@@ -392,7 +392,7 @@ export interface Stray {
 
 export interface Transferred {
   readonly services: readonly string[];
-  /** What the new owner needs to deploy these services: their roles, and access to their secrets. */
+  /** What the new owner needs to deploy these services: their roles, and their secrets. */
   readonly roles: readonly string[];
   readonly secrets: readonly string[];
 }

@@ -78,9 +78,11 @@ function withRescue(state: State, volume: Volume): Volume {
   const isMovable =
     (volume.state === "in-use" || volume.state === "idle") &&
     !state.services.get(service)?.spec.rimrock.everyAgent;
+  const live = volume.state === "in-use" ? " --live" : "";
+  const download = `rimrock volume download ${name} ${name.replaceAll("/", "-")}.tar.gz${live}`;
   const recovery = isMovable
     ? `It is the only current copy. To keep it, run "${moveCommand(name)}".`
-    : `It may be the only copy of its data. To save it, run "rimrock volume download ${name} ${name.replaceAll("/", "-")}.tar.gz${volume.state === "in-use" ? " --live" : ""}".`;
+    : `It may be the only copy of its data. To save it, run "${download}".`;
   return { ...volume, recovery };
 }
 
