@@ -189,3 +189,34 @@ test("status reports a job that waits for spare CPUs", async () => {
   await cluster.advance(660_000);
   expect(await rimrock("status")).toContain("Job work is behind schedule");
 });
+
+test("a drain moves a run from one agent's spare CPUs to another's", async () => {
+  const { rimrock, cluster, tasks, kinds } = await start([agent("a", 1, 2), agent("b", 1, 2)]);
+  await rimrock("run -d --name work --spare --cpus 2 --retries 0 work");
+  const first = cluster.agents.find(({ id }) => id === tasks[0].info.agent_id.value);
+  await rimrock(`agent deactivate ${first.hostname}`);
+  tasks[0].report({
+    state: "TASK_KILLED",
+    source: "SOURCE_AGENT",
+    reason: "REASON_AGENT_DRAINING",
+  });
+  await cluster.advance(60_000);
+  expect(kinds()).toEqual(["spare", "spare"]);
+  expect(tasks.map((it) => it.isLive)).toEqual([false, true]);
+  expect(tasks[1].info.agent_id.value).not.toBe(first.id);
+});
+
+test("a run that is starved 200 times still finishes, without a retry", async () => {
+  const { api, cluster, tasks } = await start([agent("a", 1, 2)]);
+  const { id } = await api.create({ command: "work", cpus: 2, spare: true });
+  for (let round = 0; round < 200; round++) {
+    await cluster.advance(60_000);
+    expect(tasks).toHaveLength(round + 1);
+    const reason = "REASON_CONTAINER_PREEMPTED";
+    tasks[round].report({ state: "TASK_KILLED", source: "SOURCE_AGENT", reason });
+  }
+  await cluster.advance(60_000);
+  tasks[200].report({ state: "TASK_FINISHED" });
+  await cluster.advance(2_000);
+  expect((await api.get(id)).state).toBe("FINISHED");
+});
