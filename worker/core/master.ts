@@ -222,7 +222,11 @@ function handleDueRows(turn: Turn): void {
 /** What happens when a row's due time has come. */
 const whenDue: { readonly [T in TableName]?: (turn: Turn, row: Rows[T]) => void } = {
   framework: removeFramework,
-  agent: (turn, row) => (movingUntilMs(row) === undefined ? forgetAgent : endMoves)(turn, row),
+  agent: (turn, row) => {
+    if (movingUntilMs(row) !== undefined) endMoves(turn, row);
+    else if (row.connection.state === "UNREACHABLE") forgetAgent(turn, row);
+    else turn.state.tables.agent.put({ ...row, wasObstructed: undefined });
+  },
   goneAgent: ({ state }, { id }) => state.tables.goneAgent.delete(id),
   stream: (turn, row) => (row.rescindDueMs ? rescindHeldOffers : heartbeat)(turn, row),
   subscriber: operatorHeartbeat,

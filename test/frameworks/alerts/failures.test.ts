@@ -264,6 +264,64 @@ const FAULTS = {
       shop.isCut = false;
     },
   },
+  "a server that exits with code 0 each minute, and is restarted": {
+    cause: /\/shop\/web.*status 0/,
+    down: ["/shop/web"],
+    // One or two short exits may be by design.
+    statusMs: 130_000,
+    seconds: 250,
+    apps: [db(), web({ instances: 1, backoffSeconds: 2, backoffFactor: 1 })],
+    inflict(shop) {
+      const exit = (task) => task.end("TASK_FINISHED", "Command exited with status 0");
+      shop.launches.web = (task) => {
+        shop.start(task);
+        shop.after(62_000, () => shop.launches.web && exit(task));
+      };
+      exit(shop.tasks("web")[0]);
+    },
+    repair: (shop) => delete shop.launches.web,
+  },
+  "a database machine that reboots each minute": {
+    cause: /\/shop\/db.*north.*machine has restarted/,
+    down: ["/shop/db"],
+    seconds: 250,
+    apps: [db({ backoffSeconds: 2, backoffFactor: 1 }), web()],
+    inflict(shop) {
+      for (let ms = 0; ms < 250_000; ms += 55_000) shop.after(ms, () => shop.boot("north"));
+    },
+    repair() {},
+  },
+  "a crash on a deactivated machine": {
+    cause: /\/shop\/db is down.*north.*deactivated/,
+    down: ["/shop/db"],
+    async inflict(shop) {
+      await shop.rimrock("agent deactivate north");
+      shop.crash(shop.tasks("db")[0]);
+    },
+    repair: (shop) => shop.followAdvice("/shop/db"),
+  },
+  "a crash after the agent was stopped": {
+    cause: /north, which is unreachable/,
+    down: ["/shop/db", "north"],
+    inflict(shop) {
+      shop.agent("north").stop();
+      shop.crash(shop.tasks("db")[0]);
+    },
+    repair: (shop) => shop.agent("north").reconnect(),
+  },
+  "a rolling update to a version that crashes once it has replaced the old one": {
+    cause: /\/shop\/web.*status 7/,
+    down: ["/shop/web"],
+    seconds: 200,
+    async inflict(shop) {
+      shop.launches.web = (task) => {
+        shop.start(task);
+        shop.after(25_000, () => shop.launches.web && shop.crash(task));
+      };
+      await shop.change(db(), web({ cmd: "web 2", backoffSeconds: 3, backoffFactor: 1 }));
+    },
+    repair: (shop) => delete shop.launches.web,
+  },
   "a failing database, while the control plane restarts": {
     cause: /\/shop\/db is down.*health check/,
     down: ["/shop/db"],
@@ -280,7 +338,7 @@ const FAULTS = {
 };
 
 test.each(Object.entries(FAULTS))("the operator is told of %s", async (_, fault) => {
-  const { apps, cause, down, seconds = 120, inflict, repair } = fault;
+  const { apps, cause, down, seconds = 120, statusMs = 60_000, inflict, repair } = fault;
   const shop = await openShop(apps);
   expect([await shop.status(), await shop.alerts()]).toEqual([[], []]);
   const inflictedMs = shop.cluster.nowMs();
@@ -301,5 +359,5 @@ test.each(Object.entries(FAULTS))("the operator is told of %s", async (_, fault)
   expect(ended.map((it) => it.definition?.id ?? it.agent.hostname).sort()).toEqual(down);
   // A machine is unreachable after 75 s, and `status` is sampled every 10 s.
   const isSilent = cause.source.includes("unreachable");
-  expect(judged.statusMs).toBeLessThanOrEqual(isSilent ? 80_000 : 60_000);
+  expect(judged.statusMs).toBeLessThanOrEqual(isSilent ? 80_000 : statusMs);
 });

@@ -84,7 +84,16 @@ export class TestAgent {
 
   /** Reports why it cannot start tasks, or that it can again. */
   obstruct(obstacle: string | undefined): void {
-    const standing = { number: ++this.#number, obstacle };
+    this.#reportStanding({ number: ++this.#number, obstacle });
+  }
+
+  /** Its process is stopped on purpose, and its tasks go on. */
+  stop(): void {
+    this.#reportStanding({ number: ++this.#number, leaves: true });
+    this.disconnect();
+  }
+
+  #reportStanding(standing: link.Standing): void {
     const { relayId } = this.#registered;
     void this.#site.plane.cluster
       .relay(relayId)

@@ -34,7 +34,7 @@ import { catchUpAgent, forgetEarlierRuns } from "./catch-up.ts";
 import { bindKey, checkKey } from "./key-binding.ts";
 import { reconcileRuns } from "./reconcile-runs.ts";
 import { introduceAgent } from "./reports.ts";
-import { connectionAtRegistration } from "./service.ts";
+import { connectionAtRegistration, withObstruction } from "./service.ts";
 
 export function registerAgent(turn: Turn, input: Registration): void {
   count(
@@ -53,11 +53,11 @@ export function registerAgent(turn: Turn, input: Registration): void {
   count(turn, known === undefined ? "slave_registrations" : "slave_reregistrations");
   if (known !== undefined && isStale(known)) catchUpAgent(turn, known, request);
   if (known === undefined || isStale(known)) forgetEarlierRuns(turn, request);
-  const agent = agents.put(
+  const row =
     known === undefined
       ? newAgent(turn, request, checked.value.checkpointed ?? checked.value.configured)
-      : returned(turn, known, request, totalOfKnown(turn, known, checked.value)),
-  );
+      : returned(turn, known, request, totalOfKnown(turn, known, checked.value));
+  const agent = agents.put(withObstruction(row));
   if (known !== undefined) {
     const replaced = known.sessionId !== agent.sessionId || known.relayId !== agent.relayId;
     if (replaced) removeFromRelay(turn, known);

@@ -90,7 +90,9 @@ export function reactivateAgent(turn: Turn, agent: AgentRow): void {
   for (const { seq, command } of turn.state.index.commandsOfAgent(agent.id)) {
     if (command.type === "DRAIN") turn.state.tables.command.delete(String(seq));
   }
-  turn.state.tables.agent.put({ ...agent, service: { state: "ACTIVE" } });
+  // The drain has ended the alert, so only a present obstacle sends another.
+  const row = agent.service.state === "DRAINED" ? { ...agent, wasObstructed: undefined } : agent;
+  turn.state.tables.agent.put(withObstruction({ ...row, service: { state: "ACTIVE" } }));
 }
 
 /** At the end of a turn, advances the drains that have nothing left to wait for. */
@@ -131,8 +133,15 @@ type Connected = Extract<AgentConnection, { readonly state: "CONNECTED" }>;
 export function standingReported(turn: Turn, agent: AgentRow, standing: link.Standing): void {
   const connection = connectionWith(turn, agent.connection, standing);
   if (connection === agent.connection) return;
-  const row = turn.state.tables.agent.put({ ...agent, connection });
+  const row = turn.state.tables.agent.put(withObstruction({ ...agent, connection }));
   if (!isInService(row)) rescindOffersOfAgent(turn, row.id);
+}
+
+/** Updates `wasObstructed`. Stopping the agent does not remove its obstacle. */
+export function withObstruction(row: AgentRow): AgentRow {
+  const { state } = (row.connection.state === "CONNECTED" && row.connection.standing) || {};
+  if (state === "OBSTRUCTED") return { ...row, wasObstructed: true };
+  return state === "READY" ? { ...row, wasObstructed: undefined } : row;
 }
 
 /** Returns the changed row, or undefined if the master already knew. */

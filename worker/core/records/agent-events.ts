@@ -50,8 +50,9 @@ function alertTypesOf(
   after: AgentRow | undefined,
 ): readonly AgentType[] {
   const [was = 0, is = 0] = [before, after].map((row) => row && faultLevelOf(row));
-  if (is > was) return ["agent.down"];
-  return was > 0 && is === 0 ? ["agent.up"] : [];
+  if (is >= was) return is > was ? ["agent.down"] : [];
+  // `agent.up` resolves the alert for a withdrawn GPU too.
+  return is > 0 ? ["agent.up", "agent.down"] : ["agent.up"];
 }
 
 /** A GPU may stay withdrawn for weeks, which must not hide the loss of the whole machine. */
@@ -59,7 +60,7 @@ function faultLevelOf(row: AgentRow): 0 | 1 | 2 {
   if (row.service.state === "DRAINED") return 0;
   // A stopped agent is usually restarting. If not, it soon becomes unreachable.
   const trouble = troubleOf(row);
-  if (trouble !== undefined && trouble !== "agent.stopped") return 2;
+  if (row.wasObstructed || (trouble !== undefined && trouble !== "agent.stopped")) return 2;
   return GPU_FAILURES_ATTRIBUTE in attributePairs(row) ? 1 : 0;
 }
 

@@ -60,6 +60,8 @@ export const AGENTS_ALLOCATED_AT_ONCE = 1_000;
 
 /** How long unreachable and gone agents are remembered, and how many of each. */
 export const AGENT_MEMORY_MS = 14 * 86_400_000;
+/** An agent registers before it checks its machine, and then reports only an obstacle. */
+export const OBSTACLE_RECHECK_MS = 45_000;
 export const UNREACHABLE_AGENTS_MAX = 102_400;
 export const GONE_AGENTS_MAX = 102_400;
 

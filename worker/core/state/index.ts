@@ -8,7 +8,7 @@ import { defined } from "../../std/assert.ts";
 import { least } from "../../std/least.ts";
 import type { Change, Row } from "../../std/table.ts";
 import { TimerQueue } from "../../std/timer-queue.ts";
-import { AGENT_MEMORY_MS } from "./constants.ts";
+import { AGENT_MEMORY_MS, OBSTACLE_RECHECK_MS } from "./constants.ts";
 import { hookDueMs } from "./hook-rows.ts";
 import type { AgentRow, Rows, TableName, TaskRow } from "./rows.ts";
 import { claimKey, type Tables, taskKey } from "./tables.ts";
@@ -24,7 +24,9 @@ const dueMs: { readonly [T in TableName]?: (row: Rows[T]) => number | undefined 
   framework: ({ connection }) =>
     connection.state === "CONNECTED" ? undefined : connection.removeAtMs,
   agent: (row) => {
-    const { connection } = row;
+    const { connection, wasObstructed, reregisteredMs = 0 } = row;
+    if (wasObstructed && connection.state === "CONNECTED" && connection.standing === undefined)
+      return movingUntilMs(row) ?? reregisteredMs + OBSTACLE_RECHECK_MS;
     // An agent that has data stays listed until an operator gives that up.
     const expires = connection.state === "UNREACHABLE" && !row.total.some(isPersistentVolume);
     return movingUntilMs(row) ?? (expires ? connection.sinceMs + AGENT_MEMORY_MS : undefined);

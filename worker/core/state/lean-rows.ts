@@ -56,6 +56,7 @@ function leanAgent(row: AgentRow, { shared, index }: MasterState, before?: Agent
     reregisteredMs: row.reregisteredMs,
     returnedMs: row.returnedMs,
     revokedMs: row.revokedMs,
+    wasObstructed: row.wasObstructed,
     connection: shared.json(row.connection),
     service: shared.json(row.service),
   };

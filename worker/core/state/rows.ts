@@ -174,6 +174,8 @@ export interface AgentRow extends Row {
   readonly returnedMs?: number;
   /** When the key of its latest session was revoked. */
   readonly revokedMs?: number;
+  /** It has reported an obstacle, but not its end. Unlike its standing, it outlasts a restart. */
+  readonly wasObstructed?: true | undefined;
   readonly connection: AgentConnection;
   readonly service: AgentService;
 }

@@ -134,8 +134,9 @@ function describeFault(agent: AgentRecord): string {
 
 function describeFaultEnd(agent: AgentRecord): string {
   const state = ["GONE", "REMOVED", "STOPPED"].includes(agent.state) ? agent.state : agent.service;
+  const phrase = GPU_FAILURES_ATTRIBUTE in agent.attributes ? "can start tasks" : "is healthy";
   return state === "ACTIVE"
-    ? `Agent ${nameOf(agent)} is healthy again`
+    ? `Agent ${nameOf(agent)} ${phrase} again`
     : `The alert for agent ${nameOf(agent)} has ended: it is ${state.toLowerCase()}`;
 }
 

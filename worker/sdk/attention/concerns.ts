@@ -9,7 +9,10 @@ import { runOf } from "../../protocol/run-tasks.ts";
 import { formatAmount, formatCount, formatSpan } from "../../std/readable.ts";
 import { agentTrouble, agentWord } from "../views/agent.ts";
 
-export type FaultyTask = Pick<TaskRecord, "id" | "run" | "name" | "state" | "framework" | "status">;
+export type FaultyTask = Pick<
+  TaskRecord,
+  "id" | "run" | "name" | "state" | "framework" | "agent" | "status"
+>;
 
 export interface Concern {
   readonly severity: "failed" | "away" | "waiting";

@@ -236,12 +236,14 @@ async function faultConcerns(
   const counted = isCrashing ? failures : tasks.filter(isRunning);
   const [latest] = counted;
   if (latest === undefined) return [];
+  // Then the machine has failed, and not the program.
+  const place = latest.state === "TASK_GONE" ? ` on ${latest.agent.hostname}` : "";
   return [
     {
       severity: "failed",
       outage: service.counts.ready === 0 || undefined,
       what: isCrashing
-        ? `Service ${id} crashed ${failures.length} times`
+        ? `Service ${id} crashed ${failures.length} times${place}`
         : `Service ${id} has ${formatCount(counted.length, "unhealthy task")}`,
       why: statusText(latest.status) ?? NO_MESSAGE,
       isTaskMessage: true,

@@ -48,7 +48,7 @@ export interface Survey {
 const FAILING_MS = 600_000;
 /** Each explanation looks at every agent. */
 const EXPLAINED = 2;
-const FIELDS = ["id", "run", "name", "state", "framework", "status"] as const;
+const FIELDS = ["id", "run", "name", "state", "framework", "agent", "status"] as const;
 const METRICS = {
   prefix: `rimrock/history/,rimrock/hooks/,rimrock/tokens/,rimrock/policy/,${UPLOAD_METRICS},${GPUS_ALLOCATED_METRIC}`,
 };

@@ -232,7 +232,8 @@ function rest(turn: Turn, fleet: Fleet): void {
   const times = fleet.unsettled
     .filter(needsTending)
     .flatMap((instance) => timesOf(state, fleet, instance));
-  times.push(gatheredMs, expiryMsOf(definition), recoveryMsOf(fleet), ...problemTimesOf(reviewed));
+  times.push(gatheredMs, expiryMsOf(definition), recoveryMsOf(fleet));
+  times.push(...problemTimesOf(reviewed, fleet));
   for (const ms of [...poolTimesOf(fleet), ...gaugeTimesOf(fleet), ...policyTimesOf(fleet)])
     times.push(ms);
   for (const ms of backupTimesOf(state, id)) times.push(ms);

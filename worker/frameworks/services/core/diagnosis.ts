@@ -11,6 +11,7 @@ import { siblingsOf } from "./facts/shared-volumes.ts";
 import { linkFaults, requestFaults } from "./facts/signals.ts";
 import { hasAnyVolume } from "./facts/writers.ts";
 import { crashLoopText, failureClause } from "./instances/backoff.ts";
+import { relapsingUntilMs } from "./instances/relapses.ts";
 import { whyStuck } from "./instances/stuck.ts";
 import { type Fleet, fleetOf } from "./lifecycle/fleet.ts";
 import type { Problem } from "./rows/problems.ts";
@@ -88,8 +89,11 @@ function ownText(state: State, fleet: Fleet, code: ProblemCode): string {
     case "down":
     case "unhealthy":
     case "interrupted":
-    case "degraded":
       return whyUnfinished(state, target.id, nowMs);
+    case "degraded":
+      return nowMs < relapsingUntilMs(target)
+        ? ownText(state, fleet, "crashing")
+        : whyUnfinished(state, target.id, nowMs);
     case "crashing":
       return target.backoff?.isCrashLoop ? crashLoopText(target) : relapseText(fleet);
     case "network":

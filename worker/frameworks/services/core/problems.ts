@@ -7,14 +7,14 @@
  */
 
 import type { ProblemCode } from "../../../protocol/services/problems.ts";
-import { instancesOf, type RunSpec, tasksOf } from "../../../protocol/services/run-spec.ts";
+import { instancesOf, tasksOf } from "../../../protocol/services/run-spec.ts";
 import { isPartial } from "../../../sdk/views/service.ts";
 import { formatSpan } from "../../../std/readable.ts";
-import { routesOf } from "../model/hosts.ts";
+import { hasClients } from "../model/lifecycle.ts";
 import { isRequiredTo } from "./deploying/conditions.ts";
 import { diagnose, problemText } from "./diagnosis.ts";
 import { linkFaults, requestFaults } from "./facts/signals.ts";
-import { hasJustFailed, relapsingUntilMs, withRelapse } from "./instances/relapses.ts";
+import { hasJustFailed, hasSurvivor, relapsingUntilMs, withRelapse } from "./instances/relapses.ts";
 import { whyStuck } from "./instances/stuck.ts";
 import type { Fleet } from "./lifecycle/fleet.ts";
 import { healthOf, isRunning, isServing } from "./rows/instance-facts.ts";
@@ -28,6 +28,10 @@ import { announce, type Turn } from "./turn.ts";
 const GRACE_MS = 30_000;
 /** A problem that returns sooner is still the same one. */
 const CALM_MS = 20_000;
+/** A pool that starts from zero may wait for a new machine, and pull its image. */
+const POOL_START_MS = 300_000;
+/** Other services often wait only for the start of a one-shot, but few of those run longer. */
+const ONE_SHOT_MAX_MS = 3_600_000;
 
 /** How long a symptom must last to be announced. */
 const ALERT_AFTER_MS: Readonly<Record<ProblemCode, number>> = {
@@ -60,29 +64,39 @@ export function reviewProblem(turn: Turn, fleet: Fleet): Pick<TargetRow, "proble
   if (code === "unhealthy" && (old?.code !== code || old.clearedMs !== undefined))
     relapses = withRelapse(target, nowMs);
   const type = isPartial(code) ? "service.degraded" : "service.down";
-  const isNews = old?.announced !== type && old?.announced !== "service.down";
-  const alertMs = Math.min(old?.alertMs ?? Infinity, nowMs + ALERT_AFTER_MS[code]);
+  // The outage must end, or it would hide the next one.
+  const endsOutage = old?.announced === "service.down" && isPartial(code);
+  const waitMs = Math.max(ALERT_AFTER_MS[code], endsOutage ? CALM_MS : 0);
+  const alertMs = Math.min(old?.alertMs ?? Infinity, nowMs + waitMs);
   const problem = { code, sinceMs: old?.sinceMs ?? nowMs, announced: old?.announced };
-  if (!isNews) return { problem, relapses };
+  if (old?.announced === type) return { problem, relapses };
   if (nowMs < alertMs) return { problem: { ...problem, alertMs }, relapses };
+  if (endsOutage) announceEnd(turn, fleet, "is partly up again", nowMs - old.sinceMs);
   announce(turn, definition, type, problemText(diagnose(state, fleet, problem)));
   return { problem: { ...problem, announced: type }, relapses };
 }
 
-function cleared(turn: Turn, { target, definition }: Fleet, old: Problem): Problem | undefined {
+function cleared(turn: Turn, fleet: Fleet, old: Problem): Problem | undefined {
+  const { target, all } = fleet;
   const { announced, sinceMs, clearedMs = turn.nowMs } = old;
   if (announced === undefined) return undefined;
   if (target.count > 0 && turn.nowMs < clearedMs + CALM_MS)
     return { ...old, alertMs: undefined, clearedMs };
-  const end = target.count > 0 ? "is up again" : "was stopped or deleted";
-  const span = formatSpan(clearedMs - sinceMs);
-  announce(turn, definition, "service.up", `Service ${target.id} ${end}, after ${span}.`);
+  const ifWanted = all.some(isServing) ? "is up again" : "has completed";
+  const ifUnwanted = target.pool?.isOn ? "was scaled to zero" : "was stopped or deleted";
+  announceEnd(turn, fleet, target.count > 0 ? ifWanted : ifUnwanted, clearedMs - sinceMs);
   return undefined;
 }
 
+function announceEnd(turn: Turn, { definition }: Fleet, phrase: string, afterMs: number): void {
+  const text = `Service ${definition.id} ${phrase}, after ${formatSpan(afterMs)}.`;
+  announce(turn, definition, "service.up", text);
+}
+
 /** When to review the problem again. Some are past, or infinite. */
-export function problemTimesOf(target: TargetRow): readonly number[] {
-  if (target.problem === undefined) return [];
+export function problemTimesOf(target: TargetRow, { all }: Fleet): readonly number[] {
+  if (target.problem === undefined)
+    return target.pool && target.count > 0 && !all.some(isServing) ? [poolStartEndMs(target)] : [];
   const { alertMs = Infinity, clearedMs = Infinity } = target.problem;
   return [alertMs, clearedMs + CALM_MS, crashingUntilMs(target)];
 }
@@ -103,7 +117,8 @@ function symptomOf(state: State, fleet: Fleet): ProblemCode | undefined {
   const outage = all.some(isServing) ? undefined : outageOf(state, fleet);
   if (outage === "lost") return outage;
   const isRelapsing = outage !== "unhealthy" && nowMs < crashingUntilMs(target);
-  if (target.backoff?.isCrashLoop || isRelapsing) return "crashing";
+  const isCrashing = target.backoff?.isCrashLoop || isRelapsing;
+  if (isCrashing && !hasSurvivor(target, all)) return "crashing";
   if (outage === "down") return outage;
   if (linkFaults(state, spec).length > 0) return "network";
   if (outage) return outage;
@@ -111,22 +126,27 @@ function symptomOf(state: State, fleet: Fleet): ProblemCode | undefined {
   if (requests) return requests.code === "REQUESTS_HANG" ? "requests_hang" : "requests_fail";
   if (unsettled.some((it) => whyStuck({ state, nowMs }, fleet, it))) return "stuck";
   // A new version that fails beside the old one fails its deployment instead.
+  const judged = pending.filter((it) => !target.rollout || it.revision !== definition.revision);
   const fails = (it: InstanceRow) => isBroken(target, it) || failsChecks(it);
-  return !target.rollout && pending.some(fails) ? "degraded" : undefined;
+  return isCrashing || judged.some(fails) ? "degraded" : undefined;
 }
 
 /** For a service without a ready instance. Undefined if nobody can expect one yet, or anymore. */
 function outageOf(state: State, fleet: Fleet): ProblemCode | undefined {
-  const { target, definition, all, pending } = fleet;
-  const { spec } = definition;
+  const { target, all, pending, nowMs } = fleet;
   const wanted = all.filter(({ goal }) => goal === "RUNNING");
   if (wanted.some((it) => it.lostSinceMs !== undefined && !it.isDrained)) return "lost";
   if (pending.some((it) => isBroken(target, it) || it.exit)) return "down";
   if (pending.some(failsChecks)) return "unhealthy";
   if (wanted.length > 0 && wanted.every(({ exit }) => exit))
-    return isServer(spec) && !isRequiredTo(state, target.id, "completed") ? "down" : undefined;
-  const isStarting = target.rollout ? !hasServed(state, target) : spec.rimrock.pool?.min === 0;
-  return isStarting ? undefined : "interrupted";
+    return isServer(state, fleet) ? "down" : undefined;
+  const isStarting =
+    (target.rollout && !hasServed(state, target)) || nowMs < poolStartEndMs(target);
+  return isStarting && !target.problem?.announced ? undefined : "interrupted";
+}
+
+function poolStartEndMs({ pool }: TargetRow): number {
+  return (pool?.wokeMs ?? -Infinity) + POOL_START_MS;
 }
 
 /** Its process has ended or is frozen, or nothing reaches it. */
@@ -141,8 +161,11 @@ function failsChecks(instance: InstanceRow): boolean {
 }
 
 /** Then even an exit with code 0 leaves clients without it. */
-function isServer(spec: RunSpec): boolean {
-  return routesOf(spec).length > 0 || tasksOf(spec).some(({ healthChecks }) => healthChecks > 0);
+function isServer(state: State, { definition: { id, spec }, all }: Fleet): boolean {
+  if (isRequiredTo(state, id, "completed")) return false;
+  if (hasClients(spec) || tasksOf(spec).some(({ healthChecks }) => healthChecks > 0)) return true;
+  const ranLong = all.some(({ exit }) => (exit?.ranMs ?? 0) >= ONE_SHOT_MAX_MS);
+  return isRequiredTo(state, id, "healthy") || (ranLong && isRequiredTo(state, id, "started"));
 }
 
 function hasServed(state: State, { id, provedVersion, provedExit }: TargetRow): boolean {

@@ -133,7 +133,10 @@ export interface StepRun {
 }
 
 /** The end of an instance that `rimrock.restart` does not start again. */
-export interface Exit extends Pick<Failure, "taskId" | "state" | "message" | "hostname"> {}
+export interface Exit extends Pick<Failure, "taskId" | "state" | "message" | "hostname"> {
+  /** How long its task ran. Absent if an earlier release stored it. */
+  readonly ranMs?: number | undefined;
+}
 
 export interface ReadyMember {
   readonly seq: number;
@@ -152,6 +155,8 @@ export interface Pool {
   readonly needed?: number | undefined;
   readonly peaks?: readonly { readonly count: number; readonly untilMs: number }[] | undefined;
   readonly scaled?: Scaling | undefined;
+  /** When it last scaled up from zero. */
+  readonly wokeMs?: number | undefined;
   /** The count before the scalings that no event has reported yet. */
   readonly unannouncedFrom?: number | undefined;
   readonly scaledEventMs?: number | undefined;

@@ -5,14 +5,22 @@ import {
   dependenciesOf,
   isPod,
   isResident,
+  portsOf,
   type RunSpec,
 } from "../../../protocol/services/run-spec.ts";
 import type { Problems } from "../../task/refusal.ts";
+import { routesOf } from "./hosts.ts";
 import { absoluteId, parentOf } from "./ids.ts";
 
 /** Whether an instance may stay exited. */
 export function mayExit({ rimrock: { restart = "always" } }: RunSpec): boolean {
   return restart !== "always";
+}
+
+/** It has a public port. A random port on the host's network is only a default. */
+export function hasClients(spec: RunSpec): boolean {
+  if (routesOf(spec).length > 0 || spec.rimrock.publish?.length) return true;
+  return portsOf(spec).some((it) => it.hostPort || (it.hostPort === 0 && it.containerPort));
 }
 
 /** By the ID of the dependency. */

@@ -90,6 +90,7 @@ export function steerPool(turn: Turn, fleet: Fleet): void {
     needed: need.count,
     peaks,
     ...(count !== target.count && { scaled }),
+    ...(count > 0 && target.count === 0 && { wokeMs: nowMs }),
   });
   if (count === target.count && isSameJson(pool, target.pool)) return;
   state.targets.put({ ...target, count, pool });

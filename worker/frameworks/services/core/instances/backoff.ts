@@ -4,6 +4,7 @@ import { instancesOf, schedulingOf } from "../../../../protocol/services/run-spe
 import { type FailedLaunch, withFailure } from "../../../../sdk/placement/failures.ts";
 import { defined } from "../../../../std/assert.ts";
 import { formatCount, formatSpan } from "../../../../std/readable.ts";
+import { hasClients } from "../../model/lifecycle.ts";
 import { delayedUntilMs } from "../facts/queue.ts";
 import { isServing, startedMsOf } from "../rows/instance-facts.ts";
 import type {
@@ -46,10 +47,14 @@ export function recordFailure({ state, nowMs }: Turn, instance: InstanceRow, tas
     ? target.failedOn
     : { revision, launches, lastMs: nowMs };
   // Users notice neither a worker that ends by design, nor a new version beside one that serves.
+  const servesBeside = (matches: (it: InstanceRow) => boolean): boolean =>
+    instancesOfService(state, target.id).some((it) => matches(it) && isServing(it));
   const isUnnoticed =
-    (task.state === "TASK_FINISHED" && wasStable(instance, nowMs)) ||
-    (target.rollout !== undefined &&
-      instancesOfService(state, target.id).some((it) => it.revision !== revision && isServing(it)));
+    (task.state === "TASK_FINISHED" &&
+      wasStable(instance, nowMs) &&
+      (!hasClients(definitionAt(state, target.id, instance.version).spec) ||
+        servesBeside((it) => it.id !== instance.id))) ||
+    (target.rollout !== undefined && servesBeside((it) => it.revision !== revision));
   const relapses = isUnnoticed ? target.relapses : relapsesAfterCrash(target, instance, nowMs);
   state.targets.put({ ...target, lastFailure, failedOn, relapses });
 }

@@ -13,7 +13,7 @@ import type { Turn } from "../turn.ts";
 export function afterExit(
   state: State,
   instance: InstanceRow,
-  { id: taskId, state: end, message = "", restart: offline }: Task,
+  { id: taskId, state: end, message = "", restart: offline, changedMs, startedMs }: Task,
 ): Pick<InstanceRow, "exit" | "restarts"> {
   const { spec } = definitionOf(state, instance);
   if (!mayExit(spec)) return {};
@@ -22,7 +22,8 @@ export function afterExit(
   if (restart === "on-failure" && end !== "TASK_FINISHED" && restarts < (maxRestarts ?? Infinity))
     return maxRestarts === undefined ? {} : { restarts: restarts + 1 };
   const { hostname } = defined(instance.site, "a launch has a site");
-  return { exit: { taskId, state: end, message, hostname } };
+  const ranMs = changedMs - (startedMs ?? changedMs);
+  return { exit: { taskId, state: end, message, hostname, ranMs } };
 }
 
 /** Each new version starts the exited instances again. Returns the target's next `provedExit`. */

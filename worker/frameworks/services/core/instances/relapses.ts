@@ -1,6 +1,7 @@
 /** Notices a service that fails again and again, although each failure is over in seconds. */
 
 import { delayedUntilMs } from "../facts/queue.ts";
+import { isServing, startedMsOf } from "../rows/instance-facts.ts";
 import type { Relapses } from "../rows/problems.ts";
 import type { InstanceRow, TargetRow } from "../rows.ts";
 
@@ -13,7 +14,7 @@ const QUIET_MIN_MS = 60_000;
 export function withRelapse(target: TargetRow, nowMs: number, upSinceMs = 0): Relapses {
   const { count = 0, lastMs = 0 } = target.relapses ?? {};
   const upMs = nowMs - Math.max(lastMs, upSinceMs);
-  return count > 0 && upMs < SERIES_GAP_MS
+  return count > 0 && upMs < SERIES_GAP_MS && upSinceMs - restartMsOf(target) < SERIES_GAP_MS
     ? { count: count + 1, lastMs: nowMs, upMs }
     : { count: 1, lastMs: nowMs, upMs: 0 };
 }
@@ -38,8 +39,23 @@ export function relapsesAfterCrash(
 export function relapsingUntilMs(target: TargetRow): number {
   const { relapses } = target;
   if (relapses === undefined || relapses.count < RELAPSES_MIN) return 0;
-  const restartMs = Math.max(relapses.lastMs, delayedUntilMs(target));
-  return restartMs + Math.max(QUIET_MIN_MS, Math.ceil(1.5 * relapses.upMs));
+  return restartMsOf(target) + Math.max(QUIET_MIN_MS, Math.ceil(1.5 * relapses.upMs));
+}
+
+/** When the last failure's backoff ends. That of a later, uncounted failure revives no series. */
+function restartMsOf(target: TargetRow): number {
+  const { lastMs = 0 } = target.relapses ?? {};
+  const isOfSeries = (target.backoff?.failedMs ?? 0) < lastMs + QUIET_MIN_MS;
+  return Math.max(lastMs, isOfSeries ? delayedUntilMs(target) : 0);
+}
+
+/** Whether an instance serves, and has outlasted the whole launch that crashed last. */
+export function hasSurvivor(target: TargetRow, all: readonly InstanceRow[]): boolean {
+  const { relapses, lastFailure, backoff } = target;
+  if (backoff?.isCrashLoop) return all.some(isServing);
+  // A series of failed health checks has affected all instances.
+  if (!relapses || !lastFailure || lastFailure.atMs < relapses.lastMs) return false;
+  return all.some((it) => isServing(it) && startedMsOf(it) < relapses.lastMs - relapses.upMs);
 }
 
 /** Its previous launch has failed, and it has not proved itself since. */

@@ -8,7 +8,7 @@ export interface Problem {
   readonly sinceMs: number;
   /** The event that `service.up` has yet to end. */
   readonly announced?: "service.degraded" | "service.down" | undefined;
-  /** When the symptom is announced, if it lasts. */
+  /** When the symptom is announced, if it lasts and differs from what was announced. */
   readonly alertMs?: number | undefined;
   /** Since when an announced problem has had no symptom. */
   readonly clearedMs?: number | undefined;
