@@ -96,3 +96,12 @@ test("the judge complains of a clean status, a missing alert and an alert that n
     "f",
   ]);
 });
+
+test("the command that starts a stopped database does not run into the next sentence", async () => {
+  const shop = await openShop();
+  await shop.rimrock("service stop /shop/db");
+  await shop.reportRequests("REQUESTS_FAIL");
+  const [{ why }] = await shop.status();
+  expect(why).toMatch(/ start \/shop\/db"\. Requests fail/);
+  expect(advisedCommands(why)).toEqual(["service start /shop/db"]);
+});

@@ -66,13 +66,13 @@ test("invalid counts and unknown services are rejected", async () => {
 test("a fault lasts until its router withdraws it, or stops repeating it", async () => {
   const { cluster, report, faults } = await open();
   for (const n of [0, 1]) await report(n, { faults: { "/shop/web": "REQUESTS_HANG" } });
-  expect(faults()).toEqual(["Its requests get no response at the routers on a, b."]);
+  expect(faults()).toEqual(["Requests get no response at the routers on a, b."]);
   await report(0, { faults: {} });
   await cluster.advance(100_000);
   // As from an agent that has just restarted.
   await report(1, {});
   await cluster.advance(100_000);
-  expect(faults()).toEqual(["Its requests get no response at the router on b."]);
+  expect(faults()).toEqual(["Requests get no response at the router on b."]);
   await cluster.advance(60_000);
   expect(faults()).toEqual([]);
 });

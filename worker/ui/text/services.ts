@@ -8,6 +8,7 @@ import type {
   ListedService,
   Service,
 } from "../../protocol/services/answers.ts";
+import type { Concern } from "../../sdk/attention/concerns.ts";
 import { hasCrashed, troubledStates } from "../../sdk/views/service.ts";
 import type { Mark, ProgressPart } from "../../sdk/views/states.ts";
 import { formatCount, formatNumber } from "../../std/readable.ts";
@@ -18,6 +19,18 @@ export function listVerdict({ states }: { readonly states: Counts }): string {
   const services = formatCount(all, "service");
   if (troubled === 0) return services;
   return `${formatNumber(troubled)} of ${services} ${troubled === 1 ? "needs" : "need"} attention`;
+}
+
+/** For the overview. A service that fails its users is not green, even with all instances ready. */
+export function serviceRow({ id, state, counts }: ListedService, concerns: readonly Concern[]) {
+  const isOut = concerns.some(
+    ({ outage, about }) => outage && about.kind === "service" && about.id === id,
+  );
+  const ready = `${formatNumber(counts.ready)} of ${formatNumber(counts.wanted)} ready`;
+  return {
+    state: isOut && state === "running" ? "failing" : state,
+    fact: state === "completed" ? state : ready,
+  };
 }
 
 export function instanceParts({

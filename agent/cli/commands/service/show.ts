@@ -7,6 +7,7 @@ import type {
 import { publishedText } from "../../../../worker/protocol/services/endpoints.ts";
 import { isPod, type RunSpec } from "../../../../worker/protocol/services/run-spec.ts";
 import type { ServiceTraffic } from "../../../../worker/protocol/services/traffic.ts";
+import { isComposeLabel } from "../../../../worker/protocol/services/volumes.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { hostLabels } from "../../../../worker/sdk/placement/failure-text.ts";
 import { adviseService, type SizeAdvice, sizeFacts } from "../../../../worker/sdk/size-advice.ts";
@@ -117,7 +118,7 @@ function factsOf(
     offline: service.offline?.summary,
     role,
     labels: Object.entries(labels)
-      .map((pair) => pair.join("="))
+      .flatMap((pair) => (isComposeLabel(pair[0]) ? [] : pair.join("=")))
       .join(" "),
     "last failure": failure && failureLine(failure),
   };

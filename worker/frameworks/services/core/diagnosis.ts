@@ -179,7 +179,7 @@ function stoppedText(state: State, service: Definition, { code }: Problem): stri
   );
   return (
     stopped &&
-    `It may need ${stopped.id}, which is stopped. To start that, run: rimrock service start ${stopped.id}`
+    `It may need ${stopped.id}, which is stopped. To start that, run "rimrock service start ${stopped.id}".`
   );
 }
 

@@ -19,9 +19,10 @@ import { Empty, Section } from "../../parts/page.tsx";
 import { Progress } from "../../parts/progress.tsx";
 import { State } from "../../parts/state.tsx";
 import { Time } from "../../parts/time.tsx";
+import { serviceRow } from "../../text/services.ts";
 import { type AgentRow, type Summary, totalOf } from "./summary.ts";
 
-export function Health({ counts, services, jobs, agents }: Summary) {
+export function Health({ concerns, counts, services, jobs, agents }: Summary) {
   // The master remembers agents that have left for good.
   const { GONE: _gone, REMOVED: _removed, ...present } = counts.agents;
   return (
@@ -31,11 +32,10 @@ export function Health({ counts, services, jobs, agents }: Summary) {
         states={counts.services}
         marks={serviceStateViews}
         command={["init", "service"]}
-        rows={services.map(({ id, state, counts: { ready, wanted } }) => ({
-          name: id,
-          href: serviceLink(id),
-          state,
-          fact: `${formatNumber(ready)} of ${formatNumber(wanted)} ready`,
+        rows={services.map((service) => ({
+          name: service.id,
+          href: serviceLink(service.id),
+          ...serviceRow(service, concerns),
         }))}
       />
       <Panel

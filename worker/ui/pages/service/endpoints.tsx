@@ -1,5 +1,4 @@
 /** Where a service can be reached now. */
-import { PRIVATE_NETWORK } from "../../../protocol/networks.ts";
 import type { Service } from "../../../protocol/services/answers.ts";
 import {
   addressText,
@@ -16,6 +15,7 @@ import { Command, Copyable } from "../../parts/copy.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
 import { Empty, Facts, Section } from "../../parts/page.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
+import { addressAt, ipOf, isPrivate } from "../../text/endpoints.ts";
 import { Url } from "./state.tsx";
 
 const SHOWN = 200;
@@ -40,7 +40,9 @@ export function EndpointsPanel({ service }: { readonly service: Service }) {
           "Published ports": publishedText(service.definition.rimrock.publish),
           ...namesOf(service, ports),
           ...Object.fromEntries(addresses),
-          "IP addresses": ports.length === 0 && <Some texts={instances.map(({ ip }) => ip)} />,
+          "IP addresses": ports.length === 0 && (
+            <Some texts={instances.flatMap((it) => ipOf(service, it) ?? [])} />
+          ),
         }}
       />
     );
@@ -50,10 +52,6 @@ export function EndpointsPanel({ service }: { readonly service: Service }) {
       <Loaded read={read} what="the endpoints" show={({ services: [found] }) => show(found)} />
     </Section>
   );
-}
-
-function isPrivate({ definition }: Service): boolean {
-  return definition.networks.some(({ name }) => name === PRIVATE_NETWORK);
 }
 
 /** How other services find it. On the private network, those of its project use its short name. */
@@ -69,12 +67,6 @@ function namesOf(service: Service, ports: ServiceEndpoints["ports"]) {
     it.containerPort ? `${name}:${it.containerPort}` : [],
   );
   return { "In its project": <Some texts={texts.length > 0 ? texts : [name]} /> };
-}
-
-/** A port that is only on the private network has the container's address. */
-function addressAt(service: Service, { addresses, ip }: ServingInstance, at: number) {
-  const port = isPrivate(service) ? portsOf(service.definition)[at]?.containerPort : undefined;
-  return addresses[at] ?? (port ? { ip, port } : undefined);
 }
 
 function Some({ texts }: { readonly texts: readonly string[] }) {
@@ -118,7 +110,8 @@ function Addresses({
       kind: "text",
       cell: (instance) => (
         <span class="words">
-          {ports.length === 0 && <Copyable text={instance.ip} />}
+          {ports.length === 0 &&
+            [ipOf(service, instance)].map((ip) => ip && <Copyable text={ip} />)}
           {ports
             .map((_, at) => addressAt(service, instance, at))
             .map(

@@ -44,7 +44,7 @@ export function requestFaults(state: State, serviceId: string): readonly Signal[
       .sort()
       .join(", ");
     const what = code === "REQUESTS_FAIL" ? "fail with a 5xx status" : "get no response";
-    const text = `Its requests ${what} at the router${at.length > 1 ? "s" : ""} on ${names}.`;
+    const text = `Requests ${what} at the router${at.length > 1 ? "s" : ""} on ${names}.`;
     return { code, agentIds: at.map(({ agentId }) => agentId), text };
   });
 }
