@@ -83,6 +83,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The service {{ $labels.service }} has fewer ready instances than desired."
+      - alert: RimrockServiceRequestsFailing
+        expr: |
+          (sum without (reason) (increase(rimrock_service_request_failures_total[5m])) >= 5)
+            / increase(rimrock_service_requests_total[5m]) > 0.05
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "More than 5% of the requests to the service {{ $labels.service }} fail."
       - alert: RimrockJobFailing
         expr: rimrock_job_consecutive_failures > 0 and rimrock_job_troubled == 1
         labels: { severity: warning }

@@ -54,6 +54,13 @@ tests:
       - { series: 'rimrock_service_instances_wanted{instance="good",service="/web"}', values: "2+0x60" }
       - { series: 'rimrock_service_instances_ready{instance="good",service="/off"}', values: "0+0x60" }
       - { series: 'rimrock_service_instances_wanted{instance="good",service="/off"}', values: "0+0x60" }
+      - { series: 'rimrock_service_requests_total{instance="bad",service="/web"}', values: "0+100x60" }
+      - { series: 'rimrock_service_request_failures_total{instance="bad",service="/web",reason="error"}', values: "0+3x60" }
+      - { series: 'rimrock_service_request_failures_total{instance="bad",service="/web",reason="abandoned"}', values: "0+3x60" }
+      - { series: 'rimrock_service_requests_total{instance="good",service="/web"}', values: "0+100x60" }
+      - { series: 'rimrock_service_request_failures_total{instance="good",service="/web",reason="error"}', values: "0+4x60" }
+      - { series: 'rimrock_service_requests_total{instance="good",service="/quiet"}', values: "0+0.5x60" }
+      - { series: 'rimrock_service_request_failures_total{instance="good",service="/quiet",reason="error"}', values: "0+0.5x60" }
       - { series: 'rimrock_job_consecutive_failures{instance="bad",job_name="backup"}', values: "2+0x60" }
       - { series: 'rimrock_job_troubled{instance="bad",job_name="backup"}', values: "1+0x60" }
       - { series: 'rimrock_job_last_success_timestamp_seconds{instance="bad",job_name="backup"}', values: "-100000+0x60" }
@@ -149,6 +156,11 @@ tests:
         exp_alerts:
           - exp_labels: { instance: bad, service: /web, severity: warning }
             exp_annotations: { summary: "The service /web has fewer ready instances than desired." }
+      - alertname: RimrockServiceRequestsFailing
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: { instance: bad, service: /web, severity: warning }
+            exp_annotations: { summary: "More than 5% of the requests to the service /web fail." }
       - alertname: RimrockJobFailing
         eval_time: 40m
         exp_alerts:

@@ -28,6 +28,7 @@ const traceparent = (traceId: string) => `00-${traceId}-${"1".repeat(16)}-01`;
 const poll = { timeout: 60_000, interval: 200 };
 
 let url: string;
+let router: string;
 let agent: TestProcess;
 let task: TestProcess;
 
@@ -39,7 +40,9 @@ function traced(traceId: string, ...args: string[]): TestProcess {
 
 beforeAll(async () => {
   ({ url } = await startCluster({ agents: 0 }));
-  agent = startAgent(url, newFolder(), ["--json", "--insecure-local", "--hostname", "new"]);
+  router = `127.0.0.1:${await freePort()}`;
+  const flags = ["--json", "--insecure-local", "--hostname", "new", "--router", router];
+  agent = startAgent(url, newFolder(), flags);
   task = traced(
     TASK_TRACE,
     "run",
@@ -53,7 +56,8 @@ beforeAll(async () => {
   await until(() => task.out.length > 0, { what: () => textOf(task), withinMs: poll.timeout });
   const post = (path: string, body: object) =>
     fetch(url + path, { method: "POST", body: JSON.stringify(body) });
-  await post("/services", { id: "shop", cmd: "true", instances: 0 });
+  const routed = { portDefinitions: [{ name: "http" }], rimrock: { hosts: ["shop.test"] } };
+  await post("/services", { id: "shop", cmd: "true", instances: 0, ...routed });
   await post("/jobs", { name: "backup", cmd: "true", cpus: 0.1, mem: 32 });
   await post("/jobs/run?name=backup", {});
   await until(async () => (await read(`${url}/metrics`)).includes("job_last_success"), {
@@ -119,6 +123,8 @@ describe.skipIf(prometheus.missing)(prometheus.title("Prometheus"), () => {
       body: JSON.stringify({ type: "UPDATE_QUOTA", update_quota }),
     });
     const query = await startPrometheus();
+    const visit = () => execFileSync("curl", ["-si", "-H", "Host: shop.test", router]).toString();
+    await expect.poll(visit, poll).toMatch(/^HTTP\S+ 503/);
     await expect.poll(() => query("rimrock_agent_registered == 1"), poll).toHaveLength(2);
 
     const { panels } = JSON.parse(
