@@ -63,6 +63,7 @@ import { tasks } from "./tasks.ts";
 import { testingBugs } from "./testing/bugs.ts";
 import { testingSeeds, testingSpeed } from "./testing/kit.ts";
 import { ui } from "./ui.ts";
+import { operatorView } from "./unattended/operator.ts";
 import { overload, powerCuts } from "./unattended/power-cuts.ts";
 import { unattended } from "./unattended/unattended.ts";
 import { why } from "./why.ts";
@@ -116,6 +117,7 @@ const benchmarks: readonly Benchmark[] = [
   peers,
   slurm,
   unattended,
+  operatorView,
   powerCuts,
   overload,
 ];

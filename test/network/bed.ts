@@ -34,6 +34,8 @@ export interface BedOptions {
   readonly agentFlags?: (machine: Machine) => readonly string[];
   /** Flags for the agents' Node. */
   readonly nodeFlags?: readonly string[];
+  /** More variables for the control plane. */
+  readonly variables?: Readonly<Record<string, string>>;
   /** What each agent offers. */
   readonly resources?: string;
   /** Runs before the machine's agent first starts after a boot. */
@@ -115,7 +117,8 @@ export class TestBed {
   /** With the data of the previous start. */
   async startControlPlane(): Promise<void> {
     const argv = ["rimrock", "start", "--agents", "0", "--host", "0.0.0.0", "--data", DATA];
-    this.#controlPlane = this.control.start(argv, { PATH, RIMROCK_OPEN: "no" });
+    const env = { PATH, RIMROCK_OPEN: "no", ...this.#options.variables };
+    this.#controlPlane = this.control.start(argv, env);
     await says(this.#controlPlane, /Ctrl-C/);
   }
 
