@@ -28,9 +28,12 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, { timeout: 400_000 
   let pebble: Awaited<ReturnType<typeof startPebble>>;
   let writer: Promise<void>;
   let isWriting = true;
+  const ports: number[] = [];
+  const addRecord = async ({ address }: typeof node1) =>
+    ports.push(await bed.control.expose(443, address));
 
-  /** Like a browser with a DNS record for each of the two machines. */
-  async function keepWriting(ports: number[]) {
+  /** Like a browser, which tries each DNS record. */
+  async function keepWriting() {
     for (; isWriting; await sleep(100))
       for (const port of ports) {
         const { answer } = await askSecurely(port, HOST, {
@@ -76,9 +79,8 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, { timeout: 400_000 
     await deploy(bed, nodeService("/db", DATABASE, fields));
     await bed.sh(`rimrock agent reactivate node2 node3
       rimrock ingress enable ${ACME_FLAGS} --agent node1 --timeout 2m`);
-    const ports = [];
-    for (const { address } of [node1, node2]) ports.push(await bed.control.expose(443, address));
-    writer = keepWriting(ports);
+    await addRecord(node1);
+    writer = keepWriting();
     await expectAllRowsOn("node1");
   }, 400_000);
   afterAll(async () => {
@@ -97,6 +99,9 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, { timeout: 400_000 
   });
 
   test("repeating it after a crash loses no row and no certificate", async () => {
+    // Only now does node2 have the certificate. An earlier request would make it order another.
+    expect(pebble.issued()).toBe(1);
+    await addRecord(node2);
     const from = acknowledged.length - 1;
     await interrupt(/Attached the new volumes/, "SIGKILL");
     await interrupt(/Caddy now runs/, "SIGKILL");
