@@ -12,7 +12,7 @@ export const LOADERS: ReadonlyMap<string, Loader> = new Map<string, Loader>([
     "agent",
     async () => [
       ...(await import("./commands/agent/agent.ts")).agentCommands,
-      (await import("./commands/agent/retire.ts")).agentRetire,
+      ...(await import("./commands/agent/removal.ts")).removalCommands,
     ],
   ],
   ["apply", async () => [(await import("./commands/apply.ts")).apply]],

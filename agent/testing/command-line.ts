@@ -3,6 +3,7 @@
 import type { ClockOptions } from "../../worker/sdk/clock.ts";
 import type { Transport } from "../../worker/sdk/transport.ts";
 import { agentCommands } from "../cli/commands/agent/agent.ts";
+import { removalCommands } from "../cli/commands/agent/removal.ts";
 import { apply } from "../cli/commands/apply.ts";
 import { claimCommands } from "../cli/commands/claim.ts";
 import { frameworkCommands } from "../cli/commands/framework.ts";
@@ -31,6 +32,7 @@ const commands = [
   ...roleCommands,
   ...claimCommands,
   ...agentCommands,
+  ...removalCommands,
   ...maintenanceCommands,
   ...taskCommands,
   ...frameworkCommands,

@@ -3,7 +3,7 @@
 import type { Command } from "../toolkit/command.ts";
 import { aclCommands } from "./acl.ts";
 import { agentCommands } from "./agent/agent.ts";
-import { agentRetire } from "./agent/retire.ts";
+import { removalCommands } from "./agent/removal.ts";
 import { apply } from "./apply.ts";
 import { audit } from "./audit.ts";
 import { backupCommands } from "./backup/backup.ts";
@@ -67,7 +67,7 @@ export const commands: readonly Command[] = [
   ...volumeCommands,
   ...jobCommands,
   ...agentCommands,
-  agentRetire,
+  ...removalCommands,
   ...taskCommands,
   logs,
   exec,

@@ -148,13 +148,11 @@ export class Lab {
     await this.json("/api/v1/scheduler", this.schedulerCall("REQUEST", { rimrock: { claims } }));
   }
 
-  /** A service, two jobs and a run of the owner. None gets a task. */
+  /** Two services, two jobs and a run of the owner. None gets a task. */
   async addDefinitions(): Promise<void> {
     const as = this.tokens.framework;
-    await this.json("/services", {
-      as,
-      body: { id: `${MARK}-service`, cmd: "true", role: ROLE, instances: 0 },
-    });
+    for (const id of [`${MARK}-service`, "taken"])
+      await this.json("/services", { as, body: { id, cmd: "true", role: ROLE, instances: 0 } });
     await this.json("/jobs?anyway=true", {
       as,
       body: [`${MARK}-job`, "taken"].map((name) => ({ name, cmd: "true", role: ROLE })),

@@ -141,7 +141,7 @@ const builtInRequests: Requests = {
       "/report",
     ),
   ],
-  "/services": [get(), post(app), post({}, `/transfer?id=/${MARK}-service&to=new`)],
+  "/services": [get(), post(app), post({}, "/transfer?id=/taken&to=new")],
   "/blobs/check": [post({ digests: [EMPTY] }, `?role=${ROLE}`)],
   "/blobs/part": [put("", `${BLOB}&part=${EMPTY}`)],
   "/blobs/commit": [post({ parts: [], layers: [] }, BLOB)],

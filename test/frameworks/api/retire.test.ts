@@ -131,8 +131,7 @@ test("a transfer restarts nothing, and lets only the new owner deploy", async ()
   const refusals = [other, ci].map((environment) =>
     start("service transfer /shop --to eve", { environment }),
   );
-  expect((await refusals[0].end()).err).toContain("There is no service");
-  expect((await refusals[1].end()).err).toContain("Only an operator");
+  for (const refusal of refusals) expect((await refusal.end()).err).toContain("Only an operator");
   cluster.plane.framework("services").evict();
   await cluster.advance(10_000);
   expect(launched).toHaveLength(2);

@@ -12,7 +12,7 @@ import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { agentWord, attributesText } from "../../../../worker/sdk/views/agent.ts";
 import { gpusText } from "../../../../worker/sdk/views/resources.ts";
 import type { Next } from "../../../../worker/sdk/views/view.ts";
-import { changeEach, yesFlag } from "../../toolkit/change.ts";
+import { changeEach } from "../../toolkit/change.ts";
 import { defineCommand, oneOperand } from "../../toolkit/command.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
 import { printListing } from "../../toolkit/list/listing.ts";
@@ -35,8 +35,6 @@ import {
   scalarIn,
   span,
 } from "../../toolkit/terminal/print.ts";
-import { warnOfData } from "./data.ts";
-import { agentDrain } from "./drain.ts";
 import { agentLogs } from "./logs.ts";
 import { listAgents } from "./search.ts";
 import { agentUpgrade } from "./upgrade.ts";
@@ -242,42 +240,11 @@ ${AGENT_HELP}`,
     }),
 });
 
-const agentGone = defineCommand({
-  name: "agent gone",
-  summary: "Permanently remove agents from the cluster",
-  description: `Use this for a machine that will never return. Its tasks are marked as gone, so that their
-frameworks can replace them. A connected agent shuts down, and an agent that reconnects later is
-rejected. This cannot be undone.
-
-For a machine that still works, use "rimrock agent retire", which moves its data first.
-This command only names each volume that it gives up, and how to keep or restore it.
-Service instances that you have not restored start elsewhere with empty volumes; the old data
-stays on the machine's disk. To use the machine again, start an agent with a new --work-dir.
-
-${AGENT_HELP}`,
-  flags: yesFlag,
-  operands: { kind: "words", placeholder: "AGENT..." },
-  examples: ["rimrock agent gone S1"],
-  run: ({ yes }, context) =>
-    changeEach(context, {
-      noun: "agent",
-      resolve: namedAgent,
-      done: "is marked as gone and cannot rejoin the cluster",
-      warnOf: (id) => warnOfData(context, id),
-      question: (names) =>
-        `Permanently remove ${names.join(", ")}? Tasks there may be restarted on other agents, without their volumes' data.`,
-      call: (value) => ({ type: "MARK_AGENT_GONE", mark_agent_gone: { agent_id: { value } } }),
-      yes,
-    }),
-});
-
 export const agentCommands = [
   agentList,
   agentShow,
   agentLogs,
   agentDeactivate,
-  agentDrain,
   agentReactivate,
-  agentGone,
   agentUpgrade,
 ];

@@ -11,7 +11,7 @@ import {
 import { isSameJson } from "../../../std/plain-json.ts";
 import { bodyOf, parametersOf, refuse, required, valid } from "../../route.ts";
 import { pastDeployments } from "../core/deploying/history.ts";
-import { servicesToTransfer } from "../core/deploying/transfer.ts";
+import { mayTransfer, ONLY_OPERATORS, servicesToTransfer } from "../core/deploying/transfer.ts";
 import { VERSIONS_KEPT, versionsOf } from "../core/deploying/versions.ts";
 import type { ServiceRow } from "../core/rows.ts";
 import { groupOf, listServices, treeOf } from "../core/selectors.ts";
@@ -170,6 +170,7 @@ export function transfer(asking: Asking<"POST /services/transfer">): Transferred
   const { env: visit } = asking;
   const { id: given, to } = parametersOf(asking, { id: anyText, to: anyText });
   const [id, owner] = [idOf(given), required(to, "to")];
+  if (!mayTransfer(visit.caller)) refuse(403, ONLY_OPERATORS);
   if (id === ROOT) refuse(400, "The root group '/' cannot be transferred. Name a project.");
   if (!/^[^\s\p{C}]{1,200}$/u.test(owner)) refuse(400, "'to' must be the name of a principal.");
   if (listServices(visit.state(), visit.caller, id).length === 0) serviceNamed(visit, id);

@@ -2,7 +2,7 @@
 
 import { type Identity, isTenant } from "../../../../api/identity.ts";
 import { err, ok } from "../../../../std/result.ts";
-import { mayChange } from "../../../core/rights.ts";
+import { mayChange, mayWrite, seesAll } from "../../../core/rights.ts";
 import { parentOf, ROOT } from "../../model/ids.ts";
 import { sourceIdOf } from "../../model/pool.ts";
 import { isInProject } from "../../model/project.ts";
@@ -15,6 +15,13 @@ import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import { changeOwner } from "../volume-store/transitions.ts";
 import { rewriteVersions } from "./old-versions.ts";
+
+export const ONLY_OPERATORS = "Only an operator who can see all services can transfer them.";
+
+/** A group may have volumes of deleted services that access lists hide from the caller. */
+export function mayTransfer(caller: Identity): boolean {
+  return !isTenant(caller) && mayWrite(caller) && seesAll(caller);
+}
 
 /** The services of a group, or one service with its `before` step. */
 export function servicesToTransfer(state: State, id: string): readonly ServiceRow[] {
@@ -29,8 +36,8 @@ export function transfer(
 ): Reply {
   const single = state.services.get(id);
   const services = servicesToTransfer(state, id);
-  if (isTenant(caller) || !services.every((it) => mayChange(caller, ownedOf(it))))
-    return err({ code: "FORBIDDEN", reason: "Only an operator can transfer services." });
+  if (!mayTransfer(caller) || !services.every((it) => mayChange(caller, ownedOf(it))))
+    return err({ code: "FORBIDDEN", reason: ONLY_OPERATORS });
   if (single && isInProject(single.spec)) {
     const advice =
       parentOf(id) === ROOT ? "It cannot be transferred" : "Transfer that group instead";
