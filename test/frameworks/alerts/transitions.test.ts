@@ -241,3 +241,14 @@ test("a machine that returns with a withdrawn GPU ends one alert, and renews the
     "Agent gpu has withdrawn GPUs: xid",
   ]);
 });
+
+test("the alert for an instance that cannot be placed again says what stopped it", async () => {
+  const shop = await openShop([web()]);
+  await shop.cluster.advance(HOUR_MS);
+  shop.agent("south").obstruct("the Docker daemon does not respond");
+  for (const task of shop.tasks("web")) task.end("TASK_FAILED", "Docker is down");
+  await shop.cluster.advance(100_000);
+  expect(await texts(shop)).toEqual([
+    expect.stringMatching(/is down\. .* excluded .*\. Last failure on south: Docker is down\.$/),
+  ]);
+});

@@ -18,7 +18,7 @@ import type { Problem } from "./rows/problems.ts";
 import type { Definition } from "./rows.ts";
 import { servicesBelow } from "./selectors.ts";
 import type { State } from "./state.ts";
-import { whyUnfinished } from "./why.ts";
+import { whyUnfinished, whyWaiting } from "./why.ts";
 
 const AGENTS_MAX = 20;
 
@@ -89,7 +89,7 @@ function ownText(state: State, fleet: Fleet, code: ProblemCode): string {
     case "down":
     case "unhealthy":
     case "interrupted":
-      return whyUnfinished(state, target.id, nowMs);
+      return whyWaiting(state, target.id, nowMs) ?? unplacedText(state, fleet);
     case "degraded":
       return nowMs < relapsingUntilMs(target)
         ? ownText(state, fleet, "crashing")
@@ -106,6 +106,14 @@ function ownText(state: State, fleet: Fleet, code: ProblemCode): string {
     default:
       return unreachable(code);
   }
+}
+
+/** What stopped the instance, such as a dead Docker daemon, may also keep its agent from offers. */
+function unplacedText(state: State, { target, nowMs }: Fleet): string {
+  const { lastFailure, problem } = target;
+  const why = whyUnfinished(state, target.id, nowMs);
+  if (!lastFailure || lastFailure.atMs < (problem?.sinceMs ?? nowMs)) return why;
+  return `${why.replace(/\.$/, "")}${failureClause(lastFailure)}.`;
 }
 
 /** It names the agent, and ends with the command that frees the instance. */
