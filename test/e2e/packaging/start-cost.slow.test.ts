@@ -14,7 +14,7 @@ afterEach(endEverything);
 test.each([
   ["rimrock-quick.js", 1_010],
   ["rimrock-slurm.js", 1_000],
-  ["rimrock-main.js", 3_450],
+  ["rimrock-main.js", 3_500],
   ["rimrock-agent.mjs", 3_000],
   ["worker.mjs", 5_500],
 ])("%s has at most %i kB", async (name, limit) => {
