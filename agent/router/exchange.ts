@@ -121,7 +121,7 @@ export class Exchange implements SocketUser {
   }
 
   #count(status: number | undefined): void {
-    if (status !== undefined) this.#await();
+    if (status !== undefined || this.#request.complete) this.#await();
     if (this.#isAwaited) this.#traffic?.end(status, performance.now() - this.#startMs);
     this.#traffic = undefined;
   }

@@ -60,6 +60,15 @@ test("a client that withholds its body is not the service's fault", async () => 
   await expect.poll(() => taken(router)).toMatchObject({ requests: 1, abandoned: 1, waiting: 0 });
 });
 
+test("a whole request counts although no instance has taken it", async () => {
+  const router = await routeTo([() => {}], { emptyWaitMs: 60_000 });
+  router.publish({ ports: [] });
+  const request = router.open({ method: "POST", headers: { "content-length": "2" } }).end("ab");
+  await sleep(2_000);
+  await once(request.destroy(), "error");
+  await expect.poll(() => router.table.takeTraffic()["/web"]?.tally[TALLY.abandoned]).toBe(1);
+});
+
 /** An agent that has run for a minute. `run` calls `each` every 5 s. */
 async function openAgent() {
   const traffic = new Traffic();

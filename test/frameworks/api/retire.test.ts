@@ -38,13 +38,47 @@ test("retire moves the services, removes the agent, and can be repeated", async 
   expect(await agents()).toMatchObject([{ hostname: "b" }]);
 });
 
-test("retire does not stop a single copy that has no room elsewhere", async () => {
-  const { cluster, cli, agents } = await open(app("db", ONE));
-  await cluster.addAgent(machine("tiny", 0.5));
-  const { code, err } = await cli("agent retire a");
-  expect([code, err]).toEqual([1, expect.stringContaining("/shop/db cannot move")]);
-  expect(await agents()).toMatchObject([{ state: "ACTIVE" }, { state: "ACTIVE" }]);
+test("retire gives up a host path that a service writes to only with --discard-data", async () => {
+  const mount = (hostPath, mode) => ({ hostPath, containerPath: hostPath, mode });
+  const volumes = [
+    mount("/srv/uploads", "RW"),
+    mount("/etc/app", "RO"),
+    mount("/run/a.sock", "RW"),
+  ];
+  const { cluster, cli } = await open(app("web", { container: { type: "MESOS", volumes } }));
+  await cluster.addAgent(machine("b"));
+  const refused = await cli("agent retire a --yes");
+  expect([refused.code, refused.err]).toEqual([
+    1,
+    expect.stringContaining(": /srv/uploads (/shop/web);"),
+  ]);
+  const { code, err } = await cli("agent retire a --discard-data");
+  expect([code, err]).toEqual([0, expect.stringContaining("gives up the host paths /srv/uploads")]);
 });
+
+test("a detached copy counts as data while the current one is unreachable", async () => {
+  const { cluster, cli, operator, agents } = await open(app("db", OWN));
+  await cluster.addAgent(machine("b"));
+  const { id: agent } = (await agents()).find(({ hostname }) => hostname === "b");
+  await cluster.until(operator.volumes.create("/shop/db", { agent }));
+  await cluster.advance(10_000);
+  expect((await cli("agent retire b --plan")).code).toBe(0);
+  cluster.agents[0].disconnect();
+  await cluster.advance(600_000);
+  const { code, err } = await cli("agent retire b --plan");
+  expect([code, err]).toEqual([1, expect.stringContaining("may be the only copy")]);
+});
+
+test.each([{}, { keep: 1 }])(
+  "retire does not stop a single copy that has no room elsewhere: %j",
+  async (rimrock) => {
+    const { cluster, cli, agents } = await open(app("db", { ...ONE, rimrock }));
+    await cluster.addAgent(machine("tiny", 0.5));
+    const { code, err } = await cli("agent retire a");
+    expect([code, err]).toEqual([1, expect.stringContaining("/shop/db cannot move")]);
+    expect(await agents()).toMatchObject([{ state: "ACTIVE" }, { state: "ACTIVE" }]);
+  },
+);
 
 test("retire and gone name a detached copy, which may have other data than the current one", async () => {
   const { cluster, cli, start, operator, agents } = await open(app("db", OWN));
@@ -126,6 +160,7 @@ test("a transfer restarts nothing, and lets only the new owner deploy", async ()
   const before = (await volumes()).map(({ id }) => id);
   for (const id of ["/", "/none", "/shop/db"])
     expect((await cli(`service transfer ${id} --to ci`)).code).toBe(1);
+  expect((await cli("service transfer /shop --to ci-*")).code).toBe(1);
   const { out } = await cli("service transfer /shop --to ci");
   const ci = await tokenOf(/run: rimrock (.*)/.exec(out)[1]);
   const refusals = [other, ci].map((environment) =>

@@ -145,6 +145,15 @@ export function sharedVolumesOf(spec: RunSpec): readonly (Volume & SharedDisk)[]
   return volumes.flatMap((it) => (it.shared ? { ...it, ...it.shared } : []));
 }
 
+/** The agent's own files that it may change. Sockets and the kernel's files hold no data. */
+export function writtenHostPathsOf(spec: RunSpec): readonly string[] {
+  const paths = isPod(spec)
+    ? spec.volumes.map(({ host }) => host)
+    : (spec.container?.volumes ?? []).map(({ hostPath, mode }) => mode === "RW" && hostPath);
+  const isData = /^\/(?!(?:dev|proc|sys|run|var\/run)(?:\/|$))/;
+  return paths.flatMap((path) => (path && isData.test(path) ? path : []));
+}
+
 /** Whether the agent has more to do than to mount the whole volume. */
 export function isPartial({ containerPath, shared }: Volume): boolean {
   if (shared === undefined) return false;

@@ -7,6 +7,7 @@
 import { agentLabel, shortId } from "../../../../worker/protocol/ids.ts";
 import { INGRESS_SERVICE } from "../../../../worker/protocol/router.ts";
 import type { DrainedService } from "../../../../worker/protocol/services/answers.ts";
+import { writtenHostPathsOf } from "../../../../worker/protocol/services/run-spec.ts";
 import type { Volume } from "../../../../worker/protocol/services/volumes.ts";
 import { moveVolume } from "../../../../worker/sdk/volume-operations/move.ts";
 import { formatSpan } from "../../../../worker/std/readable.ts";
@@ -53,7 +54,8 @@ export const agentRetire = defineCommand({
 services while it is copied. It takes Caddy off the machine once another one has the
 certificates, drains the agent, and removes it permanently. It cannot change DNS records.
 
-The command stops before the removal if the machine still has the only copy of any data.
+The command stops before the removal if the machine still has the only copy of a volume, or if
+a service there writes to a host path, which it cannot move.
 If it is interrupted or fails, repeat it: it continues with what is left.
 
 ${AGENT_HELP}`,
@@ -64,7 +66,7 @@ ${AGENT_HELP}`,
       help: "agent that gets the volumes and Caddy (default: one with room)",
     },
     plan: { kind: "switch", help: "only show the plan; exit with 1 if it would be rejected" },
-    "discard-data": { kind: "switch", help: "give up the volumes that cannot be moved" },
+    "discard-data": { kind: "switch", help: "give up the data that cannot be moved" },
     ...yesFlag,
   },
   operands: { kind: "words", placeholder: "AGENT" },
@@ -94,6 +96,7 @@ async function retire(context: CommandContext, options: Options): Promise<number
   if (options.plan) printDone(context, lines.join("\n"), { id: agent.id, steps });
   else context.terminal.err(`${lines.join("\n")}\n`);
   checkData(remains.unmovable, options);
+  await checkHostPaths(context, remains, options);
   checkCapacity(remains, agent);
   if (options.plan) return 0;
   if (!options.yes) await confirmOrFail(context, `Retire and permanently remove ${label}?`);
@@ -191,6 +194,25 @@ function checkData({ volumes, foreign }: AgentData, options: Options): void {
   if (names.length > 0 && !options["discard-data"])
     fail(
       `these volumes cannot be moved, and may be the only copy of their data: ${names.join(", ")}; save what you need, and then add --discard-data`,
+    );
+}
+
+/** A service that moves would find its folder empty on the next machine. */
+async function checkHostPaths(
+  context: CommandContext,
+  { services }: Remains,
+  options: Options,
+): Promise<void> {
+  const paths: string[] = [];
+  for (const { id } of services) {
+    const { definition } = await context.operator.services.get(id);
+    paths.push(...writtenHostPathsOf(definition).map((path) => printable(`${path} (${id})`)));
+  }
+  if (paths.length === 0) return;
+  if (options["discard-data"]) warn(context, `this gives up the host paths ${paths.join(", ")}`);
+  else
+    fail(
+      `services write to these host paths, which cannot be moved: ${paths.join(", ")}; copy what you need to the other machines, and then add --discard-data`,
     );
 }
 

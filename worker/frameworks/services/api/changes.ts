@@ -172,7 +172,8 @@ export function transfer(asking: Asking<"POST /services/transfer">): Transferred
   const [id, owner] = [idOf(given), required(to, "to")];
   if (!mayTransfer(visit.caller)) refuse(403, ONLY_OPERATORS);
   if (id === ROOT) refuse(400, "The root group '/' cannot be transferred. Name a project.");
-  if (!/^[^\s\p{C}]{1,200}$/u.test(owner)) refuse(400, "'to' must be the name of a principal.");
+  // A `*` would make a pattern of it in the grants of secrets.
+  if (!/^[^\s\p{C}*]{1,200}$/u.test(owner)) refuse(400, "'to' must be the name of a principal.");
   if (listServices(visit.state(), visit.caller, id).length === 0) serviceNamed(visit, id);
   accepted(visit.command({ type: "TRANSFER", id, owner }));
   const specs = servicesToTransfer(visit.state(), id).map(({ spec }) => spec);

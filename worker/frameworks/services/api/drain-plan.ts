@@ -76,7 +76,15 @@ function planOf(planning: Planning, fleet: Fleet): DrainedService | undefined {
       `Stopping an instance would leave fewer than ${formatCount(keep, "healthy instance")} ` +
       "(the field 'rimrock.keep'), so the drain waits until its deadline.";
     const action = staysInPlace(spec) ? "stop" : "restart";
-    return { ...subject, action, disrupted: true, message: advised(message) };
+    const lack = action === "restart" && takeRoom(planning, spec, { here, elsewhere });
+    const said = advised(lack ? `${message} ${lack}` : message);
+    return {
+      ...subject,
+      action,
+      disrupted: true,
+      ...(lack && { is_stranded: true }),
+      message: said,
+    };
   }
   if (staysInPlace(spec)) {
     const { disrupted, message } = pinned(spec, { here, elsewhere });

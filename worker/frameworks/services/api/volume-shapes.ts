@@ -97,7 +97,8 @@ function isSuperseded(state: State, { instance_id, service, path, member }: Volu
       it.path === path &&
       it.member === member &&
       it.state !== "detached" &&
-      it.state !== "creating",
+      it.state !== "creating" &&
+      !isOnLostAgent(state, { agentId: it.agent_id }),
   );
 }
 
