@@ -288,6 +288,7 @@ export const mayImport = {
     "agent/gang-launcher", // srun reaches a job's nodes through it
     "agent/cli/database",
     "agent/dev",
+    "agent/dev/front-door", // the proxy frames events as it does
     "agent/cli/toolkit",
     "agent/cli/cluster-check",
   ],

@@ -39,12 +39,13 @@ import type {
 } from "../ports/ports.ts";
 import type { MasterRpc, ObjectRequest } from "../ports/rpc.ts";
 import type { AgentId, RelayId, StreamId } from "../protocol/ids.ts";
+import { LIBMESOS_NOTICE_MS } from "../protocol/libmesos.ts";
 import type * as link from "../protocol/link/messages.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { traceFields } from "../protocol/trace.ts";
 import type * as master from "../protocol/v1/master.ts";
 import { type ObjectPorts, type Runtime, type Served, stackOf } from "../runtime/runtime.ts";
-import { assert, defined, unreachable } from "../std/assert.ts";
+import { assert, defined } from "../std/assert.ts";
 import { least } from "../std/least.ts";
 import { refusal } from "./answers.ts";
 import { type ArrivalPorts, Arrivals } from "./arrivals.ts";
@@ -53,6 +54,7 @@ import { EdgeCalls } from "./edge-calls.ts";
 import { Gate } from "./gate.ts";
 import { Life, type LifePorts, type TakenTurn } from "./life.ts";
 import { LongReads } from "./long-reads.ts";
+import { serveRequest } from "./object-requests.ts";
 import { type Delivery, Outbox } from "./outbox.ts";
 import { ReadService } from "./read-service.ts";
 import { readingOf } from "./reading.ts";
@@ -61,12 +63,7 @@ import type { QueryContext } from "./records/query.ts";
 import { type RelayCallPorts, RelayCalls } from "./relay-calls.ts";
 import { Slices } from "./slices.ts";
 import { Streams } from "./streams.ts";
-import {
-  type Subscription,
-  type SubscriptionHost,
-  subscribeFramework,
-  subscribeOperator,
-} from "./subscriptions.ts";
+import type { Subscription, SubscriptionHost } from "./subscriptions.ts";
 import { Timers } from "./timers.ts";
 import { logFailedCommit, logFault, logTurn } from "./turn-log.ts";
 
@@ -229,6 +226,11 @@ export class MasterHost implements Served<MasterRpc> {
     this.#gate.refused(claimed, "LOGIN", { code: "CREDENTIALS_WRONG" });
   }
 
+  libmesosCalled(): void {
+    this.#current().vitals.libmesosCalled(this.#runtime.nowMs());
+    this.#timers.linger(LIBMESOS_NOTICE_MS);
+  }
+
   relayBatch(batch: RelayBatch): Promise<RelayBatchAnswer | undefined> {
     return this.#arrivals.one(() => this.#applyBatch(batch));
   }
@@ -347,22 +349,7 @@ export class MasterHost implements Served<MasterRpc> {
   async fetch(request: Request): Promise<Response> {
     // Only the edge's port sends requests here, so the body needs no validation.
     const asked: ObjectRequest = JSON.parse(await request.text());
-    switch (asked.type) {
-      case "SUBSCRIBE":
-        return subscribeFramework(this.#subscriptions, asked);
-      case "OPERATOR_SUBSCRIBE":
-        return subscribeOperator(this.#subscriptions, asked);
-      case "READ":
-        return this.#reads.long(asked);
-      case "EXPORT":
-        return this.#reads.export(asked);
-      case "DOCUMENT":
-        return this.#reads.document(asked);
-      case "EVENTS":
-        return this.#reads.events(asked);
-      default:
-        return unreachable(asked);
-    }
+    return serveRequest(asked, this.#subscriptions, this.#reads);
   }
 
   /** Never throws: the platform would retry the alarm, and give up after six attempts. */

@@ -43,6 +43,7 @@ import {
 } from "./context.ts";
 import { Entrance, type EntranceOptions } from "./entrance.ts";
 import type { Handlers } from "./handler.ts";
+import { LibmesosNotices } from "./libmesos.ts";
 import { beginTrace, logIfUnavailable, logRequest } from "./request-log.ts";
 import { addEndpoint, byEndpoint, type Guard } from "./router.ts";
 import { aclRoutes } from "./routes/acls.ts";
@@ -140,9 +141,11 @@ export function createApp(deployment: Deployment, options: AppOptions): Hono<Edg
     else if ("builtIn" in endpoint) app.all(key, guard(builtInRoute(endpoint)));
     else app.all(key, guard(defined(routes[key], `${key} is routed`)));
   }
-  app.notFound((context) =>
-    respond(context, wayToUi(context) ?? edgeErrors.NOT_FOUND(context.req.path)),
-  );
+  const libmesos = new LibmesosNotices(entrance);
+  app.notFound(async (context) => {
+    const known = wayToUi(context) ?? (await libmesos.note(context));
+    return respond(context, known ?? edgeErrors.NOT_FOUND(context.req.path));
+  });
   app.onError((error, context) => respond(context, failed(error, context)));
   return app;
 }

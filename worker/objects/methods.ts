@@ -34,6 +34,7 @@ export const MASTER_METHODS = methodsOf<MasterRpc>()(
   "passwordOf",
   "passwords",
   "loginFailed",
+  "libmesosCalled",
   "hasRelay",
   "relayOf",
   "relayBatch",

@@ -32,6 +32,7 @@ import { loginCommands } from "./login.ts";
 import { logs } from "./logs.ts";
 import { maintenanceCommands } from "./maintenance.ts";
 import { portForward } from "./port-forward.ts";
+import { proxy } from "./proxy/proxy.ts";
 import { roleCommands } from "./role.ts";
 import { run } from "./run/run.ts";
 import { runsCommands } from "./runs/index.ts";
@@ -73,6 +74,7 @@ export const commands: readonly Command[] = [
   exec,
   cp,
   portForward,
+  proxy,
   ...filesCommands,
   ...secretCommands,
   ...frameworkCommands,

@@ -9,6 +9,7 @@ import {
   translate,
 } from "../../api/metrics/translation.ts";
 import { ENDS } from "../../core/metrics/frameworks.ts";
+import { LIBMESOS_METRIC } from "../../protocol/libmesos.ts";
 import type { Reading } from "../reads.ts";
 import { stateLabel } from "./cluster-series.ts";
 
@@ -194,6 +195,10 @@ export const hostTable = new Map<string, Series>([
   plain(
     "rimrock/hooks/expiring",
     gauge("hooks_expiring", "Enabled webhooks whose owner's token expires within two weeks."),
+  ),
+  plain(
+    LIBMESOS_METRIC,
+    gauge("libmesos_seen", "1 if a client tried Mesos' v0 protocol in the last five minutes."),
   ),
   plain(
     "rimrock/policy/missing",

@@ -1,6 +1,7 @@
 /** Decides what needs an operator's attention. */
 
 import { agentLabel } from "../../protocol/ids.ts";
+import { LIBMESOS_ADVICE, LIBMESOS_METRIC, LIBMESOS_PROBLEM } from "../../protocol/libmesos.ts";
 import type { Counts, ListedAgent, ListedFramework } from "../../protocol/records/lists.ts";
 import { type TaskRecord, type Time, timeOf } from "../../protocol/records/records.ts";
 import type { RoleDocument } from "../../protocol/records/roles.ts";
@@ -34,7 +35,17 @@ export interface Concern {
         readonly kind: "agent" | "framework" | "role" | "service" | "job" | "run";
         readonly id: string;
       }
-    | { readonly kind: "agents" | "services" | "jobs" | "roles" | "history" | "hooks" | "tokens" };
+    | {
+        readonly kind:
+          | "agents"
+          | "frameworks"
+          | "services"
+          | "jobs"
+          | "roles"
+          | "history"
+          | "hooks"
+          | "tokens";
+      };
 }
 
 /** The problems of a built-in framework's services or jobs, and how many are in each state. */
@@ -261,6 +272,18 @@ export function policyConcerns(metrics: Readonly<Record<string, number>>): Conce
     about: { kind: "roles" },
   };
   return metrics["rimrock/policy/missing"] ? [concern] : [];
+}
+
+export function libmesosConcerns(metrics: Readonly<Record<string, number>>): Concern[] {
+  const concern: Concern = {
+    severity: "waiting",
+    what: LIBMESOS_PROBLEM,
+    why: LIBMESOS_ADVICE,
+    next: "See which frameworks are missing",
+    command: ["framework", "list"],
+    about: { kind: "frameworks" },
+  };
+  return metrics[LIBMESOS_METRIC] ? [concern] : [];
 }
 
 /** Ten batches. */

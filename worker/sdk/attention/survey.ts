@@ -18,6 +18,7 @@ import {
   type FaultyTask,
   frameworkConcerns,
   isRunning,
+  libmesosConcerns,
   outboxConcerns,
   policyConcerns,
   roleConcerns,
@@ -50,8 +51,9 @@ const FAILING_MS = 600_000;
 const EXPLAINED = 2;
 const FIELDS = ["id", "run", "name", "state", "framework", "agent", "status"] as const;
 const METRICS = {
-  prefix: `rimrock/history/,rimrock/hooks/,rimrock/tokens/,rimrock/policy/,${UPLOAD_METRICS},${GPUS_ALLOCATED_METRIC}`,
+  prefix: `rimrock/history/,rimrock/hooks/,rimrock/tokens/,rimrock/policy/,rimrock/libmesos/,${UPLOAD_METRICS},${GPUS_ALLOCATED_METRIC}`,
 };
+const METRIC_CHECKS = [outboxConcerns, uploadConcerns, policyConcerns, libmesosConcerns];
 
 export async function survey(get: Get, clock: Clock = systemClock): Promise<Survey> {
   const unchecked: string[] = [];
@@ -96,7 +98,7 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
     ),
     ...claimConcerns(claims, { known, nowMs }),
     ...taskConcerns(others.filter((task) => isRunning(task) || isCurrent(task))),
-    ...[outboxConcerns, uploadConcerns, policyConcerns].flatMap((of) => of(metrics ?? {})),
+    ...METRIC_CHECKS.flatMap((of) => of(metrics ?? {})),
     ...access,
     ...(await Promise.all(frameworkConcerns(frameworks.frameworks, nowMs).map(explained))),
     ...roleConcerns(roles.roles),

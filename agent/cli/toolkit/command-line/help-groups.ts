@@ -34,7 +34,7 @@ export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
   "Manage machines": ["agent", "maintenance"],
   "Share resources": ["framework", "role", "quota", "weight", "policy", "claim", "what-if"],
   "Control access": [
-    ...["login", "logout", "whoami", "context"],
+    ...["login", "logout", "whoami", "context", "proxy"],
     ...["token", "acl", "issuer", "isolation", "audit"],
   ],
   "Manage clusters": ["start", "demo", "cluster", "database"],

@@ -1,0 +1,147 @@
+/**
+ * Passes requests to a cluster, with the login that `transport` adds. Clients written for Mesos
+ * expect that an idle connection stays open, and that each event is one HTTP chunk.
+ */
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import { hostname } from "node:os";
+import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
+import { pipeline } from "node:stream/promises";
+import { REQUEST_BYTES } from "../../../../worker/protocol/limits.ts";
+import type { RequestMaker } from "../../../../worker/sdk/transport.ts";
+import { endToEnd } from "../../../dev/front-door/head.ts";
+import { pageHost } from "../../../host/page-host.ts";
+import { isLoopbackHost } from "../../toolkit/connection/cluster-url.ts";
+import { errorText } from "../../toolkit/terminal/error-line.ts";
+import { type OwnAddress, rewriterFor } from "./addresses.ts";
+
+export interface ProxyOptions {
+  /** Without a final slash. */
+  readonly cluster: string;
+  readonly transport: RequestMaker;
+  /** Called when requests begin to fail, since few of these clients would say why. */
+  readonly onFailure: (text: string) => void;
+}
+
+/** The proxy's login replaces the client's, and the cluster must see neither its page nor a hop. */
+const OWN_HEADER =
+  /^(?:host|authorization|proxy-authorization|cookie|origin|referer|forwarded|sec-fetch-.*|x-forwarded-.*|cf-.*)$/;
+/** Mesos served these with ".json" until 0.25, and for years after as aliases. */
+const OLD_PATH =
+  /^((?:\/master)?\/(?:state|tasks|roles|files\/(?:browse|debug|download|read)))\.json(?=\?|$)/;
+
+export function createProxy(options: ProxyOptions): Server {
+  let lastFailure: string | undefined;
+  const report = (text: string | undefined): void => {
+    if (text !== undefined && text !== lastFailure) options.onFailure(text);
+    lastFailure = text;
+  };
+  const settings = { keepAliveTimeout: 0, requestTimeout: 0, keepAlive: true, noDelay: true };
+  return createServer(settings, (request, response) => {
+    const own = ownAddressOf(request);
+    if (own === undefined || isFromForeignPage(request))
+      return refuse(response, 403, "The proxy rejects foreign Host and Origin headers.");
+    const url = urlOf(options.cluster, request);
+    if (url === undefined) return refuse(response, 400, "The path is not within the cluster.");
+    forward(options, { request, response, url, own }).then(report, (cause) => {
+      if (response.headersSent || response.destroyed) return void response.destroy();
+      const text = `cannot reach ${options.cluster}: ${errorText(cause)}`;
+      report(text);
+      refuse(response, 502, `The proxy ${text}`);
+    });
+  });
+}
+
+/** Undefined for a foreign name, which a page may have pointed at this machine. */
+function ownAddressOf({ headers, socket }: IncomingMessage): OwnAddress | undefined {
+  const { localAddress: ip = "", localPort = 0 } = socket;
+  const [, name = "", port = 80] =
+    /^([\w.-]+)(?::(\d{1,5}))?$/.exec(headers.host?.toLowerCase() ?? `${ip}:${localPort}`) ?? [];
+  const isOwn =
+    name === ip ||
+    isLoopbackHost(name) ||
+    (!isLoopbackHost(ip) && name === hostname().toLowerCase());
+  return isOwn ? { ip, port: Number(port) } : undefined;
+}
+
+function isFromForeignPage(request: IncomingMessage): boolean {
+  const { host = "", "sec-fetch-site": site } = request.headers;
+  const page = pageHost(request);
+  return site === "cross-site" || site === "same-site" || (page ?? host) !== host;
+}
+
+function urlOf(cluster: string, { url: path = "" }: IncomingMessage): URL | undefined {
+  if (!path.startsWith("/")) return undefined;
+  const url = new URL(cluster + path.replace(OLD_PATH, "$1"));
+  return url.href.startsWith(new URL(`${cluster}/`).href) ? url : undefined;
+}
+
+interface Exchange {
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+  readonly url: URL;
+  readonly own: OwnAddress;
+}
+
+/** Returns a sentence if the cluster rejects the login. */
+async function forward(
+  { cluster, transport }: ProxyOptions,
+  { request, response, url, own }: Exchange,
+): Promise<string | undefined> {
+  const leaving = new AbortController();
+  // A whole call must arrive even if its client does not wait for the response.
+  response.on("close", () => {
+    if (!response.writableFinished && (response.headersSent || !request.complete)) leaving.abort();
+  });
+  const answer = await transport.send(await requestFor(transport, request, url), leaving.signal);
+  const headers = new Map(pairsOf(endToEnd([...answer.headers].flat())));
+  headers.delete("set-cookie");
+  const location = headers.get("location");
+  if (location !== undefined) headers.set("location", ownLocation(location, cluster, own));
+  const rewriter = answer.ok ? rewriterFor(url.pathname, headers, own) : undefined;
+  // The transport has decompressed the body.
+  if (headers.delete("content-encoding") || rewriter) headers.delete("content-length");
+  response.writeHead(answer.status, [...headers].flatMap(capitalized)).flushHeaders();
+  const body = Readable.from(answer.body ?? []);
+  await (rewriter ? pipeline(body, rewriter, response) : pipeline(body, response));
+  return answer.status === 401 ? `${cluster} rejects the proxy's login` : undefined;
+}
+
+async function requestFor(
+  transport: RequestMaker,
+  request: IncomingMessage,
+  { href }: URL,
+): Promise<Request> {
+  const { method = "GET", rawHeaders } = request;
+  const passed = pairsOf(endToEnd(rawHeaders)).filter(([name]) => !OWN_HEADER.test(name));
+  const headers = { ...Object.fromEntries(passed), "accept-encoding": "identity" };
+  const init = { method, headers, redirect: "manual" } as const;
+  const length = Number(request.headers["content-length"] ?? 0);
+  // Uploads and a container's input are streamed.
+  if (length > REQUEST_BYTES || request.headers["transfer-encoding"] !== undefined)
+    return new Request(href, { ...init, body: Readable.toWeb(request), duplex: "half" });
+  const all = length > 0 ? { ...init, body: await buffer(request) } : init;
+  return transport.newRequest?.(href, all) ?? new Request(href, all);
+}
+
+/** A location outside the cluster, such as a sign-in page, stays as it is. */
+function ownLocation(location: string, cluster: string, { ip, port }: OwnAddress): string {
+  if (!/^(?:https?:)?\//.test(location) || !URL.canParse(location, cluster)) return location;
+  const [{ href }, base] = [new URL(location, cluster), new URL(`${cluster}/`).href];
+  if (!`${href}/`.startsWith(base)) return location;
+  const path = href.slice(base.length - 1);
+  return `//${ip}:${port}${path === "/" ? "" : path}`;
+}
+
+function pairsOf(raw: readonly string[]): [name: string, value: string][] {
+  return raw.flatMap((name, at) => (at % 2 ? [] : [[name.toLowerCase(), raw[at + 1] ?? ""]]));
+}
+
+/** Some clients look for `Mesos-Stream-Id` only as Mesos spells it. */
+function capitalized([name, value]: readonly [string, string]): string[] {
+  return [name.replace(/\b[a-z]/g, (letter) => letter.toUpperCase()), value];
+}
+
+function refuse(response: ServerResponse, status: number, text: string): void {
+  response.writeHead(status, { "Content-Type": "text/plain; charset=utf-8" }).end(`${text}\n`);
+}

@@ -1,0 +1,193 @@
+/** `rimrock proxy`, before a cluster that requires a token, TLS and a path. */
+
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { type IncomingHttpHeaders, request } from "node:http";
+import { createServer, type Server } from "node:https";
+import { connect } from "node:net";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { RecordChunks } from "../../../agent/dev/front-door/records.ts";
+import { decodeProtobuf, encodeProtobuf } from "../../../worker/protocol/wire/protobuf.ts";
+import { isTerminal, Operator, Scheduler, takeResources } from "../../../worker/sdk/index.ts";
+import { makeAuthority } from "../../support/authority.ts";
+import {
+  endEverything,
+  newFolder,
+  rimrock,
+  says,
+  startAgent,
+  startCluster,
+  succeed,
+  type TestProcess,
+  textOf,
+} from "../harness.ts";
+
+const PREFIX = "/c/default";
+let gateway: Server;
+let login: Record<string, string>;
+let proxy: TestProcess;
+let own: URL;
+/** The headers of the last request that reached the cluster. */
+let seen: IncomingHttpHeaders | undefined;
+
+beforeAll(async () => {
+  const credentials = join(newFolder(), "credentials");
+  writeFileSync(credentials, "old hunter2\n");
+  const cluster = await startCluster({ agents: 0, args: ["--credentials", credentials] });
+  const { key, cert, caFile } = makeAuthority(newFolder(), "localhost");
+  gateway = createServer({ key, cert }, (asked, response) => {
+    const { url, method, headers } = asked;
+    seen = headers;
+    if (!url.startsWith(PREFIX)) return void response.writeHead(404).end();
+    const sent = request(cluster.url + url, { method, headers, agent: false }, (answer) => {
+      response.writeHead(answer.statusCode, answer.headers).flushHeaders();
+      answer.pipe(response);
+    });
+    response.on("close", () => sent.destroy());
+    asked.pipe(sent.on("error", () => response.destroy()));
+  });
+  await once(gateway.listen(0, "127.0.0.1"), "listening");
+  login = {
+    RIMROCK_MASTER: `https://localhost:${gateway.address().port}${PREFIX}`,
+    RIMROCK_CA: caFile,
+    RIMROCK_TOKEN: readFileSync(join(cluster.dataDir, "admin-token"), "utf8").trim(),
+  };
+  const [token] = (await succeed(rimrock(["token", "create", "--kind", "join"], { env: login })))
+    .out;
+  startAgent(cluster.url, newFolder(), ["--resources", "cpus:2;mem:512", "--join", token]);
+  proxy = rimrock(["proxy", "--port", "0"], { env: login });
+  own = new URL((await says(proxy, / at (\S+), with the rights of admin/))[1]);
+});
+afterAll(async () => {
+  gateway.close().closeAllConnections();
+  await endEverything();
+});
+
+/** Without `fetch`, which would not send these paths and headers as they are. */
+async function ask(path, headers = {}) {
+  const [answer] = await once(request(own, { path, headers }).end(), "response");
+  return { status: answer.statusCode, ...answer.headers, text: (await answer.toArray()).join("") };
+}
+
+test("a scheduler without a login runs a task, and is told only of the proxy", async () => {
+  const framework = { name: "plain", user: "" };
+  const scheduler = new Scheduler({ master: own.origin, framework });
+  const address = { hostname: "127.0.0.1", ip: "127.0.0.1", port: Number(own.port) };
+  const queue = [{ name: "t", task_id: "t", command: { value: "true" } }];
+  const ends = [];
+  for await (const event of scheduler.subscribe()) {
+    if (event.type === "SUBSCRIBED") expect(JSON.stringify(event)).toContain(`master@${own.host}`);
+    for (const offer of event.type === "OFFERS" ? event.offers : []) {
+      expect(offer.url.address).toEqual(address);
+      const health = await fetch(`${own.origin}${offer.url.path}/api/v1`, {
+        method: "POST",
+        headers: { "Content-Type": "application/json" },
+        body: '{"type":"GET_HEALTH"}',
+      });
+      expect(await health.json()).toMatchObject({ get_health: { healthy: true } });
+      const { taken } = takeResources(offer.resources, { cpus: 0.1, mem: 32 });
+      const tasks = queue.splice(0).map((task) => ({ ...task, resources: taken }));
+      await (tasks.length > 0 ? scheduler.launch(offer, tasks) : scheduler.decline(offer));
+    }
+    if (event.type === "UPDATE" && isTerminal(event.status.state)) {
+      ends.push(event.status.state);
+      await scheduler.teardown();
+    }
+  }
+  expect(ends).toEqual(["TASK_FINISHED"]);
+});
+
+test("each event is one chunk, and a client that leaves is disconnected from the master", async () => {
+  const subscribe = { framework_info: { name: "raw", user: "nobody", failover_timeout: 600 } };
+  const body = JSON.stringify({ type: "SUBSCRIBE", subscribe });
+  const socket = connect(Number(own.port), own.hostname);
+  socket.write(
+    `POST /api/v1/scheduler HTTP/1.1\r\nHost: ${own.host}\r\nContent-Type: application/json\r\n` +
+      `Content-Length: ${body.length}\r\n\r\n${body}`,
+  );
+  let text = "";
+  socket.on("data", (piece) => {
+    text += piece;
+  });
+  await expect.poll(() => text).toMatch(/"OFFERS".*\r\n$/s);
+  const [head, chunks] = text.split("\r\n\r\n");
+  expect(head).toContain("\r\nMesos-Stream-Id: ");
+  for (const chunk of chunks.split("\r\n").filter((_, at) => at % 2 === 1)) {
+    const [length, record] = chunk.split("\n");
+    expect([record.length, typeof JSON.parse(record).type]).toEqual([Number(length), "string"]);
+  }
+  socket.destroy();
+  const frameworks = async () => JSON.parse((await ask("/frameworks")).text).frameworks;
+  await expect.poll(frameworks).toMatchObject([{ name: "raw", connected: false }]);
+});
+
+test("a stream in protobuf names the proxy too", async () => {
+  const subscribe = { framework_info: { name: "binary", user: "nobody" } };
+  const type = "application/x-protobuf";
+  const { body } = await fetch(`${own.origin}/api/v1/scheduler`, {
+    method: "POST",
+    headers: { "Content-Type": type, Accept: type },
+    body: encodeProtobuf("mesos.v1.scheduler.Call", { type: "SUBSCRIBE", subscribe }),
+  });
+  const [records, reader] = [new RecordChunks(1e6), body.getReader()];
+  const [record] = records.push(Buffer.from((await reader.read()).value));
+  await reader.cancel();
+  const event = decodeProtobuf(
+    "mesos.v1.scheduler.Event",
+    record.subarray(record.indexOf("\n") + 1),
+  );
+  expect(event.value.subscribed.master_info.pid).toBe(`master@${own.host}`);
+});
+
+test("the state, its old path, redirects and GET_MASTER name the proxy", async () => {
+  for (const path of ["/state", "/master/state.json"]) {
+    const { leader, pid, leader_info, slaves } = JSON.parse((await ask(path)).text);
+    expect([leader, pid]).toEqual(Array(2).fill(`master@${own.host}`));
+    expect(leader_info).toMatchObject({ hostname: "127.0.0.1", port: Number(own.port) });
+    expect(slaves[0].port).not.toBe(Number(own.port));
+  }
+  expect(await ask("/master/redirect")).toMatchObject({ status: 307, location: `//${own.host}` });
+  const { get_master } = await new Operator({ master: own.origin }).ask({ type: "GET_MASTER" });
+  expect(get_master.master_info).toMatchObject({ ip: 0x01_00_00_7f, port: Number(own.port) });
+});
+
+test("a client's own credentials are replaced", async () => {
+  const given = { Authorization: "Basic eDp5", Cookie: "a=b", Origin: own.origin };
+  expect(JSON.parse((await ask("/whoami", given)).text).principal).toBe("admin");
+  expect([seen.cookie, seen.origin]).toEqual([undefined, undefined]);
+});
+
+test.each([
+  ["/state", { Host: "rebound.example" }, 403],
+  ["/state", { Host: "192.0.2.1" }, 403],
+  ["/state", { Origin: "https://page.example" }, 403],
+  ["/state", { Origin: "http://127.0.0.1:1" }, 403],
+  ["/state", { Origin: "null" }, 403],
+  ["/state", { "Sec-Fetch-Site": "cross-site" }, 403],
+  ["/../other/state", {}, 400],
+  ["/%2e%2e/other/state", {}, 400],
+  ["http://page.example/state", {}, 400],
+])("%s with %j gets %d, and does not reach the cluster", async (path, headers, status) => {
+  seen = undefined;
+  expect([(await ask(path, headers)).status, seen]).toEqual([status, undefined]);
+});
+
+test("it starts only with a valid login, a free port, and consent to other addresses", async () => {
+  const failure = async (args, more = {}) =>
+    await succeed(rimrock(["proxy", ...args], { env: { ...login, ...more } })).catch(String);
+  expect(await failure(["--ip", "0.0.0.0"])).toContain("--allow-remote");
+  expect(await failure(["--ip", "::1"])).toContain("IPv4");
+  expect(await failure(["--port", own.port])).toContain("is in use");
+  expect(await failure(["--port", "0"], { RIMROCK_TOKEN: "wrong" })).toMatch(/token|credentials/i);
+});
+
+test("it says once that the cluster is unreachable, and recovers", async () => {
+  const { port } = gateway.address();
+  gateway.close().closeAllConnections();
+  await expect.poll(async () => (await ask("/version")).text).toContain("ECONNREFUSED");
+  expect((await ask("/version")).status).toBe(502);
+  await once(gateway.listen(port, "127.0.0.1"), "listening");
+  expect((await ask("/version")).status).toBe(200);
+  expect(textOf(proxy).match(/ECONNREFUSED/g)).toHaveLength(1);
+});

@@ -1,0 +1,36 @@
+/** Tells the log and `status` of clients that link libmesos. */
+
+import { type Answer, PLAIN_TEXT } from "../api/answer.ts";
+import { LIBMESOS_ADVICE, LIBMESOS_HEADER, LIBMESOS_PROBLEM } from "../protocol/libmesos.ts";
+import { TokenBuckets } from "../std/token-buckets.ts";
+import type { EdgeContext } from "./context.ts";
+import type { Entrance } from "./entrance.ts";
+import { logRequest } from "./request-log.ts";
+
+const TEXT = `${LIBMESOS_PROBLEM}. ${LIBMESOS_ADVICE}.`;
+
+export class LibmesosNotices {
+  readonly #entrance: Entrance;
+  /** Anyone can send such a request, so each cluster gets one notice a minute. */
+  readonly #rate = new TokenBuckets({ perSecond: 1 / 60, burst: 1 });
+
+  constructor(entrance: Entrance) {
+    this.#entrance = entrance;
+  }
+
+  /** Undefined for any other request. */
+  async note(context: EdgeContext): Promise<Answer | undefined> {
+    const { req } = context;
+    if (req.method !== "POST" || req.header(LIBMESOS_HEADER) === undefined) return undefined;
+    const answer = { status: 404, headers: { "Content-Type": PLAIN_TEXT }, body: TEXT } as const;
+    await this.#entrance.serve(context, "OWN_PROOF", async ({ var: { entry, cluster, nowMs } }) => {
+      if (this.#rate.waitSeconds(entry.id, nowMs) > 0) return answer;
+      this.#rate.spend(entry.id, nowMs);
+      const source = req.header("CF-Connecting-IP");
+      logRequest(context, "warn", source ? `${TEXT} It called from ${source}.` : TEXT);
+      await cluster.master.libmesosCalled();
+      return answer;
+    });
+    return answer;
+  }
+}
