@@ -15,6 +15,7 @@ import { allocatorSpare } from "./allocator-spare.ts";
 import { measureApart, type Outcome, reportOutcome } from "./apart.ts";
 import { auth } from "./auth.ts";
 import { cli } from "./cli.ts";
+import { clients } from "./clients.ts";
 import { commits } from "./commits.ts";
 import { costOfDeclines } from "./cost-declines.ts";
 import { costOfDns } from "./cost-dns.ts";
@@ -74,6 +75,7 @@ const benchmarks: readonly Benchmark[] = [
   memory,
   tasks,
   distant,
+  clients,
   commits,
   cli,
   agent,

@@ -19,6 +19,7 @@ import {
 import { makeAuthority } from "../support/authority.ts";
 import { requirement } from "../support/require.ts";
 import { startFaultyProxy } from "./java/faulty-proxy.ts";
+import { testLog } from "./java/log.ts";
 import { BUILD, buildPrograms, type ClassPaths, java, Puppet } from "./java/programs.ts";
 import { testRareOrders } from "./java/rare-orders.ts";
 
@@ -249,6 +250,7 @@ describe.skipIf(unmet)(unmet?.title("the Java driver") ?? "the Java driver", () 
     await scheduler.sees("update b TASK_FINISHED");
   });
 
+  testLog(() => jars.plain);
   testRareOrders(() => jars.plain, puppet);
 
   test.each([

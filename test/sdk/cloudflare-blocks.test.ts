@@ -82,7 +82,7 @@ test("the installer and the examples send this release's User-Agent", () => {
   const examples = [
     "python-framework/framework.py",
     "queue-python/work_queue.py",
-    "queue-cpp/master.hpp",
+    "../../worker/sdk/cpp/include/rimrock/http.h",
     "curl/offers.sh",
   ];
   for (const path of examples)

@@ -25,6 +25,7 @@ export type RequirementName =
   | "redis"
   | "mesos-go"
   | "java"
+  | "cpp"
   | "debian-packages"
   | "curl"
   | "dig"
@@ -134,6 +135,10 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
     onPath("javac") && onPath("mvn")
       ? undefined
       : "a JDK or Maven missing; apt-get install default-jdk-headless maven",
+  cpp: () =>
+    ["g++", "cmake", "make", "curl-config"].every(onPath) && existsSync("/usr/include/nlohmann")
+      ? undefined
+      : "C++ tools missing; apt-get install g++ cmake make libcurl4-openssl-dev nlohmann-json3-dev",
   curl: () => (onPath("curl") ? undefined : "curl missing; apt-get install curl"),
   dig: () => (onPath("dig") ? undefined : "dig missing; apt-get install bind9-dnsutils"),
   git: () => (onPath("git") ? undefined : "git missing; apt-get install git"),

@@ -4,17 +4,15 @@
 #include <iostream>
 #include <map>
 #include <regex>
-#include <set>
-#include <thread>
 
-#include "master.hpp"
+#include "rimrock/scheduler.h"
+
+using nlohmann::json;
 
 const std::map<std::string, double> TASK_SIZE = {{"cpus", 1}, {"mem", 128}};
 // Tasks survive a restart of their agent, and five minutes without this program.
 const json FRAMEWORK = {
     {"name", "work-queue"}, {"user", ""}, {"checkpoint", true}, {"failover_timeout", 300}};
-const std::set<std::string> ENDED = {"TASK_FINISHED", "TASK_FAILED", "TASK_KILLED", "TASK_ERROR",
-                                     "TASK_LOST"};
 
 struct Item {
   int line;
@@ -24,67 +22,41 @@ struct Item {
 
 class WorkQueue {
  public:
-  WorkQueue(Master& master, std::deque<Item> items, int max_attempts)
-      : master_(master), waiting_(std::move(items)), max_attempts_(max_attempts) {}
+  WorkQueue(rimrock::Scheduler& scheduler, std::deque<Item> items, int max_attempts)
+      : scheduler_(scheduler), waiting_(std::move(items)), max_attempts_(max_attempts) {}
 
   // Returns the number of items that failed on every attempt.
   int run() {
-    while (has_work()) {
-      try {
-        master_.subscribe([this](const json& event) { return on_event(event); });
-      } catch (const Disconnected& error) {
-        // This also covers a failed call: a new connection gets new offers, and the updates that
-        // were not acknowledged.
-        std::cerr << "reconnecting: " << error.what() << std::endl;
-        std::this_thread::sleep_for(std::chrono::seconds(2));
-      }
+    // The scheduler acknowledges each update, reconnects, and then asks for the state of its tasks.
+    while (auto event = scheduler_.next()) {
+      const json& type = event->at("type");
+      if (type == "OFFERS") on_offers(event->at("offers").at("offers"));
+      if (type == "UPDATE") on_update(event->at("update").at("status"));
+      if (type == "DISCONNECTED") std::cerr << "reconnecting: " << event->at("reason") << std::endl;
+      if (waiting_.empty() && running_.empty()) scheduler_.teardown();
     }
     return failures_;
   }
 
  private:
-  bool has_work() const { return !waiting_.empty() || !running_.empty(); }
-
-  bool on_event(const json& event) {
-    const json& type = event.at("type");
-    if (type == "OFFERS") on_offers(event.at("offers").at("offers"));
-    if (type == "UPDATE") on_update(event.at("update").at("status"));
-    if (type == "SUBSCRIBED" || type == "HEARTBEAT") reconcile();
-    if (!has_work()) master_.call({{"type", "TEARDOWN"}});
-    return has_work();
-  }
-
-  // The master responds with updates. A launch that never arrived is reported as lost.
-  void reconcile() {
-    json tasks = json::array();
-    for (const auto& [id, item] : running_) tasks.push_back({{"task_id", {{"value", id}}}});
-    if (!tasks.empty()) master_.call({{"type", "RECONCILE"}, {"reconcile", {{"tasks", tasks}}}});
-  }
-
   void on_offers(const json& offers) {
     for (const json& offer : offers) {
-      json ids = json::array({offer.at("id")});
-      json tasks = fill(offer);
-      if (tasks.empty()) {
-        master_.call({{"type", "DECLINE"}, {"decline", {{"offer_ids", ids}}}});
-      } else {
-        json launch = {{"type", "LAUNCH"}, {"launch", {{"task_infos", tasks}}}};
-        json accept = {{"offer_ids", ids}, {"operations", json::array({launch})}};
-        master_.call({{"type", "ACCEPT"}, {"accept", accept}});
-      }
+      std::vector<json> tasks = fill(offer);
+      if (tasks.empty()) scheduler_.decline(offer);
+      else scheduler_.launch(offer, tasks);
     }
-    if (waiting_.empty()) master_.call({{"type", "SUPPRESS"}});
+    if (waiting_.empty()) scheduler_.suppress();
   }
 
   // Returns a task for each waiting item that fits, and records it as running.
-  json fill(const json& offer) {
+  std::vector<json> fill(const json& offer) {
     size_t count = waiting_.size();
     json resources = json::array();
     for (const auto& [name, size] : TASK_SIZE) {
       count = std::min(count, static_cast<size_t>(amount_of(offer, name) / size));
       resources.push_back({{"name", name}, {"type", "SCALAR"}, {"scalar", {{"value", size}}}});
     }
-    json tasks = json::array();
+    std::vector<json> tasks;
     while (tasks.size() < count) {
       Item item = waiting_.front();
       waiting_.pop_front();
@@ -94,7 +66,6 @@ class WorkQueue {
       running_.emplace(id, item);
       tasks.push_back({{"name", id},
                        {"task_id", {{"value", id}}},
-                       {"agent_id", offer.at("agent_id")},
                        {"command", {{"value", item.command}}},
                        {"resources", resources}});
     }
@@ -110,14 +81,8 @@ class WorkQueue {
 
   void on_update(const json& status) {
     std::string id = status.at("task_id").at("value"), state = status.at("state");
-    if (ENDED.count(state) && running_.count(id))
+    if (rimrock::is_terminal(state) && running_.count(id))
       on_end(running_.extract(id).mapped(), state, status.value("message", ""));
-    // Acknowledge last: until then, the master repeats the update.
-    if (status.contains("uuid")) {
-      json ids;
-      for (const char* key : {"agent_id", "task_id", "uuid"}) ids[key] = status.at(key);
-      master_.call({{"type", "ACKNOWLEDGE"}, {"acknowledge", ids}});
-    }
   }
 
   void on_end(const Item& item, const std::string& state, const std::string& message) {
@@ -128,14 +93,14 @@ class WorkQueue {
     } else if (item.attempt < max_attempts_) {
       std::cerr << attempt << ": will retry after " << state << ": " << message << std::endl;
       waiting_.push_back(item);
-      master_.call({{"type", "REVIVE"}});
+      scheduler_.revive();
     } else {
       std::cout << attempt << ": failed with " << state << ": " << message << std::endl;
       failures_++;
     }
   }
 
-  Master& master_;
+  rimrock::Scheduler& scheduler_;
   std::deque<Item> waiting_;
   std::map<std::string, Item> running_;  // By task ID.
   int max_attempts_;
@@ -152,19 +117,13 @@ std::deque<Item> read_items(const std::string& path) {
   return items;
 }
 
-std::string variable(const char* name, const char* fallback) {
-  const char* value = std::getenv(name);
-  return value ? value : fallback;
-}
-
 int main(int argc, char** argv) try {
   std::string attempts = argc == 3 ? argv[2] : "3";
   if (argc < 2 || argc > 3 || !std::regex_match(attempts, std::regex("[1-9][0-9]{0,5}")))
     throw std::runtime_error("usage: work-queue FILE [ATTEMPTS]");
-  curl_global_init(CURL_GLOBAL_DEFAULT);
-  Master master(variable("RIMROCK_MASTER", "http://127.0.0.1:5050"), variable("RIMROCK_TOKEN", ""),
-                FRAMEWORK);
-  return WorkQueue(master, read_items(argv[1]), std::stoi(attempts)).run() > 0 ? 1 : 0;
+  const char* master = std::getenv("RIMROCK_MASTER");
+  rimrock::Scheduler scheduler(master ? master : "http://127.0.0.1:5050", FRAMEWORK);
+  return WorkQueue(scheduler, read_items(argv[1]), std::stoi(attempts)).run() > 0 ? 1 : 0;
 } catch (const std::exception& error) {
   std::cerr << error.what() << std::endl;
   return 2;

@@ -8,7 +8,8 @@ public final class Members {
   public static void main(String[] args) throws Exception {
     String names =
         "MesosSchedulerDriver MesosExecutorDriver MesosNativeLibrary MesosNativeLibrary$Version "
-            + "v1.scheduler.V1Mesos";
+            + "v1.scheduler.V1Mesos Log Log$Position Log$Entry Log$Reader Log$Writer "
+            + "Log$OperationFailedException Log$WriterFailedException";
     for (String name : names.split(" ")) {
       ClassLoader loader = Members.class.getClassLoader();
       Class<?> type = Class.forName("org.apache.mesos." + name, false, loader);
@@ -19,6 +20,8 @@ public final class Members {
         boolean isVisible = (member.getModifiers() & (Modifier.PUBLIC | Modifier.PROTECTED)) != 0;
         // Object has finalize(), so a subclass can still call it.
         if (!isVisible || member.getName().equals("finalize")) continue;
+        // The log's native initializers have no counterpart, and Object has hashCode().
+        if (name.startsWith("Log") && member.getName().matches("initialize|hashCode")) continue;
         System.out.println(member.toString().replaceAll("native |synchronized ", ""));
       }
     }

@@ -1,16 +1,28 @@
 /** A proxy for the scheduler API that records the calls, and loses those that a test chooses. */
 import { once } from "node:events";
 import { createServer, type IncomingMessage, request, type ServerResponse } from "node:http";
+import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { buffer } from "node:stream/consumers";
-import { onTestFinished } from "vitest";
 import { BATCH_TYPE } from "../../../worker/protocol/call-batch.ts";
+import type { MessageName } from "../../../worker/protocol/descriptors.ts";
 import type { Call } from "../../../worker/protocol/v1/scheduler.ts";
+import { decodeJson } from "../../../worker/protocol/wire/json.ts";
 import { decodeProtobuf } from "../../../worker/protocol/wire/protobuf.ts";
-import { RecordDecoder } from "../../../worker/protocol/wire/record-io.ts";
+import { encodeRecord, RecordDecoder } from "../../../worker/protocol/wire/record-io.ts";
+import { atEnd } from "../../e2e/harness.ts";
 
-/** STALL passes on SUBSCRIBED, with a short heartbeat interval, and nothing after it. */
-export type Fault = "LOSE_REQUEST" | "LOSE_RESPONSE" | "STALL" | "RATE_LIMIT" | "TOO_LARGE";
+/**
+ * Two are for SUBSCRIBE. STALL passes on SUBSCRIBED, with a short heartbeat interval, and nothing
+ * after it. REPEAT_UPDATES doubles every update of that stream.
+ */
+export type Fault =
+  | "LOSE_REQUEST"
+  | "LOSE_RESPONSE"
+  | "STALL"
+  | "REPEAT_UPDATES"
+  | "RATE_LIMIT"
+  | "TOO_LARGE";
 
 export interface FaultyProxy {
   readonly address: string;
@@ -23,16 +35,20 @@ export interface FaultyProxy {
   resume(): void;
 }
 
-export async function startFaultyProxy(origin: string): Promise<FaultyProxy> {
+export async function startFaultyProxy(
+  origin: string,
+  tls?: { readonly key: string; readonly cert: string },
+): Promise<FaultyProxy> {
   const requests: Call[][] = [];
   const faults = new Map<Call["type"], Fault>();
   let isDown = false;
   const serve = async (asked: IncomingMessage, answer: ServerResponse): Promise<unknown> => {
     const body = await buffer(asked);
     if (isDown) return answer.writeHead(503).end();
-    const calls = callsIn(body, asked.headers["content-type"]);
-    const fault = faults.get(calls[0]?.type);
-    faults.delete(calls[0]?.type);
+    const calls = callsIn(body, asked);
+    const type = calls.find((call) => faults.has(call.type))?.type;
+    const fault = faults.get(type);
+    faults.delete(type);
     if (fault === "LOSE_REQUEST") return answer.destroy();
     if (fault === "RATE_LIMIT") return answer.writeHead(429, { "Retry-After": "1" }).end();
     if (fault === "TOO_LARGE") return answer.writeHead(413).end();
@@ -44,14 +60,15 @@ export async function startFaultyProxy(origin: string): Promise<FaultyProxy> {
     got.on("error", () => answer.destroy());
     if (fault === "LOSE_RESPONSE") return answer.destroy();
     answer.writeHead(got.statusCode ?? 502, got.headers);
+    if (fault === "REPEAT_UPDATES") return repeatUpdates(got, answer);
     if (fault !== "STALL") return got.pipe(answer);
     return got.once("data", (first: Buffer) => answer.write(withShortHeartbeat(first)));
   };
-  const server = createServer((asked, answer) =>
+  const server = (tls ? createTlsServer(tls) : createServer()).on("request", (asked, answer) =>
     serve(asked, answer).catch(() => answer.destroy()),
   );
   await once(server.listen(0, "127.0.0.1"), "listening");
-  onTestFinished(() => server.close().closeAllConnections());
+  atEnd(async () => server.close().closeAllConnections());
   return {
     address: `127.0.0.1:${(server.address() as AddressInfo).port}`,
     requests,
@@ -66,10 +83,29 @@ export async function startFaultyProxy(origin: string): Promise<FaultyProxy> {
   };
 }
 
-function callsIn(body: Uint8Array, type: string | undefined): Call[] {
-  const records = type === BATCH_TYPE ? new RecordDecoder(body.length).push(body).records : [body];
+function decode<N extends MessageName>(name: N, record: Uint8Array, { headers }: IncomingMessage) {
+  const isJson = (headers["message-content-type"] ?? headers["content-type"])?.includes("json");
+  return isJson ? decodeJson(name, Buffer.from(record).toString()) : decodeProtobuf(name, record);
+}
+
+async function repeatUpdates(stream: IncomingMessage, answer: ServerResponse): Promise<void> {
+  const decoder = new RecordDecoder(2 ** 24);
+  for await (const chunk of stream) {
+    for (const record of decoder.push(chunk).records) {
+      const event = decode("mesos.v1.scheduler.Event", record, stream);
+      if (!event.ok) throw new Error("the master sent an invalid event");
+      answer.write(encodeRecord(record));
+      if (event.value.update?.status.uuid) answer.write(encodeRecord(record));
+    }
+  }
+  answer.end();
+}
+
+function callsIn(body: Uint8Array, asked: IncomingMessage): Call[] {
+  const isBatch = asked.headers["content-type"] === BATCH_TYPE;
+  const records = isBatch ? new RecordDecoder(body.length).push(body).records : [body];
   return records.flatMap((record) => {
-    const call = decodeProtobuf("mesos.v1.scheduler.Call", record);
+    const call = decode("mesos.v1.scheduler.Call", record, asked);
     return call.ok ? [call.value] : [];
   });
 }

@@ -1,0 +1,1 @@
+#include "rimrock/scheduler.h"
