@@ -80,8 +80,7 @@ test("the SDK leaves the User-Agent to a browser, and to a caller that sets it",
 
 test("the installer and the examples send this release's User-Agent", () => {
   const examples = [
-    "python-framework/framework.py",
-    "queue-python/work_queue.py",
+    "../../worker/sdk/python/rimrock/_http.py",
     "queue-cpp/master.hpp",
     "curl/offers.sh",
   ];

@@ -6,6 +6,7 @@
  *   const cgroups = requirement("cgroups");
  *   describe.skipIf(cgroups.missing)(cgroups.title("the cgroups containerizer"), () => { ... });
  */
+import { spawnSync } from "node:child_process";
 import { accessSync, constants, existsSync, readdirSync, realpathSync } from "node:fs";
 
 export type RequirementName =
@@ -49,6 +50,7 @@ export type RequirementName =
   | "chromium"
   | "python"
   | "python-marathon"
+  | "python-venv"
   | "slurm"
   | "slurm-clients"
   | "prometheus"
@@ -199,6 +201,10 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
       ? probes.postgres()
       : "MariaDB or SQLite missing; apt-get install mariadb-server sqlite3",
   python: () => (onPath("python3") ? undefined : "python3 missing; apt-get install python3"),
+  "python-venv": () =>
+    spawnSync("python3", ["-c", "import ensurepip"]).status === 0
+      ? undefined
+      : "Python's venv missing; apt-get install python3-venv",
   "python-marathon": () =>
     existsSync("/usr/lib/python3/dist-packages/marathon")
       ? undefined

@@ -1,42 +1,18 @@
-"""A complete framework that runs one task. It uses only the standard library."""
-import base64, json, os
-from urllib.request import Request, urlopen
+from rimrock import Scheduler, is_terminal, take_resources
+from rimrock.messages import NewTask
 
-URL = "http://127.0.0.1:5050/api/v1/scheduler"
-headers = {"Content-Type": "application/json", "User-Agent": "rimrock/0.1.0"}
-if token := os.environ.get("RIMROCK_TOKEN"):
-    headers["Authorization"] = f"Bearer {token}"
-elif principal := os.environ.get("RIMROCK_PRINCIPAL"):
-    pair = f"{principal}:{os.environ['RIMROCK_PASSWORD']}"
-    headers["Authorization"] = f"Basic {base64.b64encode(pair.encode()).decode()}"
-identity = {}
+scheduler = Scheduler("http://127.0.0.1:5050", {"name": "hello", "user": ""})
+queue: list[NewTask] = [{"name": "hello", "task_id": "1", "command": {"value": "echo hello"}}]
 
-def call(kind, **fields):
-    body = {"type": kind, **identity, **({kind.lower(): fields} if fields else {})}
-    return urlopen(Request(URL, json.dumps(body).encode(), headers))
-
-stream = call("SUBSCRIBE", framework_info={"user": "", "name": "python"})
-headers["Mesos-Stream-Id"] = stream.headers["Mesos-Stream-Id"]
-task = None
-while length := stream.readline():  # RecordIO: a length, a newline, that many bytes
-    event = json.loads(stream.read(int(length)))
-    if event["type"] == "SUBSCRIBED":
-        identity["framework_id"] = event["subscribed"]["framework_id"]
-    elif event["type"] == "OFFERS" and task is None:
-        offer = event["offers"]["offers"][0]
-        task = {
-            "name": "hello", "task_id": {"value": "hello"}, "agent_id": offer["agent_id"],
-            "command": {"value": "echo hello"},
-            "resources": [{"name": name, "type": "SCALAR", "scalar": {"value": value}}
-                          for name, value in [("cpus", 0.1), ("mem", 32)]],
-        }
-        call("ACCEPT", offer_ids=[offer["id"]],
-             operations=[{"type": "LAUNCH", "launch": {"task_infos": [task]}}])
+for event in scheduler.subscribe():
+    if event["type"] == "OFFERS":
+        for offer in event["offers"]:
+            fit = take_resources(offer["resources"], {"cpus": 0.1, "mem": 32})
+            if fit and queue:
+                scheduler.launch(offer, [{**queue.pop(), "resources": fit.taken}])
+            else:
+                scheduler.decline(offer)
     elif event["type"] == "UPDATE":
-        status = event["update"]["status"]
-        print(status["state"])
-        if "uuid" in status:
-            call("ACKNOWLEDGE", **{key: status[key] for key in ["agent_id", "task_id", "uuid"]})
-        if status["state"] not in ["TASK_STARTING", "TASK_RUNNING"]:
-            call("TEARDOWN")
-            break
+        print(event["status"]["state"])
+        if is_terminal(event["status"]["state"]):
+            scheduler.teardown()

@@ -21,13 +21,14 @@ import { blocksOf, codeBlocks } from "../page.ts";
 const curl = requirement("curl");
 const python = requirement("python");
 let url: string;
-/** Has a copy of docs/examples. */
+/** Has a copy of docs/examples and of the Python package. */
 let root: string;
 
 beforeAll(async () => {
   ({ url } = await startCluster());
   root = newFolder();
-  cpSync(join(ROOT, "docs/examples"), join(root, "docs/examples"), { recursive: true });
+  for (const folder of ["docs/examples", "worker/sdk/python"])
+    cpSync(join(ROOT, folder), join(root, folder), { recursive: true });
   for (const name of ["quick-start/hello.mjs", "python-framework/framework.py"]) {
     const path = join(root, "docs/examples", name);
     writeFileSync(path, readFileSync(path, "utf8").replace("http://127.0.0.1:5050", url));
@@ -80,6 +81,8 @@ test("the README's framework runs its task and exits", async () => {
 
 test.skipIf(python.missing)(python.title("the Python framework runs its task"), async () => {
   const page = "docs/examples/python-framework/README.md";
+  const source = readFileSync(join(ROOT, "docs/examples/python-framework/framework.py"), "utf8");
+  expect(blocksOf("docs/guides/python.md", "python")).toContain(source);
   const { out } = await succeed(shell(blocksOf(page, "sh").join("")));
   expect([`${out.join("\n")}\n`]).toEqual(blocksOf(page, "text"));
 });

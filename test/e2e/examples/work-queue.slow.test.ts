@@ -20,7 +20,8 @@ async function expectRetries(program: string, script: string): Promise<void> {
   const failsOnce = `test -e "${cwd}/mark" || { touch "${cwd}/mark"; exit 1; }`;
   writeFileSync(join(cwd, "items"), `true\n\n${failsOnce}\nexit 7`);
   writeFileSync(join(cwd, "empty"), "\n");
-  const options = { cwd, env: { RIMROCK_MASTER: url } };
+  const library = { PYTHONPATH: join(ROOT, "worker/sdk/python"), PYTHONDONTWRITEBYTECODE: "1" };
+  const options = { cwd, env: { RIMROCK_MASTER: url, ...library } };
   const queue = startProcess(program, [script, "items", "2"], options);
   expect(await queue.ended, textOf(queue)).toBe(1);
   expect(queue.out.toSorted()).toEqual([

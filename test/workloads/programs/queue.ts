@@ -40,7 +40,8 @@ function queue(language: string, { builds }: { readonly builds: boolean }): Work
     resources: "cpus:2;mem:1024",
     async prove(site) {
       await site.sh(`mkdir -p ${COPY}/docs; cp -r "${ROOT}/docs/examples" ${COPY}/docs; cd ${COPY}
-        cp "${ROOT}/package.json" .; ln -s "${ROOT}/dist" "${ROOT}/node_modules" .`);
+        cp "${ROOT}/package.json" .; ln -s "${ROOT}/dist" "${ROOT}/node_modules" .
+        mkdir -p worker; cp -r "${ROOT}/worker/sdk" worker`);
       const enter = `cd ${COPY}/docs/examples/${name}\n`;
       if (builds) await site.sh(enter + commandsOf(name, "Build"));
       const run = enter + commandsOf(name, "Run");

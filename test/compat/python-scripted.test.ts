@@ -1,0 +1,263 @@
+/** The Python package against a scripted master or agent, for what is rare in a cluster. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, describe, expect, test } from "vitest";
+import { endEverything, newFolder, ROOT, succeed, textOf, until } from "../e2e/harness.ts";
+import { makeAuthority } from "../support/authority.ts";
+import { requirement } from "../support/require.ts";
+import { GUIDE, PACKAGE, python, startPuppet } from "./python/programs.ts";
+import { startScriptedServer } from "./python/scripted-server.ts";
+
+const needs = requirement("python");
+const openssl = requirement("openssl");
+const id = (value: string) => ({ value });
+const scalar = (name: string, value: number) => ({ name, type: "SCALAR", scalar: { value } });
+const resources = [scalar("cpus", 1), scalar("mem", 64)];
+const offers = (...names: string[]) => ({
+  type: "OFFERS",
+  offers: { offers: names.map((name) => ({ id: id(name), agent_id: id("a"), resources })) },
+});
+const update = (state: string, uuid?: string) => ({
+  type: "UPDATE",
+  update: { status: { task_id: id("t"), agent_id: id("a"), state, uuid } },
+});
+const MARK = { type: "FAILURE", failure: {} };
+const seen = (server, type: string, count = 1) =>
+  until(() => server.callsOf(type)[count - 1], { what: () => `${type} in ${server.types()}` });
+
+async function start(settings = {}) {
+  const master = await startScriptedServer();
+  const puppet = startPuppet(master.url, settings);
+  await puppet.nth("SUBSCRIBED");
+  return { master, puppet };
+}
+
+afterAll(endEverything);
+
+describe.skipIf(needs.missing)(needs.title("the Python scheduler"), () => {
+  test("acknowledges an update after it is handled, and delivers it once", async () => {
+    const { master, puppet } = await start();
+    await puppet.run("gate.acquire()");
+    master.send(update("TASK_RUNNING", "AAAA"));
+    master.send(update("TASK_RUNNING", "AAAA"));
+    await puppet.nth("UPDATE");
+    await puppet.run("scheduler.revive().wait()");
+    expect(master.types()).toEqual(["SUBSCRIBE", "REVIVE"]);
+    await puppet.run("gate.release()");
+    await seen(master, "ACKNOWLEDGE");
+    master.send(update("TASK_RUNNING", "AAAA"));
+    master.send(MARK);
+    await Promise.all([seen(master, "ACKNOWLEDGE", 2), puppet.nth("FAILURE")]);
+    expect(puppet.all("UPDATE")).toHaveLength(1);
+  });
+
+  test("leaves acknowledgements and duplicates to the program in EXPLICIT mode", async () => {
+    const { master, puppet } = await start({ options: { acknowledge: "EXPLICIT" } });
+    master.send(update("TASK_RUNNING", "AAAA"));
+    master.send(update("TASK_RUNNING", "AAAA"));
+    await puppet.nth("UPDATE", 2);
+    puppet.start("scheduler.acknowledge(event['status']); scheduler.teardown()");
+    await succeed(puppet);
+    expect(master.types()).toEqual(["SUBSCRIBE", "ACKNOWLEDGE", "TEARDOWN"]);
+  });
+
+  test("never repeats a launch without a response: it declines, then reconciles", async () => {
+    const { master, puppet } = await start();
+    master.send(offers("o"));
+    await puppet.nth("OFFERS");
+    master.intercept("ACCEPT", (response) => response.destroy());
+    expect(await puppet.run("launch('t').wait()")).toBe("UNAVAILABLE");
+    const { reconcile } = await seen(master, "RECONCILE");
+    expect(reconcile.tasks).toEqual([{ task_id: id("t"), agent_id: id("a") }]);
+    expect(master.types()).toEqual(["SUBSCRIBE", "ACCEPT", "DECLINE", "RECONCILE"]);
+  });
+
+  test("repeats a rate-limited launch, and resumes with its tasks and settings", async () => {
+    const { master, puppet } = await start();
+    master.send(offers("o"));
+    await puppet.nth("OFFERS");
+    master.intercept("ACCEPT", (response) => response.writeHead(429).end());
+    const claim = "{'id': 'c', 'role': '*', 'resources': {'cpus': 1}}";
+    await puppet.run(`launch('t'); scheduler.suppress(); scheduler.claim([${claim}]).wait()`);
+    expect(master.callsOf("ACCEPT")).toHaveLength(2);
+    master.intercept("REQUEST", (response) => response.writeHead(400).end("bad claim"));
+    expect(await puppet.run("scheduler.claim([]).wait()")).toBe("INVALID_CALL");
+    master.calls.length = 0;
+    master.endStream();
+    expect((await seen(master, "REQUEST")).request.rimrock.claims).toMatchObject([{ id: "c" }]);
+    expect(master.calls.slice(0, 2)).toMatchObject([
+      { subscribe: { framework_info: { id: id("f") }, suppressed_roles: ["*"] } },
+      { reconcile: { tasks: [{ task_id: id("t") }] } },
+    ]);
+    await puppet.nth("DISCONNECTED");
+  });
+
+  test("drops offers that were rescinded or lost before the program saw them", async () => {
+    const { master, puppet } = await start();
+    await puppet.run("gate.acquire()");
+    master.send(MARK);
+    await puppet.nth("FAILURE");
+    master.send(offers("lost"));
+    master.endStream();
+    await seen(master, "SUBSCRIBE", 2);
+    master.send(offers("rescinded", "kept"));
+    master.send({ type: "RESCIND", rescind: { offer_id: id("rescinded") } });
+    master.send(MARK);
+    await puppet.run("while scheduler._connection.inbox[-1]['type'] != 'FAILURE': pass");
+    await puppet.run("gate.release()");
+    await puppet.nth("FAILURE", 2);
+    expect(puppet.all("OFFERS")).toMatchObject([{ offers: [{ id: id("kept") }] }]);
+    expect(puppet.all("RESCIND")).toEqual([]);
+  });
+
+  test.each([
+    ["accepts", undefined, [1, 1, 100]],
+    ["rejects", 415, [1, 1, 100, ...Array(100).fill(1)]],
+  ])("sends waiting calls in order to a master that %s batches", async (_, status, sizes) => {
+    const { master, puppet } = await start();
+    const held = master.hold("REVIVE");
+    if (status) master.intercept("KILL", (response) => response.writeHead(status).end());
+    await puppet.run("scheduler.revive()");
+    const response = await held;
+    await puppet.run("calls = [scheduler.kill(str(n)) for n in range(100)]");
+    response.writeHead(202).end();
+    expect(await puppet.run("for call in calls: call.wait()")).toBeUndefined();
+    expect(master.requests.map(({ size }) => size)).toEqual(sizes);
+    const killed = master.calls.slice(-100).map(({ kill }) => Number(kill.task_id.value));
+    expect(killed).toEqual([...Array(100).keys()]);
+  });
+
+  test("keeps the order when only the first call of a batch has to be repeated", async () => {
+    const { master, puppet } = await start();
+    const held = master.hold("KILL");
+    master.intercept("SUPPRESS", (response) => response.end('[{"status":503},{"status":202}]'));
+    await puppet.run("scheduler.kill('t')");
+    const response = await held;
+    await puppet.run("scheduler.suppress(); call = scheduler.revive()");
+    response.writeHead(202).end();
+    await puppet.run("call.wait()");
+    expect(master.types().slice(2)).toEqual(["SUPPRESS", "REVIVE", "SUPPRESS", "REVIVE"]);
+  });
+
+  test("does not displace a successor when a call fails first", async () => {
+    const { master, puppet } = await start();
+    master.intercept("REVIVE", (response) => {
+      response.writeHead(403).end("Framework is not subscribed");
+      const error = { message: "Framework failed over" };
+      setTimeout(() => master.send({ type: "ERROR", error }), 500);
+    });
+    puppet.start("scheduler.revive()");
+    expect(await puppet.failure()).toMatch(/^1 FAILED_OVER/);
+    expect(master.types()).toEqual(["SUBSCRIBE", "REVIVE"]);
+  });
+
+  test("reconnects after five missed heartbeats, and through a later sign-in page", async () => {
+    const master = await startScriptedServer();
+    master.subscribed.heartbeat_interval_seconds = 0.1;
+    const puppet = startPuppet(master.url);
+    await puppet.nth("SUBSCRIBED");
+    master.intercept("SUBSCRIBE", (it) => it.writeHead(302, { Location: "/login" }).end());
+    expect((await puppet.nth("DISCONNECTED")).error).toBe("UNAVAILABLE");
+    await puppet.nth("SUBSCRIBED", 3);
+  });
+
+  test("stops at a first sign-in page, and keeps credentials from another origin", async () => {
+    const [first, other] = [await startScriptedServer(), await startScriptedServer()];
+    const env = { RIMROCK_TOKEN: "secret", RIMROCK_HEADERS: "X-Pass: open" };
+    first.intercept("SUBSCRIBE", (it) => it.writeHead(307, { Location: "/login?secret" }).end());
+    expect(await startPuppet(first.url, { env }).failure()).toMatch(/^1 REFUSED.* \/login\. If/);
+    first.intercept("SUBSCRIBE", (it) => it.writeHead(307, { Location: other.url }).end());
+    await startPuppet(first.url, { env }).run("scheduler.revive()");
+    await seen(other, "REVIVE");
+    expect(first.requests[0].headers).toMatchObject({ "x-pass": "open" });
+    expect(JSON.stringify(other.requests)).not.toMatch(/secret|open/);
+  });
+
+  test.skipIf(openssl.missing)(openssl.title("uses a private CA and a token file"), async () => {
+    const folder = newFolder();
+    const authority = makeAuthority(folder, "localhost");
+    const master = await startScriptedServer(authority);
+    expect(await startPuppet(master.url).failure()).toMatch(/^1 REFUSED.*RIMROCK_CA/);
+    const file = join(folder, "token");
+    writeFileSync(file, "one\n");
+    const env = { RIMROCK_CA: authority.caFile, RIMROCK_TOKEN_FILE: file };
+    const puppet = startPuppet(`${master.url}/c/blue/`, { env });
+    await puppet.nth("SUBSCRIBED");
+    for (const token of ["two", ""]) {
+      writeFileSync(file, token);
+      await puppet.run("scheduler.revive().wait()");
+    }
+    expect(master.requests.map(({ url, headers }) => `${url} ${headers.authorization}`)).toEqual(
+      ["one", "two", "two"].map((token) => `/c/blue/api/v1/scheduler Bearer ${token}`),
+    );
+  });
+
+  test("takes reserved resources first, in exact amounts, and never from a volume", async () => {
+    const ports = (...range: number[][]) => ({
+      name: "ports",
+      ranges: { range: range.map(([begin, end]) => ({ begin, end })) },
+    });
+    const reserved = { ...scalar("cpus", 0.1), role: "web" };
+    const volume = { ...scalar("disk", 9), disk: { persistence: { id: "v" } } };
+    const offered = JSON.stringify([scalar("cpus", 0.3), reserved, ports([1, 1], [5, 7]), volume]);
+    const script = `import json, rimrock
+for wanted in [{"cpus": 0.1 + 0.2, "ports": 2}, {"cpus": 0.401}, {"disk": 1}, {"ports": 5}]:
+    print(json.dumps(rimrock.take_resources(${offered}, wanted)))`;
+    const { out } = await succeed(python(["-c", script]));
+    const taken = [reserved, scalar("cpus", 0.2), ports([1, 1], [5, 5])];
+    const fit = [taken, [scalar("cpus", 0.1), ports([6, 7]), volume], [1, 5]];
+    expect(out.map((line) => JSON.parse(line))).toEqual([fit, null, null, null]);
+  });
+
+  test("collects a claim's offers over events, and releases them if one is rescinded", async () => {
+    const script = `import rimrock
+collector = rimrock.ClaimOffers()
+def offer(n): return {"type": "OFFERS", "offers": [{"id": n, "rimrock_terms": {"claim_id": "c", "claim_offers": 2}}]}
+for event in [offer(1), {"type": "RESCIND", "offer_id": 1}, offer(2), {"type": "DISCONNECTED"}, offer(3), offer(4)]:
+    print([[it["id"] for it in offers] for _, offers in collector.collect(event)[0]])`;
+    const { out } = await succeed(python(["-c", script]));
+    expect(out).toEqual([...Array(5).fill("[]"), "[[3, 4]]"]);
+  });
+});
+
+describe.skipIf(needs.missing)(needs.title("the Python executor"), () => {
+  async function startExecutor(script: string, env = {}) {
+    const agent = await startScriptedServer();
+    const executor = python(["-c", script], {
+      MESOS_AGENT_ENDPOINT: new URL(agent.url).host,
+      MESOS_FRAMEWORK_ID: "f",
+      MESOS_EXECUTOR_ID: "e",
+      ...env,
+    });
+    await seen(agent, "SUBSCRIBE");
+    agent.send({ type: "LAUNCH", launch: { task: { task_id: id("t") } } });
+    return { agent, executor };
+  }
+
+  test("gives a restarted agent what it has not acknowledged, and waits for it to exit", async () => {
+    const { agent, executor } = await startExecutor(GUIDE.executor, { MESOS_CHECKPOINT: "1" });
+    agent.send({ type: "KILL", kill: { task_id: id("t") } });
+    await seen(agent, "UPDATE", 2);
+    const updates = agent.callsOf("UPDATE").map((call) => call.update);
+    agent.endStream();
+    expect((await seen(agent, "SUBSCRIBE", 2)).subscribe).toEqual({
+      unacknowledged_tasks: [{ task_id: id("t") }],
+      unacknowledged_updates: updates,
+    });
+    for (const { status } of updates) agent.send({ type: "ACKNOWLEDGED", acknowledged: status });
+    expect(textOf(await succeed(executor))).not.toContain("unacknowledged");
+  });
+
+  test("without checkpointing, is shut down with its agent, and killed if it lingers", async () => {
+    const script = `${GUIDE.executor}print(event["type"], flush=True)\ninput()`;
+    const env = { MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD: "2secs" };
+    const { agent, executor } = await startExecutor(script, env);
+    agent.endStream();
+    expect([await executor.ended, executor.out]).toEqual(["SIGKILL", ["SHUTDOWN"]]);
+  });
+});
+
+test("the Python package has this release's version", () => {
+  const { version } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
+  expect(readFileSync(join(PACKAGE, "pyproject.toml"), "utf8")).toContain(`version = "${version}"`);
+});
