@@ -12,9 +12,8 @@ RELAUNCHED = ("TASK_LOST", "TASK_DROPPED", "TASK_UNKNOWN", "TASK_GONE")
 
 master, count, file = sys.argv[1], int(sys.argv[2]), shlex.quote(sys.argv[3])
 role = os.environ.get("ROLE", "*")
-scheduler = Scheduler(
-    master, {"name": "contract-python", "user": "", "role": role, "failover_timeout": 300}
-)
+info = {"name": "contract", "user": "", "role": role, "checkpoint": True, "failover_timeout": 300}
+scheduler = Scheduler(master, info)
 waiting = deque(range(count))
 running = set()
 serials = itertools.count()
@@ -54,7 +53,7 @@ for event in scheduler.subscribe():
             if tasks := fill(offer):
                 scheduler.launch(offer, tasks, {"refuse_seconds": 0})
             else:
-                scheduler.decline(offer, {"refuse_seconds": 0.1 if waiting else 5})
+                scheduler.decline(offer, {"refuse_seconds": 0})
     elif event["type"] == "UPDATE":
         on_update(event["status"]["task_id"]["value"], event["status"]["state"])
     if not waiting and not running:

@@ -1,4 +1,4 @@
-# Every way in which the library can fail. The codes are those of the TypeScript SDK.
+# Every way in which the library can fail. The codes mean what they do in the TypeScript SDK.
 from __future__ import annotations
 
 import re
