@@ -1,4 +1,4 @@
-/** A cluster that requires authentication: framework → 100 ms of delay → TLS and faults → master. */
+/** A cluster with authentication: framework → 100 ms of delay → TLS and faults → master. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { delayingProxy } from "../../bench/delaying-proxy.ts";
