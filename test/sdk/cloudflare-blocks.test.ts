@@ -80,9 +80,8 @@ test("the SDK leaves the User-Agent to a browser, and to a caller that sets it",
 
 test("the installer and the examples send this release's User-Agent", () => {
   const examples = [
-    "python-framework/framework.py",
-    "queue-python/work_queue.py",
-    "queue-cpp/master.hpp",
+    "../../worker/sdk/cpp/include/rimrock/http.h",
+    "../../worker/sdk/python/rimrock/_http.py",
     "curl/offers.sh",
   ];
   for (const path of examples)

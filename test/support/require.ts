@@ -6,6 +6,7 @@
  *   const cgroups = requirement("cgroups");
  *   describe.skipIf(cgroups.missing)(cgroups.title("the cgroups containerizer"), () => { ... });
  */
+import { spawnSync } from "node:child_process";
 import { accessSync, constants, existsSync, readdirSync, realpathSync } from "node:fs";
 
 export type RequirementName =
@@ -25,6 +26,7 @@ export type RequirementName =
   | "redis"
   | "mesos-go"
   | "java"
+  | "cpp"
   | "debian-packages"
   | "curl"
   | "dig"
@@ -49,6 +51,7 @@ export type RequirementName =
   | "chromium"
   | "python"
   | "python-marathon"
+  | "python-venv"
   | "slurm"
   | "slurm-clients"
   | "prometheus"
@@ -134,6 +137,10 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
     onPath("javac") && onPath("mvn")
       ? undefined
       : "a JDK or Maven missing; apt-get install default-jdk-headless maven",
+  cpp: () =>
+    ["g++", "cmake", "make", "curl-config"].every(onPath) && existsSync("/usr/include/nlohmann")
+      ? undefined
+      : "C++ tools missing; apt-get install g++ cmake make libcurl4-openssl-dev nlohmann-json3-dev",
   curl: () => (onPath("curl") ? undefined : "curl missing; apt-get install curl"),
   dig: () => (onPath("dig") ? undefined : "dig missing; apt-get install bind9-dnsutils"),
   git: () => (onPath("git") ? undefined : "git missing; apt-get install git"),
@@ -199,6 +206,10 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
       ? probes.postgres()
       : "MariaDB or SQLite missing; apt-get install mariadb-server sqlite3",
   python: () => (onPath("python3") ? undefined : "python3 missing; apt-get install python3"),
+  "python-venv": () =>
+    spawnSync("python3", ["-c", "import ensurepip"]).status === 0
+      ? undefined
+      : "Python's venv missing; apt-get install python3-venv",
   "python-marathon": () =>
     existsSync("/usr/lib/python3/dist-packages/marathon")
       ? undefined
