@@ -49,6 +49,7 @@ export type RequirementName =
   | "chromium"
   | "python"
   | "python-marathon"
+  | "python2"
   | "slurm"
   | "slurm-clients"
   | "prometheus"
@@ -203,6 +204,8 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
     existsSync("/usr/lib/python3/dist-packages/marathon")
       ? undefined
       : "Marathon's client missing; apt-get install python3-marathon",
+  python2: () =>
+    python2Program() ? undefined : "Python 2.7 missing; set RIMROCK_PYTHON2 to it, as .ci/run does",
   slurm: () =>
     ["munged", "slurmctld", "slurmd", "sbatch"].every(onPath)
       ? undefined
@@ -252,6 +255,12 @@ export function postgresPrograms(): string | undefined {
     ? readdirSync(root).map((version) => `${root}/${version}/bin`)
     : [];
   return folders.findLast((folder) => existsSync(`${folder}/initdb`));
+}
+
+/** A Python 2.7 with pip. Debian no longer has one. */
+export function python2Program(): string | undefined {
+  const path = process.env.RIMROCK_PYTHON2;
+  return path && existsSync(path) ? path : undefined;
 }
 
 /** One that is not Debian's. */
