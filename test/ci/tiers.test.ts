@@ -11,9 +11,15 @@ test("the second tier names files and covered paths that exist", () => {
   expect(paths.flat(2).filter((path) => !existsSync(path))).toEqual([]);
 });
 
-test("compatibility and access control stay in the first tier, unless they need Java or Go", () => {
+test("compatibility and access control stay in the first tier, unless they need a toolchain", () => {
   const kept = /^test\/(?:compat|access)\//;
-  expect([...SECOND_TIER.keys()].filter((file) => kept.test(file))).toEqual([JAVA, GO]);
+  expect([...SECOND_TIER.keys()].filter((file) => kept.test(file))).toEqual([
+    "test/compat/contract/contract.slow.test.ts",
+    "test/compat/cpp/library.slow.test.ts",
+    JAVA,
+    GO,
+    "test/compat/python-mesos.slow.test.ts",
+  ]);
 });
 
 test.each([

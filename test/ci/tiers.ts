@@ -16,7 +16,8 @@ const BUILD = ["package.json", "package-lock.json", "wrangler.toml", "agent/bin/
  * CI's second tier: slow files that repeat a feature of the first tier at a larger scale, for a
  * longer time or with another program. Each names the paths that it covers, for `--since`.
  *
- * The four files that need another toolchain are here too: Java, Go, wrangler and npm's package.
+ * The files that need another toolchain are here too: Java, Go, C++, Python 2, wrangler and npm's
+ * package.
  *
  * Otherwise, tests of stored formats, earlier releases, access control and unmodified clients never
  * go here, and neither does the only real test of a feature.
@@ -67,8 +68,22 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "worker/sdk/volume-operations/",
   ],
   "bench/peers/peers": ["test/bench/peers/"],
+  "compat/contract/contract": [
+    ...MESOS_API,
+    "worker/sdk/",
+    "test/compat/contract/",
+    "test/compat/cpp/",
+    "test/compat/java/",
+  ],
+  "compat/cpp/library": ["worker/sdk/cpp/", "test/compat/cpp/", "docs/examples/queue-cpp/"],
   "compat/java-driver": [...MESOS_API, "agent/api/", "worker/sdk/java/", "test/compat/java/"],
   "compat/mesos-go": [...MESOS_API, "test/compat/mesos-go/"],
+  "compat/python-mesos": [
+    ...MESOS_API,
+    "agent/api/",
+    "worker/sdk/python-mesos/",
+    "test/compat/python-mesos/",
+  ],
   "compose/apps": [
     "agent/cli/commands/compose/",
     "agent/cli/toolkit/build/",
