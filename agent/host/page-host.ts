@@ -21,7 +21,8 @@ export function pageHost({
   // URL that a person opens asks for HTML.
   const isBrowser = headers["user-agent"]?.startsWith("Mozilla/") === true;
   const isOpened = headers.accept?.includes("text/html") === true;
-  return isBrowser && !isOpened && /[?&]jsonp=/.test(url) ? "" : undefined;
+  const hasCallback = () => new URLSearchParams(url.slice(url.indexOf("?") + 1)).has("jsonp");
+  return isBrowser && !isOpened && hasCallback() ? "" : undefined;
 }
 
 function hostIn(address: string): string | undefined {

@@ -3,6 +3,7 @@
  * HTTP/1.1 allows beyond that is rewritten, and what it forbids is refused here, because workerd
  * answers both with a bare 500.
  */
+
 import type { IncomingMessage } from "node:http";
 import { type BlockList, isIP } from "node:net";
 import { hostname } from "node:os";
@@ -12,6 +13,7 @@ import {
   SCHEME_HEADER,
   TICKET_HEADER,
 } from "../../../worker/protocol/front-door.ts";
+import { LIBMESOS_HEADER } from "../../../worker/protocol/libmesos.ts";
 import { acceptsGzip, GZIP_LEAST_BYTES } from "../../host/accepts-gzip.ts";
 import { pageHost } from "../../host/page-host.ts";
 import { clientOf } from "../../host/trusted-proxies.ts";
@@ -60,7 +62,11 @@ export function headOf(request: IncomingMessage, trustedProxies?: BlockList): Re
     return { kind: "REFUSED", refusal: "TARGET_MALFORMED" };
   }
   // The Worker trusts this header for the audit and to slow down failed logins.
-  const headers = withoutHeader(request.rawHeaders, ...HOP_BY_HOP, "cf-connecting-ip");
+  const dropped = [...HOP_BY_HOP, "cf-connecting-ip"];
+  // Older versions of libmesos send an empty Host, and the Worker must see them to report them.
+  if (request.headers.host === "" && LIBMESOS_HEADER.toLowerCase() in request.headers)
+    dropped.push("host");
+  const headers = withoutHeader(request.rawHeaders, ...dropped);
   const { remoteAddress = "unknown" } = request.socket;
   const client = clientOf(remoteAddress, request.headers, trustedProxies);
   headers.push("CF-Connecting-IP", client.address);

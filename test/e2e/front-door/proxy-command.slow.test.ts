@@ -28,6 +28,7 @@ let gateway: Server;
 let login: Record<string, string>;
 let proxy: TestProcess;
 let own: URL;
+let clusterUrl: string;
 /** The headers of the last request that reached the cluster. */
 let seen: IncomingHttpHeaders | undefined;
 
@@ -35,6 +36,7 @@ beforeAll(async () => {
   const credentials = join(newFolder(), "credentials");
   writeFileSync(credentials, "old hunter2\n");
   const cluster = await startCluster({ agents: 0, args: ["--credentials", credentials] });
+  clusterUrl = cluster.url;
   const { key, cert, caFile } = makeAuthority(newFolder(), "localhost");
   gateway = createServer({ key, cert }, (asked, response) => {
     const { url, method, headers } = asked;
@@ -152,6 +154,29 @@ test("the state, its old path, redirects and GET_MASTER name the proxy", async (
   expect(get_master.master_info).toMatchObject({ ip: 0x01_00_00_7f, port: Number(own.port) });
 });
 
+test("Marathon's info names the proxy, but an app called leader keeps its ports", async () => {
+  const { marathon_config } = JSON.parse((await ask("/v2/info")).text);
+  expect(marathon_config).toMatchObject({ master: own.host, mesos_leader_ui_url: own.href });
+  const app = { id: "/leader", cmd: "true", instances: 0, portDefinitions: [{ port: 12_345 }] };
+  const headers = { "Content-Type": "application/json" };
+  await fetch(`${own.origin}/v2/apps`, { method: "POST", headers, body: JSON.stringify(app) });
+  expect((await ask("/v2/apps/leader")).text).toContain('"port":12345');
+});
+
+test("an older libmesos, which sends an empty Host, is reported through both doors", async () => {
+  for (const { port } of [own, new URL(clusterUrl)]) {
+    const socket = connect(Number(port), "127.0.0.1");
+    socket.write(
+      "POST /master/mesos.scheduler.Call HTTP/1.1\r\nHost: \r\nLibprocess-From: s@127.0.0.1:1\r\n" +
+        "Connection: close\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n",
+    );
+    expect((await socket.toArray()).join("")).toContain("v0 protocol");
+  }
+  expect(await succeed(rimrock(["status"], { env: login })).then(textOf, String)).toContain(
+    "v0 protocol",
+  );
+});
+
 test("a client's own credentials are replaced", async () => {
   const given = { Authorization: "Basic eDp5", Cookie: "a=b", Origin: own.origin };
   expect(JSON.parse((await ask("/whoami", given)).text).principal).toBe("admin");
@@ -165,6 +190,8 @@ test.each([
   ["/state", { Origin: "http://127.0.0.1:1" }, 403],
   ["/state", { Origin: "null" }, 403],
   ["/state", { "Sec-Fetch-Site": "cross-site" }, 403],
+  ["/state?%6Asonp=f", { "User-Agent": "Mozilla/5.0" }, 403],
+  ["/logging/toggle?level=1", { "User-Agent": "Mozilla/5.0" }, 403],
   ["/../other/state", {}, 400],
   ["/%2e%2e/other/state", {}, 400],
   ["http://page.example/state", {}, 400],
@@ -187,6 +214,9 @@ test("it says once that the cluster is unreachable, and recovers", async () => {
   gateway.close().closeAllConnections();
   await expect.poll(async () => (await ask("/version")).text).toContain("ECONNREFUSED");
   expect((await ask("/version")).status).toBe(502);
+  const upload = request(own, { method: "PUT", path: "/upload" }).end(Buffer.alloc(32e6));
+  const [[refusal]] = await Promise.all([once(upload, "response"), once(upload, "finish")]);
+  expect(refusal.resume().statusCode).toBe(502);
   await once(gateway.listen(port, "127.0.0.1"), "listening");
   expect((await ask("/version")).status).toBe(200);
   expect(textOf(proxy).match(/ECONNREFUSED/g)).toHaveLength(1);

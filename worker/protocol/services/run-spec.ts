@@ -148,10 +148,15 @@ export function sharedVolumesOf(spec: RunSpec): readonly (Volume & SharedDisk)[]
 /** The agent's own files that it may change. Sockets and the kernel's files hold no data. */
 export function writtenHostPathsOf(spec: RunSpec): readonly string[] {
   const paths = isPod(spec)
-    ? spec.volumes.map(({ host }) => host)
+    ? spec.volumes.map(({ name, host }) => isWritten(spec.containers, name) && host)
     : (spec.container?.volumes ?? []).map(({ hostPath, mode }) => mode === "RW" && hostPath);
   const isData = /^\/(?!(?:dev|proc|sys|run|var\/run)(?:\/|$))/;
   return paths.flatMap((path) => (path && isData.test(path) ? path : []));
+}
+
+function isWritten(containers: Pod["containers"], volume: string): boolean {
+  const mounts = containers.flatMap(({ volumeMounts }) => volumeMounts);
+  return mounts.some(({ name, readOnly }) => name === volume && !readOnly);
 }
 
 /** Whether the agent has more to do than to mount the whole volume. */

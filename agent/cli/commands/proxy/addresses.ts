@@ -26,6 +26,8 @@ const RESPONSE = "mesos.v1.master.Response";
 const PROTOBUF_LIMITS = { ...REQUEST_PROTOBUF, length: ANSWER_BYTES, values: ANSWER_JSON.values };
 /** A longer response of the operator API is not that of GET_MASTER. */
 const GET_MASTER_BYTES = 4_096;
+const NAMES_MASTER =
+  /^(?:\/c\/[^/]+)?(?:\/master|\/marathon|\/chronos)?\/(?:state|state-summary|(?:v2\/)?leader|v2\/info)\/?$/;
 /** The master's own fields come before this one. */
 const AGENTS_KEY = '"slaves":';
 
@@ -39,8 +41,7 @@ export function rewriterFor(
   const isJson = !type.includes("protobuf");
   if (headers.has("mesos-stream-id"))
     return recordsWith((bytes) => edited(EVENT, bytes, isJson, (it) => ownEvent(it, own)));
-  if (/\/(?:state|state-summary|leader|v2\/info)\/?$/.test(path) && type.includes("json"))
-    return (body) => withOwnHead(body, own);
+  if (NAMES_MASTER.test(path) && type.includes("json")) return (body) => withOwnHead(body, own);
   if (!/\/api\/v1\/?$/.test(path)) return undefined;
   if (!headers.has("content-length")) return recordsWith((bytes) => bytes);
   if (Number(headers.get("content-length")) > GET_MASTER_BYTES) return undefined;
@@ -114,8 +115,10 @@ async function* withOwnHead(body: Pieces, { ip, port }: OwnAddress): AsyncGenera
     Buffer.from(
       head
         .toString()
-        .replace(/"(pid|leader)":"(master@)?[^"]*:\d+"/g, `"$1":"$2${ip}:${port}"`)
+        .replace(/"(pid|leader|master)":"(master@)?[^"]*:\d+"/g, `"$1":"$2${ip}:${port}"`)
         .replace(/"hostname":"[^"]*"/g, `"hostname":"${ip}"`)
+        .replace(/"mesos_leader_ui_url":"[^"]*"/, `"mesos_leader_ui_url":"http://${ip}:${port}/"`)
+        .replace(/"https?_port":\d+/, `"http_port":${port}`)
         .replace(/"port":\d+/g, `"port":${port}`),
     );
   let head: Buffer | undefined = Buffer.alloc(0);

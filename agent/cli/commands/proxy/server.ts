@@ -38,6 +38,8 @@ export function createProxy(options: ProxyOptions): Server {
   };
   const settings = { keepAliveTimeout: 0, requestTimeout: 0, keepAlive: true, noDelay: true };
   return createServer(settings, (request, response) => {
+    // Some clients read the response only after they have sent the whole body.
+    response.on("finish", () => request.complete || request.removeAllListeners("data").resume());
     const own = ownAddressOf(request);
     if (own === undefined || isFromForeignPage(request))
       return refuse(response, 403, "The proxy rejects foreign Host and Origin headers.");
@@ -55,8 +57,9 @@ export function createProxy(options: ProxyOptions): Server {
 /** Undefined for a foreign name, which a page may have pointed at this machine. */
 function ownAddressOf({ headers, socket }: IncomingMessage): OwnAddress | undefined {
   const { localAddress: ip = "", localPort = 0 } = socket;
+  // Older versions of libmesos send an empty one.
   const [, name = "", port = 80] =
-    /^([\w.-]+)(?::(\d{1,5}))?$/.exec(headers.host?.toLowerCase() ?? `${ip}:${localPort}`) ?? [];
+    /^([\w.-]+)(?::(\d{1,5}))?$/.exec(headers.host?.toLowerCase() || `${ip}:${localPort}`) ?? [];
   const isOwn =
     name === ip ||
     isLoopbackHost(name) ||
@@ -66,7 +69,11 @@ function ownAddressOf({ headers, socket }: IncomingMessage): OwnAddress | undefi
 
 function isFromForeignPage(request: IncomingMessage): boolean {
   const { host = "", "sec-fetch-site": site } = request.headers;
+  const { "user-agent": client = "", accept = "" } = request.headers;
   const page = pageHost(request);
+  // Over plain HTTP, a page can load an image or a script without naming itself.
+  if (site === undefined && page === undefined)
+    return client.startsWith("Mozilla/") && !accept.includes("text/html");
   return site === "cross-site" || site === "same-site" || (page ?? host) !== host;
 }
 
@@ -94,6 +101,7 @@ async function forward(
     if (!response.writableFinished && (response.headersSent || !request.complete)) leaving.abort();
   });
   const answer = await transport.send(await requestFor(transport, request, url), leaving.signal);
+  if (response.destroyed) return void leaving.abort();
   const headers = new Map(pairsOf(endToEnd([...answer.headers].flat())));
   headers.delete("set-cookie");
   const location = headers.get("location");
@@ -117,10 +125,11 @@ async function requestFor(
   const headers = { ...Object.fromEntries(passed), "accept-encoding": "identity" };
   const init = { method, headers, redirect: "manual" } as const;
   const length = Number(request.headers["content-length"] ?? 0);
-  // Uploads and a container's input are streamed.
-  if (length > REQUEST_BYTES || request.headers["transfer-encoding"] !== undefined)
+  const isChunked = request.headers["transfer-encoding"] !== undefined;
+  // Uploads and a container's input are streamed. Node would not frame the body of a DELETE.
+  if ((length > REQUEST_BYTES || isChunked) && ["POST", "PUT"].includes(method))
     return new Request(href, { ...init, body: Readable.toWeb(request), duplex: "half" });
-  const all = length > 0 ? { ...init, body: await buffer(request) } : init;
+  const all = length > 0 || isChunked ? { ...init, body: await buffer(request) } : init;
   return transport.newRequest?.(href, all) ?? new Request(href, all);
 }
 

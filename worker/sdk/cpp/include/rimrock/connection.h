@@ -55,9 +55,10 @@ class Connection {
   bool is_live() const { return state_ == State::LIVE; }
   bool is_idle() const { return queue_.empty() && sent_.empty(); }
 
-  void send(json call) {
+  void send(json call, bool ends_with_stream = false) {
     call.dump();  // Throws for invalid UTF-8 now, while the caller can tell which call has it.
-    if (is_live() || outlives_stream(call)) queue_.push_back({std::move(call)});
+    bool outlives = !ends_with_stream && outlives_stream(call);
+    if (is_live() || outlives) queue_.push_back({std::move(call), outlives});
   }
 
   // Does the work that is due, and waits for at most `limit`.
@@ -65,7 +66,8 @@ class Connection {
     auto now = Clock::now();
     if (now >= due_) {
       if (state_ == State::WAITING) subscribe();
-      if (state_ == State::DRAINING) return disconnect(drain_reason_);
+      // The stream may say by now that a successor has taken over.
+      if (state_ == State::DRAINING) limit = Seconds(0);
       if (is_live() && !calls_ && !queue_.empty()) send_queued();
     } else {
       limit = std::min<Seconds>(limit, due_ - now);
@@ -75,12 +77,14 @@ class Connection {
     if (stream_ && stream_->status == 200 && stream_->headers.count("mesos-stream-id"))
       read_events();
     if (stream_ && stream_->result) on_stream_end();
+    if (state_ == State::DRAINING && now >= due_) disconnect(drain_reason_);
   }
 
  private:
   enum class State { WAITING, SUBSCRIBING, LIVE, DRAINING };
   struct Queued {
     json call;
+    bool outlives;
     int failures = 0;
   };
   static constexpr size_t BATCH_CALLS = 1000, BATCH_BYTES = 1 << 20;
@@ -162,7 +166,7 @@ class Connection {
     pool_.reset(curl_multi_init());  // Idle connections may be dead too.
     queue_.insert(queue_.begin(), sent_.begin(), sent_.end());
     sent_.clear();
-    auto is_stale = [](const Queued& each) { return !outlives_stream(each.call); };
+    auto is_stale = [](const Queued& each) { return !each.outlives; };
     queue_.erase(std::remove_if(queue_.begin(), queue_.end(), is_stale), queue_.end());
     double longest = std::min(0.2 * std::pow(2, attempts_++), 15.0);
     wait(pause + Seconds(std::uniform_real_distribution<>(longest / 2, longest)(random_)));

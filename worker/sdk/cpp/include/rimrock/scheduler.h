@@ -196,7 +196,8 @@ class Scheduler : private detail::Connection::Listener {
         tasks.push_back({{"task_id", {{"value", *id}}}});
         if (!tasks_.at(*id).is_null()) tasks.back()["agent_id"] = tasks_.at(*id);
       }
-      send({{"type", "RECONCILE"}, {"reconcile", {{"tasks", tasks}}}});
+      connection_.send({{"type", "RECONCILE"}, {"reconcile", {{"tasks", tasks}}}},
+                       /*ends_with_stream=*/true);
     }
     reconcile_due_ = detail::Clock::now() + reconcile_pause_;
     reconcile_pause_ = std::min(reconcile_pause_ * 2, RECONCILE_PAUSE_MAX);

@@ -16,6 +16,8 @@ TYPES = {
     "KILL": (6, 6),
     "ACKNOWLEDGE": (8, 8),
     "RECONCILE": (9, 9),
+    # The driver's own RECONCILE. Each stream asks anew, and a second answer would be passed on.
+    "QUESTION": (9, 9),
     "MESSAGE": (10, 10),
     "REQUEST": (11, 11),
     "SUPPRESS": (12, 16),

@@ -12,7 +12,7 @@ from .connection import FLUSH_SECONDS, Connection
 from .failure import REJECTED, TEMPORARY, Failure
 from .process import back_off, log, spawn
 from .tasks import Tasks
-from .wire import copy_of, pack, to_str
+from .wire import copy_of, pack, to_bytes, to_str
 
 BACK_OFF_SECONDS_MAX = 10
 ATTEMPTS_MAX = 10
@@ -118,6 +118,8 @@ class SchedulerSession(Connection):
             self.driver.callback("disconnected")
         for index in range(len(self.queue)):
             call = self.queue.popleft()
+            if call.type == "QUESTION":
+                continue
             if call.type not in DROPPED_WITH_STREAM:
                 self.queue.append(call)
             # The tasks of a launch in flight may be running. Reconciliation finds out.
@@ -137,6 +139,7 @@ class SchedulerSession(Connection):
 
     # Reports the end of the tasks that a call did not launch.
     def _report(self, call, state, reason, message):
+        message = to_bytes(message).decode("utf-8", "replace")
         for status in map(copy_of, call.tasks):
             status.state, status.reason, status.message = state, reason, message
             status.source, status.timestamp = pb.TaskStatus.SOURCE_MASTER, time.time()

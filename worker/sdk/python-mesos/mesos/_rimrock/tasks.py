@@ -68,4 +68,5 @@ class Tasks(object):
     # The calls that ask about the tasks without a response.
     def questions(self):
         tasks = [self._alive[task] for task in self._asked if task in self._alive]
-        return [calls.reconcile(tasks[at : at + 1000]) for at in range(0, len(tasks), 1000)]
+        parts = [tasks[at : at + 1000] for at in range(0, len(tasks), 1000)]
+        return [calls.reconcile(part)._replace(type="QUESTION") for part in parts]
