@@ -151,6 +151,31 @@ describe.skipIf(needs.missing)(needs.title("the Python scheduler"), () => {
     expect(master.types()).toEqual(["SUBSCRIBE", "REVIVE"]);
   });
 
+  test("does not send a teardown that it has rejected as too early", async () => {
+    const master = await startScriptedServer();
+    const script = `import contextlib, rimrock
+scheduler = rimrock.Scheduler("${master.url}", {"name": "n", "user": ""})
+with contextlib.suppress(rimrock.RimrockError): scheduler.teardown()
+for event in scheduler.subscribe(): scheduler.stop()`;
+    await succeed(python(["-c", script]));
+    expect(master.types()).toEqual(["SUBSCRIBE"]);
+  });
+
+  test("does not repeat a rate-limited launch that a later call may report as lost", async () => {
+    const { master, puppet } = await start();
+    master.send(offers("o"));
+    await puppet.nth("OFFERS");
+    const held = master.hold("REVIVE");
+    master.intercept("ACCEPT", (response) => response.end('[{"status":429},{"status":202}]'));
+    await puppet.run("scheduler.revive()");
+    const response = await held;
+    await puppet.run("call = launch('t'); scheduler.reconcile(['t'])");
+    response.writeHead(202).end();
+    expect(await puppet.run("call.wait()")).toBe("UNAVAILABLE");
+    await seen(master, "RECONCILE", 2);
+    expect(master.types().slice(2)).toEqual(["ACCEPT", "RECONCILE", "DECLINE", "RECONCILE"]);
+  });
+
   test("reconnects after five missed heartbeats, and through a later sign-in page", async () => {
     const master = await startScriptedServer();
     master.subscribed.heartbeat_interval_seconds = 0.1;

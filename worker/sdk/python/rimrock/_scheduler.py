@@ -219,6 +219,8 @@ class Scheduler:
 
     def teardown(self) -> None:
         """Removes the framework for good and kills its tasks. Waits, then ends the event loop."""
+        if not self._connection.is_started:
+            raise RimrockError("NOT_SUBSCRIBED", "call subscribe() before teardown()")
         # A task whose last update is acknowledged stays in the history as it ended.
         self._flush()
         self._is_tearing_down = True

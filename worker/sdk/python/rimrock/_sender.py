@@ -156,7 +156,8 @@ class Sender:
         connection = self._connection
         again: list[PendingCall] = []
         delay = 0.0
-        for call, error in zip(calls, errors):
+        last_accepted = max((n for n, error in enumerate(errors) if not error), default=-1)
+        for index, (call, error) in enumerate(zip(calls, errors)):
             if error and error.status in (400, 403) and stream is not connection.live:
                 error = _not_subscribed()  # The rejection says nothing about the call itself.
             if error and error.code == "NOT_SUBSCRIBED":
@@ -164,10 +165,11 @@ class Sender:
             if error and error.status in (None, 502, 504, 524):
                 self.stream_in_doubt = stream
             may_repeat = call._repeat != "NEVER"
+            # A 429 has had no effect, but a later KILL or RECONCILE reports its tasks as lost.
+            is_unseen = error and error.status == 429 and index > last_accepted
             if error is None and again and may_repeat:
                 again.append(call)  # Otherwise a repeated SUPPRESS could undo a later REVIVE.
-            # A 429 has had no effect.
-            elif error and error.retryable and (may_repeat or error.status == 429):
+            elif error and error.retryable and (may_repeat or is_unseen):
                 if call._attempts == _REPEATS_MAX:
                     call._finish(error)
                     continue
