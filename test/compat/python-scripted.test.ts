@@ -72,6 +72,19 @@ describe.skipIf(needs.missing)(needs.title("the Python scheduler"), () => {
     expect(master.types()).toEqual(["SUBSCRIBE", "ACCEPT", "DECLINE", "RECONCILE"]);
   });
 
+  test("asks about a launch without a response only once it can no longer arrive", async () => {
+    const { master, puppet } = await start();
+    master.send(offers("o"));
+    await puppet.nth("OFFERS");
+    const held = master.hold("ACCEPT");
+    await puppet.run("launch('t')");
+    const response = await held;
+    await puppet.run("scheduler.reconcile(['t'])");
+    response.destroy();
+    await seen(master, "RECONCILE");
+    expect(master.types().slice(0, 4)).toEqual(["SUBSCRIBE", "ACCEPT", "SUBSCRIBE", "RECONCILE"]);
+  });
+
   test("repeats a rate-limited launch, and resumes with its tasks and settings", async () => {
     const { master, puppet } = await start();
     master.send(offers("o"));

@@ -109,6 +109,10 @@ class Scheduler:
             self._reconciliation.ask(list(created))
 
         def done(error: RimrockError | None) -> None:
+            calls = self._calls
+            if error and calls.stream_in_doubt is self._connection.live and calls.has_queued():
+                # A queued KILL or RECONCILE would come before the DECLINE below.
+                self._replace_stream()
             if error and error.retryable:
                 # The call may still arrive. It must find its offers gone before its tasks are
                 # reported as lost.

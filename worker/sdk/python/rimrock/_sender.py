@@ -79,6 +79,9 @@ class Sender:
     def is_idle(self) -> bool:
         return not self._queue and not self._in_flight
 
+    def has_queued(self) -> bool:
+        return bool(self._queue)
+
     def send(self, body: bytes, repeat: Repeat, on_done: OnDone | None = None) -> PendingCall:
         connection = self._connection
         with connection.changed:
