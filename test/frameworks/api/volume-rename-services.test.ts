@@ -108,6 +108,9 @@ test("a renamed volume keeps its backup on record, and says since when it has it
   const backup = { serviceId: "/shop/old", repository: "/repo", atMs: 1_000 };
   sharedVolumes.put({ ...sharedVolumes.rows()[0], backup });
   await it.rename("data", { name: "rows", to_folder: "data" });
+  // A restore is advised only for data that cannot be reached.
+  it.cluster.agents[0].disconnect();
+  await it.cluster.advance(600_000);
   const [volume] = (await it.call(it.operator.volumes.list({ agent: "a" }))).volumes;
   expect(volume.recovery).toMatch(/made by \/shop\/old.*old name 'data'/);
   expect(volume.layout_since).toBeDefined();

@@ -9,6 +9,7 @@ import { INGRESS_SERVICE } from "../../../../worker/protocol/router.ts";
 import type { DrainedService } from "../../../../worker/protocol/services/answers.ts";
 import { writtenHostPathsOf } from "../../../../worker/protocol/services/run-spec.ts";
 import type { Volume } from "../../../../worker/protocol/services/volumes.ts";
+import { pathOf } from "../../../../worker/sdk/paths.ts";
 import { moveVolume } from "../../../../worker/sdk/volume-operations/move.ts";
 import { formatSpan } from "../../../../worker/std/readable.ts";
 import { ask, canAsk, confirmOrFail, printDone, yesFlag } from "../../toolkit/change.ts";
@@ -264,7 +265,7 @@ async function stopCaddy(
 function printRetired(context: CommandContext, { id, hostname }: Named): number {
   const lines = [
     `agent ${agentLabel({ id, hostname })} is retired. To uninstall it, run this on the machine:`,
-    `  curl -fsSL ${context.master.url}/agent/install | sudo sh -s -- --uninstall`,
+    `  curl -fsSL ${context.master.url}${pathOf("GET /agent/install", {})} | sudo sh -s -- --uninstall`,
   ];
   return printDone(context, lines.join("\n"), { id, hostname });
 }

@@ -10,6 +10,7 @@ import type { Event } from "../../../../worker/protocol/v1/scheduler.ts";
 import { decodeJsonWithin, encodeJson } from "../../../../worker/protocol/wire/json.ts";
 import { decodeProtobufWithin, encodeProtobuf } from "../../../../worker/protocol/wire/protobuf.ts";
 import { encodeRecord } from "../../../../worker/protocol/wire/record-io.ts";
+import { agentPath } from "../../../../worker/sdk/operator.ts";
 import { RecordChunks } from "../../../dev/front-door/records.ts";
 
 export interface OwnAddress {
@@ -88,7 +89,8 @@ function edited<N extends typeof EVENT | typeof RESPONSE>(
 function ownEvent(event: Event, own: OwnAddress): Event | undefined {
   const { subscribed, offers, inverse_offers: inverse } = event;
   const withUrl = <T extends mesos.Offer | mesos.InverseOffer>(offer: T): T => {
-    const path = `/agent/${offer.agent_id?.value}`;
+    // Clients append the API's path themselves.
+    const path = agentPath(offer.agent_id?.value ?? "").replace(/\/api\/v1$/, "");
     return { ...offer, url: { scheme: "http", address: { hostname: own.ip, ...own }, path } };
   };
   const master_info = ownMaster(subscribed?.master_info, own);
