@@ -16,6 +16,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 425242, bug: "LAUNCH_CONTAINER returned 500 for a malformed URI" },
   ],
   "test/e2e/slurm/as-in-slurm.slow.test.ts": [
+    { seed: 659863869, bug: "a step was rejected if its tasks did not divide among equal nodes" },
     { seed: 597144140, bug: "srun padded the labels in a node's files for the whole step" },
     { seed: 624494337, bug: "a step with a range of nodes lacked SLURM_NTASKS_PER_NODE" },
     { seed: 624494343, bug: "a step with a range of nodes had it although it did not fit" },

@@ -102,13 +102,17 @@ export function tryToPlace(
       if (holdings?.take(`${prefix}.${index}`) ?? true) got.push(index);
     return got.length === wanted ? got : undefined;
   };
+  // As in Slurm, the tasks of one node may share its CPUs if the step's nodes have enough in all.
+  const total = counts.reduce((sum, count) => sum + count * taskCpus, 0);
+  const isEnough = taskCpus <= job.nodeCpus && total <= counts.length * job.nodeCpus;
+  const overfillsNode = isEnough && counts.some((count) => count * taskCpus > job.nodeCpus);
   const shares: Share[] = [];
   for (const node of request.allowed) {
     const count = counts[shares.length];
     const toCome = required.filter((other) => other > node).length;
     if (count === undefined || shares.length + toCome === counts.length) continue;
     const before = holdings?.count;
-    const needed = request.isOvercommitted ? job.nodeCpus : count * taskCpus;
+    const needed = request.isOvercommitted || overfillsNode ? job.nodeCpus : count * taskCpus;
     const cpus = take(`cpu.${node}`, job.nodeCpus, needed);
     const gpus = cpus && take(`gpu.${node}`, job.nodeGpus, request.nodeGpus ?? count * taskGpus);
     if (cpus && gpus) shares.push({ node, cpus, gpus, ranks: ranksOf(request, shares.length) });
