@@ -256,6 +256,7 @@ test("a process' line is read even when its name has brackets and blanks", () =>
     parentPid: 1,
     groupId: 7825,
     sessionId: 7825,
+    hasTerminal: false,
     userTicks: 16,
     systemTicks: 8,
     threads: 2,

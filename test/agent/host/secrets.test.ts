@@ -93,7 +93,7 @@ test("groups and executors get secrets too; failures and answers quote none", as
   });
   const failures = [
     [using("none"), "'none' was deleted"],
-    [using("stale"), "set it again"],
+    [using("stale"), "root secret to the control plane again, or set the value again"],
     [using("binary"), "mount it as a file"],
     [using("db", "k"), "is not a JSON object"],
     [using("json", "constructor"), "has no key"],

@@ -441,7 +441,9 @@ test.each(["", " --now"])(
     await shell.start(`agent drain ${hostname}${flag}`).end();
     await cluster.advance(10_000);
     const hint = `agent reactivate ${shortId(id)}`;
-    expect((await shell.run("list")).out).toContain(`agent is drained. Run: rimrock ${hint}`);
+    const { out } = await shell.run("list");
+    expect(out).toMatch(/agent is drained\. .* "rimrock volume move \w+\/data --agent auto"/);
+    expect(out).toContain(`To stay, run: rimrock ${hint}`);
     await shell.start(hint).end();
     await cluster.advance(10_000);
     expect(await shell.inUse()).toEqual(before);
