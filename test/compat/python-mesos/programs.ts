@@ -1,6 +1,7 @@
 /** Installs the Python drivers, and controls puppet.py. */
-import { cpSync } from "node:fs";
+import { cpSync, readdirSync } from "node:fs";
 import { join } from "node:path";
+import { expect } from "vitest";
 import {
   newFolder,
   ROOT,
@@ -15,7 +16,7 @@ export const PROGRAMS = join(ROOT, "test/compat/python-mesos");
 type Variables = Readonly<Record<string, string>>;
 
 export interface Python {
-  /** A copy of the distribution, because pip builds inside the folder that it is given. */
+  /** A copy of the distribution. */
   readonly source: string;
   run(args: readonly string[], env?: Variables): TestProcess;
 }
@@ -28,7 +29,10 @@ export async function install(program: string, place: "venv" | "user"): Promise<
   const python = place === "venv" ? join(home, "bin/python") : program;
   const run: Python["run"] = (args, env) =>
     startProcess(python, args, { env: { PYTHONUSERBASE: home, ...env }, stdio: "pipe" });
+  const files = readdirSync(source);
   await succeed(run(["-m", "pip", "install", ...(place === "user" ? ["--user"] : []), source]));
+  // In an installed npm package, the folder is read-only.
+  expect(readdirSync(source)).toEqual(files);
   return { source, run };
 }
 
