@@ -115,14 +115,16 @@ function sharedVariables(step: Step): Variables {
 
 function devicesOf(
   { request, job }: Step,
-  { cpus, gpus }: Share,
+  { ranks, cpus, gpus }: Share,
   local: number,
 ): Pick<TaskOrder, "cpus" | "gpus"> {
   const { binds, taskCpus, taskGpus, isOvercommitted } = request;
   const own = (all: readonly number[], each: number) => all.slice(local * each, (local + 1) * each);
   const isFull = binds === "ifFull" && cpus.length === job.nodeCpus && !isOvercommitted;
+  // As in Slurm, tasks that need more CPUs than their node has share all of them.
+  const bound = ranks.length * taskCpus > cpus.length ? cpus : own(cpus, taskCpus);
   return {
-    cpus: binds === "always" || isFull ? own(cpus, taskCpus) : [],
+    cpus: binds === "always" || isFull ? bound : [],
     gpus: taskGpus ? own(gpus, taskGpus) : gpus,
   };
 }
