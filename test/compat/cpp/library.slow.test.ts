@@ -30,6 +30,7 @@ const launch = (task: string) => ({
     operations: [{ launch: { task_infos: [{ task_id: id(task), agent_id: id("agent") }] } }],
   },
 });
+const claim = (rimrock: object) => ({ type: "REQUEST", request: { rimrock } });
 const error = (message: string) => ({ type: "ERROR", error: { message } });
 const record = (event: object): string =>
   `${JSON.stringify(event).length}\n${JSON.stringify(event)}`;
@@ -185,6 +186,56 @@ describe.skipIf(cpp.missing)(cpp.title("the C++ library"), () => {
   });
 
   test.each([
+    ["its tasks", {}, [launch("a")]],
+    ["all tasks", { id: id("f") }, []],
+  ])("asks about %s once on each stream", async (_, framework, calls) => {
+    const { master, puppet } = await subscribed({}, framework);
+    puppet.tell([...calls, kill("before")]);
+    await master.gets("KILL");
+    master.responses.set("RECONCILE", (response) => response.destroy());
+    master.write("3\nbad");
+    await says(puppet, /a call failed.*SUBSCRIBED/s);
+    puppet.tell([kill("after")]);
+    await master.gets("KILL", 2);
+    const types = master.types();
+    expect(types.slice(types.lastIndexOf("SUBSCRIBE") + 1).sort()).toEqual(["KILL", "RECONCILE"]);
+  });
+
+  test("repeats the last accepted claims on a new stream, without roles that it has left", async () => {
+    const { master, puppet } = await subscribed({}, { roles: ["a", "b"] });
+    const claims = ["a", "b"].map((role) => ({ id: role, role }));
+    const rest = { budgets: [{ key: "k", keep: 1 }], wants_notice: true };
+    const update_framework = { framework_info: { roles: ["a"] } };
+    puppet.tell([claim({ claims, backfill_roles: ["b", "a"], ...rest }), { type: "REQUEST" }]);
+    await master.gets("REQUEST", 2);
+    master.responses.set("REQUEST", (response) => response.writeHead(400).end("invalid"));
+    puppet.tell([claim({ claims: [{}] })]);
+    await says(puppet, /REQUEST was rejected/);
+    master.responses.set("UPDATE_FRAMEWORK", (response) => response.destroy());
+    puppet.tell([{ type: "UPDATE_FRAMEWORK", update_framework }]);
+    expect(await master.gets("REQUEST", 4)).toMatchObject(
+      claim({ claims: [claims[0]], backfill_roles: ["a"], ...rest }),
+    );
+  });
+
+  test("does not replace newer claims that were on their way with the accepted ones", async () => {
+    const { master, puppet } = await subscribed();
+    const [old, newer] = ["old", "new"].map((id) => claim({ claims: [{ id, role: "*" }] }));
+    puppet.tell([old]);
+    await master.gets("REQUEST");
+    master.responses.set("REQUEST", (response) => response.destroy());
+    puppet.tell([newer]);
+    await master.gets("REQUEST", 3);
+    puppet.tell("teardown");
+    await succeed(puppet);
+    expect(master.requests.flatMap(({ calls }) => calls).slice(3)).toMatchObject([
+      { type: "SUBSCRIBE" },
+      newer,
+      { type: "TEARDOWN" },
+    ]);
+  });
+
+  test.each([
     ["UPDATE", "ACKNOWLEDGE", { task_id: id("a"), agent_id: id("b") }, "dXVpZA=="],
     [
       "UPDATE_OPERATION_STATUS",
@@ -245,6 +296,27 @@ describe.skipIf(cpp.missing)(cpp.title("the C++ library"), () => {
       ["Framework failed over"],
       ["SUBSCRIBE", "KILL"],
     ]);
+  });
+
+  test("does not displace a successor that took over while the program was busy", async () => {
+    const { master, puppet } = await subscribed({ SLOW: "1" });
+    const answers = [{ status: 400 }, { status: 403, body: "Framework is not subscribed" }];
+    master.responses.set("KILL", (response) => response.end(JSON.stringify(answers)));
+    puppet.tell([kill("a"), kill("b")]);
+    await says(puppet, /KILL was rejected/);
+    master.send(error("Framework failed over"));
+    await says(puppet, /failed over|DISCONNECTED/);
+    expect(puppet.err).toEqual(["Framework failed over"]);
+    expect(master.types()).toEqual(["SUBSCRIBE", "KILL", "KILL"]);
+  });
+
+  test("accepts the status 200 for UPDATE_FRAMEWORK", async () => {
+    const { master, puppet } = await subscribed();
+    const update_framework = { framework_info: { roles: ["new"] } };
+    master.responses.set("UPDATE_FRAMEWORK", (response) => response.writeHead(200).end());
+    puppet.tell(`${JSON.stringify([{ type: "UPDATE_FRAMEWORK", update_framework }])}\nexit`);
+    await succeed(puppet);
+    expect(master.types()).toEqual(["SUBSCRIBE", "UPDATE_FRAMEWORK"]);
   });
 
   test("ends normally when the response to TEARDOWN is lost", async () => {

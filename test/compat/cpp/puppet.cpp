@@ -1,6 +1,7 @@
 // puppet MASTER FRAMEWORK FILE: prints events, and runs each line that is added to the file. A line
-// is "teardown", "exit", or a list of calls.
+// is "teardown", "exit", or a list of calls. With SLOW set, a rejection takes it three seconds.
 #include <iostream>
+#include <thread>
 
 #include "rimrock/scheduler.h"
 
@@ -22,6 +23,7 @@ int main(int, char** argv) try {
       }
     } catch (const rimrock::CallRejected& error) {
       std::cout << error.what() << std::endl;
+      if (std::getenv("SLOW")) std::this_thread::sleep_for(std::chrono::seconds(3));
     }
   }
 } catch (const rimrock::Error& error) {

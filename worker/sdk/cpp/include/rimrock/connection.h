@@ -54,6 +54,11 @@ class Connection {
 
   bool is_live() const { return state_ == State::LIVE; }
   bool is_idle() const { return queue_.empty() && sent_.empty(); }
+  bool has_pending(const char* type) const {
+    auto matches = [&](const Queued& each) { return each.call.at("type") == type; };
+    return std::any_of(queue_.begin(), queue_.end(), matches) ||
+           std::any_of(sent_.begin(), sent_.end(), matches);
+  }
 
   void send(json call, bool ends_with_stream = false) {
     call.dump();  // Throws for invalid UTF-8 now, while the caller can tell which call has it.
@@ -215,7 +220,7 @@ class Connection {
   bool needs_repeating(Queued& queued, const json& answer) {
     long status = answer.value("status", 0L);
     std::string body = answer.value("body", "");
-    if (status == 202) {
+    if (status == 202 || (status == 200 && queued.call.at("type") == "UPDATE_FRAMEWORK")) {
       listener_.on_accepted(queued.call);
       return false;
     }

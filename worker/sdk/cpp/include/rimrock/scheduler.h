@@ -109,6 +109,7 @@ class Scheduler : private detail::Connection::Listener {
   }
 
  private:
+  using Roles = std::set<std::string>;
   static constexpr size_t UPDATES_REMEMBERED = 4096, TASKS_PER_RECONCILE = 1000;
   static constexpr std::chrono::seconds RECONCILE_PAUSE_MIN{5}, RECONCILE_PAUSE_MAX{60};
 
@@ -125,6 +126,7 @@ class Scheduler : private detail::Connection::Listener {
       throw Error(*end);
     }
     if (connection_.is_live() && detail::Clock::now() >= reconcile_due_) reconcile();
+    if (connection_.is_live() && owes_claims_) repeat_claims();
     connection_.step(std::min(limit, detail::Seconds(1)));
   }
 
@@ -139,7 +141,8 @@ class Scheduler : private detail::Connection::Listener {
   void on_event(json event) override {
     if (event["type"] == "SUBSCRIBED") {
       id_ = event["subscribed"]["framework_id"];
-      if (takes_over_) send({{"type", "RECONCILE"}, {"reconcile", json::object()}});
+      if (takes_over_) send_on_stream({{"type", "RECONCILE"}, {"reconcile", json::object()}});
+      owes_claims_ = claims_.is_object();
       for (const auto& task : tasks_) unanswered_.insert(task.first);
       reconcile_due_ = {};
       reconcile_pause_ = RECONCILE_PAUSE_MIN;
@@ -161,16 +164,18 @@ class Scheduler : private detail::Connection::Listener {
     inbox_.push_back({{"type", "DISCONNECTED"}, {"reason", reason}});
   }
 
-  // Records the settings that the master drops unless each SUBSCRIBE repeats them.
+  // Records the settings that each subscription repeats.
   void on_accepted(const json& call) override {
     std::string type = call.at("type");
     if (type == "TEARDOWN") is_torn_down_ = true;
     if (type == "UPDATE_FRAMEWORK") settings_ = call.at("update_framework");
+    if (type == "REQUEST" && call.value("request", json()).contains("rimrock")) {
+      claims_ = call.at("request").at("rimrock");
+      owes_claims_ = false;
+    }
     if (type != "SUPPRESS" && type != "REVIVE") return;
-    using Roles = std::set<std::string>;
-    const json& framework = settings_["framework_info"];
     Roles roles = call.value(detail::lowercase(type), json::object()).value("roles", Roles());
-    if (roles.empty()) roles = framework.value("roles", Roles{framework.value("role", "*")});
+    if (roles.empty()) roles = own_roles();
     Roles suppressed = settings_.value("suppressed_roles", Roles());
     for (const std::string& role : roles) suppressed.erase(role);
     if (type == "SUPPRESS") suppressed.merge(roles);
@@ -188,6 +193,29 @@ class Scheduler : private detail::Connection::Listener {
     }
   }
 
+  Roles own_roles() const {
+    const json& framework = settings_.at("framework_info");
+    return framework.value("roles", Roles{framework.value("role", "*")});
+  }
+
+  // For calls that each stream sends anew.
+  void send_on_stream(json call) { connection_.send(std::move(call), /*ends_with_stream=*/true); }
+
+  // The master stores claims, but it may have been restored from a backup.
+  void repeat_claims() {
+    if (connection_.has_pending("REQUEST") || connection_.has_pending("UPDATE_FRAMEWORK")) return;
+    // It would reject what belongs to a role that the framework has left.
+    Roles roles = own_roles();
+    for (const char* key : {"claims", "backfill_roles"}) {
+      json kept = json::array();
+      for (const json& each : claims_[key])
+        if (roles.count(each.is_object() ? each.at("role") : each)) kept.push_back(each);
+      claims_[key] = kept;
+    }
+    send_on_stream({{"type", "REQUEST"}, {"request", {{"rimrock", claims_}}}});
+    owes_claims_ = false;
+  }
+
   // The master does not respond about a task whose agent is reconnecting, so this repeats.
   void reconcile() {
     for (auto id = unanswered_.begin(); id != unanswered_.end();) {
@@ -196,8 +224,7 @@ class Scheduler : private detail::Connection::Listener {
         tasks.push_back({{"task_id", {{"value", *id}}}});
         if (!tasks_.at(*id).is_null()) tasks.back()["agent_id"] = tasks_.at(*id);
       }
-      connection_.send({{"type", "RECONCILE"}, {"reconcile", {{"tasks", tasks}}}},
-                       /*ends_with_stream=*/true);
+      send_on_stream({{"type", "RECONCILE"}, {"reconcile", {{"tasks", tasks}}}});
     }
     reconcile_due_ = detail::Clock::now() + reconcile_pause_;
     reconcile_pause_ = std::min(reconcile_pause_ * 2, RECONCILE_PAUSE_MAX);
@@ -247,7 +274,8 @@ class Scheduler : private detail::Connection::Listener {
   }
 
   json settings_, id_;
-  bool takes_over_, is_tearing_down_ = false, is_torn_down_ = false;
+  json claims_;  // The `rimrock` field of the last accepted REQUEST.
+  bool takes_over_, is_tearing_down_ = false, is_torn_down_ = false, owes_claims_ = false;
   std::deque<json> inbox_;
   std::deque<CallRejected> rejections_;
   std::map<std::string, json> tasks_;  // The agent's ID of each task that may be running.
