@@ -23,7 +23,9 @@ import {
   textOf,
 } from "../harness.ts";
 
-const PREFIX = "/c/default";
+/** The gateway serves the deployment below this path. */
+const MOUNT = "/gate";
+const PREFIX = `${MOUNT}/c/default`;
 let gateway: Server;
 let login: Record<string, string>;
 let proxy: TestProcess;
@@ -42,7 +44,9 @@ beforeAll(async () => {
     const { url, method, headers } = asked;
     seen = headers;
     if (!url.startsWith(PREFIX)) return void response.writeHead(404).end();
-    const sent = request(cluster.url + url, { method, headers, agent: false }, (answer) => {
+    const target = cluster.url + url.slice(MOUNT.length);
+    const sent = request(target, { method, headers, agent: false }, (answer) => {
+      answer.headers.location &&= answer.headers.location.replace("/c/default", PREFIX);
       response.writeHead(answer.statusCode, answer.headers).flushHeaders();
       answer.pipe(response);
     });
@@ -152,6 +156,19 @@ test("the state, its old path, redirects and GET_MASTER name the proxy", async (
   expect(await ask("/master/redirect")).toMatchObject({ status: 307, location: `//${own.host}` });
   const { get_master } = await new Operator({ master: own.origin }).ask({ type: "GET_MASTER" });
   expect(get_master.master_info).toMatchObject({ ip: 0x01_00_00_7f, port: Number(own.port) });
+});
+
+test("a listed agent keeps its address, and its ID leads to its API", async () => {
+  const { get_agents } = await new Operator({ master: own.origin }).ask({ type: "GET_AGENTS" });
+  const [{ pid, agent_info }] = get_agents.agents;
+  expect(pid).toMatch(new RegExp(`^slave\\(1\\)@.*:${agent_info.port}$`));
+  expect(agent_info.port).not.toBe(Number(own.port));
+  const answer = await fetch(`${own.origin}/agent/${agent_info.id.value}/api/v1`, {
+    method: "POST",
+    headers: { "Content-Type": "application/json" },
+    body: '{"type":"GET_AGENT"}',
+  });
+  expect((await answer.json()).get_agent.agent_info.id).toEqual(agent_info.id);
 });
 
 test("Marathon's info names the proxy, but an app called leader keeps its ports", async () => {

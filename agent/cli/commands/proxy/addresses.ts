@@ -32,7 +32,7 @@ const NAMES_MASTER =
 /** The master's own fields come before this one. */
 const AGENTS_KEY = '"slaves":';
 
-/** Undefined if the response passes as it is. `headers` are by lowercase name. */
+/** Undefined if the response passes as it is. `path` is the client's; `headers` are lowercase. */
 export function rewriterFor(
   path: string,
   headers: ReadonlyMap<string, string>,

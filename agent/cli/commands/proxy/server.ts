@@ -106,7 +106,8 @@ async function forward(
   headers.delete("set-cookie");
   const location = headers.get("location");
   if (location !== undefined) headers.set("location", ownLocation(location, cluster, own));
-  const rewriter = answer.ok ? rewriterFor(url.pathname, headers, own) : undefined;
+  const path = url.pathname.slice(new URL(`${cluster}/`).pathname.length - 1);
+  const rewriter = answer.ok ? rewriterFor(path, headers, own) : undefined;
   // The transport has decompressed the body.
   if (headers.delete("content-encoding") || rewriter) headers.delete("content-length");
   response.writeHead(answer.status, [...headers].flatMap(capitalized)).flushHeaders();
