@@ -39,7 +39,6 @@ import type {
 } from "../ports/ports.ts";
 import type { MasterRpc, ObjectRequest } from "../ports/rpc.ts";
 import type { AgentId, RelayId, StreamId } from "../protocol/ids.ts";
-import { LIBMESOS_NOTICE_MS } from "../protocol/libmesos.ts";
 import type * as link from "../protocol/link/messages.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { traceFields } from "../protocol/trace.ts";
@@ -52,6 +51,7 @@ import { type ArrivalPorts, Arrivals } from "./arrivals.ts";
 import { BuiltInLinks, type BuiltInPorts } from "./built-in-links.ts";
 import { EdgeCalls } from "./edge-calls.ts";
 import { Gate } from "./gate.ts";
+import { noteLibmesos } from "./libmesos.ts";
 import { Life, type LifePorts, type TakenTurn } from "./life.ts";
 import { LongReads } from "./long-reads.ts";
 import { serveRequest } from "./object-requests.ts";
@@ -227,8 +227,7 @@ export class MasterHost implements Served<MasterRpc> {
   }
 
   libmesosCalled(): void {
-    this.#current().vitals.libmesosCalled(this.#runtime.nowMs());
-    this.#timers.linger(LIBMESOS_NOTICE_MS);
+    noteLibmesos(this.#ports.store.values, this.#runtime.nowMs());
   }
 
   relayBatch(batch: RelayBatch): Promise<RelayBatchAnswer | undefined> {

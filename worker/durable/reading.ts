@@ -3,7 +3,9 @@
 import { isPolicyName } from "../core/allocator/policies/index.ts";
 import { countExpiringTokens } from "../core/records/token.ts";
 import type { Principal } from "../core/state/input.ts";
+import { LIBMESOS_METRIC } from "../protocol/libmesos.ts";
 import type { Runtime } from "../runtime/runtime.ts";
+import { hasSeenLibmesos } from "./libmesos.ts";
 import type { Life } from "./life.ts";
 import type { Outbox } from "./outbox.ts";
 import type { QueryContext } from "./records/query.ts";
@@ -40,6 +42,7 @@ export function readingOf(
     "rimrock/policy/missing": Number(
       !isPolicyName(live.tables.cluster.get("cluster")?.policy ?? "drf"),
     ),
+    [LIBMESOS_METRIC]: Number(hasSeenLibmesos(store.values, read.nowMs)),
     ...recorder.metrics(),
   });
   return { ...read, state, log: recorder.log, followers: recorder.followers, counters, shell };

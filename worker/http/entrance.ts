@@ -2,7 +2,7 @@
  * The way into every route: finds the request's cluster and its caller.
  *
  * 1. A request without credentials reaches no master or relay unless its realm is open. The
- *    exception is the notice of `libmesos.ts`, once a minute.
+ *    exception is the notice of `libmesos.ts`, once in ten minutes for each isolate.
  * 2. Only the objects of listed clusters are called, so strangers create none.
  */
 

@@ -1,7 +1,12 @@
 /** Tells the log and `status` of clients that link libmesos. */
 
 import { type Answer, PLAIN_TEXT } from "../api/answer.ts";
-import { LIBMESOS_ADVICE, LIBMESOS_HEADER, LIBMESOS_PROBLEM } from "../protocol/libmesos.ts";
+import {
+  LIBMESOS_ADVICE,
+  LIBMESOS_HEADER,
+  LIBMESOS_PROBLEM,
+  LIBMESOS_REPORT_MS,
+} from "../protocol/libmesos.ts";
 import { TokenBuckets } from "../std/token-buckets.ts";
 import type { EdgeContext } from "./context.ts";
 import type { Entrance } from "./entrance.ts";
@@ -11,8 +16,7 @@ const TEXT = `${LIBMESOS_PROBLEM}. ${LIBMESOS_ADVICE}.`;
 
 export class LibmesosNotices {
   readonly #entrance: Entrance;
-  /** Anyone can send such a request, so each cluster gets one notice a minute. */
-  readonly #rate = new TokenBuckets({ perSecond: 1 / 60, burst: 1 });
+  readonly #rate = new TokenBuckets({ perSecond: 1_000 / LIBMESOS_REPORT_MS, burst: 1 });
 
   constructor(entrance: Entrance) {
     this.#entrance = entrance;

@@ -181,7 +181,7 @@ export interface MasterPort extends KeeperPort, MeterPort {
   ): Promise<readonly (PasswordHash | undefined)[] | RefusedRead>;
   /** Records a wrong password in the audit log. */
   loginFailed(claimed: Principal): Promise<void>;
-  /** Remembers for a while, in memory, that a client has tried Mesos' v0 protocol. */
+  /** Remembers for a while that a client has tried Mesos' v0 protocol. */
   libmesosCalled(): Promise<void>;
   /** Whether the caller may upload the output of tasks as this agent. */
   mayUpload(principal: Principal, sender: link.OutputRequest): Promise<boolean | RefusedRead>;

@@ -5,10 +5,12 @@
 
 /** Every message of that protocol has it. */
 export const LIBMESOS_HEADER = "Libprocess-From";
-/** 1 while the last attempt is at most `LIBMESOS_NOTICE_MS` old. */
+/** 1 while the last reported attempt is at most `LIBMESOS_NOTICE_MS` old. */
 export const LIBMESOS_METRIC = "rimrock/libmesos/seen";
-/** libmesos tries again at least once a minute. */
-export const LIBMESOS_NOTICE_MS = 300_000;
+/** Anyone can send such a message, and each report wakes the master, so reports are rare. */
+export const LIBMESOS_REPORT_MS = 600_000;
+/** Lasts until the next report, since libmesos tries again at least once a minute. */
+export const LIBMESOS_NOTICE_MS = 900_000;
 
 export const LIBMESOS_PROBLEM = "A client tried to register with libmesos' v0 protocol";
 export const LIBMESOS_ADVICE =

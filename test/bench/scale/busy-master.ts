@@ -2,7 +2,9 @@
  * The master's core, followers and store, with one task on each agent. Inputs are cloned, as calls
  * between objects are, and statuses have the fields that real agents send.
  */
+
 import { randomBytes, randomUUID } from "node:crypto";
+import { memoryValues } from "../../../agent/testing/hosts/values.ts";
 import { nextDueMs } from "../../../worker/core/master.ts";
 import { makeOffer } from "../../../worker/core/offer/offer.ts";
 import { DEFAULT_REFUSE_MS } from "../../../worker/core/state/constants.ts";
@@ -30,6 +32,7 @@ const NOW_MS = 1_795_000_000_123;
 class BenchStore extends LogStore {
   readonly rowsWritten = 0;
   readonly sizeBytes = 0;
+  readonly values = memoryValues();
   async migrate(): Promise<void> {}
   async sync(): Promise<void> {}
 }

@@ -2,7 +2,6 @@
  * The object's allocation times, write times and load, timed by the shell: the core has no clock.
  * At the edge the clock stands still while code runs, so work without I/O measures 0 ms.
  */
-import { LIBMESOS_METRIC, LIBMESOS_NOTICE_MS } from "../../protocol/libmesos.ts";
 import { double, integer, type JsonText, object } from "../../protocol/wire/json-document.ts";
 import { Distribution } from "../../std/distribution.ts";
 import type { Metrics } from "./gauges.ts";
@@ -19,7 +18,6 @@ export class Vitals {
   #commits = 0;
   #waitingRequests = 0;
   #fetchMs: number | undefined;
-  #libmesosMs = -Infinity;
 
   /** `latencyMs`: from the triggering input to the start of the allocation. */
   allocated(times: { readonly latencyMs: number; readonly tookMs: number }, nowMs: number): void {
@@ -50,10 +48,6 @@ export class Vitals {
     this.#fetchMs = tookMs;
   }
 
-  libmesosCalled(nowMs: number): void {
-    this.#libmesosMs = nowMs;
-  }
-
   metrics(nowMs: number): Metrics {
     const load = this.#load.at(nowMs);
     return {
@@ -64,7 +58,6 @@ export class Vitals {
       ...this.#store.metrics("registrar/state_store_ms", nowMs),
       "rimrock/arrivals/commits": this.#commits,
       "rimrock/arrivals/waiting": this.#waitingRequests,
-      [LIBMESOS_METRIC]: Number(nowMs < this.#libmesosMs + LIBMESOS_NOTICE_MS),
       // An object is one thread.
       "system/cpus_total": 1,
       "system/load_1min": load.one,

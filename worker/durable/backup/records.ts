@@ -3,12 +3,10 @@
 import type { ColdTableName } from "../../core/state/cold-tables.ts";
 import type { Rows, TableName } from "../../core/state/rows.ts";
 import { keyOf } from "../../core/state/tables.ts";
-import type { Values } from "../../ports/backup.ts";
 import type { MasterStore } from "../store/master-store.ts";
 
 /** What imports and restores need of a store. None of it loads the state. */
 export interface WholeStore extends MasterStore {
-  readonly values: Values;
   /** If `run` throws, neither rows nor values have changed. */
   transaction(run: () => void): void;
   /** Reads a few rows at a time. The caller may replace or delete those that it has seen. */

@@ -198,7 +198,7 @@ export const hostTable = new Map<string, Series>([
   ),
   plain(
     LIBMESOS_METRIC,
-    gauge("libmesos_seen", "1 if a client tried Mesos' v0 protocol in the last five minutes."),
+    gauge("libmesos_seen", "1 for up to 15 minutes after a client tried Mesos' v0 protocol."),
   ),
   plain(
     "rimrock/policy/missing",

@@ -4,9 +4,12 @@ import type { Outcome } from "../../core/master.ts";
 import type { ColdReader } from "../../core/state/cold.ts";
 import type { ColdTableName } from "../../core/state/cold-tables.ts";
 import type { RowStreams } from "../../core/state/state.ts";
+import type { Values } from "../../ports/backup.ts";
 
 export interface MasterStore {
   readonly cold: ColdReader;
+  /** Beside the rows. Backups omit them. */
+  readonly values: Values;
   /** Since the object woke up, as the platform counts and bills them. */
   readonly rowsWritten: number;
   readonly sizeBytes: number;
