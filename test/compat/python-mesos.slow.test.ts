@@ -21,10 +21,12 @@ import {
 import { makeAuthority } from "../support/authority.ts";
 import { python2Program, requirement } from "../support/require.ts";
 import { startFaultyProxy } from "./java/faulty-proxy.ts";
+import { FAR_SITE, startOutwardProxy } from "./python/outward-proxy.ts";
 import { install, PROGRAMS, Puppet, type Python } from "./python-mesos/programs.ts";
 
 const needs = (["python", "python2", "openssl"] as const).map(requirement);
 const unmet = needs.find(({ missing }) => missing);
+const SESSION = `sys.modules["mesos._rimrock.scheduler_session"]`;
 const POLL = { timeout: 45_000 };
 
 let cluster: TestCluster;
@@ -201,6 +203,87 @@ describe.skipIf(unmet)(unmet?.title("the Python drivers") ?? "the Python drivers
       await scheduler.run(`launch("b", "exit 0")`);
       await scheduler.sees("update b TASK_FINISHED");
       expect(readFileSync(file, "utf8")).toBe(output);
+    });
+
+    test("report a rejection that is not in UTF-8", async () => {
+      const proxy = await startFaultyProxy(cluster.url);
+      const scheduler = puppet();
+      await scheduler.register(proxy.address);
+      proxy.faults.set("ACCEPT", "TOO_LARGE");
+      await scheduler.run(`launch("a", "exit 0")`);
+      await scheduler.sees("update a TASK_ERROR");
+      expect(await scheduler.run(String.raw`updates[0].message.split(u"\ufffd")[0]`)).toBe(
+        "zu gro",
+      );
+    });
+
+    test.each([
+      ["is lost with its stream", "LOSE_REQUEST", 60],
+      ["is repeated before the answer", "RATE_LIMIT", 0.3],
+    ] as const)("report a lost task once if the question %s", async (_, fault, seconds) => {
+      const proxy = await startFaultyProxy(cluster.url);
+      const scheduler = puppet();
+      await scheduler.register(proxy.address);
+      proxy.faults.set("ACCEPT", "LOSE_REQUEST").set("RECONCILE", fault);
+      await scheduler.run(`setattr(${SESSION}, "back_off", lambda *_: ${seconds})`);
+      await scheduler.run(`launch("a", "exit 0")`);
+      await scheduler.sees("update a TASK_LOST");
+      await scheduler.run(`launch("b", "exit 0")`);
+      await scheduler.sees("update b TASK_FINISHED");
+      expect(scheduler.process.out.filter((line) => line.startsWith("update a"))).toHaveLength(1);
+      const questions = proxy.requests.flat().filter(({ reconcile }) => reconcile);
+      if (fault === "LOSE_REQUEST") expect(questions).toHaveLength(1);
+      await scheduler.run("driver.reconcileTasks(updates[:1])");
+      await scheduler.sees("update a TASK_LOST");
+    });
+
+    test("replace the stream when they give up on a SUPPRESS that may still arrive", async () => {
+      const proxy = await startFaultyProxy(cluster.url);
+      const scheduler = puppet();
+      await scheduler.register(proxy.address);
+      proxy.faults.set("SUPPRESS", "LOSE_RESPONSE");
+      await scheduler.run(`setattr(${SESSION}, "ATTEMPTS_MAX", 1)`, "driver.suppressOffers()");
+      await scheduler.run("driver.reviveOffers()");
+      const types = () => proxy.requests.flat().map(({ type }) => type);
+      await expect.poll(types, POLL).toContain("REVIVE");
+      expect(types()).toEqual(["SUBSCRIBE", "SUPPRESS", "SUBSCRIBE", "REVIVE"]);
+    });
+
+    test.each(["http", "https"])("reach an %s master through a proxy", async (scheme) => {
+      const authority = makeAuthority(newFolder(), "far.test");
+      const front = await startFaultyProxy(cluster.url, scheme === "https" ? authority : undefined);
+      const host = front.address.replace("127.0.0.1", "far.test");
+      const proxy = await startOutwardProxy(Number(host.split(":")[1]));
+      const [url, name] = [`${scheme}://${host}`, `${scheme.toUpperCase()}_PROXY`];
+      const env = { RIMROCK_TOKEN: token, RIMROCK_CA: authority.caFile, PYTHONPATH: FAR_SITE };
+      const proxied = { ...env, [name]: `http://me:%40@${proxy.address}` };
+      await puppet(proxied).run(`start("${cluster.url}")`, "take_offer()", "driver.stop()");
+      await puppet({ ...proxied, NO_PROXY: ".test" }).run(
+        ...[`start("${url}")`, "take_offer()", "driver.stop()"],
+      );
+      expect([...proxy.seen]).toEqual([]);
+      const scheduler = puppet(proxied);
+      await scheduler.register(url);
+      await scheduler.run(`launch("a", "exit 0")`);
+      await scheduler.sees("update a TASK_FINISHED");
+      const target = scheme === "https" ? `CONNECT ${host}` : `POST ${url}/api/v1/scheduler`;
+      expect([...proxy.seen]).toEqual([`${target} me:@`]);
+      const socks = puppet({ ...env, [name]: `socks5://me:secret@${proxy.address}` });
+      expect(await refusal(socks, url)).toMatch(new RegExp(`^${name} (?!.*secret)`));
+    });
+
+    test("connect an executor to its agent without a proxy", async () => {
+      const front = await startFaultyProxy(cluster.url);
+      const host = front.address.replace("127.0.0.1", "far.test");
+      const proxy = await startOutwardProxy(Number(host.split(":")[1]));
+      front.cut({ isDown: true });
+      const executor = python.run([join(PROGRAMS, "worker.py")], {
+        ...{ PYTHONPATH: FAR_SITE, HTTP_PROXY: proxy.address, MESOS_AGENT_ENDPOINT: host },
+        ...{ MESOS_FRAMEWORK_ID: "f", MESOS_EXECUTOR_ID: "e" },
+      });
+      await executor.ended;
+      expect(textOf(executor)).toContain("HTTP 503");
+      expect([...proxy.seen]).toEqual([]);
     });
 
     test("lose a launch but keep a kill and suppressed roles while disconnected", async () => {

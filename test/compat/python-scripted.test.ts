@@ -5,6 +5,7 @@ import { afterAll, describe, expect, test } from "vitest";
 import { endEverything, newFolder, ROOT, succeed, textOf, until } from "../e2e/harness.ts";
 import { makeAuthority } from "../support/authority.ts";
 import { requirement } from "../support/require.ts";
+import { FAR_SITE, startOutwardProxy } from "./python/outward-proxy.ts";
 import { GUIDE, PACKAGE, python, startPuppet } from "./python/programs.ts";
 import { startScriptedServer } from "./python/scripted-server.ts";
 
@@ -21,6 +22,7 @@ const update = (state: string, uuid?: string) => ({
   type: "UPDATE",
   update: { status: { task_id: id("t"), agent_id: id("a"), state, uuid } },
 });
+const FAR = { PYTHONPATH: `${PACKAGE}:${FAR_SITE}` };
 const MARK = { type: "FAILURE", failure: {} };
 const seen = (server, type: string, count = 1) =>
   until(() => server.callsOf(type)[count - 1], { what: () => `${type} in ${server.types()}` });
@@ -72,17 +74,66 @@ describe.skipIf(needs.missing)(needs.title("the Python scheduler"), () => {
     expect(master.types()).toEqual(["SUBSCRIBE", "ACCEPT", "DECLINE", "RECONCILE"]);
   });
 
-  test("asks about a launch without a response only once it can no longer arrive", async () => {
-    const { master, puppet } = await start();
+  test.each([
+    ["waits behind it", 0, ["ACCEPT"]],
+    ["shares its request", 300, ["ACCEPT", "RECONCILE"]],
+  ])("voids a launch in doubt before a question that %s", async (_, failover_timeout, lost) => {
+    const { master, puppet } = await start({ framework: { failover_timeout } });
     master.send(offers("o"));
     await puppet.nth("OFFERS");
     const held = master.hold("ACCEPT");
-    await puppet.run("launch('t')");
+    const ask = "scheduler.reconcile(['t'])";
+    await puppet.run(`with scheduler._lock: launch('t'); ${lost.length > 1 ? ask : ""}`);
     const response = await held;
-    await puppet.run("scheduler.reconcile(['t'])");
+    if (lost.length === 1) await puppet.run(ask);
     response.destroy();
-    await seen(master, "RECONCILE");
-    expect(master.types().slice(0, 4)).toEqual(["SUBSCRIBE", "ACCEPT", "SUBSCRIBE", "RECONCILE"]);
+    await seen(master, "RECONCILE", lost.length + 1);
+    const expected = ["SUBSCRIBE", ...lost, "DECLINE", "RECONCILE", "RECONCILE"];
+    expect(master.types().slice(0, expected.length)).toEqual(expected);
+    // In a batch, the master could reject the DECLINE and still answer the question.
+    expect(master.requests[2].size).toBe(1);
+  });
+
+  test.each(["before", "after"])(
+    "replaces the stream if a SUPPRESS gets no response %s the program revives",
+    async (when) => {
+      const { master, puppet } = await start();
+      const held = master.hold("SUPPRESS");
+      await puppet.run("call = scheduler.suppress()");
+      const response = await held;
+      if (when === "after") await puppet.run("scheduler.revive()");
+      response.destroy();
+      if (when === "before") await puppet.run("call.wait(); scheduler.revive()");
+      expect((await seen(master, "SUBSCRIBE", 2)).subscribe.suppressed_roles).toEqual([]);
+    },
+  );
+
+  test("replaces the stream if it has to give up on a REVIVE", async () => {
+    const { master, puppet } = await start();
+    await puppet.run("rimrock._sender.back_off = lambda *_: 0; scheduler.suppress().wait()");
+    for (let n = 0; n < 21; n++) master.intercept("REVIVE", (it) => it.writeHead(503).end());
+    expect(await puppet.run("scheduler.revive().wait()")).toBe("UNAVAILABLE");
+    expect((await seen(master, "SUBSCRIBE", 2)).subscribe.suppressed_roles).toEqual([]);
+  });
+
+  test("reconciles groups and operations, but not those that the master does not know", async () => {
+    const { master, puppet } = await start();
+    master.send(offers("o"));
+    await puppet.nth("OFFERS");
+    const tasks = ["t", "u"].map((name) => ({ task_id: id(name), agent_id: id("a") }));
+    const operations = [
+      { type: "LAUNCH_GROUP", launch_group: { task_group: { tasks } } },
+      ...["unknown", "pending"].map((name) => ({ type: "RESERVE", id: id(name) })),
+    ];
+    await puppet.run(`scheduler.accept(offers, ${JSON.stringify(operations)}).wait()`);
+    master.send(update("TASK_UNKNOWN"));
+    const status = { operation_id: id("unknown"), state: "OPERATION_UNKNOWN" };
+    master.send({ type: "UPDATE_OPERATION_STATUS", update_operation_status: { status } });
+    await puppet.nth("UPDATE_OPERATION_STATUS");
+    master.endStream();
+    const { reconcile_operations } = await seen(master, "RECONCILE_OPERATIONS");
+    expect(master.callsOf("RECONCILE")[0].reconcile.tasks).toEqual([tasks[1]]);
+    expect(reconcile_operations.operations).toEqual([{ operation_id: id("pending") }]);
   });
 
   test("repeats a rate-limited launch, and resumes with its tasks and settings", async () => {
@@ -230,6 +281,40 @@ for event in scheduler.subscribe(): scheduler.stop()`;
     );
   });
 
+  test("uses HTTP_PROXY, except for loopback and NO_PROXY", async () => {
+    const master = await startScriptedServer();
+    const { port } = new URL(master.url);
+    const proxy = await startOutwardProxy(Number(port));
+    const [url, env] = [
+      `http://far.test:${port}`,
+      { ...FAR, HTTP_PROXY: `me:%40@${proxy.address}` },
+    ];
+    await startPuppet(master.url, { env }).nth("SUBSCRIBED");
+    await startPuppet(url, { env: { ...env, NO_PROXY: "other,.test" } }).nth("SUBSCRIBED");
+    expect([...proxy.seen]).toEqual([]);
+    const puppet = startPuppet(url, { env });
+    await puppet.nth("SUBSCRIBED");
+    expect(await puppet.run("scheduler.revive().wait()")).toBeUndefined();
+    expect([...proxy.seen]).toEqual([`POST ${url}/api/v1/scheduler me:@`]);
+    for (const HTTP_PROXY of [`socks5://me:secret@${proxy.address}`, "me:secret@127.0.0.1:x"]) {
+      const failure = await startPuppet(url, { env: { ...FAR, HTTP_PROXY } }).failure();
+      expect(failure).toMatch(/^1 INVALID_CALL: HTTP_PROXY (?!.*secret)/);
+    }
+  });
+
+  test.skipIf(openssl.missing)(openssl.title("tunnels TLS through HTTPS_PROXY"), async () => {
+    const authority = makeAuthority(newFolder(), "far.test");
+    const master = await startScriptedServer(authority);
+    const { port } = new URL(master.url);
+    const proxy = await startOutwardProxy(Number(port));
+    const env = { ...FAR, RIMROCK_CA: authority.caFile, HTTPS_PROXY: `me:pw@${proxy.address}` };
+    const puppet = startPuppet(`https://far.test:${port}`, { env });
+    await puppet.nth("SUBSCRIBED");
+    expect(await puppet.run("scheduler.revive().wait()")).toBeUndefined();
+    expect([...proxy.seen]).toEqual([`CONNECT far.test:${port} me:pw`]);
+    expect(JSON.stringify(master.requests)).not.toContain("proxy-authorization");
+  });
+
   test("takes reserved resources first, in exact amounts, and never from a volume", async () => {
     const ports = (...range: number[][]) => ({
       name: "ports",
@@ -284,6 +369,35 @@ describe.skipIf(needs.missing)(needs.title("the Python executor"), () => {
     });
     for (const { status } of updates) agent.send({ type: "ACKNOWLEDGED", acknowledged: status });
     expect(textOf(await succeed(executor))).not.toContain("unacknowledged");
+  });
+
+  test("keeps its updates in order, however often the first one fails", async () => {
+    const script = `import rimrock\nrimrock._sender.back_off = lambda *_: 0\n${GUIDE.executor}`;
+    const { agent } = await startExecutor(script);
+    const response = await agent.hold("UPDATE");
+    for (let n = 0; n < 30; n++) agent.intercept("UPDATE", (it) => it.writeHead(503).end());
+    agent.send({ type: "KILL", kill: { task_id: id("t") } });
+    response.writeHead(503).end();
+    await seen(agent, "UPDATE", 33);
+    const states = agent.callsOf("UPDATE").map((call) => call.update.status.state);
+    expect(states).toEqual([...Array(32).fill("TASK_RUNNING"), "TASK_KILLED"]);
+  });
+
+  test("gives a restarted agent the tasks of a group, and never uses a proxy", async () => {
+    const agent = await startScriptedServer();
+    const { port } = new URL(agent.url);
+    const proxy = await startOutwardProxy(Number(port));
+    const executor = python(["-uc", `${GUIDE.executor}    print(event["type"])`], {
+      ...{ ...FAR, HTTP_PROXY: proxy.address, MESOS_AGENT_ENDPOINT: `far.test:${port}` },
+      ...{ MESOS_FRAMEWORK_ID: "f", MESOS_EXECUTOR_ID: "e", MESOS_CHECKPOINT: "1" },
+    });
+    await seen(agent, "SUBSCRIBE");
+    const tasks = [{ task_id: id("t") }, { task_id: id("u") }];
+    agent.send({ type: "LAUNCH_GROUP", launch_group: { task_group: { tasks } } });
+    agent.endStream();
+    expect((await seen(agent, "SUBSCRIBE", 2)).subscribe.unacknowledged_tasks).toEqual(tasks);
+    await expect.poll(() => executor.out).toContain("LAUNCH_GROUP");
+    expect([...proxy.seen]).toEqual([]);
   });
 
   test("without checkpointing, is shut down with its agent, and killed if it lingers", async () => {

@@ -27,6 +27,8 @@ let restartAgent: () => Promise<unknown>;
 let source: string;
 let venv: string;
 
+const LOGIN = { RIMROCK_PRINCIPAL: "old", RIMROCK_PASSWORD: "hunter2" };
+const scalar = (name: string, value: number) => ({ name, type: "SCALAR", scalar: { value } });
 const filesIn = (folder: string) => readdirSync(folder, { recursive: true }).toSorted();
 
 async function install(): Promise<void> {
@@ -108,6 +110,43 @@ describe.skipIf(needs.missing)(needs.title("the Python package"), () => {
     expect((await puppet.state("TASK_KILLED")).source).toBe("SOURCE_EXECUTOR");
   });
 
+  test("a task group runs, and its tasks end together", async () => {
+    const puppet = startPuppet(url, { env });
+    const { framework_id } = await puppet.nth("SUBSCRIBED");
+    const [{ agent_id }] = (await puppet.nth("OFFERS")).offers;
+    const resources = [scalar("cpus", 0.1), scalar("mem", 32), scalar("disk", 32)];
+    const tasks = Object.entries({ fails: "exit 1", waits: "sleep 600" }).map(([name, value]) => ({
+      ...{ name, task_id: { value: name }, agent_id, resources, command: { value } },
+    }));
+    const executor = { type: "DEFAULT", executor_id: { value: "pod" }, framework_id, resources };
+    const operation = { type: "LAUNCH_GROUP", launch_group: { executor, task_group: { tasks } } };
+    await puppet.run(`scheduler.accept(offers[:1], [${JSON.stringify(operation)}])`);
+    expect((await puppet.state("TASK_FAILED")).task_id.value).toBe("fails");
+    expect((await puppet.state("TASK_KILLED")).task_id.value).toBe("waits");
+  });
+
+  test.each(["AUTOMATIC", "EXPLICIT"])(
+    "an operation's update is acknowledged: %s",
+    async (mode) => {
+      const framework = { role: "web", principal: "old" };
+      const puppet = startPuppet(url, { env: LOGIN, framework, options: { acknowledge: mode } });
+      await puppet.nth("OFFERS");
+      const reservation = { principal: "old" };
+      const reserve = { resources: [{ ...scalar("cpus", 0.1), role: "web", reservation }] };
+      const operation = { type: "RESERVE", id: { value: "r" }, reserve };
+      await puppet.run(`scheduler.accept(offers[:1], [${JSON.stringify(operation)}])`);
+      const { status } = await puppet.nth("UPDATE_OPERATION_STATUS");
+      expect(status).toMatchObject({ operation_id: { value: "r" }, state: "OPERATION_FINISHED" });
+      const kept = async () =>
+        (await operator.ask({ type: "GET_OPERATIONS" })).get_operations?.operations ?? [];
+      if (mode === "EXPLICIT") {
+        expect(await kept()).toHaveLength(1);
+        await puppet.run(`scheduler.acknowledge(json.loads('${JSON.stringify(status)}'))`);
+      }
+      await expect.poll(kept, { timeout: 30_000 }).toEqual([]);
+    },
+  );
+
   test("a second scheduler takes over the tasks, and the first one ends", async () => {
     const first = startPuppet(url, { env });
     await first.nth("OFFERS");
@@ -129,8 +168,7 @@ describe.skipIf(needs.missing)(needs.title("the Python package"), () => {
   });
 
   test("a password works, and a refused token or role ends the loop", async () => {
-    const login = { RIMROCK_PRINCIPAL: "old", RIMROCK_PASSWORD: "hunter2" };
-    await startPuppet(url, { env: login }).nth("SUBSCRIBED");
+    await startPuppet(url, { env: LOGIN }).nth("SUBSCRIBED");
     const wrong = startPuppet(url, { env, options: { token: "wrong" } });
     expect(await wrong.failure()).toMatch(/^1 UNAUTHENTICATED: .*token/);
     const other = startPuppet(url, { env, framework: { role: "other" } });

@@ -51,7 +51,7 @@ export async function startFaultyProxy(
     faults.delete(type);
     if (fault === "LOSE_REQUEST") return answer.destroy();
     if (fault === "RATE_LIMIT") return answer.writeHead(429, { "Retry-After": "1" }).end();
-    if (fault === "TOO_LARGE") return answer.writeHead(413).end();
+    if (fault === "TOO_LARGE") return answer.writeHead(413).end("zu groß", "latin1");
     requests.push(calls);
     const options = { method: "POST", headers: asked.headers, agent: false };
     const sent = request(origin + asked.url, options).end(body);

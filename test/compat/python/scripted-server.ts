@@ -28,7 +28,8 @@ export async function startScriptedServer(authority?: Authority) {
     if (interceptions[0]?.type === batch[0].type) return interceptions.shift()?.respond(response);
     if (isBatch) return response.end(JSON.stringify(batch.map(() => ({ status: 202 }))));
     if (batch[0].type !== "SUBSCRIBE") return response.writeHead(202).end();
-    stream = response.writeHead(200, { "Mesos-Stream-Id": "s", "Rimrock-Batch-Calls": "1000" });
+    const ofMaster = { "Mesos-Stream-Id": "s", "Rimrock-Batch-Calls": "1000" };
+    stream = response.writeHead(200, url?.endsWith("/executor") ? {} : ofMaster);
     send({ type: "SUBSCRIBED", subscribed });
   };
   const server = authority

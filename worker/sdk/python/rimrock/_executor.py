@@ -41,13 +41,14 @@ class Executor:
         self._recovery_seconds = _seconds("MESOS_RECOVERY_TIMEOUT", 900) if is_checkpointed else 0
         self._grace_seconds = _seconds("MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD", 5)
         self._connection = Connection(
-            Endpoint(agent, "/api/v1/executor", Access(token, {})),
+            Endpoint(agent, "/api/v1/executor", Access(token, {}), proxies={}),
             self._subscribe_call,
             self._received,
             self._lost,
             _seconds("MESOS_SUBSCRIPTION_BACKOFF_MAX", 2),
         )
-        self._calls = Sender(self._connection, lambda: encode(self._ids))
+        # The scheduler would wait forever for an update that is given up on, or overtaken.
+        self._calls = Sender(self._connection, lambda: encode(self._ids), repeats_max=None)
         self._tasks: dict[str, object] = {}
         # By UUID. `_carried` has those that the last SUBSCRIBE contained.
         self._updates: dict[str, object] = {}
@@ -101,9 +102,7 @@ class Executor:
 
     def _send_update(self, uuid: str, update: object) -> None:
         def done(error: RimrockError | None) -> None:
-            if error and error.retryable:
-                self._send_update(uuid, update)  # The scheduler would wait for it forever.
-            elif error:
+            if error:
                 self._updates.pop(uuid, None)
 
         self._calls.send(encode({"type": "UPDATE", "update": update}), "ON_STREAM", done)

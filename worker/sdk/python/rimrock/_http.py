@@ -6,11 +6,13 @@ import re
 import selectors
 import socket
 import ssl
+from base64 import b64encode
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
 from typing import Any
-from urllib.parse import urljoin, urlsplit
+from urllib.parse import unquote_to_bytes, urljoin, urlsplit
+from urllib.request import proxy_bypass
 
 from ._access import Access
 from ._error import InterceptedError, RimrockError, response_error
@@ -20,6 +22,7 @@ _USER_AGENT = "rimrock/0.1.0"
 _REDIRECTS_MAX = 5
 _CALL_SECONDS = 15
 _SUBSCRIBE_SECONDS = 30
+_LOOPBACK = r"(.*\.)?localhost|127(\.\d+){3}|::1"
 
 
 def encode(message: object) -> bytes:
@@ -30,7 +33,7 @@ def encode(message: object) -> bytes:
 
 
 class Endpoint:
-    def __init__(self, base: str, path: str, access: Access) -> None:
+    def __init__(self, base: str, path: str, access: Access, proxies: dict[str, str]) -> None:
         try:
             parts = urlsplit(base)
             is_valid = parts.scheme in ("http", "https") and parts.hostname and parts.port != 0
@@ -43,6 +46,23 @@ class Endpoint:
         self.url = f"{parts.scheme}://{parts.netloc}{parts.path.rstrip('/')}{path}"
         self.path = path
         self.access = access
+        self._proxies = proxies
+
+    def proxy_for(self, url: str) -> tuple[str, dict[str, str]] | None:
+        """The proxy's HOST:PORT, and the header with its login."""
+        target = urlsplit(url)
+        named = self._proxies.get(target.scheme)
+        if not named or re.fullmatch(_LOOPBACK, target.hostname or "") or proxy_bypass(target[1]):
+            return None
+        with suppress(ValueError):
+            proxy = urlsplit(named if "://" in named else f"http://{named}")
+            login, _, address = proxy.netloc.rpartition("@")
+            if proxy.scheme == "http" and proxy.hostname:
+                basic = f"Basic {b64encode(unquote_to_bytes(login)).decode()}"
+                headers = {"proxy-authorization": basic} if login else {}
+                return address if proxy.port else f"{address}:80", headers
+        # The message leaves the URL out, because it may contain a password.
+        raise RimrockError("INVALID_CALL", f"{target.scheme.upper()}_PROXY is not an http:// URL")
 
 
 class Client:
@@ -54,12 +74,18 @@ class Client:
         self._parts = urlsplit(url)
         # A redirect must not take the credentials to another server.
         self._is_trusted = self._parts[:2] == urlsplit(endpoint.url)[:2]
-        host = self._parts.netloc
+        proxy = endpoint.proxy_for(url)
+        host, self._proxy_login = proxy or (self._parts.netloc, {})
+        self._route = f"{url} through the proxy {host}" if proxy else url
+        self._target = url if proxy else self._parts.path
         self._connection = (
             HTTPSConnection(host, timeout=timeout, context=self._access.tls)
             if self._parts.scheme == "https"
             else HTTPConnection(host, timeout=timeout)
         )
+        if proxy and self._parts.scheme == "https":
+            self._connection.set_tunnel(self._parts.netloc, headers=self._proxy_login)
+            self._target, self._proxy_login = self._parts.path, {}
 
     def post(self, body: bytes, headers: dict[str, str]) -> bytes:
         with self.guarded():
@@ -72,7 +98,7 @@ class Client:
         own = {"user-agent": _USER_AGENT, "content-type": "application/json"}
         access = self._access.headers() if self._is_trusted else {}
         all_headers = {**own, "accept": "application/json", **access, **headers}
-        connection.request("POST", self._parts.path, body, all_headers)
+        connection.request("POST", self._target, body, all_headers | self._proxy_login)
         self.socket: socket.socket = connection.sock
         return connection.getresponse()
 
@@ -104,7 +130,7 @@ class Client:
             if isinstance(error, ssl.SSLCertVerificationError):
                 message = f"cannot trust {self.url}: {error.verify_message}. Check RIMROCK_CA"
                 raise InterceptedError("PROTOCOL", message) from error
-            message = f"no valid response from {self.url}: {error}"
+            message = f"no valid response from {self._route}: {error}"
             raise RimrockError("UNAVAILABLE", message) from error
 
     def close(self) -> None:

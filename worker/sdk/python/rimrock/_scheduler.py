@@ -7,6 +7,7 @@ from collections import deque
 from collections.abc import Iterator, Sequence
 from copy import deepcopy
 from typing import Any, Callable, Literal, cast
+from urllib.request import getproxies
 
 from . import messages as m
 from ._access import Access
@@ -40,7 +41,7 @@ class Scheduler:
     ) -> None:
         if acknowledge not in ("AUTOMATIC", "EXPLICIT"):
             raise RimrockError("INVALID_CALL", "'acknowledge' must be AUTOMATIC or EXPLICIT")
-        endpoint = Endpoint(master, "/api/v1/scheduler", Access(token, os.environ))
+        endpoint = Endpoint(master, "/api/v1/scheduler", Access(token, os.environ), getproxies())
         self._connection = Connection(endpoint, self._subscribe_call, self._received, self._lost)
         self._lock = self._connection.changed
         self._calls = Sender(self._connection, self._envelope)
@@ -109,15 +110,11 @@ class Scheduler:
             self._reconciliation.ask(list(created))
 
         def done(error: RimrockError | None) -> None:
-            calls = self._calls
-            if error and calls.stream_in_doubt is self._connection.live and calls.has_queued():
-                # A queued KILL or RECONCILE would come before the DECLINE below.
-                self._replace_stream()
             if error and error.retryable:
                 # The call may still arrive. It must find its offers gone before its tasks are
-                # reported as lost.
+                # reported as lost, which a queued KILL or RECONCILE would also cause.
                 filters = {"refuse_seconds": 0}
-                self._call("DECLINE", "ON_STREAM", reconcile, offer_ids=ids, filters=filters)
+                self._call("DECLINE", "FIRST", reconcile, offer_ids=ids, filters=filters)
             elif error:
                 reconcile(None)
 
@@ -139,13 +136,16 @@ class Scheduler:
 
     def revive(self, roles: list[str] | None = None) -> PendingCall:
         """Undoes `suppress`, and the delays from earlier declines."""
-        with self._lock:
-            chosen = self._chosen(roles)
-            # A SUPPRESS that arrives after this call would stop the offers for good.
-            if self._suppressed & chosen and self._calls.stream_in_doubt is self._connection.live:
+
+        def done(error: RimrockError | None) -> None:
+            # The offers would stop for good if this call is lost, or if a SUPPRESS arrives late.
+            if (error and error.retryable) or self._calls.stream_in_doubt is self._connection.live:
                 self._replace_stream()
-            self._suppressed -= chosen
-            return self._call("REVIVE", "ALWAYS", roles=roles)
+
+        with self._lock:
+            undone = self._suppressed & self._chosen(roles)
+            self._suppressed -= undone
+            return self._call("REVIVE", "ALWAYS", done if undone else None, roles=roles)
 
     def claim(
         self,
@@ -331,7 +331,9 @@ class Scheduler:
         kind = "task" if "task_id" in status else "operation"
         if f"{kind}_id" in status:
             key = (kind, status[f"{kind}_id"]["value"])
-            has_ended = key == PROBE or is_terminal(status["state"])
+            # An unknown one that returns brings an update, which records it again.
+            is_gone = is_terminal(status["state"]) or status["state"].endswith("_UNKNOWN")
+            has_ended = key == PROBE or is_gone
             self._reconciliation.update(key, has_ended=has_ended, agent_id=status.get("agent_id"))
             if key == PROBE:
                 return False

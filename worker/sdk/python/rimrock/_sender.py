@@ -12,10 +12,10 @@ from ._error import RimrockError, response_error
 from ._http import Client, Stream
 
 # NEVER: it must not take effect twice. ON_STREAM: it means nothing once its stream is lost.
-Repeat = Literal["NEVER", "ON_STREAM", "ALWAYS"]
+# FIRST: like ON_STREAM, but the other calls wait until it has a response.
+Repeat = Literal["NEVER", "ON_STREAM", "FIRST", "ALWAYS"]
 OnDone = Callable[["RimrockError | None"], None]
 
-_REPEATS_MAX = 20
 _BATCH_BYTES = 1024 * 1024
 _BATCH_HEADERS = {
     "content-type": "application/recordio",
@@ -64,9 +64,12 @@ class PendingCall:
 class Sender:
     """With one thread, calls arrive in order. `envelope` has the fields that all calls share."""
 
-    def __init__(self, connection: Connection, envelope: Callable[[], bytes]) -> None:
+    def __init__(
+        self, connection: Connection, envelope: Callable[[], bytes], repeats_max: int | None = 20
+    ) -> None:
         self._connection = connection
         self._envelope = envelope
+        self._repeats_max = repeats_max
         self._queue: deque[PendingCall] = deque()
         self._in_flight = 0
         # The last stream with a request that got no response, and may still arrive.
@@ -78,9 +81,6 @@ class Sender:
 
     def is_idle(self) -> bool:
         return not self._queue and not self._in_flight
-
-    def has_queued(self) -> bool:
-        return bool(self._queue)
 
     def send(self, body: bytes, repeat: Repeat, on_done: OnDone | None = None) -> PendingCall:
         connection = self._connection
@@ -127,11 +127,12 @@ class Sender:
             call._finish(_not_subscribed() if call._repeat == "NEVER" else None)
         calls: list[PendingCall] = []
         size, overhead = 0, len(self._envelope()) + 10
-        while stream and self._queue and len(calls) < max(stream.batch_calls, 1):
-            size += len(self._queue[0]._body) + overhead
-            if calls and size > _BATCH_BYTES:
+        for call in [it for it in self._queue if it._repeat == "FIRST"] or list(self._queue):
+            size += len(call._body) + overhead
+            if not stream or (calls and (len(calls) >= stream.batch_calls or size > _BATCH_BYTES)):
                 break
-            calls.append(self._queue.popleft())
+            self._queue.remove(call)
+            calls.append(call)
         return calls
 
     def _post(
@@ -173,7 +174,7 @@ class Sender:
             if error is None and again and may_repeat:
                 again.append(call)  # Otherwise a repeated SUPPRESS could undo a later REVIVE.
             elif error and error.retryable and (may_repeat or is_unseen):
-                if call._attempts == _REPEATS_MAX:
+                if call._attempts == self._repeats_max:
                     call._finish(error)
                     continue
                 delay = max(delay, error.retry_after_seconds + back_off(call._attempts, 0.2, 15))

@@ -3,16 +3,21 @@
 import _socket
 import contextlib
 import fcntl
+import re
 import socket
 
-from .failure import TEMPORARY, Failure, connection_failure, describe
+from .access import basic
+from .failure import REJECTED, TEMPORARY, Failure, connection_failure, describe
 from .process import now
 from .wire import to_str
 
 try:
     import http.client as httplib
-    from urllib.parse import urlsplit
+    from urllib.parse import unquote, urlsplit
+    from urllib.request import proxy_bypass
 except ImportError:
+    from urllib import proxy_bypass, unquote
+
     import httplib
     from urlparse import urlsplit
 
@@ -21,6 +26,7 @@ TIMEOUT_SECONDS = 30
 IDLE_SECONDS_MAX = 3
 RECORD_BYTES_MAX = 256 << 20
 TEXT_BYTES_MAX = 4000
+LOOPBACK = re.compile(r"((.*\.)?localhost|127(\.\d+){3}|::1)$")
 # Python 2.7's CertificateError is a ValueError.
 NETWORK_ERRORS = (EnvironmentError, httplib.HTTPException, ValueError)
 
@@ -38,9 +44,23 @@ def origin_of(url):
         return None
 
 
+# Returns the proxy's (host, port), or None for a direct connection, and the header with its login.
+def _proxy_for(proxies, scheme, host, port):
+    if scheme not in proxies or LOOPBACK.match(host) or proxy_bypass("%s:%d" % (host, port)):
+        return None, {}
+    url = proxies[scheme] if "://" in proxies[scheme] else "http://" + proxies[scheme]
+    origin = origin_of(url)
+    if not origin or origin[0] != "http":
+        # The message leaves the URL out, because it may contain a password.
+        raise Failure(REJECTED, scheme.upper() + "_PROXY is not an http:// URL")
+    parts = urlsplit(url)
+    login = basic(unquote(parts.username or ""), unquote(parts.password or ""))["authorization"]
+    return origin[1:], {"proxy-authorization": login} if parts.username else {}
+
+
 class Channel(object):
-    def __init__(self, tls):
-        self._tls = tls
+    def __init__(self, endpoint):
+        self._tls, self._proxies = endpoint.tls, endpoint.proxies
         self._http = self._socket = self.url = self.response = None
         self._reusable_until = 0
         self._is_interrupted = False
@@ -55,9 +75,8 @@ class Channel(object):
             if self._is_interrupted:
                 raise Failure(TEMPORARY, "the request was canceled")
             parts = urlsplit(url)
-            self._http.request(
-                "POST", parts.path + (parts.query and "?" + parts.query), body, headers
-            )
+            target = url if self._is_relayed else parts.path + (parts.query and "?" + parts.query)
+            self._http.request("POST", target, body, dict(headers, **self._proxy_login))
             self.response = self._http.getresponse()
 
     def header(self, name):
@@ -104,10 +123,17 @@ class Channel(object):
 
     def _connect(self, scheme, host, port):
         self.close()
+        proxy, login = _proxy_for(self._proxies, scheme, host, port)
+        address = proxy or (host, port)
+        # A proxy relays plain requests, and tunnels TLS.
+        self._is_relayed = proxy and scheme == "http"
+        self._proxy_login = login if self._is_relayed else {}
         if scheme == "https":
-            http = httplib.HTTPSConnection(host, port, timeout=TIMEOUT_SECONDS, context=self._tls)
+            http = httplib.HTTPSConnection(*address, timeout=TIMEOUT_SECONDS, context=self._tls)
+            if proxy:
+                http.set_tunnel(host, port, login)
         else:
-            http = httplib.HTTPConnection(host, port, timeout=TIMEOUT_SECONDS)
+            http = httplib.HTTPConnection(*address, timeout=TIMEOUT_SECONDS)
         self._http = http
         http.connect()
         # Python 2.7 wraps the socket, and disables the wrapper if the response ends the connection.

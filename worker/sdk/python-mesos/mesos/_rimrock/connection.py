@@ -30,8 +30,8 @@ BATCH_CALLS_MAX = 250
 
 
 class Stream(object):
-    def __init__(self, tls):
-        self.events, self.calls = Channel(tls), Channel(tls)
+    def __init__(self, endpoint):
+        self.events, self.calls = Channel(endpoint), Channel(endpoint)
         self.is_subscribed = self.is_awaiting_response = False
         # Whether the server may have processed the first call in the queue.
         self.is_in_flight = False
@@ -45,7 +45,7 @@ class Connection(object):
         self._endpoint, self.back_off_max = endpoint, back_off_max
         # The calls that have no response yet.
         self.queue = collections.deque()
-        self.stream = Stream(endpoint.tls)
+        self.stream = Stream(endpoint)
         self.subscriptions = 0
         self.is_closed = False
 
@@ -131,7 +131,7 @@ class Connection(object):
         self.wait(lambda: not stream.is_awaiting_response, LINGER_SECONDS)
         stream.events.close()
         stream.calls.interrupt()
-        self.stream = Stream(self._endpoint.tls)
+        self.stream = Stream(self._endpoint)
         if not self.is_closed:
             self.lost(stream, why)
         if not self.is_closed:

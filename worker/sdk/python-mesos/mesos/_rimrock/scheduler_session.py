@@ -91,11 +91,10 @@ class SchedulerSession(Connection):
     # Gives up on a call that fails on one stream after another: it blocks all later calls.
     def unanswered(self, call, why):
         self._failed_attempts += call.type not in DROPPED_WITH_STREAM
-        if self._failed_attempts < ATTEMPTS_MAX:
-            Connection.unanswered(self, call, why)
-        else:
+        if self._failed_attempts >= ATTEMPTS_MAX:
             self.stream.is_in_flight = False
             self.rejected(self.queue.popleft(), why)
+        Connection.unanswered(self, call, why)
 
     def delivered(self, call):
         self._failed_attempts = 0

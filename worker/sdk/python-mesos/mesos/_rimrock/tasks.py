@@ -56,7 +56,9 @@ class Tasks(object):
             # The framework knows how the task ended, or will get the real update with its data.
             if before is None or status.state in EXITED:
                 return False
-            self._asked.remove(task)
+            # After its end, the task stays, to filter the answer to a repeated question.
+            if status.state in ALIVE:
+                self._asked.remove(task)
             if before.state == status.state:
                 return False
         self._alive.pop(task, None)
