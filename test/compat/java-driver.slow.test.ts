@@ -407,8 +407,8 @@ describe.skipIf(unmet)(unmet?.title("the Java driver") ?? "the Java driver", () 
     ]);
   });
 
-  test("V1Mesos subscribes, reconnects and sends calls", async () => {
-    const program = java(jars.plain, ["V1", cluster.url], { RIMROCK_TOKEN: token });
+  test.each(["V1Mesos", "V0Mesos"])("%s subscribes, reconnects and sends calls", async (name) => {
+    const program = java(jars.plain, ["V1", cluster.url, name], { RIMROCK_TOKEN: token });
     const { out } = await succeed(program);
     const [lost, subscribed] = ["disconnected", expect.stringMatching(/^subscribed/)];
     expect(out).toEqual([lost, subscribed, lost, out[1], lost]);

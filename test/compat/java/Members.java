@@ -8,8 +8,8 @@ public final class Members {
   public static void main(String[] args) throws Exception {
     String names =
         "MesosSchedulerDriver MesosExecutorDriver MesosNativeLibrary MesosNativeLibrary$Version "
-            + "v1.scheduler.V1Mesos Log Log$Position Log$Entry Log$Reader Log$Writer "
-            + "Log$OperationFailedException Log$WriterFailedException";
+            + "v1.scheduler.V0Mesos v1.scheduler.V1Mesos Log Log$Position Log$Entry Log$Reader "
+            + "Log$Writer Log$OperationFailedException Log$WriterFailedException";
     for (String name : names.split(" ")) {
       ClassLoader loader = Members.class.getClassLoader();
       Class<?> type = Class.forName("org.apache.mesos." + name, false, loader);

@@ -4,6 +4,7 @@ import org.apache.mesos.v1.scheduler.Mesos;
 import org.apache.mesos.v1.scheduler.Protos.Call;
 import org.apache.mesos.v1.scheduler.Protos.Event;
 import org.apache.mesos.v1.scheduler.Scheduler;
+import org.apache.mesos.v1.scheduler.V0Mesos;
 import org.apache.mesos.v1.scheduler.V1Mesos;
 
 /** Reconnects before and after it subscribes, and then removes its framework. */
@@ -11,10 +12,13 @@ public final class V1 implements Scheduler {
   private final CountDownLatch disconnections = new CountDownLatch(3);
   private final FrameworkInfo.Builder info =
       FrameworkInfo.newBuilder().setUser("root").setName("v1");
+  private boolean isAdapter;
 
   public static void main(String[] args) throws InterruptedException {
     V1 scheduler = new V1();
-    new V1Mesos(scheduler, args[0]);
+    scheduler.isAdapter = args[1].equals("V0Mesos");
+    if (scheduler.isAdapter) new V0Mesos(scheduler, scheduler.info.setUser("").build(), args[0]);
+    else new V1Mesos(scheduler, args[0]);
     scheduler.disconnections.await();
   }
 
@@ -26,7 +30,9 @@ public final class V1 implements Scheduler {
       return;
     }
     Call.Builder call = call(Call.Type.SUBSCRIBE);
-    call.getSubscribeBuilder().setFrameworkInfo(info);
+    // The adapter must remember the FrameworkInfo and the ID by itself.
+    if (isAdapter) call.clearFrameworkId();
+    else call.getSubscribeBuilder().setFrameworkInfo(info);
     mesos.send(call.build());
   }
 

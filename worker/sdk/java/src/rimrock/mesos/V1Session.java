@@ -2,6 +2,7 @@ package rimrock.mesos;
 
 import com.google.protobuf.InvalidProtocolBufferException;
 import org.apache.mesos.v1.Protos.Credential;
+import org.apache.mesos.v1.Protos.FrameworkID;
 import org.apache.mesos.v1.Protos.FrameworkInfo;
 import org.apache.mesos.v1.scheduler.Mesos;
 import org.apache.mesos.v1.scheduler.Protos.Call;
@@ -22,6 +23,7 @@ public final class V1Session extends Connection<Call> {
   /** True from {@code connected} until the scheduler sends SUBSCRIBE. */
   private boolean isAwaitingSubscribe;
   private Call subscribe;
+  private volatile FrameworkID assignedId;
 
   /** The credential is null if it comes from the environment. */
   public V1Session(Mesos api, Scheduler scheduler, String master, Credential credential) {
@@ -52,6 +54,18 @@ public final class V1Session extends Connection<Call> {
     } else {
       Threads.LOG.warning("Dropped " + call.getType() + ": the scheduler is not subscribed");
     }
+  }
+
+  /** Subscribes as the v0 driver does, which fills in the user and keeps its assigned ID. */
+  public void subscribeAs(FrameworkInfo framework) {
+    Call.Builder call = Call.newBuilder().setType(Call.Type.SUBSCRIBE);
+    FrameworkInfo.Builder info = call.getSubscribeBuilder().getFrameworkInfoBuilder();
+    info.mergeFrom(framework);
+    if (info.getUser().isEmpty()) info.setUser(System.getProperty("user.name"));
+    if (assignedId != null) info.setId(assignedId);
+    if (info.getId().getValue().isEmpty()) info.clearId();
+    else call.setFrameworkId(info.getId());
+    send(call.build());
   }
 
   public synchronized void reconnect() {
@@ -89,7 +103,10 @@ public final class V1Session extends Connection<Call> {
   @Override
   void received(byte[] bytes) throws InvalidProtocolBufferException {
     Event event = Event.parseFrom(bytes);
-    if (event.hasSubscribed()) subscribed(event.getSubscribed().getHeartbeatIntervalSeconds());
+    if (event.hasSubscribed()) {
+      assignedId = event.getSubscribed().getFrameworkId();
+      subscribed(event.getSubscribed().getHeartbeatIntervalSeconds());
+    }
     callbacks.execute(() -> scheduler.received(api, event));
   }
 
