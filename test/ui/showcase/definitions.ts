@@ -152,6 +152,23 @@ export const JOBS: readonly object[] = [
   job("reindex", "search", "sleep 40", { parents: ["build-features", "update-catalog"] }),
 ];
 
+/** Services and jobs of the teams `shop` and `ml` that never fail. */
+export const HEALTHY: readonly object[] = [
+  ...SERVICES.slice(0, 1),
+  ...["model-api", "notebooks"].map((name) => ({
+    kind: "service",
+    name: `/ml/${name}`,
+    role: "ml",
+    instances: 2,
+    cpus: 2,
+    mem: "8G",
+    command: logs("served request $n"),
+  })),
+  job("db-backup", "shop", "sleep 25", { schedule: "*/10 * * * *" }),
+  job("export-orders", "shop", "sleep 20", { schedule: "*/6 * * * *" }),
+  job("build-features", "ml", "sleep 30", { parents: ["export-orders"] }),
+];
+
 /** Arguments of `rimrock run`. */
 const run = (flags: string, command: string): string[] => [...flags.split(" "), command];
 
@@ -179,6 +196,12 @@ export const QUEUED_RUNS: readonly string[][] = [
   run("--name train-llm --role ml --gang 2 --cpus 14 --mem 48G --limit 4h", "sleep 14000"),
   run("--name release-build --role ci --cpus 24 --mem 32G --limit 45m", "sleep 2400"),
 ];
+
+export const batch = (name: string, role: string, instances: number): string[] =>
+  run(
+    `--name ${name} --role ${role} --instances ${instances} --cpus 2 --mem 6G --limit 5m`,
+    "sleep $((45 + RIMROCK_RUN_INSTANCE * 37 % 40))",
+  );
 
 export const tests = (build: number): string[] =>
   run(

@@ -1,6 +1,6 @@
 /**
- * node test/support/run.mjs ui/showcase [PORT]: a temporary cluster with a realistic mix of work,
- * for screenshots. Ctrl-C removes it.
+ * node test/support/run.mjs ui/showcase [PORT [healthy]]: a temporary cluster with a realistic mix
+ * of work, for screenshots. Ctrl-C removes it.
  */
 import { endEverything, newFolder, says, startAgent, startCluster } from "../../e2e/harness.ts";
 import { Showcase } from "./fill.ts";
@@ -21,8 +21,9 @@ try {
   });
   await Promise.all(agents.map((agent) => says(agent, /registered/i)));
   const showcase = new Showcase(url);
-  await showcase.fill();
   console.log(`The showcase runs at ${url}. Its charts need about 20 minutes to take shape.`);
+  if (process.argv[3] === "healthy") await showcase.shareBetweenTwoTeams();
+  await showcase.fill();
   await showcase.vary();
 } finally {
   await endEverything();
