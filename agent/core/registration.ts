@@ -5,6 +5,7 @@ import { REQUEST_BYTES } from "../../worker/protocol/limits.ts";
 import { SEEDS_ONCE_FEATURE } from "../../worker/protocol/link/features.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
 import { SPARE_FEATURE } from "../../worker/protocol/spare.ts";
+import { VERSION } from "../../worker/protocol/user-agent.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { roughLength } from "../../worker/std/rough-length.ts";
 import { abandon } from "./commands.ts";
@@ -37,6 +38,7 @@ export function registerRequest(state: AgentState): link.RegisterRequest {
       agentId === undefined ? facts.agentInfo : { ...facts.agentInfo, id: { value: agentId } },
     ip: facts.ip,
     version: facts.version,
+    rimrock_version: VERSION,
     mounts_shared_volumes: true,
     platform: facts.platform ?? "linux/amd64",
     resolves_secrets: true,

@@ -73,9 +73,7 @@ const WORKER_NAME = "rimrock";
 
 /** Resolves when workerd listens; rejects when its first start fails. */
 export async function startControlPlane(options: ControlPlaneOptions): Promise<ControlPlane> {
-  // `import()` would scan this large CommonJS file twice before loading it.
-  const miniflare: typeof import("miniflare") = createRequire(import.meta.url)("miniflare");
-  const controlPlane = new MiniflareControlPlane(options, miniflare);
+  const controlPlane = new MiniflareControlPlane(options, loadMiniflare());
   try {
     await controlPlane.start();
   } catch (error) {
@@ -83,6 +81,19 @@ export async function startControlPlane(options: ControlPlaneOptions): Promise<C
     throw error;
   }
   return controlPlane;
+}
+
+/**
+ * The last Miniflare for Node 20 pins a `ws` with known vulnerabilities. npm applies our
+ * `overrides` only in a checkout, so an installed package replaces that module here.
+ */
+function loadMiniflare(): typeof import("miniflare") {
+  const require = createRequire(import.meta.url);
+  require("ws");
+  const pinned = createRequire(require.resolve("miniflare")).resolve("ws");
+  require.cache[pinned] = require.cache[require.resolve("ws")];
+  // `import()` would scan this large CommonJS file twice before loading it.
+  return require("miniflare");
 }
 
 class MiniflareControlPlane implements ControlPlane {
@@ -237,9 +248,8 @@ class MiniflareControlPlane implements ControlPlane {
  * requests SIGKILL on this process's death. A changed parent means that it has already died.
  */
 function writeWrapper(folder: string): string {
-  const require = createRequire(createRequire(import.meta.url).resolve("miniflare"));
-  // The package's default export: the path of the executable for this machine.
-  const { default: workerd } = require("workerd") as { default: string };
+  // Our own dependency, which is newer than Miniflare's. It exports the path of the executable.
+  const { default: workerd } = createRequire(import.meta.url)("workerd") as { default: string };
   const path = join(folder, "workerd.sh");
   const script = `#!/bin/sh
 if command -v setpriv >/dev/null && command -v setsid >/dev/null; then

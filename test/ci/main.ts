@@ -10,14 +10,8 @@ import recorded from "./durations.json";
 import { changedSince } from "./files.ts";
 import { processesUsing } from "./leftovers.ts";
 import { type Runtime, runTests, type Stage } from "./run-tests.ts";
-import { installerNode, ordinaryUser, recentWorkerd } from "./runtimes.ts";
-import {
-  affectedBy,
-  ON_INSTALLER_NODE,
-  ON_RECENT_WORKERD,
-  type Repeat,
-  SECOND_TIER,
-} from "./tiers.ts";
+import { installerNode, ordinaryUser } from "./runtimes.ts";
+import { affectedBy, ON_INSTALLER_NODE, type Repeat, SECOND_TIER } from "./tiers.ts";
 
 /**
  * In multiples of the `fast` project's time, because machines differ. Exceeding one is reported,
@@ -43,7 +37,6 @@ const first = allFiles.filter((file) => !SECOND_TIER.has(file));
 const changed = values.since === undefined ? [] : changedSince(values.since);
 const second = values.full ? [...SECOND_TIER.keys()] : affectedBy(changed);
 const onInstallerNode = filesOf(ON_INSTALLER_NODE);
-const onRecentWorkerd = filesOf(ON_RECENT_WORKERD);
 
 const temporary = mkdtempSync(join(tmpdir(), "rimrock"));
 // Some tests run programs as other users.
@@ -62,10 +55,9 @@ const { passed, failed, flaky, steps, files } = runTests({
     ...slowStage("first tier", first),
     ...slowStage("second tier", second),
     ...repeatStage(installerNode(folder), onInstallerNode),
-    ...repeatStage(recentWorkerd(folder), onRecentWorkerd),
   ],
   vitest: VITEST,
-  files: [...first, ...second, ...onInstallerNode, ...onRecentWorkerd],
+  files: [...first, ...second, ...onInstallerNode],
   cwd: process.cwd(),
   stdio: "inherit",
 });

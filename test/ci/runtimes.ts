@@ -17,14 +17,3 @@ export function installerNode(folder: string): Runtime {
   const PATH = `${folder}/installer-node/node_modules/.bin:${process.env.PATH}`;
   return { name: "installer's Node", options: { env: { ...process.env, PATH } } };
 }
-
-/** The test of `cluster check` compares the running binary with the expected version. */
-export function recentWorkerd(folder: string): Runtime {
-  const cwd = join(folder, "workerd-checkout");
-  const env = {
-    ...process.env,
-    PWD: cwd,
-    RIMROCK_EXPECTED_WORKERD: process.env.RIMROCK_RECENT_WORKERD,
-  };
-  return { name: "recent workerd", options: { cwd, env } };
-}

@@ -1,13 +1,13 @@
 import { existsSync } from "node:fs";
 import { expect, test } from "vitest";
-import { affectedBy, ON_INSTALLER_NODE, ON_RECENT_WORKERD, SECOND_TIER } from "./tiers.ts";
+import { affectedBy, ON_INSTALLER_NODE, SECOND_TIER } from "./tiers.ts";
 
 const QEMU = "test/agent/containerizer/cgroup-v2.slow.test.ts";
 const JAVA = "test/compat/java-driver.slow.test.ts";
 const GO = "test/compat/mesos-go.slow.test.ts";
 
 test("the second tier names files and covered paths that exist", () => {
-  const paths = [...SECOND_TIER, ON_INSTALLER_NODE.covered, ON_RECENT_WORKERD.covered];
+  const paths = [...SECOND_TIER, ON_INSTALLER_NODE.covered];
   expect(paths.flat(2).filter((path) => !existsSync(path))).toEqual([]);
 });
 

@@ -250,16 +250,3 @@ export const ON_INSTALLER_NODE: Repeat = {
   includes: (file) => file.startsWith("test/agent/") && !SECOND_TIER.has(file),
   covered: [".ci/", "agent/", "test/agent/", "worker/http/install-node.ts"],
 };
-
-const CLUSTER_CHECK = "test/e2e/cloudflare/cluster-check.slow.test.ts";
-export const ON_RECENT_WORKERD: Repeat = {
-  includes: (file) => file.startsWith("test/worker/") || file === CLUSTER_CHECK,
-  covered: [
-    ".ci/",
-    "worker/",
-    "wrangler.toml",
-    "agent/cli/cluster-check/",
-    "test/worker/",
-    CLUSTER_CHECK,
-  ],
-};

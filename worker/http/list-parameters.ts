@@ -98,6 +98,7 @@ const forms: { readonly [K in ListKind]: ListForm<K> } = {
       "obstacle",
       "ip",
       "version",
+      "rimrock_version",
       "registered",
       "region",
       "zone",

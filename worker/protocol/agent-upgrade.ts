@@ -1,4 +1,4 @@
-/** What the command, the edge and the agent share about upgrades (upgrading.md#agents). */
+/** What the command, the edge and the agent share about upgrades (agents.md#upgrading). */
 import type * as link from "./link/messages.ts";
 
 export const AGENT_FILE_PATH = "/agent/rimrock-agent.mjs";

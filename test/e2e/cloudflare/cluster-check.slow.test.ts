@@ -68,8 +68,7 @@ async function clusterNames(master: string): Promise<string[]> {
 const like = (pattern: RegExp) => expect.stringMatching(pattern);
 
 test("the clusters run the expected release of workerd", () => {
-  const version =
-    process.env.RIMROCK_EXPECTED_WORKERD ?? createRequire(import.meta.url)("workerd").version;
+  const { version } = createRequire(import.meta.url)("workerd");
   const date = version.replace(/^1\.(\d{4})(\d\d)(\d\d)\.\d+$/, "$1-$2-$3");
   for (const cluster of [plain, strict]) {
     const binary = `/proc/${cluster.pidOf("control-plane")}/exe`;

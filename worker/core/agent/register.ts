@@ -214,6 +214,7 @@ function agentFacts(request: link.RegisterRequest, total: Resources): AgentFacts
     ip: request.ip,
     port: info.port ?? 5051,
     version: request.version,
+    rimrockVersion: request.rimrock_version?.slice(0, 64),
     resolvesSecrets: request.resolves_secrets,
     mountsSharedVolumes: request.mounts_shared_volumes,
     runsSeveralChecks: request.runs_several_checks,

@@ -35,6 +35,7 @@ function leanAgent(row: AgentRow, { shared, index }: MasterState, before?: Agent
     ip: row.ip,
     port: row.port,
     version: shared.text(row.version),
+    rimrockVersion: row.rimrockVersion && shared.text(row.rimrockVersion),
     capabilities: shared.json(row.capabilities),
     resolvesSecrets: row.resolvesSecrets,
     mountsSharedVolumes: row.mountsSharedVolumes,

@@ -144,7 +144,10 @@ export interface AgentRow extends Row {
   readonly hostname: string;
   readonly ip: string;
   readonly port: number;
+  /** Of the Mesos API. */
   readonly version: string;
+  /** Agents of 0.1.0 report none. */
+  readonly rimrockVersion?: string | undefined;
   readonly capabilities: readonly mesos.AgentInfoCapabilityType[];
   /** Features that agents of older releases lack: see `protocol/link/README.md`. */
   readonly resolvesSecrets?: boolean | undefined;

@@ -16,6 +16,7 @@ import { asLine, requestErrors } from "../../api/request-errors.ts";
 import type { DocumentPath } from "../../ports/ports.ts";
 import { UPLOAD_METRICS } from "../../protocol/blobs.ts";
 import type { VersionFacts } from "../../protocol/build-facts.ts";
+import { VERSION } from "../../protocol/user-agent.ts";
 import { double, object, string } from "../../protocol/wire/json-document.ts";
 import { type EdgeAnswer, type EdgeContext, type Route, readOnly } from "../context.ts";
 import { targetOf } from "../target.ts";
@@ -67,6 +68,7 @@ export function versionRoute({ version, ...build }: VersionFacts): Route {
     build_time: double(build.build_time),
     build_user: string(build.build_user),
     git_sha: build.git_sha === undefined ? undefined : string(build.git_sha),
+    rimrock_version: string(VERSION),
     version: string(version),
   });
   return ({ req }) => checkCallback(req.query()) ?? documentAnswer(json, req.query());

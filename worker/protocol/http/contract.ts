@@ -29,7 +29,13 @@ export interface OwnRoutes
 /** The routes of Mesos that our clients use. Mesos defines them, so `openapi.json` omits them. */
 export interface MesosRoutes {
   "POST /api/v1": { body: master.Call; response?: master.Response };
-  "GET /version": { response: { readonly version: string } };
+  "GET /version": {
+    response: {
+      readonly version: string;
+      readonly rimrock_version?: string;
+      readonly git_sha?: string;
+    };
+  };
   "GET /roles": { response: RolesDocument };
   "GET /tasks": {
     query: { readonly framework_id?: string; readonly task_id?: string; readonly limit?: number };

@@ -28,6 +28,7 @@ export interface RegisterRequest {
   readonly enforces_strict_isolation?: boolean;
   readonly limits?: checks.AgentLimits;
   readonly platform?: string;
+  readonly rimrock_version?: string;
 }
 
 /** `rimrock.link.RegisterResponse` */

@@ -41,6 +41,8 @@ export interface ListedAgent
   readonly holds?: readonly AgentHold[] | undefined;
   /** What it cannot run. Absent if it is gone. */
   readonly lacks?: readonly AgentFeature[] | undefined;
+  /** Rimrock's version, whereas `version` is that of the Mesos API. Absent if it is gone. */
+  readonly rimrock_version?: string | undefined;
   /** What it has announced, such as `spare_cpus`. Agents of earlier releases omit it. */
   readonly features?: readonly string[] | undefined;
   /** The images that it runs, such as `linux/amd64`. Agents of earlier releases omit it. */

@@ -1,7 +1,9 @@
 /** The cluster, its pages in groups, and who is signed in. */
+
 import { useState } from "hono/jsx/dom";
 import { LogIn, LogOut, Menu } from "lucide";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
+import { VERSION } from "../../protocol/user-agent.ts";
 import { pageLink } from "../client/links.ts";
 import { session, signOut } from "../client/session.ts";
 import { Icon } from "../parts/icon.tsx";
@@ -56,6 +58,7 @@ export function Sidebar({ page, caller }: SidebarProps) {
             </div>
           ))}
         </nav>
+        <p class="sidebar-version">{`Control plane ${VERSION}`}</p>
         <Account caller={caller} />
       </div>
     </aside>

@@ -17,6 +17,7 @@ import { defineCommand, oneOperand } from "../../toolkit/command.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
 import { printListing } from "../../toolkit/list/listing.ts";
 import { searchFlags, searchIn } from "../../toolkit/list/search.ts";
+import { agentVersions } from "../../toolkit/lookup/agent-versions.ts";
 import {
   AGENT_HELP,
   agentAmong,
@@ -56,9 +57,12 @@ stopped), ended (permanently removed) and faulty (unreachable, or unable to star
   run: async (values, context) => {
     const { url } = context.master;
     const search = searchIn("agents", values);
-    const agents = await listAgents(context, search);
+    const [agents, versions] = await Promise.all([
+      listAgents(context, search),
+      agentVersions(context.operator, search),
+    ]);
     return printListing(context, {
-      items: agents.map(plainAgent),
+      items: agents.map((agent) => plainAgent(agent, versions.get(agent.id))),
       columns: {
         ID: ({ id }) => id,
         HOSTNAME: ({ hostname }) => hostname,
@@ -68,6 +72,9 @@ stopped), ended (permanently removed) and faulty (unreachable, or unable to star
         ...(agents.some((agent) => gpusOf(agent)) && {
           "GPUS (ALLOCATED)": (agent: PlainAgent) =>
             gpusOf(agent) ? `${gpusOf(agent)} (${allocatedGpus(agent)})` : "-",
+        }),
+        ...(versions.size > 0 && {
+          VERSION: ({ rimrock_version }: PlainAgent) => rimrock_version ?? "-",
         }),
         ATTRIBUTES: ({ attributes }) => {
           const { [GPU_MODEL_ATTRIBUTE]: _, [GPU_MEMORY_ATTRIBUTE]: __, ...others } = attributes;
@@ -81,7 +88,7 @@ stopped), ended (permanently removed) and faulty (unreachable, or unable to star
       wide: {
         IP: ({ ip }) => ip ?? "-",
         "DISK MB (ALLOCATED)": (agent) => usage(agent, "disk"),
-        VERSION: ({ version }) => version,
+        "MESOS API": ({ version }) => version,
         REGISTERED: ({ registered_at }) => registered_at ?? "-",
       },
       empty: search
@@ -94,8 +101,8 @@ stopped), ended (permanently removed) and faulty (unreachable, or unable to star
 type PlainAgent = ReturnType<typeof plainAgent>;
 
 /** An agent as `agent list --json` prints it. */
-function plainAgent({ service: _service, ...agent }: KnownAgent) {
-  return agent;
+function plainAgent({ service: _service, ...agent }: KnownAgent, rimrockVersion?: string) {
+  return { ...agent, rimrock_version: rimrockVersion };
 }
 
 function sinceText({ since, why }: PlainAgent, nowMs: number): string {
@@ -146,7 +153,7 @@ function pageOf(
   agent: KnownAgent,
   tasks: readonly mesos.Task[],
   nowMs: number,
-  { lacks, networks }: Pick<ListedAgent, "lacks" | "networks"> = {},
+  { lacks, networks, rimrock_version }: Partial<ListedAgent> = {},
 ): Omit<Page, "next"> {
   const { id, hostname, ip, state, since, why, version, resources, allocated, offered } = agent;
   const ago = since && ` for ${span((nowMs - Date.parse(since)) / 1_000)}`;
@@ -165,7 +172,7 @@ function pageOf(
       attributes: attributesText(agent),
       "missing features": lacks?.map((feature) => FEATURE_NAMES[feature]).join(", ") || undefined,
       networks: describeNetworks(networks) || undefined,
-      version,
+      version: rimrock_version ? `${rimrock_version} (Mesos API ${version})` : version,
       registered: agent.registered_at ?? undefined,
     },
     tables: [
@@ -182,6 +189,7 @@ function pageOf(
     ],
     json: {
       ...agent,
+      rimrock_version,
       lacks,
       networks,
       tasks: tasks.map(({ task_id, framework_id, name, state: taskState }) => {

@@ -76,6 +76,7 @@ export function* searchAgents(
           free: freeOf(entry, sees),
           holds: claims.holdsOn(entry.id),
           lacks: entry.row && lacksIn(state.tables, entry.row),
+          rimrock_version: entry.row && (entry.row.rimrockVersion ?? "0.1.0"),
           features: entry.row?.features,
           platform: entry.row?.platform,
           networks: entry.row?.networks,

@@ -18,7 +18,7 @@ from ._access import Access
 from ._error import InterceptedError, RimrockError, response_error
 
 # Cloudflare rejects some libraries' default.
-_USER_AGENT = "rimrock/0.1.0"
+_USER_AGENT = "rimrock/0.2.0"
 _REDIRECTS_MAX = 5
 _CALL_SECONDS = 15
 _SUBSCRIBE_SECONDS = 30

@@ -88,7 +88,7 @@ export function AgentPage({ ids: [name = ""] }: { readonly ids: readonly string[
 }
 
 function propertiesOf(agent: ListedAgent) {
-  const { id, state, since, tasks, ip, region, zone, attributes, version, registered } = agent;
+  const { id, state, since, tasks, ip, region, zone, attributes, registered } = agent;
   return {
     Tasks: formatNumber(tasks),
     "In this state since": since && state !== "DRAINED" && <Time at={since} />,
@@ -96,7 +96,7 @@ function propertiesOf(agent: ListedAgent) {
     Region: region,
     Zone: zone ?? attributes.zone,
     Rack: attributes.rack,
-    Version: version,
+    Version: agent.rimrock_version,
     Joined: <Time at={registered} />,
     ID: <Id id={id} />,
   };

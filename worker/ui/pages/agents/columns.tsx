@@ -52,6 +52,12 @@ export const agentColumns: readonly ListColumn<ListedAgent>[] = [
   { head: "Memory", kind: "extra", width: "4fr", ...amount("mem") },
   { head: "Disk", kind: "extra", width: "4fr", ...amount("disk") },
   {
+    head: "Version",
+    kind: "extra",
+    width: "56px",
+    cell: ({ rimrock_version }) => rimrock_version,
+  },
+  {
     head: "Joined",
     kind: "extra",
     width: "84px",

@@ -73,7 +73,7 @@ class Request {
     curl_blob ca{const_cast<char*>(access.ca.data()), access.ca.size(), CURL_BLOB_COPY};
     if (!access.ca.empty()) set(CURLOPT_CAINFO_BLOB, &ca);
     set(CURLOPT_URL, url.c_str());
-    set(CURLOPT_USERAGENT, "rimrock/0.1.0");
+    set(CURLOPT_USERAGENT, "rimrock/0.2.0");
     set(CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});
     set(CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
     set(CURLOPT_HTTPHEADER, lines_.get());
