@@ -17,12 +17,14 @@ export function main(commit: string | undefined): Promise<number> {
   waitForFarHosts();
   // A reader that leaves (`| head`) must not end the process before the token is saved.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => {});
+  const say = (text: string): void =>
+    void process.stdout.write(`${safeText(text, { colour: false })}\n`);
   return runDeploy(process.argv.slice(2), {
     environment: process.env,
-    wrangler: installedWrangler(commit),
+    wrangler: installedWrangler(commit, say),
     openTransport,
     check: checkDeployment,
-    say: (text) => process.stdout.write(`${safeText(text, { colour: false })}\n`),
+    say,
     warn: (text) => process.stderr.write(`${safeText(text, { colour: false })}\n`),
     ask: process.stdin.isTTY && process.stderr.isTTY ? ask : undefined,
     sleep,

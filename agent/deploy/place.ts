@@ -29,6 +29,8 @@ const NAMES: Readonly<Record<string, string>> = {
   weur: "western Europe",
   eeur: "eastern Europe",
   apac: "Asia-Pacific",
+  "apac-ne": "northeast Asia-Pacific",
+  "apac-se": "southeast Asia-Pacific",
   oc: "Oceania",
   afr: "Africa",
   me: "the Middle East",

@@ -1,4 +1,4 @@
-/** Runs the checkout's wrangler. Secrets reach it through a pipe, and never a file or its log. */
+/** Runs wrangler. Secrets reach it through a pipe, and never a file or its log. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { Secret } from "../../worker/std/secret.ts";
 import { fail } from "../cli/toolkit/command.ts";
+import { chooseWrangler, type Program } from "./choose-wrangler.ts";
 import { type Configuration, type Login, revealAll, type Upload, type Wrangler } from "./ports.ts";
 
 const require = createRequire(import.meta.url);
@@ -15,13 +16,20 @@ const CONFIGURATION_FILE = "wrangler.toml";
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /** `commit` tags the uploaded version; the master reports it. */
-export function installedWrangler(commit: string | undefined): Wrangler {
+export function installedWrangler(
+  commit: string | undefined,
+  say: (text: string) => void,
+): Wrangler {
   const tag = commit === undefined ? [] : [`--tag=${commit}`];
+  let chosen: Program | undefined;
+  // Chosen at first use, so that --help and wrong usage install nothing.
+  const program = (): Program => (chosen ??= chooseWrangler(say));
   return {
-    configuration,
-    login,
-    deploy: (upload, accountId) => deploy(upload, tag, { CLOUDFLARE_ACCOUNT_ID: accountId }),
-    dryRun: (upload) => deploy(upload, ["--dry-run"], {}),
+    configuration: () => configuration(program()),
+    login: () => login(program()),
+    deploy: (upload, accountId) =>
+      deploy(program(), upload, tag, { CLOUDFLARE_ACCOUNT_ID: accountId }),
+    dryRun: (upload) => deploy(program(), upload, ["--dry-run"], {}),
   };
 }
 
@@ -38,8 +46,10 @@ interface ParsedFile {
 }
 type Route = string | { readonly pattern: string; readonly custom_domain?: boolean };
 
-function configuration(): Configuration {
-  const file: ParsedFile = require("wrangler").unstable_readConfig({ config: CONFIGURATION_FILE });
+function configuration(program: Program): Configuration {
+  const file: ParsedFile = require(program.path).unstable_readConfig({
+    config: CONFIGURATION_FILE,
+  });
   // Loading wrangler adds listeners that would exit with 0, even in the middle of an upload.
   for (const signal of SIGNALS) process.removeAllListeners(signal);
   const routes = [file.routes ?? file.route ?? []]
@@ -59,12 +69,12 @@ function configuration(): Configuration {
   };
 }
 
-async function login(): Promise<Login | undefined> {
+async function login(program: Program): Promise<Login | undefined> {
   // Wrangler logs all that it prints, the token too, and takes only a path that ends in ".log".
   const folder = mkdtempSync(join(tmpdir(), "rimrock-deploy-"));
   const log = join(folder, "discarded.log");
   symlinkSync(devNull, log);
-  const printed = await run(["auth", "token", "--json"], {
+  const printed = await run(program, ["auth", "token", "--json"], {
     environment: { WRANGLER_LOG_PATH: log },
   }).finally(() => rmSync(folder, { recursive: true }));
   if (!printed.ok) {
@@ -79,17 +89,19 @@ async function login(): Promise<Login | undefined> {
 }
 
 async function deploy(
+  program: Program,
   { name, variables, secrets, domains, images }: Upload,
   flags: readonly string[],
   environment: Run["environment"],
 ): Promise<Result<void, string>> {
   const args = [
     ...["deploy", `--name=${name}`, "--keep-vars", "--secrets-file=/dev/stdin", ...flags],
+    ...program.deployFlags,
     ...Object.entries(variables).map(([variable, text]) => `--var=${variable}:${text}`),
     ...domains.map((domain) => `--domain=${domain}`),
   ];
   const file = images && withBucket(images);
-  const printed = await run(args, {
+  const printed = await run(program, args, {
     file,
     // This variable beats --name, and would send a new root secret to an unchecked Worker.
     environment: { ...environment, WRANGLER_CI_OVERRIDE_NAME: name },
@@ -117,11 +129,12 @@ interface Run {
 
 /** Returns standard output, or as the error standard error. A signal ends only wrangler. */
 async function run(
+  program: Program,
   args: readonly string[],
   { environment, input, echo, file = CONFIGURATION_FILE }: Run,
 ): Promise<Result<string, string>> {
   // Not the package's `bin`, which exits with 0 when wrangler is killed.
-  const wrangler = [process.execPath, "--no-warnings", require.resolve("wrangler")];
+  const wrangler = [process.execPath, "--no-warnings", program.path];
   const logging = {
     WRANGLER_LOG: "log",
     WRANGLER_LOG_SANITIZE: "true",

@@ -18,6 +18,7 @@ export type RequirementName =
   | "podman"
   | "compose"
   | "pebble"
+  | "newest-node"
   | "newer-caddy"
   | "django-app"
   | "qemu"
@@ -102,6 +103,10 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
     onPath("docker-compose") ? undefined : "Compose missing; conda-forge has it as docker-compose",
   "newer-caddy": () =>
     newerCaddy() ? undefined : "a newer Caddy missing; put conda-forge's at the end of the PATH",
+  "newest-node": () =>
+    existsSync(`${process.env.RIMROCK_NEWEST_NODE}/node`)
+      ? undefined
+      : "a current Node missing; set RIMROCK_NEWEST_NODE to its bin folder, as .ci/run does",
   pebble: () => (onPath("pebble") ? undefined : "Pebble missing; apt-get install pebble"),
   "django-app": () =>
     ["django", "psycopg2", "redis", "gunicorn"].every((name) =>

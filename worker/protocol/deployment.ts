@@ -12,6 +12,8 @@ export const LOCATIONS: readonly string[] = [
   "weur",
   "eeur",
   "apac",
+  "apac-ne",
+  "apac-se",
   "oc",
   "afr",
   "me",

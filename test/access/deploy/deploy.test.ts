@@ -15,6 +15,23 @@ describe("a first deployment", () => {
     expect(await checkout.run("--location afr")).toContain("on another continent");
   });
 
+  test.each(["apac-ne", "apac-se"])(
+    "offers %s, and does not take it for apac",
+    async (location) => {
+      const checkout = new Checkout();
+      const answers = [location, ""];
+      checkout.ask = async () => answers.shift();
+      expect(await checkout.run()).toMatch(
+        new RegExp(`${location} +in or near \\w+east Asia-Pacific`),
+      );
+      expect(checkout.platform.environment().RIMROCK_LOCATION).toBe(location);
+      await checkout.run(`--location ${location}`);
+      expect(await checkout.unchanged("--location apac")).toContain(
+        `cannot be changed (${location})`,
+      );
+    },
+  );
+
   test("asks for the place and the isolation, and leaves a working login and three commands", async () => {
     const checkout = new Checkout();
     const answers = ["", "mars", " EU ", ""];

@@ -164,8 +164,15 @@ export class Platform {
 
   #accountRoutes(): Hono {
     const environmentOf = (name: string) => {
-      const last_deployed_from = this.workers.get(name)?.isFromDashboard ? "dash" : "wrangler";
-      return { environment: "production", script: { tag: "tag", tags: [], last_deployed_from } };
+      const worker = this.workers.get(name);
+      const last_deployed_from = worker?.isFromDashboard ? "dash" : "wrangler";
+      const script = {
+        tag: "tag",
+        tags: [],
+        last_deployed_from,
+        migration_tag: worker?.migrationTag,
+      };
+      return { environment: "production", script };
     };
     const environment = "/services/:name/environments/production";
     const upload = async (name: string, form: Promise<FormData>) =>
@@ -183,6 +190,12 @@ export class Platform {
       .get("/domains", () =>
         success([...this.domains].map(([hostname, service]) => ({ hostname, service }))),
       )
+      .get("/workers/:name", ({ req }) => {
+        const name = req.param("name");
+        const worker = this.workers.get(name);
+        const url = `https://${name}.${this.subdomain}.workers.dev`;
+        return worker ? success({ subdomain: { ...worker.subdomain, url } }) : missing();
+      })
       .get("/services/:name", ({ req }) =>
         this.workers.has(req.param("name"))
           ? success({ default_environment: environmentOf(req.param("name")) })
@@ -219,6 +232,9 @@ export class Platform {
         return next();
       })
       .get("/settings", ({ var: { worker } }) => success({ bindings: worker.bindings.map(hidden) }))
+      .get("/secrets", ({ var: { worker } }) =>
+        success(worker.bindings.filter(({ type }) => type === "secret_text").map(hidden)),
+      )
       .patch("/script-settings", () => success({}))
       .on(["GET", "POST"], "/deployments", () => success({ deployments: [] }))
       .on(["GET", "POST"], "/subdomain", async ({ req, var: { worker } }) => {

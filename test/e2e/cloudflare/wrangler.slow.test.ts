@@ -1,13 +1,15 @@
+import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, expect, onTestFinished, test } from "vitest";
+import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import { unstable_readConfig } from "wrangler";
 import { workerSettings } from "../../../agent/dev/control-plane.ts";
 import { Keys, newRootSecret } from "../../../worker/auth/keys.ts";
 import { verifyToken } from "../../../worker/auth/tokens.ts";
 import { Secret } from "../../../worker/std/secret.ts";
 import { API_TOKEN, Platform } from "../../access/deploy/platform.ts";
+import { requirement } from "../../support/require.ts";
 import { startBatch } from "../batch.ts";
 import {
   endEverything,
@@ -101,105 +103,171 @@ test("a framework runs its tasks on `wrangler dev`, which serves the agent too",
   expect(weighed.status).toBe(200);
 });
 
-// In this file because it builds dist/ too, and tests of one file run in turn.
-test("`npm run deploy` with the real wrangler saves the token at Ctrl-C, and leaves no secret behind", async () => {
-  const platform = new Platform();
-  platform.addOldRelease();
-  const api = await platform.listen();
-  onTestFinished(() => void api.close());
-  const home = newFolder();
-  const env = {
-    ...{ HOME: home, XDG_CONFIG_HOME: home, TMPDIR: home, WRANGLER_CACHE_DIR: home },
-    ...{ CLOUDFLARE_API_BASE_URL: api.url, CLOUDFLARE_API_TOKEN: API_TOKEN },
-    ...{ CLOUDFLARE_API_KEY: "", CLOUDFLARE_ACCOUNT_ID: "", npm_config_update_notifier: "false" },
-    ...{ WRANGLER_SEND_METRICS: "false", WRANGLER_SEND_ERROR_REPORTS: "false" },
-    // These must have no effect.
-    ...{
-      WRANGLER_LOG: "debug",
-      WRANGLER_LOG_SANITIZE: "false",
-      WRANGLER_CI_OVERRIDE_NAME: "other",
-    },
+const pinned = (folder: string) => {
+  const lock = JSON.parse(readFileSync(join(ROOT, folder, "package-lock.json"), "utf8"));
+  return lock.packages["node_modules/wrangler"].version;
+};
+const CURRENT = `Using wrangler ${pinned("agent/deploy/current-wrangler")}`;
+const isNodeOld = process.versions.node.localeCompare("22.19", "en", { numeric: true }) < 0;
+const newest = requirement("newest-node");
+
+// In this file because they build dist/ too, and tests of one file run in turn.
+describe("on this Node", () =>
+  deployTests(process.env.PATH, isNodeOld ? `Using wrangler ${pinned(".")}, because` : CURRENT));
+describe.skipIf(newest.missing)(newest.title("on the newest Node"), () =>
+  deployTests(`${process.env.RIMROCK_NEWEST_NODE}:${process.env.PATH}`, CURRENT),
+);
+
+function deployTests(PATH: string, announcement: string) {
+  // With another HOME, npm must still find its registry and its cache.
+  const npmSetting = (name: string) =>
+    execFileSync("npm", ["config", "get", name], { encoding: "utf8" }).trim();
+  const tools = {
+    PATH,
+    npm_config_userconfig: npmSetting("userconfig"),
+    npm_config_cache: npmSetting("cache"),
   };
-  const run = startProcess("npm", ["run", "deploy", "--", "--open", "agents", "--images"], { env });
-  // Ctrl-C at wrangler's last call, and again while the command checks what has arrived.
-  let subdomain: Promise<unknown> | undefined;
-  platform.intercept = (request) => {
-    const isLast = request.method === "POST" && request.url.endsWith("/subdomain");
-    if (isLast) subdomain = request.json();
-    if (subdomain) process.kill(-run.pid, "SIGINT");
-    return isLast ? new Promise(() => {}) : undefined;
-  };
-  await run.ended;
-  expect(textOf(run)).toContain("safe to run this again");
-  expect(await subdomain).toEqual({ enabled: true, previews_enabled: false });
 
-  const { RIMROCK_SECRET = "", ...variables } = platform.environment();
-  expect(variables).toEqual({
-    RIMROCK_POLICY: "priority",
-    RIMROCK_OPEN: "agents",
-    RIMROCK_PLACE: "unrestricted",
+  test("`npm run deploy` asks for a login, and uses the one that `npx wrangler login` saves", async () => {
+    const platform = new Platform();
+    const api = await platform.listen();
+    onTestFinished(() => void api.close());
+    const home = newFolder();
+    const env = {
+      ...tools,
+      ...{ HOME: home, XDG_CONFIG_HOME: home, TMPDIR: home, WRANGLER_CACHE_DIR: home },
+      ...{ CLOUDFLARE_API_BASE_URL: api.url, CLOUDFLARE_API_TOKEN: "" },
+      ...{ CLOUDFLARE_API_KEY: "", CLOUDFLARE_ACCOUNT_ID: "", npm_config_update_notifier: "false" },
+      ...{ WRANGLER_SEND_METRICS: "false", WRANGLER_SEND_ERROR_REPORTS: "false" },
+      // These must not affect the installation of wrangler.
+      ...{ npm_config_omit: "optional", npm_config_prefix: home },
+    };
+    const deploy = async () => {
+      const run = startProcess("npm", ["run", "deploy"], { env });
+      await run.ended;
+      return textOf(run);
+    };
+    const refusal = await deploy();
+    expect(refusal).toContain(announcement);
+    expect(refusal).toContain("You are not logged in to Cloudflare");
+    mkdirSync(join(home, ".wrangler/config"), { recursive: true });
+    writeFileSync(
+      join(home, ".wrangler/config/default.toml"),
+      `oauth_token = "${API_TOKEN}"\nexpiration_time = "2999-01-01T00:00:00.000Z"\nrefresh_token = "unused"\nscopes = ["account:read"]\n`,
+    );
+    const output = await deploy();
+    expect(output).toContain("Cloudflare account account-1");
+    expect(output).not.toContain("installing");
   });
-  expect(platform.buckets).toEqual(["rimrock-images"]);
-  expect(platform.workers.get("rimrock").bindings).toContainEqual({
-    name: "IMAGES",
-    type: "r2_bucket",
-    bucket_name: "rimrock-images",
-  });
-  expect(readdirSync(ROOT).filter((name) => name.endsWith(".toml"))).toEqual(["wrangler.toml"]);
-  const steps = [{ new_sqlite_classes: ["DirectoryObject", "FrameworkObject"] }];
-  expect(platform.workers.get("rimrock")).toMatchObject({
-    metadata: { limits: { cpu_ms: 30_000 }, migrations: { old_tag: "v1", new_tag: "v2", steps } },
-  });
-  const token = new Secret(run.out.find((line) => line.startsWith("eyJ")) ?? "");
-  const keys = new Keys([new Secret(RIMROCK_SECRET)]);
-  expect(await verifyToken(keys, token, undefined)).toMatchObject({ value: { kind: "admin" } });
 
-  const files = readdirSync(home, { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile())
-    .map(({ parentPath, name }) => join(parentPath, name));
-  const holding = (text: string) => files.filter((file) => readFileSync(file).includes(text));
-  expect(holding("[custom build] Running")).toHaveLength(1);
-  expect(holding(token.reveal())).toEqual([join(home, "rimrock/contexts.json")]);
-  expect([RIMROCK_SECRET, API_TOKEN].flatMap(holding)).toEqual([]);
-  expect(textOf(run)).not.toContain(RIMROCK_SECRET);
-});
+  test("`npm run deploy` with the real wrangler saves the token at Ctrl-C, and leaves no secret behind", async () => {
+    const platform = new Platform();
+    platform.addOldRelease();
+    const api = await platform.listen();
+    onTestFinished(() => void api.close());
+    const home = newFolder();
+    const env = {
+      ...tools,
+      ...{ HOME: home, XDG_CONFIG_HOME: home, TMPDIR: home, WRANGLER_CACHE_DIR: home },
+      ...{ CLOUDFLARE_API_BASE_URL: api.url, CLOUDFLARE_API_TOKEN: API_TOKEN },
+      ...{ CLOUDFLARE_API_KEY: "", CLOUDFLARE_ACCOUNT_ID: "", npm_config_update_notifier: "false" },
+      ...{ WRANGLER_SEND_METRICS: "false", WRANGLER_SEND_ERROR_REPORTS: "false" },
+      // These must have no effect.
+      ...{
+        WRANGLER_LOG: "debug",
+        WRANGLER_LOG_SANITIZE: "false",
+        WRANGLER_CI_OVERRIDE_NAME: "other",
+      },
+    };
+    const run = startProcess("npm", ["run", "deploy", "--", "--open", "agents", "--images"], {
+      env,
+    });
+    // Ctrl-C at wrangler's last call, and again while the command checks what has arrived.
+    let subdomain: Promise<unknown> | undefined;
+    platform.intercept = (request) => {
+      const isLast = request.method === "POST" && request.url.endsWith("/subdomain");
+      if (isLast) subdomain = request.json();
+      if (subdomain) process.kill(-run.pid, "SIGINT");
+      return isLast ? new Promise(() => {}) : undefined;
+    };
+    await run.ended;
+    expect(textOf(run)).toContain(announcement);
+    expect(textOf(run)).toContain("safe to run this again");
+    expect(await subdomain).toEqual({ enabled: true, previews_enabled: false });
 
-test("a deploy button's build logs no secret, and its owner logs in with the root secret", async () => {
-  const form = { RIMROCK_SECRET: newRootSecret().reveal(), RIMROCK_LOCATION: "weur" };
-  const platform = new Platform();
-  platform.addPlaceholder("mine", form);
-  const api = await platform.listen();
-  onTestFinished(() => void api.close());
-  const host = "mine.acme.workers.dev";
-  const network = await serveWorker(host, () => platform.environment("mine"));
-  const home = newFolder();
-  const env = {
-    ...network,
-    ...{ HOME: home, XDG_CONFIG_HOME: home, TMPDIR: home, WRANGLER_CACHE_DIR: home },
-    ...{ CLOUDFLARE_API_BASE_URL: api.url, CLOUDFLARE_API_TOKEN: API_TOKEN },
-    ...{ CLOUDFLARE_API_KEY: "", CLOUDFLARE_ACCOUNT_ID: "account-1" },
-    ...{ WRANGLER_SEND_METRICS: "false", WRANGLER_SEND_ERROR_REPORTS: "false" },
-    ...{ CI: "true", WORKERS_CI: "1", npm_config_update_notifier: "false" },
-    ...{ WRANGLER_CI_OVERRIDE_NAME: "mine", WRANGLER_CI_MATCH_TAG: "tag" },
-  };
-  const log = textOf(await succeed(startProcess("npm", ["run", "deploy"], { env })));
-  expect(log).toContain(`npx rimrock login https://${host} --root-secret`);
-  expect(log).not.toContain("unchecked");
-  for (const secret of [form.RIMROCK_SECRET, API_TOKEN, "eyJ"]) expect(log).not.toContain(secret);
-  // Nothing of .dev.vars is among them.
-  expect(platform.environment("mine")).toEqual({
-    ...form,
-    RIMROCK_SECRET_FORMAT: "hex",
-    RIMROCK_ISOLATION: "strict",
-    RIMROCK_PLACE: "unrestricted",
+    const { RIMROCK_SECRET = "", ...variables } = platform.environment();
+    expect(variables).toEqual({
+      RIMROCK_POLICY: "priority",
+      RIMROCK_OPEN: "agents",
+      RIMROCK_PLACE: "unrestricted",
+    });
+    expect(platform.buckets).toEqual(["rimrock-images"]);
+    expect(platform.workers.get("rimrock").bindings).toContainEqual({
+      name: "IMAGES",
+      type: "r2_bucket",
+      bucket_name: "rimrock-images",
+    });
+    expect(readdirSync(ROOT).filter((name) => name.endsWith(".toml"))).toEqual(["wrangler.toml"]);
+    const steps = [{ new_sqlite_classes: ["DirectoryObject", "FrameworkObject"] }];
+    expect(platform.workers.get("rimrock")).toMatchObject({
+      metadata: { limits: { cpu_ms: 30_000 }, migrations: { old_tag: "v1", new_tag: "v2", steps } },
+    });
+    // Otherwise, objects could miss a new root secret for minutes.
+    expect(platform.workers.get("rimrock").metadata.code_update_strategy).toEqual(
+      announcement === CURRENT ? { mode: "immediate" } : undefined,
+    );
+    const token = new Secret(run.out.find((line) => line.startsWith("eyJ")) ?? "");
+    const keys = new Keys([new Secret(RIMROCK_SECRET)]);
+    expect(await verifyToken(keys, token, undefined)).toMatchObject({ value: { kind: "admin" } });
+
+    const files = readdirSync(home, { recursive: true, withFileTypes: true })
+      .filter((entry) => entry.isFile())
+      .map(({ parentPath, name }) => join(parentPath, name));
+    const holding = (text: string) => files.filter((file) => readFileSync(file).includes(text));
+    expect(holding("[custom build] Running")).toHaveLength(1);
+    expect(holding(token.reveal())).toEqual([join(home, "rimrock/contexts.json")]);
+    expect([RIMROCK_SECRET, API_TOKEN].flatMap(holding)).toEqual([]);
+    expect(textOf(run)).not.toContain(RIMROCK_SECRET);
   });
-  expect([...platform.workers]).toMatchObject([["mine", { migrationTag: "v2" }]]);
 
-  const stranger = rimrock(["agent", "list", "--master", `https://${host}`], { env: network });
-  await stranger.ended;
-  expect(textOf(stranger)).toContain("Authentication required");
-  const file = join(home, "secret");
-  writeFileSync(file, `${form.RIMROCK_SECRET}\n`);
-  const login = rimrock(["login", host, "--root-secret-file", file], { env: network });
-  expect(textOf(await succeed(login))).toContain("as admin (admin)");
-});
+  test("a deploy button's build logs no secret, and its owner logs in with the root secret", async () => {
+    const form = { RIMROCK_SECRET: newRootSecret().reveal(), RIMROCK_LOCATION: "weur" };
+    const platform = new Platform();
+    platform.addPlaceholder("mine", form);
+    const api = await platform.listen();
+    onTestFinished(() => void api.close());
+    const host = "mine.acme.workers.dev";
+    const network = await serveWorker(host, () => platform.environment("mine"));
+    const home = newFolder();
+    const env = {
+      ...tools,
+      ...network,
+      ...{ HOME: home, XDG_CONFIG_HOME: home, TMPDIR: home, WRANGLER_CACHE_DIR: home },
+      ...{ CLOUDFLARE_API_BASE_URL: api.url, CLOUDFLARE_API_TOKEN: API_TOKEN },
+      ...{ CLOUDFLARE_API_KEY: "", CLOUDFLARE_ACCOUNT_ID: "account-1" },
+      ...{ WRANGLER_SEND_METRICS: "false", WRANGLER_SEND_ERROR_REPORTS: "false" },
+      ...{ CI: "true", WORKERS_CI: "1", npm_config_update_notifier: "false" },
+      ...{ WRANGLER_CI_OVERRIDE_NAME: "mine", WRANGLER_CI_MATCH_TAG: "tag" },
+    };
+    const log = textOf(await succeed(startProcess("npm", ["run", "deploy"], { env })));
+    expect(log).toContain(`npx rimrock login https://${host} --root-secret`);
+    expect(log).not.toContain("unchecked");
+    for (const secret of [form.RIMROCK_SECRET, API_TOKEN, "eyJ"]) expect(log).not.toContain(secret);
+    // Nothing of .dev.vars is among them.
+    expect(platform.environment("mine")).toEqual({
+      ...form,
+      RIMROCK_SECRET_FORMAT: "hex",
+      RIMROCK_ISOLATION: "strict",
+      RIMROCK_PLACE: "unrestricted",
+    });
+    expect([...platform.workers]).toMatchObject([["mine", { migrationTag: "v2" }]]);
+
+    const stranger = rimrock(["agent", "list", "--master", `https://${host}`], { env: network });
+    await stranger.ended;
+    expect(textOf(stranger)).toContain("Authentication required");
+    const file = join(home, "secret");
+    writeFileSync(file, `${form.RIMROCK_SECRET}\n`);
+    const login = rimrock(["login", host, "--root-secret-file", file], { env: network });
+    expect(textOf(await succeed(login))).toContain("as admin (admin)");
+  });
+}

@@ -6,6 +6,7 @@ import { execFileSync } from "node:child_process";
 import { symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
+import { chooseWrangler } from "../../../agent/deploy/choose-wrangler.ts";
 import { API_TOKEN, Platform } from "../../access/deploy/platform.ts";
 import { startDockerDaemon } from "../../support/docker-daemon.ts";
 import { requirement } from "../../support/require.ts";
@@ -23,8 +24,12 @@ import {
 import { builtApp } from "../tasks/built-app.ts";
 
 const CLI = "agent/bin/rimrock.mjs";
-// workerd chooses its binary when it is loaded, and only the one for Linux is installed.
+// workerd and esbuild choose their binaries when they are loaded, and only Linux's are installed.
+// The current wrangler has its own versions of both.
 const DARWIN = `require(process.cwd() + "/node_modules/workerd");
+if (process.env.WRANGLER) require("node:module").createRequire(process.env.WRANGLER)("workerd");
+require(process.cwd() + "/node_modules/esbuild");
+delete process.env.ESBUILD_BINARY_PATH;
 Object.defineProperty(process, "platform", { value: "darwin" });
 const { constants } = require("node:os");
 constants.signals = { ...constants.signals, SIGBUS: 10, SIGSYS: 12, SIGUSR1: 30, SIGUSR2: 31 };`;
@@ -92,6 +97,7 @@ describe.skipIf(needs.missing)(needs.title("without Linux"), () => {
       ...{ CLOUDFLARE_API_KEY: "", CLOUDFLARE_ACCOUNT_ID: "", npm_config_update_notifier: "false" },
       ...{ WRANGLER_SEND_METRICS: "false", WRANGLER_SEND_ERROR_REPORTS: "false" },
       WRANGLER_CACHE_DIR: newFolder(),
+      WRANGLER: chooseWrangler(() => {}, { root: ROOT }).path,
     });
     await succeed(node("agent/dev/prepare.mjs"));
     await succeed(node("agent/deploy/run.mjs", "--location", "weur"));

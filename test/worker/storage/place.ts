@@ -8,6 +8,7 @@ test.each([
   [{ RIMROCK_JURISDICTION: "", RIMROCK_LOCATION: "" }, "anywhere", undefined],
   [{ RIMROCK_LOCATION: "weur" }, "anywhere", "weur"],
   [{ RIMROCK_JURISDICTION: "eu" }, "eu", undefined],
+  [{ RIMROCK_LOCATION: "apac-ne" }, "anywhere", "apac-ne"],
   [{ RIMROCK_JURISDICTION: "eu", RIMROCK_LOCATION: "eeur" }, "eu", "eeur"],
 ])("every stub is made in the deployment's place: %j", async (place, area, hint) => {
   const made: unknown[] = [];
