@@ -5,15 +5,59 @@
  * It runs after `npm ci` in a checkout as well, where nothing needs dist/: the launchers bundle the
  * sources. npm sets `npm_package_resolved` to the folder only when packing it, and `npm pack` has
  * built already.
+ *
+ * Before packing, npm runs `npm install` in the clone. In a global install that command inherits
+ * `--global`, so it installs no dependencies, and links the clone into the global folder instead.
+ * This script runs during both steps, and repairs that.
  */
-import { existsSync, realpathSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { cpSync, existsSync, readdirSync, realpathSync, renameSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
-const packed = process.env.npm_package_resolved;
-const isPacked = packed !== undefined && existsSync(packed) && isRoot(packed);
-if (isPacked && !existsSync(`${root}dist/rimrock.mjs`)) await import("./build.mjs");
+const { env } = process;
+const isGlobal = env.npm_config_global === "true" || env.npm_config_location === "global";
+const isTemporaryClone = root.includes("/_cacache/tmp/git-clone");
+
+if (isGlobal && isTemporaryClone) {
+  const modules = join(env.npm_config_global_prefix, "lib/node_modules");
+  const installed = join(modules, "rimrock");
+  if (isRoot(installed)) undoLink(modules, installed);
+  else if (isRoot(env.npm_package_resolved)) await buildForGlobalInstall(installed);
+} else if (isRoot(env.npm_package_resolved) && !existsSync(`${root}dist/rimrock.mjs`)) {
+  await import("./build.mjs");
+}
+
+/** Puts back the folder that npm moved aside for its link: it is still unpacking into it. */
+function undoLink(modules, installed) {
+  rmSync(installed);
+  const moved = readdirSync(modules).find((name) => /^\.rimrock-\w{8}$/.test(name));
+  if (moved !== undefined) renameSync(join(modules, moved), installed);
+}
+
+async function buildForGlobalInstall(installed) {
+  npmInClone("ci", "--include=dev");
+  await import("./build.mjs");
+  // Unless npm is about to unpack us there, we are a dependency of another global package.
+  if (!existsSync(installed) || existsSync(join(installed, "package.json"))) return;
+  // The link cost npm the dependencies that an upgrade keeps, and any file written meanwhile.
+  npmInClone("prune", "--omit=dev");
+  const dependencies = join(installed, "node_modules");
+  rmSync(dependencies, { recursive: true, force: true });
+  cpSync(`${root}node_modules`, dependencies, { recursive: true, verbatimSymlinks: true });
+}
+
+function npmInClone(...args) {
+  const flags = ["--global=false", "--location=project", "--ignore-scripts", "--no-audit"];
+  execFileSync(process.execPath, [env.npm_execpath, ...args, ...flags], {
+    cwd: root,
+    stdio: "inherit",
+    // npm accepts `--allow-scripts` only in global installs.
+    env: { ...env, npm_config_allow_scripts: undefined },
+  });
+}
 
 function isRoot(folder) {
-  return realpathSync(folder) === realpathSync(root);
+  return folder !== undefined && existsSync(folder) && realpathSync(folder) === realpathSync(root);
 }
