@@ -24,19 +24,19 @@ export const version = defineCommand({
       callTimeoutMs: MASTER_TIMEOUT_MS,
     });
     const found = await versionOfMaster(operator);
-    const agents = found.rimrock === null ? {} : await agentsByVersion(operator);
+    const agents = found.rimrock === null ? UNKNOWN_AGENTS : await agentsByVersion(operator);
     const all = {
       rimrock: packageVersion,
       node: process.versions.node,
       master_url: master.url,
       master: found.mesos,
       master_rimrock: found.rimrock,
-      agents,
+      agents: agents.counts,
     };
     const lines = [
       `rimrock ${packageVersion} (Node ${all.node})`,
       `master ${master.url}: ${found.text}`,
-      ...Object.entries(agents).map(([name, count]) => `${formatCount(count, "agent")}: ${name}`),
+      ...agents.lines,
     ];
     terminal.out(`${json ? JSON.stringify(all, null, 2) : lines.join("\n")}\n`);
     return 0;
@@ -64,12 +64,23 @@ async function versionOfMaster(operator: Operator): Promise<MasterVersion> {
   }
 }
 
-/** The number of agents for each version, oldest first. */
-async function agentsByVersion(operator: Operator): Promise<Readonly<Record<string, number>>> {
+interface AgentVersions {
+  /** The number of agents for each version, oldest first. Null if it is unknown. */
+  readonly counts: Readonly<Record<string, number>> | null;
+  readonly lines: readonly string[];
+}
+
+const UNKNOWN_AGENTS: AgentVersions = { counts: null, lines: [] };
+
+async function agentsByVersion(operator: Operator): Promise<AgentVersions> {
+  const versions = await agentVersions(operator);
+  if (!versions.ok) return { counts: null, lines: [`agents: ${versions.error.message}`] };
   const counts = new Map<string, number>();
-  for (const name of (await agentVersions(operator)).values())
+  for (const name of versions.value.values())
     if (name !== undefined) counts.set(name, (counts.get(name) ?? 0) + 1);
-  return Object.fromEntries(
-    [...counts].sort(([a], [b]) => a.localeCompare(b, "en", { numeric: true })),
-  );
+  const sorted = [...counts].sort(([a], [b]) => a.localeCompare(b, "en", { numeric: true }));
+  return {
+    counts: Object.fromEntries(sorted),
+    lines: sorted.map(([name, count]) => `${formatCount(count, "agent")}: ${name}`),
+  };
 }

@@ -1,5 +1,4 @@
 /** The cluster, its pages in groups, and who is signed in. */
-
 import { useState } from "hono/jsx/dom";
 import { LogIn, LogOut, Menu } from "lucide";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";

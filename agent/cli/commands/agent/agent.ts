@@ -62,7 +62,10 @@ stopped), ended (permanently removed) and faulty (unreachable, or unable to star
       agentVersions(context.operator, search),
     ]);
     return printListing(context, {
-      items: agents.map((agent) => plainAgent(agent, versions.get(agent.id))),
+      items: agents.map((agent) => ({
+        ...plainAgent(agent),
+        rimrock_version: versions.ok ? versions.value.get(agent.id) : undefined,
+      })),
       columns: {
         ID: ({ id }) => id,
         HOSTNAME: ({ hostname }) => hostname,
@@ -73,7 +76,8 @@ stopped), ended (permanently removed) and faulty (unreachable, or unable to star
           "GPUS (ALLOCATED)": (agent: PlainAgent) =>
             gpusOf(agent) ? `${gpusOf(agent)} (${allocatedGpus(agent)})` : "-",
         }),
-        ...(versions.size > 0 && {
+        // Mesos and earlier releases do not know it.
+        ...(versions.ok && {
           VERSION: ({ rimrock_version }: PlainAgent) => rimrock_version ?? "-",
         }),
         ATTRIBUTES: ({ attributes }) => {
@@ -98,11 +102,11 @@ stopped), ended (permanently removed) and faulty (unreachable, or unable to star
   },
 });
 
-type PlainAgent = ReturnType<typeof plainAgent>;
-
 /** An agent as `agent list --json` prints it. */
-function plainAgent({ service: _service, ...agent }: KnownAgent, rimrockVersion?: string) {
-  return { ...agent, rimrock_version: rimrockVersion };
+type PlainAgent = Omit<KnownAgent, "service"> & Pick<ListedAgent, "rimrock_version">;
+
+function plainAgent({ service: _service, ...agent }: KnownAgent): PlainAgent {
+  return agent;
 }
 
 function sinceText({ since, why }: PlainAgent, nowMs: number): string {
