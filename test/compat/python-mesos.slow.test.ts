@@ -21,6 +21,7 @@ import {
 import { makeAuthority } from "../support/authority.ts";
 import { python2Program, requirement } from "../support/require.ts";
 import { startFaultyProxy } from "./java/faulty-proxy.ts";
+import { startScriptedServer } from "./java/scripted-server.ts";
 import { FAR_SITE, startOutwardProxy } from "./python/outward-proxy.ts";
 import { install, PROGRAMS, Puppet, type Python } from "./python-mesos/programs.ts";
 
@@ -235,6 +236,39 @@ describe.skipIf(unmet)(unmet?.title("the Python drivers") ?? "the Python drivers
       if (fault === "LOSE_REQUEST") expect(questions).toHaveLength(1);
       await scheduler.run("driver.reconcileTasks(updates[:1])");
       await scheduler.sees("update a TASK_LOST");
+    });
+
+    test("report the kill and the return of a task that they have reported as lost", async () => {
+      const subscribed = { framework_id: { value: "f" } };
+      const master = await startScriptedServer("scheduler", { type: "SUBSCRIBED", subscribed });
+      const respond = (value: string, state) => {
+        const status = { task_id: { value }, state, reason: "REASON_RECONCILIATION" };
+        master.send({ type: "UPDATE", update: { status } });
+      };
+      const scheduler = puppet();
+      await scheduler.register(master.address);
+      for (const id of "ab") respond(id, "TASK_RUNNING");
+      await scheduler.sees("update b TASK_RUNNING");
+      master.endStream();
+      await expect.poll(() => master.calls.map(({ type }) => type)).toContain("RECONCILE");
+      for (const id of "aab") respond(id, "TASK_LOST");
+      await scheduler.sees("update b TASK_LOST");
+      await scheduler.run("driver.killTask(updates[0].task_id)");
+      respond("a", "TASK_LOST");
+      respond("b", "TASK_RUNNING");
+      respond("c", "TASK_RUNNING");
+      await scheduler.sees("update c");
+      const updates = scheduler.process.out.filter((line) => /^update [ab]/.test(line));
+      expect(updates.slice(2).map((line) => line.replace(/update | TASK/g, ""))).toEqual([
+        ...["a_LOST", "b_LOST", "a_LOST", "b_RUNNING"],
+      ]);
+    });
+
+    test("accept a proxy's login without a port, and name a proxy that is down", async () => {
+      const scheduler = puppet({ HTTP_PROXY: "http://me:secret@proxy.invalid" });
+      await scheduler.run(`start("http://far.invalid")`);
+      await expect.poll(() => textOf(scheduler.process), POLL).toContain("proxy proxy.invalid:80");
+      expect(textOf(scheduler.process)).not.toContain("secret");
     });
 
     test("replace the stream when they give up on a SUPPRESS that may still arrive", async () => {

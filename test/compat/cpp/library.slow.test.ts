@@ -319,6 +319,15 @@ describe.skipIf(cpp.missing)(cpp.title("the C++ library"), () => {
     expect(master.types()).toEqual(["SUBSCRIBE", "UPDATE_FRAMEWORK"]);
   });
 
+  test("keeps the failover timeout if UPDATE_FRAMEWORK names none", async () => {
+    const { master, puppet } = await subscribed();
+    const update_framework = { framework_info: { roles: ["new"] } };
+    puppet.tell([{ type: "UPDATE_FRAMEWORK", update_framework }]);
+    expect(await master.gets("UPDATE_FRAMEWORK")).toMatchObject({
+      update_framework: { framework_info: { roles: ["new"], failover_timeout: 120 } },
+    });
+  });
+
   test("ends normally when the response to TEARDOWN is lost", async () => {
     const { master, puppet } = await subscribed();
     master.responses.set("TEARDOWN", (response) => response.destroy());

@@ -70,6 +70,23 @@ export function testRareOrders(classPath: () => string, puppet: () => Puppet): v
     expect(scheduler.updatesOf("a")).toEqual(["TASK_RUNNING", "TASK_FINISHED"]);
   });
 
+  test("reports a lost task once, but also its kill and its return", async () => {
+    const { scheduler, master, respond, count } = await withRunningTask();
+    master.endStream();
+    await expect.poll(() => count("RECONCILE")).toBe(1);
+    respond("TASK_LOST");
+    respond("TASK_LOST");
+    master.send({ type: "FAILURE", failure: { agent_id } });
+    await scheduler.sees("agent lost");
+    await scheduler.run("kill a");
+    respond("TASK_LOST");
+    respond("TASK_RUNNING");
+    await scheduler.sees("update a TASK_RUNNING REASON_RECONCILIATION");
+    expect(scheduler.updatesOf("a").map((line) => line.split(" ")[0])).toEqual([
+      ...["TASK_RUNNING", "TASK_LOST", "TASK_LOST", "TASK_RUNNING"],
+    ]);
+  });
+
   test("passes on the response to a question that the framework asked before a reconnection", async () => {
     const { scheduler, master, respond, count } = await withRunningTask();
     await scheduler.run("reconcile first");

@@ -60,7 +60,7 @@ class MesosSchedulerDriver(PublicDriver, SchedulerDriver):
         return self._send(calls.decline([offerId.value], filters))
 
     def killTask(self, taskId):
-        return self._send(Call("KILL", pack({1: taskId})))
+        return self._driver.while_running(lambda session: session.kill(taskId))
 
     def reviveOffers(self, roles=None):
         return self._send_roles("REVIVE", roles)

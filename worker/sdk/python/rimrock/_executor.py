@@ -47,7 +47,7 @@ class Executor:
             self._lost,
             _seconds("MESOS_SUBSCRIPTION_BACKOFF_MAX", 2),
         )
-        # The scheduler would wait forever for an update that is given up on, or overtaken.
+        # The scheduler would wait forever for an update that is dropped or reordered.
         self._calls = Sender(self._connection, lambda: encode(self._ids), repeats_max=None)
         self._tasks: dict[str, object] = {}
         # By UUID. `_carried` has those that the last SUBSCRIBE contained.

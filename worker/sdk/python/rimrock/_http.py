@@ -62,7 +62,11 @@ class Endpoint:
                 headers = {"proxy-authorization": basic} if login else {}
                 return address if proxy.port else f"{address}:80", headers
         # The message leaves the URL out, because it may contain a password.
-        raise RimrockError("INVALID_CALL", f"{target.scheme.upper()}_PROXY is not an http:// URL")
+        raise RimrockError(
+            "INVALID_CALL",
+            f"{target.scheme.upper()}_PROXY is not an http:// URL; "
+            "use http://[USER:PASSWORD@]HOST:PORT, or add the master to NO_PROXY",
+        )
 
 
 class Client:

@@ -331,7 +331,7 @@ class Scheduler:
         kind = "task" if "task_id" in status else "operation"
         if f"{kind}_id" in status:
             key = (kind, status[f"{kind}_id"]["value"])
-            # An unknown one that returns brings an update, which records it again.
+            # If an unknown task reappears, its update records it again.
             is_gone = is_terminal(status["state"]) or status["state"].endswith("_UNKNOWN")
             has_ended = key == PROBE or is_gone
             self._reconciliation.update(key, has_ended=has_ended, agent_id=status.get("agent_id"))

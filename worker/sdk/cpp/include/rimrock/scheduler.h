@@ -88,7 +88,12 @@ class Scheduler : private detail::Connection::Listener {
 
   // Queues any call, and adds the framework's ID. Calls about offers, and MESSAGE, are dropped if
   // the connection is lost. All others are repeated on the next connection.
-  void send(const json& call) {
+  void send(json call) {
+    if (call.contains("update_framework")) {
+      // The master would replace a missing one with 0, and end the tasks with the next stream.
+      const json& current = settings_.at("framework_info").at("failover_timeout");
+      call["update_framework"]["framework_info"].emplace("failover_timeout", current);
+    }
     connection_.send(call);
     for (const json& task : tasks_of(call))
       tasks_[task.at("task_id").at("value")] = task.at("agent_id");

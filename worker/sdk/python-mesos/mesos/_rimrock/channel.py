@@ -37,7 +37,7 @@ def origin_of(url):
         parts = urlsplit(url)
         default_port = {"http": 80, "https": 443}[parts.scheme]
         # Python 2.7 returns None for a port that is out of range.
-        has_port = parts.netloc.rpartition("]")[2].count(":") > 0
+        has_port = ":" in parts.netloc.rpartition("@")[2].rpartition("]")[2]
         port = parts.port if has_port else default_port
         return (parts.scheme, parts.hostname, port) if parts.hostname and port else None
     except (KeyError, ValueError):
@@ -52,7 +52,8 @@ def _proxy_for(proxies, scheme, host, port):
     origin = origin_of(url)
     if not origin or origin[0] != "http":
         # The message leaves the URL out, because it may contain a password.
-        raise Failure(REJECTED, scheme.upper() + "_PROXY is not an http:// URL")
+        advice = "use http://[USER:PASSWORD@]HOST:PORT, or add the master to NO_PROXY"
+        raise Failure(REJECTED, "%s_PROXY is not an http:// URL; %s" % (scheme.upper(), advice))
     parts = urlsplit(url)
     login = basic(unquote(parts.username or ""), unquote(parts.password or ""))["authorization"]
     return origin[1:], {"proxy-authorization": login} if parts.username else {}
@@ -61,7 +62,7 @@ def _proxy_for(proxies, scheme, host, port):
 class Channel(object):
     def __init__(self, endpoint):
         self._tls, self._proxies = endpoint.tls, endpoint.proxies
-        self._http = self._socket = self.url = self.response = None
+        self._http = self._socket = self._proxy = self.url = self.response = None
         self._reusable_until = 0
         self._is_interrupted = False
 
@@ -124,7 +125,7 @@ class Channel(object):
     def _connect(self, scheme, host, port):
         self.close()
         proxy, login = _proxy_for(self._proxies, scheme, host, port)
-        address = proxy or (host, port)
+        self._proxy, address = proxy, proxy or (host, port)
         # A proxy relays plain requests, and tunnels TLS.
         self._is_relayed = proxy and scheme == "http"
         self._proxy_login = login if self._is_relayed else {}
@@ -154,4 +155,4 @@ class Channel(object):
         try:
             yield
         except NETWORK_ERRORS as error:
-            raise connection_failure(self.url, error)
+            raise connection_failure(self.url, self._proxy, error)

@@ -22,12 +22,13 @@ def describe(url):
     return re.sub(r"[?#].*", "", url)
 
 
-def connection_failure(url, error):
+def connection_failure(url, proxy, error):
     is_untrusted = getattr(error, "reason", None) == "CERTIFICATE_VERIFY_FAILED"
     if is_untrusted or isinstance(error, ssl.CertificateError):
         message = "the certificate of %s is not trusted (%s); for a private CA, set RIMROCK_CA"
         return Failure(UNAUTHENTICATED, message % (describe(url), error))
-    return Failure(TEMPORARY, "the connection to %s failed: %r" % (describe(url), error))
+    route = describe(url) + (" through the proxy %s:%d" % proxy if proxy else "")
+    return Failure(TEMPORARY, "the connection to %s failed: %r" % (route, error))
 
 
 def response_failure(url, status, text, kind=None):

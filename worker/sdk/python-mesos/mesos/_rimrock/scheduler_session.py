@@ -79,6 +79,10 @@ class SchedulerSession(Connection):
             body = pack({1: status.slave_id, 2: status.task_id, 3: status.uuid})
             self.send(calls.Call("ACKNOWLEDGE", body))
 
+    def kill(self, task_id):
+        self._tasks.killing(task_id.value)
+        self.send(calls.Call("KILL", pack({1: task_id})))
+
     def reconcile(self, statuses):
         self.send(calls.reconcile(statuses))
         for status in statuses:

@@ -27,6 +27,8 @@ class Tasks(object):
         self._wanted &= self._asked
         # New tasks with the ID of a doubted one, until their first update.
         self._reused = set()
+        # The states in which responses have ended tasks. A repeated RECONCILE repeats them.
+        self._lost = {}
 
     def launching(self, status):
         task = status.task_id.value
@@ -37,14 +39,23 @@ class Tasks(object):
 
     # The master may respond only once to both questions, so that response must be passed on.
     def asked_by_framework(self, task):
+        self._lost.pop(task, None)
         if task in self._alive or task in self._asked:
             self._wanted.add(task)
+
+    # The master responds to the kill of an unknown task as it does to RECONCILE.
+    def killing(self, task):
+        self._lost.pop(task, None)
 
     # Records an update, and returns whether the framework needs it.
     def updated(self, status):
         task = status.task_id.value
         before = self._alive.get(task)
-        if status.reason != pb.TaskStatus.REASON_RECONCILIATION or status.HasField("uuid"):
+        is_response = status.reason == pb.TaskStatus.REASON_RECONCILIATION and not status.uuid
+        if is_response and self._lost.get(task) == status.state:
+            return False
+        self._lost.pop(task, None)
+        if not is_response:
             self._reused.discard(task)
         elif task in self._wanted:
             self._wanted.remove(task)
@@ -56,11 +67,11 @@ class Tasks(object):
             # The framework knows how the task ended, or will get the real update with its data.
             if before is None or status.state in EXITED:
                 return False
-            # After its end, the task stays, to filter the answer to a repeated question.
-            if status.state in ALIVE:
-                self._asked.remove(task)
+            self._asked.remove(task)
             if before.state == status.state:
                 return False
+            if status.state not in ALIVE:
+                self._lost[task] = status.state
         self._alive.pop(task, None)
         if status.state in ALIVE:
             self._alive[task] = copy_of(status)

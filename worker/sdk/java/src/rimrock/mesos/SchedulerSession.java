@@ -97,7 +97,7 @@ public final class SchedulerSession extends Connection<Call> implements Driver.S
   public synchronized void send(Call call) {
     offers.removeAll(Set.copyOf(call.getAccept().getOfferIdsList()));
     offers.removeAll(Set.copyOf(call.getDecline().getOfferIdsList()));
-    tasks.launching(call);
+    tasks.sending(call);
     if (isSubscribed()) {
       enqueue(call);
     } else if (outlivesStream(call)) {

@@ -40,6 +40,8 @@ final class Tasks {
   private final Set<TaskID> doubted = new HashSet<>();
   /** New tasks with the ID of one of those, until their first update. */
   private final Set<TaskID> reused = new HashSet<>();
+  /** The states in which responses have ended tasks. A repeated RECONCILE repeats them. */
+  private final Map<TaskID, TaskState> lost = new HashMap<>();
 
   /** The tasks that a call launches, as TASK_STAGING. */
   static List<TaskStatus> launchedBy(Call call) {
@@ -60,7 +62,9 @@ final class Tasks {
     return statuses;
   }
 
-  void launching(Call call) {
+  void sending(Call call) {
+    // The master responds to the kill of an unknown task as it does to RECONCILE.
+    if (call.hasKill()) lost.remove(call.getKill().getTaskId());
     for (TaskStatus status : launchedBy(call)) {
       TaskID id = status.getTaskId();
       if (alive.putIfAbsent(id, status) != null || !doubted.contains(id)) continue;
@@ -75,6 +79,8 @@ final class Tasks {
     TaskStatus before = alive.get(id);
     boolean isResponse =
         status.getReason() == TaskStatus.Reason.REASON_RECONCILIATION && !status.hasUuid();
+    if (isResponse && lost.get(id) == status.getState()) return false;
+    lost.remove(id);
     if (isResponse && wanted.remove(id)) {
       asked.remove(id);
     } else if (isResponse && reused.contains(id) && !ALIVE.contains(status.getState())) {
@@ -87,6 +93,7 @@ final class Tasks {
       if (EXITED.contains(status.getState())) return false;
       asked.remove(id);
       if (before.getState() == status.getState()) return false;
+      if (!ALIVE.contains(status.getState())) lost.put(id, status.getState());
     }
     if (!isResponse) reused.remove(id);
     if (ALIVE.contains(status.getState())) alive.put(id, status.toBuilder().clearData().build());
@@ -102,6 +109,7 @@ final class Tasks {
     doubted.clear();
     doubted.addAll(asked);
     reused.clear();
+    lost.clear();
   }
 
   /**
@@ -109,6 +117,7 @@ final class Tasks {
    * also not respond yet, so the driver keeps asking.
    */
   void askedByFramework(TaskID id) {
+    lost.remove(id);
     if (alive.containsKey(id) || asked.contains(id)) wanted.add(id);
   }
 
