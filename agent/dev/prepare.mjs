@@ -11,7 +11,17 @@
  * This script runs during both steps, and repairs that.
  */
 import { execFileSync } from "node:child_process";
-import { cpSync, existsSync, readdirSync, realpathSync, renameSync, rmSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -37,21 +47,30 @@ function undoLink(modules, installed) {
 }
 
 async function buildForGlobalInstall(installed) {
-  npmInClone("ci", "--include=dev");
+  npm(root, "ci", "--include=dev");
   await import("./build.mjs");
   // Unless npm is about to unpack us there, we are a dependency of another global package.
-  if (!existsSync(installed) || existsSync(join(installed, "package.json"))) return;
-  // The link cost npm the dependencies that an upgrade keeps, and any file written meanwhile.
-  npmInClone("prune", "--omit=dev");
-  const dependencies = join(installed, "node_modules");
-  rmSync(dependencies, { recursive: true, force: true });
-  cpSync(`${root}node_modules`, dependencies, { recursive: true, verbatimSymlinks: true });
+  if (existsSync(installed) && !existsSync(join(installed, "package.json")))
+    restoreDependencies(installed);
 }
 
-function npmInClone(...args) {
+/**
+ * The link cost npm the dependencies that an upgrade keeps, and any file that it wrote meanwhile.
+ * It expects them as in any installed package, where our lock file and overrides do not apply.
+ */
+function restoreDependencies(installed) {
+  const { dependencies } = JSON.parse(readFileSync(`${root}package.json`, "utf8"));
+  const folder = `${root}node_modules/.cache/dependencies`;
+  mkdirSync(folder, { recursive: true });
+  writeFileSync(join(folder, "package.json"), JSON.stringify({ dependencies }));
+  npm(folder, "install", "--no-bin-links");
+  cpSync(join(folder, "node_modules"), join(installed, "node_modules"), { recursive: true });
+}
+
+function npm(cwd, ...args) {
   const flags = ["--global=false", "--location=project", "--ignore-scripts", "--no-audit"];
-  execFileSync(process.execPath, [env.npm_execpath, ...args, ...flags], {
-    cwd: root,
+  execFileSync(process.execPath, [env.npm_execpath, ...args, ...flags, `--prefix=${cwd}`], {
+    cwd,
     stdio: "inherit",
     // npm accepts `--allow-scripts` only in global installs.
     env: { ...env, npm_config_allow_scripts: undefined },

@@ -1,6 +1,8 @@
+import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
+import { dependencies } from "../../../package.json";
 import { brokenLinks } from "../../support/links.ts";
 import { strictControl } from "../cloudflare/strict.ts";
 import { endEverything, newFolder, ROOT, startProcess, succeed } from "../harness.ts";
@@ -9,6 +11,36 @@ import { expectWorkingTestKit } from "./package-test-kit.ts";
 
 afterEach(endEverything);
 useRegistry();
+
+/** npm ignores `overrides` in a dependency, so Miniflare's own workerd and ws are installed too. */
+async function expectCurrentRuntime(installed: string): Promise<void> {
+  const folder = newFolder();
+  // Records the ws of each module that loads one.
+  writeFileSync(
+    join(folder, "watch.cjs"),
+    `const Module = require("node:module");
+     const load = Module._load;
+     Module._load = (name, parent, ...rest) => {
+       const loaded = load(name, parent, ...rest);
+       if (name === "ws" && parent.filename.includes("/miniflare/"))
+         require("node:fs").writeFileSync(
+           "${folder}/ws",
+           Object.values(Module._cache).find(({ exports }) => exports === loaded).path,
+         );
+       return loaded;
+     };`,
+  );
+  const cli = [process.execPath, "--require", join(folder, "watch.cjs")];
+  await serve([...cli, join(installed, "agent/bin/rimrock.mjs")], folder);
+  const ws = join(readFileSync(join(folder, "ws"), "utf8"), "package.json");
+  expect(JSON.parse(readFileSync(ws, "utf8")).version).toBe(dependencies.ws);
+  const [wrapper] = readdirSync(folder, { recursive: true }).filter((name) =>
+    name.endsWith("workerd.sh"),
+  );
+  const [workerd] = /(?<=^exec )\S+/m.exec(readFileSync(join(folder, wrapper), "utf8"));
+  const { stdout } = spawnSync("sh", ["-c", `${workerd} --version`]);
+  expect(String(stdout).replaceAll("-", "")).toContain(dependencies.workerd.split(".")[1]);
+}
 
 test("the npm package, in an empty folder: start, run, the SDK, the test kit, the strict mode and the docs' links", async () => {
   const folder = newFolder();
@@ -46,6 +78,7 @@ test("the npm package, in an empty folder: start, run, the SDK, the test kit, th
   );
 
   const installed = join(folder, "node_modules/rimrock");
+  await expectCurrentRuntime(installed);
   const pages = readdirSync(installed, { recursive: true, encoding: "utf8" }).filter(
     (path) => path.endsWith(".md") && !path.startsWith("node_modules/"),
   );

@@ -2,8 +2,8 @@ import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
-import { endEverything, ROOT, rimrock, startProcess } from "../harness.ts";
-import { createCluster } from "../shared-cluster.ts";
+import { endEverything, ROOT, rimrock, startProcess, succeed } from "../harness.ts";
+import { createCluster, createClusterWithAgent } from "../shared-cluster.ts";
 
 afterEach(endEverything);
 
@@ -19,6 +19,14 @@ test("a master reports its build time, user and commit", async () => {
   expect(new Date(builtMs).toISOString().slice(0, 10)).toBe(version.build_date);
   expect(builtMs).toBeLessThanOrEqual(Date.now());
   expect(version.git_sha).toEqual(commit());
+});
+
+test("an agent reports its version, which `rimrock version` shows", async () => {
+  const own = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")).version;
+  const { url } = await createClusterWithAgent();
+  const asked = await succeed(rimrock(["version", "--json", "--master", url]));
+  const { master_rimrock, agents } = JSON.parse(asked.out.join(""));
+  expect([master_rimrock, Object.keys(agents)]).toEqual([own, [own]]);
 });
 
 test("both programs print their own version first", async () => {

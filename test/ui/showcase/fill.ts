@@ -70,7 +70,7 @@ export class Showcase {
     writeFileSync(ready, "");
   }
 
-  /** The README's picture: `ml` uses what is free, and `shop` gets its share whenever it has work. */
+  /** The README's picture: `ml` uses what is free, and `shop` gets its share when it has work. */
   async shareBetweenTwoTeams(): Promise<never> {
     for (const name of ["session-key", "db-password"])
       await this.#rimrock("secret", "set", `shop/${name}`, "--from-file", this.#file(randomUUID()));
