@@ -65,7 +65,12 @@ function install({ source, folder }: { readonly source: string; readonly folder:
   mkdirSync(dirname(folder), { recursive: true });
   const partial = mkdtempSync(`${folder}-partial-`);
   const run = (program: string, args: readonly string[]): void => {
-    const { status, error } = spawnSync(program, args, { cwd: partial, stdio: ["ignore", 2, 2] });
+    const { status, error } = spawnSync(program, args, {
+      cwd: partial,
+      stdio: ["ignore", 2, 2],
+      // `npm run` passes this setting on, but npm accepts the variable only in global installs.
+      env: { ...process.env, npm_config_allow_scripts: undefined },
+    });
     if (status === 0) return;
     fail(
       `Installing wrangler failed: ${error?.message ?? "see above"}. Nothing was deployed.\n` +

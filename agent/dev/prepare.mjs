@@ -55,8 +55,8 @@ async function buildForGlobalInstall(installed) {
 }
 
 /**
- * The link cost npm the dependencies that an upgrade keeps, and any file that it wrote meanwhile.
- * It expects them as in any installed package, where our lock file and overrides do not apply.
+ * Linking has deleted the dependencies that an upgrade keeps, and any file unpacked meanwhile.
+ * npm expects them as in any installed package, where our lock file and overrides do not apply.
  */
 function restoreDependencies(installed) {
   const { dependencies } = JSON.parse(readFileSync(`${root}package.json`, "utf8"));

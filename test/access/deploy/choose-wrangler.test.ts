@@ -42,6 +42,12 @@ test("the current wrangler is installed once for each lock file", () => {
   expect(choose(COMPLETE)).not.toBe(first);
 });
 
+test("npm does not get the user's allow-scripts as a variable, which it would reject", () => {
+  const { choose } = newCheckout();
+  vi.stubEnv("npm_config_allow_scripts", "esbuild");
+  expect(choose(`[ -z "$npm_config_allow_scripts" ] || exit 1; ${COMPLETE}`)).toContain("wrangler");
+});
+
 test.each([
   ["fails", `${COMPLETE}; exit 1`],
   ["is killed", `${COMPLETE}; kill -KILL $$`],

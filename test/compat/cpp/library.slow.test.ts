@@ -326,6 +326,12 @@ describe.skipIf(cpp.missing)(cpp.title("the C++ library"), () => {
     expect(await master.gets("UPDATE_FRAMEWORK")).toMatchObject({
       update_framework: { framework_info: { roles: ["new"], failover_timeout: 120 } },
     });
+    const longer = { framework_info: { failover_timeout: 3600 } };
+    puppet.tell([
+      { type: "UPDATE_FRAMEWORK", update_framework: longer },
+      { type: "UPDATE_FRAMEWORK", update_framework },
+    ]);
+    expect(await master.gets("UPDATE_FRAMEWORK", 3)).toMatchObject({ update_framework: longer });
   });
 
   test("ends normally when the response to TEARDOWN is lost", async () => {

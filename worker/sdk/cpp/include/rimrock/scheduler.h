@@ -38,7 +38,7 @@ class Scheduler : private detail::Connection::Listener {
   Scheduler(std::string master, json framework, Access access = Access::from_environment())
       : takes_over_(framework.contains("id")),
         connection_(std::move(master), std::move(access), *this) {
-    framework.emplace("failover_timeout", 120);
+    failover_timeout_ = *framework.emplace("failover_timeout", 120).first;
     settings_["framework_info"] = std::move(framework);
   }
   Scheduler(const Scheduler&) = delete;
@@ -90,9 +90,9 @@ class Scheduler : private detail::Connection::Listener {
   // the connection is lost. All others are repeated on the next connection.
   void send(json call) {
     if (call.contains("update_framework")) {
-      // The master would replace a missing one with 0, and end the tasks with the next stream.
-      const json& current = settings_.at("framework_info").at("failover_timeout");
-      call["update_framework"]["framework_info"].emplace("failover_timeout", current);
+      // Without a timeout, the master would kill the tasks at the next disconnection.
+      json& framework = call["update_framework"]["framework_info"];
+      failover_timeout_ = *framework.emplace("failover_timeout", failover_timeout_).first;
     }
     connection_.send(call);
     for (const json& task : tasks_of(call))
@@ -279,6 +279,8 @@ class Scheduler : private detail::Connection::Listener {
   }
 
   json settings_, id_;
+  // The last one that the program has named, even if its call is still queued.
+  json failover_timeout_;
   json claims_;  // The `rimrock` field of the last accepted REQUEST.
   bool takes_over_, is_tearing_down_ = false, is_torn_down_ = false, owes_claims_ = false;
   std::deque<json> inbox_;

@@ -27,7 +27,7 @@ class Tasks(object):
         self._wanted &= self._asked
         # New tasks with the ID of a doubted one, until their first update.
         self._reused = set()
-        # The states in which responses have ended tasks. A repeated RECONCILE repeats them.
+        # Terminal states reported by reconciliation. A repeated RECONCILE repeats them.
         self._lost = {}
 
     def launching(self, status):

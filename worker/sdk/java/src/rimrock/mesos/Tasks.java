@@ -40,7 +40,7 @@ final class Tasks {
   private final Set<TaskID> doubted = new HashSet<>();
   /** New tasks with the ID of one of those, until their first update. */
   private final Set<TaskID> reused = new HashSet<>();
-  /** The states in which responses have ended tasks. A repeated RECONCILE repeats them. */
+  /** Terminal states reported by reconciliation. A repeated RECONCILE repeats them. */
   private final Map<TaskID, TaskState> lost = new HashMap<>();
 
   /** The tasks that a call launches, as TASK_STAGING. */
