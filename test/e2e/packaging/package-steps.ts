@@ -3,7 +3,15 @@ import { execFileSync } from "node:child_process";
 import { cpSync, existsSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "vitest";
-import { newFolder, ROOT, startProcess, type TestProcess, textOf, until } from "../harness.ts";
+import {
+  newFolder,
+  ROOT,
+  says,
+  startProcess,
+  type TestProcess,
+  textOf,
+  until,
+} from "../harness.ts";
 
 export function useRegistry(): void {
   process.env.NODE_EXTRA_CA_CERTS = process.env.REGISTRY_CA_CERTS;
@@ -27,6 +35,9 @@ export async function serve(
     withinMs: 90_000,
     unless: () => started.child.exitCode !== null,
   });
+  await says(started, /Press Ctrl-C/);
+  const isGlobal = program.endsWith("/bin/rimrock");
+  expect(textOf(started)).toContain(`\n  ${isGlobal ? "" : "npx "}rimrock agent list`);
   const run = call(
     ...["run", "--master", url, "--cpus", "0.1", "--mem", "32"],
     ...["--", "sh", "-c", "echo hi from a package; exit 3"],

@@ -294,24 +294,27 @@ function strictBanner(url: string): string {
 
 /** Every command names the master, because it would otherwise reach the current context. */
 function nextSteps(url: string, open: readonly Realm[], tokenFile: string | undefined): string[] {
+  // Outside a project, npx may not find a global install, and would then search the registry.
+  const isGlobal = /(?<!node_modules\/\.bin)\/rimrock$/.test(process.argv[1] ?? "");
+  const npx = isGlobal ? "" : "npx ";
   const master = `--master ${url}`;
   const token = tokenFile && ` --token-file ${shellQuoted(tokenFile)}`;
   const flags = `${master}${token ?? ""}`;
   const join = open.includes("agents")
     ? ""
-    : ` --join "$(npx rimrock token create --kind join ${flags})"`;
+    : ` --join "$(${npx}rimrock token create --kind join ${flags})"`;
   return [
     "Try these in another terminal:",
-    `  npx rimrock run ${flags} --cpus 0.1 --mem 32 -- sh -c 'echo hello; sleep 1; exit 3'`,
-    `  npx rimrock agent list ${flags}`,
+    `  ${npx}rimrock run ${flags} --cpus 0.1 --mem 32 -- sh -c 'echo hello; sleep 1; exit 3'`,
+    `  ${npx}rimrock agent list ${flags}`,
     ...(token
       ? [
           "To save the address and token, so that you can omit both flags:",
-          `  npx rimrock login ${url}${token}`,
+          `  ${npx}rimrock login ${url}${token}`,
         ]
       : []),
     "To add an agent whose tasks keep running when you stop this command:",
-    `  npx rimrock-agent ${master}${join}`,
+    `  ${npx}rimrock-agent ${master}${join}`,
   ];
 }
 

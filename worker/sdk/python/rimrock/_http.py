@@ -135,6 +135,8 @@ class Client:
                 message = f"cannot trust {self.url}: {error.verify_message}. Check RIMROCK_CA"
                 raise InterceptedError("PROTOCOL", message) from error
             message = f"no valid response from {self._route}: {error}"
+            if isinstance(error, ConnectionRefusedError):
+                message += ". Check the address, and that the server is running"
             raise RimrockError("UNAVAILABLE", message) from error
 
     def close(self) -> None:
