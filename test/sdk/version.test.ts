@@ -34,6 +34,17 @@ test("an agent that reports no version is of 0.1.0, and Mesos' version stays", a
   expect(await yard.json("agent show S0")).toMatchObject(versions);
 });
 
+test("agent list filters on a control plane of 0.1.0, which rejects the version's field", async () => {
+  const cli = new FakeCli();
+  const agent = { id: "S1", hostname: "old", state: "ACTIVE", total: {}, allocated: {} };
+  cli.master.other = ({ url }) =>
+    url.includes("rimrock_version")
+      ? new Response("unknown field", { status: 400 })
+      : Response.json({ agents: [{ ...agent, attributes: {} }] });
+  expect(await cli.run("agent", "list", "--name", "old")).toBe(0);
+  expect(cli.out).toMatch(/\(ALLOCATED\) +ATTRIBUTES\nS1 +old /);
+});
+
 function masterWith(versions: object): FakeCli {
   const cli = new FakeCli();
   cli.master.other = ({ url }) => {

@@ -17,7 +17,6 @@ import { defineCommand, oneOperand } from "../../toolkit/command.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
 import { printListing } from "../../toolkit/list/listing.ts";
 import { searchFlags, searchIn } from "../../toolkit/list/search.ts";
-import { agentVersions } from "../../toolkit/lookup/agent-versions.ts";
 import {
   AGENT_HELP,
   agentAmong,
@@ -37,7 +36,7 @@ import {
   span,
 } from "../../toolkit/terminal/print.ts";
 import { agentLogs } from "./logs.ts";
-import { listAgents } from "./search.ts";
+import { listAgents, type VersionedAgent } from "./search.ts";
 import { agentUpgrade } from "./upgrade.ts";
 
 const agentList = defineList({
@@ -57,15 +56,9 @@ stopped), ended (permanently removed) and faulty (unreachable, or unable to star
   run: async (values, context) => {
     const { url } = context.master;
     const search = searchIn("agents", values);
-    const [agents, versions] = await Promise.all([
-      listAgents(context, search),
-      agentVersions(context.operator, search),
-    ]);
+    const agents = await listAgents(context, search);
     return printListing(context, {
-      items: agents.map((agent) => ({
-        ...plainAgent(agent),
-        rimrock_version: versions.ok ? versions.value.get(agent.id) : undefined,
-      })),
+      items: agents.map(plainAgent),
       columns: {
         ID: ({ id }) => id,
         HOSTNAME: ({ hostname }) => hostname,
@@ -76,8 +69,7 @@ stopped), ended (permanently removed) and faulty (unreachable, or unable to star
           "GPUS (ALLOCATED)": (agent: PlainAgent) =>
             gpusOf(agent) ? `${gpusOf(agent)} (${allocatedGpus(agent)})` : "-",
         }),
-        // Mesos and earlier releases do not know it.
-        ...(versions.ok && {
+        ...(agents.some(({ rimrock_version }) => rimrock_version !== undefined) && {
           VERSION: ({ rimrock_version }: PlainAgent) => rimrock_version ?? "-",
         }),
         ATTRIBUTES: ({ attributes }) => {
@@ -103,9 +95,9 @@ stopped), ended (permanently removed) and faulty (unreachable, or unable to star
 });
 
 /** An agent as `agent list --json` prints it. */
-type PlainAgent = Omit<KnownAgent, "service"> & Pick<ListedAgent, "rimrock_version">;
+type PlainAgent = Omit<VersionedAgent, "service">;
 
-function plainAgent({ service: _service, ...agent }: KnownAgent): PlainAgent {
+function plainAgent({ service: _service, ...agent }: VersionedAgent): PlainAgent {
   return agent;
 }
 

@@ -4,6 +4,7 @@ import type { ListedAgent } from "../../../../worker/protocol/records/lists.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { AnyFlagValues, CommandContext } from "../../toolkit/command.ts";
 import { searchAll } from "../../toolkit/list/search.ts";
+import { agentVersions } from "../../toolkit/lookup/agent-versions.ts";
 import { type KnownAgent, knownAgents } from "../../toolkit/lookup/known-agents.ts";
 import { warn } from "../../toolkit/terminal/print.ts";
 
@@ -20,23 +21,35 @@ const tableFields = [
 ] as const;
 const allFields = [...tableFields, "ip", "version", "offered", "registered"] as const;
 
+/** Mesos and a control plane of 0.1.0 report no version of Rimrock. */
+type Versioned = Pick<ListedAgent, "rimrock_version">;
+export type VersionedAgent = KnownAgent & Versioned;
+
 export async function listAgents(
   context: CommandContext,
   search: AnyFlagValues | undefined,
-): Promise<readonly KnownAgent[]> {
+): Promise<readonly VersionedAgent[]> {
   const { operator, json, output } = context;
   const whole = () => knownAgents(operator, (sentence) => warn(context, sentence));
-  if (search === undefined && (json || output?.form === "template")) return await whole();
+  if (search === undefined && (json || output?.form === "template")) {
+    const [agents, versions] = await Promise.all([whole(), agentVersions(operator)]);
+    return agents.map((agent) => ({
+      ...agent,
+      rimrock_version: versions.ok ? versions.value.get(agent.id) : undefined,
+    }));
+  }
   const fields = json || output ? allFields : tableFields;
+  const query = { state: ["live", "away"], sort: "id", ...search };
   try {
-    const found = (
-      await searchAll(operator, "agents", {
-        state: ["live", "away"],
-        sort: "id",
-        ...search,
-        fields,
-      })
-    ).map(knownAgent);
+    const rows = await searchAll(operator, "agents", {
+      ...query,
+      fields: [...fields, "rimrock_version"],
+    }).catch((error: unknown) => {
+      // A control plane of 0.1.0 rejects that field.
+      if (!SchedulerError.is(error) || error.code !== "INVALID_CALL") throw error;
+      return searchAll(operator, "agents", { ...query, fields });
+    });
+    const found = rows.map(knownAgent);
     const isAway = ({ state }: KnownAgent): number => Number(state === "UNREACHABLE");
     return search?.sort ? found : found.sort((a, b) => isAway(a) - isAway(b));
   } catch (error) {
@@ -46,7 +59,9 @@ export async function listAgents(
   }
 }
 
-function knownAgent(agent: Pick<ListedAgent, (typeof allFields)[number]>): KnownAgent {
+function knownAgent(
+  agent: Pick<ListedAgent, (typeof allFields)[number]> & Versioned,
+): VersionedAgent {
   const {
     id,
     hostname,
@@ -72,5 +87,6 @@ function knownAgent(agent: Pick<ListedAgent, (typeof allFields)[number]>): Known
     offered,
     attributes,
     registered_at: agent.registered ?? null,
+    rimrock_version: agent.rimrock_version,
   };
 }
