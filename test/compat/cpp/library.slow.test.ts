@@ -332,6 +332,12 @@ describe.skipIf(cpp.missing)(cpp.title("the C++ library"), () => {
       { type: "UPDATE_FRAMEWORK", update_framework },
     ]);
     expect(await master.gets("UPDATE_FRAMEWORK", 3)).toMatchObject({ update_framework: longer });
+    master.responses.set("UPDATE_FRAMEWORK", (response) => response.writeHead(400).end("invalid"));
+    const none = { framework_info: { failover_timeout: 0 } };
+    puppet.tell([{ type: "UPDATE_FRAMEWORK", update_framework: none }]);
+    await says(puppet, /UPDATE_FRAMEWORK was rejected/);
+    puppet.tell([{ type: "UPDATE_FRAMEWORK", update_framework }]);
+    expect(await master.gets("UPDATE_FRAMEWORK", 5)).toMatchObject({ update_framework: longer });
   });
 
   test("ends normally when the response to TEARDOWN is lost", async () => {

@@ -190,6 +190,9 @@ class Scheduler : private detail::Connection::Listener {
   void on_rejected(const json& call, const std::string& reason) override {
     rejections_.emplace_back(call, reason);
     if (call.at("type") == "TEARDOWN") is_tearing_down_ = false;
+    json update = call.value("update_framework", json::object());
+    if (update["framework_info"]["failover_timeout"] == failover_timeout_)
+      failover_timeout_ = settings_.at("framework_info").at("failover_timeout");
     json offers = call.value("accept", json::object()).value("offer_ids", json::array());
     if (!offers.empty()) send({{"type", "DECLINE"}, {"decline", {{"offer_ids", offers}}}});
     for (const json& task : tasks_of(call)) {
