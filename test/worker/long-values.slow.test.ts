@@ -12,8 +12,9 @@ import {
 } from "../../worker/protocol/limits.ts";
 import { utf8Length } from "../../worker/protocol/wire/utf8.ts";
 import { post, request, scalar, TestAgent, TestFramework } from "./cluster.ts";
+import { resetObjects } from "./reset-objects.ts";
 
-afterEach(reset);
+afterEach(resetObjects);
 
 const character = fc.constantFrom("a", '"', "\\", "\u0001", "é", "漢", "😀");
 /** Around the limit: most of it is taken by one text. */

@@ -1,9 +1,10 @@
 /** Offer operations and task groups outlive the objects that they were asked of. */
-import { abortAllDurableObjects, reset } from "cloudflare:test";
+import { abortAllDurableObjects } from "cloudflare:test";
 import { afterEach, expect, test } from "vitest";
 import { post, scalar, TestAgent, TestFramework, type TestOffer } from "../cluster.ts";
+import { resetObjects } from "../reset-objects.ts";
 
-afterEach(reset);
+afterEach(resetObjects);
 
 const info = {
   failover_timeout: 0,

@@ -2,11 +2,12 @@
  * Rimrock's own changes on the platform itself: what was answered is there when the object has lost
  * its memory.
  */
-import { abortAllDurableObjects, reset } from "cloudflare:test";
+import { abortAllDurableObjects } from "cloudflare:test";
 import { afterEach, expect, test } from "vitest";
 import { request } from "../cluster.ts";
+import { resetObjects } from "../reset-objects.ts";
 
-afterEach(reset);
+afterEach(resetObjects);
 
 function put(path: string, body: unknown): Promise<Response> {
   const headers = { "Content-Type": "application/json" };

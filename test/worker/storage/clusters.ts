@@ -1,6 +1,6 @@
 /** The objects of a second cluster: how they find each other, and how they end. */
 
-import { abortAllDurableObjects, reset, runInDurableObject } from "cloudflare:test";
+import { abortAllDurableObjects, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
 import { realms } from "../../../worker/api/realms.ts";
@@ -12,8 +12,9 @@ import { mergerId } from "../../../worker/ports/merging.ts";
 import { ClusterDeleted } from "../../../worker/ports/ports.ts";
 import type { RelayId } from "../../../worker/protocol/ids.ts";
 import { masterStub } from "../cluster.ts";
+import { resetObjects } from "../reset-objects.ts";
 
-afterEach(reset);
+afterEach(resetObjects);
 
 const bindings = env as unknown as Env;
 const relayId = "relay-1" as RelayId;

@@ -2,7 +2,7 @@
  * An object may lose its memory between any two calls; nothing that was acknowledged is lost with
  * it.
  */
-import { abortAllDurableObjects, reset, runInDurableObject } from "cloudflare:test";
+import { abortAllDurableObjects, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
 import migrations from "../../../migrations/master/migrations.js";
@@ -15,8 +15,9 @@ import {
   TestFramework,
   type TestOffer,
 } from "../cluster.ts";
+import { resetObjects } from "../reset-objects.ts";
 
-afterEach(reset);
+afterEach(resetObjects);
 
 async function firstOffer(framework: TestFramework): Promise<TestOffer> {
   const offer = (await framework.next("OFFERS")).offers?.offers[0];

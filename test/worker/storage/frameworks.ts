@@ -1,5 +1,5 @@
 /** The object of a built-in framework on the platform: its SQLite, and its link to the master. */
-import { abortAllDurableObjects, reset, runInDurableObject } from "cloudflare:test";
+import { abortAllDurableObjects, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
 import { MemoryTexts } from "../../../agent/testing/hosts/texts.ts";
@@ -7,8 +7,9 @@ import { SqlTexts } from "../../../worker/frameworks/host/sql-texts.ts";
 import type { Env } from "../../../worker/objects/env.ts";
 import type { Run } from "../../../worker/protocol/runs.ts";
 import { post, request, TestAgent } from "../cluster.ts";
+import { resetObjects } from "../reset-objects.ts";
 
-afterEach(reset);
+afterEach(resetObjects);
 
 const { FRAMEWORK } = env as unknown as Env;
 
