@@ -26,7 +26,7 @@ import { unpackArchive, unpackBundle } from "./release-files.ts";
 
 afterEach(endEverything);
 
-const RELEASES = ["570e928", "ab29c742", "88ec2754", "4753b7ef"];
+const RELEASES = ["570e928", "ab29c742", "88ec2754", "4753b7ef", "e7e98ed1"];
 
 async function exitOf(master: string, ...command: readonly string[]): Promise<unknown> {
   return await rimrock(["run", "--master", master, ...command]).ended;

@@ -25,6 +25,7 @@ const BUNDLES = {
   ab29c742: "ab29c742-worker.mjs",
   "88ec2754": "88ec2754-worker.mjs",
   "4753b7ef": "4753b7ef-worker.mjs",
+  e7e98ed1: "e7e98ed1-worker.mjs",
 };
 
 async function current(): Promise<string> {
@@ -79,6 +80,8 @@ test.each([
   ["object", "88ec2754"],
   ["edge", "4753b7ef"],
   ["object", "4753b7ef"],
+  ["edge", "e7e98ed1"],
+  ["object", "e7e98ed1"],
 ] as const)(
   "while only the %s is newer than %s, frameworks, agents and operators are served",
   async (newer, release) => {

@@ -62,7 +62,7 @@ async function expectOldAnswers(folder: string, except: readonly string[] = []):
   }
 }
 
-test.each([2, 3, 4, 5, 7, 8, 11, 12, 13])(
+test.each([2, 3, 4, 5, 7, 8, 11, 12, 13, 14])(
   "a cluster of format %i answers as its own release did",
   async (format) => {
     const folder = unpackArchive(`format-${format}`);
