@@ -40,13 +40,20 @@ test("the check of links finds a missing file and a missing heading, and ignores
   expect(brokenLinks(root, ["a.md"])).toEqual(["a.md: b.md", "a.md: a.md#comment"]);
 });
 
-test("docs/README.md lists every page, and docs/examples/README.md every example", () => {
+test("an index lists every page: that of users, of maintainers, or of the examples", () => {
   const unlisted = (index: string, expected: RegExp): string[] => {
     const listed = [index, ...linksOf(".", index).map(({ target }) => target)];
     return pages.filter((page) => expected.test(page) && !listed.includes(page));
   };
-  // Decisions are listed as one directory.
-  expect(unlisted("docs/README.md", /^docs\/(?!decisions\/|examples\/.+\/)/)).toEqual([]);
+  const internal = /^docs\/(?:ARCHITECTURE|internals\/|reference\/what-is-tested)/;
+  // guides/contributing.md only points to its page in internals/.
+  const others = unlisted(
+    "docs/README.md",
+    /^docs\/(?!decisions\/|examples\/.+\/|guides\/contributing)/,
+  );
+  expect(others.filter((page) => !internal.test(page))).toEqual([]);
+  expect(unlisted("docs/internals/README.md", internal)).toEqual([]);
+  expect(unlisted("docs/decisions/README.md", /^docs\/decisions\//)).toEqual([]);
   expect(unlisted("docs/examples/README.md", /^docs\/examples\//)).toEqual([]);
 });
 

@@ -1,5 +1,5 @@
 /**
- * Regular expressions from frameworks, in RE2 syntax (docs/decisions/0011). Matching takes linear
+ * Regular expressions from frameworks, in RE2 syntax (decision 11). Matching takes linear
  * time, so it cannot stall the master; oversized expressions are refused before compiling.
  */
 import { RE2JS, RE2JSException } from "re2js";

@@ -1,6 +1,6 @@
 /**
  * Rescinds unanswered offers that a built-in framework could use, so that a hung framework does not
- * block services, jobs and runs until the offer timeout (docs/decisions/0016-no-hoarding.md).
+ * block services, jobs and runs until the offer timeout (decision 16).
  */
 import { defined } from "../../std/assert.ts";
 import { rescindOffer } from "../offer/offer.ts";

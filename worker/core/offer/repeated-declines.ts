@@ -1,6 +1,6 @@
 /**
  * Offer backoff: a client that only declines is offered the same resources less and less often,
- * because each decline is a billed request (docs/decisions/0032-offer-backoff.md).
+ * because each decline is a billed request (decision 32).
  *
  * The longer pause is a second filter beside the one that the framework asked for. Lifting it
  * therefore never shortens `refuse_seconds`.

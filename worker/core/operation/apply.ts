@@ -1,7 +1,7 @@
 /**
  * The steps common to offer operations of frameworks and operators. The agent's total changes at
  * once, so the result can be offered or used immediately. The operation is finished when the agent
- * has checkpointed it (docs/decisions/0012).
+ * has checkpointed it (decision 12).
  */
 
 import { isAuthorized } from "../../api/authorizer.ts";

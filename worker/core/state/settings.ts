@@ -15,7 +15,7 @@ export interface MasterSettings {
   readonly build?: BuildFacts;
   /** Agents in other regions are offered only to frameworks that ask for them. */
   readonly domain?: mesos.DomainInfo;
-  /** Outstanding offers; undefined = unlimited. See docs/decisions/0016-no-hoarding.md. */
+  /** Outstanding offers; undefined = unlimited. See decision 16. */
   readonly maxOffersPerFramework?: number;
   /** Offers older than this are rescinded; undefined = never. */
   readonly offerTimeoutMs?: number;
