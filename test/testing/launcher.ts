@@ -23,6 +23,8 @@ export class Launcher {
   readonly statuses: mesos.TaskStatus[] = [];
   readonly pending: Operation[] = [];
   subscriptions = 0;
+  /** It declines the other offers. */
+  accepts = (_: mesos.Offer): boolean => true;
   /** Runs before each launch. */
   beforeLaunch = async (): Promise<unknown> => undefined;
   readonly ended: Promise<unknown>;
@@ -66,7 +68,7 @@ export class Launcher {
   }
 
   async #use(offer: mesos.Offer): Promise<void> {
-    const operation = this.pending.shift();
+    const operation = this.accepts(offer) ? this.pending.shift() : undefined;
     if (operation === undefined) return await this.scheduler.decline([offer]);
     await this.beforeLaunch();
     await this.scheduler.accept({ offer_ids: [offer.id], operations: [operation(offer)] });

@@ -77,7 +77,9 @@ function* checkHolds(state: MasterState): Generator<Violation> {
     const tasks = state.index.tasksOfAgent(agent.id).filter(holdsResources);
     const executors = state.index.executorsOfAgent(agent.id);
     const claimed = state.index.holdsOfAgent(agent.id).filter((it) => it.resources.length > 0);
-    const holds = [...offers, ...claimed, ...tasks, ...executors].map((row) => row.resources);
+    const kept = state.index.keptOfAgent(agent.id).filter((it) => it.resources.length > 0);
+    const holders = [...offers, ...claimed, ...kept, ...tasks, ...executors];
+    const holds = holders.map((row) => row.resources);
     const sum = holds.reduce<Resources>((total, hold) => add(total, hold), []);
     if (!equals(sum, state.allocation.held(agent.id))) {
       yield { invariant: 7, fact: `what is held of ${agent.id} is not what is noted` };
@@ -85,7 +87,7 @@ function* checkHolds(state: MasterState): Generator<Violation> {
     const fits = covers(agent.total, drawnFrom(agent.total, sum));
     if (state.allocation.spareLeft(agent.id) < 0 && offers.some((it) => hasSpare(it.resources)))
       yield { invariant: 1, fact: `${agent.id} is offered with more spare CPUs than it has` };
-    if (!fits && offers.length + claimed.length > 0) {
+    if (!fits && offers.length + claimed.length + kept.length > 0) {
       yield { invariant: 1, fact: `over-committed ${agent.id} has outstanding offers or holds` };
     }
     const twice = heldTwice(holds);

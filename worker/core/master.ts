@@ -24,6 +24,7 @@ import { watchAgent } from "./agent/watch.ts";
 import { allocate, prepareAllocation } from "./allocator/allocate.ts";
 import { rescindHeldOffers, watchHeldOffers } from "./allocator/held-offers.ts";
 import { planDue } from "./claim/deliver.ts";
+import { keptDue, settleKept } from "./claim/kept.ts";
 import { settleClaims } from "./claim/settle.ts";
 import { endRests, noteBuiltIn } from "./framework/built-in.ts";
 import { schedulerCall } from "./framework/call.ts";
@@ -93,6 +94,7 @@ export function step(state: MasterState, stamped: StampedInput, probe?: Probe): 
   liftBrakesOfEndedTasks(turn);
   sendBacklogs(turn);
   publishEvents(turn);
+  settleKept(turn);
   const spent = settleClaims(turn, { mayPlan: !stamped.defersAllocation });
   if (stamped.defersAllocation) prepareAllocation(turn);
   else if (probe !== undefined && state.allocation.hasWork())
@@ -232,6 +234,7 @@ const whenDue: { readonly [T in TableName]?: (turn: Turn, row: Rows[T]) => void 
   subscriber: operatorHeartbeat,
   offer: offerTimedOut,
   plan: planDue,
+  kept: keptDue,
   task: endNotice,
   executor: endExecutorNotice,
   operation: resendStatus,

@@ -37,7 +37,7 @@ export type News = Announcement | { readonly audit: AuditedCommand };
 
 export interface AuthoredCall {
   readonly call: scheduler.Call;
-  /** One for each operation of an ACCEPT, or each claim of a REQUEST. */
+  /** One for each operation of an ACCEPT, or each of a REQUEST's `claims` and `every_agent`. */
   readonly authors?: readonly Author[] | undefined;
 }
 

@@ -9,3 +9,19 @@ export const CLAIM_LIMIT_SECONDS_MAX = 10 * 365 * 86_400;
 export const CLAIM_NAME_LENGTH_MAX = 512;
 /** A longer `gpuModel` would not fit into a claim's regular expression. */
 export const GPU_MODEL_LENGTH = 64;
+/** How many services may run first on an agent that enters service. */
+export const EVERY_AGENT_MAX = 64;
+/** The longest that the master keeps the resources of an ended task. */
+export const KEPT_MAX_MS = 86_400_000;
+/** The longest that it keeps them for a framework that does not respond, and a service's default. */
+export const KEPT_MS = 900_000;
+
+const SERVICE_PREFIX = "service:";
+
+export function serviceClaimId(serviceId: string): string {
+  return SERVICE_PREFIX + serviceId;
+}
+
+export function serviceOfClaim(claimId: string): string {
+  return claimId.slice(SERVICE_PREFIX.length);
+}

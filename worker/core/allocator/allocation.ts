@@ -136,11 +136,12 @@ export class Allocation implements Allocator {
   roleUse(): RoleUse {
     if (this.#roleUse !== undefined) return this.#roleUse;
     const use = new RoleUse();
-    const { agent, task, executor } = this.#tables;
+    const { agent, task, executor, kept } = this.#tables;
     for (const row of agent.values()) use.countReserved(row, 1);
     for (const row of task.values())
       if (holdsResources(row)) use.countRunning(row, { lasts: isEndless(this.#tables, row) }, 1);
-    for (const row of executor.values()) use.countRunning(row, { lasts: false }, 1);
+    for (const row of [...executor.values(), ...kept.values()])
+      use.countRunning(row, { lasts: false }, 1);
     this.#roleUse = use;
     return use;
   }

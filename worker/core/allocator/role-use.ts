@@ -12,7 +12,7 @@ export class RoleUse {
   readonly #used = new Map<string, number>();
   readonly #lasting = new Map<string, number>();
 
-  /** By tasks, executors and reservations. */
+  /** By tasks, executors, kept resources and reservations. */
   usedBy(top: string, kind: string): number {
     return this.#used.get(`${top}/${kind}`) ?? 0;
   }
@@ -22,7 +22,7 @@ export class RoleUse {
     return this.#lasting.get(`${top}/${kind}`) ?? 0;
   }
 
-  /** Takes a task or an executor. */
+  /** Takes a task, an executor or a kept row. */
   countRunning(
     { role, resources }: Holder,
     { lasts }: { readonly lasts: boolean },

@@ -41,7 +41,7 @@ export class UseOrder {
   constructor(tables: Tables, policy: Policy, total: Quantities) {
     this.#sorter = new Sorter(policy);
     this.#sorter.setTotal(total);
-    for (const name of ["role", "framework", "task", "executor", "offer"] as const)
+    for (const name of ["role", "framework", "task", "executor", "kept", "offer"] as const)
       for (const after of tables[name].values()) this.follow({ table: name, after });
   }
 

@@ -1,10 +1,11 @@
 /** Which tasks a hold waits for, and when they end. */
 
 import { common, subtract } from "../../resources/algebra.ts";
-import { hasSpare, withoutSpare } from "../../resources/spare.ts";
-import { holdsResources, isEndless } from "../facts/task.ts";
+import { withoutSpare } from "../../resources/spare.ts";
+import { holdsResources, isEndless, keptFor } from "../facts/task.ts";
 import type { HoldRow } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
+import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
 
 /** Later than any time limit, but before `NEVER`. */
@@ -23,7 +24,7 @@ export function isDistant(endMs: number, nowMs: number): boolean {
 /** When the task frees its resources. The planner learns the end of a task only from here. */
 export function endMsOf(state: MasterState, task: TaskRow): number {
   // It is overdue from its launch: `evictFor` ends it as soon as that helps.
-  if (hasSpare(task.resources)) return task.launchedMs || OVERDUE;
+  if (isSpareWork(task)) return task.launchedMs || OVERDUE;
   const { terms, preemption } = task;
   const { finishing } = state.claims;
   const stays =
@@ -39,6 +40,7 @@ export function endMsOf(state: MasterState, task: TaskRow): number {
 export function noteFinished(state: MasterState, task: TaskRow, nowMs: number): void {
   const untilMs = nowMs + 2 * (nowMs - (task.launchedMs ?? 0));
   if (!isEndless(state.tables, task) || isDistant(untilMs, nowMs)) return;
+  if (keptFor(state.tables, task) !== undefined) return;
   const { finishing } = state.claims;
   finishing.set(kinOf(task), Math.max(untilMs, finishing.get(kinOf(task)) ?? 0));
 }

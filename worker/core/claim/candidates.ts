@@ -4,15 +4,16 @@ import type { AgentId } from "../../protocol/ids.ts";
 import { addQuantities, meteredIn, quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
-import { hasSpare } from "../../resources/spare.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { noticeOf } from "../facts/role.ts";
-import { holdsResources } from "../facts/task.ts";
+import { type Holder, holdsResources } from "../facts/task.ts";
 import { healthyMembers } from "../preemption/budgets.ts";
 import { executorsOf, leavingIn, unitsIn } from "../preemption/units.ts";
 import type { Unit } from "../preemption/victims.ts";
 import type { ClaimRow, Preemption } from "../state/claim-rows.ts";
+import type { KeptRow } from "../state/kept-rows.ts";
 import type { AgentRow, ExecutorRow, TaskRow } from "../state/rows.ts";
+import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { isWithinGuarantee } from "./line.ts";
 import type { Fitter } from "./openings.ts";
@@ -22,6 +23,8 @@ export interface Members {
   readonly role: string;
   readonly members: readonly TaskRow[];
   readonly executors: readonly ExecutorRow[];
+  /** Instead of both: what is kept for a preemptible role is no safer than its tasks. */
+  readonly kept?: KeptRow | undefined;
 }
 
 export interface Candidate extends Unit, Members {}
@@ -94,8 +97,8 @@ export function unitsByAgent(
 ): ReadonlyMap<AgentId, readonly Members[]> {
   const { task: allTasks, executor: allExecutors } = state.tables;
   // What runs on spare CPUs counts as room already.
-  const isBeaten = ({ role, resources }: TaskRow | ExecutorRow) =>
-    entitlement.noticeOf(role) !== undefined && !hasSpare(resources);
+  const isBeaten = (row: TaskRow | ExecutorRow | KeptRow) =>
+    entitlement.noticeOf(row.role) !== undefined && !isSpareWork(row);
   const tasks = allTasks.rows().filter((task) => holdsResources(task) && isBeaten(task));
   const isStaying = ({ preemption, killedBy }: TaskRow): boolean => !preemption && !killedBy;
   const units = unitsIn(tasks)
@@ -106,10 +109,13 @@ export function unitsByAgent(
     if (isBeaten(executor) && !executor.preemption && !busy.has(executor))
       units.push({ role: executor.role, members: [], executors: [executor] });
   }
+  for (const kept of state.tables.kept.values())
+    if (isBeaten(kept) && kept.resources.length > 0)
+      units.push({ role: kept.role, members: [], executors: [], kept });
   const byAgent = new Map<AgentId, Members[]>();
   for (const unit of units) {
     // An executor is on the agent of its tasks.
-    for (const { agentId } of unit.members.length > 0 ? unit.members : unit.executors) {
+    for (const { agentId } of unit.members.length > 0 ? unit.members : rowsOf(unit)) {
       const known = byAgent.get(agentId);
       if (known === undefined) byAgent.set(agentId, [unit]);
       else if (known.at(-1) !== unit) known.push(unit);
@@ -119,11 +125,13 @@ export function unitsByAgent(
   return byAgent;
 }
 
+function rowsOf({ members, executors, kept }: Members): readonly Holder[] {
+  return kept ? [kept] : [...members, ...executors];
+}
+
 /** What reaches its time limit by `atMs` frees nothing, since it counts as room already. */
-function lastingOf(
-  { members, executors }: Members,
-  atMs: number,
-): readonly (TaskRow | ExecutorRow)[] {
+function lastingOf({ members, executors, kept }: Members, atMs: number): readonly Holder[] {
+  if (kept) return [kept];
   const lasting = members.filter(({ terms }) => (terms?.endsMs ?? Infinity) > atMs);
   // A group's executor exits with it.
   const isOver = lasting.length === 0 && members.length > 0 && members.every(({ group }) => group);
@@ -164,6 +172,7 @@ export function candidateOf(
     role: unit.role,
     members,
     executors,
+    kept: unit.kept,
     priority: rankOfRole(state, unit.role),
     tasks,
     lost: members.reduce((sum, task) => sum + lostBy(task, nowMs), 0),
@@ -216,7 +225,7 @@ export function excessOf(state: MasterState): ReadonlyMap<string, Quantities> {
 
 function onSpareCpus({ tables }: MasterState): readonly (TaskRow | ExecutorRow)[] {
   const rows = [...tables.task.rows().filter(holdsResources), ...tables.executor.rows()];
-  return rows.filter(({ resources }) => hasSpare(resources));
+  return rows.filter(isSpareWork);
 }
 
 /**
@@ -232,7 +241,7 @@ export function isCoveredByQuota(
   const quota = allocation.quota();
   if (quota === undefined) return true;
   const top = topRole(claim.role);
-  const gone = [...victims.flatMap((it) => [...it.members, ...it.executors]), ...leavingIn(state)];
+  const gone = [...victims.flatMap(rowsOf), ...leavingIn(state)];
   const limits = state.tables.role.get(top)?.quota?.limits ?? {};
   return Object.entries(claim.resources).every(([kind, each]) => {
     const sum = (rows: Iterable<Pick<TaskRow, "resources">>): number => {

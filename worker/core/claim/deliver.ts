@@ -8,7 +8,7 @@ import { strip } from "../allocator/capabilities.ts";
 import { pauseEndMs } from "../offer/backoff.ts";
 import { rescindOffer } from "../offer/offer.ts";
 import type { ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
-import type { AgentRow, FrameworkRow, OfferRow } from "../state/rows.ts";
+import type { AgentRow, Client, OfferRow } from "../state/rows.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { isDistant } from "./blockers.ts";
@@ -22,7 +22,7 @@ import { hasVictims, waitingOf } from "./standing.ts";
 /** How long launched instances are not claimed again, while the framework lowers its count. */
 const SERVED_MS = 5_000;
 /** So many offers use up a turn's budget. Only a gang gets more at once. */
-const DELIVERED_MAX = 100;
+export const DELIVERED_MAX = 100;
 
 /** Offers all holds of a gang once all are full, and other instances as soon as each fits. */
 export function deliver(turn: Turn, claim: ClaimRow, outbox: Outbox): void {
@@ -47,7 +47,7 @@ export function deliver(turn: Turn, claim: ClaimRow, outbox: Outbox): void {
   let offered = tables.plan.get(fitter.key)?.offered ?? 0;
   for (const { hold, instances } of ready) {
     const agent = defined(tables.agent.get(hold.agentId), "a hold has its agent");
-    const extras = extrasOf(turn, framework, hold, agent);
+    const extras = extrasOf(turn, claim, { agent, withPorts: true });
     const room = fitter.take(hold.resources, instances);
     takeFrom(turn, hold, { room, instances });
     const delivery = { claimId: claim.id, instances, offers: ready.length };
@@ -73,15 +73,25 @@ function takeFrom(
   }
 }
 
-/** What is not held: the free ports, and the role's volumes. Offers that have any are rescinded. */
-function extrasOf(turn: Turn, framework: FrameworkRow, hold: HoldRow, agent: AgentRow): Resources {
+/**
+ * What is not held: the role's volumes, and the free ports if `withPorts`. Other offers that have
+ * any are rescinded, unless they are deliveries.
+ */
+export function extrasOf(
+  turn: Turn,
+  { frameworkId, role }: Client,
+  { agent, withPorts }: { readonly agent: AgentRow; readonly withPorts: boolean },
+): Resources {
   const { state } = turn;
+  const framework = defined(state.tables.framework.get(frameworkId), "a client has a framework");
   const isExtra = (it: Resource): boolean =>
-    it.kind !== "SCALAR" || (!isMetered(it) && it.disk?.persistence !== undefined && !it.shared);
+    it.kind === "SCALAR"
+      ? !isMetered(it) && it.disk?.persistence !== undefined && !it.shared
+      : withPorts;
   const extrasIn = (resources: Resources): Resources =>
-    strip(framework, resourcesFor(resources, hold.role)).filter(isExtra);
+    strip(framework, resourcesFor(resources, role)).filter(isExtra);
   for (const offer of state.index.offersOfAgent(agent.id))
-    if (extrasIn(offer.resources).length > 0) rescindOffer(turn, offer);
+    if (!offer.delivery && extrasIn(offer.resources).length > 0) rescindOffer(turn, offer);
   return extrasIn(state.allocation.free(agent) ?? []);
 }
 
@@ -92,8 +102,8 @@ export function deliveryEnded(turn: Turn, offer: OfferRow): void {
   const { claimId, instances } = defined(offer.delivery, "the offer is a delivery");
   const key = claimKey(offer.frameworkId, claimId);
   const [claim, plan] = [tables.claim.get(key), tables.plan.get(key)];
-  // The offer may be that of an earlier claim with this id.
-  if (claim === undefined || plan === undefined || offer.seq < claim.seq) return;
+  // The offer may be that of an earlier claim with this id, or the first one of an agent.
+  if (claim === undefined || plan === undefined || offer.seq < claim.seq || instances === 0) return;
   const offered = plan.offered - instances;
   const answer = claims.answers.get(offer.id);
   claims.changed.add(key);

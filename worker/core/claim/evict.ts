@@ -1,6 +1,7 @@
 /**
- * Ends the tasks on spare CPUs that stand in a claim's way. Their CPUs never do, but their memory,
- * ports and GPUs are real. They need no notice, and go only once nothing else holds the claim up.
+ * Ends the tasks that asked for spare CPUs and stand in a claim's way: with their memory, ports and
+ * GPUs, or with the ordinary CPUs that they got instead. They need no notice, and go only once
+ * nothing else holds the claim up.
  */
 
 import type { AgentId } from "../../protocol/ids.ts";
@@ -14,11 +15,13 @@ import { evictTask, markExecutor } from "../preemption/notices.ts";
 import { executorsOf, unitsIn } from "../preemption/units.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
+import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { isCoveredByQuota, type Members } from "./candidates.ts";
-import { Fitter, without } from "./openings.ts";
+import { Fitter, isSpareExecutor, without } from "./openings.ts";
+import { keepTurn } from "./precedence.ts";
 import { keepsDeclining } from "./preempt.ts";
 
 /** Bounds the search for those that use up a quota. */
@@ -28,14 +31,13 @@ export function evictFor(turn: Turn, claim: ClaimRow): void {
   const { state, nowMs } = turn;
   const { allocation, claims, index, tables } = state;
   const key = keyOf.claim(claim);
-  const isCapped = (agentId: AgentId): boolean =>
-    index.spareKeys.size > 0 && claims.capped.has(agentId);
+  const mayHelp = (agentId: AgentId): boolean =>
+    hasSpare(allocation.held(agentId)) ||
+    (index.spareKeys.size > 0 &&
+      (claims.capped.has(agentId) || index.tasksOfAgent(agentId).some(isSpareWork)));
   const blocked = index
     .holdsOfClaim(key)
-    .filter(
-      ({ agentId, resources, wanted }) =>
-        (hasSpare(allocation.held(agentId)) || isCapped(agentId)) && !contains(resources, wanted),
-    );
+    .filter(({ agentId, resources, wanted }) => !contains(resources, wanted) && mayHelp(agentId));
   if (blocked.length === 0 || keepsDeclining(turn, claim)) return;
   if (tables.framework.get(claim.frameworkId)?.connection.state !== "CONNECTED") return;
   if (claim.together && (claims.starts.get(key) ?? Infinity) > nowMs) return;
@@ -50,6 +52,8 @@ export function evictFor(turn: Turn, claim: ClaimRow): void {
     const enough = withQuota(state, claim, { count, victims });
     // More instances would need more quota still, and each search reads every task on spare CPUs.
     if (enough === undefined) return;
+    // Otherwise the policy might give the room back to the queue that was stopped for the claim.
+    if (enough.length > 0) keepTurn(state, key);
     for (const { members, executors } of enough) {
       for (const task of members) evictTask(turn, task, claim);
       if (members.length === 0) for (const idle of executors) markExecutor(turn, idle, nowMs);
@@ -97,8 +101,8 @@ function chooseOn(
   const instancesIn = (room: Resources): number =>
     fitter.instancesHeld({ ...hold, resources: common(hold.wanted, room) });
   let room = fitter.paperOf(agent);
-  for (const { resources } of fitter.occupantsOf(agent))
-    if (!hasSpare(resources)) room = without(room, resources);
+  for (const { resources, yields } of fitter.occupantsOf(agent))
+    if (!yields) room = without(room, resources);
   const instances = instancesIn(room);
   const victims: Members[] = [];
   for (const unit of instances > 0 ? stayingUnits(state, agent.id) : []) {
@@ -128,12 +132,10 @@ function stayingUnits(state: MasterState, agentId: AgentId): readonly Members[] 
 }
 
 function spareUnits(state: MasterState, tasks: readonly TaskRow[]): Members[] {
-  const staying = tasks.filter(
-    (it) => holdsResources(it) && hasSpare(it.resources) && !it.preemption,
-  );
+  const staying = tasks.filter((it) => holdsResources(it) && isSpareWork(it) && !it.preemption);
   return unitsIn(staying).map((members) => ({
     role: members[0]?.role ?? "",
     members,
-    executors: executorsOf(state, members).filter((it) => hasSpare(it.resources)),
+    executors: executorsOf(state, members).filter((it) => isSpareExecutor(it, members)),
   }));
 }

@@ -70,7 +70,9 @@ function review(
   const key = claimKey(hold.frameworkId, hold.claimId);
   const fitter = new Fitter(state, defined(state.tables.claim.get(key), "a hold has its claim"));
   const mayHold = agent !== undefined && fitter.mayHold(agent, nowMs);
-  const atMs = mayHold ? fitter.readyMsOf(agent, hold.wanted, occupants) : NEVER;
+  const hasKept = state.index.keptOfClaim(key).some(({ agentId }) => agentId === hold.agentId);
+  const seen = hasKept ? occupantsOf(state, hold.agentId, key) : occupants;
+  const atMs = mayHold ? fitter.readyMsOf(agent, hold.wanted, seen) : NEVER;
   state.claims.work -= HOLD_WORK;
   if (atMs === NEVER) {
     release(state, key);

@@ -20,16 +20,19 @@ import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { Opening } from "../state/claim-agenda.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { AgentRow, ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
+import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import { endMsOf, NEVER, OVERDUE, UNKNOWN } from "./blockers.ts";
 import { isPorts, portAmounts, portFits, portNeeds, takePorts } from "./ports.ts";
 
-/** A task, an executor or a delivered offer. */
+/** A task, an executor, a delivered offer, or kept resources. */
 export interface Occupant {
   readonly resources: Resources;
   readonly endMs: number;
   readonly isOffer?: true;
+  /** The claim can have its resources whenever they complete an instance. */
+  readonly yields?: boolean;
 }
 
 /** A claim without a time limit keeps away from maintenance that begins within this time. */
@@ -42,16 +45,24 @@ export const LAST_RESORT = 1e9;
 const AGENT_WORK = 40;
 const OCCUPANT_WORK = 15;
 
-/** Latest end first. */
-export function occupantsOf(state: MasterState, agentId: AgentId): Occupant[] {
+/** Latest end first. Kept resources never end, except for the claim with the key `seenBy`. */
+export function occupantsOf(state: MasterState, agentId: AgentId, seenBy?: string): Occupant[] {
   const { index, claims } = state;
   const tasks = index.tasksOfAgent(agentId).filter(holdsResources);
   const occupants: Occupant[] = tasks.map((task) => ({
     resources: task.resources,
     endMs: endMsOf(state, task),
+    yields: isSpareWork(task),
   }));
-  for (const executor of index.executorsOfAgent(agentId))
-    occupants.push({ resources: executor.resources, endMs: executorEndMs(state, executor, tasks) });
+  for (const executor of index.executorsOfAgent(agentId)) {
+    const endMs = executorEndMs(state, executor, tasks);
+    const yields = isSpareExecutor(executor, tasks);
+    occupants.push({ resources: executor.resources, endMs, yields });
+  }
+  for (const { frameworkId, claimId, resources } of index.keptOfAgent(agentId)) {
+    const yields = claimKey(frameworkId, claimId) === seenBy;
+    occupants.push({ resources, endMs: yields ? OVERDUE : NEVER, yields });
+  }
   for (const { resources, delivery } of index.offersOfAgent(agentId))
     if (delivery) occupants.push({ resources, endMs: UNKNOWN, isOffer: true });
   claims.work -= AGENT_WORK + OCCUPANT_WORK * occupants.length;
@@ -71,6 +82,14 @@ function executorEndMs(
   const lastMs = own.reduce((ms, task) => Math.max(ms, endMsOf(state, task)), exits ? 0 : idleMs);
   const notice = preemption ?? own.find((it) => it.preemption && it.role === role)?.preemption;
   return Math.min(lastMs, notice?.endsMs ?? lastMs);
+}
+
+/** It has spare CPUs itself, or exits with a group that asked for them. */
+export function isSpareExecutor(executor: ExecutorRow, tasks: readonly TaskRow[]): boolean {
+  const isOwn = ({ frameworkId, group }: TaskRow): boolean =>
+    frameworkId === executor.frameworkId && group?.executorId === executor.id;
+  const own = tasks.filter(isOwn);
+  return hasSpare(executor.resources) || (own.length > 0 && own.every(isSpareWork));
 }
 
 /** A delivery has all free ports for a moment, which is no reason to preempt or move. */
@@ -259,7 +278,7 @@ export class Fitter {
     if (this.#occupantsAt !== changes.length) this.#occupants.clear();
     this.#occupantsAt = changes.length;
     const occupants =
-      this.#occupants.get(id) ?? occupantsOf(this.#state, id).map(withoutOfferedPorts);
+      this.#occupants.get(id) ?? occupantsOf(this.#state, id, this.key).map(withoutOfferedPorts);
     this.#occupants.set(id, occupants);
     return occupants;
   }

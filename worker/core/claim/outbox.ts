@@ -26,7 +26,7 @@ export class Outbox {
     agent: AgentRow,
     resources: Resources,
     terms: Pick<OfferRow, "delivery" | "untilMs" | "contest">,
-  ): void {
+  ): OfferRow {
     const { state, nowMs } = this.#turn;
     const framework = defined(state.tables.framework.get(frameworkId), "a client has a framework");
     const made = makeOffer(this.#turn, framework, role, agent, resources);
@@ -37,6 +37,7 @@ export class Outbox {
     offers.push(offerToSend(state, offer, framework, agent));
     this.#offers.set(frameworkId, offers);
     state.claims.work -= OFFER_WORK;
+    return offer;
   }
 
   /** Call it before anything can rescind the offers. */

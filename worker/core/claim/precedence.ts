@@ -219,7 +219,10 @@ function lossesFor(state: MasterState, claim: ClaimRow, agentId: AgentId | undef
   const factor = claim.together ? -all.length / holds.length : -1;
   return holds.flatMap((hold) => {
     const wanted = timesOf(claim, claim.together ? hold.instances : 1);
-    let room = quantitiesOf(hold.resources);
+    const kept = state.index
+      .keptOfClaim(keyOf.claim(claim))
+      .filter((it) => it.agentId === hold.agentId);
+    let room = quantitiesOf([hold, ...kept].flatMap(({ resources }) => resources));
     const shifts: Shift[] = [];
     for (const task of state.index.tasksOfAgent(hold.agentId)) {
       if (containsQuantities(room, wanted)) break;

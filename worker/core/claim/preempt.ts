@@ -70,7 +70,7 @@ export function notePreemption({ state }: Turn, { table, key, before, after }: C
     (table === "hold" && differs(({ instances }: HoldRow) => instances)) ||
     (table === "plan" &&
       differs((it: PlanRow) => `${it.obstacle?.type} ${it.pausedMs} ${it.resumesMs}`)) ||
-    ["claim", "budget", "agent", "framework", "executor"].includes(table);
+    ["claim", "budget", "kept", "agent", "framework", "executor"].includes(table);
   const pauseMs = Math.max(REVIEW_MS, tables.task.size / REVIEWED_TASKS_PER_MS);
   if (matters) reviewAt(claims, Math.ceil(Math.max(0, claims.preemptedMs + pauseMs)));
 }
@@ -206,7 +206,11 @@ function mark(
   const isFree = choice.victims.length === 0;
   if (!isFree && !isCoveredByQuota(state, claim, { count, victims: choice.victims })) return [];
   const idle: ExecutorRow[] = [];
-  for (const { role, members, executors } of choice.victims) {
+  for (const { role, members, executors, kept } of choice.victims) {
+    if (kept) {
+      state.tables.kept.delete(keyOf.kept(kept));
+      keepTurn(state, fitter.key);
+    }
     const endsMs = nowMs + (entitlement.noticeOf(role) ?? 0);
     for (const task of members)
       markVictim(turn, task, { claim, ground: entitlement.ground, endsMs });

@@ -24,6 +24,7 @@ import { advanceContest, contestsMove } from "./contest.ts";
 import { deliver, rescindDelivery } from "./deliver.ts";
 import { evictFor } from "./evict.ts";
 import { fill } from "./fill.ts";
+import { deliverKept, noteKept } from "./kept-offers.ts";
 import { drawTicket, lineOf, readPositions } from "./line.ts";
 import { Fitter } from "./openings.ts";
 import { Outbox } from "./outbox.ts";
@@ -55,7 +56,10 @@ export function settleClaims(turn: Turn, { mayPlan }: { readonly mayPlan: boolea
   const { state } = turn;
   settleNotices(turn);
   if (state.tables.claim.size === 0 && state.claims.isNew) return 0;
-  if (state.claims.isNew) restoreTurns(state);
+  if (state.claims.isNew) {
+    restoreTurns(state);
+    noteKept(state, state.tables.kept.rows());
+  }
   state.claims.isNew = false;
   const budget = mayPlan ? PLANNING_WORK_PER_TURN : 0;
   state.claims.work = budget;
@@ -115,8 +119,8 @@ class Planner {
 
   hasWork(): boolean {
     const { unsure, survey, unfilled, freed, ripe, lendable, capped, isQuotaFreed } = this.#claims;
-    const { preempting, contestable } = this.#claims;
-    const sets = [unsure, unfilled, freed, ripe, lendable, preempting, contestable];
+    const { preempting, contestable, kept } = this.#claims;
+    const sets = [unsure, unfilled, freed, ripe, lendable, preempting, contestable, kept];
     if (survey || sets.some(({ size }) => size > 0) || (isQuotaFreed && capped.size > 0))
       return true;
     return nextToScan(this.#state) !== undefined;
@@ -132,7 +136,9 @@ class Planner {
     claims.work -= 10 + Math.floor(claims.ranks.size / 4);
     if (claims.isQuotaFreed) for (const agentId of claims.capped) claims.unfilled.add(agentId);
     claims.isQuotaFreed = false;
-    if (claims.unfilled.size > 0) this.#some(claims.unfilled, refill);
+    // What is kept for a claim comes first, or the claim would hold and preempt for it again.
+    if (claims.kept.size > 0) this.#deliverKept();
+    else if (claims.unfilled.size > 0) this.#some(claims.unfilled, refill);
     // A long scan must not keep other claims from their room.
     else if (next !== undefined && claims.scan?.key !== keyOf.claim(next)) scan(turn, next);
     else if (claims.freed.size > 0) this.#move();
@@ -280,12 +286,21 @@ class Planner {
     const startMs = readyMsOf(holds);
     claims.work -= 2 * holds.length;
     claims.ripe.add(key);
+    noteKept(this.#state, index.keptOfClaim(key));
     if (startMs === claims.starts.get(key)) return;
     claims.starts.set(key, startMs);
     for (const { agentId } of holds) {
       const isLent = index.offersOfAgent(agentId).some(({ untilMs }) => untilMs !== undefined);
       (isLent ? claims.urgent : claims.lendable).add(agentId);
     }
+  }
+
+  #deliverKept(): void {
+    this.#some(this.#claims.kept, (key) => {
+      const claim = this.#state.tables.claim.get(key);
+      if (claim !== undefined) deliverKept(this.#turn, claim, this.#outbox);
+    });
+    this.#outbox.send();
   }
 
   #deliverFirst(): void {

@@ -49,6 +49,7 @@ export function consumptionOf(
     if (holdsResources(task)) count(task.role, task.resources);
   }
   for (const { role, resources } of tables.executor.values()) count(role, resources);
+  for (const { role, resources } of tables.kept.values()) count(role, resources);
   if (offers === "NOT_COUNTED") return sum;
   for (const { role, resources } of tables.offer.values()) count(role, resources);
   for (const { role, resources } of tables.hold.values()) count(role, resources);

@@ -1,11 +1,13 @@
 /** A task's executor, resources, and state as its framework sees it (semantics.md#states). */
 
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
+import { serviceClaimId } from "../../protocol/claim-limits.ts";
 import type { AgentId, ExecutorId } from "../../protocol/ids.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Resources } from "../../resources/resource.ts";
 import type { Row } from "../../std/table.ts";
+import type { KeptRow } from "../state/kept-rows.ts";
 import { type Client, expectsTaskLost, type FrameworkRow, type TaskRow } from "../state/rows.ts";
 import type { Tables } from "../state/tables.ts";
 
@@ -37,22 +39,25 @@ export function holdsResources(task: Pick<TaskRow, "state">): boolean {
   return !isTerminal(task.state) && task.state !== "TASK_UNREACHABLE";
 }
 
-/** A task, executor or offer that holds resources of an agent. */
+/** A task, executor, offer or kept row that holds resources of an agent. */
 export interface Holder extends Client {
   readonly agentId: AgentId;
   readonly resources: Resources;
   readonly author?: string;
 }
 
-export function holdersIn({ task, offer, executor }: Tables): readonly Holder[] {
-  return [...[...task.values()].filter(holdsResources), ...offer.values(), ...executor.values()];
+export function holdersIn({ task, offer, executor, kept }: Tables): readonly Holder[] {
+  const tasks = task.rows().filter(holdsResources);
+  const keeping = kept.rows().filter(({ resources }) => resources.length > 0);
+  return [...tasks, ...offer.values(), ...executor.values(), ...keeping];
 }
 
 /** The row of a Change, if it holds resources. */
 export function holderOf(table: string, row: Row | undefined): Holder | undefined {
   // The table name determines the row type.
   const isLiveTask = table === "task" && row !== undefined && holdsResources(row as TaskRow);
-  const holds = isLiveTask || table === "offer" || table === "executor";
+  const isKeeping = table === "kept" && row !== undefined && (row as KeptRow).resources.length > 0;
+  const holds = isLiveTask || isKeeping || table === "offer" || table === "executor";
   return holds ? (row as Holder | undefined) : undefined;
 }
 
@@ -62,4 +67,22 @@ export function isEndless(
   { terms, frameworkId }: Pick<TaskRow, "terms" | "frameworkId">,
 ): boolean {
   return terms?.endless ?? builtInOfPrincipal(framework.get(frameworkId)?.principal) === "services";
+}
+
+/**
+ * The id of the claim for which the resources of the task are kept, now that it has ended or become
+ * unreachable. The services that release 0.2.0 launched are known by their budgets.
+ */
+export function keptFor(
+  { framework }: Pick<Tables, "framework">,
+  task: TaskRow,
+): string | undefined {
+  const { terms, state, preemption, frameworkId } = task;
+  if (terms === undefined || preemption !== undefined) return undefined;
+  const { keepFor, keepIfFinished, budget, hasHealthCheck } = terms;
+  // A worker that is done takes its turn with other work.
+  if (state === "TASK_FINISHED" && !(keepFor ? keepIfFinished : hasHealthCheck)) return undefined;
+  if (keepFor !== undefined || budget === undefined) return keepFor;
+  const isService = builtInOfPrincipal(framework.get(frameworkId)?.principal) === "services";
+  return isService ? serviceClaimId(budget) : undefined;
 }

@@ -72,7 +72,11 @@ function withTerms(
     return { ...message, rimrock_terms: { until_seconds: untilMs / 1_000 } };
   const isBelowShare = runsBatchWork(framework) && state.allocation.isBelowShare(offer);
   const terms = delivery
-    ? { claim_id: delivery.claimId, claim_offers: delivery.offers }
+    ? {
+        claim_id: delivery.claimId,
+        claim_offers: delivery.offers,
+        ...(delivery.isKept && { kept: true }),
+      }
     : isLent(state, offer) && { guarantee_lent: true };
   if (!terms && !isBelowShare) return message;
   return { ...message, rimrock_terms: { ...terms, ...(isBelowShare && { below_share: true }) } };

@@ -34,7 +34,8 @@ export function refuseMs(filters: mesos.Filters | undefined): number {
  * declines within a second block the agent, which bounds a framework that declines everything.
  */
 export function addFilter(turn: Turn, offer: OfferRow, refusal: Refusal): void {
-  if (isEmpty(refusal.refused)) return;
+  // Kept resources were offered for one claim only, so the framework's other work may want them.
+  if (isEmpty(refusal.refused) || offer.delivery?.isKept) return;
   const { filters, allocation, shared } = turn.state;
   const { cause } = refusal;
   // Whoever declines a backfill offer may still want the same resources without a deadline.

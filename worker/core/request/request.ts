@@ -1,14 +1,17 @@
-/** REQUEST replaces a framework's claims, budgets and settings for sharing, or changes nothing. */
+/** REQUEST replaces a framework's claims, its other lists and its settings, or changes nothing. */
 
+import { type Identity, isTenant } from "../../api/identity.ts";
 import type { FrameworkId } from "../../protocol/ids.ts";
 import type * as sharing from "../../protocol/rimrock/sharing.ts";
 import { authorInRole } from "../facts/authors.ts";
+import { strictIsolation } from "../facts/isolation.ts";
 import type { BudgetRow, ClaimRow } from "../state/claim-rows.ts";
 import { countFor } from "../state/counters.ts";
 import type { FrameworkRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import { refuse, reply, type Turn } from "../state/turn.ts";
+import { dropKeeping, isSameRow, replaceKeeping } from "./keeping.ts";
 import { sized } from "./size.ts";
 import { type AskedClaim, validateRequests } from "./validate.ts";
 
@@ -19,15 +22,21 @@ export function request(
   sent: sharing.Requests | undefined,
 ): void {
   const requests = sent && turn.authors ? permitted(turn, framework, sent) : sent;
-  const claims = requests && validateRequests(turn.state, framework, requests);
-  if (claims?.ok === false) {
-    refuse(turn, { code: "REQUEST_INVALID", problem: claims.error });
+  if (!turn.authors && sent?.every_agent?.length && !mayPassQueue(turn.state, turn.principal)) {
+    const problem = "every_agent passes the queue, so it needs an operator's credentials";
+    refuse(turn, { code: "REQUEST_INVALID", problem: `${problem}; use claims instead` });
+    return;
+  }
+  const asked = requests && validateRequests(turn.state, framework, requests);
+  if (asked?.ok === false) {
+    refuse(turn, { code: "REQUEST_INVALID", problem: asked.error });
     return;
   }
   reply(turn, { type: "ACCEPTED" });
   countFor(turn, framework.id, "calls", "REQUEST");
-  if (requests === undefined || claims === undefined) return;
-  replaceClaims(turn, framework.id, claims.value);
+  if (requests === undefined || asked === undefined) return;
+  replaceClaims(turn, framework.id, asked.value.claims);
+  replaceKeeping(turn, framework.id, asked.value);
   replaceBudgets(turn.state, framework.id, requests.budgets ?? []);
   replaceSettings(turn.state, framework, requests);
 }
@@ -41,19 +50,32 @@ function permitted(
   { roles }: FrameworkRow,
   requests: sharing.Requests,
 ): sharing.Requests {
-  const claims = requests.claims?.filter(({ role }, at) => {
-    const author = authors[at];
-    return author !== undefined && roles.includes(role) && authorInRole(state, author, role).ok;
+  const rightsOf = ({ role }: sharing.Claim, at: number): Identity | undefined => {
+    const author = roles.includes(role) ? authors[at] : undefined;
+    const rights = author && authorInRole(state, author, role);
+    return rights?.ok ? rights.value : undefined;
+  };
+  const claims = requests.claims?.filter(rightsOf);
+  const every_agent = requests.every_agent?.filter((claim, at) => {
+    const rights = rightsOf(claim, (requests.claims?.length ?? 0) + at);
+    return rights !== undefined && mayPassQueue(state, rights);
   });
+  const keep = requests.keep?.filter(({ role }) => roles.includes(role));
   const backfill_roles = requests.backfill_roles?.filter((role) => roles.includes(role));
-  return { ...requests, claims, backfill_roles };
+  return { ...requests, claims, every_agent, keep, backfill_roles };
 }
 
-/** Keeps the claims in these roles only. */
-export function dropClaims(state: MasterState, id: FrameworkId, kept: readonly string[]): void {
+/** Without authentication everyone is an operator, unless isolation is strict. */
+function mayPassQueue({ tables }: MasterState, caller: Identity): boolean {
+  return !isTenant(caller) || (caller.kind === undefined && !strictIsolation(tables));
+}
+
+/** Drops the claims and the kept resources that are not in these roles. */
+export function dropClaims(state: MasterState, id: FrameworkId, roles: readonly string[]): void {
   for (const claim of state.index.claimsOfFramework(id)) {
-    if (!kept.includes(claim.role)) dropClaim(state, claim);
+    if (!roles.includes(claim.role)) dropClaim(state, claim);
   }
+  dropKeeping(state, id, roles);
 }
 
 export function dropRequests(state: MasterState, id: FrameworkId): void {
@@ -91,20 +113,9 @@ function replaceClaims(turn: Turn, frameworkId: FrameworkId, asked: readonly Ask
       ticket: known?.ticket ?? (last === undefined ? newSeq(state) : undefined),
       ...(known?.turn && { turn: known.turn }),
     };
-    if (known === undefined || !isSame(known, row)) state.tables.claim.put(row);
+    if (known === undefined || !isSameRow(known, row)) state.tables.claim.put(row);
     if (known !== undefined) countLaunched(state, row, known.count - row.count);
   }
-}
-
-/** Compares field by field, because a stored row may have them in another order. */
-function isSame(a: ClaimRow, b: ClaimRow): boolean {
-  const text = (row: ClaimRow): string =>
-    JSON.stringify(
-      Object.entries(row)
-        .filter(([, value]) => value !== undefined)
-        .sort(([x], [y]) => (x < y ? -1 : 1)),
-    );
-  return text(a) === text(b);
 }
 
 /** A lower count confirms that many of the served instances. */

@@ -16,7 +16,9 @@ export function validateTerms({ rimrock_terms: terms }: mesos.TaskInfo): string 
   if (signal !== undefined && taskSignalOf(signal) !== signal)
     return `Task's rimrock_terms.warning_signal must be one of ${TASK_SIGNALS.join(", ")}`;
   if (!(lead >= 0)) return "Task's rimrock_terms.warning_seconds must not be negative";
-  const long = (["unit", "budget"] as const).find(
+  if (terms.spare && terms.keep_for)
+    return "Task's rimrock_terms.keep_for conflicts with spare: work on spare CPUs keeps nothing";
+  const long = (["unit", "budget", "keep_for"] as const).find(
     (it) => (terms[it] ?? "").length > NAME_LENGTH_MAX,
   );
   return long && `Task's rimrock_terms.${long} must not exceed ${NAME_LENGTH_MAX} characters`;
@@ -28,10 +30,15 @@ export function termsOf(
   { nowMs, isLimitEnforced }: { readonly nowMs: number; readonly isLimitEnforced: boolean },
 ): TaskTerms | undefined {
   const limitMs = isLimitEnforced ? limitMsOf(task) : undefined;
-  const { endless, unit, budget } = task.rimrock_terms ?? {};
-  if (!endless && !unit && !budget && limitMs === undefined) return undefined;
+  const { unit, budget, spare, keep_for: keepFor, keep_if_finished } = task.rimrock_terms ?? {};
+  // A claim would wait in vain for a task whose resources are kept.
+  const endless = task.rimrock_terms?.endless || Boolean(keepFor);
+  if (!endless && !unit && !budget && !spare && limitMs === undefined) return undefined;
   return {
     ...(endless && { endless }),
+    ...(keepFor && { keepFor }),
+    ...(keepFor && keep_if_finished && { keepIfFinished: true }),
+    ...(spare && { spare }),
     ...(unit && { unit }),
     ...(budget && { budget }),
     ...(budget && healthChecksOf(task).length > 0 && { hasHealthCheck: true }),

@@ -9,6 +9,7 @@ import {
   CLAIM_LIMIT_SECONDS_MAX,
   CLAIM_NAME_LENGTH_MAX,
   CLAIM_PORTS_MAX,
+  EVERY_AGENT_MAX,
 } from "../../protocol/claim-limits.ts";
 import { capabilityNames } from "../../protocol/linux-capabilities.ts";
 import { isNetworkAbility, TASK_NETWORKS_MAX } from "../../protocol/networks.ts";
@@ -20,6 +21,7 @@ import { formatNumber } from "../../std/readable.ts";
 import { err, ok, type Result } from "../../std/result.ts";
 import { checkConstraints, describeConstraintsError } from "../facts/offer-constraints.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
+import type { KeepRow } from "../state/kept-rows.ts";
 import type { FrameworkRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimBytesOf } from "../state/usage.ts";
@@ -40,33 +42,64 @@ const ABILITIES: readonly Ability[] = [
   ...capabilityNames.map((name) => `capability:${name}` as const),
 ];
 
+export type AskedKeep = Omit<KeepRow, "seq" | "frameworkId">;
+
+export interface Asked {
+  readonly claims: readonly AskedClaim[];
+  readonly everyAgent: readonly AskedClaim[];
+  readonly keeps: readonly AskedKeep[];
+}
+
 export function validateRequests(
   state: MasterState,
   framework: FrameworkRow,
-  { claims = [], budgets = [], backfill_roles = [] }: sharing.Requests,
-): Result<readonly AskedClaim[], string> {
+  { claims = [], budgets = [], backfill_roles = [], keep = [], every_agent = [] }: sharing.Requests,
+): Result<Asked, string> {
   const roles = new Set(framework.roles);
   const foreign = backfill_roles.find((role) => !roles.has(role));
   if (foreign !== undefined) return err(`backfill_roles has ${notSubscribed(foreign)}`);
-  const ids = claims.map(({ id }) => id);
+  const idsOf = (list: readonly { readonly id: string }[]) => list.map(({ id }) => id);
   const keys = budgets.map(({ key }) => key);
   const holdings = state.index.usage.claimHoldingsOf(framework.principal);
   const known = state.index.claimsOfFramework(framework.id);
   const problem =
     holdings.refusal(framework.principal, { claims: claims.length - known.length }) ??
-    checkNames("claim id", ids) ??
-    checkNames("budget key", keys);
+    checkNames("claim id", idsOf(claims)) ??
+    checkNames("keep id", idsOf(keep)) ??
+    checkNames("every_agent id", idsOf(every_agent)) ??
+    checkNames("budget key", keys) ??
+    checkEveryAgent(every_agent);
   if (problem !== undefined) return err(problem);
   const asked: AskedClaim[] = [];
-  for (const claim of claims) {
+  for (const claim of [...claims, ...every_agent]) {
     const read = roles.has(claim.role) ? readClaim(claim) : err(`has ${notSubscribed(claim.role)}`);
     if (!read.ok) return err(`claim '${claim.id}' ${read.error}`);
     asked.push({ ...read.value, ...namesOf(framework, claim) });
   }
-  const before = [...known, ...state.index.budgetsOfFramework(framework.id)];
-  const claimBytes = bytesOf([...asked, ...budgets]) - bytesOf(before);
+  const keeps: AskedKeep[] = [];
+  for (const { id, role, resources = {} } of keep) {
+    if (!roles.has(role)) return err(`keep '${id}' has ${notSubscribed(role)}`);
+    const read = Object.keys(resources).length === 0 ? ok({}) : readResources(resources);
+    if (!read.ok) return err(`keep '${id}' ${read.error}`);
+    keeps.push({ id, role, resources: read.value });
+  }
+  const { budgetsOfFramework, everyAgentOfFramework, keepsOfFramework } = state.index;
+  const lists = [budgetsOfFramework, everyAgentOfFramework, keepsOfFramework];
+  const before = [known, ...lists.map((rowsOf) => rowsOf(framework.id))].flat();
+  const claimBytes = bytesOf([...asked, ...budgets, ...keeps]) - bytesOf(before);
   const full = holdings.refusal(framework.principal, { claimBytes });
-  return full === undefined ? ok(asked) : err(full);
+  if (full !== undefined) return err(full);
+  return ok({
+    claims: asked.slice(0, claims.length),
+    everyAgent: asked.slice(claims.length),
+    keeps,
+  });
+}
+
+function checkEveryAgent(list: readonly sharing.Claim[]): string | undefined {
+  if (list.length > EVERY_AGENT_MAX) return `every_agent has more than ${EVERY_AGENT_MAX} entries`;
+  const several = list.find(({ count = 1, together }) => count !== 1 || together);
+  return several && `every_agent '${several.id}' describes one instance; omit count and together`;
 }
 
 /** Only a built-in framework acts for other principals. */
@@ -80,7 +113,7 @@ function namesOf(
   };
 }
 
-function bytesOf(rows: readonly (AskedClaim | sharing.Budget)[]): number {
+function bytesOf(rows: readonly (AskedClaim | AskedKeep | sharing.Budget)[]): number {
   return rows.reduce((sum, row) => sum + claimBytesOf(row), 0);
 }
 

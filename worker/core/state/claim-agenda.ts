@@ -96,6 +96,8 @@ export class ClaimAgenda {
   /** Claims that may have something to deliver, and gangs that have lost a delivered offer. */
   ripe = new Set<string>();
   broken = new Set<string>();
+  /** Claims that may be able to use what is kept for them. */
+  kept = new Set<string>();
   /** Claims that found no plan, and need not look again until there may be more room. */
   tried = new Set<string>();
   /** Claims that have held for an hour without progress. */

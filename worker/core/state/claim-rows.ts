@@ -71,6 +71,12 @@ export interface TaskTerms {
   readonly budget?: string;
   /** With `budget`: it does not count as healthy until a check has passed. */
   readonly hasHealthCheck?: true;
+  /** The id of the claim for which its resources are kept when it ends; see `kept-rows.ts`. */
+  readonly keepFor?: string;
+  /** With `keepFor`: they are kept even if it exits with status 0. */
+  readonly keepIfFinished?: true;
+  /** It asked for spare CPUs, so it yields to every claim, whichever CPUs it got. */
+  readonly spare?: true;
   /** When its time limit ends, counted from its launch. Custom executors enforce no limit. */
   readonly endsMs?: number;
 }
@@ -95,6 +101,8 @@ export interface Delivery {
   readonly claimId: string;
   readonly instances: number;
   readonly offers: number;
+  /** The room was kept for the claim; see `kept-rows.ts`. */
+  readonly isKept?: true;
 }
 
 /** Why a claim holds nothing. Amounts are thousandths. */

@@ -3,7 +3,6 @@
 import { tokenWarningMs } from "../../protocol/records/expiry.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import { isPersistentVolume } from "../../resources/conversion.ts";
-import { hasSpare } from "../../resources/spare.ts";
 import { defined } from "../../std/assert.ts";
 import { least } from "../../std/least.ts";
 import type { Change, Row } from "../../std/table.ts";
@@ -11,6 +10,7 @@ import { TimerQueue } from "../../std/timer-queue.ts";
 import { AGENT_MEMORY_MS, OBSTACLE_RECHECK_MS } from "./constants.ts";
 import { hookDueMs } from "./hook-rows.ts";
 import type { AgentRow, Rows, TableName, TaskRow } from "./rows.ts";
+import { isSpareWork } from "./spare-rows.ts";
 import { claimKey, type Tables, taskKey } from "./tables.ts";
 import { MasterUsage } from "./usage.ts";
 
@@ -36,6 +36,7 @@ const dueMs: { readonly [T in TableName]?: (row: Rows[T]) => number | undefined 
   offer: (row) => row.timeoutAtMs,
   plan: (row) =>
     least([row.servedMs, row.pausedMs, row.stalledMs, row.resumesMs, row.zoneWaitEndsMs]),
+  kept: (row) => row.dueMs,
   executor: (row) => row.preemption?.dueMs,
   operation: (row) => row.resend?.dueMs,
   inverseAnswer: (row) => row.askAgainMs,
@@ -78,7 +79,7 @@ export class Index {
   readonly movingAgents = new Set<string>();
   /** The keys of the tasks that have a notice of preemption and have not ended. */
   readonly victimKeys = new Set<string>();
-  /** The keys of the tasks on spare CPUs. */
+  /** The keys of the tasks that asked for spare CPUs. */
   readonly spareKeys = new Set<string>();
 
   readonly tasksOfAgent = this.#by("task", (row) => row.agentId);
@@ -95,6 +96,11 @@ export class Index {
   readonly inverseAnswersOfFramework = this.#by("inverseAnswer", (row) => row.frameworkId);
   readonly claimsOfFramework = this.#by("claim", (row) => row.frameworkId);
   readonly budgetsOfFramework = this.#by("budget", (row) => row.frameworkId);
+  readonly everyAgentOfFramework = this.#by("everyAgent", (row) => row.frameworkId);
+  readonly keepsOfFramework = this.#by("keep", (row) => row.frameworkId);
+  readonly keptOfAgent = this.#by("kept", (row) => row.agentId);
+  readonly keptOfClaim = this.#by("kept", (row) => claimKey(row.frameworkId, row.claimId));
+  readonly keptOfFramework = this.#by("kept", (row) => row.frameworkId);
   readonly holdsOfAgent = this.#by("hold", (row) => row.agentId);
   readonly holdsOfClaim = this.#by("hold", (row) => claimKey(row.frameworkId, row.claimId));
   readonly updatesOfTask = this.#by("update", (row) => taskKey(row.frameworkId, row.taskId));
@@ -145,7 +151,7 @@ export class Index {
   #followVictim({ key, before, after }: Change): void {
     const [old, task] = [before as TaskRow | undefined, after as TaskRow | undefined];
     if (task === undefined) this.spareKeys.delete(key);
-    else if (old === undefined && hasSpare(task.resources)) this.spareKeys.add(key);
+    else if (old === undefined && isSpareWork(task)) this.spareKeys.add(key);
     if (old?.preemption === undefined && task?.preemption === undefined) return;
     const isVictim = task?.preemption !== undefined && !isTerminal(task.state);
     if (isVictim) this.victimKeys.add(key);

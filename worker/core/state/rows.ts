@@ -40,6 +40,7 @@ import type {
 } from "./claim-rows.ts";
 import type { CommandRow } from "./command-rows.ts";
 import type { HookRow } from "./hook-rows.ts";
+import type { KeepRow, KeptRow } from "./kept-rows.ts";
 import type { KeptStatuses } from "./kept-statuses.ts";
 import type { RemovedSecrets, SecretRow, SecretUse } from "./secret-rows.ts";
 import type { SpareLeaseRow, SpareRow } from "./spare-rows.ts";
@@ -421,6 +422,9 @@ export interface Rows {
   authorLimit: AuthorLimitRow;
   claim: ClaimRow;
   budget: BudgetRow;
+  everyAgent: ClaimRow;
+  keep: KeepRow;
+  kept: KeptRow;
   plan: PlanRow;
   hold: HoldRow;
   inverseOffer: InverseOfferRow;
@@ -460,6 +464,9 @@ export const durable: { readonly [T in TableName]: (row: Rows[T]) => boolean } =
   authorLimit: () => true,
   claim: () => true,
   budget: () => true,
+  everyAgent: () => true,
+  keep: () => true,
+  kept: () => true,
   plan: () => false,
   hold: () => false,
   inverseOffer: () => false,

@@ -58,9 +58,15 @@ export class MasterUsage {
         break;
       case "claim":
       case "budget":
-        each<Rows["claim" | "budget"]>((row, sign) => {
-          const usage = { claims: Number(table === "claim"), claimBytes: claimBytesOf(row) };
+      case "everyAgent":
+      case "keep":
+      case "kept":
+        each<Rows["claim" | "budget" | "keep" | "kept"]>((row, sign) => {
           const account = this.#accountOf(row.frameworkId);
+          // The totals of instances bound a service's kept rows, which must not fail a REQUEST.
+          const keptBytes = builtInOfPrincipal(account.holder) ? 0 : KEPT_BYTES;
+          const claimBytes = "wanted" in row ? keptBytes : claimBytesOf(row);
+          const usage = { claims: Number(table === "claim"), claimBytes };
           this.claimHoldingsOf(account.holder).add(account.holder, usage, sign);
           account.claims += sign * usage.claims;
           account.claimBytes += sign * usage.claimBytes;
@@ -126,6 +132,8 @@ export function usageOfFramework(
 
 /** About what a row takes in memory besides its texts. */
 const ROW_BYTES = 100;
+/** A `KeptRow`, with its ids and resources. */
+export const KEPT_BYTES = 1_000;
 
 type ClaimParts = Pick<
   Rows["claim"],
@@ -146,7 +154,8 @@ export function taskBytesOf(
   task: Pick<TaskRow, "name" | "user" | "group" | "statuses" | "terms">,
 ): number {
   const { name, user = "", group, statuses, terms } = task;
-  const termsLength = (terms?.unit?.length ?? 0) + (terms?.budget?.length ?? 0);
+  const termsLength =
+    (terms?.unit?.length ?? 0) + (terms?.budget?.length ?? 0) + (terms?.keepFor?.length ?? 0);
   // Packed statuses are short.
   const length = Array.isArray(statuses) ? statuses.reduce((sum, it) => sum + it.length, 0) : 0;
   return (

@@ -23,7 +23,8 @@ export function overShares(
   const holder = authorField(turn).author ?? framework.principal;
   let taskBytes = isGroup ? tasks.length * memorySize(tasks.map((it) => it.task_id.value)) : 0;
   for (const { name, command, executor: own, rimrock_terms } of tasks) {
-    const terms = rimrock_terms && { unit: rimrock_terms.unit, budget: rimrock_terms.budget };
+    const { unit, budget, keep_for: keepFor } = rimrock_terms ?? {};
+    const terms = { unit, budget, keepFor };
     const user = command?.user || own?.command?.user;
     taskBytes += taskBytesOf({ name, user, statuses: [], terms });
   }

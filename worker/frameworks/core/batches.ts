@@ -16,24 +16,29 @@ export interface Batch {
   readonly untilMs?: number | undefined;
   /** By claim id, the offers that were held for it. */
   readonly deliveries: ReadonlyMap<string, readonly mesos.Offer[]>;
+  /** It has only what was kept for one claim, which no other work may use. */
+  readonly isKept?: true;
 }
 
 export class Batches {
   /** By claim id. */
   readonly #partial = new Map<string, { offers: mesos.Offer[]; dueMs: number }>();
 
-  /** Backfill comes first, which leaves the other offers to the work that cannot use it. */
+  /** Kept resources and backfill come first, which leaves the rest to work that cannot use them. */
   sort(arrived: readonly mesos.Offer[], nowMs: number): readonly Batch[] {
     const offers: mesos.Offer[] = [];
     const backfill = new Map<number, mesos.Offer[]>();
     const deliveries = new Map<string, readonly mesos.Offer[]>();
+    const kept = new Map<string, readonly mesos.Offer[]>();
     for (const offer of arrived) {
-      const { claim_id: id, claim_offers: count = 1, until_seconds } = offer.rimrock_terms ?? {};
+      const terms = offer.rimrock_terms ?? {};
+      const { claim_id: id, claim_offers: count = 1, until_seconds } = terms;
       if (until_seconds !== undefined) {
         const same = backfill.get(until_seconds) ?? [];
         backfill.set(until_seconds, same);
         same.push(offer);
       } else if (id === undefined) offers.push(offer);
+      else if (terms.kept) kept.set(id, [...(kept.get(id) ?? []), offer]);
       else {
         const partial = this.#partial.get(id) ?? { offers: [], dueMs: nowMs + COLLECT_MS };
         this.#partial.set(id, partial);
@@ -50,7 +55,10 @@ export class Batches {
         untilMs: seconds * 1_000,
         deliveries: new Map(),
       }));
-    return deliveries.size > 0 ? [usual, ...timed] : [...timed, usual];
+    const own = Array.from(kept, ([id, same]): Batch => {
+      return { offers: same, deliveries: new Map([[id, same]]), isKept: true };
+    });
+    return [...own, ...(deliveries.size > 0 ? [usual, ...timed] : [...timed, usual])];
   }
 
   /** The rest of its delivery is of no use either. */

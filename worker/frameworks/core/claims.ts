@@ -38,6 +38,10 @@ export interface Wishes {
   /** Within each role, in launch order. */
   readonly pending: Iterable<Pending>;
   readonly budgets?: readonly sharing.Budget[] | undefined;
+  /** The claims for which the master should go on keeping what their tasks have left. */
+  readonly keep?: readonly sharing.Keep[] | undefined;
+  /** One instance of each kind of work that runs first on an agent that enters service. */
+  readonly everyAgent?: readonly Pending[] | undefined;
   /** The framework handles the inverse offers that announce a preemption. */
   readonly wantsNotice?: boolean | undefined;
   /** How many rows were read for this, if that is more than it lists. */
@@ -100,6 +104,11 @@ export class Claims {
     this.#pausedUntilMs = 0;
   }
 
+  /** A task has ended whose resources the master keeps until the next REQUEST. */
+  repeat(): void {
+    this.#mustRepeat = true;
+  }
+
   disconnected(): void {
     this.#dueMs = undefined;
   }
@@ -141,7 +150,7 @@ export class Claims {
       if (atMs + CLAIM_AFTER_MS > nowMs) break;
       this.#launchedMs.delete(shape);
     }
-    const { pending, budgets = [], wantsNotice, work = 0 } = wishesOf();
+    const { pending, budgets = [], keep = [], everyAgent = [], wantsNotice, work = 0 } = wishesOf();
     const { chosen, backfillRoles, items, dueMs } = this.#choose(pending, nowMs);
     const claims: sharing.Claim[] = [];
     const authors: Author[] = [];
@@ -159,15 +168,25 @@ export class Claims {
       authors.push(author);
       standing.push(avoided ? { id, avoided } : { id });
     }
+    const firsts: sharing.Claim[] = [];
+    for (const each of everyAgent) {
+      const claim = claimOf(each, { avoided: [], homeRegion });
+      if (claim === undefined) continue;
+      firsts.push(claim);
+      authors.push(each.author);
+    }
     this.#standing.clear();
     for (const each of standing) this.#standing.set(each.id, each);
     const ends = standing.map(({ avoided }) => (avoided?.agents[0] ? avoided.untilMs : undefined));
     this.#dueMs = least([dueMs, ...ends]);
-    const isCheap = items + budgets.length + work <= CHEAP_REVIEW_ITEMS;
+    const isCheap =
+      items + budgets.length + keep.length + everyAgent.length + work <= CHEAP_REVIEW_ITEMS;
     this.#pausedUntilMs = isCheap ? 0 : nowMs + REVIEW_PAUSE_MS;
     const requests = {
       ...(claims.length > 0 && { claims }),
       ...(budgets.length > 0 && { budgets }),
+      ...(keep.length > 0 && { keep }),
+      ...(firsts.length > 0 && { every_agent: firsts }),
       ...(backfillRoles.length > 0 && { backfill_roles: backfillRoles }),
       ...(wantsNotice && { wants_notice: true }),
     };
@@ -177,6 +196,8 @@ export class Claims {
   #choose(pending: Iterable<Pending>, nowMs: number) {
     /** By role and size, the first in launch order. */
     const firsts = new Map<string, Map<string, Size>>();
+    /** By role, how many of those have a claim of their own. */
+    const kept = new Map<string, number>();
     const backfillRoles = new Set<string>();
     let dueMs: number | undefined;
     let items = 0;
@@ -194,7 +215,12 @@ export class Claims {
       if (needs.spare) continue;
       const sizes = firsts.get(needs.role) ?? new Map<string, Size>();
       firsts.set(needs.role, sizes);
-      if (sizes.size >= CLAIMS_PER_ROLE && !this.has(id)) continue;
+      if (each.isKept) {
+        sizes.set(id, { first: each, isDue: isDue(sinceMs, each.claimAfterMs), others: 0 });
+        kept.set(needs.role, (kept.get(needs.role) ?? 0) + 1);
+        continue;
+      }
+      if (sizes.size - (kept.get(needs.role) ?? 0) >= CLAIMS_PER_ROLE && !this.has(id)) continue;
       const shape = shapeOf(needs);
       const size = `${together && each.count} ${each.perAgent} ${each.agents} ${shape}`;
       const stalledMs = Math.max(sinceMs, this.#launchedMs.get(shape) ?? 0);
@@ -212,9 +238,10 @@ export class Claims {
     const ranked = [...firsts.values()].flatMap((sizes) =>
       [...sizes.values()].filter((it) => it.isDue).map((it, rank) => ({ ...it, rank })),
     );
+    let left = CLAIMS_MAX;
     const chosen = ranked
       .sort((a, b) => a.rank - b.rank)
-      .slice(0, CLAIMS_MAX)
+      .filter(({ first }) => first.isKept || left-- > 0)
       // The other instances of a job are also its backlog.
       .map(({ first, others }) => ({ ...first, similar: others - (first.backlog ?? 0) }));
     return { chosen, backfillRoles: [...backfillRoles].sort(), items, dueMs };
@@ -222,7 +249,7 @@ export class Claims {
 
   #send<K extends Kinds>(turn: Turn<K>, rimrock: sharing.Requests, authors: Author[]): void {
     const stored = this.#rows.get(KEY);
-    if (stored === undefined && Object.keys(rimrock).length === 0) return;
+    if (stored === undefined && Object.keys(rimrock).length === 0 && !this.#mustRepeat) return;
     const digest = textHash(JSON.stringify([rimrock, authors]));
     const row = { seq: 0, digest, claims: [...this.#standing.values()] };
     if (!isSameJson(row, stored)) this.#rows.put(row);

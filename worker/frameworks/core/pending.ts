@@ -39,6 +39,8 @@ export interface Pending {
   readonly sinceMs: number;
   /** How long it waits for an offer before it is claimed. Default: `CLAIM_AFTER_MS`. */
   readonly claimAfterMs?: number | undefined;
+  /** The master may be keeping resources under its id, so it needs a claim of its own. */
+  readonly isKept?: boolean | undefined;
   /** All instances start at once, or none. Such work is claimed without delay. */
   readonly together?: boolean | undefined;
   readonly perAgent?: number | undefined;

@@ -197,6 +197,7 @@ function termsOf(
     warning_signal: signal?.name,
     warning_seconds: signal && limitMs < Infinity ? (leadMs + limitMs - endMs) / 1_000 : undefined,
     sidecar: sidecar || undefined,
+    spare: definition.spare || undefined,
   });
   return {
     ...(limitMs < Infinity && {

@@ -9,6 +9,8 @@ export interface Requests {
   readonly budgets?: readonly Budget[];
   readonly backfill_roles?: readonly string[];
   readonly wants_notice?: boolean;
+  readonly keep?: readonly Keep[];
+  readonly every_agent?: readonly Claim[];
 }
 
 /** `rimrock.sharing.Claim` */
@@ -39,6 +41,13 @@ export interface Budget {
   readonly keep: number;
 }
 
+/** `rimrock.sharing.Keep` */
+export interface Keep {
+  readonly id: string;
+  readonly role: string;
+  readonly resources?: Readonly<Record<string, number>>;
+}
+
 /** `rimrock.sharing.OfferTerms` */
 export interface OfferTerms {
   readonly claim_id?: string;
@@ -47,6 +56,7 @@ export interface OfferTerms {
   readonly guarantee_lent?: boolean;
   readonly returned_seconds?: number;
   readonly below_share?: boolean;
+  readonly kept?: boolean;
 }
 
 /** `rimrock.sharing.BackupTerms` */
@@ -71,6 +81,9 @@ export interface TaskTerms {
   readonly endless?: boolean;
   readonly unit?: string;
   readonly budget?: string;
+  readonly keep_for?: string;
+  readonly keep_if_finished?: boolean;
+  readonly spare?: boolean;
   readonly restart?: checks.RestartPolicy;
   readonly limit_grace_seconds?: number;
   readonly warning_signal?: string;

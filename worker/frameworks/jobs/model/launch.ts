@@ -115,9 +115,12 @@ export function taskOf(
     agent_id: { value: site.agentId },
     resources: part?.resources,
     ...taskBody(fields, { taskId, variables, ports, agent: limits }),
-    ...(job.timeLimitSeconds && {
-      max_completion_time: durationOf(job.timeLimitSeconds),
-      rimrock_terms: { limit_grace_seconds: limitGraceSeconds(job) },
+    ...(job.timeLimitSeconds && { max_completion_time: durationOf(job.timeLimitSeconds) }),
+    ...((job.timeLimitSeconds || job.spare) && {
+      rimrock_terms: {
+        ...(job.timeLimitSeconds && { limit_grace_seconds: limitGraceSeconds(job) }),
+        ...(job.spare && { spare: true }),
+      },
     }),
   };
   const custom = job.chronos?.executor;

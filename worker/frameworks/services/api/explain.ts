@@ -1,10 +1,10 @@
 /** Says why a service waits: for a delay of its own, or for an offer. */
 
+import { serviceClaimId } from "../../../protocol/claim-limits.ts";
 import { scalarsOf } from "../../../protocol/services/run-spec.ts";
 import type { Explainer, Explanation } from "../../fit/explainer.ts";
 import { homeOf, homeText } from "../core/facts/home.ts";
 import { offerStatisticsOf } from "../core/facts/queue.ts";
-import { claimIdOf } from "../core/placing/claims.ts";
 import { isWaiting } from "../core/rows/instance-facts.ts";
 import { instancesOfService } from "../core/selectors.ts";
 import { pinnedText, unpinText, whyWaiting } from "../core/why.ts";
@@ -49,7 +49,7 @@ export async function explain(
   // Services of one role and size share a question.
   const needs = { role: spec.role, parts: [{ scalars: scalarsOf(spec) }] };
   const { why, obstacles } = await explainer.declined(needs, latest, sentence);
-  return { why: await explainer.withHold(claimIdOf(id), together + why), obstacles };
+  return { why: await explainer.withHold(serviceClaimId(id), together + why), obstacles };
 }
 
 function waitsForOffers(visit: ServicesVisit, id: string): boolean {

@@ -38,6 +38,7 @@ import { needsTending, tendAll, timesOf } from "./instances/tend.ts";
 import { awaitedOf, type Fleet, fleetOf } from "./lifecycle/fleet.ts";
 import { retire } from "./lifecycle/instances.ts";
 import { keepOnePerAgent } from "./placing/every-agent.ts";
+import { keptOf, keptUntilMs } from "./placing/kept.ts";
 import { gatheringEndMs, wantOf } from "./placing/want.ts";
 import { problemTimesOf, reviewProblem } from "./problems.ts";
 import { staysInPlace } from "./rows/bounds.ts";
@@ -233,7 +234,8 @@ function rest(turn: Turn, fleet: Fleet): void {
     .filter(needsTending)
     .flatMap((instance) => timesOf(state, fleet, instance));
   times.push(gatheredMs, expiryMsOf(definition), recoveryMsOf(fleet));
-  times.push(...problemTimesOf(reviewed, fleet));
+  const kept = keptOf(state, fleet);
+  times.push(...problemTimesOf(reviewed, fleet), kept ? keptUntilMs(fleet, kept) : Infinity);
   for (const ms of [...poolTimesOf(fleet), ...gaugeTimesOf(fleet), ...policyTimesOf(fleet)])
     times.push(ms);
   for (const ms of backupTimesOf(state, id)) times.push(ms);
@@ -244,6 +246,7 @@ function rest(turn: Turn, fleet: Fleet): void {
   const rested = {
     ...reviewed,
     queuedMs,
+    kept,
     home: isInProject(definition.spec)
       ? (fleet.home?.agentId ?? [...fleet.cutOff].filter((it) => state.peers.has(it)).join())
       : undefined,

@@ -17,7 +17,8 @@ import { budgetsOf, stopPreempted } from "./instances/preemption.ts";
 import { findTasksWithoutPolicy } from "./instances/restart-policies.ts";
 import { newStop, putInstance } from "./lifecycle/instances.ts";
 import { askAboutAgents, hearOfAgent, isAboutAgent, loseAgent } from "./placing/agents.ts";
-import { pendingServices } from "./placing/claims.ts";
+import { everyAgentServices, pendingServices } from "./placing/claims.ts";
+import { keepsOf, noteEnd } from "./placing/kept.ts";
 import {
   answerForVacated,
   dropInverseOffer,
@@ -81,7 +82,12 @@ export const servicesCore = scheduler<ServicesKinds, Turn>({
       ),
     };
   },
-  wishes: (state, nowMs) => ({ ...pendingServices(state, nowMs), budgets: budgetsOf(state) }),
+  wishes: (state, nowMs) => ({
+    ...pendingServices(state, nowMs),
+    budgets: budgetsOf(state),
+    keep: keepsOf(state),
+    everyAgent: everyAgentServices(state),
+  }),
   begin: (turn, input) => ({
     ...turn,
     dirty: new Set(),
@@ -101,6 +107,7 @@ export const servicesCore = scheduler<ServicesKinds, Turn>({
   onDisconnect: (turn) => notify(turn, [], { type: "DISCONNECTED" }),
   onUpdate(turn, status) {
     noteStatus(turn, status);
+    noteEnd(turn, status);
     (isAboutAgent(status) ? hearOfAgent : handleUpdate)(turn, status);
   },
   onEvent: handleEvent,

@@ -118,6 +118,7 @@ export interface TargetRow extends Row {
   /** In a project: its agent when the service was last looked at, or "" for none. */
   readonly home?: string | undefined;
   readonly want?: Want | undefined;
+  readonly kept?: Kept | undefined;
   /** Since when it has had instances left to launch. */
   readonly queuedMs?: number | undefined;
   /** It was last looked at during a reconciliation, and needs another look after it. */
@@ -186,6 +187,16 @@ export interface Scaling {
   readonly from: number;
   readonly to: number;
   readonly reason: string;
+}
+
+/** A task has ended, and the master may be keeping its resources (`placing/kept.ts`). */
+export interface Kept {
+  /** Of the latest such task. */
+  readonly endedMs: number;
+  readonly agentId: string;
+  readonly role: string;
+  /** The most that the service can use. Absent until the service was looked at again. */
+  readonly resources?: Readonly<Record<string, number>> | undefined;
 }
 
 /** A service needs offers. */

@@ -93,6 +93,8 @@ function emptyIndex() {
     servicesOfPort: new SetIndex<number>(),
     servicesOfRole: new SetIndex(),
     budgeted: new Set<string>(),
+    keeping: new Set<string>(),
+    everyAgent: new Set<string>(),
     wantingOfRole: new SetIndex(),
     poolsOfSource: new SetIndex(),
     waitersOfService: new SetIndex(),
@@ -150,6 +152,8 @@ function serviceFollowers(index: Index): Follower<rows.ServiceRow>[] {
       after && keepOf(after.spec, 0) !== undefined
         ? index.budgeted.add(id)
         : index.budgeted.delete(id),
+    (id, _, after) =>
+      after?.spec.rimrock.everyAgent ? index.everyAgent.add(id) : index.everyAgent.delete(id),
     index.usage.followService,
   ];
 }
@@ -175,6 +179,7 @@ function openTables(tables: Tables, index: Index, ledger: TaskLedger) {
       index.rolloutsOfDeployment.follower(({ rollout }) => (rollout ? [rollout.deploymentId] : [])),
       (id, _, after) =>
         after?.isUninformed ? index.uninformed.add(id) : index.uninformed.delete(id),
+      (id, _, after) => (after?.kept ? index.keeping.add(id) : index.keeping.delete(id)),
       dueTimes(index.timers, ({ dueMs }) => dueMs),
       dueTimes(index.deadlines, ({ rollout }) => rollout?.deadlineMs),
     ]),

@@ -1,9 +1,16 @@
 /** From an accepted definition and its placement to the operation that launches an instance. */
 
+import { serviceClaimId } from "../../../protocol/claim-limits.ts";
 import type { Confinable } from "../../../protocol/isolation.ts";
 import type { App } from "../../../protocol/services/app.ts";
 import type { Pod, PodContainer } from "../../../protocol/services/pod.ts";
-import { APP_TASK, executorSizesOf, isPod, portsOf } from "../../../protocol/services/run-spec.ts";
+import {
+  APP_TASK,
+  executorSizesOf,
+  isPod,
+  portsOf,
+  tasksOf,
+} from "../../../protocol/services/run-spec.ts";
 import { withSecretVersions } from "../../../protocol/services/secret-uses.ts";
 import type { TaskFields } from "../../../protocol/services/task-fields.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
@@ -17,6 +24,8 @@ import { labelsOf, taskBody } from "../../task/task-info.ts";
 import { isConfidential } from "./confidential.ts";
 import { segmentsOf, taskIdOf } from "./ids.ts";
 import { hostPortsOf, type Launch } from "./launch-facts.ts";
+import { hasClients } from "./lifecycle.ts";
+import { isInProject } from "./project.ts";
 import { appChecks, containerChecks, withHeaders } from "./task-checks.ts";
 import { appVariables, containerVariables, instanceVariables } from "./variables.ts";
 
@@ -34,6 +43,8 @@ export function* taskInfos(launch: Launch): Iterable<mesos.TaskInfo> {
   const rimrock_terms = {
     endless: true,
     budget: spec.id,
+    ...(!spec.rimrock.step && { keep_for: serviceClaimId(spec.id) }),
+    ...(isServer(spec) && { keep_if_finished: true }),
     ...(restart && { restart }),
     ...((spec.rimrock.confidential || spec.rimrock.plainEnvironment) && {
       confidential: isConfidential(spec),
@@ -52,6 +63,15 @@ export function* taskInfos(launch: Launch): Iterable<mesos.TaskInfo> {
       rimrock_terms,
     };
   }
+}
+
+/** A worker that exits with status 0 is done, but a server that does so has failed. */
+function isServer(spec: App | Pod): boolean {
+  return (
+    hasClients(spec) ||
+    isInProject(spec) ||
+    tasksOf(spec).some(({ healthChecks }) => healthChecks > 0)
+  );
 }
 
 function appTask(app: App, launch: Launch, ports: readonly BoundPort[]): mesos.TaskInfo {

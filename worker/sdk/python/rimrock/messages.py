@@ -943,6 +943,9 @@ class TaskTerms(TypedDict, total=False):
     endless: bool
     unit: str
     budget: str
+    keep_for: str
+    keep_if_finished: bool
+    spare: bool
     restart: RestartPolicy
     limit_grace_seconds: float
     warning_signal: str
@@ -1174,11 +1177,22 @@ class Budget(TypedDict):
     keep: int
 
 
+class _Keep(TypedDict):
+    id: str
+    role: str
+
+
+class Keep(_Keep, total=False):
+    resources: dict[str, float]
+
+
 class Requests(TypedDict, total=False):
     claims: list[Claim]
     budgets: list[Budget]
     backfill_roles: list[str]
     wants_notice: bool
+    keep: list[Keep]
+    every_agent: list[Claim]
 
 
 class SchedulerCallRequest(TypedDict, total=False):
@@ -1378,6 +1392,7 @@ class OfferTerms(TypedDict, total=False):
     guarantee_lent: bool
     returned_seconds: float
     below_share: bool
+    kept: bool
 
 
 class _Offer(TypedDict):

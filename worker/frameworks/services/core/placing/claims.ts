@@ -1,5 +1,7 @@
 /** What pending services claim from the master. */
 
+import { isTenant } from "../../../../api/identity.ts";
+import { EVERY_AGENT_MAX, serviceClaimId } from "../../../../protocol/claim-limits.ts";
 import { Spread } from "../../../../sdk/placement/spread.ts";
 import type { Wishes } from "../../../core/claims.ts";
 import type { Pending } from "../../../core/pending.ts";
@@ -7,33 +9,33 @@ import { needsFor } from "../../../core/tenants.ts";
 import { needsOf } from "../../model/needs.ts";
 import { provenOf } from "../autoscaling/pool.ts";
 import { isTied, projectNeeds } from "../facts/home.ts";
+import { delayedUntilMs } from "../facts/queue.ts";
 import { fleetOf, launchMsOf, placeableOf } from "../lifecycle/fleet.ts";
-import { agentOf, definitionAt, ownedOf } from "../selectors.ts";
+import type { Definition } from "../rows.ts";
+import { agentOf, definitionAt, ownedOf, rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
+import { keptHomeOf } from "./kept.ts";
+import { gatheringEndMs } from "./want.ts";
 
-const PREFIX = "service:";
 /** In each role. Looking at a service costs as much as its instances. */
 const SERVICES_MAX = 64;
 /** Short, because only a claim can preempt, and the victims' notice comes on top. */
 const CLAIM_AFTER_MS = 500;
+/** So many services claim what is kept for them at once. The next ones follow as they start. */
+const KEPT_MAX = 128;
+/** Long enough for other offers to come first on a cluster with room, which spreads instances. */
+const CLAIM_KEPT_AFTER_MS = 100;
 
-export function claimIdOf(serviceId: string): string {
-  return PREFIX + serviceId;
-}
-
-export function serviceOfClaim(claimId: string): string {
-  return claimId.slice(PREFIX.length);
-}
-
-/** In each role, those that have been pending longest. */
+/** In each role, those that have been pending longest, and those with kept resources. */
 export function pendingServices(state: State, nowMs: number): Pick<Wishes, "pending" | "work"> {
   const { wantingOfRole } = state.index;
   const queuedMs = (id: string) => state.targets.get(id)?.queuedMs ?? nowMs;
+  const kept = new Set(latestKept(state, nowMs).slice(0, KEPT_MAX));
   const wanting = [...wantingOfRole.headings()].sort().flatMap((role) =>
     [...wantingOfRole.get(role)]
       .sort((a, b) => queuedMs(a) - queuedMs(b) || (a < b ? -1 : 1))
-      .slice(0, SERVICES_MAX)
-      .map((id) => ({ id, role })),
+      .filter((id, at) => at < SERVICES_MAX || kept.has(id))
+      .map((id) => ({ id, role, isKept: kept.has(id) })),
   );
   return {
     pending: wanting.flatMap((each) => pendingOf(state, each, nowMs) ?? []),
@@ -41,9 +43,40 @@ export function pendingServices(state: State, nowMs: number): Pick<Wishes, "pend
   };
 }
 
+/** Those that have waited longer probably have nothing that they can use. */
+function latestKept({ index, targets }: State, nowMs: number): readonly string[] {
+  const ready = [...index.keeping].flatMap((id) => {
+    const target = targets.get(id);
+    const atMs = Math.max(target?.kept?.endedMs ?? 0, target ? delayedUntilMs(target) : 0);
+    return target?.want && atMs <= nowMs ? { id, atMs } : [];
+  });
+  return ready.sort((a, b) => b.atMs - a.atMs || (a.id < b.id ? -1 : 1)).map(({ id }) => id);
+}
+
+/** One instance of each `everyAgent` service of an operator, the oldest services first. */
+export function everyAgentServices(state: State): readonly Pending[] {
+  return rowsOf(state.services, state.index.everyAgent)
+    .flatMap(({ id }) => {
+      const target = state.targets.get(id);
+      const definition = target?.count ? definitionAt(state, id, target.version) : undefined;
+      // The master ignores those of tenants, which must not crowd out the others.
+      const isTenants = definition?.author.kind !== undefined && isTenant(definition.author);
+      const isFirst = definition?.spec.rimrock.everyAgent && !isTenants;
+      return isFirst ? { ...oneInstanceOf(definition), count: 1, sinceMs: 0 } : [];
+    })
+    .slice(0, EVERY_AGENT_MAX);
+}
+
+function oneInstanceOf(definition: Definition): Omit<Pending, "count" | "sinceMs"> {
+  const { id, spec, author } = definition;
+  const { user } = ownedOf(definition);
+  const needs = needsFor(author, needsOf(spec));
+  return { id: serviceClaimId(id), name: `service ${id}`, user, needs, author };
+}
+
 function pendingOf(
   state: State,
-  { id, role }: { readonly id: string; readonly role: string },
+  { id, role, isKept }: { readonly id: string; readonly role: string; readonly isKept: boolean },
   nowMs: number,
 ): Pending | undefined {
   const fleet = fleetOf(state, id, nowMs);
@@ -54,23 +87,23 @@ function pendingOf(
   const first = waiting.find(({ revision }) => revision === proven?.revision) ?? waiting[0];
   if (first === undefined) return undefined;
   const definition = definitionAt(state, id, first.version);
-  const { spec, author } = definition;
+  const { spec } = definition;
   if (spec.role !== role) return undefined;
   const alike = waiting.filter((it) => it.version === first.version && !it.site === !first.site);
   const agents = first.site && [...new Set(alike.flatMap(({ site }) => site?.agentId ?? []))];
   const peers = () => fleet.active.filter(({ revision }) => revision === first.revision);
+  const sinceMs = alike.reduce(
+    (ms, it) => Math.min(ms, Math.max(it.sinceMs, launchMsOf(fleet, it))),
+    nowMs,
+  );
+  const homeId = fleet.home?.agentId ?? (isKept ? keptHomeOf(state, fleet)?.agentId : undefined);
   return {
-    id: claimIdOf(id),
-    name: `service ${id}`,
-    user: ownedOf(definition).user,
-    needs: needsFor(author, needsOf(spec)),
+    ...oneInstanceOf(definition),
     count: agents?.length ?? alike.length,
-    author,
-    claimAfterMs: CLAIM_AFTER_MS,
-    sinceMs: alike.reduce(
-      (ms, it) => Math.min(ms, Math.max(it.sinceMs, launchMsOf(fleet, it))),
-      nowMs,
-    ),
+    isKept,
+    claimAfterMs: isKept ? CLAIM_KEPT_AFTER_MS : CLAIM_AFTER_MS,
+    // It would decline what is kept for it while it waits for other agents' offers.
+    sinceMs: isKept ? Math.max(sinceMs, gatheringEndMs(fleet, fleet.target.queuedMs)) : sinceMs,
     ...(agents
       ? { agents, perAgent: 1 }
       : { spread: () => new Spread(peers().flatMap((it) => agentOf(state, it) ?? [])) }),
@@ -82,8 +115,6 @@ function pendingOf(
       }),
     ...(!agents &&
       isTied(state, spec) &&
-      (fleet.home
-        ? { agents: [fleet.home.agentId] }
-        : { needs: projectNeeds(state, definition), count: 1 })),
+      (homeId ? { agents: [homeId] } : { needs: projectNeeds(state, definition), count: 1 })),
   };
 }

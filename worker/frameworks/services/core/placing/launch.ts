@@ -1,5 +1,6 @@
 /** Places one service's waiting instances on a batch of offers. */
 
+import { serviceClaimId } from "../../../../protocol/claim-limits.ts";
 import { isResident, sharedVolumesOf } from "../../../../protocol/services/run-spec.ts";
 import { precedes } from "../../../../sdk/placement/candidates.ts";
 import type { Failures } from "../../../../sdk/placement/failures.ts";
@@ -40,8 +41,8 @@ import {
   sharedMountsOf,
 } from "../volumes/scheduling.ts";
 import { addressVariables } from "./address-variables.ts";
-import { claimIdOf } from "./claims.ts";
 import { coverAgents } from "./every-agent.ts";
+import { keptHomeOf } from "./kept.ts";
 import { gatheringEndMs, limitsNeighbors } from "./want.ts";
 
 const WORK_PER_LAUNCH = 10;
@@ -97,10 +98,16 @@ export function placeService(
 function placeInProject(turn: Turn, placing: Placing, instances: readonly InstanceRow[]): void {
   const { state } = turn;
   const { definition } = placing;
-  const home = homeOf(state, definition.spec) ?? chooseHome(turn, placing);
+  const kept = hasHeldRoom(state, definition.id) ? keptHomeOf(state, placing.fleet) : undefined;
+  const home = homeOf(state, definition.spec) ?? kept ?? chooseHome(turn, placing);
   if (home === undefined && !isTied(state, definition.spec))
     placeAll(turn, { ...placing, obstacle: obstacleOf(state, definition.spec) }, instances);
-  if (home === undefined || !provideVolumes(turn, definition, home)) return;
+  if (home === undefined) return;
+  if (!provideVolumes(turn, definition, home)) {
+    // The agent suits the service as soon as its volumes exist, so the claim must not avoid it.
+    if (state.session.batch.isKept) state.session.batch.unused.clear();
+    return;
+  }
   const isMounting = sharedVolumesOf(definition.spec).length > 0;
   const able = instances.filter(({ site = home }) => !isMounting || site.agentId === home.agentId);
   placeAll(turn, { ...placing, homeId: home.agentId }, able);
@@ -162,7 +169,7 @@ function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[
     if (budget.bytesLeft <= 0) {
       // The rest needs these offers again.
       for (const { agentId } of pool.sites(spec.role)) line.used(spec.role, agentId);
-      turn.state.session.batch.unused.delete(claimIdOf(spec.id));
+      turn.state.session.batch.unused.delete(serviceClaimId(spec.id));
       turn.state.session.revive(spec.role);
       return;
     }
@@ -190,7 +197,7 @@ function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[
       continue;
     }
     line.used(spec.role, placement.site.agentId);
-    turn.state.session.batch.unused.delete(claimIdOf(spec.id));
+    turn.state.session.batch.unused.delete(serviceClaimId(spec.id));
     const placed = withPlacement(instance, definition, placement);
     putInstance(turn, placed);
     if (placement.isResizing || memberAhead(fleet, instance))
@@ -240,7 +247,7 @@ function roamingLimit({ state, reviving }: Turn, { pool, definition, homeId }: P
 
 /** The master has kept room for the service's claim, which would go to others if it waited. */
 function hasHeldRoom({ session }: Turn["state"], serviceId: string): boolean {
-  return session.batch.deliveries.has(claimIdOf(serviceId));
+  return session.batch.deliveries.has(serviceClaimId(serviceId));
 }
 
 /**

@@ -1,5 +1,6 @@
 /** Places services on a batch of offers. */
 
+import { serviceOfClaim } from "../../../../protocol/claim-limits.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import { ANY_ROLE } from "../../../../resources/roles.ts";
 import { closureOf } from "../../../../sdk/placement/maintenance.ts";
@@ -11,7 +12,7 @@ import { launchBackupTasks } from "../backups/tasks.ts";
 import type { Turn } from "../turn.ts";
 import { createRequestedVolumes, reviewHoldings } from "../volumes/scheduling.ts";
 import { deferReplacements, meetAgent } from "./agents.ts";
-import { serviceOfClaim } from "./claims.ts";
+import { noteInvitation } from "./kept.ts";
 import { placeService } from "./launch.ts";
 
 /** In looks at an offer. A service's stored statistics cost about as much as ten. */
@@ -33,16 +34,21 @@ export function handleOffers(
   );
   for (const site of sites)
     meetAgent(turn, tunneling.has(site.agentId) ? { ...site, tunnels: true } : site);
-  reviewHoldings(turn, pool);
-  createRequestedVolumes(turn, pool);
-  launchBackupTasks(turn, pool);
+  const { isKept } = session.batch;
+  // Kept resources are only a part of the agent, and only for one service.
+  if (!isKept) {
+    reviewHoldings(turn, pool);
+    createRequestedVolumes(turn, pool);
+    launchBackupTasks(turn, pool);
+  }
   const budget = { bytesLeft: STEP_BYTES };
   for (const [claimId, [offer]] of session.batch.deliveries) {
     const id = serviceOfClaim(claimId);
     const role = offer?.allocation_info?.role ?? ANY_ROLE;
     if (index.wantingOfRole.get(role).has(id)) placeService(turn, pool, { id, role, budget });
+    if (isKept && offer) noteInvitation(turn, id, { role, agentId: offer.agent_id.value });
   }
-  for (const role of pool.roles()) {
+  for (const role of isKept ? [] : pool.roles()) {
     let left = WORK_PER_TURN;
     const isServed = index.line.serve(role, fingerprintsOf(turn, offers, role), (id) => {
       if (left <= 0 || budget.bytesLeft <= 0) return false;

@@ -1,0 +1,158 @@
+/** Decides how much of one claim's kept resources stays, and sets that aside. */
+
+import { KEPT_MAX_MS, KEPT_MS } from "../../protocol/claim-limits.ts";
+import { add, common, contains, equals, isEmpty, NO_RESOURCES } from "../../resources/algebra.ts";
+import {
+  addQuantities,
+  isEmptyQuantities,
+  isMetered,
+  meteredIn,
+  quantitiesOf,
+  quantityOf,
+} from "../../resources/quantities.ts";
+import type { Quantities, Resources } from "../../resources/resource.ts";
+import { topRole } from "../../resources/roles.ts";
+import { defined } from "../../std/assert.ts";
+import { isInService } from "../facts/agent.ts";
+import { rescindOffer } from "../offer/offer.ts";
+import type { KeptRow, KeptStage } from "../state/kept-rows.ts";
+import type { AgentRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { keyOf } from "../state/tables.ts";
+import type { Turn } from "../state/turn.ts";
+import { without } from "./openings.ts";
+
+/** How long a framework that has heard of an end has to ask for the resources. */
+const GRACE_MS = 5_000;
+
+export function graceFrom(nowMs: number, { isKnown }: { readonly isKnown: boolean }): KeptStage {
+  return { state: "GRACE", endsMs: nowMs + GRACE_MS, isKnown };
+}
+
+export function reviewKept(turn: Turn, key: string): void {
+  const { state } = turn;
+  for (const row of state.index.keptOfClaim(key)) advance(turn, row);
+  trim(state, key);
+  for (const row of state.index.keptOfClaim(key)) setAside(turn, row);
+}
+
+/** Lowers what the row wants. Ports alone are not worth keeping. */
+export function shrink({ tables }: MasterState, row: KeptRow, wanted: Resources): void {
+  if (!wanted.some(({ kind }) => kind === "SCALAR")) tables.kept.delete(keyOf.kept(row));
+  else if (!equals(wanted, row.wanted))
+    tables.kept.put({ ...row, wanted, resources: common(row.resources, wanted) });
+}
+
+/** Ends the row or its stage if the time has come, and sets its timer. */
+function advance({ state, nowMs }: Turn, row: KeptRow): void {
+  const { tables } = state;
+  const { connection } = defined(tables.framework.get(row.frameworkId), "it ends with its owner");
+  const offer = tables.offer.get(row.offerId ?? "");
+  const isConnected = connection.state === "CONNECTED";
+  let { stage } = row;
+  if (stage.state === "INVITING" && row.offerId !== undefined && !offer && isConnected)
+    stage = graceFrom(nowMs, { isKnown: false });
+  // A framework that has just subscribed again hears of the end only now.
+  const reconnectedMs = tables.framework.get(row.frameworkId)?.reregisteredMs ?? 0;
+  const graceEndsMs =
+    stage.state === "GRACE" && isConnected
+      ? Math.max(stage.endsMs, reconnectedMs + GRACE_MS)
+      : Infinity;
+  if (graceEndsMs <= nowMs) stage = { state: "REQUESTED" };
+  const endsMs = Math.min(
+    row.createdMs + (stage.state === "REQUESTED" ? KEPT_MAX_MS : KEPT_MS),
+    isConnected ? Infinity : connection.sinceMs + KEPT_MS,
+  );
+  if (endsMs <= nowMs || !tables.agent.has(row.agentId)) {
+    tables.kept.delete(keyOf.kept(row));
+    return;
+  }
+  const dueMs = Math.min(endsMs, graceEndsMs > nowMs ? graceEndsMs : Infinity);
+  if (stage !== row.stage || dueMs !== row.dueMs || offer?.id !== row.offerId)
+    tables.kept.put({ ...row, stage, dueMs, offerId: offer?.id });
+}
+
+/** Cuts the rows down to what the framework asks for. What is most likely to be of use stays. */
+function trim(state: MasterState, key: string): void {
+  const keep = state.tables.keep.get(key);
+  const rows = state.index.keptOfClaim(key).filter(({ stage }) => stage.state === "REQUESTED");
+  const sums = new Map<string, Quantities>();
+  for (const { agentId, wanted } of rows)
+    sums.set(agentId, addQuantities(sums.get(agentId) ?? {}, quantitiesOf(wanted)));
+  const ranks = (row: KeptRow): readonly number[] => [
+    Number(row.offerId !== undefined),
+    Number(isInService(agentOf(state, row))),
+    ...["gpus", "cpus", "mem"].map((kind) => quantityOf(sums.get(row.agentId) ?? {}, kind)),
+    -agentOf(state, row).seq,
+  ];
+  const ranked = rows.map((row) => ({ row, ranks: ranks(row) }));
+  ranked.sort((a, b) => b.ranks.reduce((sign, it, at) => sign || it - (a.ranks[at] ?? 0), 0));
+  const left = new Map(Object.entries(keep?.resources ?? {}));
+  for (const { row } of ranked) {
+    if (keep?.role !== row.role) shrink(state, row, NO_RESOURCES);
+    else if (!isEmptyQuantities(keep.resources)) shrink(state, row, takeUpTo(row.wanted, left, 0));
+  }
+}
+
+/** Cuts the scalars down to `left`, and lowers that. A kind that it lacks has `otherwise`. */
+function takeUpTo(resources: Resources, left: Map<string, number>, otherwise: number): Resources {
+  return resources.flatMap((it): Resources => {
+    if (it.kind !== "SCALAR") return [it];
+    const most = left.get(it.name) ?? otherwise;
+    const thousandths = Math.max(0, Math.min(it.thousandths, most));
+    left.set(it.name, most - thousandths);
+    return thousandths > 0 ? [{ ...it, thousandths }] : [];
+  });
+}
+
+/** Takes what the row wants, and gives up for good what the agent or a limit no longer has. */
+function setAside(turn: Turn, row: KeptRow): void {
+  const { state } = turn;
+  const { tables, index, allocation } = state;
+  const agent = agentOf(state, row);
+  if (!isInService(agent)) {
+    if (!isEmpty(row.resources)) tables.kept.put({ ...row, resources: NO_RESOURCES });
+    return;
+  }
+  if (row.offerId !== undefined) return;
+  const wanted = withinLimit(state, row);
+  const roomOf = (): Resources | undefined => {
+    const free = allocation.free(agent);
+    return free && add(free, row.resources);
+  };
+  const isShort = (): boolean => !contains(roomOf() ?? NO_RESOURCES, wanted);
+  for (const offer of index.offersOfAgent(agent.id).reverse())
+    if (!offer.delivery?.isKept && isShort() && isInTheWay(offer.resources, wanted, roomOf()))
+      rescindOffer(turn, offer);
+  // The planner fills the holds again with what is left.
+  for (const hold of index.holdsOfAgent(agent.id))
+    if (isShort()) tables.hold.put({ ...hold, resources: NO_RESOURCES });
+  const resources = common(wanted, roomOf() ?? NO_RESOURCES);
+  if (equals(resources, row.resources) && equals(resources, row.wanted)) return;
+  shrink(state, tables.kept.put({ ...row, resources }), resources);
+}
+
+/** `room` is undefined on an agent that is overcommitted. */
+function isInTheWay(offered: Resources, wanted: Resources, room: Resources | undefined): boolean {
+  return room === undefined || !isEmpty(common(offered, without(wanted, room)));
+}
+
+/** Offers and holds do not count, because they give way. Nor do other roles' guarantees. */
+function withinLimit({ tables, allocation }: MasterState, row: KeptRow): Resources {
+  const top = topRole(row.role);
+  const limits = tables.role.get(top)?.quota?.limits;
+  if (limits === undefined) return row.wanted;
+  const own = meteredIn(row.resources);
+  const left = new Map(
+    Object.entries(limits).map(([kind, limit]) => [
+      kind,
+      limit - allocation.roleUse().usedBy(top, kind) + quantityOf(own, kind),
+    ]),
+  );
+  const exempt = row.wanted.filter((it) => !isMetered(it));
+  return add(exempt, takeUpTo(row.wanted.filter(isMetered), left, Infinity));
+}
+
+function agentOf({ tables }: MasterState, { agentId }: KeptRow): AgentRow {
+  return defined(tables.agent.get(agentId), "a kept row ends with its agent");
+}

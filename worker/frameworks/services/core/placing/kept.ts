@@ -1,0 +1,137 @@
+/**
+ * How much the master should keep of what a service's ended tasks have left, and for how long
+ * (docs/internals/claims.md#kept-resources). Only the master knows what it has actually kept.
+ */
+
+import { CLAIM_AMOUNT_MAX, KEPT_MS, serviceClaimId } from "../../../../protocol/claim-limits.ts";
+import type * as sharing from "../../../../protocol/rimrock/sharing.ts";
+import { schedulingOf } from "../../../../protocol/services/run-spec.ts";
+import { isAway, isTerminal } from "../../../../protocol/task-state.ts";
+import type * as mesos from "../../../../protocol/v1/mesos.ts";
+import { totalScalars } from "../../../../sdk/placement/needs.ts";
+import type { Site } from "../../../../sdk/placement/site.ts";
+import { parseTaskId } from "../../model/ids.ts";
+import { needsOf } from "../../model/needs.ts";
+import { isTied } from "../facts/home.ts";
+import type { Fleet } from "../lifecycle/fleet.ts";
+import { reserves } from "../rows/bounds.ts";
+import { isWaiting } from "../rows/instance-facts.ts";
+import type { InstanceRow, Kept, Version } from "../rows.ts";
+import { definitionAt, instancesOfService, rowsOf } from "../selectors.ts";
+import type { State } from "../state.ts";
+import type { Turn } from "../turn.ts";
+
+/** After a backoff, a deadline or a pause, the next launch needs this long at most. */
+const MARGIN_MS = 60_000;
+/** Well within the share of one built-in framework. */
+const KEEPS_MAX = 5_000;
+
+/** Call it with each status update, before that is handled. */
+export function noteEnd(turn: Turn, status: mesos.TaskStatus): void {
+  const { state } = turn;
+  const { task_id, agent_id, rimrock_preempted_by } = status;
+  if (!isTerminal(status.state) && !isAway(status.state)) return;
+  const { specId: serviceId = "", instanceId = "" } = parseTaskId(task_id.value) ?? {};
+  const target = state.targets.get(serviceId);
+  const instance = state.instances.get(instanceId);
+  if (target === undefined || agent_id === undefined || rimrock_preempted_by) return;
+  const { spec } = definitionAt(state, serviceId, instance?.version ?? target.version);
+  if (spec.rimrock.step || instance?.reservation) return;
+  // If the service needs nothing more, the REQUEST ends the master's wait at once.
+  state.session.claims.repeat();
+  keepFrom(turn, serviceId, { role: spec.role, agentId: agent_id.value });
+}
+
+/** An `everyAgent` service that could not use an agent's first offer yet asks to keep it. */
+export function noteInvitation(
+  turn: Turn,
+  id: string,
+  where: Pick<Kept, "role" | "agentId">,
+): void {
+  const { index, targets } = turn.state;
+  if (!index.everyAgent.has(id) || targets.get(id)?.kept) return;
+  const isPending = (it: InstanceRow) => isWaiting(it) && it.site?.agentId === where.agentId;
+  if (instancesOfService(turn.state, id).some(isPending)) keepFrom(turn, id, where);
+}
+
+function keepFrom(turn: Turn, id: string, where: Pick<Kept, "role" | "agentId">): void {
+  const { state, nowMs, dirty } = turn;
+  const target = state.targets.get(id);
+  if (target) state.targets.put({ ...target, kept: { endedMs: nowMs, ...where } });
+  dirty.add(id);
+}
+
+export function keepsOf({ index, targets }: State): readonly sharing.Keep[] {
+  return rowsOf(targets, index.keeping)
+    .sort((a, b) => (b.kept?.endedMs ?? 0) - (a.kept?.endedMs ?? 0) || a.seq - b.seq)
+    .slice(0, KEEPS_MAX)
+    .flatMap(({ id, kept }) => {
+      const { role, resources } = kept ?? {};
+      return role ? { id: serviceClaimId(id), role, ...(resources && { resources }) } : [];
+    });
+}
+
+/** The target's `kept`, with what the service can use now. Undefined if that is nothing. */
+export function keptOf(state: State, fleet: Fleet): Kept | undefined {
+  const { target, definition, all, pending, nowMs } = fleet;
+  const { kept, id, version, provedVersion = version } = target;
+  if (kept === undefined || nowMs >= keptUntilMs(fleet, kept)) return undefined;
+  const { spec } = definition;
+  const sizeOf = sizesOf(state, id);
+  const wanted = spec.rimrock.everyAgent
+    ? all.filter(({ goal }) => goal === "RUNNING").length
+    : target.count;
+  // An instance with a reservation has its resources whether it runs or not.
+  const settled = all.filter((it) => it.exit || (it.reservation && it.goal === "RUNNING"));
+  const running = all.filter((it) => !it.reservation && isOccupying(it));
+  const waiting = pending.filter((it) => !it.reservation && isWaiting(it));
+  const sumOf = (instances: readonly InstanceRow[], kind: string): number =>
+    instances.reduce((sum, it) => sum + (sizeOf(it.version).get(kind) ?? 0), 0);
+  // Until a smaller version has proved itself, a rollback may need the difference.
+  const sizes = reserves(spec) ? [sizeOf(version)] : [sizeOf(version), sizeOf(provedVersion)];
+  const amounts = [...new Set(sizes.flatMap((it) => [...it.keys()]))].flatMap((kind) => {
+    const each = Math.max(...sizes.map((it) => it.get(kind) ?? 0));
+    const lacking = (wanted - settled.length) * each - sumOf(running, kind);
+    const amount = Math.round(Math.max(lacking, sumOf(waiting, kind)) * 1_000) / 1_000;
+    return amount > 0 ? [[kind, Math.min(amount, CLAIM_AMOUNT_MAX)] as const] : [];
+  });
+  // What was kept in another role is of no use, and might be in the way.
+  const role = waiting.some((it) => definitionAt(state, id, it.version).spec.role === kept.role)
+    ? kept.role
+    : spec.role;
+  return amounts.length > 0 ? { ...kept, role, resources: Object.fromEntries(amounts) } : undefined;
+}
+
+function sizesOf(state: State, id: string): (version: Version) => ReadonlyMap<string, number> {
+  const known = new Map<Version, ReadonlyMap<string, number>>();
+  return (version) => {
+    const size = known.get(version) ?? totalScalars(needsOf(definitionAt(state, id, version).spec));
+    known.set(version, size);
+    return size;
+  };
+}
+
+function isOccupying({ launch, lostSinceMs }: InstanceRow): boolean {
+  if (launch === undefined || launch.stop || lostSinceMs !== undefined) return false;
+  return !launch.tasks.some(({ state }) => isTerminal(state));
+}
+
+/** The service keeps resources through its own backoff, its deployment, and a restore's pause. */
+export function keptUntilMs(fleet: Fleet, { endedMs }: Kept): number {
+  const { target, definition, pending } = fleet;
+  const { maxLaunchDelay } = schedulingOf(definition.spec).backoff;
+  const backoffMs = Math.min(maxLaunchDelay * 1_000, target.backoff?.delayMs ?? 0);
+  const pausedMs = pending.reduce((ms, it) => Math.max(ms, fleet.pausedUntilMs(it)), 0);
+  const ownMs = Math.max(endedMs + backoffMs, target.rollout?.deadlineMs ?? 0, pausedMs);
+  return Math.ceil(Math.max(endedMs + KEPT_MS, ownMs + MARGIN_MS));
+}
+
+/**
+ * A project that must stay on one agent has none once all its tasks have ended. Its services then
+ * return one by one to where their resources are kept.
+ */
+export function keptHomeOf(state: State, { target, definition }: Fleet): Site | undefined {
+  const agentId = target.kept?.agentId ?? "";
+  const agent = isTied(state, definition.spec) ? state.agents.get(agentId) : undefined;
+  return agent?.isLost || state.index.closuresOfAgent.has(agentId) ? undefined : agent;
+}
