@@ -183,7 +183,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "frameworks/limits/jobs": ["worker/frameworks/jobs/"],
   "frameworks/limits/services": ["worker/frameworks/services/"],
   "frameworks/marathon/many-apps": ["worker/frameworks/services/"],
-  "network/backup-recipes": ["docs/guides/volume-backups.md", "agent/host/backups/"],
+  "network/backup-recipes": ["docs/examples/database-backups/", "agent/host/backups/"],
   "network/backups": [
     "agent/host/backups/",
     "worker/frameworks/services/core/backups/",

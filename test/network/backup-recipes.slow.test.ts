@@ -12,7 +12,7 @@ import { TestBed } from "./bed.ts";
 
 const needs = (["test-bed", "minio", "restic", "databases", "compose"] as const).map(requirement);
 const title = needs.reduce((text, need) => need.title(text), "the backup guide's recipes");
-const GUIDE = readFileSync(join(ROOT, "docs/guides/volume-backups.md"), "utf8");
+const RECIPES = join(ROOT, "docs/examples/database-backups");
 const SECRET = "only-for-tests";
 
 const PROGRAMS = {
@@ -99,9 +99,7 @@ describe.skipIf(needs.some(({ missing }) => missing)).each(["native", "Compose"]
       );
     };
     const recipeOf = (name) =>
-      new RegExp(
-        `(?:${form === "native" ? `kind: service\nname: ${name}` : `services:\n  ${name}:`})\n[^\`]*`,
-      ).exec(GUIDE)[0];
+      readFileSync(join(RECIPES, `${name}${form === "native" ? "" : ".compose"}.yaml`), "utf8");
     const idOf = (name) => (form === "native" ? name : `/${name}-project/${name}`);
     const rows = {};
 

@@ -5,7 +5,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { defined } from "../../worker/std/assert.ts";
 import { ROOT } from "../e2e/harness.ts";
 import { requirement } from "../support/require.ts";
 import { shellImage } from "../support/shell-image.ts";
@@ -16,8 +15,9 @@ const machines = requirement("test-bed");
 const needs = machines.missing ? machines : requirement("cni");
 const title = needs.title("container networks");
 
-const GUIDE = readFileSync(join(ROOT, "docs/guides/networking.md"), "utf8");
-const LAN = defined(/```json\n(.*?)```/s.exec(GUIDE)?.[1], "the guide has a configuration");
+const EXAMPLE = join(ROOT, "docs/examples/named-network");
+const GUIDE = readFileSync(join(EXAMPLE, "README.md"), "utf8");
+const LAN = readFileSync(join(EXAMPLE, "lan.conflist"), "utf8");
 /** From Mesos' docs/cni.md. */
 const MESOS_FILE = {
   name: "port-mapper-test",
