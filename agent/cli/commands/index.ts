@@ -15,6 +15,7 @@ import { cp } from "./cp/index.ts";
 import { databaseMigrate } from "./database.ts";
 import { demo } from "./demo/demo.ts";
 import { demoSharing } from "./demo/sharing.ts";
+import { demoTasks } from "./demo/tasks.ts";
 import { describe } from "./describe/describe.ts";
 import { events } from "./events.ts";
 import { exec } from "./exec.ts";
@@ -55,6 +56,7 @@ export const commands: readonly Command[] = [
   start,
   demo,
   demoSharing,
+  demoTasks,
   init,
   apply,
   run,

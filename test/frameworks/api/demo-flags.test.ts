@@ -10,3 +10,12 @@ test("the sharing demo rejects the flags that name an existing cluster", async (
     expect(err).toContain(`only on its own cluster: remove --${flag}`);
   }
 });
+
+test("the demo with --keep rejects an existing cluster, and --json", async () => {
+  const { cluster, start } = await openShell();
+  for (const flag of [`--master ${cluster.url}`, "--cluster blue", "--json"]) {
+    const { code, err } = await start(`demo --keep ${flag}`).end();
+    expect(code).toBe(2);
+    expect(err).toContain(`remove ${flag.split(" ")[0]}`);
+  }
+});

@@ -1,241 +1,118 @@
-/** `rimrock demo`: runs 20 tasks on a temporary cluster, then shows and checks the results. */
+/** `rimrock demo`: a service and two teams share one busy cluster. */
 
-import { commandExitCode } from "../../../../worker/protocol/exit-code.ts";
-import { shortId } from "../../../../worker/protocol/ids.ts";
-import { isTerminal } from "../../../../worker/protocol/task-state.ts";
-import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
-import { Operator } from "../../../../worker/sdk/operator.ts";
-import { longLived } from "../../../../worker/sdk/scheduler/long-lived.ts";
-import { followFile, outputPath } from "../../../../worker/sdk/task-io/sandbox.ts";
-import { type CommandContext, defineCommand, fail } from "../../toolkit/command.ts";
-import { EXIT_INTERRUPTED } from "../../toolkit/exit-code.ts";
-import { textSink } from "../../toolkit/tasks/task-place.ts";
-import { type Colour, paint, printJson, tableLines, warn } from "../../toolkit/terminal/print.ts";
-import { RunFramework, type RunListener } from "../run/tasks.ts";
-import { activeAgents, waitForAgents } from "../start/start.ts";
-import { withTemporaryCluster } from "./temporary-cluster.ts";
+import { once } from "node:events";
+import { defineCommand, failUsage } from "../../toolkit/command.ts";
+import { fillOffers } from "./plain-framework.ts";
+import { CPUS, onStage, rejectClusterFlags, type Stage, Timeline } from "./story.ts";
+import { isClusterNamed, runExampleTasks } from "./tasks.ts";
 
-const AGENTS = 2;
-const TASKS = 20;
-/** The demo takes a few seconds, so after this long it is stuck. */
-const LIMIT_MS = 60_000;
-const POLL_MS = { initial: 50, max: 500 };
-/** How long to wait for an agent that stops answering after its task has ended. */
-const GRACE_MS = 5_000;
-const TAIL_LENGTH = 40;
-const PROBLEMS_SHOWN = 3;
-
-const FAILS = { id: "task-07-fails", command: "echo 'no such luck' >&2; exit 3" };
-const KILLED = { id: "task-13-killed", command: "echo waiting; sleep 60" };
-const PRINTS = {
-  id: "task-20-prints",
-  command: "for n in 5 4 3 2 1; do echo $n...; sleep 0.6; done; echo lift-off",
-};
-
-interface DemoEnd {
-  readonly task: string;
-  readonly status: mesos.TaskStatus;
-  readonly agentId: string;
-  /** The task's stdout, or its stderr if stdout is empty. */
-  readonly output: string;
-}
+const ROLES = [
+  { name: "web", symbol: "#", colour: "green" },
+  { name: "analytics", symbol: "░", colour: "cyan" },
+  { name: "ml", symbol: "█", colour: "yellow" },
+] as const;
+const WEB_CPUS = 2;
+const TEAM_CPUS = CPUS - WEB_CPUS;
+const ML_WEIGHT = 4;
+/** Enough to keep the cluster of `--keep` busy for hours. */
+const BATCH_TASKS = 10_000;
+const SERVER = `require("node:http")
+  .createServer((_, response) => response.end("Hello from Rimrock\\n"))
+  .listen(process.env.PORT0, "127.0.0.1")`;
 
 export const demo = defineCommand({
   name: "demo",
-  summary: `Run ${TASKS} example tasks on a temporary cluster`,
-  description: `Starts a temporary cluster, runs ${TASKS} example tasks across its agents, shows the result of
-each, and deletes the cluster. By design, one task fails, one is killed, and one streams its
-output. With --master, --context or --cluster, the tasks run on that existing cluster instead.
-The current context is not used.`,
-  examples: ["rimrock demo", "rimrock demo --master http://127.0.0.1:5050 --json"],
-  run: async (_values, context) => {
-    const abort = new AbortController();
-    const offInterrupt = context.onInterrupt(() => abort.abort("INTERRUPTED"));
-    context.onReaderGone(() => abort.abort("INTERRUPTED"));
-    const timer = setTimeout(() => abort.abort("TIME_UP"), LIMIT_MS);
-    try {
-      if (isClusterNamed(context)) {
-        return await onCluster(context.master.url, context, abort.signal);
-      }
-      say(context, `starting a cluster with ${AGENTS} agents`);
-      return await withTemporaryCluster({ agents: AGENTS }, (url) =>
-        onCluster(url, context, abort.signal),
-      );
-    } catch (error) {
-      // Ignore errors of calls that were in flight when the user interrupted.
-      if (abort.signal.reason === "INTERRUPTED") return EXIT_INTERRUPTED;
-      throw error;
-    } finally {
-      clearTimeout(timer);
-      offInterrupt();
-    }
+  summary: "Show how a service and two teams share a temporary cluster",
+  description: `Starts a temporary cluster, and deploys a web service. One team fills the remaining CPUs with
+batch tasks. A second team starts its own scheduler, and gets its fair share as those tasks end. A
+chart shows the shares over time. The demo takes about 30 seconds, and then deletes the cluster.
+
+With --json, --master, --context, --cluster or RIMROCK_MASTER, it runs "rimrock demo tasks" instead.`,
+  flags: {
+    keep: { kind: "switch", help: "keep the cluster and its web UI running until Ctrl-C" },
+  },
+  examples: ["rimrock demo", "rimrock demo --keep"],
+  run: async ({ keep }, context) => {
+    // Scripts that use these flags expect the results of the example tasks.
+    if (!keep && (context.json || isClusterNamed(context))) return runExampleTasks(context);
+    if (context.json) failUsage("--keep prints no JSON: remove --json");
+    if (keep) rejectClusterFlags(context, "this demo changes weights");
+    return onStage(context, async (stage) => {
+      const timeline = new Timeline(stage, ROLES);
+      stage.view.say(`Its web UI is at ${stage.url}\n`);
+      await startService(stage, timeline);
+      await fillWithBatch(stage, timeline);
+      const watch = async (): Promise<void> => {
+        await converge(stage, timeline);
+        stage.view.finish(timeline.chart());
+        if (keep) await stayUp(stage);
+        else stage.view.say("\nTo explore this cluster in its web UI, run the demo with --keep.");
+      };
+      const done = new AbortController();
+      const running = fillOffers(stage.scheduler, (task) => `sleep ${3 + (task % 4)}`, done.signal);
+      // The framework ends early only with an error, which is then the demo's.
+      await Promise.race([watch(), running]).finally(() => done.abort());
+      return 0;
+    });
   },
 });
 
-/** The current context does not count: a demo must not reach production by surprise. */
-function isClusterNamed({ master }: CommandContext): boolean {
-  return master.source === "flag" || master.source === "environment";
+async function startService({ operator, view, signal }: Stage, timeline: Timeline): Promise<void> {
+  timeline.begin(`A web service starts with ${WEB_CPUS} instances of 1 CPU.`);
+  const service = {
+    id: "/web",
+    role: "web",
+    instances: WEB_CPUS,
+    cpus: 1,
+    ports: ["http"],
+    command: 'exec "$NODE" -e "$SERVER"',
+    env: { NODE: process.execPath, SERVER },
+    // On a slow machine, a late response must not get the instance killed.
+    healthChecks: [{ path: "/", intervalSeconds: 2, maxConsecutiveFailures: 0 }],
+  };
+  await operator.services.deploy(service, { signal });
+  await timeline.until("the service did not become healthy", async () => {
+    const [web] = await operator.services.endpoints({ id: [service.id], signal });
+    return web?.instances.length === WEB_CPUS;
+  });
+  view.say(`   After ${timeline.step().waitSeconds} s both pass their HTTP health checks.`);
 }
 
-async function onCluster(
-  url: string,
-  context: CommandContext,
-  signal: AbortSignal,
-): Promise<number> {
-  const { terminal, transport, json } = context;
-  const startMs = Date.now();
-  const wanted = isClusterNamed(context) ? 1 : AGENTS;
-  if (signal.aborted) return stopped(signal);
-  const operator = new Operator({ master: url, transport });
-  const agents = await waitForAgents(wanted, () => activeAgents(operator, signal));
-  if (signal.aborted) return stopped(signal);
-  if (agents.length < wanted) {
-    const hint = `see: rimrock agent list --master ${url}`;
-    fail(`only ${agents.length} of ${wanted} agents joined ${url}: ${hint}`);
-  }
-  say(context, `${agents.length} agents are ready at ${url}`);
-  const ends = await runTasks({ ...context, operator }, { url, agents: agents.length, signal });
-  if (signal.aborted) return stopped(signal);
-  if (json) printJson(context, ends.map(plainEnd));
-  else terminal.out(`\n${table(ends, context).join("\n")}\n\n`);
-  const problems = problemsOf(ends, agents.length);
-  for (const problem of problems.slice(0, PROBLEMS_SHOWN)) {
-    warn(context, `unexpected result: ${problem}`);
-  }
-  const hidden = problems.length - PROBLEMS_SHOWN;
-  if (hidden > 0) warn(context, `and ${hidden} more unexpected results`);
-  const seconds = ((Date.now() - startMs) / 1_000).toFixed(1);
-  if (problems.length === 0)
-    say(
-      context,
-      `all ${TASKS} tasks behaved as expected (one fails and one is killed by design), in ${seconds} s`,
+async function fillWithBatch({ operator, view, signal }: Stage, timeline: Timeline): Promise<void> {
+  timeline.begin("Team analytics submits a long queue of batch tasks.");
+  const command = "sleep $((3 + RIMROCK_RUN_INSTANCE % 4))";
+  const run = { name: "reports", role: "analytics", cpus: 1, instances: BATCH_TASKS, command };
+  await operator.runs.create(run, { signal });
+  await timeline.until(
+    "the queue did not fill the cluster",
+    (cpus) => cpus.analytics === TEAM_CPUS,
+  );
+  view.say(`   Nobody else is waiting, so it gets all ${TEAM_CPUS} free CPUs.`);
+  await timeline.pause();
+}
+
+async function converge({ operator, view, signal }: Stage, timeline: Timeline): Promise<void> {
+  const reach = async (weight: number): Promise<void> => {
+    const analytics = TEAM_CPUS / (weight + 1);
+    const ml = TEAM_CPUS - analytics;
+    await timeline.until(
+      `the teams did not reach shares of ${weight} to 1`,
+      (cpus) => cpus.ml === ml && cpus.analytics === analytics,
     );
-  return problems.length === 0 ? 0 : 1;
-}
-
-/** Spreads the tasks evenly over the agents, kills one, and prints the progress. */
-async function runTasks(
-  context: CommandContext,
-  { url, agents, signal }: { url: string; agents: number; signal: AbortSignal },
-): Promise<readonly DemoEnd[]> {
-  const { terminal, transport, operator } = context;
-  const outputs = { stdout: new Map<string, string>(), stderr: new Map<string, string>() };
-  let done = 0;
-  const listener: RunListener = {
-    launched: (count, agentId) =>
-      say(context, `launched ${count} tasks on agent ${shortId(agentId)}`),
-    status: (task, { state, task_id, agent_id }) => {
-      const isDue = task === KILLED.id && state === "TASK_RUNNING";
-      if (isDue) framework.kill(task_id.value, agent_id?.value);
-      if (!isTerminal(state)) return;
-      done += 1;
-      const place = `[${String(done).padStart(2)}/${TASKS}]`;
-      say(context, `${place} ${task} ${paint(terminal, colourOf(state), state)}`);
-    },
-    output: async ({ instance, agentId, frameworkId, executorId }, stream, until) => {
-      const isShown = instance === PRINTS.id && stream === "stdout" && !context.json;
-      if (!isShown) await until.ended;
-      const sink = textSink(terminal, stream, instance);
-      const path = outputPath(frameworkId, executorId, stream);
-      const follow = { agentId, path, pollMs: POLL_MS, graceMs: GRACE_MS, ...until };
-      const pieces: Uint8Array[] = [];
-      for await (const bytes of followFile(operator, follow)) {
-        pieces.push(bytes);
-        if (isShown) sink.write(bytes);
-      }
-      outputs[stream].set(instance, Buffer.concat(pieces).toString());
-    },
+    const { waitSeconds } = timeline.step();
+    view.say(`   After ${waitSeconds} s ml has ${ml} CPUs and analytics has ${analytics}.`);
+    await timeline.pause();
   };
-  const framework = new RunFramework({
-    master: url,
-    transport,
-    framework: longLived({ user: "", name: "rimrock demo", roles: ["*"], failover_timeout: 30 }),
-    instances: demoTasks().map(({ id, command }) => ({ name: id, command: { value: command } })),
-    idSuffix: "",
-    skipsStarting: true,
-    tasksPerAgentMax: Math.ceil(TASKS / agents),
-    demand: { wanted: { cpus: 0.04, mem: 16 }, attributes: new Map() },
-    listener,
-  });
-  signal.addEventListener("abort", () => void framework.leaveNow(), { once: true });
-  return (await framework.run()).flatMap(({ instance: task, status }) => {
-    const output = outputs.stdout.get(task) || outputs.stderr.get(task) || "";
-    return status ? [{ task, status, agentId: status.agent_id?.value ?? "", output }] : [];
-  });
+  timeline.begin("Team ml starts its own scheduler, and gets CPUs as batch tasks end.");
+  await reach(1);
+  timeline.begin(`An operator gives ml more weight: rimrock weight set ml=${ML_WEIGHT}`);
+  const update_weights = { weight_infos: [{ role: "ml", weight: ML_WEIGHT }] };
+  await operator.change({ type: "UPDATE_WEIGHTS", update_weights }, { signal });
+  await reach(ML_WEIGHT);
 }
 
-function demoTasks() {
-  return Array.from({ length: TASKS }, (_, at) => {
-    const number = at + 1;
-    const special = [FAILS, KILLED, PRINTS].find(({ id }) => Number(id.slice(5, 7)) === number);
-    const id = `task-${String(number).padStart(2, "0")}`;
-    return special ?? { id, command: `echo hello from ${id}; sleep 0.${number % 5}` };
-  });
-}
-
-function stopped({ reason }: AbortSignal): number {
-  if (reason === "INTERRUPTED") return EXIT_INTERRUPTED;
-  fail(`timed out: the ${TASKS} demo tasks did not all finish within ${LIMIT_MS / 1_000} s`);
-}
-
-/** One sentence for each task that did not end as expected. */
-function problemsOf(ends: readonly DemoEnd[], agentCount: number): readonly string[] {
-  const problems: string[] = [];
-  for (const { task, status, output } of ends) {
-    const is = (state: string, code: number | undefined, text: string): void => {
-      const exitCode = commandExitCode(status.message ?? "");
-      const isRight = status.state === state && (code === undefined || exitCode === code);
-      if (isRight && output.includes(text)) return;
-      const found = `${status.state} (${status.message ?? ""}), output "${output.trim()}"`;
-      problems.push(`${task} should be ${state} and print "${text}", but it is ${found}`);
-    };
-    if (task === FAILS.id) is("TASK_FAILED", 3, "no such luck");
-    else if (task === KILLED.id) is("TASK_KILLED", undefined, "");
-    else if (task === PRINTS.id) is("TASK_FINISHED", undefined, "lift-off");
-    else is("TASK_FINISHED", undefined, `hello from ${task}`);
-  }
-  const used = new Set(ends.map(({ agentId }) => agentId)).size;
-  if (ends.length !== TASKS) problems.push(`${ends.length} tasks finished instead of ${TASKS}`);
-  if (agentCount >= AGENTS && used < AGENTS) problems.push("all tasks ran on one agent");
-  return problems;
-}
-
-function plainEnd({ task, status, agentId, output }: DemoEnd) {
-  return {
-    task,
-    state: status.state,
-    agent: agentId,
-    exit_code: exitCode(status.message),
-    message: status.message ?? null,
-    output,
-  };
-}
-
-function table(ends: readonly DemoEnd[], { terminal }: CommandContext): string[] {
-  const heads = ["TASK", "STATE", "AGENT", "EXIT CODE", "OUTPUT"];
-  const rows = ends.map(({ task, status, agentId, output }) => {
-    const state = paint(terminal, colourOf(status.state), status.state);
-    return [task, state, shortId(agentId), String(exitCode(status.message) ?? "-"), tail(output)];
-  });
-  return tableLines(terminal, heads, rows);
-}
-
-function colourOf(state: string): Colour {
-  return state === "TASK_FINISHED" ? "green" : "yellow";
-}
-
-/** Null when the cluster does not say. */
-function exitCode(message: string | undefined): number | null {
-  return commandExitCode(message ?? "") ?? null;
-}
-
-/** The end of the last line. */
-function tail(output: string): string {
-  const last = output.trimEnd().split("\n").at(-1) ?? "";
-  return last.length > TAIL_LENGTH ? `…${last.slice(-TAIL_LENGTH)}` : last;
-}
-
-/** Prints progress, except with `--json`. */
-function say({ terminal, json }: CommandContext, line: string): void {
-  if (!json) terminal.out(`${line}\n`);
+async function stayUp({ url, view, signal }: Stage): Promise<void> {
+  view.say(`\nThe cluster keeps running until you press Ctrl-C. Open ${url}`);
+  view.say(`or try: rimrock weight set ml=1 --master ${url}`);
+  if (!signal.aborted) await once(signal, "abort");
 }

@@ -1,4 +1,4 @@
-/** The output of the sharing demo: lines of narration, and below them the chart. */
+/** The output of a demo of sharing: lines of narration, and below them the chart. */
 
 import type { CommandContext } from "../../toolkit/command.ts";
 import { chartLines, type ShareChart } from "./share-chart.ts";
