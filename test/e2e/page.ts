@@ -17,3 +17,9 @@ export function codeBlocks(page: string): CodeBlock[] {
 export function blocksOf(page: string, language: string): string[] {
   return codeBlocks(page).flatMap((block) => (block.language === language ? [block.text] : []));
 }
+
+/** Matches output that has these lines in this order. "…" stands for any text. */
+export function patternOf(lines: readonly string[]): RegExp {
+  const escaped = lines.map((line) => line.replace(/[$()*+.?[\\\]^{|}]/g, "\\$&"));
+  return new RegExp(escaped.join("[^]*").replaceAll("…", ".*"));
+}

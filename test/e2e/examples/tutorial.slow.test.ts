@@ -16,7 +16,7 @@ import {
   textOf,
   until,
 } from "../harness.ts";
-import { blocksOf, codeBlocks } from "../page.ts";
+import { blocksOf, codeBlocks, patternOf } from "../page.ts";
 
 const PAGE = "docs/tutorial.md";
 const FILES = "docs/examples/tutorial";
@@ -40,9 +40,10 @@ function stepsOfPage(): Step[] {
   return steps;
 }
 
-function patternOf(lines: readonly string[]): RegExp {
-  const escaped = lines.map((line) => line.replace(/[$()*+.?[\\\]^{|}]/g, "\\$&"));
-  return new RegExp(escaped.join("[^]*").replaceAll("…", ".*"));
+/** Repeats the command until its output has these lines. */
+function repeated(command: string, lines: readonly string[]): string {
+  const checks = lines.map((line) => `grep -q '^${line.replaceAll("…", ".*")}' last`);
+  return `until ${command} >last; ${checks.join(" && ")}; do sleep 0.5; done; cat last`;
 }
 
 test("the tutorial quotes its files as they are", () => {
@@ -81,8 +82,9 @@ test.skipIf(redis.missing || curl.missing || python.missing)(
     // Of the two ways to add an agent, this leaves out the one that needs a second machine.
     const steps = rest.filter(({ commands }) => !commands.endsWith('--join "$token"\n'));
     expect(steps).toHaveLength(rest.length - 1);
-    const script = steps.map(({ commands }) =>
+    const script = steps.map(({ commands, shown }) =>
       withPorts(commands)
+        .replace(/^(.*?) +# repeat .*/m, (_, command) => repeated(command, shown))
         .replace(/ +# fails$/m, " && exit 99 || test $? = 1")
         // A reader waits for its first line.
         .replace(/^(rimrock port-forward .*) &$/m, `$1 > forward.log &\n${AWAIT_FORWARD}`)
