@@ -108,6 +108,7 @@ const forms: { readonly [K in ListKind]: ListForm<K> } = {
       "free",
       "features",
       "holds",
+      "yielding",
       "lacks",
       "networks",
       "allowed_capabilities",

@@ -16,6 +16,7 @@ import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { unreachable } from "../std/assert.ts";
 import { formatAmount, formatResource } from "../std/readable.ts";
 import { shellLine } from "../std/shell-words.ts";
+import { ago, between, number, span } from "./why-numbers.ts";
 
 export function whyInWords(facts: WhyFacts): rimrock.WhyAnswer {
   return {
@@ -310,12 +311,18 @@ function lackWords(finding: Of<"TOO_SMALL" | "RESERVED" | "NOT_UNDERSTOOD" | "IN
   }
 }
 
-function heldWords({ claim, holder, until_seconds: until }: Of<"HELD_FOR_CLAIM">): Words {
+function heldWords({ claim, holder, until_seconds: until, kept }: Of<"HELD_FOR_CLAIM">): Words {
   const role = holder.role === HIDDEN_NAME ? "" : ` in the role '${holder.role}'`;
+  const name = claim === HIDDEN_NAME ? "other work" : claim;
+  if (kept)
+    return {
+      text: `The free resources are kept for ${name}${role}, which is about to start there.`,
+      help: "Wait for it to start. Its owner can release the resources by stopping it or scaling it down.",
+    };
   const start = until === undefined ? "" : `, which is expected to start within ${span(until)}`;
   const backfill = until === undefined ? "" : ", or set a time limit that ends before then";
   return {
-    text: `The free resources are held for ${claim === HIDDEN_NAME ? "other work" : claim}${role}${start}.`,
+    text: `The free resources are held for ${name}${role}${start}.`,
     help: `Wait for that work to start${backfill}. To see the queue, run: rimrock claim list`,
   };
 }
@@ -461,36 +468,4 @@ function client({ framework_name, framework_id, role, builtIn }: NamedClient): s
   if (framework_id === HIDDEN_NAME) return "another framework";
   if (builtIn !== undefined) return `${builtIn} in the role '${role}'`;
   return `framework '${framework_name}' (${framework_id}, role '${role}')`;
-}
-
-function ago(seconds: number): string {
-  return seconds < 1 ? "just now" : `${span(seconds)} ago`;
-}
-
-const UNITS = [
-  [86_400, "days"],
-  [3_600, "h"],
-  [60, "min"],
-  [1, "s"],
-] as const;
-
-/** Formats a duration in the largest unit that fits twice: "90 min". */
-function span(seconds: number): string {
-  const [size, unit] = UNITS.find(([length]) => seconds >= 2 * length) ?? ([1, "s"] as const);
-  const amount = size === 1 ? Math.round(seconds * 10) / 10 : Math.round(seconds / size);
-  return `${amount} ${unit}`;
-}
-
-/** The range of shares among several agents or clients. */
-function between(share: number, most = share): string {
-  const [from, to] = [percent(share), percent(most)];
-  return from === to ? from : `${from} to ${to}`;
-}
-
-function percent(share: number): string {
-  return `${number(Math.round(share * 10_000) / 100)} %`;
-}
-
-function number(amount: number): string {
-  return String(Math.round(amount * 1_000) / 1_000);
 }

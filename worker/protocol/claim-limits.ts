@@ -13,7 +13,7 @@ export const GPU_MODEL_LENGTH = 64;
 export const EVERY_AGENT_MAX = 64;
 /** The longest that the master keeps the resources of an ended task. */
 export const KEPT_MAX_MS = 86_400_000;
-/** The longest that it keeps them for a framework that does not respond, and a service's default. */
+/** The same for a framework that does not respond, and by default for a service. */
 export const KEPT_MS = 900_000;
 
 const SERVICE_PREFIX = "service:";

@@ -56,6 +56,17 @@ export interface ClaimOptions extends CallOptions {
    */
   readonly budgets?: readonly sharing.Budget[];
   /**
+   * The claims for which the master goes on keeping what tasks with `keepFor` have left, each up to
+   * its `resources`, if given. List a claim in your first call after the task's end, within 5 s,
+   * and until its successor is launched. The claim is offered them at once, whoever else waits.
+   */
+  readonly keep?: readonly sharing.Keep[];
+  /**
+   * One instance of each kind of task that runs on every agent. An agent that enters service offers
+   * room for them first, under their IDs. This needs an operator's credentials.
+   */
+  readonly everyAgent?: readonly ResourceClaim[];
+  /**
    * The roles in which the framework also wants backfill offers: resources that are held for a
    * claim until `offer.rimrock_terms.until_seconds`. Only a task whose `max_completion_time` ends
    * by then may use them; see `fitsOffer`.
@@ -80,10 +91,12 @@ export class Claims {
   }
 
   replace(claims: readonly ResourceClaim[], options: ClaimOptions): Promise<void> {
-    const { budgets, backfillRoles, wantsNotice, ...callOptions } = options;
+    const { budgets, keep, everyAgent, backfillRoles, wantsNotice, ...callOptions } = options;
     const changes: sharing.Requests = {
       claims: claims.map(toWire),
       ...(budgets && { budgets }),
+      ...(keep && { keep }),
+      ...(everyAgent && { every_agent: everyAgent.map(toWire) }),
       ...(backfillRoles && { backfill_roles: backfillRoles }),
       ...(wantsNotice !== undefined && { wants_notice: wantsNotice }),
     };
@@ -106,10 +119,13 @@ export class Claims {
     return this.#inTurn(async () => {
       if (this.#requests === undefined) return;
       // The master has dropped what belonged to a role that the framework has left.
-      const { claims = [], backfill_roles = [] } = this.#requests;
+      const { claims = [], keep, every_agent, backfill_roles = [] } = this.#requests;
+      const isInRoles = ({ role }: { readonly role: string }): boolean => roles().includes(role);
       this.#requests = {
         ...this.#requests,
-        claims: claims.filter(({ role }) => roles().includes(role)),
+        claims: claims.filter(isInRoles),
+        ...(keep && { keep: keep.filter(isInRoles) }),
+        ...(every_agent && { every_agent: every_agent.filter(isInRoles) }),
         backfill_roles: backfill_roles.filter((role) => roles().includes(role)),
       };
       await this.#connection.whileLive(callOf(this.#requests), {});

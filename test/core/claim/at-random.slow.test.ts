@@ -116,12 +116,19 @@ function disturb(market: Market, random: Prng): void {
     market.request(name, {
       claims: (pick([["x"], ["x"], ["y", "x"], ["y"], []]) ?? []).map(claim),
       backfill_roles: [name],
+      keep: pick([
+        [],
+        [{ id: "x", role: name }],
+        [{ id: "x", role: name, resources: { cpus: 2 } }],
+      ]),
+      every_agent: pick([[], [{ id: "x", role: name, resources: { cpus: 1 }, ports: [31001] }]]),
     });
+  const terms = pick([undefined, undefined, { keep_for: "x" }, { spare: true }]);
   const work = { cpus: 1 + random.below(2), limitSeconds: pick([20, 60, 90, undefined]) };
   const ports = pick(["31000-31000", "31002-31009", undefined, undefined]);
   const launch = () =>
-    offer && market.launch(offer, [{ ...work, ports, endless: random.below(12) === 0 }]);
-  const finish = () => task && market.finish(task);
+    offer && market.launch(offer, [{ ...work, ports, terms, endless: random.below(12) === 0 }]);
+  const finish = () => task && market.finish(task, pick(["TASK_FINISHED", "TASK_FAILED"]));
   const rarely = [
     () => market.quota(name, "limits", 1 + random.below(12)),
     () => market.quota(name, "guarantees", random.below(7)),

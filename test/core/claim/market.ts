@@ -136,10 +136,10 @@ export class Market extends World {
     this.say(`decline ${this.nameOf(frameworkId)} ${id} --refuse=${seconds}`);
   }
 
-  finish(task: TaskRow | undefined): string {
+  finish(task: TaskRow | undefined, state = "TASK_FINISHED"): string {
     const { agentId, frameworkId, id } = defined(task, "there is a task");
     const name = `${this.nameOf(frameworkId)} ${id}`;
-    const lines = this.say(`update ${this.nameOf(agentId)} ${name} TASK_FINISHED`);
+    const lines = this.say(`update ${this.nameOf(agentId)} ${name} ${state}`);
     this.say(`acknowledge ${name}`);
     return lines;
   }

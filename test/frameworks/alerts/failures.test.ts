@@ -137,12 +137,14 @@ const FAULTS = {
     repair: (shop) => shop.rimrock("agent reactivate north"),
   },
   "no room for a replacement": {
-    apps: [db(), web({ instances: 1, cpus: 5 })],
+    apps: [db(), web({ instances: 1, cpus: 5, role: "shop" })],
     cause: /\/shop\/web is down.*CPU/,
     down: ["/shop/web"],
     async inflict(shop) {
-      await shop.deploy(app("hog", { cpus: 5, ...on("south") }));
-      shop.crash(shop.tasks("web")[0]);
+      // An instance that crashes keeps its room, but one that is preempted does not.
+      await shop.rimrock("role preemptible shop=0s");
+      await shop.rimrock("role priority urgent=1");
+      await shop.deploy(app("hog", { cpus: 5, role: "urgent", ...on("south") }));
     },
     repair: (shop) => shop.rimrock("service delete hog -y"),
   },

@@ -1,4 +1,6 @@
 import { describe, expect, test } from "vitest";
+import { sleep } from "../../../worker/sdk/clock.ts";
+import { replaceVolumes } from "../../../worker/sdk/volume-operations/replace.ts";
 import { fullCluster, MACHINE, QUEUES, STOP_FIRST } from "./full-cluster.ts";
 
 const checked = { ports: ["http"], healthChecks: [{ path: "/", intervalSeconds: 1 }] };
@@ -282,5 +284,100 @@ describe("work that asked for spare CPUs yields its ordinary ones", () => {
     await cluster.advance("15s");
     expect(count("report")).toBe(1);
     expect(cluster.ran().filter(({ command }) => command === "crunch")).toHaveLength(2);
+  });
+});
+
+describe("people see", () => {
+  test("what is kept, in why and in the list of agents", async () => {
+    const service = { instances: 2, backoffSeconds: 200 };
+    const { cluster, crash } = await fullCluster([service], { agents: ["a"] });
+    crash();
+    await cluster.advance("10s");
+    expect(await cluster.cli("why service web")).toMatch(
+      /Keeping 2 cpus, 128 MB mem for it on a\./,
+    );
+    expect(await cluster.cli("why crunch")).toMatch(/kept for service \/web/);
+    const { agents } = await cluster.operator.records.search("agents", { state: ["held"] });
+    expect(agents[0].holds).toContainEqual(
+      expect.objectContaining({ kept: true, held: { cpus: 2, mem: 128 } }),
+    );
+  });
+
+  test.each([
+    [
+      "a default update",
+      {},
+      { command: "v2" },
+      /would stall.*old instances keep running.*add an agent/s,
+    ],
+    ["a larger stop-first update", STOP_FIRST, { cpus: 3 }, /would be down until.*add an agent/s],
+  ])("in the plan that %s waits", async (_, strategy, change, expected) => {
+    const { plan } = await fullCluster([strategy], { agents: ["a"] });
+    expect(await plan(change)).toMatch(expected);
+  });
+
+  test.each([
+    ["a stop-first update", STOP_FIRST, "another team's runs"],
+    ["an update beside spare runs", {}, "spare runs"],
+  ])("no warning for %s", async (_, strategy, queue) => {
+    const { plan } = await fullCluster([strategy], { agents: ["a"], queue });
+    expect(await plan({ command: "v2" })).not.toMatch(/pending/);
+  });
+
+  test("no warning for the fix of a service that is in its backoff", async () => {
+    const { cluster, plan, crash } = await fullCluster([{ backoffSeconds: 200 }], {
+      agents: ["a"],
+    });
+    crash();
+    await cluster.advance("10s");
+    expect(await plan({ command: "v2" })).not.toMatch(/pending/);
+    expect(await plan({ name: "other" })).toMatch(/may stay pending/);
+  });
+
+  test("what a drain would wait for", async () => {
+    const { cluster, running } = await fullCluster([{}], { agents: ["a", "b"] });
+    const drain = await cluster.cli(`agent drain ${running("v1")[0].agent} --plan`).catch(String);
+    expect(drain).toMatch(/capacity for 0 of 1 instance\. To make room/);
+  });
+});
+
+describe.each([
+  ["its own volume", { persistent: { size: 10 } }],
+  ["a shared volume", { shared: { name: "data" } }],
+])("a database with %s", (_, kind) => {
+  async function start(queue) {
+    const volumes = [{ containerPath: "data", mode: "RW", ...kind }];
+    const database = { name: "shop/db", container: { type: "MESOS", volumes }, ...STOP_FIRST };
+    const full = await fullCluster([database], { agents: ["a", "b"], queue });
+    const [{ agent: own }] = full.running("v1");
+    const replace = (agent: string) => {
+      const { operator } = full.cluster;
+      const fill = async ({ stopWriters }) => {
+        await stopWriters();
+        await sleep(operator.clock, 20 * 60_000);
+      };
+      const replacement = { service: "/shop/db", agent: full.cluster.agent(agent).id, fill };
+      return full.cluster.wait(replaceVolumes({ operator }, replacement), { within: "1h" });
+    };
+    return { ...full, own, other: own === "a" ? "b" : "a", replace };
+  }
+
+  test("returns after a long restore", async () => {
+    const { count, own, replace } = await start("another team's runs");
+    await replace(own);
+    expect([count("v1", own), count("crunch")]).toEqual([1, 6]);
+  });
+
+  test("is not stopped for a move to a full agent", async () => {
+    const { cluster, other, replace } = await start("another team's runs");
+    await expect(replace(other)).rejects.toThrow(/short of CPU.*Nothing was stopped/);
+    const launches = cluster.ran().filter(({ command }) => command === "v1");
+    expect(launches).toMatchObject([{ state: "running" }]);
+  });
+
+  test("moves to an agent that spare runs fill", async () => {
+    const { count, other, replace } = await start("spare runs");
+    await replace(other);
+    expect(count("v1", other)).toBe(1);
   });
 });

@@ -55,6 +55,9 @@ export async function fullCluster(services: object[], options: Options = {}) {
   await cluster.advance("90s");
   if (queue !== "none") await QUEUES[queue](cluster);
   await cluster.advance("90s");
+  const changed = (fields: object) => ({
+    input: JSON.stringify(definitionOf({ ...services[0], ...fields })),
+  });
   const running = (command: string, agent?: string) =>
     cluster
       .ran()
@@ -65,10 +68,8 @@ export async function fullCluster(services: object[], options: Options = {}) {
     running,
     count: (command: string, agent?: string) => running(command, agent).length,
     /** Changes the first service, and does not wait. */
-    update: (fields: object) =>
-      cluster.cli("apply -f -", {
-        input: JSON.stringify(definitionOf({ ...services[0], ...fields })),
-      }),
+    update: (fields: object) => cluster.cli("apply -f -", changed(fields)),
+    plan: (fields: object) => cluster.cli("apply -f - --plan", changed(fields)),
     crash(command = "v1", code = 1) {
       cluster.task(running(command)[0].id).exit(code);
     },

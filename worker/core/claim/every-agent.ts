@@ -25,7 +25,7 @@ import { Fitter, without } from "./openings.ts";
 import { Outbox } from "./outbox.ts";
 import { allowedGrowth } from "./quota.ts";
 
-/** Together they get at most this part of an agent. Larger ones are workers, and wait their turn. */
+/** Together they get at most this part of an agent. Larger ones wait like other work. */
 const AGENT_PART = 0.5;
 
 /** Returns the rows that it has written, which `reviewKept` must fill. */

@@ -73,7 +73,8 @@ export function resourceMetrics(state: MasterState): Metrics {
     if (state.tables.agent.get(agentId)?.connection.state === "CONNECTED") offered.add(resources);
   }
   const claimed = new Shares();
-  for (const { resources } of state.tables.hold.values()) claimed.add(resources);
+  for (const { resources } of [...state.tables.hold.values(), ...state.tables.kept.values()])
+    claimed.add(resources);
   const metrics: Record<string, number> = {};
   for (const kind of ["cpus", "gpus", "mem", "disk"]) {
     for (const part of ["lasting", "revocable"] as const) {

@@ -1,8 +1,10 @@
 /** A claim as a record, and as an entry of the queue. */
 
+import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import type { Sight } from "../../api/rights/actions.ts";
 import { seesClaim, seesTask } from "../../api/rights/seen-records.ts";
 import { isRoleSeen, resourcesSeen } from "../../api/rights/seen-roles.ts";
+import { serviceOfClaim } from "../../protocol/claim-limits.ts";
 import type {
   AgentHold,
   ClaimRecord,
@@ -14,6 +16,7 @@ import type {
 import { type FrameworkRef, timeOf } from "../../protocol/records/records.ts";
 import { quantitiesOf } from "../../resources/quantities.ts";
 import { defined } from "../../std/assert.ts";
+import { groupsOf } from "../../std/groups.ts";
 import { formatCount } from "../../std/readable.ts";
 import { endMsOf, UNKNOWN } from "../claim/blockers.ts";
 import { hasPort } from "../claim/ports.ts";
@@ -22,6 +25,7 @@ import { holdShortage } from "../claim/shortage.ts";
 import { blockingTasks, type ClaimStanding, isVictimOf } from "../claim/standing.ts";
 import type { ClaimObstacle, ClaimRow } from "../state/claim-rows.ts";
 import { increment } from "../state/counters.ts";
+import type { KeptRow } from "../state/kept-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, clientKey, keyOf } from "../state/tables.ts";
@@ -137,7 +141,7 @@ export class ClaimView {
     };
   }
 
-  /** Undefined if no claim has chosen the agent. */
+  /** Undefined if nothing is held or kept on the agent. */
   holdsOn(agentId: string): readonly AgentHold[] | undefined {
     const { index, tables } = this.#state;
     const holds = index.holdsOfAgent(agentId).map((hold): AgentHold => {
@@ -149,7 +153,24 @@ export class ClaimView {
         held: amountsOf(quantitiesOf(resourcesSeen(this.#sees, hold.resources))),
       };
     });
+    const rows = index.keptOfAgent(agentId).filter(({ resources }) => resources.length > 0);
+    for (const group of groupsOf(rows, (it) => claimKey(it.frameworkId, it.claimId))) {
+      const resources = group.flatMap((it) => it.resources);
+      const held = amountsOf(quantitiesOf(resourcesSeen(this.#sees, resources)));
+      holds.push({ claim: group[0] && this.keptFor(group[0]), wanted: held, held, kept: true });
+    }
     return holds.length > 0 ? holds : undefined;
+  }
+
+  /** The claim need not exist yet. Undefined if it is hidden. */
+  keptFor({ claimId: id, ...row }: KeptRow): AgentHold["claim"] {
+    const { principal } = this.#state.tables.framework.get(row.frameworkId) ?? {};
+    const isService = builtInOfPrincipal(principal) === "services";
+    const name = isService ? `service ${serviceOfClaim(id)}` : id;
+    const { seq, frameworkId, role, author, user, createdMs } = row;
+    const size = { count: 1, resources: {}, position: 0, createdMs };
+    const seen = this.record({ seq, frameworkId, id, name, role, author, user, ...size });
+    return seen && { id, name, framework: seen.framework, role };
   }
 
   #waitsFor(
@@ -225,7 +246,7 @@ export class ClaimView {
 }
 
 /** Thousandths by resource name. */
-export function heldBy(holds: ClaimStanding["holds"]): ReadonlyMap<string, number> {
+export function heldBy(holds: readonly Pick<KeptRow, "resources">[]): ReadonlyMap<string, number> {
   const sums = new Map<string, number>();
   for (const { resources } of holds) {
     for (const [name, amount] of Object.entries(quantitiesOf(resources)))

@@ -13,7 +13,7 @@ import type { ClaimRow } from "../state/claim-rows.ts";
 import { increment } from "../state/counters.ts";
 import type { AgentRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { keyOf } from "../state/tables.ts";
+import { claimKey, keyOf } from "../state/tables.ts";
 import { agentStanding } from "./agent.ts";
 import { amountsOf } from "./values.ts";
 
@@ -58,7 +58,13 @@ export function crowdingOf(state: MasterState, claim: ClaimRow, nowMs: number): 
       .tasksOfAgent(agent.id)
       .filter((it) => holdsResources(it) && endMsOf(state, it) === NEVER);
     const paper = fitter.paperOf(agent);
-    const rest = tasks.reduce((room, { resources }) => without(room, resources), paper);
+    const kept = state.index
+      .keptOfAgent(agent.id)
+      .filter((it) => claimKey(it.frameworkId, it.claimId) !== fitter.key);
+    const rest = [...tasks, ...kept].reduce(
+      (room, { resources }) => without(room, resources),
+      paper,
+    );
     const next = fitter.instancesIn(rest) + 1;
     if (next > fitter.capacityOf(agent)) return [];
     const amounts = [fitter.usableOf(agent), paper, rest].map((it) => fitter.amountsIn(it));

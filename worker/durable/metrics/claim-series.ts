@@ -8,7 +8,8 @@ import { eachInSteps } from "../../std/each-in-steps.ts";
 import type { Reading } from "../reads.ts";
 
 const claims = gauge("claims", "Claims (requests for resources that are not free yet), by state.");
-const held = gauge("resource_held", "Free resources that are kept for waiting claims.");
+const held = gauge("resource_held", "Free resources that are held for waiting claims.");
+const kept = gauge("resource_kept", "Free resources that are kept for services that restart.");
 const oldest = gauge(
   "oldest_claim_age_seconds",
   "Age of the oldest claim that is pending or holding, or 0 if there is none.",
@@ -20,13 +21,14 @@ export function* addClaimSeries(
 ): Generator<undefined, void> {
   for (const status of Object.values(CLAIM_STATUSES))
     into.add(claims, 0, { state: status.toLowerCase() });
-  const addHeld = (amounts: ReadonlyMap<string, number>): void => {
+  const addHeld = (amounts: ReadonlyMap<string, number>, metric = held): void => {
     for (const kind of USUAL_RESOURCES) {
       const { divisor, labels } = resourceUnit(kind);
-      into.add(held, (amounts.get(kind) ?? 0) / 1_000 / divisor, labels);
+      into.add(metric, (amounts.get(kind) ?? 0) / 1_000 / divisor, labels);
     }
   };
   addHeld(new Map());
+  addHeld(heldBy(state.tables.kept.rows()), kept);
   let oldestMs = nowMs;
   yield* eachInSteps(claimStandings(state, nowMs), ({ claim, status, holds }) => {
     const shown = CLAIM_STATUSES[status.state];

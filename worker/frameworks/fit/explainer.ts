@@ -17,8 +17,9 @@ import {
 } from "../../sdk/placement/failure-text.ts";
 import type { Needs } from "../../sdk/placement/needs.ts";
 import { failuresOf, type Verdict } from "../../sdk/placement/reasons.ts";
+import { formatAmounts } from "../../std/readable.ts";
 import { type FitContext, fitOf, gangFitOf, mastersReasons } from "./fit.ts";
-import { askWhy } from "./survey.ts";
+import { askWhy, keptOn, plus } from "./survey.ts";
 
 /** Each question makes the master look at every agent. */
 const QUESTIONS_MAX = 5;
@@ -36,6 +37,7 @@ export class Explainer<Context extends FitContext> {
   readonly #messages = new Map<string, Promise<string>>();
   readonly #responses = new Map<string, Promise<WhyAnswer>>();
   #claims: Promise<readonly ListedClaim[]> | undefined;
+  #holding: Promise<readonly Pick<ListedAgent, "hostname" | "holds">[]> | undefined;
   #inactive: Promise<readonly Pick<ListedAgent, "id" | "state">[]> | undefined;
 
   constructor(context: Context) {
@@ -67,6 +69,24 @@ export class Explainer<Context extends FitContext> {
     if (own.blocked_by || own.blocked_port || text === undefined || text === NO_OBSTACLE)
       return own.reason;
     return own.status === "HOLDING" || own.waits_for ? `${text} ${own.reason}` : text;
+  }
+
+  /** A sentence, if the master keeps resources for the claim with this id. */
+  async keptFor(claimId: string): Promise<string | undefined> {
+    this.#holding ??= this.context.operator.records
+      .search("agents", { state: ["held"], fields: ["hostname", "holds"], limit: 1_000 })
+      .then(
+        ({ agents }) => agents,
+        // The explanation that it extends reports a master that does not answer.
+        (error) => (SchedulerError.is(error) ? [] : Promise.reject(error)),
+      );
+    const agents = (await this.#holding).filter(
+      (it) => Object.keys(keptOn(it, claimId)).length > 0,
+    );
+    if (agents.length === 0) return undefined;
+    const sum = agents.reduce((all, it) => plus(all, keptOn(it, claimId)), {});
+    const where = agents.length === 1 ? agents[0]?.hostname : `${agents.length} agents`;
+    return `Keeping ${formatAmounts(sum)} for it on ${where}.`;
   }
 
   /** Undefined unless an operator has taken the agent out of service, as far as the master says. */

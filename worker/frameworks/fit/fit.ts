@@ -14,14 +14,16 @@ import { maintenanceConflict } from "../../sdk/placement/maintenance.ts";
 import { type Needs, totalScalars } from "../../sdk/placement/needs.ts";
 import type { Site } from "../../sdk/placement/site.ts";
 import { groupsOf } from "../../std/groups.ts";
-import { formatCount, formatNumber } from "../../std/readable.ts";
+import { formatAmounts, formatCount, formatNumber } from "../../std/readable.ts";
 import type { Session } from "../core/session.ts";
 import { Quota } from "./quota.ts";
 import {
   askWhy,
   emptied,
+  freeOn,
   type Machine,
   minus,
+  plus,
   type Survey,
   surveyMachines,
   times,
@@ -72,7 +74,7 @@ export class FitCheck {
     for (const machine of survey.machines.filter(({ state }) => state === "ACTIVE")) {
       const conflict = context.timing && maintenanceConflict(windowOf(machine), context.timing);
       if (conflict) this.#closed.set(machine, conflict.phrase);
-      else this.#active.set(machine.id, { machine, free: minus(machine.total, machine.allocated) });
+      else this.#active.set(machine.id, { machine, free: freeOn(machine) });
     }
   }
 
@@ -166,6 +168,12 @@ export class FitCheck {
       : lead;
   }
 
+  /** Counts more of each agent as free. */
+  release(amountsOn: (machine: Machine) => Amounts | undefined): void {
+    for (const agent of this.#active.values())
+      agent.free = plus(agent.free, amountsOn(agent.machine));
+  }
+
   /** Negative amounts are freed. */
   allocate(agentId: string, amounts: Amounts): void {
     const agent = this.#active.get(agentId);
@@ -183,8 +191,18 @@ export async function fitOf(context: FitContext, needs: Needs, instances: number
   const isWaiting = fit.starts === "LATER" && fit.agents.length === 0;
   // Only gangs have a limit per agent, and even one of a single member cannot use spare CPUs.
   if (!isWaiting || needs.perAgent !== undefined) return fit;
-  const hint = await spareHint(context, check, needs);
+  const hint = keptHint(check, needs) ?? (await spareHint(context, check, needs));
   return hint === undefined ? fit : { ...fit, sentence: `${fit.sentence} ${hint}` };
+}
+
+/** The agent looks free, but its resources are kept for a service that restarts. */
+function keptHint(check: FitCheck, needs: Needs): string | undefined {
+  for (const machine of check.survey.machines) {
+    const kept = machine.holds?.find((it) => it.kept);
+    if (kept && check.matches(machine, needs))
+      return `On ${machine.hostname}, ${formatAmounts(kept.held)} are kept for ${kept.claim?.name ?? "other work"}.`;
+  }
+  return undefined;
 }
 
 /** What spare CPUs could do for work that lacks nothing but CPUs. */

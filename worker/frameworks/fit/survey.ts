@@ -28,6 +28,8 @@ const FIELDS = [
   "networks",
   "allowed_capabilities",
   "maintenance",
+  "holds",
+  "yielding",
 ] as const;
 /** Only GET_AGENTS has ports and kinds of disks, and it cannot be paged. */
 const DETAILED_MAX = 1_000;
@@ -106,6 +108,24 @@ export function emptied(machine: Machine): KnownAgent {
   );
   const unreserved = Object.values(machine.reserved).reduce(minus, machine.total);
   return agentInfo(machine, [...scalars(unreserved), ...reserved]);
+}
+
+/** What is kept on the machine: for the claim with this id, or else for all. */
+export function keptOn({ holds = [] }: Pick<Machine, "holds">, claimId?: string): Amounts {
+  return holds
+    .filter(({ kept, claim }) => kept && (claimId === undefined || claim?.id === claimId))
+    .reduce<Amounts>((sum, { held }) => plus(sum, held), {});
+}
+
+/** What new work can have without waiting for other work. */
+export function freeOn(machine: Pick<Machine, "total" | "allocated" | "holds">): Amounts {
+  return minus(minus(machine.total, machine.allocated), keptOn(machine));
+}
+
+export function plus(a: Amounts, b: Amounts = {}): Amounts {
+  return Object.fromEntries(
+    Object.keys({ ...a, ...b }).map((name) => [name, (a[name] ?? 0) + (b[name] ?? 0)]),
+  );
 }
 
 export function withRoom(machine: Machine, room: Amounts): KnownAgent {

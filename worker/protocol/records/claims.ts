@@ -107,6 +107,8 @@ export interface AgentHold {
   readonly wanted: Amounts;
   /** The part of `wanted` that is already free, and is kept for the claim. */
   readonly held: Amounts;
+  /** A task has left these resources, and they are kept for its successor. */
+  readonly kept?: true | undefined;
 }
 
 /** For what a task was preempted, and why. */

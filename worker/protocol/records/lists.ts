@@ -37,8 +37,10 @@ export interface ListedAgent
     Holding {
   /** Neither allocated nor offered. Only an active agent has anything free. */
   readonly free: Amounts;
-  /** The claims that have chosen it. What they hold is part of `free`. Absent if there is none. */
+  /** What is held or kept for claims, which is part of `free`. Absent if there is nothing. */
   readonly holds?: readonly AgentHold[] | undefined;
+  /** The part of `allocated` that yields to claims, because its tasks asked for spare CPUs. */
+  readonly yielding?: Amounts | undefined;
   /** What it cannot run. Absent if it is gone. */
   readonly lacks?: readonly AgentFeature[] | undefined;
   /** Rimrock's version, whereas `version` is that of the Mesos API. Absent if it is gone. */

@@ -155,6 +155,7 @@ export interface WhyGroup {
   readonly amount?: string;
   readonly obstacle?: string;
   readonly claim?: string;
+  readonly kept?: boolean;
 }
 
 /** `rimrock.operator.WhyGuarantee` */

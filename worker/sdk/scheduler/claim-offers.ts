@@ -75,14 +75,29 @@ export interface TaskTermsOptions {
   readonly unit?: string;
   /** The key of a disruption budget in `ClaimOptions.budgets`. */
   readonly budget?: string;
+  /**
+   * The ID of a claim. When the task fails or is killed, its resources are kept for that claim, as
+   * long as `ClaimOptions.keep` lists it. The task counts as endless.
+   */
+  readonly keepFor?: string;
+  /** With `keepFor`: they are also kept if the task exits with status 0. Default: false. */
+  readonly keepIfFinished?: boolean;
+  /** The task is stopped for any claim that needs its resources, without notice. Default: false. */
+  readonly spare?: boolean;
 }
 
 /** Returns fields to spread into a task: `{ ...task, ...taskTerms({ limitSeconds: 600 }) }`. */
 export function taskTerms({
   limitSeconds,
+  keepFor,
+  keepIfFinished,
   ...terms
 }: TaskTermsOptions): Pick<mesos.TaskInfo, "max_completion_time" | "rimrock_terms"> {
-  const rimrock_terms: sharing.TaskTerms = terms;
+  const rimrock_terms: sharing.TaskTerms = {
+    ...terms,
+    ...(keepFor !== undefined && { keep_for: keepFor }),
+    ...(keepIfFinished !== undefined && { keep_if_finished: keepIfFinished }),
+  };
   if (limitSeconds === undefined) return { rimrock_terms };
   if (!Number.isFinite(limitSeconds) || limitSeconds <= 0) {
     const problem = `'limitSeconds' must be a number above 0, not ${limitSeconds}`;

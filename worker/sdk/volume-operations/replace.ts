@@ -106,7 +106,11 @@ async function fillAndAttach(
   const { signal } = abort;
   const volumes = await untilCreated(context, asked, signal);
   const pending = volumes.find(({ state }) => state === "creating");
-  if (pending) fail(`volume '${pending.path}' was not created. ${pending.why}`);
+  if (pending)
+    fail(
+      `volume '${pending.path}' was not created. ${pending.why} Nothing was stopped. ` +
+        "Choose another agent, or make room on this one.",
+    );
   const id = volumes[0]?.id ?? "";
   const pause = async () => (await api.pause(id, { instance, signal })).volumes;
   const renew = async (): Promise<void> => {

@@ -1,9 +1,10 @@
 /** What the heat map shows: agents in groups, each with its share of one resource. */
 
+import type { AgentHold } from "../../protocol/records/claims.ts";
 import type { ListedAgent } from "../../protocol/records/lists.ts";
 import { agentWord } from "../../sdk/views/agent.ts";
 import { compareNaturally } from "../../std/natural-order.ts";
-import { formatAmount, formatCount } from "../../std/readable.ts";
+import { formatAmount, formatAmounts, formatCount } from "../../std/readable.ts";
 
 export const heatFields = [
   "id",
@@ -121,11 +122,16 @@ export function describeHolds(
   { holds = [] }: Pick<HeatAgent, "holds">,
   resource: string,
 ): readonly string[] {
-  return holds.map(({ claim, held, wanted }) => {
+  return holds.map(({ claim, held, wanted, kept }) => {
+    if (kept) return keptText({ claim, held });
     const [has, needs] = [held, wanted].map((it) => formatAmount(resource, own(it, resource)));
     const what = own(wanted, resource) ? `${has} of ${needs} ${resource}` : "other resources";
     return `Holding ${what} for ${claim?.name ?? "other work"}`;
   });
+}
+
+export function keptText({ claim, held }: Pick<AgentHold, "claim" | "held">): string {
+  return `Keeping ${formatAmounts(held)} for ${claim?.name ?? "other work"}`;
 }
 
 /** An agent that is not active has nothing free, because no task can start there. */

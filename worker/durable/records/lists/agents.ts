@@ -10,13 +10,14 @@ import { holdingSeen } from "../../../core/facts/seen.ts";
 import { agentRecord, agentStanding, attributePairs } from "../../../core/records/agent.ts";
 import { ClaimView } from "../../../core/records/claim.ts";
 import type { AgentRow, GoneAgentRow, TaskRow } from "../../../core/state/rows.ts";
+import { isSpareWork } from "../../../core/state/spare-rows.ts";
 import type { MasterState } from "../../../core/state/state.ts";
 import type { ListedAgent, ListFilter } from "../../../protocol/records/lists.ts";
 import { type AgentState, type Amounts, timeOf } from "../../../protocol/records/records.ts";
 import { reservedRoles } from "../../../resources/algebra.ts";
 import { quantityOf } from "../../../resources/quantities.ts";
 import { mayUse } from "../../../resources/roles.ts";
-import { shownQuantities } from "../../../resources/spare.ts";
+import { shownQuantities, withoutSpare } from "../../../resources/spare.ts";
 import { ok } from "../../../std/result.ts";
 import type { QueryContext, Querying } from "../query.ts";
 import { type Held, heldBy, heldFields, tallyOf } from "./holdings.ts";
@@ -59,7 +60,7 @@ export function* searchAgents(
   const list: AgentList = {
     batches: inBatches(rows, AGENTS_AT_ONCE, (row) => entryOf(row, heldOn(row.id), sees)),
     tests: testsOf(state, query.filter, sees),
-    groups: { ...groups, held: ({ id }) => state.index.holdsOfAgent(id).length > 0 },
+    groups: { ...groups, held: ({ id }) => claims.holdsOn(id) !== undefined },
     sorts: {
       ...sortsOf(sees),
       measured: (entry, name) => {
@@ -75,6 +76,7 @@ export function* searchAgents(
         {
           free: freeOf(entry, sees),
           holds: claims.holdsOn(entry.id),
+          yielding: state.index.spareKeys.size > 0 ? yieldingOf(entry, sees) : undefined,
           lacks: entry.row && lacksIn(state.tables, entry.row),
           rimrock_version: entry.row && (entry.row.rimrockVersion ?? "0.1.0"),
           features: entry.row?.features,
@@ -134,6 +136,12 @@ function freeOf({ row, state, held }: AgentEntry, sees: Sight | undefined): Amou
     free[name] = state === "ACTIVE" ? Math.max(total - taken.thousandths(name), 0) / 1_000 : 0;
   }
   return free;
+}
+
+function yieldingOf({ held }: AgentEntry, sees: Sight | undefined): Amounts | undefined {
+  const spare = held.allocated.filter(isSpareWork);
+  const ordinary = spare.map((it) => ({ ...it, resources: withoutSpare(it.resources) }));
+  return spare.length > 0 ? tallyOf(ordinary, sees).amounts() : undefined;
 }
 
 const groups: Omit<AgentList["groups"], "held"> = {

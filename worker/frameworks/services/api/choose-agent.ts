@@ -7,6 +7,7 @@ import type { Volume } from "../../../protocol/services/volumes.ts";
 import { admits } from "../../../sdk/placement/constraints.ts";
 import { totalScalars } from "../../../sdk/placement/needs.ts";
 import { fieldOf } from "../../../sdk/placement/site.ts";
+import { freeOn, plus } from "../../fit/survey.ts";
 import { refuse } from "../../route.ts";
 import { jointNeeds } from "../core/facts/home.ts";
 import type { Definition } from "../core/rows.ts";
@@ -36,8 +37,8 @@ export async function chooseAgent(
   // Only one instance follows volumes of its own.
   const spec = isResident(service.spec) ? withInstances(service.spec, 1) : service.spec;
   const needs = jointNeeds({ ...service, spec }, others);
-  const free = ({ total, allocated }: ListedAgent, name: string): number =>
-    (total[name] ?? 0) - (allocated[name] ?? 0);
+  const free = (agent: ListedAgent, name: string): number =>
+    plus(freeOn(agent), agent.yielding)[name] ?? 0;
   const fits = (agent: ListedAgent): boolean =>
     !lackOf(
       limitsLacking(agent.lacks ?? [], agent.networks, agent.allowed_capabilities),

@@ -17,6 +17,7 @@ import type { InstanceRow } from "../core/rows.ts";
 import { agentOf, findService, rowsOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import { amountsOf, hasFixedPort } from "../fit/fit.ts";
+import { ROOM_ADVICE } from "../fit/room-advice.ts";
 import { needsOf } from "../model/needs.ts";
 import { type Asking, texts } from "./asking.ts";
 
@@ -37,6 +38,7 @@ export async function drainPlan(asking: Asking<"GET /services/drain-plan">): Pro
   const { env: visit } = asking;
   const drained = new Set(required(parametersOf(asking, { agent: texts }).agent, "agent"));
   const check = await FitCheck.read(visit, "all");
+  check.release(({ yielding }) => yielding);
   const [state, nowMs] = [visit.state(), visit.nowMs()];
   const instanceIds = [...drained].flatMap((id) => [...state.index.instancesOfAgent.get(id)]);
   const ids = new Set(rowsOf(state.instances, instanceIds).map(({ serviceId }) => serviceId));
@@ -150,7 +152,7 @@ function takeRoom(
   const { sites } = check.place(needs, here.length, excluded, peers);
   for (const { agentId } of sites) check.allocate(agentId, amountsOf(spec, 1));
   if (sites.length < here.length)
-    return `The other agents have capacity for ${formatNumber(sites.length)} of ${formatCount(here.length, "instance")}.`;
+    return `The other agents have capacity for ${formatNumber(sites.length)} of ${formatCount(here.length, "instance")}. ${ROOM_ADVICE}`;
   const needsExtra = !forbidsOverlap(spec, here.length + elsewhere.length);
   return needsExtra ? check.quota.shortage(spec.role, amountsOf(spec, 1)) : undefined;
 }

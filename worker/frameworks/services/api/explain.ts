@@ -25,6 +25,13 @@ export async function explain(
   explainer: Explainer<ServicesVisit>,
   id: string,
 ): Promise<Explanation> {
+  const mayHaveKept = explainer.context.state().targets.get(id)?.kept !== undefined;
+  const { why, obstacles } = await explainWait(explainer, id);
+  const kept = why && mayHaveKept ? await explainer.keptFor(serviceClaimId(id)) : undefined;
+  return { why: kept ? `${why} ${kept}` : why, obstacles };
+}
+
+async function explainWait(explainer: Explainer<ServicesVisit>, id: string): Promise<Explanation> {
   const visit = explainer.context;
   const state = visit.state();
   const spec = state.services.get(id)?.spec;

@@ -38,7 +38,7 @@ import { needsTending, tendAll, timesOf } from "./instances/tend.ts";
 import { awaitedOf, type Fleet, fleetOf } from "./lifecycle/fleet.ts";
 import { retire } from "./lifecycle/instances.ts";
 import { keepOnePerAgent } from "./placing/every-agent.ts";
-import { keptOf, keptUntilMs } from "./placing/kept.ts";
+import { keptOf } from "./placing/kept.ts";
 import { gatheringEndMs, wantOf } from "./placing/want.ts";
 import { problemTimesOf, reviewProblem } from "./problems.ts";
 import { staysInPlace } from "./rows/bounds.ts";
@@ -235,7 +235,7 @@ function rest(turn: Turn, fleet: Fleet): void {
     .flatMap((instance) => timesOf(state, fleet, instance));
   times.push(gatheredMs, expiryMsOf(definition), recoveryMsOf(fleet));
   const kept = keptOf(state, fleet);
-  times.push(...problemTimesOf(reviewed, fleet), kept ? keptUntilMs(fleet, kept) : Infinity);
+  times.push(...problemTimesOf(reviewed, fleet), kept?.untilMs ?? Infinity);
   for (const ms of [...poolTimesOf(fleet), ...gaugeTimesOf(fleet), ...policyTimesOf(fleet)])
     times.push(ms);
   for (const ms of backupTimesOf(state, id)) times.push(ms);

@@ -195,6 +195,7 @@ export interface Kept {
   readonly endedMs: number;
   readonly agentId: string;
   readonly role: string;
+  readonly untilMs: number;
   /** The most that the service can use. Absent until the service was looked at again. */
   readonly resources?: Readonly<Record<string, number>> | undefined;
 }

@@ -1,5 +1,6 @@
 /** Checks whether services fit in place of their instances, and whether an update would stall. */
 
+import { serviceClaimId } from "../../../protocol/claim-limits.ts";
 import { projectOf } from "../../../protocol/networks.ts";
 import type { Amounts } from "../../../protocol/records/records.ts";
 import type { Misfit } from "../../../protocol/services/answers.ts";
@@ -20,7 +21,7 @@ import type { Visit } from "../../built-in.ts";
 import { needsFor, nextAuthor } from "../../core/tenants.ts";
 import { FitCheck } from "../../fit/fit.ts";
 import { KnownSecrets } from "../../fit/secrets.ts";
-import { times } from "../../fit/survey.ts";
+import { keptOn, times } from "../../fit/survey.ts";
 import { jointNeeds, type Member } from "../core/facts/home.ts";
 import { rollingBounds } from "../core/rows/bounds.ts";
 import { definitionOf, instancesOfService } from "../core/selectors.ts";
@@ -30,14 +31,12 @@ import { needsOf } from "../model/needs.ts";
 import { leastInstancesOf } from "../model/pool.ts";
 import { isInProject } from "../model/project.ts";
 import { noRoomToGrow } from "./growth.ts";
+import { outageText, stallText } from "./room-advice.ts";
 import { runtimeWarnings } from "./runtimes.ts";
 import { seedingWarnings } from "./seeding.ts";
 
 /** Agents looked at plus instances placed, in one request. */
 const STEPS_MAX = 25_000;
-const STUCK =
-  "The rolling update would stall: there is no capacity to start a new instance before an old instance stops. " +
-  "Lower upgradeStrategy.minimumHealthCapacity to stop an old instance first.";
 
 export interface Wish {
   readonly spec: RunSpec;
@@ -86,6 +85,7 @@ async function checkAgents(visit: Visit<ServicesKinds>, wishes: readonly Wish[])
   try {
     for (const agents of ["first", "all"] as const) {
       const check = await FitCheck.read(visit, agents, { wantsDetails });
+      check.release(({ yielding }) => yielding);
       const fit = checkInOrder(visit, check, wishes);
       // An instance with volumes can only use its own agent, which may not be among the first.
       const isPinned = wishes.some(({ spec, restarts }) => restarts && needsOwnAgent(spec));
@@ -134,9 +134,9 @@ function checkInOrder(visit: Visit<ServicesKinds>, check: FitCheck, wishes: read
     const [room, quota] = never
       ? []
       : [takeRoom(state, check, wish, needs), takeQuota(state, check, wish)];
-    const why = never ?? room ?? quota;
+    const why = never ?? room?.why ?? quota;
     if (why === undefined) continue;
-    const lacksOnlyRoom = room !== undefined && room !== STUCK && quota === undefined;
+    const lacksOnlyRoom = room !== undefined && !room.stalls && quota === undefined;
     const misfit = { impossible: never !== undefined, why };
     misfits.set(spec.id, lacksOnlyRoom ? withPreemption(state, check, spec, misfit) : misfit);
   }
@@ -194,7 +194,8 @@ function takeRoom(
   check: FitCheck,
   { spec, restarts }: Wish,
   checked: Needs,
-): string | undefined {
+): { readonly why: string; readonly stalls?: true } | undefined {
+  if (state.targets.get(spec.id)?.kept) check.release((it) => keptOn(it, serviceClaimId(spec.id)));
   const launched = instancesOfService(state, spec.id).filter(({ launch }) => launch);
   const volumes = launched.length > 0 ? [] : checked.volumes;
   const needs = { ...checked, volumes, acceptedRoles: undefined };
@@ -205,8 +206,10 @@ function takeRoom(
     check.allocate(instance.site?.agentId ?? "", amountsOf(definitionOf(state, instance).spec, -1));
   const { sites, sentence } = check.place(needs, instancesOf(spec));
   for (const { agentId } of sites) check.allocate(agentId, amountsOf(spec, 1));
-  if (sentence !== undefined) return check.withUnavailable(needs, sentence);
-  return isStuck ? STUCK : undefined;
+  if (sentence === undefined) return isStuck ? { why: stallText(spec), stalls: true } : undefined;
+  const why = check.withUnavailable(needs, sentence);
+  const stopsFirst = restarts && !isBeside && sites.length < launched.length;
+  return { why: stopsFirst ? `${why} ${outageText(spec, launched.length - sites.length)}` : why };
 }
 
 function takeQuota(
@@ -224,7 +227,7 @@ function takeQuota(
   const wanted = amountsOf(spec, instancesOf(spec));
   const shortage = quota.shortage(spec.role, wanted);
   quota.take(spec.role, wanted);
-  return shortage ?? (stuck && `${STUCK} ${stuck}`);
+  return shortage ?? (stuck && `${stallText(spec, { isQuota: true })} ${stuck}`);
 }
 
 export function amountsOf(spec: RunSpec, instances: number): Amounts {

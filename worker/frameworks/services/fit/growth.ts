@@ -11,7 +11,7 @@ import { mayUse } from "../../../resources/roles.ts";
 import { resourceNoun } from "../../../sdk/placement/failure-text.ts";
 import { formatAmount } from "../../../std/readable.ts";
 import type { FitCheck } from "../../fit/fit.ts";
-import { type Machine, minus } from "../../fit/survey.ts";
+import { freeOn, type Machine, minus, plus } from "../../fit/survey.ts";
 import { definitionOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import { instancesWithData } from "../core/volumes/own.ts";
@@ -49,11 +49,12 @@ function reservedBy(spec: RunSpec): Amounts {
 }
 
 /** An upper bound: the lists do not say how much of each reservation is in use. */
-function roomOn({ total, allocated, reserved }: Machine, role: string): Amounts {
+function roomOn(machine: Machine, role: string): Amounts {
+  const { total, reserved, yielding } = machine;
   const others = Object.entries(reserved).flatMap(([to, it]) => (mayUse(role, to) ? [] : [it]));
   const usable = others.reduce(minus, total);
   return Object.fromEntries(
-    Object.entries(minus(total, allocated)).map(([name, it]) => [
+    Object.entries(plus(freeOn(machine), yielding)).map(([name, it]) => [
       name,
       Math.min(it, usable[name] ?? 0),
     ]),

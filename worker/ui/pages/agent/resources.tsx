@@ -14,11 +14,12 @@ import { type Column, Table } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
 import { resourceNames } from "../../text/agent-verdict.ts";
 import { resourceTitle } from "../../text/chart.ts";
-import { measuredOn } from "../../text/heat.ts";
+import { keptText, measuredOn } from "../../text/heat.ts";
 import { taskName } from "../../text/task-verdict.ts";
 
 export function Resources({ agent }: { readonly agent: ListedAgent }) {
-  const { total, allocated, offered, free, reserved, measured } = agent;
+  const { total, allocated, offered, free, reserved, measured, holds = [] } = agent;
+  const kept = holds.filter((it) => it.kept);
   const sum = (head: string, ...parts: Amounts[]): Column<string> => ({
     head,
     kind: "number",
@@ -48,6 +49,7 @@ export function Resources({ agent }: { readonly agent: ListedAgent }) {
     sum("Allocated", allocated),
     sum("Offered", offered),
     sum("Unallocated", free),
+    ...(kept.length > 0 ? [sum("Of that, kept", ...kept.map(({ held }) => held))] : []),
     sum("Total", total),
     sum("Reserved", ...Object.values(reserved)),
     {
@@ -74,6 +76,9 @@ export function Resources({ agent }: { readonly agent: ListedAgent }) {
         rows={resourceNames([total])}
         keyOf={(name) => name}
       />
+      {kept.map((it) => (
+        <p>{keptText(it)}, which is about to start here.</p>
+      ))}
     </Section>
   );
 }

@@ -10,7 +10,7 @@ export type Sums = Map<string, number>;
 export interface ClientBooks {
   readonly frameworkId: string;
   readonly role: string;
-  /** By tasks and executors. */
+  /** By tasks, executors and kept resources. */
   readonly used: Sums;
   readonly offered: Sums;
 }
@@ -31,7 +31,7 @@ export class Books {
   readonly #clients = new Map<string, ClientBooks>();
 
   constructor(tables: Tables) {
-    for (const table of ["agent", "task", "executor", "offer"] as const) {
+    for (const table of ["agent", "task", "executor", "kept", "offer"] as const) {
       for (const row of tables[table].values()) this.#count(table, row, 1);
     }
   }

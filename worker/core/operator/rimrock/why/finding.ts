@@ -35,7 +35,8 @@ type Cause =
   /** As TOO_SMALL, but `free` is what tasks have left. */
   | (Because<"IN_USE", "amount" | "kind" | "wanted" | "free"> & Pick<rimrock.WhyGroup, "holder">)
   /** Enough is free, but kept for `claim`, which starts within `until_seconds` if that is known. */
-  | (Because<"HELD_FOR_CLAIM", "claim" | "holder"> & Pick<rimrock.WhyGroup, "until_seconds">)
+  | (Because<"HELD_FOR_CLAIM", "claim" | "holder"> &
+      Pick<rimrock.WhyGroup, "until_seconds" | "kept">)
   /** Another client has the offer. The shares are those of `Standings.compare`. */
   | Because<"LOWER_SHARE" | "EQUAL_SHARE", Lost | "share" | "other_share" | "difference">
   | Because<"HIGHER_PRIORITY", Lost | "priority" | "other_priority">

@@ -1,4 +1,4 @@
-/** Names the claim for which an agent's free resources are held. */
+/** Names the claim for which an agent's free resources are held or kept. */
 
 import { add, isEmpty, NO_RESOURCES } from "../../../../resources/algebra.ts";
 import type { Resources } from "../../../../resources/resource.ts";
@@ -38,9 +38,15 @@ export class Holds {
   ): Held | undefined {
     const { index, tables } = this.#state;
     const holds = index.holdsOfAgent(agentId).filter(({ resources }) => !isEmpty(resources));
+    const kept = index.keptOfAgent(agentId).filter(({ resources }) => !isEmpty(resources));
+    const resources = [...holds, ...kept].reduce((sum, it) => add(sum, it.resources), NO_RESOURCES);
+    if (kept[0] !== undefined) {
+      const claim = this.#view.keptFor(kept[0])?.name ?? HIDDEN_NAME;
+      const holder = nameOf(kept[0]);
+      return { resources, finding: { reason: "HELD_FOR_CLAIM", claim, holder, kept: true } };
+    }
     const [first] = holds;
     if (first === undefined) return undefined;
-    const resources = holds.reduce((sum, hold) => add(sum, hold.resources), NO_RESOURCES);
     const key = claimKey(first.frameworkId, first.claimId);
     let finding = this.#findings.get(key);
     if (finding === undefined) {

@@ -8,6 +8,7 @@ import type { Pending } from "../../../core/pending.ts";
 import { needsFor } from "../../../core/tenants.ts";
 import { needsOf } from "../../model/needs.ts";
 import { provenOf } from "../autoscaling/pool.ts";
+import { findStandalone } from "../facts/copies.ts";
 import { isTied, projectNeeds } from "../facts/home.ts";
 import { delayedUntilMs } from "../facts/queue.ts";
 import { fleetOf, launchMsOf, placeableOf } from "../lifecycle/fleet.ts";
@@ -38,9 +39,33 @@ export function pendingServices(state: State, nowMs: number): Pick<Wishes, "pend
       .map((id) => ({ id, role, isKept: kept.has(id) })),
   );
   return {
-    pending: wanting.flatMap((each) => pendingOf(state, each, nowMs) ?? []),
+    pending: [
+      ...wanting.flatMap((each) => pendingOf(state, each, nowMs) ?? []),
+      ...pendingVolumes(state),
+    ],
     work: wanting.reduce((sum, { id }) => sum + state.index.instancesOfService.get(id).size, 0),
   };
+}
+
+/** A move or a restore creates its volumes only on an agent that has room for their services. */
+function pendingVolumes(state: State): readonly Pending[] {
+  const { unseenVolumesOfRole } = state.index;
+  const ids = [...unseenVolumesOfRole.headings()].flatMap((it) => [...unseenVolumesOfRole.get(it)]);
+  return ids.sort().flatMap((id) => {
+    const { pending, agentId = "", sinceMs = 0 } = findStandalone(state, id) ?? {};
+    const parts = pending?.room?.parts ?? pending?.needs.parts ?? [];
+    if (pending === undefined || parts.length === 0) return [];
+    return {
+      id: `volume:${id}`,
+      name: `volume ${id}`,
+      needs: { ...pending.needs, parts },
+      count: 1,
+      agents: [agentId],
+      author: pending.author,
+      claimAfterMs: CLAIM_AFTER_MS,
+      sinceMs,
+    };
+  });
 }
 
 /** Those that have waited longer probably have nothing that they can use. */

@@ -57,7 +57,8 @@ export function noteInvitation(
 function keepFrom(turn: Turn, id: string, where: Pick<Kept, "role" | "agentId">): void {
   const { state, nowMs, dirty } = turn;
   const target = state.targets.get(id);
-  if (target) state.targets.put({ ...target, kept: { endedMs: nowMs, ...where } });
+  if (target)
+    state.targets.put({ ...target, kept: { endedMs: nowMs, untilMs: nowMs + KEPT_MS, ...where } });
   dirty.add(id);
 }
 
@@ -75,7 +76,8 @@ export function keepsOf({ index, targets }: State): readonly sharing.Keep[] {
 export function keptOf(state: State, fleet: Fleet): Kept | undefined {
   const { target, definition, all, pending, nowMs } = fleet;
   const { kept, id, version, provedVersion = version } = target;
-  if (kept === undefined || nowMs >= keptUntilMs(fleet, kept)) return undefined;
+  const untilMs = kept ? keptUntilMs(fleet, kept) : 0;
+  if (kept === undefined || nowMs >= untilMs) return undefined;
   const { spec } = definition;
   const sizeOf = sizesOf(state, id);
   const wanted = spec.rimrock.everyAgent
@@ -99,7 +101,9 @@ export function keptOf(state: State, fleet: Fleet): Kept | undefined {
   const role = waiting.some((it) => definitionAt(state, id, it.version).spec.role === kept.role)
     ? kept.role
     : spec.role;
-  return amounts.length > 0 ? { ...kept, role, resources: Object.fromEntries(amounts) } : undefined;
+  return amounts.length > 0
+    ? { ...kept, role, untilMs, resources: Object.fromEntries(amounts) }
+    : undefined;
 }
 
 function sizesOf(state: State, id: string): (version: Version) => ReadonlyMap<string, number> {
@@ -117,13 +121,13 @@ function isOccupying({ launch, lostSinceMs }: InstanceRow): boolean {
 }
 
 /** The service keeps resources through its own backoff, its deployment, and a restore's pause. */
-export function keptUntilMs(fleet: Fleet, { endedMs }: Kept): number {
+function keptUntilMs(fleet: Fleet, { endedMs, untilMs }: Kept): number {
   const { target, definition, pending } = fleet;
   const { maxLaunchDelay } = schedulingOf(definition.spec).backoff;
   const backoffMs = Math.min(maxLaunchDelay * 1_000, target.backoff?.delayMs ?? 0);
   const pausedMs = pending.reduce((ms, it) => Math.max(ms, fleet.pausedUntilMs(it)), 0);
   const ownMs = Math.max(endedMs + backoffMs, target.rollout?.deadlineMs ?? 0, pausedMs);
-  return Math.ceil(Math.max(endedMs + KEPT_MS, ownMs + MARGIN_MS));
+  return Math.ceil(Math.max(untilMs, ownMs + MARGIN_MS));
 }
 
 /**
