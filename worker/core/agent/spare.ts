@@ -1,6 +1,6 @@
 /**
  * Asks agents for their estimates of spare CPUs, but only while a framework wants them
- * (docs/decisions/0044-spare-cpus.md). Agents stop by themselves when their lease runs out.
+ * (docs/internals/claims.md#spare-cpus). Agents stop by themselves when their lease runs out.
  */
 import type * as link from "../../protocol/link/messages.ts";
 import { SPARE_FEATURE, SPARE_LEASE_MS, SPARE_RENEW_MS, SPARE_STEP } from "../../protocol/spare.ts";

@@ -1,5 +1,5 @@
 /**
- * Which clients go before a claim (docs/decisions/0031-claims.md).
+ * Which clients go before a claim (docs/internals/claims.md).
  *
  * Until a claim has its turn, that is every client that the policy puts ahead of it. From then on
  * it is only those that have been ahead of it ever since. That set can only shrink, so a claim

@@ -1,5 +1,5 @@
 /**
- * The planner's part of a turn, which comes before the allocator's (docs/decisions/0031-claims.md).
+ * The planner's part of a turn, which comes before the allocator's (docs/internals/claims.md).
  *
  * Whatever the invariants depend on is done in every turn (`repair`). Looking for plans, moving
  * holds and making offers share the allocator's budget, and go on in the next turn.

@@ -1,4 +1,4 @@
-/** The rows of claims (docs/decisions/0031-claims.md). A cluster without claims has none. */
+/** The rows of claims (docs/internals/claims.md). A cluster without claims has none. */
 
 import type { Ability } from "../../protocol/abilities.ts";
 import type { AgentId, FrameworkId } from "../../protocol/ids.ts";
