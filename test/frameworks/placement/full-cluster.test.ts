@@ -77,6 +77,14 @@ describe("a service on a full cluster", () => {
     expect([count("v1"), count("crunch")]).toEqual([5, 2]);
   });
 
+  test("rolls back a version that exits with status 0 at once", async () => {
+    const behave = ({ command }) => (command === "v2" ? { exits: 0 } : undefined);
+    const { cluster, count, update } = await fullCluster([STOP_FIRST], { agents: ["a"], behave });
+    await update({ command: "v2", rimrock: { deadlineSeconds: 30 } });
+    await cluster.advance("1min");
+    expect([count("v1"), count("crunch")]).toEqual([1, 2]);
+  });
+
   test("gives the difference back once a smaller version works", async () => {
     const { cluster, count, update } = await fullCluster([{ instances: 5, ...STOP_FIRST }]);
     await update({ command: "v2", cpus: 1 });

@@ -17,6 +17,8 @@ export interface Launch {
   readonly allowsLoopback?: boolean | undefined;
   /** HTTP checks send a name from `rimrock.hosts`. */
   readonly checksHost?: boolean | undefined;
+  /** An update launches it, so it may be a broken version that exits with status 0. */
+  readonly isUpdating?: boolean | undefined;
   readonly restart?: RestartPolicy | undefined;
   readonly volumeRecords?: readonly VolumeRecord[] | undefined;
   readonly sharedVolumes?: readonly SharedVolume[] | undefined;

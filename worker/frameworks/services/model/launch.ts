@@ -44,7 +44,7 @@ export function* taskInfos(launch: Launch): Iterable<mesos.TaskInfo> {
     endless: true,
     budget: spec.id,
     ...(!spec.rimrock.step && { keep_for: serviceClaimId(spec.id) }),
-    ...(isServer(spec) && { keep_if_finished: true }),
+    ...((launch.isUpdating || isServer(spec)) && { keep_if_finished: true }),
     ...(restart && { restart }),
     ...((spec.rimrock.confidential || spec.rimrock.plainEnvironment) && {
       confidential: isConfidential(spec),

@@ -345,6 +345,7 @@ function launch(
     incarnation,
     frameworkId: defined(state.session.frameworkId, "offers come with a subscription"),
     placement,
+    isUpdating: fleet.isUpdating,
     restart: restartPolicyOf(spec, instance),
     sharedVolumes: sharedMountsOf(state, definition),
     volumeRecords: recordCopiesOf(turn, instance),
