@@ -1,4 +1,4 @@
-/** What the showcase runs. The tasks ask for plausible resources, but mostly sleep. */
+/** What the showcase runs. Except for `batch`, the tasks ask for resources but mostly sleep. */
 
 const logs = (line: string): string =>
   `n=0; while :; do n=$((n+1)); echo "$(date +%T) ${line}"; sleep 15; done`;
@@ -152,21 +152,22 @@ export const JOBS: readonly object[] = [
   job("reindex", "search", "sleep 40", { parents: ["build-features", "update-catalog"] }),
 ];
 
-/** Services and jobs of the teams `shop` and `ml` that never fail. */
+/** Small services and jobs of the teams `shop` and `ml` that never fail. */
 export const HEALTHY: readonly object[] = [
-  ...SERVICES.slice(0, 1),
-  ...["model-api", "notebooks"].map((name) => ({
+  ...["shop/web", "shop/checkout", "ml/model-api", "ml/notebooks"].map((name) => ({
     kind: "service",
-    name: `/ml/${name}`,
-    role: "ml",
+    name: `/${name}`,
+    role: name.split("/")[0],
     instances: 2,
-    cpus: 2,
-    mem: "8G",
+    cpus: 0.025,
+    mem: "32M",
     command: logs("served request $n"),
   })),
-  job("db-backup", "shop", "sleep 25", { schedule: "*/10 * * * *" }),
-  job("export-orders", "shop", "sleep 20", { schedule: "*/6 * * * *" }),
-  job("build-features", "ml", "sleep 30", { parents: ["export-orders"] }),
+  ...[
+    job("db-backup", "shop", "sleep 5", { schedule: "*/10 * * * *" }),
+    job("export-orders", "shop", "sleep 5", { schedule: "*/6 * * * *" }),
+    job("build-features", "ml", "sleep 5", { parents: ["export-orders"] }),
+  ].map((each) => ({ ...each, cpus: 0.15, mem: "64M" })),
 ];
 
 /** Arguments of `rimrock run`. */
@@ -197,10 +198,17 @@ export const QUEUED_RUNS: readonly string[][] = [
   run("--name release-build --role ci --cpus 24 --mem 32G --limit 45m", "sleep 2400"),
 ];
 
+/** Fills its memory, and computes for 50 to 80 s. */
+const COMPUTE = `import os, time
+data = b"x" * (400 << 20)
+end = time.time() + 50 + int(os.environ["RIMROCK_RUN_INSTANCE"]) * 37 % 30
+while time.time() < end: pass`;
+
+/** Really uses what it asks for, but yields to the machine's other programs. */
 export const batch = (name: string, role: string, instances: number): string[] =>
   run(
-    `--name ${name} --role ${role} --instances ${instances} --cpus 2 --mem 6G --limit 5m`,
-    "sleep $((45 + RIMROCK_RUN_INSTANCE * 37 % 40))",
+    `--name ${name} --role ${role} --instances ${instances} --cpus 0.15 --mem 448M --limit 5m`,
+    `echo 19 >/proc/self/autogroup; exec nice -n 19 python3 -c '${COMPUTE}'`,
   );
 
 export const tests = (build: number): string[] =>

@@ -72,14 +72,12 @@ export class Showcase {
 
   /** The README's picture: `ml` uses what is free, and `shop` gets its share when it has work. */
   async shareBetweenTwoTeams(): Promise<never> {
-    for (const name of ["session-key", "db-password"])
-      await this.#rimrock("secret", "set", `shop/${name}`, "--from-file", this.#file(randomUUID()));
-    await this.#apply([mix.web("2.4.0", "512M"), ...mix.HEALTHY], "--wait");
+    await this.#apply(mix.HEALTHY, "--wait");
     await this.#rimrock("run", "--detach", ...mix.batch("sweep", "ml", 2_000));
     for (let round = 1; ; round++) {
-      await sleep(240_000);
-      await this.#rimrock("run", "--detach", ...mix.batch(`thumbnails-${round}`, "shop", 100));
-      await sleep(480_000);
+      await sleep(180_000);
+      await this.#rimrock("run", "--detach", ...mix.batch(`thumbnails-${round}`, "shop", 12));
+      await sleep(180_000);
     }
   }
 
