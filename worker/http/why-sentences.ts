@@ -316,8 +316,8 @@ function heldWords({ claim, holder, until_seconds: until, kept }: Of<"HELD_FOR_C
   const name = claim === HIDDEN_NAME ? "other work" : claim;
   if (kept)
     return {
-      text: `The free resources are kept for ${name}${role}, which is about to start there.`,
-      help: "Wait for it to start. Its owner can release the resources by stopping it or scaling it down.",
+      text: `The free resources are kept for ${name}${role}, to restart there.`,
+      help: "Wait for the restart. Stopping a service, or scaling it down, releases what is kept for it.",
     };
   const start = until === undefined ? "" : `, which is expected to start within ${span(until)}`;
   const backfill = until === undefined ? "" : ", or set a time limit that ends before then";

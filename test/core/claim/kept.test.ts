@@ -121,6 +121,15 @@ test.each([
   expect(keptCpus(market)).toBe(cpus);
 });
 
+test.each([
+  ["a time limit, which a claim or a backfill offer counts on", { limitSeconds: 10 }, {}],
+  ["spare", {}, { spare: true }],
+])("a task cannot have both keep_for and %s", (_, work, terms) => {
+  const market = new Market(1, ["web"]);
+  const task = { cpus: 1, ...work, terms: { keep_for: "c", ...terms } };
+  expect(market.launch(market.offers("web")[0], [task])).toMatch(/TASK_ERROR.*conflicts with/s);
+});
+
 test("nothing is set aside on an unreachable agent", () => {
   const market = full();
   market.say("silent a1");

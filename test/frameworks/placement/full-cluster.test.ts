@@ -112,6 +112,26 @@ describe("a service on a full cluster", () => {
     expect([count("v2"), count("crunch")]).toEqual([1, 1]);
   });
 
+  test("hands CPUs to another service of the same deployment", async () => {
+    const sized = (web: number, db: number) => [
+      { kind: "service", name: "web", role: "prod", command: "v1", cpus: web, ...STOP_FIRST },
+      { kind: "service", name: "db", role: "prod", command: "db", cpus: db, ...STOP_FIRST },
+    ];
+    const { cluster, count } = await fullCluster(sized(3, 1), { agents: ["a"], queue: "none" });
+    await cluster.apply(sized(1, 3));
+    await cluster.advance("40s");
+    expect([count("v1"), count("db")]).toEqual([1, 1]);
+  });
+
+  test("restarts an old instance that crashes while a larger version waits", async () => {
+    const { cluster, count, crash, update } = await fullCluster([{ instances: 3 }]);
+    await update({ command: "v2", cpus: 3 });
+    await cluster.advance("20s");
+    crash();
+    await cluster.advance("10s");
+    expect(count("v1")).toBe(3);
+  });
+
   test("keeps its room through a backoff of an hour", async () => {
     const backoff = { backoffSeconds: 3_600, maxLaunchDelaySeconds: 3_600 };
     const { cluster, count, crash } = await fullCluster([{ instances: 5, ...backoff }]);
@@ -252,6 +272,17 @@ describe("nobody hoards: the queue gets the room of", () => {
 });
 
 describe("work that asked for spare CPUs yields its ordinary ones", () => {
+  test("to a project's service whose constraints move it to another agent", async () => {
+    const on = (name) => ({ constraints: [["hostname", "IS", name]] });
+    const networks = [{ mode: "container", name: "rimrock-private", segments: [{ name: "n" }] }];
+    const service = { name: "shop/web", networks, ...STOP_FIRST, ...on("a") };
+    const options = { queue: "spare runs", networks: ["rimrock-private"] } as const;
+    const { cluster, count, update } = await fullCluster([service], options);
+    await update({ ...on("b"), command: "v2" });
+    await cluster.advance("20s");
+    expect(count("v2", "b")).toBe(1);
+  });
+
   test("to a default update", async () => {
     const { cluster, count, update } = await fullCluster([{ instances: 2 }], {
       queue: "spare runs",

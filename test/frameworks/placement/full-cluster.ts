@@ -28,6 +28,7 @@ function cpusOf({ resources }) {
 interface Options {
   readonly queue?: keyof typeof QUEUES | "none";
   readonly agents?: string[];
+  readonly networks?: readonly string[];
   /** Commands of the CLI, before the services are applied. */
   readonly setUp?: string[];
   readonly behave?: (task: LaunchedTask) => TaskBehavior | undefined;
@@ -37,7 +38,9 @@ interface Options {
 export async function fullCluster(services: object[], options: Options = {}) {
   const { queue = "another team's runs", agents = ["a", "b", "c"], setUp = [], behave } = options;
   const cluster = new TestCluster({
-    agents: Object.fromEntries(agents.map((it) => [it, MACHINE])),
+    agents: Object.fromEntries(
+      agents.map((it) => [it, { resources: MACHINE, networks: options.networks }]),
+    ),
   });
   onTestFinished(() => cluster.close());
   cluster.tasks((task) => behave?.(task) ?? (task.command === "bad" ? { exits: 1 } : undefined));

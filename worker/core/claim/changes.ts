@@ -12,7 +12,7 @@ import type { Turn } from "../state/turn.ts";
 import { endMsOf, NEVER, noteFinished } from "./blockers.ts";
 import { loseContest, openContest } from "./contest.ts";
 import { deliveryEnded } from "./deliver.ts";
-import { keptTouchedBy, noteKept } from "./kept-offers.ts";
+import { noteKeptChange } from "./kept-offers.ts";
 import { mayHaveRoom, release, reorderSoon, reshapeSoon, retryPaused } from "./plans.ts";
 import { endIdleTurns } from "./precedence.ts";
 import { notePreemption } from "./preempt.ts";
@@ -53,7 +53,7 @@ const noters: { readonly [T in TableName]?: Noter<Rows[T]> } = {
 export function noteChange(turn: Turn, change: Change): void {
   const { table, before, after } = change;
   if (turn.state.claims.mayPreempt) notePreemption(turn, change);
-  if (turn.state.tables.kept.size > 0) noteKept(turn.state, keptTouchedBy(turn.state, change));
+  if (turn.state.tables.kept.size > 0) noteKeptChange(turn.state, change);
   // The table name determines the row type.
   (noters[table as TableName] as Noter<unknown> | undefined)?.(turn, before, after);
 }

@@ -70,7 +70,7 @@ function review(
   const key = claimKey(hold.frameworkId, hold.claimId);
   const fitter = new Fitter(state, defined(state.tables.claim.get(key), "a hold has its claim"));
   const mayHold = agent !== undefined && fitter.mayHold(agent, nowMs);
-  const hasKept = state.index.keptOfClaim(key).some(({ agentId }) => agentId === hold.agentId);
+  const hasKept = state.index.keptOfAgent(hold.agentId).some((it) => it.claimId === hold.claimId);
   const seen = hasKept ? occupantsOf(state, hold.agentId, key) : occupants;
   const atMs = mayHold ? fitter.readyMsOf(agent, hold.wanted, seen) : NEVER;
   state.claims.work -= HOLD_WORK;

@@ -31,15 +31,18 @@ export function keptTouchedBy({ index }: MasterState, change: Change): readonly 
   if (table === "kept") return after ? [after as KeptRow] : [];
   if (table === "offer") return after ? [] : index.keptOfAgent((before as OfferRow).agentId);
   if (table === "agent") return index.keptOfAgent(key);
-  if (table === "framework") return index.keptOfFramework(key);
-  return table === "keep" || table === "claim" || table === "plan" ? index.keptOfClaim(key) : [];
+  return table === "framework" ? index.keptOfFramework(key) : [];
 }
 
-export function noteKept({ claims, tables }: MasterState, rows: readonly KeptRow[]): void {
-  for (const { frameworkId, claimId } of rows) {
-    const key = claimKey(frameworkId, claimId);
-    if (tables.claim.has(key)) claims.kept.add(key);
-  }
+/** Has the claim look at what is kept for it. Nothing is delivered that is not requested. */
+export function noteKept({ claims, tables }: MasterState, key: string): void {
+  if (tables.keep.has(key) && tables.claim.has(key)) claims.kept.add(key);
+}
+
+export function noteKeptChange(state: MasterState, change: Change): void {
+  if (["keep", "claim", "plan"].includes(change.table)) noteKept(state, change.key);
+  for (const { frameworkId, claimId } of keptTouchedBy(state, change))
+    noteKept(state, claimKey(frameworkId, claimId));
 }
 
 /** Instances of a claim that fit on one agent, and where their resources come from. */

@@ -1,4 +1,4 @@
-/** Decides how much of one claim's kept resources stays, and sets that aside. */
+/** Decides how much of the kept resources stays, and sets that aside. */
 
 import { KEPT_MAX_MS, KEPT_MS } from "../../protocol/claim-limits.ts";
 import { add, common, contains, equals, isEmpty, NO_RESOURCES } from "../../resources/algebra.ts";
@@ -13,12 +13,13 @@ import {
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { defined } from "../../std/assert.ts";
+import type { Change } from "../../std/table.ts";
 import { isInService } from "../facts/agent.ts";
 import { rescindOffer } from "../offer/offer.ts";
 import type { KeptRow, KeptStage } from "../state/kept-rows.ts";
 import type { AgentRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { keyOf } from "../state/tables.ts";
+import { claimKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { without } from "./openings.ts";
 
@@ -29,11 +30,29 @@ export function graceFrom(nowMs: number, { isKnown }: { readonly isKnown: boolea
   return { state: "GRACE", endsMs: nowMs + GRACE_MS, isKnown };
 }
 
-export function reviewKept(turn: Turn, key: string): void {
+export function reviewKept(turn: Turn, rows: readonly KeptRow[]): void {
   const { state } = turn;
-  for (const row of state.index.keptOfClaim(key)) advance(turn, row);
-  trim(state, key);
-  for (const row of state.index.keptOfClaim(key)) setAside(turn, row);
+  const keys = [...new Set(rows.map(keyOf.kept))];
+  const each = (act: (turn: Turn, row: KeptRow) => void): void => {
+    for (const key of keys) {
+      const row = state.tables.kept.get(key);
+      if (row) act(turn, row);
+    }
+  };
+  each(advance);
+  for (const key of new Set(state.changes.flatMap(claimToTrim))) trim(state, key);
+  each(setAside);
+}
+
+/** Trimming reads all rows of a claim, so it happens only if they may now exceed the request. */
+function claimToTrim({ table, key, before, after }: Change): readonly string[] {
+  if (table === "keep") return [key];
+  // The table name determines the row type.
+  const [old, row] =
+    table === "kept" ? [before as KeptRow | undefined, after as KeptRow | undefined] : [];
+  if (row?.stage.state !== "REQUESTED") return [];
+  const isCovered = old?.stage.state === "REQUESTED" && contains(old.wanted, row.wanted);
+  return isCovered ? [] : [claimKey(row.frameworkId, row.claimId)];
 }
 
 /** Lowers what the row wants. Ports alone are not worth keeping. */

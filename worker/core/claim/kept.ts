@@ -19,7 +19,7 @@ import { executorOf, type Holder, holdsResources, keptFor } from "../facts/task.
 import type { KeptRow, KeptStage } from "../state/kept-rows.ts";
 import type { AgentRow, ExecutorRow, OfferRow, OperationRow, TaskRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
-import { claimKey, taskKey } from "../state/tables.ts";
+import { taskKey } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { KEPT_BYTES } from "../state/usage.ts";
 import { invite, setAsideOn } from "./every-agent.ts";
@@ -43,10 +43,10 @@ export function settleKept(turn: Turn): void {
   for (const change of [...state.changes]) noteOther(turn, change, launches);
   const isRestart = state.startedMs === turn.nowMs;
   const touched = isRestart ? tables.kept.rows() : state.changes.flatMap(touchedBy(state));
-  for (const key of new Set(touched.map(claimKeyOf))) reviewKept(turn, key);
+  reviewKept(turn, touched);
   // What the agent's services had comes before what they had not.
   const invited = [...entering].flatMap((id) => setAsideOn(turn, id));
-  for (const key of new Set(invited.map(claimKeyOf))) reviewKept(turn, key);
+  if (invited.length > 0) reviewKept(turn, invited);
   const agentIds = new Set([...touched, ...invited].map(({ agentId }) => agentId));
   const isInviting = ({ stage }: KeptRow): boolean => stage.state === "INVITING";
   invite(turn, [...agentIds].flatMap(index.keptOfAgent).filter(isInviting));
@@ -55,10 +55,6 @@ export function settleKept(turn: Turn): void {
 /** `settleKept` reviews every row that has changed. */
 export function keptDue({ state }: Turn, row: KeptRow): void {
   state.tables.kept.put({ ...row, dueMs: undefined });
-}
-
-function claimKeyOf({ frameworkId, claimId }: KeptRow): string {
-  return claimKey(frameworkId, claimId);
 }
 
 /** A returning task may leave less room on its agent, and a lower limit less quota. */

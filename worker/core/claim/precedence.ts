@@ -220,8 +220,8 @@ function lossesFor(state: MasterState, claim: ClaimRow, agentId: AgentId | undef
   return holds.flatMap((hold) => {
     const wanted = timesOf(claim, claim.together ? hold.instances : 1);
     const kept = state.index
-      .keptOfClaim(keyOf.claim(claim))
-      .filter((it) => it.agentId === hold.agentId);
+      .keptOfAgent(hold.agentId)
+      .filter((it) => it.frameworkId === claim.frameworkId && it.claimId === claim.id);
     let room = quantitiesOf([hold, ...kept].flatMap(({ resources }) => resources));
     const shifts: Shift[] = [];
     for (const task of state.index.tasksOfAgent(hold.agentId)) {

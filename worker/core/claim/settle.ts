@@ -58,7 +58,7 @@ export function settleClaims(turn: Turn, { mayPlan }: { readonly mayPlan: boolea
   if (state.tables.claim.size === 0 && state.claims.isNew) return 0;
   if (state.claims.isNew) {
     restoreTurns(state);
-    noteKept(state, state.tables.kept.rows());
+    for (const row of state.tables.keep.values()) noteKept(state, keyOf.keep(row));
   }
   state.claims.isNew = false;
   const budget = mayPlan ? PLANNING_WORK_PER_TURN : 0;
@@ -286,7 +286,7 @@ class Planner {
     const startMs = readyMsOf(holds);
     claims.work -= 2 * holds.length;
     claims.ripe.add(key);
-    noteKept(this.#state, index.keptOfClaim(key));
+    noteKept(this.#state, key);
     if (startMs === claims.starts.get(key)) return;
     claims.starts.set(key, startMs);
     for (const { agentId } of holds) {

@@ -7,7 +7,8 @@ import type { TaskTerms } from "../state/claim-rows.ts";
 import { NAME_LENGTH_MAX } from "./validate.ts";
 
 /** The message of the TASK_ERROR, if the terms are invalid. */
-export function validateTerms({ rimrock_terms: terms }: mesos.TaskInfo): string | undefined {
+export function validateTerms(task: mesos.TaskInfo): string | undefined {
+  const { rimrock_terms: terms, max_completion_time: limit } = task;
   if (terms === undefined) return undefined;
   const { limit_grace_seconds: grace = 0 } = terms;
   if (!(grace >= 0 && grace < 2 ** 31))
@@ -18,6 +19,9 @@ export function validateTerms({ rimrock_terms: terms }: mesos.TaskInfo): string 
   if (!(lead >= 0)) return "Task's rimrock_terms.warning_seconds must not be negative";
   if (terms.spare && terms.keep_for)
     return "Task's rimrock_terms.keep_for conflicts with spare: work on spare CPUs keeps nothing";
+  // Claims count on the end of a time limit, and lend what they hold until then.
+  if (limit && terms.keep_for)
+    return "Task's rimrock_terms.keep_for conflicts with max_completion_time; omit one of them";
   const long = (["unit", "budget", "keep_for"] as const).find(
     (it) => (terms[it] ?? "").length > NAME_LENGTH_MAX,
   );

@@ -73,6 +73,7 @@ export class Explainer<Context extends FitContext> {
 
   /** A sentence, if the master keeps resources for the claim with this id. */
   async keptFor(claimId: string): Promise<string | undefined> {
+    const own = { frameworkId: this.context.state().session.frameworkId, id: claimId };
     this.#holding ??= this.context.operator.records
       .search("agents", { state: ["held"], fields: ["hostname", "holds"], limit: 1_000 })
       .then(
@@ -80,11 +81,9 @@ export class Explainer<Context extends FitContext> {
         // The explanation that it extends reports a master that does not answer.
         (error) => (SchedulerError.is(error) ? [] : Promise.reject(error)),
       );
-    const agents = (await this.#holding).filter(
-      (it) => Object.keys(keptOn(it, claimId)).length > 0,
-    );
+    const agents = (await this.#holding).filter((it) => Object.keys(keptOn(it, own)).length > 0);
     if (agents.length === 0) return undefined;
-    const sum = agents.reduce((all, it) => plus(all, keptOn(it, claimId)), {});
+    const sum = agents.reduce((all, it) => plus(all, keptOn(it, own)), {});
     const where = agents.length === 1 ? agents[0]?.hostname : `${agents.length} agents`;
     return `Keeping ${formatAmounts(sum)} for it on ${where}.`;
   }

@@ -1,6 +1,7 @@
 /** The agents and quota limits, as the master's public reads show them to the caller. */
 
 import { limitsLacking } from "../../protocol/abilities.ts";
+import type { AgentHold } from "../../protocol/records/claims.ts";
 import type { ListedAgent } from "../../protocol/records/lists.ts";
 import type { Amounts } from "../../protocol/records/records.ts";
 import type { RoleDocument } from "../../protocol/records/roles.ts";
@@ -110,10 +111,15 @@ export function emptied(machine: Machine): KnownAgent {
   return agentInfo(machine, [...scalars(unreserved), ...reserved]);
 }
 
-/** What is kept on the machine: for the claim with this id, or else for all. */
-export function keptOn({ holds = [] }: Pick<Machine, "holds">, claimId?: string): Amounts {
+/** What is kept on the machine: for one claim, or else for all. */
+export function keptOn(
+  { holds = [] }: Pick<Machine, "holds">,
+  only?: { readonly frameworkId: string | undefined; readonly id: string },
+): Amounts {
+  const isIncluded = ({ claim }: AgentHold): boolean =>
+    !only || (claim?.id === only.id && claim.framework.id === only.frameworkId);
   return holds
-    .filter(({ kept, claim }) => kept && (claimId === undefined || claim?.id === claimId))
+    .filter((it) => it.kept && isIncluded(it))
     .reduce<Amounts>((sum, { held }) => plus(sum, held), {});
 }
 

@@ -103,7 +103,7 @@ export function taskTerms({
     const problem = `'limitSeconds' must be a number above 0, not ${limitSeconds}`;
     throw new SchedulerError("INVALID_CALL", problem);
   }
-  if (terms.endless)
+  if (terms.endless || keepFor)
     throw new SchedulerError("INVALID_CALL", "an 'endless' task cannot have 'limitSeconds'");
   const nanoseconds = BigInt(Math.ceil(limitSeconds * 1_000)) * 1_000_000n;
   return { max_completion_time: { nanoseconds }, rimrock_terms };

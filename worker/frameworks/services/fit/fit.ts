@@ -195,7 +195,8 @@ function takeRoom(
   { spec, restarts }: Wish,
   checked: Needs,
 ): { readonly why: string; readonly stalls?: true } | undefined {
-  if (state.targets.get(spec.id)?.kept) check.release((it) => keptOn(it, serviceClaimId(spec.id)));
+  const own = { frameworkId: state.session.frameworkId, id: serviceClaimId(spec.id) };
+  if (state.targets.get(spec.id)?.kept) check.release((it) => keptOn(it, own));
   const launched = instancesOfService(state, spec.id).filter(({ launch }) => launch);
   const volumes = launched.length > 0 ? [] : checked.volumes;
   const needs = { ...checked, volumes, acceptedRoles: undefined };

@@ -69,6 +69,7 @@ export function* taskInfos(launch: Launch): Iterable<mesos.TaskInfo> {
 function isServer(spec: App | Pod): boolean {
   return (
     hasClients(spec) ||
+    portsOf(spec).some(({ name = "default" }) => name !== "default") ||
     isInProject(spec) ||
     tasksOf(spec).some(({ healthChecks }) => healthChecks > 0)
   );

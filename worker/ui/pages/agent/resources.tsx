@@ -77,7 +77,7 @@ export function Resources({ agent }: { readonly agent: ListedAgent }) {
         keyOf={(name) => name}
       />
       {kept.map((it) => (
-        <p>{keptText(it)}, which is about to start here.</p>
+        <p>{keptText(it)}, to restart here.</p>
       ))}
     </Section>
   );

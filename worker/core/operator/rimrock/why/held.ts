@@ -11,6 +11,8 @@ import { claimKey } from "../../../state/tables.ts";
 import type { Finding, NamedClient } from "./finding.ts";
 import { HIDDEN_NAME } from "./hidden.ts";
 
+const KEPT_NAMED = 3;
+
 /** What all claims hold of one agent, and a finding about the first of them. */
 export interface Held {
   readonly resources: Resources;
@@ -41,7 +43,9 @@ export class Holds {
     const kept = index.keptOfAgent(agentId).filter(({ resources }) => !isEmpty(resources));
     const resources = [...holds, ...kept].reduce((sum, it) => add(sum, it.resources), NO_RESOURCES);
     if (kept[0] !== undefined) {
-      const claim = this.#view.keptFor(kept[0])?.name ?? HIDDEN_NAME;
+      const own = kept.filter((it) => it.role === kept[0]?.role);
+      const names = new Set(own.flatMap((it) => this.#view.keptFor(it)?.name ?? []));
+      const claim = [...names].slice(0, KEPT_NAMED).join(" and ") || HIDDEN_NAME;
       const holder = nameOf(kept[0]);
       return { resources, finding: { reason: "HELD_FOR_CLAIM", claim, holder, kept: true } };
     }

@@ -109,7 +109,10 @@ function pendingOf(
   const waiting = placeableOf(fleet, nowMs).filter((it) => !it.isUpdating && !it.reservation);
   // A new version that fits nowhere must not keep the proven one from its claim.
   const proven = provenOf(state, fleet);
-  const first = waiting.find(({ revision }) => revision === proven?.revision) ?? waiting[0];
+  // Nor must a larger one keep an old instance that has crashed from what is kept for it.
+  const old = isKept && waiting.find(({ revision }) => revision !== fleet.definition.revision);
+  const first =
+    waiting.find(({ revision }) => revision === proven?.revision) ?? (old || waiting[0]);
   if (first === undefined) return undefined;
   const definition = definitionAt(state, id, first.version);
   const { spec } = definition;

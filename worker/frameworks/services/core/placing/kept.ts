@@ -5,19 +5,19 @@
 
 import { CLAIM_AMOUNT_MAX, KEPT_MS, serviceClaimId } from "../../../../protocol/claim-limits.ts";
 import type * as sharing from "../../../../protocol/rimrock/sharing.ts";
-import { schedulingOf } from "../../../../protocol/services/run-spec.ts";
+import { instancesOf, schedulingOf } from "../../../../protocol/services/run-spec.ts";
 import { isAway, isTerminal } from "../../../../protocol/task-state.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import { totalScalars } from "../../../../sdk/placement/needs.ts";
 import type { Site } from "../../../../sdk/placement/site.ts";
 import { parseTaskId } from "../../model/ids.ts";
 import { needsOf } from "../../model/needs.ts";
-import { isTied } from "../facts/home.ts";
+import { isTied, possibleAgents } from "../facts/home.ts";
 import type { Fleet } from "../lifecycle/fleet.ts";
 import { reserves } from "../rows/bounds.ts";
 import { isWaiting } from "../rows/instance-facts.ts";
-import type { InstanceRow, Kept, Version } from "../rows.ts";
-import { definitionAt, instancesOfService, rowsOf } from "../selectors.ts";
+import type { InstanceRow, Kept, TargetRow, Version } from "../rows.ts";
+import { definitionAt, instancesOfService, lockOf, rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
 
@@ -36,10 +36,10 @@ export function noteEnd(turn: Turn, status: mesos.TaskStatus): void {
   const instance = state.instances.get(instanceId);
   if (target === undefined || agent_id === undefined || rimrock_preempted_by) return;
   const { spec } = definitionAt(state, serviceId, instance?.version ?? target.version);
-  if (spec.rimrock.step || instance?.reservation) return;
+  if (instance?.reservation) return;
   // If the service needs nothing more, the REQUEST ends the master's wait at once.
   state.session.claims.repeat();
-  keepFrom(turn, serviceId, { role: spec.role, agentId: agent_id.value });
+  if (!spec.rimrock.step) keepFrom(turn, serviceId, { role: spec.role, agentId: agent_id.value });
 }
 
 /** An `everyAgent` service that could not use an agent's first offer yet asks to keep it. */
@@ -89,8 +89,8 @@ export function keptOf(state: State, fleet: Fleet): Kept | undefined {
   const waiting = pending.filter((it) => !it.reservation && isWaiting(it));
   const sumOf = (instances: readonly InstanceRow[], kind: string): number =>
     instances.reduce((sum, it) => sum + (sizeOf(it.version).get(kind) ?? 0), 0);
-  // Until a smaller version has proved itself, a rollback may need the difference.
-  const sizes = reserves(spec) ? [sizeOf(version)] : [sizeOf(version), sizeOf(provedVersion)];
+  const sizes = [sizeOf(version)];
+  if (!reserves(spec) && keepsForRollback(state, target)) sizes.push(sizeOf(provedVersion));
   const amounts = [...new Set(sizes.flatMap((it) => [...it.keys()]))].flatMap((kind) => {
     const each = Math.max(...sizes.map((it) => it.get(kind) ?? 0));
     const lacking = (wanted - settled.length) * each - sumOf(running, kind);
@@ -104,6 +104,32 @@ export function keptOf(state: State, fleet: Fleet): Kept | undefined {
   return amounts.length > 0
     ? { ...kept, role, untilMs, resources: Object.fromEntries(amounts) }
     : undefined;
+}
+
+/**
+ * Until a smaller version has proved itself, a rollback may need the difference. Once it is ready,
+ * the deployment's services that grow come first, or the deployment would wait for itself.
+ */
+function keepsForRollback(
+  state: State,
+  { id, version, provedVersion, rollout }: TargetRow,
+): boolean {
+  if (provedVersion === undefined || provedVersion === version) return false;
+  const others = rollout ? [] : (lockOf(state, id)?.steps.flat() ?? []);
+  return !others.some((other) => other.id !== id && grows(state, other.id));
+}
+
+/** Whether the service's newest definition needs more than the one that has run. */
+function grows(state: State, id: string): boolean {
+  const [service, proved] = [state.services.get(id), state.targets.get(id)?.provedVersion];
+  if (service === undefined || proved === undefined) return service !== undefined;
+  const old = definitionAt(state, id, proved).spec;
+  const had = totalScalars(needsOf(old));
+  const isLarger = ([kind, amount]: [string, number]) => amount > (had.get(kind) ?? 0);
+  return (
+    instancesOf(service.spec) > instancesOf(old) ||
+    [...totalScalars(needsOf(service.spec))].some(isLarger)
+  );
 }
 
 function sizesOf(state: State, id: string): (version: Version) => ReadonlyMap<string, number> {
@@ -136,6 +162,8 @@ function keptUntilMs(fleet: Fleet, { endedMs, untilMs }: Kept): number {
  */
 export function keptHomeOf(state: State, { target, definition }: Fleet): Site | undefined {
   const agentId = target.kept?.agentId ?? "";
-  const agent = isTied(state, definition.spec) ? state.agents.get(agentId) : undefined;
-  return agent?.isLost || state.index.closuresOfAgent.has(agentId) ? undefined : agent;
+  if (!isTied(state, definition.spec) || state.index.closuresOfAgent.has(agentId)) return undefined;
+  // A larger version may need another agent.
+  if (target.rollout && grows(state, target.id)) return undefined;
+  return possibleAgents(state, definition.spec).find((it) => it.agentId === agentId);
 }
