@@ -72,10 +72,10 @@ test.each([2, 3, 4, 5, 7, 8, 11, 12, 13, 14])(
 );
 
 test("the previous release refuses a cluster that today's has started, and harms nothing", async () => {
-  const folder = unpackArchive("format-13");
+  const folder = unpackArchive("format-14");
   await start(folder);
   await expectOldAnswers(folder);
-  await start(folder, unpackBundle("4753b7ef", "worker"));
+  await start(folder, unpackBundle("e7e98ed1", "worker"));
   expect(await weigh(1)).toBeGreaterThanOrEqual(500);
   await expect
     .poll(() => readFileSync(join(folder, "log"), "utf8"))
