@@ -1,6 +1,7 @@
 /** What a simulation is made of: how big, how long, and which faults how often. */
 import type { BuiltInName } from "../../worker/api/built-ins.ts";
 import { type Prng, prng } from "../../worker/std/prng.ts";
+import { isFullSeed, type QueueShape, queueShape } from "../support/endless-queue.ts";
 
 /** Faults by name. A chance is in [0, 1]. */
 export interface FaultRates {
@@ -123,6 +124,8 @@ export interface Options {
   readonly builtIns: readonly BuiltInName[] | undefined;
   /** With only `runs`: teams compete for the cluster with gangs, a queue and preemption. */
   readonly sharing: boolean;
+  /** With `services`: another team's endless queue keeps the cluster full. */
+  readonly queue: QueueShape | undefined;
   readonly agents: number;
   readonly frameworks: number;
   /** Launches of each framework at most. */
@@ -176,10 +179,13 @@ export function optionsOf(
   const scale = long ? 4 : 1;
   // In every other seed, users go on after an agent has become unreachable.
   const leastBusyMs = builtIns ? 30_000 + (seed % 2) * 80_000 : 5_000;
+  // Jobs would miss their times.
+  const isFull = builtIns?.includes("services") && !builtIns.includes("jobs") && isFullSeed(seed);
   return {
     seed,
     builtIns,
     sharing,
+    queue: isFull ? queueShape(seed, "web", [0.1, 0.1, 0.15, 0.3]) : undefined,
     agents: 1 + random.below(2 * scale),
     frameworks: long ? 2 + random.below(3) : random.below(3) === 0 ? 3 : 2,
     tasks: (1 + random.below(4)) * scale * scale,

@@ -1,4 +1,5 @@
 /** A failure as a text: what, when, what led to it, and how to see it again. */
+import { shapeText } from "../support/endless-queue.ts";
 import { faultKinds, type Variant } from "./options.ts";
 import type { Failure } from "./simulate.ts";
 
@@ -8,6 +9,7 @@ export function failureText(
 ): string {
   const left = faultKinds.filter((kind) => options.faults[kind] > 0);
   const again = [
+    ...(process.env.RIMROCK_FULL ? [`RIMROCK_FULL=${process.env.RIMROCK_FULL}`] : []),
     `npm run sim -- --seed ${options.seed} --trace`,
     ...(options.builtIns
       ? [options.sharing ? "--sharing" : `--built-ins ${options.builtIns}`]
@@ -20,6 +22,7 @@ export function failureText(
     `seed ${options.seed} fails at ${(atMs / 1_000).toFixed(3)} s: ${message}`,
     ...trace,
     `faults: ${left.join(" ") || "none"}`,
+    ...(options.queue ? [`queue:  ${shapeText(options.queue)}`] : []),
     `again:  ${again.join(" ")}`,
     "",
   ].join("\n");

@@ -3,11 +3,14 @@ import { linkModes } from "../../../agent/host/link/socket-transport.ts";
 import { clusterLink } from "../agent-link.ts";
 import { AgentNode, agentInfo } from "../agent-node.ts";
 import type { FaultyPlane } from "../faulty-plane.ts";
+import { Queue } from "../queue.ts";
 import type { World } from "../world.ts";
 import { Process } from "./process.ts";
 
 export const FEWEST_AGENTS = 3;
 export const AGENT_CPUS = 16;
+/** Beside the queue, so that a few dozen tasks of the services' size fill the cluster. */
+const FULL_AGENT_CPUS = 2;
 const CRASH_CODE = 139;
 
 interface Watcher {
@@ -22,6 +25,8 @@ export class Fleet {
   readonly goneMs = new Map<string, number>();
   /** The ids of the agents that an operator has ever asked to drain. */
   readonly drained = new Set<string>();
+  /** Its tasks are not among the processes. */
+  readonly queue: Queue | undefined;
   readonly #world: World;
   readonly #plane: FaultyPlane;
   readonly #watcher: Watcher;
@@ -32,6 +37,7 @@ export class Fleet {
     this.#world = world;
     this.#plane = plane;
     this.#watcher = watcher;
+    this.queue = world.options.queue && new Queue(world, () => plane, world.options.queue);
     while (this.#joined < FEWEST_AGENTS + world.options.agents - 1) this.#join();
   }
 
@@ -139,7 +145,8 @@ export class Fleet {
 
   #join(): void {
     const name = `agent${++this.#joined}`;
-    const info = agentInfo(name, { cpus: AGENT_CPUS, mem: 8_192, disk: 4_096, ports: 1_000 });
+    const cpus = this.queue ? FULL_AGENT_CPUS : AGENT_CPUS;
+    const info = agentInfo(name, { cpus, mem: 8_192, disk: 4_096, ports: 1_000 });
     const agent = new AgentNode(this.#world, {
       name,
       info,
@@ -148,6 +155,8 @@ export class Fleet {
       followsEndpoints: this.#world.options.builtIns?.includes("services") && this.#joined % 3 > 0,
     });
     agent.machine.startProgram = (task, exit) => {
+      const queued = this.queue?.program(task, exit);
+      if (queued) return queued;
       const process = new Process(this.#world.clock, { task, agent, exit });
       this.#watcher.started(process);
       this.#processes.push(process);

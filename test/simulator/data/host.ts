@@ -2,12 +2,8 @@
 import { volumeState } from "../../../agent/core/operations.ts";
 import { type LinkServer, MemoryAgent } from "../../../agent/testing/hosts/agent.ts";
 import type { Programs } from "../../../agent/testing/hosts/programs.ts";
+import { agentInfo } from "../agent-node.ts";
 import type { DataWorld } from "./world.ts";
-
-const resources = [
-  ...["cpus", "mem", "disk"].map((name) => ({ name, type: "SCALAR", scalar: { value: 16_384 } })),
-  { name: "ports", type: "RANGES", ranges: { range: [{ begin: 31_000n, end: 31_999n }] } },
-];
 
 export class Host extends MemoryAgent {
   /** The volumes that were uploaded, restored or in a good backup. */
@@ -19,7 +15,7 @@ export class Host extends MemoryAgent {
       serve: new Proxy({}, { get: (_, verb) => link().serve[verb] }),
       acceptSocket: (path: string) => link().acceptSocket(path),
     };
-    const info = { hostname: name, port: 5051, resources };
+    const info = agentInfo(name, { cpus: world.hostCpus, mem: 16_384, disk: 16_384, ports: 1_000 });
     const facts = { limits: { networks: [{ name: "rimrock-private", tunnels: true }] } };
     super(world, { name, info, controlPlane, link: "auto", programs, facts });
     this.#world = world;

@@ -19,10 +19,10 @@ const adminToken = await signAdminToken(new Keys(secrets));
 
 export class Server {
   readonly link: ReturnType<typeof clusterLink>;
+  readonly plane: ControlPlane;
   /** Ends the running command as SIGKILL would. */
   killCommand = (): void => {};
   readonly #world: DataWorld;
-  readonly #plane: ControlPlane;
   readonly #edge: ReturnType<typeof createApp>;
   readonly #relayIds = new Set<string>();
 
@@ -42,11 +42,11 @@ export class Server {
       { directory, cluster: () => cluster },
       { secrets, openRealms: realms, version: "1", runtime: runtimeOf(world), log() {} },
     );
-    [this.#world, this.#plane, this.link] = [world, plane, clusterLink(plane)];
+    [this.#world, this.plane, this.link] = [world, plane, clusterLink(plane)];
   }
 
   crash(downMs: number): void {
-    const plane = this.#plane;
+    const { plane } = this;
     const relays = [...this.#relayIds].map((id) => plane.relay(id));
     for (const object of [plane.master, plane.framework("services"), ...relays]) {
       object.evict();

@@ -1,12 +1,17 @@
 /** A server, three machines, the programs that run on them, and their faults. */
+import type { QueueShape } from "../../support/endless-queue.ts";
+import { Queue } from "../queue.ts";
 import { Backups } from "./backups.ts";
 import { Host } from "./host.ts";
 import { Oracle, type Writer } from "./oracle.ts";
+import { Room } from "./room.ts";
 import { Server } from "./server.ts";
 import type { DataWorld } from "./world.ts";
 
 /** Shorter and longer than the 75 s after which an agent is unreachable. */
 const OUTAGES_MS = [2_000, 30_000, 120_000, 600_000];
+/** Room for a few writers, and the reservations of some old volumes. */
+const FULL_HOST_CPUS = 1;
 
 export abstract class Machines {
   readonly hosts: Host[] = [];
@@ -50,18 +55,24 @@ export abstract class Machines {
 export class Site extends Machines {
   readonly oracle: Oracle;
   readonly backups: Backups;
+  /** Beside the queue. */
+  readonly room: Room | undefined;
   /** How long a writer may take to obey SIGTERM. */
   stopTimesMs = [10, 2_500];
 
-  constructor(world: DataWorld) {
+  constructor(world: DataWorld, shape?: QueueShape) {
     super(world);
+    const queue = shape && new Queue(world, () => this.server.plane, shape);
+    if (queue) world.hostCpus = FULL_HOST_CPUS;
+    this.room = queue && new Room(this, queue);
     this.oracle = new Oracle(world, this.hosts);
     this.backups = new Backups(world);
     for (const name of ["n1", "n2", "n3"]) {
       const start = (task, exit) =>
-        task.rimrock_terms?.backup
+        queue?.program(task, exit) ??
+        (task.rimrock_terms?.backup
           ? this.#startBackup(host, task.rimrock_terms.backup, exit)
-          : this.#startWriter(host, task, exit);
+          : this.#startWriter(host, task, exit));
       const host = new Host(world, name, () => this.server.link, { task: start });
       this.hosts.push(host);
     }

@@ -1,4 +1,5 @@
 /** Runs random commands on one database, and passes on to the oracle what they have announced. */
+import { isFullSeed, queueShape } from "../../support/endless-queue.ts";
 import { unfolded } from "../../support/status.ts";
 import { KEEP } from "./backups.ts";
 import { nameOf, type Writer } from "./oracle.ts";
@@ -15,12 +16,18 @@ const WEIGHTS = {
   ...{ restore: 3, deleteOldCopy: 1, export: 2, import: 3, fault: 4, toggleDumps: 1, check: 1 },
 };
 
+/** Without a script, half of the seeds have a full cluster. */
 export function runDataModel(
   seed: number,
-  script = (user: User) => user.work(),
+  script?: (user: User) => Promise<void>,
 ): Promise<readonly string[]> {
   const world = new DataWorld(seed);
-  return world.traceOf(seed, () => script(new User(new Site(world))));
+  const queue =
+    !script && isFullSeed(seed) ? queueShape(seed, "*", [0.1, 0.1, 0.2, 0.25]) : undefined;
+  return world.traceOf(seed, () => {
+    const user = new User(new Site(world, queue));
+    return script ? script(user) : user.work();
+  });
 }
 
 class User {
@@ -35,7 +42,8 @@ class User {
 
   constructor(site: Site) {
     this.site = site;
-    this.kind = this.pick(["own", "set", "shared"]);
+    // Only the writer of a shared volume has no reservation that keeps its CPUs.
+    this.kind = this.pick(["own", "set", "shared", ...(site.room ? ["shared", "shared"] : [])]);
     this.schedule = this.pick(["*/3 * * * *", "0 12 * * *", "0 12 * * *"]);
   }
 
@@ -52,12 +60,15 @@ class User {
     await this.storePassword();
     await this.apply();
     await world.sleep(this.pick(PAUSES_MS));
+    await this.site.room?.fill();
     await this.export();
     for (let step = 0; step < STEPS; step++) {
       await this[this.pick(actions)]();
       await world.sleep(this.pick(PAUSES_MS));
+      // Otherwise a database that has come to need more room would stay down for the whole seed.
+      if (this.site.room?.isIdle && this.pick([true, false])) await this.check();
     }
-    await this.check();
+    await this.check({ isLast: true });
     // This shows the data of a service that was stopped or deleted.
     await this.apply();
     await world.sleep(40_000);
@@ -112,6 +123,7 @@ class User {
     if (attached.length === 0) return;
     const [, volume, from] = this.pick(attached);
     const to = this.pick(this.site.hosts.filter(({ name }) => name !== from));
+    this.site.room?.relocate(to);
     await this.runDisturbed(`volume move ${volume} --agent ${to.name} -y`);
   }
 
@@ -124,7 +136,9 @@ class User {
     if (backups.snapshots.length === 0) await this.run(`volume backup ${operands}`);
     const newest = backups.intact(series).at(-1);
     backups.lastRestore = undefined;
-    const line = `volume restore ${operands} --agent ${this.pick(hosts).name} -y`;
+    const host = this.pick([...hosts, ...(this.site.room?.homes() ?? [])]);
+    this.site.room?.relocate(host);
+    const line = `volume restore ${operands} --agent ${host.name} -y`;
     const { code, text } = await run.call(this, line);
     if (!backups.lastRestore || text.includes("the old ones stay attached")) return code;
     const { snapshot, volume } = backups.lastRestore;
@@ -159,6 +173,7 @@ class User {
     const file = this.pick(this.exports.slice(-2));
     this.site.world.note(`! the server is lost; import ${this.exports.indexOf(file) + 1}`);
     this.cleanup = undefined;
+    this.site.room?.forget();
     await this.site.replaceServer(file);
     await this.storePassword();
   }
@@ -173,9 +188,11 @@ class User {
     world.note(`! dumps ${backups.dumpsFail ? "fail silently" : "work again"}`);
   }
 
-  async check(): Promise<void> {
+  async check({ isLast = false } = {}): Promise<void> {
     await this.site.heal();
+    await this.site.room?.judgeAndEmpty();
     await this.judge();
+    if (!isLast) await this.site.room?.fill();
   }
 
   /** Returns whether all services run. */
@@ -251,6 +268,7 @@ class User {
     patience.cancelled = true;
     world.note(`  ${code ?? "killed"}: ${text.replace(BOILERPLATE, "").replace(/\s+/g, " ")}`);
     this.cleanup = /To delete .* rimrock (volume delete .*)/.exec(text)?.[1] ?? this.cleanup;
+    await this.site.room?.noteWanted();
     return { code, text };
   }
 }

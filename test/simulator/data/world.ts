@@ -7,6 +7,7 @@ const CRYPTO_METHODS = ["digest", "importKey", "deriveKey", "sign", "verify", "e
 
 export class DataWorld extends Environment {
   readonly lines: string[] = [];
+  hostCpus = 16_384;
   readonly #realWork: (() => Promise<void>)[] = [];
 
   readonly timing = {

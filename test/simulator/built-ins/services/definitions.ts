@@ -121,11 +121,11 @@ export function randomFile(world: World, shape: Shape, quality: "GOOD" | "BAD"):
   }
   // An update also resizes.
   const [size, mem] = hasVolume ? [pick(16, 16, 24), pick(32, 32, 48)] : [16, SIZES.mem];
+  const cpus = world.options.queue ? world.pick("size", [0.1, 0.1, 0.1, 0.1, 0.15]) : SIZES.cpus;
   const volumes = [{ containerPath: "data", mode: "RW", persistent: { size } }] as const;
   const readiness = { portName: "http", intervalSeconds: 4, timeoutSeconds: 3 };
   return {
-    ...{ id, role, cmd, instances, dependencies, rimrock, unreachableStrategy, ...SIZES },
-    mem,
+    ...{ id, role, cmd, instances, dependencies, rimrock, unreachableStrategy, cpus, mem },
     upgradeStrategy: upgrade,
     backoffFactor: 2,
     portDefinitions: [{ port: 0, name: "http" }],

@@ -28,7 +28,7 @@ import type { Process } from "../process.ts";
 import type { Step } from "../workload.ts";
 import { Launch } from "./launch.ts";
 
-type Aim = rows.TargetRow & { readonly spec: RunSpec };
+export type Aim = rows.TargetRow & { readonly spec: RunSpec };
 
 export class Rules {
   /** The newest definitions, by id. */
@@ -38,7 +38,7 @@ export class Rules {
   /** By id and version. */
   readonly #versions = new Map<string, RunSpec>();
   /** What each service is moving towards. It lags behind while a deployment's earlier steps run. */
-  readonly #aims = new Map<string, Aim>();
+  readonly aims = new Map<string, Aim>();
   readonly #instances = new Map<string, rows.InstanceRow | undefined>();
   readonly #seen = new Set<string>();
   /** By task id. */
@@ -69,7 +69,7 @@ export class Rules {
           ? command.kill
           : [];
     // One step may stop an instance for an update, and then find that update too late.
-    const earlier = command === undefined ? new Map(this.#aims) : this.#aims;
+    const earlier = command === undefined ? new Map(this.aims) : this.aims;
     for (const [id, row] of rowsOf<rows.ServiceRow>(changes, "service")) this.#define(id, row);
     for (const [id, row] of rowsOf<rows.TargetRow>(changes, "target")) this.#aim(id, row);
     for (const [id, row] of rowsOf<rows.InstanceRow>(changes, "instance"))
@@ -88,7 +88,7 @@ export class Rules {
 
   started(process: Process): void {
     const { taskId, volumeIds } = process;
-    const launch = this.#launchOf(process);
+    const launch = this.launchOf(process);
     for (const other of this.#launchesOf(launch.spec.id)) {
       const alive = other.processes.find(({ state }) => state !== "ENDED");
       if (other === launch || alive === undefined) continue;
@@ -109,7 +109,7 @@ export class Rules {
   }
 
   signalled(process: Process, nowMs: number): void {
-    const { stop, isHealthy, wasAway, instanceId } = this.#launchOf(process);
+    const { stop, isHealthy, wasAway, instanceId } = this.launchOf(process);
     if (!isHealthy || wasAway) return;
     if (stop === undefined) throw new Violation(`${process.taskId} is killed without a reason`);
     if (nowMs < stop.atMs + stop.drainMs && !this.#givenUp.has(instanceId))
@@ -178,10 +178,12 @@ export class Rules {
 
   #aim(id: string, row: rows.TargetRow | undefined): void {
     const spec = this.#versions.get(`${id} ${row?.version}`);
+    const aim = this.aims.get(id);
     if (row?.backoff?.isCrashLoop && row.provedVersion === row.version)
       throw new Violation(`${id} has worked, and is stopped for good`);
-    if (row && spec) this.#aims.set(id, { ...row, spec });
+    if (row && spec) this.aims.set(id, { ...row, spec });
     if (row !== undefined) return;
+    if (aim) this.aims.set(id, { ...aim, count: 0, rollout: undefined });
     const left = this.#launchesOf(id).find(({ wasAway, isHealthy }) => isHealthy && !wasAway);
     if (left !== undefined) throw new Violation(`${id} is deleted, and ${left.instanceId} runs on`);
   }
@@ -202,7 +204,7 @@ export class Rules {
     }
     if (row.launch?.stop === undefined) launch.stop = undefined;
     if (row.launch?.stop === undefined || launch.stop !== undefined) return undefined;
-    const { rimrock } = this.specs.get(serviceId) ?? this.#aims.get(serviceId)?.spec ?? launch.spec;
+    const { rimrock } = this.specs.get(serviceId) ?? this.aims.get(serviceId)?.spec ?? launch.spec;
     const drainSeconds = launch.isKnownHealthy(nowMs) ? rimrock.drainSeconds : 0;
     launch.stop = { atMs: nowMs, drainMs: drainSeconds * 1_000 };
     return launch;
@@ -210,7 +212,7 @@ export class Rules {
 
   #checkCapacity(stopped: Launch, earlier: Aim | undefined, nowMs: number): void {
     const { id } = stopped.spec;
-    const aim = this.#aims.get(id);
+    const aim = this.aims.get(id);
     if (aim === undefined || this.#isGivenUp(stopped) || !stopped.isKnownHealthy(nowMs)) return;
     const hasRolledBack = aim.rollout?.isRollBack && earlier && !earlier.rollout?.isRollBack;
     const least = Math.min(
@@ -226,7 +228,7 @@ export class Rules {
   /** A drain stops what cannot move, whatever remains. */
   #isPinnedInDrain({ instanceId, spec }: Launch): boolean {
     const agentId = this.#instances.get(instanceId)?.site?.agentId;
-    const aim = this.#aims.get(spec.id);
+    const aim = this.aims.get(spec.id);
     const { set, everyAgent } = (aim?.spec ?? spec).rimrock;
     const isPinned =
       set !== undefined || everyAgent || isResident(spec) || sharedVolumesOf(spec).length > 0;
@@ -261,7 +263,7 @@ export class Rules {
     ).length;
   }
 
-  #launchOf({ taskId }: Process): Launch {
+  launchOf({ taskId }: Process): Launch {
     return defined(this.#launches.get(taskId), `${taskId} is on disk before it starts`);
   }
 
