@@ -46,6 +46,7 @@ import { projectFiles } from "./project-files.ts";
 import { reads } from "./reads.ts";
 import { scaleParts } from "./scale/parts.ts";
 import { servicesAtRest } from "./services/at-rest.ts";
+import { servicesBesideQueue } from "./services/beside-queue.ts";
 import { servicesGrowth, servicesPlans } from "./services/growth.ts";
 import { servicesBehindProxy } from "./services/proxy.ts";
 import { servicesSpeed } from "./services/speed.ts";
@@ -94,6 +95,7 @@ const benchmarks: readonly Benchmark[] = [
   servicesAtRest,
   servicesGrowth,
   servicesPlans,
+  servicesBesideQueue,
   ...networkParts,
   jobsSpeed,
   jobsAtRest,
@@ -154,6 +156,8 @@ if (values.help || unknown !== undefined) {
   console.log("For cost/restarts: [--job-seconds N], default 600");
   console.log("For peers, which downloads Nomad and runs only by name: [--quick] is a short trial");
   console.log("For unattended, which runs only by name: [--quick] has one fault of each kind");
+  console.log("For unattended/faults: RIMROCK_FULL=yes adds another team's endless queue");
+  console.log("For services/beside-queue, which runs only by name: [--quick] has one round");
   process.exit(values.help ? 0 : 2);
 }
 

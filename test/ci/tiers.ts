@@ -101,6 +101,13 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "test/compose/",
   ],
   "compose/as-in-docker": ["agent/containerizer/", "agent/cli/commands/compose/", "test/compose/"],
+  "compose/beside-queue": [
+    "worker/core/claim/",
+    "worker/frameworks/core/claims.ts",
+    "worker/frameworks/services/",
+    "test/compose/",
+    "test/support/endless-queue.ts",
+  ],
   "compose/production": ["agent/private-network/", "worker/frameworks/services/", "test/compose/"],
   "compose/production-guide": [
     "docs/guides/production.md",

@@ -4,8 +4,9 @@ import { jobOf } from "../../../worker/protocol/jobs/framework.ts";
 import { runOf } from "../../../worker/protocol/run-tasks.ts";
 import type { Prng } from "../../../worker/std/prng.ts";
 import { says } from "../../e2e/harness.ts";
+import { QUEUE_NAME } from "../../support/endless-queue.ts";
 import type { Figure } from "../figure.ts";
-import type { Site } from "./site.ts";
+import { BATCH, type Site } from "./site.ts";
 
 const within = (name: string, seconds?: number): Figure => ({
   name,
@@ -61,7 +62,7 @@ async function offline(
   await bed.setUplink("up");
   const fromMs = performance.now();
   const { runs } = bed.operator;
-  const probe = { command: "true", cpus: 0.1, mem: 32, retries: 2 };
+  const probe = { command: "true", ...BATCH };
   const probes = await Promise.all(
     bed.nodes.map(({ name }) => runs.create({ ...probe, attributes: { hostname: name } })),
   );
@@ -131,7 +132,7 @@ async function killMachine({ site, recover }: Trial): Promise<void> {
       const young = tasks.filter(({ status }) => Date.now() - Date.parse(status.time) < 6_000);
       return bed.nodes.find(({ name }) => {
         const own = young.filter(({ agent }) => agent.hostname === name);
-        return own.some(jobOf) && own.some(runOf);
+        return own.some(jobOf) && own.some((it) => runOf(it) && !it.id.startsWith(QUEUE_NAME));
       });
     },
   );

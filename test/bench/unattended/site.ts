@@ -7,6 +7,7 @@ import { TEXT_LOADERS } from "../../../agent/dev/text-loaders.mjs";
 import { ROOT } from "../../e2e/harness.ts";
 import { TestBed } from "../../network/bed.ts";
 import { deploy, nodeService, on, ROUTER_PORT, routerFlags } from "../../network/services.ts";
+import { type QueueShape, startQueue } from "../../support/endless-queue.ts";
 import { postgresPrograms } from "../../support/require.ts";
 import type { Machine } from "../../workloads/machine.ts";
 
@@ -47,7 +48,9 @@ http.createServer(({ url }, response) => {
 
 /** Not beside the database, whose machine never stays dead: only a person can free a volume. */
 const ELSEWHERE = { constraints: [["hostname", "UNLIKE", "node1"]] };
-const BATCH = { cpus: 0.1, mem: 32, retries: 2 };
+/** Batch work always needs new room, so beside the queue its role has a reservation. */
+export const BATCH = { role: "chores", cpus: 0.1, mem: 32, retries: 2 };
+const BESIDE_QUEUE = "cpus:4;mem:4096;disk:4096;cpus(chores):1";
 
 /** Tasks may be unable to see the checkout. */
 function installClient(node: Machine): void {
@@ -62,19 +65,28 @@ function installClient(node: Machine): void {
 }
 
 export class Site {
-  readonly bed = new TestBed({
-    reboots: true,
-    prepare: installClient,
-    agentFlags: (node) => [...routerFlags(node), "--keep-secrets"],
-  });
-  readonly dbNode = this.bed.nodes[0];
+  readonly bed: TestBed;
+  readonly dbNode: Machine;
   readonly acknowledged: number[] = [];
   /** The IDs of all arrays so far. Only the last one may be unfinished. */
   readonly arrays: string[] = [];
   readonly #ports = new Map<string, number>();
   #users: Promise<unknown> | undefined;
+  readonly #queue: QueueShape | undefined;
+  #stopQueue: (() => Promise<unknown>) | undefined;
   #isOpen = true;
   #lastNote = 0;
+
+  constructor(queue?: QueueShape) {
+    this.bed = new TestBed({
+      reboots: true,
+      prepare: installClient,
+      agentFlags: (node) => [...routerFlags(node), "--keep-secrets"],
+      resources: queue && BESIDE_QUEUE,
+    });
+    [this.dbNode] = this.bed.nodes;
+    this.#queue = queue;
+  }
 
   async open(): Promise<void> {
     const { bed } = this;
@@ -108,6 +120,7 @@ export class Site {
       ...PASSWORD,
     });
     await deploy(bed, web);
+    if (this.#queue) this.#stopQueue = await startQueue(bed, this.#queue);
     const job = { name: "report", schedule: "*/10 * * * * *", command: "sleep 8", ...ELSEWHERE };
     await bed.operator.jobs.save({ kind: "job", ...job, ...BATCH, unreachableSeconds: 120 });
     for (const { address } of bed.nodes) {
@@ -119,7 +132,8 @@ export class Site {
 
   async stopUsers(): Promise<void> {
     this.#isOpen = false;
-    await this.#users;
+    await Promise.all([this.#users, this.#stopQueue?.()]);
+    this.#stopQueue = undefined;
   }
 
   /** Undefined unless the machine's router responds with 200. */

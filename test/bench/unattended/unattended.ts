@@ -1,6 +1,7 @@
 /** 100 faults in a random order (RIMROCK_SEED), with nobody there to help. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { prng } from "../../../worker/std/prng.ts";
+import { isFull, queueShape, shapeText } from "../../support/endless-queue.ts";
 import { requirement } from "../../support/require.ts";
 import type { Benchmark, Figure, Measured } from "../figure.ts";
 import { FAULTS, RECOVERIES, type Trial } from "./faults.ts";
@@ -8,6 +9,7 @@ import { Site } from "./site.ts";
 
 /** Longer than a dead machine's work may wait. */
 const STUCK_MS = 330_000;
+const SEED = Number(process.env.RIMROCK_SEED ?? 1);
 
 export const unattended: Benchmark = {
   name: "unattended/faults",
@@ -16,7 +18,9 @@ export const unattended: Benchmark = {
     const needs = (["test-bed", "cni", "postgres"] as const).map(requirement);
     const unmet = needs.find(({ missing }) => missing);
     if (unmet) throw new Error(unmet.title("unattended"));
-    const site = new Site();
+    const queue = isFull(false) ? queueShape(SEED, "*", [0.25, 0.5, 1]) : undefined;
+    if (queue) console.error(`beside a queue of ${shapeText(queue)}`);
+    const site = new Site(queue);
     try {
       await site.open();
       return await runFaults(site, { quick });
@@ -27,7 +31,7 @@ export const unattended: Benchmark = {
 };
 
 async function runFaults(site: Site, { quick = false }): Promise<Measured[]> {
-  const random = prng(Number(process.env.RIMROCK_SEED ?? 1));
+  const random = prng(SEED);
   const samples = new Map(Object.values(RECOVERIES).map((figure) => [figure, [] as number[]]));
   const requests = { sent: 0, lost: 0 };
   const recover: Trial["recover"] = async (what, holds, fromMs = performance.now()) => {
