@@ -104,7 +104,10 @@ export async function prepareRestic(options: ResticOptions): Promise<Restic> {
   return {
     scratch,
     sources: folders.map((it) => (isIsolated ? volumeNameOf(it) : basename(it))),
-    run: (argv, signal, onLine) => runModestly([...command, ...argv], { cwd, env, onLine }, signal),
+    run(argv, signal, onLine) {
+      const isUrgent = argv.includes("restore") || argv.includes("snapshots");
+      return runModestly([...command, ...argv], { cwd, env, onLine, isUrgent }, signal);
+    },
   };
 }
 
@@ -151,14 +154,30 @@ async function isolated(program: string, options: ResticOptions): Promise<readon
   ];
 }
 
+interface ModestOptions {
+  readonly cwd: string;
+  readonly env: NodeJS.ProcessEnv;
+  readonly onLine: OnLine | undefined;
+  /** A restore waits for it, so it does not yield CPU time to a machine full of batch work. */
+  readonly isUrgent?: boolean;
+}
+
 /** The program ends with the agent, and yields CPU time and memory to the tasks. */
 export async function runModestly(
   argv: readonly string[],
-  { onLine, ...options }: { cwd: string; env: NodeJS.ProcessEnv; onLine: OnLine | undefined },
+  { onLine, isUrgent, ...options }: ModestOptions,
   signal: AbortSignal,
 ): Promise<ResticExit> {
   signal.throwIfAborted();
-  const modest = ["--pdeathsig=KILL", "nice", "choom", "-n", "1000", "--", ...argv];
+  const modest = [
+    "--pdeathsig=KILL",
+    ...(isUrgent ? [] : ["nice"]),
+    "choom",
+    "-n",
+    "1000",
+    "--",
+    ...argv,
+  ];
   const child = spawn("setpriv", modest, {
     ...options,
     detached: true,

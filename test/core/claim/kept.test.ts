@@ -1,6 +1,10 @@
 /** Kept resources, as any framework can use them. Agents have 4 cpus. */
+
 import { expect, test } from "vitest";
 import { consumptionOf } from "../../../worker/core/facts/role.ts";
+import { keptFor } from "../../../worker/core/facts/task.ts";
+import { movesLevels } from "../../../worker/durable/records/usage/levels.ts";
+import { builtInPrincipal } from "../../../worker/protocol/built-in-principal.ts";
 import { cpusIn, Market } from "./market.ts";
 
 const claims = [{ id: "c", role: "web", resources: { cpus: 2 } }];
@@ -128,6 +132,22 @@ test.each([
   const market = new Market(1, ["web"]);
   const task = { cpus: 1, ...work, terms: { keep_for: "c", ...terms } };
   expect(market.launch(market.offers("web")[0], [task])).toMatch(/TASK_ERROR.*conflicts with/s);
+});
+
+test("the charts of usage do not count kept resources as allocated", () => {
+  const market = full();
+  crash(market);
+  const [after] = market.host.state.tables.kept.rows();
+  expect(movesLevels({ table: "kept", key: "", before: undefined, after })).toBe(false);
+});
+
+test("a service's task that release 0.2.0 has launched is kept under its budget's name", () => {
+  const keptAs = (principal: string) =>
+    keptFor(
+      { framework: new Map([["f", { principal }]]) },
+      { frameworkId: "f", state: "TASK_FAILED", terms: { endless: true, budget: "/web" } },
+    );
+  expect([builtInPrincipal("marathon"), "ann"].map(keptAs)).toEqual(["service:/web", undefined]);
 });
 
 test("nothing is set aside on an unreachable agent", () => {

@@ -77,6 +77,8 @@ export function movesLevels({ table, before, after }: Change): boolean {
 }
 
 function resourcesOf(table: string, row: Row | undefined): Resources | undefined {
+  // Kept resources count toward shares, but nothing runs on them.
+  if (table === "kept") return undefined;
   if (table !== "agent") return holderOf(table, row)?.resources;
   // The table name determines the row type.
   const agent = row as AgentRow | undefined;

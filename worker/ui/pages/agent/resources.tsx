@@ -49,7 +49,6 @@ export function Resources({ agent }: { readonly agent: ListedAgent }) {
     sum("Allocated", allocated),
     sum("Offered", offered),
     sum("Unallocated", free),
-    ...(kept.length > 0 ? [sum("Of that, kept", ...kept.map(({ held }) => held))] : []),
     sum("Total", total),
     sum("Reserved", ...Object.values(reserved)),
     {

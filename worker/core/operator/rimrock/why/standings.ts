@@ -14,7 +14,7 @@ interface Holdings {
   readonly client: Client;
   /** Nodes of the tree from the top down to the client's own; see `pathOf`. */
   readonly path: readonly string[];
-  /** By tasks and executors. */
+  /** By tasks, executors and kept resources. */
   used: Quantities;
   readonly offers: OfferRow[];
 }
@@ -49,7 +49,7 @@ export class Standings {
 
   /** Yields where the reader may pause. */
   static *read(state: MasterState): Generator<undefined, Standings> {
-    const { agent, task, executor, offer } = state.tables;
+    const { agent, task, executor, kept, offer } = state.tables;
     let total: Quantities = {};
     yield* inSteps(agent.rows(), ({ connection, total: has }) => {
       if (connection.state === "CONNECTED") total = addQuantities(total, quantitiesOf(has));
@@ -58,7 +58,9 @@ export class Standings {
     yield* inSteps(task.rows(), (row) => {
       if (holdsResources(row)) standings.#use(row, row.resources);
     });
-    yield* inSteps(executor.rows(), (row) => standings.#use(row, row.resources));
+    yield* inSteps([...executor.rows(), ...kept.rows()], (row) =>
+      standings.#use(row, row.resources),
+    );
     yield* inSteps(offer.rows(), (row) => standings.#of(row).offers.push(row));
     return standings;
   }
