@@ -126,6 +126,7 @@ export const rimrockCalls = {
   SET_PRIORITIES: change("set_priorities", mayWith("UPDATE_PRIORITIES"), roleErrors),
   GET_PREEMPTIBLE: { kind: "READ", permission: sees("VIEW_ROLE") },
   SET_PREEMPTIBLE: change("set_preemptible", mayWith("UPDATE_PRIORITIES"), roleErrors),
+  SET_PERSON_LIMIT: change("set_person_limit", mayWith("UPDATE_QUOTA"), roleErrors),
   GET_AUDIT: read("get_audit", may("READ_AUDIT")),
   GET_UNAVAILABLE_AGENTS: { kind: "READ", permission: sees("VIEW_AGENT", "VIEW_ROLE") },
   GET_TASK_COMMAND: read("get_task_command", sees("VIEW_FRAMEWORK", "VIEW_TASK"), taskErrors),

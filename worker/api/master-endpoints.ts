@@ -194,6 +194,7 @@ export const masterEndpoints = {
   "/what-if/*": { methods: { POST: "WHAT_IF" } },
   "/policy/*": { methods: { GET: "GET_POLICY", PUT: "SET_POLICY" } },
   "/priorities/*": { methods: { GET: "GET_PRIORITIES", PUT: "SET_PRIORITIES" } },
+  "/person-limit": { methods: { PUT: "SET_PERSON_LIMIT" } },
   "/preemptible/*": { methods: { GET: "GET_PREEMPTIBLE", PUT: "SET_PREEMPTIBLE" } },
   "/unavailable-agents/*": { methods: { GET: "GET_UNAVAILABLE_AGENTS" } },
   "/task-command/*": { methods: { GET: "GET_TASK_COMMAND" } },

@@ -66,9 +66,13 @@ export const roleErrors = withStatus(400, {
     `${most}. Roles with a higher priority get resources first.`,
   NOTICE_INVALID: ({ role, seconds, most }: Role & { seconds: number; most: number }) =>
     `The preemption notice of role '${role}' is ${seconds} seconds; set 0 to ${most} seconds.`,
+  PERSON_LIMIT_INVALID: ({ role, problem }: Role & { problem: string }) =>
+    `The limit for each person in role '${role}' ${problem}.`,
 });
 
 export const policyErrors = withStatus(400, {
+  POLICY_SETTING_INVALID: ({ field, problem }: { field: string; problem: string }) =>
+    `The policy's ${field} ${problem}.`,
   POLICY_UNKNOWN: (error: {
     policy: string;
     known: readonly string[];

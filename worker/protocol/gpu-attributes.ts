@@ -7,6 +7,9 @@ export const GPU_MEMORY_ATTRIBUTE = "gpu.memory";
 /** Text: which GPUs the agent has withdrawn, and why. Absent while all are healthy. */
 export const GPU_FAILURES_ATTRIBUTE = "gpu.failures";
 
+/** Scalar: how many GPUs its shares stand for. Agents of 0.2.0 and earlier omit it. */
+export const GPU_SHARED_ATTRIBUTE = "gpu.shared";
+
 /** The resource for a share of a GPU. NVIDIA's plugin for Kubernetes uses the same name. */
 export const GPU_SHARE = "nvidia.com/gpu.shared";
 

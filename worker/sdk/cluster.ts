@@ -34,9 +34,13 @@ export class Allocation extends RouteGroup {
     return this.routes.call("GET /policy", options);
   }
 
-  /** Sets the allocation policy by name. */
-  setPolicy(policy: string, options: CallOptions = {}): Promise<void> {
-    return this.routes.call("PUT /policy", options, { policy });
+  /** Sets the allocation policy. Reclaiming and the half-life are off unless they are given. */
+  setPolicy(policy: string | rimrock.SetPolicy, options: CallOptions = {}): Promise<void> {
+    return this.routes.call(
+      "PUT /policy",
+      options,
+      typeof policy === "string" ? { policy } : policy,
+    );
   }
 
   /** Lists the priorities of roles. */
@@ -66,6 +70,15 @@ export class Allocation extends RouteGroup {
     options: CallOptions = {},
   ): Promise<void> {
     return this.routes.call("PUT /preemptible", options, { roles });
+  }
+
+  /** Limits what each person's runs use in the role. Empty `limits` remove the limit. */
+  setPersonLimit(
+    role: string,
+    limits: Readonly<Record<string, number>>,
+    options: CallOptions = {},
+  ): Promise<void> {
+    return this.routes.call("PUT /person-limit", options, { role, limits });
   }
 }
 

@@ -7,6 +7,7 @@
  * RESERVATION_REFINEMENT frameworks see `reservations`; the others see `role` and `reservation`.
  */
 
+import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import { limitsLacking } from "../../protocol/abilities.ts";
 import { AGENT_LIMITS_LABEL } from "../../protocol/task-checks.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
@@ -50,7 +51,8 @@ export function offerToSend(
   agent: AgentRow,
 ): mesos.Offer {
   const plain = withLimits(state, offerMessage(offer, framework, agent), framework, agent);
-  const message = withReturn(withTerms(state, plain, offer, framework), framework, agent);
+  const termed = withPeople(state, withTerms(state, plain, offer, framework), offer, framework);
+  const message = withReturn(termed, framework, agent);
   const { executor, machine } = state.tables;
   // Most clusters have neither.
   if (executor.size === 0 && machine.size === 0) return message;
@@ -80,6 +82,25 @@ function withTerms(
     : isLent(state, offer) && { guarantee_lent: true };
   if (!terms && !isBelowShare) return message;
   return { ...message, rimrock_terms: { ...terms, ...(isBelowShare && { below_share: true }) } };
+}
+
+/** The runs framework shares a role between people, and has no other way to learn the settings. */
+function withPeople(
+  { tables }: MasterState,
+  message: mesos.Offer,
+  { role }: OfferRow,
+  framework: FrameworkRow,
+): mesos.Offer {
+  if (builtInOfPrincipal(framework.principal) !== "runs") return message;
+  const halfLifeMs = tables.cluster.get("cluster")?.sharing?.halfLifeMs;
+  const limit = tables.role.get(role)?.personLimit;
+  if (halfLifeMs === undefined && limit === undefined) return message;
+  const amounts = Object.entries(limit ?? {}).map(([name, it]) => [name, it / 1_000]);
+  const terms = {
+    ...(halfLifeMs && { half_life_seconds: halfLifeMs / 1_000 }),
+    ...(limit && { person_limit: Object.fromEntries(amounts) }),
+  };
+  return { ...message, rimrock_terms: { ...message.rimrock_terms, ...terms } };
 }
 
 /** An agent that has just returned suggests to jobs and runs that its neighbors will too. */

@@ -47,6 +47,10 @@ export function audited(
 /** The audited values of a row, by field name. */
 type AuditFields = Readonly<Record<string, string | undefined>>;
 
+function secondsText(ms: number | undefined): string | undefined {
+  return ms === undefined ? undefined : `${ms / 1_000}secs`;
+}
+
 /** The audited tables: how to name a row, and which values to compare. */
 const auditedTables: {
   readonly [T in TableName]?: {
@@ -58,8 +62,11 @@ const auditedTables: {
 } = {
   cluster: {
     subject: () => "cluster",
-    facts: ({ policy, isolation }) => ({
+    facts: ({ policy, sharing, isolation }) => ({
       policy,
+      "reclaim after": secondsText(sharing?.reclaimAfterMs),
+      "minimum run time": secondsText(sharing?.minRunMs),
+      "half-life": secondsText(sharing?.halfLifeMs),
       isolation: isolation?.mode,
       ...Object.fromEntries(
         [
@@ -85,12 +92,13 @@ const auditedTables: {
   },
   role: {
     subject: ({ name }) => `role ${name}`,
-    facts: ({ weight, priority, quota, lends, noticeMs }) => ({
+    facts: ({ weight, priority, quota, lends, noticeMs, personLimit }) => ({
       weight: weight?.toString(),
       priority: priority?.toString(),
       quota: quota && quotaText(quota),
       lends: lends?.toString(),
-      "preemption notice": noticeMs === undefined ? undefined : `${noticeMs / 1_000}secs`,
+      "preemption notice": secondsText(noticeMs),
+      "limit for each person": personLimit && quotaText({ guarantees: {}, limits: personLimit }),
     }),
     whenDeleted: true,
   },

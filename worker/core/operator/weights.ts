@@ -89,8 +89,8 @@ export function putRole(
 ): void {
   const { role } = state.tables;
   const known = role.get(name);
-  const { weight, priority, quota, lends, noticeMs } = { ...known, ...settings };
-  const merged = { weight, priority, quota, lends, noticeMs };
+  const { weight, priority, quota, lends, noticeMs, personLimit } = { ...known, ...settings };
+  const merged = { weight, priority, quota, lends, noticeMs, personLimit };
   if (Object.values(merged).some((value) => value !== undefined)) {
     role.put({ seq: known?.seq ?? newSeq(state), name, ...merged });
   } else if (known !== undefined) role.delete(name);

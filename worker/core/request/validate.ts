@@ -203,7 +203,9 @@ function checkAgents({ agents = [], avoided_agents = [] }: sharing.Claim): strin
   return both && `has the agent ${both} in both agents and avoided_agents; remove one of them`;
 }
 
-function readResources(amounts: Readonly<Record<string, number>>): Result<Quantities, string> {
+export function readResources(
+  amounts: Readonly<Record<string, number>>,
+): Result<Quantities, string> {
   const entries = Object.entries(amounts);
   if (entries.length > CLAIM_KINDS_MAX) return err(`names more than ${CLAIM_KINDS_MAX} resources`);
   for (const [name, amount] of entries) {

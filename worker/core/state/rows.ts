@@ -43,6 +43,7 @@ import type { HookRow } from "./hook-rows.ts";
 import type { KeepRow, KeptRow } from "./kept-rows.ts";
 import type { KeptStatuses } from "./kept-statuses.ts";
 import type { RemovedSecrets, SecretRow, SecretUse } from "./secret-rows.ts";
+import type { SharingSettings } from "./share-rows.ts";
 import type { SpareLeaseRow, SpareRow } from "./spare-rows.ts";
 
 /** The cluster itself: one row, made at the first start. */
@@ -51,6 +52,7 @@ export interface ClusterRow extends Row {
   readonly createdMs: number;
   /** Name of the allocation policy. */
   readonly policy: string;
+  readonly sharing?: SharingSettings | undefined;
   /** Absent until an operator sets it, which counts as trusted. */
   readonly isolation?: IsolationSetting;
   readonly removedSecrets?: RemovedSecrets;
@@ -339,6 +341,8 @@ export interface RoleRow extends Row {
   readonly lends?: true;
   /** Makes the role preemptible, and its subroles unless they have a notice of their own. */
   readonly noticeMs?: number;
+  /** For each person's runs in exactly this role. The runs framework enforces it. */
+  readonly personLimit?: Quantities;
 }
 
 /** A machine in the maintenance schedule. */

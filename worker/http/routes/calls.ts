@@ -50,6 +50,9 @@ export const callRoutes = {
   "PUT /preemptible": withBody((context, set_preemptible) =>
     changeRimrock(context, { type: "SET_PREEMPTIBLE", set_preemptible }),
   ),
+  "PUT /person-limit": withBody((context, set_person_limit) =>
+    changeRimrock(context, { type: "SET_PERSON_LIMIT", set_person_limit }),
+  ),
   "GET /unavailable-agents": withQuery({}, (context) =>
     replyToRead(context, { type: "GET_UNAVAILABLE_AGENTS" }, (read) => read.unavailable_agents),
   ),

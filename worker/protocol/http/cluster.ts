@@ -40,7 +40,7 @@ export interface ClusterRoutes {
   "POST /what-if": { body: rimrock.WhatIf; response: rimrock.WhatIfAnswer };
   /** Get the allocation policy */
   "GET /policy": { response: rimrock.Policy };
-  /** Set the allocation policy */
+  /** Set the allocation policy; the settings that are omitted are turned off */
   "PUT /policy": { body: rimrock.SetPolicy };
   /** List the priorities of roles */
   "GET /priorities": { response: rimrock.Priorities };
@@ -50,6 +50,8 @@ export interface ClusterRoutes {
   "GET /preemptible": { response: rimrock.PreemptibleRoles };
   /** Make roles preemptible; a role without `notice_seconds` stops being preemptible */
   "PUT /preemptible": { body: rimrock.PreemptibleRoles };
+  /** Limit what each person's runs use in a role; no `limits` remove the limit */
+  "PUT /person-limit": { body: rimrock.PersonLimit };
   /** Get the command of an active task */
   "GET /task-command": { query: OfTask; response: rimrock.TaskCommand };
   /** Get the stored end of a terminated task's stdout or stderr */

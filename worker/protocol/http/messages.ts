@@ -13,6 +13,7 @@ export const routeMessages = {
   "PUT /priorities": {"body":"rimrock.operator.Priorities"},
   "GET /preemptible": {"response":"rimrock.operator.PreemptibleRoles"},
   "PUT /preemptible": {"body":"rimrock.operator.PreemptibleRoles"},
+  "PUT /person-limit": {"body":"rimrock.operator.PersonLimit"},
   "GET /task-command": {"response":"rimrock.operator.TaskCommand"},
   "POST /kill-task": {"body":"rimrock.operator.KillTask"},
   "POST /drain-agent": {"body":"rimrock.operator.SafeDrain"},

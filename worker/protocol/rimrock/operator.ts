@@ -11,6 +11,7 @@ export interface Call {
   readonly set_priorities?: Priorities;
   readonly get_audit?: GetAudit;
   readonly set_preemptible?: PreemptibleRoles;
+  readonly set_person_limit?: PersonLimit;
   readonly kill_task?: KillTask;
   readonly get_task_command?: GetTaskCommand;
   readonly safe_drain?: SafeDrain;
@@ -53,6 +54,7 @@ export type CallType =
   | "SET_ISOLATION"
   | "GET_PREEMPTIBLE"
   | "SET_PREEMPTIBLE"
+  | "SET_PERSON_LIMIT"
   | "GET_SECRETS"
   | "SET_SECRET"
   | "REMOVE_SECRET"
@@ -355,12 +357,18 @@ export interface WhatIfTask {
 /** `rimrock.operator.SetPolicy` */
 export interface SetPolicy {
   readonly policy: string;
+  readonly reclaim_after_seconds?: number;
+  readonly min_run_time_seconds?: number;
+  readonly half_life_seconds?: number;
 }
 
 /** `rimrock.operator.Policy` */
 export interface Policy {
   readonly policy: string;
   readonly policies?: readonly string[];
+  readonly reclaim_after_seconds?: number;
+  readonly min_run_time_seconds?: number;
+  readonly half_life_seconds?: number;
 }
 
 /** `rimrock.operator.Priorities` */
@@ -383,6 +391,12 @@ export interface PreemptibleRoles {
 export interface PreemptibleRole {
   readonly role: string;
   readonly notice_seconds?: number;
+}
+
+/** `rimrock.operator.PersonLimit` */
+export interface PersonLimit {
+  readonly role: string;
+  readonly limits?: Readonly<Record<string, number>>;
 }
 
 /** `rimrock.operator.GetAudit` */
@@ -493,6 +507,12 @@ export interface RoleStanding {
   readonly frameworks?: readonly FrameworkStanding[];
   readonly notice_seconds?: number;
   readonly lends?: boolean;
+  readonly person_limit?: Readonly<Record<string, number>>;
+  readonly due?: Readonly<Record<string, number>>;
+  readonly past_share?: number;
+  readonly past_gpu_share?: number;
+  readonly effective_weight?: number;
+  readonly reclaims_seconds?: number;
 }
 
 /** `rimrock.operator.FrameworkStanding` */

@@ -57,6 +57,8 @@ export interface OfferTerms {
   readonly returned_seconds?: number;
   readonly below_share?: boolean;
   readonly kept?: boolean;
+  readonly half_life_seconds?: number;
+  readonly person_limit?: Readonly<Record<string, number>>;
 }
 
 /** `rimrock.sharing.BackupTerms` */

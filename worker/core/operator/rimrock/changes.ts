@@ -7,11 +7,7 @@ import { rimrockCalls } from "../../../api/master-calls.ts";
 import type { CallError } from "../../../api/master-errors.ts";
 import type * as rimrock from "../../../protocol/rimrock/operator.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
-import { assert } from "../../../std/assert.ts";
-import { nearest } from "../../../std/nearest.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
-import { isPolicyName, type PolicyName, policies } from "../../allocator/policies/index.ts";
-import { rescindOffer } from "../../offer/offer.ts";
 import type { TaskRow } from "../../state/rows.ts";
 import { taskKey } from "../../state/tables.ts";
 import { authorized, carryOut, reply, type Turn } from "../../state/turn.ts";
@@ -23,6 +19,7 @@ import { setAcls } from "./acls.ts";
 import { createToken, revokeToken, setPasswords } from "./credentials.ts";
 import { addHook, disableHook, enableHook, removeHook } from "./hooks.ts";
 import { setIsolation } from "./isolation.ts";
+import { setPersonLimit, setPolicy } from "./policy.ts";
 import { setPreemptible } from "./preemptible.ts";
 import type { CallsOfKind } from "./reads.ts";
 import { removeSecret, resealSecrets, setSecret } from "./secrets.ts";
@@ -33,6 +30,7 @@ const changes: Partial<Record<rimrock.CallType, Handler>> = {
   SET_POLICY: setPolicy,
   SET_PRIORITIES: setPrioritiesCall,
   SET_PREEMPTIBLE: setPreemptible,
+  SET_PERSON_LIMIT: setPersonLimit,
   SET_ACLS: setAcls,
   SET_ISOLATION: setIsolation,
   KILL_TASK: killTask,
@@ -58,26 +56,6 @@ export function rimrockChange(turn: Turn, call: rimrock.Call): void {
     const { permission } = rimrockCalls[type];
     audited(turn, { call: type, permission }, () => change(turn, call));
   } else reply(turn, { type: "REFUSED", error: { code: "CALL_NOT_SERVED", callType: type } });
-}
-
-function setPolicy(turn: Turn, { set_policy: call }: rimrock.Call): void {
-  carryOut(turn, checkPolicy(call?.policy ?? ""), (policy) => changePolicy(turn, policy));
-}
-
-function checkPolicy(policy: string): Result<PolicyName, CallError> {
-  if (isPolicyName(policy)) return ok(policy);
-  const known = Object.keys(policies);
-  return err({ code: "POLICY_UNKNOWN", policy, known, meant: nearest(policy, known) });
-}
-
-/** Rescinds all offers, so that the new policy makes them again in the same turn. */
-function changePolicy(turn: Turn, policy: PolicyName): void {
-  const { cluster, offer } = turn.state.tables;
-  const row = cluster.get("cluster");
-  assert(row !== undefined, "RESTARTED came before every other input");
-  if (row.policy === policy) return;
-  cluster.put({ ...row, policy });
-  for (const outstanding of [...offer.values()]) rescindOffer(turn, outstanding);
 }
 
 function setPrioritiesCall(turn: Turn, { set_priorities: call }: rimrock.Call): void {

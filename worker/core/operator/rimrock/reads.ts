@@ -31,9 +31,15 @@ export interface RimrockFacts extends rimrock.Answer {
 export type RimrockReading = Steps<RimrockFacts>;
 
 export function* getPolicy({ tables }: MasterState): RimrockReading {
-  const policy = tables.cluster.get("cluster")?.policy ?? "";
+  const { policy = "", sharing = {} } = tables.cluster.get("cluster") ?? {};
+  const secondsOf = (ms: number | undefined) => ms && ms / 1_000;
+  const settings = {
+    reclaim_after_seconds: secondsOf(sharing.reclaimAfterMs),
+    min_run_time_seconds: secondsOf(sharing.minRunMs),
+    half_life_seconds: secondsOf(sharing.halfLifeMs),
+  };
   yield;
-  return ok({ policy: { policy, policies: Object.keys(policies) } });
+  return ok({ policy: { policy, policies: Object.keys(policies), ...settings } });
 }
 
 /** Lists the roles whose priority is not 0. */

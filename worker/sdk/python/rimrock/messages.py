@@ -1393,6 +1393,8 @@ class OfferTerms(TypedDict, total=False):
     returned_seconds: float
     below_share: bool
     kept: bool
+    half_life_seconds: float
+    person_limit: dict[str, float]
 
 
 class _Offer(TypedDict):
