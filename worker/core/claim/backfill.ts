@@ -77,8 +77,8 @@ export function backfill(turn: Turn, agentId: AgentId, outbox: Outbox): void {
   }
   outbox.offer(taker.client, agent, taker.resources, { untilMs });
   allocationOf(state).engine().sorter.tookTurn(taker.client);
-  for (const hold of lenders) claims.advanced.add(claimKey(hold.frameworkId, hold.claimId));
-  claims.urgent.add(agentId);
+  for (const hold of lenders) claims.holdsChanged(claimKey(hold.frameworkId, hold.claimId));
+  claims.roomChanged(agentId);
 }
 
 function takerOf(

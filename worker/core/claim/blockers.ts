@@ -50,10 +50,10 @@ export function forgetFinished({ claims, tables }: MasterState, nowMs: number): 
   const known = claims.finishing.size;
   for (const [kin, untilMs] of claims.finishing) {
     if (untilMs <= nowMs) claims.finishing.delete(kin);
-    else claims.lineDueMs = Math.min(untilMs, claims.lineDueMs ?? untilMs);
+    else claims.lineChanged(untilMs);
   }
   if (claims.finishing.size < known)
-    for (const { agentId } of tables.hold.values()) claims.urgent.add(agentId);
+    for (const { agentId } of tables.hold.values()) claims.roomChanged(agentId);
 }
 
 /** The instances of one service have the same name. */

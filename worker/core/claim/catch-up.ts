@@ -40,8 +40,8 @@ export function reviewCatchUps(state: MasterState): void {
     if (!claims.starts.has(key) && left-- <= 0) continue;
     claims.work -= ORDER_WORK * tables.framework.size;
     const isDue = cause !== undefined && state.allocation.isBelowShare(claim);
-    // Without its cause it would lose its holds in the middle of its turn.
-    if (!isDue && cause !== undefined && cause !== "MORE" && claims.turns.has(key)) continue;
+    // Without its cause it would lose its holds although it has precedence.
+    if (!isDue && cause !== undefined && cause !== "MORE" && claims.precedences.has(key)) continue;
     const catchUp = isDue ? { cause, instances: instancesFor(state, claim, cause) } : undefined;
     if (JSON.stringify(catchUp) === JSON.stringify(plan.catchUp)) continue;
     updatePlan(state, claim, {
@@ -49,7 +49,7 @@ export function reviewCatchUps(state: MasterState): void {
       ...(hasSomeRoom(plan.obstacle) && { obstacle: undefined }),
     });
     claims.changed.add(key);
-    claims.tried.delete(key);
+    claims.mayFindPlan(key);
     if (catchUp === undefined && cause !== "MORE") claims.unsure.add(key);
   }
 }
@@ -66,7 +66,7 @@ export function goesOnCatchingUp(
   const cause = obstacle ? "TOO_LARGE" : "NO_ROOM";
   if (cause !== catchUp.cause) {
     updatePlan(state, claim, { catchUp: { ...catchUp, cause } });
-    state.claims.lineDueMs = 0;
+    state.claims.lineChanged();
   }
   return true;
 }

@@ -14,7 +14,7 @@ import { loseContest, openContest } from "./contest.ts";
 import { deliveryEnded } from "./deliver.ts";
 import { noteKeptChange } from "./kept-offers.ts";
 import { mayHaveRoom, release, reorderSoon, reshapeSoon, retryPaused } from "./plans.ts";
-import { endIdleTurns } from "./precedence.ts";
+import { endIdlePrecedence } from "./precedence.ts";
 import { notePreemption } from "./preempt.ts";
 
 type Noter<R> = (turn: Turn, before: R | undefined, after: R | undefined) => void;
@@ -64,14 +64,14 @@ function touch(
   { isFreed }: { readonly isFreed: boolean },
 ): void {
   if (claims.starts.size === 0) return;
-  if (index.holdsOfAgent(agentId).length > 0) claims.urgent.add(agentId);
+  if (index.holdsOfAgent(agentId).length > 0) claims.roomChanged(agentId);
   if (!isFreed) return;
   claims.freed.add(agentId);
   claims.isQuotaFreed = true;
 }
 
 function settingsChanged({ state }: Turn): void {
-  state.claims.lineDueMs = 0;
+  state.claims.lineChanged();
   state.claims.shapeDueMs = 0;
   state.claims.preemptDueMs = 0;
 }
@@ -81,14 +81,14 @@ function claimChanged({ state }: Turn, before?: ClaimRow, after?: ClaimRow): voi
   const row = after ?? before;
   if (row === undefined) return;
   const key = keyOf.claim(row);
-  claims.lineDueMs = 0;
+  claims.lineChanged();
   const isSame = before && after && before.seq === after.seq && shapeOf(before) === shapeOf(after);
   if (isSame && before.count === after.count) return;
   if (!isSame) release(state, key);
-  if (!isSame) claims.turns.delete(key);
+  if (!isSame) claims.precedences.delete(key);
   if (claims.scan?.key === key && !isSame) claims.scan = undefined;
   if (claims.survey?.key === key) claims.survey = undefined;
-  claims.tried.delete(key);
+  claims.mayFindPlan(key);
   claims.openings.delete(key);
   if (before?.seq !== after?.seq) claims.paused.delete(key);
   if (after === undefined) return;
@@ -107,7 +107,7 @@ function holdChanged(turn: Turn, before?: HoldRow, after?: HoldRow): void {
   const { state } = turn;
   if (before === undefined || (after && contains(after.wanted, before.wanted))) return;
   touch(state, before.agentId, { isFreed: true });
-  if (isLent(state, before.agentId)) state.claims.urgent.add(before.agentId);
+  if (isLent(state, before.agentId)) state.claims.roomChanged(before.agentId);
   mayHaveRoom(turn);
 }
 
@@ -130,7 +130,7 @@ function taskChanged(turn: Turn, before?: TaskRow, after?: TaskRow): void {
   if (now === 0) openContest(turn, row.agentId, { isFreed: true });
   if (old === 0) {
     loseContest(state, row.agentId);
-    endIdleTurns(state, row);
+    endIdlePrecedence(state, row);
   }
   if (old === 0 || now === 0) reorderSoon(turn);
   if (old === NEVER) mayHaveRoom(turn);
@@ -162,11 +162,11 @@ function frameworkChanged(turn: Turn, before?: FrameworkRow, after?: FrameworkRo
     before.isTenant === after.isTenant;
   for (const claim of index.claimsOfFramework(after.id)) {
     const key = keyOf.claim(claim);
-    claims.lineDueMs = 0;
-    if (claims.starts.has(key)) claims.advanced.add(key);
+    claims.lineChanged();
+    if (claims.starts.has(key)) claims.holdsChanged(key);
     if (isSame) continue;
     claims.unsure.add(key);
-    claims.tried.delete(key);
-    for (const { agentId } of index.holdsOfClaim(key)) claims.urgent.add(agentId);
+    claims.mayFindPlan(key);
+    for (const { agentId } of index.holdsOfClaim(key)) claims.roomChanged(agentId);
   }
 }

@@ -22,7 +22,7 @@ import { claimKey, clientKey } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { holdsInOrder } from "./openings.ts";
 import type { Outbox } from "./outbox.ts";
-import { clientsAhead, ORDER_WORK, takeTurn } from "./precedence.ts";
+import { clientsAhead, ORDER_WORK, winPrecedence } from "./precedence.ts";
 import { isFull } from "./standing.ts";
 
 /** No offer is made later than this in a contest, however many clients are left to ask. */
@@ -46,7 +46,7 @@ export function openContest(
 }
 
 function mayBePassed({ claims }: MasterState, { frameworkId, claimId }: HoldRow): boolean {
-  return claims.turns.get(claimKey(frameworkId, claimId))?.ahead.size !== 0;
+  return claims.precedences.get(claimKey(frameworkId, claimId))?.ahead.size !== 0;
 }
 
 /** The agent's contest, or a new one. */
@@ -81,9 +81,9 @@ export function advanceContest(turn: Turn, agentId: AgentId, outbox: Outbox): vo
   claims.contests.delete(agentId);
   claims.lendable.add(agentId);
   // Later claims have only what the first one does not want, which they have not won.
-  if (contest.isFreed && entrants[0]) takeTurn(turn, entrants[0].claim, agentId);
+  if (contest.isFreed && entrants[0]) winPrecedence(turn, entrants[0].claim, agentId);
   for (const hold of index.holdsOfAgent(agentId))
-    claims.advanced.add(claimKey(hold.frameworkId, hold.claimId));
+    claims.holdsChanged(claimKey(hold.frameworkId, hold.claimId));
 }
 
 /**
@@ -172,7 +172,7 @@ function askNext(
     const contest = { likelyUse: likelyUse(agent, resources) };
     outbox.offer(client, agent, resources, { contest });
     noteAsked(turn, agent.id, client);
-    claims.urgent.add(agent.id);
+    claims.roomChanged(agent.id);
     return true;
   }
   return false;

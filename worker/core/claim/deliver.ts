@@ -53,7 +53,7 @@ export function deliver(turn: Turn, claim: ClaimRow, outbox: Outbox): void {
     const delivery = { claimId: claim.id, instances, offers: ready.length };
     outbox.offer(claim, agent, add(room, extras), { delivery });
     offered += instances;
-    claims.urgent.add(agent.id);
+    claims.roomChanged(agent.id);
   }
   outbox.send();
   updatePlan(state, claim, { offered, waitsSinceMs: turn.nowMs });
@@ -112,8 +112,8 @@ export function deliveryEnded(turn: Turn, offer: OfferRow): void {
     const fresh = { declines: 0, stalls: 0, pauses: 0, resumesMs: undefined };
     tables.plan.put({ ...plan, ...fresh, offered, served, servedMs: nowMs + SERVED_MS });
     claims.paused.delete(key);
-    // What is left of the claim waits for its role's next turn.
-    if (!hasVictims(state, claim) && claims.turns.delete(key)) claims.lineDueMs = 0;
+    // What is left of the claim has to win precedence again.
+    if (!hasVictims(state, claim) && claims.precedences.delete(key)) claims.lineChanged();
   } else if (answer === "DECLINED" && plan.pausedMs === undefined) {
     const pausedMs = pauseEndMs(offer, { declines: plan.declines, nowMs });
     tables.plan.put({ ...plan, offered, declines: plan.declines + 1, pausedMs });
@@ -146,12 +146,12 @@ export function planDue({ state, nowMs }: Turn, plan: PlanRow): void {
   if (isDue(plan.resumesMs)) claims.paused.delete(key);
   if (isDue(plan.zoneWaitEndsMs))
     for (const agentId of claims.openings.get(key) ?? []) claims.freed.add(agentId);
-  // It has had its turn, and asks for another.
+  // It has been served, and asks for more.
   if (isDue(plan.servedMs) && plan.served >= claim.count) drawTicket(state, claim);
   const startMs = claims.starts.get(key) ?? 0;
   if (isStalled && (startMs < nowMs || isDistant(startMs, nowMs))) claims.stalled.add(key);
   claims.changed.add(key);
-  claims.advanced.add(key);
-  claims.tried.delete(key);
-  claims.lineDueMs = 0;
+  claims.holdsChanged(key);
+  claims.mayFindPlan(key);
+  claims.lineChanged();
 }

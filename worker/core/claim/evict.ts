@@ -21,7 +21,7 @@ import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { isCoveredByQuota, type Members } from "./candidates.ts";
 import { Fitter, isSpareExecutor, without } from "./openings.ts";
-import { keepTurn } from "./precedence.ts";
+import { keepPrecedence } from "./precedence.ts";
 import { keepsDeclining } from "./preempt.ts";
 
 /** Bounds the search for those that use up a quota. */
@@ -53,7 +53,7 @@ export function evictFor(turn: Turn, claim: ClaimRow): void {
     // More instances would need more quota still, and each search reads every task on spare CPUs.
     if (enough === undefined) return;
     // Otherwise the policy might give the room back to the queue that was stopped for the claim.
-    if (enough.length > 0) keepTurn(state, key);
+    if (enough.length > 0) keepPrecedence(state, key);
     for (const { members, executors } of enough) {
       for (const task of members) evictTask(turn, task, claim);
       if (members.length === 0) for (const idle of executors) markExecutor(turn, idle, nowMs);

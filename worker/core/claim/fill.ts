@@ -82,7 +82,7 @@ function review(
   }
   const readyMs = atMs === UNKNOWN ? undefined : atMs;
   if (readyMs !== hold.readyMs) state.tables.hold.put({ ...hold, readyMs });
-  state.claims.advanced.add(key);
+  state.claims.holdsChanged(key);
 }
 
 function grow(
@@ -102,7 +102,7 @@ function grow(
     const offered = without(growth, state.allocation.free(agent) ?? []);
     if (isEmpty(common(offer.resources, offered))) continue;
     if (sparesOffer(turn, hold, offer)) {
-      state.claims.urgent.add(agent.id);
+      state.claims.roomChanged(agent.id);
       return;
     }
     rescindOffer(turn, offer);

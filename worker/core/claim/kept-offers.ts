@@ -132,7 +132,7 @@ function offerFit(
   offerRows(turn.state, rows, room, () =>
     outbox.offer(claim, agent, add(room, extras), { delivery }),
   );
-  claims.urgent.add(agent.id);
+  claims.roomChanged(agent.id);
 }
 
 /** Moves `room` from the rows into the offer that `make` makes. */

@@ -1,7 +1,7 @@
 /**
- * The order in which claims are served: those within their role's guarantee, then by the role's
- * priority, then by the allocation policy, then by ticket. A claim whose turn has begun stays ahead
- * of the claims that it has passed, so changing shares cannot take its holds away.
+ * The order of the queue, which the code calls the line. `ORDER` has all of it, except that a claim
+ * with precedence stays ahead of the claims of its tier that it has passed. So changing shares
+ * cannot take its holds away.
  */
 
 import { quantityOf } from "../../resources/quantities.ts";
@@ -28,6 +28,27 @@ interface Entry {
 
 const LAST = Number.MAX_SAFE_INTEGER;
 
+/** Negative if `a` goes first. The first rule that tells two claims apart decides. */
+type Rule = (a: Entry, b: Entry) => number;
+
+const TIERS: readonly Rule[] = [
+  // 1. Claims within their role's guarantee.
+  (a, b) => b.isGuaranteed - a.isGuaranteed,
+  // 2. The higher priority, under every policy.
+  (a, b) => comparePriorities(b.priorities, a.priorities),
+];
+
+const ORDER: readonly Rule[] = [
+  ...TIERS,
+  // 3. The allocation policy's order of the clients, and last those that decline or stall.
+  (a, b) => a.position - b.position,
+  // 4. Within a client, its own order.
+  (a, b) =>
+    a.client === b.client && a.position < LAST - 1 ? a.claim.position - b.claim.position : 0,
+  // 5. The older claim.
+  (a, b) => a.ticket - b.ticket || a.claim.seq - b.claim.seq,
+];
+
 export function lineOf(state: MasterState): readonly ClaimRow[] {
   const { claims, tables } = state;
   const plans = new Map<ClaimRow | undefined, PlanRow>();
@@ -46,22 +67,15 @@ export function lineOf(state: MasterState): readonly ClaimRow[] {
       ticket: claim.ticket ?? LAST,
     };
   });
-  line.sort(
-    (a, b) =>
-      compareTiers(a, b) ||
-      a.position - b.position ||
-      (a.client === b.client && a.position < LAST - 1 ? a.claim.position - b.claim.position : 0) ||
-      a.ticket - b.ticket ||
-      a.claim.seq - b.claim.seq,
-  );
-  // The earliest turn moves last, and so ends up first.
-  for (const [key, { ahead }] of [...claims.turns].reverse()) {
+  line.sort((a, b) => compare(ORDER, a, b));
+  // The earliest precedence moves last, and so ends up first.
+  for (const [key, { ahead }] of [...claims.precedences].reverse()) {
     const claim = tables.claim.get(key);
     const from = line.findIndex((it) => it.claim === claim);
     const own = line[from];
     if (own === undefined) continue;
     const isPassed = (it: Entry): boolean =>
-      !ahead.has(it.client) && it.client !== own.client && compareTiers(it, own) === 0;
+      !ahead.has(it.client) && it.client !== own.client && compare(TIERS, it, own) === 0;
     const to = line.findIndex((it) => it === own || isPassed(it));
     line.splice(to, 0, ...line.splice(from, 1));
   }
@@ -85,7 +99,7 @@ export function readPositions(state: MasterState): void {
 
 /** Of each client's claims, the first that can ever fit, and the next if that has no room now. */
 function firstClaims(
-  { tables, claims: { ranks, starts, turns } }: MasterState,
+  { tables, claims: { ranks, starts, precedences } }: MasterState,
   plans: ReadonlyMap<ClaimRow | undefined, PlanRow>,
 ): ClaimRow[] {
   const canFit = (claim: ClaimRow): boolean => {
@@ -95,13 +109,13 @@ function firstClaims(
   // A claim that can never be complete must not block the later ones of its role.
   const lateness = (claim: ClaimRow): number =>
     Number(plans.get(claim)?.catchUp?.cause === "TOO_LARGE");
-  // A claim that has passed an earlier one stays while it holds or has its turn. It may have
+  // A claim that has passed an earlier one stays while it holds or has precedence. It may have
   // displaced what blocked that one, so if it left, they would take each other's room without end.
   const staysBeside = (claim: ClaimRow, earlier: ClaimRow): boolean => {
     const key = keyOf.claim(claim);
     // After a restart there are no ranks yet.
     const wereInLine = ranks.size === 0 || (ranks.has(key) && ranks.has(keyOf.claim(earlier)));
-    return wereInLine && (starts.has(key) || turns.has(key));
+    return wereInLine && (starts.has(key) || precedences.has(key));
   };
   const firsts: ClaimRow[] = [];
   for (const claims of groupsOf(tables.claim.rows().filter(canFit), clientOf)) {
@@ -129,8 +143,12 @@ function clientOf(claim: ClaimRow): string {
   return key;
 }
 
-function compareTiers(a: Entry, b: Entry): number {
-  return b.isGuaranteed - a.isGuaranteed || comparePriorities(b.priorities, a.priorities);
+function compare(rules: readonly Rule[], a: Entry, b: Entry): number {
+  for (const rule of rules) {
+    const difference = rule(a, b);
+    if (difference !== 0) return difference;
+  }
+  return 0;
 }
 
 /** Whether the role has a higher priority than the other. */
@@ -159,9 +177,9 @@ export function isWithinGuarantee(state: MasterState, claim: ClaimRow): boolean 
   return named.length > 0 && named.every(fits);
 }
 
-/** Ends the claim's turn, and lets it lose every tie. */
+/** Ends the claim's precedence, and lets it lose every tie. */
 export function drawTicket(state: MasterState, claim: ClaimRow): void {
-  state.claims.turns.delete(keyOf.claim(claim));
+  state.claims.precedences.delete(keyOf.claim(claim));
   state.tables.claim.put({ ...claim, ticket: newSeq(state) });
 }
 

@@ -134,8 +134,8 @@ export function placeClaim(
     const obstacle = quotaObstacle(state, claim, { metered: meteredOf(places), promised });
     if (obstacle !== undefined) return obstacle;
   }
-  // The claim's turn may begin, and later plans may no longer fit into quota.
-  if (holds.length === 0) state.claims.lineDueMs = 0;
+  // The claim may get precedence, and later plans may no longer fit into quota.
+  if (holds.length === 0) state.claims.lineChanged();
   if (isLocal(claim)) {
     // A gang changes its zone or region only as a whole, so it collects the free room there.
     const free = openings.filter(({ agentId, readyMs }) => readyMs === 0 && !counts.has(agentId));
@@ -152,7 +152,7 @@ export function placeClaim(
   if (aim === "NOW" && isLocal(claim) && state.changes.length === changesBefore) return undefined;
   if (places.length > 0 && !state.claims.starts.has(fitter.key))
     state.claims.starts.set(fitter.key, undefined);
-  state.claims.advanced.add(fitter.key);
+  state.claims.holdsChanged(fitter.key);
   updatePlan(state, claim, { obstacle: undefined, stalledMs: turn.nowMs + STALL_MS });
   return undefined;
 }
@@ -182,5 +182,6 @@ function putHold(
   const resources = known ? common(known.resources, place.wanted) : NO_RESOURCES;
   const seq = known?.seq ?? newSeq(state);
   tables.hold.put({ seq, frameworkId, claimId, role, ...place, resources, readyMs: undefined });
-  (all.length > 0 ? claims.urgent : claims.unfilled).add(place.agentId);
+  if (all.length > 0) claims.roomChanged(place.agentId);
+  else claims.unfilled.add(place.agentId);
 }

@@ -25,7 +25,7 @@ const FEW_AGENTS = 200;
  * scan, or the first ones would scan again and again while the others never do.
  */
 export function mayHaveRoom({ state: { claims, tables }, nowMs }: Turn): void {
-  if (tables.agent.size <= FEW_AGENTS) claims.tried.clear();
+  if (tables.agent.size <= FEW_AGENTS) claims.allMayFindPlans();
   const isAwaited = claims.tried.size > 0 || claims.scan !== undefined;
   if (isAwaited) claims.retryDueMs ??= nowMs + REVIEW_INTERVAL_MS;
 }
@@ -34,7 +34,7 @@ export function mayHaveRoom({ state: { claims, tables }, nowMs }: Turn): void {
 export function retryPaused({ state: { claims, tables }, nowMs }: Turn): void {
   if (claims.paused.size === 0) return;
   if (tables.agent.size > FEW_AGENTS) claims.retryDueMs ??= nowMs + REVIEW_INTERVAL_MS;
-  else for (const key of claims.paused) claims.tried.delete(key);
+  else for (const key of claims.paused) claims.mayFindPlan(key);
 }
 
 export function updatePlan(state: MasterState, claim: ClaimRow, changes: Partial<PlanRow>): void {
@@ -69,7 +69,7 @@ export function sharesDueMs({ claims, tables }: MasterState): number {
 
 /** Call it when shares, or the clients that want more, may have changed. */
 export function reorderSoon({ state }: Turn): void {
-  state.claims.lineDueMs = Math.min(sharesDueMs(state), state.claims.lineDueMs ?? Infinity);
+  state.claims.lineChanged(sharesDueMs(state));
 }
 
 /** Ends all holds of the claim. It keeps its place, and looks for a new plan if it may. */

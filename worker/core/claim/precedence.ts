@@ -1,7 +1,7 @@
 /**
  * Which clients go before a claim (docs/internals/claims.md).
  *
- * Until a claim has its turn, that is every client that the policy puts ahead of it. From then on
+ * Until a claim has precedence, that is every client that the policy puts ahead of it. From then on
  * it is only those that have been ahead of it ever since. That set can only shrink, so a claim
  * completes even though the tasks that make room for it lower their roles' shares.
  */
@@ -19,7 +19,7 @@ import { type Prng, prng } from "../../std/prng.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import type { OrderTerms, Shift } from "../allocator/use-order.ts";
 import { holdsResources } from "../facts/task.ts";
-import type { ClaimTurn } from "../state/claim-agenda.ts";
+import type { Precedence } from "../state/claim-agenda.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { Client, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -36,8 +36,8 @@ export const ORDER_WORK = 3;
 const SAME_SIZE = 0.75;
 /** What a larger gang takes from others is estimated from so many of its holds. */
 const SAMPLED_HOLDS = 16;
-/** Each turn costs a pass over the line, so only so many claims without a plan get one. */
-const TURNS_MAX = 2 * HOLDING_MAX;
+/** Each precedence costs a pass over the line, so only so many claims without a plan get it. */
+const PRECEDENCES_MAX = 2 * HOLDING_MAX;
 
 /**
  * The clients that are offered the claim's resources before it gets them, best first. `agentId`
@@ -49,10 +49,10 @@ export function clientsAhead(
   random: Prng,
   agentId?: AgentId,
 ): readonly Client[] {
-  const turn = state.claims.turns.get(keyOf.claim(claim));
-  if (turn?.ahead.size === 0) return [];
+  const precedence = state.claims.precedences.get(keyOf.claim(claim));
+  if (precedence?.ahead.size === 0) return [];
   // One more task of a size is fair only if it leaves no other role with less than its own has now.
-  const shifts = turn?.isFirstOfSize ? [] : lossesFor(state, claim, agentId);
+  const shifts = precedence?.isFirstOfSize ? [] : lossesFor(state, claim, agentId);
   return aheadOf(state, claim, { random, shifts });
 }
 
@@ -63,14 +63,14 @@ function aheadOf(
 ): readonly Client[] {
   const order = allocationOf(state).useOrder();
   if (!order.wantsOffers(claim) || isWithinGuarantee(state, claim)) return [];
-  const turn = state.claims.turns.get(keyOf.claim(claim));
+  const precedence = state.claims.precedences.get(keyOf.claim(claim));
   // Only new work wins ties, or a framework that has no tasks and no claims might never get any.
-  const isNew = turn === undefined && !state.tables.plan.get(keyOf.claim(claim))?.isRepeat;
+  const isNew = precedence === undefined && !state.tables.plan.get(keyOf.claim(claim))?.isRepeat;
   const ties = isNew ? "WON" : "LOST";
   const isOwn = (it: Client): boolean =>
     it.frameworkId === claim.frameworkId && it.role === claim.role;
   const mayGoFirst = (client: Client): boolean =>
-    (turn?.ahead.has(clientKey(client)) ?? true) && !outranks(state, claim.role, client.role);
+    (precedence?.ahead.has(clientKey(client)) ?? true) && !outranks(state, claim.role, client.role);
   // Both readings must see the same lottery.
   const seed = terms.random.below(2 ** 31);
   const ahead = order.read({ ...terms, random: prng(seed), tied: [claim], ties }, (clients) => {
@@ -94,32 +94,32 @@ function aheadOf(
   });
 }
 
-/** The claim has won what was freed on the agent. Starts its turn, or drops who is behind now. */
-export function takeTurn({ state, random }: Turn, claim: ClaimRow, agentId: AgentId): void {
+/** The claim has won what was freed on the agent. It gets precedence, or passes more clients. */
+export function winPrecedence({ state, random }: Turn, claim: ClaimRow, agentId: AgentId): void {
   const key = keyOf.claim(claim);
-  const { isFirstOfSize = false } = state.claims.turns.get(key) ?? {};
-  setTurn(state, key, clientsAhead(state, claim, random, agentId), {
+  const { isFirstOfSize = false } = state.claims.precedences.get(key) ?? {};
+  setPrecedence(state, key, clientsAhead(state, claim, random, agentId), {
     isFirstOfSize,
     isFirm: true,
   });
 }
 
 /**
- * A claim that is the first of its size has its turn as soon as it has a plan. No task of its own
+ * A claim that is the first of its size has precedence as soon as it has a plan. No task of its own
  * will leave room for it, so it could wait forever for a moment when its role's share is smallest.
  */
-export function reviewTurn({ state, random }: Turn, claim: ClaimRow): void {
+export function reviewPrecedence({ state, random }: Turn, claim: ClaimRow): void {
   const key = keyOf.claim(claim);
-  const turn = state.claims.turns.get(key);
-  if (turn && !turn.isFirstOfSize) return;
+  const precedence = state.claims.precedences.get(key);
+  if (precedence && !precedence.isFirstOfSize) return;
   if (runsSameSize(state, claim)) {
-    // It may have launched on an ordinary offer since, which was its turn.
-    state.claims.turns.delete(key);
+    // It may have launched on an ordinary offer since, which used up its precedence.
+    state.claims.precedences.delete(key);
     if (!state.tables.plan.get(key)?.isRepeat) updatePlan(state, claim, { isRepeat: true });
-  } else if (turn?.ahead.size !== 0)
-    setTurn(state, key, aheadOf(state, claim, { random }), {
+  } else if (precedence?.ahead.size !== 0)
+    setPrecedence(state, key, aheadOf(state, claim, { random }), {
       isFirstOfSize: true,
-      isFirm: turn?.isFirm === true,
+      isFirm: precedence?.isFirm === true,
     });
 }
 
@@ -132,40 +132,45 @@ export function promoteOverdue({ state, nowMs, random }: Turn): void {
   const { claims, tables } = state;
   for (const [key, claim] of contendersOf(state)) {
     const { waitsSinceMs = claim.createdMs, resumesMs } = tables.plan.get(key) ?? {};
-    const turn = claims.turns.get(key);
+    const precedence = claims.precedences.get(key);
     if (nowMs < waitsSinceMs + STALL_MS || resumesMs !== undefined) continue;
-    if (turn ? turn.isFirm && turn.ahead.size === 0 : claims.turns.size >= TURNS_MAX) continue;
+    if (
+      precedence
+        ? precedence.isFirm && precedence.ahead.size === 0
+        : claims.precedences.size >= PRECEDENCES_MAX
+    )
+      continue;
     if (runsSameSize(state, claim)) updatePlan(state, claim, { waitsSinceMs: nowMs });
     else {
       const ahead = aheadOf(state, claim, { random });
       const higher = ahead.filter(({ role }) => outranks(state, role, claim.role));
-      // It must not pass the claims whose turns have begun meanwhile.
-      if (higher.length < ahead.length) claims.turns.delete(key);
-      setTurn(state, key, higher, { isFirstOfSize: true, isFirm: true });
+      // It must not pass the claims that have got precedence meanwhile.
+      if (higher.length < ahead.length) claims.precedences.delete(key);
+      setPrecedence(state, key, higher, { isFirstOfSize: true, isFirm: true });
     }
   }
 }
 
-function setTurn(
+function setPrecedence(
   { claims }: MasterState,
   key: string,
   clients: readonly Client[],
-  terms: Pick<ClaimTurn, "isFirstOfSize" | "isFirm">,
+  terms: Pick<Precedence, "isFirstOfSize" | "isFirm">,
 ): void {
   claims.work -= ORDER_WORK * clients.length;
-  const number = claims.turns.get(key)?.number ?? ++claims.lastTurnNumber;
-  claims.turns.set(key, { ahead: new Set(clients.map(clientKey)), ...terms, number });
+  const number = claims.precedences.get(key)?.number ?? ++claims.lastPrecedenceNumber;
+  claims.precedences.set(key, { ahead: new Set(clients.map(clientKey)), ...terms, number });
 }
 
 /**
- * A role's turn is for one of its clients. When that has started a task, the claims of the others
- * wait for the next, unless they have begun to collect resources.
+ * A role's precedence is for one of its clients. When that has started a task, the claims of the
+ * others lose theirs, unless they have begun to collect resources.
  */
-export function endIdleTurns(state: MasterState, launcher: Client): void {
-  for (const key of state.claims.turns.keys()) {
+export function endIdlePrecedence(state: MasterState, launcher: Client): void {
+  for (const key of state.claims.precedences.keys()) {
     const claim = state.tables.claim.get(key);
-    if (claim && areRelated(claim, launcher) && isTurnIdle(state, key))
-      state.claims.turns.delete(key);
+    if (claim && areRelated(claim, launcher) && isPrecedenceIdle(state, key))
+      state.claims.precedences.delete(key);
   }
 }
 
@@ -174,16 +179,16 @@ export function areRelated(a: Client, b: Client): boolean {
   return topRole(a.role) === topRole(b.role) && clientKey(a) !== clientKey(b);
 }
 
-/** Whether the turn began with the plan, and no hold has some of everything that it wants yet. */
-export function isTurnIdle({ claims, index }: MasterState, key: string): boolean {
+/** Whether precedence came with the plan, and no hold has some of all that it wants yet. */
+export function isPrecedenceIdle({ claims, index }: MasterState, key: string): boolean {
   const hasBegun = ({ resources, wanted }: HoldRow): boolean =>
     wanted.every((it) => it.kind !== "SCALAR" || resources.some(({ name }) => name === it.name));
-  return claims.turns.get(key)?.isFirm === false && !index.holdsOfClaim(key).some(hasBegun);
+  return claims.precedences.get(key)?.isFirm === false && !index.holdsOfClaim(key).some(hasBegun);
 }
 
 /** Nobody goes before a claim that preempts: its victims were stopped for it alone. */
-export function keepTurn(state: MasterState, key: string): void {
-  setTurn(state, key, [], { isFirstOfSize: false, isFirm: true });
+export function keepPrecedence(state: MasterState, key: string): void {
+  setPrecedence(state, key, [], { isFirstOfSize: false, isFirm: true });
 }
 
 /** Whether the client already runs work that is as large as what must start at once. */

@@ -44,7 +44,7 @@ import {
 import { byDomain, domainOf, fitsOneRegion, isLocal } from "./locality.ts";
 import { Fitter } from "./openings.ts";
 import { neededBy, placeClaim } from "./place.ts";
-import { keepTurn } from "./precedence.ts";
+import { keepPrecedence } from "./precedence.ts";
 import { contendersOf, HOLDING_MAX, RoleCounts } from "./slots.ts";
 import { waitingOf } from "./standing.ts";
 
@@ -148,7 +148,7 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
     if (isFresh.has(task.seq)) state.tables.task.put({ ...task, preemption: undefined });
     else withdrawNotice(turn, task);
   }
-  if (spared.size < marked.length) keepTurn(state, key);
+  if (spared.size < marked.length) keepPrecedence(state, key);
   announce(
     turn,
     marked.filter((task) => isFresh.has(task.seq) && !spared.has(task)),
@@ -209,7 +209,7 @@ function mark(
   for (const { role, members, executors, kept } of choice.victims) {
     if (kept) {
       state.tables.kept.delete(keyOf.kept(kept));
-      keepTurn(state, fitter.key);
+      keepPrecedence(state, fitter.key);
     }
     const endsMs = nowMs + (entitlement.noticeOf(role) ?? 0);
     for (const task of members)

@@ -15,7 +15,7 @@ import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import { isWithinGuarantee, outranks } from "./line.ts";
 import { Fitter } from "./openings.ts";
-import { areRelated, clientsAhead, isTurnIdle } from "./precedence.ts";
+import { areRelated, clientsAhead, isPrecedenceIdle } from "./precedence.ts";
 import { holdersOf } from "./slots.ts";
 
 /** The most pairs of a client and an agent that are examined for one claim. */
@@ -85,17 +85,19 @@ export class Rivals {
   }
 
   /**
-   * Whether a client that wants more may yet be offered the claim's held resources. Outside the
-   * claim's turn that can be anybody, because a share falls whenever a task ends.
+   * Whether a client that wants more may yet be offered the claim's held resources. Without
+   * precedence that can be anybody, because a share falls whenever a task ends.
    */
-  mayBePassed(claim: ClaimRow, { isLastTurn }: { readonly isLastTurn: boolean }): boolean {
+  mayBePassed(claim: ClaimRow, { isLastInstance }: { readonly isLastInstance: boolean }): boolean {
     const state = this.#state;
     if (isWithinGuarantee(state, claim)) return false;
-    const ahead = isLastTurn ? state.claims.turns.get(keyOf.claim(claim))?.ahead : undefined;
-    // A launch of another client in its role would end its turn, and let others go first.
+    const ahead = isLastInstance
+      ? state.claims.precedences.get(keyOf.claim(claim))?.ahead
+      : undefined;
+    // A launch of another client in its role would end its precedence, and let others go first.
     const related = this.#clients().filter((it) => areRelated(it, claim));
     const mayEnd =
-      isTurnIdle(state, keyOf.claim(claim)) &&
+      isPrecedenceIdle(state, keyOf.claim(claim)) &&
       (related.some((it) => this.#hasShownNeed(it)) || this.#firstWanting(related, claim));
     // No framework in its own role can have a smaller share than none.
     const usesNothing = isEmptyQuantities(allocationOf(state).useOrder().useOf(claim));

@@ -68,8 +68,8 @@ export function survey(turn: Turn, { spare }: { readonly spare: number }): void 
   setObstacle(state, claim, obstacle);
   if (wasUnfit && obstacle !== undefined) return;
   release(state, walk.key);
-  claims.tried.delete(walk.key);
-  claims.lineDueMs = 0;
+  claims.mayFindPlan(walk.key);
+  claims.lineChanged();
 }
 
 function isUnfit({ tables }: MasterState, key: string): boolean {
@@ -137,13 +137,13 @@ export function scan(turn: Turn, first: ClaimRow): void {
   const agentIds = [...best, ...spare].map((it) => it.agentId);
   const obstacle = placeClaim(turn, first, { agentIds, aim });
   const isPart = takesFewer(state, first) && claims.starts.has(key);
-  if (isPart && instancesOf(state.index.holdsOfClaim(key)) < needed) claims.tried.add(key);
+  if (isPart && instancesOf(state.index.holdsOfClaim(key)) < needed) claims.foundNoPlan(key);
   if (obstacle === undefined || claims.starts.has(key)) return;
   const isOutdated = obstacle.type === "NO_ROOM" && countOf(best) === needed;
   if (isOutdated && walk !== start) return;
-  claims.tried.add(key);
+  claims.foundNoPlan(key);
   if (obstacle.type === "NO_ROOM") claims.openings.set(key, [...new Set(agentIds)]);
-  if (isFinal(obstacle)) claims.lineDueMs = 0;
+  if (isFinal(obstacle)) claims.lineChanged();
   // It may catch up, and the next claim of its client may pass it.
   else if (obstacle.type !== tables.plan.get(key)?.obstacle?.type || hasSomeRoom(obstacle))
     reorderSoon(turn);

@@ -2,7 +2,8 @@
  * The planner's part of a turn, which comes before the allocator's (docs/internals/claims.md).
  *
  * Whatever the invariants depend on is done in every turn (`repair`). Looking for plans, moving
- * holds and making offers share the allocator's budget, and go on in the next turn.
+ * holds and making offers share the allocator's budget, and go on in the next turn (`advance`).
+ * The docs list the steps of both in order, with who adds to each work set.
  */
 
 import { isEmpty } from "../../resources/algebra.ts";
@@ -37,13 +38,13 @@ import {
   setObstacle,
   sharesDueMs,
 } from "./plans.ts";
-import { promoteOverdue, reviewTurn } from "./precedence.ts";
+import { promoteOverdue, reviewPrecedence } from "./precedence.ts";
 import { beginReview, preemptFor, settleNotices } from "./preempt.ts";
 import { meteredOf, type Promised, promise, quotaObstacle } from "./quota.ts";
 import { nextToScan, scan, survey } from "./search.ts";
 import { HOLDING_MAX, holdersOf, surplusOf } from "./slots.ts";
 import { DISCONNECTED_HOLD_MS, pauseOf, readyMsOf, waitingOf } from "./standing.ts";
-import { restoreTurns, storeTurns } from "./stored-turns.ts";
+import { restorePrecedence, storePrecedence } from "./stored-precedence.ts";
 
 const PLANNING_WORK_PER_TURN = ALLOCATION_WORK_PER_TURN / 2;
 /** While maintenance is scheduled, its windows come nearer and end without any Change. */
@@ -57,7 +58,7 @@ export function settleClaims(turn: Turn, { mayPlan }: { readonly mayPlan: boolea
   settleNotices(turn);
   if (state.tables.claim.size === 0 && state.claims.isNew) return 0;
   if (state.claims.isNew) {
-    restoreTurns(state);
+    restorePrecedence(state);
     for (const row of state.tables.keep.values()) noteKept(state, keyOf.keep(row));
   }
   state.claims.isNew = false;
@@ -67,7 +68,7 @@ export function settleClaims(turn: Turn, { mayPlan }: { readonly mayPlan: boolea
   const planner = new Planner(turn);
   do planner.repair();
   while (state.claims.work > 0 && planner.advance());
-  storeTurns(state);
+  storePrecedence(state);
   const { claims } = state;
   claims.answers.clear();
   claims.hasWork = claims.work <= 0 && planner.hasWork();
@@ -93,7 +94,7 @@ class Planner {
     if (!allocationOf(turn.state).quota()?.isAnyOverLimit()) return;
     for (const hold of tables.hold.values())
       if (!isEmpty(hold.resources) && tables.role.get(topRole(hold.role))?.quota)
-        claims.urgent.add(hold.agentId);
+        claims.roomChanged(hold.agentId);
   }
 
   /** Goes on until every claim has a complete and valid plan, or none. */
@@ -154,7 +155,7 @@ class Planner {
     else if ((claims.retryDueMs ?? Infinity) <= turn.nowMs) {
       claims.retryDueMs = undefined;
       claims.scan = undefined;
-      claims.tried.clear();
+      claims.allMayFindPlans();
     } else return false;
     return true;
   }
@@ -206,11 +207,11 @@ class Planner {
       const connection = state.tables.framework.get(claim.frameworkId)?.connection;
       if (connection === undefined || connection.state === "CONNECTED") continue;
       const endMs = connection.sinceMs + DISCONNECTED_HOLD_MS;
-      claims.lineDueMs = Math.min(endMs, claims.lineDueMs ?? endMs);
+      claims.lineChanged(endMs);
     }
     for (const key of claims.tried) {
       const rank = ranks.get(key);
-      if (rank === undefined) claims.tried.delete(key);
+      if (rank === undefined) claims.mayFindPlan(key);
       else if (rank < (claims.ranks.get(key) ?? 0)) mayHaveRoom(this.#turn);
     }
     const old = claims.ranks;
@@ -223,11 +224,11 @@ class Planner {
     const holders = holdersOf(this.#state);
     const isReordered = before.filter((key) => ranks.has(key)).some((it, at) => it !== holders[at]);
     for (const { agentId } of isReordered ? state.tables.hold.values() : [])
-      if (state.index.holdsOfAgent(agentId).length > 1) claims.urgent.add(agentId);
+      if (state.index.holdsOfAgent(agentId).length > 1) claims.roomChanged(agentId);
     if (allocationOf(state).quota() !== undefined) this.#admit(holders);
   }
 
-  /** A new plan cannot wait for the next comparison, because its turn may begin at once. */
+  /** A new plan cannot wait for the next comparison, because it may get precedence at once. */
   #compareShares(): void {
     const [turn, state, claims] = [this.#turn, this.#state, this.#claims];
     const isDue = sharesDueMs(state) <= turn.nowMs;
@@ -240,8 +241,8 @@ class Planner {
     } else reorderSoon(turn);
     for (const key of holdersOf(state)) {
       const claim = state.tables.claim.get(key);
-      const isNew = !claims.turns.has(key) && !state.tables.plan.get(key)?.isRepeat;
-      if (claim !== undefined && (isDue || isNew)) reviewTurn(turn, claim);
+      const isNew = !claims.precedences.has(key) && !state.tables.plan.get(key)?.isRepeat;
+      if (claim !== undefined && (isDue || isNew)) reviewPrecedence(turn, claim);
     }
   }
 
@@ -257,7 +258,7 @@ class Planner {
       else {
         release(state, key);
         setObstacle(state, claim, obstacle);
-        this.#claims.lineDueMs = 0;
+        this.#claims.lineChanged();
       }
     }
   }
@@ -291,7 +292,8 @@ class Planner {
     claims.starts.set(key, startMs);
     for (const { agentId } of holds) {
       const isLent = index.offersOfAgent(agentId).some(({ untilMs }) => untilMs !== undefined);
-      (isLent ? claims.urgent : claims.lendable).add(agentId);
+      if (isLent) claims.roomChanged(agentId);
+      else claims.lendable.add(agentId);
     }
   }
 

@@ -91,10 +91,10 @@ export function outlookOf(
     fitter.meetsMaintenance(agent, claim.together ? startMs : Math.min(startMs, times[at] ?? 0)),
   );
   if (isLate) return { doubt: "MAINTENANCE" };
-  // Each separate instance has a turn of its own, unless tasks are preempted for all at once.
-  const isLastTurn = claim.together || waiting === 1 || hasVictims(state, claim);
+  // Each separate instance needs precedence anew, unless tasks are preempted for all at once.
+  const isLastInstance = claim.together || waiting === 1 || hasVictims(state, claim);
   const isContested =
-    rivals.mayBePassed(claim, { isLastTurn }) ||
+    rivals.mayBePassed(claim, { isLastInstance }) ||
     rivals.holdersBefore(claim).some((earlier) => !isDoneBy(state, earlier, startMs));
   return isContested ? { doubt: "CONTESTED" } : { expectedStartMs: startMs };
 }

@@ -1,6 +1,6 @@
 /**
  * What the planner of claims has still to do (`claim/settle.ts`). A restart begins afresh, except
- * for the turns that `claim/stored-turns.ts` keeps.
+ * for the precedence that `claim/stored-precedence.ts` keeps.
  */
 
 import type { AgentId } from "../../protocol/ids.ts";
@@ -32,15 +32,15 @@ export interface Backoff {
   readonly expiresMs: number;
 }
 
-/** A claim whose turn has begun; see `claim/precedence.ts`. */
-export interface ClaimTurn {
+/** A claim's right to stay ahead of the clients that it has passed; see `claim/precedence.ts`. */
+export interface Precedence {
   /** The keys of the clients that have been ahead of it ever since. */
   readonly ahead: ReadonlySet<string>;
   /** It began only because its client ran nothing as large, and ends once that changes. */
   readonly isFirstOfSize: boolean;
   /** It has won freed resources, preempts or is overdue, so no other client's launch ends it. */
   readonly isFirm: boolean;
-  /** Ascends in the order in which the turns began. */
+  /** Ascends in the order in which claims got it. */
   readonly number: number;
 }
 
@@ -110,11 +110,11 @@ export class ClaimAgenda {
   openings = new Map<string, readonly AgentId[]>();
   /** By claim with holds: when all are full, if that is known. */
   starts = new Map<string, number | undefined>();
-  /** By claim, in the order in which their turns began. */
-  turns = new Map<string, ClaimTurn>();
-  lastTurnNumber = 0;
-  /** Claims whose rows have a turn. */
-  storedTurns = new Set<string>();
+  /** By claim, in the order in which they got it. */
+  precedences = new Map<string, Precedence>();
+  lastPrecedenceNumber = 0;
+  /** Claims whose rows have their precedence. */
+  storedPrecedences = new Set<string>();
 
   /** By service whose instances finish: until when to expect that; see `claim/blockers.ts`. */
   finishing = new Map<string, number>();
@@ -139,6 +139,34 @@ export class ClaimAgenda {
   constructor(previous?: ClaimAgenda) {
     this.backoffs = previous?.backoffs ?? new Map();
     this.contestAnswers = previous?.contestAnswers ?? new Map();
+  }
+
+  /** The order of the line, or who is in it, has changed or will change at `atMs`. */
+  lineChanged(atMs = 0): void {
+    this.lineDueMs = Math.min(atMs, this.lineDueMs ?? atMs);
+  }
+
+  /** What the agent has free, or what is held there, has changed. */
+  roomChanged(agentId: AgentId): void {
+    this.urgent.add(agentId);
+  }
+
+  /** The claim's holds have changed, so it may start at another time, or now. */
+  holdsChanged(key: string): void {
+    this.advanced.add(key);
+  }
+
+  foundNoPlan(key: string): void {
+    this.tried.add(key);
+  }
+
+  /** The claim, or the room that is open to it, has changed since it found no plan. */
+  mayFindPlan(key: string): void {
+    this.tried.delete(key);
+  }
+
+  allMayFindPlans(): void {
+    this.tried.clear();
   }
 
   /** When the planner needs a turn, provided that there are claims. */

@@ -43,11 +43,12 @@ export interface ClaimRow extends Row {
   readonly abilities?: readonly Ability[];
   /** The time limit of its tasks. */
   readonly limitMs?: number;
-  readonly turn?: StoredTurn | undefined;
+  /** Its precedence, under the name that format 14 stores. */
+  readonly turn?: StoredPrecedence | undefined;
 }
 
-/** A `ClaimTurn` that must outlast a restart; see `claim/stored-turns.ts`. */
-export interface StoredTurn {
+/** A `Precedence` that must outlast a restart; see `claim/stored-precedence.ts`. */
+export interface StoredPrecedence {
   readonly ahead: readonly string[];
   readonly isFirstOfSize: boolean;
   readonly isFirm: boolean;
