@@ -211,6 +211,7 @@ async function jobsAndRuns(checker: OpenApiChecker) {
   await jobs.delete("child");
   for (const { id } of [started, waiting]) await runs.get(id);
   await runs.queue();
+  await runs.people();
   await runs.instances(started.id);
   await runs.killInstance(waiting.id, 1);
   await runs.retry(waiting.id);

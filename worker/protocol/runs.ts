@@ -424,6 +424,42 @@ export interface RunQueue {
   readonly count: number;
 }
 
+export interface PeopleFilter {
+  readonly role?: string;
+}
+
+/**
+ * A principal and Unix user with runs in a role. Use is measured in CPUs: an instance counts as
+ * the largest of its CPUs, its memory at 4 GB per CPU, and its GPUs at 8 CPUs each.
+ */
+export interface RunPerson {
+  readonly role: string;
+  readonly owner?: string;
+  readonly user?: string;
+  /** Of the running instances. */
+  readonly use: number;
+  /**
+   * An equal part of what the role's people with live runs use. Absent if the caller may not see
+   * all of them.
+   */
+  readonly due?: number;
+  /** The decaying average of `use`. Absent without a half-life. */
+  readonly pastUse?: number;
+  /** What the running instances are allocated, by resource name. */
+  readonly resources: Readonly<Record<string, number>>;
+  /** The role's limit for each person, by resource name, as of the role's last offer. */
+  readonly limit?: Readonly<Record<string, number>>;
+  /** The number of pending instances. */
+  readonly waiting: number;
+}
+
+/** The people with live runs or past use: by role, owner and user. */
+export interface RunPeople {
+  readonly people: readonly RunPerson[];
+  /** Absent if past use does not count. */
+  readonly halfLifeSeconds?: number;
+}
+
 /** Where a definition would run. */
 export interface RunFit {
   /** LATER: once resources are free. NEVER: not on the present agents. */

@@ -5,12 +5,14 @@ import type {
   InstanceFilter,
   InstancePage,
   ListedRun,
+  PeopleFilter,
   QueueFilter,
   Run,
   RunDefinition,
   RunFilter,
   RunFit,
   RunPage,
+  RunPeople,
   RunQueue,
   RunUpdate,
 } from "../protocol/runs.ts";
@@ -45,6 +47,11 @@ export class Runs extends RouteGroup {
   /** Returns the pending runs of each role in launch order, with the reason for each. */
   queue(options: QueueFilter & CallOptions = {}): Promise<RunQueue> {
     return this.routes.call("GET /runs/queue", options);
+  }
+
+  /** Returns the people of each role, with their use, due, past use and limit. */
+  people(options: PeopleFilter & CallOptions = {}): Promise<RunPeople> {
+    return this.routes.call("GET /runs/people", options);
   }
 
   /** Returns a run with the status of its instances. */

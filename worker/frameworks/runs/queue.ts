@@ -13,11 +13,13 @@ import { Explainer } from "../fit/explainer.ts";
 import { dependencyName } from "./core/dependencies.ts";
 import { launchableCount } from "./core/instances.ts";
 import type { RunsKinds } from "./core/kinds.ts";
-import { claimIdOf } from "./core/offers.ts";
+import { claimIdOf, overLimitIn } from "./core/offers.ts";
 import { unreachableOf, whyHeld } from "./core/outlook.ts";
 import { type RunRow, tasksPerInstance } from "./core/rows.ts";
 import { earlierTasksOf, listedRun } from "./core/selectors.ts";
 import type { State } from "./core/state.ts";
+import { groupBy, inOrder } from "./core/turns.ts";
+import { overLimitText } from "./people.ts";
 
 const PAGE_LENGTH = 100;
 
@@ -27,17 +29,18 @@ export async function listQueue(visit: RunsVisit, filter: QueueFilter): Promise<
   const claims = await claimsOf(visit);
   const state = visit.state();
   const explainer = new Explainer(visit);
-  const entries = [...entriesOf(state, filter.role)].filter(
+  const entries = [...entriesOf(visit, filter.role)].filter(
     ({ run }) =>
       (filter.run === undefined || run === state.find(filter.run)) && maySee(visit.caller, run),
   );
   const page = entries.slice(0, filter.limit ?? PAGE_LENGTH);
-  const runs = page.map(async ({ run, place, ahead }): Promise<QueuedRun> => {
+  const runs = page.map(async ({ run, place, ahead, over }): Promise<QueuedRun> => {
     const listed = listedRun(state, run);
     const setback = lastSetback(state, run);
     const claim = claims.get(claimIdOf(run));
     const reason =
       heldBack(state, run) ??
+      (over && overLimitText(run.role, over)) ??
       claim?.reason ??
       (ahead > 0 ? queuedBehind(ahead) : await whyPending(explainer, run));
     return {
@@ -80,10 +83,12 @@ async function explainPending(visit: RunsVisit, run: RunRow): Promise<string | u
   const state = visit.state();
   const own = heldBack(state, run);
   if (own !== undefined) return own;
+  const over = overLimitIn(state, run.role).get(run.id);
+  if (over) return overLimitText(run.role, over);
   const explainer = new Explainer(visit);
   // Of the gangs of one size, only the first has a claim. Its reason holds for all of them.
   const isBehind = run.gang && !state.session.claims.has(claimIdOf(run));
-  const line = isBehind ? [...entriesOf(state, run.role)] : [];
+  const line = isBehind ? [...entriesOf(visit, run.role)] : [];
   const entry = line.find((it) => it.run.id === run.id);
   const first =
     line.find((it) => it.size === entry?.size && state.session.claims.has(claimIdOf(it.run)))
@@ -122,23 +127,21 @@ function whyPending(explainer: Explainer<RunsVisit>, run: RunRow): Promise<strin
 }
 
 /** `ahead`: the earlier runs of its role that want the same resources. */
-function* entriesOf(state: State, only: string | undefined) {
+function* entriesOf(visit: RunsVisit, only: string | undefined) {
+  const state = visit.state();
   const waiting = state.runs
     .rows()
     .filter((run) => run.role === (only ?? run.role) && state.countsOf(run).WAITING > 0);
-  // The second sort is stable.
-  const pending = state.turns
-    .inOrder(waiting, state.session.claims)
-    .toSorted((a, b) => Number(a.role > b.role) - Number(a.role < b.role));
-  const places = new Map<string, number>();
-  const sizes = new Map<string, number>();
-  for (const run of pending) {
-    const place = (places.get(run.role) ?? 0) + 1;
-    const size = `${run.gang && run.instances} ${shapeOf(run.needs)}`;
-    const ahead = sizes.get(size) ?? 0;
-    places.set(run.role, place);
-    if (state.wantedCount(run) > 0) sizes.set(size, ahead + 1);
-    yield { run, place, ahead, size };
+  const roles = [...groupBy(waiting, ({ role }) => role)].sort(([a], [b]) => (a < b ? -1 : 1));
+  for (const [role, runs] of roles) {
+    const overLimit = overLimitIn(state, role);
+    const sizes = new Map<string, number>();
+    for (const [at, run] of inOrder(state, runs, visit.nowMs()).entries()) {
+      const size = `${run.gang && run.instances} ${shapeOf(run.needs)}`;
+      const [ahead, over] = [sizes.get(size) ?? 0, overLimit.get(run.id)];
+      if (state.wantedCount(run) > 0 && !over) sizes.set(size, ahead + 1);
+      yield { run, place: at + 1, ahead, size, over };
+    }
   }
 }
 

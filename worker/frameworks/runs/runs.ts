@@ -45,6 +45,7 @@ import type { RunRow } from "./core/rows.ts";
 import { findRun, listedRun, listInstances, listRuns, shownRun } from "./core/selectors.ts";
 import { parseRun, parseUpdate } from "./definition.ts";
 import { needsOf, secretsOf } from "./launch.ts";
+import { listPeople } from "./people.ts";
 import { explainRun, listQueue } from "./queue.ts";
 
 const filters = {
@@ -94,6 +95,10 @@ const ROUTES: Handlers<Visit<RunsKinds>, keyof RunRoutes> = {
   },
   "GET /runs/queue": (c) =>
     listQueue(c.env, parametersOf(c, { role: anyText, run: anyText, limit: pageSize })),
+  "GET /runs/people": (c) => {
+    const filter = parametersOf(c, { role: anyText });
+    return listPeople(c.env.state(), c.env.caller, { ...filter, nowMs: c.env.nowMs() });
+  },
   "GET /runs/:id": async (c) => {
     const run = granted(findRun(c.env.state(), c.env.caller, pathParameter(c, "id")));
     const shown = shownRun(c.env.state(), c.env.caller, run);
@@ -143,7 +148,7 @@ export const runs: BuiltIn<RunsKinds> = {
   serve: routerOf(pathsOf<Visit<RunsKinds>>(ROUTES), {
     failure: textFailure,
     notFound:
-      "Use GET or POST /runs, POST /runs/plan, GET /runs/queue, GET /runs/ID[/instances], or POST /runs/ID/kill, /retry, /requeue, /signal or /update.",
+      "Use GET or POST /runs, POST /runs/plan, GET /runs/queue, GET /runs/people, GET /runs/ID[/instances], or POST /runs/ID/kill, /retry, /requeue, /signal or /update.",
     servesHead: true,
     masterFailed: ({ status, message }) =>
       new Refused(status === 403 ? 403 : 503, `Could not list the agents: ${message}`),

@@ -276,6 +276,8 @@ export interface RunRoutes {
   "POST /runs/plan": { body: runs.RunDefinition | ShortRun; response: runs.RunFit };
   /** List the pending runs of each role in order, with the reason and expected start */
   "GET /runs/queue": { query: runs.QueueFilter; response: runs.RunQueue };
+  /** List the people of each role, with their use, due, past use and limit */
+  "GET /runs/people": { query: runs.PeopleFilter; response: runs.RunPeople };
   /** Get a run */
   "GET /runs/:id": { response: runs.Run };
   /** List a run's instances, with their attempts */

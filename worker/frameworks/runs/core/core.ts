@@ -13,7 +13,7 @@ import { checkWatchers } from "./instance-dependencies.ts";
 import { endBackoffs } from "./instances.ts";
 import { interrupt } from "./interruptions.ts";
 import type { RunsKinds } from "./kinds.ts";
-import { launchWaiting, wishesOf } from "./offers.ts";
+import { hearTerms, launchWaiting, wishesOf } from "./offers.ts";
 import { stopSidecars } from "./sidecars.ts";
 import { State } from "./state.ts";
 import { endWaits } from "./unreachable.ts";
@@ -78,5 +78,12 @@ export const runsCore = scheduler<RunsKinds>({
   },
   onUpdate: applyUpdate,
   usesOffers: "LAST",
+  beforeOffers: hearTerms,
   onOffers: launchWaiting,
+  finish({ state, nowMs }, reply) {
+    state.pastUse.record(nowMs);
+    const isWaiting = (role: string): boolean => Boolean(state.roles.get(role)?.waiting.size);
+    state.personLimits.reviveFreed(state.session, isWaiting);
+    return reply;
+  },
 });

@@ -3,6 +3,7 @@
 import { GRACE_SECONDS } from "../../../protocol/batch.ts";
 import { runClaimId } from "../../../protocol/run-tasks.ts";
 import type { RunDefinition } from "../../../protocol/runs.ts";
+import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { utf8Length } from "../../../protocol/wire/utf8.ts";
 import type { OfferPool } from "../../../sdk/placement/offer-pool.ts";
 import { Spread } from "../../../sdk/placement/spread.ts";
@@ -10,42 +11,110 @@ import { tasksOf } from "../../../sdk/run-task.ts";
 import { defined } from "../../../std/assert.ts";
 import type { Wishes } from "../../core/claims.ts";
 import type { Author } from "../../core/contract.ts";
-import type { Pending } from "../../core/pending.ts";
-import { type LaunchRequest, launchQueue } from "../../core/queue.ts";
+import { type Pending, shapeOf } from "../../core/pending.ts";
+import { type LaunchRequest, launchQueue, type Queue } from "../../core/queue.ts";
 import { Members } from "../gang.ts";
 import { launchOf } from "../launch.ts";
 import { earlierAttempts, launchableCount, takePending } from "./instances.ts";
 import type { RunsTurn } from "./kinds.ts";
+import { personKey } from "./people.ts";
+import type { OverLimit } from "./person-limits.ts";
 import type { RunRow, TaskEntry } from "./rows.ts";
 import type { State } from "./state.ts";
+import { byPriorityAndAge, inOrder, Turns } from "./turns.ts";
 import { takeOverdue } from "./unreachable.ts";
 
+/** Stores the settings that the master sends with each offer. */
+export function hearTerms({ state, nowMs }: RunsTurn, offers: readonly mesos.Offer[]): void {
+  const latest = new Map(offers.map((it) => [it.allocation_info?.role ?? "*", it.rimrock_terms]));
+  for (const [role, terms] of latest) state.personLimits.set(role, terms?.person_limit);
+  const last = offers.at(-1);
+  if (last) state.pastUse.setHalfLife(last.rimrock_terms?.half_life_seconds, nowMs);
+}
+
 export function launchWaiting(turn: RunsTurn, pool: OfferPool<Author>): void {
-  const { state } = turn;
-  launchQueue(state.session, pool, {
-    items: queueOf(state, pool.roles()),
+  const { state, nowMs } = turn;
+  const { deliveries } = state.session.batch;
+  let turns: Turns | undefined;
+  let delivered: RunRow | undefined;
+  function* items(): Generator<RunRow, undefined> {
+    for (const role of deliveries.size > 0 ? pool.roles() : []) {
+      // A claim is delivered for one instance or gang. What else was held goes by turns.
+      for (delivered of eligibleIn(state, role))
+        if (deliveries.has(claimIdOf(delivered))) yield delivered;
+    }
+    delivered = undefined;
+    for (const role of pool.roles()) {
+      turns = new Turns(state, eligibleIn(state, role), nowMs);
+      yield* turns;
+    }
+  }
+  const countFor = (run: RunRow): number =>
+    run === delivered && !run.gang ? 1 : (turns?.countFor(run) ?? Infinity);
+  const queue: Queue<RunRow> & { readonly isLazy: boolean } = {
+    items: items(),
+    isLazy: true,
     pendingOf: (run) => pendingOf(state, run),
-    request: (run) => requestOf(turn, run),
-    recordReason(run, obstacle) {
-      if (obstacle !== run.obstacle) state.runs.put({ ...run, obstacle });
+    request: (run) => requestOf(turn, run, countFor(run)),
+    recordReason({ id }, obstacle) {
+      const run = state.runs.get(id);
+      if (run && obstacle !== run.obstacle) state.runs.put({ ...run, obstacle });
     },
+  };
+  launchQueue(state.session, pool, queue);
+}
+
+export function wishesOf(state: State, nowMs: number): Wishes {
+  const pending: Pending[] = [];
+  let work = 0;
+  for (const [role, { waiting }] of state.roles) {
+    work += waiting.size;
+    /** By person and size. The master would make room for more than the limit lets them start. */
+    const wished = new Map<string, number>();
+    const isLimited = state.personLimits.of(role) !== undefined;
+    for (const run of inOrder(state, eligibleIn(state, role), nowMs)) {
+      let count = state.wantedCount(run);
+      if (isLimited) {
+        const key = `${personKey(run)}\n${shapeOf(run.needs)}`;
+        count = withinLimit(state, run, { count, taken: wished.get(key) ?? 0 });
+        wished.set(key, (wished.get(key) ?? 0) + count);
+      }
+      if (count > 0) pending.push({ ...pendingOf(state, run), backlog: run.gang ? 0 : count - 1 });
+    }
+  }
+  return { pending, work: work - pending.length };
+}
+
+/** By ID, the role's runs that wait because of the limit for each person. */
+export function overLimitIn(state: State, role: string): ReadonlyMap<string, OverLimit> {
+  if (state.personLimits.of(role) === undefined) return new Map();
+  return state.personLimits.overLimit(waitingIn(state, role).sort(byPriorityAndAge), (run) => {
+    if (state.overdue.has(run.id)) return 0;
+    return run.gang ? run.instances : 1;
   });
 }
 
-export function wishesOf(state: State): Wishes {
-  const pending = queueOf(state, [...state.roles.keys()]).map((run) => ({
-    ...pendingOf(state, run),
-    backlog: run.gang ? 0 : Math.max(0, state.wantedCount(run) - 1),
-  }));
-  return { pending };
+function eligibleIn(state: State, role: string): readonly RunRow[] {
+  const over = overLimitIn(state, role);
+  return waitingIn(state, role).filter(
+    ({ id, gang }) => !over.has(id) && !(gang && state.orphans.holdUp(id)),
+  );
 }
 
-function queueOf(state: State, roles: readonly string[]): readonly RunRow[] {
-  const waitingIn = (role: string) =>
-    Array.from(state.roles.get(role)?.waiting ?? [], (id) => state.run(id));
-  return roles
-    .flatMap((role) => state.turns.inOrder(waitingIn(role), state.session.claims))
-    .filter(({ id, gang }) => !gang || !state.orphans.holdUp(id));
+function waitingIn(state: State, role: string): RunRow[] {
+  return Array.from(state.roles.get(role)?.waiting ?? [], (id) => state.run(id));
+}
+
+/** How many of `count` instances the limit allows, after `taken` others of that size. */
+function withinLimit(
+  state: State,
+  run: RunRow,
+  { count, taken }: { readonly count: number; readonly taken: number },
+): number {
+  const room = Math.max(0, state.personLimits.roomFor(run) - taken);
+  // An unreachable instance still counts as used, so its replacement needs no room.
+  if (run.gang) return count <= room || state.overdue.has(run.id) ? count : 0;
+  return Math.min(count, room + state.overdue.get(run.id).size);
 }
 
 export function claimIdOf({ id }: Pick<RunRow, "id">): string {
@@ -72,9 +141,10 @@ function pendingOf(state: State, run: RunRow): Pending {
   return { id: claimIdOf(run), name, needs, ...size, author, user, ...times };
 }
 
-function requestOf(turn: RunsTurn, run: RunRow): LaunchRequest | undefined {
+function requestOf(turn: RunsTurn, run: RunRow, most: number): LaunchRequest | undefined {
   const { state, nowMs, newSecret } = turn;
-  const count = launchableCount(state, run);
+  const launchable = Math.min(launchableCount(state, run), most);
+  const count = withinLimit(state, run, { count: launchable, taken: 0 });
   if (count === 0) return undefined;
   const pending = takePending(state, run);
   const parameterOf = state.archive.parametersOf(run.id);

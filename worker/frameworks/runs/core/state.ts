@@ -14,6 +14,9 @@ import { dueTimes, Tables } from "../../core/tables.ts";
 import { waitEndMs } from "../../core/unreachable.ts";
 import { Archive } from "./archive.ts";
 import { Orphans } from "./orphans.ts";
+import { PastUse } from "./past-use.ts";
+import { People } from "./people.ts";
+import { PersonLimits } from "./person-limits.ts";
 import {
   type ArrayRow,
   holderOf,
@@ -27,7 +30,6 @@ import {
   waitsFor,
   watchedBy,
 } from "./rows.ts";
-import { Turns } from "./turns.ts";
 
 type Counts = Record<InstanceState, number>;
 
@@ -70,7 +72,9 @@ export class State {
   readonly blocked = new SetIndex();
   /** The IDs of the runs to stop for an unmet dependency. All are due at once. */
   readonly unmet = new TimerQueue<string>();
-  readonly turns = new Turns();
+  readonly people = new People();
+  readonly pastUse: PastUse;
+  readonly personLimits: PersonLimits;
   readonly live = new Holdings();
   readonly liveRoles = new RoleTally("runRoles");
   readonly ended = new Holdings();
@@ -94,6 +98,8 @@ export class State {
     this.definitions = stored.cold("definition");
     this.archive = new Archive(this.tables, stored);
     this.orphans = new Orphans(this.tables, this.session);
+    this.pastUse = new PastUse(this.tables, this.people);
+    this.personLimits = new PersonLimits(this.tables, this.people);
     this.#numbers = this.tables.open<NumberRow>("number", () => "number");
     this.#lastNumber = this.#numbers.get("number")?.last ?? 0;
     this.arrays = this.tables.open<ArrayRow>("array", ({ runId }) => runId, [
@@ -249,7 +255,7 @@ export class State {
     (endedMs === undefined ? this.live : this.ended).add(holderOf(run), usageOf(run), by);
     if (endedMs !== undefined) return;
     this.liveRoles.add(owner, role, by);
-    this.turns.countRun(run, by);
+    this.people.countRun(run, by);
     const entry = this.roles.get(role) ?? { runs: 0, waiting: new Set() };
     entry.runs += by;
     if (entry.runs === 0) this.roles.delete(role);
@@ -265,7 +271,7 @@ export class State {
     const run = this.run(runId);
     const isRunning = after?.state === "RUNNING";
     if (isRunning !== (before?.state === "RUNNING"))
-      this.turns.countRunning(run, isRunning ? 1 : -1);
+      this.people.countRunning(run, isRunning ? 1 : -1);
     // An array's rows count once they exceed what it was admitted with.
     const excess = () => Math.max(0, rows.numbers.size * tasksPerInstance(run) - run.tasks);
     const excessBefore = excess();

@@ -1,68 +1,172 @@
 /**
- * The order of a role's pending runs: by priority, then by how much each person is using, then by
- * age. It follows from the running instances, so nothing is stored for it.
+ * The order of a role's pending runs: by priority, then by each person's standing, then by who
+ * launched longest ago, then by age. A standing is what the person uses, raised by their past use.
  */
 
 import { runClaimId } from "../../../protocol/run-tasks.ts";
-import { totalScalars } from "../../../sdk/placement/needs.ts";
-import type { Claims } from "../../core/claims.ts";
+import { defined } from "../../../std/assert.ts";
+import { type Person, personKey, sizeOf, unitOf } from "./people.ts";
 import type { RunRow } from "./rows.ts";
+import type { State } from "./state.ts";
 
-/** An instance counts as its largest part, in CPUs, with the proportions of a common machine. */
-const CPUS_PER = { cpus: 1, mem: 1 / 4_096, gpus: 8 };
+/** Past use counts up to this multiple of the mean, so that nobody is locked out. */
+const PAST_RATIO_MAX = 2;
+/** This part of past use counts as present use, which orders the people who run nothing. */
+const PAST_WEIGHT = 0.1;
+/** A turn may add this part to a person's use. Turns of one instance would cost a search each. */
+const TURN_GROWTH = 1 / 32;
 
-interface Person {
-  /** Live runs. */
-  runs: number;
-  /** In thousandths of a CPU, so that it returns to exactly 0. */
-  use: number;
-  /** Grows with each launch. 0 if there was none. */
-  lastLaunch: number;
+/** One person's pending runs. */
+interface Lane {
+  readonly person: Person;
+  /** The next one last. */
+  readonly runs: RunRow[];
+  /** The runs that are larger than anything that the person runs, with their standing. */
+  readonly large: Map<RunRow, number>;
+  /** Capped, and relative to the mean of the role's people. */
+  past: { readonly average: number; readonly ratio: number };
 }
 
+/** The order as it is now. `runs` belong to one role. */
+export function inOrder(state: State, runs: readonly RunRow[], nowMs: number): readonly RunRow[] {
+  return [...new Turns(state, runs, nowMs)];
+}
+
+/** A person's own order. */
+export function byPriorityAndAge(a: RunRow, b: RunRow): number {
+  return (b.priority ?? 0) - (a.priority ?? 0) || a.seq - b.seq;
+}
+
+/**
+ * Yields the runs of one role. The order follows what the caller launches meanwhile, and a run that
+ * has used its whole turn comes again, so that people also share a single large offer.
+ */
 export class Turns {
-  readonly #people = new Map<string, Person>();
-  #launches = 0;
+  readonly #state: State;
+  /** The next one first. */
+  readonly #lanes: Lane[];
+  #turn: { readonly run: RunRow; readonly count: number } | undefined;
 
-  countRun(run: RunRow, by: 1 | -1): void {
-    const key = personOf(run);
-    const person = this.#people.get(key) ?? { runs: 0, use: 0, lastLaunch: 0 };
-    person.runs += by;
-    if (person.runs === 0) this.#people.delete(key);
-    else this.#people.set(key, person);
+  constructor(state: State, runs: readonly RunRow[], nowMs: number) {
+    this.#state = state;
+    this.#lanes = lanesOf(state, runs);
+    if (this.#lanes.length > 1) {
+      weighPast(state, this.#lanes, nowMs);
+      for (const lane of this.#lanes) findLarge(state, lane, this.#lanes);
+    }
+    for (const lane of this.#lanes) {
+      lane.runs.sort(
+        (b, a) =>
+          (b.priority ?? 0) - (a.priority ?? 0) ||
+          standingFor(lane, a) - standingFor(lane, b) ||
+          a.seq - b.seq,
+      );
+    }
+    this.#lanes.sort(compare);
   }
 
-  countRunning(run: RunRow, by: 1 | -1): void {
-    const person = this.#people.get(personOf(run));
-    if (person === undefined) return;
-    const scalars = totalScalars(run.needs);
-    const parts = Object.entries(CPUS_PER).map(([name, per]) => (scalars.get(name) ?? 0) * per);
-    person.use += by * Math.round(1_000 * Math.max(...parts));
-    if (by === 1) person.lastLaunch = ++this.#launches;
+  /** How many instances the run may launch before the order is decided again. */
+  countFor(run: RunRow): number {
+    return this.#turn?.run === run ? this.#turn.count : Infinity;
   }
 
-  inOrder(runs: readonly RunRow[], claims: Claims): readonly RunRow[] {
-    const keyed = runs.map((run) => {
-      const { use = 0, lastLaunch = 0 } = this.#people.get(personOf(run)) ?? {};
-      // While resources are held for a run, its colleagues' use falls. It must not lose its place
-      // to them, or a large run would never start.
-      const isClaimed = claims.has(runClaimId(run.id));
-      return { run, use, lastLaunch, person: personOf(run), isClaimed };
-    });
-    const claiming = new Set(keyed.filter((it) => it.isClaimed).map((it) => it.person));
-    for (const each of keyed) if (claiming.has(each.person)) each.use = 0;
-    keyed.sort(
-      (a, b) =>
-        (b.run.priority ?? 0) - (a.run.priority ?? 0) ||
-        a.use - b.use ||
-        a.lastLaunch - b.lastLaunch ||
-        a.run.seq - b.run.seq,
-    );
-    return keyed.map(({ run }) => run);
+  *[Symbol.iterator](): Generator<RunRow, undefined> {
+    const [state, lanes] = [this.#state, this.#lanes];
+    for (let lane = lanes.shift(); lane; lane = lanes.shift()) {
+      const run = defined(lane.runs.pop(), "a lane has runs");
+      const growth = Math.floor((TURN_GROWTH * lane.person.use) / sizeOf(run)) || 1;
+      const count = run.gang || lanes.length === 0 ? Infinity : growth;
+      const before = state.people.launches;
+      this.#turn = { run, count };
+      yield run;
+      this.#turn = undefined;
+      const launched = state.people.launches - before;
+      if (launched > 0) lane.large.clear();
+      if (launched >= count && state.roles.get(run.role)?.waiting.has(run.id))
+        lane.runs.push(state.run(run.id));
+      if (lane.runs.length === 0) continue;
+      const at = lanes.findIndex((other) => compare(lane, other) < 0);
+      lanes.splice(at < 0 ? lanes.length : at, 0, lane);
+    }
   }
 }
 
-/** People who share a token, or a cluster without authentication, differ by their Unix users. */
-function personOf({ role, owner = "", user = "" }: RunRow): string {
-  return `${role} ${owner}\n${user}`;
+function lanesOf({ people }: State, runs: readonly RunRow[]): Lane[] {
+  return Array.from(groupBy(runs, personKey), ([key, own]) => ({
+    person: defined(people.get(key), "a pending run is live"),
+    runs: own,
+    large: new Map(),
+    past: { average: 0, ratio: 0 },
+  }));
+}
+
+export function groupBy<T>(items: Iterable<T>, keyOf: (item: T) => string): Map<string, T[]> {
+  const groups = new Map<string, T[]>();
+  for (const item of items) {
+    const key = keyOf(item);
+    const group = groups.get(key) ?? [];
+    if (group.push(item) === 1) groups.set(key, group);
+  }
+  return groups;
+}
+
+function weighPast({ pastUse }: State, lanes: readonly Lane[], nowMs: number): void {
+  const averageOf = ({ person }: Lane): number => pastUse.averageOf(person.key, nowMs);
+  const mean = lanes.reduce((sum, lane) => sum + averageOf(lane), 0) / lanes.length;
+  if (mean === 0) return;
+  for (const lane of lanes) {
+    const ratio = Math.min(PAST_RATIO_MAX, averageOf(lane) / mean);
+    lane.past = { average: ratio * mean, ratio };
+  }
+}
+
+/**
+ * While resources are held for a run, its colleagues' use falls. It must not lose its place to
+ * them, or a large run would never start, so its person counts as using nothing. That ends once the
+ * person runs something as large: large tasks would otherwise win all that small ones free.
+ */
+function findLarge({ session }: State, lane: Lane, lanes: readonly Lane[]): void {
+  const largest = Math.max(0, ...lane.person.units.keys());
+  const floors = new Map<number, number>();
+  for (const run of lane.runs) {
+    const unit = unitOf(run);
+    if (unit <= largest) continue;
+    const floor = floors.get(unit) ?? floorOf(lane, unit, lanes);
+    floors.set(unit, floor);
+    const use = session.claims.has(runClaimId(run.id)) ? 0 : lane.person.use;
+    lane.large.set(run, Math.max(floor, standingOf(lane, use)));
+  }
+}
+
+/**
+ * A large run follows each colleague who would be ahead after making room for it. Otherwise two
+ * people whose gangs fill the cluster would alternate, however long their gangs run.
+ */
+function floorOf(lane: Lane, unit: number, lanes: readonly Lane[]): number {
+  const own = standingOf(lane, 0);
+  if (own === 0) return 0;
+  const ahead = lanes.filter((it) => standingOf(it, Math.max(0, it.person.use - unit)) < own);
+  return Math.max(0, ...ahead.map((it) => standingOf(it, it.person.use) + 1));
+}
+
+function standingFor(lane: Lane, run: RunRow): number {
+  return lane.large.get(run) ?? standingOf(lane, lane.person.use);
+}
+
+function standingOf({ past }: Lane, use: number): number {
+  return (use + PAST_WEIGHT * past.average) * (1 + past.ratio);
+}
+
+function compare(a: Lane, b: Lane): number {
+  const [first, second] = [nextOf(a), nextOf(b)];
+  return (
+    (second.priority ?? 0) - (first.priority ?? 0) ||
+    standingFor(a, first) - standingFor(b, second) ||
+    a.person.lastLaunch - b.person.lastLaunch ||
+    first.seq - second.seq
+  );
+}
+
+function nextOf({ runs }: Lane): RunRow {
+  return defined(runs.at(-1), "a lane has runs");
 }

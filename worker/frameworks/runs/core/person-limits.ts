@@ -1,0 +1,111 @@
+/**
+ * A role's limit for each person, as the master's offers last stated it. A run at the limit stays
+ * in its role's demand: only an offer can report that the limit was raised.
+ */
+
+import { isSameJson } from "../../../std/plain-json.ts";
+import type { Row, Table } from "../../../std/table.ts";
+import type { Session } from "../../core/session.ts";
+import type { Tables } from "../../core/tables.ts";
+import { amountsOf, type People, personKey } from "./people.ts";
+import type { RunRow } from "./rows.ts";
+
+type Amounts = Readonly<Record<string, number>>;
+
+interface LimitRow extends Row {
+  readonly role: string;
+  readonly limit: Amounts;
+}
+
+/** Why a run may launch nothing. Amounts are whole units of the resource `name`. */
+export type OverLimit = { readonly name: string; readonly limit: number } & (
+  | { readonly type: "TOO_LARGE"; readonly needed: number }
+  | { readonly type: "AT_LIMIT"; readonly needed: number; readonly used: number }
+  | { readonly type: "BEHIND"; readonly runId: string }
+);
+
+export class PersonLimits {
+  readonly #tables: Tables;
+  readonly #people: People;
+  readonly #rows: Table<LimitRow>;
+
+  constructor(tables: Tables, people: People) {
+    this.#tables = tables;
+    this.#people = people;
+    this.#rows = tables.open<LimitRow>("person_limit", ({ role }) => role);
+  }
+
+  of(role: string): Amounts | undefined {
+    return this.#rows.get(role)?.limit;
+  }
+
+  set(role: string, limit: Amounts | undefined): void {
+    const row = this.#rows.get(role);
+    if (limit === undefined) this.#rows.delete(role);
+    else if (!isSameJson(limit, row?.limit))
+      this.#rows.put({ seq: row?.seq ?? this.#tables.newSeq(), role, limit });
+  }
+
+  /** Call this at the end of each step. Offers declined at the limit may suit again. */
+  reviveFreed(session: Session, isWaiting: (role: string) => boolean): void {
+    for (const role of this.#people.freedRoles)
+      if (this.#rows.has(role) && isWaiting(role)) session.revive(role);
+    this.#people.freedRoles.clear();
+  }
+
+  /** How many more instances of this size the run's person may start. */
+  roomFor(run: RunRow): number {
+    const rooms = this.#limited(run).map(({ limit, used, each }) => (limit - used) / each);
+    return Math.max(0, Math.floor(Math.min(...rooms)));
+  }
+
+  /**
+   * By ID, those of a role's runs that must wait. `runs`: each person's in launch order.
+   * `neededCount`: how many further instances a run needs room for before it can launch any.
+   */
+  overLimit(
+    runs: readonly RunRow[],
+    neededCount: (run: RunRow) => number,
+  ): ReadonlyMap<string, OverLimit> {
+    const found = new Map<string, OverLimit>();
+    /** By resource and person, the first run that waits for the person's use to fall. */
+    const firsts = new Map<string, string>();
+    for (const run of runs) {
+      const count = neededCount(run);
+      const limited = count === 0 ? [] : this.#limited(run);
+      const keyOf = ({ name }: Limited): string => `${name}\n${personKey(run)}`;
+      const tooLarge = limited.find(({ each, limit }) => count * each > limit);
+      const reached = limited.filter(({ each, limit, used }) => used + count * each > limit);
+      // Otherwise the person's smaller runs would take whatever their ended ones leave.
+      const awaited = limited.find((it) => firsts.has(keyOf(it)));
+      const cause = tooLarge ?? reached[0] ?? awaited;
+      if (cause === undefined) continue;
+      const facts = { name: cause.name, limit: cause.limit / 1_000 };
+      const needed = (count * cause.each) / 1_000;
+      if (tooLarge) found.set(run.id, { type: "TOO_LARGE", ...facts, needed });
+      else if (reached.length > 0) {
+        found.set(run.id, { type: "AT_LIMIT", ...facts, needed, used: cause.used / 1_000 });
+        for (const key of reached.map(keyOf)) firsts.set(key, firsts.get(key) ?? run.id);
+      } else found.set(run.id, { type: "BEHIND", ...facts, runId: firsts.get(keyOf(cause)) ?? "" });
+    }
+    return found;
+  }
+
+  /** The limited resources that the run needs. */
+  #limited(run: RunRow): readonly Limited[] {
+    return Object.entries(this.of(run.role) ?? {}).flatMap(([name, limit]) => {
+      const each = amountsOf(run).get(name);
+      const used = this.#people.get(personKey(run))?.amounts.get(name) ?? 0;
+      return each === undefined ? [] : { name, limit: Math.round(1_000 * limit), used, each };
+    });
+  }
+}
+
+/** In thousandths. */
+interface Limited {
+  readonly name: string;
+  readonly limit: number;
+  readonly used: number;
+  /** What one instance needs. */
+  readonly each: number;
+}
