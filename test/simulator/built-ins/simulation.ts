@@ -132,7 +132,9 @@ export class BuiltInSimulation {
     const { room } = this.#services;
     return this.#until(withinMs, async () => {
       await queue.start();
-      const [missing, excused] = [await queue.missingTasks(), room.mayBlock(queue.shape.cpus)];
+      const { cpus } = queue.shape;
+      const ofRuns = await (this.#workloads.get("runs") as RunsWorkload)?.mayBlock(cpus);
+      const [missing, excused] = [await queue.missingTasks(), room.mayBlock(cpus) + (ofRuns ?? 0)];
       if (missing <= excused) return undefined;
       return `HOARDED: the queue lacks ${missing} tasks, and pending instances explain ${excused}`;
     });

@@ -68,6 +68,11 @@ class User {
       // Otherwise a database that has come to need more room would stay down for the whole seed.
       if (this.site.room?.isIdle && this.pick([true, false])) await this.check();
     }
+    if (this.site.room) {
+      await this.check();
+      world.note("! every writer crashes");
+      for (const writer of [...this.site.oracle.writers]) writer.crash();
+    }
     await this.check({ isLast: true });
     // This shows the data of a service that was stopped or deleted.
     await this.apply();
