@@ -8,6 +8,7 @@ import {
   GPU_MEMORY_ATTRIBUTE,
   GPU_MODEL_ATTRIBUTE,
   GPU_SHARE,
+  GPU_SHARED_ATTRIBUTE,
 } from "../worker/protocol/gpu-attributes.ts";
 import { DISK_PRESSURE_ATTRIBUTE } from "../worker/protocol/records/agent-state.ts";
 import type * as mesos from "../worker/protocol/v1/mesos.ts";
@@ -192,6 +193,7 @@ export class AgentDevices {
     return [
       ...text(GPU_MODEL_ATTRIBUTE, model),
       ...scalar(GPU_MEMORY_ATTRIBUTE, memory),
+      ...scalar(GPU_SHARED_ATTRIBUTE, this.pool.sharedGpuCount()),
       ...text(GPU_FAILURES_ATTRIBUTE, failure?.slice(0, FAILURES_LENGTH_MAX)),
       ...scalar(DISK_PRESSURE_ATTRIBUTE, this.#diskPressure),
     ];

@@ -5,7 +5,11 @@
  */
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { GPU_MEMORY_ATTRIBUTE, GPU_MODEL_ATTRIBUTE } from "../../worker/protocol/gpu-attributes.ts";
+import {
+  GPU_MEMORY_ATTRIBUTE,
+  GPU_MODEL_ATTRIBUTE,
+  GPU_SHARED_ATTRIBUTE,
+} from "../../worker/protocol/gpu-attributes.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { decodeJson, encodeJson } from "../../worker/protocol/wire/json.ts";
 import { contains } from "../../worker/resources/algebra.ts";
@@ -17,6 +21,9 @@ import { errnoOf } from "../containerizer/host/files.ts";
 
 export const reconfigurationPolicies = ["any", "additive", "equal"] as const;
 export type ReconfigurationPolicy = (typeof reconfigurationPolicies)[number];
+
+/** The agent finds these itself, so an upgrade or a failed GPU may change them. */
+const DETECTED = [GPU_MODEL_ATTRIBUTE, GPU_MEMORY_ATTRIBUTE, GPU_SHARED_ATTRIBUTE];
 
 /** Stores `info` for the next start if the policy allows it. The error is a sentence. */
 export function reconfigure(
@@ -92,7 +99,7 @@ function resourcesOf(info: mesos.AgentInfo): Resources {
 
 function attributeTexts(info: mesos.AgentInfo): readonly string[] {
   return (info.attributes ?? [])
-    .filter(({ name }) => name !== GPU_MODEL_ATTRIBUTE && name !== GPU_MEMORY_ATTRIBUTE)
+    .filter(({ name }) => !DETECTED.includes(name))
     .map((attribute) => encodeJson("mesos.v1.Attribute", attribute));
 }
 

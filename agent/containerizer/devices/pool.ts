@@ -136,6 +136,11 @@ export class DevicePool {
     return counts;
   }
 
+  /** How many GPUs the offered shares stand for. */
+  sharedGpuCount(): number {
+    return this.#slots().filter((it) => it.resource === GPU_SHARE && !it.gpu?.failure).length;
+  }
+
   /** Returns the spec with its devices. `isIsolated`: the container sees only those. */
   async assign(
     spec: ContainerSpec,
@@ -276,13 +281,14 @@ export class DevicePool {
 
   #choose(wanted: readonly (readonly [string, number])[]): Result<readonly Slot[], LaunchError> {
     const chosen: Slot[] = [];
-    const load = (slot: Slot): number =>
-      this.#holders(slot.id, slot.gpu).length + chosen.filter((it) => it === slot).length;
+    const own = (slot: Slot): number => chosen.filter((it) => it === slot).length;
+    const load = (slot: Slot): number => this.#holders(slot.id, slot.gpu).length + own(slot);
     for (const [resource, count] of wanted) {
       const all = this.#slots().filter((slot) => slot.resource === resource);
       for (let taken = 0; taken < count; taken++) {
         const free = all.filter((slot) => !slot.gpu?.failure && load(slot) < slot.shares);
-        const [slot] = free.sort((a, b) => load(a) - load(b));
+        // A program that asks for two shares expects two GPUs, even if one of them is busier.
+        const [slot] = free.sort((a, b) => own(a) - own(b) || load(a) - load(b));
         if (slot !== undefined) {
           chosen.push(slot);
           continue;

@@ -14,6 +14,7 @@ import { dockerSpec, newContainerId, specOf } from "./harness.ts";
 const A: GpuState = { uuid: "GPU-a", minor: 1, files: [], utilization: 0 };
 const B: GpuState = { uuid: "GPU-b", minor: 0, files: [], utilization: 0.5 };
 const BROKEN = { ...A, failure: "GPU requires reset", isBroken: true };
+const BROKEN_B = { ...B, failure: "GPU requires reset" };
 const CRASH = { kind: "EXITED", code: 1 } as const;
 
 function machine(gpus = [A, B], options = {}) {
@@ -225,4 +226,18 @@ test("a shared GPU serves several containers, also after a restart, and splits i
   next.setGpus([A, { ...B, failure: "lost", isBroken: true }]);
   expect(stopped).toEqual([one.containerId, two.containerId]);
   expect(Object.fromEntries(next.counts("HEALTHY"))).toEqual({ gpus: 1, [GPU_SHARE]: 0 });
+});
+
+test("a task's shares come from different GPUs, even if one of them is busier", async () => {
+  const gpuShares = new Map([A, B].map(({ minor }) => [minor, 4]));
+  const { pool, take } = machine([A, BROKEN_B], { gpuShares });
+  const shares = async (count: number) => {
+    const spec = { containerId: newContainerId(), deviceCounts: { [GPU_SHARE]: count } };
+    return (await take(spec)).environment.RIMROCK_GPUS;
+  };
+  expect([await shares(3), pool.sharedGpuCount()]).toEqual(["GPU-a", 1]);
+  pool.setGpus([A, B]);
+  expect([await shares(2), pool.sharedGpuCount()]).toEqual(["GPU-b,GPU-a", 2]);
+  expect(await shares(2)).toBe("GPU-b");
+  expect(machine().pool.sharedGpuCount()).toBe(0);
 });

@@ -88,3 +88,12 @@ describe("across starts", () => {
     expect(readFileSync(join(folder, "agent-info.json"), "utf8")).toContain('"hostname":"h"');
   });
 });
+
+test("an upgraded agent starts with the number of its shared GPUs, and after that changes", () => {
+  const sharing = (value: number) => ({
+    hostname: "a",
+    attributes: [{ name: "gpu.shared", type: "SCALAR", scalar: { value } } as const],
+  });
+  expect(reconfigurationObjection({ hostname: "a" }, sharing(2), "equal")).toBeUndefined();
+  expect(reconfigurationObjection(sharing(2), sharing(1), "equal")).toBeUndefined();
+});
