@@ -67,10 +67,7 @@ export interface ResourceLimits {
   readonly memoryLimitBytes?: number;
   /** At that cap, only the process that the kernel chooses is killed. It still ends as LIMITED. */
   readonly killsOneProcess?: true;
-  /**
-   * Memory protected from reclaim when the host runs short. If the limit is higher or absent, the
-   * OOM killer prefers this container.
-   */
+  /** Protected from reclaim. With a higher limit or none, the OOM killer prefers the container. */
   readonly memoryRequestBytes?: number;
   /** Maximum number of processes and threads; beyond it, fork fails. */
   readonly pidsLimit?: number;
@@ -356,6 +353,8 @@ export interface Containerizer {
   usage(id: ContainerId): Promise<Result<ResourceStatistics, UsageError>>;
   /** So far, and after the container's end until `remove`. Undefined if they are not known. */
   totals?(id: ContainerId): ContainerTotals | undefined;
+  /** Whether one of its threads is running or waiting for a CPU. Undefined if that is unknown. */
+  isRunnable?(id: ContainerId): Promise<boolean | undefined>;
   /** Undefined unless it has a GPU that reports its utilization. */
   takeGpuUse?(id: ContainerId): GpuUse | undefined;
   /** Any number of callers may wait, even after the end. An unknown container is LOST. */

@@ -17,6 +17,10 @@ export abstract class ForwardingContainerizer {
     return this.delegate(id).totals?.(id);
   }
 
+  async isRunnable(id: ContainerId): Promise<boolean | undefined> {
+    return await this.delegate(id).isRunnable?.(id);
+  }
+
   wait(id: ContainerId) {
     return this.delegate(id).wait(id);
   }

@@ -152,11 +152,11 @@ export class AgentRunner {
   }
 
   #watchSpareCpus(runtime: Runtime): SpareWatch {
-    const readings = new SpareReadings(this.#options.state);
+    const readings = new SpareReadings(this.#options.state, this.#options.containerizer);
     return new SpareWatch({
       runtime,
       cores: 1_000 * availableParallelism(),
-      read: async (done) => done(readings.of(await this.#sampler.readAll(), runtime.nowMs())),
+      read: async (done) => done(await readings.of(await this.#sampler.readAll(), runtime.nowMs())),
       send: (spare, confirmed) => this.host.session.sendOnce({ spare }, confirmed),
       preempt: (containerId) => this.host.submit({ type: "STARVED", containerId }),
     });

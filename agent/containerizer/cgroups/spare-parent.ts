@@ -77,11 +77,15 @@ export class SpareParent {
     }
   }
 
+  /** Empty unless the Docker container is here. */
+  dockerProcesses(dockerId: string): readonly number[] {
+    const child = this.#dockerDriver === "systemd" ? `docker-${dockerId}.scope` : dockerId;
+    return this.#mayExist ? processesIn(join(this.#directory(), child)) : [];
+  }
+
   /** Kills a Docker container if it is here. Exiting takes CPU time, which it might never get. */
   killDocker(dockerId: string): void {
-    if (!this.#mayExist) return;
-    const child = this.#dockerDriver === "systemd" ? `docker-${dockerId}.scope` : dockerId;
-    for (const pid of processesIn(join(this.#directory(), child))) {
+    for (const pid of this.dockerProcesses(dockerId)) {
       signalProcess(pid, "SIGKILL");
       writeCgroupFile(directoryOf(this.#hierarchy, "cpu", ""), "cgroup.procs", pid);
     }

@@ -39,6 +39,7 @@ import { DiskWatch, measureFolder } from "../disk-watch.ts";
 import { makePrivateDirectory } from "../host/files.ts";
 import type { WithResolvers } from "../resolvers.ts";
 import { isAlive, lost } from "../supervisor/ends.ts";
+import { hasRunnableThread } from "../supervisor/process-table.ts";
 import { OWNER_LABEL } from "./create-body.ts";
 import {
   DockerContainer,
@@ -55,7 +56,7 @@ import { Images } from "./images.ts";
 import { type Inspected, memoryLimitation, statisticsOf, terminationOf } from "./inspected.ts";
 import { LogPump } from "./log-pump.ts";
 import { ranOutOfMemory } from "./out-of-memory.ts";
-import { initOf, Outage } from "./outage.ts";
+import { initOf, Outage, outageText } from "./outage.ts";
 import { PulledImages } from "./pulled-images.ts";
 import { DockerRecords } from "./records.ts";
 import type { DockerOptions } from "./spec.ts";
@@ -209,6 +210,12 @@ export class DockerContainerizer implements Containerizer {
     if (!stats.ok) return stats;
     const used = statisticsOf(stats.value, { nowMs: Date.now() });
     return ok({ ...used, ...this.#disk?.statistics(id) });
+  }
+
+  async isRunnable(id: ContainerId): Promise<boolean | undefined> {
+    const container = this.#running(id);
+    const pids = container.ok ? this.#spare?.dockerProcesses(container.value.dockerId) : [];
+    return hasRunnableThread(pids ?? []);
   }
 
   wait(id: ContainerId): Promise<ContainerTermination> {
@@ -460,12 +467,7 @@ export class DockerContainerizer implements Containerizer {
         for (const each of this.#containers.values()) void this.#check(each);
         void this.#sweep();
       },
-      onOutage: (why) =>
-        this.#log(
-          why === undefined
-            ? `the Docker daemon at ${socketPath} is reachable again`
-            : `the Docker daemon at ${socketPath} is unreachable (${why}); Docker tasks will be checked when it is reachable again`,
-        ),
+      onOutage: (why) => this.#log(outageText(socketPath, why)),
     });
   }
 

@@ -49,3 +49,10 @@ export function initOf({ pid, dockerId }: Inspected): ProcessIdentity | undefine
   const isOwn = pid !== undefined && readIfReadable(`/proc/${pid}/cgroup`)?.includes(dockerId);
   return isOwn ? identityOf(pid) : undefined;
 }
+
+/** `why`: undefined once the outage is over. */
+export function outageText(socketPath: string, why: string | undefined): string {
+  return why === undefined
+    ? `the Docker daemon at ${socketPath} is reachable again`
+    : `the Docker daemon at ${socketPath} is unreachable (${why}); Docker tasks will be checked when it is reachable again`;
+}

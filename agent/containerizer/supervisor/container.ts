@@ -12,7 +12,7 @@ import { ignoreErrors, readIfReadable } from "../host/files.ts";
 import { deferred } from "../host/waiting.ts";
 import type { StopSignal } from "../images/spec.ts";
 import { isAlive } from "./ends.ts";
-import { type Confined, signalProcess } from "./isolation.ts";
+import { type Confined, type Isolation, signalProcess } from "./isolation.ts";
 import { readProcess, threadsOf } from "./process-table.ts";
 import type { Records, StartedRecord } from "./records.ts";
 
@@ -112,7 +112,7 @@ function isMain(pid: number, pids: readonly number[]): boolean {
 }
 
 /** SIGKILLs all but the gateway, which then exits by itself. False if there is no gateway. */
-export function killBehindGateway(pids: readonly number[], container: Confined): boolean {
+function killBehindGateway(pids: readonly number[], container: Confined): boolean {
   const gateway = gatewayOf(container);
   if (gateway === undefined) return false;
   for (const pid of pids) if (pid !== gateway) signalProcess(pid, "SIGKILL");
@@ -135,4 +135,17 @@ function withDescendants(pid: number): readonly number[] {
 
 function programOf(pid: number): string | undefined {
   return ignoreErrors(() => basename(readlinkSync(`/proc/${pid}/exe`)));
+}
+
+/** `isLate`: the gateway has had its chance to exit by itself. */
+export async function killProcesses(
+  isolation: Isolation,
+  container: Container,
+  { isLate }: { readonly isLate: boolean },
+): Promise<void> {
+  if (container.inside !== undefined && !isLate) {
+    const pids = await isolation.processes(container);
+    if (killBehindGateway(pids, container)) return;
+  }
+  await isolation.killAll(container);
 }

@@ -77,6 +77,14 @@ export function threadsOf(pid: number): readonly number[] {
   }
 }
 
+/** Whether a thread runs or waits for a CPU. Undefined without processes, or if reading fails. */
+export function hasRunnableThread(pids: readonly number[]): boolean | undefined {
+  if (pids.length === 0) return undefined;
+  // A process's own state is only that of its first thread.
+  const isRunnable = (id: number): boolean => readProcess(id)?.state === "R";
+  return ignoreErrors(() => pids.some((pid) => threadsOf(pid).some(isRunnable)));
+}
+
 /** The process's `CONTAINER_MARK`; undefined if unset or unreadable. */
 export function readMark(pid: number): string | undefined {
   try {

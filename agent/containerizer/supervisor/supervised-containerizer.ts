@@ -39,7 +39,7 @@ import { makePrivateDirectory } from "../host/files.ts";
 import { KeyedQueue } from "../host/waiting.ts";
 import type { StopSignal } from "../images/spec.ts";
 import { type CommandPlan, commandLine } from "./command-line.ts";
-import { Container, killBehindGateway, killSupervisor, signalCommands } from "./container.ts";
+import { Container, killProcesses, killSupervisor, signalCommands } from "./container.ts";
 import {
   EndWatch,
   hasCommandEnded,
@@ -56,6 +56,7 @@ import { instructions } from "./instructions.ts";
 import type { Entry, Isolation } from "./isolation.ts";
 import { loggerDrained } from "./logger.ts";
 import { NOT_ABSOLUTE } from "./output.ts";
+import { hasRunnableThread } from "./process-table.ts";
 import { Records } from "./records.ts";
 import { type Provided, Supervisors } from "./supervisors.ts";
 import { setTerminalSize, terminalOf } from "./terminal.ts";
@@ -151,6 +152,11 @@ export class SupervisedContainerizer implements Containerizer {
   async usage(id: ContainerId): Promise<Result<ResourceStatistics, UsageError>> {
     const container = this.#running(id);
     return container.ok ? this.#isolation.usage(container.value) : container;
+  }
+
+  async isRunnable(id: ContainerId): Promise<boolean | undefined> {
+    const container = this.#running(id);
+    return hasRunnableThread(container.ok ? await this.#isolation.processes(container.value) : []);
   }
 
   totals(id: ContainerId): ContainerTotals | undefined {
@@ -256,22 +262,13 @@ export class SupervisedContainerizer implements Containerizer {
     }
     for (let pauseMs = 4; container.state === "RUNNING"; pauseMs = Math.min(2 * pauseMs, 50)) {
       const isLate = performance.now() - startMs > GATEWAY_TIMEOUT_MS;
-      await retryIfExhausted(() => this.#killAll(container, isLate));
+      await retryIfExhausted(() => killProcesses(this.#isolation, container, { isLate }));
       // The supervisor has nothing left to wait for, so if it still runs it is stuck.
       if (performance.now() - startMs > SUPERVISOR_TIMEOUT_MS) killSupervisor(container);
       await Promise.race([container.ended, sleep(pauseMs)]);
       this.#inspect(id);
     }
     await container.ended;
-  }
-
-  /** `isLate`: the gateway has had its chance to exit by itself. */
-  async #killAll(container: Container, isLate: boolean): Promise<void> {
-    if (container.inside !== undefined && !isLate) {
-      const pids = await this.#isolation.processes(container);
-      if (killBehindGateway(pids, container)) return;
-    }
-    await this.#isolation.killAll(container);
   }
 
   async remove(id: ContainerId): Promise<void> {

@@ -26,6 +26,8 @@ export interface TaskReading {
   /** The tasks of an executor are preempted together. */
   readonly executor: ContainerId;
   readonly request: number;
+  /** Whether it is running or waiting for a CPU right now. Default: unknown, so it may be. */
+  readonly isRunnable?: boolean | undefined;
   /** ENDING: on spare CPUs, and already being killed. */
   readonly kind: "OWNER" | "SPARE" | "ENDING";
   readonly latest: CpuTime;
@@ -55,6 +57,8 @@ export class SpareEstimator {
   #seen = new Map<ContainerId, { readonly sinceMs: number; readonly last: CpuTime }>();
   #window: { readonly atMs: number; readonly rates: Rates }[] = [];
   #starvedSinceMs: number | undefined;
+  /** When each task on spare CPUs was last seen asleep, within the window. */
+  readonly #asleepMs = new Map<ContainerId, number>();
 
   constructor(cores: number) {
     this.#cores = cores;
@@ -99,8 +103,8 @@ export class SpareEstimator {
   }
 
   /**
-   * Judges by what is left for the tasks, not by what they use: they may be asleep. Nor does a low
-   * estimate count, since it also falls when an owner ends.
+   * Judges by what is left for the tasks, since they may want less than they hold. A low estimate
+   * does not count, since it also falls when an owner ends.
    */
   #starved({ nowMs, tasks, idle = Infinity }: Round, rates: Rates): readonly ContainerId[] {
     const owners = tasks.filter(({ kind }) => kind === "OWNER");
@@ -111,9 +115,18 @@ export class SpareEstimator {
       some.length > 0 &&
       left < STARVED * requestOf(some) &&
       unowned < (1 - NEGLIGIBLE) * requestOf(some);
-    let rest = tasks.filter(({ kind }) => kind === "SPARE");
-    this.#starvedSinceMs = starves(rest) ? (this.#starvedSinceMs ?? nowMs) : undefined;
+    const spare = tasks.filter(({ kind }) => kind === "SPARE");
+    // Starving and sleeping both use no CPU time, so only the threads' states distinguish them.
+    const isAsleep = (task: TaskReading): boolean =>
+      task.isRunnable === false && useOf([task], rates) < NEGLIGIBLE * task.request;
+    for (const { id } of spare.filter(isAsleep)) this.#asleepMs.set(id, nowMs);
+    for (const [id, atMs] of this.#asleepMs)
+      if (nowMs - atMs > WINDOW_MS) this.#asleepMs.delete(id);
+    const awake = spare.filter((task) => !isAsleep(task));
+    this.#starvedSinceMs = starves(awake) ? (this.#starvedSinceMs ?? nowMs) : undefined;
     if (nowMs - (this.#starvedSinceMs ?? nowMs) < WINDOW_MS) return [];
+    // A task that has just woken up has not starved for a whole window.
+    let rest = awake.filter(({ id }) => !this.#asleepMs.has(id));
     const starved: ContainerId[] = [];
     // The youngest lose the least work.
     for (const executor of [...new Set(rest.map((task) => task.executor))].reverse()) {

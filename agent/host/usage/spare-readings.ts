@@ -1,5 +1,6 @@
 /** Makes the readings for the estimate of spare CPUs from the tasks' meters. */
 import { cpus } from "node:os";
+import type { Containerizer } from "../../containerizer/containerizer.ts";
 import { amountOf } from "../../core/amount.ts";
 import { taskInfo } from "../../core/facts.ts";
 import { executorContainer, killCause } from "../../core/rows.ts";
@@ -13,21 +14,31 @@ import type { Readings } from "./spare-watch.ts";
 
 export class SpareReadings {
   readonly #state: AgentState;
+  readonly #containerizer: Pick<Containerizer, "isRunnable">;
   /** Saves decoding each task in each round. */
   readonly #requests = new WeakMap<Meter, { request: number; isSpare: boolean }>();
   #idle: CpuTime | undefined;
 
-  constructor(state: AgentState) {
+  constructor(state: AgentState, containerizer: Pick<Containerizer, "isRunnable">) {
+    this.#containerizer = containerizer;
     this.#state = state;
   }
 
-  of(runs: readonly MeteredRun[], nowMs: number): Readings {
+  async of(runs: readonly MeteredRun[], nowMs: number): Promise<Readings> {
     const before = this.#idle;
     const seconds = cpus().reduce((sum, { times }) => sum + times.idle / 1_000, 0);
     // Without /proc/stat, Node reports no time at all.
     this.#idle = seconds > 0 ? { atMs: nowMs, seconds } : undefined;
+    const tasks = runs
+      .toSorted((a, b) => a.run.seq - b.run.seq)
+      .map(async (it): Promise<TaskReading> => {
+        const reading = this.#readingOf(it);
+        if (reading.kind !== "SPARE") return reading;
+        const container = it.run.entrustedBy === undefined ? reading.id : reading.executor;
+        return { ...reading, isRunnable: await this.#containerizer.isRunnable?.(container) };
+      });
     return {
-      tasks: runs.toSorted((a, b) => a.run.seq - b.run.seq).map((it) => this.#readingOf(it)),
+      tasks: await Promise.all(tasks),
       idle: before && (1e6 * (seconds - before.seconds)) / (nowMs - before.atMs),
     };
   }

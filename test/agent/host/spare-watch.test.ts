@@ -207,3 +207,34 @@ test("a task starves if other programs take what a busy owner leaves", () => {
   machine.pass(65);
   expect(machine.preempted).toEqual(["batch"]);
 });
+
+test("a sleeping task stays beside a busy owner, and starves a minute after it wakes up", () => {
+  const { machine, owner } = lending();
+  owner.use = 4;
+  const batch = machine.start("batch", 2, 0, { ...SPARE, isRunnable: false });
+  machine.pass(300);
+  batch.isRunnable = true;
+  machine.pass(55);
+  expect(machine.preempted).toEqual([]);
+  machine.pass(15);
+  expect(machine.preempted).toEqual(["batch"]);
+});
+
+test("a younger task that has just woken up is not preempted with a starved one", () => {
+  const { machine, owner } = lending();
+  owner.use = 4;
+  machine.start("busy", 1, 0, { ...SPARE, isRunnable: true });
+  const sleeper = machine.start("sleeper", 1, 0, { ...SPARE, isRunnable: false });
+  machine.pass(55);
+  sleeper.isRunnable = true;
+  machine.pass(15);
+  expect(machine.preempted).toEqual(["busy"]);
+});
+
+test("a task that uses some CPU time wants more, even if each reading finds it asleep", () => {
+  const { machine, owner } = lending();
+  owner.use = 3.5;
+  machine.start("batch", 4, 0.5, { ...SPARE, isRunnable: false });
+  machine.pass(70);
+  expect(machine.preempted).toEqual(["batch"]);
+});

@@ -122,6 +122,23 @@ export const cgroupChecks: Checks = {
       }
     }),
 
+  "a container is runnable while it computes, and not while it sleeps": (kind) =>
+    inLab(kind, async (lab) => {
+      const busy = await start(lab, "while :; do :; done", {
+        limits: { cpusRequest: 100, cpusLimit: 100 },
+      });
+      const asleep = await start(lab, "sleep 1000");
+      const look = () =>
+        Promise.all([busy, asleep].map((it) => lab.containerizer.isRunnable?.(it.containerId)));
+      // Both are runnable while they start.
+      let seen = await look();
+      for (let left = 300; left > 0 && seen.join() !== "true,false"; left--) {
+        await sleep(100);
+        seen = await look();
+      }
+      assert.deepEqual(seen, [true, false]);
+    }),
+
   "the cpu cap holds, and can be raised while it runs": (kind) =>
     inLab(kind, async (lab) => {
       const limits = { cpusRequest: 100, cpusLimit: 200 };
