@@ -12,6 +12,13 @@ import { type MasterState, newSeq } from "../../worker/core/state/state.ts";
 import type { StreamId, TaskId } from "../../worker/protocol/ids.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import type { Resources } from "../../worker/resources/resource.ts";
+import {
+  gpusOfAgent,
+  hasGpus,
+  hasPolicyOptions,
+  POLICY_WITH_OPTIONS,
+  preemptibleRoles,
+} from "./sharing-features.ts";
 
 export interface Shape {
   readonly agents: number;
@@ -47,6 +54,13 @@ export class BenchCluster {
       this.apply(subscription(n, roleEach ? `role-${n}` : "web", spare));
     for (let n = 0; n < agents; n++) this.apply(registration(n, halfUsed ? 16 : 1, spare));
     if (halfUsed) this.useHalf();
+    if (hasPolicyOptions) this.#setPolicyOptions();
+  }
+
+  #setPolicyOptions(): void {
+    const set_preemptible = preemptibleRoles(this.frameworks().flatMap(({ roles }) => roles));
+    this.apply({ type: "OWN_CALL", call: { type: "SET_PREEMPTIBLE", set_preemptible } });
+    this.apply({ type: "OWN_CALL", call: { type: "SET_POLICY", set_policy: POLICY_WITH_OPTIONS } });
   }
 
   apply(input: Input): void {
@@ -139,6 +153,7 @@ function subscription(n: number, role: string, spare?: true): Input {
       { type: "MULTI_ROLE" },
       { type: "RESERVATION_REFINEMENT" },
       ...(spare ? [{ type: "REVOCABLE_RESOURCES" } as const] : []),
+      ...(hasGpus ? [{ type: "GPU_RESOURCES" } as const] : []),
     ],
   };
   const subscribe = { framework_info, suppressed_roles: [role] };
@@ -167,6 +182,7 @@ function registration(n: number, pieces: number, spare?: true): Input {
           scalar("cpus", CPUS),
           scalar("mem", MEM),
           scalar("disk", DISK),
+          ...(gpusOfAgent(n) > 0 ? [scalar("gpus", gpusOfAgent(n))] : []),
           { name: "ports", type: "RANGES", ranges: { range } },
         ],
       },

@@ -153,6 +153,7 @@ if (values.help || unknown !== undefined) {
   console.log("For scale: [--agents N[,N…]]");
   console.log("For paper: [--chart] redraws docs/images/paper.svg; [--job-seconds N], default 60");
   console.log("For sharing/spare, only by name: [--chart] redraws its chart; [--quick] is a trial");
+  console.log("For allocator and sharing: RIMROCK_SHARING=all adds GPUs, reclaiming and past use");
   console.log("For cost/restarts: [--job-seconds N], default 600");
   console.log("For peers, which downloads Nomad and runs only by name: [--quick] is a short trial");
   console.log("For unattended, which runs only by name: [--quick] has one fault of each kind");

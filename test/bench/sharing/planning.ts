@@ -82,8 +82,9 @@ function largeFigures(cluster: BenchCluster, cycleMs: number): readonly Measured
   const { role } = cluster.state.tables;
   cluster.endOffers();
   cluster.useHalf();
-  role.put({ seq: newSeq(cluster.state), name: "role-0", noticeMs: 3_600_000 });
-  role.put({ seq: newSeq(cluster.state), name: "role-1", priority: 1 });
+  const seqOf = (name: string) => role.get(name)?.seq ?? newSeq(cluster.state);
+  role.put({ seq: seqOf("role-0"), name: "role-0", noticeMs: 3_600_000 });
+  role.put({ seq: seqOf("role-1"), name: "role-1", priority: 1 });
   turnsAfter(cluster, request(frameworkAt(cluster, 0), [], { wants_notice: true }));
   const what = `for a claim that preempts on 1000 of ${agents} full agents`;
   return [...figures, measured("preempt", what, () => preemptionTurns(cluster, 1_000))];

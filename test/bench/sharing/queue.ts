@@ -1,6 +1,7 @@
 /** The batch queue on virtual time, with the production master and the framework of runs. */
 import { prng } from "../../../worker/std/prng.ts";
 import type { Benchmark, Measured } from "../figure.ts";
+import { hasGpus, hasPolicyOptions, preemptibleRoles } from "../sharing-features.ts";
 import { VirtualCluster } from "./virtual.ts";
 
 const SEEDS = [1, 2, 3];
@@ -63,6 +64,8 @@ async function allocatedShare(seed: number, hasLimits: boolean): Promise<number>
   const random = prng(seed);
   const pick = <T>(choices: readonly T[]): T => choices[random.below(choices.length)] as T;
   const site = await VirtualCluster.start(AGENTS, CPUS);
+  // No task outlives the minimum run time, so the master looks for victims and the work is the same.
+  if (hasPolicyOptions) await site.send("PUT", "/preemptible", preemptibleRoles(ROLES));
   const startMs = site.cluster.nowMs();
   let tasks = 0;
   for (let number = 0; number < 240; number++) {
@@ -76,6 +79,7 @@ async function allocatedShare(seed: number, hasLimits: boolean): Promise<number>
     const timeLimitSeconds = hasLimits ? limit : undefined;
     await site.submit({
       ...size,
+      ...(hasGpus && size.cpus === 1 && { gpus: 1 }),
       role: pick(ROLES),
       command: `sleep ${seconds}`,
       timeLimitSeconds,

@@ -2,6 +2,7 @@
 import type { ShortRun } from "../../../worker/protocol/short-form.ts";
 import { type ScriptedCluster, startCluster } from "../../frameworks/support/cluster.ts";
 import type { TestTask } from "../../frameworks/support/task.ts";
+import { gpusOfAgent, hasPolicyOptions, POLICY_WITH_OPTIONS } from "../sharing-features.ts";
 
 export interface Started {
   readonly task: TestTask;
@@ -16,7 +17,12 @@ export class VirtualCluster {
 
   static async start(agents: number, cpus: number): Promise<VirtualCluster> {
     const resources = `cpus:${cpus};mem:65536;disk:100000;ports:[31000-32000]`;
-    return new VirtualCluster(await startCluster({ agents: Array(agents).fill({ resources }) }));
+    const specs = Array.from({ length: agents }, (_, index) => ({
+      resources: gpusOfAgent(index) > 0 ? `${resources};gpus:${gpusOfAgent(index)}` : resources,
+    }));
+    const site = new VirtualCluster(await startCluster({ agents: specs }));
+    if (hasPolicyOptions) await site.send("PUT", "/policy", POLICY_WITH_OPTIONS);
+    return site;
   }
 
   constructor(cluster: ScriptedCluster) {
