@@ -1,3 +1,8 @@
+CREATE TABLE `below_due` (
+	`seq` integer PRIMARY KEY NOT NULL,
+	`text` text NOT NULL
+);
+--> statement-breakpoint
 CREATE TABLE `every_agent` (
 	`seq` integer PRIMARY KEY NOT NULL,
 	`text` text NOT NULL
@@ -9,6 +14,11 @@ CREATE TABLE `keep` (
 );
 --> statement-breakpoint
 CREATE TABLE `kept` (
+	`seq` integer PRIMARY KEY NOT NULL,
+	`text` text NOT NULL
+);
+--> statement-breakpoint
+CREATE TABLE `past_use` (
 	`seq` integer PRIMARY KEY NOT NULL,
 	`text` text NOT NULL
 );

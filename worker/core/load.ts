@@ -104,6 +104,8 @@ function createTables(record: Recorder, state: () => MasterState): Tables {
     everyAgent: table("everyAgent"),
     keep: table("keep"),
     kept: table("kept"),
+    belowDue: table("belowDue"),
+    pastUse: table("pastUse"),
     plan: table("plan"),
     hold: table("hold"),
     inverseOffer: table("inverseOffer"),

@@ -23,6 +23,8 @@ import { reportUndeliveredEnds } from "./agent/unreachable.ts";
 import { watchAgent } from "./agent/watch.ts";
 import { allocate, prepareAllocation } from "./allocator/allocate.ts";
 import { rescindHeldOffers, watchHeldOffers } from "./allocator/held-offers.ts";
+import { settlePastUse } from "./allocator/past-use.ts";
+import { belowDueDue } from "./claim/below-due.ts";
 import { planDue } from "./claim/deliver.ts";
 import { keptDue, settleKept } from "./claim/kept.ts";
 import { settleClaims } from "./claim/settle.ts";
@@ -95,6 +97,7 @@ export function step(state: MasterState, stamped: StampedInput, probe?: Probe): 
   sendBacklogs(turn);
   publishEvents(turn);
   settleKept(turn);
+  settlePastUse(turn);
   const spent = settleClaims(turn, { mayPlan: !stamped.defersAllocation });
   if (stamped.defersAllocation) prepareAllocation(turn);
   else if (probe !== undefined && state.allocation.hasWork())
@@ -235,6 +238,7 @@ const whenDue: { readonly [T in TableName]?: (turn: Turn, row: Rows[T]) => void 
   offer: offerTimedOut,
   plan: planDue,
   kept: keptDue,
+  belowDue: belowDueDue,
   task: endNotice,
   executor: endExecutorNotice,
   operation: resendStatus,

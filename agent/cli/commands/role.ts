@@ -1,4 +1,4 @@
-/** What operators set for roles: quota, weight, priority, preemption, and the allocation policy. */
+/** What operators set for roles: quota, weight, priority and preemption. */
 
 import { isBuiltIn } from "../../../worker/protocol/built-in-principal.ts";
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
@@ -21,13 +21,12 @@ import {
   type Amounts,
   amountsText,
   cpusText,
-  paint,
   plainResources,
   printable,
-  printJson,
   scalarIn,
   warn,
 } from "../toolkit/terminal/print.ts";
+import { policyCommands } from "./policy.ts";
 
 const roleList = defineList({
   name: "role list",
@@ -248,41 +247,6 @@ weight 1. The default weight is 1.`,
   },
 });
 
-const policyShow = defineCommand({
-  name: "policy show",
-  summary: "Show the current allocation policy and the available ones",
-  examples: ["rimrock policy show", "rimrock policy show --json"],
-  run: async (_values, context) => {
-    const { terminal, json } = context;
-    const { policy, policies = [] } = await context.operator.allocation.policy();
-    if (!policies.includes(policy))
-      warn(
-        context,
-        `the policy ${policy} is not deployed, so the master uses drf; deploy it again, or run: rimrock policy set NAME`,
-      );
-    if (json) return printJson(context, { policy, policies });
-    const others = policies.filter((name) => name !== policy).join(", ");
-    terminal.out(`${policy}\n${paint(terminal, "dim", `other available policies: ${others}`)}\n`);
-    return 0;
-  },
-});
-
-const policySet = defineCommand({
-  name: "policy set",
-  summary: "Change the allocation policy",
-  description: `The allocation policy decides which role is offered free resources first. The change takes
-effect immediately and survives restarts: outstanding resource offers are withdrawn and made
-again under the new policy. Running tasks are not affected. "rimrock policy show" lists the
-available policies.`,
-  operands: { kind: "words", placeholder: "NAME" },
-  examples: ["rimrock policy set priority"],
-  run: async (_values, context) => {
-    const policy = oneOperand(context, "specify one policy; see: rimrock policy show");
-    await context.operator.allocation.setPolicy(policy);
-    return printDone(context, `the allocation policy is now ${policy}`, { policy });
-  },
-});
-
 const quotaSet = defineCommand({
   name: "quota set",
   summary: "Set the guarantees and limits of a role, including its subroles",
@@ -342,6 +306,27 @@ must send claims. See "rimrock role preemptible --help".`,
       );
     }
     return printDone(context, `set the quota of role ${role}`, config);
+  },
+});
+
+const quotaPerPerson = defineCommand({
+  name: "quota per-person",
+  summary: "Limit what each person's runs use in a role",
+  description: `Replaces the limit that applies to each person who submits runs or Slurm jobs to the role. Runs
+that would exceed it wait, and running ones are not stopped. "off" removes the limit.
+"rimrock role people" shows what each person uses.`,
+  operands: { kind: "words", placeholder: "ROLE KIND=AMOUNT..." },
+  examples: ["rimrock quota per-person lab cpus=16 gpus=2", "rimrock quota per-person lab off"],
+  run: async (_values, context) => {
+    const [role = "", ...words] = someOperands(context, "ROLE");
+    if (words.length === 0) failUsage('specify a role and its limits, such as "lab cpus=16"');
+    const isOff = words.join() === "off";
+    const limits = isOff ? {} : plainAmounts(amountsOf("a limit", words));
+    await context.operator.allocation.setPersonLimit(role, limits);
+    const sentence = isOff
+      ? `role ${role} no longer limits what each person uses`
+      : `each person in role ${role} may now use ${amountsText(limits)}`;
+    return printDone(context, sentence, { role, limits });
   },
 });
 
@@ -408,9 +393,9 @@ export const roleCommands = [
   rolePreemptible,
   quotaList,
   quotaSet,
+  quotaPerPerson,
   quotaRemove,
   weightList,
   weightSet,
-  policyShow,
-  policySet,
+  ...policyCommands,
 ];

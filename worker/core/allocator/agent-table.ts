@@ -3,6 +3,7 @@
  * A change only marks the agent, because a launch changes it twice. Call `settle` before reading.
  */
 
+import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
 import type { AgentId } from "../../protocol/ids.ts";
 import { isEmpty, NO_RESOURCES } from "../../resources/algebra.ts";
 import { isIndivisible } from "../../resources/compare.ts";
@@ -277,6 +278,8 @@ function isPlain(total: Resources, kinds: Kinds): boolean {
   return total.every((resource) => {
     if (resource.reservations.length > 0 || resource.revocable || resource.shared) return false;
     if (resource.kind !== "SCALAR") return true;
+    // The quota on `gpus` also limits their shares, which only the rules know.
+    if (resource.name === GPU_SHARE) return false;
     const isSecond = scalars.has(resource.name);
     scalars.add(resource.name);
     return !isSecond && !isIndivisible(resource) && kinds.numberOf(resource.name) < COLUMNS_MAX;

@@ -3,16 +3,25 @@
  * the sorter, the quota ledger and the engine. Nothing here is stored; a restart rebuilds it.
  */
 
+import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
 import type { AgentId } from "../../protocol/ids.ts";
 import { add, isEmpty, subtract } from "../../resources/algebra.ts";
-import { addQuantities, quantitiesOf, subtractQuantities } from "../../resources/quantities.ts";
+import {
+  addQuantities,
+  isMetered,
+  meteredIn,
+  quantityOf,
+  subtractQuantities,
+} from "../../resources/quantities.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";
+import { topRole } from "../../resources/roles.ts";
 import { covers, leftOf } from "../../resources/shared.ts";
 import { drawnFrom } from "../../resources/spare.ts";
 import { assert, defined } from "../../std/assert.ts";
 import type { Prng } from "../../std/prng.ts";
 import type { Change } from "../../std/table.ts";
 import { isInService } from "../facts/agent.ts";
+import { gpusPerShare, sharedTotalOf, withSharedGpus } from "../facts/gpus.ts";
 import { strictIsolation } from "../facts/isolation.ts";
 import { constraintsOf } from "../facts/offer-constraints.ts";
 import { type Holder, holderOf, holdersIn, holdsResources, isEndless } from "../facts/task.ts";
@@ -20,6 +29,7 @@ import type { HoldRow } from "../state/claim-rows.ts";
 import type { Filters } from "../state/filters.ts";
 import type { AgentRow, Client, FrameworkRow, RoleRow } from "../state/rows.ts";
 import type { MasterSettings } from "../state/settings.ts";
+import type { Measure } from "../state/share-rows.ts";
 import type { SpareRow } from "../state/spare-rows.ts";
 import type { Allocator, MasterState } from "../state/state.ts";
 import type { Tables } from "../state/tables.ts";
@@ -29,7 +39,7 @@ import { mismatchBits, takesSpare } from "./capabilities.ts";
 import { Engine } from "./engine/engine.ts";
 import { DEFAULT_MINIMUM, minimumOf } from "./minimum.ts";
 import { isPolicyName, policies } from "./policies/index.ts";
-import { type Policy, roleSettings } from "./policy.ts";
+import { type Policy, settingsAfter } from "./policy.ts";
 import { QuotaLedger } from "./quota.ts";
 import { RoleUse } from "./role-use.ts";
 import { Sorter } from "./sorter/sorter.ts";
@@ -50,7 +60,9 @@ export class Allocation implements Allocator {
   #engine: Engine | undefined;
   #quota: QuotaLedger | undefined;
   #roleUse: RoleUse | undefined;
-  #useOrder: UseOrder | undefined;
+  readonly #useOrders = new Map<Measure, UseOrder>();
+  /** An entry outlasts its agent, whose holders may be taken back later in the turn. */
+  readonly #gpusPerShare = new Map<AgentId, number>();
   #rolesWithQuota = 0;
   #spareTakers = 0;
 
@@ -108,8 +120,10 @@ export class Allocation implements Allocator {
   quota(): QuotaLedger | undefined {
     if (this.#rolesWithQuota === 0 || this.#quota !== undefined) return this.#quota;
     const quota = new QuotaLedger(this.#tables.role.values(), this.agents);
-    for (const agent of this.#tables.agent.values()) quota.countReserved(agent, 1);
-    for (const { role, resources } of allHolders(this.#tables)) quota.countHeld(role, resources, 1);
+    for (const agent of this.#tables.agent.values())
+      quota.countReserved(this.#countedAgent(agent), 1);
+    for (const holder of allHolders(this.#tables))
+      quota.countHeld(holder.role, this.counted(holder).resources, 1);
     this.#quota = quota;
     return quota;
   }
@@ -127,21 +141,53 @@ export class Allocation implements Allocator {
     return quota?.reservableBy(role, quota.kinds.numberOf(kind)) ?? Number.POSITIVE_INFINITY;
   }
 
-  /** What the connected agents have. */
   get total(): Quantities {
     return this.#total;
   }
 
-  /** Built on first use: only claims in a cluster with quota need it. */
+  counted<H extends Pick<Holder, "agentId" | "resources">>(holder: H): H {
+    if (this.#gpusPerShare.size === 0) return holder;
+    const resources = withSharedGpus(holder.resources, this.#gpusPerShare.get(holder.agentId) ?? 0);
+    return resources === holder.resources ? holder : { ...holder, resources };
+  }
+
+  mostGpusPerShare(): number {
+    let most = 0;
+    for (const part of this.#gpusPerShare.values()) most = Math.max(most, part);
+    return most;
+  }
+
+  /** Cuts the shares of GPUs down to what the role's limit on `gpus` leaves beside the whole ones. */
+  withinGpuLimit({ role, agentId, resources }: Omit<Holder, "frameworkId">): Resources {
+    const perShare = this.#gpusPerShare.get(agentId);
+    const quota = perShare ? this.quota() : undefined;
+    if (!perShare || quota === undefined) return resources;
+    const whole = quantityOf(meteredIn(resources), "gpus");
+    const left = quota.leftOf(topRole(role), quota.kinds.numberOf("gpus")) - whole;
+    const most = 1_000 * Math.max(0, Math.floor(left / Math.floor(1_000 * perShare)));
+    if (quantityOf(meteredIn(resources), GPU_SHARE) <= most) return resources;
+    return resources.flatMap((it): Resources => {
+      if (it.kind !== "SCALAR" || it.name !== GPU_SHARE || !isMetered(it)) return [it];
+      return most > 0 ? [{ ...it, thousandths: most }] : [];
+    });
+  }
+
+  #countedAgent(agent: AgentRow): AgentRow {
+    const { resources } = this.counted({ agentId: agent.id, resources: agent.total });
+    return resources === agent.total ? agent : { ...agent, total: resources };
+  }
+
+  /** Built on first use: only claims need it, with quota or GPUs, and the policy's settings. */
   roleUse(): RoleUse {
     if (this.#roleUse !== undefined) return this.#roleUse;
     const use = new RoleUse();
     const { agent, task, executor, kept } = this.#tables;
-    for (const row of agent.values()) use.countReserved(row, 1);
+    for (const row of agent.values()) use.countReserved(this.#countedAgent(row), 1);
     for (const row of task.values())
-      if (holdsResources(row)) use.countRunning(row, { lasts: isEndless(this.#tables, row) }, 1);
+      if (holdsResources(row))
+        use.countRunning(this.counted(row), { lasts: isEndless(this.#tables, row) }, 1);
     for (const row of [...executor.values(), ...kept.values()])
-      use.countRunning(row, { lasts: false }, 1);
+      use.countRunning(this.counted(row), { lasts: false }, 1);
     this.#roleUse = use;
     return use;
   }
@@ -154,9 +200,13 @@ export class Allocation implements Allocator {
   }
 
   /** Built on first use: only claims need it. */
-  useOrder(): UseOrder {
-    this.#useOrder ??= new UseOrder(this.#tables, this.#policy(), this.#total);
-    return this.#useOrder;
+  useOrder(measure: Measure = "all"): UseOrder {
+    let order = this.#useOrders.get(measure);
+    if (order === undefined) {
+      order = new UseOrder(this.#tables, this.#policy(), this, measure);
+      this.#useOrders.set(measure, order);
+    }
+    return order;
   }
 
   /** For what-if: everything that undoing the Changes does not restore. */
@@ -183,8 +233,11 @@ export class Allocation implements Allocator {
 
   follow(change: Change): void {
     const { table, before, after } = change;
-    if (table === "cluster") this.#useOrder = undefined;
-    this.#useOrder?.follow(change);
+    if (table === "cluster") this.#useOrders.clear();
+    if (this.#useOrders.size > 0)
+      for (const order of this.#useOrders.values()) order.follow(change);
+    const settings = this.#engine && settingsAfter(this.#tables, change, "all");
+    if (settings) this.#engine?.sorter.setRole(...settings);
     // Whether a task is endless depends on its framework, which may be known only later.
     if (table === "framework" && !(before && after)) this.#roleUse = undefined;
     // The table name determines the row type.
@@ -211,13 +264,14 @@ export class Allocation implements Allocator {
 
   #count(table: string, holder: Holder, sign: 1 | -1): void {
     const { agentId, frameworkId, role, resources } = holder;
+    const counted = this.counted(holder);
     this.agents.setHeld(agentId, (sign > 0 ? add : subtract)(this.held(agentId), resources));
-    if (table !== "hold") this.#engine?.sorter.count(holder, sign);
-    this.#quota?.countHeld(role, resources, sign);
+    if (table !== "hold") this.#engine?.sorter.count(counted, sign);
+    this.#quota?.countHeld(role, counted.resources, sign);
     if (table === "offer") this.queue.countOffer(frameworkId, sign);
     else if (table !== "hold")
       this.#roleUse?.countRunning(
-        holder,
+        counted,
         { lasts: table === "task" && isEndless(this.#tables, holder) },
         sign,
       );
@@ -230,14 +284,15 @@ export class Allocation implements Allocator {
   #followAgent(before: AgentRow | undefined, after: AgentRow | undefined): void {
     const isIn = (row: AgentRow | undefined) => row?.connection.state === "CONNECTED";
     if (before !== undefined) {
-      if (isIn(before)) this.#total = subtractQuantities(this.#total, quantitiesOf(before.total));
-      this.#quota?.countReserved(before, -1);
-      this.#roleUse?.countReserved(before, -1);
+      if (isIn(before)) this.#total = subtractQuantities(this.#total, sharedTotalOf(before));
+      this.#quota?.countReserved(this.#countedAgent(before), -1);
+      this.#roleUse?.countReserved(this.#countedAgent(before), -1);
     }
     if (after !== undefined) {
-      if (isIn(after)) this.#total = addQuantities(this.#total, quantitiesOf(after.total));
-      this.#quota?.countReserved(after, 1);
-      this.#roleUse?.countReserved(after, 1);
+      if (isIn(after)) this.#total = addQuantities(this.#total, sharedTotalOf(after));
+      this.#followGpuShares(after, { isNew: before === undefined });
+      this.#quota?.countReserved(this.#countedAgent(after), 1);
+      this.#roleUse?.countReserved(this.#countedAgent(after), 1);
       const slot = this.agents.put(after);
       // What-if restores a removed agent after its estimate.
       if (before === undefined) this.#followSpare(after.id, this.#tables.spare.get(after.id));
@@ -251,8 +306,18 @@ export class Allocation implements Allocator {
       this.agents.remove(slot);
     }
     this.#engine?.sorter.setTotal(this.#total);
-    this.#useOrder?.setTotal(this.#total);
+    for (const order of this.#useOrders.values()) order.setTotal(this.#total);
     this.queue.noteFreed();
+  }
+
+  /** What was counted with another ratio cannot be taken back, so the sums are built anew. */
+  #followGpuShares(agent: AgentRow, { isNew }: { readonly isNew: boolean }): void {
+    const perShare = gpusPerShare(agent);
+    if (perShare === (this.#gpusPerShare.get(agent.id) ?? 0)) return;
+    this.#gpusPerShare.set(agent.id, perShare);
+    if (isNew) return;
+    [this.#engine, this.#quota, this.#roleUse] = [undefined, undefined, undefined];
+    this.#useOrders.clear();
   }
 
   #followSpare(agentId: AgentId, row: SpareRow | undefined): void {
@@ -299,8 +364,6 @@ export class Allocation implements Allocator {
   }
 
   #followRole(before: RoleRow | undefined, after: RoleRow | undefined): void {
-    const { name } = defined(after ?? before, "a change has a row");
-    this.#engine?.sorter.setRole(name, roleSettings(after));
     this.#rolesWithQuota += Number(after?.quota !== undefined);
     this.#rolesWithQuota -= Number(before?.quota !== undefined);
     this.#quota = undefined;
@@ -319,9 +382,14 @@ export class Allocation implements Allocator {
     const sorter = new Sorter(this.#policy(), this.agents.kinds);
     const engine = new Engine(sorter, this.agents);
     sorter.setTotal(this.#total);
-    for (const role of tables.role.values()) sorter.setRole(role.name, roleSettings(role));
+    for (const table of ["role", "pastUse"] as const) {
+      for (const after of tables[table].values()) {
+        const settings = settingsAfter(tables, { table, after }, "all");
+        if (settings) sorter.setRole(...settings);
+      }
+    }
     for (const framework of tables.framework.values()) this.#activate(engine, framework);
-    for (const holder of holdersIn(tables)) sorter.count(holder, 1);
+    for (const holder of holdersIn(tables)) sorter.count(this.counted(holder), 1);
     return engine;
   }
 }

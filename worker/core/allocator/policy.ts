@@ -5,8 +5,12 @@
  * A policy orders the siblings at one level of the role tree; the sorter keeps the tree. It must
  * return every sibling exactly once, keep no state, and draw only from the randomness it is given.
  */
+
 import type { Prng } from "../../std/prng.ts";
+import type { Change } from "../../std/table.ts";
 import type { Client, RoleRow } from "../state/rows.ts";
+import { type Measure, type PastUseRow, pastUseKey } from "../state/share-rows.ts";
+import type { Tables } from "../state/tables.ts";
 
 export type Policy = ({ readonly compare: Compare } | { readonly arrange: Arrange }) & {
   /** Lets `why` explain the order. Without it, `why` only names the client that has the offer. */
@@ -57,11 +61,32 @@ export interface RoleSettings {
   readonly weight: number;
   /** Higher first, under policies that use priorities. */
   readonly priority: number;
+  /** With a half-life: what past use adds to the share. The weight then reflects it too. */
+  readonly pastShare?: number;
 }
 
 export const DEFAULT_ROLE_SETTINGS: RoleSettings = { weight: 1, priority: 0 };
 
-export function roleSettings(role: RoleRow | undefined): RoleSettings {
-  const { weight, priority } = DEFAULT_ROLE_SETTINGS;
-  return { weight: role?.weight ?? weight, priority: role?.priority ?? priority };
+export function roleSettings(role: RoleRow | undefined, past?: PastUseRow): RoleSettings {
+  const { weight = DEFAULT_ROLE_SETTINGS.weight, priority = DEFAULT_ROLE_SETTINGS.priority } =
+    role ?? {};
+  if (past === undefined) return { weight, priority };
+  return { weight: weight * past.weightFactor, priority, pastShare: past.pastShare };
+}
+
+/** The role whose settings the Change alters for this measure, with the new ones. */
+export function settingsAfter(
+  tables: Tables,
+  { table, before, after }: Pick<Change, "table"> & Partial<Change>,
+  measure: Measure,
+): readonly [role: string, RoleSettings] | undefined {
+  // The table name determines the row type.
+  let role = table === "role" ? ((after ?? before) as RoleRow).name : undefined;
+  if (table === "pastUse") {
+    const [old, now] = [before as PastUseRow | undefined, after as PastUseRow | undefined];
+    const isSame = old?.weightFactor === now?.weightFactor && old?.pastShare === now?.pastShare;
+    if (!isSame && (now ?? old)?.measure === measure) role = (now ?? old)?.role;
+  }
+  if (role === undefined) return undefined;
+  return [role, roleSettings(tables.role.get(role), tables.pastUse.get(pastUseKey(measure, role)))];
 }

@@ -37,7 +37,7 @@ function rescindWhere(
   const { kinds } = allocationOf(turn.state).agents;
   for (const offer of turn.state.tables.offer.rows().toReversed()) {
     const top = topRole(offer.role);
-    const names = Object.keys(meteredIn(offer.resources));
+    const names = Object.keys(meteredIn(turn.state.allocation.counted(offer).resources));
     if (names.some((name) => isExcess(top, kinds.numberOf(name), offer.role)))
       rescindOffer(turn, offer);
   }

@@ -127,8 +127,10 @@ function isWorthOffer({ framework, role, spare }: Candidate, resources: Resource
 
 const quotaRule: Rule = {
   allow(candidate, resources) {
-    const { state, role, stage } = candidate;
-    const cut = allocationOf(state).quota()?.within(role, resources, stage) ?? resources;
+    const { state, role, stage, agent } = candidate;
+    const allocation = allocationOf(state);
+    const within = allocation.quota()?.within(role, resources, stage) ?? resources;
+    const cut = allocation.withinGpuLimit({ role, agentId: agent.id, resources: within });
     return cut === resources || isWorthOffer(candidate, cut) ? cut : undefined;
   },
   explain({ state, framework, role, spare }, resources) {

@@ -11,9 +11,11 @@ import type { Quantities } from "../../resources/resource.ts";
 import { type Prng, prng } from "../../std/prng.ts";
 import type { Change } from "../../std/table.ts";
 import { type Holder, holderOf } from "../facts/task.ts";
-import type { Client, FrameworkRow, OfferRow, RoleRow } from "../state/rows.ts";
+import type { Client, FrameworkRow, OfferRow } from "../state/rows.ts";
+import type { Measure } from "../state/share-rows.ts";
+import type { Allocator } from "../state/state.ts";
 import { clientKey, type Tables } from "../state/tables.ts";
-import { type Policy, roleSettings, type TreeNode } from "./policy.ts";
+import { type Policy, settingsAfter, type TreeNode } from "./policy.ts";
 import { Sorter } from "./sorter/sorter.ts";
 
 /** Shares that differ by less than this part count as equal, which is not worth a claim. */
@@ -24,7 +26,7 @@ export interface OrderTerms {
   /** These clients win or lose all ties with others, and among them the earlier one wins. */
   readonly tied: readonly Client[];
   readonly ties: "WON" | "LOST";
-  readonly shifts?: readonly Shift[];
+  readonly shifts?: readonly Shift[] | undefined;
 }
 
 /** Counts as if the client used so much more, or less if negative. */
@@ -35,26 +37,42 @@ export interface Shift {
 
 export class UseOrder {
   readonly #sorter: Sorter;
+  readonly #tables: Tables;
+  readonly #allocator: Allocator;
+  readonly #measure: Measure;
   /** By client. Every offer to a built-in framework asks. */
   readonly #isBelowShare = new Map<string, boolean>();
 
-  constructor(tables: Tables, policy: Policy, total: Quantities) {
+  constructor(tables: Tables, policy: Policy, allocator: Allocator, measure: Measure) {
     this.#sorter = new Sorter(policy);
-    this.#sorter.setTotal(total);
-    for (const name of ["role", "framework", "task", "executor", "kept", "offer"] as const)
+    this.#tables = tables;
+    this.#allocator = allocator;
+    this.#measure = measure;
+    this.setTotal(allocator.total);
+    for (const name of [
+      "role",
+      "pastUse",
+      "framework",
+      "task",
+      "executor",
+      "kept",
+      "offer",
+    ] as const)
       for (const after of tables[name].values()) this.follow({ table: name, after });
   }
 
   setTotal(total: Quantities): void {
-    this.#sorter.setTotal(total);
+    this.#sorter.setTotal(this.#measure === "all" ? total : { gpus: quantityOf(total, "gpus") });
     this.#isBelowShare.clear();
   }
 
   follow({ table, before, after }: Pick<Change, "table"> & Partial<Change>): void {
     const sorter = this.#sorter;
     // The table name determines the row type.
-    if (table === "role") {
-      sorter.setRole(((after ?? before) as RoleRow).name, roleSettings(after as RoleRow));
+    if (table === "role" || table === "pastUse") {
+      const settings = settingsAfter(this.#tables, { table, before, after }, this.#measure);
+      if (settings === undefined) return;
+      sorter.setRole(...settings);
     } else if (table === "framework") {
       for (const client of clientsOf(before as FrameworkRow)) sorter.deactivate(client);
       for (const client of clientsOf(after as FrameworkRow)) sorter.activate(client);
@@ -64,8 +82,8 @@ export class UseOrder {
         table === "offer" ? likelyUse(row as OfferRow) : holderOf(table, row),
       );
       if (old?.resources === now?.resources) return;
-      if (old) sorter.count(old, -1);
-      if (now) sorter.count(now, 1);
+      if (old) sorter.count(this.#allocator.counted(old), -1);
+      if (now) sorter.count(this.#allocator.counted(now), 1);
     }
     if (this.#isBelowShare.size > 0) this.#isBelowShare.clear();
   }

@@ -8,6 +8,7 @@ import { allocationOf } from "../allocator/allocation.ts";
 import { noticeOf } from "../facts/role.ts";
 import { type Holder, holdsResources } from "../facts/task.ts";
 import { healthyMembers } from "../preemption/budgets.ts";
+import { type Reclaim, reclaimOf } from "../preemption/reclaim.ts";
 import { executorsOf, leavingIn, unitsIn } from "../preemption/units.ts";
 import type { Unit } from "../preemption/victims.ts";
 import type { ClaimRow, Preemption } from "../state/claim-rows.ts";
@@ -15,7 +16,7 @@ import type { KeptRow } from "../state/kept-rows.ts";
 import type { AgentRow, ExecutorRow, TaskRow } from "../state/rows.ts";
 import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { isWithinGuarantee } from "./line.ts";
+import { isReclaiming, isWithinGuarantee } from "./line.ts";
 import type { Fitter } from "./openings.ts";
 
 /** What is preempted together. An executor without tasks has no members. */
@@ -35,41 +36,48 @@ const WEIGHED_WORK = 60;
 
 /** Decides by role what one claim may take. */
 export class Entitlement {
-  readonly ground: Preemption["ground"];
+  readonly isGuaranteed: boolean;
+  /** Set if the claim may take back its role's due. */
+  readonly reclaim: Reclaim | undefined;
   readonly #state: MasterState;
   readonly #role: string;
-  readonly #notices = new Map<string, number | undefined>();
+  readonly #grounds = new Map<string, Preemption["ground"] | undefined>();
 
   constructor(state: MasterState, claim: ClaimRow) {
-    this.ground = isWithinGuarantee(state, claim) ? "GUARANTEE" : "PRIORITY";
+    this.isGuaranteed = isWithinGuarantee(state, claim);
+    this.reclaim = isReclaiming(state, claim) ? reclaimOf(state, claim) : undefined;
     this.#state = state;
     this.#role = claim.role;
   }
 
   /** Undefined if the claim may not preempt the role's tasks. */
   noticeOf(role: string): number | undefined {
-    if (!this.#notices.has(role))
-      this.#notices.set(
-        role,
-        this.#beats(role) ? noticeOf(this.#state.tables.role, role) : undefined,
-      );
-    return this.#notices.get(role);
+    return this.groundOf(role) && noticeOf(this.#state.tables.role, role);
+  }
+
+  /** The strongest reason that the claim has against the role, if that is preemptible. */
+  groundOf(role: string): Preemption["ground"] | undefined {
+    if (!this.#grounds.has(role)) this.#grounds.set(role, this.#groundOf(role));
+    return this.#grounds.get(role);
   }
 
   /** False only if no role's tasks can be taken, which saves reading them. */
   isPossible(): boolean {
     const roles = this.#state.tables.role.rows();
     if (!roles.some(({ noticeMs }) => noticeMs !== undefined)) return false;
-    return this.ground === "GUARANTEE" || roles.some(({ priority }) => priority !== undefined);
+    if (this.isGuaranteed || this.reclaim) return true;
+    return roles.some(({ priority }) => priority !== undefined);
   }
 
   /** Priorities count between siblings only, so a team's subroles cannot outrank other teams. */
-  #beats(role: string): boolean {
-    if (this.ground === "GUARANTEE") return topRole(role) !== topRole(this.#role);
+  #groundOf(role: string): Preemption["ground"] | undefined {
+    if (this.isGuaranteed && topRole(role) !== topRole(this.#role)) return "GUARANTEE";
     const [ours, theirs] = [this.#role.split("/"), role.split("/")];
     let depth = 0;
     while (depth < ours.length && ours[depth] === theirs[depth]) depth++;
-    return priorityAt(this.#state, ours, depth) > priorityAt(this.#state, theirs, depth);
+    if (priorityAt(this.#state, ours, depth) > priorityAt(this.#state, theirs, depth))
+      return "PRIORITY";
+    return this.reclaim?.isRival(role) ? "SHARE" : undefined;
   }
 }
 
@@ -125,7 +133,7 @@ export function unitsByAgent(
   return byAgent;
 }
 
-function rowsOf({ members, executors, kept }: Members): readonly Holder[] {
+export function rowsOf({ members, executors, kept }: Members): readonly Holder[] {
   return kept ? [kept] : [...members, ...executors];
 }
 
@@ -164,8 +172,8 @@ export function candidateOf(
 ): Candidate {
   const { members, executors } = unit;
   const consumes = new Map<string, Quantities>();
-  for (const { role, resources } of lastingOf(unit, atMs))
-    addTo(consumes, topRole(role), meteredIn(resources));
+  for (const row of lastingOf(unit, atMs))
+    addTo(consumes, topRole(row.role), meteredIn(state.allocation.counted(row).resources));
   const tasks = Math.max(1, members.length);
   state.claims.work -= WEIGHED_WORK * tasks;
   return {
@@ -203,15 +211,19 @@ export function roomBy(
   return room;
 }
 
-/** By top-level role with a guarantee: how far it is above that once its victims have gone. */
-export function excessOf(state: MasterState): ReadonlyMap<string, Quantities> {
+/**
+ * By top-level role with a guarantee: how far it is above that once its victims have gone. A
+ * guarantee does not protect a team from its own claims.
+ */
+export function excessOf(state: MasterState, claim: ClaimRow): Map<string, Quantities> {
   const excess = new Map<string, Record<string, number>>();
   for (const { name, quota } of state.tables.role.values()) {
     const amounts = Object.entries(quota?.guarantees ?? {}).map(([kind, guarantee]) => [
       kind,
       allocationOf(state).roleUse().usedBy(name, kind) - guarantee,
     ]);
-    if (amounts.length > 0) excess.set(name, Object.fromEntries(amounts));
+    if (amounts.length > 0 && name !== topRole(claim.role))
+      excess.set(name, Object.fromEntries(amounts));
   }
   // Their memory must not expose a role's ordinary tasks, since tasks on spare CPUs go first.
   const spare = excess.size > 0 ? onSpareCpus(state) : [];

@@ -16,7 +16,8 @@ import type { CatchUp, ClaimObstacle, ClaimRow, PlanRow } from "../state/claim-r
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import { Entitlement } from "./candidates.ts";
-import { isFinal } from "./line.ts";
+import { isGpuFirst } from "./gpus.ts";
+import { isFinal, isReclaiming } from "./line.ts";
 import { instancesOf, promisedBefore } from "./place.ts";
 import { updatePlan } from "./plans.ts";
 import { ORDER_WORK, timesOf } from "./precedence.ts";
@@ -39,7 +40,9 @@ export function reviewCatchUps(state: MasterState): void {
     if (claim === undefined || (cause === undefined && plan.catchUp === undefined)) continue;
     if (!claims.starts.has(key) && left-- <= 0) continue;
     claims.work -= ORDER_WORK * tables.framework.size;
-    const isDue = cause !== undefined && state.allocation.isBelowShare(claim);
+    // A claim for GPUs must hold before the next one is freed, or other work takes its CPUs.
+    const isDue =
+      cause !== undefined && (isGpuFirst(state, claim) || state.allocation.isBelowShare(claim));
     // Without its cause it would lose its holds although it has precedence.
     if (!isDue && cause !== undefined && cause !== "MORE" && claims.precedences.has(key)) continue;
     const catchUp = isDue ? { cause, instances: instancesFor(state, claim, cause) } : undefined;
@@ -78,6 +81,8 @@ export function hasSomeRoom(obstacle: ClaimObstacle | undefined): boolean {
 function causeOf(state: MasterState, claim: ClaimRow, plan: PlanRow): CatchUp["cause"] | undefined {
   const { catchUp, obstacle } = plan;
   if (claim.together || claim.count === 1) {
+    // It has the size of its role's due, and more would be room that was freed for others.
+    if (isReclaiming(state, claim)) return undefined;
     const isPlannable = obstacle === undefined || catchUp !== undefined;
     return isPlannable && mostOf(claim) >= 2 * claim.count ? "MORE" : undefined;
   }
@@ -108,7 +113,7 @@ function instancesFor(state: MasterState, claim: ClaimRow, cause: CatchUp["cause
       ));
   const isDue = (count: number): boolean =>
     isAllowed(timesOf(claim, count)) &&
-    allocation.useOrder().leads(claim, timesOf(claim, 2 * count - 1));
+    (isGpuFirst(state, claim) || allocation.useOrder().leads(claim, timesOf(claim, 2 * count - 1)));
   let count = 1;
   while (count < Math.min(INSTANCES_MAX, mostOf(claim)) && isDue(2 * count)) count *= 2;
   return count;

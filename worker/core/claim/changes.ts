@@ -45,6 +45,14 @@ const noters: { readonly [T in TableName]?: Noter<Rows[T]> } = {
     reorderSoon(turn);
     if (isFreed) mayHaveRoom(turn);
   },
+  pastUse(turn, before, after) {
+    if (before?.weightFactor !== after?.weightFactor || before?.pastShare !== after?.pastShare)
+      reorderSoon(turn);
+  },
+  belowDue({ state }) {
+    state.claims.lineChanged();
+    state.claims.preemptDueMs = 0;
+  },
   role: settingsChanged,
   machine: settingsChanged,
   cluster: settingsChanged,

@@ -20,6 +20,7 @@ import type { AgentRow, Client, OfferRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, clientKey } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
+import { gpuClaimants, isGpuFirst } from "./gpus.ts";
 import { holdsInOrder } from "./openings.ts";
 import type { Outbox } from "./outbox.ts";
 import { clientsAhead, ORDER_WORK, winPrecedence } from "./precedence.ts";
@@ -101,7 +102,7 @@ export function contestsMove(
 
 /** Lets a client that is ahead of the hold answer an offer that it has just got. */
 export function sparesOffer(turn: Turn, hold: HoldRow, offer: OfferRow): boolean {
-  const { state, nowMs, random } = turn;
+  const { state, nowMs } = turn;
   const { tables } = state;
   if (!mayBePassed(state, hold)) return false;
   state.claims.work -= ORDER_WORK * tables.framework.size;
@@ -110,8 +111,7 @@ export function sparesOffer(turn: Turn, hold: HoldRow, offer: OfferRow): boolean
   const agent = tables.agent.get(offer.agentId);
   if (!claim || !agent || timeoutAtMs <= nowMs || isUnresponsive(turn, offer)) return false;
   const key = clientKey(offer);
-  if (!clientsAhead(state, claim, random, agent.id).some((it) => clientKey(it) === key))
-    return false;
+  if (!contestantsOf(turn, claim, agent.id).some((it) => clientKey(it) === key)) return false;
   tables.offer.put({
     ...offer,
     timeoutAtMs,
@@ -119,6 +119,18 @@ export function sparesOffer(turn: Turn, hold: HoldRow, offer: OfferRow): boolean
   });
   noteAsked(turn, agent.id, offer);
   return true;
+}
+
+/** The line alone decides between claims for GPUs, because an offer might start work without any. */
+function contestantsOf(
+  { state, random }: Turn,
+  claim: ClaimRow,
+  agentId: AgentId,
+): readonly Client[] {
+  const ahead = clientsAhead(state, claim, random, agentId);
+  if (ahead.length === 0 || !isGpuFirst(state, claim)) return ahead;
+  const claimants = gpuClaimants(state);
+  return ahead.filter((it) => !claimants.has(clientKey(it)));
 }
 
 function isAwaitingAnswer({ index }: MasterState, agentId: AgentId): boolean {
@@ -138,13 +150,13 @@ function askNext(
   entrants: readonly Entrant[],
   outbox: Outbox,
 ): boolean {
-  const { state, nowMs, random } = turn;
+  const { state, nowMs } = turn;
   const { claims, tables } = state;
   const { asked = [], endsMs = Infinity } = claims.contests.get(agent.id) ?? {};
   if (endsMs <= nowMs) return false;
   const rivals = new Map<string, { readonly client: Client; readonly holds: HoldRow[] }>();
   for (const { claim, hold } of entrants) {
-    for (const client of clientsAhead(state, claim, random, agent.id)) {
+    for (const client of contestantsOf(turn, claim, agent.id)) {
       claims.work -= ORDER_WORK;
       const rival = rivals.get(clientKey(client)) ?? { client, holds: [] };
       rivals.set(clientKey(client), rival);

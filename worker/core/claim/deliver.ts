@@ -13,6 +13,7 @@ import { claimKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { isDistant } from "./blockers.ts";
 import { isAtStake } from "./contest.ts";
+import { gpuClaimants, isGpuFirst } from "./gpus.ts";
 import { drawTicket } from "./line.ts";
 import { Fitter } from "./openings.ts";
 import type { Outbox } from "./outbox.ts";
@@ -42,7 +43,13 @@ export function deliver(turn: Turn, claim: ClaimRow, outbox: Outbox): void {
     .filter(({ hold }) => !index.offersOfAgent(hold.agentId).some(({ delivery }) => delivery));
   claims.work -= holds.length;
   if (full.length === 0 || (claim.together && full.length < holds.length)) return;
-  const ready = claim.together ? full : full.slice(0, DELIVERED_MAX);
+  // Claims for GPUs hold no contests, so they are compared again after each instance.
+  const isOneByOne = !claim.together && isGpuFirst(state, claim) && gpuClaimants(state).size > 1;
+  const ready = claim.together
+    ? full
+    : full
+        .slice(0, isOneByOne ? 1 : DELIVERED_MAX)
+        .map((it) => (isOneByOne ? { ...it, instances: 1 } : it));
   if (ready.length < full.length) claims.ripe.add(fitter.key);
   let offered = tables.plan.get(fitter.key)?.offered ?? 0;
   for (const { hold, instances } of ready) {

@@ -7,6 +7,7 @@ import type { AgentId } from "../../protocol/ids.ts";
 import { add, common, equals, isEmpty, subtract } from "../../resources/algebra.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { defined } from "../../std/assert.ts";
+import { allocationOf } from "../allocator/allocation.ts";
 import { isOrdinary, rescindOffer, rescindOffersOfAgent } from "../offer/offer.ts";
 import type { HoldRow } from "../state/claim-rows.ts";
 import type { AgentRow } from "../state/rows.ts";
@@ -16,6 +17,7 @@ import type { Turn } from "../state/turn.ts";
 import { rescindLateBackfill } from "./backfill.ts";
 import { NEVER, UNKNOWN } from "./blockers.ts";
 import { openContest, sparesOffer } from "./contest.ts";
+import { inProportion } from "./gpus.ts";
 import { Fitter, holdsInOrder, type Occupant, occupantsOf, without } from "./openings.ts";
 import { HOLD_WORK } from "./place.ts";
 import { release, STALL_MS, updatePlan } from "./plans.ts";
@@ -45,7 +47,7 @@ export function fill(turn: Turn, agentId: AgentId, exhausted: Set<string>): void
   for (const { resources, untilMs, contest } of index.offersOfAgent(agentId))
     if (untilMs !== undefined || contest) pool = without(pool, resources);
   const targets = holdsInOrder(state, agentId).map((hold) => {
-    const target = common(pool, hold.wanted);
+    const target = inProportion(hold, common(pool, hold.wanted));
     pool = subtract(pool, target);
     return { hold: setRoom(state, hold, common(withinLimit(state, hold), target)), target };
   });
@@ -94,8 +96,10 @@ function grow(
   const { state, nowMs } = turn;
   const lacking = subtract(target, hold.resources);
   if (isEmpty(lacking)) return;
-  const growth = allowedGrowth(turn, { role: hold.role, growth: lacking }, exhausted);
-  if (!equals(growth, lacking)) state.claims.capped.add(agent.id);
+  const metered = allowedGrowth(turn, { role: hold.role, growth: lacking }, exhausted);
+  const allowed = allocationOf(state).withinGpuLimit({ ...hold, resources: metered });
+  if (!equals(allowed, lacking)) state.claims.capped.add(agent.id);
+  const growth = without(inProportion(hold, add(hold.resources, allowed)), hold.resources);
   if (isEmpty(growth)) return;
   for (const offer of state.index.offersOfAgent(agent.id).reverse()) {
     if (!isOrdinary(offer)) continue;

@@ -5,6 +5,7 @@ import { add, common, contains, isEmpty, resourcesFor, subtract } from "../../re
 import { quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { isInService } from "../facts/agent.ts";
+import { isGpu } from "../facts/gpus.ts";
 import { noticeOf } from "../facts/role.ts";
 import { holdsResources } from "../facts/task.ts";
 import { isOrdinary } from "../offer/offer.ts";
@@ -14,6 +15,7 @@ import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import { endMsOf, NEVER } from "./blockers.ts";
+import { inProportion } from "./gpus.ts";
 import { rankOf, without } from "./openings.ts";
 import { instancesOf } from "./place.ts";
 import { HOLDING_MAX } from "./slots.ts";
@@ -62,7 +64,11 @@ function* checkVictims(state: MasterState): Faults {
     const isHeld = index
       .holdsOfClaim(key)
       .some((hold) => unit.some((it) => it.agentId === hold.agentId));
-    if (!isHeld && unit.every((it) => it.preemption?.stage === "NOTIFIED"))
+    if (
+      !isHeld &&
+      !preemption.isForQuota &&
+      unit.every((it) => it.preemption?.stage === "NOTIFIED")
+    )
       yield { invariant: 11, fact: `${key} does not hold the room of its victim ${id}` };
     if (claim.role === role) yield { invariant: 11, fact: `${key} preempts ${id} of its own role` };
   }
@@ -97,6 +103,16 @@ function* checkPlan(state: MasterState, claim: ClaimRow, holds: readonly HoldRow
   }
 }
 
+/** A hold for GPUs wants its other resources only for the GPUs that it has. */
+function dueOf(hold: HoldRow): Resources {
+  const others = hold.wanted.filter((it) => !isGpu(it));
+  const due = inProportion(hold, add(others, hold.resources.filter(isGpu)));
+  return add(
+    due.filter((it) => !isGpu(it)),
+    hold.wanted.filter(isGpu),
+  );
+}
+
 function* checkAgent(state: MasterState, agentId: HoldRow["agentId"]): Faults {
   const { tables, index, claims } = state;
   const agent = tables.agent.get(agentId);
@@ -118,7 +134,7 @@ function* checkAgent(state: MasterState, agentId: HoldRow["agentId"]): Faults {
     if (isFilled && !isEmpty(common(lacking, hold.resources)))
       yield { invariant: 9, fact: `an earlier claim waits for ${hold.claimId} on ${agentId}` };
     paper = without(paper, hold.wanted);
-    lacking = add(lacking, without(hold.wanted, hold.resources));
+    lacking = add(lacking, without(dueOf(hold), hold.resources));
   }
   const open = index
     .offersOfAgent(agentId)

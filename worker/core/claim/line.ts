@@ -9,9 +9,13 @@ import { topRole } from "../../resources/roles.ts";
 import { groupsOf } from "../../std/groups.ts";
 import { prng } from "../../std/prng.ts";
 import { allocationOf } from "../allocator/allocation.ts";
+import type { UseOrder } from "../allocator/use-order.ts";
+import { wantsGpus } from "../facts/gpus.ts";
+import { reclaimOf } from "../preemption/reclaim.ts";
 import type { ClaimObstacle, ClaimRow, PlanRow } from "../state/claim-rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
+import { isGpuFirst } from "./gpus.ts";
 
 /** So many claims of one client are in the line, if all but the last of them have no room. */
 const CLIENT_CLAIMS_MAX = 4;
@@ -21,12 +25,16 @@ interface Entry {
   readonly client: string;
   readonly isGuaranteed: number;
   readonly priorities: readonly number[];
+  readonly isReclaiming: number;
+  readonly isGpuFirst: number;
   /** Of its client in the policy's order. */
   readonly position: number;
   readonly ticket: number;
 }
 
 const LAST = Number.MAX_SAFE_INTEGER;
+/** Precedes the key of a client where its claims for GPUs have a place of their own. */
+const GPUS = "gpus ";
 
 /** Negative if `a` goes first. The first rule that tells two claims apart decides. */
 type Rule = (a: Entry, b: Entry) => number;
@@ -36,16 +44,21 @@ const TIERS: readonly Rule[] = [
   (a, b) => b.isGuaranteed - a.isGuaranteed,
   // 2. The higher priority, under every policy.
   (a, b) => comparePriorities(b.priorities, a.priorities),
+  // 3. Claims that take back their role's due, up to that due.
+  (a, b) => b.isReclaiming - a.isReclaiming,
+  // 4. Claims for GPUs, while GPU work has less than half of the CPUs and memory.
+  (a, b) => b.isGpuFirst - a.isGpuFirst,
 ];
 
 const ORDER: readonly Rule[] = [
   ...TIERS,
-  // 3. The allocation policy's order of the clients, and last those that decline or stall.
+  // 5. The allocation policy's order of the clients, by GPU shares in tier 4. Those that decline or
+  // stall come last.
   (a, b) => a.position - b.position,
-  // 4. Within a client, its own order.
+  // 6. Within a client, its own order.
   (a, b) =>
     a.client === b.client && a.position < LAST - 1 ? a.claim.position - b.claim.position : 0,
-  // 5. The older claim.
+  // 7. The older claim.
   (a, b) => a.ticket - b.ticket || a.claim.seq - b.claim.seq,
 ];
 
@@ -58,12 +71,16 @@ export function lineOf(state: MasterState): readonly ClaimRow[] {
     const { declines = 0, resumesMs } = plans.get(claim) ?? {};
     // A claim that has declined or stalled goes to the back, whatever its role's share.
     const isAtBack = declines > 0 || resumesMs !== undefined || claims.backoffs.has(client);
+    const isFirst = isGpuFirst(state, claim);
+    const position = claims.positions.get(isFirst ? GPUS + client : client) ?? LAST - 1;
     return {
       claim,
       client,
       isGuaranteed: Number(isWithinGuarantee(state, claim)),
       priorities: prioritiesOf(state, claim.role),
-      position: isAtBack ? LAST : (claims.positions.get(client) ?? LAST - 1),
+      isReclaiming: Number(isReclaiming(state, claim)),
+      isGpuFirst: Number(isFirst),
+      position: isAtBack ? LAST : position,
       ticket: claim.ticket ?? LAST,
     };
   });
@@ -91,13 +108,20 @@ export function readPositions(state: MasterState): void {
     .sort((a, b) => (a.ticket ?? 0) - (b.ticket ?? 0));
   // A lottery is drawn only for a new ticket. Each new order would make the claims plan again.
   const random = prng(tied.at(-1)?.ticket ?? 0);
-  state.claims.positions = order.read(
-    { random, tied, ties: "WON" },
-    (clients) => new Map(Array.from(clients, (client, at) => [clientKey(client), at])),
-  );
+  const read = (from: UseOrder, prefix: string, claims: readonly ClaimRow[]) =>
+    from.read({ random, tied: claims, ties: "WON" }, (clients) =>
+      Array.from(clients, (client, at) => [prefix + clientKey(client), at] as const),
+    );
+  const forGpus = tied.filter(wantsGpus);
+  const byGpus =
+    forGpus.length > 0 ? read(allocationOf(state).useOrder("gpus"), GPUS, forGpus) : [];
+  state.claims.positions = new Map([...read(order, "", tied), ...byGpus]);
 }
 
-/** Of each client's claims, the first that can ever fit, and the next if that has no room now. */
+/**
+ * Of each client's claims with and without GPUs, the first that can ever fit, and the next if that
+ * has no room now.
+ */
 function firstClaims(
   { tables, claims: { ranks, starts, precedences } }: MasterState,
   plans: ReadonlyMap<ClaimRow | undefined, PlanRow>,
@@ -118,7 +142,9 @@ function firstClaims(
     return wereInLine && (starts.has(key) || precedences.has(key));
   };
   const firsts: ClaimRow[] = [];
-  for (const claims of groupsOf(tables.claim.rows().filter(canFit), clientOf)) {
+  for (const claims of groupsOf(tables.claim.rows().filter(canFit), (it) =>
+    wantsGpus(it) ? GPUS + clientOf(it) : clientOf(it),
+  )) {
     if (claims.length > 1)
       claims.sort((a, b) => lateness(a) - lateness(b) || a.position - b.position);
     let fitting: ClaimRow | undefined;
@@ -175,6 +201,13 @@ export function isWithinGuarantee(state: MasterState, claim: ClaimRow): boolean 
   const fits = ([kind, each]: [string, number]): boolean =>
     use.usedBy(top, kind) + count * each <= quantityOf(guarantees, kind);
   return named.length > 0 && named.every(fits);
+}
+
+/** Whether its role may take back its due, and all that the claim waits for fits into that. */
+export function isReclaiming(state: MasterState, claim: ClaimRow): boolean {
+  const instances = reclaimOf(state, claim)?.instances;
+  if (instances === undefined) return false;
+  return claim.count - (state.tables.plan.get(keyOf.claim(claim))?.served ?? 0) <= instances;
 }
 
 /** Ends the claim's precedence, and lets it lose every tie. */

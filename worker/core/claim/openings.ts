@@ -343,7 +343,7 @@ export class Fitter {
   }
 
   /** How many instances fit on the agent while these tasks stay. */
-  instancesBeside(agent: AgentRow, tasks: readonly TaskRow[]): number {
+  instancesBeside(agent: AgentRow, tasks: readonly Pick<TaskRow, "resources">[]): number {
     const room = tasks.reduce((rest, it) => this.#without(rest, it.resources), this.paperOf(agent));
     return this.instancesIn(room);
   }

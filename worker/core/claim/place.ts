@@ -4,6 +4,7 @@ import type { AgentId } from "../../protocol/ids.ts";
 import { common, equals, NO_RESOURCES } from "../../resources/algebra.ts";
 import { defined } from "../../std/assert.ts";
 import { allocationOf } from "../allocator/allocation.ts";
+import { isGpu, wantsGpus } from "../facts/gpus.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { Opening } from "../state/claim-agenda.ts";
 import type { ClaimObstacle, ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
@@ -28,6 +29,8 @@ export type Aim = "SOONEST" | "NOW" | "AROUND";
 /** Among equal openings, a claim keeps its own agents and spares those of later claims. */
 const OWN_BONUS = 0.25;
 const DISPLACING_PENALTY = 0.5;
+/** More than the tasks of any agent, which an unknown wait is scored by. */
+const BUSY_GPU_PENALTY = 1e6;
 /** What writing a hold costs, in the allocator's steps. */
 export const HOLD_WORK = 100;
 
@@ -63,7 +66,8 @@ export function scoredOpenings(turn: Turn, fitter: Fitter, agent: AgentRow, aim:
   const isLate = ({ readyMs }: Opening): boolean =>
     readyMs > nowMs && readyMs !== UNKNOWN && fitter.meetsMaintenance(agent, readyMs);
   const isCatchingUp = aim !== "NOW" && takesFewer(state, fitter.claim);
-  const openings = (isCatchingUp ? gainsFirst(state, fitter, agent) : fitter.openingsOf(agent))
+  const all = isCatchingUp ? gainsFirst(state, fitter, agent) : fitter.openingsOf(agent);
+  const openings = (wantsGpus(fitter.claim) ? idleGpusFirst(fitter, agent, all) : all)
     .filter((it) => !isPaused || !isDistant(it.readyMs, nowMs))
     .map((it) => (isLate(it) ? { ...it, score: UNKNOWN_SCORE + LAST_RESORT } : it));
   const holds = state.index.holdsOfAgent(agent.id);
@@ -79,6 +83,19 @@ export function scoredOpenings(turn: Turn, fitter: Fitter, agent: AgentRow, aim:
     const isStalled = aim === "AROUND" && own !== undefined && opening.readyMs === UNKNOWN;
     const score = opening.score + (isStalled ? LAST_RESORT : shift);
     return count > 0 ? [{ ...opening, count, score }] : [];
+  });
+}
+
+/** Among waits of unknown length, a GPU that only lacks CPUs comes before one that is in use. */
+function idleGpusFirst(fitter: Fitter, agent: AgentRow, openings: readonly Opening[]): Opening[] {
+  const busy = fitter.occupantsOf(agent).filter(({ resources }) => resources.some(isGpu));
+  let idle = fitter.instancesBeside(agent, busy);
+  return openings.flatMap((opening) => {
+    const count = Math.min(opening.count, idle);
+    idle -= count;
+    const score = opening.score + (opening.readyMs === UNKNOWN ? BUSY_GPU_PENALTY : 0);
+    const rest = { ...opening, count: opening.count - count, score };
+    return [{ ...opening, count }, rest].filter((it) => it.count > 0);
   });
 }
 
@@ -131,7 +148,7 @@ export function placeClaim(
     return { type: "NO_ROOM", instances, ...(awaits === "REGION" && { isInRegion: true }) };
   if (allocationOf(state).quota() !== undefined) {
     const promised = promisedBefore(state, fitter.key);
-    const obstacle = quotaObstacle(state, claim, { metered: meteredOf(places), promised });
+    const obstacle = quotaObstacle(state, claim, { metered: meteredOf(state, places), promised });
     if (obstacle !== undefined) return obstacle;
   }
   // The claim may get precedence, and later plans may no longer fit into quota.
@@ -163,7 +180,7 @@ export function promisedBefore(state: MasterState, key: string): Promised {
   for (const other of starts.keys()) {
     if ((ranks.get(other) ?? ranks.size) >= (ranks.get(key) ?? ranks.size)) continue;
     const holds = state.index.holdsOfClaim(other);
-    if (holds[0]) promise(promised, holds[0].role, meteredOf(holds));
+    if (holds[0]) promise(promised, holds[0].role, meteredOf(state, holds));
   }
   return promised;
 }

@@ -26,6 +26,7 @@ import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { endMsOf, NEVER } from "./blockers.ts";
+import { gpuClaimants, isGpuFirst, mayWantGpus, orderFor } from "./gpus.ts";
 import { isWithinGuarantee, outranks } from "./line.ts";
 import { STALL_MS, updatePlan } from "./plans.ts";
 import { contendersOf, HOLDING_MAX } from "./slots.ts";
@@ -52,8 +53,30 @@ export function clientsAhead(
   const precedence = state.claims.precedences.get(keyOf.claim(claim));
   if (precedence?.ahead.size === 0) return [];
   // One more task of a size is fair only if it leaves no other role with less than its own has now.
-  const shifts = precedence?.isFirstOfSize ? [] : lossesFor(state, claim, agentId);
-  return aheadOf(state, claim, { random, shifts });
+  const losses = () => (precedence?.isFirstOfSize ? [] : lossesFor(state, claim, agentId));
+  const isLarge = claim.together || precedence?.isFirstOfSize;
+  return aheadOf(state, claim, {
+    random,
+    shifts: (isLarge && sizeShifts(state, claim)) || losses(),
+  });
+}
+
+/**
+ * With a half-life, a large claim waits for each client that would be ahead after giving up its
+ * size. Between two gangs that fill the cluster, only past use is then left to compare.
+ */
+function sizeShifts(state: MasterState, claim: ClaimRow): readonly Shift[] | undefined {
+  const { tables, index } = state;
+  if (tables.pastUse.size === 0) return undefined;
+  const thousandths = timesOf(claim, claim.together ? -claim.count : -1);
+  const holds = index.holdsOfClaim(keyOf.claim(claim)).slice(0, SAMPLED_HOLDS);
+  const holders = holds.flatMap(({ agentId }) => [
+    ...index.tasksOfAgent(agentId).filter(holdsResources),
+    ...index.offersOfAgent(agentId).filter(({ delivery }) => delivery),
+  ]);
+  const clients = new Map(holders.map((client) => [clientKey(client), client]));
+  clients.delete(clientKey(claim));
+  return Array.from(clients.values(), (client) => ({ client, thousandths }));
 }
 
 function aheadOf(
@@ -61,7 +84,7 @@ function aheadOf(
   claim: ClaimRow,
   terms: Pick<OrderTerms, "random" | "shifts">,
 ): readonly Client[] {
-  const order = allocationOf(state).useOrder();
+  const order = orderFor(state, claim);
   if (!order.wantsOffers(claim) || isWithinGuarantee(state, claim)) return [];
   const precedence = state.claims.precedences.get(keyOf.claim(claim));
   // Only new work wins ties, or a framework that has no tasks and no claims might never get any.
@@ -69,8 +92,16 @@ function aheadOf(
   const ties = isNew ? "WON" : "LOST";
   const isOwn = (it: Client): boolean =>
     it.frameworkId === claim.frameworkId && it.role === claim.role;
+  const forGpus = isGpuFirst(state, claim) ? gpuClaimants(state) : undefined;
+  const isRival = (client: Client): boolean =>
+    forGpus === undefined ||
+    forGpus.has(clientKey(client)) ||
+    mayWantGpus(state, client) ||
+    outranks(state, client.role, claim.role);
   const mayGoFirst = (client: Client): boolean =>
-    (precedence?.ahead.has(clientKey(client)) ?? true) && !outranks(state, claim.role, client.role);
+    isRival(client) &&
+    (precedence?.ahead.has(clientKey(client)) ?? true) &&
+    !outranks(state, claim.role, client.role);
   // Both readings must see the same lottery.
   const seed = terms.random.below(2 ** 31);
   const ahead = order.read({ ...terms, random: prng(seed), tied: [claim], ties }, (clients) => {
@@ -117,7 +148,7 @@ export function reviewPrecedence({ state, random }: Turn, claim: ClaimRow): void
     state.claims.precedences.delete(key);
     if (!state.tables.plan.get(key)?.isRepeat) updatePlan(state, claim, { isRepeat: true });
   } else if (precedence?.ahead.size !== 0)
-    setPrecedence(state, key, aheadOf(state, claim, { random }), {
+    setPrecedence(state, key, aheadOf(state, claim, { random, shifts: sizeShifts(state, claim) }), {
       isFirstOfSize: true,
       isFirm: precedence?.isFirm === true,
     });
@@ -130,10 +161,15 @@ export function reviewPrecedence({ state, random }: Turn, claim: ClaimRow): void
  */
 export function promoteOverdue({ state, nowMs, random }: Turn): void {
   const { claims, tables } = state;
+  // Past use needs time to count, and moves a waiting role ahead by itself.
+  const patienceMs = Math.max(
+    STALL_MS,
+    (tables.cluster.get("cluster")?.sharing?.halfLifeMs ?? 0) / 2,
+  );
   for (const [key, claim] of contendersOf(state)) {
     const { waitsSinceMs = claim.createdMs, resumesMs } = tables.plan.get(key) ?? {};
     const precedence = claims.precedences.get(key);
-    if (nowMs < waitsSinceMs + STALL_MS || resumesMs !== undefined) continue;
+    if (nowMs < waitsSinceMs + patienceMs || resumesMs !== undefined) continue;
     if (
       precedence
         ? precedence.isFirm && precedence.ahead.size === 0

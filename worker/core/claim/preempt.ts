@@ -6,14 +6,13 @@
  * is told before the claim's holds are known to need the victim.
  */
 
-import { RETURN_WINDOW_MS } from "../../protocol/batch.ts";
-import type { AgentId } from "../../protocol/ids.ts";
 import { containsQuantities, quantityOf, subtractQuantities } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
+import { topRole } from "../../resources/roles.ts";
+import { defined } from "../../std/assert.ts";
 import type { Change } from "../../std/table.ts";
 import { noticeOf } from "../facts/role.ts";
 import { backoffOf } from "../offer/backoff.ts";
-import { spareOf } from "../preemption/budgets.ts";
 import {
   announce,
   markExecutor,
@@ -22,38 +21,32 @@ import {
   withdrawNotice,
 } from "../preemption/notices.ts";
 import { unitsIn } from "../preemption/units.ts";
-import { type Choice, chooseVictims, type Shortage } from "../preemption/victims.ts";
 import { sized } from "../request/size.ts";
 import type { ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
 import type { ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
+import { reviewBelowDue } from "./below-due.ts";
 import {
   type Candidate,
   candidateOf,
   Entitlement,
-  excessOf,
   freedBy,
   isCoveredByQuota,
   membersOf,
-  rankOfRole,
   roomBy,
-  unitsByAgent,
 } from "./candidates.ts";
-import { byDomain, domainOf, fitsOneRegion, isLocal } from "./locality.ts";
+import { choose, dueTo, lastEndOf } from "./choice.ts";
+import { isFinal } from "./line.ts";
 import { Fitter } from "./openings.ts";
-import { neededBy, placeClaim } from "./place.ts";
+import { quotaShort } from "./own-quota.ts";
+import { placeClaim } from "./place.ts";
 import { keepPrecedence } from "./precedence.ts";
 import { contendersOf, HOLDING_MAX, RoleCounts } from "./slots.ts";
-import { waitingOf } from "./standing.ts";
 
-/** How long disruption budgets keep a claim from its role's guarantee. */
-const BUDGET_PATIENCE_MS = 600_000;
 /** A claim whose framework keeps declining what was freed for it preempts no more. */
 const DECLINES_MAX = 3;
-/** Victims are chosen among so many agents more than the claim has instances. */
-const SPARE_AGENTS = 100;
 /** Each review reads all tasks, so reviews are rarer in a large cluster. */
 const REVIEW_MS = 250;
 const REVIEWED_TASKS_PER_MS = 20;
@@ -70,23 +63,25 @@ export function notePreemption({ state }: Turn, { table, key, before, after }: C
     (table === "hold" && differs(({ instances }: HoldRow) => instances)) ||
     (table === "plan" &&
       differs((it: PlanRow) => `${it.obstacle?.type} ${it.pausedMs} ${it.resumesMs}`)) ||
-    ["claim", "budget", "kept", "agent", "framework", "executor"].includes(table);
+    ["claim", "budget", "kept", "pastUse", "agent", "framework", "executor"].includes(table);
   const pauseMs = Math.max(REVIEW_MS, tables.task.size / REVIEWED_TASKS_PER_MS);
-  if (matters) reviewAt(claims, Math.ceil(Math.max(0, claims.preemptedMs + pauseMs)));
-}
-
-function reviewAt(claims: MasterState["claims"], atMs: number): void {
-  claims.preemptDueMs = Math.min(atMs, claims.preemptDueMs ?? atMs);
+  if (matters) claims.reviewPreemptionAt(Math.ceil(Math.max(0, claims.preemptedMs + pauseMs)));
 }
 
 /** Puts each top-level role's first claims on the agenda, and all that have victims. */
-export function beginReview({ state, nowMs }: Turn): void {
+export function beginReview(turn: Turn): void {
+  const { state, nowMs } = turn;
   const { claims, index, tables } = state;
   const isPreemptible = tables.role.rows().some(({ noticeMs }) => noticeMs !== undefined);
   claims.preemptDueMs = undefined;
   claims.preemptedMs = nowMs;
   claims.mayPreempt = isPreemptible;
   claims.work -= tables.claim.size;
+  reviewBelowDue(turn);
+  // Dues follow past use, even while no task ends.
+  const { reclaimAfterMs, halfLifeMs } = tables.cluster.get("cluster")?.sharing ?? {};
+  if (isPreemptible && reclaimAfterMs !== undefined && halfLifeMs !== undefined)
+    claims.reviewPreemptionAt(nowMs + Math.ceil(halfLifeMs / 32));
   for (const claim of tables.claim.rows()) {
     const { offered = 0, served = 0 } = tables.plan.get(keyOf.claim(claim)) ?? {};
     const resized = offered + served === 0 ? sized(state, claim) : claim;
@@ -132,9 +127,13 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
   const fitter = new Fitter(state, claim);
   const entitlement = new Entitlement(state, claim);
   const isInLine = state.claims.ranks.has(key);
+  const isReclaimOn = state.tables.cluster.get("cluster")?.sharing?.reclaimAfterMs !== undefined;
   const victims = () => state.index.victims().filter((task) => claimOf(task) === key);
   for (const members of unitsIn(victims())) {
-    if (isInLine && members.every(({ role }) => entitlement.noticeOf(role) !== undefined)) continue;
+    // Its victims' notices are what has ended a role's right to reclaim.
+    const isJustified = ({ role, preemption }: TaskRow): boolean =>
+      entitlement.noticeOf(role) !== undefined || (preemption?.ground === "SHARE" && isReclaimOn);
+    if (isInLine && members.every(isJustified)) continue;
     for (const task of members) withdrawNotice(turn, task);
   }
   const fresh =
@@ -143,7 +142,13 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
       : [];
   const isFresh = new Set(fresh.map(({ seq }) => seq));
   const marked = victims();
-  const spared = new Set(unneeded(turn, fitter, marked));
+  const spared = new Set(
+    unneeded(
+      turn,
+      fitter,
+      marked.filter((it) => !it.preemption?.isForQuota),
+    ),
+  );
   for (const task of spared) {
     if (isFresh.has(task.seq)) state.tables.task.put({ ...task, preemption: undefined });
     else withdrawNotice(turn, task);
@@ -155,22 +160,18 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
   );
 }
 
-/** A claim that catches up may hold for more than its count, but preempts for no more. */
-function dueTo(state: MasterState, claim: ClaimRow): number {
-  const plan = state.tables.plan.get(keyOf.claim(claim));
-  return Math.min(neededBy(state, claim), waitingOf(claim, plan));
-}
-
 function mayPreempt(turn: Turn, claim: ClaimRow, entitlement: Entitlement): boolean {
   const { state } = turn;
   if (keepsDeclining(turn, claim)) return false;
   const key = keyOf.claim(claim);
   const { obstacle } = state.tables.plan.get(key) ?? {};
+  const count = dueTo(state, claim);
+  const lacksQuota = () => quotaShort(state, claim, count) !== undefined;
   return (
-    dueTo(state, claim) > 0 &&
-    state.claims.starts.get(key) !== 0 &&
+    count > 0 &&
+    (state.claims.starts.get(key) !== 0 || lacksQuota()) &&
     state.tables.framework.get(claim.frameworkId)?.connection.state === "CONNECTED" &&
-    (obstacle === undefined || obstacle.type === "NO_ROOM") &&
+    (obstacle === undefined || (!isFinal(obstacle) && obstacle.type !== "QUOTA_HEADROOM")) &&
     entitlement.isPossible() &&
     [...contendersOf(state)].some(([other]) => other === key)
   );
@@ -180,7 +181,7 @@ function mayPreempt(turn: Turn, claim: ClaimRow, entitlement: Entitlement): bool
 export function keepsDeclining(turn: Turn, claim: ClaimRow): boolean {
   const backoff = backoffOf(turn, claim);
   if (backoff && backoff.declines >= DECLINES_MAX) {
-    reviewAt(turn.state.claims, backoff.expiresMs);
+    turn.state.claims.reviewPreemptionAt(backoff.expiresMs);
     return true;
   }
   return (turn.state.tables.plan.get(keyOf.claim(claim))?.declines ?? 0) >= DECLINES_MAX;
@@ -205,6 +206,7 @@ function mark(
   }
   const isFree = choice.victims.length === 0;
   if (!isFree && !isCoveredByQuota(state, claim, { count, victims: choice.victims })) return [];
+  const lacksQuota = quotaShort(state, claim, count) !== undefined;
   const idle: ExecutorRow[] = [];
   for (const { role, members, executors, kept } of choice.victims) {
     if (kept) {
@@ -212,8 +214,9 @@ function mark(
       keepPrecedence(state, fitter.key);
     }
     const endsMs = nowMs + (entitlement.noticeOf(role) ?? 0);
-    for (const task of members)
-      markVictim(turn, task, { claim, ground: entitlement.ground, endsMs });
+    const ground = defined(entitlement.groundOf(role), "a victim's role is beaten");
+    const isForQuota = (lacksQuota && topRole(role) === topRole(claim.role)) || undefined;
+    for (const task of members) markVictim(turn, task, { claim, ground, endsMs, isForQuota });
     for (const executor of members.length === 0 ? executors : []) {
       markExecutor(turn, executor, endsMs);
       idle.push(executor);
@@ -230,136 +233,13 @@ function mark(
   return victims;
 }
 
-/** The claim cannot have all of its lent guarantee now, so it asks for the part that it can. */
+/** The claim cannot have all of its guarantee or due now, so it asks for the part that it can. */
 function narrow({ tables }: MasterState, claim: ClaimRow, freeable: number): void {
   const { obstacle, offered = 0, served = 0 } = tables.plan.get(keyOf.claim(claim)) ?? {};
   const count = Math.max(freeable, obstacle?.type === "NO_ROOM" ? obstacle.instances : 0);
   if (claim.asked === undefined || count === 0 || count >= claim.count || offered + served > 0)
     return;
-  tables.claim.put({ ...claim, count, asked: { ...claim.asked, most: count } });
-}
-
-function choose(
-  turn: Turn,
-  fitter: Fitter,
-  entitlement: Entitlement,
-  known: readonly TaskRow[],
-): Choice<Candidate> | undefined {
-  const { state, nowMs } = turn;
-  const { claim, key } = fitter;
-  const count = dueTo(state, claim);
-  const byAgent = new Map(unitsByAgent(state, entitlement));
-  // A site returns one machine at a time, and the next one may make the claim needless.
-  for (const id of byAgent.keys()) {
-    const fromMs = (state.tables.agent.get(id)?.returnedMs ?? -Infinity) + RETURN_WINDOW_MS;
-    if (fromMs <= nowMs) continue;
-    byAgent.delete(id);
-    reviewAt(state.claims, fromMs);
-  }
-  const holds = state.index.holdsOfClaim(key).map(({ agentId }) => agentId);
-  const planned = [...holds, ...(state.claims.openings.get(key) ?? [])];
-  const agentIds = new Set([...planned, ...likelyAgents(turn, fitter, byAgent)]);
-  const units = new Set([...agentIds].flatMap((id) => byAgent.get(id) ?? []));
-  if (units.size === 0 && claim.asked === undefined) return undefined;
-  // Tasks that end by themselves within the shortest notice need none.
-  let noticeMs = units.size === 0 ? 0 : Infinity;
-  for (const { role } of units) noticeMs = Math.min(noticeMs, entitlement.noticeOf(role) ?? 0);
-  const executors = holds.flatMap((id) => state.index.executorsOfAgent(id));
-  const atMs = Math.max(nowMs + noticeMs, lastEndOf([...known, ...executors]));
-  const room = new Map<string, Quantities>();
-  for (const id of new Set([...agentIds, ...known.map(({ agentId }) => agentId)])) {
-    const agent = state.tables.agent.get(id);
-    if (agent && fitter.mayHold(agent, nowMs)) room.set(id, roomBy(fitter, { agent, atMs }));
-  }
-  const candidates = [...units]
-    .map((unit) => candidateOf(turn, fitter, { unit, atMs }))
-    .filter(({ frees }) => frees.size > 0);
-  const spare = spareOf(state, new Set(candidates.flatMap(({ disrupts }) => [...disrupts.keys()])));
-  const shortage = {
-    shape: fitter.shape,
-    count,
-    perAgent: claim.perAgent ?? Infinity,
-    room,
-    units: candidates,
-    spare,
-    excess: excessOf(state),
-  };
-  const whole = chooseClose(turn, fitter, shortage);
-  if (whole !== undefined) return whole;
-  const lapsesMs =
-    entitlement.ground === "GUARANTEE" ? claim.createdMs + BUDGET_PATIENCE_MS : Infinity;
-  if (spare.size > 0 && nowMs < lapsesMs && lapsesMs < Infinity) reviewAt(state.claims, lapsesMs);
-  // The other instances keep their holds and wait for their blockers, or are claimed later.
-  const isSized = claim.asked !== undefined && entitlement.ground === "GUARANTEE";
-  const acceptsFewer = !claim.together && (holds.length > 0 || isSized);
-  if (nowMs >= lapsesMs)
-    return chooseClose(turn, fitter, { ...shortage, acceptsFewer, spare: new Map() });
-  return acceptsFewer ? chooseVictims({ ...shortage, acceptsFewer }) : undefined;
-}
-
-/** For a gang, the region with the cheapest victims. One zone wins only if it costs no more. */
-function chooseClose(
-  turn: Turn,
-  fitter: Fitter,
-  shortage: Shortage<Candidate>,
-): Choice<Candidate> | undefined {
-  if (!isLocal(fitter.claim)) return chooseVictims(shortage);
-  const rooms = Array.from(shortage.room, ([agentId, room]) => ({ agentId, room }));
-  const zones = byDomain(turn.state, rooms, "ZONE");
-  const regions = byDomain(turn.state, rooms, "REGION");
-  const choices = (zones.length > regions.length ? [...zones, ...regions] : regions).flatMap(
-    (group) => {
-      const room = new Map(group.map((it) => [it.agentId, it.room]));
-      const choice = chooseVictims({ ...shortage, room });
-      if (choice === undefined) return [];
-      const { victims } = choice;
-      const priority = victims.reduce((most, it) => Math.max(most, it.priority), -Number.MAX_VALUE);
-      return [{ choice, priority, tasks: victims.reduce((sum, it) => sum + it.tasks, 0) }];
-    },
-  );
-  const [cheapest] = choices.sort((a, b) => a.priority - b.priority || a.tasks - b.tasks);
-  if (cheapest !== undefined || regions.length <= 1) return cheapest?.choice;
-  return fitsOneRegion(turn, fitter, shortage.count) ? undefined : chooseVictims(shortage);
-}
-
-/** Bounds the search: the agents with the lowest priorities, and then the youngest tasks. */
-function likelyAgents(
-  { state, nowMs }: Turn,
-  fitter: Fitter,
-  byAgent: ReturnType<typeof unitsByAgent>,
-): readonly AgentId[] {
-  const most = dueTo(state, fitter.claim) + SPARE_AGENTS;
-  if (byAgent.size <= most) return [...byAgent.keys()];
-  const ranks = new Map<string, number>();
-  const rankOf = (role: string): number =>
-    ranks.get(role) ?? ranks.set(role, rankOfRole(state, role)).get(role) ?? 0;
-  const sorted = Array.from(byAgent, ([id, units]) => {
-    let rank = Infinity;
-    let seq = 0;
-    for (const { role, members } of units) {
-      rank = Math.min(rank, rankOf(role));
-      seq = Math.max(seq, members[0]?.seq ?? 0);
-    }
-    return { id, units, rank, seq };
-  }).sort((a, b) => a.rank - b.rank || b.seq - a.seq);
-  const likely: AgentId[] = [];
-  // A gang needs enough of them in one region.
-  const counts = new Map<string, number>();
-  for (const { id, units } of sorted) {
-    const region = isLocal(fitter.claim) ? domainOf(state, id, "REGION") : "";
-    const count = counts.get(region) ?? 0;
-    if (count === most) continue;
-    const agent = state.tables.agent.get(id);
-    if (agent === undefined || !fitter.mayHold(agent, nowMs)) continue;
-    const others = new Set(units.flatMap(({ members }) => members));
-    const rest = state.index
-      .tasksOfAgent(id)
-      .filter((task) => !others.has(task) && !task.preemption);
-    if (fitter.instancesBeside(agent, rest) === 0) continue;
-    likely.push(id);
-    counts.set(region, count + 1);
-  }
-  return likely;
+  tables.claim.put({ ...claim, count, asked: { ...claim.asked, most: count }, similar: undefined });
 }
 
 /** The victims that the claim's holds would be full without, by the end of the last notice. */
@@ -408,8 +288,4 @@ function unneeded(turn: Turn, fitter: Fitter, victims: readonly TaskRow[]): read
       }
       return members;
     });
-}
-
-function lastEndOf(victims: readonly (TaskRow | ExecutorRow)[]): number {
-  return victims.reduce((ms, { preemption }) => Math.max(ms, preemption?.endsMs ?? 0), 0);
 }

@@ -12,7 +12,7 @@ import { isOrdinary, rescindOffer } from "../offer/offer.ts";
 import type { ClaimObstacle, ClaimRow, HoldRow, KeptBack } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
-import { isWithinGuarantee } from "./line.ts";
+import { isWithinGuarantee, outranks } from "./line.ts";
 
 const GUARANTEES_NAMED = 3;
 
@@ -23,8 +23,14 @@ export function promise(promised: Promised, role: string, wanted: Quantities): v
   promised.set(topRole(role), addQuantities(promised.get(topRole(role)) ?? {}, wanted));
 }
 
-export function meteredOf(holds: readonly Pick<HoldRow, "wanted">[]): Quantities {
-  return meteredIn(holds.flatMap(({ wanted }) => wanted));
+export function meteredOf(
+  { allocation }: MasterState,
+  holds: readonly Pick<HoldRow, "agentId" | "wanted">[],
+): Quantities {
+  const counted = holds.map(({ agentId, wanted }) =>
+    allocation.counted({ agentId, resources: wanted }),
+  );
+  return meteredIn(counted.flatMap(({ resources }) => resources));
 }
 
 /** The obstacle, if so many instances alone exceed the role's limit. */
@@ -137,6 +143,13 @@ export function allowedGrowth(
         if (allowed() >= wanted) break;
       }
       if (allowed() < wanted) exhausted.add(`${top}/${name}`);
+    }
+    // Otherwise the successors of a subrole's victims would take back the quota that they freed.
+    for (const hold of quota.leftOf(top, kind) < wanted ? turn.state.tables.hold.rows() : []) {
+      const isBeaten = topRole(hold.role) === top && outranks(turn.state, role, hold.role);
+      if (!isBeaten || allowed() >= wanted || !(name in meteredIn(hold.resources))) continue;
+      turn.state.tables.hold.put({ ...hold, resources: [] });
+      turn.state.claims.capped.add(hold.agentId);
     }
     const thousandths = allowed();
     return thousandths > 0 ? [{ ...resource, thousandths }] : [];

@@ -18,6 +18,7 @@ import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { backfill } from "./backfill.ts";
+import { reviewBelowDue } from "./below-due.ts";
 import { forgetFinished } from "./blockers.ts";
 import { reviewCatchUps } from "./catch-up.ts";
 import { noteChange } from "./changes.ts";
@@ -72,7 +73,10 @@ export function settleClaims(turn: Turn, { mayPlan }: { readonly mayPlan: boolea
   const { claims } = state;
   claims.answers.clear();
   claims.hasWork = claims.work <= 0 && planner.hasWork();
-  if (state.tables.claim.size === 0) state.claims = new ClaimAgenda(claims);
+  if (state.tables.claim.size === 0) {
+    reviewBelowDue(turn);
+    state.claims = new ClaimAgenda(claims);
+  }
   return Math.min(budget, budget - claims.work) / ALLOCATION_WORK_PER_TURN;
 }
 
@@ -252,7 +256,7 @@ class Planner {
     for (const key of holders) {
       const claim = state.tables.claim.get(key);
       if (claim === undefined) continue;
-      const metered = meteredOf(state.index.holdsOfClaim(key));
+      const metered = meteredOf(state, state.index.holdsOfClaim(key));
       const obstacle = quotaObstacle(state, claim, { metered, promised });
       if (obstacle === undefined) promise(promised, claim.role, metered);
       else {

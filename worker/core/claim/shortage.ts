@@ -35,7 +35,7 @@ export function holdShortage(
     meteredIn(rows.flatMap(({ resources }) => resources));
   const [has, freed] = [sumOf(holds), sumOf(ending)];
   const freedInRole = sumOf(ending.filter((task) => topRole(task.role) === role));
-  for (const [kind, wanted] of Object.entries(meteredOf(holds))) {
+  for (const [kind, wanted] of Object.entries(meteredOf(state, holds))) {
     const [number, held] = [quota.kinds.numberOf(kind), quantityOf(has, kind)];
     const facts = { role, kind, wanted, held };
     const [left, consumed] = [quota.leftOf(role, number), quota.consumedBy(role, number)];

@@ -4,8 +4,9 @@
  */
 
 import { isEmpty } from "../../resources/algebra.ts";
+import { isGpu } from "../facts/gpus.ts";
 import type { Opening } from "../state/claim-agenda.ts";
-import type { ClaimRow } from "../state/claim-rows.ts";
+import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { isDistant } from "./blockers.ts";
@@ -23,7 +24,11 @@ export function pauseIfStuck(
   const key = keyOf.claim(claim);
   const holds = state.index.holdsOfClaim(key);
   const distant = best.filter(({ readyMs }) => isDistant(readyMs, nowMs));
-  if (distant.length === 0 || holds.every(({ resources }) => isEmpty(resources))) return false;
+  // With a half-life a gang waits for hours by design, and a pause would make it miss its chance.
+  const isPatient = state.tables.pastUse.size > 0 && claim.together;
+  const keepsIdle = ({ resources }: HoldRow): boolean =>
+    isPatient ? resources.some((it) => it.name === "cpus" || isGpu(it)) : !isEmpty(resources);
+  if (distant.length === 0 || !holds.some(keepsIdle)) return false;
   const { stalls = 0, pauses = 0 } = state.tables.plan.get(key) ?? {};
   updatePlan(state, claim, { stalls: stalls + 1 });
   const held = new Set(holds.map(({ agentId }) => agentId));

@@ -6,7 +6,10 @@
  * has a task's terms, and `index.holdsOfAgent(id)` lists the holds on an agent.
  */
 
+import { contains } from "../../resources/algebra.ts";
 import { containsQuantities, quantitiesOf } from "../../resources/quantities.ts";
+import { isGpu } from "../facts/gpus.ts";
+import { holdsResources } from "../facts/task.ts";
 import type { ClaimObstacle, ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -94,9 +97,20 @@ export function outlookOf(
   // Each separate instance needs precedence anew, unless tasks are preempted for all at once.
   const isLastInstance = claim.together || waiting === 1 || hasVictims(state, claim);
   const isContested =
+    holds.some((hold) => leavesRoomOpen(state, hold)) ||
     rivals.mayBePassed(claim, { isLastInstance }) ||
     rivals.holdersBefore(claim).some((earlier) => !isDoneBy(state, earlier, startMs));
   return isContested ? { doubt: "CONTESTED" } : { expectedStartMs: startMs };
+}
+
+/** While it waits for GPUs, other work may take the CPUs that their tasks will not free. */
+function leavesRoomOpen({ index }: MasterState, hold: HoldRow): boolean {
+  if (!hold.wanted.some(isGpu) || contains(hold.resources, hold.wanted.filter(isGpu))) return false;
+  const tasks = index
+    .tasksOfAgent(hold.agentId)
+    .filter((it) => holdsResources(it) && it.resources.some(isGpu));
+  const coming = [hold, ...tasks].flatMap(({ resources }) => resources);
+  return !containsQuantities(quantitiesOf(coming), quantitiesOf(hold.wanted));
 }
 
 /** Otherwise a claim that is earlier in the line may move to the room of a later one. */

@@ -6,7 +6,7 @@ import type { Quantities, Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import type { RoleRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { holdsResources } from "./task.ts";
+import { type Holder, holdsResources } from "./task.ts";
 
 /** The settings of roles by name, such as their table. */
 export interface RoleRows {
@@ -34,7 +34,7 @@ export function reservedInTree(total: Resources, top: string): Quantities {
 
 /** Scans the tables, to validate operator calls; the allocator keeps running totals. */
 export function consumptionOf(
-  { tables }: Pick<MasterState, "tables">,
+  { tables, allocation }: Pick<MasterState, "tables" | "allocation">,
   top: string,
   { offers }: { readonly offers: "COUNTED" | "NOT_COUNTED" },
 ): Quantities {
@@ -42,17 +42,18 @@ export function consumptionOf(
   for (const { connection, total } of tables.agent.values()) {
     if (connection.state === "CONNECTED") sum = addQuantities(sum, reservedInTree(total, top));
   }
-  const count = (role: string, resources: Resources): void => {
-    if (topRole(role) === top) sum = addQuantities(sum, meteredIn(resources));
+  const count = (holder: Holder): void => {
+    if (topRole(holder.role) === top)
+      sum = addQuantities(sum, meteredIn(allocation.counted(holder).resources));
   };
   for (const task of tables.task.values()) {
-    if (holdsResources(task)) count(task.role, task.resources);
+    if (holdsResources(task)) count(task);
   }
-  for (const { role, resources } of tables.executor.values()) count(role, resources);
-  for (const { role, resources } of tables.kept.values()) count(role, resources);
+  for (const row of tables.executor.values()) count(row);
+  for (const row of tables.kept.values()) count(row);
   if (offers === "NOT_COUNTED") return sum;
-  for (const { role, resources } of tables.offer.values()) count(role, resources);
-  for (const { role, resources } of tables.hold.values()) count(role, resources);
+  for (const row of tables.offer.values()) count(row);
+  for (const row of tables.hold.values()) count(row);
   return sum;
 }
 

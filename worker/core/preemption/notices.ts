@@ -27,7 +27,7 @@ import { ownExecutorOf } from "./units.ts";
 const LAST_GRACE_MS = 1_000;
 const NOTICES_PER_EVENT = 100;
 
-interface VictimTerms extends Pick<Preemption, "ground" | "endsMs"> {
+interface VictimTerms extends Pick<Preemption, "ground" | "endsMs" | "isForQuota"> {
   readonly claim: ClaimRow;
   readonly stage?: Preemption["stage"];
 }
@@ -36,11 +36,19 @@ interface VictimTerms extends Pick<Preemption, "ground" | "endsMs"> {
 export function markVictim(
   { state }: Turn,
   task: TaskRow,
-  { claim, ground, endsMs, stage = "NOTIFIED" }: VictimTerms,
+  { claim, ground, endsMs, isForQuota, stage = "NOTIFIED" }: VictimTerms,
 ): TaskRow {
   const { frameworkId, id: claimId, seq } = claim;
   const alias = isHidden(state, claim, task) && { alias: `claim-${seq}` };
-  const preemption = { frameworkId, claimId, ...alias, ground, endsMs, stage };
+  const preemption = {
+    frameworkId,
+    claimId,
+    ...alias,
+    ground,
+    endsMs,
+    stage,
+    ...(isForQuota && { isForQuota }),
+  };
   return state.tables.task.put({ ...task, preemption });
 }
 

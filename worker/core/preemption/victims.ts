@@ -25,7 +25,7 @@ export interface Unit {
   readonly frees: ReadonlyMap<string, Quantities>;
   /** By budget: how many of its healthy members are in the unit. */
   readonly disrupts: ReadonlyMap<string, number>;
-  /** By top-level role: what the unit adds to its quota consumption. */
+  /** By each key of `excess` that the unit counts toward: what it adds. */
   readonly consumes: ReadonlyMap<string, Quantities>;
 }
 
@@ -41,7 +41,7 @@ export interface Shortage<U extends Unit> {
   readonly units: readonly U[];
   /** By budget: how many more healthy members may go. Absent: any number. */
   readonly spare: ReadonlyMap<string, number>;
-  /** By top-level role and guaranteed kind: consumption less guarantee, which may be negative. */
+  /** By guarantee or due, and by kind: how far the use is above it, which may be negative. */
   readonly excess: ReadonlyMap<string, Quantities>;
 }
 

@@ -106,8 +106,7 @@ function replaceClaims(turn: Turn, frameworkId: FrameworkId, asked: readonly Ask
     lastPositions.set(claim.role, position);
     const row: ClaimRow = {
       seq: known?.seq ?? newSeq(state),
-      frameworkId,
-      ...sized(state, claim),
+      ...sized(state, { ...claim, frameworkId }),
       position,
       createdMs: known?.createdMs ?? nowMs,
       ticket: known?.ticket ?? (last === undefined ? newSeq(state) : undefined),

@@ -1,19 +1,23 @@
 /**
- * Sizes a claim to the guarantee that its role has lent. Only a claim that is wholly within the
- * guarantee can take it back, so a larger one is served in parts, and one with a backlog grows.
+ * Sizes a claim to the guarantee that its role has lent, or else to the due that it reclaims. Only
+ * a claim that is wholly within that can take it back, so a larger one is served in parts, and one
+ * with a backlog grows.
  */
 
 import { quantityOf } from "../../resources/quantities.ts";
 import { topRole } from "../../resources/roles.ts";
+import { reclaimOf } from "../preemption/reclaim.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 
-type Sizable = Pick<ClaimRow, "role" | "resources" | "together" | "count" | "asked">;
+type Sizable = Pick<ClaimRow, "role" | "resources" | "together" | "count" | "asked" | "similar"> &
+  Partial<Pick<ClaimRow, "frameworkId" | "id">>;
 
 export function sized<Claim extends Sizable>(state: MasterState, claim: Claim): Claim {
   const top = topRole(claim.role);
   const role = state.tables.role.get(top);
-  if (claim.together || (!role?.lends && claim.asked === undefined)) return claim;
+  const reclaim = claim.together ? undefined : reclaimOf(state, claim);
+  if (claim.together || (!role?.lends && !reclaim && claim.asked === undefined)) return claim;
   const asked = claim.asked ?? { count: claim.count, most: claim.count };
   let part = Number.POSITIVE_INFINITY;
   const isLent = role?.lends && state.tables.role.rows().some((it) => it.noticeMs !== undefined);
@@ -22,6 +26,8 @@ export function sized<Claim extends Sizable>(state: MasterState, claim: Claim): 
     const unused = guarantee - state.allocation.roleUse().usedBy(top, kind);
     if (each > 0) part = Math.min(part, Math.floor(unused / each));
   }
-  const count = part > 0 && Number.isFinite(part) ? Math.min(part, asked.most) : asked.count;
+  const due = reclaim && Math.min(reclaim.instances, asked.most + (claim.similar ?? 0));
+  const count =
+    part > 0 && Number.isFinite(part) ? Math.min(part, asked.most) : (due ?? asked.count);
   return count === claim.count && asked === claim.asked ? claim : { ...claim, count, asked };
 }

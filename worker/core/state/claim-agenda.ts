@@ -65,7 +65,7 @@ export interface ContestAnswer {
 export class ClaimAgenda {
   /** The claims that may hold, in order, with their ranks. */
   ranks: ReadonlyMap<string, number> = new Map();
-  /** By client: its place in the policy's order, and when that was read. */
+  /** By client, and by "gpus CLIENT": its place in the policy's order, and when that was read. */
   positions: ReadonlyMap<string, number> = new Map();
   positionedMs = Number.NEGATIVE_INFINITY;
   /** When to order the line again, and to look at all claims again because agents changed. */
@@ -76,6 +76,8 @@ export class ClaimAgenda {
   preemptDueMs: number | undefined = 0;
   preemptedMs = Number.NEGATIVE_INFINITY;
   mayPreempt = false;
+  /** When weights last followed past use; see `allocator/past-use.ts`. */
+  weighedMs: number;
   scan: Walk<readonly Opening[]> | undefined;
   survey: Walk<{ readonly agents: number; readonly instances: number }> | undefined;
   /** When the claims in `tried` may look again. */
@@ -137,6 +139,7 @@ export class ClaimAgenda {
   contestAnswers: Map<string, ContestAnswer>;
 
   constructor(previous?: ClaimAgenda) {
+    this.weighedMs = previous?.weighedMs ?? Number.NEGATIVE_INFINITY;
     this.backoffs = previous?.backoffs ?? new Map();
     this.contestAnswers = previous?.contestAnswers ?? new Map();
   }
@@ -154,6 +157,10 @@ export class ClaimAgenda {
   /** The claim's holds have changed, so it may start at another time, or now. */
   holdsChanged(key: string): void {
     this.advanced.add(key);
+  }
+
+  reviewPreemptionAt(atMs: number): void {
+    this.preemptDueMs = Math.min(atMs, this.preemptDueMs ?? atMs);
   }
 
   foundNoPlan(key: string): void {

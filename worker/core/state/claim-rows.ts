@@ -24,7 +24,7 @@ export interface ClaimRow extends Row {
   /** What the framework sent, and how far `count` may grow; see `request/size.ts`. */
   readonly asked?: { readonly count: number; readonly most: number };
   /** Instances of the same size that the framework's other work waits for. */
-  readonly similar?: number;
+  readonly similar?: number | undefined;
   /** Thousandths, for each instance. */
   readonly resources: Quantities;
   /** The host ports of each instance; 0 stands for any. With a fixed one, `perAgent` is 1. */
@@ -89,8 +89,10 @@ export interface Preemption {
   readonly claimId: string;
   /** What the task's owner sees instead of the claim's id, if that is another tenant's. */
   readonly alias?: string;
-  /** The claim is within its guarantee or has the higher priority, or the task has spare CPUs. */
-  readonly ground: "GUARANTEE" | "PRIORITY" | "SPARE";
+  /** The claim's guarantee, priority or fair share, or the task asked for spare CPUs. */
+  readonly ground: "GUARANTEE" | "PRIORITY" | "SHARE" | "SPARE";
+  /** The claim needs the quota that the task uses, so it need not hold the task's room. */
+  readonly isForQuota?: true | undefined;
   /** The end of the notice. */
   readonly endsMs: number;
   /** NOTIFIED: the kill is unsent. LEFT_TO_EXECUTOR: another role's executor may ignore it. */

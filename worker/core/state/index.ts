@@ -37,6 +37,7 @@ const dueMs: { readonly [T in TableName]?: (row: Rows[T]) => number | undefined 
   plan: (row) =>
     least([row.servedMs, row.pausedMs, row.stalledMs, row.resumesMs, row.zoneWaitEndsMs]),
   kept: (row) => row.dueMs,
+  belowDue: (row) => row.dueMs,
   executor: (row) => row.preemption?.dueMs,
   operation: (row) => row.resend?.dueMs,
   inverseAnswer: (row) => row.askAgainMs,

@@ -43,7 +43,7 @@ import type { HookRow } from "./hook-rows.ts";
 import type { KeepRow, KeptRow } from "./kept-rows.ts";
 import type { KeptStatuses } from "./kept-statuses.ts";
 import type { RemovedSecrets, SecretRow, SecretUse } from "./secret-rows.ts";
-import type { SharingSettings } from "./share-rows.ts";
+import type { BelowDueRow, PastUseRow, SharingSettings } from "./share-rows.ts";
 import type { SpareLeaseRow, SpareRow } from "./spare-rows.ts";
 
 /** The cluster itself: one row, made at the first start. */
@@ -429,6 +429,8 @@ export interface Rows {
   everyAgent: ClaimRow;
   keep: KeepRow;
   kept: KeptRow;
+  belowDue: BelowDueRow;
+  pastUse: PastUseRow;
   plan: PlanRow;
   hold: HoldRow;
   inverseOffer: InverseOfferRow;
@@ -471,6 +473,8 @@ export const durable: { readonly [T in TableName]: (row: Rows[T]) => boolean } =
   everyAgent: () => true,
   keep: () => true,
   kept: () => true,
+  belowDue: () => true,
+  pastUse: () => true,
   plan: () => false,
   hold: () => false,
   inverseOffer: () => false,

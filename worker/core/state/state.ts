@@ -4,7 +4,7 @@
  */
 import type { Sight } from "../../api/rights/actions.ts";
 import type { AgentId, ClusterId, RelayId } from "../../protocol/ids.ts";
-import type { Resources } from "../../resources/resource.ts";
+import type { Quantities, Resources } from "../../resources/resource.ts";
 import { assert, defined } from "../../std/assert.ts";
 import type { Change } from "../../std/table.ts";
 import type { ClaimAgenda } from "./claim-agenda.ts";
@@ -36,8 +36,17 @@ export interface Allocator {
   isSpareWanted(): boolean;
   /** The small number that indexes the agent in arrays. Undoing its removal restores it. */
   slotOf(agentId: AgentId): number;
-  /** Thousandths that the tasks, executors and reservations of top-level roles use. */
-  roleUse(): { usedBy(top: string, kind: string): number };
+  /** What the connected agents have. Shares of GPUs count as `gpus`. */
+  readonly total: Quantities;
+  /** The holder as it counts toward shares and quotas; see `facts/gpus.ts`. */
+  counted<H extends { readonly agentId: AgentId; readonly resources: Resources }>(holder: H): H;
+  /** The largest part of a GPU that one share is on any agent, or 0. */
+  mostGpusPerShare(): number;
+  /** Thousandths that tasks, executors and reservations use; see `allocator/role-use.ts`. */
+  roleUse(): {
+    usedBy(top: string, kind: string): number;
+    byRole(): Iterable<readonly [role: string, use: Quantities, lasting: Quantities]>;
+  };
   /** Thousandths that the role can reserve without keeping what another role has lent. */
   reservableBy(role: string, kind: string): number;
   /** Whether the policy puts the client well ahead of another that has tasks and wants more. */

@@ -2,6 +2,7 @@
 
 import type { Table } from "../../std/table.ts";
 import type { Client, Rows, TableName } from "./rows.ts";
+import { pastUseKey } from "./share-rows.ts";
 
 export type Tables = { readonly [T in TableName]: Table<Rows[T]> };
 
@@ -38,6 +39,8 @@ export const keyOf: { readonly [T in TableName]: (row: Rows[T]) => string } = {
   everyAgent: (row) => claimKey(row.frameworkId, row.id),
   keep: (row) => claimKey(row.frameworkId, row.id),
   kept: (row) => String(row.seq),
+  belowDue: (row) => row.role,
+  pastUse: (row) => pastUseKey(row.measure, row.role),
   plan: (row) => claimKey(row.frameworkId, row.id),
   hold: (row) => `${row.agentId}/${claimKey(row.frameworkId, row.claimId)}`,
   offer: (row) => row.id,

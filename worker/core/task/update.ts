@@ -317,6 +317,7 @@ function acknowledgeToAgent(
 const GROUNDS = {
   GUARANTEE: "work within another role's quota guarantee",
   PRIORITY: "work with a higher priority",
+  SHARE: "work within another role's fair share",
   SPARE: "other work, because it ran on spare CPUs",
 };
 

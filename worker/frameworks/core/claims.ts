@@ -2,8 +2,8 @@
  * Tells the master what a framework is waiting for.
  *
  * 1. Work is claimed once it has waited for CLAIM_AFTER_MS while nothing of its size launched, and
- *    a gang at once. A queue that moves therefore sends and stores nothing, unless its offers
- *    say that its role has lent a guarantee, or is below its share.
+ *    a gang or GPU work at once. Any other queue that moves sends and stores nothing, unless its
+ *    offers say that its role has lent a guarantee, or is below its share.
  * 2. REQUEST is sent when its content changes, and again after each subscription.
  * 3. Nothing waits for a reply, so a master that ignores REQUEST schedules as it always has.
  */
@@ -14,7 +14,7 @@ import { isSameJson } from "../../std/plain-json.ts";
 import type { Row, Table } from "../../std/table.ts";
 import { textHash } from "../../std/text-hash.ts";
 import type { Author, Kinds } from "./contract.ts";
-import { claimOf, type Pending, shapeOf } from "./pending.ts";
+import { claimOf, needsGpus, type Pending, shapeOf } from "./pending.ts";
 import type { Tables } from "./tables.ts";
 import type { Turn } from "./turn.ts";
 
@@ -79,8 +79,6 @@ export class Claims {
   readonly #standing: Map<string, Standing>;
   /** By shape, the latest last. Forgetting them only makes a claim earlier. */
   readonly #launchedMs = new Map<string, number>();
-  /** The roles that were below their share at some time since their queue was last empty. */
-  readonly #contested = new Set<string>();
   #mustRepeat = false;
   #pausedUntilMs = 0;
   #dueMs: number | undefined;
@@ -111,11 +109,6 @@ export class Claims {
 
   disconnected(): void {
     this.#dueMs = undefined;
-  }
-
-  /** From now on the role's claims say how much similar work waits, so that it can catch up. */
-  belowShare(role: string): void {
-    this.#contested.add(role);
   }
 
   /** The work has had its turn: what is left of it waits again before it is claimed. */
@@ -226,15 +219,14 @@ export class Claims {
       const stalledMs = Math.max(sinceMs, this.#launchedMs.get(shape) ?? 0);
       const entry: Size = sizes.get(size) ?? {
         first: each,
-        isDue: together || this.has(id) || isDue(stalledMs, each.claimAfterMs),
+        isDue: together || needsGpus(needs) || this.has(id) || isDue(stalledMs, each.claimAfterMs),
         others: 0,
       };
-      if (entry.first !== each && this.#contested.has(needs.role)) entry.others += each.count;
+      if (entry.first !== each) entry.others += each.count;
       // Work that overtakes a claim of its own size takes it over, so nothing is released.
       entry.isDue ||= this.has(id);
       sizes.set(size, entry);
     }
-    for (const role of this.#contested) if (!firsts.has(role)) this.#contested.delete(role);
     const ranked = [...firsts.values()].flatMap((sizes) =>
       [...sizes.values()].filter((it) => it.isDue).map((it, rank) => ({ ...it, rank })),
     );

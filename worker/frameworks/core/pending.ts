@@ -9,6 +9,7 @@ import {
   CLAIM_PORTS_MAX,
 } from "../../protocol/claim-limits.ts";
 import { compileExpression } from "../../protocol/expression.ts";
+import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
 import type * as sharing from "../../protocol/rimrock/sharing.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { leastGpuMemory } from "../../sdk/placement/gpus.ts";
@@ -69,6 +70,11 @@ export function shapeOf(needs: Needs): string {
   const shape = shapes.get(needs) ?? JSON.stringify(needs);
   shapes.set(needs, shape);
   return shape;
+}
+
+/** The CPUs that a task frees beside its GPU go to other work, unless a claim stands already. */
+export function needsGpus({ parts }: Needs): boolean {
+  return parts.some(({ scalars }) => Boolean(scalars.gpus || scalars[GPU_SHARE]));
 }
 
 /** The longest that it may run if it starts at `startMs`. Undefined without any limit. */

@@ -33,6 +33,8 @@ const BACKFILL_MARGIN_MS = 1_000;
 export interface Queue<Item> {
   /** In launch order. */
   readonly items: Iterable<Item>;
+  /** `items` begins with delivered work and depends on what has launched, so it is not sorted. */
+  readonly isLazy?: boolean;
   /** As the hook `wishes` states it. */
   pendingOf(item: Item): Pending;
   /** Called only if the item may fit. Undefined: it is no longer pending. */
@@ -163,7 +165,7 @@ function sizesIn({ offers, nowMs }: OpenBatch): (pending: Pending) => string {
 }
 
 function deliveredFirst<Item>(queue: Queue<Item>, { deliveries }: OpenBatch): Iterable<Item> {
-  if (deliveries.size === 0) return queue.items;
+  if (deliveries.size === 0 || queue.isLazy) return queue.items;
   const first: Item[] = [];
   const rest: Item[] = [];
   for (const item of queue.items)

@@ -116,8 +116,6 @@ export class Session {
    */
   answer<K extends Kinds>(turn: Turn<K>, offers: readonly mesos.Offer[], use: Use): void {
     const { nowMs } = turn;
-    for (const { rimrock_terms: terms, allocation_info: to } of offers)
-      if (terms?.below_share && to?.role !== undefined) this.claims.belowShare(to.role);
     for (const batch of this.#batches.sort(offers, nowMs)) {
       const unused = new Map(Array.from(batch.deliveries.keys(), (id) => [id, new Set<string>()]));
       this.#current = { ...batch, nowMs, unused };

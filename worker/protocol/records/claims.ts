@@ -115,8 +115,11 @@ export interface AgentHold {
 export interface PreemptionRecord {
   /** Absent if the claim is hidden from the caller, or has left the queue. */
   readonly claim?: ClaimRecord | undefined;
-  /** The claim was within its guarantee or had the higher priority, or the task had spare CPUs. */
-  readonly ground: "GUARANTEE" | "PRIORITY" | "SPARE";
+  /**
+   * The claim was within its guarantee, had the higher priority, or reclaimed its role's share; or
+   * the task had spare CPUs.
+   */
+  readonly ground: "GUARANTEE" | "PRIORITY" | "SHARE" | "SPARE";
 }
 
 export interface ClaimFilter {

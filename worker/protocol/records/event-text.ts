@@ -151,6 +151,7 @@ function describePreemption(task: TaskRecord, { claim, ground }: PreemptionRecor
   const reasons = {
     GUARANTEE: `${role} was below its quota guarantee`,
     PRIORITY: `${role} has a higher priority than role ${task.role}`,
+    SHARE: `${role} was below its fair share`,
     SPARE: "it ran on spare CPUs",
   };
   return explained(

@@ -3,6 +3,7 @@ import {
   GPU_MEMORY_ATTRIBUTE,
   GPU_MODEL_ATTRIBUTE,
   GPU_SHARE,
+  GPU_SHARED_ATTRIBUTE,
 } from "../../../../worker/protocol/gpu-attributes.ts";
 import { agentLabel } from "../../../../worker/protocol/ids.ts";
 import { describeNetworks } from "../../../../worker/protocol/networks.ts";
@@ -39,6 +40,9 @@ import { agentLogs } from "./logs.ts";
 import { listAgents, type VersionedAgent } from "./search.ts";
 import { agentUpgrade } from "./upgrade.ts";
 
+/** The column GPUS shows these. */
+const GPU_ATTRIBUTES = new Set([GPU_MODEL_ATTRIBUTE, GPU_MEMORY_ATTRIBUTE, GPU_SHARED_ATTRIBUTE]);
+
 const agentList = defineList({
   name: "agent list",
   changedBy: ["agent", "task"],
@@ -73,8 +77,8 @@ stopped), ended (permanently removed) and faulty (unreachable, or unable to star
           VERSION: ({ rimrock_version }: PlainAgent) => rimrock_version ?? "-",
         }),
         ATTRIBUTES: ({ attributes }) => {
-          const { [GPU_MODEL_ATTRIBUTE]: _, [GPU_MEMORY_ATTRIBUTE]: __, ...others } = attributes;
-          return attributesText({ attributes: others });
+          const others = Object.entries(attributes).filter(([name]) => !GPU_ATTRIBUTES.has(name));
+          return attributesText({ attributes: Object.fromEntries(others) });
         },
         // Add this column only if an agent has a problem.
         ...(agents.some(({ since }) => since !== undefined) && {

@@ -20,6 +20,7 @@ export class TreeColumns {
   turns = new Float64Array(16);
   weight = new Float64Array(16);
   priority = new Float64Array(16);
+  pastShare = new Float64Array(16);
   /** 1 if the node may have to move among its siblings. */
   isChanged = new Uint8Array(16);
   /** Thousandths that the clients below have. */
@@ -44,9 +45,10 @@ export class TreeColumns {
     this.#slots.giveBack(slot);
   }
 
-  setSettings(slot: number, { weight, priority }: RoleSettings): void {
+  setSettings(slot: number, { weight, priority, pastShare = 0 }: RoleSettings): void {
     this.weight[slot] = weight;
     this.priority[slot] = priority;
+    this.pastShare[slot] = pastShare;
   }
 
   #grow(length: number): void {
@@ -58,6 +60,7 @@ export class TreeColumns {
     this.turns = withRoom(this.turns, length);
     this.weight = withRoom(this.weight, length);
     this.priority = withRoom(this.priority, length);
+    this.pastShare = withRoom(this.pastShare, length);
     this.isChanged = withRoom(this.isChanged, length);
   }
 }

@@ -257,7 +257,7 @@ export class Sorter {
 
   /**
    * Dominant share: the largest fraction of any one kind of resource, divided by the weight. Result
-   * ≥ 0, not capped at 1. A kind that the total does not have counts as 0.
+   * ≥ 0, not capped at 1. A kind that the total does not have counts as 0. Past use adds to it.
    *
    * Source: Ghodsi et al., "Dominant Resource Fairness", NSDI 2011, section 4.
    */
@@ -276,7 +276,7 @@ export class Sorter {
       const all = this.#total[kind] ?? 0;
       if (all > 0) share = Math.max(share, has / (all * due));
     }
-    return share;
+    return share + (this.columns.pastShare[node] ?? 0);
   }
 
   /** For what-if: the turn counts and the idle clients, which do not follow from rows. */

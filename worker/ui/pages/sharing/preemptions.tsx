@@ -46,6 +46,7 @@ const columns: readonly Column<Preemption>[] = [
 function causeOf({ claim, ground, task }: Preemption): string {
   if (ground === "SPARE") return "It ran on spare CPUs";
   const role = claim?.role ?? "Its role";
+  if (ground === "SHARE") return `${role} was below its fair share`;
   return ground === "GUARANTEE"
     ? `${role} was below its guarantee`
     : `${role} has a higher priority than ${task.role}`;

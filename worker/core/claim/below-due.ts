@@ -1,0 +1,48 @@
+/** Times how long each role has been below its due (`preemption/reclaim.ts`). */
+
+import { groupsOf } from "../../std/groups.ts";
+import { gapOf } from "../preemption/reclaim.ts";
+import type { BelowDueRow } from "../state/share-rows.ts";
+import { newSeq } from "../state/state.ts";
+import { keyOf } from "../state/tables.ts";
+import type { Turn } from "../state/turn.ts";
+
+/** Longer than a built-in framework waits before its next claim. */
+const LAPSE_MS = 10_000;
+/** What looking at one role costs, in the allocator's steps. */
+const ROLE_WORK = 100;
+
+/** Call it whenever shares or claims may have changed, and when the last claim has gone. */
+export function reviewBelowDue({ state, nowMs }: Turn): void {
+  const { tables, claims } = state;
+  const afterMs = tables.cluster.get("cluster")?.sharing?.reclaimAfterMs;
+  if (afterMs === undefined && tables.belowDue.size === 0) return;
+  const inLine = tables.claim.rows().filter((it) => claims.ranks.has(keyOf.claim(it)));
+  const claiming = new Set<string>();
+  for (const own of groupsOf(inLine, ({ role }) => role)) {
+    const role = own[0]?.role ?? "";
+    claiming.add(role);
+    claims.work -= ROLE_WORK;
+    if (afterMs === undefined || !own.some((claim) => gapOf(state, claim))) {
+      tables.belowDue.delete(role);
+      continue;
+    }
+    const known = tables.belowDue.get(role);
+    const { seq = newSeq(state), sinceMs = nowMs } = known ?? {};
+    const isReclaiming = nowMs >= sinceMs + afterMs;
+    const dueMs = isReclaiming ? undefined : sinceMs + afterMs;
+    if (!known || known.isReclaiming !== isReclaiming || known.dueMs !== dueMs)
+      tables.belowDue.put({ seq, role, sinceMs, isReclaiming, dueMs });
+  }
+  for (const row of tables.belowDue.rows()) {
+    if (afterMs === undefined) tables.belowDue.delete(row.role);
+    else if (!claiming.has(row.role) && row.lapsesMs === undefined)
+      tables.belowDue.put({ ...row, lapsesMs: nowMs + LAPSE_MS, dueMs: nowMs + LAPSE_MS });
+  }
+}
+
+/** The change of the row makes the planner review it. */
+export function belowDueDue({ state }: Turn, row: BelowDueRow): void {
+  if (row.lapsesMs !== undefined) state.tables.belowDue.delete(row.role);
+  else state.tables.belowDue.put({ ...row, dueMs: undefined });
+}

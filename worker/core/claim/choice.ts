@@ -1,0 +1,230 @@
+/** Describes a claim's shortage to `preemption/victims.ts`, and has it choose. No row changes. */
+
+import { RETURN_WINDOW_MS } from "../../protocol/batch.ts";
+import type { AgentId } from "../../protocol/ids.ts";
+import { quantitiesOf } from "../../resources/quantities.ts";
+import type { Quantities } from "../../resources/resource.ts";
+import { topRole } from "../../resources/roles.ts";
+import { isGpu, wantsGpus } from "../facts/gpus.ts";
+import { isEndless } from "../facts/task.ts";
+import { spareOf } from "../preemption/budgets.ts";
+import type { Reclaim } from "../preemption/reclaim.ts";
+import { type Choice, chooseVictims, type Shortage } from "../preemption/victims.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
+import type { ExecutorRow, TaskRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { keyOf } from "../state/tables.ts";
+import type { Turn } from "../state/turn.ts";
+import {
+  type Candidate,
+  candidateOf,
+  type Entitlement,
+  excessOf,
+  type Members,
+  rankOfRole,
+  roomBy,
+  rowsOf,
+  unitsByAgent,
+} from "./candidates.ts";
+import { byDomain, domainOf, fitsOneRegion, isLocal } from "./locality.ts";
+import type { Fitter } from "./openings.ts";
+import { chooseWithinQuota, quotaShort } from "./own-quota.ts";
+import { neededBy } from "./place.ts";
+import { waitingOf } from "./standing.ts";
+
+/** How long disruption budgets keep a claim from its role's guarantee. */
+const BUDGET_PATIENCE_MS = 600_000;
+/** Victims are chosen among so many agents more than the claim has instances. */
+const SPARE_AGENTS = 100;
+
+/** A claim that catches up may hold for more than its count, but preempts for no more. */
+export function dueTo(state: MasterState, claim: ClaimRow): number {
+  const plan = state.tables.plan.get(keyOf.claim(claim));
+  return Math.min(neededBy(state, claim), waitingOf(claim, plan));
+}
+
+export function choose(
+  turn: Turn,
+  fitter: Fitter,
+  entitlement: Entitlement,
+  known: readonly TaskRow[],
+): Choice<Candidate> | undefined {
+  const { state, nowMs } = turn;
+  const { claim, key } = fitter;
+  const count = dueTo(state, claim);
+  const byAgent = preemptibleNow(turn, claim, entitlement);
+  const holds = state.index.holdsOfClaim(key).map(({ agentId }) => agentId);
+  const planned = [...holds, ...(state.claims.openings.get(key) ?? [])];
+  const agentIds = new Set([...planned, ...likelyAgents(turn, fitter, byAgent)]);
+  const units = new Set([...agentIds].flatMap((id) => byAgent.get(id) ?? []));
+  const left = quotaShort(state, claim, count);
+  const isOwn = ({ role }: Members): boolean => topRole(role) === topRole(claim.role);
+  const own = left ? [...new Set([...byAgent.values()].flat())].filter(isOwn) : [];
+  if (units.size + own.length === 0 && claim.asked === undefined) return undefined;
+  // Tasks that end by themselves within the shortest notice need none.
+  let noticeMs = units.size + own.length === 0 ? 0 : Infinity;
+  for (const { role } of [...units, ...own])
+    noticeMs = Math.min(noticeMs, entitlement.noticeOf(role) ?? 0);
+  const executors = holds.flatMap((id) => state.index.executorsOfAgent(id));
+  const atMs = Math.max(nowMs + noticeMs, lastEndOf([...known, ...executors]));
+  const room = new Map<string, Quantities>();
+  for (const id of new Set([...agentIds, ...known.map(({ agentId }) => agentId)])) {
+    const agent = state.tables.agent.get(id);
+    if (agent && fitter.mayHold(agent, nowMs)) room.set(id, roomBy(fitter, { agent, atMs }));
+  }
+  const weighed = [...new Set([...units, ...own])].map((unit) =>
+    candidateOf(turn, fitter, { unit, atMs }),
+  );
+  const budgets = spareOf(state, new Set(weighed.flatMap(({ disrupts }) => [...disrupts.keys()])));
+  const bounds = { excess: excessOf(state, claim), spare: new Map(budgets), count };
+  const candidates = weighed
+    .filter(({ frees }) => frees.size > 0)
+    .map((it) => withinDue(state, entitlement, it, bounds));
+  const { spare, excess } = bounds;
+  const shortage = {
+    shape: fitter.shape,
+    count,
+    perAgent: claim.perAgent ?? Infinity,
+    room,
+    units: candidates,
+    spare,
+    excess,
+  };
+  const close = (it: Shortage<Candidate>) => chooseClose(turn, fitter, it);
+  const whole = left
+    ? chooseWithinQuota(claim, shortage, { left, own: candidates.filter(isOwn), choose: close })
+    : close(shortage);
+  if (whole !== undefined) return whole;
+  const lapsesMs = entitlement.isGuaranteed ? claim.createdMs + BUDGET_PATIENCE_MS : Infinity;
+  if (budgets.size > 0 && nowMs < lapsesMs && lapsesMs < Infinity)
+    state.claims.reviewPreemptionAt(lapsesMs);
+  // The other instances keep their holds and wait for their blockers, or are claimed later.
+  const isSized =
+    claim.asked !== undefined && (entitlement.isGuaranteed || Boolean(entitlement.reclaim));
+  const acceptsFewer = !claim.together && (holds.length > 0 || isSized);
+  if (nowMs >= lapsesMs)
+    return chooseClose(turn, fitter, { ...shortage, acceptsFewer, spare: new Map() });
+  return acceptsFewer ? chooseVictims({ ...shortage, acceptsFewer }) : undefined;
+}
+
+function preemptibleNow(
+  turn: Turn,
+  claim: ClaimRow,
+  entitlement: Entitlement,
+): ReturnType<typeof unitsByAgent> {
+  const { state, nowMs } = turn;
+  const byAgent = new Map(unitsByAgent(state, entitlement));
+  const mayEnd = (unit: Members): boolean =>
+    entitlement.groundOf(unit.role) !== "SHARE" || !isSafe(turn, claim, unit);
+  for (const [id, units] of byAgent) {
+    // A site returns one machine at a time, and the next one may make the claim needless.
+    const fromMs = (state.tables.agent.get(id)?.returnedMs ?? -Infinity) + RETURN_WINDOW_MS;
+    if (fromMs > nowMs) {
+      byAgent.delete(id);
+      state.claims.reviewPreemptionAt(fromMs);
+    } else if (entitlement.reclaim) byAgent.set(id, units.filter(mayEnd));
+  }
+  return byAgent;
+}
+
+/** From a claim for its due: what has just started, and GPU work, unless the claim is that too. */
+function isSafe({ state, nowMs }: Turn, claim: ClaimRow, unit: Members): boolean {
+  if (!wantsGpus(claim) && rowsOf(unit).some(({ resources }) => resources.some(isGpu))) return true;
+  const minRunMs = state.tables.cluster.get("cluster")?.sharing?.minRunMs ?? 0;
+  const fromMs = unit.members.reduce((ms, it) => Math.max(ms, (it.launchedMs ?? 0) + minRunMs), 0);
+  if (fromMs > nowMs) state.claims.reviewPreemptionAt(fromMs);
+  return fromMs > nowMs;
+}
+
+/** Adds the bounds of the due to a candidate that the claim has no stronger ground against. */
+function withinDue(
+  { tables, allocation }: MasterState,
+  entitlement: Entitlement,
+  candidate: Candidate,
+  bounds: Parameters<Reclaim["bound"]>[1],
+): Candidate {
+  const { role, members, kept } = candidate;
+  if (!entitlement.reclaim || entitlement.groundOf(role) !== "SHARE") return candidate;
+  const used = quantitiesOf(rowsOf(candidate).flatMap((it) => allocation.counted(it).resources));
+  const endless = kept !== undefined || members.some((it) => isEndless(tables, it));
+  const { consumes, disrupts } = entitlement.reclaim.bound(
+    { role, used, isEndless: endless },
+    bounds,
+  );
+  return {
+    ...candidate,
+    // A team loses its batch work before its services.
+    priority: candidate.priority + (endless ? 0.5 : 0),
+    consumes: new Map([...candidate.consumes, ...consumes]),
+    disrupts: new Map([...candidate.disrupts, ...disrupts]),
+  };
+}
+
+/** For a gang, the region with the cheapest victims. One zone wins only if it costs no more. */
+function chooseClose(
+  turn: Turn,
+  fitter: Fitter,
+  shortage: Shortage<Candidate>,
+): Choice<Candidate> | undefined {
+  if (!isLocal(fitter.claim)) return chooseVictims(shortage);
+  const rooms = Array.from(shortage.room, ([agentId, room]) => ({ agentId, room }));
+  const zones = byDomain(turn.state, rooms, "ZONE");
+  const regions = byDomain(turn.state, rooms, "REGION");
+  const choices = (zones.length > regions.length ? [...zones, ...regions] : regions).flatMap(
+    (group) => {
+      const room = new Map(group.map((it) => [it.agentId, it.room]));
+      const choice = chooseVictims({ ...shortage, room });
+      if (choice === undefined) return [];
+      const { victims } = choice;
+      const priority = victims.reduce((most, it) => Math.max(most, it.priority), -Number.MAX_VALUE);
+      return [{ choice, priority, tasks: victims.reduce((sum, it) => sum + it.tasks, 0) }];
+    },
+  );
+  const [cheapest] = choices.sort((a, b) => a.priority - b.priority || a.tasks - b.tasks);
+  if (cheapest !== undefined || regions.length <= 1) return cheapest?.choice;
+  return fitsOneRegion(turn, fitter, shortage.count) ? undefined : chooseVictims(shortage);
+}
+
+/** Bounds the search: the agents with the lowest priorities, and then the youngest tasks. */
+function likelyAgents(
+  { state, nowMs }: Turn,
+  fitter: Fitter,
+  byAgent: ReturnType<typeof unitsByAgent>,
+): readonly AgentId[] {
+  const most = dueTo(state, fitter.claim) + SPARE_AGENTS;
+  if (byAgent.size <= most) return [...byAgent.keys()];
+  const ranks = new Map<string, number>();
+  const rankOf = (role: string): number =>
+    ranks.get(role) ?? ranks.set(role, rankOfRole(state, role)).get(role) ?? 0;
+  const sorted = Array.from(byAgent, ([id, units]) => {
+    let rank = Infinity;
+    let seq = 0;
+    for (const { role, members } of units) {
+      rank = Math.min(rank, rankOf(role));
+      seq = Math.max(seq, members[0]?.seq ?? 0);
+    }
+    return { id, units, rank, seq };
+  }).sort((a, b) => a.rank - b.rank || b.seq - a.seq);
+  const likely: AgentId[] = [];
+  // A gang needs enough of them in one region.
+  const counts = new Map<string, number>();
+  for (const { id, units } of sorted) {
+    const region = isLocal(fitter.claim) ? domainOf(state, id, "REGION") : "";
+    const count = counts.get(region) ?? 0;
+    if (count === most) continue;
+    const agent = state.tables.agent.get(id);
+    if (agent === undefined || !fitter.mayHold(agent, nowMs)) continue;
+    const others = new Set(units.flatMap(({ members }) => members));
+    const rest = state.index
+      .tasksOfAgent(id)
+      .filter((task) => !others.has(task) && !task.preemption);
+    if (fitter.instancesBeside(agent, rest) === 0) continue;
+    likely.push(id);
+    counts.set(region, count + 1);
+  }
+  return likely;
+}
+
+export function lastEndOf(victims: readonly (TaskRow | ExecutorRow)[]): number {
+  return victims.reduce((ms, { preemption }) => Math.max(ms, preemption?.endsMs ?? 0), 0);
+}

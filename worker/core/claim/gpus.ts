@@ -1,0 +1,66 @@
+/**
+ * What is special about claims for GPUs (docs/internals/claims.md#gpus). They go before other
+ * claims, in the order of GPU shares, and hold CPUs and memory only for the GPUs that they have.
+ */
+
+import { builtInOfPrincipal } from "../../api/built-ins.ts";
+import { isEmptyQuantities, quantitiesOf, quantityOf } from "../../resources/quantities.ts";
+import type { Resources } from "../../resources/resource.ts";
+import { allocationOf } from "../allocator/allocation.ts";
+import type { UseOrder } from "../allocator/use-order.ts";
+import { hasCapability } from "../facts/framework.ts";
+import { isGpu, wantsGpus } from "../facts/gpus.ts";
+import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
+import type { Client } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { clientKey, keyOf } from "../state/tables.ts";
+
+/** A team could add a GPU to each task, so GPU work goes first only up to this part of the CPUs. */
+const FIRST_UP_TO = 0.5;
+
+export function isGpuFirst(state: MasterState, claim: Pick<ClaimRow, "resources">): boolean {
+  if (!wantsGpus(claim)) return false;
+  const allocation = allocationOf(state);
+  const used = allocation.roleUse().byGpuWork();
+  return ["cpus", "mem"].every(
+    (kind) =>
+      quantityOf(used, kind) < FIRST_UP_TO * (quantityOf(allocation.total, kind) || Infinity),
+  );
+}
+
+/** The order in which the policy compares the claim's client with others. */
+export function orderFor(state: MasterState, claim: ClaimRow): UseOrder {
+  return allocationOf(state).useOrder(isGpuFirst(state, claim) ? "gpus" : "all");
+}
+
+/** The keys of the clients that have a claim for GPUs in the line. */
+export function gpuClaimants({ tables, claims }: MasterState): ReadonlySet<string> {
+  const inLine = tables.claim
+    .rows()
+    .filter((it) => wantsGpus(it) && claims.ranks.has(keyOf.claim(it)));
+  return new Set(inLine.map(clientKey));
+}
+
+/** A framework that makes no claims may want GPUs if it can use them, unless it runs other work. */
+export function mayWantGpus(state: MasterState, client: Client): boolean {
+  const framework = state.tables.framework.get(client.frameworkId);
+  if (!framework || builtInOfPrincipal(framework.principal)) return false;
+  const use = allocationOf(state).useOrder().useOf(client);
+  return hasCapability(framework, "GPU_RESOURCES") && (isEmptyQuantities(use) || "gpus" in use);
+}
+
+/** Cuts the other amounts in `room` down to the part of the hold's GPUs that `room` has. */
+export function inProportion({ wanted }: Pick<HoldRow, "wanted">, room: Resources): Resources {
+  if (!wanted.some(isGpu)) return room;
+  const [all, has] = [quantitiesOf(wanted), quantitiesOf(room)];
+  const part = Math.min(
+    ...wanted.filter(isGpu).map(({ name }) => quantityOf(has, name) / quantityOf(all, name)),
+  );
+  const left = new Map(Object.entries(all).map(([name, it]) => [name, Math.round(it * part)]));
+  return room.flatMap((it): Resources => {
+    if (it.kind !== "SCALAR" || isGpu(it)) return [it];
+    const thousandths = Math.min(it.thousandths, left.get(it.name) ?? 0);
+    left.set(it.name, (left.get(it.name) ?? 0) - thousandths);
+    return thousandths > 0 ? [{ ...it, thousandths }] : [];
+  });
+}

@@ -1,0 +1,174 @@
+/**
+ * A role's due is its weighted part of each resource, divided down the role tree. A role that has a
+ * claim for a resource wants all of it, since one claim may hide a long queue. Any other role
+ * leaves what it does not use to its siblings. Within a top-level role, services come first.
+ */
+
+import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
+import { addQuantities, quantityOf } from "../../resources/quantities.ts";
+import type { Quantities } from "../../resources/resource.ts";
+import type { RoleRows } from "../facts/role.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
+import { type PastUseRow, pastUseKey } from "../state/share-rows.ts";
+import { keyOf, type Tables } from "../state/tables.ts";
+
+/** A role, or with the path "ROLE/." the work in exactly that role. Amounts are thousandths. */
+export interface Branch {
+  readonly path: string;
+  readonly children: Map<string, Branch>;
+  use: Quantities;
+  /** The part of `use` that does not end. */
+  lasting: Quantities;
+  readonly wanted: Set<string>;
+}
+
+/** Past use makes a due a range: from the smaller to the larger of the plain and the effective. */
+export interface Due {
+  readonly least: number;
+  readonly most: number;
+  readonly effective: number;
+}
+
+/** What dues are computed from. */
+export interface Demand {
+  readonly total: Quantities;
+  /** By role, without its subroles. */
+  readonly use: Iterable<readonly [role: string, use: Quantities, lasting: Quantities]>;
+  /** See `feasibleClaims`. */
+  readonly claims: Iterable<Pick<ClaimRow, "role" | "resources">>;
+  readonly roles: RoleRows;
+  readonly pastUse: { readonly size: number; get(key: string): PastUseRow | undefined };
+}
+
+interface Child {
+  readonly branch: Branch;
+  readonly weight: number;
+  readonly demand: number;
+  readonly floor: number;
+}
+
+/** A claim that no cluster of this size could serve wants nothing. */
+export function feasibleClaims({ claim, plan }: Tables): readonly ClaimRow[] {
+  return claim.rows().filter((it) => plan.get(keyOf.claim(it))?.obstacle?.type !== "TOO_LARGE");
+}
+
+export function partsOf(role: string): readonly string[] {
+  return [...role.split("/"), "."];
+}
+
+/** Lasts while no use, claim or setting changes. */
+export class Dues {
+  readonly root = branchAt("");
+  readonly #demand: Demand;
+  readonly #divisions = new Map<string, ReadonlyMap<Branch, number>>();
+
+  constructor(demand: Demand) {
+    this.#demand = demand;
+    for (const [role, use, lasting] of demand.use)
+      for (const branch of this.#grow(role)) {
+        branch.use = addQuantities(branch.use, use);
+        branch.lasting = addQuantities(branch.lasting, lasting);
+      }
+    for (const { role, resources } of demand.claims)
+      for (const branch of this.#grow(role))
+        for (const kind of Object.keys(resources))
+          branch.wanted.add(kind === GPU_SHARE ? "gpus" : kind);
+  }
+
+  /** From the top-level role down to the role's own work, as far as the tree has them. */
+  branchesOf(role: string): readonly Branch[] {
+    const branches: Branch[] = [];
+    for (const part of partsOf(role)) {
+      const child = (branches.at(-1) ?? this.root).children.get(part);
+      if (child === undefined) break;
+      branches.push(child);
+    }
+    return branches;
+  }
+
+  /**
+   * The due of the last of the branches, which begin at the top. The first `common` of them are
+   * shared with a rival, and the two divide what the last of those uses, if that exceeds its due.
+   */
+  of(branches: readonly Branch[], kind: string, common = 0): Due {
+    const dueBy = (isEffective: boolean): number => {
+      let [parent, due] = [this.root, quantityOf(this.#demand.total, kind)];
+      for (const [at, branch] of branches.entries()) {
+        if (at === common && at > 0) due = Math.max(due, quantityOf(parent.use, kind));
+        due = this.#divide(parent, { kind, due, isEffective }).get(branch) ?? 0;
+        parent = branch;
+      }
+      return due;
+    };
+    const plain = dueBy(false);
+    const effective = this.#demand.pastUse.size > 0 ? dueBy(true) : plain;
+    return { least: Math.min(plain, effective), most: Math.max(plain, effective), effective };
+  }
+
+  #grow(role: string): readonly Branch[] {
+    let parent = this.root;
+    return partsOf(role).map((part) => {
+      const child =
+        parent.children.get(part) ?? branchAt(parent.path ? `${parent.path}/${part}` : part);
+      parent.children.set(part, child);
+      parent = child;
+      return child;
+    });
+  }
+
+  #divide(
+    parent: Branch,
+    { kind, due, isEffective }: { kind: string; due: number; isEffective: boolean },
+  ): ReadonlyMap<Branch, number> {
+    const key = `${parent.path} ${kind} ${due} ${isEffective}`;
+    const known = this.#divisions.get(key);
+    if (known) return known;
+    const { roles, pastUse } = this.#demand;
+    const children = Array.from(parent.children.values(), (branch) => {
+      const { weight = 1, quota } = roles.get(branch.path) ?? {};
+      const past =
+        isEffective && pastUse.get(pastUseKey(kind === "gpus" ? kind : "all", branch.path));
+      const wanted = branch.wanted.has(kind) ? Infinity : quantityOf(branch.use, kind);
+      const demand = Math.min(wanted, quota?.limits[kind] ?? Infinity, due);
+      const floor = parent === this.root ? 0 : Math.min(demand, quantityOf(branch.lasting, kind));
+      return { branch, demand, floor, weight: weight * (past ? past.weightFactor : 1) };
+    });
+    const parts = divideAboveFloors(children, due);
+    this.#divisions.set(key, parts);
+    return parts;
+  }
+}
+
+function divideAboveFloors(children: readonly Child[], due: number): Map<Branch, number> {
+  if (children.reduce((sum, { floor }) => sum + floor, 0) > due)
+    return divide(
+      children.map((it) => ({ ...it, demand: it.floor })),
+      due,
+    );
+  const parts = divide(children, due);
+  const raised = children.filter(({ branch, floor }) => (parts.get(branch) ?? 0) < floor);
+  if (raised.length === 0) return parts;
+  const rest = divideAboveFloors(
+    children.filter((it) => !raised.includes(it)),
+    raised.reduce((left, { floor }) => left - floor, due),
+  );
+  for (const { branch, floor } of raised) rest.set(branch, floor);
+  return rest;
+}
+
+/** Serves the children in the order of their weighted demands, so that each leaves the rest. */
+function divide(children: readonly Child[], due: number): Map<Branch, number> {
+  const parts = new Map<Branch, number>();
+  let [left, weights] = [due, children.reduce((sum, { weight }) => sum + weight, 0)];
+  const sorted = children.toSorted((a, b) => a.demand / a.weight - b.demand / b.weight);
+  for (const { branch, demand, weight } of sorted) {
+    const part = Math.min(demand, (left * weight) / weights);
+    parts.set(branch, Math.round(part));
+    [left, weights] = [left - part, weights - weight];
+  }
+  return parts;
+}
+
+function branchAt(path: string): Branch {
+  return { path, children: new Map(), use: {}, lasting: {}, wanted: new Set() };
+}

@@ -1,0 +1,234 @@
+/**
+ * What a claim may take back because its role is below its due
+ * (docs/internals/claims.md#reclaiming). The due works like a lent guarantee.
+ *
+ * 1. The claim's role stays within its due, at every level below the parent that it shares with
+ *    its victims.
+ * 2. Each victim lies above the due at every such level, and a service only if the services do.
+ * 3. No victim's loss puts its role behind the claim's role.
+ */
+
+import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
+import { addQuantities, quantitiesOf, quantityOf } from "../../resources/quantities.ts";
+import type { Quantities } from "../../resources/resource.ts";
+import type { Change } from "../../std/table.ts";
+import { wantsGpus } from "../facts/gpus.ts";
+import { noticeOf } from "../facts/role.ts";
+import { type Holder, holdsResources } from "../facts/task.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { claimKey } from "../state/tables.ts";
+import { type Branch, Dues, feasibleClaims, partsOf } from "./dues.ts";
+import type { Unit } from "./victims.ts";
+
+type Claiming = Pick<ClaimRow, "role" | "resources" | "together" | "count"> &
+  Partial<Pick<ClaimRow, "frameworkId" | "id">>;
+
+/** What the changes of these tables can outdate. */
+const INPUTS = new Set(["task", "executor", "kept", "claim", "plan", "agent", "role", "pastUse"]);
+/** A turn has one array of Changes, so an entry lasts for one turn at most. */
+const known = new WeakMap<readonly Change[], { readonly dues: Dues; read: number }>();
+
+function duesOf({ tables, allocation, changes }: MasterState): Dues {
+  const last = known.get(changes);
+  if (last && !changes.slice(last.read).some(({ table }) => INPUTS.has(table))) {
+    last.read = changes.length;
+    return last.dues;
+  }
+  const dues = new Dues({
+    total: allocation.total,
+    use: allocation.roleUse().byRole(),
+    claims: feasibleClaims(tables),
+    roles: tables.role,
+    pastUse: tables.pastUse,
+  });
+  known.set(changes, { dues, read: changes.length });
+  return dues;
+}
+
+/** Undefined unless the claim's role has been below its due for long enough. */
+export function reclaimOf(state: MasterState, claim: Claiming): Reclaim | undefined {
+  const { belowDue } = state.tables;
+  return belowDue.size > 0 && belowDue.get(claim.role)?.isReclaiming
+    ? gapOf(state, claim)
+    : undefined;
+}
+
+/** Undefined unless an instance fits into the due, and preemptible work is above another's. */
+export function gapOf(state: MasterState, claim: Claiming): Reclaim | undefined {
+  for (const common of partsOf(claim.role).keys()) {
+    const reclaim = new Reclaim(state, claim, common);
+    if (reclaim.instances >= (claim.together ? claim.count : 1) && reclaim.hasRival())
+      return reclaim;
+  }
+  return undefined;
+}
+
+export class Reclaim {
+  /** How many instances fit into the role's due. */
+  readonly instances: number;
+  readonly #state: MasterState;
+  readonly #claim: Claiming;
+  readonly #dues: Dues;
+  readonly #own: readonly Branch[];
+  /** How many levels of the role tree the claim shares with its victims. */
+  readonly #common: number;
+  readonly #size: Quantities;
+  /** The claim's role is measured in these kinds. GPU work is measured in GPUs alone. */
+  readonly #kinds: readonly string[];
+
+  constructor(state: MasterState, claim: Claiming, common: number) {
+    this.#state = state;
+    this.#claim = claim;
+    this.#dues = duesOf(state);
+    this.#own = this.#dues.branchesOf(claim.role);
+    this.#common = common;
+    const { [GPU_SHARE]: shares = 0, ...whole } = claim.resources;
+    const gpus = Math.floor(shares * state.allocation.mostGpusPerShare());
+    this.#size = gpus > 0 ? addQuantities(whole, { gpus }) : whole;
+    this.#kinds = wantsGpus(claim) ? ["gpus"] : Object.keys(whole);
+    const gaps = this.#levelsOf(this.#own).flatMap((branches) =>
+      this.#kinds.map((kind) => this.#gapOf(branches, kind) / quantityOf(this.#size, kind)),
+    );
+    // A role that the tree lacks has no claim yet.
+    const isKnown = this.#own.length === partsOf(claim.role).length;
+    this.instances = isKnown ? Math.floor(Math.min(...gaps)) || 0 : 0;
+  }
+
+  /** Whether the role is a rival at this level, and has the same priority. */
+  isRival(role: string): boolean {
+    const theirs = this.#dues.branchesOf(role);
+    const at = this.#common;
+    const isSibling =
+      theirs[at] !== this.#own[at] && (at === 0 || theirs[at - 1] === this.#own[at - 1]);
+    return isSibling && this.#priorityOf(theirs[at]) === this.#priorityOf(this.#own[at]);
+  }
+
+  /** Victims that are being stopped still count, so that the claim keeps its size meanwhile. */
+  hasRival(): boolean {
+    const parent = this.#own[this.#common - 1] ?? this.#dues.root;
+    const above = this.#own.slice(0, this.#common);
+    const hasVictims = (branches: readonly Branch[], { path, children, use }: Branch): boolean =>
+      Object.keys(this.#size).some(
+        (kind) => quantityOf(use, kind) > this.#dues.of(branches, kind, this.#common).most,
+      ) &&
+      (children.size === 0
+        ? noticeOf(this.#state.tables.role, path.slice(0, -2)) !== undefined
+        : [...children.values()].some((it) => hasVictims([...branches, it], it)));
+    const own = this.#own[this.#common];
+    return [...parent.children.values()].some(
+      (it) =>
+        it !== own &&
+        this.#priorityOf(it) === this.#priorityOf(own) &&
+        hasVictims([...above, it], it),
+    );
+  }
+
+  /**
+   * States rules 2 and 3 for `chooseVictims`: adds the role's bounds to `excess` and `spare`, and
+   * returns what a unit of that role, which uses `used`, takes from them.
+   */
+  bound(
+    unit: { readonly role: string; readonly used: Quantities; readonly isEndless: boolean },
+    {
+      excess,
+      spare,
+      count,
+    }: { excess: Map<string, Quantities>; spare: Map<string, number>; count: number },
+  ): Pick<Unit, "consumes" | "disrupts"> {
+    const levels = this.#levelsOf(this.#dues.branchesOf(unit.role));
+    const [top = []] = levels;
+    const keyOf = (what: string, branches: readonly Branch[]) => `${what} ${branches.at(-1)?.path}`;
+    const consumes = new Map<string, Quantities>();
+    const limit = (what: string, branches: readonly Branch[], use: () => Quantities): void => {
+      const key = keyOf(what, branches);
+      if (!excess.has(key)) excess.set(key, this.#excessOf(branches, use()));
+      consumes.set(key, unit.used);
+    };
+    for (const branches of levels) limit("due", branches, () => this.#stayingIn(branches));
+    if (unit.isEndless) limit("services", top, () => top.at(-1)?.lasting ?? {});
+    const kind = this.#dominantIn(top);
+    const floor = keyOf("floor", top);
+    if (!spare.has(floor)) {
+      const least = this.#ratioAfter(count) * this.#dues.of(top, kind, this.#common).most;
+      spare.set(floor, quantityOf(this.#stayingIn(top), kind) - Math.floor(least));
+    }
+    return { consumes, disrupts: new Map([[floor, quantityOf(unit.used, kind)]]) };
+  }
+
+  /** For each level below the common parent, the branches from the top down to it. */
+  #levelsOf(branches: readonly Branch[]): readonly (readonly Branch[])[] {
+    return branches.map((_, at) => branches.slice(0, at + 1)).slice(this.#common);
+  }
+
+  #priorityOf(branch: Branch | undefined): number {
+    return this.#state.tables.role.get(branch?.path ?? "")?.priority ?? 0;
+  }
+
+  /** What is being freed for the role's other claims counts as used. */
+  #gapOf(branches: readonly Branch[], kind: string): number {
+    const { index, tables } = this.#state;
+    const { frameworkId = "", id = "" } = this.#claim;
+    const branch = branches.at(-1);
+    let gap =
+      this.#dues.of(branches, kind, this.#common).least - quantityOf(branch?.use ?? {}, kind);
+    for (const key of index.victimKeys) {
+      const victim = tables.task.get(key);
+      const other =
+        victim?.preemption && claimKey(victim.preemption.frameworkId, victim.preemption.claimId);
+      const role = other !== claimKey(frameworkId, id) && tables.claim.get(other ?? "")?.role;
+      if (victim && role && isIn(branch, role)) gap -= quantityOf(this.#usedBy(victim), kind);
+    }
+    return gap;
+  }
+
+  /** Without victims, and without the work that yields to every claim anyway. */
+  #stayingIn(branches: readonly Branch[]): Quantities {
+    const { index, tables } = this.#state;
+    const branch = branches.at(-1);
+    const staying: Record<string, number> = { ...branch?.use };
+    for (const key of new Set([...index.victimKeys, ...index.spareKeys])) {
+      const task = tables.task.get(key);
+      if (!task || !holdsResources(task) || !isIn(branch, task.role)) continue;
+      for (const [kind, amount] of Object.entries(this.#usedBy(task)))
+        staying[kind] = quantityOf(staying, kind) - amount;
+    }
+    return staying;
+  }
+
+  #usedBy(holder: Holder): Quantities {
+    const { resources } = this.#state.allocation.counted(holder);
+    return quantitiesOf(resources.filter(({ revocable }) => !revocable));
+  }
+
+  #excessOf(branches: readonly Branch[], use: Quantities): Quantities {
+    return Object.fromEntries(
+      Object.keys(this.#size).map((kind) => [
+        kind,
+        quantityOf(use, kind) - this.#dues.of(branches, kind, this.#common).most,
+      ]),
+    );
+  }
+
+  /** Of the kinds that the claim needs, the one in which the branch is furthest above its due. */
+  #dominantIn(branches: readonly Branch[]): string {
+    const ratioOf = (kind: string): number =>
+      quantityOf(branches.at(-1)?.use ?? {}, kind) /
+      Math.max(1, this.#dues.of(branches, kind, this.#common).most);
+    return Object.keys(this.#size).reduce((a, b) => (ratioOf(b) > ratioOf(a) ? b : a));
+  }
+
+  /** The part of its due that the claim's branch uses once so many instances have started. */
+  #ratioAfter(count: number): number {
+    const own = this.#own.slice(0, this.#common + 1);
+    const ratios = this.#kinds.map((kind) => {
+      const use = quantityOf(own.at(-1)?.use ?? {}, kind) + count * quantityOf(this.#size, kind);
+      return use / Math.max(1, this.#dues.of(own, kind, this.#common).least);
+    });
+    return Math.min(1, Math.max(...ratios));
+  }
+}
+
+function isIn(branch: Branch | undefined, role: string): boolean {
+  return branch !== undefined && `${role}/./`.startsWith(`${branch.path}/`);
+}
