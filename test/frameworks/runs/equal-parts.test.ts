@@ -193,7 +193,8 @@ test("the end of a task on another agent lets its person use declined resources"
   await limit({ cpus: 2 });
   await submit("ann", "60", { constraints: [["hostname", "IS", "b"]] });
   await cluster.advance("10s");
-  const { id } = await submit("ann", "forever", { cpus: 2 });
+  // Such a run makes no claim, which would also bring the resources back.
+  const { id } = await submit("ann", "forever", { cpus: 2, spare: true });
   await cluster.advance("70s");
   expect((await runs.get(id)).state).toBe("RUNNING");
 });
@@ -247,4 +248,28 @@ test("past use halves with each half-life, also across a restart, until it is tu
     bo: expect.closeTo(0.5, 1),
     cy: expect.closeTo(0.5, 1),
   });
+});
+
+test("a claim asks for no more than its person's limit allows", async () => {
+  const { cluster, submit, limit } = await startLab(8);
+  await limit({ cpus: 3 });
+  await submit("ann", "forever");
+  await submit("bo", "forever", { role: "other", instances: 7 });
+  await cluster.advance("10s");
+  await cluster.operator.allocation.setPreemptible([{ role: "other", notice_seconds: 1 }]);
+  await cluster.cli("quota set lab --guarantee cpus=8 --lend");
+  await submit("ann", "forever", QUEUE);
+  await cluster.advance("300s");
+  expect(cluster.ran().filter(({ state }) => state === "killed")).toHaveLength(2);
+});
+
+test("an unreachable instance is replaced although its person is at the limit", async () => {
+  const { cluster, runs, submit, limit } = await startLab(1);
+  await limit({ cpus: 1 });
+  const { id } = await submit("ann", "forever", { retries: 1, unreachableSeconds: 10 });
+  await cluster.advance("10s");
+  cluster.addAgent("b", "cpus:1;mem:1024");
+  cluster.agent("a").cut();
+  await cluster.advance("900s");
+  expect((await runs.get(id)).tasks[0].agent.hostname).toBe("b");
 });

@@ -12,7 +12,7 @@ import { defined } from "../../../std/assert.ts";
 import type { Wishes } from "../../core/claims.ts";
 import type { Author } from "../../core/contract.ts";
 import { type Pending, shapeOf } from "../../core/pending.ts";
-import { type LaunchRequest, launchQueue, type Queue } from "../../core/queue.ts";
+import { type LaunchRequest, launchQueue } from "../../core/queue.ts";
 import { Members } from "../gang.ts";
 import { launchOf } from "../launch.ts";
 import { earlierAttempts, launchableCount, takePending } from "./instances.ts";
@@ -51,7 +51,7 @@ export function launchWaiting(turn: RunsTurn, pool: OfferPool<Author>): void {
   }
   const countFor = (run: RunRow): number =>
     run === delivered && !run.gang ? 1 : (turns?.countFor(run) ?? Infinity);
-  const queue: Queue<RunRow> & { readonly isLazy: boolean } = {
+  launchQueue(state.session, pool, {
     items: items(),
     isLazy: true,
     pendingOf: (run) => pendingOf(state, run),
@@ -60,8 +60,7 @@ export function launchWaiting(turn: RunsTurn, pool: OfferPool<Author>): void {
       const run = state.runs.get(id);
       if (run && obstacle !== run.obstacle) state.runs.put({ ...run, obstacle });
     },
-  };
-  launchQueue(state.session, pool, queue);
+  });
 }
 
 export function wishesOf(state: State, nowMs: number): Wishes {
