@@ -13,7 +13,7 @@ import { subscribedEvent } from "../core/operator/events.ts";
 import { operatorCalls } from "../core/operator/index.ts";
 import type { RimrockReading } from "../core/operator/rimrock/reads.ts";
 import { stateSeenBy } from "../core/operator/sight.ts";
-import { type Snapshot, takeSnapshot } from "../core/operator/snapshot.ts";
+import { type Snapshot, takeSnapshot, withFairShares } from "../core/operator/snapshot.ts";
 import { questions } from "../core/questions.ts";
 import type { Counters } from "../core/state/counters.ts";
 import type { MasterState } from "../core/state/state.ts";
@@ -103,7 +103,9 @@ export function readLong(reading: Reading, call: master.Call, encoding: MessageE
   }
   const served = operatorCalls[call.type ?? "UNKNOWN"];
   assert(served.kind === "LONG_READ", `${call.type} is a long read`);
-  const snapshot = takeSnapshot(seen(reading, masterCalls[call.type ?? "UNKNOWN"].permission));
+  const state = seen(reading, masterCalls[call.type ?? "UNKNOWN"].permission);
+  const rows = takeSnapshot(state);
+  const snapshot = call.type === "GET_ROLES" ? withFairShares(rows, state, reading.nowMs) : rows;
   const message = served.read(snapshot, call);
   return { pieces: messagePieces(message, encoding), close: () => snapshot.cold.close() };
 }

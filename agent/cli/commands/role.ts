@@ -27,6 +27,7 @@ import {
   warn,
 } from "../toolkit/terminal/print.ts";
 import { policyCommands } from "./policy.ts";
+import { rolePeople } from "./role-people.ts";
 
 const roleList = defineList({
   name: "role list",
@@ -35,14 +36,16 @@ const roleList = defineList({
   description: `A role is a group that resources are allocated to, such as a team. SHARE is the largest fraction
 of any one cluster resource that the role and its subroles hold, divided by the role's weight.
 Under the drf (dominant resource fairness) policy, the role with the smallest share is offered
-free resources first. PREEMPTIBLE is the notice that the role's tasks get before they are
-preempted. --json also separates allocated from offered resources, and breaks them down by
-framework.`,
+free resources first. DUE is the role's fair share; a role with no waiting work leaves what it
+does not use to the others. PAST USE is its average part of the cluster, if the policy has a
+half-life. PREEMPTIBLE is the notice that the role's tasks get before they are preempted. --json
+also separates allocated from offered resources, and breaks them down by framework.`,
   examples: ["rimrock role list", "rimrock role list --json"],
   run: async (_values, context) => {
     const { get_roles } = await context.operator.ask({ type: "GET_ROLES" });
+    const items = (get_roles?.roles ?? []).map(plainRole);
     return printListing(context, {
-      items: (get_roles?.roles ?? []).map(plainRole),
+      items,
       columns: {
         ROLE: ({ name }) => name,
         WEIGHT: ({ weight }) => String(weight),
@@ -51,8 +54,11 @@ framework.`,
         SHARE: shareText,
         CPUS: ({ resources }) => cpusText(resources),
         "MEM MB": ({ resources }) => String(scalarIn(resources, "mem")),
+        ...(items.some(({ due }) => due) && { DUE: dueText }),
+        ...(items.some(({ past_share }) => past_share !== undefined) && { "PAST USE": pastText }),
         GUARANTEED: guaranteesText,
-        LIMIT: ({ limits }) => amountsText(limits),
+        LIMIT: ({ limits, person_limit: each }) =>
+          `${amountsText(limits)}${each ? ` (each person: ${amountsText(each)})` : ""}`,
         PREEMPTIBLE: ({ notice_seconds: notice }) =>
           notice === undefined ? "-" : formatSpan(notice * 1_000),
       },
@@ -79,6 +85,12 @@ function plainRole({ name, weight, frameworks, resources, rimrock }: Roles[numbe
       limits: rimrock.limits ?? {},
       lends: rimrock.lends,
       notice_seconds: rimrock.notice_seconds,
+      person_limit: rimrock.person_limit,
+      due: rimrock.due,
+      reclaims_seconds: rimrock.reclaims_seconds,
+      past_share: rimrock.past_share,
+      past_gpu_share: rimrock.past_gpu_share,
+      effective_weight: rimrock.effective_weight,
       consumed: rimrock.consumed ?? {},
       allocated: rimrock.allocated ?? {},
       offered: rimrock.offered ?? {},
@@ -101,10 +113,27 @@ function guaranteesText(role: { guarantees?: Amounts; lends?: boolean | undefine
   return `${amountsText(role.guarantees)}${role.lends ? " (lent when unused)" : ""}`;
 }
 
+/** "cpus=6 gpus=2 (reclaims in 45 s)". Memory is in the JSON. */
+function dueText({ due = {}, reclaims_seconds: seconds }: PlainRole): string {
+  const { mem: _, ...shown } = due;
+  if (seconds === undefined) return amountsText(shown);
+  const when = seconds > 0 ? `reclaims in ${formatSpan(seconds * 1_000)}` : "reclaiming";
+  return `${amountsText(shown)} (${when})`;
+}
+
+/** "40% (gpus 12.5%)" */
+function pastText({ past_share = 0, past_gpu_share: gpus }: PlainRole): string {
+  return `${percentText(past_share)}${gpus ? ` (gpus ${percentText(gpus)})` : ""}`;
+}
+
+function percentText(share: number): string {
+  return `${Math.round(share * 1_000) / 10}%`;
+}
+
 /** "37.5% of cpus" */
 function shareText({ share, dominant }: PlainRole): string {
   if (share === undefined) return "-";
-  const percent = `${Math.round(share * 1_000) / 10}%`;
+  const percent = percentText(share);
   return dominant === undefined || dominant === null ? percent : `${percent} of ${dominant}`;
 }
 
@@ -138,9 +167,10 @@ const rolePreemptible = defineCommand({
   name: "role preemptible",
   summary: "Let more important work preempt the tasks of roles",
   description: `Tasks of a preemptible role and its subroles are stopped when pending work needs their resources,
-if that work is within its own role's quota guarantee or its role has a higher priority. A role
-keeps its own guarantee. NOTICE is how long a task has to exit before it is killed, from 0s to
-24h; "off" removes the setting. Services, jobs and runs start their preempted tasks again.
+if that work is within its own role's quota guarantee, has a higher priority, or reclaims its
+role's fair share (see "rimrock policy set --help"). A guarantee protects a role from other
+top-level roles. NOTICE is how long a task has to exit before it is killed, from 0s to 24h; "off"
+removes the setting. Services, jobs and runs start their preempted tasks again.
 Preemptible roles may also use guarantees that are set with "rimrock quota set --lend".`,
   operands: { kind: "words", placeholder: "ROLE=NOTICE..." },
   examples: ["rimrock role preemptible batch=30s", "rimrock role preemptible batch=off"],
@@ -389,6 +419,7 @@ function roleNumbers(context: CommandContext, what: "weight" | "priority"): [str
 
 export const roleCommands = [
   roleList,
+  rolePeople,
   rolePriority,
   rolePreemptible,
   quotaList,

@@ -1,7 +1,7 @@
 /** `why NAME`, and the subcommands that query `/why` and print what prevents an offer. */
 
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
-import { formatCount } from "../../../worker/std/readable.ts";
+import { formatAmounts, formatCount } from "../../../worker/std/readable.ts";
 import {
   type CommandContext,
   defineCommand,
@@ -37,6 +37,7 @@ function whyText(answer: rimrock.WhyAnswer, { terminal }: CommandContext): strin
   const standings = answer.standings ?? [];
   for (const standing of standings.slice(0, STANDINGS_SHOWN)) {
     lines.push(standingLine(standing, answer));
+    lines.push(...dueLines(standing));
     const { problem } = standing;
     if (problem === undefined) continue;
     lines.push(`  ${paint(terminal, "yellow", problem.reason)}  ${problem.text ?? ""}`);
@@ -96,6 +97,15 @@ function standingLine(standing: rimrock.WhyStanding, answer: rimrock.WhyAnswer):
     `${clientText(client)}: share of the cluster ${percent(share)} (role ${topOf(client.role)}: ` +
     `${percent(role_share)}${weight}${priority}); ${offers}, ${since}`
   );
+}
+
+/** Nothing for a role that neither uses nor claims resources. */
+function dueLines(standing: rimrock.WhyStanding): string[] {
+  const { client, role_use = {}, role_due = {}, role_past_share: past } = standing;
+  if (Object.keys(role_due).length === 0 && !past) return [];
+  const before = past === undefined ? "" : `; past use ${percent(past)}`;
+  const amounts = `uses ${formatAmounts(role_use)}; due ${formatAmounts(role_due)}`;
+  return [`  role ${client.role} ${amounts}${before}`];
 }
 
 function topOf(role: string): string {

@@ -64,6 +64,7 @@ function respond({ pathname, searchParams }: URL, runs: typeof RUNS): object {
     return { runs: [{ id: "job-4", expectedStart: "2040-01-02T03:04:05" }] };
   if (pathname === "/history/tasks") return { tasks: USED };
   if (pathname === "/whoami") return { kind: "token", roles: ["lab", "a-long-role-name"] };
+  if (pathname === "/runs/people") return { people: [] };
   return pathname === "/api/v1" ? { type: "GET_AGENTS", get_agents: { agents: AGENTS } } : {};
 }
 

@@ -1,9 +1,10 @@
 /**
  * Roles for GET_ROLES and `/roles`. A role is listed while it has subscribers, allocations,
- * reservations or operator settings. Amounts include its descendants, as quota does.
+ * reservations, past use or operator settings. Amounts include its descendants, as quota does.
  */
 
 import { isRoleSeen } from "../../api/rights/seen-roles.ts";
+import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { type LongMessage, longMessage } from "../../protocol/wire/long-message.ts";
@@ -51,6 +52,8 @@ export interface RoleOverview {
   /** Its quota; a limit may be 0. */
   readonly guarantees: Amounts;
   readonly limits: Amounts;
+  /** Its due, its past use, and the limit for each of its people. */
+  readonly sharing: Partial<rimrock.RoleStanding>;
 }
 
 /** Sorted by name. Yields where the reader may pause. */
@@ -60,6 +63,7 @@ export function* rolesOverview(snapshot: Snapshot): Generator<undefined, readonl
   const { used, offered, reserved, frameworks, total } = sums;
   const known = new Map(snapshot.roles.map((row) => [row.name, row]));
   const names = new Set([...frameworks.keys(), ...reserved.keys(), ...known.keys()]);
+  for (const [name, { past }] of snapshot.fair?.shares ?? []) if (past) names.add(name);
   const overview: RoleOverview[] = [];
   for (const name of [...names].sort(compareText)) {
     if (!isRoleSeen(snapshot.sees, name)) continue;
@@ -73,6 +77,7 @@ export function* rolesOverview(snapshot: Snapshot): Generator<undefined, readonl
     const unreserved = allocated.filter(({ reservations, revocable }) => {
       return reservations.length === 0 && !revocable;
     });
+    const personLimit = known.get(name)?.personLimit;
     overview.push({
       name,
       weight,
@@ -85,13 +90,46 @@ export function* rolesOverview(snapshot: Snapshot): Generator<undefined, readonl
       allocated: amountsOf(allocated),
       offered: amountsOf(offers),
       reserved: amountsOf(own),
-      consumed: amountsOf([...unreserved, ...own]),
+      consumed: {
+        ...amountsOf([...unreserved, ...own]),
+        ...sharedGpusOf(snapshot, name, allocated),
+      },
       guarantees: unitsOf(known.get(name)?.quota?.guarantees ?? {}),
       limits: unitsOf(known.get(name)?.quota?.limits ?? {}),
+      sharing: {
+        ...fairStanding(snapshot, name, total),
+        ...(personLimit && { person_limit: unitsOf(personLimit) }),
+      },
     });
     yield;
   }
   return overview;
+}
+
+/** Shares of GPUs count toward a quota of `gpus`. */
+function sharedGpusOf({ fair }: Snapshot, role: string, allocated: Resources): Amounts {
+  const gpus = fair?.shares.get(role)?.use.gpus;
+  return gpus && allocated.some(({ name }) => name === GPU_SHARE) ? unitsOf({ gpus }) : {};
+}
+
+function fairStanding(
+  { fair }: Snapshot,
+  role: string,
+  total: Quantities,
+): Partial<rimrock.RoleStanding> {
+  const share = fair?.shares.get(role);
+  if (!fair || !share) return {};
+  const { due, past, reclaimsMs } = share;
+  return {
+    due: unitsOf(due),
+    due_share: Math.min(1, dominantShare(due, total).share),
+    ...(past && {
+      past_share: past.share,
+      past_gpu_share: past.gpuShare,
+      effective_weight: past.weight,
+    }),
+    ...(reclaimsMs && { reclaims_seconds: Math.max(0, reclaimsMs - fair.nowMs) / 1_000 }),
+  };
 }
 
 function frameworkStanding(
@@ -265,5 +303,6 @@ export function roleStanding(role: RoleOverview): rimrock.RoleStanding {
     frameworks: role.frameworks,
     ...(role.noticeMs !== undefined && { notice_seconds: role.noticeMs / 1_000 }),
     ...(role.lends && { lends: true }),
+    ...role.sharing,
   };
 }

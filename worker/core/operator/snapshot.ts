@@ -11,6 +11,7 @@ import type { Resources } from "../../resources/resource.ts";
 import { isRegistered } from "../facts/agent.ts";
 import { holdingSeen } from "../facts/seen.ts";
 import { holdsResources } from "../facts/task.ts";
+import { type FairShare, fairSharesOf } from "../preemption/fair-share.ts";
 import type { ColdView } from "../state/cold.ts";
 import type {
   AgentRow,
@@ -42,12 +43,20 @@ export interface Snapshot extends SnapshotRows {
   readonly cold: ColdView;
   /** See `MasterState.sees`. */
   readonly sees?: Sight;
+  /** Only the reads that list roles have these. */
+  readonly fair?: { readonly shares: ReadonlyMap<string, FairShare>; readonly nowMs: number };
 }
 
 /** Only between steps. */
 export function takeSnapshot({ tables, cold, sees, whole }: MasterState): Snapshot {
   const rows = rowsOf(tables);
   return { ...rows, whole: whole ? rowsOf(whole) : rows, cold: cold.view(), ...(sees && { sees }) };
+}
+
+/** Adds what a list of roles needs. */
+export function withFairShares(snapshot: Snapshot, state: MasterState, nowMs: number): Snapshot {
+  const shares = fairSharesOf({ ...state, tables: state.whole ?? state.tables }, nowMs);
+  return { ...snapshot, fair: { shares, nowMs } };
 }
 
 function rowsOf(tables: Tables): SnapshotRows {

@@ -29,7 +29,7 @@ const INPUTS = new Set(["task", "executor", "kept", "claim", "plan", "agent", "r
 /** A turn has one array of Changes, so an entry lasts for one turn at most. */
 const known = new WeakMap<readonly Change[], { readonly dues: Dues; read: number }>();
 
-function duesOf({ tables, allocation, changes }: MasterState): Dues {
+export function duesOf({ tables, allocation, changes }: MasterState): Dues {
   const last = known.get(changes);
   if (last && !changes.slice(last.read).some(({ table }) => INPUTS.has(table))) {
     last.read = changes.length;

@@ -12,6 +12,8 @@ import { waitsForText } from "./waits-for.ts";
 interface Waits {
   readonly nowMs: number;
   readonly waitsFor: WaitsFor | undefined;
+  /** See `shareReason`. */
+  readonly share: string | undefined;
   /** Why it waits for only some of its instances. */
   readonly partial: keyof typeof PARTS | undefined;
   /** The numbers of tasks that must end by themselves, and that are being preempted. */
@@ -47,7 +49,7 @@ const DOUBTS = {
 export function claimReason(standing: ClaimStanding, waits: Waits): string {
   const { partial, waitsFor } = waits;
   const causes = [partial && PARTS[partial], waitsFor && waitsForText(waitsFor)];
-  return [...causes, statusReason(standing, waits)].filter(Boolean).join(" ");
+  return [...causes, statusReason(standing, waits), waits.share].filter(Boolean).join(" ");
 }
 
 function statusReason(standing: ClaimStanding, waits: Waits): string {

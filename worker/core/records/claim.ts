@@ -32,6 +32,7 @@ import { claimKey, clientKey, keyOf } from "../state/tables.ts";
 import { claimReason } from "./claim-reason.ts";
 import { frameworkRef } from "./framework.ts";
 import { type Crowding, crowdingOf, partialCause } from "./room-reason.ts";
+import { shareReason } from "./share-reason.ts";
 import { amountsOf, shortText } from "./values.ts";
 import { type Rival, waitsFor } from "./waits-for.ts";
 
@@ -110,8 +111,11 @@ export class ClaimView {
     const blocked_by = cause && QUOTA_CAUSES[cause.type];
     const waits_for = blocked_by ? undefined : this.#waitsFor(standing, nowMs);
     const partial = partialCause(this.#state, standing);
+    const isStuck = status.state !== "NEVER_FITS" && status.state !== "DELIVERED" && !blocked_by;
+    const isOpenEnded = isStuck && victims.length === 0 && expectedStartMs === undefined;
     const reason = claimReason(standing, {
       nowMs,
+      share: isOpenEnded ? shareReason(this.#state, claim, nowMs) : undefined,
       waitsFor: waits_for,
       partial,
       blockers: blockers.length,

@@ -1,9 +1,12 @@
 /** The series of the queue of claims. Claims that the caller may not see count too. */
 
+import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import { type Exposition, gauge } from "../../api/metrics/exposition.ts";
 import { resourceUnit, USUAL_RESOURCES } from "../../api/metrics/translation.ts";
-import { claimStandings } from "../../core/claim/standing.ts";
+import { claimStandings, waitingOf } from "../../core/claim/standing.ts";
 import { CLAIM_STATUSES, heldBy } from "../../core/records/claim.ts";
+import type { MasterState } from "../../core/state/state.ts";
+import { keyOf } from "../../core/state/tables.ts";
 import { eachInSteps } from "../../std/each-in-steps.ts";
 import type { Reading } from "../reads.ts";
 
@@ -14,6 +17,16 @@ const oldest = gauge(
   "oldest_claim_age_seconds",
   "Age of the oldest claim that is pending or holding, or 0 if there is none.",
 );
+
+/** By role. Runs are left out, because their framework knows the exact number. */
+export function waitingByRole({ tables }: MasterState): readonly (readonly [string, number])[] {
+  return tables.claim.rows().flatMap((claim) => {
+    if (builtInOfPrincipal(tables.framework.get(claim.frameworkId)?.principal) === "runs")
+      return [];
+    const unclaimed = Math.max(0, (claim.asked?.most ?? 0) - claim.count);
+    return [[claim.role, waitingOf(claim, tables.plan.get(keyOf.claim(claim))) + unclaimed]];
+  });
+}
 
 export function* addClaimSeries(
   into: Exposition,

@@ -3,6 +3,7 @@
 import type { BuiltInName } from "../../api/built-ins.ts";
 import { Exposition } from "../../api/metrics/exposition.ts";
 import { sees } from "../../api/permission.ts";
+import { isRoleSeen } from "../../api/rights/seen-roles.ts";
 import { TaskTally } from "../../core/metrics/frameworks.ts";
 import { RoleSums } from "../../core/metrics/roles.ts";
 import { stateSeenBy } from "../../core/operator/sight.ts";
@@ -12,7 +13,7 @@ import { eachInSteps } from "../../std/each-in-steps.ts";
 import { ok } from "../../std/result.ts";
 import type { Reading } from "../reads.ts";
 import type { QueryContext, Querying } from "../records/query.ts";
-import { addClaimSeries } from "./claim-series.ts";
+import { addClaimSeries, waitingByRole } from "./claim-series.ts";
 import { addClusterSeries } from "./cluster-series.ts";
 import { addHostSeries } from "./host-series.ts";
 import { addFrameworkSeries, addResourceSeries, omitted } from "./share-series.ts";
@@ -31,6 +32,8 @@ export interface ScrapedAgent extends Pick<AgentRow, "id" | "hostname" | "relayI
 interface Scrape {
   readonly text: string;
   readonly agents: readonly ScrapedAgent[];
+  /** Tasks that wait, apart from those of runs. Absent in a shard of agents. */
+  readonly waiting?: readonly (readonly [role: string, count: number])[];
   /** Those in use, and the caller with its rights. Absent in a shard of agents. */
   readonly builtIns?: { readonly names: readonly BuiltInName[]; readonly caller: Visitor };
 }
@@ -56,7 +59,10 @@ export function* scrape(
     exposition.add(omitted, agents.splice(AGENTS_PER_SCRAPE).length, { kind: "agents" });
   if (typeof shard === "number") return ok({ text: exposition.text(), agents });
   const names = reading.state.tables.builtIn.rows().map(({ name }) => name);
-  return ok({ text: exposition.text(), agents, builtIns: { names, caller: reading.principal } });
+  const { state, principal: caller } = reading;
+  const sight = stateSeenBy(state, caller, sees("VIEW_FRAMEWORK")).sees;
+  const waiting = waitingByRole(state).filter(([role]) => isRoleSeen(sight, role));
+  return ok({ text: exposition.text(), agents, waiting, builtIns: { names, caller } });
 }
 
 /** Together they cover the master and each agent once. */

@@ -1,6 +1,7 @@
-/** Metrics for Prometheus. A scrape calls the master, each relay, services and jobs once. */
+/** Metrics for Prometheus. A scrape calls the master, each relay and each workload once. */
 
 import { answerOf } from "../../api/answer.ts";
+import type { BuiltInName } from "../../api/built-ins.ts";
 import { addAgentSeries } from "../../api/metrics/agent-series.ts";
 import { EXPOSITION_TYPE, Exposition, gauge } from "../../api/metrics/exposition.ts";
 import { single } from "../../api/parameters.ts";
@@ -8,7 +9,9 @@ import type { Shard } from "../../durable/metrics/scrape.ts";
 import type { Visitor } from "../../ports/built-in.ts";
 import { type AgentAnswers, ObjectUnreached } from "../../ports/ports.ts";
 import type { AgentId, RelayId } from "../../protocol/ids.ts";
+import type { RunPeople } from "../../protocol/runs.ts";
 import { decodeJson } from "../../protocol/wire/json.ts";
+import { ANY_ROLE } from "../../resources/roles.ts";
 import { systemRuntime, within } from "../../runtime/runtime.ts";
 import type { EdgeContext } from "../context.ts";
 import { type ContextOf, type Handlers, type Reply, readQuery, reply } from "../handler.ts";
@@ -27,7 +30,11 @@ const RELAY_WAIT_FACTOR = 1.5;
 
 const builtInUp = gauge(
   "built_in_up",
-  "Whether this scrape includes the metrics of services or jobs (1 or 0).",
+  "Whether this scrape includes the metrics of services, jobs or runs (1 or 0).",
+);
+const tasksWaiting = gauge(
+  "tasks_waiting",
+  "Tasks that wait for resources, by role: pending instances of runs, and what other claims ask for.",
 );
 
 const shard = single<Shard>("master, or a number from /metrics/targets", (text) => {
@@ -40,7 +47,7 @@ async function metrics(context: ContextOf<"GET /metrics">): Promise<Reply<"GET /
   if (!given.ok) return given.error;
   const scraped = await queryMaster(context, "SCRAPE", given.value);
   if (!scraped.ok) return scraped.error;
-  const { text, agents, builtIns } = scraped.value.found;
+  const { text, agents, builtIns, waiting } = scraped.value.found;
   const present = agents.filter(({ isAway }) => !isAway);
   const asked = [...new Set(present.map(({ relayId }) => relayId))].map((relayId) => {
     const agentIds = present.filter((agent) => agent.relayId === relayId).map(({ id }) => id);
@@ -48,11 +55,17 @@ async function metrics(context: ContextOf<"GET /metrics">): Promise<Reply<"GET /
   });
   const exposition = new Exposition();
   const workloads = (builtIns?.names ?? []).map(async (name) => {
-    if (builtIns === undefined || name === "runs") return "";
+    if (builtIns === undefined) return "";
     const series = await askBuiltIn(context, name, builtIns.caller);
     exposition.add(builtInUp, Number(series !== undefined), { name });
-    return series ?? "";
+    if (name !== "runs" || series === undefined) return series ?? "";
+    const { people }: RunPeople = JSON.parse(series);
+    for (const { role, waiting: count } of people) exposition.add(tasksWaiting, count, { role });
+    return "";
   });
+  // A sum over roles is 0 rather than absent while nothing waits.
+  if (waiting) exposition.add(tasksWaiting, 0, { role: ANY_ROLE });
+  for (const [role, count] of waiting ?? []) exposition.add(tasksWaiting, count, { role });
   const [relayed, texts] = await Promise.all([Promise.all(asked), Promise.all(workloads)]);
   const answers = new Map(relayed.flat());
   for (const agent of agents) addAgentSeries(exposition, agent, metricsIn(answers.get(agent.id)));
@@ -64,15 +77,15 @@ function waitMsOf({ req }: EdgeContext): number {
   return timeoutMs > 0 ? Math.min(timeoutMs / 2, AGENT_WAIT_MS) : AGENT_WAIT_MS;
 }
 
-/** Undefined if the framework's object fails, or is of an older release. */
+/** For runs, their people. Undefined if the framework's object fails, or is of an older release. */
 async function askBuiltIn(
   context: EdgeContext,
-  name: "services" | "jobs",
+  name: BuiltInName,
   caller: Visitor,
 ): Promise<string | undefined> {
   const { url } = context.req;
   const clusterUrl = new URL(url).origin + targetOf(url).prefix;
-  const path = `/${name}/metrics`;
+  const path = name === "runs" ? "/runs/people" : `/${name}/metrics`;
   const read = async (): Promise<string | undefined> => {
     const response = await context.var.cluster
       .framework(name)

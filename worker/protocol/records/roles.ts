@@ -20,6 +20,11 @@ export interface RoleDocument {
     readonly notice_seconds?: number;
     /** Preemptible roles may use the unused part of its guarantee. */
     readonly lends?: boolean;
+    /** Its fair share now. */
+    readonly due?: Amounts;
+    /** With a half-life: its average parts of the cluster, and of the GPUs. */
+    readonly past_share?: number;
+    readonly past_gpu_share?: number;
   };
 }
 

@@ -118,6 +118,9 @@ export interface WhyStanding {
   readonly outstanding_offers: number;
   readonly last_offer_seconds?: number;
   readonly problem?: WhyGroup;
+  readonly role_use?: Readonly<Record<string, number>>;
+  readonly role_due?: Readonly<Record<string, number>>;
+  readonly role_past_share?: number;
 }
 
 /** `rimrock.operator.WhyGroup` */
@@ -513,6 +516,7 @@ export interface RoleStanding {
   readonly past_gpu_share?: number;
   readonly effective_weight?: number;
   readonly reclaims_seconds?: number;
+  readonly due_share?: number;
 }
 
 /** `rimrock.operator.FrameworkStanding` */

@@ -13,6 +13,9 @@ export interface RoleShare {
   readonly allocated: number;
   readonly guarantee: number | undefined;
   readonly limit: number | undefined;
+  /** Its fair share now, and its average part of the cluster if there is a half-life. */
+  readonly due?: number | undefined;
+  readonly past?: number | undefined;
   /** The part of `allocated` that belongs to the unused guarantees of other roles. */
   readonly borrowed: number;
   /** The part of its guarantee that other roles are using. */
@@ -46,7 +49,7 @@ export function sharesOf(
       const unmet = Math.max((guarantee ?? 0) - consumed, 0);
       const excess = Math.max(consumed - (guarantee ?? 0), 0);
       return {
-        share: { role: name, allocated, guarantee, limit },
+        share: { role: name, allocated, guarantee, limit, ...fairOf(nodes, name, resource) },
         consumed,
         unmet,
         lendable: rimrock.lends ? unmet : 0,
@@ -66,8 +69,21 @@ export function sharesOf(
       borrowed: part(account.reclaimable, reclaimable),
       lent: part(account.lendable, lendable),
     }))
-    .filter(({ allocated, guarantee, limit }) => allocated || guarantee || limit !== undefined)
+    .filter((it) => it.allocated || it.guarantee || it.due || it.past || it.limit !== undefined)
     .sort((a, b) => b.allocated - a.allocated);
+}
+
+/** The master may list only a role's subroles. With a half-life, it lists the role too. */
+function fairOf(
+  nodes: readonly RoleNode[],
+  top: string,
+  resource: string,
+): Pick<RoleShare, "due" | "past"> {
+  const own = nodes.filter(({ name, rimrock }) => `${name}/`.startsWith(`${top}/`) && rimrock.due);
+  const topmost = own.filter(({ name }) => !own.some((it) => name.startsWith(`${it.name}/`)));
+  const due = sum(topmost.map(({ rimrock }) => rimrock.due?.[resource] ?? 0));
+  const { past_share, past_gpu_share } = nodes.find(({ name }) => name === top)?.rimrock ?? {};
+  return { due: due || undefined, past: resource === "gpus" ? past_gpu_share : past_share };
 }
 
 /** Subroles inherit the notice, so only the topmost preemptible roles count. */

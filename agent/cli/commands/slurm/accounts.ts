@@ -1,19 +1,12 @@
 /**
- * `sacctmgr` and `sshare`: the caller's roles as accounts. A caller who may use any role has no
+ * `sacctmgr`: the caller's roles as accounts. A caller who may use any role has no
  * lines, and Snakemake then accepts any account.
  */
 
 import { userInfo } from "node:os";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
 import type { Line } from "./arguments.ts";
-import {
-  accountingFormat,
-  type Format,
-  fieldLines,
-  fieldNamed,
-  fieldsOf,
-  tableLines,
-} from "./columns.ts";
+import { accountingFormat, type Format, fieldNamed, fieldsOf, tableLines } from "./columns.ts";
 import { DEFAULT_QOS } from "./jobs.ts";
 import { CLUSTER_NAME, printLines, type Tool } from "./tool.ts";
 import { splitList } from "./values.ts";
@@ -110,43 +103,12 @@ export const sacctmgr: Tool = {
   },
 };
 
-export const sshare: Tool = {
-  operands: "",
-  syntax: {
-    options: `accounts|A= users|u= all|a Users|U partition|m format|o= helpformat|e long|l noheader|n
-      parsable|p parsable2|P clusters|M= verbose|v`,
-  },
-  async run(line, context) {
-    const { given, items } = line;
-    const table = {
-      "Account@-20": ({ account }: Entry) => account,
-      ...{ User: ({ name }: Entry) => name, Cluster: CLUSTER_NAME },
-      "RawShares NormShares@11 RawUsage@11 NormUsage@11 EffectvUsage@13 FairShare LevelFS ID@6": "",
-      "GrpTRESMins@30 GrpTRESRaw@30 TRESRunMins@30 Partition@12": "",
-    };
-    const fields = fieldsOf<Entry>(table, "");
-    if (given.has("helpformat")) return printLines(context, fieldLines(fields));
-    const usual = given.has("long")
-      ? "RawUsage NormUsage EffectvUsage FairShare LevelFS GrpTRESMins TRESRunMins"
-      : "RawUsage EffectvUsage FairShare";
-    const partition = given.has("partition") ? "Partition" : "";
-    const names =
-      items("format") ?? splitList(`Account User ${partition} RawShares NormShares ${usual}`);
-    const { roles = [] } = await context.operator.whoami();
-    const rows = roles
-      .map((account) => ({ name: userInfo().username, account }))
-      .filter(({ account }) => items("accounts")?.includes(account) ?? true)
-      .filter(({ name }) => items("users")?.includes(name) ?? true);
-    return printEntries(context, line, accountingFormat(fields, names, line), rows);
-  },
-};
-
 /** A plain list of accounts is not padded, because a role's name may exceed the column. */
-function printEntries(
+export function printEntries<E extends Entry>(
   context: CommandContext,
   line: Line,
-  format: Format<Entry>,
-  rows: readonly Entry[],
+  format: Format<E>,
+  rows: readonly E[],
 ): number {
   const isPlain =
     format.fields.map(({ names }) => names[0]).join() === "Account" && !line.given.has("parsable");

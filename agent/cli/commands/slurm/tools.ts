@@ -5,13 +5,14 @@ import { type CommandContext, CommandExit, EXIT_FAILED, failUsage } from "../../
 import { errorText } from "../../toolkit/terminal/error-line.ts";
 import { printable } from "../../toolkit/terminal/print.ts";
 import { sacct, seff } from "./accounting.ts";
-import { sacctmgr, sshare } from "./accounts.ts";
+import { sacctmgr } from "./accounts.ts";
 import { helpLines, parseLine, VERSION } from "./arguments.ts";
 import { sinfo } from "./cluster.ts";
 import { scancel, scontrol } from "./control.ts";
 import { TOOL_NAMES } from "./install.ts";
 import { salloc, srun } from "./interactive.ts";
 import { squeue } from "./lists.ts";
+import { sshare } from "./sshare.ts";
 import { sbatch } from "./submit.ts";
 import { checkClusters, printLines, type Tool } from "./tool.ts";
 

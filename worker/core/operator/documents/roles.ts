@@ -14,12 +14,15 @@ import {
   roleStanding,
   rolesOverview,
 } from "../roles.ts";
-import type { Snapshot } from "../snapshot.ts";
+import { type Snapshot, withFairShares } from "../snapshot.ts";
 import { type LongText, listPieces, longDocument } from "./long-text.ts";
 
 /** `/roles`: what each role has, is guaranteed, and may have at most. */
-export function rolesDocument(state: MasterState): LongText {
-  return longDocument(state, (snapshot) => ({ roles: () => listPieces(roleTexts(snapshot)) }));
+export function rolesDocument(state: MasterState, _query: unknown, nowMs: number): LongText {
+  return longDocument(state, (rows) => {
+    const snapshot = withFairShares(rows, state, nowMs);
+    return { roles: () => listPieces(roleTexts(snapshot)) };
+  });
 }
 
 function* roleTexts(snapshot: Snapshot): Generator<JsonText | undefined> {

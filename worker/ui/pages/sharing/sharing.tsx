@@ -1,4 +1,5 @@
 /** Who is using the cluster, and who is next. */
+import { People } from "./people.tsx";
 import { ListOrdered, Users } from "lucide";
 import type { ClaimList } from "../../../protocol/records/claims.ts";
 import type { ResourceSeries } from "../../../protocol/records/series.ts";
@@ -83,6 +84,7 @@ export function SharingPage() {
           }
         />
       </Section>
+      <People />
       <HeldRoom resource={resource} />
       <Preemptions />
       <div>{use.data && <Quotas {...use.data} />}</div>

@@ -11,6 +11,8 @@ import type * as rimrock from "../../../../protocol/rimrock/operator.ts";
 import { formatResources } from "../../../../resources/text.ts";
 import { err, ok } from "../../../../std/result.ts";
 import { unavailabilityOf } from "../../../facts/agent.ts";
+import { fairShareOf } from "../../../preemption/fair-share.ts";
+import { amountsOf } from "../../../records/values.ts";
 import type { AgentRow, Client } from "../../../state/rows.ts";
 import type { MasterState } from "../../../state/state.ts";
 import type { Steps } from "../names.ts";
@@ -112,12 +114,16 @@ function standingOf(scene: Scene, asker: Asker): StandingFacts {
   const { share, roleShare } = standings.sharesOf(client);
   const { weight, priority } = standings.settingsOf(role);
   const lastMs = state.lastOffers.lastMs(framework.id, role);
+  const { use, due, past } = fairShareOf(state, role, nowMs);
   return {
     client: scene.nameOf(client),
     share,
     role_share: roleShare,
     role_weight: weight,
     role_priority: priority,
+    role_use: amountsOf(use),
+    role_due: amountsOf(due),
+    role_past_share: past?.share,
     outstanding_offers: standings.outstandingOffers(client),
     last_offer_seconds: lastMs === undefined ? undefined : Math.max(0, nowMs - lastMs) / 1_000,
     problem: problem && { ...problem, agent_count: 0, client_count: 1 },

@@ -1,0 +1,46 @@
+/** Tells a claim whose role is below its due whether, and when, it can reclaim that. */
+
+import { quantityOf } from "../../resources/quantities.ts";
+import { formatAmount, formatResource, formatSpan } from "../../std/readable.ts";
+import { wantsGpus } from "../facts/gpus.ts";
+import { fairShareOf } from "../preemption/fair-share.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
+import type { MasterState } from "../state/state.ts";
+
+/** A shorter wait does not suggest that the tasks in the claim's way run for long. */
+const PATIENCE_MS = 120_000;
+const PREEMPTIBLE = "rimrock role preemptible ROLE=30s";
+
+/** For a claim whose start time is unknown. Undefined unless it fits into its role's due. */
+export function shareReason(
+  state: MasterState,
+  claim: ClaimRow,
+  nowMs: number,
+): string | undefined {
+  const isOn = state.tables.cluster.get("cluster")?.sharing?.reclaimAfterMs !== undefined;
+  if (!isOn && nowMs < claim.createdMs + PATIENCE_MS) return undefined;
+  const { due, use, past, reclaimsMs } = fairShareOf(state, claim.role, nowMs);
+  const kinds = wantsGpus(claim) ? ["gpus"] : ["cpus", "mem"];
+  const fits = kinds.every((kind) => {
+    const size = quantityOf(claim.resources, kind) * (claim.together ? claim.count : 1);
+    return quantityOf(use, kind) + size <= quantityOf(due, kind);
+  });
+  const [kind = "cpus"] = kinds;
+  if (!fits || quantityOf(use, kind) >= quantityOf(due, kind)) return undefined;
+  const used = formatAmount(kind, quantityOf(use, kind) / 1_000);
+  const share = formatResource(kind, quantityOf(due, kind) / 1_000);
+  const before = past ? `, and its past use is ${Math.round(past.share * 100)} %` : "";
+  const standing = `Its role uses ${used} of a fair share of ${share}${before}.`;
+  if (!isOn) {
+    const policy = state.tables.cluster.get("cluster")?.policy;
+    return (
+      `${standing} If the other tasks do not end, an operator can let roles reclaim their ` +
+      `shares: \`rimrock policy set ${policy} --reclaim-after 2min\`, and \`${PREEMPTIBLE}\`.`
+    );
+  }
+  if (reclaimsMs === undefined)
+    return `${standing} It can reclaim that only from preemptible roles: \`${PREEMPTIBLE}\`.`;
+  return reclaimsMs > nowMs
+    ? `${standing} It may reclaim that in ${formatSpan(Math.max(1_000, reclaimsMs - nowMs))}.`
+    : `${standing} It is reclaiming that, but no task in its way may be preempted yet.`;
+}
