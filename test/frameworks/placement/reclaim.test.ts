@@ -1,5 +1,6 @@
 /** A team takes back its fair share from tasks that never end, and stops no task needlessly. */
 import { expect, test } from "vitest";
+import { GPU_SHARE } from "../../../worker/protocol/gpu-attributes.ts";
 import { machines, teams } from "./teams.ts";
 
 const RECLAIM = "policy set drf --reclaim-after 2min";
@@ -118,4 +119,99 @@ test("a guarantee still protects a team from another team's priority", async () 
   await queue("b", 0);
   await cluster.advance("2min");
   expect(killed()).toBe(0);
+});
+
+test("a claim that fits only in part stops its victims once", async () => {
+  const all = await teams(machines(1, "cpus:12;gpus:8"), "role preemptible a=10s b=10s", RECLAIM);
+  await all.queue("a", 0, { instances: 12 });
+  await all.cluster.advance("10s");
+  await all.queue("b", 0, { instances: 8, gpus: 1, cpus: 4 });
+  await all.cluster.advance("130s");
+  expect(all.killed()).toBeLessThanOrEqual(8);
+  await all.cluster.advance("5min");
+  expect(all.running("b")).toBeGreaterThan(0);
+  expect(all.killed()).toBe(4 * all.running("b"));
+});
+
+test("two GPU teams that lack CPUs do not take turns at preempting each other", async () => {
+  const all = await teams(machines(1, "cpus:15;gpus:8"), "role preemptible a=10s b=10s", RECLAIM);
+  for (const role of ["a", "b"]) {
+    await all.queue(role, 0, { gpus: 1, cpus: 5, instances: 2 });
+    await all.cluster.advance("10s");
+  }
+  await all.cluster.advance("6min");
+  expect([...all.counts("a", "b"), all.killed()]).toEqual([2, 1, 0]);
+});
+
+test("a team keeps the GPUs of its due, however many CPUs it uses", async () => {
+  const all = await teams(machines(1, "cpus:32;gpus:6"), "role preemptible a=10s c=10s", RECLAIM);
+  await all.queue("c", 0, { gpus: 1, instances: 4 });
+  await all.queue("a/cpu", 0, { cpus: 10, instances: 2 });
+  await all.cluster.advance("30s");
+  await all.queue("a", 0, { gpus: 1, instances: 2 });
+  await all.cluster.advance("10s");
+  await all.queue("b", 0, { gpus: 1, instances: 2 });
+  await all.cluster.advance("6min");
+  expect([...all.counts("a", "b", "c"), all.killed()]).toEqual([2, 2, 2, 2]);
+});
+
+test("with a half-life, a team that has never run reclaims its whole due", async () => {
+  const { cluster, queue, counts } = await filledBy("a", `${RECLAIM} --half-life 24h`);
+  await queue("b", 0, { instances: 3, cpus: 2, gang: {} });
+  await cluster.advance("5min");
+  expect(counts("a", "b")).toEqual([6, 3]);
+});
+
+test("an urgent subrole preempts its sibling's GPU shares at a limit on gpus", async () => {
+  const all = await teams(
+    { g: { resources: `cpus:32;mem:65536;${GPU_SHARE}:8`, attributes: "gpu.shared:2" } },
+    ...["role preemptible a/batch=10s", "quota set a --limit gpus=1", "role priority a/urgent=10"],
+  );
+  const devices = { [GPU_SHARE]: 1 };
+  await all.queue("a/batch", 0, { devices, instances: 6 });
+  await all.cluster.advance("10s");
+  await all.queue("a/urgent", 0, { devices, instances: 1 });
+  await all.cluster.advance("60s");
+  expect([...all.counts("a/batch", "a/urgent"), all.killed()]).toEqual([3, 1, 1]);
+});
+
+test("a notice for the limit is withdrawn if other tasks of the team end meanwhile", async () => {
+  const setUp = ["role preemptible a/batch=60s", "quota set a --limit cpus=8"];
+  const all = await teams(machines(3, "cpus:4"), ...setUp, "role priority a/urgent=10");
+  all.cluster.tasks(({ command }) =>
+    command?.includes("firm") ? { after: "45s" } : { stops: "never" },
+  );
+  await all.queue("a/firm", 45, { instances: 3 });
+  await all.queue("a/batch", 0, { instances: 5 });
+  await all.cluster.advance("10s");
+  await all.queue("a/urgent", 0, { instances: 4 });
+  await all.cluster.advance("2min");
+  expect(all.counts("a/batch", "a/urgent")).toEqual([4, 4]);
+});
+
+test("the successor of an urgent subrole's victim does not preempt another team", async () => {
+  const setUp = ["quota set a --guarantee cpus=8", "role priority a/urgent=10"];
+  const all = await teams(machines(3, "cpus:4"), "role preemptible a=10s b=10s", ...setUp);
+  await all.queue("b", 0, { instances: 4 });
+  await all.queue("a/batch", 0);
+  await all.cluster.advance("30s");
+  await all.queue("a/urgent", 0, { instances: 1 });
+  await all.cluster.advance("60s");
+  expect([...all.counts("a/urgent", "a/batch"), all.tasksOf("b").length]).toEqual([1, 7, 4]);
+});
+
+test("at a limit, an urgent queue takes all that is preemptible, and a sibling its share", async () => {
+  const setUp = ["role preemptible a/batch=10s", "quota set a --limit cpus=8"];
+  const urgent = await teams(machines(3, "cpus:4"), ...setUp, "role priority a/urgent=10");
+  const equal = await teams(machines(3, "cpus:4"), ...setUp, RECLAIM);
+  await urgent.queue("a/firm", 0, { instances: 4 });
+  for (const { cluster, queue } of [urgent, equal]) {
+    await cluster.advance("5s");
+    await queue("a/batch", 0);
+    await cluster.advance("10s");
+    await queue("a/urgent", 0, { instances: 6 });
+    await cluster.advance("4min");
+  }
+  expect([...urgent.counts("a/batch", "a/urgent"), urgent.killed()]).toEqual([0, 4, 4]);
+  expect([...equal.counts("a/batch", "a/urgent"), equal.killed()]).toEqual([4, 4, 4]);
 });

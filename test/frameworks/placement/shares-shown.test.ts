@@ -43,23 +43,23 @@ test("why suggests reclaiming once work has waited for tasks that do not end", a
 test("the metric and sshare count the waiting tasks and the people of each role", async () => {
   const { cluster, operator, start, deploy } = await openShell();
   for (const [user, instances] of [
-    ["ann", 3],
+    ["ann", 6],
     ["bo", 40],
   ] as const) {
     await operator.runs.create({ role: "lab", user, command: "x", cpus: 1, instances });
     await cluster.advance(5_000);
   }
-  await deploy({ id: "web", cmd: "x", cpus: 1, instances: 2, role: "prod" }, "--detach");
+  await deploy({ id: "web", cmd: "x", cpus: 1, instances: 2, role: "prod" });
   await cluster.advance(20_000);
   const { text } = await cluster.request("GET", "/metrics");
-  expect(text).toContain('rimrock_tasks_waiting{role="lab"} 39\n');
+  expect(text).toContain('rimrock_tasks_waiting{role="lab"} 38\n');
   expect(text).toContain('rimrock_tasks_waiting{role="prod"} 2\n');
   const fields = "Account,User,NormShares,RawUsage,EffectvUsage";
   const { out } = await start(`slurm exec -- sshare -a -nP -A lab -o ${fields}`).end();
   expect(out.split("\n")).toEqual([
-    "lab||0.500000|4|1.000000",
-    "lab|ann|0.500000|3|0.750000",
-    "lab|bo|0.500000|1|0.250000",
+    "lab||0.500000|8|1.000000",
+    "lab|ann|0.500000|6|0.750000",
+    "lab|bo|0.500000|2|0.250000",
     "",
   ]);
 });

@@ -9,6 +9,7 @@ import type { Quantities } from "../../resources/resource.ts";
 import { groupsOf } from "../../std/groups.ts";
 import { wantsGpus } from "../facts/gpus.ts";
 import { type Holder, holderOf } from "../facts/task.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
 import { type Measure, type PastUseRow, pastUseKey } from "../state/share-rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
@@ -43,16 +44,25 @@ export function settlePastUse(turn: Turn): void {
     const [old, now] = table === "offer" ? [] : [holderOf(table, before), holderOf(table, after)];
     if (old?.resources !== now?.resources) changed.add(((old ?? now) as Holder).role);
   }
-  const isSet = state.changes.some(({ table }) => table === "cluster");
+  // An agent changes the total that shares are parts of, and a new claim may be a new role's.
+  const isSet = state.changes.some(
+    ({ table, before, after }) =>
+      table === "cluster" ||
+      table === "agent" ||
+      (table === "claim" && !before && lacksRow(state, after as ClaimRow)),
+  );
   const isDue = nowMs >= claims.weighedMs + Math.min(WEIGHING_MS, halfLifeMs / 32);
   const isWeighing = isSet || (isDue && changed.size + tables.claim.size > 0);
-  // The cluster's total may have changed too.
   const known = isWeighing ? tables.pastUse.rows().map(({ role }) => role) : [];
   const all = isWeighing ? allocationOf(state).roleUse().roles() : [];
   const rows = tables.pastUse.size;
   for (const role of new Set([...changed, ...known, ...all].flatMap(lineageOf)))
     for (const measure of ["all", "gpus"] as const) note(turn, { role, measure }, halfLifeMs);
   if (isWeighing || tables.pastUse.size > rows) weigh(turn, halfLifeMs);
+}
+
+function lacksRow({ tables }: MasterState, claim: ClaimRow): boolean {
+  return !tables.pastUse.has(pastUseKey(wantsGpus(claim) ? "gpus" : "all", claim.role));
 }
 
 /** The role and its ancestors. */
@@ -91,6 +101,14 @@ function weigh({ state, nowMs }: Turn, halfLifeMs: number): void {
   claims.weighedMs = nowMs;
   const weightOf = (role: string): number => tables.role.get(role)?.weight ?? 1;
   const claiming = claimingRoles(state);
+  // A role that has never run needs a row too, or it would lack the weight that no past use gives.
+  const unused = { average: 0, share: 0, atMs: nowMs, weightFactor: 1, pastShare: 0 };
+  for (const [key, roles] of claiming) {
+    const measure = key.startsWith(pastUseKey("gpus", "")) ? "gpus" : "all";
+    for (const role of roles)
+      if (!tables.pastUse.has(pastUseKey(measure, role)))
+        tables.pastUse.put({ seq: newSeq(state), role, measure, ...unused });
+  }
   const siblings = groupsOf(tables.pastUse.rows(), (it) =>
     pastUseKey(it.measure, parentOf(it.role)),
   );

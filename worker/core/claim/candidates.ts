@@ -5,6 +5,7 @@ import { addQuantities, meteredIn, quantitiesOf, quantityOf } from "../../resour
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { allocationOf } from "../allocator/allocation.ts";
+import { countedSizeOf } from "../facts/gpus.ts";
 import { noticeOf } from "../facts/role.ts";
 import { type Holder, holdsResources } from "../facts/task.ts";
 import { healthyMembers } from "../preemption/budgets.ts";
@@ -16,7 +17,8 @@ import type { KeptRow } from "../state/kept-rows.ts";
 import type { AgentRow, ExecutorRow, TaskRow } from "../state/rows.ts";
 import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { isReclaiming, isWithinGuarantee } from "./line.ts";
+import { keyOf } from "../state/tables.ts";
+import { isReclaiming, isWithinGuarantee, outranks } from "./line.ts";
 import type { Fitter } from "./openings.ts";
 
 /** What is preempted together. An executor without tasks has no members. */
@@ -44,7 +46,7 @@ export class Entitlement {
   readonly #grounds = new Map<string, Preemption["ground"] | undefined>();
 
   constructor(state: MasterState, claim: ClaimRow) {
-    this.isGuaranteed = isWithinGuarantee(state, claim);
+    this.isGuaranteed = isWithinGuarantee(state, claim, promisedAhead(state, claim));
     this.reclaim = isReclaiming(state, claim) ? reclaimOf(state, claim) : undefined;
     this.#state = state;
     this.#role = claim.role;
@@ -79,6 +81,28 @@ export class Entitlement {
       return "PRIORITY";
     return this.reclaim?.isRival(role) ? "SHARE" : undefined;
   }
+}
+
+/**
+ * What the claims of the team's more urgent subroles are about to use. Otherwise the successor of
+ * their victim would find the guarantee unused, and preempt another team for it.
+ */
+function promisedAhead(state: MasterState, claim: ClaimRow): Quantities {
+  const top = topRole(claim.role);
+  if (!state.tables.role.get(top)?.quota) return {};
+  let sum: Quantities = {};
+  for (const other of state.tables.claim.values()) {
+    if (topRole(other.role) !== top || !outranks(state, other.role, claim.role)) continue;
+    const key = keyOf.claim(other);
+    const holds = state.index.holdsOfClaim(key);
+    const count = holds.reduce(
+      (all, it) => all + it.instances,
+      state.tables.plan.get(key)?.offered ?? 0,
+    );
+    const amounts = Object.entries(other.resources).map(([kind, each]) => [kind, count * each]);
+    if (count > 0) sum = addQuantities(sum, Object.fromEntries(amounts));
+  }
+  return sum;
 }
 
 function priorityAt({ tables }: MasterState, parts: readonly string[], depth: number): number {
@@ -229,8 +253,9 @@ export function excessOf(state: MasterState, claim: ClaimRow): Map<string, Quant
   const spare = excess.size > 0 ? onSpareCpus(state) : [];
   for (const task of new Set([...leavingIn(state), ...spare])) {
     const amounts = excess.get(topRole(task.role)) ?? {};
+    const used = meteredIn(state.allocation.counted(task).resources);
     for (const kind of Object.keys(amounts))
-      amounts[kind] = quantityOf(amounts, kind) - quantityOf(meteredIn(task.resources), kind);
+      amounts[kind] = quantityOf(amounts, kind) - quantityOf(used, kind);
   }
   return excess;
 }
@@ -255,10 +280,10 @@ export function isCoveredByQuota(
   const top = topRole(claim.role);
   const gone = [...victims.flatMap(rowsOf), ...leavingIn(state)];
   const limits = state.tables.role.get(top)?.quota?.limits ?? {};
-  return Object.entries(claim.resources).every(([kind, each]) => {
-    const sum = (rows: Iterable<Pick<TaskRow, "resources">>): number => {
+  return Object.entries(countedSizeOf(state, claim)).every(([kind, each]) => {
+    const sum = (rows: Iterable<Pick<TaskRow, "agentId" | "resources">>): number => {
       let all = 0;
-      for (const { resources } of rows) all += quantityOf(meteredIn(resources), kind);
+      for (const row of rows) all += quantityOf(meteredIn(allocation.counted(row).resources), kind);
       return all;
     };
     const wanted = count * each;

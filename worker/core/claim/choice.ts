@@ -5,7 +5,7 @@ import type { AgentId } from "../../protocol/ids.ts";
 import { quantitiesOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
-import { isGpu, wantsGpus } from "../facts/gpus.ts";
+import { countedSizeOf, isGpu, wantsGpus } from "../facts/gpus.ts";
 import { isEndless } from "../facts/task.ts";
 import { spareOf } from "../preemption/budgets.ts";
 import type { Reclaim } from "../preemption/reclaim.ts";
@@ -91,8 +91,14 @@ export function choose(
     excess,
   };
   const close = (it: Shortage<Candidate>) => chooseClose(turn, fitter, it);
+  const size = countedSizeOf(state, claim);
   const whole = left
-    ? chooseWithinQuota(claim, shortage, { left, own: candidates.filter(isOwn), choose: close })
+    ? chooseWithinQuota(claim, shortage, {
+        left,
+        size,
+        own: candidates.filter(isOwn),
+        choose: close,
+      })
     : close(shortage);
   if (whole !== undefined) return whole;
   const lapsesMs = entitlement.isGuaranteed ? claim.createdMs + BUDGET_PATIENCE_MS : Infinity;

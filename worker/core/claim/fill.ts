@@ -12,7 +12,7 @@ import { isOrdinary, rescindOffer, rescindOffersOfAgent } from "../offer/offer.t
 import type { HoldRow } from "../state/claim-rows.ts";
 import type { AgentRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { claimKey } from "../state/tables.ts";
+import { claimKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { rescindLateBackfill } from "./backfill.ts";
 import { NEVER, UNKNOWN } from "./blockers.ts";
@@ -54,7 +54,9 @@ export function fill(turn: Turn, agentId: AgentId, exhausted: Set<string>): void
   if (targets.length === 0) return;
   if (state.allocation.free(agent) === undefined) rescindOffersOfAgent(turn, agentId);
   const isOverCommitted = state.allocation.free(agent) === undefined;
-  for (const { hold, target } of targets) {
+  for (const { hold: planned, target } of targets) {
+    // An earlier hold may have taken this one's quota.
+    const hold = state.tables.hold.get(keyOf.hold(planned)) ?? planned;
     if (isOverCommitted) setRoom(state, hold, []);
     // An offer that has been spared changes what every hold can have.
     else if (!claims.urgent.has(agentId)) grow(turn, agent, { hold, target }, exhausted);

@@ -5,6 +5,7 @@
  */
 
 import { quantityOf } from "../../resources/quantities.ts";
+import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { groupsOf } from "../../std/groups.ts";
 import { prng } from "../../std/prng.ts";
@@ -189,7 +190,11 @@ export function isFinal(obstacle: ClaimObstacle): boolean {
 }
 
 /** Whether the guarantee names a resource of the claim, and covers all that it names. */
-export function isWithinGuarantee(state: MasterState, claim: ClaimRow): boolean {
+export function isWithinGuarantee(
+  state: MasterState,
+  claim: ClaimRow,
+  promised: Quantities = {},
+): boolean {
   const top = topRole(claim.role);
   const guarantees = state.tables.role.get(top)?.quota?.guarantees;
   if (guarantees === undefined) return false;
@@ -199,7 +204,8 @@ export function isWithinGuarantee(state: MasterState, claim: ClaimRow): boolean 
   );
   const use = allocationOf(state).roleUse();
   const fits = ([kind, each]: [string, number]): boolean =>
-    use.usedBy(top, kind) + count * each <= quantityOf(guarantees, kind);
+    use.usedBy(top, kind) + quantityOf(promised, kind) + count * each <=
+    quantityOf(guarantees, kind);
   return named.length > 0 && named.every(fits);
 }
 

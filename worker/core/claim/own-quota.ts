@@ -6,34 +6,73 @@
 import { addQuantities, meteredIn, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
-import { leavingIn } from "../preemption/units.ts";
+import { countedSizeOf } from "../facts/gpus.ts";
+import type { Holder } from "../facts/task.ts";
+import { leavingIn, unitsIn } from "../preemption/units.ts";
 import { type Choice, chooseVictims, type Shortage } from "../preemption/victims.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
+import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
+import { keyOf } from "../state/tables.ts";
 import type { Candidate } from "./candidates.ts";
 
 /** `chooseVictims` treats the quota as the only agent. */
 const QUOTA = "quota";
 
-/** What the limit leaves once the role's victims have gone. Undefined if `count` instances fit. */
+/** Of each limited resource that the claim needs, what is left once the role's victims have gone. */
+function quotaLeft(state: MasterState, claim: ClaimRow): Quantities {
+  const top = topRole(claim.role);
+  const limits = Object.entries(state.tables.role.get(top)?.quota?.limits ?? {});
+  if (limits.length === 0) return {};
+  const leaving = [...leavingIn(state)].filter(({ role }) => topRole(role) === top);
+  const [size, freed] = [countedSizeOf(state, claim), countedIn(state, leaving)];
+  const left = limits
+    .filter(([kind]) => quantityOf(size, kind) > 0)
+    .map(([kind, limit]) => {
+      const used = state.allocation.roleUse().usedBy(top, kind);
+      return [kind, limit - used + quantityOf(freed, kind)] as const;
+    });
+  return Object.fromEntries(left);
+}
+
+function countedIn({ allocation }: MasterState, rows: readonly Holder[]): Quantities {
+  return meteredIn(rows.flatMap((row) => allocation.counted(row).resources));
+}
+
+/** `quotaLeft`, unless `count` instances fit into that. */
 export function quotaShort(
   state: MasterState,
   claim: ClaimRow,
   count: number,
 ): Quantities | undefined {
-  const top = topRole(claim.role);
-  const limits = Object.entries(state.tables.role.get(top)?.quota?.limits ?? {});
-  if (limits.length === 0) return undefined;
-  const leaving = [...leavingIn(state)].filter(({ role }) => topRole(role) === top);
-  const freed = meteredIn(leaving.flatMap(({ resources }) => resources));
-  const left = limits
-    .filter(([kind]) => quantityOf(claim.resources, kind) > 0)
-    .map(([kind, limit]) => {
-      const used = state.allocation.roleUse().usedBy(top, kind);
-      return [kind, limit - used + quantityOf(freed, kind)] as const;
-    });
-  const isShort = left.some(([kind, it]) => it < count * quantityOf(claim.resources, kind));
-  return isShort ? Object.fromEntries(left) : undefined;
+  const [left, size] = [quotaLeft(state, claim), countedSizeOf(state, claim)];
+  const isShort = Object.entries(left).some(([kind, it]) => it < count * quantityOf(size, kind));
+  return isShort ? left : undefined;
+}
+
+/** The victims that the limit does not need: only the claim's room can justify them. */
+export function beyondQuota(
+  state: MasterState,
+  claim: ClaimRow,
+  victims: readonly TaskRow[],
+): readonly TaskRow[] {
+  const others = victims.filter(({ preemption }) => !preemption?.isForQuota);
+  if (others.length === victims.length) return victims;
+  const size = countedSizeOf(state, claim);
+  const count = claim.count - (state.tables.plan.get(keyOf.claim(claim))?.served ?? 0);
+  let slack = Object.entries(quotaLeft(state, claim)).map(
+    ([kind, left]) => [kind, left - count * quantityOf(size, kind)] as const,
+  );
+  // The oldest have the most work to lose.
+  const forQuota = victims.filter((it) => it.preemption?.isForQuota).sort((a, b) => a.seq - b.seq);
+  for (const members of unitsIn(forQuota)) {
+    const used = countedIn(state, members);
+    const after = slack.map(([kind, left]) => [kind, left - quantityOf(used, kind)] as const);
+    if (after.some(([, left]) => left < 0)) continue;
+    slack = after;
+    others.push(...members);
+  }
+  return others;
 }
 
 /** Chooses room and quota together. `own` are the candidates of the claim's top-level role. */
@@ -42,10 +81,12 @@ export function chooseWithinQuota(
   shortage: Shortage<Candidate>,
   {
     left,
+    size,
     own,
     choose,
   }: {
     readonly left: Quantities;
+    readonly size: Quantities;
     readonly own: readonly Candidate[];
     readonly choose: (shortage: Shortage<Candidate>) => Choice<Candidate> | undefined;
   },
@@ -65,7 +106,7 @@ export function chooseWithinQuota(
     if (spare.has(key)) spare.set(key, (spare.get(key) ?? 0) - count);
   const more = chooseVictims({
     ...shortage,
-    shape: Object.fromEntries(Object.keys(left).map((it) => [it, quantityOf(claim.resources, it)])),
+    shape: Object.fromEntries(Object.keys(left).map((it) => [it, quantityOf(size, it)])),
     perAgent: Infinity,
     room: new Map([
       [

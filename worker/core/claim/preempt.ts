@@ -40,7 +40,7 @@ import {
 import { choose, dueTo, lastEndOf } from "./choice.ts";
 import { isFinal } from "./line.ts";
 import { Fitter } from "./openings.ts";
-import { quotaShort } from "./own-quota.ts";
+import { beyondQuota, quotaShort } from "./own-quota.ts";
 import { placeClaim } from "./place.ts";
 import { keepPrecedence } from "./precedence.ts";
 import { contendersOf, HOLDING_MAX, RoleCounts } from "./slots.ts";
@@ -142,13 +142,7 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
       : [];
   const isFresh = new Set(fresh.map(({ seq }) => seq));
   const marked = victims();
-  const spared = new Set(
-    unneeded(
-      turn,
-      fitter,
-      marked.filter((it) => !it.preemption?.isForQuota),
-    ),
-  );
+  const spared = new Set(unneeded(turn, fitter, beyondQuota(state, claim, marked)));
   for (const task of spared) {
     if (isFresh.has(task.seq)) state.tables.task.put({ ...task, preemption: undefined });
     else withdrawNotice(turn, task);
@@ -239,7 +233,8 @@ function narrow({ tables }: MasterState, claim: ClaimRow, freeable: number): voi
   const count = Math.max(freeable, obstacle?.type === "NO_ROOM" ? obstacle.instances : 0);
   if (claim.asked === undefined || count === 0 || count >= claim.count || offered + served > 0)
     return;
-  tables.claim.put({ ...claim, count, asked: { ...claim.asked, most: count }, similar: undefined });
+  const asked = { ...claim.asked, most: count, isNarrowed: true } as const;
+  tables.claim.put({ ...claim, count, asked, similar: undefined });
 }
 
 /** The victims that the claim's holds would be full without, by the end of the last notice. */

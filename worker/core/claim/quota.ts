@@ -62,7 +62,7 @@ export function quotaObstacle(
   const ending: Promised = new Map();
   for (const task of state.index.victims())
     if (isEndless(state.tables, task) && holdsResources(task))
-      promise(ending, task.role, meteredIn(task.resources));
+      promise(ending, task.role, meteredIn(allocation.counted(task).resources));
   for (const [kind, wanted] of Object.entries(metered)) {
     const takenBy = (top: string): number =>
       use.lastingIn(top, kind) -

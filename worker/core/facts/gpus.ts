@@ -2,9 +2,10 @@
 
 import { GPU_SHARE, GPU_SHARED_ATTRIBUTE } from "../../protocol/gpu-attributes.ts";
 import { add } from "../../resources/algebra.ts";
-import { quantitiesOf, quantityOf } from "../../resources/quantities.ts";
+import { addQuantities, quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities, Resource, Resources } from "../../resources/resource.ts";
 import type { AgentRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
 import { agentAttributes } from "./agent.ts";
 
 export function isGpu({ name }: Pick<Resource, "name">): boolean {
@@ -14,6 +15,15 @@ export function isGpu({ name }: Pick<Resource, "name">): boolean {
 /** Whether a claim's instances need GPUs, or shares of them. */
 export function wantsGpus({ resources }: { readonly resources: Quantities }): boolean {
   return Object.hasOwn(resources, "gpus") || Object.hasOwn(resources, GPU_SHARE);
+}
+
+/** One instance of a claim as it counts in shares and quotas, at most. */
+export function countedSizeOf(
+  { allocation }: Pick<MasterState, "allocation">,
+  { resources }: { readonly resources: Quantities },
+): Quantities {
+  const gpus = Math.floor(quantityOf(resources, GPU_SHARE) * allocation.mostGpusPerShare());
+  return gpus > 0 ? addQuantities(resources, { gpus }) : resources;
 }
 
 /** 0 if the agent shares no GPU. One that does not say how many it shares counts as sharing one. */

@@ -9,10 +9,10 @@
  */
 
 import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
-import { addQuantities, quantitiesOf, quantityOf } from "../../resources/quantities.ts";
+import { quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import type { Change } from "../../std/table.ts";
-import { wantsGpus } from "../facts/gpus.ts";
+import { countedSizeOf, wantsGpus } from "../facts/gpus.ts";
 import { noticeOf } from "../facts/role.ts";
 import { type Holder, holdsResources } from "../facts/task.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
@@ -83,10 +83,9 @@ export class Reclaim {
     this.#dues = duesOf(state);
     this.#own = this.#dues.branchesOf(claim.role);
     this.#common = common;
-    const { [GPU_SHARE]: shares = 0, ...whole } = claim.resources;
-    const gpus = Math.floor(shares * state.allocation.mostGpusPerShare());
-    this.#size = gpus > 0 ? addQuantities(whole, { gpus }) : whole;
-    this.#kinds = wantsGpus(claim) ? ["gpus"] : Object.keys(whole);
+    const { [GPU_SHARE]: _, ...size } = countedSizeOf(state, claim);
+    this.#size = size;
+    this.#kinds = wantsGpus(claim) ? ["gpus"] : Object.keys(size);
     const gaps = this.#levelsOf(this.#own).flatMap((branches) =>
       this.#kinds.map((kind) => this.#gapOf(branches, kind) / quantityOf(this.#size, kind)),
     );
@@ -139,18 +138,22 @@ export class Reclaim {
     const levels = this.#levelsOf(this.#dues.branchesOf(unit.role));
     const [top = []] = levels;
     const keyOf = (what: string, branches: readonly Branch[]) => `${what} ${branches.at(-1)?.path}`;
+    // While GPUs are what the claim lacks, a role's CPUs are no reason to take its GPUs.
+    const gpus = quantityOf(unit.used, "gpus");
+    const isForGpus = gpus > 0 && this.#idleGpus() < count * quantityOf(this.#size, "gpus");
+    const used = isForGpus ? { gpus } : unit.used;
     const consumes = new Map<string, Quantities>();
     const limit = (what: string, branches: readonly Branch[], use: () => Quantities): void => {
       const key = keyOf(what, branches);
       if (!excess.has(key)) excess.set(key, this.#excessOf(branches, use()));
-      consumes.set(key, unit.used);
+      consumes.set(key, used);
     };
     for (const branches of levels) limit("due", branches, () => this.#stayingIn(branches));
     if (unit.isEndless) limit("services", top, () => top.at(-1)?.lasting ?? {});
-    const kind = this.#dominantIn(top);
-    const floor = keyOf("floor", top);
+    const kind = isForGpus ? "gpus" : this.#dominantIn(top);
+    const floor = keyOf(`floor of ${kind}`, top);
     if (!spare.has(floor)) {
-      const least = this.#ratioAfter(count) * this.#dues.of(top, kind, this.#common).most;
+      const least = this.#ratioAfter(count, kind) * this.#dues.of(top, kind, this.#common).most;
       spare.set(floor, quantityOf(this.#stayingIn(top), kind) - Math.floor(least));
     }
     return { consumes, disrupts: new Map([[floor, quantityOf(unit.used, kind)]]) };
@@ -218,10 +221,19 @@ export class Reclaim {
     return Object.keys(this.#size).reduce((a, b) => (ratioOf(b) > ratioOf(a) ? b : a));
   }
 
-  /** The part of its due that the claim's branch uses once so many instances have started. */
-  #ratioAfter(count: number): number {
+  #idleGpus(): number {
+    let idle = quantityOf(this.#state.allocation.total, "gpus");
+    for (const { use } of this.#dues.root.children.values()) idle -= quantityOf(use, "gpus");
+    return idle;
+  }
+
+  /**
+   * The part of its due that the claim's branch uses once so many instances have started. The kind
+   * that is taken from the victim counts too, or the victim could take it back on the same ground.
+   */
+  #ratioAfter(count: number, taken: string): number {
     const own = this.#own.slice(0, this.#common + 1);
-    const ratios = this.#kinds.map((kind) => {
+    const ratios = [...this.#kinds, taken].map((kind) => {
       const use = quantityOf(own.at(-1)?.use ?? {}, kind) + count * quantityOf(this.#size, kind);
       return use / Math.max(1, this.#dues.of(own, kind, this.#common).least);
     });

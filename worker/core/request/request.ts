@@ -12,7 +12,7 @@ import { type MasterState, newSeq } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import { refuse, reply, type Turn } from "../state/turn.ts";
 import { dropKeeping, isSameRow, replaceKeeping } from "./keeping.ts";
-import { sized } from "./size.ts";
+import { sized, stillNarrowed } from "./size.ts";
 import { type AskedClaim, validateRequests } from "./validate.ts";
 
 /** Without `sent`, the call is ignored, as in Mesos. */
@@ -106,7 +106,7 @@ function replaceClaims(turn: Turn, frameworkId: FrameworkId, asked: readonly Ask
     lastPositions.set(claim.role, position);
     const row: ClaimRow = {
       seq: known?.seq ?? newSeq(state),
-      ...sized(state, { ...claim, frameworkId }),
+      ...sized(state, stillNarrowed(state, { ...claim, frameworkId }, known)),
       position,
       createdMs: known?.createdMs ?? nowMs,
       ticket: known?.ticket ?? (last === undefined ? newSeq(state) : undefined),

@@ -9,9 +9,28 @@ import { topRole } from "../../resources/roles.ts";
 import { reclaimOf } from "../preemption/reclaim.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
+import { keyOf } from "../state/tables.ts";
 
 type Sizable = Pick<ClaimRow, "role" | "resources" | "together" | "count" | "asked" | "similar"> &
   Partial<Pick<ClaimRow, "frameworkId" | "id">>;
+
+/**
+ * A claim that the planner has narrowed stays so while it holds resources. If the framework's next
+ * REQUEST widened it, it would lose its holds, and its victims would have ended in vain.
+ */
+export function stillNarrowed<Claim extends Sizable>(
+  { tables, index }: MasterState,
+  sent: Claim,
+  known: ClaimRow | undefined,
+): Claim {
+  if (!known?.asked?.isNarrowed || index.holdsOfClaim(keyOf.claim(known)).length === 0) return sent;
+  const { count, most: wanted } = sent.asked ?? { count: sent.count, most: sent.count };
+  const left = known.asked.most - (tables.plan.get(keyOf.claim(known))?.served ?? 0);
+  const most = Math.min(left, wanted + (sent.similar ?? 0));
+  if (most <= 0) return sent;
+  const asked = { count: Math.min(count, most), most, isNarrowed: true };
+  return { ...sent, asked, similar: undefined };
+}
 
 export function sized<Claim extends Sizable>(state: MasterState, claim: Claim): Claim {
   const top = topRole(claim.role);

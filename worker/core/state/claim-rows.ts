@@ -22,7 +22,7 @@ export interface ClaimRow extends Row {
   readonly ticket?: number;
   readonly count: number;
   /** What the framework sent, and how far `count` may grow; see `request/size.ts`. */
-  readonly asked?: { readonly count: number; readonly most: number };
+  readonly asked?: { readonly count: number; readonly most: number; readonly isNarrowed?: true };
   /** Instances of the same size that the framework's other work waits for. */
   readonly similar?: number | undefined;
   /** Thousandths, for each instance. */

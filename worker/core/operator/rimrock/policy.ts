@@ -54,8 +54,7 @@ function checkPolicy(call: rimrock.SetPolicy): Result<Setting, CallError> {
     return invalid("min_run_time_seconds", "applies only together with reclaim_after_seconds");
   if (reclaim_after_seconds === undefined && half_life_seconds === undefined)
     return ok({ policy, sharing: undefined });
-  // `abs` normalizes -0.
-  const msOf = (seconds?: number) => seconds && Math.abs(Math.round(seconds * 1_000));
+  const msOf = (seconds?: number) => (seconds === undefined ? undefined : thousandthsOf(seconds));
   const sharing = {
     reclaimAfterMs: msOf(reclaim_after_seconds),
     minRunMs: msOf(min_run_time_seconds),
@@ -86,9 +85,14 @@ function checkPersonLimit(
   );
   const read = names.length > 0 ? readResources(raised) : ok(undefined);
   if (!read.ok) return err({ code: "PERSON_LIMIT_INVALID", role, problem: read.error });
-  const amounts = names.sort().map((name) => [name, Math.round((limits[name] ?? 0) * 1_000)]);
+  const amounts = names.sort().map((name) => [name, thousandthsOf(limits[name] ?? 0)]);
   const limit = names.length > 0 ? Object.fromEntries(amounts) : undefined;
   return authorized(turn, { type: "UPDATE_QUOTA", roles: [role] }, limit);
+}
+
+/** `abs` normalizes -0, which would not survive being stored. */
+function thousandthsOf(amount: number): number {
+  return Math.abs(Math.round(amount * 1_000));
 }
 
 /** The runs framework learns of these settings from its offers. */
