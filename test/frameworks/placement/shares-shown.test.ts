@@ -29,6 +29,8 @@ test("why suggests reclaiming once work has waited for tasks that do not end", a
   expect(await why()).not.toContain("reclaim");
   await cluster.advance("2min");
   expect(await why()).toMatch(/uses 0 of a fair share of 4 cpus.*policy set drf --reclaim-after/);
+  await cluster.cli("policy set drf --half-life 1h");
+  expect(await why()).toContain("--reclaim-after 2min --half-life 1hrs");
   await cluster.cli("policy set drf --reclaim-after 5min --min-run-time 1h");
   await cluster.advance("5s");
   expect(await why()).toContain("only from preemptible roles");

@@ -64,7 +64,6 @@ function respond({ pathname, searchParams }: URL, runs: typeof RUNS): object {
     return { runs: [{ id: "job-4", expectedStart: "2040-01-02T03:04:05" }] };
   if (pathname === "/history/tasks") return { tasks: USED };
   if (pathname === "/whoami") return { kind: "token", roles: ["lab", "a-long-role-name"] };
-  if (pathname === "/runs/people") return { people: [] };
   return pathname === "/api/v1" ? { type: "GET_AGENTS", get_agents: { agents: AGENTS } } : {};
 }
 
@@ -74,6 +73,8 @@ async function slurm(line: string, environment = {}, runs = RUNS) {
   cli.environment = environment;
   cli.master.other = (request) => {
     paths.push(new URL(request.url).pathname);
+    // Like release 0.2.0.
+    if (paths.at(-1) === "/runs/people") return new Response("No such run.", { status: 404 });
     return Response.json(respond(new URL(request.url), runs));
   };
   const code = await cli.run("slurm", "exec", "--", ...line.split(" "));

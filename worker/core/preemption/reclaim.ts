@@ -73,6 +73,8 @@ export class Reclaim {
   readonly #own: readonly Branch[];
   /** How many levels of the role tree the claim shares with its victims. */
   readonly #common: number;
+  /** `#common` for `Dues.of`, or 0 while another team is taking back the excess of this one. */
+  readonly #dividedAt: number;
   readonly #size: Quantities;
   /** The claim's role is measured in these kinds. GPU work is measured in GPUs alone. */
   readonly #kinds: readonly string[];
@@ -83,6 +85,9 @@ export class Reclaim {
     this.#dues = duesOf(state);
     this.#own = this.#dues.branchesOf(claim.role);
     this.#common = common;
+    const parent = this.#own[common - 1];
+    const isContested = parent && state.tables.belowDue.rows().some((it) => !isIn(parent, it.role));
+    this.#dividedAt = isContested ? 0 : common;
     const { [GPU_SHARE]: _, ...size } = countedSizeOf(state, claim);
     this.#size = size;
     this.#kinds = wantsGpus(claim) ? ["gpus"] : Object.keys(size);
@@ -109,7 +114,7 @@ export class Reclaim {
     const above = this.#own.slice(0, this.#common);
     const hasVictims = (branches: readonly Branch[], { path, children, use }: Branch): boolean =>
       Object.keys(this.#size).some(
-        (kind) => quantityOf(use, kind) > this.#dues.of(branches, kind, this.#common).most,
+        (kind) => quantityOf(use, kind) > this.#dues.of(branches, kind, this.#dividedAt).most,
       ) &&
       (children.size === 0
         ? noticeOf(this.#state.tables.role, path.slice(0, -2)) !== undefined
@@ -153,7 +158,7 @@ export class Reclaim {
     const kind = isForGpus ? "gpus" : this.#dominantIn(top);
     const floor = keyOf(`floor of ${kind}`, top);
     if (!spare.has(floor)) {
-      const least = this.#ratioAfter(count, kind) * this.#dues.of(top, kind, this.#common).most;
+      const least = this.#ratioAfter(count, kind) * this.#dues.of(top, kind, this.#dividedAt).most;
       spare.set(floor, quantityOf(this.#stayingIn(top), kind) - Math.floor(least));
     }
     return { consumes, disrupts: new Map([[floor, quantityOf(unit.used, kind)]]) };
@@ -174,7 +179,7 @@ export class Reclaim {
     const { frameworkId = "", id = "" } = this.#claim;
     const branch = branches.at(-1);
     let gap =
-      this.#dues.of(branches, kind, this.#common).least - quantityOf(branch?.use ?? {}, kind);
+      this.#dues.of(branches, kind, this.#dividedAt).least - quantityOf(branch?.use ?? {}, kind);
     for (const key of index.victimKeys) {
       const victim = tables.task.get(key);
       const other =
@@ -208,7 +213,7 @@ export class Reclaim {
     return Object.fromEntries(
       Object.keys(this.#size).map((kind) => [
         kind,
-        quantityOf(use, kind) - this.#dues.of(branches, kind, this.#common).most,
+        quantityOf(use, kind) - this.#dues.of(branches, kind, this.#dividedAt).most,
       ]),
     );
   }
@@ -217,7 +222,7 @@ export class Reclaim {
   #dominantIn(branches: readonly Branch[]): string {
     const ratioOf = (kind: string): number =>
       quantityOf(branches.at(-1)?.use ?? {}, kind) /
-      Math.max(1, this.#dues.of(branches, kind, this.#common).most);
+      Math.max(1, this.#dues.of(branches, kind, this.#dividedAt).most);
     return Object.keys(this.#size).reduce((a, b) => (ratioOf(b) > ratioOf(a) ? b : a));
   }
 
@@ -235,7 +240,7 @@ export class Reclaim {
     const own = this.#own.slice(0, this.#common + 1);
     const ratios = [...this.#kinds, taken].map((kind) => {
       const use = quantityOf(own.at(-1)?.use ?? {}, kind) + count * quantityOf(this.#size, kind);
-      return use / Math.max(1, this.#dues.of(own, kind, this.#common).least);
+      return use / Math.max(1, this.#dues.of(own, kind, this.#dividedAt).least);
     });
     return Math.min(1, Math.max(...ratios));
   }

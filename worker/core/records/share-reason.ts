@@ -1,6 +1,7 @@
 /** Tells a claim whose role is below its due whether, and when, it can reclaim that. */
 
 import { quantityOf } from "../../resources/quantities.ts";
+import { formatDuration } from "../../std/duration.ts";
 import { formatAmount, formatResource, formatSpan } from "../../std/readable.ts";
 import { wantsGpus } from "../facts/gpus.ts";
 import { fairShareOf } from "../preemption/fair-share.ts";
@@ -17,7 +18,8 @@ export function shareReason(
   claim: ClaimRow,
   nowMs: number,
 ): string | undefined {
-  const isOn = state.tables.cluster.get("cluster")?.sharing?.reclaimAfterMs !== undefined;
+  const { policy, sharing } = state.tables.cluster.get("cluster") ?? {};
+  const isOn = sharing?.reclaimAfterMs !== undefined;
   if (!isOn && nowMs < claim.createdMs + PATIENCE_MS) return undefined;
   const { due, use, past, reclaimsMs } = fairShareOf(state, claim.role, nowMs);
   const kinds = wantsGpus(claim) ? ["gpus"] : ["cpus", "mem"];
@@ -32,10 +34,11 @@ export function shareReason(
   const before = past ? `, and its past use is ${Math.round(past.share * 100)} %` : "";
   const standing = `Its role uses ${used} of a fair share of ${share}${before}.`;
   if (!isOn) {
-    const policy = state.tables.cluster.get("cluster")?.policy;
+    const halfLife = sharing?.halfLifeMs && ` --half-life ${formatDuration(sharing.halfLifeMs)}`;
+    const command = `rimrock policy set ${policy} --reclaim-after 2min${halfLife || ""}`;
     return (
       `${standing} If the other tasks do not end, an operator can let roles reclaim their ` +
-      `shares: \`rimrock policy set ${policy} --reclaim-after 2min\`, and \`${PREEMPTIBLE}\`.`
+      `shares: \`${command}\`, and \`${PREEMPTIBLE}\`.`
     );
   }
   if (reclaimsMs === undefined)

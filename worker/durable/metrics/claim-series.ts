@@ -3,7 +3,7 @@
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import { type Exposition, gauge } from "../../api/metrics/exposition.ts";
 import { resourceUnit, USUAL_RESOURCES } from "../../api/metrics/translation.ts";
-import { claimStandings, waitingOf } from "../../core/claim/standing.ts";
+import { claimStandings, mostOf, waitingOf } from "../../core/claim/standing.ts";
 import { CLAIM_STATUSES, heldBy } from "../../core/records/claim.ts";
 import type { MasterState } from "../../core/state/state.ts";
 import { keyOf } from "../../core/state/tables.ts";
@@ -23,7 +23,7 @@ export function waitingByRole({ tables }: MasterState): readonly (readonly [stri
   return tables.claim.rows().flatMap((claim) => {
     if (builtInOfPrincipal(tables.framework.get(claim.frameworkId)?.principal) === "runs")
       return [];
-    const unclaimed = Math.max(0, (claim.asked?.most ?? 0) - claim.count);
+    const unclaimed = mostOf(claim) - claim.count;
     return [[claim.role, waitingOf(claim, tables.plan.get(keyOf.claim(claim))) + unclaimed]];
   });
 }

@@ -6,6 +6,7 @@
 import { userInfo } from "node:os";
 import type { RunPerson } from "../../../../worker/protocol/runs.ts";
 import type * as master from "../../../../worker/protocol/v1/master.ts";
+import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { printEntries } from "./accounts.ts";
 import { accountingFormat, fieldLines, fieldsOf } from "./columns.ts";
 import { CLUSTER_NAME, printLines, type Tool } from "./tool.ts";
@@ -66,8 +67,8 @@ export const sshare: Tool = {
     if (given.has("Users") && own.length === 0 && !given.has("all"))
       return printEntries(context, line, format, []);
     const [{ get_roles }, { people }] = await Promise.all([
-      operator.ask({ type: "GET_ROLES" }),
-      operator.runs.people(),
+      operator.ask({ type: "GET_ROLES" }).catch(orIfRefused({ get_roles: undefined })),
+      operator.runs.people().catch(orIfRefused({ people: [] })),
     ]);
     const roles = get_roles?.roles ?? [];
     const users = items("users") ?? (given.has("all") ? undefined : [username]);
@@ -87,6 +88,14 @@ export const sshare: Tool = {
     return printEntries(context, line, format, rows);
   },
 };
+
+/** Release 0.2.0 lists no people, and a token may be allowed nothing but to submit. */
+function orIfRefused<T>(empty: T): (error: unknown) => T {
+  return (error) => {
+    if (SchedulerError.is(error) && (error.status === 403 || error.status === 404)) return empty;
+    throw error;
+  };
+}
 
 const usageOf = ({ pastUse, use }: RunPerson): number => pastUse ?? use;
 
