@@ -189,15 +189,16 @@ test("a notice for the limit is withdrawn if other tasks of the team end meanwhi
   expect(all.counts("a/batch", "a/urgent")).toEqual([4, 4]);
 });
 
-test("the successor of an urgent subrole's victim does not preempt another team", async () => {
-  const setUp = ["quota set a --guarantee cpus=8", "role priority a/urgent=10"];
+test.each([0, 5])("an urgent subrole costs a team of priority %i nothing", async (priority) => {
+  const setUp = ["quota set a --guarantee cpus=8", `role priority a/urgent=10 b=${priority}`];
   const all = await teams(machines(3, "cpus:4"), "role preemptible a=10s b=10s", ...setUp);
   await all.queue("b", 0, { instances: 4 });
   await all.queue("a/batch", 0);
+  await all.queue("b", 0);
   await all.cluster.advance("30s");
   await all.queue("a/urgent", 0, { instances: 1 });
   await all.cluster.advance("60s");
-  expect([...all.counts("a/urgent", "a/batch"), all.tasksOf("b").length]).toEqual([1, 7, 4]);
+  expect([...all.counts("a/urgent", "a/batch", "b"), all.killed()]).toEqual([1, 7, 4, 1]);
 });
 
 test("at a limit, an urgent queue takes all that is preemptible, and a sibling its share", async () => {

@@ -12,6 +12,7 @@ import { prng } from "../../std/prng.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import type { UseOrder } from "../allocator/use-order.ts";
 import { wantsGpus } from "../facts/gpus.ts";
+import { noticeOf } from "../facts/role.ts";
 import { reclaimOf } from "../preemption/reclaim.ts";
 import type { ClaimObstacle, ClaimRow, PlanRow } from "../state/claim-rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
@@ -41,7 +42,7 @@ const GPUS = "gpus ";
 type Rule = (a: Entry, b: Entry) => number;
 
 const TIERS: readonly Rule[] = [
-  // 1. Claims within their role's guarantee.
+  // 1. Claims within their role's guarantee, also if they first preempt a sibling for that.
   (a, b) => b.isGuaranteed - a.isGuaranteed,
   // 2. The higher priority, under every policy.
   (a, b) => comparePriorities(b.priorities, a.priorities),
@@ -77,7 +78,7 @@ export function lineOf(state: MasterState): readonly ClaimRow[] {
     return {
       claim,
       client,
-      isGuaranteed: Number(isWithinGuarantee(state, claim)),
+      isGuaranteed: Number(isWithinGuarantee(state, claim) || replacesSibling(state, claim)),
       priorities: prioritiesOf(state, claim.role),
       isReclaiming: Number(isReclaiming(state, claim)),
       isGpuFirst: Number(isFirst),
@@ -207,6 +208,27 @@ export function isWithinGuarantee(
     use.usedBy(top, kind) + quantityOf(promised, kind) + count * each <=
     quantityOf(guarantees, kind);
   return named.length > 0 && named.every(fits);
+}
+
+/**
+ * Whether the team uses no more than its guarantee, and a less urgent subrole can make room.
+ * Behind another team's claim, this one would have to preempt its sibling for that claim too.
+ */
+function replacesSibling(state: MasterState, claim: ClaimRow): boolean {
+  const top = topRole(claim.role);
+  const guarantees = top === claim.role ? undefined : state.tables.role.get(top)?.quota?.guarantees;
+  if (guarantees === undefined) return false;
+  const kinds = Object.keys(claim.resources).filter((kind) => quantityOf(guarantees, kind) > 0);
+  const use = allocationOf(state).roleUse();
+  const isAbove = (kind: string): boolean => use.usedBy(top, kind) > quantityOf(guarantees, kind);
+  if (kinds.length === 0 || kinds.some(isAbove)) return false;
+  return [...use.byRole()].some(
+    ([role, used]) =>
+      topRole(role) === top &&
+      outranks(state, claim.role, role) &&
+      noticeOf(state.tables.role, role) !== undefined &&
+      kinds.every((it) => quantityOf(used, it) >= claim.count * quantityOf(claim.resources, it)),
+  );
 }
 
 /** Whether its role may take back its due, and all that the claim waits for fits into that. */
