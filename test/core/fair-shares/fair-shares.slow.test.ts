@@ -6,6 +6,12 @@ import { judge } from "./judge.ts";
 import { play } from "./play.ts";
 import { scenarioText } from "./report.ts";
 import { generate, type Scenario } from "./scenario.ts";
+import { storyText } from "./stories/command.ts";
+import { STORIES } from "./stories/examples.ts";
+import { generateStory } from "./stories/generate.ts";
+import { judgeStory } from "./stories/judge.ts";
+import { playStory } from "./stories/play.ts";
+import type { Story } from "./stories/story.ts";
 
 async function expectFair(scenario: Scenario): Promise<void> {
   const { verdicts } = judge(scenario, await play(scenario));
@@ -50,3 +56,16 @@ test.each([
   expect(cpus).toBeGreaterThan(4);
   expect(cpus).toBeLessThanOrEqual(24);
 });
+
+async function expectToPass(story: Story): Promise<void> {
+  expect(judgeStory(story, await playStory(story)).failures, storyText(story)).toEqual([]);
+}
+
+test.each(Object.keys(STORIES))("the story %s keeps the rules of sharing", (name) =>
+  expectToPass(STORIES[name]),
+);
+
+// Ten consecutive seeds have every theme.
+test.each(seeds(10))("the story of seed %i keeps the rules of sharing", (seed) =>
+  expectToPass(generateStory(seed)),
+);
