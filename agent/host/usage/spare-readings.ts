@@ -35,7 +35,9 @@ export class SpareReadings {
         const reading = this.#readingOf(it);
         if (reading.kind !== "SPARE") return reading;
         const container = it.run.entrustedBy === undefined ? reading.id : reading.executor;
-        return { ...reading, isRunnable: await this.#containerizer.isRunnable?.(container) };
+        // The scan of /proc fails when the agent is out of file descriptors or memory.
+        const isRunnable = await this.#containerizer.isRunnable?.(container).catch(() => undefined);
+        return { ...reading, isRunnable };
       });
     return {
       tasks: await Promise.all(tasks),
