@@ -273,3 +273,17 @@ test("an unreachable instance is replaced although its person is at the limit", 
   await cluster.advance("900s");
   expect((await runs.get(id)).tasks[0].agent.hostname).toBe("b");
 });
+
+test("a run starts when the run that it waits behind is killed", async () => {
+  const { cluster, runs, submit, limit } = await startLab(8);
+  await limit({ cpus: 4 });
+  await submit("ann", "forever");
+  await cluster.advance("10s");
+  const large = await submit("ann", "forever", { cpus: 4 });
+  // Such a run makes no claim, which would also bring the resources back.
+  const small = await submit("ann", "forever", { spare: true });
+  await cluster.advance("10s");
+  await runs.kill(large.id);
+  await cluster.advance("10s");
+  expect((await runs.get(small.id)).state).toBe("RUNNING");
+});

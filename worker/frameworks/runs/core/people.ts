@@ -28,7 +28,7 @@ export interface Person extends Owned {
 export class People {
   /** The keys of the people whose use has changed. `PastUse` empties it. */
   readonly changed = new Set<string>();
-  /** The roles in which an instance has ended. `PersonLimits` empties it. */
+  /** The roles in which an instance has ended or a run has left the queue. For `PersonLimits`. */
   readonly freedRoles = new Set<string>();
   readonly #people = new Map<string, Person>();
   #launches = 0;

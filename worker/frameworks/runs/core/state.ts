@@ -285,7 +285,8 @@ export class State {
     const waiting = this.roles.get(run.role)?.waiting;
     const isWaiting = this.wantedCount(run) > 0;
     if (isWaiting) waiting?.add(run.id);
-    else waiting?.delete(run.id);
+    // Its person's later runs may have waited behind it.
+    else if (waiting?.delete(run.id) && this.#isLoaded) this.people.freedRoles.add(run.role);
     if (run.needs.spare && (isWaiting || this.countsOf(run).RUNNING > 0))
       this.spareRuns.add(run.id);
     else this.spareRuns.delete(run.id);
