@@ -287,3 +287,35 @@ test("a run starts when the run that it waits behind is killed", async () => {
   await cluster.advance("10s");
   expect((await runs.get(small.id)).state).toBe("RUNNING");
 });
+
+/** Preemptible work of another role leaves nothing to offer, and runs has stored a limit of 4. */
+async function startFullLab() {
+  const lab = await startLab(8);
+  await lab.limit({ cpus: 4 });
+  await lab.submit("ann", "5");
+  await lab.cluster.advance("20s");
+  await lab.submit("bo", "forever", { role: "other", instances: 8, mem: 8_192 });
+  await lab.cluster.advance("10s");
+  await lab.cluster.operator.allocation.setPreemptible([{ role: "other", notice_seconds: 1 }]);
+  await lab.cluster.cli("quota set lab --guarantee cpus=8 --lend");
+  return lab;
+}
+
+test.each([{}, { cpus: 6 }])("the new limit %o applies on a full cluster", async (limits) => {
+  const { cluster, runs, submit, restart, limit } = await startFullLab();
+  const { id } = await submit("ann", "forever", { cpus: 6 });
+  await restart();
+  expect((await runs.get(id)).why).toContain("more than the limit of cpus:4");
+  await limit(limits);
+  await cluster.advance("120s");
+  expect((await runs.get(id)).state).toBe("RUNNING");
+});
+
+test("a new half-life applies on a full cluster", async () => {
+  const { cluster, runs, halfLife } = await startFullLab();
+  for (const seconds of [600, undefined]) {
+    await halfLife(seconds);
+    await cluster.advance("2s");
+    expect((await runs.people()).halfLifeSeconds).toBe(seconds);
+  }
+});

@@ -13,13 +13,13 @@ import { checkWatchers } from "./instance-dependencies.ts";
 import { endBackoffs } from "./instances.ts";
 import { interrupt } from "./interruptions.ts";
 import type { RunsKinds } from "./kinds.ts";
-import { hearTerms, launchWaiting, wishesOf } from "./offers.ts";
+import { hearAllTerms, hearTerms, launchWaiting, type TermsTurn, wishesOf } from "./offers.ts";
 import { stopSidecars } from "./sidecars.ts";
 import { State } from "./state.ts";
 import { endWaits } from "./unreachable.ts";
 import { applyUpdate, askAboutUnreachable } from "./updates.ts";
 
-export const runsCore = scheduler<RunsKinds>({
+export const runsCore = scheduler<RunsKinds, TermsTurn>({
   load: (stored) => new State(stored),
   dueTimes: ({
     deadlines,
@@ -49,7 +49,7 @@ export const runsCore = scheduler<RunsKinds>({
   begin(turn) {
     // An offer may arrive before a timer that is already due.
     stopOverdue(turn);
-    return turn;
+    return { ...turn, hasAllTerms: false };
   },
   onCommand(turn, caller, command) {
     if (command.type === "CREATE") return createRun(turn, caller, command);
@@ -77,6 +77,7 @@ export const runsCore = scheduler<RunsKinds>({
     }
   },
   onUpdate: applyUpdate,
+  onEvent: hearAllTerms,
   usesOffers: "LAST",
   beforeOffers: hearTerms,
   onOffers: launchWaiting,

@@ -1,10 +1,11 @@
 /** Launches waiting instances, in each role in the order of `turns.ts`. */
 
 import { GRACE_SECONDS } from "../../../protocol/batch.ts";
+import type { OfferTerms } from "../../../protocol/rimrock/sharing.ts";
 import { runClaimId } from "../../../protocol/run-tasks.ts";
 import type { RunDefinition } from "../../../protocol/runs.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
-import { utf8Length } from "../../../protocol/wire/utf8.ts";
+import { decodeUtf8, utf8Length } from "../../../protocol/wire/utf8.ts";
 import type { OfferPool } from "../../../sdk/placement/offer-pool.ts";
 import { Spread } from "../../../sdk/placement/spread.ts";
 import { tasksOf } from "../../../sdk/run-task.ts";
@@ -13,6 +14,7 @@ import type { Wishes } from "../../core/claims.ts";
 import type { Author } from "../../core/contract.ts";
 import { type Pending, shapeOf } from "../../core/pending.ts";
 import { type LaunchRequest, launchQueue } from "../../core/queue.ts";
+import type { OtherEvent } from "../../core/scheduler.ts";
 import { Members } from "../gang.ts";
 import { launchOf } from "../launch.ts";
 import { earlierAttempts, launchableCount, takePending } from "./instances.ts";
@@ -24,8 +26,31 @@ import type { State } from "./state.ts";
 import { byPriorityAndAge, inOrder, Turns } from "./turns.ts";
 import { takeOverdue } from "./unreachable.ts";
 
+export interface TermsTurn extends RunsTurn {
+  /** The master has sent all settings in this step, so those in its offers may be older. */
+  hasAllTerms: boolean;
+}
+
+/** Stores the settings of all roles, from the master's `sendPeopleTerms`. */
+export function hearAllTerms(turn: TermsTurn, event: OtherEvent): void {
+  if (event.type !== "MESSAGE" || event.agent_id.value || event.executor_id.value) return;
+  const { state, nowMs } = turn;
+  const text = defined(decodeUtf8(event.data), "the master sends UTF-8");
+  const terms = new Map<string, OfferTerms>(JSON.parse(text));
+  for (const role of new Set([...state.personLimits.roles(), ...terms.keys()])) {
+    // An offer may have been declined under the old limit while this message was on its way.
+    if (state.personLimits.of(role) && state.roles.get(role)?.waiting.size)
+      state.session.revive(role);
+    state.personLimits.set(role, terms.get(role)?.person_limit);
+  }
+  state.pastUse.setHalfLife(terms.get("*")?.half_life_seconds, nowMs);
+  turn.hasAllTerms = true;
+}
+
 /** Stores the settings that the master sends with each offer. */
-export function hearTerms({ state, nowMs }: RunsTurn, offers: readonly mesos.Offer[]): void {
+export function hearTerms(turn: TermsTurn, offers: readonly mesos.Offer[]): void {
+  const { state, nowMs, hasAllTerms } = turn;
+  if (hasAllTerms) return;
   const latest = new Map(offers.map((it) => [it.allocation_info?.role ?? "*", it.rimrock_terms]));
   for (const [role, terms] of latest) state.personLimits.set(role, terms?.person_limit);
   const last = offers.at(-1);

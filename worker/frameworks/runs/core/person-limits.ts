@@ -1,6 +1,6 @@
 /**
- * A role's limit for each person, as the master's offers last stated it. A run at the limit stays
- * in its role's demand: only an offer can report that the limit was raised.
+ * A role's limit for each person, as the master last stated it. A run at the limit stays in its
+ * role's demand, so that an offer corrects the limit if the message about a change was lost.
  */
 
 import { isSameJson } from "../../../std/plain-json.ts";
@@ -37,6 +37,10 @@ export class PersonLimits {
 
   of(role: string): Amounts | undefined {
     return this.#rows.get(role)?.limit;
+  }
+
+  roles(): readonly string[] {
+    return this.#rows.rows().map(({ role }) => role);
   }
 
   set(role: string, limit: Amounts | undefined): void {
