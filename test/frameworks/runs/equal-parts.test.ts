@@ -319,3 +319,12 @@ test("a new half-life applies on a full cluster", async () => {
     expect((await runs.people()).halfLifeSeconds).toBe(seconds);
   }
 });
+
+test("work that does not wait for resources is not counted, and dilutes no due", async () => {
+  const { cluster, submit, people } = await startLab(8);
+  await submit("ann", "forever", { hold: true, instances: 50 });
+  await submit("bo", "forever", { parallel: 2, instances: 50 });
+  await cluster.advance("10s");
+  expect(await people("waiting")).toEqual({ ann: 0, bo: 0 });
+  expect(await people("due")).toEqual({ ann: 0, bo: 2 });
+});

@@ -19,8 +19,9 @@ export function listPeople(
   const waiting = new Map<string, number>();
   for (const run of state.runs.values()) {
     if (run.endedMs !== undefined) continue;
-    waiting.set(personKey(run), (waiting.get(personKey(run)) ?? 0) + state.countsOf(run).WAITING);
+    waiting.set(personKey(run), (waiting.get(personKey(run)) ?? 0) + state.wantedCount(run));
   }
+  const isActive = ({ key, use }: Person): boolean => use > 0 || Boolean(waiting.get(key));
   const pastOf = ({ key }: Person): number => Math.round(pastUse.averageOf(key, nowMs)) / 1_000;
   const idle = pastUse
     .remembered()
@@ -30,7 +31,7 @@ export function listPeople(
     .filter(({ role }) => role === (only ?? role))
     .sort((a, b) => (a.key < b.key ? -1 : 1));
   const listed = [...groupBy(all, ({ role }) => role).values()].flatMap((team) => {
-    const active = team.filter(({ runs }) => runs > 0);
+    const active = team.filter(isActive);
     const due = Math.round(active.reduce((sum, { use }) => sum + use, 0) / active.length) / 1_000;
     // The due would reveal what the hidden people use.
     const showsDue = active.every((it) => maySee(caller, it));
@@ -42,7 +43,7 @@ export function listPeople(
           owner: it.owner,
           user: it.user,
           use: it.use / 1_000,
-          due: showsDue ? (it.runs > 0 ? due : 0) : undefined,
+          due: showsDue ? (isActive(it) ? due : 0) : undefined,
           pastUse: halfLifeSeconds === undefined ? undefined : pastOf(it),
           resources: Object.fromEntries(Array.from(it.amounts, ([name, n]) => [name, n / 1_000])),
           limit: personLimits.of(it.role),
