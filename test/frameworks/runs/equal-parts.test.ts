@@ -180,7 +180,7 @@ test("a person's small runs do not keep their earlier large run at the limit", a
 
 test("a person at the limit of GPU shares still starts CPU work", async () => {
   const { cluster, submit, people, limit } = await startLab(8, `;${GPU_SHARE}:4`);
-  await limit({ [GPU_SHARE]: 2, gpus: 0 });
+  await limit({ [GPU_SHARE]: 2 });
   await submit("ann", "forever", { devices: { [GPU_SHARE]: 1 }, instances: 4 });
   await submit("ann", "forever", { instances: 3 });
   await cluster.advance("20s");
@@ -327,4 +327,15 @@ test("work that does not wait for resources is not counted, and dilutes no due",
   await cluster.advance("10s");
   expect(await people("waiting")).toEqual({ ann: 0, bo: 0 });
   expect(await people("due")).toEqual({ ann: 0, bo: 2 });
+});
+
+test("a share of a GPU counts as a quarter toward a person's limit of GPUs", async () => {
+  const { cluster, submit, people, limit } = await startLab(16, `;gpus:2;${GPU_SHARE}:8`);
+  await limit({ gpus: 1 });
+  await submit("ann", "forever", { devices: { [GPU_SHARE]: 1 }, instances: 8 });
+  await cluster.advance("10s");
+  await submit("ann", "forever", { gpus: 1 });
+  await cluster.advance("10s");
+  const { ann } = await people("resources");
+  expect([ann[GPU_SHARE], ann.gpus]).toEqual([4, undefined]);
 });

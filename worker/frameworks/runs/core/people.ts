@@ -88,10 +88,16 @@ export function amountsOf({ needs }: RunRow): ReadonlyMap<string, number> {
   return known;
 }
 
+/** How much of `amounts` counts as the resource `name`: shares of GPUs also count as GPUs. */
+export function countedOf(amounts: ReadonlyMap<string, number>, name: string): number {
+  const shares = name === "gpus" ? (amounts.get(GPU_SHARE) ?? 0) : 0;
+  return (amounts.get(name) ?? 0) + shares / SHARES_PER_GPU;
+}
+
 /** An instance's largest part, in thousandths of a CPU, by the proportions of a common machine. */
 export function sizeOf(run: RunRow): number {
   const of = (name: string): number => amountsOf(run).get(name) ?? 0;
-  const gpus = of("gpus") + of(GPU_SHARE) / SHARES_PER_GPU;
+  const gpus = countedOf(amountsOf(run), "gpus");
   return Math.round(Math.max(of("cpus"), of("mem") / MEM_PER_CPU, gpus * CPUS_PER_GPU));
 }
 

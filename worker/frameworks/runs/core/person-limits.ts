@@ -7,7 +7,7 @@ import { isSameJson } from "../../../std/plain-json.ts";
 import type { Row, Table } from "../../../std/table.ts";
 import type { Session } from "../../core/session.ts";
 import type { Tables } from "../../core/tables.ts";
-import { amountsOf, type People, personKey } from "./people.ts";
+import { amountsOf, countedOf, type People, personKey } from "./people.ts";
 import type { RunRow } from "./rows.ts";
 
 type Amounts = Readonly<Record<string, number>>;
@@ -98,9 +98,10 @@ export class PersonLimits {
   /** The limited resources that the run needs. */
   #limited(run: RunRow): readonly Limited[] {
     return Object.entries(this.of(run.role) ?? {}).flatMap(([name, limit]) => {
-      const each = amountsOf(run).get(name);
-      const used = this.#people.get(personKey(run))?.amounts.get(name) ?? 0;
-      return each === undefined ? [] : { name, limit: Math.round(1_000 * limit), used, each };
+      const each = countedOf(amountsOf(run), name);
+      const person = this.#people.get(personKey(run));
+      const used = person ? countedOf(person.amounts, name) : 0;
+      return each === 0 ? [] : { name, limit: Math.round(1_000 * limit), used, each };
     });
   }
 }
