@@ -220,3 +220,15 @@ test("a run that is starved 200 times still finishes, without a retry", async ()
   await cluster.advance(2_000);
   expect((await api.get(id)).state).toBe("FINISHED");
 });
+
+test("people share one offer of spare CPUs", async () => {
+  const { cluster, operator } = await start([agent("a", 1, 8)]);
+  const run = { command: "work", cpus: 1, spare: true };
+  const blocker = await operator.runs.create({ command: "work", cpus: 1, mem: 1_024 });
+  await cluster.advance(2_000);
+  for (const user of ["ann", "bo"]) await operator.runs.create({ ...run, user, instances: 20 });
+  await operator.runs.kill(blocker.id);
+  await cluster.advance(10_000);
+  const { people } = await operator.runs.people();
+  expect(people.map(({ use }) => use).sort()).toEqual([4, 5]);
+});

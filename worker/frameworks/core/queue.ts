@@ -35,6 +35,8 @@ export interface Queue<Item> {
   readonly items: Iterable<Item>;
   /** `items` begins with delivered work and depends on what has launched, so it is not sorted. */
   readonly isLazy?: boolean;
+  /** Orders the items that are left for spare CPUs. Without it, they keep their order. */
+  orderForSpare?(items: readonly Item[]): Iterable<Item>;
   /** As the hook `wishes` states it. */
   pendingOf(item: Item): Pending;
   /** Called only if the item may fit. Undefined: it is no longer pending. */
@@ -146,7 +148,7 @@ export function launchQueue<Item>(
 
   serveAll(deliveredFirst(queue, batch), "ORDINARY");
   if (unplacedSpare.length > 0 && batch.offers.some((it) => usesSpareCpus(it.resources)))
-    serveAll(unplacedSpare, "SPARE");
+    serveAll(queue.orderForSpare?.(unplacedSpare) ?? unplacedSpare, "SPARE");
 }
 
 /** Work of one size can use the same offers of the batch. */

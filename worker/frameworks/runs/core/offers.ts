@@ -23,7 +23,7 @@ import { personKey } from "./people.ts";
 import type { OverLimit } from "./person-limits.ts";
 import type { RunRow, TaskEntry } from "./rows.ts";
 import type { State } from "./state.ts";
-import { byPriorityAndAge, inOrder, Turns } from "./turns.ts";
+import { byPriorityAndAge, groupBy, inOrder, Turns } from "./turns.ts";
 import { takeOverdue } from "./unreachable.ts";
 
 export interface TermsTurn extends RunsTurn {
@@ -79,6 +79,12 @@ export function launchWaiting(turn: RunsTurn, pool: OfferPool<Author>): void {
   launchQueue(state.session, pool, {
     items: items(),
     isLazy: true,
+    *orderForSpare(runs) {
+      for (const own of groupBy(runs, ({ role }) => role).values()) {
+        turns = new Turns(state, own, nowMs);
+        yield* turns;
+      }
+    },
     pendingOf: (run) => pendingOf(state, run),
     request: (run) => requestOf(turn, run, countFor(run)),
     recordReason({ id }, obstacle) {
