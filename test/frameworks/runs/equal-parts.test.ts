@@ -339,3 +339,20 @@ test("a share of a GPU counts as a quarter toward a person's limit of GPUs", asy
   const { ann } = await people("resources");
   expect([ann[GPU_SHARE], ann.gpus]).toEqual([4, undefined]);
 });
+
+test("a caller who may not view a role does not see its limit in the list of people", async () => {
+  const { cluster } = await openShell({ secure: true });
+  const token = await cluster.token({ kind: "operator", principal: "ops" });
+  await cluster.request("PUT", "/person-limit", { role: "lab", limits: { cpus: 2 } });
+  await cluster.request("POST", "/runs", { command: "x", cpus: 1, role: "lab" }, { token });
+  await cluster.advance(5_000);
+  const limits = async () =>
+    (await cluster.request("GET", "/runs/people", undefined, { token })).json.people.map(
+      ({ limit }) => limit,
+    );
+  expect(await limits()).toEqual([{ cpus: 2 }]);
+  const view_roles = [{ principals: { values: ["ops"] }, roles: { type: "NONE" } }];
+  await cluster.request("PUT", "/acls", { view_roles });
+  await cluster.advance(5_000);
+  expect(await limits()).toEqual([undefined]);
+});

@@ -1,6 +1,8 @@
 /** The people of each role as a caller may see them, and the texts about their limit. */
 
+import { sightOf } from "../../api/authorizer.ts";
 import type { Identity } from "../../api/identity.ts";
+import { isRoleSeen } from "../../api/rights/seen-roles.ts";
 import type { PeopleFilter, RunPeople, RunPerson } from "../../protocol/runs.ts";
 import { unreachable } from "../../std/assert.ts";
 import { maySee } from "../core/rights.ts";
@@ -46,7 +48,7 @@ export function listPeople(
           due: showsDue ? (isActive(it) ? due : 0) : undefined,
           pastUse: halfLifeSeconds === undefined ? undefined : pastOf(it),
           resources: Object.fromEntries(Array.from(it.amounts, ([name, n]) => [name, n / 1_000])),
-          limit: personLimits.of(it.role),
+          limit: isRoleSeen(sightOf(caller), it.role) ? personLimits.of(it.role) : undefined,
           waiting: waiting.get(it.key) ?? 0,
         }),
       );
