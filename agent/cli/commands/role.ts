@@ -157,7 +157,7 @@ work may preempt the tasks of a preemptible role with a lower priority.`,
     const { policy } = await operator.allocation.policy();
     if (policy === "priority") return 0;
     terminal.err(
-      `the current allocation policy, ${policy}, ignores priorities; to use them, run: rimrock policy set priority\n`,
+      `under the policy ${policy}, priorities affect the queue and preemption, but not offers; to change that, run: rimrock policy set priority\n`,
     );
     return 0;
   },

@@ -64,7 +64,7 @@ async function allocatedShare(seed: number, hasLimits: boolean): Promise<number>
   const random = prng(seed);
   const pick = <T>(choices: readonly T[]): T => choices[random.below(choices.length)] as T;
   const site = await VirtualCluster.start(AGENTS, CPUS);
-  // No task outlives the minimum run time, so the master looks for victims and the work is the same.
+  // No task outlives the minimum run time, so the master looks for victims but finds none.
   if (hasPolicyOptions) await site.send("PUT", "/preemptible", preemptibleRoles(ROLES));
   const startMs = site.cluster.nowMs();
   let tasks = 0;

@@ -1,4 +1,4 @@
-/** `npm run fair-shares`: judges scenarios and stories outside vitest, and prints a line for each. */
+/** `npm run fair-shares`: judges scenarios and stories outside vitest, a line for each. */
 import { parseArgs } from "node:util";
 import { EXAMPLES } from "./examples.ts";
 import { judge } from "./judge.ts";

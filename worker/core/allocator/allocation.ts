@@ -157,7 +157,7 @@ export class Allocation implements Allocator {
     return most;
   }
 
-  /** Cuts the shares of GPUs down to what the role's limit on `gpus` leaves beside the whole ones. */
+  /** Cuts GPU shares down to what the role's limit on `gpus` leaves beside the whole GPUs. */
   withinGpuLimit({ role, agentId, resources }: Omit<Holder, "frameworkId">): Resources {
     const perShare = this.#gpusPerShare.get(agentId);
     const quota = perShare ? this.quota() : undefined;

@@ -10,7 +10,7 @@ import { groupsOf } from "../../std/groups.ts";
 import { wantsGpus } from "../facts/gpus.ts";
 import { type Holder, holderOf } from "../facts/task.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
-import { type Measure, type PastUseRow, pastUseKey } from "../state/share-rows.ts";
+import { averageAt, type Measure, type PastUseRow, pastUseKey } from "../state/share-rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
@@ -20,15 +20,10 @@ import { allocationOf } from "./allocation.ts";
 const WEIGHING_MS = 10_000;
 /** A role counts as having used at most so many times its part, so it is never locked out. */
 const RATIO_MAX = 2;
-/** So much of the capped average is added to a share, which decides between roles that use nothing. */
+/** So much of the capped average is added to a share, to decide between roles that use nothing. */
 const PAST_PART = 0.1;
 /** An idle role is forgotten below this average. */
 const AVERAGE_MIN = 0.001;
-
-export function averageAt(row: PastUseRow, nowMs: number, halfLifeMs: number): number {
-  const left = 2 ** (-Math.max(0, nowMs - row.atMs) / halfLifeMs);
-  return row.share + (row.average - row.share) * left;
-}
 
 export function settlePastUse(turn: Turn): void {
   const { state, nowMs } = turn;

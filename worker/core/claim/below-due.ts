@@ -1,7 +1,7 @@
-/** Times how long each role has been below its due (`preemption/reclaim.ts`). */
+/** Times how long each role has been below its due (`share/reclaim.ts`). */
 
 import { groupsOf } from "../../std/groups.ts";
-import { gapOf } from "../preemption/reclaim.ts";
+import { gapOf } from "../share/reclaim.ts";
 import type { BelowDueRow } from "../state/share-rows.ts";
 import { newSeq } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";

@@ -121,7 +121,7 @@ export function sparesOffer(turn: Turn, hold: HoldRow, offer: OfferRow): boolean
   return true;
 }
 
-/** The line alone decides between claims for GPUs, because an offer might start work without any. */
+/** The line alone decides between GPU claims, because an offer might start work without GPUs. */
 function contestantsOf(
   { state, random }: Turn,
   claim: ClaimRow,

@@ -13,7 +13,7 @@ import { allocationOf } from "../allocator/allocation.ts";
 import type { UseOrder } from "../allocator/use-order.ts";
 import { wantsGpus } from "../facts/gpus.ts";
 import { noticeOf } from "../facts/role.ts";
-import { reclaimOf } from "../preemption/reclaim.ts";
+import { reclaimOf } from "../share/reclaim.ts";
 import type { ClaimObstacle, ClaimRow, PlanRow } from "../state/claim-rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";

@@ -19,7 +19,7 @@ import type { Candidate } from "./candidates.ts";
 /** `chooseVictims` treats the quota as the only agent. */
 const QUOTA = "quota";
 
-/** Of each limited resource that the claim needs, what is left once the role's victims have gone. */
+/** What is left of each limit on the claim's resources, once the role's victims have gone. */
 function quotaLeft(state: MasterState, claim: ClaimRow): Quantities {
   const top = topRole(claim.role);
   const limits = Object.entries(state.tables.role.get(top)?.quota?.limits ?? {});

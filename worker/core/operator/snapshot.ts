@@ -11,7 +11,7 @@ import type { Resources } from "../../resources/resource.ts";
 import { isRegistered } from "../facts/agent.ts";
 import { holdingSeen } from "../facts/seen.ts";
 import { holdsResources } from "../facts/task.ts";
-import { type FairShare, fairSharesOf } from "../preemption/fair-share.ts";
+import { type FairShare, fairSharesOf } from "../share/fair-share.ts";
 import type { ColdView } from "../state/cold.ts";
 import type {
   AgentRow,

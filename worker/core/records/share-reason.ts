@@ -4,7 +4,7 @@ import { quantityOf } from "../../resources/quantities.ts";
 import { formatDuration } from "../../std/duration.ts";
 import { formatAmount, formatResource, formatSpan } from "../../std/readable.ts";
 import { wantsGpus } from "../facts/gpus.ts";
-import { fairShareOf } from "../preemption/fair-share.ts";
+import { fairShareOf } from "../share/fair-share.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 

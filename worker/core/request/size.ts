@@ -6,7 +6,7 @@
 
 import { quantityOf } from "../../resources/quantities.ts";
 import { topRole } from "../../resources/roles.ts";
-import { reclaimOf } from "../preemption/reclaim.ts";
+import { reclaimOf } from "../share/reclaim.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";

@@ -42,3 +42,8 @@ export interface BelowDueRow extends Row {
 export function pastUseKey(measure: Measure, role: string): string {
   return `${measure} ${role}`;
 }
+
+export function averageAt(row: PastUseRow, nowMs: number, halfLifeMs: number): number {
+  const left = 2 ** (-Math.max(0, nowMs - row.atMs) / halfLifeMs);
+  return row.share + (row.average - row.share) * left;
+}

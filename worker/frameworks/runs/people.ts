@@ -61,7 +61,10 @@ export function overLimitText(role: string, over: OverLimit): string {
   const limit = `the limit of ${amount(over.limit)} for each person in the role '${role}'`;
   switch (over.type) {
     case "TOO_LARGE":
-      return `The run cannot start: it needs ${amount(over.needed)} at once, more than ${limit}. Submit a smaller run, or ask an operator to raise the limit with \`rimrock quota per-person\`.`;
+      return (
+        `The run cannot start: it needs ${amount(over.needed)} at once, more than ${limit}. ` +
+        "Submit a smaller run, or ask an operator to raise the limit with `rimrock quota per-person`."
+      );
     case "AT_LIMIT":
       return `Waiting at ${limit}: this person uses ${amount(over.used)}, and the run needs ${amount(over.needed)} more.`;
     case "BEHIND":

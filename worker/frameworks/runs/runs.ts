@@ -148,7 +148,8 @@ export const runs: BuiltIn<RunsKinds> = {
   serve: routerOf(pathsOf<Visit<RunsKinds>>(ROUTES), {
     failure: textFailure,
     notFound:
-      "Use GET or POST /runs, POST /runs/plan, GET /runs/queue, GET /runs/people, GET /runs/ID[/instances], or POST /runs/ID/kill, /retry, /requeue, /signal or /update.",
+      "Use GET or POST /runs, POST /runs/plan, GET /runs/queue, GET /runs/people, " +
+      "GET /runs/ID[/instances], or POST /runs/ID/kill, /retry, /requeue, /signal or /update.",
     servesHead: true,
     masterFailed: ({ status, message }) =>
       new Refused(status === 403 ? 403 : 503, `Could not list the agents: ${message}`),

@@ -11,7 +11,6 @@ import { type AgentAnswers, ObjectUnreached } from "../../ports/ports.ts";
 import type { AgentId, RelayId } from "../../protocol/ids.ts";
 import type { RunPeople } from "../../protocol/runs.ts";
 import { decodeJson } from "../../protocol/wire/json.ts";
-import { ANY_ROLE } from "../../resources/roles.ts";
 import { systemRuntime, within } from "../../runtime/runtime.ts";
 import type { EdgeContext } from "../context.ts";
 import { type ContextOf, type Handlers, type Reply, readQuery, reply } from "../handler.ts";
@@ -64,7 +63,7 @@ async function metrics(context: ContextOf<"GET /metrics">): Promise<Reply<"GET /
     return "";
   });
   // A sum over roles is 0 rather than absent while nothing waits.
-  if (waiting) exposition.add(tasksWaiting, 0, { role: ANY_ROLE });
+  if (waiting) exposition.add(tasksWaiting, 0, { role: "*" });
   for (const [role, count] of waiting ?? []) exposition.add(tasksWaiting, count, { role });
   const [relayed, texts] = await Promise.all([Promise.all(asked), Promise.all(workloads)]);
   const answers = new Map(relayed.flat());

@@ -1,4 +1,4 @@
-/** When a role that arrives has reached its share, as far as whole tasks on separate agents allow. */
+/** When a role that arrives has reached its share, as far as whole tasks and agents allow. */
 import { dueOf, pastUseRatio } from "./dues.ts";
 import {
   type Amounts,

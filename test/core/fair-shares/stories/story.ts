@@ -46,7 +46,7 @@ export interface Story {
   readonly reclaimAfterSeconds?: number;
   readonly minRunTimeSeconds?: number;
   readonly halfLifeSeconds?: number;
-  /** At each of these times, the master restarts. Every second time, the framework of runs does too. */
+  /** When the master restarts. Every second time, the framework of runs does too. */
   readonly restartSeconds?: readonly number[];
   readonly seed?: number;
 }

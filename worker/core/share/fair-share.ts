@@ -2,8 +2,7 @@
 
 import { quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
-import { averageAt } from "../allocator/past-use.ts";
-import { type Measure, pastUseKey } from "../state/share-rows.ts";
+import { averageAt, type Measure, pastUseKey } from "../state/share-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import type { Branch } from "./dues.ts";
 import { duesOf } from "./reclaim.ts";

@@ -19,7 +19,6 @@ import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey } from "../state/tables.ts";
 import { type Branch, Dues, feasibleClaims, partsOf } from "./dues.ts";
-import type { Unit } from "./victims.ts";
 
 type Claiming = Pick<ClaimRow, "role" | "resources" | "together" | "count"> &
   Partial<Pick<ClaimRow, "frameworkId" | "id">>;
@@ -139,7 +138,7 @@ export class Reclaim {
       spare,
       count,
     }: { excess: Map<string, Quantities>; spare: Map<string, number>; count: number },
-  ): Pick<Unit, "consumes" | "disrupts"> {
+  ): { readonly consumes: Map<string, Quantities>; readonly disrupts: Map<string, number> } {
     const levels = this.#levelsOf(this.#dues.branchesOf(unit.role));
     const [top = []] = levels;
     const keyOf = (what: string, branches: readonly Branch[]) => `${what} ${branches.at(-1)?.path}`;
