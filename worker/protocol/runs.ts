@@ -439,17 +439,17 @@ export interface RunPerson {
   /** Of the running instances. */
   readonly use: number;
   /**
-   * An equal part of what the role's people with live runs use. Absent if the caller may not see
-   * all of them.
+   * An equal part of what the role's active people use. Absent if the caller may not see all of
+   * them.
    */
   readonly due?: number;
   /** The decaying average of `use`. Absent without a half-life. */
   readonly pastUse?: number;
   /** What the running instances are allocated, by resource name. */
   readonly resources: Readonly<Record<string, number>>;
-  /** The role's limit for each person, by resource name, as of the role's last offer. */
+  /** The role's limit for each person, by resource name, if the caller may view the role. */
   readonly limit?: Readonly<Record<string, number>>;
-  /** The number of pending instances. */
+  /** The number of instances that wait for resources. */
   readonly waiting: number;
 }
 

@@ -1,0 +1,21 @@
+/** What was kept for one service must not start other work of the same framework. */
+import { expect, test } from "vitest";
+import { Batches } from "../../../worker/frameworks/core/batches.ts";
+
+const offer = (value: string, rimrock_terms?: object) => ({ id: { value }, rimrock_terms });
+
+test("kept resources form a batch of their own for each claim, before other offers", () => {
+  const batches = new Batches().sort(
+    [
+      offer("plain"),
+      offer("web", { claim_id: "web", kept: true }),
+      offer("db", { claim_id: "db", kept: true }),
+    ],
+    0,
+  );
+  expect(batches.map(({ offers, isKept }) => [offers.map(({ id }) => id.value), isKept])).toEqual([
+    [["web"], true],
+    [["db"], true],
+    [["plain"], undefined],
+  ]);
+});
