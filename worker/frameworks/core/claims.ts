@@ -222,7 +222,9 @@ export class Claims {
         isDue: together || needsGpus(needs) || this.has(id) || isDue(stalledMs, each.claimAfterMs),
         others: 0,
       };
-      if (entry.first !== each) entry.others += each.count;
+      // Work that leaves again at once must not cost a REQUEST.
+      const hasWaited = () => (entry.isDue ? isDue(sinceMs) : sinceMs + CLAIM_AFTER_MS <= nowMs);
+      if (entry.first !== each && hasWaited()) entry.others += each.count;
       // Work that overtakes a claim of its own size takes it over, so nothing is released.
       entry.isDue ||= this.has(id);
       sizes.set(size, entry);
