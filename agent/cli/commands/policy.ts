@@ -3,7 +3,7 @@
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
 import { formatDuration } from "../../../worker/std/duration.ts";
 import { printDone } from "../toolkit/change.ts";
-import { defineCommand, failUsage, oneOperand } from "../toolkit/command.ts";
+import { defineCommand, fail, failUsage, oneOperand } from "../toolkit/command.ts";
 import { paint, printJson, warn } from "../toolkit/terminal/print.ts";
 
 const SETTINGS = [
@@ -87,7 +87,7 @@ for a while. "rimrock role list" shows both.`,
     const flags = flagsOf(settings);
     // An older master ignores the fields that it does not know.
     if (flags.length > 0 && flagsOf(await allocation.policy()).length === 0)
-      throw new Error(`this master is too old for ${flags.join(" ")}; upgrade it first`);
+      fail(`this master is too old for ${flags.join(" ")}; upgrade it first`);
     const dropped = flagsOf(before, (field) => settings[field] === undefined);
     if (dropped.length > 0)
       warn(context, `this replaced all settings, and dropped ${dropped.join(" ")}`);

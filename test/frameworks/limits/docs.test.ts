@@ -23,6 +23,7 @@ import { ENTRIES_MAX } from "../../../worker/frameworks/services/model/draft.ts"
 import { REQUEST_WORK_MAX } from "../../../worker/frameworks/task/request-work.ts";
 import { UNREACHABLE_SECONDS } from "../../../worker/protocol/batch.ts";
 import { BLOB_BYTES, UPLOAD_LIMIT_BYTES } from "../../../worker/protocol/blobs.ts";
+import { KEPT_MAX_MS, KEPT_MS } from "../../../worker/protocol/claim-limits.ts";
 import { REQUEST_BYTES, REQUEST_JSON } from "../../../worker/protocol/limits.ts";
 import { EXPIRY_WARNING_MS } from "../../../worker/protocol/records/expiry.ts";
 import { SECRETS_PER_CLUSTER } from "../../../worker/protocol/secrets.ts";
@@ -63,6 +64,7 @@ test("the table of times and limits has their values", () => {
     ["an unacknowledged", seconds(agent.UPDATE_RETRY_MIN_MS), minutes(agent.UPDATE_RETRY_MAX_MS)],
     ["a browser", hours(LIFETIME_SECONDS.session * 1_000), minutes(LIFETIME_SECONDS.code * 1_000)],
     ["warning", days(EXPIRY_WARNING_MS)],
+    ["an ended instance", minutes(KEPT_MS), hours(KEPT_MAX_MS)],
     ["a deleted service", days(DELETED_KEPT_MS)],
     ["tokens", CREDENTIALS_MAX],
     ["secrets", SECRETS_PER_CLUSTER, megabytes(MEGABYTES_MAX * MB)],

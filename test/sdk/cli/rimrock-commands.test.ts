@@ -37,8 +37,14 @@ test("policy show --json", async () => {
   expect(JSON.parse(cli.out)).toEqual({ policy: "drf", policies: ["drf", "priority"] });
 });
 
-test("policy set sends one call and says so", async () => {
-  const { cli, puts } = served();
+test("policy set fails if the master is too old for its settings", async () => {
+  const { cli } = served(underDrf);
+  expect(await cli.run("policy", "set", "drf", "--half-life", "1h")).toBe(1);
+  expect(cli.err).toContain("too old for --half-life 1hrs");
+});
+
+test("policy set sends one change and says so", async () => {
+  const { cli, puts } = served(underDrf);
   expect(await cli.run("policy", "set", "priority")).toBe(0);
   expect(puts).toEqual([["/policy", { policy: "priority" }]]);
   expect(cli.out).toBe("the allocation policy is now priority\n");
