@@ -13,7 +13,11 @@ const PEOPLE_MAX = 20;
 const rounded = (cpus?: number): string => (cpus === undefined ? "" : `${Number(cpus.toFixed(1))}`);
 
 const COLUMNS: readonly Column<RunPerson>[] = [
-  { head: "Person", kind: "name", cell: ({ owner, user }) => [user, owner].filter(Boolean).join(" as ") || "(no user)" },
+  {
+    head: "Person",
+    kind: "name",
+    cell: ({ owner, user }) => [user, owner].filter(Boolean).join(" as ") || "(no user)",
+  },
   { head: "Role", kind: "text", cell: ({ role }) => <a href={roleLink(role)}>{role}</a> },
   { head: "Use", kind: "number", cell: ({ use }) => rounded(use) },
   { head: "Due", kind: "number", cell: ({ due }) => rounded(due) },

@@ -9,12 +9,6 @@ import type { RoleShare } from "../../text/sharing.ts";
 
 const ROLES_MAX = 8;
 
-const PAST_USE: Column<RoleShare> = {
-  head: "Past use",
-  kind: "number",
-  cell: ({ past = 0 }) => `${Math.round(100 * past)}%`,
-};
-
 interface SharesProps {
   readonly resource: string;
   readonly total: number;
@@ -34,8 +28,6 @@ export function Shares({ resource, total, shares }: SharesProps) {
       cell: (share) => <QuotaBar {...share} total={total} color={roleColor(share.role, names)} />,
     },
     { head: "Allocated", kind: "number", cell: ({ allocated }) => amount(allocated) },
-    { head: "Due", kind: "number", cell: ({ due }) => amount(due) },
-    ...(rows.some(({ past }) => past !== undefined) ? [PAST_USE] : []),
     { head: "Guarantee", kind: "number", cell: ({ guarantee }) => amount(guarantee) },
     { head: "Limit", kind: "number", cell: ({ limit }) => amount(limit) },
   ];

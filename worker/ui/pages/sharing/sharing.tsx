@@ -1,5 +1,5 @@
 /** Who is using the cluster, and who is next. */
-import { People } from "./people.tsx";
+
 import { ListOrdered, Users } from "lucide";
 import type { ClaimList } from "../../../protocol/records/claims.ts";
 import type { ResourceSeries } from "../../../protocol/records/series.ts";
@@ -18,7 +18,9 @@ import { resourceTitle } from "../../text/chart.ts";
 import { expectedStart } from "../../text/queue.ts";
 import { roleTree } from "../../text/roles.ts";
 import { type RoleShare, sharesOf } from "../../text/sharing.ts";
+import { Dues } from "./dues.tsx";
 import { HeldRoom } from "./held-room.tsx";
+import { People } from "./people.tsx";
 import { Preemptions } from "./preemptions.tsx";
 import { Shares } from "./shares.tsx";
 
@@ -84,6 +86,7 @@ export function SharingPage() {
           }
         />
       </Section>
+      <div>{use.data && use.data.shares.length > 0 && <Dues {...use.data} />}</div>
       <People />
       <HeldRoom resource={resource} />
       <Preemptions />
