@@ -218,6 +218,7 @@ export function endpointRequests(lab: Lab): Requests {
     "/policy": [get(), put({ policy: "random" })],
     "/priorities": [get(), put({ priorities: [{ role, priority: 3 }] })],
     "/preemptible": [get(), put({ roles: [{ role, notice_seconds: 30 }] })],
+    "/person-limit": [put({ role, limits: { cpus: 2 } })],
     "/task-command": [get(`?framework=${frameworkId}&task=${TASK}`)],
     "/task-output": [get(`?agent=${slaveId}&framework=${frameworkId}&task=${TASK}`)],
     "/drain-agent": [post({ agent_id: slaveId })],

@@ -166,7 +166,7 @@ describe.skipIf(cgroups.missing).concurrent(cgroups.title("machines with GPUs"),
       it.start();
       const shares = async () => (await it.record())?.total["nvidia.com/gpu.shared"] ?? 0;
       await eventually(async () => expect(await shares()).toBe(3));
-      expect((await it.record())?.attributes["gpu.shared"]).toBe(1);
+      expect((await it.record())?.attributes["gpu.shared"]).toBe("1");
       await it.offers(0);
       const registry = await startImageRegistry();
       registry.push("public/model:latest", {
