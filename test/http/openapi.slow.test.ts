@@ -262,6 +262,7 @@ async function administration(checker: OpenApiChecker) {
   await allocation.budgets();
   await operator.records.cost();
   await allocation.setPreemptible([{ role: "web", notice_seconds: 30 }]);
+  await allocation.setPersonLimit("web", { cpus: 4 });
   await allocation.preemptible();
   await hooks.add({ name: "h", url: "https://receiver.example", types: ["task"] });
   await hooks.test("h");
