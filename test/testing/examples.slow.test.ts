@@ -18,7 +18,7 @@ test.for(paths)("%s", async (path) => {
   const cluster = new TestCluster({ agents: Object.fromEntries(agents) });
   onTestFinished(() => cluster.close());
   const [text, file] = [read(path), new URL(path, EXAMPLES)];
-  for (const [, name] of text.matchAll(/(?:secret|RESTIC_PASSWORD): ([\w-]+)/g))
+  for (const [, name] of text.matchAll(/(?:secret|RESTIC_PASSWORD|AWS_\w+): ([\w-]+)/g))
     await cluster.cli(`secret set ${name}`, { input: "example" });
   if (path === "tutorial/web.yaml")
     await cluster.cli(["apply", "-f", new URL("db.yaml", file), "--wait"]);
