@@ -6,8 +6,14 @@ import { basename, dirname, resolve } from "node:path";
 import { Registry } from "../../../../agent/containerizer/images/registry.ts";
 import { ok } from "../../../../worker/std/result.ts";
 
-/** `newest` numbers the image that every tag points to. The result ends the imitation. */
-export function imitateDocker(newest: () => number): () => void {
+/**
+ * `newest` numbers the image that every tag points to, and `answer` is the output of
+ * `docker compose config`. The result ends the imitation.
+ */
+export function imitateDocker(
+  newest: () => number,
+  answer: (words: readonly string[]) => string = composeConfig,
+): () => void {
   const { spawn, spawnSync } = childProcess;
   const { manifest, config } = Registry.prototype;
   Object.assign(childProcess, {
@@ -18,7 +24,7 @@ export function imitateDocker(newest: () => number): () => void {
     },
     spawnSync: (program, words, options) =>
       program === "docker"
-        ? { status: 0, stdout: composeConfig(words) }
+        ? { status: 0, stdout: words.includes("--help") ? "--environment" : answer(words) }
         : spawnSync(program, words, options),
   });
   Object.assign(Registry.prototype, {
@@ -38,7 +44,6 @@ export function imitateDocker(newest: () => number): () => void {
 
 /** For a file in JSON whose mounts have the short form. */
 function composeConfig(words: readonly string[]): string {
-  if (words.includes("--help")) return "--environment";
   const file = words[words.indexOf("-f") + 1];
   const { name = basename(dirname(file)), services } = JSON.parse(readFileSync(file, "utf8"));
   if (words.includes("--services")) return Object.keys(services).join("\n");
