@@ -248,6 +248,18 @@ test("only the volume store writes the tables of volumes, and one function destr
   expect(pathsOf(/\bwiped\.put\(/g)).toEqual([expect.stringMatching(/\/transitions\.ts$/)]);
 });
 
+test("decisions about a volume's copy ask for its state, and do not read its flags", () => {
+  // In `placing/`, `isKept` is about the resources that are kept for a service.
+  const exempt = /\/(?:rows|volume-store|placing)\//;
+  const readers = product.filter(
+    ({ path, code }) =>
+      path.startsWith("worker/frameworks/services/") &&
+      /\bis(?:Temporary|Detached|Kept)\b/.test(code) &&
+      !exempt.test(path),
+  );
+  expect(readers.map(({ path }) => path)).toEqual([]);
+});
+
 test("only the Durable Object classes import the platform", () => {
   const importers = product
     .filter(({ text }) => /\b(?:from|import)[ (]"cloudflare:/.test(text))

@@ -15,6 +15,7 @@ import { isAbandoned } from "../core/facts/copies.ts";
 import { isFilledBy, renamedText, renamesBack } from "../core/facts/renames.ts";
 import { findShared } from "../core/facts/shared-volumes.ts";
 import { isDatabase } from "../core/rows/bounds.ts";
+import { stageOf } from "../core/rows/volumes.ts";
 import { ownedOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import { findCopy, pathsWithData } from "../core/volumes/rename.ts";
@@ -223,5 +224,5 @@ function isReplaced(state: State, { instance_id: id, path }: Volume): boolean {
   const copy = findCopy(state, id);
   if (copy?.taken && !pathsWithData(state, copy).includes(path)) return true;
   const row = state.strays.get(id);
-  return row?.kind === "VOLUME" && !row.isKept && isAbandoned(state, id);
+  return row?.kind === "VOLUME" && stageOf(row) !== "CURRENT" && isAbandoned(state, id);
 }

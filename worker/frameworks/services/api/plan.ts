@@ -21,7 +21,7 @@ import { possibleAgents } from "../core/facts/home.ts";
 import { unroutedWarnings } from "../core/facts/reach.ts";
 import { unprotectedServices } from "../core/instances/preemption.ts";
 import { rollingBounds } from "../core/rows/bounds.ts";
-import { type SharedVolumeRow, sharedKeyOf } from "../core/rows/volumes.ts";
+import { type SharedVolumeRow, sharedKeyOf, stageOf } from "../core/rows/volumes.ts";
 import { definitionOf, instancesOfService, ownedOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import {
@@ -83,7 +83,7 @@ export function shownPlan(
   const left = volumesLeftBy(state, change).filter(
     (it) =>
       maySee(visit.caller, ownedOfStray(state, it)) &&
-      (it.isDetached || mounting(sharedKeyOf(it)).together.length === 0),
+      (stageOf(it) !== "CURRENT" || mounting(sharedKeyOf(it)).together.length === 0),
   );
   const lastDeleted = plan.services.findLast(({ kind }) => kind === "DELETE");
   const changed = plan.services

@@ -17,7 +17,7 @@ import { moveCommand, restoreAdvice } from "../core/facts/restore-advice.ts";
 import { isMounted, isOnLostAgent, sharedOfGroup, usersOf } from "../core/facts/shared-volumes.ts";
 import { seriesName } from "../core/rows/backups.ts";
 import { hasVolumes, memberInId, startedMsOf } from "../core/rows/instance-facts.ts";
-import type { StandaloneRow, VolumeSize } from "../core/rows/volumes.ts";
+import { type StandaloneRow, stageOf, type VolumeSize } from "../core/rows/volumes.ts";
 import type { InstanceRow } from "../core/rows.ts";
 import { definitionOf, instancesOfService, ownedOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
@@ -90,7 +90,7 @@ function withRescue(state: State, volume: Volume): Volume {
 function isSuperseded(state: State, { instance_id, service, path, member }: Volume): boolean {
   const row = findStandalone(state, instance_id);
   if (row === undefined || isDiverged(state, row)) return false;
-  if (row.isTemporary) return !row.renames;
+  if (stageOf(row) === "FILLING") return !row.renames;
   if (decodeCopy(state, row).state !== "DETACHED") return false;
   return (isShared(row) ? volumesOfGroup : volumesOfService)(state, service).some(
     ({ volume: it }) =>
@@ -161,7 +161,7 @@ function ofStandalone(state: State, stray: StandaloneRow): readonly OwnedVolume[
     role,
     agent_id: agentId,
     hostname,
-    ...(stray.isTemporary && { why: "An incomplete copy from a move or restore." }),
+    ...(stageOf(stray) === "FILLING" && { why: "An incomplete copy from a move or restore." }),
     ...(isDiverged(state, stray) && { why: divergedText(stray) }),
     ...(pending && { why: misfit ?? WAITING }),
   });

@@ -45,6 +45,7 @@ import {
   unfinishedText,
 } from "../core/facts/renames.ts";
 import { isOnLostAgent } from "../core/facts/shared-volumes.ts";
+import { stageOf } from "../core/rows/volumes.ts";
 import type { ServiceRow } from "../core/rows.ts";
 import { divergedText, isDiverged } from "../core/volumes/current-copy.ts";
 import { ownerOf, uploadRefusal } from "../core/volumes/rename.ts";
@@ -142,7 +143,7 @@ export async function createVolumes(asking: Asking<"POST /volumes/create">): Pro
       `Agent ${hostname} is ${agentStateWord({ state })}, so volumes cannot be created on it.`,
     );
   const command = { type: "CREATE_VOLUMES", serviceId, agentId, hostname, member } as const;
-  return changeVolumes(visit, { ...command, isTemporary: temporary });
+  return changeVolumes(visit, { ...command, isForFilling: temporary });
 }
 
 export function attachVolumes(asking: Asking<"POST /volumes/attach">): Volumes {
@@ -234,7 +235,8 @@ export function deleteVolumes(asking: Asking<"POST /volumes/delete">): Volumes {
   for (const { volume, owned } of named) {
     const { name, instance_id } = volume;
     if (!mayChange(visit.caller, owned)) refuse(403, `Not authorized to delete volume ${name}.`);
-    if (temporary && !findStandalone(visit.state(), instance_id)?.isTemporary)
+    const row = findStandalone(visit.state(), instance_id);
+    if (temporary && !(row && stageOf(row) === "FILLING"))
       refuse(409, `Volume ${name} is complete. See: rimrock volume list`);
     const instance = visit.state().instances.get(instance_id);
     const isWanted = volume.shared_by?.some((user) => countsOf(visit.state(), user).wanted > 0);

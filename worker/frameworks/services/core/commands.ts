@@ -63,7 +63,8 @@ export type Command =
       readonly agentId: string;
       readonly hostname: string;
       readonly member?: number | undefined;
-      readonly isTemporary?: boolean | undefined;
+      /** A move or restore will fill them. */
+      readonly isForFilling?: boolean | undefined;
     }
   /** `key` is the id of their stray row. A service with several instances needs `replacedId`. */
   | {

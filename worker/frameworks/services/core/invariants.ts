@@ -20,6 +20,7 @@
  * 13. A copy of a volume has one row, and a copy that is being destroyed has no standalone row.
  * 14. A shared volume has at most one attached copy, and a FILLING copy is not among them.
  * 15. No copy is the current one in two slots.
+ * 16. A copy is changed only in the states that `volume-store/transitions.ts` lists for the change.
  */
 
 import { instancesOf } from "../../../protocol/services/run-spec.ts";
@@ -29,7 +30,7 @@ import { wasLastSeenBusy } from "./autoscaling/pool-readings.ts";
 import { allStandalone, isShared } from "./facts/copies.ts";
 import { holdsItsPlace } from "./lifecycle/instances.ts";
 import { hasVolumes, isWaiting } from "./rows/instance-facts.ts";
-import type { StandaloneRow } from "./rows/volumes.ts";
+import { hasConflictingFlags, type StandaloneRow, stageOf } from "./rows/volumes.ts";
 import type { InstanceRow, TargetRow } from "./rows.ts";
 import { agentOf, definitionOf, instancesOfService, lockOf } from "./selectors.ts";
 import type { State } from "./state.ts";
@@ -64,14 +65,15 @@ function* breaches(state: State): Iterable<string> {
   for (const row of allStandalone(state)) yield* copyBreaches(state, row);
   for (const key of index.slotsOfKey.headings())
     if (index.slotsOfKey.get(key).size > 1) yield `15: ${key} is current in two slots`;
+  for (const it of state.oddTransitions) yield `16: ${it}`;
 }
 
 function* copyBreaches(state: State, row: StandaloneRow): Iterable<string> {
   const { id } = row;
   if (state.instances.has(id)) yield `13: ${id} is both standalone and an instance's`;
   if (state.cold.wiped.get(id)) yield `13: ${id} is being destroyed, and still has a row`;
-  if (!isShared(row) || row.isDetached) return;
-  if (row.isTemporary || attachedRivalsOf(state, row).length > 0)
+  const isDoubled = isShared(row) && stageOf(row) === "CURRENT" && attachedRivalsOf(state, row)[0];
+  if (isDoubled || hasConflictingFlags(row))
     yield `14: ${id} is attached, although it is incomplete or another copy is`;
 }
 
@@ -103,9 +105,9 @@ function* targetBreaches(state: State, target: TargetRow): Iterable<string> {
 
 function* instanceBreaches(state: State, instance: InstanceRow): Iterable<string> {
   const { id, serviceId, goal, launch } = instance;
-  const isKept = goal === "STOPPED" && hasVolumes(instance);
+  const holdsVolumes = goal === "STOPPED" && hasVolumes(instance);
   const isOwned = state.services.has(serviceId) || definitionOf(state, instance).oneOffOf;
-  if (!isOwned && goal !== "DECOMMISSIONED" && !isKept) yield `4: ${id} outlives its service`;
+  if (!isOwned && goal !== "DECOMMISSIONED" && !holdsVolumes) yield `4: ${id} outlives its service`;
   if (!state.targets.has(serviceId)) yield `5: ${id} has no target`;
   if (launch && !agentOf(state, instance)) yield `6: ${id} runs on no known agent`;
   if (launch?.tasks.every((task) => isTerminal(task.state))) yield `6: ${id} has no live task`;

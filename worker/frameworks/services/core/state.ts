@@ -64,6 +64,8 @@ export interface State
   /** Old definitions that were read lately, by their cold key. */
   readonly recent: Recent<string, rows.Definition>;
   readonly session: Session;
+  /** For invariant 16: the changes of a volume's copy that its state did not allow. */
+  readonly oddTransitions: Set<string>;
 }
 
 type Index = Readonly<ReturnType<typeof emptyIndex>>;
@@ -81,6 +83,7 @@ export function loadState(stored: Stored): State {
     cold: openCold(stored),
     recent: new Recent(16, ({ spec }) => Math.ceil(memorySize(spec) / RECENT_BYTES)),
     session,
+    oddTransitions: new Set(),
   };
 }
 

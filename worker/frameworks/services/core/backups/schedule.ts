@@ -11,6 +11,7 @@ import { parentOf } from "../../model/ids.ts";
 import { sharedOfGroup } from "../facts/shared-volumes.ts";
 import type { Fleet } from "../lifecycle/fleet.ts";
 import { type BackupTaskRow, isActive, type SeriesRow, seriesName } from "../rows/backups.ts";
+import { stageOf } from "../rows/volumes.ts";
 import type { Definition } from "../rows.ts";
 import { rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
@@ -76,7 +77,7 @@ function noteBackup(
       last.volumeIds.some((id) => id.endsWith(`#${volume.name}`));
     if (
       isHeld &&
-      !volume.isDetached &&
+      stageOf(volume) === "CURRENT" &&
       volume.role === role &&
       backup.atMs > (volume.backup?.atMs ?? 0)
     )

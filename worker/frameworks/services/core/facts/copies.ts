@@ -4,13 +4,14 @@ import { instanceName } from "../../../../protocol/services/instance-name.ts";
 import type { Owned } from "../../../core/rights.ts";
 import { parentOf, parseTaskId } from "../../model/ids.ts";
 import { mayHaveData } from "../rows/instance-facts.ts";
-import type {
-  OrphanedTaskRow,
-  OwnVolumeRow,
-  SharedVolumeRow,
-  StandaloneRow,
-  StrayRow,
-  VolumeSize,
+import {
+  type OrphanedTaskRow,
+  type OwnVolumeRow,
+  type SharedVolumeRow,
+  type StandaloneRow,
+  type StrayRow,
+  stageOf,
+  type VolumeSize,
 } from "../rows/volumes.ts";
 import type { InstanceRow } from "../rows.ts";
 import { ownedOf, rowsOf, straysOf } from "../selectors.ts";
@@ -32,11 +33,13 @@ export function decodeCopy(state: State, row: InstanceRow | StandaloneRow): Volu
     return { state: state.services.has(row.serviceId) ? "ATTACHED" : "KEPT", row };
   }
   if (row.pending) return { state: "CREATING", row };
-  if (row.isTemporary) return { state: "FILLING", row };
-  if (isShared(row) && !row.isDetached)
-    return { state: usersOf(state, row).length > 0 ? "ATTACHED" : "KEPT", row };
-  if (!isShared(row) && row.isKept) return { state: "KEPT", row };
-  return { state: row.owned || isAbandoned(state, row.id) ? "DETACHED" : "ORPHANED", row };
+  const stage = stageOf(row);
+  if (stage === "FILLING") return { state: "FILLING", row };
+  if (stage === "UNUSED")
+    return { state: row.owned || isAbandoned(state, row.id) ? "DETACHED" : "ORPHANED", row };
+  return isShared(row) && usersOf(state, row).length > 0
+    ? { state: "ATTACHED", row }
+    : { state: "KEPT", row };
 }
 
 /** We gave up the task or copy, so no instance may adopt it. */

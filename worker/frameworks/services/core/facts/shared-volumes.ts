@@ -3,7 +3,7 @@
 import { type RunSpec, sharedVolumesOf } from "../../../../protocol/services/run-spec.ts";
 import { absoluteId, parentOf, parseTaskId } from "../../model/ids.ts";
 import { isAtMostOne } from "../rows/bounds.ts";
-import { type SharedVolumeRow, sharedKeyOf } from "../rows/volumes.ts";
+import { type SharedVolumeRow, sharedKeyOf, stageOf } from "../rows/volumes.ts";
 import type { InstanceRow, ServiceRow } from "../rows.ts";
 import { definitionOf, instancesOfService, rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
@@ -30,12 +30,16 @@ export function sharedOfGroup(state: State, groupId: string): readonly SharedVol
 
 /** Those of the service's group and role, oldest first. */
 export function projectVolumes(state: State, { id, role }: RunSpec): readonly SharedVolumeRow[] {
-  return sharedOfGroup(state, parentOf(id)).filter((it) => it.role === role && !it.isDetached);
+  return sharedOfGroup(state, parentOf(id)).filter(
+    (it) => it.role === role && stageOf(it) === "CURRENT",
+  );
 }
 
 export function findShared(state: State, spec: RunSpec, name: string): SharedVolumeRow | undefined {
   const ids = state.index.copiesOfName.get(`${parentOf(spec.id)} ${name}`);
-  return rowsOf(state.sharedVolumes, ids).find((it) => it.role === spec.role && !it.isDetached);
+  return rowsOf(state.sharedVolumes, ids).find(
+    (it) => it.role === spec.role && stageOf(it) === "CURRENT",
+  );
 }
 
 export function keyOfMount({ id, role }: RunSpec, name: string): string {

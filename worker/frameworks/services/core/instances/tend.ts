@@ -143,7 +143,7 @@ function followTarget(turn: Turn, fleet: Fleet, instance: InstanceRow): void {
     ? reservation.role === spec.role
     : site === undefined || staysInPlace(spec);
   if (!keepsPlace) {
-    if (mayHaveData(instance)) detach(turn, instance, { isKept: true });
+    if (mayHaveData(instance)) detach(turn, instance, "CURRENT");
     else removeInstance(turn, instance);
     return;
   }

@@ -130,6 +130,30 @@ export interface EarlierBackup {
 /** A copy that belongs to no instance. `facts/copies.ts` decodes its state. */
 export type StandaloneRow = OwnVolumeRow | SharedVolumeRow;
 
+/**
+ * The part of a copy's state that its row alone decides. CURRENT is ATTACHED or KEPT, and UNUSED
+ * is DETACHED or ORPHANED. A copy that is CREATING has the stage in which it will begin.
+ */
+export type Stage = "FILLING" | "CURRENT" | "UNUSED";
+
+export function stageOf(row: StandaloneRow): Stage {
+  if (row.isTemporary) return "FILLING";
+  return (row.kind === "SHARED" ? !row.isDetached : row.isKept) ? "CURRENT" : "UNUSED";
+}
+
+/** Encodes what `stageOf` decodes. */
+export function stageFlags(kind: StandaloneRow["kind"], stage: Stage): object {
+  const isTemporary = stage === "FILLING" || undefined;
+  return kind === "SHARED"
+    ? { isTemporary, isDetached: stage !== "CURRENT" || undefined }
+    : { isTemporary, isKept: stage === "CURRENT" || undefined };
+}
+
+/** It is stored as both FILLING and CURRENT. */
+export function hasConflictingFlags(row: StandaloneRow): boolean {
+  return row.isTemporary === true && stageOf({ ...row, isTemporary: false }) === "CURRENT";
+}
+
 /** Which copy of a volume is current: see `volumes/records.ts`. */
 export interface RecordRow extends Row {
   readonly record: VolumeRecord;
@@ -167,4 +191,4 @@ export interface RecoveryRow extends Row {
 }
 
 /** A row before it is added. */
-export type Unstored<R> = Omit<R, "seq" | "sinceMs">;
+export type Unstored<R> = Omit<R, "seq" | "sinceMs" | "isTemporary" | "isDetached" | "isKept">;

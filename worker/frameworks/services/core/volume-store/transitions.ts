@@ -9,15 +9,24 @@ import { isTenant } from "../../../../api/identity.ts";
 import { isTerminal } from "../../../../protocol/task-state.ts";
 import { defined, unreachable } from "../../../../std/assert.ts";
 import type { Author } from "../../../core/contract.ts";
-import { findStandalone, groupOf, isOwn, isShared } from "../facts/copies.ts";
+import {
+  decodeCopy,
+  findStandalone,
+  groupOf,
+  isOwn,
+  isShared,
+  type VolumeCopy,
+} from "../facts/copies.ts";
 import { groupInKey, isOnLostAgent } from "../facts/shared-volumes.ts";
 import { hasVolumes } from "../rows/instance-facts.ts";
-import type {
-  EarlierBackup,
-  OwnVolumeRow,
-  SharedVolumeRow,
-  StandaloneRow,
-  Unstored,
+import {
+  type EarlierBackup,
+  type OwnVolumeRow,
+  type SharedVolumeRow,
+  type Stage,
+  type StandaloneRow,
+  stageFlags,
+  type Unstored,
 } from "../rows/volumes.ts";
 import type { InstanceRow, ReleaseRow } from "../rows.ts";
 import { rowsOf } from "../selectors.ts";
@@ -27,15 +36,15 @@ import { type Turn, wakeGroup } from "../turn.ts";
 /** After that, a task or copy that returns is an orphan, and is left alone. */
 const KEPT_MS = 90 * 86_400_000;
 const PRUNED_PER_RECORD = 4;
-const FILLED = { isTemporary: undefined, pause: undefined, renames: undefined, absence: undefined };
+const FILLED = { pause: undefined, renames: undefined, absence: undefined };
 
 type Transition =
   /** It stays CREATING, because its agent's offer did not fit. */
   | ({ readonly type: "POSTPONE" } & Pick<StandaloneRow, "pending">)
   /** An offer shows it, which ends CREATING. */
   | ({ readonly type: "CONFIRM" } & Pick<OwnVolumeRow, "agentId" | "hostname" | "volumes">)
-  /** It will be attached together with others. A temporary copy is FILLING until then. */
-  | ({ readonly type: "BATCH" } & Pick<StandaloneRow, "batch" | "isTemporary">)
+  /** It will be attached together with others. After FILL, it is FILLING until then. */
+  | ({ readonly type: "BATCH" | "FILL" } & Pick<StandaloneRow, "batch">)
   | ({ readonly type: "PAUSE_WRITERS" } & Pick<StandaloneRow, "pause">)
   | ({ readonly type: "REMEMBER" } & Pick<SharedVolumeRow, "composeName" | "images">)
   /** A detached copy was replaced while its agent was lost, or that agent has returned since. */
@@ -46,14 +55,39 @@ type Transition =
   /** KEEP is for an own copy. A copy that has diverged is stored with the owner in its record. */
   | { readonly type: "ATTACH" | "KEEP" | "DIVERGE" };
 
+type From = readonly VolumeCopy["state"][];
+const UNUSED: From = ["FILLING", "DETACHED", "ORPHANED"];
+const ANY: From = ["CREATING", "ATTACHED", "KEPT", ...UNUSED];
+
+/** The column "From" of the document's table. */
+const FROM: { readonly [T in Transition["type"]]: From } = {
+  POSTPONE: ["CREATING"],
+  FILL: ["CREATING"],
+  CONFIRM: ANY,
+  ATTACH: ["KEPT", ...UNUSED],
+  KEEP: ["KEPT", ...UNUSED],
+  DETACH: ["CREATING", "ATTACHED", "KEPT", "DETACHED"],
+  DIVERGE: ["KEPT", ...UNUSED],
+  BATCH: ["CREATING", "DETACHED"],
+  PAUSE_WRITERS: ["KEPT", ...UNUSED],
+  NOTE_ABSENCE: ["DETACHED"],
+  NOTE_BACKUP: ["CREATING", "ATTACHED", "KEPT"],
+  REMEMBER: ["CREATING", "ATTACHED", "KEPT"],
+  NOTE_TAKEN: ANY,
+};
+
 /** Adds a copy that was requested, was found on an agent, or has lost its instance. */
-export function addCopy<R extends StandaloneRow>(turn: Turn, copy: Unstored<R>): R {
+export function addCopy<R extends StandaloneRow>(turn: Turn, copy: Unstored<R>, stage: Stage): R {
+  const added = { seq: turn.state.tables.newSeq(), sinceMs: turn.nowMs };
   // TypeScript cannot tell that this restores the omitted fields.
-  return put(turn.state, { ...copy, seq: turn.state.tables.newSeq(), sinceMs: turn.nowMs } as R);
+  return put(turn.state, { ...copy, ...stageFlags(copy.kind, stage), ...added } as R);
 }
 
 export function changeCopy(turn: Turn, row: StandaloneRow, change: Transition): void {
   const { type, ...fields } = change;
+  const { state: from } = decodeCopy(turn.state, row);
+  // An assertion would repeat at every turn, and so stop all services over one odd row.
+  if (!FROM[type].includes(from)) turn.state.oddTransitions.add(`${type} of a ${from} copy`);
   // The row of its instance takes over from that of an own copy.
   if (type === "ATTACH" && !isShared(row)) forgetCopy(turn.state, row);
   else put(turn.state, { ...row, ...fields, ...flagsAfter(type, row) });
@@ -66,11 +100,13 @@ function flagsAfter(type: Transition["type"], row: StandaloneRow) {
     case "CONFIRM":
       return { pending: undefined };
     case "ATTACH":
-      return { isDetached: undefined, batch: undefined, ...FILLED };
+      return { ...stageFlags(row.kind, "CURRENT"), batch: undefined, ...FILLED };
     case "DETACH":
       return isShared(row) ? { isDetached: true } : { isKept: undefined };
     case "KEEP":
-      return { isKept: true, ...FILLED };
+      return { ...stageFlags(row.kind, "CURRENT"), ...FILLED };
+    case "FILL":
+      return stageFlags(row.kind, "FILLING");
     case "POSTPONE":
     case "REMEMBER":
     case "BATCH":
@@ -83,6 +119,12 @@ function flagsAfter(type: Transition["type"], row: StandaloneRow) {
     default:
       return unreachable(type);
   }
+}
+
+/** The row of a copy that an agent's record names, which proves that it was filled and attached. */
+export function asComplete(row: StandaloneRow): StandaloneRow {
+  const { batch, isTemporary, pause, renames, ...complete } = row;
+  return complete;
 }
 
 /** Marks those of the replaced copies whose agent is lost, to report them when it returns. */

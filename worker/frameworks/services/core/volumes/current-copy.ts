@@ -36,7 +36,13 @@ import {
   sendRecord,
 } from "../volume-store/agent-sync.ts";
 import { announceOrphan, noteWrites } from "../volume-store/orphaned-tasks.ts";
-import { changeCopy, forgetCopy, loseCopy, recordAbandoned } from "../volume-store/transitions.ts";
+import {
+  asComplete,
+  changeCopy,
+  forgetCopy,
+  loseCopy,
+  recordAbandoned,
+} from "../volume-store/transitions.ts";
 import { attach } from "./own.ts";
 import { noteVolumes } from "./reservations.ts";
 import { attachedRivalsOf, detachShared, writersOf } from "./shared.ts";
@@ -170,10 +176,7 @@ function rowOfCopy(turn: Turn, record: VolumeRecord): StandaloneRow | undefined 
   if (state.instances.has(id)) return undefined;
   const volumes = record.volumes?.map(({ path, size_mb }) => ({ path, sizeMb: size_mb }));
   if (!findStandalone(state, id)) noteVolumes(turn, { id, role, agentId, hostname, volumes });
-  const { batch, isTemporary, pause, renames, ...row } = defined(
-    findStandalone(state, id),
-    "it was noted",
-  );
+  const row = asComplete(defined(findStandalone(state, id), "it was noted"));
   return { ...row, owned: { role, owner, user } };
 }
 

@@ -30,7 +30,13 @@ import {
   putInstance,
 } from "../lifecycle/instances.ts";
 import { hasVolumes, isWaiting, mayHaveData, memberInId } from "../rows/instance-facts.ts";
-import type { OwnVolumeRow, Unstored, VolumeSize } from "../rows/volumes.ts";
+import {
+  type OwnVolumeRow,
+  type Stage,
+  stageOf,
+  type Unstored,
+  type VolumeSize,
+} from "../rows/volumes.ts";
 import type { Definition, InstanceRow } from "../rows.ts";
 import { definitionAt, definitionOf, instancesOfService, ownedOf } from "../selectors.ts";
 import type { State } from "../state.ts";
@@ -72,7 +78,7 @@ export function detachUnusable(turn: Turn, { definition, unsettled }: Fleet): vo
     if (!hasVolumes(instance)) continue;
     // The update that gave the service its first volume was rolled back.
     if (!isResident(definition.spec) && !instance.launch) {
-      detach(turn, instance, { isKept: true });
+      detach(turn, instance, "CURRENT");
       continue;
     }
     if (goal !== "STOPPED" || version >= definition.createdAt) continue;
@@ -85,7 +91,7 @@ export function detachUnusable(turn: Turn, { definition, unsettled }: Fleet): vo
 export function detach(
   turn: Turn,
   instance: InstanceRow,
-  marks: Pick<OwnVolumeRow, "isKept"> = {},
+  stage: Exclude<Stage, "FILLING"> = "UNUSED",
 ): void {
   const { state } = turn;
   const { id, serviceId, site, reservation, incarnation } = instance;
@@ -95,7 +101,7 @@ export function detach(
   }
   const definition = definitionOf(state, instance);
   abandonInstance(turn, instance);
-  addUnattached(turn, {
+  addUnattached(turn, stage, {
     id,
     serviceId,
     agentId: site.agentId,
@@ -106,14 +112,17 @@ export function detach(
     incarnation,
     taken: instance.taken,
     layoutMs: instance.layoutMs,
-    ...marks,
   });
 }
 
-export function addUnattached(turn: Turn, copy: Omit<Unstored<OwnVolumeRow>, "kind">): void {
+export function addUnattached(
+  turn: Turn,
+  stage: Stage,
+  copy: Omit<Unstored<OwnVolumeRow>, "kind">,
+): void {
   if (turn.state.strays.has(copy.id)) return;
   const message = `Found orphaned volumes of the unknown instance ${copy.id}. The volumes are kept. See: rimrock service orphans`;
-  announceOrphan(turn, addCopy<OwnVolumeRow>(turn, { ...copy, kind: "VOLUME" }), message);
+  announceOrphan(turn, addCopy<OwnVolumeRow>(turn, { ...copy, kind: "VOLUME" }, stage), message);
 }
 
 /** Returns the row for which an agent's next offer creates empty, detached volumes. */
@@ -133,21 +142,25 @@ export function requestVolumes(
   // Otherwise a new instance could adopt them before they are filled.
   recordAbandoned(turn, id);
   state.session.revive(spec.role);
-  return addCopy<OwnVolumeRow>(turn, {
-    id,
-    kind: "VOLUME",
-    serviceId: service.id,
-    agentId,
-    hostname,
-    role: spec.role,
-    owned: ownedOf(service),
-    volumes: volumeSizesOf(spec),
-    layoutMs: replaceable[0]?.layoutMs,
-    pending: {
-      needs: { ...needsOf(spec), constraints: [], ...(isBeside && { parts: [] }) },
-      author,
+  return addCopy<OwnVolumeRow>(
+    turn,
+    {
+      id,
+      kind: "VOLUME",
+      serviceId: service.id,
+      agentId,
+      hostname,
+      role: spec.role,
+      owned: ownedOf(service),
+      volumes: volumeSizesOf(spec),
+      layoutMs: replaceable[0]?.layoutMs,
+      pending: {
+        needs: { ...needsOf(spec), constraints: [], ...(isBeside && { parts: [] }) },
+        author,
+      },
     },
-  });
+    "UNUSED",
+  );
 }
 
 export function createRequestedVolumes(turn: Turn, pool: OfferPool<Author>): void {
@@ -165,7 +178,7 @@ export function createRequestedVolumes(turn: Turn, pool: OfferPool<Author>): voi
     const wish = { spread: new Spread(), instances: 1, rejections: { record } };
     const obstacle = (id: string) => (id === agentId ? undefined : "another agent");
     if (pending.room && !pool.placer({ ...wish, needs: pending.room, obstacle }).peek()) continue;
-    if (stray.kind === "VOLUME" && stray.isTemporary && pending.needs.parts.length > 0)
+    if (stray.kind === "VOLUME" && stageOf(stray) === "FILLING" && pending.needs.parts.length > 0)
       unreserveOldCopy(state, pool, stray, pending.author);
     const placement = pool
       .placer({ ...wish, needs: pending.needs })
@@ -196,7 +209,7 @@ function unreserveOldCopy(
 ): void {
   const isSet = state.services.get(serviceId)?.spec.rimrock.set !== undefined;
   const donor = standaloneOf(state, serviceId)
-    .filter((it) => it.agentId === agentId && !it.isTemporary && !it.pending)
+    .filter((it) => it.agentId === agentId && stageOf(it) !== "FILLING" && !it.pending)
     .filter((it) => !isSet || memberInId(it.id) === memberInId(id))
     .flatMap((copy) => pool.holdings().filter(({ key }) => key === copy.id))
     .findLast((it) => pool.reservedBesideVolumes(it).length > 0);
@@ -253,7 +266,7 @@ export function keptVolumesOf(
   const paths = volumeSizesOf(spec).map(({ path }) => path);
   return standaloneOf(state, spec.id).filter(
     (it) =>
-      it.isKept &&
+      stageOf(it) === "CURRENT" &&
       it.role === spec.role &&
       it.volumes?.some(({ path }) => paths.includes(path)) &&
       (!isTenant(author) || it.owned?.owner === owner),
@@ -264,11 +277,11 @@ export function keptVolumesOf(
 export function adoptableVolumesOf(state: State, spec: RunSpec): readonly OwnVolumeRow[] {
   if (!isResident(spec)) return [];
   return standaloneOf(state, spec.id).filter(
-    ({ id, isKept, role, volumes = [] }) =>
-      !isKept &&
-      role === spec.role &&
-      !isAbandoned(state, id) &&
-      volumeSizesOf(spec).every(({ path }) => volumes.some((it) => it.path === path)),
+    (row) =>
+      stageOf(row) !== "CURRENT" &&
+      row.role === spec.role &&
+      !isAbandoned(state, row.id) &&
+      volumeSizesOf(spec).every(({ path }) => row.volumes?.some((it) => it.path === path)),
   );
 }
 

@@ -16,7 +16,7 @@ import { findShared, keyPathOf } from "../facts/shared-volumes.ts";
 import { hasAnyVolume, holdUntilMs } from "../facts/writers.ts";
 import type { Fleet } from "../lifecycle/fleet.ts";
 import { hasVolumes, isRunning, mayHaveData } from "../rows/instance-facts.ts";
-import type { SharedVolumeRow } from "../rows/volumes.ts";
+import { type SharedVolumeRow, stageOf } from "../rows/volumes.ts";
 import type { InstanceRow } from "../rows.ts";
 import { definitionOf, isInformed, ownedOf, recordOf } from "../selectors.ts";
 import type { State } from "../state.ts";
@@ -49,7 +49,7 @@ export function recordEarlierCopies(state: State, { isImported = false }): void 
     putRecord(state, { record: { ...copy, generation: 0 }, isUnverified: true });
   };
   for (const it of state.sharedVolumes.values())
-    if (!it.pending && !it.isDetached) add(sharedCopyOf(it));
+    if (!it.pending && stageOf(it) === "CURRENT") add(sharedCopyOf(it));
   for (const it of state.instances.values())
     if ((isImported ? mayHaveData(it) : it.incarnation > 0) && !state.index.slotsOfKey.has(it.id))
       add(ownCopyOf(state, it));
@@ -126,7 +126,9 @@ function freeSlot(state: State, { serviceId, member }: InstanceRow, role: string
   const slotOf = (number: number): string => `${role} ${serviceId} ${number}`;
   if (member !== undefined) return slotOf(member);
   const [vacated] = standaloneOf(state, serviceId)
-    .flatMap((it) => (it.role === role && !it.isKept && recordOf(state, it.id)) || [])
+    .flatMap(
+      (it) => (it.role === role && stageOf(it) !== "CURRENT" && recordOf(state, it.id)) || [],
+    )
     .slice(-1);
   if (vacated) return vacated.record.slot;
   let number = 0;

@@ -41,13 +41,14 @@ import {
 import { holdUntilMs, orphanRefusal, orphansOf } from "../facts/writers.ts";
 import { decommission, newInstanceId, putInstance } from "../lifecycle/instances.ts";
 import { memberInId } from "../rows/instance-facts.ts";
-import type {
-  OwnVolumeRow,
-  RenameHistory,
-  RenameRecord,
-  SharedVolumeRow,
-  StandaloneRow,
-  VolumeSize,
+import {
+  type OwnVolumeRow,
+  type RenameHistory,
+  type RenameRecord,
+  type SharedVolumeRow,
+  type StandaloneRow,
+  stageOf,
+  type VolumeSize,
 } from "../rows/volumes.ts";
 import type { InstanceRow, ServiceRow } from "../rows.ts";
 import { definitionOf, ownedOf } from "../selectors.ts";
@@ -80,7 +81,7 @@ export function startRename(turn: Turn, caller: Caller, command: Rename): Reply 
   const source = { ...stored, taken: stored.taken?.filter((it) => !undone.includes(it)) };
   if (holdUntilMs(state) !== undefined)
     return conflict("The agents have yet to report which copy of each volume is current. Retry.");
-  if ("isTemporary" in source && source.isTemporary)
+  if (!("goal" in source) && stageOf(source) === "FILLING")
     return conflict(`Volume ${volume.name} is an incomplete copy from a move or restore.`);
   const users = usersOfTarget(state, command);
   const role = command.role ?? users[0]?.spec.role ?? volume.role;
@@ -228,25 +229,28 @@ function requestCopy(turn: Turn, caller: Caller, command: Rename, found: Found):
     owned,
     agentId: volume.agent_id,
     hostname: volume.hostname,
-    isTemporary: true,
     layoutMs: command.folder === command.toFolder ? source.layoutMs : turn.nowMs,
     renames: { ...record, volumeId: volume.id, replacedKey: holder?.id },
     pending: { needs: { role, parts: [], volumes }, author },
   };
   if (isOwn) {
     const own = volumes.map(({ containerPath: path, sizeMb }) => ({ path, sizeMb }));
-    return addCopy<OwnVolumeRow>(turn, {
-      ...common,
-      kind: "VOLUME",
-      serviceId: target.id,
-      volumes: own,
-    });
+    return addCopy<OwnVolumeRow>(
+      turn,
+      {
+        ...common,
+        kind: "VOLUME",
+        serviceId: target.id,
+        volumes: own,
+      },
+      "FILLING",
+    );
   }
   const isOfTenant = first ? isTenant(first.author) : wasOfTenant(state, holder ?? source);
   const { images, backup: earlier } = "groupId" in source ? source : {};
   const backup = earlier && { name: volume.path, ...earlier };
-  const shared = { groupId: target.id, name, sizeMb, isOfTenant, images, backup, isDetached: true };
-  return addCopy<SharedVolumeRow>(turn, { ...common, ...shared, kind: "SHARED" });
+  const shared = { groupId: target.id, name, sizeMb, isOfTenant, images, backup };
+  return addCopy<SharedVolumeRow>(turn, { ...common, ...shared, kind: "SHARED" }, "FILLING");
 }
 
 /** A message, unless the source of the FILLING copy `row` is still there, and will stay unused. */
@@ -377,14 +381,14 @@ function memberOf(state: State, { source, target, replacedId }: Rename): number 
 function holdersOf(state: State, command: Rename, role: string): readonly Copy[] {
   const { name, target, replacedId } = command;
   if (target.kind === "SERVICE") {
-    const kept = standaloneOf(state, target.id).filter(({ isKept }) => isKept);
+    const kept = standaloneOf(state, target.id).filter((it) => stageOf(it) === "CURRENT");
     const all = [...instancesWithData(state, target.id), ...kept];
     if (replacedId !== undefined) return all.filter(({ id }) => id === replacedId);
     const member = memberOf(state, command);
     return all.filter(({ id }) => member === undefined || member === memberInId(id));
   }
   return sharedOfGroup(state, target.id).filter(
-    (it) => it.role === role && it.name === name && !it.isDetached,
+    (it) => it.role === role && it.name === name && stageOf(it) === "CURRENT",
   );
 }
 

@@ -16,7 +16,12 @@ import { holdUntilMs, orphansInTheWay, orphansOf } from "../facts/writers.ts";
 import type { Fleet } from "../lifecycle/fleet.ts";
 import { createInstance, putInstance, removeInstance } from "../lifecycle/instances.ts";
 import { isWaiting, memberInId } from "../rows/instance-facts.ts";
-import type { OwnVolumeRow, SharedVolumeRow, VolumeSize } from "../rows/volumes.ts";
+import {
+  type OwnVolumeRow,
+  type SharedVolumeRow,
+  stageOf,
+  type VolumeSize,
+} from "../rows/volumes.ts";
 import type { InstanceRow, InstanceSite, Reservation } from "../rows.ts";
 import { definitionOf, instancesOfService, recordOf, rowsOf, straysOf } from "../selectors.ts";
 import { type Turn, wakeGroup } from "../turn.ts";
@@ -133,13 +138,13 @@ export function noteVolumes(
   const { volumes: [first] = [], ...fields } = found;
   const groupId = groupInKey(found.id);
   if (groupId === undefined || first === undefined) {
-    addUnattached(turn, { ...found, serviceId: parseTaskId(found.id)?.specId ?? ROOT });
+    addUnattached(turn, "UNUSED", { ...found, serviceId: parseTaskId(found.id)?.specId ?? ROOT });
     return;
   }
   const { path: name, sizeMb } = first;
   const row = { ...fields, kind: "SHARED", groupId, name, sizeMb } as const;
-  const isDetached = isAbandoned(state, row.id) || attachedRivalsOf(state, row).length > 0;
-  addCopy<SharedVolumeRow>(turn, { ...row, isDetached });
+  const isUnused = isAbandoned(state, row.id) || attachedRivalsOf(state, row).length > 0;
+  addCopy<SharedVolumeRow>(turn, row, isUnused ? "UNUSED" : "CURRENT");
 }
 
 /** A stray task gives way, so that a waiting instance can start on its volumes. */
@@ -185,7 +190,10 @@ function adopt(turn: Turn, serviceId: string, found: Found): InstanceRow | undef
   const { state } = turn;
   const { key: id } = found;
   const known = findStandalone(state, id);
-  if (holdUntilMs(state) !== undefined || (known?.kind === "VOLUME" && known.isKept))
+  if (
+    holdUntilMs(state) !== undefined ||
+    (known?.kind === "VOLUME" && stageOf(known) === "CURRENT")
+  )
     return undefined;
   const blank = instancesOfService(state, serviceId).find(
     (it) => isWaiting(it) && !it.site && (it.member === undefined || it.member === memberInId(id)),

@@ -37,7 +37,12 @@ import {
 import type { Fleet } from "../lifecycle/fleet.ts";
 import { newInstanceId, stopInstance } from "../lifecycle/instances.ts";
 import { hasVolumes, memberInId } from "../rows/instance-facts.ts";
-import type { SharedVolumeRow, StandaloneRow, Unstored } from "../rows/volumes.ts";
+import {
+  type SharedVolumeRow,
+  type StandaloneRow,
+  stageOf,
+  type Unstored,
+} from "../rows/volumes.ts";
 import type { Definition, InstanceRow, InstanceSite } from "../rows.ts";
 import { definitionOf, instancesOfService, ownedOf, rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
@@ -90,14 +95,18 @@ function requestShared(
   const groupId = parentOf(id);
   const volumes = [{ containerPath: name, type: "root", sizeMb }] as const;
   state.session.revive(role);
-  return addCopy<SharedVolumeRow>(turn, {
-    ...{ groupId, name, sizeMb, agentId, hostname, role },
-    id: newInstanceId(turn, keyPathOf(groupId), undefined),
-    kind: "SHARED",
-    owned: ownedOf(definition),
-    isOfTenant: isTenant(definition.author),
-    pending: { needs: { ...needs, role, parts: [], volumes }, room, author: definition.author },
-  });
+  return addCopy<SharedVolumeRow>(
+    turn,
+    {
+      ...{ groupId, name, sizeMb, agentId, hostname, role },
+      id: newInstanceId(turn, keyPathOf(groupId), undefined),
+      kind: "SHARED",
+      owned: ownedOf(definition),
+      isOfTenant: isTenant(definition.author),
+      pending: { needs: { ...needs, role, parts: [], volumes }, room, author: definition.author },
+    },
+    "CURRENT",
+  );
 }
 
 export function sharedMountsOf(
@@ -235,7 +244,8 @@ export function rivalsOf(state: State, row: StandaloneRow): readonly StandaloneR
 /** The other copies of a shared volume that are not detached. */
 export function attachedRivalsOf(state: State, row: Unstored<SharedVolumeRow>): SharedVolumeRow[] {
   return sharedOfGroup(state, row.groupId).filter(
-    (it) => it.id !== row.id && it.role === row.role && it.name === row.name && !it.isDetached,
+    (it) =>
+      it.id !== row.id && it.role === row.role && it.name === row.name && stageOf(it) === "CURRENT",
   );
 }
 

@@ -29,7 +29,13 @@ import { sharedOfGroup, siblingsOf, usersOf } from "../facts/shared-volumes.ts";
 import { HOLD_TEXT, holdUntilMs, orphanRefusal, PAUSE_MS } from "../facts/writers.ts";
 import { stopInstance } from "../lifecycle/instances.ts";
 import { memberInId } from "../rows/instance-facts.ts";
-import type { OwnVolumeRow, SharedVolumeRow, StandaloneRow, VolumeSize } from "../rows/volumes.ts";
+import {
+  type OwnVolumeRow,
+  type SharedVolumeRow,
+  type StandaloneRow,
+  stageOf,
+  type VolumeSize,
+} from "../rows/volumes.ts";
 import type { InstanceRow, ServiceRow } from "../rows.ts";
 import { definitionOf, findService, instancesOfService, lockOf, ownedOf } from "../selectors.ts";
 import { RECOVERY_KEY, type State } from "../state.ts";
@@ -83,7 +89,7 @@ export function volumeRefusal(state: State, caller: Identity, spec: RunSpec): st
 }
 
 export function createVolumes(turn: Turn, caller: Caller, command: Of<"CREATE_VOLUMES">): Reply {
-  const { serviceId: id, agentId, hostname, member, isTemporary } = command;
+  const { serviceId: id, agentId, hostname, member, isForFilling } = command;
   const { state } = turn;
   const service = findService(state, caller, id);
   if (service === undefined) return err({ code: "SERVICE_NOT_FOUND", id });
@@ -112,13 +118,13 @@ export function createVolumes(turn: Turn, caller: Caller, command: Of<"CREATE_VO
   const shared = isResident(spec) ? [] : sharedOfGroup(state, parentOf(id));
   const waiting = [
     ...standaloneOf(state, id),
-    ...shared.filter((it) => it.isDetached && it.role === spec.role),
-  ].find((it) => it.pending && !it.isTemporary);
+    ...shared.filter((it) => it.role === spec.role),
+  ].find((it) => it.pending && stageOf(it) === "UNUSED");
   if (waiting !== undefined)
     return conflict(
       `Service '${id}' already has a pending volume on ${waiting.hostname}. See: rimrock volume list --service ${isShared(waiting) ? parentOf(id) : id}`,
     );
-  const hopeless = isTemporary && moveRefusal(turn, service, command);
+  const hopeless = isForFilling && moveRefusal(turn, service, command);
   if (hopeless) return hopeless;
   const request = { agentId, hostname, member, author: authorOf(caller) };
   const own = isResident(spec) ? [requestVolumes(turn, service, request)] : [];
@@ -127,11 +133,11 @@ export function createVolumes(turn: Turn, caller: Caller, command: Of<"CREATE_VO
   const importedMs = state.recovery.get(RECOVERY_KEY)?.lostTime?.toMs ?? -Infinity;
   for (const row of rows) {
     const leftovers = rivalsOf(state, row).filter(
-      (it) => isTemporary && it.isTemporary && it.sinceMs > importedMs,
+      (it) => isForFilling && stageOf(it) === "FILLING" && it.sinceMs > importedMs,
     );
     for (const it of leftovers.flatMap((each) => batchOf(state, each)))
       if (mayChange(caller, ownedOfStray(state, it))) destroyCopy(turn, it, request.author);
-    changeCopy(turn, row, { type: "BATCH", batch: rows[1]?.id, isTemporary });
+    changeCopy(turn, row, { type: isForFilling ? "FILL" : "BATCH", batch: rows[1]?.id });
   }
   return ok({ volumeKeys: rows.map((it) => it.id) });
 }
@@ -172,7 +178,7 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
   const rows = named ? batchOf(state, named) : [];
   const shared = rows.filter(isShared);
   const old = shared.flatMap((it) => attachedRivalsOf(state, it));
-  if (!named || (isShared(named) && !named.isDetached && old.length === 0))
+  if (!named || (isShared(named) && stageOf(named) === "CURRENT" && old.length === 0))
     return conflict(
       "The volume is already attached to an instance. Only detached volumes can be attached.",
     );
@@ -194,7 +200,7 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
   const isPaused = named.pause ? nowMs < named.pause.untilMs : command.onlyPauses;
   // Only the client that has linked the files knows that the copy is complete.
   const isUnfinished = renames && !command.source && !command.onlyPauses;
-  if (named.isTemporary && (!isPaused || isUnfinished))
+  if (stageOf(named) === "FILLING" && (!isPaused || isUnfinished))
     return conflict(
       "The move, restore or rename that created this volume did not finish, so its data may be outdated or incomplete. Repeat that command.",
     );
