@@ -93,11 +93,11 @@ describe.skipIf(compose.missing)(compose.title("a Compose project's relative pat
     for (const name of ["a", "new"]) write(`data/${name}.ini`, "2");
     rmSync(`${folder}/data/old.ini`);
     expect((await apply("--plan")).err.replace(/\s+/g, " ")).toContain(
-      "add 1 file: data/new.ini replace 1 file: data/a.ini remove 1 file: data/old.ini " +
-        "not send, because they could be data, 1 file: data/rows",
+      "add 1 file: data/new.ini replace 1 file: data/a.ini " +
+        "keep in the cluster, although missing here, 1 file: data/old.ini",
     );
-    await apply();
-    expect(atob((await stored("web")).fetch[0].uri.split(",")[1])).not.toContain("rows");
+    expect((await apply()).err).toContain("x-rimrock: {sync: [data/rows]}");
+    expect(atob((await stored("web")).fetch[0].uri.split(",")[1])).not.toContain('"path":"/rows"');
   });
 
   test("seed only the first start, and leave the definition at the next update", async () => {
@@ -105,7 +105,7 @@ describe.skipIf(compose.missing)(compose.title("a Compose project's relative pat
     const { apply, run, write, cluster, stored } = await open(file(1), { "data/rows": "1" });
     const isSeeded = () => cluster.tasks()[0].info.rimrock_terms.shared_volumes[0].is_seeded;
     const hasSeed = async () =>
-      atob((await stored("web")).fetch[0].uri.split(",")[1]).includes("rows");
+      atob((await stored("web")).fetch[0].uri.split(",")[1]).includes('"path":"/rows"');
     await apply();
     expect([isSeeded(), await hasSeed()]).toEqual([undefined, true]);
     write("compose.yaml", file(2));

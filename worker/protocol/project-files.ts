@@ -17,10 +17,13 @@ export const IMAGE_VOLUMES = "/.image-volumes";
 /** Starts an agent's warning, which the `rimrock` command looks for. */
 export const NOT_UPDATED = "The project's files were not updated";
 
-export interface ArchiveIndex {
+export interface ArchiveIndex extends History {
   /** Each folder comes before its entries. The first is the mounted file or folder itself. */
   readonly entries: readonly ArchiveEntry[];
-  /** Paths that were left out, which does not mean that they were deleted. */
+  /**
+   * Paths that were left out, which does not mean that they were deleted. The first entry is here
+   * only for agents of format 14, so that they remove nothing.
+   */
   readonly kept?: readonly string[] | undefined;
   /**
    * The same in an archive up to format 13, which does not mark its data. Later ones list their
@@ -28,6 +31,19 @@ export interface ArchiveIndex {
    */
   readonly omitted: readonly string[];
 }
+
+/** What each archive of a volume hands on to the next, since format 15. */
+export interface History {
+  /** The files that an earlier archive had, and that stay in the volume without updates. */
+  readonly earlier?: readonly EarlierFile[] | undefined;
+  /** Files that git tracked, and that were deleted. Only an archive with this removes any file. */
+  readonly deleted?: readonly string[] | undefined;
+  /** The volume may have got files that `earlier` lacks, as from an earlier release. */
+  readonly isPartial?: true | undefined;
+}
+
+/** `stamp` stands for the content. `isMissing`: a plan has said that the project lacks the file. */
+export type EarlierFile = readonly [path: string, stamp: string, isMissing?: true];
 
 export interface ArchiveEntry {
   /** Empty for the first entry, and otherwise like `/conf/app.ini`. */
@@ -38,8 +54,12 @@ export interface ArchiveEntry {
   readonly bytes?: number | undefined;
   /** User and group ID. Default: the container's. */
   readonly owner?: readonly [number, number] | undefined;
-  /** Other checkouts may lack it, as when git ignores it, so its absence deletes nothing. */
+  /** Git tracks it, so it may be removed later. False if git only tracked an earlier content. */
+  readonly isTracked?: boolean | undefined;
+  /** Agents up to format 14 never remove it. If it is new and the volume has another, that stays. */
   readonly isIgnored?: true | undefined;
+  /** Another file in its place is a conflict, despite `isIgnored`. */
+  readonly isRequired?: true | undefined;
   /**
    * Set if it only seeds the volume. Null for data. For an input that was saved from a container,
    * it is what the local folder has there.

@@ -1,9 +1,7 @@
 /**
- * Sorts a writable folder into *inputs* (configuration and code, which `apply` updates) and
- * *data* (which only seeds the volume). When in doubt, a file is data: an edit that is not sent is
- * named in the plan, whereas a database that is sent replaces production's.
- *
- * The result depends only on the file and its place in the project, so all mounts of a file agree.
+ * Sorts a writable folder into *inputs*, which `apply` updates, and *data*, which only seeds the
+ * volume. In a checkout, git decides. Elsewhere names do, and a doubtful file is data: an edit that
+ * is not sent gets a warning, whereas data that is sent replaces production's.
  */
 
 import { posix } from "node:path";
@@ -12,9 +10,10 @@ export interface ProjectFile {
   /** As in an archive. Each folder comes before its entries. */
   readonly path: string;
   readonly isFolder: boolean;
+  /** A folder is tracked if a file in it is. A `.gitignore` counts without a checkout too. */
   readonly git?: "TRACKED" | "IGNORED" | undefined;
-  /** The project says that it is an input. */
-  readonly isDeclared?: boolean | undefined;
+  /** `x-rimrock.sync` lists this path, or a folder above it. */
+  readonly synced?: "ITSELF" | "FOLDER" | undefined;
   /** No service can write to it now, although one may have done so earlier. */
   readonly isReadOnly?: boolean | undefined;
   /** Its first bytes, as latin1. */
@@ -31,7 +30,9 @@ const withWord = (words: string): RegExp =>
 export const PLACEHOLDER = named("(?:git)?keep gitignore DS_Store");
 /** Marks the directory of PostgreSQL, MySQL, MongoDB, LevelDB or a git repository. */
 const DATABASE_MARK = /^(?:PG_VERSION|ibdata1|aria_log_control|WiredTiger|MANIFEST-\d+|HEAD)$/;
-const DATA_FILE = /\.(?:db3?|sqlite3?|rdb|aof|mdb|log|pid|bak|pyc)$|-(?:wal|shm|journal)$/i;
+const DATABASE_FILE = ending("db3? sqlite3? duckdb rdb aof mdb");
+const JOURNAL = /[.-](?:wal|shm|journal)$/i;
+const SCRATCH_FILE = ending("log pid bak pyc");
 const DATA_NAME = withWord("data db database state store dump backup history cache");
 const RECORDS = ending("json jsonl ndjson csv tsv xml dat");
 const CONFIG_FILE = ending("conf cfg cnf ini toml env properties hcl htaccess");
@@ -46,84 +47,99 @@ const MARKUP = ending("ya?ml html? s?css less sql erb ejs hbs j2 jinja2? twig tm
 const TEXT = /\.(?:txt|md|json|xml)$|^[^.]*$/i;
 const MEDIA = ending("png jpe?g gif webp avif svg ico woff2? ttf otf");
 
-const PACKAGES = named("node_modules vendor venv site-packages");
+const BUILT = named(
+  "node_modules vendor venv site-packages dist _?build target next nuxt svelte-kit _site",
+);
 const UPLOADS = named(".*uploads? (?:.*[_-])?media attachments sessions cache logs? tmp backups?");
 const FOLDERS = [
   ["DATA", withWord("\\w*data db databases? storage state var")],
   ["CONFIG", named("conf configs? etc settings \\w+\\.d locales? i18n templates? provisioning")],
-  ["BUILD", named("dist build next")],
   ["SOURCE", named("src lib bin public static assets views migrations site www html")],
 ] as const;
 
-/** The paths of the inputs and of their folders. `top`: the first entry's path in the project. */
-export function inputsOf(files: readonly ProjectFile[], top: string): Set<string> {
+export interface Sorting {
+  /** The first entry's path in the project. */
+  readonly top: string;
+  readonly isCheckout: boolean;
+}
+
+/** The paths of the inputs and of their folders. */
+export function inputsOf(
+  files: readonly ProjectFile[],
+  { top, isCheckout }: Sorting,
+): { readonly inputs: Set<string>; readonly databases: ReadonlySet<string> } {
+  const byPath = new Map(files.map((it) => [it.path, it]));
   const databases = new Set(
     files.flatMap(({ path }) => (DATABASE_MARK.test(posix.basename(path)) ? parentOf(path) : [])),
   );
+  const isDatabase = ({ path, isFolder, synced, head }: ProjectFile): boolean => {
+    if (isFolder) return false;
+    const isJournal = JOURNAL.test(top + path);
+    // A DNS zone is text with a database's name.
+    if (DATABASE_FILE.test((top + path).replace(JOURNAL, "")))
+      return synced !== "ITSELF" || head?.().includes("\0") !== false;
+    const main = isJournal ? byPath.get(path.replace(JOURNAL, "")) : undefined;
+    return (main?.head ?? head)?.().startsWith("SQLite format 3\0") === true;
+  };
+  const isBuilt = (path: string): boolean => {
+    const folders = (top + path).split("/").slice(0, -1);
+    const at = folders.findIndex((it) => BUILT.test(it));
+    if (at < 0 || folders.slice(0, at).some(holdsData)) return false;
+    // A build lies beside its sources. Among the files of an app's users, it is one of those.
+    const parent = folders.slice(0, at).join("/");
+    const isAbove = at < top.split("/").length;
+    return !isCheckout || isAbove || byPath.get(parent.slice(top.length))?.git === "TRACKED";
+  };
+  const isInput = (file: ProjectFile): boolean => {
+    if (file.synced || file.isReadOnly) return true;
+    if (file.isFolder) return false;
+    if (file.git === "TRACKED") return true;
+    if (SCRATCH_FILE.test(top + file.path)) return false;
+    return isBuilt(file.path) || (!isCheckout && isInputByName(file, top));
+  };
   const inputs = new Set(files[0]?.isFolder ? [""] : []);
   for (const file of files) {
-    if (databases.has(parentOf(file.path))) databases.add(file.path);
-    const isDatabase = databases.has(file.path) || DATA_FILE.test(top + file.path);
-    const isOwn = file.isReadOnly || (!file.isFolder && kindOf(file, top) !== "DATA");
-    if (!file.isDeclared && (isDatabase || !isOwn)) continue;
+    if (databases.has(parentOf(file.path)) || isDatabase(file)) databases.add(file.path);
+    if (databases.has(file.path) || !isInput(file)) continue;
     for (let at = file.path; !inputs.has(at); at = parentOf(at)) inputs.add(at);
   }
-  return inputs;
+  return { inputs, databases };
 }
 
 export function parentOf(path: string): string {
   return path.slice(0, Math.max(path.lastIndexOf("/"), 0));
 }
 
-/**
- * Whether this input's absence from a later checkout means that it was deleted. An upload in
- * `public` looks like an input too, and a fresh clone lacks it.
- */
-export function isRemovable(file: ProjectFile, top: string): boolean {
-  if (file.git !== undefined) return file.git === "TRACKED";
-  return file.isDeclared || file.isReadOnly || kindOf(file, top) === "INPUT";
+function placeOf(folder: string): (typeof FOLDERS)[number][0] | undefined {
+  return FOLDERS.find(([, names]) => names.test(folder))?.[0];
 }
 
-/** LIKELY: only its place, or a common name, suggests an input. */
-type Kind = "INPUT" | "LIKELY" | "DATA";
+function holdsData(folder: string): boolean {
+  return UPLOADS.test(folder) || placeOf(folder) === "DATA";
+}
 
-function kindOf({ path, git, head }: ProjectFile, top: string): Kind {
+function isInputByName({ path, git, head }: ProjectFile, top: string): boolean {
   const folders = (top + path).split("/");
   const name = folders.pop() ?? "";
-  const placeOf = (folder: string) => FOLDERS.find(([, names]) => names.test(folder))?.[0] ?? [];
-  const places = folders.flatMap(placeOf);
-  const [place, isIgnored, isTracked] = [places.at(-1), git === "IGNORED", git === "TRACKED"];
-  const inputIf = (is: boolean): Kind => (is ? "INPUT" : "DATA");
-  const likelyIf = (is: boolean): Kind => (is ? "LIKELY" : "DATA");
-  const packages = folders.findIndex((it) => PACKAGES.test(it));
-  const isOwned = (folder: string): boolean => UPLOADS.test(folder) || placeOf(folder) === "DATA";
-  if (packages >= 0 && !folders.slice(0, packages).some(isOwned)) return "INPUT";
-  if (PLACEHOLDER.test(name)) return "DATA";
+  const places = folders.flatMap((it) => placeOf(it) ?? []);
+  const [place, isIgnored] = [places.at(-1), git === "IGNORED"];
+  if (PLACEHOLDER.test(name) || JOURNAL.test(name)) return false;
   if (folders.some((it) => UPLOADS.test(it))) {
     // Users upload files of every type, but programs have folders like `src/uploads` too.
-    const isProgram = isTracked || folders.includes("src");
     const isConfig = CONFIG_FILE.test(name) || /^(?:config|settings)\.\w+$/.test(name);
-    const isCode =
-      CODE.test(name) || (MARKUP.test(name) && place !== undefined && place !== "DATA");
-    if (isIgnored) return "DATA";
-    return isProgram && isCode ? "INPUT" : likelyIf(isConfig);
+    const isCode = CODE.test(name) || (MARKUP.test(name) && place !== "DATA");
+    return !isIgnored && (isConfig || (isCode && folders.includes("src")));
   }
-  if (place === "BUILD" || CONFIG_FILE.test(name) || PROJECT_FILE.test(name)) return "INPUT";
+  if (CONFIG_FILE.test(name) || PROJECT_FILE.test(name)) return true;
   const isText = (): boolean => (head ? !head().includes("\0") : TEXT.test(name));
-  if (CONFIG_NAME.test(name) && (head ? isText() : name.includes(".")))
-    return /^readme/i.test(name) ? "LIKELY" : "INPUT";
-  if (CODE.test(name)) return inputIf(!isIgnored || !places.includes("DATA"));
-  if (place === "DATA")
-    return likelyIf(/\.ya?ml$/.test(name) && !isIgnored && !DATA_NAME.test(name));
-  if (MARKUP.test(name)) {
-    // An ignored folder of pages is a wiki's data, but an ignored single mount is configuration.
-    const isAlone = path === "";
-    return inputIf(place !== undefined || (!DATA_NAME.test(name) && (isAlone || !isIgnored)));
-  }
-  if (["#!", "\x7fELF"].some((it) => head?.().startsWith(it))) return "INPUT";
-  if (place === "CONFIG" && isTracked) return inputIf(isText());
-  if (isIgnored || DATA_NAME.test(name)) return "DATA";
-  if (place === "CONFIG") return inputIf(isText());
-  const isSource = place === "SOURCE" || isTracked;
-  return likelyIf(isSource && !RECORDS.test(name) && (MEDIA.test(name) || isText()));
+  if (CONFIG_NAME.test(name) && (head ? isText() : name.includes("."))) return true;
+  if (CODE.test(name)) return !isIgnored || !places.includes("DATA");
+  if (place === "DATA") return /\.ya?ml$/.test(name) && !isIgnored && !DATA_NAME.test(name);
+  // An ignored folder of pages is a wiki's data, but an ignored single mount is configuration.
+  if (MARKUP.test(name))
+    return place !== undefined || (!DATA_NAME.test(name) && (path === "" || !isIgnored));
+  if (["#!", "\x7fELF"].some((it) => head?.().startsWith(it))) return true;
+  if (isIgnored || DATA_NAME.test(name)) return false;
+  if (place === "CONFIG") return isText();
+  return place === "SOURCE" && !RECORDS.test(name) && (MEDIA.test(name) || isText());
 }

@@ -3,10 +3,15 @@
 import { createHash } from "node:crypto";
 import { closeSync, createReadStream, fstatSync, readSync } from "node:fs";
 import { open } from "node:fs/promises";
-import type { ArchiveEntry, Content } from "../../../worker/protocol/project-files.ts";
+import type {
+  ArchiveEntry,
+  Content,
+  EarlierFile,
+  History,
+} from "../../../worker/protocol/project-files.ts";
 import { namesOf, openBeneath } from "../cgroups/space/beneath.ts";
 import { listOf, objectOf, parseJson, strings } from "../docker/json.ts";
-import { inputsOf, isRemovable, type ProjectFile } from "./file-kinds.ts";
+import { inputsOf, type ProjectFile } from "./file-kinds.ts";
 
 /** Several times what the CLI's limit of 50,000 files takes. */
 export const INDEX_BYTES_MAX = 32 * 1024 ** 2;
@@ -15,7 +20,7 @@ const CHUNK_BYTES = 1024 ** 2;
 const PATH = /^(?:\/(?!\.\.?(?:\/|$))[^/\0]+)*$/;
 const CONTENT = /^(?:folder|sha256:[\da-f]{64}|link:[^\0]+)$/;
 
-export interface Index<Entry = ArchiveEntry> {
+export interface Index<Entry = ArchiveEntry> extends History {
   readonly entries: readonly Entry[];
   readonly omitted: readonly string[];
   /** Its author expects every file to be updated. */
@@ -89,31 +94,31 @@ export function parseIndex(line: Buffer, top: string): Index {
   const index = parseJson(line.toString()) ?? {};
   const entries = listOf(index.entries);
   if (!entries.every(isEntry) || entries[0]?.path !== "") throw damaged();
-  if (index.kept !== undefined) return { entries, omitted: strings(index.kept) };
+  if (index.kept === undefined)
+    return { entries: sortedByName(entries, top), omitted: strings(index.omitted), isOlder: true };
   return {
-    entries: sortedByName(entries, top),
-    omitted: strings(index.omitted),
-    isOlder: true,
+    entries,
+    omitted: strings(index.kept).filter((it) => it !== ""),
+    earlier: index.earlier === undefined ? undefined : listOf(index.earlier).filter(isEarlierFile),
+    deleted: index.deleted === undefined ? undefined : strings(index.deleted),
+    isPartial: index.isPartial === true || undefined,
   };
 }
 
-/** Marks the data, and the inputs that a checkout may lack, among entries of up to format 13. */
-export function sortedByName<Entry extends Pick<ArchiveEntry, "path" | "content" | "isIgnored">>(
-  entries: readonly Entry[],
-  top: string,
-): (Entry & Pick<ArchiveEntry, "local">)[] {
-  const fileOf = ({ path, content, isIgnored }: Entry): ProjectFile => ({
+/** Marks the data among entries of up to format 13. */
+function sortedByName(entries: readonly ArchiveEntry[], top: string): ArchiveEntry[] {
+  const fileOf = ({ path, content, isIgnored }: ArchiveEntry): ProjectFile => ({
     path,
     isFolder: content === "folder",
     git: isIgnored && "IGNORED",
   });
-  const inputs = inputsOf(entries.map(fileOf), top);
-  return entries.map((it) => {
-    if (!inputs.has(it.path)) return { ...it, local: null };
-    return it.content === "folder" || isRemovable(fileOf(it), top)
-      ? it
-      : { ...it, isIgnored: true };
-  });
+  const { inputs } = inputsOf(entries.map(fileOf), { top, isCheckout: false });
+  return entries.map((it) => (inputs.has(it.path) ? it : { ...it, local: null }));
+}
+
+function isEarlierFile(value: unknown): value is EarlierFile {
+  const [path, stamp] = listOf(value);
+  return typeof path === "string" && typeof stamp === "string";
 }
 
 function isEntry(value: unknown): value is ArchiveEntry {

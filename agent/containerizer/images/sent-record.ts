@@ -7,8 +7,8 @@ import { namesOf, openBeneath } from "../cgroups/space/beneath.ts";
 import { objectOf, parseJson } from "../docker/json.ts";
 import { INDEX_BYTES_MAX, PATH_MAX } from "./project-archive.ts";
 
-/** Records up to format 13 lack `kind`. */
-export type Sent = Pick<ArchiveEntry, "content" | "mode" | "isIgnored"> & {
+/** Records up to format 13 lack `kind`, and up to format 14 `isTracked`. */
+export type Sent = Pick<ArchiveEntry, "content" | "mode" | "isIgnored" | "isTracked"> & {
   kind?: "INPUT" | "DATA";
 };
 

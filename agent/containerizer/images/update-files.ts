@@ -6,7 +6,8 @@
  * 1. Data (`file-kinds.ts`) is written once, as a whole or not at all, and never over a file.
  * 2. Only an input that changed locally is touched, and only if no container has changed it too.
  * 3. One conflict stops the whole update: half of a new program is worse than none.
- * 4. A file that was deleted locally moves to `REMOVED`, and one that is replaced to `REPLACED`.
+ * 4. Only a file that git tracked is removed. It moves to `REMOVED`, as does data that an input
+ *    replaces. A replaced input moves to `REPLACED`.
  * 5. Files are on disk before they enter the volume, and the record is written last. Repeating an
  *    update after a crash finishes it.
  * 6. Containers may change the volume meanwhile, so no path through it follows a link.
@@ -35,12 +36,7 @@ import { namesOf, openBeneath } from "../cgroups/space/beneath.ts";
 import type { Account } from "../containerizer.ts";
 import { errnoOf, ignoreErrors, isEmptyDirectory } from "../host/files.ts";
 import { parentOf } from "./file-kinds.ts";
-import {
-  type ArchivedEntry,
-  digestOfFile,
-  type ProjectArchive,
-  sortedByName,
-} from "./project-archive.ts";
+import { type ArchivedEntry, digestOfFile, type ProjectArchive } from "./project-archive.ts";
 import { readRecord, type Sent, writeRecord } from "./sent-record.ts";
 import { type NewFile, type Pause, pauses, stageFiles } from "./stage-files.ts";
 
@@ -120,9 +116,9 @@ export async function updateFiles(archive: ProjectArchive, update: Update): Prom
     // A seed is the base if the file is declared an input later.
     for (const { path, entry } of changes.filter((it) => it.entry.local === null))
       sent.set(path, { content: entry.content, mode: entry.mode, kind: "DATA" });
-    for (const [path, { content, mode, isIgnored, local = content }] of wanted)
+    for (const [path, { content, mode, isIgnored, isTracked, local = content }] of wanted)
       if (local !== null && isDue(path) && !generated.has(path))
-        sent.set(path, { content: local, mode, isIgnored, kind: "INPUT" });
+        sent.set(path, { content: local, mode, isIgnored, isTracked, kind: "INPUT" });
     if (isDue(subPath)) versions.set(subPath, version);
     writeRecord(volume, work, { sent, versions });
     // No plan has named these: an older command's data, or a seed that an empty volume is denied.
@@ -155,8 +151,9 @@ function entriesByPath(
 
 /** Whether the app has made this new input here as well as in the checkout, so that it is data. */
 function isGenerated(volume: string, change: Change, sent: ReadonlyMap<string, Sent>): boolean {
-  const { local, isIgnored = false } = change.entry;
-  return local === undefined && isIgnored && !sent.has(change.path) && isBlocked(volume, change);
+  const { local, isIgnored = false, isRequired } = change.entry;
+  const isOptional = local === undefined && isIgnored && !isRequired;
+  return isOptional && !sent.has(change.path) && isBlocked(volume, change);
 }
 
 function unwrittenData(
@@ -168,28 +165,21 @@ function unwrittenData(
   );
 }
 
-/** The input files that were sent before, and that the project no longer has. */
+/** The files that git tracked when they were sent, and that the checkout no longer has. */
 function deletedFrom(
-  { entries, omitted }: ProjectArchive,
+  { entries, omitted, earlier = [], deleted }: ProjectArchive,
   sent: ReadonlyMap<string, Sent>,
   subPath: string,
 ): string[] {
+  if (deleted === undefined) return [];
   const wanted = new Set(entries.map((it) => subPath + it.path));
-  const kept = new Set(omitted.map((it) => subPath + it));
-  const known = [...sent].flatMap(([path, it]) =>
-    isWithin(path, subPath) ? { ...it, path: path.slice(subPath.length) } : [],
-  );
-  let guessed: ReadonlySet<string> | undefined;
-  return known.flatMap(({ path: below, content, isIgnored, kind }) => {
-    const path = subPath + below;
-    if (wanted.has(path) || content === "folder" || isIgnored || isAtOrBelow(path, kept)) return [];
-    if (kind !== undefined) return kind === "INPUT" ? path : [];
-    guessed ??= new Set(
-      sortedByName(known, subPath).flatMap((it) =>
-        it.local === null || it.isIgnored ? [] : it.path,
-      ),
-    );
-    return guessed.has(below) ? path : [];
+  const kept = new Set([...omitted, ...earlier.map(([path]) => path)].map((it) => subPath + it));
+  // An agent of an earlier release has not recorded what git tracked.
+  const named = new Set(deleted.map((it) => subPath + it));
+  return [...sent].flatMap(([path, { content, isTracked, kind }]) => {
+    const isRemovable = (isTracked || named.has(path)) && kind !== "DATA" && content !== "folder";
+    const isGone = isWithin(path, subPath) && !wanted.has(path) && !isAtOrBelow(path, kept);
+    return isRemovable && isGone ? path : [];
   });
 }
 
@@ -263,7 +253,7 @@ async function carryOut(
     await pause();
     const old = statAt(volume, path);
     if (old?.isDirectory()) at(volume, path, (it) => rmdirSync(it));
-    else if (old) setAside(path, REPLACED, linkSync);
+    else if (old) setAside(path, sent.get(path)?.kind === "DATA" ? REMOVED : REPLACED, linkSync);
     if (old && !old.isDirectory() && lstatSync(source).isDirectory()) at(volume, path, unlinkSync);
     at(volume, path, (it) => renameSync(source, it), account);
   }

@@ -1,5 +1,6 @@
 /** Applies a Compose project. Nothing is built or stored until the cluster accepts its plan. */
 
+import { inComposeTerms } from "./plan-fields.ts";
 import { stringify } from "yaml";
 import { NESTED_VOLUME_PROBLEM } from "../../../../worker/protocol/isolation.ts";
 import { roleDeniedText } from "../../../../worker/protocol/known-messages.ts";
@@ -76,7 +77,7 @@ async function preview(applying: Applying, plan: Plan): Promise<number> {
   printTies(applying, plan);
   printFileChanges(context, plan.facts);
   return await change(context, values, async (how) => {
-    const checked = await check(how);
+    const checked = await check(how).catch((cause) => failWithTakeovers(applying, plan, cause));
     const { pinned } = await planTakeovers(applying, plan, checked);
     return pinned === plan ? checked : (await resolve(applying, pinned, { plan: true }))(how);
   });
@@ -84,12 +85,13 @@ async function preview(applying: Applying, plan: Plan): Promise<number> {
 
 async function carryOut(applying: Applying, draft: Plan): Promise<number> {
   const { context, values, report } = applying;
-  const checked = await (await resolve(applying, draft, { plan: true }))({ plan: true });
+  const check = await resolve(applying, draft, { plan: true });
+  const checked = await check({ plan: true }).catch((cause) => failWithTakeovers(applying, draft, cause));
   const isUnfit = !values.anyway && checked.plan.services.some((it) => it.misfit?.impossible);
   if (isUnfit && !context.json) printPlan(context.terminal, checked.plan);
   // Without the images, this plan cannot tell whether a deployment in progress is in the way.
   judgePlan(checked.plan, { ...values, force: true });
-  printFileChanges(context, draft.facts);
+  const hasUnsent = printFileChanges(context, draft.facts);
   const { pinned, hasEarlier } = await planTakeovers(applying, draft, checked);
   if (!values.yes && canAsk(context)) {
     const left = checked.plan.services
@@ -98,6 +100,7 @@ async function carryOut(applying: Applying, draft: Plan): Promise<number> {
     for (const { warning } of left) warn(context, printable(`warning: ${warning}`));
     if (hasEarlier || left.length > 0)
       await confirmOrFail(context, "Start with empty volumes, and leave the earlier data behind?");
+    if (hasUnsent) await confirmOrFail(context, "Apply without the files that are not sent?");
     await confirmDeletion(context, checked, { ...values, force: true });
   }
   let plan = fillIn(pinned, await publishImages(applying, pinned, checked), report);
@@ -131,9 +134,10 @@ async function carryOut(applying: Applying, draft: Plan): Promise<number> {
 /** Reads `files`. Without `options.plan`, it also builds the images that the group still lacks. */
 async function resolve(
   { context, values, source }: Applying,
-  { facts, services, group }: Plan,
+  plan: Plan,
   options: PublishOptions,
 ): Promise<Deploy> {
+  const { facts, services, group } = plan;
   const environment = { ...context.environment };
   // Docker reads a build's secret from its own environment, which lacks `.env`.
   for (const { environment: name } of Object.values(facts.project.secrets))
@@ -148,6 +152,7 @@ async function resolve(
   return (how) =>
     context.operator.services
       .deploy(joinedJson(resolved), { ...how, leave })
+      .then((changed) => (context.json ? changed : inComposeTerms(changed, plan)))
       .catch((error: unknown) => nameServices(error, source, [...services.keys()]));
 }
 
@@ -207,18 +212,27 @@ async function planTakeovers(
       printable(`note: this takes over the volume ${id} of a deleted project as ${name}`),
     );
   const { warnings, takeovers } = await earlierProjects(context, plan, (id) => roleOf(checked, id));
-  for (const text of warnings)
-    warn(
-      context,
-      `warning: ${text}`
-        .split("\n")
-        .map((it) => printable(it))
-        .join("\n"),
-    );
+  printWarnings(context, warnings);
   const left = checked.plan.services.flatMap(({ left_data = [] }) => left_data);
   const advised = values.pull ? [] : [...takeovers, ...left.flatMap(({ renames }) => renames)];
   const pinned = await withEarlierImages(context, plan, advised, report);
   return { pinned, hasEarlier: warnings.length > 0 };
+}
+
+/** The project's earlier name may hold the ports and hostnames for which a plan is rejected. */
+async function failWithTakeovers({ context }: Applying, plan: Plan, cause: unknown): Promise<never> {
+  if (SchedulerError.is(cause) && cause.status !== undefined && cause.status < 500) {
+    const { warnings } = await earlierProjects(context, plan, () => undefined);
+    printWarnings(context, warnings);
+  }
+  throw cause;
+}
+
+function printWarnings(context: CommandContext, warnings: readonly string[]): void {
+  for (const text of warnings) {
+    const lines = `warning: ${text}`.split("\n");
+    warn(context, lines.map((it) => printable(it)).join("\n"));
+  }
 }
 
 async function takeOver(

@@ -1,19 +1,17 @@
 /**
- * Decides what a mount sends (decision 0040): data only as the seed of a new volume, and nothing
- * new while the stored definition has the same inputs. It knows no cluster.
+ * Decides what a mount sends: data only as the seed of a new volume, and nothing new while the
+ * stored definition has the same inputs. It knows no cluster.
  */
 
 import { createHash } from "node:crypto";
-import type { ArchiveEntry } from "../../../../worker/protocol/project-files.ts";
+import { basename, sep } from "node:path";
+import type { ArchiveEntry, EarlierFile } from "../../../../worker/protocol/project-files.ts";
 import type { RunFile } from "../../../../worker/protocol/runs.ts";
+import { assert } from "../../../../worker/std/assert.ts";
+import { isWithin } from "../../../../worker/std/paths.ts";
 import { ok, type Result } from "../../../../worker/std/result.ts";
 import { ignoreErrors } from "../../../containerizer/host/files.ts";
-import {
-  inputsOf,
-  isRemovable,
-  PLACEHOLDER,
-  parentOf,
-} from "../../../containerizer/images/file-kinds.ts";
+import { inputsOf, PLACEHOLDER, parentOf } from "../../../containerizer/images/file-kinds.ts";
 import type { Index } from "../../../containerizer/images/project-archive.ts";
 import {
   digestOfContent,
@@ -23,6 +21,7 @@ import {
   type LocalEntry,
   type LocalFolder,
   listLocal,
+  type Tree,
 } from "./local-folder.ts";
 
 /** A mount's archive in the stored definition. Only an operator can read an uploaded index. */
@@ -37,14 +36,27 @@ export interface Choosing extends LocalFolder {
   readonly previous?: StoredArchive | undefined;
   /** No container has used the volume. */
   readonly seeds: boolean;
-  /** Whether a local path is an input whatever it looks like. */
-  isDeclared(local: string): boolean;
+  /** When the volume was seeded, at the latest. It stands in for a file's unknown digest. */
+  readonly seededMs?: number | undefined;
+  /** The local paths of `x-rimrock.sync`. */
+  readonly synced?: readonly string[] | undefined;
   isReadOnly?(local: string): boolean;
 }
 
-/** Paths of files, as in an archive. `send` adds or replaces: the volume's files are unknown. */
+/**
+ * Paths of files, as in an archive. `send` adds or replaces: the volume's files are unknown. `leave`
+ * is missing here, and stays. `skip` differs from what was sent, and `databases` is a part of it.
+ */
 export type FileChanges = {
-  readonly [Action in "seed" | "send" | "add" | "replace" | "remove" | "skip"]?: readonly string[];
+  readonly [Action in
+    | "seed"
+    | "send"
+    | "add"
+    | "replace"
+    | "remove"
+    | "leave"
+    | "skip"
+    | "databases"]?: readonly string[];
 };
 
 export interface Chosen {
@@ -57,49 +69,144 @@ export interface Chosen {
 
 /** For a mount in a volume. The error is a clause. */
 export function chooseFiles(choosing: Choosing): Result<Chosen, string> {
-  const { path: top, previous, seeds, isDeclared, isReadOnly } = choosing;
+  const { previous, seeds } = choosing;
   const before = previous?.index;
-  // Only git shows that some files are inputs, and an export of the same commit lacks it.
-  const wasTracked = new Set(
-    before?.entries.flatMap((it) =>
-      it.local === null || it.isIgnored || before.isOlder ? [] : it.path,
-    ),
-  );
-  let [inputs, data]: [ReadonlySet<string>, readonly Found[]] = [new Set(), []];
-  const listed = listLocal(choosing, ({ entries }) => {
-    const files = entries.map(
-      (it): Found => ({
-        ...it,
-        git: it.git ?? (wasTracked.has(it.path) ? "TRACKED" : undefined),
-        isDeclared: isDeclared(it.local),
-        isReadOnly: isReadOnly?.(it.local),
-      }),
-    );
-    inputs = inputsOf(files, top);
-    data = entries.filter(({ path }) => !inputs.has(path));
-    const mayBeLacking = (it: Found): boolean =>
-      inputs.has(it.path) && !it.isFolder && !isRemovable(it, top);
-    return files
-      .filter(({ path }) => seeds || inputs.has(path))
-      .map((it) => (mayBeLacking(it) ? { ...it, git: "IGNORED" } : it));
+  let sorted: Sorted | undefined;
+  const listed = listLocal(choosing, (tree) => {
+    sorted = sort(tree, choosing);
+    return tree.entries.filter(({ path }) => seeds || sorted?.inputs.has(path));
   });
   if (!listed.ok) return listed;
-  const entries = listed.value.entries.map((it) => (inputs.has(it.path) ? it : asData(it)));
-  // An input that has become data is missing from the archive, but was not deleted.
-  const dataPaths = new Set(data.flatMap(({ path, isFolder }) => (isFolder ? [] : path)));
-  const former = before?.entries.filter((it) => it.local !== null && dataPaths.has(it.path)) ?? [];
-  const carried = [...former.map(({ path }) => path), ...(before?.omitted ?? [])];
-  const omitted = new Set([...listed.value.omitted, ...carried.filter((it) => !inputs.has(it))]);
-  // A mounted file of data must exist in the volume, if only empty.
-  const files = { entries: entries.length > 0 ? entries : [EMPTY_FILE], omitted: [...omitted] };
+  assert(sorted !== undefined, "a listed folder has been sorted");
+  const { found, inputs, databases, isCheckout } = sorted;
   const isNew = seeds && previous === undefined;
-  const changes: FileChanges = isNew
-    ? { seed: filesIn(entries) }
-    : { ...changesOf(files, before, "VOLUME"), skip: unsent(data, before) };
+  const isPartial = (!isNew && (before?.earlier === undefined || before.isPartial)) || undefined;
+  const stored = new Map(before?.entries.map((it) => [it.path, it]));
+  const entries = listed.value.entries.map((entry): LocalEntry => {
+    const [file, old] = [found.get(entry.path), stored.get(entry.path)];
+    if (file === undefined || !inputs.has(entry.path)) return asData(entry);
+    if (file.isFolder) return entry;
+    const isTracked =
+      file.git === "TRACKED"
+        ? isCheckout || (old?.isTracked === true && old.content === entry.content)
+        : undefined;
+    // After a rollback to an earlier release's archive, its agent would remove every other file.
+    if (isTracked && !isPartial) return { ...entry, isTracked };
+    const isRequired = file.git !== "IGNORED" || file.synced !== undefined || undefined;
+    return { ...entry, isTracked, isIgnored: true, isRequired };
+  });
+  const { leave, ...history } = historyOf(previous, sorted, listed.value.omitted);
+  const files = {
+    // A mounted file of data must exist in the volume, if only empty.
+    entries: entries.length > 0 ? entries : [EMPTY_FILE],
+    ...history,
+    isPartial,
+  };
+  if (isNew) return ok({ files, changes: { seed: filesIn(entries) } });
+  const skip = unsent(sorted, history.earlier, isPartial && choosing.seededMs);
+  const notes = {
+    leave,
+    skip,
+    databases: skip.filter((it) => databases.has(it) || found.get(it)?.isFolder),
+  };
+  const remove = history.deleted?.filter((it) => stored.get(it)?.isTracked) ?? [];
+  const changes = { ...changesOf(files, before, "VOLUME"), remove, ...notes };
   if (isUnchanged(files, previous, changes))
-    return ok({ files, unchanged: previous, changes: { skip: changes.skip ?? [] } });
+    return ok({ files, unchanged: previous, changes: notes });
   const isNeeded = seeds || previous !== undefined || filesIn(entries).length > 0;
   return ok({ files: isNeeded ? files : undefined, changes });
+}
+
+interface Sorted extends ReturnType<typeof inputsOf> {
+  /** By path. */
+  readonly found: ReadonlyMap<string, Found>;
+  readonly isCheckout: boolean;
+}
+
+function sort({ entries, isCheckout }: Tree, choosing: Choosing): Sorted {
+  const { path: top, previous: { index } = {}, synced = [], isReadOnly } = choosing;
+  // Only git shows that some files are inputs, and an export of the same commit lacks it.
+  const wasTracked = ({ isTracked, isIgnored, local }: ArchiveEntry): boolean =>
+    index?.earlier ? isTracked !== undefined : local !== null && !isIgnored && !index?.isOlder;
+  const exported = new Set(index?.entries.filter(wasTracked).map(({ path }) => path));
+  const files = entries.map((it): Found => {
+    const isInSynced = synced.some((at) => isWithin(it.local, at, sep));
+    return {
+      ...it,
+      git: !isCheckout && exported.has(it.path) ? "TRACKED" : it.git,
+      synced: synced.includes(it.local) ? "ITSELF" : isInSynced ? "FOLDER" : undefined,
+      isReadOnly: isReadOnly?.(it.local),
+    };
+  });
+  const found = new Map(files.map((it) => [it.path, it]));
+  return { ...inputsOf(files, { top, isCheckout }), found, isCheckout };
+}
+
+interface Handed extends Pick<Listing, "omitted" | "deleted"> {
+  readonly earlier: readonly EarlierFile[];
+  readonly leave: readonly string[];
+}
+
+/** What becomes of the files that were sent before, and that are not inputs now. */
+function historyOf(
+  previous: StoredArchive | undefined,
+  sorted: Sorted,
+  skipped: readonly string[],
+): Handed {
+  const [before, isUnread] = [previous?.index, previous && !previous.index];
+  const { found, inputs, isCheckout } = sorted;
+  const left = new Set(skipped);
+  const isSkipped = (path: string): boolean =>
+    left.has(path) || (path !== "" && isSkipped(parentOf(path)));
+  const isGone = (path: string): boolean => found.get(path)?.isFolder !== false && !isSkipped(path);
+  const omitted = new Set([...skipped, ...(before?.omitted ?? []).filter((it) => !inputs.has(it))]);
+  const [deleted, leave]: [string[], string[]] = [before?.deleted?.filter(isGone) ?? [], []];
+  const earlier = new Map(before?.earlier?.map((it) => [it[0], it]));
+  for (const entry of before?.entries ?? []) {
+    const { path, content, local, isTracked, isIgnored } = entry;
+    const isStandIn = content === EMPTY_FILE.content && entry.bytes === undefined;
+    if (content === "folder" || isStandIn) continue;
+    if (isGone(path) && isTracked && isCheckout) deleted.push(path);
+    else if (isGone(path) && local !== null && !isTracked) leave.push(path);
+    else earlier.set(path, [path, stampOf(entry)]);
+    // An agent of format 14 knows no other way to keep an input.
+    if (local !== null && !isIgnored && !inputs.has(path) && deleted.at(-1) !== path)
+      omitted.add(path);
+  }
+  // The archive is unreadable, so any local data may have been tracked when it was sent.
+  for (const path of isUnread ? found.keys() : [])
+    if (!inputs.has(path) && inputs.has(parentOf(path))) omitted.add(path);
+  const handed = [...earlier.values()].flatMap(([path, stamp, isMissing]): EarlierFile[] => {
+    if (!isGone(path)) return inputs.has(path) ? [] : [[path, stamp]];
+    // A clone lacks whole folders of data, which is not a deletion.
+    if (!isMissing && !found.has(parentOf(path)) && !omitted.has(path)) return [[path, stamp]];
+    if (!isMissing) leave.push(path);
+    return [[path, stamp, true]];
+  });
+  const removes = isCheckout && !left.has("");
+  return { omitted: [...omitted], earlier: handed, deleted: removes ? deleted : undefined, leave };
+}
+
+/** The local data that differs from what was sent. With `sinceMs`, `earlier` may lack some. */
+function unsent(
+  { found, inputs }: Sorted,
+  earlier: readonly EarlierFile[],
+  sinceMs: number | undefined,
+): string[] {
+  const stamps = new Map(earlier.map(([path, stamp]) => [path, stamp]));
+  return [...found.values()].flatMap((file) => {
+    const { path, stat, isFolder, failure } = file;
+    if (inputs.has(path) || (isFolder ? !failure : PLACEHOLDER.test(basename(path)))) return [];
+    const stamp = stamps.get(path);
+    if (stamp === undefined) return stat.ctimeMs > (sinceMs ?? 0) ? path : [];
+    const mayBeSame = !stat.isFile() || stamp.startsWith(`${stat.size} `);
+    return mayBeSame && ignoreErrors(() => stampOf(entryOf(file))) === stamp ? [] : path;
+  });
+}
+
+/** It is short, because a definition carries one for each file of a seed. */
+function stampOf({ content, bytes = 0 }: ArchiveEntry): string {
+  return `${bytes} ${createHash("sha256").update(content).digest("base64url").slice(0, 11)}`;
 }
 
 /** For a mount of which each container gets a copy. */
@@ -149,30 +256,13 @@ function changesOf(now: Listing, before: Index | undefined, kind: "VOLUME" | "CO
   const inputs = now.entries.filter(counts);
   if (before === undefined) return { send: filesIn(inputs) };
   const states = new Map(before.entries.map((it) => [it.path, stateOf(it)]));
-  const [present, omitted] = [new Set(now.entries.map(({ path }) => path)), new Set(now.omitted)];
-  const isOmitted = (path: string): boolean =>
-    omitted.has(path) || (path !== "" && isOmitted(parentOf(path)));
-  const isKept = ({ path, isIgnored }: ArchiveEntry): boolean =>
-    present.has(path) || (kind === "VOLUME" && (isIgnored === true || isOmitted(path)));
+  const present = new Set(now.entries.map(({ path }) => path));
   const changed = inputs.filter((it) => states.get(it.path) !== stateOf(it)).map((it) => it.path);
   return {
     add: changed.filter((it) => !states.has(it)),
     replace: changed.filter((it) => states.has(it)),
-    remove: before.entries.filter((it) => counts(it) && !isKept(it)).map(({ path }) => path),
+    remove: before.entries.flatMap(({ path }) => (present.has(path) ? [] : path)),
   };
-}
-
-/** The local data, except what is still as in the stored seed. */
-function unsent(data: readonly Found[], before: Index | undefined): string[] {
-  const seed = new Map(before?.entries.map((it) => [it.path, it]));
-  return data.flatMap((found) => {
-    const { path, stat, isFolder, failure } = found;
-    if (isFolder ? !failure : PLACEHOLDER.test(path.replace(/.*\//, ""))) return [];
-    const { content, bytes = stat.size } = seed.get(path) ?? {};
-    const isSame =
-      content && bytes === stat.size && ignoreErrors(() => entryOf(found))?.content === content;
-    return isSame ? [] : path;
-  });
 }
 
 function filesIn(entries: readonly ArchiveEntry[]): string[] {

@@ -3,16 +3,18 @@
 import { createHash } from "node:crypto";
 import {
   closeSync,
+  existsSync,
   lstatSync,
   openSync,
   readdirSync,
   readFileSync,
   readlinkSync,
   readSync,
+  realpathSync,
   type Stats,
   statSync,
 } from "node:fs";
-import { dirname, join, relative, sep } from "node:path";
+import { basename, dirname, join, relative, sep } from "node:path";
 import type {
   ArchiveEntry,
   ArchiveIndex,
@@ -29,6 +31,7 @@ import {
   ignores,
   ignoringAt,
   ignoringBelow,
+  optionalBelow,
   tracks,
 } from "../../toolkit/files/git-ignore.ts";
 import { UPLOADED_BYTES, UPLOADED_ENTRIES_MAX } from "../../toolkit/files/pack.ts";
@@ -62,20 +65,30 @@ export interface Found extends ProjectFile {
   failure?: unknown;
 }
 
+export interface Tree extends Index<Found> {
+  /** Git knows the project or the mounted folder. */
+  readonly isCheckout: boolean;
+}
+
 /** Reads no content yet. `source` exists. Throws file system errors. */
-function findLocal({ source, project, skipped }: LocalFolder): Index<Found> {
+function findLocal({ source, project, skipped }: LocalFolder): Tree {
   const [entries, omitted]: [Found[], string[]] = [[], []];
   const pathOf = (local: string): string => local.slice(source.length).replaceAll(sep, "/");
-  const add = (local: string, stat: Stats | undefined, above: Ignoring): void => {
-    const name = local.slice(local.lastIndexOf(sep) + 1);
+  const [real, realProject] = [realpathSync(source), realpathSync(project)];
+  const add = (
+    local: string,
+    stat: Stats | undefined,
+    above: Ignoring,
+    isForeign = false,
+  ): void => {
+    const isTop = local === source;
+    const name = basename(isTop ? real : local);
     // Sockets and pipes hold no data.
     if (!(stat?.isFile() || stat?.isDirectory() || stat?.isSymbolicLink())) return;
     const isFolder = stat.isDirectory();
-    const git = tracks(above, name)
-      ? "TRACKED"
-      : ignores(above, { name, isFolder })
-        ? "IGNORED"
-        : undefined;
+    const isRepository = isFolder && existsSync(join(local, ".git"));
+    const isTracked = (!isForeign && tracks(above, name)) || (isTop && isRepository);
+    const git = isTracked ? "TRACKED" : ignores(above, { name, isFolder }) ? "IGNORED" : undefined;
     const head = stat.isFile() ? () => ignoreErrors(() => headOf(local)) ?? "\0" : undefined;
     const found: Found = { local, stat, path: pathOf(local), isFolder, git, head };
     entries.push(found);
@@ -90,21 +103,37 @@ function findLocal({ source, project, skipped }: LocalFolder): Index<Found> {
       return;
     }
     const ignoring = ignoringBelow(above, local, name);
+    // A repository that is not a submodule may be a user's or the app's. Its files are not deleted
+    // just because this mount leaves them out, and neither are those that git has not checked out.
+    if (isRepository && !isTracked) omitted.push(found.path);
+    else if (isTop || isRepository) {
+      const isEmptyModule = isTop && !isRepository && optionalBelow(above).includes(`/${name}`);
+      const absent = optionalBelow(ignoring).filter((it) => !existsSync(join(local, it, ".git")));
+      for (const path of isEmptyModule ? [""] : absent) omitted.push(found.path + path);
+    }
+    const hasForeign = isForeign || (isRepository && !isTracked);
     for (const child of children) {
       const path = join(local, child);
       // Every git command changes `.git`, and would so restart the service.
       if (child === ".git" || skipped.includes(path)) omitted.push(pathOf(path));
-      else add(path, lstatSync(path, { throwIfNoEntry: false }), ignoring);
+      else add(path, lstatSync(path, { throwIfNoEntry: false }), ignoring, hasForeign);
     }
   };
-  add(source, statSync(source), ignoringAround(source, project));
-  return { entries, omitted };
+  add(source, statSync(source), ignoringAround(real, realProject));
+  const isCheckout = entries[0]?.git === "TRACKED" || isCheckedOut(realProject);
+  return { entries, omitted, isCheckout };
+}
+
+/** A repository around the folder, such as one of dotfiles, counts only if it tracks a file in it. */
+function isCheckedOut(folder: string): boolean {
+  if (existsSync(join(folder, ".git"))) return true;
+  return tracks(ignoringAt(dirname(folder), folder), basename(folder));
 }
 
 /** `choose` returns what is to be read, and may read more. The error is a clause. */
 export function listLocal(
   folder: LocalFolder,
-  choose: (found: Index<Found>) => readonly Found[] = ({ entries }) => entries,
+  choose: (found: Tree) => readonly Found[] = ({ entries }) => entries,
 ): Result<Listing, string> {
   try {
     const found = findLocal(folder);
@@ -136,8 +165,10 @@ export function isMissingOrEmpty(source: string): boolean {
   return !stat || names?.every((it) => PLACEHOLDER.test(it)) === true;
 }
 
-export function archiveOf({ entries, omitted }: Listing): Archive {
-  const fields: ArchiveIndex = { entries, kept: omitted, omitted: [""] };
+export function archiveOf({ entries, omitted, ...history }: Listing): Archive {
+  // An agent of format 14 would take its record of an earlier release's files for git's.
+  const kept = history.isPartial ? ["", ...omitted] : omitted;
+  const fields: ArchiveIndex = { entries, kept, omitted: [""], ...history };
   const index = Buffer.from(`${JSON.stringify(fields)}\0`);
   function* read(): Iterable<Buffer> {
     yield index;

@@ -126,12 +126,13 @@ function withWritten(mount: ProjectMount, written: ReadonlyMap<string, Saved>): 
     const own = entries.get(path);
     const local = own === undefined || own.local === null ? null : own.content;
     if (!isWithin(key, top) || local === saved.content) continue;
-    entries.set(path, sent({ ...saved, path }, local));
+    const { isIgnored, isTracked } = own ?? {};
+    entries.set(path, sent({ ...saved, path, isIgnored, isTracked }, local));
     isChanged = true;
   }
   if (!isChanged || (count === 0 && !entries.has(""))) return mount;
   const ordered = [...entries.values()].sort((a, b) => a.path.length - b.path.length);
-  const files = { entries: ordered, omitted: mount.files?.omitted ?? [] };
+  const files = { omitted: [], ...mount.files, entries: ordered };
   return { ...mount, files, unchanged: undefined };
 }
 

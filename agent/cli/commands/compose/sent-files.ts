@@ -1,6 +1,7 @@
 /** Finds out what the cluster has of each mount's files, and describes what an apply changes. */
 
-import { join, resolve, sep } from "node:path";
+import { existsSync } from "node:fs";
+import { join, relative, resolve, sep } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { isProjectArchive, NOT_UPDATED } from "../../../../worker/protocol/project-files.ts";
 import type { App } from "../../../../worker/protocol/services/app.ts";
@@ -8,6 +9,8 @@ import { splitFetch } from "../../../../worker/protocol/task-files.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { isWithin } from "../../../../worker/std/paths.ts";
 import { formatCount } from "../../../../worker/std/readable.ts";
+import { realPath } from "../../../containerizer/cgroups/space/volumes.ts";
+import { PLACEHOLDER } from "../../../containerizer/images/file-kinds.ts";
 import { parseIndex, readIndex } from "../../../containerizer/images/project-archive.ts";
 import type { CommandContext } from "../../toolkit/command.ts";
 import { printable, warn } from "../../toolkit/terminal/print.ts";
@@ -25,8 +28,9 @@ const ACTIONS: readonly (readonly [keyof FileChanges, number, string])[] = [
   ["add", 50, "add"],
   ["replace", 50, "replace"],
   ["remove", 50, "remove"],
-  ["skip", 10, "not send, because they could be data,"],
+  ["leave", 10, "keep in the cluster, although missing here,"],
 ];
+const UNSENT_SHOWN = 20;
 
 type Known = Report & Pick<Facts, "project" | "folder" | "volumes" | "stored" | "kept">;
 
@@ -36,11 +40,29 @@ export async function withFiles(
   mounts: Facts["mounts"],
   known: Known,
 ): Promise<Facts["mounts"]> {
+  warnOfUnmatched(known);
   const filled = [...mounts].map(async ([name, own]) => {
     const all = own.map((mount) => fill(context, mount, { ...known, name }));
     return [name, await Promise.all(all)] as const;
   });
   return new Map(await Promise.all(filled));
+}
+
+/** Files of earlier releases may have such entries, and a clone may lack the file. */
+function warnOfUnmatched({ project, folder, warn }: Known): void {
+  const mounted = [
+    ...Object.values(project.services).flatMap(({ volumes }) =>
+      volumes.flatMap(({ origin, source }) => (source && origin?.base === "project" ? source : [])),
+    ),
+    ...Object.values(project.configs).flatMap(({ file }) => file ?? []),
+  ].map(realPath);
+  for (const entry of project["x-rimrock"].sync) {
+    const path = realPath(resolve(folder, entry));
+    const isMounted = mounted.some((it) => isWithin(path, it, sep) || isWithin(it, path, sep));
+    if (isMounted && existsSync(path)) continue;
+    const advice = "write a path from the Compose file's folder, without wildcards";
+    warn("x-rimrock.sync", `${entry} matches no mounted file; ${advice}`);
+  }
 }
 
 async function fill(
@@ -53,18 +75,27 @@ async function fill(
   if (local === undefined) return mount;
   const [app, key] = [stored.get(name), `services.${name}.volumes`];
   const previous = app && (await storedArchive(context, app, mount));
-  if (volume !== undefined && isMissingOrEmpty(local.source)) {
+  const tracked = (previous?.index?.entries ?? []).flatMap((it) =>
+    it.isTracked && !PLACEHOLDER.test(it.path.replace(/.*\//, "")) ? it.path : [],
+  );
+  // A commit may have deleted the last file.
+  const isEmptied = tracked.length > 0 && existsSync(local.source);
+  if (volume !== undefined && !isEmptied && isMissingOrEmpty(local.source)) {
     if (previous)
       known.warn(
         key,
         `${path} is missing or empty here, so the files in the cluster stay as they are`,
       );
-    return await withoutConflict(context, { ...mount, unchanged: previous }, app);
+    const changes = { leave: tracked };
+    return await withoutConflict(context, { ...mount, unchanged: previous, changes }, app);
   }
-  const synced = project["x-rimrock"].sync.map((it) => resolve(folder, it));
   const rules = {
-    isDeclared: (file: string): boolean => synced.some((it) => isWithin(file, it, sep)),
+    // A mount's source has its links resolved.
+    synced: project["x-rimrock"].sync
+      .map((it) => resolve(folder, it))
+      .flatMap((it) => [it, join(folder, relative(realPath(folder), realPath(it)))]),
     isReadOnly: (file: string): boolean => !local.isWritten(file),
+    seededMs: app && volume ? await firstAppliedMs(context, app, previous) : undefined,
   };
   const seeds =
     volume !== undefined && (await needsSeed(context, volume, { ...known, app, previous }));
@@ -77,6 +108,17 @@ async function fill(
     : "list what the service does not need in x-rimrock.exclude, or put the files in an image";
   known.reject(key, `${path} cannot be sent: ${chosen.error}; ${advice}`);
   return mount;
+}
+
+/** Undefined if the stored archive has every digest. */
+async function firstAppliedMs(
+  { operator }: CommandContext,
+  { id }: App,
+  previous: StoredArchive | undefined,
+): Promise<number | undefined> {
+  if (previous?.index?.earlier && !previous.index.isPartial) return undefined;
+  const oldest = (await operator.services.versions(id, { limit: 1_000 })).versions.at(-1);
+  return oldest && Date.parse(oldest.version);
 }
 
 /** The stored archive must go if it has a conflict in a file that is no longer sent. */
@@ -163,40 +205,71 @@ function hasData({ index }: StoredArchive): boolean {
 }
 
 /**
- * The mounts of the services whose stored seed has been used, without it. That takes a restart, so
- * it is only for the services that `restarting` names.
+ * Replaces the stored archives whose seed has been used, or that do not say what git tracks. That
+ * takes a restart, so it is only for the services that `restarting` names.
  */
 export async function withoutSeeds(
   { mounts }: Facts,
   restarting: () => Promise<(name: string) => boolean>,
 ): Promise<Facts["mounts"] | undefined> {
   const isSpent = ({ volume, files, unchanged }: ProjectMount): boolean =>
-    Boolean(volume && files && unchanged && hasData(unchanged));
+    Boolean(volume && files && unchanged && (hasData(unchanged) || !unchanged.index?.earlier));
   if (![...mounts.values()].flat().some(isSpent)) return undefined;
   const restarts = await restarting();
   const drop = (it: ProjectMount) => (isSpent(it) ? { ...it, unchanged: undefined } : it);
   return new Map([...mounts].map(([name, own]) => [name, restarts(name) ? own.map(drop) : own]));
 }
 
-export function printFileChanges(context: CommandContext, { mounts }: Facts): void {
-  const notes = [...mounts.values()].flat().map(({ path, changes = {} }) => {
+/** Returns whether a local change is not sent. */
+export function printFileChanges(context: CommandContext, { mounts, project }: Facts): boolean {
+  const all = [...mounts.values()].flat();
+  const notes = all.map(({ path, files, changes = {} }) => {
     const lines = ACTIONS.flatMap(([action, max, text]) => {
-      const paths = changes[action] ?? [];
+      const paths = (changes[action] ?? []).map((it) => join(path, it));
       if (paths.length === 0) return [];
-      const shown = paths.slice(0, max).map((it) => `    ${join(path, it)}`);
-      if (paths.length > max) shown.push(`    and ${paths.length - max} more`);
-      return [`  ${text} ${formatCount(paths.length, "file")}:`, ...shown];
+      return [`  ${text} ${formatCount(paths.length, "file")}:`, ...listed(paths, max)];
     });
-    if (changes.send?.length)
+    if (changes.send?.length && files?.deleted)
+      lines.push("  remove what git tracked at an earlier apply, if it is gone here");
+    if (files?.isPartial && changes.remove?.length)
+      lines.push("  An agent of 0.2.0 or earlier removes nothing here until it is upgraded.");
+    if (changes.leave?.length)
       lines.push(
-        "  remove the configuration and code that an earlier apply sent, if it is gone here",
-      );
-    if (changes.skip?.length)
-      lines.push(
-        "  To send such a file, use 'rimrock cp', or list it in x-rimrock.sync. To hide it here, list it in x-rimrock.exclude.",
+        "  Only a checkout removes files, and only those that git tracked when they were sent. To delete others, use 'rimrock exec'.",
       );
     const heading = `note: in ${path.replace(/^(?!\.\.?(?:\/|$))/, "./")}, apply will:`;
-    return lines.length > 0 ? [heading, ...lines].map((it) => printable(it)).join("\n") : "";
+    return lines.length > 0 ? [heading, ...lines] : [];
   });
-  for (const note of new Set(notes)) if (note) warn(context, note);
+  const unsent = unsentWarning(all, project["x-rimrock"].sync);
+  const texts = [...notes, unsent].map((lines) => lines.map((it) => printable(it)).join("\n"));
+  for (const text of new Set(texts)) if (text) warn(context, text);
+  return unsent.length > 0;
+}
+
+function unsentWarning(mounts: readonly ProjectMount[], synced: readonly string[]): string[] {
+  const pathsOf = (action: keyof FileChanges): ReadonlySet<string> =>
+    new Set(
+      mounts.flatMap(({ path, changes }) => changes?.[action]?.map((it) => join(path, it)) ?? []),
+    );
+  const [unsent, databases] = [pathsOf("skip"), pathsOf("databases")];
+  if (unsent.size === 0) return [];
+  const others = [...unsent].filter((it) => !databases.has(it));
+  const entries = [...synced, ...others.slice(0, UNSENT_SHOWN)].map((it) =>
+    /^[a-z][\w./-]*[./][\w./-]*$/i.test(it) ? it : JSON.stringify(it).replaceAll("$", "$$$$"),
+  );
+  const syncAdvice = [
+    "  To send them at every apply, add them to git, or put this at the top level of the file:",
+    `  x-rimrock: {sync: [${entries.join(", ")}]}`,
+  ];
+  return [
+    `warning: apply does not send ${formatCount(unsent.size, "new or changed file")}, which could be data:`,
+    ...listed([...others, ...[...databases].map((it) => `${it} (a database)`)], UNSENT_SHOWN),
+    ...(others.length > 0 ? syncAdvice : []),
+    "  To send a file once, use 'rimrock cp'. To hide it here, list it in x-rimrock.exclude.",
+  ];
+}
+
+function listed(paths: readonly string[], max: number): string[] {
+  const more = paths.length > max ? [`and ${paths.length - max} more`] : [];
+  return [...paths.slice(0, max), ...more].map((it) => `    ${it}`);
 }

@@ -14,6 +14,8 @@ export interface Ignoring extends RuleScope {
   readonly rules: readonly IgnoreRule[];
   /** The paths in git's index and their folders. Git never ignores those. */
   readonly tracked: ReadonlySet<string>;
+  /** The tracked paths that a checkout may lack: submodules, and what a sparse one leaves out. */
+  readonly optional: readonly string[];
   /** The folder is ignored, so only its tracked entries count. */
   readonly isIgnored: boolean;
 }
@@ -33,6 +35,7 @@ export function ignoringAt(folder: string, project: string): Ignoring {
   return ignoring.isIgnored ? withOwnRules({ ...ignoring, ...NO_RULES }, folder) : ignoring;
 }
 
+const SUBMODULE_MODE = 0o160000;
 const NO_RULES = { rules: [], isIgnored: false } as const;
 
 /** For the subfolder `name`, which is at `folder`. */
@@ -56,6 +59,12 @@ export function tracks({ prefix, tracked }: Ignoring, name: string): boolean {
   return tracked.has(prefix + bytesOf(name));
 }
 
+/** The optional paths below the folder, such as `/lib`. */
+export function optionalBelow({ prefix, optional }: Ignoring): string[] {
+  const below = optional.filter((it) => it.startsWith(prefix));
+  return below.map((it) => `/${Buffer.from(it.slice(prefix.length), "latin1")}`);
+}
+
 function repositoryOf(folder: string): string | undefined {
   if (existsSync(join(folder, ".git"))) return folder;
   return dirname(folder) === folder ? undefined : repositoryOf(dirname(folder));
@@ -77,8 +86,13 @@ function ignoringAtRoot(root: string): Ignoring {
     .map((path) => read(path).toString("latin1"))
     .flatMap((text) => parseRules(text, scope));
   const hashBytes = setting(config, "objectFormat") === "sha256" ? 32 : 20;
-  const tracked = readIndex(join(own, "index"), hashBytes);
-  return withOwnRules({ ...scope, rules, tracked, isIgnored: false }, root);
+  const entries = readIndex(join(own, "index"), hashBytes);
+  const tracked = new Set<string>();
+  for (const { path } of entries)
+    for (let it = path; it !== "" && !tracked.has(it); it = it.replace(/\/?[^/]*$/, ""))
+      tracked.add(it);
+  const optional = entries.flatMap(({ path, isOptional }) => (isOptional ? path : []));
+  return withOwnRules({ ...scope, rules, tracked, optional, isIgnored: false }, root);
 }
 
 function withOwnRules(ignoring: Ignoring, folder: string): Ignoring {
@@ -96,9 +110,14 @@ function setting(config: string, key: string): string | undefined {
   return quoted ?? plain?.trim();
 }
 
-function readIndex(path: string, hashBytes: number): ReadonlySet<string> {
+interface IndexEntry {
+  readonly path: string;
+  readonly isOptional: boolean;
+}
+
+function readIndex(path: string, hashBytes: number): readonly IndexEntry[] {
   try {
-    return trackedPaths(read(path), hashBytes);
+    return entriesOf(path, hashBytes);
   } catch (cause) {
     if (!(cause instanceof RangeError)) throw cause;
     throw Object.assign(new Error("the index is cut short"), { path, code: "damaged git index" });
@@ -106,14 +125,17 @@ function readIndex(path: string, hashBytes: number): ReadonlySet<string> {
 }
 
 /** Source: gitformat-index(5), versions 2 to 4. */
-function trackedPaths(index: Buffer, hashBytes: number): ReadonlySet<string> {
-  const paths = new Set<string>();
-  if (index.length < 12) return paths;
+function entriesOf(file: string, hashBytes: number): IndexEntry[] {
+  const [index, entries]: [Buffer, IndexEntry[]] = [read(file), []];
+  if (index.length < 12) return entries;
   const isCompressed = index.readUInt32BE(4) === 4;
   let [start, path] = [12, ""];
   for (let left = index.readUInt32BE(8); left > 0; left--) {
     const flagsAt = start + 40 + hashBytes;
-    let at = flagsAt + (index.readUInt16BE(flagsAt) & 0x4000 ? 4 : 2);
+    const isExtended = (index.readUInt16BE(flagsAt) & 0x4000) !== 0;
+    const isSparse = isExtended && (index.readUInt16BE(flagsAt + 2) & 0x4000) !== 0;
+    const isOptional = isSparse || index.readUInt32BE(start + 24) === SUBMODULE_MODE;
+    let at = flagsAt + (isExtended ? 4 : 2);
     // Version 4 says how much to drop from the end of the previous path.
     let dropped = isCompressed ? -1 : path.length;
     for (let byte = isCompressed ? 0x80 : 0; byte & 0x80; ) {
@@ -123,11 +145,31 @@ function trackedPaths(index: Buffer, hashBytes: number): ReadonlySet<string> {
     const end = index.indexOf(0, at);
     if (end < 0) throw new RangeError("a path has no end");
     path = path.slice(0, path.length - dropped) + index.toString("latin1", at, end);
-    for (let it = path; it !== "" && !paths.has(it); it = it.replace(/\/?[^/]*$/, ""))
-      paths.add(it);
+    entries.push({ path: path.replace(/\/$/, ""), isOptional });
     start = isCompressed ? end + 1 : start + ((end - start + 8) & ~7);
   }
-  return paths;
+  if (index.toString("latin1", start, start + 4) !== "link") return entries;
+  // A split index has only the changes to a shared one. Those without a path replace its entries.
+  const link = index.subarray(start + 8, start + 8 + index.readUInt32BE(start + 4));
+  const shared = join(dirname(file), `sharedindex.${link.toString("hex", 0, hashBytes)}`);
+  const deleted = bitsOf(link.subarray(hashBytes));
+  return [...entriesOf(shared, hashBytes).filter((_, at) => !deleted.has(at)), ...entries];
+}
+
+/** The set bits of an EWAH bitmap. Source: git's Documentation/technical/bitmap-format. */
+function bitsOf(bitmap: Buffer): ReadonlySet<number> {
+  const bits = new Set<number>();
+  const end = bitmap.length === 0 ? 0 : 8 + 8 * bitmap.readUInt32BE(4);
+  for (let [at, bit, literals] = [8, 0, 0]; at < end; at += 8) {
+    const word = bitmap.readBigUInt64BE(at);
+    const isLiteral = literals > 0;
+    const count = isLiteral ? 64 : 64 * Number((word >> 1n) & 0xffffffffn);
+    for (let it = 0; it < Math.min(count, bitmap.readUInt32BE(0) - bit); it++)
+      if ((isLiteral ? word >> BigInt(it) : word) & 1n) bits.add(bit + it);
+    bit += count;
+    literals = isLiteral ? literals - 1 : Number(word >> 33n);
+  }
+  return bits;
 }
 
 /** Empty unless a regular file is there. */

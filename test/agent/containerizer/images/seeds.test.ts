@@ -1,93 +1,13 @@
-/** A checkout is applied again and again, while an app writes to its volume and to the checkout. */
+/** What seeds a volume, and what the names of files decide without git. */
 import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
-import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
-import { chooseFiles, fingerprintOf } from "../../../../agent/cli/commands/compose/choose-files.ts";
-import { archiveOf, listLocal } from "../../../../agent/cli/commands/compose/local-folder.ts";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { fingerprintOf } from "../../../../agent/cli/commands/compose/choose-files.ts";
 import { inputsOf } from "../../../../agent/containerizer/images/file-kinds.ts";
-import {
-  parseIndex,
-  readIndex,
-  withArchive,
-} from "../../../../agent/containerizer/images/project-archive.ts";
-import { updateFiles } from "../../../../agent/containerizer/images/update-files.ts";
+import { readIndex } from "../../../../agent/containerizer/images/project-archive.ts";
 import { preventSeed } from "../../../../worker/sdk/volume-operations/unseeded.ts";
-
-const SQLITE = "SQLite format 3\0";
-
-function open(files, subPath = "data") {
-  const top = fs.mkdtempSync(join(tmpdir(), "rimrock-seeds-"));
-  onTestFinished(() => fs.rmSync(top, { recursive: true }));
-  const [project, volume, scratch] = ["project", "volume", "scratch"].map((it) => join(top, it));
-  const [source, kept] = [join(project, subPath), join(volume, subPath)];
-  for (const folder of [volume, scratch]) fs.mkdirSync(folder);
-  /** Null deletes. */
-  const writer = (folder) => (changes) => {
-    for (const [path, text] of Object.entries(changes)) {
-      fs.mkdirSync(dirname(join(folder, path)), { recursive: true });
-      if (text === null) fs.rmSync(join(folder, path), { recursive: true });
-      else fs.writeFileSync(join(folder, path), text);
-    }
-  };
-  writer(source)(files);
-  const read = (folder = kept) =>
-    Object.fromEntries(
-      fs
-        .readdirSync(folder, { recursive: true })
-        .filter((path) => fs.statSync(join(folder, path)).isFile())
-        .map((path) => [path, fs.readFileSync(join(folder, path), "utf8")]),
-    );
-  const folder = { source, project, skipped: [] };
-  const revisions = [];
-  let version = 10;
-  /** A start of the service, with an archive as its definition. */
-  const start = (archive = revisions.at(-1), more = {}) => {
-    revisions.push(archive);
-    fs.writeFileSync(join(top, "archive"), archive);
-    const account = { userId: process.getuid(), groupId: process.getgid() };
-    const update = { volume, scratch, subPath, account, version: `${++version}`, ...more };
-    return withArchive(top, { name: "archive", subPath }, (it) => updateFiles(it, update));
-  };
-  const choose = async (more = {}) => {
-    const [last, file] = [revisions.at(-1), { name: "" }];
-    const previous = last && { file, index: parseIndex(await readIndex([last]), subPath) };
-    const rules = { path: subPath, previous, seeds: !last, isDeclared: () => false };
-    return chooseFiles({ ...folder, ...rules, ...more }).value;
-  };
-  const pack = (listing) => Buffer.concat([...archiveOf(listing).read()]);
-  const apply = async (more) => {
-    const { files, unchanged, changes } = await choose(more);
-    return { ...changes, restarts: !unchanged, ...(!unchanged && (await start(pack(files)))) };
-  };
-  /** Leaves the definition and the volume as format 13 did. */
-  const applyOld = () => {
-    const { entries } = listLocal(folder).value;
-    const index = Buffer.from(`${JSON.stringify({ entries, omitted: [] })}\0`);
-    revisions.push(Buffer.concat([index, ...entries.flatMap((it) => it.read?.() ?? [])]));
-    fs.cpSync(source, kept, { recursive: true });
-    const sent = entries.map(({ path, content, mode }) => [subPath + path, { content, mode }]);
-    const record = { sent: Object.fromEntries(sent), versions: { [subPath]: `${version}` } };
-    fs.writeFileSync(join(volume, ".rimrock-sent.json"), JSON.stringify(record));
-  };
-  const wipe = () => {
-    fs.rmSync(volume, { recursive: true });
-    fs.mkdirSync(volume);
-  };
-  const commit = () => execFileSync("sh", ["-c", "git init -q; git add ."], { cwd: project });
-  const actions = { start, choose, pack, apply, applyOld, wipe, commit, read };
-  return {
-    ...actions,
-    edit: writer(source),
-    app: writer(kept),
-    source,
-    kept,
-    volume,
-    scratch,
-    revisions,
-  };
-}
+import { open, SQLITE } from "./checkout.ts";
 
 const DATA = {
   "app.db": SQLITE,
@@ -105,12 +25,12 @@ const rewritten = (files) =>
   Object.fromEntries(Object.entries(files).map(([k, v]) => [k, `${v}!`]));
 
 test.for([false, true])("a local run changes and restarts nothing (in git: %s)", async (inGit) => {
-  const { apply, edit, read, commit } = open({ ...DATA, "app.ini": "1" });
-  if (inGit) commit();
+  const { apply, edit, read, sh } = open({ ...DATA, "app.ini": "1" });
+  if (inGit) sh("git init -q; git add data/app.* data/config data/pg");
   expect((await apply()).seed).toHaveLength(11);
   const run = { ...rewritten(DATA), "app.db-wal": "w", "app.db-shm": "s", "uploads/new.png": "p" };
   edit(run);
-  if (inGit) commit();
+  if (inGit) sh("git add data/app.*");
   const { restarts, skip } = await apply();
   expect([restarts, skip.sort()]).toEqual([
     false,
@@ -130,13 +50,13 @@ test.for(["apply", "applyOld"])("a fresh clone removes no data after %s", async 
   expect((await tree.apply()).restarts).toBe(false);
   fs.rmSync(tree.source, { recursive: true });
   tree.edit({ "app.ini": "1", "new.conf": "1", "uploads/.gitkeep": "" });
-  const lists = { add: ["/new.conf"], remove: ["/old.conf"], removed: ["/old.conf"], skip: [] };
+  const lists = { add: ["/new.conf"], remove: [], removed: [], skip: [] };
   expect(await tree.apply()).toMatchObject(lists);
-  expect(tree.read()).toEqual({ ...DATA, "app.ini": "1", "new.conf": "1" });
+  expect(tree.read()).toEqual({ ...DATA, "app.ini": "1", "new.conf": "1", "old.conf": "1" });
   expect(fs.existsSync(join(tree.kept, "pg/pg_tblspc"))).toBe(true);
   // The data has left the definition, and an older agent removes nothing for it.
-  expect(tree.revisions.at(-1).toString()).not.toContain("invoice");
-  expect(JSON.parse(await readIndex([tree.revisions.at(-1)])).omitted).toEqual([""]);
+  const { entries, omitted } = JSON.parse(await readIndex([tree.revisions.at(-1)]));
+  expect([entries.map(({ path }) => path), omitted]).toEqual([["", "/app.ini", "/new.conf"], [""]]);
 });
 
 test.for(["apply", "applyOld"])("the data of %s never returns", async (first) => {
@@ -204,10 +124,10 @@ test("edits of a program arrive, but not what it writes", async () => {
 });
 
 test("a declared file is sent, and stays when it counts as data again", async () => {
-  const { apply, edit, read } = open({ rows: "1", "app.ini": "1" });
+  const { apply, edit, read, source } = open({ rows: "1", "app.ini": "1" });
   await apply();
   edit({ rows: "2" });
-  await apply({ isDeclared: () => true });
+  await apply({ synced: [source] });
   for (const text of ["2", "3"]) {
     edit({ "app.ini": text });
     await apply();
@@ -310,7 +230,6 @@ test.for([
 
 test("a file that the app generates everywhere does not block other edits", async () => {
   const tree = open({ "app.ini": "1", "../.gitignore": "settings.json" });
-  tree.commit();
   await tree.apply();
   tree.app({ "settings.json": "production" });
   for (const text of ["2", "3"]) {
@@ -321,7 +240,8 @@ test("a file that the app generates everywhere does not block other edits", asyn
 });
 
 test("the last configuration file of a folder is removed at once", async () => {
-  const { apply, edit, read } = open({ "conf.d/a.conf": "1", "conf.d/.gitkeep": "", "b.ini": "1" });
+  const { apply, edit, read, commit } = open({ "conf.d/a.conf": "1", "conf.d/.gitkeep": "" });
+  commit();
   await apply();
   edit({ "conf.d/a.conf": null });
   expect((await apply()).remove).toEqual(["/conf.d/a.conf"]);
@@ -343,5 +263,6 @@ test("tracked inputs are also sent from an export without git, and roll back", a
 });
 
 test.for(["build/app.db", "config/app.log"])("a single mounted %s is data", (top) => {
-  expect([...inputsOf([{ path: "", isFolder: false, head: () => "" }], top)]).toEqual([]);
+  const file = { path: "", isFolder: false, head: () => "" };
+  expect([...inputsOf([file], { top, isCheckout: false }).inputs]).toEqual([]);
 });

@@ -37,9 +37,12 @@ function open(files) {
     }
   };
   writer(local)(files);
-  // Every file counts as an input here. `seeds.test.ts` has the data.
-  const list = (below = "", skipped = []) =>
-    listLocal({ source: local + below, project, skipped }).value;
+  // Every file counts as a tracked input here, unless it is ignored. `seeds.test.ts` has the data.
+  const list = (below = "", skipped = []) => {
+    const { entries, omitted } = listLocal({ source: local + below, project, skipped }).value;
+    const tracked = entries.map((it) => ({ ...it, isTracked: !it.isIgnored }));
+    return { entries: tracked, omitted, deleted: [] };
+  };
   let versions = 0;
   const send = (listing = list(), { below = "", version = ++versions } = {}) => {
     writeFileSync(join(top, "archive"), Buffer.concat([...archiveOf(listing).read()]));
