@@ -56,7 +56,7 @@ export interface ArchiveEntry {
   readonly owner?: readonly [number, number] | undefined;
   /** Git tracks it, so it may be removed later. False if git only tracked an earlier content. */
   readonly isTracked?: boolean | undefined;
-  /** Agents up to format 14 never remove it. If it is new and the volume has another, that stays. */
+  /** Agents of format 14 never remove it. If it is new and the volume has another, that stays. */
   readonly isIgnored?: true | undefined;
   /** Another file in its place is a conflict, despite `isIgnored`. */
   readonly isRequired?: true | undefined;

@@ -67,6 +67,8 @@ export interface Outcome {
   readonly removed: readonly string[];
   /** The data that was sent but not written, without a note in the plan. */
   readonly skipped?: readonly string[] | undefined;
+  /** What an earlier release's command expects to be removed, but cannot show that git tracked. */
+  readonly kept?: readonly string[] | undefined;
 }
 
 /** "other": a special file, or something in the way of the path. */
@@ -91,7 +93,8 @@ export async function updateFiles(archive: ProjectArchive, update: Update): Prom
     const before = sent.get(path);
     return isDue(path) && (before?.content !== content || (before.mode ^ mode) & 0o100);
   });
-  const deleted = deletedFrom(archive, sent, subPath).filter(isDue);
+  const missing = missingFrom(archive, sent, subPath).filter(([path]) => isDue(path));
+  const deleted = removableIn(missing, archive, subPath);
   // Most starts end here.
   if (due.length + deleted.length === 0 && (!isDue(subPath) || versions.get(subPath) === version))
     return { conflicts: [], removed: [] };
@@ -113,6 +116,10 @@ export async function updateFiles(archive: ProjectArchive, update: Update): Prom
     const removed = await carryOut({ ...update, work, pause, sent }, changes, deleted);
     if (version === undefined) return { conflicts, removed: [] };
     for (const path of deleted) sent.delete(path);
+    const isEarlier = (archive.earlier ?? archive.deleted) === undefined;
+    const kept = missing.filter(([, it]) => isEarlier && it.kind === "INPUT" && !it.isIgnored);
+    // The mark keeps a later update from reporting it again.
+    for (const [path, it] of kept) sent.set(path, { ...it, isIgnored: true });
     // A seed is the base if the file is declared an input later.
     for (const { path, entry } of changes.filter((it) => it.entry.local === null))
       sent.set(path, { content: entry.content, mode: entry.mode, kind: "DATA" });
@@ -128,6 +135,7 @@ export async function updateFiles(archive: ProjectArchive, update: Update): Prom
       conflicts,
       removed: removed.map(below),
       ...(skipped.length > 0 && { skipped: skipped.map(below) }),
+      ...(kept.length > 0 && { kept: kept.map(([path]) => below(path)) }),
     };
   } finally {
     await rm(work, { recursive: true, force: true });
@@ -165,22 +173,30 @@ function unwrittenData(
   );
 }
 
-/** The files that git tracked when they were sent, and that the checkout no longer has. */
-function deletedFrom(
-  { entries, omitted, earlier = [], deleted }: ProjectArchive,
+/** The input files that were sent before, and that the project no longer has. */
+function missingFrom(
+  { entries, omitted, earlier = [] }: ProjectArchive,
   sent: ReadonlyMap<string, Sent>,
+  subPath: string,
+): (readonly [string, Sent])[] {
+  const wanted = new Set(entries.map((it) => subPath + it.path));
+  const kept = new Set([...omitted, ...earlier.map(([path]) => path)].map((it) => subPath + it));
+  return [...sent].filter(([path, { content, kind }]) => {
+    const isGone = isWithin(path, subPath) && !wanted.has(path) && !isAtOrBelow(path, kept);
+    return isGone && kind !== "DATA" && content !== "folder";
+  });
+}
+
+/** Only a checkout's archive removes files, and only those that git tracked when they were sent. */
+function removableIn(
+  missing: readonly (readonly [string, Sent])[],
+  { deleted }: ProjectArchive,
   subPath: string,
 ): string[] {
   if (deleted === undefined) return [];
-  const wanted = new Set(entries.map((it) => subPath + it.path));
-  const kept = new Set([...omitted, ...earlier.map(([path]) => path)].map((it) => subPath + it));
   // An agent of an earlier release has not recorded what git tracked.
   const named = new Set(deleted.map((it) => subPath + it));
-  return [...sent].flatMap(([path, { content, isTracked, kind }]) => {
-    const isRemovable = (isTracked || named.has(path)) && kind !== "DATA" && content !== "folder";
-    const isGone = isWithin(path, subPath) && !wanted.has(path) && !isAtOrBelow(path, kept);
-    return isRemovable && isGone ? path : [];
-  });
+  return missing.flatMap(([path, { isTracked }]) => (isTracked || named.has(path) ? path : []));
 }
 
 function isAtOrBelow(path: string, folders: ReadonlySet<string>): boolean {

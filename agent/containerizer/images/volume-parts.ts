@@ -146,7 +146,7 @@ async function inTurn(volume: string, update: () => Promise<Outcome>): Promise<O
 }
 
 function warningOf(
-  { conflicts, removed, skipped = [] }: Outcome,
+  { conflicts, removed, skipped = [], kept = [] }: Outcome,
   mounted: string,
 ): string | undefined {
   const listed = (paths: readonly string[]): string => {
@@ -162,6 +162,8 @@ function warningOf(
   const sentences = [
     removed.length > 0 &&
       `Moved ${formatCount(removed.length, "file")} that the project no longer has to the volume's folder ${REMOVED}: ${listed(removed)}.`,
+    kept.length > 0 &&
+      `Kept what the project no longer has, because an older 'rimrock' command does not say what git tracks: ${listed(kept)}.`,
     skipped.length > 0 &&
       `Did not write what could be data, although the project has it: ${listed(skipped)}. To send a file, use 'rimrock cp'.`,
   ];

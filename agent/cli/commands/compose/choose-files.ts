@@ -44,8 +44,8 @@ export interface Choosing extends LocalFolder {
 }
 
 /**
- * Paths of files, as in an archive. `send` adds or replaces: the volume's files are unknown. `leave`
- * is missing here, and stays. `skip` differs from what was sent, and `databases` is a part of it.
+ * Paths of files, as in an archive. `send` adds or replaces: the volume's files are unknown.
+ * `leave` is missing here, and stays. `skip` differs from what was sent, and includes `databases`.
  */
 export type FileChanges = {
   readonly [Action in
@@ -65,6 +65,8 @@ export interface Chosen {
   /** Stays in the definition in place of `files`, so that the service keeps running. */
   readonly unchanged?: StoredArchive | undefined;
   readonly changes?: FileChanges | undefined;
+  /** An agent of format 14 keeps some of the files that are to be removed. */
+  readonly needsNewAgent?: boolean | undefined;
 }
 
 /** For a mount in a volume. The error is a clause. */
@@ -82,6 +84,7 @@ export function chooseFiles(choosing: Choosing): Result<Chosen, string> {
   const isNew = seeds && previous === undefined;
   const isPartial = (!isNew && (before?.earlier === undefined || before.isPartial)) || undefined;
   const stored = new Map(before?.entries.map((it) => [it.path, it]));
+  const earlier = new Set(before?.earlier?.map(([path]) => path));
   const entries = listed.value.entries.map((entry): LocalEntry => {
     const [file, old] = [found.get(entry.path), stored.get(entry.path)];
     if (file === undefined || !inputs.has(entry.path)) return asData(entry);
@@ -90,8 +93,9 @@ export function chooseFiles(choosing: Choosing): Result<Chosen, string> {
       file.git === "TRACKED"
         ? isCheckout || (old?.isTracked === true && old.content === entry.content)
         : undefined;
-    // After a rollback to an earlier release's archive, its agent would remove every other file.
-    if (isTracked && !isPartial) return { ...entry, isTracked };
+    // An agent of format 14 would remove it at a rollback to an archive for which it is data.
+    const wasData = old ? old.local === null || old.isIgnored : earlier.has(entry.path);
+    if (isTracked && !isPartial && !wasData) return { ...entry, isTracked };
     const isRequired = file.git !== "IGNORED" || file.synced !== undefined || undefined;
     return { ...entry, isTracked, isIgnored: true, isRequired };
   });
@@ -114,7 +118,8 @@ export function chooseFiles(choosing: Choosing): Result<Chosen, string> {
   if (isUnchanged(files, previous, changes))
     return ok({ files, unchanged: previous, changes: notes });
   const isNeeded = seeds || previous !== undefined || filesIn(entries).length > 0;
-  return ok({ files: isNeeded ? files : undefined, changes });
+  const needsNewAgent = remove.some((it) => stored.get(it)?.isIgnored);
+  return ok({ files: isNeeded ? files : undefined, changes, needsNewAgent });
 }
 
 interface Sorted extends ReturnType<typeof inputsOf> {

@@ -124,7 +124,7 @@ function findLocal({ source, project, skipped }: LocalFolder): Tree {
   return { entries, omitted, isCheckout };
 }
 
-/** A repository around the folder, such as one of dotfiles, counts only if it tracks a file in it. */
+/** A repository above the folder, as for dotfiles, counts only if it tracks a file in it. */
 function isCheckedOut(folder: string): boolean {
   if (existsSync(join(folder, ".git"))) return true;
   return tracks(ignoringAt(dirname(folder), folder), basename(folder));

@@ -223,7 +223,7 @@ export async function withoutSeeds(
 /** Returns whether a local change is not sent. */
 export function printFileChanges(context: CommandContext, { mounts, project }: Facts): boolean {
   const all = [...mounts.values()].flat();
-  const notes = all.map(({ path, files, changes = {} }) => {
+  const notes = all.map(({ path, files, needsNewAgent, changes = {} }) => {
     const lines = ACTIONS.flatMap(([action, max, text]) => {
       const paths = (changes[action] ?? []).map((it) => join(path, it));
       if (paths.length === 0) return [];
@@ -231,8 +231,8 @@ export function printFileChanges(context: CommandContext, { mounts, project }: F
     });
     if (changes.send?.length && files?.deleted)
       lines.push("  remove what git tracked at an earlier apply, if it is gone here");
-    if (files?.isPartial && changes.remove?.length)
-      lines.push("  An agent of 0.2.0 or earlier removes nothing here until it is upgraded.");
+    if (needsNewAgent)
+      lines.push("  An agent of 0.2.0 or earlier may keep them until it is upgraded.");
     if (changes.leave?.length)
       lines.push(
         "  Only a checkout removes files, and only those that git tracked when they were sent. To delete others, use 'rimrock exec'.",

@@ -173,10 +173,27 @@ test.for(["apply", "applyOld"])(
     await tree.apply();
     tree.commit();
     await tree.apply();
+    // The mark is for an agent of format 14.
+    expect((await lastIndex(tree)).entries.at(-1)).toMatchObject({
+      path: "/rows",
+      isIgnored: true,
+    });
     await tree.start(tree.revisions[1]);
     expect(tree.read()).toEqual({ rows: "1", "a.ini": "2" });
   },
 );
+
+test("an archive of format 14 removes nothing, which the agent says once", async () => {
+  const { apply, choose, commit, pack, read, start } = open({ "a.ini": "1", "b.ini": "1" });
+  commit();
+  await apply();
+  const archive = pack({ entries: (await choose()).files.entries.slice(0, 2), omitted: [] });
+  expect([(await start(archive)).kept, (await start(archive)).kept]).toEqual([
+    ["/b.ini"],
+    undefined,
+  ]);
+  expect(read()).toEqual({ "a.ini": "1", "b.ini": "1" });
+});
 
 const MODULE = "git init -q ../lib; echo 1 >../lib/a.csv; (cd ../lib; git add .; git commit -qm a)";
 
