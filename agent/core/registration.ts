@@ -2,7 +2,11 @@
 
 import type { AgentId } from "../../worker/protocol/ids.ts";
 import { REQUEST_BYTES } from "../../worker/protocol/limits.ts";
-import { SEEDS_ONCE_FEATURE } from "../../worker/protocol/link/features.ts";
+import {
+  ATTRIBUTES_FEATURE,
+  FORMER_NAMES_FEATURE,
+  SEEDS_ONCE_FEATURE,
+} from "../../worker/protocol/link/features.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
 import { SPARE_FEATURE } from "../../worker/protocol/spare.ts";
 import { VERSION } from "../../worker/protocol/user-agent.ts";
@@ -46,7 +50,12 @@ export function registerRequest(state: AgentState): link.RegisterRequest {
     runs_launcher: true,
     sends_signals: true,
     runs_projects: true,
-    features: [SEEDS_ONCE_FEATURE, ...(facts.offersSpareCpus ? [SPARE_FEATURE] : [])],
+    features: [
+      SEEDS_ONCE_FEATURE,
+      ATTRIBUTES_FEATURE,
+      FORMER_NAMES_FEATURE,
+      ...(facts.offersSpareCpus ? [SPARE_FEATURE] : []),
+    ],
     ...(facts.enforcesStrictIsolation && { enforces_strict_isolation: true }),
     ...(facts.limits && { limits: facts.limits }),
     ...(resources === undefined ? {} : { resources }),

@@ -63,6 +63,7 @@ export class Volumes extends RouteGroup {
     options: {
       instance?: string | undefined;
       source?: "delete" | "keep" | undefined;
+      moved?: boolean | undefined;
     } & CallOptions = {},
   ): Promise<VolumeList> {
     return this.routes.call("POST /volumes/attach", { ...options, id });

@@ -288,6 +288,7 @@ async function fillVolumes({
   state,
   workDirectory,
   launch,
+  terms,
   volumes,
   scratch,
 }: Work): Promise<void> {
@@ -298,8 +299,8 @@ async function fillVolumes({
   orThrow(await runProgram(["sync", "-f", "."], { directory }));
   const folders = readdirSync(directory, { withFileTypes: true }).filter((it) => it.isDirectory());
   // Nothing is awaited here, so no task can start between the check and the swap.
-  for (const volume of volumes) {
-    const name = volumeNameOf(volume.persistenceId);
+  for (const [at, volume] of volumes.entries()) {
+    const name = terms.backup_names?.[at] ?? volumeNameOf(volume.persistenceId);
     const folder = folders.find((it) => volumeNameOf(it.name) === name);
     if (folder === undefined) throw new Error(`the backup has no volume '${name}'`);
     if (

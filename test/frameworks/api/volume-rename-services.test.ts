@@ -112,7 +112,8 @@ test("a renamed volume keeps its backup on record, and says since when it has it
   it.cluster.agents[0].disconnect();
   await it.cluster.advance(600_000);
   const [volume] = (await it.call(it.operator.volumes.list({ agent: "a" }))).volumes;
-  expect(volume.recovery).toMatch(/made by \/shop\/old.*old name 'data'/);
+  expect(volume.recovery).toMatch(/made by \/shop\/old; if the data is lost/);
+  expect(volume.former_names).toMatchObject([{ name: "data", to_folder: "data" }]);
   expect(volume.layout_since).toBeDefined();
 });
 

@@ -23,6 +23,11 @@ async function commandsFor(it, id, apps) {
 test.each([
   ["old rows --from-folder data", [mount("/d", "old", "data")], [mount("/d", "rows")]],
   ["old dir --to-folder data", [mount("/d", "old")], [mount("/d", "dir", "data")]],
+  [
+    "file dir --from-folder a.db --to-folder dir/a.db",
+    [mount("/app/a.db", "file", "a.db")],
+    [mount("/app/dir", "dir", "dir")],
+  ],
   ["old dir", [mount("/d", "old", "data")], [mount("/d", "dir", "data")]],
   [
     "anon rows --from-folder var/b",

@@ -35,6 +35,8 @@ export class TestAgent {
   limits: link.RegisterRequest["limits"];
   /** Set it to keep one archive for all volumes. Without it, the agent is too old for that. */
   archive: Buffer | undefined;
+  /** What its uploads report as lost. */
+  incomplete: string | undefined;
   /** Like an agent of an earlier release, or one whose messages are lost. */
   ignoresGauges = false;
   /** Undefined: an agent of an earlier release, which keeps none. */
@@ -203,7 +205,10 @@ export class TestAgent {
       runs_launcher: true,
       sends_signals: true,
       runs_projects: !this.limits?.lacks_projects,
-      features: ["spare_cpus", ...(this.limits?.lacks_seeding ? [] : ["seeds_once"])],
+      features: [
+        "spare_cpus",
+        ...(this.limits?.lacks_seeding ? [] : ["seeds_once", "volume_attributes", "former_names"]),
+      ],
       limits: this.limits,
       enforces_strict_isolation: !this.limits?.lacks_strict_isolation,
       last_command: this.#acknowledged,
@@ -328,7 +333,7 @@ export class TestAgent {
       last = piece.last;
     }
     this.archive = Buffer.concat(pieces);
-    const uploaded = JSON.stringify({ received: this.archive.length });
+    const uploaded = JSON.stringify({ received: this.archive.length, incomplete: this.incomplete });
     await reply(200, "application/json", Buffer.from(uploaded));
   }
 

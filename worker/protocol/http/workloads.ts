@@ -183,6 +183,8 @@ export interface ServiceRoutes {
       readonly instance?: string | undefined;
       /** For the last step of a rename: what becomes of the volume with the old name. */
       readonly source?: "delete" | "keep" | undefined;
+      /** For the last step of a move: they have all the data of the volumes that they replace. */
+      readonly moved?: boolean | undefined;
     };
     response: volumes.Volumes;
   };

@@ -76,6 +76,7 @@ export interface BackupTerms {
   readonly keep_good?: number;
   readonly manual?: boolean;
   readonly accept_shrink?: boolean;
+  readonly backup_names?: readonly string[];
 }
 
 /** `rimrock.sharing.TaskTerms` */

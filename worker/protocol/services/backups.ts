@@ -60,6 +60,8 @@ export interface BackupRequest {
   readonly backup?: string | undefined;
   /** For `restore`: the IDs of the empty, detached volumes to fill. */
   readonly volume?: readonly string[] | undefined;
+  /** For `restore`: the name that each of those has in the backup. Default: its present name. */
+  readonly name?: readonly string[] | undefined;
 }
 
 /** One backup of a service's volumes. */

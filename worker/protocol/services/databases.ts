@@ -16,3 +16,26 @@ export const DATA_DIRECTORIES = [
   "/data/db",
   "/var/opt/mssql",
 ];
+
+/** The first word of a command that starts such an image's server. An option goes to the server. */
+export const SERVER_PROGRAM =
+  /^(?:-|(?:\S*\/)?(?:docker-entrypoint\.sh|postgres|mysqld|mariadbd|mongod|influxd|minio|server)(?:\s|$))/;
+
+const DIRECTORIES_OF_IMAGE: readonly (readonly [RegExp, ...string[]])[] = [
+  [/bitnami/, ...["postgresql", "mysql", "mariadb", "mongodb"].map((it) => `/bitnami/${it}`)],
+  [/timescaledb-ha/, "/home/postgres/pgdata/data"],
+  [/mongo/, "/data/db"],
+  [/minio/, "/data"],
+];
+
+/** Where this database's server writes. `chosen`: its variable PGDATA. */
+export function dataDirectoriesOf(image: string, chosen: unknown): readonly string[] {
+  const [, ...own] = DIRECTORIES_OF_IMAGE.find(([name]) => name.test(image)) ?? [];
+  const usual = DATA_DIRECTORIES.filter((it) => /^\/(?:var|usr)\//.test(it));
+  // The other databases may get the variable from a shared `env_file`.
+  const postgres = typeof chosen === "string" && chosen ? chosen : "/var/lib/postgresql/data";
+  return [postgres.replace(/\/$/, ""), ...own, ...usual.filter((it) => !it.endsWith("postgresql"))];
+}
+
+/** A database in one file, which has its journal beside it. */
+export const DATABASE_FILE_NAME = /\.(?:db3?|sqlite3?|s3db|duckdb)$/i;

@@ -7,10 +7,12 @@ import type { Time } from "../records/records.ts";
 export const IMAGE_LABEL = "rimrock.image";
 /** With a shared volume's name, a Compose service's label that sets its `compose_name`. */
 export const VOLUME_LABEL = "rimrock.volume.";
+/** With a shared volume's name, a Compose service's label that marks the volume as external. */
+export const EXTERNAL_LABEL = "rimrock.external.";
 
 /** Whether `apply` has set the label for its own use, which it does only for Compose services. */
 export function isComposeLabel(name: string): boolean {
-  return name === IMAGE_LABEL || name.startsWith(VOLUME_LABEL);
+  return name === IMAGE_LABEL || name.startsWith(VOLUME_LABEL) || name.startsWith(EXTERNAL_LABEL);
 }
 
 export type VolumeState =
@@ -51,6 +53,10 @@ export interface Volume {
   readonly compose_name?: string | undefined;
   /** The images, with their digests, of the Compose services that last wrote to it. */
   readonly images?: readonly string[] | undefined;
+  /** Its Compose file marks it as `external`, so deleting its services never destroys it. */
+  readonly external?: boolean | undefined;
+  /** The names under which earlier backups have it, oldest first. */
+  readonly former_names?: readonly FormerName[] | undefined;
   /** It was replaced or created by hand, so no service gets it unless it is attached. */
   readonly stays_detached?: boolean | undefined;
   /** When a rename last moved its files to another folder. Earlier backups have the old layout. */
@@ -59,11 +65,19 @@ export interface Volume {
   readonly last_backup?: Time | undefined;
   /**
    * How to keep its data. If its agent is lost, that is its newest good backup. In a list of one
-   * agent's volumes, it is a move or a download, and absent for a copy that another has replaced.
+   * agent's volumes, it is a move or a download, and absent for a copy whose data was moved.
    */
   readonly recovery?: string | undefined;
   /** Why it cannot be reached or created now. */
   readonly why?: string | undefined;
+}
+
+/** A volume's name before a rename, and the folder that the rename took from it. */
+export interface FormerName {
+  readonly name: string;
+  readonly until: Time;
+  readonly from_folder?: string | undefined;
+  readonly to_folder?: string | undefined;
 }
 
 export interface VolumeUsage {
@@ -121,4 +135,6 @@ export interface Uploaded {
   readonly entries?: number | undefined;
   /** After the last part: what could not be restored as the archive has it. */
   readonly warnings?: readonly string[] | undefined;
+  /** Repeats the warning about lost extended attributes or ACLs, if any. A move stops at it. */
+  readonly incomplete?: string | undefined;
 }

@@ -1,7 +1,37 @@
-/** Checks a volume's archive while it is downloaded. */
+/** Checks that a volume's archive is complete. */
 
+import { ATTRIBUTES_FEATURE } from "../../protocol/link/features.ts";
 import type { Volume } from "../../protocol/services/volumes.ts";
-import { fail, hostOf, reasonOf } from "./operation.ts";
+import { SchedulerError } from "../error.ts";
+import type { Operator } from "../operator.ts";
+import { type Context, confirmOrFail, fail, hostOf, reasonOf } from "./operation.ts";
+
+/** Agents of earlier releases drop extended attributes, and cannot say whether there were any. */
+export async function riskOfCopy(
+  operator: Operator,
+  agentIds: readonly string[],
+): Promise<string | undefined> {
+  for (const agent of new Set(agentIds)) {
+    const found = await operator.records
+      .search("agents", { agent, fields: ["hostname", "features"] })
+      .catch((cause: unknown) => {
+        // The control plane is older, or the caller may not see agents.
+        if (!SchedulerError.is(cause) || ![400, 403, 404].includes(cause.status ?? 0)) throw cause;
+      });
+    const { hostname = agent, features = [] } = found?.agents[0] ?? {};
+    if (!features.includes(ATTRIBUTES_FEATURE))
+      return `agent ${hostname} may be too old to copy extended attributes and ACLs, which some programs need; run 'rimrock agent upgrade ${hostname}' first`;
+  }
+  return undefined;
+}
+
+/** Asks before a copy between these volumes that may lose extended attributes. */
+export async function confirmCopy(context: Context, volumes: readonly Volume[]): Promise<void> {
+  const agentIds = volumes.map(({ agent_id }) => agent_id);
+  const risk = await riskOfCopy(context.operator, agentIds);
+  const text = "Copy the files without their extended attributes and ACLs?";
+  if (risk) await confirmOrFail(context, { text, affectsOthers: false, risk });
+}
 
 /** Passes the archive on, and fails at its end unless gzip's checksum holds. */
 export async function* verified(

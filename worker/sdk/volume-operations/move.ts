@@ -2,6 +2,7 @@
 
 import type { Operator } from "../operator.ts";
 import { usedText, withUsage } from "../volume-usage.ts";
+import { confirmCopy } from "./archive.ts";
 import { confirmOrFail, described, fail, type VolumeCallbacks } from "./operation.ts";
 import { copyVolume, counterpartOf, type Replaced, replaceVolumes } from "./replace.ts";
 
@@ -36,7 +37,9 @@ export async function moveVolume(
     ...{ agent, member, service: shared_by?.[0] ?? volume.service },
     avoid: agent === "auto" ? volume.agent_id : undefined,
     instance: shared_by ? undefined : volume.instance_id,
+    moved: true,
     async fill({ volumes, signal, stopWriters }) {
+      await confirmCopy(context, [volume, ...volumes]);
       for (const from of await stopWriters()) {
         const to = counterpartOf(from, volumes);
         if (to) await copyVolume(context, { from, to, signal });

@@ -9,6 +9,8 @@ export interface VolumeQuestion {
   readonly text: string;
   /** Agreeing gives other services empty or older volumes. */
   readonly affectsOthers: boolean;
+  /** What else agreeing may lose, and how to avoid that. It too needs an explicit answer. */
+  readonly risk?: string | undefined;
 }
 
 /** How a caller follows and controls a move, a backup or a restore. */
@@ -19,7 +21,7 @@ export interface VolumeCallbacks {
   onProgress?(line: string): void;
   /** Receives what the user should know, such as which backups were skipped. */
   onWarning?(warning: string): void;
-  /** Returns whether to go on. Default: yes, unless the question affects other services. */
+  /** Returns whether to go on. Default: yes, unless the question affects others or has a risk. */
   confirm?(question: VolumeQuestion): boolean | Promise<boolean>;
 }
 
@@ -38,6 +40,7 @@ export function failIfAborted(signal: AbortSignal | undefined): void {
 export async function confirmOrFail(context: Context, question: VolumeQuestion): Promise<void> {
   if (!context.confirm && question.affectsOthers)
     fail("other services would get empty or older volumes; to accept that, pass 'confirm'");
+  if (!context.confirm && question.risk) fail(`${question.risk}, or pass 'confirm'`);
   if (context.confirm && !(await context.confirm(question)))
     throw new SchedulerError("ABORTED", "canceled; nothing was changed");
 }

@@ -90,21 +90,24 @@ export async function renameVolume(
   }
   if (keepsSource) await cleanUp(context, rename, plan);
   else await resume(context, plan.resumes);
-  if (source.last_backup)
+  // An older control plane does not remember the old name.
+  if (source.last_backup && !namedIn(done.volumes, rename).former_names)
     context.onWarning?.(
       "Earlier backups have the old name and layout. Once the service runs, run: rimrock volume backup SERVICE",
     );
-  const host = hostOf(source);
-  for (const it of plan.apart)
-    context.onWarning?.(
-      `${it.name} is on ${hostOf(it)}, but its services now need it on ${host}. ` +
-        `Rename its earlier volume too, or run: rimrock volume move ${it.name} --agent ${host}`,
-    );
+  for (const it of plan.apart) context.onWarning?.(apartText(it, hostOf(source)));
   const volumes = done.volumes.filter(({ state }) => state !== "detached");
   if (plan.apart.length === 0) await untilStarted(context, volumes);
   const volume = await operator.volumes.get(namedIn(done.volumes, rename).id);
   const replaced = plan.replaced.filter((it) => it.instance_id !== source.instance_id);
   return { volume, replaced, stopped: stopped.filter((id) => !plan.resumes.includes(id)) };
+}
+
+function apartText(volume: Volume, host: string): string {
+  return (
+    `${volume.name} is on ${hostOf(volume)}, but its services now need it on ${host}. ` +
+    `Rename its earlier volume too, or run: rimrock volume move ${volume.name} --agent ${host}`
+  );
 }
 
 /** A probe changes nothing, and may arrive before the agent has created the new volume. */

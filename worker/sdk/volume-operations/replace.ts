@@ -40,6 +40,8 @@ interface Filler {
   fill(filling: Filling): Promise<void>;
   /** For a rename: what becomes of the old volume, which depends on what `fill` has found. */
   source?(): "delete" | "keep";
+  /** `fill` copies the old volumes completely, or fails. */
+  readonly moved?: true;
 }
 
 /** The result of a move or a restore. */
@@ -98,7 +100,7 @@ export async function attachFilled(
 
 async function fillAndAttach(
   context: Context,
-  { instance, fill, source }: Filler,
+  { instance, fill, source, moved }: Filler,
   asked: readonly Volume[],
   abort: AbortController,
 ): Promise<Replaced> {
@@ -133,7 +135,14 @@ async function fillAndAttach(
   await fill({ volumes, signal, stopWriters });
   const replaced = await stopWriters();
   signal.throwIfAborted();
-  return { ...(await api.attach(id, { instance, source: source?.() })), replaced };
+  const attach = (more: { moved?: true | undefined }) =>
+    api.attach(id, { instance, source: source?.(), ...more });
+  const attached = await attach({ moved }).catch((cause: unknown) => {
+    // An older control plane rejects the parameter, and treats every replaced volume as moved.
+    if (moved && SchedulerError.is(cause) && cause.status === 400) return attach({});
+    throw cause;
+  });
+  return { ...attached, replaced };
 }
 
 /** Waits until no reachable task has the volumes mounted. */
@@ -221,7 +230,9 @@ export async function copyVolume(
   );
   context.onProgress?.(`Copying ${from.name} from ${source} to ${target}`);
   const archive = verified(await volumes.download(from.id, { signal }), from);
-  const { warnings = [] } = await volumes.upload(to.id, archive, { signal });
+  const { warnings = [], incomplete } = await volumes.upload(to.id, archive, { signal });
+  if (incomplete)
+    fail(`the copy of ${from.name} on ${target} is incomplete, so it is not used. ${incomplete}`);
   for (const warning of warnings) context.onWarning?.(warning);
 }
 

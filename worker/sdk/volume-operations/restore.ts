@@ -11,7 +11,9 @@ import type { Volume } from "../../protocol/services/volumes.ts";
 import { formatCount } from "../../std/readable.ts";
 import { SchedulerError } from "../error.ts";
 import type { Operator } from "../operator.ts";
+import { confirmCopy } from "./archive.ts";
 import { runBackupTask } from "./backups.ts";
+import { matchVolumes } from "./former-names.ts";
 import { type Context, confirmOrFail, fail, type VolumeCallbacks } from "./operation.ts";
 import { copyVolume, counterpartOf, type Replaced, replaceVolumes } from "./replace.ts";
 import { preventSeed } from "./unseeded.ts";
@@ -89,9 +91,8 @@ export async function restoreService(
       await confirmOrFail(context, { text, affectsOthers: true });
     },
   });
-  const superseded = result.replaced.filter(
-    (it) => chosen.volumes.includes(it.path) && own.some(({ id }) => id === it.id),
-  );
+  const backedUp = matchVolumes(own, chosen).map(({ volume }) => volume.id);
+  const superseded = result.replaced.filter(({ id }) => backedUp.includes(id));
   return { service, backup: chosen, ...result, superseded };
 }
 
@@ -139,12 +140,16 @@ function risksOf(
   const skipped = all.slice(at + 1);
   const newest = skipped.at(-1);
   const older = all.slice(0, at).findLast(({ tag, suspect }) => !suspect && tag !== chosen.tag);
-  const omitted = own.map(({ path }) => path).filter((it) => !chosen.volumes.includes(it));
-  const moved = own.find(
-    ({ path, layout_since = "" }) =>
-      chosen.volumes.includes(path) && Date.parse(layout_since) > Date.parse(chosen.time),
-  );
+  const matches = matchVolumes(own, chosen);
+  const omitted = own.flatMap((it) => (matches.some(({ volume }) => volume === it) ? [] : it.path));
+  const unused = chosen.volumes.filter((it) => own[0] && !matches.some(({ name }) => name === it));
+  const moved = matches.find(
+    ({ volume: { layout_since = "" }, renames }) =>
+      renames.length === 0 && Date.parse(layout_since) > Date.parse(chosen.time),
+  )?.volume;
   return [
+    unused[0] &&
+      `the backup also has ${unused.join(", ")}, which the service does not mount; to get that data, deploy the old names first`,
     moved &&
       `backup ${chosen.id} is from before a rename moved the files of '${moved.path}' to another folder, ` +
         "so the service will not find them until you move them again with 'rimrock volume rename'",
@@ -179,10 +184,25 @@ async function restoreInto(
     ...request
   }: Pick<BackupRequest, "service" | "member" | "from"> & { chosen: VolumeBackup },
 ): Promise<readonly Volume[]> {
-  const volume = volumes.filter(({ path }) => chosen.volumes.includes(path)).map(({ id }) => id);
-  if (volume.length > 0)
-    await runBackupTask(context, { ...request, action: "restore", backup: chosen.id, volume });
-  return volumes.filter(({ id }) => volume.includes(id));
+  const matches = matchVolumes(volumes, chosen);
+  const restore = { ...request, action: "restore", backup: chosen.id } as const;
+  const volume = matches.flatMap((it) => (it.renames.length === 0 ? it.volume.id : []));
+  if (volume.length > 0) await runBackupTask(context, { ...restore, volume });
+  // Each gets a task of its own, because renames may have split one volume into several.
+  for (const { volume, name, renames } of matches.filter((it) => it.renames.length > 0)) {
+    const { id, path } = volume;
+    context.onProgress?.(`Restoring '${path}', which the backup has as '${name}'`);
+    await runBackupTask(context, { ...restore, volume: [id], name: [name] });
+    for (const { from_folder, to_folder } of renames)
+      if (from_folder || to_folder)
+        await context.operator.volumes.link(id, {
+          from: id,
+          from_folder,
+          to_folder,
+          signal: context.signal,
+        });
+  }
+  return matches.map((it) => it.volume);
 }
 
 /**
@@ -202,6 +222,7 @@ async function fillOthers(
       from?.shared_by?.filter((id) => id !== service && id !== `${service}.before`) ?? [];
     if (from && !from.why && others.length > 0) {
       context.onWarning?.(`'${to.path}' keeps its current data, because ${others[0]} mounts it`);
+      await confirmCopy(context, [from, to]);
       await copyVolume(context, { from, to, signal });
       empty = empty.filter((it) => it !== to);
     } else for (const id of others) users.add(id);

@@ -3,7 +3,11 @@
 import type { Build } from "../../../../worker/protocol/image-build.ts";
 import type { AppFile } from "../../../../worker/protocol/services/app.ts";
 import { DATABASE_IMAGE } from "../../../../worker/protocol/services/databases.ts";
-import { IMAGE_LABEL, VOLUME_LABEL } from "../../../../worker/protocol/services/volumes.ts";
+import {
+  EXTERNAL_LABEL,
+  IMAGE_LABEL,
+  VOLUME_LABEL,
+} from "../../../../worker/protocol/services/volumes.ts";
 import { containerOf, withoutUnset } from "./container.ts";
 import { gpusOf } from "./devices.ts";
 import { gpuFields } from "./gpu-shares.ts";
@@ -90,7 +94,12 @@ function appOf(conversion: Conversion, mounts: Mounts): ServiceFile {
   const isAlone = !lifecycle.rimrock.step && stopsFirst(conversion, hasData && instances <= 1);
   const volumeLabels = mounts.volumes.flatMap(({ shared }) => {
     const value = shared && conversion.volumeNames.get(shared.name);
-    return value ? [[VOLUME_LABEL + shared.name, value]] : [];
+    if (!value) return [];
+    const isExternal = Object.values(project.volumes).some(
+      (it) => it?.external && it.name === value,
+    );
+    const label = [VOLUME_LABEL + shared.name, value];
+    return isExternal ? [label, [EXTERNAL_LABEL + shared.name, "true"]] : [label];
   });
   return {
     id: idOf(name),

@@ -67,6 +67,12 @@ export async function earlierProjects(
     const found = empty.flatMap((mount) => takeoversFor(mount, common, own));
     const commands = new Set(found.map(({ command }) => command));
     takeovers.push(...found);
+    // A stopped service keeps its ports and hostnames.
+    if (
+      commands.size > 0 &&
+      apps.some(({ rimrock }) => rimrock.publish?.length || rimrock.hosts?.length)
+    )
+      commands.add(`rimrock service delete ${other} --keep-volumes`);
     const heading =
       `the new project ${group.id} starts with empty volumes, and ${other} has the same services. ` +
       `To update ${other} instead, add 'name: ${other.slice(1)}' to the file. To stop it and take its data over, run:`;

@@ -10,6 +10,7 @@ import type { RunFile } from "../../../../worker/protocol/runs.ts";
 import type { SharedDisk, Volume } from "../../../../worker/protocol/services/task-fields.ts";
 import { isWithin } from "../../../../worker/std/paths.ts";
 import { type Chosen, fingerprintOf } from "./choose-files.ts";
+import { warnOfDatabaseFiles } from "./database-files.ts";
 import { type Archive, archiveOf, type Listing } from "./local-folder.ts";
 import {
   type Conversion,
@@ -68,6 +69,7 @@ export function mountsOf(conversion: Conversion): Mounts {
       mounts.volumes.push({ secret, containerPath: posix.resolve("/run/secrets", target) });
   }
   addImageVolumes(conversion, mounts);
+  warnOfDatabaseFiles(conversion, mounts.volumes);
   const covered = ["/dev", ...mounts.imageFolders, ...mounts.volumes.map((it) => it.containerPath)];
   for (const [path = ""] of mounts.tmpfs.map((each) => each.split(":"))) {
     const outer = covered.find((it) => isWithin(path, it));

@@ -2,6 +2,7 @@
 
 import type { Plan, PlannedService } from "../../../../worker/protocol/services/answers.ts";
 import { publishedText } from "../../../../worker/protocol/services/endpoints.ts";
+import { isComposeLabel } from "../../../../worker/protocol/services/volumes.ts";
 import type { Terminal } from "../../toolkit/command.ts";
 import { fieldLines, MARKS } from "../../toolkit/definitions/change-text.ts";
 import { counted, paint, printable } from "../../toolkit/terminal/print.ts";
@@ -22,7 +23,9 @@ export function printPlan(terminal: Terminal, { services, replaces = [], uncheck
 
 function serviceLines(terminal: Terminal, service: PlannedService): readonly string[] {
   const { id, action, summary, fields, misfit, warnings = [], urls = [] } = service;
-  const lines = fields.flatMap((field) => fieldLines(terminal, field));
+  const lines = fields
+    .filter(({ field }) => !isComposeLabel(field.replace(/^labels\./, "")))
+    .flatMap((field) => fieldLines(terminal, field));
   if (misfit !== undefined) {
     const verdict = misfit.impossible
       ? paint(terminal, "red", "cannot run:")

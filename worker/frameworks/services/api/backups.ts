@@ -1,6 +1,7 @@
 /** `/volumes/backup-tasks`. */
 
 import { anyText, oneOf, truth, wholeNumber } from "../../../api/parameters.ts";
+import { FORMER_NAMES_FEATURE } from "../../../protocol/link/features.ts";
 import {
   type BackupTask,
   backupActions,
@@ -11,7 +12,7 @@ import { parametersOf, refuse, required } from "../../route.ts";
 import { seriesName } from "../core/rows/backups.ts";
 import { findService } from "../core/selectors.ts";
 import { type Asking, accepted, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
-import { checkUse, volumeNamed } from "./volumes.ts";
+import { agentWithId, checkUse, volumeNamed } from "./volumes.ts";
 
 const SERIES = /^[\w./-]{1,1000}(#\d{0,5})?$/;
 const PARAMETERS = {
@@ -21,12 +22,15 @@ const PARAMETERS = {
   agent: anyText,
   backup: anyText,
   volume: texts,
+  name: texts,
   init: truth,
   accept_shrink: truth,
   from: anyText,
 };
 
-export function startBackupTask(asking: Asking<"POST /volumes/backup-tasks">): BackupTask {
+export async function startBackupTask(
+  asking: Asking<"POST /volumes/backup-tasks">,
+): Promise<BackupTask> {
   const { env: visit } = asking;
   const {
     service,
@@ -35,16 +39,24 @@ export function startBackupTask(asking: Asking<"POST /volumes/backup-tasks">): B
     agent,
     backup = "",
     volume,
+    name: backupNames,
     init,
     accept_shrink,
     from,
   } = parametersOf(asking, PARAMETERS);
+  if (backupNames) await requireFormerNames(visit, required(volume, "volume")[0]);
   const { id: serviceId, spec } = serviceNamed(visit, required(service, "service"));
   if (action === "restore" && !/^[\da-f]{8,64}$/.test(backup))
     refuse(400, `Specify the ID of a backup. See: rimrock volume backups ${serviceId}`);
+  if (backupNames && backupNames.length !== new Set(volume).size)
+    refuse(400, "Specify one 'name' for each 'volume', or none.");
   const place =
     action === "restore"
-      ? { snapshot: backup, ...targetsOf(visit, required(volume, "volume"), spec.role) }
+      ? {
+          snapshot: backup,
+          backupNames,
+          ...targetsOf(visit, required(volume, "volume"), spec.role),
+        }
       : { agentId: agent?.slice(0, 255), mayCreate: init };
   if (from !== undefined && (action === "backup" || !SERIES.test(from)))
     refuse(
@@ -59,6 +71,16 @@ export function startBackupTask(asking: Asking<"POST /volumes/backup-tasks">): B
   const { backupTask } = accepted(visit.command({ type: "START_BACKUP_TASK", work }));
   const { id, state } = defined(backupTask, "an accepted request has a task");
   return { id, state };
+}
+
+/** An older agent would restore whatever has the volume's present name in the backup. */
+async function requireFormerNames(visit: ServicesVisit, name: string | undefined): Promise<void> {
+  const { agent_id, hostname } = volumeNamed(visit, name).volume;
+  if (!(await agentWithId(visit, agent_id))?.features?.includes(FORMER_NAMES_FEATURE))
+    refuse(
+      409,
+      `Agent ${hostname} is too old to restore a renamed volume. Run: rimrock agent upgrade ${hostname}`,
+    );
 }
 
 /** A set's member reads the same member's backups, unless `from` names another or ends in `#`. */

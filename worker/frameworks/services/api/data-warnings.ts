@@ -2,6 +2,7 @@
 
 import { IMAGE_VOLUMES } from "../../../protocol/project-files.ts";
 import { instancesOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
+import { isWithin } from "../../../std/paths.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { maySee } from "../../core/rights.ts";
 import type { ChangePlan, ServiceChange } from "../core/deploying/plan.ts";
@@ -9,11 +10,11 @@ import { entryBefore, storedVersions } from "../core/deploying/versions.ts";
 import type { Definition, Deployment } from "../core/rows.ts";
 import { affectedIds, instancesOfService, ownedOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
+import { jointMounts } from "../core/volumes/database-writers.ts";
 import { instancesWithData } from "../core/volumes/own.ts";
-import { jointMounts } from "../core/volumes/sharing-rules.ts";
 import { backedUpVolumesOf, withCurrentBackup } from "../model/backup.ts";
 import { changeKind } from "../model/difference.ts";
-import { type Mount, mountLabel, mountsOf } from "../model/mounts.ts";
+import { folderLabel, type Mount, mountLabel, mountsOf } from "../model/mounts.ts";
 import { mostInstancesOf } from "../model/pool.ts";
 import type { ServicesVisit } from "./asking.ts";
 
@@ -69,6 +70,16 @@ function* mountWarnings(before: RunSpec, after: RunSpec): Iterable<string> {
     // That path stands for the image's VOLUMEs while they are unknown.
     else if (!paths.includes(old.path) && ![old.path, ...paths].includes(IMAGE_VOLUMES))
       yield `The ${mountLabel(old)} will be mounted at ${paths.join(" and ")}, so the service will not find its data at ${old.path}.`;
+  }
+  for (const mount of mountsOf(after)) {
+    const [old] = mountsOf(before)
+      .filter((it) => it.kind !== "host path" && isWithin(mount.path, it.path))
+      .sort((a, b) => b.path.length - a.path.length);
+    // The warnings above name a volume that leaves its path.
+    if (!old || (old.path === mount.path && old.key !== mount.key)) continue;
+    const shown = { ...old, subPath: (old.subPath ?? "") + mount.path.slice(old.path.length) };
+    if (folderLabel(shown) !== folderLabel(mount))
+      yield `${mount.path} will show the ${folderLabel(mount)} instead of the ${folderLabel(shown)}. The earlier files are kept, but the service will not find them there.`;
   }
 }
 

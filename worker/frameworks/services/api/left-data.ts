@@ -1,6 +1,7 @@
 /** Finds the mounts that a plan starts empty, and the renames that would give them earlier data. */
 
 import { IMAGE_VOLUMES } from "../../../protocol/project-files.ts";
+import { DATABASE_FILE_NAME } from "../../../protocol/services/databases.ts";
 import { instancesOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
 import {
   type LeftData,
@@ -147,6 +148,11 @@ function described(spec: RunSpec, mount: Mount, earlier: readonly Earlier[]): Le
   const group = parentOf(spec.id);
   const renames = earlier.map(({ volume, folder }): VolumeRename => {
     const isOwn = mount.kind === "volume";
+    // A database that was mounted as a single file goes into the folder that replaces that mount.
+    const isFile = DATABASE_FILE_NAME.test(folder ?? "") && !DATABASE_FILE_NAME.test(mount.path);
+    const target = isFile
+      ? [mount.subPath ?? [], folder?.split("/").at(-1)].flat().join("/")
+      : mount.subPath;
     return {
       id: volume.name,
       name: mount.name,
@@ -154,7 +160,7 @@ function described(spec: RunSpec, mount: Mount, earlier: readonly Earlier[]): Le
       ...(volume.role !== spec.role && { role: spec.role }),
       ...((folder !== mount.subPath || !isUnused(volume)) && {
         from_folder: folder,
-        to_folder: mount.subPath,
+        to_folder: target,
       }),
     };
   });

@@ -24,6 +24,8 @@ import { rollingBounds } from "../core/rows/bounds.ts";
 import { type SharedVolumeRow, sharedKeyOf, stageOf } from "../core/rows/volumes.ts";
 import { definitionOf, instancesOfService, ownedOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
+import { addedWriterWarnings, secondServerWarning } from "../core/volumes/database-writers.ts";
+import { isExternal } from "../core/volumes/last-use.ts";
 import {
   adoptableVolumesOf,
   instancesWithData,
@@ -85,6 +87,8 @@ export function shownPlan(
       maySee(visit.caller, ownedOfStray(state, it)) &&
       (stageOf(it) !== "CURRENT" || mounting(sharedKeyOf(it)).together.length === 0),
   );
+  const external = left.filter((it) => isExternal(state, it));
+  const addedWriters = addedWriterWarnings(state, change);
   const lastDeleted = plan.services.findLast(({ kind }) => kind === "DELETE");
   const changed = plan.services
     .toSorted((a, b) => (stepOf.get(a.id) ?? 0) - (stepOf.get(b.id) ?? 0))
@@ -94,7 +98,9 @@ export function shownPlan(
         misfit: misfits.get(it.id),
       };
       const isEdited = it.spec && it.kind !== "SCALE";
-      return isEdited ? withWarnings(planned, writerWarnings(visit, it.spec, mounting)) : planned;
+      const ofVolumes = isEdited ? writerWarnings(visit, it.spec, mounting) : [];
+      const ofFolders = it.spec && (addedWriters.get(it.id) ?? secondServerWarning(state, it.spec));
+      return withWarnings(planned, ofVolumes.concat(ofFolders ?? []));
     });
   const unprotected = unprotectedServices(state);
   const unchanged = specs
@@ -113,7 +119,9 @@ export function shownPlan(
   const specsById = new Map(specs.map((spec) => [spec.id, spec]));
   return {
     services: [...changed, ...unchanged]
-      .map((it) => (it.id === lastDeleted?.id ? withShared(it, left, destroysShared) : it))
+      .map((it) =>
+        it.id === lastDeleted?.id ? withShared(it, { left, external }, destroysShared) : it,
+      )
       .map((it) => ({ ...it, role: specsById.get(it.id)?.role }))
       .map((it) => withWarnings(it, ofData.get(it.id) ?? []))
       .map((it) => withLeftData(it, leftData.get(it.id) ?? []))
@@ -128,13 +136,21 @@ export function shownPlan(
 
 function withShared(
   service: PlannedService,
-  left: readonly SharedVolumeRow[],
+  { left, external }: Record<"left" | "external", readonly SharedVolumeRow[]>,
   destroys = false,
 ): PlannedService {
   if (left.length === 0) return service;
-  const volumes = `${formatCount(left.length, "shared volume")} (${left.map(({ name }) => name).join(", ")})`;
-  const summary = `${service.summary.replace(/\.$/, "")}. ${destroys ? "Destroys" : "Keeps"} ${volumes}.`;
-  return { ...service, summary, destroys_data: service.destroys_data || destroys };
+  const sentence = (verb: string, rows: readonly SharedVolumeRow[], noun: string): string =>
+    rows.length > 0
+      ? ` ${verb} ${formatCount(rows.length, noun)} (${rows.map(({ name }) => name).join(", ")}).`
+      : "";
+  const destroyed = destroys ? left.filter((it) => !external.includes(it)) : [];
+  const effects = destroys
+    ? sentence("Destroys", destroyed, "shared volume") +
+      sentence("Keeps", external, "external volume")
+    : sentence("Keeps", left, "shared volume");
+  const summary = `${service.summary.replace(/\.$/, "")}.${effects}`;
+  return { ...service, summary, destroys_data: service.destroys_data || destroyed.length > 0 };
 }
 
 function withLeftData(service: PlannedService, left_data: readonly LeftData[]): PlannedService {

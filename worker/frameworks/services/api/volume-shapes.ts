@@ -17,11 +17,17 @@ import { moveCommand, restoreAdvice } from "../core/facts/restore-advice.ts";
 import { isMounted, isOnLostAgent, sharedOfGroup, usersOf } from "../core/facts/shared-volumes.ts";
 import { seriesName } from "../core/rows/backups.ts";
 import { hasVolumes, memberInId, startedMsOf } from "../core/rows/instance-facts.ts";
-import { type StandaloneRow, stageOf, type VolumeSize } from "../core/rows/volumes.ts";
+import {
+  type RenameHistory,
+  type StandaloneRow,
+  stageOf,
+  type VolumeSize,
+} from "../core/rows/volumes.ts";
 import type { InstanceRow } from "../core/rows.ts";
 import { definitionOf, instancesOfService, ownedOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import { divergedText, isDiverged } from "../core/volumes/current-copy.ts";
+import { isExternal } from "../core/volumes/last-use.ts";
 import { heldSizesOf } from "../core/volumes/own.ts";
 import type { ServicesVisit } from "./asking.ts";
 import { timeOf } from "./shapes.ts";
@@ -67,7 +73,12 @@ export function withRecovery(
   const recovery =
     state === "kept" && !backup
       ? "No service uses it, so no backup is on record; a repository may still have some."
-      : replaced + restoreAdvice(visit.state(), [{ name, users, member, backup }], visit.nowMs());
+      : replaced +
+        restoreAdvice(
+          visit.state(),
+          [{ name, users, member, backup, formerNames: volume.former_names }],
+          visit.nowMs(),
+        );
   return { ...volume, recovery, why: why && `${why} ${recovery}` };
 }
 
@@ -86,8 +97,8 @@ function withRescue(state: State, volume: Volume): Volume {
   return { ...volume, recovery };
 }
 
-/** Whether a move or a restore has left this detached copy behind, and another one is in use. */
-function isSuperseded(state: State, { instance_id, service, path, member }: Volume): boolean {
+/** Whether the copy in use was filled from this one, completely. A restore does not do that. */
+function isSuperseded(state: State, { instance_id, service, path }: Volume): boolean {
   const row = findStandalone(state, instance_id);
   if (row === undefined || isDiverged(state, row)) return false;
   if (stageOf(row) === "FILLING") return !row.renames;
@@ -95,7 +106,7 @@ function isSuperseded(state: State, { instance_id, service, path, member }: Volu
   return (isShared(row) ? volumesOfGroup : volumesOfService)(state, service).some(
     ({ volume: it }) =>
       it.path === path &&
-      it.member === member &&
+      it.instance_id === row.movedTo &&
       it.state !== "detached" &&
       it.state !== "creating" &&
       !isOnLostAgent(state, { agentId: it.agent_id }),
@@ -122,13 +133,12 @@ function ofInstance(state: State, instance: InstanceRow): readonly OwnedVolume[]
   const definition = (launch ? undefined : service) ?? definitionOf(state, instance);
   const isCreating = copy.state === "CREATING";
   const isAway = lostSinceMs !== undefined && !instance.isDrained;
-  return shown(heldSizesOf(instance, definition.spec), ownedOf(definition), {
+  return shown(heldSizesOf(instance, definition.spec), ownedOf(definition), instance, {
     service: serviceId,
     instance_id: id,
     member,
     state: shownState(state, copy),
     since: timeOf(startedMsOf(instance)),
-    layout_since: instance.layoutMs ? timeOf(instance.layoutMs) : undefined,
     role: reservation.role,
     agent_id: site.agentId,
     hostname: site.hostname,
@@ -144,7 +154,7 @@ function ofStandalone(state: State, stray: StandaloneRow): readonly OwnedVolume[
   const isOfSet = !isShared(stray) && state.services.get(serviceId)?.spec.rimrock.set !== undefined;
   const misfit =
     pending?.misfit && `Cannot create the volume: agent ${hostname} is ${pending.misfit}.`;
-  return shown(sizesOf(stray), ownedOfStray(state, stray), {
+  return shown(sizesOf(stray), ownedOfStray(state, stray), stray, {
     service: serviceId,
     instance_id: id,
     member: isOfSet && Number.isInteger(memberInId(id)) ? memberInId(id) : undefined,
@@ -153,10 +163,10 @@ function ofStandalone(state: State, stray: StandaloneRow): readonly OwnedVolume[
       shared_by: usersOf(state, stray).map((it) => it.id),
       compose_name: stray.composeName,
       images: stray.images,
+      external: isExternal(state, stray) || undefined,
       why: isOnLostAgent(state, stray) ? `Agent ${hostname} is unreachable.` : undefined,
     }),
     since: timeOf(sinceMs),
-    layout_since: stray.layoutMs ? timeOf(stray.layoutMs) : undefined,
     stays_detached: decodeCopy(state, stray).state === "DETACHED" || undefined,
     role,
     agent_id: agentId,
@@ -174,11 +184,21 @@ function shownState(state: State, { state: name, row }: VolumeCopy): VolumeState
   return name === "ATTACHED" ? "idle" : "kept";
 }
 
-function shown(sizes: readonly VolumeSize[], owned: Owned, common: Common): OwnedVolume[] {
+function shown(
+  sizes: readonly VolumeSize[],
+  owned: Owned,
+  { layoutMs, formerNames }: RenameHistory,
+  common: Common,
+): OwnedVolume[] {
   const { instance_id: id } = common;
   return sizes.map(({ path, sizeMb }) => {
     const name = `${instanceName({ id })}/${path}`;
-    const volume = { id: persistenceId(id, path), name, path, size_mb: sizeMb, ...common };
+    const former = formerNames?.flatMap(({ path: now, ...it }) => (now === path ? it : []));
+    const volume = {
+      ...{ id: persistenceId(id, path), name, path, size_mb: sizeMb, ...common },
+      layout_since: layoutMs ? timeOf(layoutMs) : undefined,
+      former_names: former?.length ? former : undefined,
+    };
     return { owned, volume };
   });
 }

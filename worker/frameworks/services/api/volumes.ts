@@ -63,6 +63,7 @@ import {
 } from "./volume-shapes.ts";
 
 const NAMES_SHOWN = 10;
+const TAKES_NO_WORK = ["DRAINING", "DRAINED", "DEACTIVATED"];
 
 const STATES: readonly VolumeState[] = ["in-use", "idle", "kept", "detached", "creating"];
 
@@ -132,10 +133,8 @@ export async function createVolumes(asking: Asking<"POST /volumes/create">): Pro
     agent === "auto"
       ? await chooseAgent(visit, definition, replaced, avoid)
       : required(agent, "agent");
-  const fields = ["id", "hostname", "state"] as const;
-  const { agents } = await visit.operator.records.search("agents", { id: agentId, fields });
   const { hostname, state } =
-    agents.find(({ id }) => id === agentId) ??
+    (await agentWithId(visit, agentId)) ??
     refuse(404, `There is no agent '${cutText(agentId, 200)}'. See: rimrock agent list`);
   if (state !== "ACTIVE")
     refuse(
@@ -146,16 +145,24 @@ export async function createVolumes(asking: Asking<"POST /volumes/create">): Pro
   return changeVolumes(visit, { ...command, isForFilling: temporary });
 }
 
-export function attachVolumes(asking: Asking<"POST /volumes/attach">): Volumes {
-  const asked = parametersOf(asking, { ...ATTACHED, source: oneOf(["delete", "keep"] as const) });
-  const command = attachCommand(asking.env, asked);
-  return changeVolumes(asking.env, { ...command, source: asked.source });
+export async function agentWithId(visit: ServicesVisit, id: string) {
+  const fields = ["id", "hostname", "state", "features"] as const;
+  const { agents } = await visit.operator.records.search("agents", { id, fields });
+  return agents.find((it) => it.id === id);
 }
 
-export function startRename(asking: Asking<"POST /volumes/rename">): RenamePlan {
+export function attachVolumes(asking: Asking<"POST /volumes/attach">): Volumes {
+  const source = oneOf(["delete", "keep"] as const);
+  const asked = parametersOf(asking, { ...ATTACHED, source, moved: truth });
+  const command = attachCommand(asking.env, asked);
+  return changeVolumes(asking.env, { ...command, source: asked.source, isMove: asked.moved });
+}
+
+export async function startRename(asking: Asking<"POST /volumes/rename">): Promise<RenamePlan> {
   const { env: visit } = asking;
   const asked = parametersOf(asking, RENAMED);
   const { id, group, service, instance, role, from_folder, to_folder } = asked;
+  const agent = await agentWithId(visit, volumeNamed(visit, id).volume.agent_id);
   const found = volumeNamed(visit, id);
   const source = found.volume;
   const name = required(asked.name, "name");
@@ -180,6 +187,7 @@ export function startRename(asking: Asking<"POST /volumes/rename">): RenamePlan 
     refuse(400, `'${cutText(target.id, 200)}' is not a valid ID.`);
   const replacedId = instance && instanceNamed(visit, target.id, instance).id;
   const rename = {
+    type: "START_RENAME",
     source,
     name,
     target,
@@ -187,15 +195,18 @@ export function startRename(asking: Asking<"POST /volumes/rename">): RenamePlan 
     replacedId,
     folder: from_folder,
     toFolder: to_folder,
-  };
-  const { volumeKeys = [], renaming } = accepted(
-    visit.command({
-      type: "START_RENAME",
-      ...rename,
-      isPlan: asked.plan,
-      isUnlinked: asked.unlinked,
-    }),
-  );
+    isUnlinked: asked.unlinked,
+  } as const;
+  // The end of an interrupted rename creates no volume, so it needs no offer.
+  const isRepeat = (): boolean =>
+    accepted(visit.command({ ...rename, isPlan: true })).renaming?.progress !== undefined;
+  if (agent && TAKES_NO_WORK.includes(agent.state) && !isRepeat())
+    refuse(
+      409,
+      `Cannot rename ${source.name}: agent ${agent.hostname} is ${agentStateWord(agent)}, so the volume with the new name cannot be created on it. ` +
+        `Move the volume first, or run: rimrock agent reactivate ${agent.hostname}`,
+    );
+  const { volumeKeys = [], renaming } = accepted(visit.command({ ...rename, isPlan: asked.plan }));
   const { replacedKey, apartKeys, ...rest } = defined(renaming, "a rename is described");
   const of = (keys: readonly string[]) => keys.flatMap((key) => volumesOfInstance(visit, key));
   const replaced = of(replacedKey ? [replacedKey] : []);

@@ -75,6 +75,8 @@ export type Command =
       readonly onlyPauses?: boolean | undefined;
       /** For a rename: what becomes of the volume with the old name. */
       readonly source?: "delete" | "keep" | undefined;
+      /** They were filled with all the data of the volumes that they replace. */
+      readonly isMove?: boolean | undefined;
     }
   /** Requests the copy that gets the files of `source`, or of its `folder`, under a new name. */
   | {

@@ -40,6 +40,7 @@ import { reportTraffic } from "./traffic.ts";
 import { notify, type Turn } from "./turn.ts";
 import { killOrphanedTask } from "./volume-store/orphaned-tasks.ts";
 import { destroyCopy, noteAbsent } from "./volume-store/transitions.ts";
+import { isExternal } from "./volumes/last-use.ts";
 import { detach } from "./volumes/own.ts";
 import { startRename } from "./volumes/rename.ts";
 import { replaceLostVolumes, volumesLeftBy } from "./volumes/shared.ts";
@@ -103,7 +104,8 @@ function change(turn: Turn, caller: Caller, command: Of<"CHANGE">): Reply {
   const full = state.index.usage.holdings.refusal(caller.value, { deployments });
   if (full !== undefined) return err({ code: "OVER_SHARE", reason: full });
   const superseded = rowsOf(state.deployments, [...plan.lockedBy, ...replaces]);
-  const destroyed = command.destroysShared ? volumesLeftBy(state, command.change) : [];
+  const left = command.destroysShared ? volumesLeftBy(state, command.change) : [];
+  const destroyed = left.filter((it) => !isExternal(state, it));
   const scopes = superseded.flatMap((it) => it.scopes);
   if (!mayChangeAll(caller, [...scopes, ...destroyed.map((it) => ownedOfStray(state, it))]))
     return FORBIDDEN;

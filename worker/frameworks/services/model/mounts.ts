@@ -48,6 +48,11 @@ export function mountLabel({ kind, name }: Mount): string {
   return `${kind} '${name}'`;
 }
 
+export function folderLabel(mount: Mount): string {
+  const folder = mount.subPath?.replace(/^\/|\/$/g, "");
+  return folder ? `folder '${folder}' of the ${mountLabel(mount)}` : mountLabel(mount);
+}
+
 function mayHoldData(hostPath: string): boolean {
   return /^\/(?!(?:dev|proc|sys|run|var\/run)(?:\/|$))/.test(hostPath);
 }

@@ -914,6 +914,7 @@ class BackupTerms(_BackupTerms, total=False):
     keep_good: int
     manual: bool
     accept_shrink: bool
+    backup_names: list[str]
 
 
 class RecordedVolume(TypedDict):

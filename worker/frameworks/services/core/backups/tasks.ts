@@ -153,7 +153,8 @@ function taskBody(
   // Only for the master's check of the author. Strict isolation would refuse root by name.
   const { user } = ownedOf(service);
   const series = task.from ?? seriesName(task);
-  const access = { role, volume_ids: source.volumeIds, task_id: source.taskId, may_create };
+  const volumes = { volume_ids: source.volumeIds, backup_names: task.backupNames };
+  const access = { role, ...volumes, task_id: source.taskId, may_create };
   return {
     name: `${action === "list" ? "backups" : action} of ${series}`,
     task_id: { value: id },

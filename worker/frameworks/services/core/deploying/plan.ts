@@ -34,9 +34,9 @@ import {
   treeOf,
 } from "../selectors.ts";
 import type { State } from "../state.ts";
+import { databaseRefusal } from "../volumes/database-writers.ts";
 import { instancesWithData } from "../volumes/own.ts";
 import {
-  databaseRefusal,
   secondWriterRefusal,
   sharingRefusal,
   tenantVolumeRefusal,
@@ -94,7 +94,7 @@ export function planChange(
   }
   const takeover = takeoverRefusal(state, change);
   if (takeover !== undefined) return err({ code: "FORBIDDEN", reason: takeover });
-  const conflict = databaseRefusal(state, change.specs) ?? secondWriterRefusal(state, change);
+  const conflict = databaseRefusal(state, change) ?? secondWriterRefusal(state, change);
   if (conflict !== undefined) return err({ code: "VOLUME_CONFLICT", reason: conflict });
   const id = unshrinkable(state, request);
   if (id !== undefined) return err({ code: "CANNOT_SHRINK", id });

@@ -20,8 +20,8 @@ import {
 } from "../selectors.ts";
 import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
+import { databaseRefusal } from "../volumes/database-writers.ts";
 import { instancesWithData } from "../volumes/own.ts";
-import { databaseRefusal } from "../volumes/sharing-rules.ts";
 import { overTotals } from "./admission.ts";
 import { hasPassed } from "./deadlines.ts";
 import { draftDeployment, endDeployment, startDeployment } from "./deployments.ts";
@@ -126,7 +126,7 @@ function rollBack(turn: Turn, undone: DeploymentRow, undoing: Undoing): Result<D
   const change = { ...frame, specs, groups: [...frame.groups, ...checked.value.groups] };
   const takeover =
     takeoverRefusal(state, change) ??
-    databaseRefusal(state, specs) ??
+    databaseRefusal(state, change) ??
     restored.map((old) => foreignProjectRefusal(state, old.author, old)).find(Boolean);
   if (takeover !== undefined) return err(takeover);
   const plan = planOf(

@@ -16,7 +16,7 @@ import type { Definition, Version } from "../rows.ts";
 import { EMPTY_ROOT, groupOf, lockOf, ownedOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { announce, notify, type Turn, wakeGroup } from "../turn.ts";
-import { rememberUse } from "../volumes/last-use.ts";
+import { forgetExternal, rememberUse } from "../volumes/last-use.ts";
 import { dropUnlisted } from "./history.ts";
 import {
   dropDefinition,
@@ -65,6 +65,7 @@ export function savePlan(turn: Turn, plan: ChangePlan, saving: Saving): Version 
     dropOldVersions(state, id);
     if (before && isInProject(before.spec)) wakeGroup(turn, parentOf(id));
   }
+  for (const spec of specs) forgetExternal(turn, spec);
   saveGroups(state, plan, version, saving.author);
   return version;
 }

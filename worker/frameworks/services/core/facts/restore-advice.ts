@@ -5,10 +5,11 @@
 
 import { instanceName } from "../../../../protocol/services/instance-name.ts";
 import { persistentVolumesOf, type RunSpec } from "../../../../protocol/services/run-spec.ts";
+import type { FormerName } from "../../../../protocol/services/volumes.ts";
 import { formatSpan } from "../../../../std/readable.ts";
 import { type Series, type SeriesRow, seriesName } from "../rows/backups.ts";
 import { hasVolumes } from "../rows/instance-facts.ts";
-import type { EarlierBackup } from "../rows/volumes.ts";
+import type { EarlierBackup, RenameHistory } from "../rows/volumes.ts";
 import type { InstanceRow } from "../rows.ts";
 import { definitionOf, rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
@@ -21,6 +22,7 @@ interface LostVolume {
   readonly users: readonly string[];
   readonly member?: number | undefined;
   readonly backup?: EarlierBackup | undefined;
+  readonly formerNames?: readonly FormerName[] | undefined;
 }
 
 /** `name` is a volume's. Those that must be on one agent move with it. */
@@ -55,7 +57,7 @@ export function keepAdvice(state: State, instance: InstanceRow, nowMs: number): 
 export function instanceAdvice(
   state: State,
   spec: RunSpec,
-  { member }: Pick<Series, "member">,
+  { member, formerNames }: Pick<Series, "member"> & RenameHistory,
   nowMs: number,
 ): string | undefined {
   const volumes = [
@@ -63,11 +65,13 @@ export function instanceAdvice(
       name: it.containerPath,
       users: [spec.id],
       member,
+      formerNames: formerNames?.filter(({ path }) => path === it.containerPath),
     })),
     ...usedVolumes(state, spec).map((it) => ({
       name: it.name,
       users: usersOf(state, it).map(({ id }) => id),
       backup: it.backup,
+      formerNames: it.formerNames,
     })),
   ];
   return volumes.length > 0 ? restoreAdvice(state, volumes, nowMs) : undefined;
@@ -83,10 +87,11 @@ export function restoreAdvice(state: State, volumes: readonly LostVolume[], nowM
       .filter((it) => member === undefined || it.member === member)
       .sort((a, b) => (b.last?.atMs ?? 0) - (a.last?.atMs ?? 0));
   const holdersOf = (volume: LostVolume): SeriesRow[] =>
-    seriesOf(volume).filter(
-      ({ last }) =>
-        last?.names?.includes(volume.name) ??
-        last?.volumeIds.some((id) => id.endsWith(`#${volume.name}`)),
+    seriesOf(volume).filter(({ last }) =>
+      [volume, ...(volume.formerNames ?? [])].some(
+        ({ name }) =>
+          last?.names?.includes(name) ?? last?.volumeIds.some((id) => id.endsWith(`#${name}`)),
+      ),
     );
   const inherited = volumes.some((it) => holdersOf(it).length > 0)
     ? undefined
@@ -120,7 +125,7 @@ export function restoreAdvice(state: State, volumes: readonly LostVolume[], nowM
 /** For a volume whose services have been renamed, and have not backed it up since. */
 function earlierAdvice(
   state: State,
-  { name, users }: LostVolume,
+  { name, users, formerNames }: LostVolume,
   { serviceId, repository, atMs, name: oldName = name }: EarlierBackup,
   nowMs: number,
 ): string {
@@ -133,7 +138,9 @@ function earlierAdvice(
     : `give a service that mounts it the backup repository ${repository}, and `;
   return (
     `The newest good backup of '${name}' is ${formatSpan(nowMs - atMs)} old, and was made by ${serviceId}; ` +
-    (oldName === name ? "" : `it has the old name '${oldName}', which the service must mount; `) +
+    (oldName === name || formerNames?.some((it) => it.name === oldName)
+      ? ""
+      : `it has the old name '${oldName}', which the service must mount; `) +
     `if the data is lost, ${first}restore it with "rimrock volume restore ${reader ?? users[0] ?? "SERVICE"}${from} --agent auto".`
   );
 }

@@ -48,6 +48,8 @@ export interface BackupWork extends Series {
   readonly agentId?: string | undefined;
   readonly volumeIds?: readonly string[] | undefined;
   readonly snapshot?: string | undefined;
+  /** The name of each of `volumeIds` in the snapshot, if one was renamed since. */
+  readonly backupNames?: readonly string[] | undefined;
   /** The backup may initialize a missing repository. */
   readonly mayCreate?: boolean | undefined;
   readonly isManual?: boolean | undefined;

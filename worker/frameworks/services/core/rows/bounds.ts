@@ -1,5 +1,6 @@
 /** The limits that a definition sets on where its instances run, and on how many run at once. */
 
+import type { App } from "../../../../protocol/services/app.ts";
 import { DATABASE_IMAGE, DATABASE_MOUNT } from "../../../../protocol/services/databases.ts";
 import {
   isPod,
@@ -80,9 +81,15 @@ export function isDatabase(spec: RunSpec): boolean {
   const isData = ({ path, isWritable }: Mount) =>
     isWritable && (DATABASE_MOUNT.test(path) || isChosen(path));
   if (spec.container?.docker && mountsOf(spec).some(isData)) return true;
-  // An uploaded image is stored under its digest, and only this label has its name.
-  const [, name = ""] = /"name":"([^"]*)"/.exec(spec.labels[IMAGE_LABEL] ?? "") ?? [];
-  return [spec.container?.docker?.image ?? "", name].some((it) => DATABASE_IMAGE.test(it));
+  return [spec.container?.docker?.image ?? "", imageNameOf(spec)].some((it) =>
+    DATABASE_IMAGE.test(it),
+  );
+}
+
+/** An uploaded image is stored under its digest, and only a label has its name. */
+export function imageNameOf({ labels, container }: App): string {
+  const [, name] = /"name":"([^"]*)"/.exec(labels[IMAGE_LABEL] ?? "") ?? [];
+  return name || (container?.docker?.image ?? "");
 }
 
 /** It has one instance, which an update stops before it starts the next. */

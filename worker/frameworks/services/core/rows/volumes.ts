@@ -2,6 +2,7 @@
 
 import type { VolumeRecord } from "../../../../protocol/rimrock/sharing.ts";
 import type { VolumeRename } from "../../../../protocol/services/volume-rename.ts";
+import type { FormerName } from "../../../../protocol/services/volumes.ts";
 import type { Needs } from "../../../../sdk/placement/needs.ts";
 import type { Row } from "../../../../std/table.ts";
 import type { Author } from "../../../core/contract.ts";
@@ -35,6 +36,13 @@ export interface RenameHistory {
   readonly taken?: readonly TakenPart[] | undefined;
   /** When a rename last moved its files to another folder. */
   readonly layoutMs?: number | undefined;
+  /** Oldest first. `path` is the volume's present name. */
+  readonly formerNames?: readonly (FormerName & { readonly path: string })[] | undefined;
+}
+
+/** What a copy passes on to the one that replaces it. */
+export function historyOf({ layoutMs, formerNames }: RenameHistory = {}): RenameHistory {
+  return { layoutMs, formerNames };
 }
 
 interface StandaloneFields extends Row, RenameHistory {
@@ -54,6 +62,8 @@ interface StandaloneFields extends Row, RenameHistory {
   readonly renames?:
     | (RenameRecord & { readonly volumeId: string; readonly replacedKey?: string | undefined })
     | undefined;
+  /** The key of the copy that has all their data, through one move or several. */
+  readonly movedTo?: string | undefined;
   /** They were replaced while their agent was unreachable, so their data is in no other copy. */
   readonly absence?: "LOST" | "RETURNED" | undefined;
   /** See `facts/writers.ts`. `instanceId` is the instance that they will replace. */
@@ -108,6 +118,7 @@ export interface SharedVolumeRow extends StandaloneFields {
   /** See `volumes/last-use.ts`. */
   readonly composeName?: string | undefined;
   readonly images?: readonly string[] | undefined;
+  readonly isExternal?: boolean | undefined;
   /** Its group does not mount it. */
   readonly isDetached?: boolean | undefined;
   /** Its newest good backup by a service that has been deleted, as a renamed one is. */

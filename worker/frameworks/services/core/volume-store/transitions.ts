@@ -36,7 +36,7 @@ import { type Turn, wakeGroup } from "../turn.ts";
 /** After that, a task or copy that returns is an orphan, and is left alone. */
 const KEPT_MS = 90 * 86_400_000;
 const PRUNED_PER_RECORD = 4;
-const FILLED = { pause: undefined, renames: undefined, absence: undefined };
+const FILLED = { pause: undefined, renames: undefined, absence: undefined, movedTo: undefined };
 
 type Transition =
   /** It stays CREATING, because its agent's offer did not fit. */
@@ -46,7 +46,8 @@ type Transition =
   /** It will be attached together with others. After FILL, it is FILLING until then. */
   | ({ readonly type: "BATCH" | "FILL" } & Pick<StandaloneRow, "batch">)
   | ({ readonly type: "PAUSE_WRITERS" } & Pick<StandaloneRow, "pause">)
-  | ({ readonly type: "REMEMBER" } & Pick<SharedVolumeRow, "composeName" | "images">)
+  | ({ readonly type: "REMEMBER" } & Pick<SharedVolumeRow, "composeName" | "images" | "isExternal">)
+  | ({ readonly type: "NOTE_MOVE" } & Pick<StandaloneRow, "movedTo">)
   /** A detached copy was replaced while its agent was lost, or that agent has returned since. */
   | ({ readonly type: "NOTE_ABSENCE" } & Pick<StandaloneRow, "absence">)
   | { readonly type: "NOTE_BACKUP"; readonly backup: EarlierBackup }
@@ -73,6 +74,7 @@ const FROM: { readonly [T in Transition["type"]]: From } = {
   NOTE_ABSENCE: ["DETACHED"],
   NOTE_BACKUP: ["CREATING", "ATTACHED", "KEPT"],
   REMEMBER: ["CREATING", "ATTACHED", "KEPT"],
+  NOTE_MOVE: ["DETACHED"],
   NOTE_TAKEN: ANY,
 };
 
@@ -113,6 +115,7 @@ function flagsAfter(type: Transition["type"], row: StandaloneRow) {
     case "PAUSE_WRITERS":
     case "NOTE_ABSENCE":
     case "NOTE_BACKUP":
+    case "NOTE_MOVE":
     case "NOTE_TAKEN":
     case "DIVERGE":
       return {};

@@ -1,8 +1,14 @@
 /** A shared volume outlives its Compose services, so it remembers what the next `apply` needs. */
 
 import { isPod, type RunSpec, sharedVolumesOf } from "../../../../protocol/services/run-spec.ts";
-import { IMAGE_LABEL, VOLUME_LABEL } from "../../../../protocol/services/volumes.ts";
-import { findShared, writtenNames } from "../facts/shared-volumes.ts";
+import {
+  EXTERNAL_LABEL,
+  IMAGE_LABEL,
+  VOLUME_LABEL,
+} from "../../../../protocol/services/volumes.ts";
+import { findShared, sharedOfGroup, usersOf, writtenNames } from "../facts/shared-volumes.ts";
+import { type SharedVolumeRow, sharedKeyOf, stageOf } from "../rows/volumes.ts";
+import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import { changeCopy } from "../volume-store/transitions.ts";
 
@@ -20,7 +26,35 @@ export function rememberUse(turn: Turn, spec: RunSpec | undefined): void {
     const isNew = tag && writtenNames(spec).includes(name) && !row.images?.includes(image);
     const others = row.images?.filter((it) => !it.startsWith(tag)) ?? [];
     const images = isNew ? [image, ...others].slice(0, IMAGES_KEPT) : row.images;
-    if (isNew || composeName !== row.composeName)
-      changeCopy(turn, row, { type: "REMEMBER", composeName, images });
+    const isMarked = marksExternal(spec, name) || row.isExternal;
+    if (isNew || composeName !== row.composeName || isMarked !== row.isExternal)
+      changeCopy(turn, row, { type: "REMEMBER", composeName, images, isExternal: isMarked });
   }
+}
+
+/** Call it once the definition is stored. Only a file that mounts the volume can clear its mark. */
+export function forgetExternal(turn: Turn, spec: RunSpec): void {
+  const { state } = turn;
+  for (const { name } of sharedVolumesOf(spec)) {
+    const row = findShared(state, spec, name);
+    if (!row?.isExternal || spec.labels[VOLUME_LABEL + name] === undefined) continue;
+    if (!usersOf(state, row).some((it) => marksExternal(it.spec, name)))
+      changeCopy(turn, row, { type: "REMEMBER", isExternal: undefined });
+  }
+}
+
+/** The mark of the current copy also protects the copies that a move or a restore has left. */
+export function isExternal(state: State, volume: SharedVolumeRow): boolean {
+  const copies = sharedOfGroup(state, volume.groupId).filter(
+    (it) => sharedKeyOf(it) === sharedKeyOf(volume),
+  );
+  const current = copies.find((it) => stageOf(it) === "CURRENT") ?? volume;
+  return (
+    current.isExternal === true ||
+    usersOf(state, current).some(({ spec }) => marksExternal(spec, volume.name))
+  );
+}
+
+function marksExternal(spec: RunSpec, name: string): boolean {
+  return spec.labels[EXTERNAL_LABEL + name] === "true";
 }

@@ -31,6 +31,7 @@ import {
 } from "../lifecycle/instances.ts";
 import { hasVolumes, isWaiting, mayHaveData, memberInId } from "../rows/instance-facts.ts";
 import {
+  historyOf,
   type OwnVolumeRow,
   type Stage,
   stageOf,
@@ -111,7 +112,7 @@ export function detach(
     volumes: heldSizesOf(instance, definition.spec),
     incarnation,
     taken: instance.taken,
-    layoutMs: instance.layoutMs,
+    ...historyOf(instance),
   });
 }
 
@@ -153,7 +154,7 @@ export function requestVolumes(
       role: spec.role,
       owned: ownedOf(service),
       volumes: volumeSizesOf(spec),
-      layoutMs: replaceable[0]?.layoutMs,
+      ...historyOf(replaceable[0]),
       pending: {
         needs: { ...needsOf(spec), constraints: [], ...(isBeside && { parts: [] }) },
         author,
@@ -242,7 +243,7 @@ export function attach(
     goal: replaced?.goal === "RUNNING" ? "RUNNING" : "STOPPED",
     incarnation,
     taken: stray.taken,
-    layoutMs: stray.layoutMs,
+    ...historyOf(stray),
     site: { agentId, hostname, hostPorts: [] },
     reservation: { role, volumeIds, volumes, isConfirmed: true },
     lostSinceMs: agent === undefined || agent.isLost ? nowMs : undefined,

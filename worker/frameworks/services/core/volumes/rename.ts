@@ -5,6 +5,7 @@
  */
 
 import { isTenant } from "../../../../api/identity.ts";
+import { timeOf } from "../../../../protocol/records/records.ts";
 import { instanceName } from "../../../../protocol/services/instance-name.ts";
 import {
   instancesOf,
@@ -63,6 +64,8 @@ import {
   isSamePlace,
   noteRenamedAway,
 } from "./renamed-away.ts";
+
+const FORMER_NAMES_MAX = 10;
 
 type Rename = Extract<Command, { readonly type: "START_RENAME" }>;
 type Copy = InstanceRow | StandaloneRow;
@@ -230,6 +233,7 @@ function requestCopy(turn: Turn, caller: Caller, command: Rename, found: Found):
     agentId: volume.agent_id,
     hostname: volume.hostname,
     layoutMs: command.folder === command.toFolder ? source.layoutMs : turn.nowMs,
+    formerNames: namesAfter(turn, command, found),
     renames: { ...record, volumeId: volume.id, replacedKey: holder?.id },
     pending: { needs: { role, parts: [], volumes }, author },
   };
@@ -247,10 +251,28 @@ function requestCopy(turn: Turn, caller: Caller, command: Rename, found: Found):
     );
   }
   const isOfTenant = first ? isTenant(first.author) : wasOfTenant(state, holder ?? source);
-  const { images, backup: earlier } = "groupId" in source ? source : {};
+  const { images, isExternal, backup: earlier } = "groupId" in source ? source : {};
   const backup = earlier && { name: volume.path, ...earlier };
-  const shared = { groupId: target.id, name, sizeMb, isOfTenant, images, backup };
+  const shared = { groupId: target.id, name, sizeMb, isOfTenant, isExternal, images, backup };
   return addCopy<SharedVolumeRow>(turn, { ...common, ...shared, kind: "SHARED" }, "FILLING");
+}
+
+/** The other volumes of the holder come along, and keep their former names. */
+function namesAfter(
+  { nowMs }: Turn,
+  command: Rename,
+  { source, holder }: Found,
+): RenameHistory["formerNames"] {
+  const { source: volume, name: path, folder: from_folder, toFolder: to_folder } = command;
+  const isRenamed = (it: { path: string }): boolean => it.path === volume.path;
+  const others = holder?.formerNames?.filter(
+    (it) => it.path !== path && !(holder.id === source.id && isRenamed(it)),
+  );
+  const own = [
+    ...(source.formerNames?.filter(isRenamed) ?? []),
+    { name: volume.path, until: timeOf(nowMs), from_folder, to_folder },
+  ];
+  return [...(others ?? []), ...own.slice(-FORMER_NAMES_MAX).map((it) => ({ ...it, path }))];
 }
 
 /** A message, unless the source of the FILLING copy `row` is still there, and will stay unused. */
@@ -288,11 +310,7 @@ export function finishRename(
   // Stopping the source's services may have recorded their images since the copy was requested.
   const attached = state.sharedVolumes.get(row.id);
   if (attached && "groupId" in source && source.images)
-    changeCopy(turn, attached, {
-      type: "REMEMBER",
-      composeName: attached.composeName,
-      images: source.images,
-    });
+    changeCopy(turn, attached, { type: "REMEMBER", images: source.images });
   // The client starts them, but may die first. A source that stays has its own record of them.
   for (const it of keepsSource ? [] : record.resumes.flatMap((id) => state.services.get(id) ?? []))
     if (instancesOf(it.spec) === 0) state.services.put({ ...it, awaitsStart: true });

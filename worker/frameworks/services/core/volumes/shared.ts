@@ -38,6 +38,7 @@ import type { Fleet } from "../lifecycle/fleet.ts";
 import { newInstanceId, stopInstance } from "../lifecycle/instances.ts";
 import { hasVolumes, memberInId } from "../rows/instance-facts.ts";
 import {
+  historyOf,
   type SharedVolumeRow,
   type StandaloneRow,
   stageOf,
@@ -285,7 +286,8 @@ export function requestReplacements(
       { ...site, name, sizeMb, needs, room: at === 0 ? room : undefined },
     );
     const { owned, isOfTenant } = known?.owned ? known : row;
-    changeCopy(turn, { ...row, owned, isOfTenant, layoutMs: known?.layoutMs }, { type: "DETACH" });
+    const inherited = { owned, isOfTenant, isExternal: known?.isExternal, ...historyOf(known) };
+    changeCopy(turn, { ...row, ...inherited }, { type: "DETACH" });
     return defined(state.sharedVolumes.get(row.id), "it was just stored");
   });
 }

@@ -1,19 +1,9 @@
 /** Which services may mount a shared volume together. */
 
 import { type Identity, isTenant } from "../../../../api/identity.ts";
-import { DATA_DIRECTORIES } from "../../../../protocol/services/databases.ts";
-import {
-  instancesOf,
-  isPod,
-  isResident,
-  type RunSpec,
-  sharedVolumesOf,
-} from "../../../../protocol/services/run-spec.ts";
-import { isWithin } from "../../../../std/paths.ts";
+import { type RunSpec, sharedVolumesOf } from "../../../../protocol/services/run-spec.ts";
 import { mayChange } from "../../../core/rights.ts";
 import { parentOf, ROOT } from "../../model/ids.ts";
-import { type Mount, mountLabel, mountsOf } from "../../model/mounts.ts";
-import { needsOf } from "../../model/needs.ts";
 import type { TreeChange } from "../../model/tree.ts";
 import { ownedOfStray } from "../facts/copies.ts";
 import {
@@ -24,13 +14,9 @@ import {
   usersOf,
   writtenNames,
 } from "../facts/shared-volumes.ts";
-import { isDatabase } from "../rows/bounds.ts";
 import type { Definition } from "../rows.ts";
 import { definitionAt, lockOf, ownedOf } from "../selectors.ts";
 import type { State } from "../state.ts";
-
-/** Where database images read their settings and first scripts. */
-const SETUP = /^\/(?:etc|docker-entrypoint-initdb\.d)(?:\/|$)/;
 
 /** A message, if the service names a volume whose data the caller may not use. */
 export function sharingRefusal(state: State, caller: Identity, spec: RunSpec): string | undefined {
@@ -100,47 +86,6 @@ export function secondWriterRefusal(state: State, change: TreeChange): string | 
     }
   }
   return undefined;
-}
-
-/** A database's lock file does not work across containers. Existing writers may stay. */
-export function databaseRefusal(state: State, specs: readonly RunSpec[]): string | undefined {
-  for (const spec of specs.filter(isDatabase)) {
-    const { spec: stored, stoppedCount = 0 } = state.services.get(spec.id) ?? {};
-    // A stopped service counts with the instances that starting it would bring back.
-    const lastCount = (stored && instancesOf(stored)) || stoppedCount;
-    const mostOf = (it: RunSpec) => (instancesOf(it) || lastCount) * (it.rimrock.pool?.max ?? 1);
-    const mounts = jointMounts(spec).filter(({ path }) => mayHoldDatabase(spec, path));
-    const allowed = (mount: Mount): number =>
-      stored && isDatabase(stored) && jointMounts(stored).some(({ key }) => key === mount.key)
-        ? mostOf(stored)
-        : 0;
-    const mount = mounts.find((it) => mostOf(spec) > Math.max(1, allowed(it)));
-    if (mount)
-      return (
-        `${spec.id} is a database, and ${mostOf(spec)} instances of it would write to the ${mountLabel(mount)}, which destroys data. ` +
-        "Keep it at one instance, give each instance a volume of its own, or mount this one read-only."
-      );
-  }
-  return undefined;
-}
-
-/** With volumes of its own, a database uses mounts outside its data for dumps and the like. */
-function mayHoldDatabase(spec: RunSpec, path: string): boolean {
-  if (!isResident(spec)) return !SETUP.test(path);
-  const chosen = isPod(spec) ? undefined : spec.env.PGDATA;
-  const directories = typeof chosen === "string" ? [chosen] : DATA_DIRECTORIES;
-  return directories.some((it) => isWithin(path, it) || isWithin(it, path));
-}
-
-/** The writable mounts in which several instances of the service would have the same files. */
-export function jointMounts(spec: RunSpec): readonly Mount[] {
-  const isSpread = (): boolean =>
-    spec.rimrock.everyAgent ||
-    (needsOf(spec).constraints ?? []).some(({ operator }) => operator === "UNIQUE");
-  return mountsOf(spec).filter(
-    ({ kind, isWritable }) =>
-      isWritable && kind !== "volume" && (kind === "shared volume" || !isSpread()),
-  );
 }
 
 function isSibling(a: RunSpec, b: RunSpec): boolean {

@@ -173,7 +173,7 @@ function mayReplace(state: State, caller: Caller, volumes: readonly SharedVolume
 }
 
 export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VOLUMES">): Reply {
-  const { state, nowMs } = turn;
+  const { state } = turn;
   const named = findStandalone(state, command.key);
   const rows = named ? batchOf(state, named) : [];
   const shared = rows.filter(isShared);
@@ -197,10 +197,7 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
   if (own && !own.ok) return own;
   if (rows.some(({ pending }) => pending))
     return conflict(`The volume has not been created yet on ${named.hostname}.`);
-  const isPaused = named.pause ? nowMs < named.pause.untilMs : command.onlyPauses;
-  // Only the client that has linked the files knows that the copy is complete.
-  const isUnfinished = renames && !command.source && !command.onlyPauses;
-  if (stageOf(named) === "FILLING" && (!isPaused || isUnfinished))
+  if (isAbandonedFilling(named, command, turn.nowMs))
     return conflict(
       "The move, restore or rename that created this volume did not finish, so its data may be outdated or incomplete. Repeat that command.",
     );
@@ -226,11 +223,31 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
   for (const row of oldKeys.flatMap((id) => findStandalone(state, id) ?? []))
     changeCopy(turn, row, { type: "BATCH", batch: oldKeys[1] });
   noteAbsent(turn, oldKeys);
+  if (command.isMove && stageOf(named) === "FILLING") noteMoves(turn, oldKeys, rows);
   for (const { id } of rows) recordAttached(turn, id);
   noteReplaced(turn, former ? [...oldKeys, former.id] : oldKeys, rows);
   finishRename(turn, caller, named, { keepsSource: command.source !== "delete" });
   wakeGroup(turn, groupOf(named));
   return ok({ volumeKeys: rows.map(({ id }) => id) });
+}
+
+function isAbandonedFilling(
+  row: StandaloneRow,
+  command: Of<"ATTACH_VOLUMES">,
+  nowMs: number,
+): boolean {
+  const isPaused = row.pause ? nowMs < row.pause.untilMs : command.onlyPauses;
+  // Only the client that has linked the files knows that the copy is complete.
+  const isUnfinished = row.renames !== undefined && !command.source && !command.onlyPauses;
+  return stageOf(row) === "FILLING" && (!isPaused || isUnfinished);
+}
+
+/** The copies that the old ones had superseded are now superseded by the new ones too. */
+function noteMoves(turn: Turn, oldKeys: readonly string[], rows: readonly StandaloneRow[]): void {
+  for (const target of rows)
+    for (const row of rivalsOf(turn.state, target))
+      if (oldKeys.some((key) => key === row.id || key === row.movedTo))
+        changeCopy(turn, row, { type: "NOTE_MOVE", movedTo: target.id });
 }
 
 function stillRunning(writer: InstanceRow): Reply {
