@@ -4,6 +4,7 @@
  * 1. Unpacking writes only into directories that it has made itself, and follows no link, so no
  *    member can leave the folder. Nobody else may have access to that folder meanwhile.
  * 2. An archive that breaks off is an error, also between two members.
+ * 3. Extended attributes and ACLs are kept, or the result says that it is incomplete.
  */
 
 import { spawn } from "node:child_process";
@@ -25,10 +26,25 @@ import {
   type Header,
   padded,
 } from "../containerizer/images/tar-blocks.ts";
-import { LayerError, nextMember } from "../containerizer/images/tar-members.ts";
+import {
+  expanded,
+  isSparse,
+  LayerError,
+  type Member,
+  nextMember,
+  piecesOf,
+} from "../containerizer/images/tar-members.ts";
+import { Attributes } from "./volume-attributes.ts";
 
 /** GNU tar opens each entry by its directory's descriptor, so a task cannot redirect it. */
-const PACK = ["--create", "--file=-", "--format=pax", "--numeric-owner"];
+const PACK = [
+  ...["--create", "--file=-", "--format=pax", "--numeric-owner", "--warning=no-file-ignored"],
+  // As attributes, ACLs keep their numeric ids. `--acls` would store this machine's names.
+  ...["--sparse", "--xattrs", "--xattrs-include=*", "--xattrs-exclude=security.selinux"],
+];
+/** tar only warns of attributes that it cannot read. A file system may have none at all. */
+const UNREAD = /XATTR support is not available|Cannot \w+xattr\w*: (?!Operation not supported)/;
+const DISK_BLOCK_BYTES = 4_096;
 const FOLDERS_MAX = 1_000_000;
 const SET_ID = 0o6000;
 const IMPLIED_FOLDER_MODE = 0o755;
@@ -52,7 +68,9 @@ export function packFolder(
     const exited = exitOf(child);
     yield* child.stdout;
     const exit = await exited;
-    if (exit.code !== 0 && !(mayChange && exit.code === 1))
+    if (
+      mayChange ? exit.code !== 0 && exit.code !== 1 : exit.code !== 0 || UNREAD.test(exit.stderr)
+    )
       throw new Error(describeExit("tar", exit));
     verify();
   }
@@ -63,7 +81,7 @@ export function packFolder(
 export interface UnpackLimits {
   /** For the files together. Each entry counts as one block more. */
   readonly sizeMb: number;
-  /** Whether files keep their set-user-id and set-group-id bits. */
+  /** Whether files keep their set-user-id and set-group-id bits, and their capabilities. */
   readonly keepsSetId: boolean;
   /** Everything belongs to this process's user, even if that is root. */
   readonly dropsOwners?: boolean;
@@ -72,6 +90,8 @@ export interface UnpackLimits {
 export interface Unpacked {
   readonly entries: number;
   readonly warnings: readonly string[];
+  /** The warning about lost attributes, if there is one. */
+  readonly incomplete?: string | undefined;
 }
 
 /** Creates `folder`, which must be in a private directory. The error is a clause. */
@@ -81,13 +101,12 @@ export async function unpackArchive(
   limits: UnpackLimits,
 ): Promise<Result<Unpacked, string>> {
   const reader = new BlockReader(uncompressed(archive));
-  const tree = new Tree(folder, limits);
+  const attributes = new Attributes({ isTrusted: limits.keepsSetId });
+  const tree = new Tree(folder, limits, attributes);
   try {
     await fs.mkdir(folder, 0o700);
-    for (let next = await nextMember(reader); next; next = await nextMember(reader)) {
-      const modifiedS = Number(next.pax.get("mtime") ?? next.member.modifiedS);
-      await tree.add({ ...next.member, modifiedS }, reader);
-    }
+    const read = () => nextMember(reader, { allowsSparse: true });
+    for (let next = await read(); next; next = await read()) await tree.add(next, reader);
     // This also verifies gzip's checksum.
     await reader.drain();
     return ok(await tree.finish());
@@ -98,6 +117,7 @@ export async function unpackArchive(
       code.startsWith("Z_") ? "the archive is truncated or corrupt" : `unpacking failed: ${code}`,
     );
   } finally {
+    attributes.close();
     await reader.close();
   }
 }
@@ -118,19 +138,22 @@ export async function* uncompressed(archive: AsyncIterable<Buffer>): AsyncGenera
 class Tree {
   readonly #folder: string;
   readonly #limits: UnpackLimits;
+  readonly #attributes: Attributes;
   /** The directories made so far, each after its parent. */
-  readonly #folders = new Map<string, Header | undefined>([["", undefined]]);
+  readonly #folders = new Map<string, Member | undefined>([["", undefined]]);
   readonly #setsOwners = process.getuid?.() === 0;
   readonly #dropped = { devices: 0, setIds: 0, owners: 0 };
   #entries = 0;
   #bytes = 0;
 
-  constructor(folder: string, limits: UnpackLimits) {
+  constructor(folder: string, limits: UnpackLimits, attributes: Attributes) {
+    this.#attributes = attributes;
     this.#folder = folder;
     this.#limits = limits;
   }
 
-  async add(member: Header, reader: BlockReader): Promise<void> {
+  async add(next: Member, reader: BlockReader): Promise<void> {
+    const member = expanded(next);
     const { type, size } = member;
     const name = insideName(member.name);
     if (!"0123456".includes(type) || (type !== "0" && size > 0) || (name === "" && type !== "5"))
@@ -141,10 +164,10 @@ class Tree {
     }
     await this.#makeFolders(type === "5" ? name : parentOf(name));
     if (type === "5") {
-      this.#folders.set(name, member);
+      this.#folders.set(name, next);
       return;
     }
-    this.#count(size);
+    this.#count(isSparse(next.pax) ? 0 : size);
     if (this.#folders.has(name))
       throw new LayerError(`'${shown(name)}' is in the archive as both a directory and a file`);
     const path = this.#pathOf(name);
@@ -153,11 +176,12 @@ class Tree {
     if (type === "1") return await this.#hardLink(member, path);
     if (type === "2") await fs.symlink(Buffer.from(member.link, "latin1"), path);
     else if (type === "6") await this.#makePipe(path);
+    else if (isSparse(next.pax)) await this.#writeSparse(path, next, reader);
     else {
       await fs.writeFile(path, reader.pass(size), { flag: "wx", mode: 0o600 });
       await reader.skip(padded(size) - size);
     }
-    await this.#setFacts(path, member);
+    await this.#setFacts(path, next);
   }
 
   /** Directories get their facts last, since they may be read-only, and writing dates them. */
@@ -167,14 +191,16 @@ class Tree {
       else await this.#setFacts(this.#pathOf(name), member);
     }
     const { devices, setIds, owners } = this.#dropped;
+    const { loss: incomplete } = this.#attributes;
     const warnings = [
+      incomplete ?? false,
       devices > 0 && `Skipped ${formatCount(devices, "device file")}.`,
       setIds > 0 &&
         `Cleared the set-user-id or set-group-id bit of ${formatCount(setIds, "file")}.`,
       owners > 0 &&
         `The agent is not root, so it now owns ${formatCount(owners, "file")} that had other owners.`,
     ];
-    return { entries: this.#entries, warnings: warnings.filter((it) => it !== false) };
+    return { entries: this.#entries, warnings: warnings.filter((it) => it !== false), incomplete };
   }
 
   async #makeFolders(name: string): Promise<void> {
@@ -192,6 +218,25 @@ class Tree {
       );
     });
     this.#folders.set(name, undefined);
+  }
+
+  /** Holes take no room, but a single byte takes a whole block. */
+  async #writeSparse(path: Buffer, next: Member, reader: BlockReader): Promise<void> {
+    const file = await fs.open(path, "wx", 0o600);
+    try {
+      let countedTo = 0;
+      for await (const { start, data } of piecesOf(reader, next)) {
+        if (data.length === 0) continue;
+        const from = Math.max(countedTo, start - (start % DISK_BLOCK_BYTES));
+        countedTo = Math.ceil((start + data.length) / DISK_BLOCK_BYTES) * DISK_BLOCK_BYTES;
+        this.#take(countedTo - from);
+        for (let at = 0; at < data.length; )
+          at += (await file.write(data, at, data.length - at, start + at)).bytesWritten;
+      }
+      await file.truncate(expanded(next).size);
+    } finally {
+      await file.close();
+    }
   }
 
   /** link(2) does not follow a symbolic link at the end of the path. */
@@ -212,23 +257,28 @@ class Tree {
     await fs.rename(beside, path);
   }
 
-  async #setFacts(path: Buffer, member: Header): Promise<void> {
-    const { type, mode, userId, groupId, modifiedS } = member;
+  async #setFacts(path: Buffer, next: Member): Promise<void> {
+    const { name, type, mode, userId, groupId, modifiedS } = expanded(next);
     if (!this.#limits.dropsOwners) {
       if (this.#setsOwners) await fs.lchown(path, userId, groupId);
       else if (userId !== process.getuid?.()) this.#dropped.owners++;
+      await this.#attributes.set(path, next.pax, shown(insideName(name) || "."));
     }
     const clears = type !== "5" && !this.#limits.keepsSetId && (mode & SET_ID) !== 0;
     if (clears) this.#dropped.setIds++;
     if (type !== "2") await fs.chmod(path, mode & (clears ? 0o7777 & ~SET_ID : 0o7777));
-    const modified = new Date(modifiedS * 1_000);
+    const modified = new Date(Number(next.pax.get("mtime") ?? modifiedS) * 1_000);
     if (!Number.isNaN(modified.getTime())) await fs.lutimes(path, modified, modified);
   }
 
   #count(size: number): void {
-    const { sizeMb } = this.#limits;
     this.#entries++;
-    this.#bytes += BLOCK_BYTES + size;
+    this.#take(BLOCK_BYTES + size);
+  }
+
+  #take(bytes: number): void {
+    const { sizeMb } = this.#limits;
+    this.#bytes += bytes;
     if (this.#bytes <= sizeMb * 1_048_576) return;
     throw new LayerError(
       `the archive's files are larger than the volume's ${formatAmount("disk", sizeMb)}; ` +

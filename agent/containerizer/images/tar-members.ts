@@ -13,8 +13,10 @@ import {
 export class LayerError extends Error {}
 
 export const TRUNCATED = "the archive is truncated";
-/** Limit for an extended header, a long name or the map of a sparse file. */
+/** Limit for an extended header or a long name. */
 const EXTENSION_BYTES_MAX = 1_048_576;
+/** Enough for a disk image with a million holes. */
+const SPARSE_MAP_BYTES_MAX = 32 * 1_048_576;
 const EXTENSIONS_MAX = 16;
 const HOLE_CHUNK_BYTES = 65_536;
 
@@ -69,7 +71,7 @@ async function readExtension(reader: BlockReader, header: Header, prefix: Prefix
   else prefix.longLink = text;
 }
 
-function isSparse(pax: Member["pax"]): boolean {
+export function isSparse(pax: Member["pax"]): boolean {
   return [...pax.keys()].some((key) => key.startsWith("GNU.sparse."));
 }
 
@@ -110,21 +112,34 @@ export function expanded({ member, pax }: Member): Header {
 
 /** Yields exactly the `expanded` size of a regular file. Its padding may be missing. */
 export async function* contentOf(reader: BlockReader, next: Member): AsyncGenerator<Buffer> {
+  let at = 0;
+  for await (const { start, data } of piecesOf(reader, next)) {
+    for (; at < start; at = Math.min(start, at + HOLE_CHUNK_BYTES))
+      yield Buffer.alloc(Math.min(start - at, HOLE_CHUNK_BYTES));
+    at += data.length;
+    if (data.length > 0) yield data;
+  }
+}
+
+/** Yields a regular file's data without its holes, and then an empty piece at the file's end. */
+export async function* piecesOf(
+  reader: BlockReader,
+  next: Member,
+): AsyncGenerator<{ start: number; data: Buffer }> {
   const { size } = expanded(next);
   const map = isSparse(next.pax) ? await sparseMap(reader, next) : [0, size];
   let at = 0;
-  // One more, empty, part fills a hole at the end.
-  for (let index = 0; index <= map.length; index += 2) {
+  for (let index = 0; index < map.length; index += 2) {
     const [start = size, length = 0] = map.slice(index, index + 2);
     if (start < at || start + length > size) throw sparse();
-    for (; at < start; at = Math.min(start, at + HOLE_CHUNK_BYTES))
-      yield Buffer.alloc(Math.min(start - at, HOLE_CHUNK_BYTES));
-    for await (const part of reader.pass(length)) {
-      at += part.length;
-      yield part;
+    at = start;
+    for await (const data of reader.pass(length)) {
+      yield { start: at, data };
+      at += data.length;
     }
     if (at < start + length) throw new LayerError(TRUNCATED);
   }
+  yield { start: size, data: Buffer.alloc(0) };
   await reader.skip(padded(next.member.size) - next.member.size);
 }
 
@@ -134,7 +149,7 @@ async function sparseMap(reader: BlockReader, { pax }: Member): Promise<readonly
   const lines = [""];
   for (let bytes = 0; words === undefined; bytes += BLOCK_BYTES) {
     const block = await reader.take(BLOCK_BYTES);
-    if (block === undefined || bytes > EXTENSION_BYTES_MAX) throw sparse();
+    if (block === undefined || bytes > SPARSE_MAP_BYTES_MAX) throw sparse();
     lines.push(...`${lines.pop()}${block.toString("latin1")}`.split("\n"));
     const end = 1 + 2 * Number(lines[0]);
     if (lines.length > end) words = lines.slice(1, end);

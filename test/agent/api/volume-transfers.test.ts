@@ -7,12 +7,13 @@ import { buffer } from "node:stream/consumers";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
 import { VolumeTransfers } from "../../../agent/api/volume-transfers.ts";
+import { writeMember } from "../../../agent/containerizer/images/tar-blocks.ts";
 import { finishReplacements, makeVolume } from "../../../agent/host/volumes.ts";
 import { requirement } from "../../support/require.ts";
 import { tarOf } from "../../support/tar.ts";
 
 const NAME = { role: "a/b", persistence_id: "db#data" };
-const root = requirement("root");
+const [root, python3] = [requirement("root"), requirement("python")];
 
 function setUp() {
   const workDirectory = fs.mkdtempSync(join(tmpdir(), "rimrock-volumes-"));
@@ -42,6 +43,13 @@ function setUp() {
     return answer.pieces ? await buffer(answer.pieces(signal)) : answer;
   }
 
+  /** Returns the folder of another volume, which has taken this one's files. */
+  async function link() {
+    const asked = { ...NAME, link: { id: "new", from_id: NAME.persistence_id } };
+    await transfers.answer(asked, { signal: new AbortController().signal });
+    return join(folder, "../new");
+  }
+
   const isUntouched = () =>
     expect([
       fs.readdirSync(folder),
@@ -49,7 +57,7 @@ function setUp() {
       fs.readdirSync(outside),
       fs.readFileSync(join(outside, "file"), "utf8"),
     ]).toEqual([["old"], "precious", ["file"], "untouched"]);
-  return { workDirectory, facts, folder, outside, upload, download, isUntouched };
+  return { workDirectory, facts, folder, outside, upload, download, link, isUntouched };
 }
 
 test("a volume comes back from its archive with modes, times and links", () => expectRoundTrip());
@@ -79,6 +87,97 @@ async function expectRoundTrip(owner?: string): Promise<void> {
   expect(listing()).toBe(before);
 }
 
+const python = (cwd: string, code: string): string =>
+  execFileSync("python3", ["-c", `import os\n${code}`], { cwd, encoding: "utf8" });
+const LIST_ATTRIBUTES = `for path in ['.'] + sorted(os.listdir('.')):
+  for name in sorted(os.listxattr(path, follow_symlinks=False)):
+    if name != 'security.selinux': print(path, name, os.getxattr(path, name).hex())`;
+/** The owner and user 1234 may read. */
+const ACL =
+  "0200000001000400ffffffff02000400d204000004000000ffffffff10000400ffffffff20000000ffffffff";
+const NET_RAW = "0100000200200000000000000000000000000000";
+const RIGHTS = `os.chown('old', 1234, 1234); os.setxattr('old', 'trusted.x', b'y')
+os.setxattr('old', 'security.capability', bytes.fromhex('${NET_RAW}'))`;
+
+test.skipIf(python3.missing)(
+  python3.title("attributes and ACLs survive an archive and a rename"),
+  async () => {
+    const { folder, upload, download, link } = setUp();
+    python(
+      folder,
+      `os.mkdir('dir'); os.link('old', 'hard'); os.setxattr('.', 'user.empty', b'')
+os.setxattr('dir', 'system.posix_acl_default', bytes.fromhex('${ACL}'))
+os.setxattr('dir', 'user.a=b%3D', b'\\0\\xff\\n'); os.setxattr('old', 'user.type', b'image/jpeg')
+os.setxattr('old', 'system.posix_acl_access', bytes.fromhex('${ACL}'))
+${root.missing ? "" : RIGHTS}`,
+    );
+    const before = python(folder, LIST_ATTRIBUTES);
+    expect(JSON.parse((await upload(await download())).body)).toMatchObject({ warnings: [] });
+    expect(python(folder, LIST_ATTRIBUTES)).toBe(before);
+    expect(python(await link(), LIST_ATTRIBUTES)).toBe(before);
+  },
+);
+
+test.skipIf(root.missing || python3.missing)(
+  root.title("a tenant's archive grants no capability"),
+  async () => {
+    const { folder, upload, download } = setUp();
+    python(folder, `os.setxattr('old', 'user.a', b'b'); ${RIGHTS}`);
+    const { body } = await upload(await download(), { keeps_set_id: false });
+    expect(JSON.parse(body).incomplete).toMatch(/2 extended attributes.* of 'old'.*an operator/);
+    expect(python(folder, LIST_ATTRIBUTES)).toBe("old user.a 62\n");
+  },
+);
+
+const withRecords = (size: number, pax, ...content: Buffer[]): Buffer =>
+  Buffer.concat([
+    writeMember(
+      {
+        name: "f",
+        type: "0",
+        size,
+        mode: 0o644,
+        userId: process.getuid(),
+        groupId: 0,
+        modifiedS: 0,
+      },
+      pax,
+    ),
+    ...content,
+    Buffer.alloc(1_024),
+  ]);
+
+test.each([
+  ["SCHILY.xattr.com.apple.provenance", /'com.apple.provenance' of 'f'.*not supported/],
+  ["SCHILY.acl.access", /of 'f'.*--xattrs/],
+  ["SCHILY.xattr.security.selinux", /^$/],
+])("an upload reports whether it has lost %s", async (key, reason) => {
+  const { body } = await setUp().upload(withRecords(0, { [key]: "x" }));
+  const { incomplete = "", warnings } = JSON.parse(body);
+  expect([incomplete, warnings.join()]).toEqual([expect.stringMatching(reason), incomplete]);
+});
+
+test("a sparse file keeps its holes, which do not count toward the volume's size", async () => {
+  const { folder, upload, download } = setUp();
+  const path = Buffer.from(`${folder}/\xff${"n".repeat(200)}`, "latin1");
+  const file = fs.openSync(path, "w");
+  for (const at of [5_000, 12e6]) fs.writeSync(file, randomBytes(200_000), 0, 200_000, at);
+  fs.ftruncateSync(file, 20e6);
+  fs.closeSync(file);
+  const before = fs.readFileSync(path);
+  expect(await upload(await download())).toMatchObject({ status: 200 });
+  expect(fs.readFileSync(path).equals(before)).toBe(true);
+  expect(fs.statSync(path).blocks * 512).toBeLessThan(1e6);
+});
+
+const sparseFile = (map: number[], bytes: number): Buffer =>
+  withRecords(
+    bytes,
+    { "GNU.sparse.size": "99000000", "GNU.sparse.map": `${map}` },
+    Buffer.alloc(bytes),
+  );
+const SCATTERED = Array.from({ length: 4_096 }, (_, at) => [at * 8_192, 1]).flat();
+
 const TWO_FILES = tarOf([{ name: "a", content: Buffer.alloc(2_048) }, { name: "b" }]);
 
 test.each([
@@ -88,6 +187,8 @@ test.each([
   ["ends inside a file", () => TWO_FILES.subarray(0, 1_000), /is truncated/],
   ["lacks gzip's trailer", () => gzipSync(TWO_FILES).subarray(0, -4), /is truncated/],
   ["is too large", () => gzipSync(tarOf([{ name: "a", content: Buffer.alloc(11e6) }])), /10 M/],
+  ["scatters bytes over too many blocks", () => sparseFile(SCATTERED, 4_096), /10 M/],
+  ["has data beyond a sparse file's end", () => sparseFile([99e6, 512], 512), /sparse/],
   ["names a parent", () => tarOf([{ name: "../../../outside/file" }]), /outside the volume/],
   [
     "writes through its link",
