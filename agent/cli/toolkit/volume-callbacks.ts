@@ -23,9 +23,11 @@ export async function withPrompts<T>(
   return await operation({
     ...printing(context),
     signal: abort.signal,
-    async confirm({ text, affectsOthers }) {
+    async confirm({ text, affectsOthers, risk }) {
       if (affectsOthers && !yes && !canAsk(context))
         fail("other services would get empty or older volumes; to accept that, add --yes");
+      if (risk && !yes && !canAsk(context)) fail(`${risk}, or add --yes`);
+      if (risk) warn(context, risk);
       if (!yes) await confirmOrFail(context, text);
       offInterrupt ??= context.onInterrupt(() => abort.abort());
       return true;

@@ -1,6 +1,8 @@
 /** Routine work on a cluster in memory. `test/network/retire.slow.test.ts` moves real files. */
 
-import { expect, test } from "vitest";
+import { gzipSync } from "node:zlib";
+import { expect, test, vi } from "vitest";
+import { moveVolume } from "../../../worker/sdk/volume-operations/move.ts";
 import { machine, openProject } from "./project.ts";
 import { app } from "./shell.ts";
 
@@ -16,6 +18,111 @@ async function open(...apps) {
   const agents = async () => JSON.parse((await project.cli("agent list --json")).out);
   return { ...project, agents };
 }
+
+/** Lets the agents copy volumes. */
+function withArchives({ agents }) {
+  for (const agent of agents) agent.archive = gzipSync("files");
+}
+
+/** Calls `see` before each request. */
+function watch({ site: { edge } }, see) {
+  const send = edge.fetch.bind(edge);
+  vi.spyOn(edge, "fetch").mockImplementation(async (request) => {
+    await see(request);
+    return send(request);
+  });
+}
+
+test("retire does not list the volumes for each move, and moves each once", async () => {
+  const own = ["a", "b", "c", "d", "e"].map((name) => app(name, OWN));
+  const shared = ["x", "y"].map((name) => ({ shared: name, path: name }));
+  const { cluster, cli, hosts } = await open(...own, app("db", { volumes: shared }));
+  await cluster.addAgent(machine("b"));
+  withArchives(cluster);
+  let lists = 0;
+  watch(cluster, ({ url }) => (lists += Number(/\/volumes\?.*agent=/.test(url))));
+  const { code, err } = await cli("agent retire a");
+  expect([code, err.match(/^Moved/gm)?.length, hosts()], err).toEqual([0, 6, ["b"]]);
+  expect(lists).toBe(5);
+});
+
+test("retire stops at data that has appeared since its plan", async () => {
+  const { cluster, cli, start, apply, agents } = await open(app("web"));
+  await cluster.addAgent(machine("b"));
+  const retiring = start("agent retire a --yes");
+  // The drain's own request is held back, so every check before it has passed.
+  const release = await cluster.until(
+    new Promise((hold) =>
+      watch(cluster, ({ url }) => url.includes("/drain-agent") && new Promise(hold)),
+    ),
+  );
+  await apply(app("web"), app("db", { ...SHARED, constraints: [["hostname", "IS", "a"]] }));
+  await cli("service delete /shop/db --yes --wait");
+  release();
+  const { code, err } = await retiring.end();
+  expect([code, err]).toEqual([1, expect.stringContaining("these volumes cannot be moved")]);
+  expect(await agents()).toHaveLength(2);
+});
+
+test.each([OWN, SHARED])("retire stops at a backup repository on the machine: %j", async (data) => {
+  const { cluster, cli, start, apply, operator, volumes } = await openProject([machine("a")]);
+  await cluster.until(operator.secrets.set("key", { value: Buffer.from("x") }));
+  const secrets = {
+    RESTIC_PASSWORD: "key",
+    AWS_ACCESS_KEY_ID: "key",
+    AWS_SECRET_ACCESS_KEY: "key",
+  };
+  const db = (repository) =>
+    app("db", {
+      ...data,
+      ...ONE,
+      rimrock: { backup: { schedule: "0 3 1 1 *", repository, secrets } },
+    });
+  await apply(db("/srv/backups"));
+  await cluster.addAgent(machine("b"));
+  withArchives(cluster);
+  const refusal = {
+    code: 1,
+    out: expect.stringContaining("Give up the backups in /srv/backups (/shop/db)"),
+    err: expect.stringContaining("backup repositories cannot be moved"),
+  };
+  expect(await cli("agent retire a --plan")).toMatchObject(refusal);
+  expect((await cli(`volume move ${(await volumes())[0].name} --agent b`)).code).toBe(0);
+  expect(await cli("agent retire a --plan")).toMatchObject(refusal);
+  expect((await start("agent gone a", { answer: "n\n" }).end()).err).toContain("/srv/backups");
+  expect((await cli("agent retire a --plan --discard-data")).code).toBe(0);
+  await apply(db("s3:https://s3.example.com/backups"));
+  expect((await cli("agent retire a --plan")).code).toBe(0);
+});
+
+test("a copy that lacks extended attributes is not used", async () => {
+  const { cluster, cli, hosts, volumes } = await open(app("db", OWN));
+  await cluster.addAgent(machine("b"));
+  withArchives(cluster);
+  cluster.agents[1].incomplete = "Could not set 1 extended attribute.";
+  const { code, err } = await cli("agent retire a --yes --discard-data");
+  expect([code, err]).toEqual([1, expect.stringMatching(/on b is incomplete.*1 extended attr/)]);
+  await cluster.advance(60_000);
+  expect([hosts(), await volumes()]).toMatchObject([["a"], [{ hostname: "a", state: "in-use" }]]);
+});
+
+test.each(["a", "b"])("a copy needs consent if %s is of an earlier release", async (old) => {
+  const agent = (name) => machine(name, 8, name === old ? { limits: { lacks_seeding: true } } : {});
+  const { cluster, cli, apply, operator, launched, hosts } = await openProject([agent("a")]);
+  await apply(app("db", OWN));
+  await cluster.addAgent(agent("b"));
+  withArchives(cluster);
+  const advice = expect.stringContaining(`rimrock agent upgrade ${old}`);
+  const move = "volume move /shop/db --agent b";
+  for (const line of ["agent retire a --to b --plan", "agent retire a --yes", move])
+    expect(await cli(line), line).toMatchObject({ code: 1, err: advice });
+  const moving = moveVolume(operator, "/shop/db", { agent: "auto" });
+  await expect(cluster.until(moving)).rejects.toThrow("pass 'confirm'");
+  await cluster.advance(10_000);
+  expect(launched).toHaveLength(1);
+  const accepted = await cli(old === "a" ? `${move} --yes` : "agent retire a --discard-data");
+  expect([accepted, hosts()]).toMatchObject([{ code: 0, err: advice }, ["b"]]);
+});
 
 test("retire moves the services, removes the agent, and can be repeated", async () => {
   const { cluster, cli, hosts, agents } = await open(app("web", { instances: 2 }));

@@ -3,6 +3,8 @@
 import { INGRESS_SERVICE } from "../../../../worker/protocol/router.ts";
 import type { Volume } from "../../../../worker/protocol/services/volumes.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
+import type { Operator } from "../../../../worker/sdk/operator.ts";
+import { counterpartOf } from "../../../../worker/sdk/volume-operations/replace.ts";
 import type { CommandContext } from "../../toolkit/command.ts";
 import { allPages } from "../../toolkit/list/pages.ts";
 import { printable, warn } from "../../toolkit/terminal/print.ts";
@@ -14,6 +16,8 @@ export interface AgentData {
   readonly detached: readonly Volume[];
   /** The persistence IDs of other frameworks' volumes. Known only while the agent is listed. */
   readonly foreign: readonly string[];
+  /** The backup repositories that services with a copy here have at a path of their machine. */
+  readonly repositories: readonly string[];
 }
 
 export async function dataOn({ operator }: CommandContext, agent: string): Promise<AgentData> {
@@ -30,15 +34,45 @@ export async function dataOn({ operator }: CommandContext, agent: string): Promi
     volumes: all.filter((it) => it.recovery),
     detached: all.filter((it) => !it.recovery && it.state === "detached"),
     foreign: ids.filter((id) => !isOurs(id)),
+    repositories: await repositoriesOf(operator, all),
   };
 }
 
-/** One sentence for each volume, which continues "this gives up". */
-export function lossesOf({ volumes, detached, foreign }: AgentData): readonly string[] {
+/** A move leaves a repository behind, so the users of a detached copy's successor count too. */
+async function repositoriesOf(operator: Operator, here: readonly Volume[]): Promise<string[]> {
+  const volumes = [...here];
+  const detached = here.filter(({ state }) => state === "detached");
+  for (const service of new Set(detached.map((it) => it.service))) {
+    const others = await allPages<"volumes", Volume>("volumes", (page) =>
+      operator.volumes.list({ ...page, service }),
+    );
+    volumes.push(...others.filter((it) => counterpartOf(it, detached)));
+  }
+  const users = new Map<string, string[]>();
+  for (const id of new Set(volumes.flatMap((it) => it.shared_by ?? it.service))) {
+    const found = await operator.services.get(id).catch(unlessMissing);
+    const path = found?.definition.rimrock.backup?.repository;
+    if (path?.startsWith("/")) users.set(path, [...(users.get(path) ?? []), id]);
+  }
+  return [...users].map(([path, ids]) => printable(`${path} (${ids.join(", ")})`));
+}
+
+export function unlessMissing(cause: unknown): undefined {
+  if (!SchedulerError.is(cause, "NOT_FOUND")) throw cause;
+}
+
+/** One sentence for each loss, which continues "this gives up". */
+export function lossesOf({
+  volumes,
+  detached,
+  foreign,
+  repositories,
+}: AgentData): readonly string[] {
   return [
     ...volumes.map((it) => `the volume ${it.name} of ${it.service}. ${it.recovery}`),
     ...detached.map((it) => `the detached volume ${it.name}, which ${it.service} no longer uses.`),
     ...foreign.map((id) => `the volume ${id} of another framework, which may be its only copy.`),
+    ...repositories.map((it) => `the backups in ${it}, unless other machines mount that path.`),
   ].map((it) => printable(it));
 }
 

@@ -10,6 +10,7 @@ import type { DrainedService } from "../../../../worker/protocol/services/answer
 import { writtenHostPathsOf } from "../../../../worker/protocol/services/run-spec.ts";
 import type { Volume } from "../../../../worker/protocol/services/volumes.ts";
 import { pathOf } from "../../../../worker/sdk/paths.ts";
+import { riskOfCopy } from "../../../../worker/sdk/volume-operations/archive.ts";
 import { moveVolume } from "../../../../worker/sdk/volume-operations/move.ts";
 import { formatSpan } from "../../../../worker/std/readable.ts";
 import { ask, canAsk, confirmOrFail, printDone, yesFlag } from "../../toolkit/change.ts";
@@ -31,7 +32,7 @@ import { untilInterrupted } from "../../toolkit/tasks/log-view.ts";
 import { printable, warn } from "../../toolkit/terminal/print.ts";
 import { withPrompts } from "../../toolkit/volume-callbacks.ts";
 import { type HandOver, planHandOver, runCaddyOn, startSuccessor } from "../ingress/hand-over.ts";
-import { type AgentData, dataOn, lossesOf } from "./data.ts";
+import { type AgentData, dataOn, lossesOf, unlessMissing } from "./data.ts";
 import { awaitDrained } from "./drain.ts";
 
 interface Options {
@@ -55,8 +56,8 @@ export const agentRetire = defineCommand({
 services while it is copied. It takes Caddy off the machine once another one has the
 certificates, drains the agent, and removes it permanently. It cannot change DNS records.
 
-The command stops before the removal if the machine still has the only copy of a volume, or if
-a service there writes to a host path, which it cannot move.
+The command stops before the removal if the machine still has the only copy of a volume, a
+backup repository, or a host path that a service writes to, none of which it can move.
 If it is interrupted or fails, repeat it: it continues with what is left.
 
 ${AGENT_HELP}`,
@@ -98,12 +99,14 @@ async function retire(context: CommandContext, options: Options): Promise<number
   else context.terminal.err(`${lines.join("\n")}\n`);
   checkData(remains.unmovable, options);
   await checkHostPaths(context, remains, options);
+  const ends = remains.movable.length > 0 ? [agent.id, target?.id ?? agent.id] : [];
+  checkRisk(await riskOfCopy(operator, ends), options);
   checkCapacity(remains, agent);
   if (options.plan) return 0;
   if (!options.yes) await confirmOrFail(context, `Retire and permanently remove ${label}?`);
 
   if (ingress) await startSuccessor(context, ingress);
-  await moveVolumes(context, agent, target);
+  await moveVolumes(context, { agent, target }, options);
   if (ingress) await stopCaddy(context, ingress, options);
   checkCapacity(await remainsOn(context, agent), agent);
   if (agent.service !== "DRAINING" && agent.service !== "DRAINED")
@@ -113,7 +116,7 @@ async function retire(context: CommandContext, options: Options): Promise<number
   );
   if (code !== 0) return code;
   // A volume may have been created here before the drain began.
-  const { unmovable } = await moveVolumes(context, agent, target);
+  const { unmovable } = await moveVolumes(context, { agent, target }, options);
   checkData(unmovable, options);
   // The plan has named the detached copies, apart from those that the moves have left.
   for (const loss of lossesOf({ ...unmovable, detached: [] }))
@@ -144,14 +147,18 @@ async function remainsOn(context: CommandContext, { id }: Named): Promise<Remain
   const [movable, others]: [Volume[], Volume[]] = [[], []];
   // Caddy's certificates are copied by Caddy's own means.
   for (const volume of volumes.filter(({ service }) => service !== INGRESS_SERVICE)) {
-    const { state, shared_by, service } = volume;
+    const { shared_by, service } = volume;
     const canMove =
-      (state === "in-use" || state === "idle") &&
+      isAttached(volume) &&
       (shared_by || !(await services.get(service)).definition.rimrock.everyAgent);
     (canMove ? movable : others).push(volume);
   }
   const plan = await services.drainPlan([id]);
   return { movable, unmovable: { ...rest, volumes: others }, services: plan.services };
+}
+
+function isAttached({ state }: Volume): boolean {
+  return state === "in-use" || state === "idle";
 }
 
 function stepsOf(
@@ -190,12 +197,20 @@ function isBeside(serviceId: string): (volume: Volume) => boolean {
   return ({ shared_by, service }) => shared_by !== undefined && serviceId.startsWith(`${service}/`);
 }
 
-function checkData({ volumes, foreign }: AgentData, options: Options): void {
+function checkData({ volumes, foreign, repositories }: AgentData, options: Options): void {
   const names = [...volumes.map(({ name }) => name), ...foreign];
   if (names.length > 0 && !options["discard-data"])
     fail(
       `these volumes cannot be moved, and may be the only copy of their data: ${names.join(", ")}; save what you need, and then add --discard-data`,
     );
+  if (repositories.length > 0 && !options["discard-data"])
+    fail(
+      `these backup repositories cannot be moved: ${repositories.join(", ")}; copy them to the other machines, unless those mount the same storage, and then add --discard-data`,
+    );
+}
+
+function checkRisk(risk: string | undefined, options: Options): void {
+  if (risk && !options["discard-data"]) fail(`${risk}, or add --discard-data`);
 }
 
 /** A service that moves would find its folder empty on the next machine. */
@@ -226,25 +241,36 @@ function checkCapacity({ services }: Remains, agent: Named): void {
     );
 }
 
-/** Lists them again after each move, because the volumes of a project move together. */
+/** Returns once a new list has no volume to move. */
 async function moveVolumes(
   context: CommandContext,
-  agent: Named,
-  target: Named | undefined,
+  { agent, target }: { agent: Named; target: Named | undefined },
+  options: Options,
 ): Promise<Remains> {
   const { operator, terminal } = context;
   for (;;) {
     const remains = await remainsOn(context, agent);
-    const [volume] = remains.movable;
-    if (volume === undefined) return remains;
-    const startMs = operator.clock.now();
-    const { volumes } = await withPrompts(context, { yes: true }, (callbacks) =>
-      moveVolume(operator, volume.id, { ...callbacks, agent: target?.id ?? "auto" }),
-    );
-    const span = formatSpan(operator.clock.now() - startMs);
-    terminal.err(
-      `Moved ${volume.name} to ${volumes[0]?.hostname}, with a pause of at most ${span}\n`,
-    );
+    if (remains.movable.length === 0) return remains;
+    for (const { id } of remains.movable) {
+      // The volumes of a project move together, so this one may have left already.
+      const volume = await operator.volumes.get(id).catch(unlessMissing);
+      if (!volume || !isAttached(volume)) continue;
+      const startMs = operator.clock.now();
+      const { volumes } = await withPrompts(context, { yes: true }, (callbacks) =>
+        moveVolume(operator, volume.id, {
+          ...callbacks,
+          agent: target?.id ?? "auto",
+          confirm(question) {
+            checkRisk(question.risk, options);
+            return callbacks.confirm?.(question) ?? true;
+          },
+        }),
+      );
+      const span = formatSpan(operator.clock.now() - startMs);
+      terminal.err(
+        `Moved ${volume.name} to ${volumes[0]?.hostname}, with a pause of at most ${span}\n`,
+      );
+    }
   }
 }
 
