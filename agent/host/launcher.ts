@@ -55,6 +55,8 @@ import {
   makeExecutorSandbox,
   makeSandbox,
   makeTaskSandbox,
+  relinkSandbox,
+  sandboxPath,
 } from "./sandbox.ts";
 import {
   type SecretFile,
@@ -131,7 +133,6 @@ export class Launcher {
   async launch(launch: Launch): Promise<Result<Launched, string>> {
     const finding = findUser(userOf(launch, this.#options.taskDefaults));
     if (finding !== undefined) await finding;
-    // A task that has run owns its sandbox, so the agent must not create anything in it again.
     const fetched = launch.restart
       ? this.#options.specs.sandboxPath(launch)
       : this.#fetched.get(launch.containerId);
@@ -145,7 +146,8 @@ export class Launcher {
     const { RIMROCK_SERVICES: services } = named;
     const addresses = services ? await dns.serviceVariables(services) : ok({});
     if (!addresses.ok) return addresses;
-    const sandbox = fetched === undefined ? this.#makeSandbox(launch) : ok(fetched);
+    const sandbox =
+      fetched === undefined || launch.restart ? this.#makeSandbox(launch) : ok(fetched);
     if (!sandbox.ok) return sandbox;
     if (busy.length > 0) {
       this.#linkLatest(launch);
@@ -306,8 +308,15 @@ export class Launcher {
     };
     const { own, group } = volumesFor(launch);
     const content = { ...owner, volumes: own, secrets: secretFilesOf(workDirectory, launch) };
-    if (executor === undefined) return makeSandbox(workDirectory, place, content);
     const shared = { ...owner, volumes: group };
+    // A task that has run owns its sandbox, so the agent only repairs the links in it.
+    if (launch.restart) {
+      const outer =
+        executor && relinkSandbox(workDirectory, sandboxPath(workDirectory, place), shared);
+      if (outer?.ok === false) return outer;
+      return relinkSandbox(workDirectory, this.#options.specs.sandboxPath(launch), content);
+    }
+    if (executor === undefined) return makeSandbox(workDirectory, place, content);
     const outer = makeExecutorSandbox(workDirectory, place, shared);
     if (!outer.ok) return outer;
     const inner = { executorSandbox: outer.value, containerId, taskId };

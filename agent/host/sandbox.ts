@@ -24,6 +24,7 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { err, ok, type Result } from "../../worker/std/result.ts";
+import { linkBeneath } from "../containerizer/cgroups/space/beneath.ts";
 import type { Account, UserRange } from "../containerizer/containerizer.ts";
 import { errnoOf, makeDirectory } from "../containerizer/host/files.ts";
 import { ownerOf } from "../containerizer/supervisor/users.ts";
@@ -31,7 +32,7 @@ import { executorContainer, type RunRow } from "../core/rows.ts";
 import type { MountedVolume } from "../core/volumes.ts";
 import { folderNames, makeFolders } from "./folders.ts";
 import type { SecretFile } from "./secrets/secret-files.ts";
-import { linkVolumes } from "./volumes.ts";
+import { linkVolumes, volumePath } from "./volumes.ts";
 
 /** Each is a valid folder name. */
 export interface SandboxPlace {
@@ -145,6 +146,35 @@ function fill(
   if (account !== undefined) chownSync(path, account.userId, account.groupId);
   // Keep other users' tasks out.
   chmodSync(path, 0o700);
+  return ok(path);
+}
+
+/**
+ * For a restart: the links in a sandbox are absolute, so they lead to the old copy if the work
+ * directory has moved. The task owns the sandbox by now, so no link in it is followed.
+ */
+export function relinkSandbox(
+  workDirectory: string,
+  path: string,
+  content: SandboxContent,
+): Result<string, string> {
+  const account = accountOf(content);
+  const relink = (containerPath: string, target: string): Result<void, string> => {
+    const names = folderNames(containerPath);
+    return names ? linkBeneath(path, names, { target, account }) : ok(undefined);
+  };
+  for (const volume of content.volumes) {
+    const target = volumePath(workDirectory, volume);
+    if (!target.ok) return target;
+    if (!existsSync(target.value)) return err(`the volume ${target.value} is missing`);
+    const linked = relink(volume.containerPath, target.value);
+    if (!linked.ok)
+      return err(
+        `cannot link the volume '${volume.persistenceId}' at ${join(path, volume.containerPath)}: ${linked.error}`,
+      );
+  }
+  // A task may have replaced a secret's link with a file of its own, and then keeps that.
+  for (const secret of content.secrets ?? []) relink(secret.containerPath, secret.path);
   return ok(path);
 }
 

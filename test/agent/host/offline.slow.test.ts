@@ -8,10 +8,11 @@ import { startDockerDaemon } from "../../support/docker-daemon.ts";
 import { startImageRegistry } from "../../support/image-registry.ts";
 import { requirement } from "../../support/require.ts";
 import { busyboxLayer } from "../containerizer/images/image-lab.ts";
-import { endMasters, joined } from "./agent-lab.ts";
+import { endMasters, joined, plainArguments } from "./agent-lab.ts";
 import { type AgentProcess, cleanUp, startAgent, temporaryDirectory } from "./agent-process.ts";
 import { type FakeMaster, FRAMEWORK, taskOf } from "./fake-master.ts";
 import { addressesOf, inNetworks, MACHINE_IP, openNetworkLab } from "./network-lab.ts";
+import { volumeOf } from "./owned.ts";
 import { reference, secretVolumes, withVariable } from "./secret-parts.ts";
 
 const [cni, docker] = [requirement("cni"), requirement("docker")];
@@ -113,6 +114,52 @@ test("a process restarts, and its kept secrets go with the flag", async () => {
     .toBe(true);
   expect(readdirSync(kept)).toEqual([]);
 }, 120_000);
+
+test.each(["task", "pod"])(
+  "a %s restarts on the volume of a copied work directory",
+  async (kind) => {
+    const { master, agent, workDirectory: old } = await joined("--keep-secrets");
+    const resources = [volumeOf(master)];
+    provide(master);
+    const stop = join(temporaryDirectory(), "stop");
+    const value = `cat key >>data/rows; until [ -e ${stop} ]; do sleep 0.1; done; rm ${stop}; exit 1`;
+    const source = {
+      type: "SANDBOX_PATH",
+      sandbox_path: { type: "PARENT", path: "data" },
+    } as const;
+    const ofGroup = kind === "pod" ? [{ mode: "RW", container_path: "data", source } as const] : [];
+    const fields = {
+      container: { type: "MESOS", volumes: [...secretVolumes(reference("db"), "key"), ...ofGroup] },
+      rimrock_terms: { restart: { mode: "always" } },
+    } as const;
+    if (kind === "task") master.run("t", value, { ...fields, resources });
+    else {
+      const executor = { type: "DEFAULT", executor_id: { value: "pod" }, resources } as const;
+      const task_group = { tasks: [{ ...taskOf("t", value), ...fields }] };
+      master.send({
+        type: "RUN_TASK_GROUP",
+        run_task_group: { framework: FRAMEWORK, executor, task_group },
+      });
+    }
+    const rowsIn = (work: string) => readFileSync(join(work, "volumes/roles/r/v/rows"), "utf8");
+    await master.state("t", "TASK_RUNNING");
+    await expect.poll(() => rowsIn(old), PATIENCE).toBe("hunter2");
+    await master.stop();
+    agent.child.kill("SIGKILL");
+    await agent.ended;
+    writeFileSync(stop, "");
+    await expect.poll(() => existsSync(stop), PATIENCE).toBe(false);
+    const moved = temporaryDirectory();
+    execFileSync("cp", ["-a", `${old}/.`, moved]);
+    rmSync(join(old, "secrets"), { recursive: true });
+    await startAgent([...plainArguments(master.url, moved), "--keep-secrets"]);
+    await expect
+      .poll(() => [old, moved].map(rowsIn), PATIENCE)
+      .toEqual(["hunter2", "hunter2hunter2"]);
+    await master.start();
+  },
+  120_000,
+);
 
 test.skipIf(cni.missing)(
   cni.title("images and pods restart at their ports and addresses"),

@@ -14,6 +14,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import type { MountedVolume } from "../../../agent/core/volumes.ts";
+import { relinkSandbox } from "../../../agent/host/sandbox.ts";
 import {
   linkVolumes,
   makeVolume,
@@ -46,6 +47,20 @@ function link(work: string, sandbox: string, ...volumes: MountedVolume[]): strin
   const linked = linkVolumes(work, sandbox, { volumes, account: undefined });
   return linked.ok ? undefined : linked.error;
 }
+
+test("a restart repairs a volume's link, but follows no link and replaces no directory", () => {
+  const [old, { work, sandbox }] = [folders(), folders()];
+  const relink = (path: string) =>
+    relinkSandbox(work, sandbox, { user: undefined, users: undefined, volumes: [volume(path)] });
+  link(old.work, sandbox, volume("a/data"));
+  expect(relink("a/data").error).toMatch(/is missing/);
+  writeFileSync(join(makeVolume(work, volume("")).value, "file"), "current");
+  expect(relink("a/data").ok).toBe(true);
+  expect(readFileSync(join(sandbox, "a/data/file"), "utf8")).toBe("current");
+  expect(relink("a").error).toMatch(/cannot link.*EEXIST/);
+  symlinkSync(old.sandbox, join(sandbox, "out"));
+  expect([relink("out/data").ok, readdirSync(old.sandbox)]).toEqual([false, []]);
+});
 
 test("what one task writes to its volume, the next one reads", () => {
   const { work, sandbox } = folders();

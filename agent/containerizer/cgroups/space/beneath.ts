@@ -12,6 +12,7 @@ import {
   openSync,
   readlinkSync,
   symlinkSync,
+  unlinkSync,
 } from "node:fs";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import type { Account } from "../../containerizer.ts";
@@ -54,7 +55,10 @@ export function findBeneath(
   });
 }
 
-/** Makes a symlink at `names` under `folder`, and the folders above it. The error is an errno. */
+/**
+ * Makes a symlink at `names` under `folder`, and the folders above it. Replaces another symlink,
+ * but nothing else. The error is an errno.
+ */
 export function linkBeneath(
   folder: string,
   names: readonly string[],
@@ -62,8 +66,11 @@ export function linkBeneath(
 ): Result<void, string> {
   return withOpened(folder, names.slice(0, -1), { kind: "FOLDER", account, mode: 0o755 }, (at) => {
     const path = `/proc/self/fd/${at}/${names.at(-1)}`;
-    // A restarted task has the link already.
-    if (ignoreErrors(() => readlinkSync(path)) !== target) symlinkSync(target, path);
+    // A restarted task has the link already, perhaps from before its work directory was moved.
+    const found = ignoreErrors(() => readlinkSync(path));
+    if (found === target) return;
+    if (found !== undefined) unlinkSync(path);
+    symlinkSync(target, path);
   });
 }
 
