@@ -57,6 +57,12 @@ export function gpusOf({ service, warn, reject }: Conversion): number {
     // `all` includes the GPUs that the service asks for elsewhere.
     if (!name.endsWith("=all")) total++;
   }
+  if (service.runtime && gpuKey === undefined && reserved.length + service.gpus.length === 0) {
+    // This variable tells NVIDIA's runtime which GPUs to add. CUDA's images set it to `all`.
+    const visible = service.environment.NVIDIA_VISIBLE_DEVICES ?? "all";
+    if (["", "none", "void"].includes(visible)) return 0;
+    [gpuKey, total] = ["runtime", visible.split(",").length];
+  }
   if (gpuKey === undefined) return total;
   const gets = formatCount(total || 1, "free GPU");
   warn(gpuKey, `it gets ${gets}; to choose how many, replace it with gpus: [{count: N}]`);

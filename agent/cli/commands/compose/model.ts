@@ -100,6 +100,8 @@ const service = v.object({
   }),
   cpus: number,
   gpus,
+  // Any other runtime stays unread, and is rejected.
+  runtime: v.fallback(v.optional(v.literal("nvidia")), undefined),
   mem_limit: number,
   mem_reservation: number,
   pids_limit: number,

@@ -57,7 +57,6 @@ const REJECTED: Rules = [
   ["configs.*.external", "use file or content"],
   [".volumes_from", "list the same named volume in both services"],
   [".post_start .pre_start .pre_stop", "run the command from the entrypoint, or as a step"],
-  [".runtime=nvidia", "remove it, and ask for GPUs with gpus: [{count: 1}]"],
   [
     ".runtime",
     "run this container in Docker, from a service file of its own (rimrock init service)",
