@@ -1,9 +1,11 @@
 /** Backup tasks with the production checks and retention, on an imitation of restic. */
 import { list, saveAndExpire } from "../../../agent/host/backups/backup-tasks.ts";
 import { Repository } from "../../../agent/host/backups/repository.ts";
+import { volumeNameOf } from "../../../agent/host/backups/restic.ts";
 import { Sizes } from "../../../agent/host/backups/sizes.ts";
 import type { BackupTerms } from "../../../worker/protocol/rimrock/sharing.ts";
 import type { Host } from "./host.ts";
+import { hasRecords } from "./oracle.ts";
 import type { DataWorld } from "./world.ts";
 
 export const KEEP = 2;
@@ -12,6 +14,9 @@ interface Snapshot {
   readonly id: string;
   readonly hostname: string;
   readonly tags: readonly string[];
+  readonly paths: readonly string[];
+  /** The name of the volume with the records. */
+  readonly name: string;
   /** Empty if the dump has failed. */
   readonly records: readonly number[];
   readonly isManual: boolean;
@@ -38,30 +43,35 @@ export class Backups {
   }
 
   async perform(host: Host, terms: BackupTerms) {
-    const [volume = ""] = terms.volume_ids ?? [];
+    const { volume_ids: all = [] } = terms;
+    const volume = all.find(hasRecords) ?? "";
+    const [name, sources] = [volumeNameOf(volume), all.map(volumeNameOf)];
     const records = this.dumpsFail ? [] : host.read(volume);
     const time = new Date(this.#world.wallMs()).toISOString();
     const run = async (argv, _signal, onLine) => {
-      const stdout = this.#restic(argv, { records, time, isManual: terms.manual === true });
+      const stdout = this.#restic(argv, { name, records, time, isManual: terms.manual === true });
       onLine?.(stdout);
       return { code: 0, stdout, stderr: "" };
     };
-    const repository = new Repository({ sources: ["data"], scratch: "/", run }, terms, undefined);
+    const repository = new Repository({ sources, scratch: "/", run }, terms, undefined);
     if (terms.action === "list") return await list(repository);
+    if (volume === "") return { backups: [] };
     const state = host.stateOf(terms.role, volume);
     if (state === "MISSING") return { backups: [], problem: "a volume was deleted" };
     if (terms.action === "restore") {
       const snapshot = this.snapshots.find(({ id }) => id === terms.snapshot);
       if (!snapshot || state !== "IDLE" || host.read(volume).length > 0)
         return { backups: [], problem: "the backup is gone, or the volume is in use" };
+      const wanted = terms.backup_names?.[all.indexOf(volume)] ?? name;
+      if (snapshot.name !== wanted) return { backups: [], problem: `it has no volume '${wanted}'` };
       host.fill(volume, String(snapshot.records));
       this.lastRestore = { snapshot, volume };
       return { backups: [] };
     }
-    const sizes = new Sizes(["data"]);
-    sizes.add("data", "db.sql.gz", bytesOf(records));
+    const sizes = new Sizes(sources);
+    sizes.add(name, "db.sql.gz", bytesOf(records));
     const report = await saveAndExpire(repository, terms, {
-      startedEmpty: host.established.has(volume) ? [] : ["data"],
+      startedEmpty: host.established.has(volume) ? [] : [name],
       measure: async () => sizes,
       isEmpty: () => host.read(volume).length === 0,
       markEstablished: () => host.established.add(volume),
@@ -75,7 +85,7 @@ export class Backups {
     const named = this.snapshots.filter(({ id }) => words.includes(id));
     if (verb === "snapshots") return JSON.stringify(this.snapshots);
     if (verb === "ls")
-      return `{"type": "file", "path": "/data/db.sql.gz", "size": ${bytesOf(named[0].records)}}`;
+      return `{"type": "file", "path": "/${named[0].name}/db.sql.gz", "size": ${bytesOf(named[0].records)}}`;
     if (verb === "forget") {
       for (const snapshot of named) this.#forget(snapshot);
       return "";
@@ -83,7 +93,8 @@ export class Backups {
     if (verb !== "backup") throw new Error(`restic ${verb} is not imitated`);
     const id = String(++this.#count).padStart(8, "0");
     const [hostname, tags] = [flag("--host="), flag("--tag=").split(",")];
-    this.snapshots.push({ ...made, id, hostname, tags, paths: ["/data"] });
+    const paths = words.slice(words.indexOf("--") + 1).map((it) => `/${it}`);
+    this.snapshots.push({ ...made, id, hostname, tags, paths });
     return `snapshot ${id} saved`;
   }
 

@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { isFullSeed } from "../../support/endless-queue.ts";
 import { seeds } from "../../support/search.ts";
 import { runDataModel } from "./user.ts";
 
@@ -7,13 +6,11 @@ test.each(seeds(10))("no record vanishes without a warning (seed %i)", async (se
   expect((await runDataModel(seed)).join()).toContain("starts with");
 });
 
-// These found their bugs without the queue.
-test.each(seeds(0).filter(isFullSeed))(
-  "nor does one on an empty cluster (seed %i)",
-  async (seed) => {
-    expect((await runDataModel(seed, (user) => user.work())).join()).toContain("starts with");
-  },
-);
+// These found their bugs without the queue and the renames.
+test.each(seeds(0))("nor does one on an empty cluster (seed %i)", async (seed) => {
+  const trace = await runDataModel(seed, (user) => user.work({ hasRenames: false }));
+  expect(trace.join()).toContain("starts with");
+});
 
 test("a seed always gives the same trace", async () => {
   expect(await runDataModel(1)).toEqual(await runDataModel(1));

@@ -2,8 +2,11 @@
 import { volumeState } from "../../../agent/core/operations.ts";
 import { type LinkServer, MemoryAgent } from "../../../agent/testing/hosts/agent.ts";
 import type { Programs } from "../../../agent/testing/hosts/programs.ts";
+import { volumeErrors } from "../../../worker/api/agent-errors.ts";
 import { agentInfo } from "../agent-node.ts";
 import type { DataWorld } from "./world.ts";
+
+const answerOf = ({ body, ...init }) => new Response(body, init);
 
 export class Host extends MemoryAgent {
   /** The volumes that were uploaded, restored or in a good backup. */
@@ -35,16 +38,27 @@ export class Host extends MemoryAgent {
   }
 
   /** Stands in for the agent's tar archives, with the same conditions. */
-  async transfer({ role, persistence_id: id, measured_id, upload }, body?: ReadableStream) {
+  async transfer({ role, persistence_id: id, measured_id, upload, link }, body?: ReadableStream) {
     if (measured_id) return Response.json({ used_mb: 1 });
     const content = await new Response(body).text();
     await this.#world.sleep(this.#world.between("transfer", 100, 2_000));
     if (this.isCut() || !this.state) return undefined;
+    if (link) return this.#link(role, link);
     const state = this.stateOf(role, id);
     if (state !== "IDLE") return new Response(`the volume is ${state}`, { status: 409 });
     if (!upload) return new Response(` ${this.read(id)}`);
     this.fill(id, content);
     return Response.json({ received: content.length });
+  }
+
+  /** A rename gives the new volume hard links to the files of the old one. */
+  #link(role: string, { id, from_id, is_probe }): Response {
+    const states = [id, from_id ?? id].map((it) => this.stateOf(role, it));
+    if (is_probe && states[0] === "MISSING") return answerOf(volumeErrors.VOLUME_PENDING(id));
+    if (!states.every((it) => it === "IDLE" || (is_probe && it === "IN_USE")))
+      return answerOf(volumeErrors.LINK_REFUSED(`the volumes are ${states}`));
+    if (!is_probe) this.fill(id, ` ${this.read(from_id)}`);
+    return Response.json({ has_rest: false });
   }
 
   protected exited(reason): void {

@@ -19,7 +19,10 @@ export interface Writer {
 }
 
 /** As commands print it. */
-export const nameOf = (volume: string) => `${/instance-(\w{8})/.exec(volume)[1]}/data`;
+export const nameOf = (volume: string) => volume.replace(/.*instance-(\w{8}).*#/, "$1/");
+/** A service may have a second volume, to which it writes no records. */
+export const SPARE = "spare";
+export const hasRecords = (volume: string) => !volume.endsWith(`#${SPARE}`);
 const described = (it: Writer) => `${it.service} on ${it.host.name} (${nameOf(it.volume)})`;
 
 export class Oracle {

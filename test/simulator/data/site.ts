@@ -3,7 +3,7 @@ import type { QueueShape } from "../../support/endless-queue.ts";
 import { Queue } from "../queue.ts";
 import { Backups } from "./backups.ts";
 import { Host } from "./host.ts";
-import { Oracle, type Writer } from "./oracle.ts";
+import { hasRecords, Oracle, type Writer } from "./oracle.ts";
 import { Room } from "./room.ts";
 import { Server } from "./server.ts";
 import type { DataWorld } from "./world.ts";
@@ -96,8 +96,9 @@ export class Site extends Machines {
     const { oracle, world } = this;
     const variable = (name) => command.environment.variables.find((it) => it.name === name)?.value;
     const [service, member] = [variable("MARATHON_APP_ID"), variable("RIMROCK_MEMBER_INDEX")];
-    const shared = rimrock_terms?.shared_volumes?.[0]?.id;
-    const volume = shared ?? resources.find((it) => it.disk?.persistence).disk.persistence.id;
+    const shared = rimrock_terms?.shared_volumes?.map(({ id }) => id).find(hasRecords);
+    const volume =
+      shared ?? resources.flatMap((it) => it.disk?.persistence?.id ?? []).find(hasRecords);
     const dataset = shared ? "shared" : seriesOf(service, member);
     const writer = { service, dataset, host, volume, crash: () => exit(1) };
     oracle.start(writer);

@@ -2,7 +2,7 @@
 import { isFullSeed, queueShape } from "../../support/endless-queue.ts";
 import { unfolded } from "../../support/status.ts";
 import { KEEP } from "./backups.ts";
-import { nameOf, type Writer } from "./oracle.ts";
+import { nameOf, SPARE, type Writer } from "./oracle.ts";
 import { Site, seriesOf } from "./site.ts";
 import { DataWorld } from "./world.ts";
 
@@ -36,6 +36,8 @@ class User {
   readonly schedule: string;
   readonly exports: string[] = [];
   service = "/shop/db";
+  volume = "data";
+  hasSpare = false;
   version = 0;
   /** The last command that Rimrock has suggested for deleting a replaced copy. */
   cleanup: string | undefined;
@@ -47,8 +49,10 @@ class User {
     this.schedule = this.pick(["*/3 * * * *", "0 12 * * *", "0 12 * * *"]);
   }
 
-  async work(): Promise<void> {
+  /** The renames have their own dice, so that a seed without them keeps its sequence. */
+  async work({ hasRenames = true } = {}): Promise<void> {
     const { world } = this.site;
+    this.hasSpare = hasRenames && world.pick("renames", [true, false]);
     // Each seed omits some actions, so that the others meet more often.
     const actions = Object.entries(WEIGHTS).flatMap(([name, weight]) =>
       Array(name === "apply" ? weight : weight * this.pick([0, 1, 1, 2])).fill(name),
@@ -77,7 +81,34 @@ class User {
     // This shows the data of a service that was stopped or deleted.
     await this.apply();
     await world.sleep(40_000);
-    if (await this.judge()) await this.restoreLastGood();
+    if (!(await this.judge())) return;
+    // A service cannot rename a volume of its own.
+    if (hasRenames && this.kind === "shared")
+      await this.renameVolumes(world.pick("renames", [0, 1, 1, 1, 2, 2]));
+    await this.restoreLastGood();
+  }
+
+  /** The backups from before have the former names. A move gives the volume another ID. */
+  async renameVolumes(count: number): Promise<void> {
+    const { oracle, world } = this.site;
+    for (let left = count; left > 0; left--) {
+      if (this.pick([true, false])) await this.run(`volume backup ${this.pickSeries().operands}`);
+      this.volume = this.pick(["data", "files", "rows"].filter((it) => it !== this.volume));
+      const first = oracle.authors.length;
+      const isInterim = (it: Writer) => it.volume.endsWith(`#${this.volume}`);
+      const plan = (await this.apply()) ?? "";
+      await world.sleep(this.pick([0, 8_000]));
+      const [line] = /(?<=rimrock )volume rename [^;\n]+/.exec(plan) ?? [];
+      if (!line || (await this.run(`${line} -y`)).code !== 0)
+        throw new Error(`RENAME: '${this.volume}' did not get the earlier data`);
+      // The plan has announced the empty volume on which the service ran meanwhile.
+      const current = [...oracle.writers].map((it) => it.volume);
+      oracle.release(
+        (it, record) => record >= first && isInterim(it) && !current.includes(it.volume),
+      );
+      if (this.pick([true, false, false])) await this.move();
+      await this.check({ isLast: true });
+    }
   }
 
   async apply(service = this.service): Promise<string | undefined> {
@@ -220,7 +251,7 @@ class User {
   async restoreLastGood(): Promise<void> {
     const chosen = this.pickSeries();
     if (this.site.backups.intact(chosen.series).length === 0) return;
-    if ((await this.restore(chosen, this.run)) !== 0)
+    if ((await this.restore(chosen, this.run)) !== 0 || !this.site.backups.lastRestore)
       throw new Error(`RESTORE: the backup of ${chosen.series} cannot be restored`);
     await this.judge();
   }
@@ -248,7 +279,10 @@ class User {
     const backup = { schedule, repository: "/backups", keep: KEEP, secrets };
     const app = {
       ...{ id, cmd: `write ${++this.version}`, cpus: 0.1, instances: kind === "set" ? 2 : 1 },
-      volumes: [kind === "shared" ? { shared: "data", path: "data" } : { name: "data", size: 10 }],
+      volumes: [this.volume, ...(this.hasSpare ? [SPARE] : [])].map((name) => {
+        const path = name === SPARE ? SPARE : "data";
+        return kind === "shared" ? { shared: name, path } : { name, path, size: 10 };
+      }),
       upgradeStrategy: { minimumHealthCapacity: 0, maximumOverCapacity: 0 },
       rimrock: { proofSeconds: 0, drainSeconds: 0, backup, set: kind === "set" ? {} : undefined },
     };

@@ -6,6 +6,12 @@ test.each(seeds(10))("a Compose project keeps its data (seed %i)", async (seed) 
   expect((await runComposeModel(seed)).join()).toMatch(/starts with \d+ records/);
 });
 
+// These found their bugs without the shapes.
+test.each(seeds(0))("so does one of the usual shape (seed %i)", async (seed) => {
+  const trace = await runComposeModel(seed, (user) => user.work({ hasShapes: false }));
+  expect(trace.join()).toMatch(/starts with \d+ records/);
+});
+
 test("a seed always gives the same trace", async () => {
   expect(await runComposeModel(1)).toEqual(await runComposeModel(1));
 });

@@ -45,15 +45,21 @@ export function imitateDocker(
 /** For a file in JSON whose mounts have the short form. */
 function composeConfig(words: readonly string[]): string {
   const file = words[words.indexOf("-f") + 1];
-  const { name = basename(dirname(file)), services } = JSON.parse(readFileSync(file, "utf8"));
+  const given = JSON.parse(readFileSync(file, "utf8"));
+  const { name = basename(dirname(file)) } = given;
+  const named = words.includes("--") ? words.slice(words.indexOf("--") + 1) : undefined;
+  const services = {};
+  for (const [key, { extends: base, ...own }] of Object.entries(given.services))
+    if (named?.includes(key) ?? true) services[key] = { ...given.services[base], ...own };
   if (words.includes("--services")) return Object.keys(services).join("\n");
   const volumes = {};
   const mountOf = (text: string) => {
-    const [source, target] = text.split(":");
+    const [source, target, mode] = text.split(":");
+    const mount = { target, read_only: mode === "ro" || undefined };
     const path = words.includes("--no-path-resolution") ? source : resolve(dirname(file), source);
-    if (source.startsWith(".")) return { type: "bind", source: path, target };
-    volumes[source] = { name: `${name}_${source}` };
-    return { type: "volume", source, target };
+    if (source.startsWith(".")) return { type: "bind", source: path, ...mount };
+    volumes[source] = given.volumes?.[source] ?? { name: `${name}_${source}` };
+    return { type: "volume", source, ...mount };
   };
   for (const it of Object.values(services))
     Object.assign(it, { volumes: it.volumes.map(mountOf), networks: { default: null } });

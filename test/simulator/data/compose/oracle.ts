@@ -2,30 +2,38 @@
  * What a Compose project's programs may rely on. The oracle sees only their folders.
  *
  * 1. Starting a container changes no data, and adds some only to an empty folder that the user has
- *    just introduced.
+ *    just introduced. Without git, an imported file may count as an input, and be added.
  * 2. Once faults have ended, each program has all that it has written or was seeded with.
  * 3. Two programs share a database's folder only after a warning, and never PostgreSQL's.
  * 4. PostgreSQL's data stays with its image, since the user never asks for a newer one.
+ * 5. A journal beside a mounted file is owed too, unless a plan has warned of that.
  */
 import type { Host } from "../host.ts";
 import type { DataWorld } from "../world.ts";
-import { type Files, type Program, recordsIn, write } from "./programs.ts";
+import {
+  type Files,
+  IMPORTED,
+  PROGRAMS,
+  type Program,
+  recordsIn,
+  type View,
+  write,
+} from "./programs.ts";
 
-export interface Writer {
-  readonly program: Program;
+export interface Writer extends View {
   readonly service: string;
   readonly image: string;
   readonly host: Host;
-  readonly folder: string;
   crash(): void;
 }
 
 export class Oracle {
   readonly writers = new Set<Writer>();
-  readonly owed = { app: new Set<string>(), web: new Set<string>(), db: new Set<string>() };
+  readonly owed = Object.fromEntries(Object.keys(PROGRAMS).map((it) => [it, new Set<string>()]));
   /** A command has warned of several writers. */
   mayShare = false;
   maySeed = true;
+  mayLoseJournal = false;
   starts = 0;
   /** The writers that continue the program's data. Others run on a volume that awaits a rename. */
   readonly #heirs = new Set<Writer>();
@@ -40,14 +48,15 @@ export class Oracle {
   prepared(program: Program, before: Files, after: Files): void {
     const changed = Object.keys(before).filter((path) => before[path] !== after[path]);
     if (changed.length > 0) throw new Error(`REPLACED: ${program} lost ${changed.join(", ")}`);
-    const added = Object.keys(after).filter((path) => !(path in before));
-    if (added.length > 0 && (!this.maySeed || Object.keys(before).length > 0))
+    const pathsIn = (files: Files) => Object.keys(files).filter((it) => files[it] !== IMPORTED);
+    const added = pathsIn(after).filter((path) => !(path in before));
+    if (added.length > 0 && (!this.maySeed || pathsIn(before).length > 0))
       throw new Error(`SEEDED: ${program} got the local ${added.join(", ")}`);
   }
 
   start(writer: Writer): void {
     const { program, service, host, folder, image } = writer;
-    const [found, owed] = [recordsIn(folder), this.owed[program]];
+    const [found, owed] = [recordsIn(writer), this.owed[program]];
     this.#world.note(`  ${service} on ${host.name} starts with ${found.length} records`);
     const other = [...this.writers].find((it) => it.folder === folder);
     if (other && !{ web: true, app: this.mayShare, db: false }[program])
@@ -62,9 +71,12 @@ export class Oracle {
   }
 
   append(writer: Writer): void {
-    const { program, folder } = writer;
-    write(program, folder, `r${++this.#records}`, this.#world.between("write", 0, 2));
-    if (this.#heirs.has(writer)) for (const it of recordsIn(folder)) this.owed[program].add(it);
+    const { program, sqlite } = writer;
+    write(writer, `r${++this.#records}`, this.#world.between("write", 0, 2));
+    if (!this.#heirs.has(writer)) return;
+    const isExcused = sqlite && !sqlite.isJournalMounted && this.mayLoseJournal;
+    const kept = isExcused ? { ...writer, sqlite: { ...sqlite, journal: "" } } : writer;
+    for (const it of recordsIn(kept)) this.owed[program].add(it);
   }
 
   /** A command has destroyed the data, as the user asked. */
@@ -73,8 +85,9 @@ export class Oracle {
   }
 
   check(): void {
-    for (const { program, service, folder } of this.writers) {
-      const found = new Set(recordsIn(folder));
+    for (const writer of this.writers) {
+      const { program, service } = writer;
+      const found = new Set(recordsIn(writer));
       const lost = [...this.owed[program]].filter((it) => !found.has(it));
       if (lost.length > 0)
         throw new Error(`HIDDEN: ${service} lacks ${lost.length} records, such as ${lost[0]}`);

@@ -1,4 +1,4 @@
-/** The project's three programs, which write the same files on a laptop as in the cluster. */
+/** The project's programs, which write the same files on a laptop as in the cluster. */
 import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 
@@ -8,9 +8,28 @@ export const PROGRAMS = {
   /** Its replicas share their uploads. */
   web: { image: "gallery:1", target: "/srv/uploads" },
   db: { image: "postgres:latest", target: "/var/lib/postgresql/data" },
+  /** Has only SQLite, whose file may be mounted alone. */
+  ledger: { image: "ledger:1", target: "/app/db" },
 };
 export type Program = keyof typeof PROGRAMS;
 export const CONFIG_FILES = ["app.ini", "config.json", "conf.d/site.conf", "conf.d/mail.yaml"];
+/** Only git shows that these are configuration. */
+export const DATA_LIKE_FILES = ["db/init.sql", "dashboards/api.json", "passwd", "uploads/logo.png"];
+/** Production's own files, although their names suggest code or configuration. */
+export const CODE_LIKE_FILES = ["config.php", "files/thesis.py", "vpn.conf", "build/report.pdf"];
+/** The content of those in a folder that was copied from an earlier server. */
+export const IMPORTED = "imported\n";
+export const LEDGER_FILE = "db.sqlite3";
+/** The folder that a plan advises for it, in the project and beside the file in the container. */
+export const ADVISED = "/database";
+
+/** Where a container's files are on its machine. */
+export interface View {
+  readonly program: Program;
+  readonly folder: string;
+  /** Of `ledger`. Without a mount around it, the journal ends with the container. */
+  readonly sqlite?: { file: string; journal: string; isJournalMounted: boolean };
+}
 
 /** The content of each file, by its path. */
 export type Files = Record<string, string>;
@@ -21,7 +40,14 @@ export function append(folder: string, path: string, text: string): void {
 }
 
 /** `record` is one word. `choice` decides which files get it. */
-export function write(program: Program, folder: string, record: string, choice: number): void {
+export function write({ program, folder, sqlite }: View, record: string, choice: number): void {
+  if (sqlite) {
+    append("/", sqlite.journal, `${record}\n`);
+    if (choice > 0) return;
+    append("/", sqlite.file, textOf(sqlite.journal));
+    rmSync(sqlite.journal);
+    return;
+  }
   const paths = {
     app: ["app.db-wal", ["app.db-wal", "notes.json", `uploads/${record}.jpg`][choice % 3]],
     web: [`${record}.${["png", "html", "yaml"][choice % 3]}`],
@@ -44,14 +70,24 @@ export function readFolder(folder: string): { config: Files; data: Files } {
   for (const it of all || []) {
     const path = relative(folder, join(it.parentPath, it.name));
     if (!it.isFile() || /^\.rimrock|\.gitkeep$/.test(path)) continue;
-    const kind = CONFIG_FILES.includes(path) ? "config" : "data";
+    const kind = CONFIG_FILES.includes(path) || DATA_LIKE_FILES.includes(path) ? "config" : "data";
     found[kind][path] = readFileSync(join(folder, path), "utf8");
   }
   return found;
 }
 
-export function recordsIn(folder: string): string[] {
-  return Object.entries(readFolder(folder).data).flatMap(([path, text]) =>
+export function dataIn({ folder, sqlite }: View): Files {
+  if (!sqlite) return readFolder(folder).data;
+  const text = textOf(sqlite.file) + textOf(sqlite.journal);
+  return text ? { [LEDGER_FILE]: text } : {};
+}
+
+export function recordsIn(view: View): string[] {
+  return Object.entries(dataIn(view)).flatMap(([path, text]) =>
     (text.match(/\S+/g) ?? []).map((record) => `${record} in ${path}`),
   );
+}
+
+function textOf(path: string): string {
+  return existsSync(path) ? readFileSync(path, "utf8") : "";
 }

@@ -1,7 +1,20 @@
 /** A repository with a Compose file, and the checkout in which the user works. */
 import { chmodSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
-import { append, type Files, PROGRAMS, type Program } from "./programs.ts";
+import { writeIndex } from "./git-index.ts";
+import { append, type Files, LEDGER_FILE, PROGRAMS, type Program } from "./programs.ts";
+
+interface Service {
+  name: string;
+  source: string;
+  replicas: number;
+  /** The part of the source that is mounted, and where. */
+  part?: { source: string; target: string };
+  /** The full name of its volume, if that is marked `external`. */
+  external?: string;
+  /** The own keys of a service NAME-test that extends this one. */
+  extension?: object;
+}
 
 /** What git has. A `source` is a named volume, or a path from the repository's root. */
 export interface Commit {
@@ -10,20 +23,22 @@ export interface Commit {
   /** Of the Compose file. */
   folder: string;
   ignoresData: boolean;
-  services: { [P in Program]?: { name: string; source: string; replicas: number } };
+  services: { [P in Program]?: Service };
   /** In the folder of `app`. */
   config: Files;
 }
 
 export class Project {
   readonly commit: Commit;
+  /** A folder that was copied from an earlier server has no repository. */
+  hasGit = true;
   readonly #root: string;
   #checkout = "";
   #clones = 0;
 
-  constructor(root: string, commit: Commit) {
+  constructor(root: string, commit: Commit, { hasGit = true } = {}) {
     [this.#root, this.commit] = [root, commit];
-    this.clone("shop", 0o022);
+    this.clone("shop", 0o022, { hasGit });
   }
 
   get file(): string {
@@ -40,9 +55,10 @@ export class Project {
     return source?.startsWith(".") ? join(this.#checkout, source) : undefined;
   }
 
-  clone(name: string, umask: number): void {
+  clone(name: string, umask: number, { hasGit = true } = {}): void {
+    this.hasGit = hasGit;
     this.#checkout = join(this.#root, `clone${++this.#clones}`, name);
-    mkdirSync(join(this.#checkout, ".git"), { recursive: true });
+    mkdirSync(join(this.#checkout, hasGit ? ".git" : ""), { recursive: true });
     this.save();
     for (const it of readdirSync(this.#checkout, { recursive: true, withFileTypes: true }))
       chmodSync(join(it.parentPath, it.name), (it.isFile() ? 0o666 : 0o777) & ~umask);
@@ -60,19 +76,34 @@ export class Project {
   /** Writes the commit into the checkout. */
   save(): void {
     const { name, services, config, ignoresData } = this.commit;
+    const tracked: string[] = [];
     const put = (folder: string, path: string, text: string): void => {
+      tracked.push(join(folder, path));
       rmSync(join(folder, path), { force: true });
       append(folder, path, text);
     };
-    const entries = Object.entries(services).map(([program, { name, source, replicas }]) => {
+    const file = { name, services: {}, volumes: {} };
+    for (const [program, service] of Object.entries(services)) {
+      const { name, source, replicas, part, external, extension } = service;
       const [{ image, target }, local] = [PROGRAMS[program], this.folderOf(program)];
-      if (local && !existsSync(local)) put(local, ".gitkeep", "");
+      // Many projects commit their first database.
+      const [first, text] =
+        program === "ledger" ? [LEDGER_FILE, "SQLite format 3\0\n"] : [".gitkeep", ""];
+      if (local && !existsSync(local)) put(local, first, text);
+      else if (local && existsSync(join(local, first))) tracked.push(join(local, first));
       const path = local ? `./${relative(dirname(this.file), local)}` : source;
-      return [name, { image, volumes: [`${path}:${target}`], deploy: { replicas } }];
-    });
-    const file = { name, services: Object.fromEntries(entries) };
+      const mount = `${path}${part?.source ?? ""}:${target}${part?.target ?? ""}`;
+      file.services[name] = { image, volumes: [mount], deploy: { replicas } };
+      if (external) file.volumes[source] = { name: external, external: true };
+      if (extension) file.services[`${name}-test`] = { extends: name, ...extension };
+    }
     put(dirname(this.file), "compose.yaml", JSON.stringify(file));
-    put(this.#checkout, ".gitignore", ignoresData ? "*.db*\nnotes.json\n*.jpg\n*.png\n" : "");
+    put(
+      this.#checkout,
+      ".gitignore",
+      ignoresData ? "*.db*\nnotes.json\n*.jpg\n*.png\n*.php\n" : "",
+    );
     for (const [path, text] of Object.entries(config)) put(this.folderOf("app"), path, text);
+    if (this.hasGit) writeIndex(this.#checkout, tracked);
   }
 }

@@ -2,18 +2,21 @@
 import { existsSync, mkdtempSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { isDeepStrictEqual } from "node:util";
+// `apply` imports this midway, and virtual time would not wait for that.
+import "../../../../worker/sdk/volume-operations/rename.ts";
 import { DataWorld } from "../world.ts";
 import { imitateDocker } from "./docker.ts";
 import {
   CONFIG_FILES,
   checkpoint,
+  DATA_LIKE_FILES,
   type Files,
   type Program,
   readFolder,
   write,
 } from "./programs.ts";
 import { Project } from "./project.ts";
+import { importFolder, SHAPES } from "./shapes.ts";
 import { ComposeSite } from "./site.ts";
 
 const STEPS = 5;
@@ -46,7 +49,7 @@ export async function runComposeModel(
   }
 }
 
-class User {
+export class User {
   readonly site: ComposeSite;
   readonly project: Project;
   /** Whether the user takes data over before the change or after it. Undefined: at random. */
@@ -55,6 +58,8 @@ class User {
   readonly #registry: { newest: number };
   /** The configurations that were applied. A rollback may bring back any of them. */
   readonly #history: Files[] = [];
+  /** The files that were applied without git. Deleting one need not remove it. */
+  readonly #untracked = new Set<string>();
   /** What the cluster runs, unless another command has changed that since. */
   #applied: { commit: string; config: Files } | undefined;
   /** A rollback has undone a change of names, which the next `apply` makes again. */
@@ -75,20 +80,25 @@ class User {
     });
   }
 
-  async work(): Promise<void> {
+  /** The shapes have their own dice, so that a seed without them keeps its sequence. */
+  async work({ hasShapes = true } = {}): Promise<void> {
     const { world, oracle } = this.site;
     // Each seed omits some actions, so that the others meet more often.
     const actions = Object.entries(WEIGHTS).flatMap(([name, weight]) =>
       Array(name === "edit" ? weight : weight * this.pick([0, 1, 1, 2])).fill(name),
     );
+    const shapes = hasShapes ? SHAPES.filter(() => world.pick("shape", [true, false])) : [];
+    if (hasShapes && world.pick("shape", [true, false, false])) importFolder(this);
     if (this.pick([true, true, false])) this.runLocally();
     await this.apply();
     await this.check();
     for (let step = 0; step < STEPS; step++) {
-      await this[this.pick(actions)]();
+      const shape = world.pick("shape", [true, false, false]) && shapes.length > 0;
+      await (shape ? world.pick("shape", shapes)(this) : this[this.pick(actions)]());
       await world.sleep(this.pick([0, 1_000, 8_000]));
       for (const writer of oracle.writers) oracle.append(writer);
     }
+    if (!this.project.hasGit) this.clone();
     await this.apply();
     await this.check();
   }
@@ -107,7 +117,7 @@ class User {
     this.site.world.note("> run the project locally");
     for (const program of this.programs) {
       const folder = this.project.folderOf(program);
-      if (folder) write(program, folder, `local${++this.#count}`, this.pick([0, 1, 2]));
+      if (folder) write({ program, folder }, `local${++this.#count}`, this.pick([0, 1, 2]));
     }
     if (this.pick([true, true, false])) checkpoint(this.project.folderOf("app"));
   }
@@ -130,8 +140,7 @@ class User {
   /** The same commit, whatever has happened to the checkout. */
   async applyAgain(): Promise<void> {
     const { oracle } = this.site;
-    if (!this.#applied) await this.apply();
-    await this.check();
+    await this.converge();
     const { starts } = oracle;
     await this.apply();
     await this.check();
@@ -140,32 +149,31 @@ class User {
 
   moveFile(): Promise<void> {
     const { commit } = this.project;
-    return this.#reorganize("move the Compose file", () => {
+    return this.reorganize("move the Compose file", () => {
       rmSync(this.project.file);
       commit.folder = commit.folder === "." ? "ops" : ".";
     });
   }
 
   renameProject(name = this.project.group === "/shop" ? "store" : "shop"): Promise<void> {
-    return this.#reorganize(`name: ${name}`, () => Object.assign(this.project.commit, { name }));
+    return this.reorganize(`name: ${name}`, () => Object.assign(this.project.commit, { name }));
   }
 
   renameService(program = this.pick(this.programs)): Promise<void> {
     const service = this.project.commit.services[program];
     const name = service.name === program ? `${program}2` : program;
-    return this.#reorganize(`rename ${program} to ${name}`, () => Object.assign(service, { name }));
+    return this.reorganize(`rename ${program} to ${name}`, () => Object.assign(service, { name }));
   }
 
   renameVolume(program = this.pick(this.programs), source?: string): Promise<void> {
     const { source: old } = this.project.commit.services[program];
     const to = source ?? this.pick(SOURCES[program].filter((it) => it !== old));
-    return this.#reorganize(`${program} mounts ${to}`, () => this.project.mount(program, to));
+    return this.reorganize(`${program} mounts ${to}`, () => this.project.mount(program, to));
   }
 
   /** Only `web` keeps its replicas. */
   async scale(program = this.pick(this.programs)): Promise<void> {
-    if (!this.#applied) await this.apply();
-    await this.check();
+    await this.converge();
     const service = this.project.commit.services[program];
     const [id, count] = [this.#idOf(program), service.replicas === 1 ? 2 : 1];
     service.replicas = count;
@@ -189,13 +197,18 @@ class User {
     await this.check();
   }
 
-  async delete(flag = this.pick(["--keep-volumes", "--keep-volumes", "--volumes"])) {
+  async delete(
+    flag = this.pick(["--keep-volumes", "--keep-volumes", "--volumes"]),
+    meanwhile = () => {},
+  ) {
     const { oracle } = this.site;
     if (flag === "--volumes") await this.check();
     await this.insist(`service delete ${this.project.group} -y --force ${flag}`);
     this.#applied = undefined;
     await this.#settle();
-    if (flag === "--volumes") for (const program of this.programs) oracle.release(program);
+    for (const [program, { external }] of Object.entries(this.project.commit.services))
+      if (flag === "--volumes" && !external) oracle.release(program);
+    meanwhile();
     oracle.maySeed ||= flag === "--volumes";
     await this.apply();
     await this.check();
@@ -213,7 +226,8 @@ class User {
     await this.check();
   }
 
-  async apply(): Promise<void> {
+  /** Returns what the command has printed. */
+  async apply(): Promise<string> {
     const { project, renamesFirst = this.pick([true, false]) } = this;
     const { config, ...layout } = structuredClone(project.commit);
     const [before, commit] = [this.#applied, JSON.stringify(layout)];
@@ -228,10 +242,19 @@ class User {
     await this.#takeOver(text);
     this.#applied = { commit, config };
     this.#history.push(config);
-    if (before?.commit !== commit) return;
-    const isUnnamed = (it: string) => before.config[it] !== config[it] && !text.includes(`/${it}`);
-    const unnamed = CONFIG_FILES.find(isUnnamed);
+    if (!project.hasGit) for (const path of Object.keys(config)) this.#untracked.add(path);
+    if (before?.commit !== commit) return text;
+    const unnamed = [...CONFIG_FILES, ...DATA_LIKE_FILES]
+      .filter((it) => before.config[it] !== config[it] && this.#isDecided(it, config))
+      .find((it) => !text.includes(`/${it}`));
     if (unnamed) throw new Error(`UNNAMED: the plan does not name ${unnamed}`);
+    return text;
+  }
+
+  /** Afterwards, the cluster runs the commit. */
+  async converge(): Promise<void> {
+    if (!this.#applied) await this.apply();
+    await this.check();
   }
 
   async check(): Promise<void> {
@@ -246,12 +269,17 @@ class User {
     }
     const { config } = readFolder([...oracle.writers].find((it) => it.program === "app").folder);
     const allowed = this.#applied ? [this.#applied.config] : this.#history;
-    if (!allowed.some((it) => isDeepStrictEqual(it, config)))
+    const isFound = (wanted: Files): boolean =>
+      Object.keys({ ...wanted, ...config }).every(
+        (it) => wanted[it] === config[it] || !this.#isDecided(it, wanted),
+      );
+    if (!allowed.some(isFound))
       throw new Error(`STALE: app has the configuration ${JSON.stringify(config)}`);
   }
 
+  /** Only its shape changes `ledger`. */
   get programs(): Program[] {
-    return Object.keys(this.project.commit.services);
+    return Object.keys(this.project.commit.services).filter((it) => it !== "ledger");
   }
 
   pick<T>(choices: readonly T[]): T {
@@ -276,13 +304,14 @@ class User {
     const { code, text } = await server.cli(line, "", (printed) => {
       // The second writer may start before the command has ended.
       oracle.mayShare ||= /warning: .* instances (will )?write to/.test(printed);
+      oracle.mayLoseJournal ||= /warning: .*db\.sqlite3.* journal.* \S+:\/app\/db/.test(printed);
     });
     note(`  ${code}: ${text.replace(BOILERPLATE, "").replace(/\s+/g, " ")}`);
     return { code, text };
   }
 
   /** After a change of names, a new volume may get a seed until it takes the data over. */
-  async #reorganize(what: string, change: () => void): Promise<void> {
+  async reorganize(what: string, change: () => void): Promise<void> {
     if (!this.#applied) await this.apply();
     const { group } = this.project;
     this.site.world.note(`> ${what}`);
@@ -291,6 +320,10 @@ class User {
     await this.apply();
     await this.check();
     if (group !== this.project.group) await this.insist(`service delete ${group} -y --force`);
+  }
+
+  #isDecided(path: string, config: Files): boolean {
+    return path in config || !this.#untracked.has(path);
   }
 
   async #takeOver(plan: string): Promise<void> {
