@@ -143,7 +143,7 @@ async function perform(work: Work): Promise<BackupReport> {
   }
   if (terms.action === "list") return await list(repository);
   if (terms.action === "backup") return await backUp(work, repository, folders);
-  const { hasHoles } = await repository.restore(RESTORED);
+  const { hasHoles } = await repository.restore(RESTORED, { isConfined: Boolean(confinement) });
   if (!hasHoles) await digHoles(work);
   await fillVolumes(work);
   return { backups: [] };
@@ -250,22 +250,14 @@ async function measureFolders(folders: readonly string[], signal: AbortSignal): 
 }
 
 /** Frees what restic 0.14 has filled with zeros. If the file system cannot, no data changes. */
-async function digHoles({ scratch, signal }: Work): Promise<void> {
+export async function digHoles({
+  scratch,
+  signal,
+}: Pick<Work, "scratch" | "signal">): Promise<void> {
   const dig = 'touch -r "$0" stamp && fallocate --dig-holes "$0" && touch -r stamp "$0"';
-  const find = [
-    "find",
-    RESTORED,
-    "-type",
-    "f",
-    "-size",
-    "+16M",
-    "-exec",
-    "sh",
-    "-c",
-    dig,
-    "{}",
-    ";",
-  ];
+  // Digging would clear a program's capabilities.
+  const files = ["-type", "f", "-size", "+16M", "!", "-perm", "/111"];
+  const find = ["find", RESTORED, ...files, "-exec", "sh", "-c", dig, "{}", ";"];
   await runModestly(find, { cwd: scratch, env: BARE_ENVIRONMENT, onLine: undefined }, signal);
 }
 

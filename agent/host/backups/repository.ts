@@ -15,6 +15,8 @@ const LOCK_WAIT = { tries: 140, pauseMs: 15_000 };
 const LOCKED = /repository is already locked/;
 const MISSING = /does not exist|no such file/;
 const INCOMPLETE = 3;
+/** A tenant's restic may set no others, and would fail the whole restore at one. */
+const OWNERS_ATTRIBUTES = ["--include-xattr=user.*", "--include-xattr=system.posix_acl_*"];
 const CAUSES = [
   [/wrong password/, "the password in the secret for RESTIC_PASSWORD is wrong"],
   [/no space left|quota exceeded|minimum free/i, "a disk is full"],
@@ -145,7 +147,7 @@ export class Repository {
   }
 
   /** `folder` is relative to the scratch directory. */
-  async restore(folder: string): Promise<{ hasHoles: boolean }> {
+  async restore(folder: string, { isConfined = false } = {}): Promise<{ hasHoles: boolean }> {
     const target = `--target=${join(this.#restic.scratch, folder)}`;
     const { snapshot = "", series } = this.#terms;
     // The caller was authorized for this series only.
@@ -153,9 +155,12 @@ export class Repository {
       throw new Error(
         `the backup no longer exists, or is not one of ${series}; see 'rimrock volume backups'`,
       );
-    // restic has this option since 0.15.
-    const sparse = /--sparse\b/.exec(await this.#succeed("restore", "--help")) ?? [];
-    await this.#succeed("restore", "--no-lock", "--verify", ...sparse, target, "--", snapshot);
+    // restic has `--sparse` since 0.15, and `--include-xattr` since 0.18.
+    const help = await this.#succeed("restore", "--help");
+    const sparse = /--sparse\b/.exec(help) ?? [];
+    const only = isConfined && help.includes("--include-xattr") ? OWNERS_ATTRIBUTES : [];
+    const options = ["--no-lock", "--verify", ...sparse, ...only, target];
+    await this.#succeed("restore", ...options, "--", snapshot);
     return { hasHoles: sparse.length > 0 };
   }
 
