@@ -37,9 +37,12 @@ export async function open(text: string, files: Files = {}, agents = undefined) 
   const file = expect.getState().testPath.replace(/\.test\.ts$/, ".recorded.yaml");
   const write = (path: string, content: string): void => put(folder, { [path]: content });
   put(folder, { "compose.yaml": text, ...files });
+  let newest = 1;
+  /** Points every tag to the next image, whose digest ends in its number. */
+  const publish = (): number => ++newest;
   const run = async (line: string, how = {}) => {
     const restore = imitateDocker(
-      () => 1,
+      () => newest,
       (words) => replay(file, folder, words).replaceAll(TOP, top),
     );
     const { code, out, err } = await project.start(line.trim(), how).end().finally(restore);
@@ -54,7 +57,7 @@ export async function open(text: string, files: Files = {}, agents = undefined) 
       stdio: "pipe",
     }).toString();
   const stored = (name: string) => project.services.definition(`/shop/${name}`);
-  return { ...project, folder, write, run, apply, git, stored };
+  return { ...project, folder, write, run, apply, git, stored, publish };
 }
 
 export function recordingsIn(file: string): Recording[] {

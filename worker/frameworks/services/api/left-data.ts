@@ -2,7 +2,7 @@
 
 import { IMAGE_VOLUMES } from "../../../protocol/project-files.ts";
 import { DATABASE_FILE_NAME } from "../../../protocol/services/databases.ts";
-import { instancesOf, type RunSpec } from "../../../protocol/services/run-spec.ts";
+import { instancesOf, type RunSpec, sharedVolumesOf } from "../../../protocol/services/run-spec.ts";
 import {
   type LeftData,
   renameCommand,
@@ -178,13 +178,22 @@ function searchOf(visit: ServicesVisit, { services }: ChangePlan): Search {
   const build = (): Map<string, Known[]> => {
     const built = new Map<string, Known[]>();
     const mounts = new Map(services.map(({ id, spec }) => [id, spec ? mountsOf(spec) : []]));
+    // A kept volume that one of the plan's services mounts again is not another's earlier data.
+    const wanted = new Set(
+      services.flatMap(({ id, spec }) =>
+        (spec ? sharedVolumesOf(spec) : []).map(
+          ({ name }) => `${parentOf(id)} ${spec?.role} ${name}`,
+        ),
+      ),
+    );
     for (const volume of volumesBelow(visit, ROOT).filter((it) => !isReplaced(state, it))) {
       const { service, shared_by: users = [service], path } = volume;
       const kind = volume.shared_by ? "shared volume" : "volume";
       const isOther = (it: Mount): boolean => it.kind !== kind || it.name !== path;
       const isLeft = users.length > 0 && users.every((id) => mounts.get(id)?.every(isOther));
       const known = { ...volume, isLeft };
-      for (const heading of headingsOf(known))
+      const isWanted = kind === "shared volume" && wanted.has(`${service} ${volume.role} ${path}`);
+      for (const heading of isWanted ? [`at ${service} ${path}`] : headingsOf(known))
         if (!built.get(heading)?.push(known)) built.set(heading, [known]);
     }
     return built;
