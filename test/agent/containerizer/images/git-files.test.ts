@@ -266,3 +266,26 @@ test("without a readable archive, a file's time says whether it differs", async 
   expect((await tree.apply({ previous, seededMs: ctimeMs })).skip).toEqual([]);
   expect(tree.read()).toEqual({ rows: "1", "a.ini": "1" });
 });
+
+test("a rollback removes the tracked files that were added since", async () => {
+  const { apply, commit, edit, read, revisions, start } = open({ "a.json": "1" });
+  commit();
+  await apply();
+  edit({ "b.json": "1" });
+  commit();
+  await apply();
+  await start(revisions[0]);
+  expect(read()).toEqual({ "a.json": "1" });
+});
+
+test("a repository that is mounted by itself keeps its files under an outer mount", async () => {
+  const { apply, choose, commit, edit, pack, read, sh, source, start } = open({ "a.ini": "1" });
+  commit();
+  await apply();
+  edit({ "theme/a.json": "1", "a.ini": "2" });
+  sh("cd data/theme; git init -q; git add .");
+  const [outer, inner] = [await choose(), await choose({ source: `${source}/theme` })];
+  await start(pack(inner.files), { subPath: "data/theme", version: "20" });
+  await start(pack(outer.files), { version: "21" });
+  expect(read()).toEqual({ "theme/a.json": "1", "a.ini": "2" });
+});
