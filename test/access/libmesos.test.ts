@@ -9,8 +9,8 @@ const PATH = "/master/mesos.scheduler.Call";
 const V0 = { body: "\x10\x01", headers: { "Libprocess-From": "scheduler@192.0.2.1:4" } };
 const MINUTE_MS = 60_000;
 
-async function start() {
-  const site = await TestDeployment.start();
+async function start(openRealms = ["frameworks"]) {
+  const site = await TestDeployment.start({ openRealms });
   const lines = [];
   const runtime = { ...systemRuntime, nowMs: () => site.clock.nowMs };
   site.options = { runtime, log: (_, message) => lines.push(message) };
@@ -46,6 +46,15 @@ test("constant attempts cost a call and a log line every ten minutes, and the ma
   }
   expect(lines).toEqual(Array(3).fill(expect.stringContaining("v0 protocol")));
   expect(master.starts).toBe(3);
+});
+
+test("where frameworks need credentials, an attempt is only logged, and wakes nothing", async () => {
+  const { site, lines, concerns } = await start([]);
+  const { master } = site.plane();
+  const { starts } = master;
+  expect(await site.status(PATH, V0)).toBe(404);
+  expect([lines, master.starts]).toEqual([[expect.stringContaining("v0 protocol")], starts]);
+  expect(await concerns()).toEqual([]);
 });
 
 test("further isolates cause no further writes within a minute", async () => {

@@ -55,7 +55,7 @@ test("two servers that an earlier release accepted keep running, and are reporte
   for (const result of [
     await apply(),
     await run("service restart /shop/db"),
-    await run("service show /shop/db"),
+    await run("status"),
   ])
     expect(said(result).replace(/\s+/g, " ")).toContain(REJECTED);
   expect(running()).toHaveLength(2);

@@ -1,4 +1,5 @@
 /** Events as PagerDuty's Events API v2 takes them: each triggers an alert, or resolves one. */
+import { ALERT_EVENTS, type Alert } from "../protocol/records/alerts.ts";
 import { concernsOf, typesMatching } from "../protocol/records/event-filter.ts";
 import { cutText } from "../std/cut-text.ts";
 import { textHash } from "../std/text-hash.ts";
@@ -11,38 +12,27 @@ interface Condition {
   readonly begins: Types;
   readonly ends: Types;
   /** Keeps its alert apart from that of another condition of the same agent or service. */
-  readonly kind?: string;
+  readonly kind?: string | undefined;
 }
+
+const ALERTS: readonly Alert[] = Object.values(ALERT_EVENTS);
 
 const CONDITIONS: readonly Condition[] = [
   {
     begins: ["agent.unreachable", "agent.obstructed", "agent.stopped"],
     ends: ["agent.returned", "agent.gone", "agent.removed"],
   },
-  { begins: ["agent.down"], ends: ["agent.up"] },
-  {
-    kind: "disk",
-    begins: ["agent.disk_filling"],
-    ends: ["agent.disk_freed", "agent.gone", "agent.removed"],
-  },
   { begins: ["framework.disconnected"], ends: ["framework.reconnected"] },
   {
     begins: ["service.crash_loop", "service.stuck"],
     ends: ["service.recovered", "service.deployed", "service.deleted"],
   },
-  { kind: "outage", begins: ["service.down", "service.degraded"], ends: ["service.up"] },
-  // A rollback lets the service recover, but its new version still needs a fix.
-  { kind: "deployment", begins: ["service.failed"], ends: ["service.deployed", "service.deleted"] },
-  {
-    begins: ["job.failing", "job.silent", "job.missed", "job.late", "job.long", "job.stuck"],
-    ends: ["job.recovered", "job.deleted"],
-  },
-  {
-    kind: "backup",
-    begins: ["service.backup_failed", "service.backup_overdue"],
-    ends: ["service.backed_up", "service.backup_disabled", "service.deleted"],
-  },
-  { begins: ["hook.disabled"], ends: ["hook.enabled", "hook.removed"] },
+  // The master knows nothing of an alert that began before its upgrade, so routine events count.
+  ...ALERTS.map(({ scope, begins, ends, endedBy = [] }) => ({
+    kind: scope,
+    begins,
+    ends: [ends, ...endedBy],
+  })),
   { begins: ["maintenance.started"], ends: ["maintenance.ended"] },
 ];
 
@@ -55,7 +45,7 @@ const SEVERITIES = [
     /\.(failed|failing|error|lost|dropped|gone|unreachable|obstructed|silent|stuck|disabled)$/,
   ],
   ["error", /\.backup_(failed|overdue)$/],
-  ["warning", /\.(disconnected|stopped|late|long|missed|impossible|rolled_back|gap)$/],
+  ["warning", /\.(disconnected|stopped|starved|late|long|missed|impossible|rolled_back|gap)$/],
   ["warning", /\.(member_held|stray_found|demand_failed|expiring|disk_filling)$/],
 ] as const;
 
@@ -119,8 +109,10 @@ function subjectOf(message: HookMessage, kind = message.type.split(".")[0]): str
   if ("definition" in message) return `${kind}:${message.definition.id}`;
   if ("task" in message) return `task:${message.task.id}`;
   if ("agent" in message) return `${kind}:${message.agent.id}`;
-  if ("framework" in message) return `framework:${message.framework.id}`;
+  if ("framework" in message) return `${kind}:${message.framework.id}`;
   if ("hook" in message) return `hook:${message.hook.name}`;
+  if ("token" in message) return `token:${message.token.id}`;
+  if ("problem" in message) return message.problem;
   if ("machine" in message) return `machine:${message.machine.hostname}/${message.machine.ip}`;
   return undefined;
 }

@@ -87,9 +87,13 @@ export class Entrance {
     return again.ok && again.value.identity.proof?.salt !== salt;
   }
 
+  isOpen(realm: Realm): boolean {
+    return this.#openRealms.includes(realm);
+  }
+
   async #enter(context: EdgeContext, realm: Realm): Promise<Checked<Verified>> {
     const { headers, url } = context.req.raw;
-    const isOpen = this.#openRealms.includes(realm);
+    const isOpen = this.isOpen(realm);
     const hasSession = hasOurCookie(headers) && !headers.has("Authorization");
     const session = hasSession ? await this.#sessionOf(context) : undefined;
     const shown = session ?? shownIn(headers);

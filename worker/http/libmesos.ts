@@ -1,18 +1,14 @@
 /** Tells the log and `status` of clients that link libmesos. */
 
 import { type Answer, PLAIN_TEXT } from "../api/answer.ts";
-import {
-  LIBMESOS_ADVICE,
-  LIBMESOS_HEADER,
-  LIBMESOS_PROBLEM,
-  LIBMESOS_REPORT_MS,
-} from "../protocol/libmesos.ts";
+import { LIBMESOS_ADVICE, LIBMESOS_HEADER, LIBMESOS_REPORT_MS } from "../protocol/libmesos.ts";
+import { sentenceOf } from "../protocol/records/problems.ts";
 import { TokenBuckets } from "../std/token-buckets.ts";
 import type { EdgeContext } from "./context.ts";
 import type { Entrance } from "./entrance.ts";
 import { logRequest } from "./request-log.ts";
 
-const TEXT = `${LIBMESOS_PROBLEM}. ${LIBMESOS_ADVICE}.`;
+const TEXT = `${sentenceOf("framework.libmesos", {})}. ${LIBMESOS_ADVICE}.`;
 
 export class LibmesosNotices {
   readonly #entrance: Entrance;
@@ -32,7 +28,8 @@ export class LibmesosNotices {
       this.#rate.spend(entry.id, nowMs);
       const source = req.header("CF-Connecting-IP");
       logRequest(context, "warn", source ? `${TEXT} It called from ${source}.` : TEXT);
-      await cluster.master.libmesosCalled();
+      // The call proves no identity, so it reaches `status` only where nobody needs one.
+      if (this.#entrance.isOpen("frameworks")) await cluster.master.libmesosCalled();
       return answer;
     });
     return answer;

@@ -12,7 +12,6 @@ export const LIBMESOS_REPORT_MS = 600_000;
 /** Lasts until the next report, since libmesos tries again at least once a minute. */
 export const LIBMESOS_NOTICE_MS = 900_000;
 
-export const LIBMESOS_PROBLEM = "A client tried to register with libmesos' v0 protocol";
 export const LIBMESOS_ADVICE =
   "Rimrock serves only the v1 HTTP API, so the client waits forever. Replace libmesos with " +
   "Rimrock's Java driver (worker/sdk/java), its Python drivers (worker/sdk/python-mesos) or its " +

@@ -110,6 +110,8 @@ function isSeen(
       return isRoleSeen(sees, event.role);
     case "policy.changed":
     case "master.started":
+    case "master.degraded":
+    case "master.recovered":
       return true;
     default:
       return unreachable(event);

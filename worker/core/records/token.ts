@@ -21,6 +21,6 @@ export function countExpiringTokens({ tables }: MasterState, nowMs: number): num
   return tables.credential.rows().filter((row) => needsWarning(row, nowMs)).length;
 }
 
-function needsWarning(row: CredentialRow, nowMs: number): boolean {
+export function needsWarning(row: CredentialRow, nowMs: number): boolean {
   return row.isExpiring === true && !hasExpired(row, nowMs) && row.join?.usesLeft !== 0;
 }

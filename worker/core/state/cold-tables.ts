@@ -15,7 +15,7 @@ export type RecordTableName =
   | "outbox"
   /** The history that stays in the object. */
   | "archive"
-  /** How far each webhook has got. */
+  /** How far each webhook has got, and which alerts are open. */
   | "delivery"
   /** The cluster's resources over time. */
   | "series"

@@ -10,6 +10,7 @@ import {
 } from "../../api/metrics/translation.ts";
 import { ENDS } from "../../core/metrics/frameworks.ts";
 import { LIBMESOS_METRIC } from "../../protocol/libmesos.ts";
+import { LOST_FRAMEWORKS_METRIC } from "../../protocol/records/alerts.ts";
 import type { Reading } from "../reads.ts";
 import { stateLabel } from "./cluster-series.ts";
 
@@ -199,6 +200,13 @@ export const hostTable = new Map<string, Series>([
   plain(
     LIBMESOS_METRIC,
     gauge("libmesos_seen", "1 for up to 15 minutes after a client tried Mesos' v0 protocol."),
+  ),
+  plain(
+    LOST_FRAMEWORKS_METRIC,
+    gauge(
+      "frameworks_lost",
+      "Frameworks whose tasks were lately killed, because their scheduler went away.",
+    ),
   ),
   plain(
     "rimrock/policy/missing",

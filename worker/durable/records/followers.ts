@@ -1,5 +1,6 @@
 /** The table of followers. Each turn reaches them in this order. */
 
+import { Alerts } from "./alerts/alerts.ts";
 import { Archive } from "./archive/archive.ts";
 import { EventStreams } from "./event-streams.ts";
 import type { Follower, FollowerContext } from "./follower.ts";
@@ -12,7 +13,8 @@ import { Series } from "./usage/series.ts";
 
 export function createFollowers(context: FollowerContext) {
   const [usage, series] = [new Ledger(context), new Series(context)];
-  const { history } = context.ports;
+  const hooks = new HookDeliveries(context);
+  const history = context.ports.history && new HistoryOutbox(context, context.ports.history);
   return {
     // It completes the events of tasks, so it comes first.
     samples: new Samples(context, usage, series),
@@ -21,8 +23,9 @@ export function createFollowers(context: FollowerContext) {
     archive: new Archive(context),
     taskCache: new TaskCache(context.ports.runtime.memory),
     streams: new EventStreams(context),
-    hooks: new HookDeliveries(context),
-    ...(history && { history: new HistoryOutbox(context, history) }),
+    hooks,
+    ...(history && { history }),
+    alerts: new Alerts(context, { hooks, history }),
   } satisfies Record<string, Follower>;
 }
 

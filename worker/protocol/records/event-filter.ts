@@ -1,5 +1,6 @@
 /** Chooses events by type and by what they concern. */
-import { ALERTS, alertTypes, type EventBody, eventTypes } from "./events.ts";
+import { ALERTS, type EventBody, eventTypes } from "./events.ts";
+import { alertTypes } from "./problems.ts";
 import type { AgentRef, FrameworkRef } from "./records.ts";
 import { matchesUsage } from "./usage.ts";
 
@@ -17,7 +18,7 @@ export interface EventFilter {
 
 /** Empty if the pattern is unknown. */
 export function typesMatching(pattern: string): readonly string[] {
-  if (pattern === ALERTS) return alertTypes;
+  if (pattern === ALERTS) return alertTypes();
   const prefix = `${pattern.replace(/\.\*$/, "")}.`;
   return eventTypes.filter(
     (type) => pattern === "*" || type === pattern || type.startsWith(prefix),

@@ -66,6 +66,7 @@ export function describeEvent(event: EventBody): string {
   const phrase = PHRASES[verb] ?? verb;
   if ("task" in event && event.preemption) return describePreemption(event.task, event.preemption);
   if ("task" in event) return describeTask(event.task, phrase);
+  if ("message" in event && event.message) return event.message;
   if (event.type === "agent.disk_filling")
     return `The disk of agent ${nameOf(event.agent)} is ${event.agent.attributes[DISK_PRESSURE_ATTRIBUTE]} % full`;
   if (event.type === "agent.down") return describeFault(event.agent);
@@ -88,6 +89,8 @@ export function describeEvent(event: EventBody): string {
   }
   if ("audit" in event) return describeAudit(event.audit);
   if ("hook" in event) return describeHook(event.hook, verb);
+  if (event.type === "token.resolved")
+    return `${tokenLabel(event.token)} was revoked or has expired`;
   if ("token" in event)
     return `${tokenLabel(event.token)} expires at ${event.token.expires}. ${TOKEN_ADVICE}`;
   if ("usage" in event)
@@ -179,6 +182,7 @@ function frameworkName(framework: Pick<FrameworkRef, "name" | "principal">): str
 
 function describeHook({ name, disabled, expires }: HookRecord, verb: string): string {
   if (verb === "disabled") return explained(`Webhook ${name} was disabled`, disabled?.reason);
+  if (verb === "resolved") return `The alert for webhook ${name} has ended`;
   if (verb !== "expiring") return `Webhook ${name} was ${verb}`;
   return (
     `Webhook ${name} stops at ${expires}, when its owner's token expires. ` +

@@ -58,7 +58,17 @@ const verbs = {
     "down",
     "up",
   ],
-  framework: ["added", "updated", "disconnected", "reconnected", "removed"],
+  framework: [
+    "added",
+    "updated",
+    "disconnected",
+    "reconnected",
+    "removed",
+    "down",
+    "up",
+    "starved",
+    "served",
+  ],
   executor: ["added", "removed"],
   offer: ["made", "accepted", "declined", "rescinded"],
   inverse_offer: ["accepted", "declined"],
@@ -69,8 +79,8 @@ const verbs = {
   priority: ["changed"],
   preemptible: ["changed"],
   policy: ["changed"],
-  hook: ["added", "disabled", "enabled", "removed", "expiring"],
-  token: ["expiring"],
+  hook: ["added", "disabled", "enabled", "removed", "expiring", "failing", "resolved"],
+  token: ["expiring", "resolved"],
   maintenance: ["scheduled", "started", "ended"],
   service: [
     "saved",
@@ -89,6 +99,8 @@ const verbs = {
     "backup_failed",
     "backup_overdue",
     "backup_disabled",
+    "backup_resolved",
+    "failure_resolved",
     "scaled",
     "demand_failed",
     "stuck",
@@ -97,7 +109,7 @@ const verbs = {
     "degraded",
     "up",
   ],
-  run: ["created", "finished", "failed", "killed", "stuck"],
+  run: ["created", "finished", "failed", "killed", "stuck", "resolved"],
   job: [
     "saved",
     "deleted",
@@ -113,7 +125,7 @@ const verbs = {
   ],
   audit: ["recorded"],
   usage: ["recorded"],
-  master: ["started"],
+  master: ["started", "degraded", "recovered"],
 } as const;
 
 export type Subject = keyof typeof verbs;
@@ -128,31 +140,8 @@ export const newsTypes = eventTypes.filter(
   (type) => !/^(?:offer\.|usage\.|task\.completed|agent\.(?:down|up)$)/.test(type),
 );
 
-/** The filter for `alertTypes`. Webhooks store the word, so they get the types added later too. */
+/** The filter for `problems.ts`. Webhooks store the word, so they get types added later too. */
 export const ALERTS = "alerts";
-
-/** What needs an operator, and the events that end an outage or a fault. */
-export const alertTypes: readonly { [S in Subject]: TypeOf<S> }[Subject][] = [
-  "service.down",
-  "service.degraded",
-  "service.up",
-  "service.failed",
-  "service.backup_failed",
-  "service.backup_overdue",
-  "agent.down",
-  "agent.up",
-  "agent.disk_filling",
-  "agent.disk_freed",
-  "job.failing",
-  "job.missed",
-  "job.silent",
-  "job.stuck",
-  "job.recovered",
-  "run.stuck",
-  "hook.disabled",
-  "hook.expiring",
-  "token.expiring",
-];
 
 export interface Quota {
   readonly guarantees: Amounts;
@@ -209,7 +198,11 @@ interface Bodies {
     readonly preemption?: PreemptionRecord | undefined;
   };
   agent: { readonly agent: AgentRecord };
-  framework: { readonly framework: FrameworkRecord };
+  framework: {
+    readonly framework: FrameworkRecord;
+    /** On the events that begin and end an alert. */
+    readonly message?: string | undefined;
+  };
   executor: {
     readonly executor: {
       readonly id: string;
@@ -245,7 +238,11 @@ interface Bodies {
   priority: { readonly role: string } & Changed<number>;
   preemptible: { readonly role: string } & Changed<Preemptible>;
   policy: Changed<string>;
-  hook: { readonly hook: HookRecord };
+  hook: {
+    readonly hook: HookRecord;
+    /** On `hook.failing`. */
+    readonly message?: string | undefined;
+  };
   token: { readonly token: ExpiringToken };
   maintenance: {
     readonly machine: {
@@ -260,7 +257,11 @@ interface Bodies {
   job: Announced;
   audit: { readonly audit: AuditRecord };
   usage: { readonly usage: UsageBatch };
-  master: object;
+  master: {
+    /** The kind of problem, except on `master.started`. */
+    readonly problem?: string | undefined;
+    readonly message?: string | undefined;
+  };
 }
 
 /** An event before the log has numbered it. */

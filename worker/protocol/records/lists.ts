@@ -70,6 +70,8 @@ export interface ListedFramework extends FrameworkRecord, Holding {
   readonly dominant_resource?: string | undefined;
   /** Absent if it has had none since the master started. */
   readonly last_offer?: Time | undefined;
+  /** While it counts as `lost`: its scheduler did not return, so the master killed its tasks. */
+  readonly lost?: { readonly message: string; readonly until: Time } | undefined;
 }
 
 export interface Listed {
@@ -82,8 +84,8 @@ export type ListField<K extends ListKind> = keyof Listed[K] & string;
 
 export const stateGroups = {
   tasks: ["live", "ended", "faulty"],
-  agents: ["live", "away", "ended", "faulty", "held"],
-  frameworks: ["live", "away", "ended"],
+  agents: ["live", "away", "ended", "faulty", "held", "troubled"],
+  frameworks: ["live", "away", "ended", "lost"],
 } as const;
 export type StateGroup<K extends ListKind> = (typeof stateGroups)[K][number];
 

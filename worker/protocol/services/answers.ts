@@ -457,6 +457,8 @@ export type ServicePage = Page<"services", ListedService> & {
   readonly detached_volumes?: number | undefined;
   /** Up to 100 services in any state whose backup has failed or is overdue. */
   readonly backup_problems?: readonly { readonly id: string; readonly why: string }[] | undefined;
+  /** Up to 100 databases that write to the directory of another one. */
+  readonly second_servers?: readonly { readonly id: string; readonly why: string }[] | undefined;
 };
 
 /** What a safe drain of some agents would do to services. */

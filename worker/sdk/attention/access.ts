@@ -4,7 +4,6 @@ import {
   EXPIRY_WARNING_MS,
   HOOK_ADVICE,
   TOKEN_ADVICE,
-  takeOverCommand,
   tokenLabel,
   tokenWarningMs,
 } from "../../protocol/records/expiry.ts";
@@ -12,12 +11,12 @@ import type { ListedHook } from "../../protocol/records/hooks.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { formatCount, formatSpan } from "../../std/readable.ts";
 import type { Get } from "../get.ts";
-import type { Concern } from "./concerns.ts";
+import { type Concern, concern } from "./concerns.ts";
 
 /** Asking as another kind of caller would fill the audit log with denials. */
 const MANAGERS = ["admin", "operator", "anonymous"];
-const HOOKS = { severity: "waiting", about: { kind: "hooks" } } as const;
-const TOKENS = { severity: "waiting", about: { kind: "tokens" } } as const;
+const HOOKS = { about: { kind: "hooks" } } as const;
+const TOKENS = { about: { kind: "tokens" } } as const;
 
 /** Makes no request unless `metrics` count a problem. Only managers get more than the counts. */
 export async function surveyAccess(
@@ -50,14 +49,15 @@ function ifDenied(error: Error): undefined {
 }
 
 function counted(count: number, noun: "webhook" | "token", trouble: string): Concern[] {
-  const concern: Concern = {
-    ...(noun === "token" ? TOKENS : HOOKS),
-    what: `${formatCount(count, noun)} ${trouble}`,
-    why: `An operator who may manage ${noun}s can see the details`,
-    next: `List the ${noun}s`,
-    command: [noun === "token" ? "token" : "hook", "list"],
+  const facts = {
+    some: formatCount(count, noun),
+    trouble,
+    nouns: `${noun}s`,
+    noun: noun === "token" ? noun : "hook",
   };
-  return count > 0 ? [concern] : [];
+  const why = `An operator who may manage ${noun}s can see the details`;
+  const details = { ...(noun === "token" ? TOKENS : HOOKS), why };
+  return count > 0 ? [concern("access.counted", facts, details)] : [];
 }
 
 function hookConcerns(hook: ListedHook, nowMs: number): Concern[] {
@@ -69,24 +69,21 @@ function hookConcerns(hook: ListedHook, nowMs: number): Concern[] {
     const why = changesOwner
       ? `${reason}. Enable it only if ${origin} may see what you see`
       : reason;
-    const what = `Webhook ${name} is disabled`;
-    return [{ ...HOOKS, what, why, since, next: "Enable it", command: ["hook", "enable", name] }];
+    return [concern("hook.disabled", { name }, { ...HOOKS, why, since })];
   }
   if (failure) {
     const { since, problem: why } = failure;
-    const what = `Webhook ${name} cannot deliver events`;
-    return [{ ...HOOKS, what, why, since, next: "Test it", command: ["hook", "test", name] }];
+    return [concern("hook.failing", { name }, { ...HOOKS, why, since })];
   }
   if (leftMs > EXPIRY_WARNING_MS) return [];
-  const what = `Webhook ${name} stops in ${formatSpan(leftMs)}`;
   const why = `It sends to ${origin}, and its owner's token expires. ${HOOK_ADVICE}`;
-  return [{ ...HOOKS, what, why, next: "Take it over", command: takeOverCommand(name) }];
+  return [concern("hook.expiring", { name, time: formatSpan(leftMs) }, { ...HOOKS, why })];
 }
 
 function tokenConcerns(token: rimrock.Token, nowMs: number): Concern[] {
   const expiresMs = Math.round((token.expires ?? 0) * 1_000);
   const warningMs = tokenWarningMs({ createdMs: Math.round(token.created * 1_000), expiresMs });
   if (warningMs === undefined || warningMs > nowMs || token.uses_left === 0) return [];
-  const what = `${tokenLabel(token)} expires in ${formatSpan(expiresMs - nowMs)}`;
-  return [{ ...TOKENS, what, why: TOKEN_ADVICE, next: "Replace it", command: ["token", "list"] }];
+  const facts = { token: tokenLabel(token), time: formatSpan(expiresMs - nowMs) };
+  return [concern("token.expiring", facts, { ...TOKENS, why: TOKEN_ADVICE })];
 }

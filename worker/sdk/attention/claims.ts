@@ -4,7 +4,7 @@ import { claimRef, claimSubject, type ListedClaim } from "../../protocol/records
 import { formatCount, formatSpan } from "../../std/readable.ts";
 import type { Get } from "../get.ts";
 import { idleText, spareLoads } from "../idle-services.ts";
-import type { Concern } from "./concerns.ts";
+import { type Concern, concern } from "./concerns.ts";
 
 export const LONG_WAIT_MS = 600_000;
 /** Of each kind; the rest share one line. */
@@ -54,52 +54,37 @@ export function claimConcerns(
   const waiting = news.filter((it) => !neverFits(it));
   const blocked = waiting.filter((it) => it.blocked_by);
   const late = waiting.filter((it) => !it.blocked_by && waitedMs(it) >= LONG_WAIT_MS);
+  const named = (
+    kind: "impossible" | "quota" | "late",
+    claims: readonly ListedClaim[],
+  ): Concern[] =>
+    claims.slice(0, NAMED_MAX).map((claim) => {
+      const { reason: why, since, role } = claim;
+      const facts = {
+        work: claimSubject(claim),
+        ref: claimRef(claim),
+        time: formatSpan(waitedMs(claim)),
+      };
+      return concern(`claim.${kind}`, facts, { why, since, about: { kind: "role", id: role } });
+    });
   return [
-    ...concernsOf(impossible, {
-      severity: "failed",
-      ofOne: () => "cannot be scheduled",
-      ofRest: "cannot be scheduled",
-    }),
-    ...concernsOf(blocked, {
-      severity: "waiting",
-      ofOne: () => "is waiting for quota",
-      ofRest: "cannot start because of quota",
-    }),
-    ...concernsOf(late, {
-      severity: "waiting",
-      ofOne: (claim) => `has been waiting for ${formatSpan(waitedMs(claim))}`,
-      ofRest: `waited for more than ${formatSpan(LONG_WAIT_MS)}`,
-    }),
+    ...named("impossible", impossible),
+    ...restOf("claims.impossible", impossible),
+    ...named("quota", blocked),
+    ...restOf("claims.waiting", blocked, "cannot start because of quota"),
+    ...named("late", late),
+    ...restOf("claims.waiting", late, `waited for more than ${formatSpan(LONG_WAIT_MS)}`),
   ];
 }
 
-interface Trouble {
-  readonly severity: Concern["severity"];
-  readonly ofRest: string;
-  ofOne(claim: ListedClaim): string;
-}
-
-function concernsOf(claims: readonly ListedClaim[], trouble: Trouble): Concern[] {
-  const { severity } = trouble;
-  const named = claims.slice(0, NAMED_MAX).map(
-    (claim): Concern => ({
-      severity,
-      what: `${claimSubject(claim)} ${trouble.ofOne(claim)}`,
-      why: claim.reason,
-      since: claim.since,
-      next: "See why",
-      command: ["claim", "show", claimRef(claim)],
-      about: { kind: "role", id: claim.role },
-    }),
-  );
-  const [next, ...rest] = claims.slice(NAMED_MAX);
-  if (next === undefined) return named;
-  return named.concat({
-    severity,
-    what: `${formatCount(rest.length + 1, "more queued item")} ${trouble.ofRest}`,
-    why: `Including ${next.name}`,
-    next: "Show the queue",
-    command: ["claim", "list", "-o", "wide"],
-    about: { kind: "role", id: next.role },
-  });
+function restOf(
+  kind: "claims.impossible" | "claims.waiting",
+  claims: readonly ListedClaim[],
+  wait = "",
+): Concern[] {
+  const next = claims[NAMED_MAX];
+  if (next === undefined) return [];
+  const items = formatCount(claims.length - NAMED_MAX, "more queued item");
+  const about = { kind: "role", id: next.role } as const;
+  return [concern(kind, { items, wait }, { why: `Including ${next.name}`, about })];
 }

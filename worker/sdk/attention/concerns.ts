@@ -1,8 +1,21 @@
 /** Decides what needs an operator's attention. */
 
 import { agentLabel } from "../../protocol/ids.ts";
-import { LIBMESOS_ADVICE, LIBMESOS_METRIC, LIBMESOS_PROBLEM } from "../../protocol/libmesos.ts";
+import { LIBMESOS_ADVICE, LIBMESOS_METRIC } from "../../protocol/libmesos.ts";
+import {
+  deadlineText,
+  POLICY_MISSING,
+  STARVED_MS,
+  starvedText,
+} from "../../protocol/records/alerts.ts";
 import type { Counts, ListedAgent, ListedFramework } from "../../protocol/records/lists.ts";
+import {
+  type FactsOf,
+  filledIn,
+  PROBLEMS,
+  type ProblemKind,
+  type ProblemName,
+} from "../../protocol/records/problems.ts";
 import { type TaskRecord, type Time, timeOf } from "../../protocol/records/records.ts";
 import type { RoleDocument } from "../../protocol/records/roles.ts";
 import { statusText } from "../../protocol/records/status-text.ts";
@@ -16,6 +29,8 @@ export type FaultyTask = Pick<
 >;
 
 export interface Concern {
+  /** Its row in the table of problems. */
+  readonly kind: ProblemName;
   readonly severity: "failed" | "away" | "waiting";
   /** A service fails its users, as when it has no ready instance. */
   readonly outage?: true | undefined;
@@ -46,6 +61,29 @@ export interface Concern {
           | "hooks"
           | "tokens";
       };
+}
+
+type Details = Pick<Concern, "why" | "about" | "since" | "until" | "isTaskMessage">;
+
+/** The kind's row gives the severity, the sentence and the advice. */
+export function concern<K extends ProblemName>(
+  kind: K,
+  facts: FactsOf<K>,
+  details: Details,
+): Concern {
+  const {
+    severity,
+    sentence,
+    advice: [step, command],
+  }: ProblemKind = PROBLEMS[kind];
+  return {
+    kind,
+    ...(severity === "outage" ? { severity: "failed", outage: true } : { severity }),
+    what: filledIn(sentence, facts),
+    next: filledIn(step, facts),
+    command: command.split(" ").map((word) => filledIn(word, facts)),
+    ...details,
+  };
 }
 
 /** The problems of a built-in framework's services or jobs, and how many are in each state. */
@@ -91,17 +129,17 @@ export function runConcerns(tasks: readonly FaultyTask[], nowMs: number): Concer
     const untilMs = quietAtMs(failures);
     if (failures.length < 2 || untilMs <= nowMs) return [];
     return [
-      {
-        severity: "failed",
-        what: `Run ${id} has ${failures.length} recent task failures`,
-        why: statusText(failures[0]?.status) ?? NO_MESSAGE,
-        isTaskMessage: true,
-        since: failures.at(-1)?.status?.time,
-        until: timeOf(untilMs),
-        next: "View the run",
-        command: ["runs", "show", id],
-        about: { kind: "run", id },
-      },
+      concern(
+        "run.failing",
+        { id, count: failures.length },
+        {
+          why: statusText(failures[0]?.status) ?? NO_MESSAGE,
+          isTaskMessage: true,
+          since: failures.at(-1)?.status?.time,
+          until: timeOf(untilMs),
+          about: { kind: "run", id },
+        },
+      ),
     ];
   });
 }
@@ -119,20 +157,24 @@ export function taskConcerns(tasks: readonly FaultyTask[]): Concern[] {
       const isUnhealthy = task?.state === "TASK_RUNNING";
       if (task === undefined || (!isUnhealthy && earlier.length === 0)) return [];
       const { id, name, framework, status } = task;
-      const trouble = isUnhealthy
+      const failure = isUnhealthy
         ? `has ${formatCount(earlier.length + 1, "unhealthy instance")}`
         : `failed ${earlier.length + 1} times`;
+      const facts = {
+        id: `${framework.id}/${id}`,
+        name: stemOf(name),
+        framework: framework.name,
+        failure,
+      };
+      const why = statusText(status) ?? NO_MESSAGE;
+      const since = (earlier.at(-1) ?? task).status?.time;
       return [
-        {
-          severity: "failed",
-          what: `Task ${stemOf(name)} of framework ${framework.name} ${trouble}`,
-          why: statusText(status) ?? NO_MESSAGE,
+        concern("task.failing", facts, {
+          why,
           isTaskMessage: true,
-          since: (earlier.at(-1) ?? task).status?.time,
-          next: "View the logs",
-          command: ["logs", "--all", `${framework.id}/${id}`],
+          since,
           about: { kind: "task", task },
-        },
+        }),
       ];
     });
 }
@@ -146,36 +188,26 @@ export function agentConcerns(agents: readonly ListedAgent[], count: number): Co
   if (count > agents.length) {
     const unready = agents.find((it) => agentWord(it) === "unready");
     const reason = unready ? `. On ${unready.hostname}: ${unready.obstacle}` : "";
-    return [
-      {
-        severity: "away",
-        what: `${formatCount(count, "agent")} cannot run new tasks`,
-        why: `Including ${agents.map(agentLabel).join(", ")}${reason}`,
-        since: agents[0]?.since,
-        next: "List the agents",
-        command: ["agent", "list", "--state", "faulty,away"],
-        about: { kind: "agents" },
-      },
-    ];
+    const why = `Including ${agents.map(agentLabel).join(", ")}${reason}`;
+    const details = { why, since: agents[0]?.since, about: { kind: "agents" } } as const;
+    return [concern("agents.many", { agents: formatCount(count, "agent") }, details)];
   }
   const nameOf = (agent: ListedAgent): string =>
     agents.some((it) => it !== agent && it.hostname === agent.hostname)
       ? agentLabel(agent)
       : agent.hostname;
-  return agents.map((agent) => ({
-    severity: "away",
-    what:
-      `Agent ${nameOf(agent)} ` +
-      `${agentWord(agent) === "unready" ? "cannot start tasks" : `is ${agentWord(agent)}`}`,
-    why: agentTrouble(agent) ?? "",
-    since: agent.since,
-    next: "Check the machine",
-    command: ["agent", "show", agent.id],
-    about: { kind: "agent", id: agent.id },
-  }));
+  return agents.map((agent) => {
+    const [{ id, since }, word] = [agent, agentWord(agent)];
+    const facts = { id, name: nameOf(agent), stopped: word };
+    const kind =
+      word === "unready" || word === "unreachable" ? (`agent.${word}` as const) : "agent.away";
+    return concern(kind, facts, {
+      why: agentTrouble(agent) ?? "",
+      since,
+      about: { kind: "agent", id },
+    });
+  });
 }
-
-const STARVED_MS = 30_000;
 
 /** It wants offers, has declined none, and has had none for a while. */
 export function isStarved(
@@ -195,38 +227,23 @@ export function frameworkConcerns(
   frameworks: readonly ListedFramework[],
   nowMs: number,
 ): Concern[] {
-  return frameworks.flatMap((framework): Concern[] => {
-    const { id, name, since, deadline, tasks, last_offer } = framework;
-    const about = { kind: "framework", id } as const;
+  return frameworks.flatMap((framework): Concern | [] => {
+    const { id, name, since, deadline, tasks, last_offer, lost } = framework;
+    const [facts, about] = [{ id, name }, { kind: "framework", id } as const];
+    if (lost)
+      return concern("framework.lost", facts, {
+        why: lost.message,
+        since,
+        until: lost.until,
+        about,
+      });
     if (deadline !== undefined) {
-      const why =
-        `Unless it reconnects within ${formatSpan(Date.parse(deadline) - nowMs)}, the master ` +
-        `removes it and kills its ${formatCount(tasks, "task")}`;
-      return [
-        {
-          severity: "away",
-          what: `Framework ${name} is disconnected`,
-          why,
-          since,
-          next: "Check its scheduler",
-          command: ["framework", "show", id],
-          about,
-        },
-      ];
+      const why = deadlineText(Date.parse(deadline) - nowMs, tasks);
+      return concern("framework.disconnected", facts, { why, since, about });
     }
     if (!isStarved(framework, nowMs)) return [];
-    const why = `It is waiting for resources in the role ${framework.roles.join(", ")}`;
-    return [
-      {
-        severity: "waiting",
-        what: `Framework ${name} is not receiving resource offers`,
-        why,
-        since: last_offer ?? since,
-        next: "See why",
-        command: ["why", "framework", id],
-        about,
-      },
-    ];
+    const why = starvedText(framework.roles);
+    return concern("framework.starved", facts, { why, since: last_offer ?? since, about });
   });
 }
 
@@ -249,41 +266,18 @@ export function roleConcerns(roles: readonly RoleDocument[]): Concern[] {
     const why =
       `${formatAmount(kind, quota.consumed[kind])} of ${formatAmount(kind, quota.limit[kind])} ` +
       `${kind} allocated`;
-    return [
-      {
-        severity: "waiting",
-        what: `Role ${name} has reached its quota limit`,
-        why,
-        next: "Review the quota",
-        command: ["quota", "list"],
-        about: { kind: "role", id: name },
-      },
-    ];
+    return [concern("role.limit", { id: name }, { why, about: { kind: "role", id: name } })];
   });
 }
 
 export function policyConcerns(metrics: Readonly<Record<string, number>>): Concern[] {
-  const concern: Concern = {
-    severity: "failed",
-    what: "The cluster's allocation policy is not deployed",
-    why: "The master uses drf until you deploy the policy again, or choose another",
-    next: "See the policies",
-    command: ["policy", "show"],
-    about: { kind: "roles" },
-  };
-  return metrics["rimrock/policy/missing"] ? [concern] : [];
+  const details = { why: POLICY_MISSING, about: { kind: "roles" } } as const;
+  return metrics["rimrock/policy/missing"] ? [concern("master.policy", {}, details)] : [];
 }
 
 export function libmesosConcerns(metrics: Readonly<Record<string, number>>): Concern[] {
-  const concern: Concern = {
-    severity: "waiting",
-    what: LIBMESOS_PROBLEM,
-    why: LIBMESOS_ADVICE,
-    next: "See which frameworks are missing",
-    command: ["framework", "list"],
-    about: { kind: "frameworks" },
-  };
-  return metrics[LIBMESOS_METRIC] ? [concern] : [];
+  const details = { why: LIBMESOS_ADVICE, about: { kind: "frameworks" } } as const;
+  return metrics[LIBMESOS_METRIC] ? [concern("framework.libmesos", {}, details)] : [];
 }
 
 /** Ten batches. */
@@ -295,14 +289,5 @@ export function outboxConcerns(metrics: Readonly<Record<string, number>>): Conce
   const waiting =
     `${formatCount(of("history/pending_events"), "event")} not written yet, the oldest for ` +
     `${formatSpan(of("history/oldest_pending_secs") * 1_000)}`;
-  return [
-    {
-      severity: "waiting",
-      what: "Writes to the history database are delayed",
-      why: waiting,
-      next: "Try a query",
-      command: ["history", "tasks"],
-      about: { kind: "history" },
-    },
-  ];
+  return [concern("master.history", {}, { why: waiting, about: { kind: "history" } })];
 }

@@ -7,7 +7,7 @@ import type { Clock } from "../clock.ts";
 import { type Get, searchList } from "../get.ts";
 import { usedText, withUsage } from "../volume-usage.ts";
 import { hasBuiltIn } from "./built-in.ts";
-import type { Concern } from "./concerns.ts";
+import { type Concern, concern } from "./concerns.ts";
 
 /** Each measurement is a request to the agent. */
 const MEASURED_AGENTS = 3;
@@ -21,16 +21,18 @@ export async function surveyDisks(get: Get, clock: Clock): Promise<Concern[]> {
   const causes = await Promise.all(
     measured.map(({ id }) => largestVolumeText(get, clock, id).catch(() => "")),
   );
-  return agents.map(({ id, hostname, attributes }, at) => ({
-    severity: "waiting",
-    what: `The disk of agent ${hostname} is filling up`,
-    why:
-      `It has reached ${attributes[DISK_PRESSURE_ATTRIBUTE]} % of its space or inodes. ${causes[at] ?? ""}` +
-      "Free up space, or the agent will delete finished tasks' logs and results, and writes to volumes may fail",
-    next: "List its volumes",
-    command: ["volume", "list", "--agent", id],
-    about: { kind: "agent", id },
-  }));
+  return agents.map(({ id, hostname, attributes }, at) =>
+    concern(
+      "agent.disk",
+      { id, name: hostname },
+      {
+        why:
+          `It has reached ${attributes[DISK_PRESSURE_ATTRIBUTE]} % of its space or inodes. ${causes[at] ?? ""}` +
+          "Free up space, or the agent will delete finished tasks' logs and results, and writes to volumes may fail",
+        about: { kind: "agent", id },
+      },
+    ),
+  );
 }
 
 /** A sentence with a space after it, or nothing. */
@@ -52,13 +54,13 @@ export function uploadConcerns(metrics: Readonly<Record<string, number>>): Conce
     .filter(([name]) => name.startsWith(UPLOAD_METRICS))
     .map(([name, percent]) => {
       const id = name.slice(UPLOAD_METRICS.length);
-      return {
-        severity: "waiting",
-        what: `Role ${id} has used ${percent} % of its upload limit`,
-        why: "At the limit, it cannot upload images or large files. Delete the services, jobs and runs that it no longer needs, or raise RIMROCK_UPLOAD_LIMIT",
-        next: "List the services",
-        command: ["service", "list"],
-        about: { kind: "role", id },
-      };
+      return concern(
+        "role.uploads",
+        { id, percent },
+        {
+          why: "At the limit, it cannot upload images or large files. Delete the services, jobs and runs that it no longer needs, or raise RIMROCK_UPLOAD_LIMIT",
+          about: { kind: "role", id },
+        },
+      );
     });
 }

@@ -2,7 +2,7 @@
 import { GPU_FAILURES_ATTRIBUTE } from "../../protocol/gpu-attributes.ts";
 import { formatCount } from "../../std/readable.ts";
 import { type Get, searchList } from "../get.ts";
-import type { Concern } from "./concerns.ts";
+import { type Concern, concern } from "./concerns.ts";
 
 export const GPUS_ALLOCATED_METRIC = "master/gpus_used";
 const SEARCH = { state: ["live"], limit: 20 } as const;
@@ -18,29 +18,24 @@ export async function surveyGpus(
 async function failed(get: Get): Promise<Concern[]> {
   const filter = { ...SEARCH, attribute: [GPU_FAILURES_ATTRIBUTE] };
   const { agents } = await searchList(get, "agents", filter);
-  return agents.map(({ id, hostname, attributes }) => ({
-    severity: "failed",
-    what: `Agent ${hostname} has withdrawn GPUs`,
-    why: String(attributes[GPU_FAILURES_ATTRIBUTE]),
-    next: "Check the machine",
-    command: ["agent", "show", id],
-    about: { kind: "agent", id },
-  }));
+  return agents.map(({ id, hostname, attributes }) =>
+    concern(
+      "agent.gpus_failed",
+      { id, name: hostname },
+      {
+        why: String(attributes[GPU_FAILURES_ATTRIBUTE]),
+        about: { kind: "agent", id },
+      },
+    ),
+  );
 }
 
 async function idle(get: Get): Promise<Concern[]> {
   const { agents } = await searchList(get, "agents", { ...SEARCH, sort: "-measured.idle_gpus" });
   return agents.flatMap(({ id, hostname, measured }): Concern[] => {
     if (!measured?.idle_gpus) return [];
-    return [
-      {
-        severity: "waiting",
-        what: `Agent ${hostname} has ${formatCount(measured.idle_gpus, "idle GPU")}`,
-        why: "Allocated, but unused for over an hour",
-        next: "List its tasks",
-        command: ["task", "list", "--agent", id],
-        about: { kind: "agent", id },
-      },
-    ];
+    const facts = { id, name: hostname, gpus: formatCount(measured.idle_gpus, "idle GPU") };
+    const why = "Allocated, but unused for over an hour";
+    return [concern("agent.gpus_idle", facts, { why, about: { kind: "agent", id } })];
   });
 }

@@ -6,8 +6,8 @@ import type { ListPage } from "../../protocol/records/lists.ts";
 import { formatCount, formatNumber } from "../../std/readable.ts";
 import type { Get } from "../get.ts";
 import { hasBuiltIn } from "./built-in.ts";
-import type { Concern, Findings } from "./concerns.ts";
-import { stuckConcern } from "./runs.ts";
+import { type Concern, concern, type Findings } from "./concerns.ts";
+import { stuckDetails } from "./runs.ts";
 
 const NAMED = 10;
 
@@ -25,38 +25,30 @@ export async function surveyJobs(get: Get, frameworks: ListPage<"frameworks">): 
   const more = count
     ? formatCount(count - jobs.length, "more job needs", "more jobs need")
     : "More jobs need";
-  const rest: Concern = {
-    severity: "waiting",
-    what: `${more} attention`,
-    why: `Only the first ${jobs.length} are listed here`,
-    next: "List the jobs",
-    command: ["job", "list", "--state", "troubled"],
-    about: { kind: "jobs" },
-  };
+  const why = `Only the first ${jobs.length} are listed here`;
+  const rest = concern("jobs.more", { jobs: more }, { why, about: { kind: "jobs" } });
   return { concerns: [...named, rest], states };
 }
 
-function failuresOf({ counts: { failed_in_a_row: failures } }: ListedJob): string {
-  return failures > 1 ? `has failed ${formatNumber(failures)} times in a row` : "has failed";
-}
-
 function concernOf(job: ListedJob): Concern {
-  const { name, counts, last_run: last } = job;
-  const stuck = stuckConcern(`Job ${name}`, { kind: "job", id: name }, job.unreachable);
-  if (stuck) return stuck;
-  const hasFailed = counts.failed_in_a_row > 0;
-  const skipped = !hasFailed && last?.state === "skipped" ? last : undefined;
+  const { name: id, counts, last_run: last } = job;
+  const about = { kind: "job", id } as const;
+  const stuck = stuckDetails(job.unreachable);
+  if (stuck) return concern("job.stuck", { id }, { ...stuck, about });
+  const { failed_in_a_row: failures } = counts;
+  const skipped = failures === 0 && last?.state === "skipped" ? last : undefined;
   const failed = last?.state === "failed" ? last : undefined;
-  const delay = skipped ? "skipped its last run" : "is behind schedule";
-  return {
-    severity: hasFailed ? "failed" : "waiting",
-    what: `Job ${name} ${hasFailed ? failuresOf(job) : delay}`,
-    // The job's own reason would repeat the number of failures.
-    why: (skipped ?? failed)?.why ?? job.why ?? "",
-    isTaskMessage: failed?.why ? true : undefined,
-    since: (skipped ?? failed)?.ended,
-    next: "View the job",
-    command: ["job", "show", name],
-    about: { kind: "job", id: name },
-  };
+  const kind = failures > 0 ? "job.failed" : skipped ? "job.skipped" : "job.late";
+  const times = failures > 1 ? ` ${formatNumber(failures)} times in a row` : "";
+  return concern(
+    kind,
+    { id, times },
+    {
+      // The job's own reason would repeat the number of failures.
+      why: (skipped ?? failed)?.why ?? job.why ?? "",
+      isTaskMessage: failed?.why ? true : undefined,
+      since: (skipped ?? failed)?.ended,
+      about,
+    },
+  );
 }

@@ -9,7 +9,7 @@ import { SchedulerError } from "../error.ts";
 import type { Get } from "../get.ts";
 import { hasBuiltIn } from "./built-in.ts";
 import { LONG_WAIT_MS } from "./claims.ts";
-import type { Concern } from "./concerns.ts";
+import { type Concern, concern } from "./concerns.ts";
 
 const NAMED = 10;
 
@@ -29,41 +29,24 @@ export async function surveyRuns(
   });
   const stuck = runs.flatMap(({ id, unreachable, held }, at): Concern | [] => {
     const isLast = at === NAMED - 1 && count > NAMED;
-    const subject = isLast
-      ? `Run ${id}, like ${formatCount(count - NAMED, "more run")},`
-      : `Run ${id}`;
-    const [about, command] = [{ kind: "run", id } as const, ["runs", "show", id]];
-    if (held)
-      return {
-        severity: "failed",
-        what: `${subject} is held`,
-        why: held,
-        next: "View the run",
-        command,
-        about,
-      };
-    return stuckConcern(subject, about, unreachable) ?? [];
+    const name = isLast ? `${id}, like ${formatCount(count - NAMED, "more run")},` : id;
+    const about = { kind: "run", id } as const;
+    if (held) return concern("run.held", { id, name }, { why: held, about });
+    const details = stuckDetails(unreachable);
+    return details ? concern("run.stuck", { id, name }, { ...details, about }) : [];
   });
   if (!awaitsSpare || nowMs - Date.parse(awaitsSpare.created) < LONG_WAIT_MS) return stuck;
   const { id } = awaitsSpare;
   const why = "Nothing is held for it, so other work may keep overtaking it.";
-  const [what, about] = [`Run ${id} is waiting for spare CPUs`, { kind: "run", id } as const];
-  return [
-    ...stuck,
-    { severity: "waiting", what, why, next: "See why", command: ["why", "run", id], about },
-  ];
+  return [...stuck, concern("run.spare", { id }, { why, about: { kind: "run", id } })];
 }
 
-/** Undefined if the work goes on without a person. */
-export function stuckConcern(
-  subject: string,
-  about: { readonly kind: "run" | "job"; readonly id: string },
+/**
+ * Undefined if the work goes on without a person. The command that frees it cannot be undone, so it
+ * appears only in the message, with its condition.
+ */
+export function stuckDetails(
   unreachable: UnreachableAttempt | undefined,
-): Concern | undefined {
-  if (unreachable?.command === undefined) return undefined;
-  // The command that frees it cannot be undone, so it appears only with its condition.
-  const { message: why, since } = unreachable;
-  const command = [about.kind === "run" ? "runs" : "job", "show", about.id];
-  const next = `View the ${about.kind}`;
-  return { severity: "failed", what: `${subject} is stuck`, why, since, next, command, about };
+): Pick<Concern, "why" | "since"> | undefined {
+  return unreachable?.command && { why: unreachable.message, since: unreachable.since };
 }

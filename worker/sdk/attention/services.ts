@@ -1,6 +1,7 @@
 /** The services that need an operator's attention. */
 
 import type { ListPage } from "../../protocol/records/lists.ts";
+import { PROBLEMS } from "../../protocol/records/problems.ts";
 import { timeOf } from "../../protocol/records/records.ts";
 import { statusText } from "../../protocol/records/status-text.ts";
 import type { ListedService, ServicePage } from "../../protocol/services/answers.ts";
@@ -8,10 +9,11 @@ import { SERVICES_FRAMEWORK, serviceOf } from "../../protocol/services/framework
 import type { ServiceProblem } from "../../protocol/services/problems.ts";
 import { formatCount } from "../../std/readable.ts";
 import type { Get } from "../get.ts";
-import { hasCrashed, isPartial, serviceVerdict, troubledStates } from "../views/service.ts";
+import { hasCrashed, isPartial, servicePhrase, troubledStates } from "../views/service.ts";
 import { hasBuiltIn } from "./built-in.ts";
 import {
   type Concern,
+  concern,
   type FaultyTask,
   type Findings,
   isRunning,
@@ -66,19 +68,27 @@ export async function surveyServices(
       .toSorted((a, b) => rank(a) - rank(b))
       .map((service): Entry => [service.id, concernOf(service)]),
     ...slow.map((service): Entry => {
-      const what = `Service ${service.id} is still being deployed`;
-      return [service.id, { ...concernOf(service), what, since: service.version }];
+      const { severity, outage, why, about } = concernOf(service);
+      const details = { why, about, since: service.version };
+      return [
+        service.id,
+        { ...concern("service.slow", { id: service.id }, details), severity, outage },
+      ];
     }),
     ...crashes.flat(),
   ]);
   const concerns = [
     ...withProblems(found, problems),
     ...unlistedConcerns(troubled),
-    ...(troubled.half_updated ?? []).filter(({ id }) => !named.has(id)).map(halfUpdatedConcern),
-    ...volumeConcerns(troubled.diverged_volumes, "has two copies with different data"),
-    ...volumeConcerns(troubled.rename_problems, "is between two names"),
+    ...listed(
+      "service.half_updated",
+      troubled.half_updated?.filter(({ id }) => !named.has(id)),
+    ),
+    ...listed("service.two_servers", troubled.second_servers),
+    ...listed("volume.diverged", troubled.diverged_volumes),
+    ...listed("volume.renaming", troubled.rename_problems),
     ...budgetConcerns(troubled),
-    ...backupConcerns(troubled),
+    ...listed("service.backup", troubled.backup_problems),
   ];
   const agentIds = problems.flatMap(({ agent_ids }) => agent_ids);
   return {
@@ -109,113 +119,85 @@ function withProblems(
   for (const [id = "", ...others] of ofLink.values()) {
     const first = concerns.get(id);
     if (first === undefined || others.length === 0) continue;
-    const what = `Services ${[id, ...others].join(", ")} have a network problem`;
-    concerns.set(id, { ...first, what });
+    const { why, since, about } = first;
+    const ids = [id, ...others].join(", ");
+    concerns.set(id, concern("services.network", { id, ids }, { why, since, about }));
     for (const other of others) concerns.delete(other);
   }
   const effects = new Set(problems.flatMap(({ id, cause_id }) => (cause_id ? id : [])));
   return [...concerns]
     .sort(([a], [b]) => Number(effects.has(a)) - Number(effects.has(b)))
-    .map(([, concern]) => concern);
+    .map(([, it]) => it);
 }
 
 function problemConcern(problem: ServiceProblem, found: Concern | undefined): Concern {
-  const { id, code, since, summary, cause, cause_id } = problem;
+  const { id, code, since, cause, cause_id } = problem;
   const isSignal = code === "network" || code === "requests_fail" || code === "requests_hang";
-  const own: Concern = (isSignal ? undefined : found) ?? {
-    severity: "failed",
-    what: summary,
-    why: problem.why,
-    next: "View the service",
-    command: ["service", "show", id],
-    about: { kind: "service", id },
-  };
+  const kind = `service.${code}` as const;
+  // A later release may report a code that this one does not know.
+  const known = kind in PROBLEMS ? kind : "service.down";
+  const own =
+    (isSignal ? undefined : found) ??
+    concern(known, { id }, { why: problem.why, about: { kind: "service", id } });
   // The cause has an entry of its own, with the details.
   const lead = cause_id ? `The likely cause is ${cause_id}.` : cause;
   return {
     ...own,
+    kind: known,
     ...(!isPartial(code) && { severity: "failed", outage: true }),
     why: [lead, own.why].filter(Boolean).join(" "),
     since: own.since ?? since,
   };
 }
 
-function halfUpdatedConcern({ id, why }: { id: string; why: string }): Concern {
-  return {
-    severity: "waiting",
-    what: `The update of service ${id} is unfinished`,
-    why,
-    next: "View the service",
-    command: ["service", "show", id],
-    about: { kind: "service", id },
-  };
-}
-
-function volumeConcerns(problems: ServicePage["diverged_volumes"] = [], clause: string): Concern[] {
-  return problems.map(({ id, why }) => ({
-    severity: "failed",
-    what: `A volume of ${id} ${clause}`,
-    why,
-    next: "List the volumes",
-    command: ["volume", "list", "--service", id],
-    about: { kind: "services" },
-  }));
-}
-
-function backupConcerns({ backup_problems = [] }: ServicePage): Concern[] {
-  return backup_problems.map(({ id, why }) => ({
-    severity: "failed",
-    what: `Service ${id} has a backup problem`,
-    why,
-    next: "View the service",
-    command: ["service", "show", id],
-    about: { kind: "service", id },
-  }));
+function listed(
+  kind:
+    | `service.${"half_updated" | "two_servers" | "backup"}`
+    | `volume.${"diverged" | "renaming"}`,
+  problems: ServicePage["backup_problems"] = [],
+): Concern[] {
+  return problems.map(({ id, why }) => {
+    // The ID of a shared volume is its group's.
+    const about: Concern["about"] = kind.startsWith("volume.")
+      ? { kind: "services" }
+      : { kind: "service", id };
+    return concern(kind, { id }, { why, about });
+  });
 }
 
 function budgetConcerns({ unprotected }: ServicePage): Concern[] {
   if (unprotected === undefined) return [];
   const { count, ids } = unprotected;
   const named = `${ids.join(", ")}${count > ids.length ? " and others" : ""}`;
-  return [
-    {
-      severity: "failed",
-      what: `The disruption budget of ${formatCount(count, "service")} is not enforced`,
-      why: `The cluster has too many budgets, so preemption may stop all instances of ${named}`,
-      next: "View the service",
-      command: ["service", "show", ...ids.slice(0, 1)],
-      about: { kind: "services" },
-    },
-  ];
+  const why = `The cluster has too many budgets, so preemption may stop all instances of ${named}`;
+  const facts = { id: ids[0] ?? "/", services: formatCount(count, "service") };
+  return [concern("services.budgets", facts, { why, about: { kind: "services" } })];
 }
 
 function concernOf(service: ListedService): Concern {
   const { id, state, counts, why = "" } = service;
   const isDown = counts.ready === 0 && counts.wanted > 0;
-  const isCrashing = hasCrashed(state);
-  return {
-    severity: isDown || isCrashing ? "failed" : "waiting",
-    outage: isDown || undefined,
-    what: isDown && !isCrashing ? `Service ${id} is down` : `Service ${serviceVerdict(service)}`,
-    why,
-    next: "View the service",
-    command: ["service", "show", id],
-    about: { kind: "service", id },
-  };
+  const [phrase, details] = [
+    servicePhrase(service),
+    { why, about: { kind: "service", id } } as const,
+  ];
+  if (hasCrashed(state))
+    return {
+      ...concern("service.failing", { id, failure: phrase }, details),
+      outage: isDown || undefined,
+    };
+  return isDown
+    ? concern("service.down", { id }, details)
+    : concern("service.waiting", { id, waits: phrase }, details);
 }
 
 /** Takes the first page of the troubled services. */
 function unlistedConcerns({ services, count }: ServicePage): Concern[] {
   if (count <= services.length) return [];
-  const rest: Concern = {
-    severity: "waiting",
-    what: `${formatCount(count - services.length, "more service needs", "more services need")} attention`,
-    why: `Only the first ${services.length} are listed here`,
-    next: "List the services",
-    command: ["service", "list", "--state", troubledStates.join()],
-    about: { kind: "services" },
-  };
-  return [rest];
+  const more = formatCount(count - services.length, "more service needs", "more services need");
+  const why = `Only the first ${services.length} are listed here`;
+  const facts = { services: more, states: troubledStates.join() };
+  return [concern("services.more", facts, { why, about: { kind: "services" } })];
 }
 
 /** For a service whose state looks fine right now. Failures count only since its last change. */
@@ -238,20 +220,17 @@ async function faultConcerns(
   if (latest === undefined) return [];
   // Then the machine has failed, and not the program.
   const place = latest.state === "TASK_GONE" ? ` on ${latest.agent.hostname}` : "";
-  return [
-    {
-      severity: "failed",
-      outage: service.counts.ready === 0 || undefined,
-      what: isCrashing
-        ? `Service ${id} crashed ${failures.length} times${place}`
-        : `Service ${id} has ${formatCount(counted.length, "unhealthy task")}`,
-      why: statusText(latest.status) ?? NO_MESSAGE,
-      isTaskMessage: true,
-      since: counted.at(-1)?.status?.time,
-      until: isCrashing && untilMs ? timeOf(untilMs) : undefined,
-      next: "View the logs",
-      command: ["service", "logs", id, ...(isCrashing ? ["--failed"] : [])],
-      about: { kind: "task", task: latest },
-    },
-  ];
+  const facts = {
+    id,
+    how: `${failures.length} times${place}`,
+    tasks: formatCount(counted.length, "unhealthy task"),
+  };
+  const found = concern(isCrashing ? "service.crashed" : "service.checks", facts, {
+    why: statusText(latest.status) ?? NO_MESSAGE,
+    isTaskMessage: true,
+    since: counted.at(-1)?.status?.time,
+    until: isCrashing && untilMs ? timeOf(untilMs) : undefined,
+    about: { kind: "task", task: latest },
+  });
+  return [{ ...found, outage: service.counts.ready === 0 || undefined }];
 }

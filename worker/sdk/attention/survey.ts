@@ -2,13 +2,15 @@
 
 import { UPLOAD_METRICS } from "../../protocol/blobs.ts";
 import { jobOf } from "../../protocol/jobs/framework.ts";
-import type { Counts, ListKind, ListPage } from "../../protocol/records/lists.ts";
+import { LOST_FRAMEWORKS_METRIC } from "../../protocol/records/alerts.ts";
+import type { Counts, ListedFramework, ListKind, ListPage } from "../../protocol/records/lists.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { runOf } from "../../protocol/run-tasks.ts";
 import { isBackupTask } from "../../protocol/services/backups.ts";
 import { serviceOf } from "../../protocol/services/framework.ts";
 import { formatCount } from "../../std/readable.ts";
 import { type Clock, systemClock } from "../clock.ts";
+import { SchedulerError } from "../error.ts";
 import { type Get, searchList } from "../get.ts";
 import { surveyAccess } from "./access.ts";
 import { claimConcerns, type IdleCpus, surveyClaims, surveyIdleCpus } from "./claims.ts";
@@ -51,7 +53,7 @@ const FAILING_MS = 600_000;
 const EXPLAINED = 2;
 const FIELDS = ["id", "run", "name", "state", "framework", "agent", "status"] as const;
 const METRICS = {
-  prefix: `rimrock/history/,rimrock/hooks/,rimrock/tokens/,rimrock/policy/,rimrock/libmesos/,${UPLOAD_METRICS},${GPUS_ALLOCATED_METRIC}`,
+  prefix: `rimrock/history/,rimrock/hooks/,rimrock/tokens/,rimrock/policy/,rimrock/libmesos/,${LOST_FRAMEWORKS_METRIC},${UPLOAD_METRICS},${GPUS_ALLOCATED_METRIC}`,
 };
 const METRIC_CHECKS = [outboxConcerns, uploadConcerns, policyConcerns, libmesosConcerns];
 
@@ -61,7 +63,7 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
     void unchecked.push(`Could not check ${what}: ${error.message}`);
   const [tasks, agents, frameworks, roles, metrics, claims = []] = await Promise.all([
     searchList(get, "tasks", { state: ["faulty"], sort: "-since", limit: 300, fields: FIELDS }),
-    searchList(get, "agents", { state: ["faulty", "away"], sort: "since", limit: 3 }),
+    troubledAgents(get),
     searchList(get, "frameworks", { state: ["live"], sort: "last_offer", limit: 300 }),
     get("GET /roles", {}),
     get("GET /metrics/snapshot", METRICS).catch(note("history and webhooks")),
@@ -69,7 +71,7 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
   ]);
   const nowMs = clock.now();
   const faulty = await currentFaults(get, tasks, nowMs);
-  const [services, jobs, access = [], stuckRuns = [], gpus = [], disks = [], idle] =
+  const [services, jobs, access = [], stuckRuns = [], gpus = [], disks = [], idle, lost = []] =
     await Promise.all([
       surveyServices(get, { frameworks, tasks: faulty, nowMs }).catch(note("services")),
       surveyJobs(get, frameworks).catch(note("jobs")),
@@ -78,26 +80,22 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
       surveyGpus(get, metrics ?? {}).catch(note("GPUs")),
       surveyDisks(get, clock).catch(note("disks")),
       surveyIdleCpus(get, claims).catch(note("idle CPUs")),
+      lostFrameworks(get, metrics ?? {}).catch(note("removed frameworks")),
     ]);
   const explained = (concern: Concern, at: number) =>
     at < EXPLAINED ? withReason(get, concern, note("why a framework gets no offers")) : concern;
   const known = [...(services?.concerns ?? []), ...(jobs?.concerns ?? [])];
-  // What a removed framework's tasks did is history.
-  const isCurrent = ({ framework }: FaultyTask): boolean =>
-    frameworks.next !== undefined || frameworks.frameworks.some(({ id }) => id === framework.id);
-  const others = faulty.filter(
-    (task) => !serviceOf(task) && !jobOf(task) && !runOf(task) && !isBackupTask(task.id),
-  );
   const concerns = [
     ...agentConcerns(agents.agents, agents.count).concat(gpus, disks),
     ...known,
+    ...frameworkConcerns(lost, nowMs),
     ...stuckRuns,
     ...runConcerns(
       faulty.filter((task) => !isRunning(task)),
       nowMs,
     ),
     ...claimConcerns(claims, { known, nowMs }),
-    ...taskConcerns(others.filter((task) => isRunning(task) || isCurrent(task))),
+    ...taskConcerns(ofOtherFrameworks(faulty, frameworks)),
     ...METRIC_CHECKS.flatMap((of) => of(metrics ?? {})),
     ...access,
     ...(await Promise.all(frameworkConcerns(frameworks.frameworks, nowMs).map(explained))),
@@ -117,6 +115,36 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
       frameworks: frameworks.states,
     },
   };
+}
+
+function ofOtherFrameworks(
+  tasks: readonly FaultyTask[],
+  live: ListPage<"frameworks">,
+): FaultyTask[] {
+  // What a removed framework's tasks did is history.
+  const isCurrent = ({ framework }: FaultyTask): boolean =>
+    live.next !== undefined || live.frameworks.some(({ id }) => id === framework.id);
+  return tasks
+    .filter((task) => !serviceOf(task) && !jobOf(task) && !runOf(task) && !isBackupTask(task.id))
+    .filter((task) => isRunning(task) || isCurrent(task));
+}
+
+async function troubledAgents(get: Get): Promise<ListPage<"agents">> {
+  const search = (...state: string[]) =>
+    searchList(get, "agents", { state, sort: "since", limit: 3 });
+  return await search("troubled").catch((error: unknown) => {
+    // An earlier release does not have this group.
+    if (SchedulerError.is(error) && error.status === 400) return search("faulty", "away");
+    throw error;
+  });
+}
+
+async function lostFrameworks(
+  get: Get,
+  metrics: Readonly<Record<string, number>>,
+): Promise<readonly ListedFramework[]> {
+  if (!metrics[LOST_FRAMEWORKS_METRIC]) return [];
+  return (await searchList(get, "frameworks", { state: ["lost"], limit: 20 })).frameworks;
 }
 
 async function withReason(

@@ -88,9 +88,13 @@ export function isPartial(code: ProblemCode): boolean {
   return code === "stuck" || code === "degraded";
 }
 
-export function serviceVerdict({ id, state, counts }: ListedService): string {
+export function serviceVerdict(service: ListedService): string {
+  return `${service.id} ${servicePhrase(service)}`;
+}
+
+export function servicePhrase({ state, counts }: ListedService): string {
   const ready = `${formatNumber(counts.ready)} of ${formatCount(counts.wanted, "instance")} ready`;
-  return `${id} ${serviceStateViews[state].phrase.replace("READY", ready)}`;
+  return serviceStateViews[state].phrase.replace("READY", ready);
 }
 
 export const instanceMarks: Readonly<Record<InstanceState, Mark>> = {

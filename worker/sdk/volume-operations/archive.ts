@@ -25,12 +25,13 @@ export async function riskOfCopy(
   return undefined;
 }
 
-/** Asks before a copy between these volumes that may lose extended attributes. */
-export async function confirmCopy(context: Context, volumes: readonly Volume[]): Promise<void> {
+/** Asks before a copy between these volumes that may lose attributes. True if none can be lost. */
+export async function confirmCopy(context: Context, volumes: readonly Volume[]): Promise<boolean> {
   const agentIds = volumes.map(({ agent_id }) => agent_id);
   const risk = await riskOfCopy(context.operator, agentIds);
   const text = "Copy the files without their extended attributes and ACLs?";
   if (risk) await confirmOrFail(context, { text, affectsOthers: false, risk });
+  return risk === undefined;
 }
 
 /** Passes the archive on, and fails at its end unless gzip's checksum holds. */

@@ -33,13 +33,14 @@ export async function moveVolume(
   }
   const text = `Stop its instances, and move ${described(volume)}?`;
   await confirmOrFail(context, { text, affectsOthers: false });
+  let isWhole = false;
   return await replaceVolumes(context, {
     ...{ agent, member, service: shared_by?.[0] ?? volume.service },
     avoid: agent === "auto" ? volume.agent_id : undefined,
     instance: shared_by ? undefined : volume.instance_id,
-    moved: true,
+    moved: () => isWhole,
     async fill({ volumes, signal, stopWriters }) {
-      await confirmCopy(context, [volume, ...volumes]);
+      isWhole = await confirmCopy(context, [volume, ...volumes]);
       for (const from of await stopWriters()) {
         const to = counterpartOf(from, volumes);
         if (to) await copyVolume(context, { from, to, signal });

@@ -41,7 +41,7 @@ interface Filler {
   /** For a rename: what becomes of the old volume, which depends on what `fill` has found. */
   source?(): "delete" | "keep";
   /** `fill` copies the old volumes completely, or fails. */
-  readonly moved?: true;
+  moved?(): boolean;
 }
 
 /** The result of a move or a restore. */
@@ -137,7 +137,7 @@ async function fillAndAttach(
   signal.throwIfAborted();
   const attach = (more: { moved?: true | undefined }) =>
     api.attach(id, { instance, source: source?.(), ...more });
-  const attached = await attach({ moved }).catch((cause: unknown) => {
+  const attached = await attach({ moved: moved?.() || undefined }).catch((cause: unknown) => {
     // An older control plane rejects the parameter, and treats every replaced volume as moved.
     if (moved && SchedulerError.is(cause) && cause.status === 400) return attach({});
     throw cause;

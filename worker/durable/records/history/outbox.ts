@@ -78,6 +78,11 @@ export class HistoryOutbox implements Follower {
     return this.#progress.failure?.reason;
   }
 
+  /** The same, once batches have failed for about a minute. */
+  get lastingTrouble(): string | undefined {
+    return (this.#progress.failure?.pauseMs ?? 0) >= RETRY_MS.most ? this.trouble : undefined;
+  }
+
   follow({ stamped: { input }, write }: FollowedTurn): void {
     if (input.type === "HISTORY_DROPPED") this.#progress.reported = input.after;
     // Skipping other events again is cheaper than a row in every turn.

@@ -149,6 +149,9 @@ const groups: Omit<AgentList["groups"], "held"> = {
   away: ({ state }) => state === "UNREACHABLE" || state === "STOPPED",
   ended: ({ state }) => state === "GONE",
   faulty: ({ state }) => state === "UNREACHABLE" || state === "OBSTRUCTED",
+  // A drained machine may be switched off.
+  troubled: (agent) =>
+    (groups.away(agent) || groups.faulty(agent)) && agent.row?.service.state !== "DRAINED",
 };
 
 function sortsOf(sees: Sight | undefined): Omit<AgentList["sorts"], "measured"> {

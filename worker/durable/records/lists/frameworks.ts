@@ -59,7 +59,7 @@ export function* searchFrameworks(
   const list: FrameworkList = {
     batches: entriesOf(rows, packs, heldOf),
     tests: testsOf(state, query.filter, sees),
-    groups,
+    groups: { ...groups, lost: ({ id }) => followers.alerts.lossOf(id) !== undefined },
     sorts: {
       ...sorts,
       share: (entry) => shareOf(entry).share,
@@ -79,6 +79,7 @@ export function* searchFrameworks(
         share,
         dominant_resource: dominant,
         last_offer: offerMs === undefined ? undefined : timeOf(offerMs),
+        lost: followers.alerts.lossOf(entry.id),
       };
     },
   };
@@ -108,7 +109,7 @@ function* entriesOf(
   }
 }
 
-const groups: FrameworkList["groups"] = {
+const groups: Omit<FrameworkList["groups"], "lost"> = {
   live: ({ state }) => state !== "REMOVED",
   away: ({ state }) => state === "DISCONNECTED" || state === "RECOVERED",
   ended: ({ state }) => state === "REMOVED",

@@ -43,6 +43,7 @@ import {
   ownedOf,
   shownDefinition,
 } from "../core/selectors.ts";
+import { secondServerWarning } from "../core/volumes/database-writers.ts";
 import { whyInstancesWait } from "../core/why.ts";
 import { allSecretsOf } from "../model/backup.ts";
 import { differences } from "../model/difference.ts";
@@ -137,7 +138,8 @@ export async function list(asking: Asking<"GET /services">): Promise<ServicePage
   const problems = {
     problems: problemsOf(visit, seen),
     half_updated: halfUpdated.length > 0 ? halfUpdated.slice(0, 100) : undefined,
-    backup_problems: backupProblemsOf(visit, seen),
+    backup_problems: warningsOf(seen, ({ id }) => backupWarning(state, id)),
+    second_servers: warningsOf(seen, ({ spec }) => secondServerWarning(state, spec)),
     diverged_volumes: divergedVolumes(visit),
     rename_problems: renameProblems(visit, seen),
     detached_volumes: detachedCount(visit) || undefined,
@@ -161,13 +163,13 @@ function problemsOf(
   return problems.length > 0 ? problems : undefined;
 }
 
-function backupProblemsOf(
-  visit: ServicesVisit,
+function warningsOf(
   seen: readonly ServiceRow[],
+  warningOf: (service: ServiceRow) => string | undefined,
 ): ServicePage["backup_problems"] {
-  const problems = seen.flatMap(({ id }) => {
-    const why = backupWarning(visit.state(), id);
-    return why ? { id, why } : [];
+  const problems = seen.flatMap((service) => {
+    const why = warningOf(service);
+    return why ? { id: service.id, why } : [];
   });
   return problems.length > 0 ? problems.slice(0, 100) : undefined;
 }

@@ -1,5 +1,6 @@
 /** Puts a service's problem into words, and looks for its first cause. */
 
+import { PROBLEMS, sentenceOf } from "../../../protocol/records/problems.ts";
 import { timeOf } from "../../../protocol/records/records.ts";
 import type { ProblemCode, ServiceProblem } from "../../../protocol/services/problems.ts";
 import { dependenciesOf, instancesOf } from "../../../protocol/services/run-spec.ts";
@@ -22,20 +23,11 @@ import { whyUnfinished, whyWaiting } from "./why.ts";
 
 const AGENTS_MAX = 20;
 
-/** `depth`: the lower, the less likely it is that another service has caused the symptom. */
-const SYMPTOMS: Readonly<Record<ProblemCode, { readonly phrase: string; readonly depth: number }>> =
-  {
-    lost: { phrase: "is down", depth: 0 },
-    interrupted: { phrase: "is down", depth: 0 },
-    stuck: { phrase: "has an instance that needs an operator", depth: 0 },
-    network: { phrase: "has a network problem", depth: 0 },
-    down: { phrase: "is down", depth: 1 },
-    crashing: { phrase: "keeps failing", depth: 1 },
-    unhealthy: { phrase: "is down", depth: 2 },
-    degraded: { phrase: "has failing instances", depth: 2 },
-    requests_fail: { phrase: "responds with errors", depth: 3 },
-    requests_hang: { phrase: "does not respond", depth: 3 },
-  };
+/** The lower, the less likely it is that another service has caused the symptom. */
+const DEPTHS: Readonly<Record<ProblemCode, number>> = {
+  ...{ lost: 0, interrupted: 0, stuck: 0, network: 0 },
+  ...{ down: 1, crashing: 1, unhealthy: 2, degraded: 2, requests_fail: 3, requests_hang: 3 },
+};
 
 interface Suspect {
   readonly service: Definition;
@@ -48,7 +40,7 @@ export function diagnose(state: State, fleet: Fleet, problem: Problem): ServiceP
   const links = linkFaults(state, spec);
   const first = firstCause(state, { service: definition, problem });
   const other = first
-    ? `The likely cause is ${first.service.id}, which ${SYMPTOMS[first.problem.code].phrase}. ` +
+    ? `The likely cause is ${first.service.id}, which ${phraseOf(first.problem.code)}. ` +
       ownText(state, fleetOf(state, first.service.id, nowMs), first.problem.code)
     : stoppedText(state, definition, problem);
   const agentIds = new Set([
@@ -63,12 +55,16 @@ export function diagnose(state: State, fleet: Fleet, problem: Problem): ServiceP
     id: target.id,
     code: problem.code,
     since: timeOf(problem.sinceMs),
-    summary: `Service ${target.id} ${SYMPTOMS[problem.code].phrase}`,
+    summary: sentenceOf(`service.${problem.code}`, { id: target.id }),
     cause: [...links.map(({ text }) => text), other].filter(Boolean).join(" ") || undefined,
     cause_id: first?.service.id,
     why: ownText(state, fleet, problem.code),
     agent_ids: stuckText(state, fleet) ? [] : [...agentIds].slice(0, AGENTS_MAX),
   };
+}
+
+function phraseOf(code: ProblemCode): string {
+  return PROBLEMS[`service.${code}`].sentence.replace("Service {id} ", "");
 }
 
 export function problemText({ summary, why, cause }: ServiceProblem): string {
@@ -136,7 +132,7 @@ function relapseText({ target: { id, relapses, lastFailure }, all }: Fleet): str
 function firstCause(state: State, start: Suspect): Suspect | undefined {
   const seen = new Set([start.service.id]);
   let last = start;
-  while (SYMPTOMS[last.problem.code].depth > 0) {
+  while (DEPTHS[last.problem.code] > 0) {
     const { declared, siblings } = neededBy(state, last.service);
     const failing = (services: readonly Definition[]): Suspect[] =>
       services
@@ -173,14 +169,14 @@ function neededBy(state: State, { spec }: Definition) {
 function bySuspicion(a: Suspect, b: Suspect): number {
   return (
     Number(hasAnyVolume(b.service.spec)) - Number(hasAnyVolume(a.service.spec)) ||
-    SYMPTOMS[a.problem.code].depth - SYMPTOMS[b.problem.code].depth ||
+    DEPTHS[a.problem.code] - DEPTHS[b.problem.code] ||
     a.problem.sinceMs - b.problem.sinceMs
   );
 }
 
 /** A service that was stopped has no problem of its own, but may cause one. */
 function stoppedText(state: State, service: Definition, { code }: Problem): string | undefined {
-  if (SYMPTOMS[code].depth === 0) return undefined;
+  if (DEPTHS[code] === 0) return undefined;
   const { declared, siblings } = neededBy(state, service);
   const stopped = [...declared, ...siblings].find(
     (it) => it.stoppedCount && instancesOf(it.spec) === 0 && maySeeBoth(service, it),
