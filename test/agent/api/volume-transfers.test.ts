@@ -7,6 +7,7 @@ import { buffer } from "node:stream/consumers";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
 import { VolumeTransfers } from "../../../agent/api/volume-transfers.ts";
+import { BARE_ENVIRONMENT } from "../../../agent/containerizer/host/programs.ts";
 import { writeMember } from "../../../agent/containerizer/images/tar-blocks.ts";
 import { finishReplacements, makeVolume } from "../../../agent/host/volumes.ts";
 import { requirement } from "../../support/require.ts";
@@ -128,6 +129,35 @@ test.skipIf(root.missing || python3.missing)(
     expect(python(folder, LIST_ATTRIBUTES)).toBe("old user.a 62\n");
   },
 );
+
+/** Until the test ends, the agent runs `script` instead of `program`. */
+function replaceProgram(folder: string, program: string, script: string): void {
+  const { PATH } = BARE_ENVIRONMENT;
+  fs.writeFileSync(join(folder, program), `#!/bin/sh\nPATH=${PATH}; ${script}`, { mode: 0o755 });
+  BARE_ENVIRONMENT.PATH = `${folder}:${PATH}`;
+  onTestFinished(() => void Object.assign(BARE_ENVIRONMENT, { PATH }));
+}
+
+test.each([
+  ["XATTR support is not available", false],
+  ["old: Warning: Cannot lgetxattrat: Permission denied", false],
+  ["old: Warning: Cannot llistxattrat: Operation not supported", true],
+])("if tar says '%s', the archive is whole: %s", async (warning, isWhole) => {
+  const { outside, download } = setUp();
+  replaceProgram(outside, "tar", `echo 'tar: ${warning}' >&2; exec tar "$@"`);
+  const archive = await download();
+  if (isWhole) expect(gunzipSync(archive).includes("precious")).toBe(true);
+  else expect(() => gunzipSync(archive)).toThrow();
+});
+
+test("an upload is incomplete if Perl fails", async () => {
+  const { outside, upload } = setUp();
+  replaceProgram(outside, "perl", "exit 3");
+  const { body } = await upload(
+    withRecords(0, { "SCHILY.xattr.user.a": "", "SCHILY.xattr.user.b": "" }),
+  );
+  expect(JSON.parse(body).incomplete).toMatch(/2 extended attributes.*perl exited with status 3/);
+});
 
 const withRecords = (size: number, pax, ...content: Buffer[]): Buffer =>
   Buffer.concat([

@@ -122,6 +122,8 @@ test.each(["a", "b"])("a copy needs consent if %s is of an earlier release", asy
   expect(launched).toHaveLength(1);
   const accepted = await cli(old === "a" ? `${move} --yes` : "agent retire a --discard-data");
   expect([accepted, hosts()]).toMatchObject([{ code: 0, err: advice }, ["b"]]);
+  // The old copy may have attributes that the new one lacks.
+  if (old === "a") expect((await cli("agent retire a")).err).toContain("may be the only copy");
 });
 
 test("retire moves the services, removes the agent, and can be repeated", async () => {
@@ -164,15 +166,17 @@ test("retire gives up a host path that a service writes to only with --discard-d
 });
 
 test("a detached copy counts as data while the current one is unreachable", async () => {
-  const { cluster, cli, operator, agents } = await open(app("db", OWN));
+  const { cluster, cli } = await open(app("db", OWN));
   await cluster.addAgent(machine("b"));
-  const { id: agent } = (await agents()).find(({ hostname }) => hostname === "b");
-  await cluster.until(operator.volumes.create("/shop/db", { agent }));
-  await cluster.advance(10_000);
-  expect((await cli("agent retire b --plan")).code).toBe(0);
-  cluster.agents[0].disconnect();
+  withArchives(cluster);
+  await cli("volume move /shop/db --agent b");
+  expect(await cli("agent retire a --plan")).toMatchObject({
+    code: 0,
+    out: expect.stringContaining("Give up the detached volume"),
+  });
+  cluster.agents[1].disconnect();
   await cluster.advance(600_000);
-  const { code, err } = await cli("agent retire b --plan");
+  const { code, err } = await cli("agent retire a --plan");
   expect([code, err]).toEqual([1, expect.stringContaining("may be the only copy")]);
 });
 
@@ -192,7 +196,7 @@ test("retire and gone name a detached copy, which may have other data than the c
   const [{ id: agent }] = await agents();
   const { volumes } = await cluster.until(operator.volumes.create("/shop/db", { agent }));
   await cluster.advance(10_000);
-  const loss = `the detached volume ${volumes[0].name}`;
+  const loss = `the volume ${volumes[0].name} of /shop/db. It may be the only copy`;
   expect((await cli("agent retire a --plan")).out).toContain(loss);
   expect((await start("agent gone a", { answer: "n\n" }).end()).err).toContain(loss);
 });
@@ -300,6 +304,15 @@ async function handOver({ cli, start, cluster }, id) {
     return result.out;
   };
 }
+
+test("a tenant moves its volume between current agents without a question", async () => {
+  const project = await open(app("db", OWN));
+  await project.cluster.addAgent(machine("b"));
+  withArchives(project.cluster);
+  const asCi = await handOver(project, "/shop");
+  await asCi("volume move /shop/db --agent auto");
+  expect(project.hosts()).toEqual(["b"]);
+});
 
 test("the new owner keeps the volume of an instance that runs an older version", async () => {
   const project = await open(app("db", OWN));

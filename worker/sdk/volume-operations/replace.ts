@@ -40,7 +40,7 @@ interface Filler {
   fill(filling: Filling): Promise<void>;
   /** For a rename: what becomes of the old volume, which depends on what `fill` has found. */
   source?(): "delete" | "keep";
-  /** `fill` copies the old volumes completely, or fails. */
+  /** Whether `fill` has copied the old volumes completely. */
   moved?(): boolean;
 }
 

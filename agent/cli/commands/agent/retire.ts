@@ -205,7 +205,8 @@ function checkData({ volumes, foreign, repositories }: AgentData, options: Optio
     );
   if (repositories.length > 0 && !options["discard-data"])
     fail(
-      `these backup repositories cannot be moved: ${repositories.join(", ")}; copy them to the other machines, unless those mount the same storage, and then add --discard-data`,
+      `these backup repositories cannot be moved: ${repositories.join(", ")}; ` +
+        "copy them to the other machines, unless those mount the same storage, and then add --discard-data",
     );
 }
 
