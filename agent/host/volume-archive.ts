@@ -193,7 +193,7 @@ class Tree {
     const { devices, setIds, owners } = this.#dropped;
     const { loss: incomplete } = this.#attributes;
     const warnings = [
-      incomplete ?? false,
+      incomplete !== undefined && incomplete,
       devices > 0 && `Skipped ${formatCount(devices, "device file")}.`,
       setIds > 0 &&
         `Cleared the set-user-id or set-group-id bit of ${formatCount(setIds, "file")}.`,
