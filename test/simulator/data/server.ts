@@ -3,6 +3,7 @@ import { commands } from "../../../agent/cli/commands/index.ts";
 import { runCli } from "../../../agent/cli/toolkit/command-line/cli.ts";
 import { ControlPlane } from "../../../agent/testing/hosts/control-plane.ts";
 import { memoryDirectory } from "../../../agent/testing/hosts/directory.ts";
+import { afterIo } from "../../../agent/testing/real-work.ts";
 import { MASTER_URL, runtimeOf } from "../../../agent/testing/test-edge.ts";
 import { realms } from "../../../worker/api/realms.ts";
 import { Keys, newRootSecret } from "../../../worker/auth/keys.ts";
@@ -61,8 +62,16 @@ export class Server {
     onText = (_text: string) => {},
   ): Promise<{ code: number | undefined; text: string }> {
     let [text, isKilled] = ["", false];
+    // An `apply` that takes a volume over imports more code midway. Imports end in order.
+    const awaitImport = (): void => {
+      if (text.includes("this takes over the volume"))
+        void this.#world.real(() =>
+          import("../../../worker/sdk/volume-operations/rename.ts").then(afterIo),
+        );
+    };
     const print = (piece) => {
       text += Buffer.from(piece);
+      awaitImport();
       onText(text);
     };
     const keyboard = Object.assign(new FakeKeyboard(), { isRedirected: true });
@@ -79,7 +88,7 @@ export class Server {
     };
     const send = async (request: Request) => {
       await new Promise<void>((resolve) => after(this.#world.delayMs("cli"), resolve));
-      return await this.#edge.fetch(request);
+      return await this.#edge.fetch(request).finally(awaitImport);
     };
     const code = await new Promise<number | undefined>((resolve, reject) => {
       this.killCommand = () => resolve(undefined);

@@ -2,8 +2,6 @@
 import { existsSync, mkdtempSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-// `apply` imports this midway, and virtual time would not wait for that.
-import "../../../../worker/sdk/volume-operations/rename.ts";
 import { DataWorld } from "../world.ts";
 import { imitateDocker } from "./docker.ts";
 import {
@@ -194,6 +192,8 @@ export class User {
     this.#applied = undefined;
     this.#hasOldNames ||= text.includes("volume rename");
     await this.#takeOver(text);
+    // The earlier version has mounted a subfolder, which the user does not want.
+    if (/warning: .* will show the folder '\S+\/inner'/.test(text)) await this.apply();
     await this.check();
   }
 
