@@ -3,6 +3,7 @@ import { rmSync, symlinkSync, truncateSync } from "node:fs";
 import { describe, expect, test, vi } from "vitest";
 import { volumeNameOf } from "../../agent/cli/commands/compose/project-tree.ts";
 import { NOT_UPDATED } from "../../worker/protocol/project-files.ts";
+import { app, WITH_VOLUME } from "../frameworks/api/shell.ts";
 import { open } from "./recorded.ts";
 
 const web = (keys, rest = "") => `services:\n  web: {image: web, ${keys}}\n${rest}`;
@@ -240,4 +241,44 @@ test("--service leaves the other services alone", async () => {
   await apply();
   expect((await apply("--service other")).out).not.toContain("Delete");
   expect(running()).toHaveLength(2);
+});
+
+describe("a service's own volume", () => {
+  async function withDatabase() {
+    const project = await open(ON_FOLDER);
+    await project.deploy(app("/db", WITH_VOLUME));
+    await project.cluster.advance(30_000);
+    return project;
+  }
+
+  test.for([
+    ["n\n", "in-use"],
+    ["y\n", "kept"],
+    ["destroy\n", undefined],
+  ])(
+    "is destroyed by a deletion at a terminal only if the user says so: %j",
+    async ([answer, state]) => {
+      const { run, volumes } = await withDatabase();
+      await run("service delete /db", { answer });
+      expect((await volumes())[0]?.state).toBe(state);
+    },
+  );
+
+  test("is left on a lost machine only after a question", async () => {
+    const { run, volumes, cluster } = await withDatabase();
+    const [{ name, instance_id }] = await volumes();
+    cluster.tasks()[0].agent.disconnect();
+    await cluster.advance(100_000);
+    const { err } = await run(`service kill /db ${instance_id} --replace`, NO);
+    expect(err).toContain("with empty volumes?");
+    expect((await volumes()).map((it) => it.name)).toEqual([name]);
+  });
+});
+
+test("the question before deleting a project says that --volumes destroys its data", async () => {
+  const { apply, run, volumes } = await open(onVolume("old"));
+  await apply();
+  const { err } = await run("service delete /shop --volumes", NO);
+  expect(err).toContain("and permanently destroy the persistent volumes?");
+  expect(await volumes()).toMatchObject([{ state: "in-use" }]);
 });
