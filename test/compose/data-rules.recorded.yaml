@@ -576,3 +576,78 @@
       networks:
         default:
           name: shop_default
+- files:
+    compose.yaml: |
+      services:
+        web: {image: web, volumes: [./data/db:/data/db]}
+  outputs:
+    -f compose.yaml config: |
+      name: shop
+      services:
+        web:
+          image: web
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: /TOP/shop/data/db
+              target: /data/db
+              bind:
+                create_host_path: true
+      networks:
+        default:
+          name: shop_default
+    -f compose.yaml config --no-path-resolution: |
+      name: shop
+      services:
+        web:
+          image: web
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: ./data/db
+              target: /data/db
+              bind:
+                create_host_path: true
+      networks:
+        default:
+          name: shop_default
+- files:
+    compose.yaml: |
+      name: store
+      services:
+        web: {image: web, volumes: [./data:/data]}
+  outputs:
+    -f compose.yaml config: |
+      name: store
+      services:
+        web:
+          image: web
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: /TOP/shop/data
+              target: /data
+              bind:
+                create_host_path: true
+      networks:
+        default:
+          name: store_default
+    -f compose.yaml config --no-path-resolution: |
+      name: store
+      services:
+        web:
+          image: web
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: ./data
+              target: /data
+              bind:
+                create_host_path: true
+      networks:
+        default:
+          name: store_default

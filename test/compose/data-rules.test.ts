@@ -96,6 +96,18 @@ describe("a local folder", () => {
     ]);
   });
 
+  test("takes its subfolder's older volume along to a renamed project", async () => {
+    const { apply, write } = await open(web("volumes: [./data/db:/data/db]"));
+    await apply();
+    write("compose.yaml", ON_FOLDER);
+    await apply();
+    write("compose.yaml", `name: store\n${ON_FOLDER}`);
+    expect((await apply("--plan")).err.match(/(?<=volume rename \w+\/).*/g)).toEqual([
+      expect.stringMatching(/^data-\w+ data-\w+ --group \/store$/),
+      expect.stringMatching(/^data-db-\w+ data-\w+ .*--from-folder db --to-folder data\/db/),
+    ]);
+  });
+
   test("has one volume, whichever link in the project names it", async () => {
     const { apply, stored, folder } = await open(web("volumes: [./data:/a, ./current:/b]"), {
       "data/v1/file": "",

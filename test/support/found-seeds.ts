@@ -40,6 +40,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 29, bug: "a rename failed if the agent had not heard of the new volume yet" },
     { seed: 64, bug: "a plan advised renaming a volume that had been deleted" },
     { seed: 108, bug: "a plan advised renaming a volume that had been renamed again" },
+    { seed: 142, bug: "a renamed project's plan omitted a volume that is mounted inside another" },
   ],
   "test/simulator/data/data.slow.test.ts": [
     { seed: 8, bug: "a restore did not warn of a machine that became unreachable meanwhile" },

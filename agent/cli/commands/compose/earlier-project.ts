@@ -4,11 +4,12 @@
  * project, whose data no plan leaves behind.
  */
 
-import { basename } from "node:path";
+import { basename, posix } from "node:path";
 import type { App } from "../../../../worker/protocol/services/app.ts";
 import type { SharedDisk } from "../../../../worker/protocol/services/task-fields.ts";
 import { renameCommand } from "../../../../worker/protocol/services/volume-rename.ts";
 import type { Volume } from "../../../../worker/protocol/services/volumes.ts";
+import { isWithin } from "../../../../worker/std/paths.ts";
 import { agentPlatforms } from "../../toolkit/build/publish.ts";
 import type { CommandContext } from "../../toolkit/command.ts";
 import { appsOf, DEFAULT_PLATFORM, sharedVolumesIn } from "./gather.ts";
@@ -26,8 +27,10 @@ interface Empty extends SharedDisk {
   readonly target: string | undefined;
   /** Whether its service may be the one that ran this image. */
   isLike(image: string | undefined): boolean;
-  /** The command that gives it this volume, of which the earlier mount showed `subPath`. */
-  command(volume: Volume, subPath: string | undefined): string;
+  /** Whether it shows this path of the container, which no deeper mount covers. */
+  shows(path: string): boolean;
+  /** The command that gives it, or a path `below` it, the part `subPath` of this volume. */
+  command(volume: Volume, subPath: string | undefined, below?: string): string;
 }
 
 /** The volume `id` may get the `name` of an empty one. */
@@ -152,18 +155,28 @@ function writableMounts(
       const [{ id }, { build, image } = {}] = [definition, facts.project.services[name]];
       const own = { ...shared, name: shared.name };
       const isLike: Empty["isLike"] = (it) => Boolean(build) || untagged(it) === untagged(image);
-      const command: Empty["command"] = (volume, subPath) =>
-        renameCommand({
+      const shows: Empty["shows"] = (path) =>
+        isWithin(path, containerPath ?? "") &&
+        !definition.container?.volumes?.some(
+          ({ containerPath: at = "" }) => isWithin(path, at) && !isWithin(containerPath ?? "", at),
+        );
+      const command: Empty["command"] = (volume, subPath, below) => {
+        const to = below ? posix.join(shared.subPath ?? "", below) : shared.subPath;
+        return renameCommand({
           ...{ id: volume.name, name: own.name, group: group.id },
           ...(roleOf(id) !== volume.role && { role: roleOf(id) }),
-          ...(subPath !== shared.subPath && { from_folder: subPath, to_folder: shared.subPath }),
+          ...(subPath !== to && { from_folder: subPath, to_folder: to }),
         });
-      return [{ ...own, id, target: containerPath, isLike, command }];
+      };
+      return [{ ...own, id, target: containerPath, isLike, shows, command }];
     }),
   );
 }
 
-/** For the volume that the same service has at the same path. */
+/**
+ * For the volume that the same service has at the same path, and those of the subfolders that it
+ * mounted before it mounted the whole folder.
+ */
 function takeoversFor(
   mount: Empty,
   apps: readonly App[],
@@ -173,8 +186,20 @@ function takeoversFor(
   const old = app?.container?.volumes.find((it) => it.containerPath === mount.target)?.shared;
   const volume = volumes.find(({ path }) => path === old?.name);
   if (!volume || !mount.isLike(imageNameOf(app))) return [];
-  const [image, command] = [app?.container?.docker?.image, mount.command(volume, old?.subPath)];
-  return [{ id: volume.name, name: mount.name, image, command }];
+  const { name, target = "" } = mount;
+  const inner = (app?.container?.volumes ?? [])
+    .filter(
+      ({ containerPath: path, shared }) =>
+        shared?.noCopy && shared.name !== old?.name && mount.shows(path),
+    )
+    .sort((a, b) => a.containerPath.length - b.containerPath.length)
+    .flatMap(({ containerPath, shared }) => {
+      const part = volumes.find(({ path }) => path === shared?.name);
+      const below = posix.relative(target, containerPath);
+      return part ? { id: part.name, command: mount.command(part, shared?.subPath, below) } : [];
+    });
+  const outer = { id: volume.name, command: mount.command(volume, old?.subPath) };
+  return [outer, ...inner].map((it) => ({ ...it, name, image: app?.container?.docker?.image }));
 }
 
 function untagged(image = ""): string {
