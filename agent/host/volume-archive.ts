@@ -45,6 +45,7 @@ const PACK = [
 /** tar only warns of attributes that it cannot read. A file system may have none at all. */
 const UNREAD = /XATTR support is not available|Cannot \w+xattr\w*: (?!Operation not supported)/;
 const DISK_BLOCK_BYTES = 4_096;
+const KEPT_BYTES_MAX = 64 * 1024 ** 2;
 const FOLDERS_MAX = 1_000_000;
 const SET_ID = 0o6000;
 const IMPLIED_FOLDER_MODE = 0o755;
@@ -81,7 +82,7 @@ export function packFolder(
 export interface UnpackLimits {
   /** For the files together. Each entry counts as one block more. */
   readonly sizeMb: number;
-  /** Whether files keep their set-user-id and set-group-id bits, and their capabilities. */
+  /** Whether files keep their set-user-id and set-group-id bits, and privileged attributes. */
   readonly keepsSetId: boolean;
   /** Everything belongs to this process's user, even if that is root. */
   readonly dropsOwners?: boolean;
@@ -145,6 +146,7 @@ class Tree {
   readonly #dropped = { devices: 0, setIds: 0, owners: 0 };
   #entries = 0;
   #bytes = 0;
+  #keptBytes = 0;
 
   constructor(folder: string, limits: UnpackLimits, attributes: Attributes) {
     this.#attributes = attributes;
@@ -164,7 +166,7 @@ class Tree {
     }
     await this.#makeFolders(type === "5" ? name : parentOf(name));
     if (type === "5") {
-      this.#folders.set(name, next);
+      this.#folders.set(name, this.#toKeep(next));
       return;
     }
     this.#count(isSparse(next.pax) ? 0 : size);
@@ -201,6 +203,16 @@ class Tree {
         `The agent is not root, so it now owns ${formatCount(owners, "file")} that had other owners.`,
     ];
     return { entries: this.#entries, warnings: warnings.filter((it) => it !== false), incomplete };
+  }
+
+  /** A directory's facts stay in memory until the end, so its other headers are dropped. */
+  #toKeep({ member, pax }: Member): Member {
+    const kept = [...pax].filter(([key]) => key === "mtime" || key.startsWith("SCHILY."));
+    this.#keptBytes += kept.flat().join("").length;
+    if (this.#keptBytes > KEPT_BYTES_MAX)
+      throw new LayerError("the directories' attributes are too large");
+    // A copy, because a slice of a string keeps the whole header alive.
+    return structuredClone({ member, pax: new Map(kept) });
   }
 
   async #makeFolders(name: string): Promise<void> {

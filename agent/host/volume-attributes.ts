@@ -8,6 +8,7 @@ import { createInterface } from "node:readline";
 import { formatCount } from "../../worker/std/readable.ts";
 import { BARE_ENVIRONMENT, describeExit, exitOf } from "../containerizer/host/programs.ts";
 import type { Member } from "../containerizer/images/tar-members.ts";
+import script from "./set-attributes.pl";
 
 const PREFIX = "SCHILY.xattr.";
 /** Labels and settings that each machine or file system assigns by itself. */
@@ -16,10 +17,6 @@ const OF_MACHINE = /^(?:security\.(?:selinux$|ima$|evm$|SMACK64)|trusted\.SGI_AC
 const OF_OWNER = /^(?:user\.|system\.posix_acl_(?:access|default)$)/;
 /** The number of lsetxattr(2), which follows no link. */
 const LSETXATTR: Readonly<Record<string, number>> = { x64: 189, arm64: 6, riscv64: 6, arm: 227 };
-/** Reads a path, a name and a value in hex from each line. Answers with the error, if any. */
-const SCRIPT = `$| = 1; while (my $line = <STDIN>) {
-  chomp $line; my ($path, $name, $value) = map { pack "H*", $_ } split /,/, $line, -1;
-  print syscall($ARGV[0] + 0, $path, $name, $value, length $value, 0) ? "$!\\n" : "\\n" }`;
 
 interface Setter {
   /** Returns the error, or an empty string. */
@@ -79,7 +76,7 @@ function startSetter(): Setter {
   const call = process.platform === "linux" ? LSETXATTR[process.arch] : undefined;
   if (call === undefined)
     return { set: async () => `not supported on ${process.arch}`, close() {} };
-  const child = spawn("perl", ["-e", SCRIPT, String(call)], { env: BARE_ENVIRONMENT });
+  const child = spawn("perl", ["-e", script, String(call)], { env: BARE_ENVIRONMENT });
   const failure = exitOf(child).then((exit) => describeExit("perl", exit));
   const answers = createInterface(child.stdout)[Symbol.asyncIterator]();
   // If Perl has ended, its exit says why.

@@ -552,6 +552,74 @@
     compose.yaml: |
       services:
         db: {image: postgres:17, volumes: [./pgdata:/var/lib/postgresql/data, ./dumps:/dumps]}
+        other: {image: pgbackrest, volumes: [./pgdata:/var/lib/postgresql/data]}
+  outputs:
+    -f compose.yaml config: |
+      name: shop
+      services:
+        db:
+          image: postgres:17
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: /TOP/shop/pgdata
+              target: /var/lib/postgresql/data
+              bind:
+                create_host_path: true
+            - type: bind
+              source: /TOP/shop/dumps
+              target: /dumps
+              bind:
+                create_host_path: true
+        other:
+          image: pgbackrest
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: /TOP/shop/pgdata
+              target: /var/lib/postgresql/data
+              bind:
+                create_host_path: true
+      networks:
+        default:
+          name: shop_default
+    -f compose.yaml config --no-path-resolution: |
+      name: shop
+      services:
+        db:
+          image: postgres:17
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: ./pgdata
+              target: /var/lib/postgresql/data
+              bind:
+                create_host_path: true
+            - type: bind
+              source: ./dumps
+              target: /dumps
+              bind:
+                create_host_path: true
+        other:
+          image: pgbackrest
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: ./pgdata
+              target: /var/lib/postgresql/data
+              bind:
+                create_host_path: true
+      networks:
+        default:
+          name: shop_default
+- files:
+    compose.yaml: |
+      services:
+        db: {image: postgres:17, volumes: [./pgdata:/var/lib/postgresql/data, ./dumps:/dumps]}
         other: {image: web, volumes: ['.:/app']}
   outputs:
     -f compose.yaml config: |
@@ -616,6 +684,397 @@
       networks:
         default:
           name: shop_default
+- files:
+    compose.yaml: |
+      services:
+        db: {image: postgres:18, volumes: [./data:/var/lib/postgresql/18/docker]}
+        test: {extends: db}
+  outputs:
+    -f compose.yaml config: |
+      name: shop
+      services:
+        db:
+          image: postgres:18
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: /TOP/shop/data
+              target: /var/lib/postgresql/18/docker
+              bind:
+                create_host_path: true
+        test:
+          image: postgres:18
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: /TOP/shop/data
+              target: /var/lib/postgresql/18/docker
+              bind:
+                create_host_path: true
+      networks:
+        default:
+          name: shop_default
+    -f compose.yaml config --no-path-resolution: |
+      name: shop
+      services:
+        db:
+          image: postgres:18
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: ./data
+              target: /var/lib/postgresql/18/docker
+              bind:
+                create_host_path: true
+        test:
+          image: postgres:18
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: ./data
+              target: /var/lib/postgresql/18/docker
+              bind:
+                create_host_path: true
+      networks:
+        default:
+          name: shop_default
+- files:
+    compose.yaml: |
+      services:
+        db: {image: mcr.example.com/mssql/server, volumes: [./data:/var/opt/mssql/data]}
+        test: {extends: db}
+  outputs:
+    -f compose.yaml config: |
+      name: shop
+      services:
+        db:
+          image: mcr.example.com/mssql/server
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: /TOP/shop/data
+              target: /var/opt/mssql/data
+              bind:
+                create_host_path: true
+        test:
+          image: mcr.example.com/mssql/server
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: /TOP/shop/data
+              target: /var/opt/mssql/data
+              bind:
+                create_host_path: true
+      networks:
+        default:
+          name: shop_default
+    -f compose.yaml config --no-path-resolution: |
+      name: shop
+      services:
+        db:
+          image: mcr.example.com/mssql/server
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: ./data
+              target: /var/opt/mssql/data
+              bind:
+                create_host_path: true
+        test:
+          image: mcr.example.com/mssql/server
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: ./data
+              target: /var/opt/mssql/data
+              bind:
+                create_host_path: true
+      networks:
+        default:
+          name: shop_default
+- files:
+    compose.yaml: |
+      services:
+        db: {image: mysql, volumes: [./data:/chosen]}
+        test: {extends: db}
+  outputs:
+    -f compose.yaml config: |
+      name: shop
+      services:
+        db:
+          image: mysql
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: /TOP/shop/data
+              target: /chosen
+              bind:
+                create_host_path: true
+        test:
+          image: mysql
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: /TOP/shop/data
+              target: /chosen
+              bind:
+                create_host_path: true
+      networks:
+        default:
+          name: shop_default
+    -f compose.yaml config --no-path-resolution: |
+      name: shop
+      services:
+        db:
+          image: mysql
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: ./data
+              target: /chosen
+              bind:
+                create_host_path: true
+        test:
+          image: mysql
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: ./data
+              target: /chosen
+              bind:
+                create_host_path: true
+      networks:
+        default:
+          name: shop_default
+- files:
+    compose.yaml: |
+      services:
+        db: {image: postgres:17, volumes: [./pgdata:/var/lib/postgresql/data, ./dumps:/dumps]}
+  outputs:
+    -f compose.yaml config: |
+      name: shop
+      services:
+        db:
+          image: postgres:17
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: /TOP/shop/pgdata
+              target: /var/lib/postgresql/data
+              bind:
+                create_host_path: true
+            - type: bind
+              source: /TOP/shop/dumps
+              target: /dumps
+              bind:
+                create_host_path: true
+      networks:
+        default:
+          name: shop_default
+    -f compose.yaml config --no-path-resolution: |
+      name: shop
+      services:
+        db:
+          image: postgres:17
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: ./pgdata
+              target: /var/lib/postgresql/data
+              bind:
+                create_host_path: true
+            - type: bind
+              source: ./dumps
+              target: /dumps
+              bind:
+                create_host_path: true
+      networks:
+        default:
+          name: shop_default
+- files:
+    compose.yaml: |
+      services:
+        postgres: {image: postgres:17, volumes: [./pgdata:/var/lib/postgresql/data, ./dumps:/dumps]}
+  outputs:
+    -f compose.yaml config: |
+      name: shop
+      services:
+        postgres:
+          image: postgres:17
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: /TOP/shop/pgdata
+              target: /var/lib/postgresql/data
+              bind:
+                create_host_path: true
+            - type: bind
+              source: /TOP/shop/dumps
+              target: /dumps
+              bind:
+                create_host_path: true
+      networks:
+        default:
+          name: shop_default
+    -f compose.yaml config --no-path-resolution: |
+      name: shop
+      services:
+        postgres:
+          image: postgres:17
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: ./pgdata
+              target: /var/lib/postgresql/data
+              bind:
+                create_host_path: true
+            - type: bind
+              source: ./dumps
+              target: /dumps
+              bind:
+                create_host_path: true
+      networks:
+        default:
+          name: shop_default
+    -f compose.yaml --profile * config --services: postgres
+- files:
+    compose.yaml: |
+      services:
+        app: {image: app, volumes: ['.:/app']}
+        db: {image: postgres:17, volumes: [./pgdata:/var/lib/postgresql/data]}
+      volumes: {rows: {}}
+  outputs:
+    -f compose.yaml config: |
+      name: shop
+      services:
+        app:
+          image: app
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: /TOP/shop
+              target: /app
+              bind:
+                create_host_path: true
+        db:
+          image: postgres:17
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: /TOP/shop/pgdata
+              target: /var/lib/postgresql/data
+              bind:
+                create_host_path: true
+      networks:
+        default:
+          name: shop_default
+    -f compose.yaml config --no-path-resolution: |
+      name: shop
+      services:
+        app:
+          image: app
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: .
+              target: /app
+              bind:
+                create_host_path: true
+        db:
+          image: postgres:17
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: ./pgdata
+              target: /var/lib/postgresql/data
+              bind:
+                create_host_path: true
+      networks:
+        default:
+          name: shop_default
+- files:
+    compose.yaml: |
+      services:
+        app: {image: app, volumes: ['.:/app']}
+        db: {image: postgres:17, volumes: [rows:/var/lib/postgresql/data]}
+      volumes: {rows: {}}
+  outputs:
+    -f compose.yaml config: |
+      name: shop
+      services:
+        app:
+          image: app
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: /TOP/shop
+              target: /app
+              bind:
+                create_host_path: true
+        db:
+          image: postgres:17
+          networks:
+            default: null
+          volumes:
+            - type: volume
+              source: rows
+              target: /var/lib/postgresql/data
+              volume: {}
+      networks:
+        default:
+          name: shop_default
+      volumes:
+        rows:
+          name: shop_rows
+    -f compose.yaml config --no-path-resolution: |
+      name: shop
+      services:
+        app:
+          image: app
+          networks:
+            default: null
+          volumes:
+            - type: bind
+              source: .
+              target: /app
+              bind:
+                create_host_path: true
+        db:
+          image: postgres:17
+          networks:
+            default: null
+          volumes:
+            - type: volume
+              source: rows
+              target: /var/lib/postgresql/data
+              volume: {}
+      networks:
+        default:
+          name: shop_default
+      volumes:
+        rows:
+          name: shop_rows
 - files:
     compose.yaml: |
       services:

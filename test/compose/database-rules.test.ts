@@ -28,12 +28,50 @@ test.each([
   ["also writes to the folder", "{extends: db, command: sleep 1d}"],
   ["Create", "{extends: db, environment: {PGDATA: /var/lib/postgresql/data/second}}"],
   ["Create", "{image: postgres:17, volumes: [./other:/var/lib/postgresql/data, ./dumps:/dumps]}"],
+  [
+    "also writes to the folder",
+    "{image: pgbackrest, volumes: [./pgdata:/var/lib/postgresql/data]}",
+  ],
   ["Create", "{image: web, volumes: ['.:/app']}"],
 ])("a plan says '%s' about a database and %s", async (text, other) => {
   const { apply } = await open(file([DB, `other: ${other}`]));
   const output = said(await apply("--plan"));
   expect(output).toContain(text);
   if (text === "Create") expect(output).not.toMatch(/destroys data/);
+});
+
+test.each([
+  [REJECTED, "postgres:18", "/var/lib/postgresql/18/docker"],
+  [REJECTED, "mcr.example.com/mssql/server", "/var/opt/mssql/data"],
+  ["also writes to the folder", "mysql", "/chosen"],
+])("a plan says '%s' about two of %s on %s", async (text, image, path) => {
+  const { apply } = await open(file([`db: {image: ${image}, volumes: [./data:${path}]}`, TWIN]));
+  expect(said(await apply("--plan"))).toContain(text);
+});
+
+test("a database that gets another name is not its own rival", async () => {
+  const { apply, write } = await open(file([DB]));
+  await apply();
+  write("compose.yaml", file([DB.replace("db:", "postgres:")]));
+  expect(said(await apply("--plan"))).not.toContain("destroys data");
+});
+
+test("a kept folder is offered to its database, although another service mounts its parent", async () => {
+  const project = (source) =>
+    file(
+      [
+        "app: {image: app, volumes: ['.:/app']}",
+        `db: {image: postgres:17, volumes: [${source}:/var/lib/postgresql/data]}`,
+      ],
+      "volumes: {rows: {}}\n",
+    );
+  const { apply, write, run } = await open(project("./pgdata"));
+  await apply();
+  await run("service delete /shop -y");
+  write("compose.yaml", project("rows"));
+  expect(said(await apply("--plan"))).toMatch(
+    /volume rename \S+ rows --from-folder project\/pgdata/,
+  );
 });
 
 test("two copies of any program on one folder get a warning, once", async () => {
@@ -52,12 +90,10 @@ test("two servers that an earlier release accepted keep running, and are reporte
   const rule = vi.spyOn(SERVER_PROGRAM, "test").mockReturnValue(false);
   await apply();
   rule.mockRestore();
-  for (const result of [
-    await apply(),
-    await run("service restart /shop/db"),
-    await run("status"),
-  ])
+  for (const result of [await apply(), await run("service restart /shop/db"), await run("status")])
     expect(said(result).replace(/\s+/g, " ")).toContain(REJECTED);
+  await run("service stop /shop/test");
+  expect(await run("service start /shop/test")).toMatchObject({ code: 0 });
   expect(running()).toHaveLength(2);
 });
 
@@ -89,6 +125,8 @@ test("only 'volume delete' destroys an external volume", async () => {
   await apply();
   write("compose.yaml", withVolumes(true));
   await apply();
+  // An earlier version has no mark, as has the definition from an older client.
+  expect(await run("service rollback /shop/db")).toMatchObject({ code: 0 });
   expect(launched).toHaveLength(1);
   const { out } = await run("service delete /shop --volumes -y");
   expect(out).toContain("Destroys 1 shared volume (cache). Keeps 1 external volume (rows).");
@@ -112,10 +150,10 @@ test("a volume that is no longer external is destroyed with its project", async 
 });
 
 test.each([
-  ["./data/app:/data", /\/data will show the folder 'data\/app' .* instead of the folder 'data' /],
+  ["./data/app:/data", /\/data will show .\/data\/app instead of .\/data\. /],
   [
     "./data:/data, rows:/data/rows",
-    /\/data\/rows will show the shared volume 'rows' instead of the folder 'data\/rows'/,
+    /\/data\/rows will show the shared volume 'rows' instead of .\/data\/rows\. /,
   ],
   ["./data:/data, ./data/app:/data/app", undefined],
 ])("a mount that shows another folder after %s gets a warning", async (mounts, warning) => {

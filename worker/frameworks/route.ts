@@ -14,6 +14,7 @@ import { requestErrors } from "../api/request-errors.ts";
 import { addPath, byPath, type Methods, type Routed } from "../api/router.ts";
 import type { RawRoute, ResponseOf, RouteName } from "../protocol/http/contract.ts";
 import { REQUEST_JSON } from "../protocol/limits.ts";
+import { ERROR_CODE_HEADER } from "../protocol/trace.ts";
 import { parseJson } from "../protocol/wire/json-text.ts";
 import { SchedulerError } from "../sdk/error.ts";
 import type { Result } from "../std/result.ts";
@@ -58,7 +59,8 @@ function createApp<V extends object>(paths: Paths<V>, dialect: Dialect): Hono<{ 
     .notFound(() => failure(404, dialect.notFound))
     .onError((thrown) => {
       const error = (SchedulerError.is(thrown) && dialect.masterFailed?.(thrown)) || thrown;
-      if (error instanceof Refused) return failure(error.status, error.message);
+      if (error instanceof Refused)
+        return failure(error.status, error.message, { [ERROR_CODE_HEADER]: error.code });
       throw error;
     });
 }
@@ -93,24 +95,39 @@ export function pathsOf<V extends object>(
   });
 }
 
-/** Ends a route with a sentence. */
+/** For a rejection without a code of its own. `NOT_FOUND` is the edge's code for a missing route. */
+const CODES: Readonly<Record<number, string>> = {
+  403: "FORBIDDEN",
+  404: "NO_SUCH_OBJECT",
+  409: "CONFLICT",
+  413: "TOO_LARGE",
+  503: "UNAVAILABLE",
+};
+
+/** Ends a route with a sentence for people, and a code for programs. */
 export class Refused extends Error {
   readonly status: number;
+  readonly code: string;
 
-  constructor(status: number, sentence: string) {
+  constructor(status: number, sentence: string, code = CODES[status] ?? "INVALID_REQUEST") {
     super(sentence);
     this.status = status;
+    this.code = code;
   }
 }
 
-export function refuse(status: number, sentence: string): never {
-  throw new Refused(status, sentence);
+export function refuse(status: number, sentence: string, code?: string): never {
+  throw new Refused(status, sentence, code);
 }
 
 export function valid<T>(result: Result<T, Refusal>, subject = "The definition"): T {
   return result.ok
     ? result.value
-    : refuse(result.error.status, `${subject} is invalid: ${refusalText(result.error)}`);
+    : refuse(
+        result.error.status,
+        `${subject} is invalid: ${refusalText(result.error)}`,
+        "INVALID_DEFINITION",
+      );
 }
 
 export function granted<T>(
@@ -146,5 +163,7 @@ export async function bodyOf({ req }: Pick<Context, "req">): Promise<unknown> {
 }
 
 function checked<T>(result: Checked<T>): T {
-  return result.ok ? result.value : refuse(result.error.status, result.error.body);
+  return result.ok
+    ? result.value
+    : refuse(result.error.status, result.error.body, result.error.code);
 }

@@ -259,6 +259,10 @@ const SYSTEM_FOLDER = /^\/(?:etc|usr|bin|sbin|lib\w*|nix|gnu)(?:\/|$)/;
 export const NESTED_VOLUME_PROBLEM =
   "a volume mounted inside another volume; choose separate container paths";
 
+export function isNestedVolumeRefusal(refusal: string): boolean {
+  return refusal.includes(forbidden(NESTED_VOLUME_PROBLEM));
+}
+
 /** Searching for nested volumes takes quadratic time. */
 const VOLUMES_MAX = 256;
 

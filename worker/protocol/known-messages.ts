@@ -25,7 +25,6 @@ export const KNOWN = {
 
 export const REBOOTED_MESSAGE = `${KNOWN.rebooted} while the container was running`;
 
-/** Built-in frameworks reject a request with a sentence alone. */
 export function roleDeniedText(role: string): string {
   return `${KNOWN.notAuthorized} to use the role '${role}'.`;
 }

@@ -17,6 +17,15 @@ export const IMAGE_VOLUMES = "/.image-volumes";
 /** Starts an agent's warning, which the `rimrock` command looks for. */
 export const NOT_UPDATED = "The project's files were not updated";
 
+/** A task's warning has no code, and installed agents send this wording. */
+export function hasOldFiles({
+  warnings = [],
+}: {
+  readonly warnings?: readonly string[] | undefined;
+}): boolean {
+  return warnings.some((it) => it.includes(NOT_UPDATED));
+}
+
 export interface ArchiveIndex extends History {
   /** Each folder comes before its entries. The first is the mounted file or folder itself. */
   readonly entries: readonly ArchiveEntry[];

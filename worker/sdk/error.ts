@@ -133,6 +133,8 @@ const UNCODED = [
   ["An upgrade is in progress, and the master", "MASTER_OLDER"],
   ["Point-in-time restore is available only", "NO_RECOVERY"],
   ["This control plane has no root secret", "NO_SIGNING_KEY"],
+  ["The definition is invalid", "INVALID_DEFINITION"],
+  ["Not authorized to use the role '", "ROLE_DENIED"],
 ] as const;
 
 /** The error for an HTTP error response. Its message begins with the server's own text. */

@@ -16,6 +16,8 @@ export interface ProjectFile {
   readonly synced?: "ITSELF" | "FOLDER" | undefined;
   /** No service can write to it now, although one may have done so earlier. */
   readonly isReadOnly?: boolean | undefined;
+  /** It was sent as data, which a guess from its name must not overrule. */
+  readonly wasData?: boolean | undefined;
   /** Its first bytes, as latin1. */
   readonly head?: (() => string) | undefined;
 }
@@ -47,8 +49,10 @@ const MARKUP = ending("ya?ml html? s?css less sql erb ejs hbs j2 jinja2? twig tm
 const TEXT = /\.(?:txt|md|json|xml)$|^[^.]*$/i;
 const MEDIA = ending("png jpe?g gif webp avif svg ico woff2? ttf otf");
 
-const BUILT = named(
-  "node_modules vendor venv site-packages dist _?build target next nuxt svelte-kit _site",
+const PACKAGES = named("node_modules vendor venv site-packages");
+const BUILT = new RegExp(
+  `${PACKAGES.source}|^(?:dist|_?build|target|_site|\\.(?:next|nuxt|svelte-kit))$`,
+  "i",
 );
 const UPLOADS = named(".*uploads? (?:.*[_-])?media attachments sessions cache logs? tmp backups?");
 const FOLDERS = [
@@ -76,26 +80,29 @@ export function inputsOf(
     if (isFolder) return false;
     const isJournal = JOURNAL.test(top + path);
     // A DNS zone is text with a database's name.
+    const mayBeText = synced === "ITSELF" || (synced && path.endsWith(".db") && head?.());
     if (DATABASE_FILE.test((top + path).replace(JOURNAL, "")))
-      return synced !== "ITSELF" || head?.().includes("\0") !== false;
+      return !mayBeText || head?.().includes("\0") !== false;
     const main = isJournal ? byPath.get(path.replace(JOURNAL, "")) : undefined;
     return (main?.head ?? head)?.().startsWith("SQLite format 3\0") === true;
   };
+  const withSources = foldersWithSources(files);
   const isBuilt = (path: string): boolean => {
     const folders = (top + path).split("/").slice(0, -1);
     const at = folders.findIndex((it) => BUILT.test(it));
     if (at < 0 || folders.slice(0, at).some(holdsData)) return false;
+    if (!PACKAGES.test(folders[at] ?? "") && folders.slice(at).some(holdsData)) return false;
     // A build lies beside its sources. Among the files of an app's users, it is one of those.
     const parent = folders.slice(0, at).join("/");
     const isAbove = at < top.split("/").length;
-    return !isCheckout || isAbove || byPath.get(parent.slice(top.length))?.git === "TRACKED";
+    return !isCheckout || isAbove || withSources.has(parent.slice(top.length));
   };
   const isInput = (file: ProjectFile): boolean => {
     if (file.synced || file.isReadOnly) return true;
     if (file.isFolder) return false;
     if (file.git === "TRACKED") return true;
     if (SCRATCH_FILE.test(top + file.path)) return false;
-    return isBuilt(file.path) || (!isCheckout && isInputByName(file, top));
+    return isBuilt(file.path) || (!isCheckout && !file.wasData && isInputByName(file, top));
   };
   const inputs = new Set(files[0]?.isFolder ? [""] : []);
   for (const file of files) {
@@ -104,6 +111,15 @@ export function inputsOf(
     for (let at = file.path; !inputs.has(at); at = parentOf(at)) inputs.add(at);
   }
   return { inputs, databases };
+}
+
+function foldersWithSources(files: readonly ProjectFile[]): ReadonlySet<string> {
+  const folders = new Set<string>();
+  for (const { path, git, isFolder } of files) {
+    if (git !== "TRACKED" || isFolder || PLACEHOLDER.test(posix.basename(path))) continue;
+    for (let at = parentOf(path); !folders.has(at); at = parentOf(at)) folders.add(at);
+  }
+  return folders;
 }
 
 export function parentOf(path: string): string {

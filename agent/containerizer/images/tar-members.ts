@@ -153,6 +153,8 @@ async function sparseMap(reader: BlockReader, { pax }: Member): Promise<readonly
     lines.push(...`${lines.pop()}${block.toString("latin1")}`.split("\n"));
     const end = 1 + 2 * Number(lines[0]);
     if (lines.length > end) words = lines.slice(1, end);
+    // An endless line would be scanned again for each block.
+    else if (Number.isNaN(end) || !/^\d{0,15}$/.test(lines.at(-1) ?? "")) throw sparse();
   }
   if (words.length % 2 !== 0 || !words.every((word) => /^\d{1,15}$/.test(word))) throw sparse();
   return words.map(Number);

@@ -69,6 +69,8 @@ export interface Outcome {
   readonly skipped?: readonly string[] | undefined;
   /** What an earlier release's command expects to be removed, but cannot show that git tracked. */
   readonly kept?: readonly string[] | undefined;
+  /** What the project has deleted, but a container had changed. */
+  readonly changed?: readonly string[] | undefined;
 }
 
 /** "other": a special file, or something in the way of the path. */
@@ -115,7 +117,9 @@ export async function updateFiles(archive: ProjectArchive, update: Update): Prom
   try {
     const removed = await carryOut({ ...update, work, pause, sent }, changes, deleted);
     if (version === undefined) return { conflicts, removed: [] };
+    const changed = deleted.filter((path) => statAt(volume, path)?.isFile());
     for (const path of deleted) sent.delete(path);
+    forgetTracking(sent, archive.earlier?.map(([path]) => subPath + path).filter(isDue));
     const isEarlier = (archive.earlier ?? archive.deleted) === undefined;
     const kept = missing.filter(([, it]) => isEarlier && it.kind === "INPUT" && !it.isIgnored);
     // The mark keeps a later update from reporting it again.
@@ -131,14 +135,20 @@ export async function updateFiles(archive: ProjectArchive, update: Update): Prom
     // No plan has named these: an older command's data, or a seed that an empty volume is denied.
     const isUnannounced = archive.isOlder || (update.isSeeded && scopes.size === 0);
     const skipped = [...generated, ...(isUnannounced ? unwrittenData(wanted, sent) : [])];
-    return {
-      conflicts,
-      removed: removed.map(below),
-      ...(skipped.length > 0 && { skipped: skipped.map(below) }),
-      ...(kept.length > 0 && { kept: kept.map(([path]) => below(path)) }),
-    };
+    const notes = Object.entries({ skipped, changed, kept: kept.map(([path]) => path) })
+      .filter(([, paths]) => paths.length > 0)
+      .map(([name, paths]) => [name, paths.map(below)]);
+    return { conflicts, removed: removed.map(below), ...Object.fromEntries(notes) };
   } finally {
     await rm(work, { recursive: true, force: true });
+  }
+}
+
+/** Git no longer tracks these files, so no later archive may remove them. */
+function forgetTracking(sent: Map<string, Sent>, paths: readonly string[] = []): void {
+  for (const path of paths) {
+    const before = sent.get(path);
+    if (before?.isTracked) sent.set(path, { ...before, isTracked: undefined, isIgnored: true });
   }
 }
 

@@ -146,7 +146,7 @@ async function inTurn(volume: string, update: () => Promise<Outcome>): Promise<O
 }
 
 function warningOf(
-  { conflicts, removed, skipped = [], kept = [] }: Outcome,
+  { conflicts, removed, skipped = [], kept = [], changed = [] }: Outcome,
   mounted: string,
 ): string | undefined {
   const listed = (paths: readonly string[]): string => {
@@ -164,6 +164,8 @@ function warningOf(
       `Moved ${formatCount(removed.length, "file")} that the project no longer has to the volume's folder ${REMOVED}: ${listed(removed)}.`,
     kept.length > 0 &&
       `Kept what the project no longer has, because an older 'rimrock' command does not say what git tracks: ${listed(kept)}.`,
+    changed.length > 0 &&
+      `Kept what the project has deleted or moved, because a container has changed it: ${listed(changed)}.`,
     skipped.length > 0 &&
       `Did not write what could be data, although the project has it: ${listed(skipped)}. To send a file, use 'rimrock cp'.`,
   ];

@@ -89,7 +89,9 @@ test.each([
     "c=a a=a",
   ],
   ["a folder that was added", [volume("b", ["a", 3, { to_folder: "x" }])], "b=b"],
-  ["an agent's clock that is ahead", [volume("c", ["a", 1])], "c=a"],
+  ["an agent's clock that is ahead", [volume("c", ["a", 2])], "c=a"],
+  ["a rename long before it", [volume("c", ["a", 1])], ""],
+  ["a split just before it", [volume("c", ["a", 2, { from_folder: "x" }]), volume("a")], "a=a"],
 ])("a backup is matched despite %s", (_, volumes, expected) => {
   const matches = matchVolumes(volumes, { time: "2030-01-02T00:00:00Z", volumes: ["a", "b"] });
   expect(matches.map((it) => `${it.volume.path}=${it.name}`).join(" ")).toBe(expected);
@@ -112,6 +114,20 @@ test("only a move supersedes a copy, and a later restore undoes that", async () 
   await cluster.addAgent(machine("d"));
   expect(await cli("volume restore /shop/db --agent d -y")).toMatchObject({ code: 0 });
   expect([await canRetire("a"), await canRetire("c")]).toEqual([false, false]);
+});
+
+test.each([
+  ["volume move NAME --agent b -y", 0],
+  ["volume restore /shop/db --agent b -y", 1],
+])("after '%s' by a client of 0.2.0, retiring exits with %i", async (line, code) => {
+  const { cluster, cli, volumes } = await open();
+  await cluster.addAgent(machine("b"));
+  for (const agent of cluster.agents) agent.archive = gzipSync("files");
+  const { edge } = cluster.site;
+  const send = edge.fetch.bind(edge);
+  edge.fetch = (request) => send(new Request(request.url.replace(/moved=\w+&?/, ""), request));
+  expect(await cli(line.replace("NAME", (await volumes())[0].name))).toMatchObject({ code: 0 });
+  expect(await cli("agent retire a --plan")).toMatchObject({ code });
 });
 
 test("a rename on a drained agent names the drain", async () => {

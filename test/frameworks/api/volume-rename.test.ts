@@ -28,6 +28,7 @@ test.each([
     [mount("/app/a.db", "file", "a.db")],
     [mount("/app/dir", "dir", "dir")],
   ],
+  ["old rows --from-folder a.db", [mount("/data/db", "old", "a.db")], [mount("/data/db", "rows")]],
   ["old dir", [mount("/d", "old", "data")], [mount("/d", "dir", "data")]],
   [
     "anon rows --from-folder var/b",

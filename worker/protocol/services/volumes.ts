@@ -15,6 +15,12 @@ export function isComposeLabel(name: string): boolean {
   return name === IMAGE_LABEL || name.startsWith(VOLUME_LABEL) || name.startsWith(EXTERNAL_LABEL);
 }
 
+/** What a mount of a project's folder shows. The volume has that folder at its top. */
+export function localPathOf(composeName: string | undefined, subPath = ""): string | undefined {
+  if (!composeName?.startsWith("./")) return undefined;
+  return (composeName + subPath.replace(/^[^/]*/, "")).replace("././", "./");
+}
+
 export type VolumeState =
   /** A task has it mounted. */
   | "in-use"

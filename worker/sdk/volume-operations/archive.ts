@@ -10,14 +10,17 @@ import { type Context, confirmOrFail, fail, hostOf, reasonOf } from "./operation
 export async function riskOfCopy(
   operator: Operator,
   agentIds: readonly string[],
+  onHidden?: () => void,
 ): Promise<string | undefined> {
   for (const agent of new Set(agentIds)) {
     const found = await operator.records
       .search("agents", { agent, fields: ["hostname", "features"] })
       .catch((cause: unknown) => {
-        // The control plane is older, or the caller may not see agents.
-        if (!SchedulerError.is(cause) || ![400, 403, 404].includes(cause.status ?? 0)) throw cause;
+        if (SchedulerError.is(cause, "FORBIDDEN")) return { agents: [] };
+        // The control plane is older.
+        if (!SchedulerError.is(cause) || ![400, 404].includes(cause.status ?? 0)) throw cause;
       });
+    if (onHidden && found?.agents.length === 0) return void onHidden();
     const { hostname = agent, features = [] } = found?.agents[0] ?? {};
     if (!features.includes(ATTRIBUTES_FEATURE))
       return `agent ${hostname} may be too old to copy extended attributes and ACLs, which some programs need; run 'rimrock agent upgrade ${hostname}' first`;
@@ -28,10 +31,17 @@ export async function riskOfCopy(
 /** Asks before a copy between these volumes that may lose attributes. True if none can be lost. */
 export async function confirmCopy(context: Context, volumes: readonly Volume[]): Promise<boolean> {
   const agentIds = volumes.map(({ agent_id }) => agent_id);
-  const risk = await riskOfCopy(context.operator, agentIds);
+  let isChecked = true;
+  // A caller who may not see agents cannot upgrade them either.
+  const risk = await riskOfCopy(context.operator, agentIds, () => {
+    isChecked = false;
+    context.onWarning?.(
+      "cannot check that the agents copy extended attributes and ACLs; the old copy keeps them",
+    );
+  });
   const text = "Copy the files without their extended attributes and ACLs?";
   if (risk) await confirmOrFail(context, { text, affectsOthers: false, risk });
-  return risk === undefined;
+  return isChecked && risk === undefined;
 }
 
 /** Passes the archive on, and fails at its end unless gzip's checksum holds. */

@@ -3,6 +3,9 @@
 import type { VolumeBackup } from "../../protocol/services/backups.ts";
 import type { FormerName, Volume } from "../../protocol/services/volumes.ts";
 
+/** An agent's clock dates a backup, and the control plane's a rename. */
+const CLOCK_ERROR_MS = 600_000;
+
 /** A volume that a backup has. */
 export interface Match {
   readonly volume: Volume;
@@ -13,7 +16,8 @@ export interface Match {
 }
 
 export function matchVolumes(volumes: readonly Volume[], backup: VolumeBackup): readonly Match[] {
-  const matches = volumes.flatMap((volume) => matchOf(volume, backup) ?? []);
+  const present = volumes.map(({ path }) => path);
+  const matches = volumes.flatMap((volume) => matchOf(volume, backup, present) ?? []);
   // A new volume may have the name that another had, and does not get that one's data.
   const renamedAway = matches.flatMap(({ name, renames: [first] }) =>
     first && !first.from_folder ? name : [],
@@ -21,18 +25,27 @@ export function matchVolumes(volumes: readonly Volume[], backup: VolumeBackup): 
   return matches.filter(({ name, renames }) => renames.length > 0 || !renamedAway.includes(name));
 }
 
-function matchOf(volume: Volume, backup: VolumeBackup): Match | undefined {
+/** `present`: the names of all the service's volumes. */
+function matchOf(
+  volume: Volume,
+  backup: VolumeBackup,
+  present: readonly string[],
+): Match | undefined {
   const { path, former_names: former = [] } = volume;
   const all = [...former, { name: path }].map(({ name }, at) => ({
     volume,
     name,
     renames: name === path ? [] : former.slice(at),
   }));
-  const earlier = former.filter(({ until }) => Date.parse(until) <= Date.parse(backup.time)).length;
+  const countUntil = (ms: number): number =>
+    former.filter(({ until }) => Date.parse(until) <= ms).length;
+  const [earlier, surelyEarlier] = [0, CLOCK_ERROR_MS].map((ms) =>
+    countUntil(Date.parse(backup.time) - ms),
+  );
   // A rename into a folder keeps the rest of a volume that already had the new name.
   const kept = former.slice(earlier).some((it) => it.to_folder) ? all.slice(-1) : [];
-  // The agent's clock dates a backup, so the names from before that time are tried too.
-  return [...kept, ...all.slice(earlier), ...all.slice(0, earlier).reverse()].find(({ name }) =>
+  const doubtful = all.slice(surelyEarlier, earlier).filter(({ name }) => !present.includes(name));
+  return [...kept, ...all.slice(earlier), ...doubtful.reverse()].find(({ name }) =>
     backup.volumes.includes(name),
   );
 }

@@ -135,13 +135,15 @@ async function fillAndAttach(
   await fill({ volumes, signal, stopWriters });
   const replaced = await stopWriters();
   signal.throwIfAborted();
-  const attach = (more: { moved?: true | undefined }) =>
+  const attach = (more: { moved?: boolean | undefined }) =>
     api.attach(id, { instance, source: source?.(), ...more });
-  const attached = await attach({ moved: moved?.() || undefined }).catch((cause: unknown) => {
-    // An older control plane rejects the parameter, and treats every replaced volume as moved.
-    if (moved && SchedulerError.is(cause) && cause.status === 400) return attach({});
-    throw cause;
-  });
+  const attached = await attach({ moved: source ? undefined : (moved?.() ?? false) }).catch(
+    (cause: unknown) => {
+      // An older control plane rejects the parameter, and treats every replaced volume as moved.
+      if (!source && SchedulerError.is(cause) && cause.status === 400) return attach({});
+      throw cause;
+    },
+  );
   return { ...attached, replaced };
 }
 
@@ -232,7 +234,10 @@ export async function copyVolume(
   const archive = verified(await volumes.download(from.id, { signal }), from);
   const { warnings = [], incomplete } = await volumes.upload(to.id, archive, { signal });
   if (incomplete)
-    fail(`the copy of ${from.name} on ${target} is incomplete, so it is not used. ${incomplete}`);
+    fail(
+      `the copy of ${from.name} on ${target} is incomplete, so it is not used. ${incomplete} ` +
+        "Choose another agent, or accept the loss with 'rimrock volume download' and 'upload'.",
+    );
   for (const warning of warnings) context.onWarning?.(warning);
 }
 

@@ -97,10 +97,12 @@ async function retire(context: CommandContext, options: Options): Promise<number
   const lines = [`To retire ${label}:`, ...steps.map((it, at) => `  ${at + 1}. ${it}`)];
   if (options.plan) printDone(context, lines.join("\n"), { id: agent.id, steps });
   else context.terminal.err(`${lines.join("\n")}\n`);
-  checkData(remains.unmovable, options);
-  await checkHostPaths(context, remains, options);
+  const paths = await hostPathsOf(context, remains);
   const ends = remains.movable.length > 0 ? [agent.id, target?.id ?? agent.id] : [];
-  checkRisk(await riskOfCopy(operator, ends), options);
+  const risk = await riskOfCopy(operator, ends);
+  checkData({ ...remains.unmovable, paths, risk }, options);
+  if (paths.length > 0) warn(context, `this gives up the host paths ${paths.join(", ")}`);
+  if (risk) warn(context, `warning: ${risk}`);
   checkCapacity(remains, agent);
   if (options.plan) return 0;
   if (!options.yes) await confirmOrFail(context, `Retire and permanently remove ${label}?`);
@@ -125,6 +127,8 @@ async function retire(context: CommandContext, options: Options): Promise<number
   await operator.change({ type: "MARK_AGENT_GONE", mark_agent_gone: { agent_id } });
   return printRetired(context, agent);
 }
+
+const NO_DATA: AgentData = { volumes: [], detached: [], foreign: [], repositories: [] };
 
 type Named = Pick<KnownAgent, "id" | "hostname">;
 
@@ -197,40 +201,39 @@ function isBeside(serviceId: string): (volume: Volume) => boolean {
   return ({ shared_by, service }) => shared_by !== undefined && serviceId.startsWith(`${service}/`);
 }
 
-function checkData({ volumes, foreign, repositories }: AgentData, options: Options): void {
+/** Names everything at once, because one flag waives it all. */
+function checkData(
+  {
+    volumes,
+    foreign,
+    repositories,
+    paths = [],
+    risk,
+  }: AgentData & { paths?: readonly string[]; risk?: string | undefined },
+  options: Options,
+): void {
   const names = [...volumes.map(({ name }) => name), ...foreign];
-  if (names.length > 0 && !options["discard-data"])
-    fail(
+  const obstacles = [
+    names.length > 0 &&
       `these volumes cannot be moved, and may be the only copy of their data: ${names.join(", ")}; save what you need, and then add --discard-data`,
-    );
-  if (repositories.length > 0 && !options["discard-data"])
-    fail(
+    repositories.length > 0 &&
       `these backup repositories cannot be moved: ${repositories.join(", ")}; ` +
         "copy them to the other machines, unless those mount the same storage, and then add --discard-data",
-    );
-}
-
-function checkRisk(risk: string | undefined, options: Options): void {
-  if (risk && !options["discard-data"]) fail(`${risk}, or add --discard-data`);
+    paths.length > 0 &&
+      `services write to these host paths, which cannot be moved: ${paths.join(", ")}; copy what you need to the other machines, and then add --discard-data`,
+    risk && `${risk}, or add --discard-data`,
+  ].filter(Boolean);
+  if (obstacles.length > 0 && !options["discard-data"]) fail(obstacles.join(". Also, "));
 }
 
 /** A service that moves would find its folder empty on the next machine. */
-async function checkHostPaths(
-  context: CommandContext,
-  { services }: Remains,
-  options: Options,
-): Promise<void> {
+async function hostPathsOf(context: CommandContext, { services }: Remains): Promise<string[]> {
   const paths: string[] = [];
   for (const { id } of services) {
     const { definition } = await context.operator.services.get(id);
     paths.push(...writtenHostPathsOf(definition).map((path) => printable(`${path} (${id})`)));
   }
-  if (paths.length === 0) return;
-  if (options["discard-data"]) warn(context, `this gives up the host paths ${paths.join(", ")}`);
-  else
-    fail(
-      `services write to these host paths, which cannot be moved: ${paths.join(", ")}; copy what you need to the other machines, and then add --discard-data`,
-    );
+  return paths;
 }
 
 /** The drain would wait until its deadline, and then stop such a service. */
@@ -262,7 +265,8 @@ async function moveVolumes(
           ...callbacks,
           agent: target?.id ?? "auto",
           confirm(question) {
-            checkRisk(question.risk, options);
+            // Only now is it known which agent "auto" has chosen.
+            checkData({ ...NO_DATA, risk: question.risk }, options);
             return callbacks.confirm?.(question) ?? true;
           },
         }),

@@ -1,10 +1,7 @@
 /** Applies a Compose project. Nothing is built or stored until the cluster accepts its plan. */
 
-import { inComposeTerms } from "./plan-fields.ts";
 import { stringify } from "yaml";
-import { NESTED_VOLUME_PROBLEM } from "../../../../worker/protocol/isolation.ts";
-import { roleDeniedText } from "../../../../worker/protocol/known-messages.ts";
-import { NOT_UPDATED } from "../../../../worker/protocol/project-files.ts";
+import { hasOldFiles } from "../../../../worker/protocol/project-files.ts";
 import type { Changed } from "../../../../worker/protocol/services/answers.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { isWithin } from "../../../../worker/std/paths.ts";
@@ -23,6 +20,7 @@ import { factsOf } from "./images.ts";
 import { ChangedFileError } from "./local-folder.ts";
 import { type ChosenImage, idOf, type ProjectReport } from "./model.ts";
 import { fillIn, type Plan, planOf, type Results } from "./plan.ts";
+import { inComposeTerms } from "./plan-fields.ts";
 import { readCompose } from "./read.ts";
 import { rescueUnkept, warnOfUnknown } from "./rescue.ts";
 import { secretVersionsOf } from "./secrets.ts";
@@ -86,7 +84,9 @@ async function preview(applying: Applying, plan: Plan): Promise<number> {
 async function carryOut(applying: Applying, draft: Plan): Promise<number> {
   const { context, values, report } = applying;
   const check = await resolve(applying, draft, { plan: true });
-  const checked = await check({ plan: true }).catch((cause) => failWithTakeovers(applying, draft, cause));
+  const checked = await check({ plan: true }).catch((cause) =>
+    failWithTakeovers(applying, draft, cause),
+  );
   const isUnfit = !values.anyway && checked.plan.services.some((it) => it.misfit?.impossible);
   if (isUnfit && !context.json) printPlan(context.terminal, checked.plan);
   // Without the images, this plan cannot tell whether a deployment in progress is in the way.
@@ -137,7 +137,7 @@ async function resolve(
   plan: Plan,
   options: PublishOptions,
 ): Promise<Deploy> {
-  const { facts, services, group } = plan;
+  const { facts, group } = plan;
   const environment = { ...context.environment };
   // Docker reads a build's secret from its own environment, which lacks `.env`.
   for (const { environment: name } of Object.values(facts.project.secrets))
@@ -153,7 +153,7 @@ async function resolve(
     context.operator.services
       .deploy(joinedJson(resolved), { ...how, leave })
       .then((changed) => (context.json ? changed : inComposeTerms(changed, plan)))
-      .catch((error: unknown) => nameServices(error, source, [...services.keys()]));
+      .catch((error: unknown) => explainRejection(error, source, plan));
 }
 
 async function publishImages(applying: Applying, plan: Plan, checked: Changed): Promise<Results> {
@@ -220,7 +220,11 @@ async function planTakeovers(
 }
 
 /** The project's earlier name may hold the ports and hostnames for which a plan is rejected. */
-async function failWithTakeovers({ context }: Applying, plan: Plan, cause: unknown): Promise<never> {
+async function failWithTakeovers(
+  { context }: Applying,
+  plan: Plan,
+  cause: unknown,
+): Promise<never> {
   if (SchedulerError.is(cause) && cause.status !== undefined && cause.status < 500) {
     const { warnings } = await earlierProjects(context, plan, () => undefined);
     printWarnings(context, warnings);
@@ -303,7 +307,7 @@ async function updateOldFiles(
     .map(({ definition }) => `${group.id}/${definition.id}`);
   const outdated = async (ids: readonly string[]): Promise<string[]> =>
     (await Promise.all(ids.map((id) => context.operator.services.get(id))))
-      .filter((it) => !it.deployment && it.warnings?.some((text) => text.includes(NOT_UPDATED)))
+      .filter((it) => !it.deployment && hasOldFiles(it))
       .map(({ id }) => id);
   const left = await outdated(synced.filter((id) => !restarted.has(id)));
   if (left.length > 0) {
@@ -337,16 +341,24 @@ function reportTo(context: CommandContext, source: string): ProjectReport {
   };
 }
 
-/** The cluster names a service by its index in the group. */
-function nameServices(error: unknown, source: string, names: readonly string[]): never {
-  const text = SchedulerError.is(error) ? (error.serverMessage ?? "") : "";
-  const named = text.replace(/\bapps\[(\d+)\]\.?/g, (whole, at: string) =>
-    names[+at] ? `service ${names[+at]}: ` : whole,
-  );
-  if (named !== text) fail(`${source}: ${named} (--print shows the converted services)`);
-  if (text.includes(roleDeniedText("marathon")))
+/** Adds what a rejection means for a Compose file. */
+function explainRejection(error: unknown, source: string, { facts, services }: Plan): never {
+  if (!SchedulerError.is(error)) throw error;
+  const { serverCode: code, serverMessage: text = "" } = error;
+  if (code === "INVALID_DEFINITION") {
+    // A field's path has the service's index in the group.
+    const named = [...services.keys()].reduce(
+      (it, name, at) =>
+        it
+          .replaceAll(`apps[${at}].`, `apps[${at}]`)
+          .replaceAll(`apps[${at}]`, () => `service ${name}: `),
+      text,
+    );
+    fail(`${source}: ${named} (--print shows the converted services)`);
+  }
+  if (code === "ROLE_DENIED" && !facts.project["x-rimrock"].role)
     fail(`${text} Name a role of your token, other than *, with x-rimrock: {role: NAME}.`);
-  if (text.includes(NESTED_VOLUME_PROBLEM))
+  if (code === "NESTED_VOLUME")
     fail(
       `${text} An image's VOLUME counts too, as --print shows. Mount one named volume there, and put the inner files into the image.`,
     );

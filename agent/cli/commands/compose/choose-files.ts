@@ -99,7 +99,7 @@ export function chooseFiles(choosing: Choosing): Result<Chosen, string> {
     const isRequired = file.git !== "IGNORED" || file.synced !== undefined || undefined;
     return { ...entry, isTracked, isIgnored: true, isRequired };
   });
-  const { leave, ...history } = historyOf(previous, sorted, listed.value.omitted);
+  const { leave, ...history } = historyOf({ before, isNew }, sorted, listed.value.omitted);
   const files = {
     // A mounted file of data must exist in the volume, if only empty.
     entries: entries.length > 0 ? entries : [EMPTY_FILE],
@@ -115,7 +115,10 @@ export function chooseFiles(choosing: Choosing): Result<Chosen, string> {
   };
   const remove = history.deleted?.filter((it) => stored.get(it)?.isTracked) ?? [];
   const changes = { ...changesOf(files, before, "VOLUME"), remove, ...notes };
-  if (isUnchanged(files, previous, changes))
+  // Unless the volume learns of that, a clone without the file would remove it.
+  const isUntracked = ({ path, isTracked }: ArchiveEntry) =>
+    isTracked && found.has(path) && !inputs.has(path);
+  if (isUnchanged(files, previous, changes) && !before?.entries.some(isUntracked))
     return ok({ files, unchanged: previous, changes: notes });
   const isNeeded = seeds || previous !== undefined || filesIn(entries).length > 0;
   const needsNewAgent = remove.some((it) => stored.get(it)?.isIgnored);
@@ -134,6 +137,11 @@ function sort({ entries, isCheckout }: Tree, choosing: Choosing): Sorted {
   const wasTracked = ({ isTracked, isIgnored, local }: ArchiveEntry): boolean =>
     index?.earlier ? isTracked !== undefined : local !== null && !isIgnored && !index?.isOlder;
   const exported = new Set(index?.entries.filter(wasTracked).map(({ path }) => path));
+  const seeded = index?.earlier ? index.entries.filter(({ local }) => local === null) : [];
+  const data = new Set([
+    ...seeded.map(({ path }) => path),
+    ...(index?.earlier ?? []).map(([path]) => path),
+  ]);
   const files = entries.map((it): Found => {
     const isInSynced = synced.some((at) => isWithin(it.local, at, sep));
     return {
@@ -141,6 +149,7 @@ function sort({ entries, isCheckout }: Tree, choosing: Choosing): Sorted {
       git: !isCheckout && exported.has(it.path) ? "TRACKED" : it.git,
       synced: synced.includes(it.local) ? "ITSELF" : isInSynced ? "FOLDER" : undefined,
       isReadOnly: isReadOnly?.(it.local),
+      wasData: data.has(it.path),
     };
   });
   const found = new Map(files.map((it) => [it.path, it]));
@@ -154,11 +163,10 @@ interface Handed extends Pick<Listing, "omitted" | "deleted"> {
 
 /** What becomes of the files that were sent before, and that are not inputs now. */
 function historyOf(
-  previous: StoredArchive | undefined,
+  { before, isNew }: { readonly before: Index | undefined; readonly isNew: boolean },
   sorted: Sorted,
   skipped: readonly string[],
 ): Handed {
-  const [before, isUnread] = [previous?.index, previous && !previous.index];
   const { found, inputs, isCheckout } = sorted;
   const left = new Set(skipped);
   const isSkipped = (path: string): boolean =>
@@ -178,8 +186,8 @@ function historyOf(
     if (local !== null && !isIgnored && !inputs.has(path) && deleted.at(-1) !== path)
       omitted.add(path);
   }
-  // The archive is unreadable, so any local data may have been tracked when it was sent.
-  for (const path of isUnread ? found.keys() : [])
+  // Without the last archive, any local data may have been tracked when it was sent.
+  for (const path of before || isNew ? [] : found.keys())
     if (!inputs.has(path) && inputs.has(parentOf(path))) omitted.add(path);
   const handed = [...earlier.values()].flatMap(([path, stamp, isMissing]): EarlierFile[] => {
     if (!isGone(path)) return inputs.has(path) ? [] : [[path, stamp]];
@@ -263,9 +271,10 @@ function changesOf(now: Listing, before: Index | undefined, kind: "VOLUME" | "CO
   const states = new Map(before.entries.map((it) => [it.path, stateOf(it)]));
   const present = new Set(now.entries.map(({ path }) => path));
   const changed = inputs.filter((it) => states.get(it.path) !== stateOf(it)).map((it) => it.path);
+  const known = new Set([...states.keys(), ...(before.earlier ?? []).map(([path]) => path)]);
   return {
-    add: changed.filter((it) => !states.has(it)),
-    replace: changed.filter((it) => states.has(it)),
+    add: changed.filter((it) => !known.has(it)),
+    replace: changed.filter((it) => known.has(it)),
     remove: before.entries.flatMap(({ path }) => (present.has(path) ? [] : path)),
   };
 }

@@ -92,15 +92,6 @@ function appOf(conversion: Conversion, mounts: Mounts): ServiceFile {
   const network = networkOf(conversion, { isRouted: settings.hosts !== undefined });
   const instances = replicasOf(service);
   const isAlone = !lifecycle.rimrock.step && stopsFirst(conversion, hasData && instances <= 1);
-  const volumeLabels = mounts.volumes.flatMap(({ shared }) => {
-    const value = shared && conversion.volumeNames.get(shared.name);
-    if (!value) return [];
-    const isExternal = Object.values(project.volumes).some(
-      (it) => it?.external && it.name === value,
-    );
-    const label = [VOLUME_LABEL + shared.name, value];
-    return isExternal ? [label, [EXTERNAL_LABEL + shared.name, "true"]] : [label];
-  });
   return {
     id: idOf(name),
     instances,
@@ -108,7 +99,7 @@ function appOf(conversion: Conversion, mounts: Mounts): ServiceFile {
     env: { ...withoutUnset(service.environment), ...Object(env) },
     labels: {
       ...service.labels,
-      ...Object.fromEntries(volumeLabels),
+      ...volumeLabelsOf(conversion, mounts),
       ...(image && { [IMAGE_LABEL]: JSON.stringify(image) }),
     },
     ...sizesOf(service),
@@ -128,6 +119,24 @@ function appOf(conversion: Conversion, mounts: Mounts): ServiceFile {
       ...settingsOf(false),
     },
   };
+}
+
+function volumeLabelsOf(conversion: Conversion, { volumes }: Mounts): Record<string, string> {
+  const { project, stored, volumeNames, externals } = conversion;
+  const labels: Record<string, string> = {};
+  for (const name of volumes.flatMap(({ shared }) => shared?.name ?? [])) {
+    const value = volumeNames.get(name);
+    if (!value) continue;
+    labels[VOLUME_LABEL + name] = value;
+    const isExternal = Object.values(project.volumes).some(
+      (it) => it?.external && it.name === value,
+    );
+    // Dropping the label later would be a change of its own.
+    const wasExternal =
+      externals.has(name) || stored.get(conversion.name)?.labels[EXTERNAL_LABEL + name];
+    if (isExternal || wasExternal) labels[EXTERNAL_LABEL + name] = String(isExternal);
+  }
+  return labels;
 }
 
 /** Two copies of a database would damage its files, and the host's ports cannot be shared. */

@@ -50,7 +50,14 @@ export async function gather(
   const binds = settleBinds({ ...given, ...report, apps, own });
   const named = await nameVolumes({ ...given, ...report, project: binds.project, own, others });
   const volumeNames = new Map([...binds.names, ...named.names]);
-  const files = { ...given, project: named.project, volumeNames, takeovers: named.takeovers };
+  const externals = new Set(own.flatMap(({ external, path }) => (external ? path : [])));
+  const files = {
+    ...given,
+    project: named.project,
+    volumeNames,
+    externals,
+    takeovers: named.takeovers,
+  };
   const known = { ...files, ...report, volumes, stored, kept };
   const secretVersions = print
     ? new Map([...secrets.keys()].map((name) => [name, 1]))

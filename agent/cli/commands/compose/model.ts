@@ -184,6 +184,8 @@ export interface Facts extends ComposeFiles {
   readonly volumes: ReadonlySet<string>;
   /** By volume: what it is to remember as its `compose_name`. */
   readonly volumeNames: ReadonlyMap<string, string>;
+  /** The names of the shared volumes that the cluster has as external. */
+  readonly externals: ReadonlySet<string>;
   /** The volumes of other projects that the file names. */
   readonly takeovers: readonly VolumeRename[];
   /** The selected services' stored definitions. */

@@ -1,10 +1,10 @@
-/** Shows a plan's changes under the keys of the Compose file, instead of the definitions' fields. */
+/** Shows a plan's changes under the Compose file's keys, instead of the definitions' fields. */
 
 import { posix } from "node:path";
 import { ARCHIVE_FOLDER, IMAGE_VOLUMES } from "../../../../worker/protocol/project-files.ts";
 import type { Changed, FieldChange } from "../../../../worker/protocol/services/answers.ts";
 import type { AppFile } from "../../../../worker/protocol/services/app.ts";
-import { VOLUME_LABEL } from "../../../../worker/protocol/services/volumes.ts";
+import { localPathOf, VOLUME_LABEL } from "../../../../worker/protocol/services/volumes.ts";
 import { idOf } from "./model.ts";
 import type { Plan } from "./plan.ts";
 
@@ -60,9 +60,7 @@ function mountTexts({ container, labels = {} }: Mounting): ReadonlyMap<string, s
     if (!shared) return hostPath.startsWith("/") ? hostPath : "(local files)";
     const { name = "", subPath = "" } = shared;
     const local = labels[VOLUME_LABEL + name];
-    // A folder's volume has that folder at its top.
-    if (local?.startsWith("./")) return `./${posix.join(local, subPath.replace(/^[^/]*/, ""))}`;
-    return local ? posix.join(name, subPath) : "(anonymous)";
+    return localPathOf(local, subPath) ?? (local ? posix.join(name, subPath) : "(anonymous)");
   };
   const entryOf = (it: Volume): [string, string] => [
     it.containerPath ?? "",

@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { join, relative, resolve, sep } from "node:path";
 import { gunzipSync } from "node:zlib";
-import { isProjectArchive, NOT_UPDATED } from "../../../../worker/protocol/project-files.ts";
+import { hasOldFiles, isProjectArchive } from "../../../../worker/protocol/project-files.ts";
 import type { App } from "../../../../worker/protocol/services/app.ts";
 import { splitFetch } from "../../../../worker/protocol/task-files.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
@@ -132,8 +132,7 @@ async function withoutConflict(
     (it) => it.local !== null && !sent.has(it.path),
   );
   if (!app || !hasMore) return mount;
-  const { warnings = [] } = await operator.services.get(app.id);
-  return warnings.some((it) => it.includes(NOT_UPDATED))
+  return hasOldFiles(await operator.services.get(app.id))
     ? { ...mount, unchanged: undefined }
     : mount;
 }

@@ -152,8 +152,14 @@ function entriesOf(file: string, hashBytes: number): IndexEntry[] {
   // A split index has only the changes to a shared one. Those without a path replace its entries.
   const link = index.subarray(start + 8, start + 8 + index.readUInt32BE(start + 4));
   const shared = join(dirname(file), `sharedindex.${link.toString("hex", 0, hashBytes)}`);
-  const deleted = bitsOf(link.subarray(hashBytes));
-  return [...entriesOf(shared, hashBytes).filter((_, at) => !deleted.has(at)), ...entries];
+  const bitmaps = link.subarray(hashBytes);
+  const deleted = bitsOf(bitmaps);
+  const replaced = bitsOf(bitmaps.subarray(bitmaps.length && 12 + 8 * bitmaps.readUInt32BE(4)));
+  const optional = new Map([...replaced].map((at, rank) => [at, entries[rank]?.isOptional]));
+  const kept = entriesOf(shared, hashBytes).flatMap((it, at) =>
+    deleted.has(at) ? [] : { ...it, isOptional: optional.get(at) ?? it.isOptional },
+  );
+  return [...kept, ...entries.slice(replaced.size)];
 }
 
 /** The set bits of an EWAH bitmap. Source: git's Documentation/technical/bitmap-format. */

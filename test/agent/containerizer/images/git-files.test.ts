@@ -289,3 +289,75 @@ test("a repository that is mounted by itself keeps its files under an outer moun
   await start(pack(outer.files), { version: "21" });
   expect(read()).toEqual({ "theme/a.json": "1", "a.ini": "2" });
 });
+
+test("a file that git has stopped tracking is not removed by a clone that lacks it", async () => {
+  const { apply, edit, read, sh, commit } = open({ "a.ini": "1", "config.php": "real" });
+  commit();
+  await apply();
+  sh("git rm -qf --cached data/config.php");
+  await apply();
+  edit({ "config.php": null, "a.ini": "2" });
+  await apply({ previous: undefined });
+  expect(read()).toEqual({ "a.ini": "2", "config.php": "real" });
+});
+
+test("a file that git has stopped tracking survives an apply under another name", async () => {
+  const { apply, edit, read, sh, commit } = open({ "a.ini": "1", "config.php": "real" });
+  commit();
+  await apply();
+  sh("git rm -qf --cached data/config.php");
+  edit({ "a.ini": "2" });
+  await apply({ previous: undefined });
+  expect(read()).toEqual({ "a.ini": "2", "config.php": "real" });
+});
+
+test("an export without git does not replace what a checkout sent as data", async () => {
+  const { apply, edit, read, sh } = open({ "a.ini": "1", "config.php": "real" });
+  sh("git init -q; git add data/a.ini");
+  await apply();
+  edit({ "a.ini": "2" });
+  await apply();
+  sh("rm -rf .git");
+  edit({ "a.ini": "3", "config.php": "laptop" });
+  expect((await apply()).skip).toEqual(["/config.php"]);
+  expect(read()).toEqual({ "a.ini": "3", "config.php": "real" });
+});
+
+test("data in or beside a folder with a build's name is not sent", async () => {
+  const names = ["dist/uploads/a.jpg", "next/alice.txt", ".next/cache/x", "files/build/report.pdf"];
+  const { apply, edit, sh } = open({ ...all(names, "1"), "a.ts": "", "files/.gitkeep": "" }, "app");
+  sh("git init -q; git add app/a.ts app/files/.gitkeep");
+  await apply();
+  edit(all(names, "2"));
+  expect(await apply()).toMatchObject({ restarts: false, skip: paths(names) });
+});
+
+test("a sparse checkout with a split index removes nothing", async () => {
+  const { apply, edit, read, sh, commit } = open({ "a/x": "1", "b/y": "1", "c/z": "1" });
+  commit();
+  sh(
+    "git config core.splitIndex true; git config splitIndex.maxPercentChange 100; git update-index --split-index",
+  );
+  await apply();
+  sh("git sparse-checkout set data/a data/c");
+  edit({ "a/x": "2" });
+  await apply();
+  expect(read()).toEqual({ "a/x": "2", "b/y": "1", "c/z": "1" });
+});
+
+test("a synced folder sends DNS zones, but not an empty database", async () => {
+  const { apply, edit, read, source } = open({ "zone.db": "1", "app.db": SQLITE });
+  await apply();
+  edit({ "zone.db": "2", "app.db": "" });
+  await apply({ synced: [source] });
+  expect(read()).toEqual({ "zone.db": "2", "app.db": SQLITE });
+});
+
+test("a tracked file that a container has changed is named when the project moves it", async () => {
+  const tree = open({ "users.json": "[]" });
+  tree.commit();
+  await tree.apply();
+  fs.writeFileSync(join(tree.volume, "data/users.json"), "[1]");
+  tree.sh("git mv data/users.json data/people.json");
+  expect(await tree.apply()).toMatchObject({ changed: ["/users.json"] });
+});

@@ -21,7 +21,7 @@ export type Asking<R extends keyof ServiceRoutes> = Routed<Context<{ Bindings: S
 export function accepted<T>(result: Result<T, CommandError>): T {
   return result.ok
     ? result.value
-    : refuse(ERROR_STATUS[result.error.code], errorText(result.error));
+    : refuse(ERROR_STATUS[result.error.code], errorText(result.error), result.error.code);
 }
 
 /** For a parameter that may be repeated, and whose values may contain commas. */

@@ -79,7 +79,8 @@ function* mountWarnings(before: RunSpec, after: RunSpec): Iterable<string> {
     if (!old || (old.path === mount.path && old.key !== mount.key)) continue;
     const shown = { ...old, subPath: (old.subPath ?? "") + mount.path.slice(old.path.length) };
     if (folderLabel(shown) !== folderLabel(mount))
-      yield `${mount.path} will show the ${folderLabel(mount)} instead of the ${folderLabel(shown)}. The earlier files are kept, but the service will not find them there.`;
+      yield `${mount.path} will show ${folderLabel(mount, after)} instead of ${folderLabel(shown, before)}. ` +
+        "The earlier files are kept, but the service will not find them there.";
   }
 }
 

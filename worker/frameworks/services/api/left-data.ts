@@ -31,8 +31,12 @@ const VOLUMES_NAMED = 3;
 const CANDIDATES_MAX = 10;
 const VERSIONS_READ = 200;
 
-/** `isLeft`: this plan takes away its last user. */
-type Known = Volume & { readonly isLeft: boolean };
+interface Known extends Volume {
+  /** This plan takes away its last user. */
+  readonly isLeft: boolean;
+  /** The parts of it that the plan's services mount, which are not another's earlier data. */
+  readonly wantedFolders: readonly string[] | undefined;
+}
 
 interface Search {
   readonly state: State;
@@ -46,6 +50,8 @@ interface Search {
 interface Earlier {
   readonly volume: Known;
   readonly folder: string | undefined;
+  /** Where that was mounted, if not at the new mount's path. */
+  readonly mountedAt?: string | undefined;
 }
 
 /** By service ID. */
@@ -129,7 +135,14 @@ function earlierData(
       if (!same && [mount, ...mounts].some(({ path }) => path === IMAGE_VOLUMES)) return [];
       // Equal names stand for equal layouts.
       const { subPath: folder } = volume.path === mount.name ? mount : (same ?? mounts[0] ?? {});
-      return { volume, folder, score: Number(!!same) * 2 + Number(volume.path === mount.name) };
+      if (volume.wantedFolders?.some((it) => isWithin(it, folder ?? it))) return [];
+      const mountedAt = same ? undefined : mounts[0]?.path;
+      return {
+        volume,
+        folder,
+        mountedAt,
+        score: Number(!!same) * 2 + Number(volume.path === mount.name),
+      };
     });
   const best = Math.max(...candidates.map(({ score }) => score));
   return candidates.filter(({ score }) => score === best).slice(0, VOLUMES_NAMED);
@@ -146,19 +159,19 @@ function pastMounts({ state, pastOf }: Search, volume: Volume): readonly Mount[]
 
 function described(spec: RunSpec, mount: Mount, earlier: readonly Earlier[]): LeftData {
   const group = parentOf(spec.id);
-  const renames = earlier.map(({ volume, folder }): VolumeRename => {
+  const renames = earlier.map(({ volume, folder, mountedAt = "" }): VolumeRename => {
     const isOwn = mount.kind === "volume";
     // A database that was mounted as a single file goes into the folder that replaces that mount.
-    const isFile = DATABASE_FILE_NAME.test(folder ?? "") && !DATABASE_FILE_NAME.test(mount.path);
+    const isFile = DATABASE_FILE_NAME.test(mountedAt) && !DATABASE_FILE_NAME.test(mount.path);
     const target = isFile
-      ? [mount.subPath ?? [], folder?.split("/").at(-1)].flat().join("/")
+      ? [mount.subPath ?? [], mountedAt.split("/").at(-1)].flat().join("/")
       : mount.subPath;
     return {
       id: volume.name,
       name: mount.name,
       ...(isOwn ? { service: spec.id } : groupOf(volume) !== group && { group }),
       ...(volume.role !== spec.role && { role: spec.role }),
-      ...((folder !== mount.subPath || !isUnused(volume)) && {
+      ...((folder !== mount.subPath || !isUnused(volume) || volume.wantedFolders) && {
         from_folder: folder,
         to_folder: target,
       }),
@@ -178,22 +191,20 @@ function searchOf(visit: ServicesVisit, { services }: ChangePlan): Search {
   const build = (): Map<string, Known[]> => {
     const built = new Map<string, Known[]>();
     const mounts = new Map(services.map(({ id, spec }) => [id, spec ? mountsOf(spec) : []]));
-    // A kept volume that one of the plan's services mounts again is not another's earlier data.
-    const wanted = new Set(
-      services.flatMap(({ id, spec }) =>
-        (spec ? sharedVolumesOf(spec) : []).map(
-          ({ name }) => `${parentOf(id)} ${spec?.role} ${name}`,
-        ),
-      ),
-    );
+    const wanted = new Map<string, string[]>();
+    for (const { id, spec } of services)
+      for (const { name, subPath = "" } of spec ? sharedVolumesOf(spec) : []) {
+        const key = `${parentOf(id)} ${spec?.role} ${name}`;
+        if (!wanted.get(key)?.push(subPath)) wanted.set(key, [subPath]);
+      }
     for (const volume of volumesBelow(visit, ROOT).filter((it) => !isReplaced(state, it))) {
       const { service, shared_by: users = [service], path } = volume;
       const kind = volume.shared_by ? "shared volume" : "volume";
       const isOther = (it: Mount): boolean => it.kind !== kind || it.name !== path;
       const isLeft = users.length > 0 && users.every((id) => mounts.get(id)?.every(isOther));
-      const known = { ...volume, isLeft };
-      const isWanted = kind === "shared volume" && wanted.has(`${service} ${volume.role} ${path}`);
-      for (const heading of isWanted ? [`at ${service} ${path}`] : headingsOf(known))
+      const wantedFolders = volume.shared_by && wanted.get(`${service} ${volume.role} ${path}`);
+      const known = { ...volume, isLeft, wantedFolders };
+      for (const heading of headingsOf(known))
         if (!built.get(heading)?.push(known)) built.set(heading, [known]);
     }
     return built;

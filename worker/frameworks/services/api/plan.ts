@@ -24,7 +24,7 @@ import { rollingBounds } from "../core/rows/bounds.ts";
 import { type SharedVolumeRow, sharedKeyOf, stageOf } from "../core/rows/volumes.ts";
 import { definitionOf, instancesOfService, ownedOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
-import { addedWriterWarnings, secondServerWarning } from "../core/volumes/database-writers.ts";
+import { pairWarnings } from "../core/volumes/database-writers.ts";
 import { isExternal } from "../core/volumes/last-use.ts";
 import {
   adoptableVolumesOf,
@@ -88,7 +88,7 @@ export function shownPlan(
       (stageOf(it) !== "CURRENT" || mounting(sharedKeyOf(it)).together.length === 0),
   );
   const external = left.filter((it) => isExternal(state, it));
-  const addedWriters = addedWriterWarnings(state, change);
+  const ofPairs = pairWarnings(state, change);
   const lastDeleted = plan.services.findLast(({ kind }) => kind === "DELETE");
   const changed = plan.services
     .toSorted((a, b) => (stepOf.get(a.id) ?? 0) - (stepOf.get(b.id) ?? 0))
@@ -98,9 +98,7 @@ export function shownPlan(
         misfit: misfits.get(it.id),
       };
       const isEdited = it.spec && it.kind !== "SCALE";
-      const ofVolumes = isEdited ? writerWarnings(visit, it.spec, mounting) : [];
-      const ofFolders = it.spec && (addedWriters.get(it.id) ?? secondServerWarning(state, it.spec));
-      return withWarnings(planned, ofVolumes.concat(ofFolders ?? []));
+      return isEdited ? withWarnings(planned, writerWarnings(visit, it.spec, mounting)) : planned;
     });
   const unprotected = unprotectedServices(state);
   const unchanged = specs
@@ -123,6 +121,7 @@ export function shownPlan(
         it.id === lastDeleted?.id ? withShared(it, { left, external }, destroysShared) : it,
       )
       .map((it) => ({ ...it, role: specsById.get(it.id)?.role }))
+      .map((it) => withWarnings(it, [ofPairs.get(it.id) ?? []].flat()))
       .map((it) => withWarnings(it, ofData.get(it.id) ?? []))
       .map((it) => withLeftData(it, leftData.get(it.id) ?? []))
       .map((it) => withWarnings(it, warnings?.get(it.id) ?? []))

@@ -43,6 +43,7 @@ import {
   ownedOf,
   shownDefinition,
 } from "../core/selectors.ts";
+import type { State } from "../core/state.ts";
 import { secondServerWarning } from "../core/volumes/database-writers.ts";
 import { whyInstancesWait } from "../core/why.ts";
 import { allSecretsOf } from "../model/backup.ts";
@@ -124,7 +125,7 @@ export async function list(asking: Asking<"GET /services">): Promise<ServicePage
         ...listed,
         ...(filter.secret && { secrets: allSecretsOf(service.spec) }),
         why: explanation?.why,
-        ...withUrls(urls, service.spec, warnings),
+        ...withUrls(visit.state(), urls, service.spec, warnings),
       };
     }),
   );
@@ -182,8 +183,9 @@ async function readContext(visit: ServicesVisit, specs: readonly RunSpec[]) {
   return { secrets, urls: new ServiceUrls(visit, routers) };
 }
 
-function withUrls(urls: ServiceUrls, spec: RunSpec, others: readonly string[] = []) {
-  const warnings = [...others, ...urls.warnings(spec)];
+/** A plan does not use this, because it judges the services as they will be. */
+function withUrls(state: State, urls: ServiceUrls, spec: RunSpec, others: readonly string[] = []) {
+  const warnings = [secondServerWarning(state, spec) ?? [], others, urls.warnings(spec)].flat();
   return { urls: urls.of(spec), warnings: warnings.length > 0 ? warnings : undefined };
 }
 
@@ -220,7 +222,7 @@ export async function oneService(asking: Asking<"GET /services/service">): Promi
   const shown = shownDefinition(visit.caller, service);
   const known = {
     ...listedService(state, service, visit.nowMs()),
-    ...withUrls(urls, service.spec, serviceWarnings(visit, secrets, service.spec)),
+    ...withUrls(visit.state(), urls, service.spec, serviceWarnings(visit, secrets, service.spec)),
     definition: shown.spec,
     version_number: numberOf(state, service),
     author: savedBy(service),

@@ -11,7 +11,6 @@ import { budgetBytesMax, unprotectedServices } from "../core/instances/preemptio
 import type { InstanceRow } from "../core/rows.ts";
 import { agentOf, definitionOf, instancesOfService } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
-import { secondServerWarning } from "../core/volumes/database-writers.ts";
 import type { ServicesVisit } from "./asking.ts";
 import { poolWarnings } from "./pool.ts";
 
@@ -59,8 +58,8 @@ export function serviceWarnings(
         `new instances get the current value. To update all instances, run 'rimrock service restart ${spec.id}'.`,
     );
   }
-  for (const it of [secondServerWarning(state, spec), backupWarning(state, spec.id)])
-    if (it) warnings.push(it);
+  const backup = backupWarning(state, spec.id);
+  if (backup) warnings.push(backup);
   const local = instances.filter(({ launch }) =>
     launch?.tasks.some(({ health }) => health.some(({ isOnlyOnLoopback }) => isOnlyOnLoopback)),
   );

@@ -1,9 +1,12 @@
 /** Why the core refuses a command. */
 
+import { roleDeniedText } from "../../../protocol/known-messages.ts";
 import { describeError, type ErrorOf } from "../../../std/error-table.ts";
 
 const ERRORS = {
   FORBIDDEN: ({ reason }: { reason: string }) => reason,
+  ROLE_DENIED: ({ role }: { role: string }) => roleDeniedText(role),
+  NESTED_VOLUME: ({ reason }: { reason: string }) => reason,
   LOCKED: ({ deploymentIds }: { deploymentIds: readonly string[] }) =>
     `Deployment ${deploymentIds.join(", ")} is still in progress for this service. ` +
     "Wait for it ('rimrock service wait'), cancel it ('rimrock service cancel'), or override it with --force (API: force=true).",
@@ -31,6 +34,8 @@ export type CommandError = ErrorOf<typeof ERRORS>;
 
 export const ERROR_STATUS = {
   FORBIDDEN: 403,
+  ROLE_DENIED: 403,
+  NESTED_VOLUME: 403,
   LOCKED: 409,
   TRANSFER_LOCKED: 409,
   OVER_SHARE: 409,

@@ -1,6 +1,7 @@
 /** Where a definition mounts data that outlives its tasks. */
 
 import { isPod, type RunSpec } from "../../../protocol/services/run-spec.ts";
+import { localPathOf, VOLUME_LABEL } from "../../../protocol/services/volumes.ts";
 import { parentOf } from "./ids.ts";
 
 export interface Mount {
@@ -48,9 +49,11 @@ export function mountLabel({ kind, name }: Mount): string {
   return `${kind} '${name}'`;
 }
 
-export function folderLabel(mount: Mount): string {
+/** With `spec`, a Compose project's folder has its local path. */
+export function folderLabel(mount: Mount, spec?: RunSpec): string {
   const folder = mount.subPath?.replace(/^\/|\/$/g, "");
-  return folder ? `folder '${folder}' of the ${mountLabel(mount)}` : mountLabel(mount);
+  const local = localPathOf(spec?.labels[VOLUME_LABEL + mount.name], folder);
+  return local ?? `the ${folder ? `folder '${folder}' of the ` : ""}${mountLabel(mount)}`;
 }
 
 function mayHoldData(hostPath: string): boolean {

@@ -1,7 +1,8 @@
 /** What a change would do, and whether its caller may make it. Nothing here writes. */
 
+import { mayUseRole } from "../../../../api/authorizer.ts";
 import { type Identity, isTenant } from "../../../../api/identity.ts";
-import { forbidden } from "../../../../protocol/isolation.ts";
+import { forbidden, isNestedVolumeRefusal } from "../../../../protocol/isolation.ts";
 import {
   instancesOf,
   isPod,
@@ -86,8 +87,8 @@ export function planChange(
   const request = withSteps(state, caller, asked);
   const { change } = request;
   const plan = planOfRequest(state, caller, request);
-  const reason = changeRefusal(state, caller, { ...change, groups: plan.groups });
-  if (reason !== undefined) return err({ code: "FORBIDDEN", reason });
+  const denial = changeRefusal(state, caller, { ...change, groups: plan.groups });
+  if (denial !== undefined) return err(denial);
   for (const spec of change.specs) {
     const refusal = demandRefusal(state, caller, { spec, specs: change.specs });
     if (refusal !== undefined) return err(refusal);
@@ -255,8 +256,13 @@ function liveRevision(state: State, spec: RunSpec): Version | undefined {
     .find((old) => changeKind(old.spec, spec) !== "RESTART")?.revision;
 }
 
-function changeRefusal(state: State, caller: Identity, change: TreeChange): string | undefined {
-  if (!mayWrite(caller)) return "Not authorized to change services.";
+function changeRefusal(
+  state: State,
+  caller: Identity,
+  change: TreeChange,
+): CommandError | undefined {
+  const deny = (reason: string): CommandError => ({ code: "FORBIDDEN", reason });
+  if (!mayWrite(caller)) return deny("Not authorized to change services.");
   const ids = [...change.specs.map(({ id }) => id), ...change.removedSpecs];
   const touched = [
     ...ids.flatMap((id) => state.services.get(id) ?? []),
@@ -264,28 +270,31 @@ function changeRefusal(state: State, caller: Identity, change: TreeChange): stri
     ...change.groups.flatMap(({ id }) => servicesBelow(state, id)),
   ];
   if (!touched.every((service) => mayChange(caller, ownedOf(service)))) {
-    return "Not authorized to change a service that belongs to another principal or role.";
+    return deny("Not authorized to change a service that belongs to another principal or role.");
   }
   for (const spec of change.specs) {
     const ofVolumes =
       volumeRefusal(state, caller, spec) ??
       sharingRefusal(state, caller, spec) ??
       backupRefusal(state, caller, spec);
-    if (ofVolumes !== undefined) return ofVolumes;
+    if (ofVolumes !== undefined) return deny(ofVolumes);
     const owner = state.services.get(spec.id)?.owner ?? caller.value;
     const foreign =
       foreignProjectRefusal(state, caller, { spec, owner }) ??
       tenantVolumeRefusal(state, { spec, owner });
-    if (foreign !== undefined) return foreign;
+    if (foreign !== undefined) return deny(foreign);
+    if (!mayUseRole(caller, spec.role)) return { code: "ROLE_DENIED", role: spec.role };
     const refusal = saveRefusal(caller, {
       role: spec.role,
       users: tasksOf(spec).map(({ user }) => user),
       secrets: Object.values(spec.secrets).flatMap(({ source }) => source.split(":", 1)),
       hasPersistentVolumes: isResident(spec) || sharedVolumesOf(spec).length > 0,
     });
-    if (refusal !== undefined) return refusal;
+    if (refusal !== undefined) return deny(refusal);
     const forbidden = strictProblem(caller, spec, state.services.get(spec.id));
-    if (forbidden !== undefined) return `${spec.id}: ${forbidden}`;
+    if (forbidden === undefined) continue;
+    const code = isNestedVolumeRefusal(forbidden) ? "NESTED_VOLUME" : "FORBIDDEN";
+    return { code, reason: `${spec.id}: ${forbidden}` };
   }
   return undefined;
 }

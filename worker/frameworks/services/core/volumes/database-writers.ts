@@ -5,7 +5,8 @@
 
 import {
   DATA_DIRECTORIES,
-  dataDirectoriesOf,
+  DATABASE_IMAGE,
+  dataDirectoryIn,
   SERVER_PROGRAM,
 } from "../../../../protocol/services/databases.ts";
 import {
@@ -22,13 +23,15 @@ import { parentOf } from "../../model/ids.ts";
 import { type Mount, mountLabel, mountsOf } from "../../model/mounts.ts";
 import { needsOf } from "../../model/needs.ts";
 import type { TreeChange } from "../../model/tree.ts";
-import { siblingsOf } from "../facts/shared-volumes.ts";
+import { servicesMounting, siblingsOf } from "../facts/shared-volumes.ts";
 import { imageNameOf, isAtMostOne, isDatabase } from "../rows/bounds.ts";
 import type { State } from "../state.ts";
 
 /** Where database images read their settings and first scripts. */
 const SETUP = /^\/(?:etc|docker-entrypoint-initdb\.d)(?:\/|$)/;
 
+/** Databases share such folders on purpose. */
+const AUXILIARY = /dump|backup|archive|script|cert|ssl|conf|\/(?:logs?|run|tmp)(?:\/|$)/;
 const USERS_COMPARED = 20;
 
 type Change = Pick<TreeChange, "specs" | "removedSpecs">;
@@ -37,6 +40,8 @@ type Change = Pick<TreeChange, "specs" | "removedSpecs">;
 interface Written {
   readonly mount: Mount;
   readonly folder: string;
+  /** A database is known to keep its data there. */
+  readonly isData: boolean;
 }
 
 /** Two services of a group that may run one program on one folder. */
@@ -52,22 +57,28 @@ interface Pair {
 
 /** A message, if the change adds a writer to a database's directory. Existing writers may stay. */
 export function databaseRefusal(state: State, change: Change): string | undefined {
-  const pair = addedPairs(state, change).find(({ isCertain }) => isCertain);
+  const pair = pairsAfter(state, change).find((it) => it.isCertain && isAdded(state, it));
   return instancesRefusal(state, change.specs) ?? (pair && pairText(pair));
 }
 
-/** By service ID: the writers that the change adds, and that may be meant. */
-export function addedWriterWarnings(state: State, change: Change): ReadonlyMap<string, string> {
+/** By service ID: the second servers that stay, and the doubtful writers that are added. */
+export function pairWarnings(state: State, change: Change): ReadonlyMap<string, string> {
   // A plan has another warning for the writers of a named volume.
-  const pairs = addedPairs(state, change).filter(({ isFolder }) => isFolder);
+  const pairs = pairsAfter(state, change).filter(
+    (it) => it.isCertain || (it.isFolder && isAdded(state, it)),
+  );
   return new Map(pairs.map((pair) => [pair.spec.id, pairText(pair)]));
 }
 
 /** A sentence, if an earlier release has accepted a second server on the service's directory. */
 export function secondServerWarning(state: State, spec: RunSpec): string | undefined {
-  if (!runsServer(spec)) return undefined;
-  const [pair] = siblingsOf(state, spec)
-    .flatMap((other) => pairsOf(spec, other.spec))
+  if (instancesOf(spec) === 0 || !runsServer(spec)) return undefined;
+  const [pair] = writtenBy(spec)
+    .filter(({ isData }) => isData)
+    .flatMap(({ mount: { kind, name } }) =>
+      kind === "shared volume" ? servicesMounting(state, spec, name) : siblingsOf(state, spec),
+    )
+    .flatMap((other) => (instancesOf(other.spec) > 0 ? pairsOf(spec, other.spec) : []))
     .filter(({ isCertain }) => isCertain);
   return pair && pairText(pair);
 }
@@ -112,67 +123,78 @@ export function jointMounts(spec: RunSpec): readonly Mount[] {
   );
 }
 
-function addedPairs(state: State, { specs, removedSpecs }: Change): readonly Pair[] {
-  const writers = specs.filter((it) => writtenBy(it).length > 0);
+/** Those of the changed services. */
+function pairsAfter(state: State, { specs, removedSpecs }: Change): readonly Pair[] {
+  const placesOf = (spec: RunSpec): readonly string[] =>
+    instancesOf(spec) > 0
+      ? writtenBy(spec).map(({ mount, folder }) => `${mount.key} ${folder}`)
+      : [];
+  const writers = specs.filter((it) => placesOf(it).length > 0);
   if (writers.length === 0) return [];
   const changed = new Set([...specs.map(({ id }) => id), ...removedSpecs]);
-  const groups = new Set(writers.map(({ id }) => parentOf(id)));
-  const unchanged = [...groups]
+  const unchanged = [...new Set(writers.map(({ id }) => parentOf(id)))]
     .flatMap((group) => [...state.index.servicesOfGroup.get(group)])
     .flatMap((id) => (changed.has(id) ? [] : (state.services.get(id)?.spec ?? [])));
-  // Comparing only the users of one volume keeps the work linear in a large group.
+  // Comparing only the first users of one folder keeps the work linear in a large group.
   const users = new Map<string, RunSpec[]>();
-  for (const spec of [...unchanged, ...writers])
-    for (const key of new Set(writtenBy(spec).map(({ mount }) => mount.key)))
-      if (!users.get(key)?.push(spec)) users.set(key, [spec]);
-  const isAdded = ({ spec, other, isCertain }: Pair): boolean => {
-    const [a, b] = [spec, other].map(({ id }) => state.services.get(id)?.spec);
-    return !(a && b && pairsOf(a, b).some((old) => old.isCertain || !isCertain));
-  };
+  const all = [...unchanged, ...writers];
+  for (const spec of [...all.filter(isDatabase), ...all.filter((it) => !isDatabase(it))])
+    for (const place of new Set(placesOf(spec)))
+      if (!users.get(place)?.push(spec)) users.set(place, [spec]);
   return writers.flatMap((spec) =>
-    writtenBy(spec)
-      .flatMap(({ mount }) => users.get(mount.key)?.slice(0, USERS_COMPARED) ?? [])
-      .flatMap((other) => pairsOf(spec, other))
-      .filter(isAdded),
+    placesOf(spec)
+      .flatMap((place) => users.get(place)?.slice(0, USERS_COMPARED) ?? [])
+      .flatMap((other) => pairsOf(spec, other)),
   );
+}
+
+/** Starting a service that was stopped adds nothing. */
+function isAdded({ services }: State, { spec, other, isCertain }: Pair): boolean {
+  const [a, b] = [spec, other].map(({ id }) => {
+    const stored = services.get(id);
+    return stored && (instancesOf(stored.spec) || stored.stoppedCount) ? stored.spec : undefined;
+  });
+  return !(a && b && pairsOf(a, b).some((old) => old.isCertain || !isCertain));
 }
 
 function pairsOf(spec: RunSpec, other: RunSpec): readonly Pair[] {
   if (spec.id === other.id || parentOf(spec.id) !== parentOf(other.id)) return [];
-  const areDatabases = isDatabase(spec) && isDatabase(other);
-  if (!areDatabases && !isSameJson(programOf(spec), programOf(other))) return [];
+  const isSameProgram = isSameJson(programOf(spec), programOf(other));
+  // A tool for backups mounts the directory at the same path, but has an image of its own.
+  const areServers =
+    [spec, other].every(runsServer) && (isSameProgram || [spec, other].every(hasDatabaseImage));
   // Services with different constraints are usually on different machines.
   const isTogether = isSameJson(constraintsOf(spec), constraintsOf(other));
-  return writtenBy(spec).flatMap(({ mount, folder }) => {
+  return writtenBy(spec).flatMap(({ mount, folder, isData }) => {
     const isShared = mount.kind === "shared volume";
-    const isRival = writtenBy(other).some(
+    const theirs = writtenBy(other).filter(
       (it) => it.mount.key === mount.key && it.folder === folder && (isShared || isTogether),
     );
-    if (!isRival) return [];
+    const isBothData = isData && theirs.some((it) => it.isData);
+    if (!isBothData && !(isSameProgram && theirs.length > 0)) return [];
     const isFolder =
       !isShared || sharedVolumesOf(spec).some((it) => it.name === mount.name && it.noCopy);
-    return { spec, other, mount, isFolder, isCertain: runsServer(spec) && runsServer(other) };
+    return { spec, other, mount, isFolder, isCertain: isBothData && areServers };
   });
 }
 
-/**
- * A database's data directory, but not a folder for dumps, which several may share. A service that
- * runs as a single copy may have a database in any of its mounts.
- */
+/** A service that runs as a single copy may have a database in any of its mounts. */
 function writtenBy(spec: RunSpec): readonly Written[] {
+  if (isPod(spec) || !spec.container?.volumes.length) return [];
   const mounts = jointMounts(spec).filter(({ path }) => !SETUP.test(path));
-  if (mounts.length === 0 || isPod(spec) || instancesOf(spec) === 0) return [];
-  if (!isDatabase(spec))
-    return isAtMostOne(spec) && !spec.rimrock.step
-      ? mounts.map((mount) => ({ mount, folder: mount.subPath ?? "" }))
-      : [];
-  const directories = dataDirectoriesOf(imageNameOf(spec), spec.env.PGDATA);
+  const whole = (mount: Mount): Written => ({ mount, folder: mount.subPath ?? "", isData: false });
+  if (!isDatabase(spec)) return isAtMostOne(spec) && !spec.rimrock.step ? mounts.map(whole) : [];
   return mounts.flatMap((mount) => {
     const path = mount.path.replace(/\/$/, "");
-    const directory = directories.find((it) => isWithin(it, path));
-    const folder = (mount.subPath ?? "") + directory?.slice(path.length);
-    return directory ? { mount, folder: folder.replace(/^\//, "") } : [];
+    const directory = dataDirectoryIn(path, { image: imageNameOf(spec), chosen: spec.env.PGDATA });
+    if (directory === undefined) return AUXILIARY.test(path) ? [] : whole(mount);
+    const folder = (mount.subPath ?? "") + directory.slice(path.length);
+    return { mount, folder: folder.replace(/^\//, ""), isData: true };
   });
+}
+
+function hasDatabaseImage(spec: RunSpec): boolean {
+  return !isPod(spec) && DATABASE_IMAGE.test(imageNameOf(spec));
 }
 
 function programOf(spec: RunSpec): unknown {
@@ -193,5 +215,6 @@ function pairText({ spec, other, mount, isCertain }: Pair): string {
   const advice = "Give one of them another volume or folder, or remove it.";
   return isCertain
     ? `${spec.id} and ${other.id} are databases that write to the same directory, mounted at ${mount.path}, which destroys data. ${advice}`
-    : `${other.id} also writes to the folder that ${spec.id} mounts at ${mount.path}. If both run a database on it, including SQLite, that destroys data. ${advice}`;
+    : `${other.id} also writes to the folder that ${spec.id} mounts at ${mount.path}. ` +
+        `If both run a database on it, including SQLite, that destroys data. ${advice}`;
 }

@@ -6,8 +6,9 @@ import {
   IMAGE_LABEL,
   VOLUME_LABEL,
 } from "../../../../protocol/services/volumes.ts";
-import { findShared, sharedOfGroup, usersOf, writtenNames } from "../facts/shared-volumes.ts";
-import { type SharedVolumeRow, sharedKeyOf, stageOf } from "../rows/volumes.ts";
+import { findShared, usersOf, writtenNames } from "../facts/shared-volumes.ts";
+import { type SharedVolumeRow, stageOf } from "../rows/volumes.ts";
+import { rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import { changeCopy } from "../volume-store/transitions.ts";
@@ -32,12 +33,12 @@ export function rememberUse(turn: Turn, spec: RunSpec | undefined): void {
   }
 }
 
-/** Call it once the definition is stored. Only a file that mounts the volume can clear its mark. */
+/** Call it once the definition is stored. An older client sends no label, and clears nothing. */
 export function forgetExternal(turn: Turn, spec: RunSpec): void {
   const { state } = turn;
   for (const { name } of sharedVolumesOf(spec)) {
     const row = findShared(state, spec, name);
-    if (!row?.isExternal || spec.labels[VOLUME_LABEL + name] === undefined) continue;
+    if (!row?.isExternal || spec.labels[EXTERNAL_LABEL + name] !== "false") continue;
     if (!usersOf(state, row).some((it) => marksExternal(it.spec, name)))
       changeCopy(turn, row, { type: "REMEMBER", isExternal: undefined });
   }
@@ -45,9 +46,8 @@ export function forgetExternal(turn: Turn, spec: RunSpec): void {
 
 /** The mark of the current copy also protects the copies that a move or a restore has left. */
 export function isExternal(state: State, volume: SharedVolumeRow): boolean {
-  const copies = sharedOfGroup(state, volume.groupId).filter(
-    (it) => sharedKeyOf(it) === sharedKeyOf(volume),
-  );
+  const ids = state.index.copiesOfName.get(`${volume.groupId} ${volume.name}`);
+  const copies = rowsOf(state.sharedVolumes, ids).filter(({ role }) => role === volume.role);
   const current = copies.find((it) => stageOf(it) === "CURRENT") ?? volume;
   return (
     current.isExternal === true ||

@@ -223,7 +223,7 @@ export function attachVolumes(turn: Turn, caller: Caller, command: Of<"ATTACH_VO
   for (const row of oldKeys.flatMap((id) => findStandalone(state, id) ?? []))
     changeCopy(turn, row, { type: "BATCH", batch: oldKeys[1] });
   noteAbsent(turn, oldKeys);
-  if (command.isMove && stageOf(named) === "FILLING") noteMoves(turn, oldKeys, rows);
+  if (isMove(state, named, command)) noteMoves(turn, oldKeys, rows);
   for (const { id } of rows) recordAttached(turn, id);
   noteReplaced(turn, former ? [...oldKeys, former.id] : oldKeys, rows);
   finishRename(turn, caller, named, { keepsSource: command.source !== "delete" });
@@ -240,6 +240,21 @@ function isAbandonedFilling(
   // Only the client that has linked the files knows that the copy is complete.
   const isUnfinished = row.renames !== undefined && !command.source && !command.onlyPauses;
   return stageOf(row) === "FILLING" && (!isPaused || isUnfinished);
+}
+
+function isMove(state: State, row: StandaloneRow, command: Of<"ATTACH_VOLUMES">): boolean {
+  if (stageOf(row) !== "FILLING" || row.renames) return false;
+  // A client of 0.2.0 does not say so, and fills new volumes only by a move or a restore.
+  const isOfGroup = (id: string): boolean => parentOf(id) === groupOf(row);
+  return (
+    command.isMove ??
+    !(
+      state.backupTasks.rows().some((it) => it.action === "restore" && isOfGroup(it.serviceId)) ||
+      state.backups
+        .rows()
+        .some((it) => (it.restored?.atMs ?? 0) >= row.sinceMs && isOfGroup(it.serviceId))
+    )
+  );
 }
 
 /** The copies that the old ones had superseded are now superseded by the new ones too. */
