@@ -62,7 +62,7 @@ export async function openShop(apps = [db(), web()]) {
 
   const shop = {
     ...project,
-    ...{ observed, launches, tasks, agent, start },
+    ...{ observed, launches, tasks, agent, start, shell: project.start },
     /** Set while calls fail between the client and the tasks, or inside the app. */
     isCut: false,
     status: async () => (await cluster.until(survey(read, clock))).concerns,

@@ -50,10 +50,19 @@ export class DnsCluster extends ScriptedCluster {
     this.world = world;
   }
 
-  addNode(link: LinkMode, { hasDns = true, controlPlane = this.link() } = {}): AgentNode {
+  addNode(
+    link: LinkMode,
+    { hasDns = true, controlPlane = this.link(), attributes = [] } = {},
+  ): AgentNode {
     const name = `node${this.nodes.length + 1}`;
     const info = agentInfo(name, { cpus: 64, mem: 65_536, disk: 4_096, ports: 1_000 });
-    const options = { name, info, link, controlPlane, followsEndpoints: hasDns };
+    const options = {
+      name,
+      info: { ...info, attributes },
+      link,
+      controlPlane,
+      followsEndpoints: hasDns,
+    };
     const node = new AgentNode(this.world, options);
     node.machine.startProgram = (task, exit) =>
       new Process(this.world.clock, { task, agent: node, exit }).program(() => {});

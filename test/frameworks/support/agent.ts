@@ -112,6 +112,19 @@ export class TestAgent {
     void this.#stayConnected(this.#connection);
   }
 
+  /** Restarts with this attribute, or without it. */
+  setAttribute(name: string, value: string | number | undefined): void {
+    const others = this.#info.attributes?.filter((it) => it.name !== name) ?? [];
+    const typed =
+      typeof value === "number"
+        ? { type: "SCALAR", scalar: { value } }
+        : { type: "TEXT", text: { value } };
+    Object.assign(this.#info, {
+      attributes: value === undefined ? others : [...others, { name, ...typed }],
+    });
+    this.reconnect();
+  }
+
   /** Restarts with the URL of another cluster. Its id and tasks stay. */
   moveTo(site: AgentSite): void {
     this.#site = site;

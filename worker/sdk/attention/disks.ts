@@ -58,7 +58,9 @@ export function uploadConcerns(metrics: Readonly<Record<string, number>>): Conce
         "role.uploads",
         { id, percent },
         {
-          why: "At the limit, it cannot upload images or large files. Delete the services, jobs and runs that it no longer needs, or raise RIMROCK_UPLOAD_LIMIT",
+          why:
+            "At the limit, it cannot upload images or large files. " +
+            "Delete the services, jobs and runs that it no longer needs, or raise RIMROCK_UPLOAD_LIMIT",
           about: { kind: "role", id },
         },
       );

@@ -94,7 +94,7 @@ function* lossesIn(state: MasterState, turn: FollowedTurn): Iterable<Condition> 
     const killed = changes.filter(
       (it) =>
         it.table === "task" &&
-        !it.after &&
+        (!it.after || isTerminal(it.after.state)) &&
         it.before?.frameworkId === id &&
         !isTerminal(it.before.state),
     );

@@ -7,7 +7,7 @@
 import { scheduler } from "../../core/scheduler.ts";
 import { endDeferrals, updateRun } from "./changes.ts";
 import { createRun, killInstance, killRun, retryRun } from "./commands.ts";
-import { killLaunch, killTasks, stopOverdue, stopUnmet } from "./endings.ts";
+import { endAlerts, killLaunch, killTasks, stopOverdue, stopUnmet } from "./endings.ts";
 import { holdImported } from "./import.ts";
 import { checkWatchers } from "./instance-dependencies.ts";
 import { endBackoffs } from "./instances.ts";
@@ -81,7 +81,9 @@ export const runsCore = scheduler<RunsKinds, TermsTurn>({
   usesOffers: "LAST",
   beforeOffers: hearTerms,
   onOffers: launchWaiting,
-  finish({ state, nowMs }, reply) {
+  finish(turn, reply) {
+    const { state, nowMs } = turn;
+    endAlerts(turn);
     state.pastUse.record(nowMs);
     const isWaiting = (role: string): boolean => Boolean(state.roles.get(role)?.waiting.size);
     state.personLimits.reviveFreed(state.session, isWaiting);

@@ -8,7 +8,7 @@ import { hasFiles, withoutContents } from "../launch.ts";
 import { releaseDependents } from "./dependencies.ts";
 import { extendWait, saveInstance } from "./instances.ts";
 import type { RunsTurn } from "./kinds.ts";
-import { unreachableOf } from "./outlook.ts";
+import { unreachableOf, whyHeld } from "./outlook.ts";
 import { holderOf, type InstanceRow, instanceKey, isOver, type RunRow, type Stop } from "./rows.ts";
 import { listedRun } from "./selectors.ts";
 import { stopSidecars } from "./sidecars.ts";
@@ -87,8 +87,28 @@ export function endIfDone(turn: RunsTurn, before: RunRow): void {
 
 export function announceIfStuck(turn: RunsTurn, run: RunRow): void {
   const unreachable = unreachableOf(turn.state, run);
-  if (unreachable?.command)
-    announce(turn, run, { type: "run.stuck", message: unreachable.message });
+  if (unreachable?.command) raiseAlert(turn, run.id, unreachable.message);
+}
+
+/** A run has one alert, however many of its instances are stuck. */
+export function raiseAlert(turn: RunsTurn, id: string, message: string): void {
+  const run = turn.state.run(id);
+  if (!run.hasAlert)
+    announce(turn, turn.state.runs.put({ ...run, hasAlert: true }), { type: "run.stuck", message });
+}
+
+export function endAlerts(turn: RunsTurn): void {
+  const { state } = turn;
+  for (const id of state.alerted) {
+    const run = state.run(id);
+    const hasEnded = run.endedMs !== undefined;
+    if (!hasEnded && (state.absent.has(id) || whyHeld(state, run))) continue;
+    const message = hasEnded ? "The run has ended" : "The run is no longer stuck";
+    announce(turn, state.runs.put({ ...run, hasAlert: undefined }), {
+      type: "run.resolved",
+      message,
+    });
+  }
 }
 
 export function announce(

@@ -2,7 +2,7 @@
 
 import { isFinal } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
-import { announce } from "./endings.ts";
+import { raiseAlert } from "./endings.ts";
 import type { RunsTurn } from "./kinds.ts";
 import { whyHeld } from "./outlook.ts";
 import type { RunRow } from "./rows.ts";
@@ -24,5 +24,5 @@ export function holdIfUnseen(turn: RunsTurn, run: RunRow, status: mesos.TaskStat
 function hold(turn: RunsTurn, before: RunRow): void {
   const run = turn.state.runs.put({ ...before, imported: "HELD" });
   const message = whyHeld(turn.state, run);
-  if (message) announce(turn, run, { type: "run.stuck", message });
+  if (message) raiseAlert(turn, run.id, message);
 }

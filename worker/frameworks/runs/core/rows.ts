@@ -60,6 +60,8 @@ export interface RunRow extends Row, Owned, QueueSettings {
   readonly afterEach?: readonly Dependency[];
   /** Why one of `after` can no longer be met. A timer then stops the run. */
   readonly unmet?: string | undefined;
+  /** `run.stuck` was sent, and `run.resolved` has yet to follow. */
+  readonly hasAlert?: true | undefined;
   /** The client's key, and a digest of the definition that came with it. */
   readonly request?: { readonly key: string; readonly digest: string };
   readonly author: Author;

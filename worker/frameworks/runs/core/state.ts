@@ -72,6 +72,8 @@ export class State {
   readonly blocked = new SetIndex();
   /** The IDs of the runs to stop for an unmet dependency. All are due at once. */
   readonly unmet = new TimerQueue<string>();
+  /** The IDs of the runs with `hasAlert`. */
+  readonly alerted = new Set<string>();
   readonly people = new People();
   readonly pastUse: PastUse;
   readonly personLimits: PersonLimits;
@@ -117,6 +119,7 @@ export class State {
       dueTimes(this.unmet, (run) => (run.unmet && waitsFor(run) ? 0 : undefined)),
       this.dependents.follower((run) => waitsFor(run) ?? []),
       this.watchers.follower(watchedBy),
+      (id, _, after) => void (after?.hasAlert ? this.alerted.add(id) : this.alerted.delete(id)),
       (id, _, after) => {
         this.#checkWatchers(id);
         if (after && watchedBy(after).length > 0) this.checks.set(id, 0);
