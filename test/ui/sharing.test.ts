@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { describeHolds, heldOn } from "../../worker/ui/text/heat.ts";
 import { claimState, expectedStart } from "../../worker/ui/text/queue.ts";
-import { blankRole, largestShare, roleTree } from "../../worker/ui/text/roles.ts";
+import { blankRole, quotaFractions, roleTree } from "../../worker/ui/text/roles.ts";
 import { groupPreemptions, sharesOf } from "../../worker/ui/text/sharing.ts";
 
 function role(name: string, cpus: number, guarantee = 0, settings = {}) {
@@ -84,11 +84,15 @@ test("an agent's holds are summed, and a hidden claim has no name", () => {
 
 test("a role's largest share is compared with its quota of the same resource", () => {
   const quota = { guarantee: { cpus: 1, mem: 200 }, limit: { cpus: 2 }, consumed: {} };
-  const shareOf = (held: Record<string, number>, total: Record<string, number>) =>
-    largestShare({ ...blankRole("web"), quota, depth: 0, due: 0, held }, total);
+  const shareOf = (held: Record<string, number>, total: Record<string, number>) => {
+    const rimrock = { priority: 0, share: 0, dominant: Object.keys(held).at(-1) };
+    const node = { ...blankRole("web"), quota, rimrock, depth: 0, isListed: true, held };
+    return quotaFractions(node, total);
+  };
   const total = { cpus: 10, mem: 1_000 };
   expect(shareOf({ cpus: 1, mem: 500 }, total)).toEqual({ allocated: 0.5, guarantee: 0.2 });
   expect(shareOf({ cpus: 2 }, total)).toEqual({ allocated: 0.2, guarantee: 0.1, limit: 0.2 });
-  expect(shareOf({}, total)).toEqual({ allocated: 0, guarantee: 0.2 });
+  expect(shareOf({ cpus_revocable: 3, cpus: 2 }, total).allocated).toBe(0.5);
+  expect(shareOf({}, total)).toEqual({ allocated: 0, guarantee: 0.1, limit: 0.2 });
   expect(shareOf({}, {})).toEqual({ allocated: 0 });
 });

@@ -97,7 +97,7 @@ test("the window covers the screen, and held rows change without moving", () => 
   expect(inOldOrder(["a1", "b1"], ["c1", "b2"], ([key]) => key)).toEqual(["a1", "b2"]);
 });
 
-test("the role tree adds parents, and shares by weight among roles with frameworks", () => {
+test("the role tree adds parents, and invents no share for them", () => {
   const busy = (name: string, weight: number) => ({
     ...blankRole(name),
     weight,
@@ -105,12 +105,12 @@ test("the role tree adds parents, and shares by weight among roles with framewor
     allocated: { cpus: 1 },
   });
   const tree = roleTree([busy("a/y", 3), busy("b", 1), busy("a/x", 1), blankRole("idle")]);
-  expect(tree.map(({ name, due, held }) => `${name} ${due} ${held.cpus ?? 0}`)).toEqual([
-    "a 0.5 2",
-    "a/x 0.125 1",
-    "a/y 0.375 1",
-    "b 0.5 1",
-    "idle 0 0",
+  expect(tree.map(({ name, isListed, held }) => `${name} ${isListed} ${held.cpus ?? 0}`)).toEqual([
+    "a false 2",
+    "a/x true 1",
+    "a/y true 1",
+    "b true 1",
+    "idle true 0",
   ]);
 });
 

@@ -19,6 +19,11 @@ export function principalOfBuiltIn(name: BuiltInName): string {
   return builtInPrincipal(frameworkNames[name]);
 }
 
+/** For wording only: another framework may have the same name. */
+export function builtInNamed(frameworkName: string): BuiltInName | undefined {
+  return builtInNames.find((name) => frameworkNames[name] === frameworkName);
+}
+
 const byPrincipal = new Map(builtInNames.map((name) => [principalOfBuiltIn(name), name]));
 
 /** No credential and no other framework may have such a principal. */

@@ -343,7 +343,7 @@ function lostWords(
       const others = between(finding.other_share, other_share_most);
       const shares = `${others} vs. ${between(finding.share, share_most)}`;
       return {
-        text: `${offered}, because its share of the cluster was lower by ${ahead} (${shares}).`,
+        text: `${offered}, because its share plus its open offers was lower by ${ahead} (${shares}).`,
         help:
           `${wait}. To give a role a larger fair share, raise its weight: rimrock weight set ` +
           "ROLE=2",
@@ -352,7 +352,7 @@ function lostWords(
     case "EQUAL_SHARE":
       return {
         text:
-          `${offered}. Both had the same share of the cluster ` +
+          `${offered}. Both had the same share plus open offers ` +
           `(${between(finding.share, latest.share_most)}), so they take turns.`,
         help: `${wait}; the resources then go to the next framework.`,
       };

@@ -17,6 +17,11 @@ export function formatCount(count: number, noun: string, plural = `${noun}s`): s
   return `${formatNumber(count)} ${count === 1 ? noun : plural}`;
 }
 
+/** A share in percent, rounded the same wherever it appears. */
+export function percentOf(share: number): number {
+  return Math.round(share * 1_000) / 10;
+}
+
 const SIZE_UNITS = ["B", "KB", "MB", "GB", "TB", "PB", "EB"];
 
 /** In steps of 1,024, as Mesos counts. */

@@ -1,9 +1,11 @@
 /** `rimrock claim`: the queue of work that waits for resources. */
 
+import { builtInNamed } from "../../../worker/api/built-ins.ts";
 import { shortId } from "../../../worker/protocol/ids.ts";
 import type { ClaimTask, ListedClaim } from "../../../worker/protocol/records/claims.ts";
 import { claimRef, claimSize } from "../../../worker/protocol/records/claims.ts";
 import { applicable } from "../../../worker/sdk/views/view.ts";
+import { firstLine } from "../../../worker/std/first-line.ts";
 import { formatAmounts } from "../../../worker/std/readable.ts";
 import { shellLine } from "../../../worker/std/shell-words.ts";
 import { type CommandContext, defineCommand, fail, oneOperand } from "../toolkit/command.ts";
@@ -24,13 +26,13 @@ and role, so "rimrock runs queue" may list more runs than this command.
 STATE is one of:
   holding     agents are chosen, and the resources that become free there are kept for it (HELD)
   offered     the resources are free, and the framework is about to launch its tasks
-  pending     nothing is held for it yet; -o wide shows why
+  pending     nothing is held for it yet
   impossible  it does not fit on the current agents or within its quota, and blocks nobody
 
 START is the latest expected start. It is known only if all the tasks that the claim waits for
-(BLOCKERS) have time limits, and no other work can go first. VICTIMS are the tasks that are being
-preempted for it. BEHIND is the role or framework that gets freed resources first, with its
-weighted share and the claim's own.`,
+have time limits, and no other work can go first. "rimrock claim show" has the whole REASON.
+-o wide counts those tasks (BLOCKERS) and the ones being preempted for it (VICTIMS), and names who
+gets freed resources first (BEHIND), with that share and the claim's own.`,
   flags: { role: concernFlags.role, framework: concernFlags.framework },
   examples: ["rimrock claim list", "rimrock claim list --role lab -o wide"],
   changedBy: [],
@@ -47,11 +49,14 @@ weighted share and the claim's own.`,
         HELD: (claim) => heldText(claim) ?? "-",
         SINCE: ({ since }) => since,
         START: ({ expected_start }) => expected_start ?? "-",
+        REASON: ({ reason }) => firstLine(reason),
+      },
+      wide: {
+        CLAIM: claimRef,
         BLOCKERS: ({ blocker_count }) => String(blocker_count),
         VICTIMS: ({ victim_count }) => String(victim_count),
         BEHIND: (claim) => behindText(claim) ?? "-",
       },
-      wide: { CLAIM: claimRef, REASON: ({ reason }) => reason },
       empty:
         (role ?? framework) === undefined
           ? "No work is waiting in the queue."
@@ -132,7 +137,7 @@ export function taskRows(tasks: readonly ClaimTask[], count: number): string[][]
 
 function behindText({ waits_for: rival }: ListedClaim): string | undefined {
   if (rival === undefined || rival.cause === "HIDDEN") return rival && "other work";
-  const name = rival.framework ?? rival.role;
+  const name = rival.framework ? (builtInNamed(rival.framework) ?? rival.framework) : rival.role;
   if (!("share" in rival)) return `${name} (${rival.cause.toLowerCase()})`;
   return `${name} (${percent(rival.share)} vs. ${percent(rival.own_share)})`;
 }

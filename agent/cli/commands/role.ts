@@ -5,8 +5,9 @@ import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
 import type * as master from "../../../worker/protocol/v1/master.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { parseAmount } from "../../../worker/resources/amount.ts";
+import { shareText } from "../../../worker/sdk/views/role.ts";
 import { parseDurationMs } from "../../../worker/std/duration.ts";
-import { formatSpan } from "../../../worker/std/readable.ts";
+import { formatSpan, percentOf } from "../../../worker/std/readable.ts";
 import { changeEach, printDone } from "../toolkit/change.ts";
 import {
   type CommandContext,
@@ -34,7 +35,8 @@ const roleList = defineList({
   changedBy: ["audit", "framework", "task"],
   summary: "List roles with their weights, priorities, quotas and resources",
   description: `A role is a group that resources are allocated to, such as a team. SHARE is the largest fraction
-of any one cluster resource that the role and its subroles hold, divided by the role's weight.
+of any one cluster resource that the role and its subroles use, divided by the role's weight. It
+counts spare CPUs and past use, and is the number that the reasons of waiting work quote.
 Under the drf (dominant resource fairness) policy, the role with the smallest share is offered
 free resources first. DUE is the role's fair share; a role with no waiting work leaves what it
 does not use to the others. PAST USE is its average part of the cluster, if the policy has a
@@ -127,14 +129,7 @@ function pastText({ past_share = 0, past_gpu_share: gpus }: PlainRole): string {
 }
 
 function percentText(share: number): string {
-  return `${Math.round(share * 1_000) / 10}%`;
-}
-
-/** "37.5% of cpus" */
-function shareText({ share, dominant }: PlainRole): string {
-  if (share === undefined) return "-";
-  const percent = percentText(share);
-  return dominant === undefined || dominant === null ? percent : `${percent} of ${dominant}`;
+  return `${percentOf(share)}%`;
 }
 
 const rolePriority = defineCommand({

@@ -4,6 +4,7 @@ import type { ListedRun, Run, RunDefinition } from "../../../worker/protocol/run
 import { sleep } from "../../../worker/sdk/clock.ts";
 import { runStateText, runSteps, runTable } from "../../../worker/sdk/views/run.ts";
 import { stateCounts } from "../../../worker/sdk/views/states.ts";
+import { firstLine } from "../../../worker/std/first-line.ts";
 import { formatAge, formatCount, formatNumber } from "../../../worker/std/readable.ts";
 import { repeatedKey } from "../../../worker/std/repeated-key.ts";
 import type { PublishOptions } from "../toolkit/build/publish.ts";
@@ -120,13 +121,18 @@ close the terminal. Start one with "rimrock run --detach" or "rimrock runs submi
   examples: ["rimrock runs list", "rimrock runs list --all --json"],
   run: async ({ all }, context) => {
     const state = all ? undefined : "live";
+    const items = await allPages<"runs", ListedRun>("runs", (page) =>
+      context.operator.runs.list({ state, ...page }),
+    );
+    const isPending = !context.json && items.some(({ counts }) => counts.WAITING > 0);
+    const queue = isPending ? await context.operator.runs.queue({ limit: 1_000 }) : undefined;
+    const reasons = new Map(queue?.runs.map(({ id, reason }) => [id, firstLine(reason)]));
     return printListing(context, {
-      items: await allPages<"runs", ListedRun>("runs", (page) =>
-        context.operator.runs.list({ state, ...page }),
-      ),
+      items,
       columns: {
         ...runTable.columns,
         CREATED: ({ created }) => formatAge(Date.parse(created), context.operator.clock.now()),
+        ...(isPending && { REASON: ({ id }: ListedRun) => reasons.get(id) ?? "" }),
       },
       wide: runTable.wide,
       empty: all

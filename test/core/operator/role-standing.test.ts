@@ -37,8 +37,10 @@ test("a role has the share of what it and the roles below have, by its weight", 
   );
   const roles = standings(world);
   const { share, dominant, allocated, offered } = roles.get("eng") ?? {};
-  const cpus = (allocated?.cpus ?? 0) + (offered?.cpus ?? 0);
-  const mem = (allocated?.mem ?? 0) + (offered?.mem ?? 0);
+  const cpus = allocated?.cpus ?? 0;
+  const mem = allocated?.mem ?? 0;
+  // Offers that nobody has used count toward no share.
+  expect(offered?.cpus).toBeGreaterThan(0);
   expect(share).toBe(Math.max(cpus / 8, mem / 2_048) / 2);
   expect(dominant).toBe(cpus / 8 >= mem / 2_048 ? "cpus" : "mem");
   expect(roles.get("eng/web")?.share).toBe((share ?? 0) * 2);

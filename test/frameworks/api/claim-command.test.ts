@@ -43,7 +43,9 @@ test("a waiting run shows in the list, in why, in the metrics and in the events"
   expect(await holds()).toEqual([]);
   expect(await rimrock("claim list")).toBe("No work is waiting in the queue.\n");
   const id = await submit({ name: "solver", role: "lab", cpus: 4 });
-  const [head, row] = (await rimrock("claim list")).split("\n").map((it) => it.split(/ {2,}/));
+  const [head, row] = (await rimrock("claim list -o wide"))
+    .split("\n")
+    .map((it) => it.split(/ {2,}/));
   expect(Object.fromEntries(head?.map((name, at) => [name, row?.[at]]) ?? [])).toMatchObject({
     PLACE: "1",
     NAME: `run ${id}`,
@@ -87,7 +89,7 @@ test("status reports a claim that has waited long, and one that can never fit", 
   await rimrock("quota set lab --limit cpus=2");
   await cluster.advance(2_000);
   expect(unfolded(await rimrock("status"))).toContain(
-    `Run ${id} cannot be scheduled: Needs 4 cpus, but the role 'lab' has a quota limit of 2.`,
+    `Run ${id} cannot be scheduled: Needs 4 cpus, more than the quota of team lab (2); ask for less`,
   );
   await rimrock(`runs kill ${id} -y`);
   await cluster.advance(2_000);
@@ -106,7 +108,10 @@ test("what-if says when a claim would start, and leaves the queue as it was", as
   expect(await rimrock("what-if --per-agent 1")).toContain("--per-agent requires --claim");
   await submit({ name: "solver", role: "lab", cpus: 4 });
   await rimrock("role preemptible batch=30s");
-  const queue = async () => [await rimrock("claim list"), await eventTypes()];
+  const queue = async () => [
+    (await rimrock("claim list -o wide")).replace(/within \d+ min| +/g, " "),
+    await eventTypes(),
+  ];
   const before = await queue();
   expect(await rimrock("what-if --priority prod=5 --claim 2xcpus:4@prod")).toMatch(
     /number 1 in the queue\n.*preempting 2 tasks.*within 30 s\.\n.*\n {2}would preempt\n +old/,

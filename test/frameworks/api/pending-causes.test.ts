@@ -118,7 +118,8 @@ test("the queue says what takes the room, and how much", async () => {
   await post(it, "/runs", { ...base, cpus: 2 });
   const { claims } = await it.operator.allocation.claims({});
   expect(claims[0].reason).toBe(
-    "There is no room for an instance of this size. Services and other tasks that do not end use 3 cpus. " +
+    "1 matching agent is deactivated, and no other has room; bring agents back, or add one. " +
+      "There is no room for an instance of this size. Services and other tasks that do not end use 3 cpus. " +
       "1 matching agent is deactivated. Free some resources, or add agents.",
   );
 });

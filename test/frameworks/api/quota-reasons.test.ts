@@ -2,6 +2,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { app, openShell } from "./shell.ts";
 
+const LISTS = ["runs queue", "claim list", "status"];
 const WORK = { command: "work", role: "lab", cpus: 8, mem: 64, instances: 2 };
 
 /** Two agents with 8 CPUs each. */
@@ -20,7 +21,7 @@ async function clusterWith(quota: string, { secure = false } = {}) {
     await cluster.advance(7_000);
     return json.id;
   };
-  const views = (id: string) => [`why ${id}`, `claim show ${id}`, "runs queue", "status"];
+  const views = (id: string) => [`why ${id}`, `claim show ${id}`];
   await rimrock(`quota set ${quota}`);
   return { ...shell, rimrock, post, views };
 }
@@ -40,6 +41,10 @@ test("a gang that a lent guarantee blocks is told how to borrow it, and then sta
   });
   const id = await post("/runs", { ...WORK, gang: {} });
   for (const line of views(id)) expect(await rimrock(line)).toContain(reason);
+  for (const line of LISTS)
+    expect(await rimrock(line)).toContain(
+      "Needs 16 cpus, but too much is guaranteed to team prod;",
+    );
   const next = await post("/runs", { ...WORK, gang: {} });
   expect(await rimrock(`why ${next}`)).toContain("Queued behind 1 run of the same size.");
   expect(await rimrock(`why ${next}`)).toContain(reason);
@@ -58,6 +63,8 @@ test("a run that holds an agent, but not the quota, is not said to start now", a
     "Needs 8 cpus and holds 4, but the quota guarantee of the role 'prod' keeps back 4. " +
     "Wait for other tasks to finish, lower the guarantee (see: rimrock quota list), or add agents.";
   for (const line of views(id)) expect(await rimrock(line)).toContain(reason);
+  for (const line of LISTS)
+    expect(await rimrock(line)).toContain("Needs 8 cpus, but too much is guaranteed to team prod;");
   const [claim] = (await cluster.request("GET", "/claims")).json.claims;
   expect([claim.blocked_by, claim.expected_start]).toEqual(["QUOTA_GUARANTEE", undefined]);
   cluster.tasks()[0]?.end("TASK_FINISHED");
@@ -73,14 +80,19 @@ test("a role's own limit is named", async () => {
     "Needs 8 cpus and holds 4, but the role 'lab' has a quota limit of 12, of which its other " +
     "work takes 8. Wait for that work to finish, or raise the limit (see: rimrock quota list).";
   for (const line of views(id)) expect(await rimrock(line)).toContain(reason);
+  for (const line of LISTS)
+    expect(await rimrock(line)).toContain(
+      "Needs 8 cpus, but the quota of team lab (12) is in use;",
+    );
 });
 
 test("services and jobs name the guarantee", async () => {
   const { cluster, rimrock, post } = await clusterWith("prod --guarantee cpus=12");
   const reason = "the quota guarantee of the role 'prod' keeps back 12";
   await post("/services", app("/web", { cpus: 8, role: "lab" }));
-  for (const line of ["why service web", "service show web", "status"])
+  for (const line of ["why service web", "service show web"])
     expect(await rimrock(line)).toContain(reason);
+  expect(await rimrock("status")).toContain("too much is guaranteed to team prod;");
   await post("/jobs", { ...WORK, name: "report", instances: 1 });
   await rimrock("job run report");
   await cluster.advance(7_000);
@@ -96,6 +108,11 @@ test("a tenant learns the amount of a guarantee, but not whose it is", async () 
   for (const line of [...views(id), "what-if --claim 2xcpus:8@lab"]) {
     const text = await rimrock(line, token);
     expect(text, line).toContain("quota guarantees of other roles keep back 4.");
+    expect(text).not.toContain("prod");
+  }
+  for (const line of LISTS) {
+    const text = await rimrock(line, token);
+    expect(text, line).toContain("too much is guaranteed to other teams;");
     expect(text).not.toContain("prod");
   }
 });

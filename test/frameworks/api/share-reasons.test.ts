@@ -44,10 +44,12 @@ test("work behind a role with a smaller share shows both shares, and no start", 
   await finish(1);
   const reason =
     "Role 'small' goes first, because it has a smaller weighted share (12.5 % vs. 87.5 %).";
-  const views = [`why ${big}`, `claim show ${big}`, "claim list -o wide", "runs queue"];
+  const views = [`why ${big}`, `claim show ${big}`];
   for (const line of [...views, "what-if --claim 1xcpus:1@big"])
     expect(await rimrock(line), line).toContain(reason);
-  expect(await rimrock("claim list")).toContain("small (12.5 % vs. 87.5 %)");
+  for (const line of ["claim list", "runs queue"])
+    expect(await rimrock(line)).toContain("team small goes first (share 12.5 % against 87.5 %).");
+  expect(await rimrock("claim list -o wide")).toContain("small (12.5 % vs. 87.5 %)");
   const claim = await claimOf("big");
   const shares = { share: 0.125, own_share: 0.875 };
   expect(claim.waits_for).toEqual({ cause: "SMALLER_SHARE", role: "small", ...shares });
@@ -140,7 +142,7 @@ test("a framework in the claim's own role is named", async () => {
   expect((await claimOf("big")).reason).toContain(
     "Framework 'plain' of this role goes first, because it has a smaller weighted share (12.5 % vs. 87.5 %).",
   );
-  expect(await rimrock("claim list")).toContain("plain (12.5 % vs. 87.5 %)");
+  expect(await rimrock("claim list -o wide")).toContain("plain (12.5 % vs. 87.5 %)");
 });
 
 test("a tenant learns neither the name nor the share of a hidden role", async () => {
@@ -156,7 +158,7 @@ test("a tenant learns neither the name nor the share of a hidden role", async ()
   expect((await claimOf("lab", token)).waits_for).toEqual({ cause: "HIDDEN" });
   for (const line of [`why ${id}`, "claim list -o wide", "runs queue"]) {
     const text = await rimrock(line, token);
-    expect(text).toContain("Other work goes first.");
+    expect(text).toContain("; other work goes first.");
     expect(text).not.toMatch(/secret|%/);
   }
 });
@@ -172,7 +174,7 @@ test("a service that catches up is still reported as too large, and only once", 
   });
   expect(await claimOf("web")).toMatchObject({ status: "HOLDING", too_large: true });
   expect((await claimOf("web")).expected_start).toBeUndefined();
-  expect(await rimrock("status")).toContain("Only some of its instances fit, even on idle agents.");
+  expect(await rimrock("status")).toContain("Only some of its instances fit, even on idle agents;");
   await finish(3);
   const statuses = [];
   for (const weight of [100, 0.01, 100, 0.01, 100]) {
@@ -200,6 +202,6 @@ test("a gang shows no start if waiting for one agent takes it into another's mai
   const windows = [{ machine_ids: [{ hostname, ip }], unavailability }];
   await cluster.request("POST", "/maintenance/schedule", { windows });
   await cluster.advance(2_000);
-  const { out } = await start("claim list -o wide").end();
+  const { out } = await start("claim list --json").end();
   expect(out).toContain("unknown, because it could run into the maintenance window of an agent");
 });

@@ -137,6 +137,7 @@ test("a person at the limit launches and claims nothing, and blocks no colleague
   expect([await people(), await claims()]).toEqual([{ ann: 5, bo: 3 }, []]);
   expect(await people("limit")).toEqual({ ann: { cpus: 5 }, bo: { cpus: 5 } });
   const reason =
+    "Its owner is at its team's limit of 5 cpus per person; it starts when their other runs end. " +
     "Waiting at the limit of cpus:5 for each person in the role 'lab': this person uses cpus:5, and the run needs cpus:1 more.";
   expect([(await runs.get(id)).why, (await runs.queue()).runs[0].reason]).toEqual([reason, reason]);
 });
@@ -161,7 +162,7 @@ test("a run or gang beyond the limit says so, and holds up nothing", async () =>
   expect([await people(), await claims()]).toEqual([{ ann: 1 }, []]);
   for (const { id } of [large, gang])
     expect((await runs.get(id)).why).toMatch(
-      /^The run cannot start: it needs cpus:3 at once, more than the limit of cpus:2 /,
+      /^It needs more than its team's limit of 2 .*\. The run cannot start: it needs cpus:3 at once, more than the limit of cpus:2 /,
     );
 });
 

@@ -47,7 +47,9 @@ test("each member gets its index, the count, the addresses of all, and one unit"
 
 test("no member starts until all fit, and the wait is explained", async () => {
   const { cluster, started, after } = await startGang({ gang: { perAgent: 1 } }, { agents: 2 });
-  expect((await after()).why).toMatch(/^The gang of 3 cannot start on this cluster. Only 2 of 3/);
+  expect((await after()).why).toMatch(
+    /^Too few agents can run the gang of 3, .* The gang of 3 cannot start on this cluster. Only 2 of 3/,
+  );
   expect(started).toEqual([]);
   await cluster.addAgent();
   expect((await after()).counts.RUNNING).toBe(3);

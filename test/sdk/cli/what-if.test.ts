@@ -20,10 +20,10 @@ test("tasks that would run, and where; the rest with the reasons", async () => {
     "4 of 6 tasks (cpus:1;mem:128 each) would run in role ops
       4 on what-if-1 (S2)
       2 more would run if other schedulers leave the free resources that they are now offered unused
-    1 agent  LOWER_SHARE  Offered to framework 'f2' (f2, role 'batch') just now, because its share of the cluster was lower by 33.33 % (0 % vs. 33.33 %).
+    1 agent  LOWER_SHARE  Offered to framework 'f2' (f2, role 'batch') just now, because its share plus its open offers was lower by 33.33 % (0 % vs. 33.33 %).
              a1 (S0)
              → Wait until that offer is declined or times out. To give a role a larger fair share, raise its weight: rimrock weight set ROLE=2
-    1 agent  LOWER_SHARE  Offered to framework 'f1' (f1, role 'web') just now, because its share of the cluster was lower by 25 % (8.33 % vs. 33.33 %).
+    1 agent  LOWER_SHARE  Offered to framework 'f1' (f1, role 'web') just now, because its share plus its open offers was lower by 25 % (8.33 % vs. 33.33 %).
              a2 (S1)
              → Wait until that offer is declined or times out. To give a role a larger fair share, raise its weight: rimrock weight set ROLE=2
     1 agent  IN_USE       Insufficient free resources for cpus:1; mem:128: the rest is allocated to tasks, mostly of framework 'what-if-1' (07a1e3a3-4ef7-4899-af3e-ea72e0e60feb-0002, role 'ops').

@@ -16,7 +16,7 @@ test("a framework: its standing, and a reason for every agent", async () => {
   const asked = cliOf(...twoOnThree);
   expect(await asked.cli.run("why", "framework", "f1")).toBe(0);
   expect(printed(asked)).toMatchInlineSnapshot(`
-    "f1 (f1) in role web: share of the cluster 48.5 % (role web: 48.5 %); 1 pending offer, last offer 0 s ago
+    "f1 (f1) in role web: share of the cluster 0 % (role web: 0 %); 1 pending offer, last offer 0 s ago
 
     1 agent  REFUSED      The framework declined these resources; not offered again for 60 min, unless more becomes free.
              a1 (S0)
@@ -24,7 +24,7 @@ test("a framework: its standing, and a reason for every agent", async () => {
     1 agent  OFFERED      Already offered to the framework just now.
              a2 (S1)
              → The framework can now accept or decline the offer.
-    1 agent  EQUAL_SHARE  Offered to framework 'f2' (f2, role 'batch') just now. Both had the same share of the cluster (48.48 %), so they take turns.
+    1 agent  EQUAL_SHARE  Offered to framework 'f2' (f2, role 'batch') just now. Both had the same share plus open offers (48.48 %), so they take turns.
              a3 (S2)
              → Wait until that offer is declined or times out; the resources then go to the next framework.
     "
@@ -69,12 +69,12 @@ test("an agent by its host name: who is offered it, and who not", async () => {
     "agent a3 (S2): cpus:4; mem:64
       free: nothing
 
-    f1 (f1) in role web: share of the cluster 48.5 % (role web: 48.5 %); 1 pending offer, last offer 0 s ago
-    f2 (f2) in role batch: share of the cluster 66.7 % (role batch: 66.7 %); 2 pending offers, last offer 0 s ago
+    f1 (f1) in role web: share of the cluster 0 % (role web: 0 %); 1 pending offer, last offer 0 s ago
+    f2 (f2) in role batch: share of the cluster 0 % (role batch: 0 %); 2 pending offers, last offer 0 s ago
       SUPPRESSED  The framework has paused (suppressed) resource offers for the role 'batch'.
       → This is normal when it has nothing to run. It resumes offers by sending REVIVE for 'batch'.
 
-    1 agent      EQUAL_SHARE  Offered to framework 'f2' (f2, role 'batch') just now. Both had the same share of the cluster (48.48 %), so they take turns.
+    1 agent      EQUAL_SHARE  Offered to framework 'f2' (f2, role 'batch') just now. Both had the same share plus open offers (48.48 %), so they take turns.
                  a3 (S2)
                  for f1 (f1) in role web
                  → Wait until that offer is declined or times out; the resources then go to the next framework.

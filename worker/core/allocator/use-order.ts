@@ -140,6 +140,16 @@ export class UseOrder {
     return Object.fromEntries(this.#sorter.pathOf(client).at(-1)?.allocated ?? []);
   }
 
+  /** The role's node, whose `share` every view shows. Undefined if it has and wants nothing. */
+  roleOf(role: string): TreeNode | undefined {
+    const node = this.#sorter.roleNode(role);
+    return node === undefined ? undefined : this.#sorter.nodeAt(node);
+  }
+
+  shareOf(client: Client): number {
+    return this.#sorter.pathOf(client).at(-1)?.share ?? 0;
+  }
+
   /** The two siblings in the role tree that the policy compares for two different clients. */
   branchesOf(a: Client, b: Client): readonly [TreeNode, TreeNode] | undefined {
     const [ours, theirs] = [this.#sorter.pathOf(a), this.#sorter.pathOf(b)];

@@ -38,7 +38,7 @@ export interface RoleOverview {
   /** Its own, or that of its nearest preemptible ancestor; undefined if it is not preemptible. */
   readonly noticeMs: number | undefined;
   readonly lends: boolean;
-  /** The weighted share of allocated and offered resources. */
+  /** See `shareOf`. */
   readonly share: DominantShare;
   /** In the order of `frameworkIds`: scalars of exactly this role, shares of the whole cluster. */
   readonly frameworks: readonly rimrock.FrameworkStanding[];
@@ -72,7 +72,6 @@ export function* rolesOverview(snapshot: Snapshot): Generator<undefined, readonl
     const own = subtree(reserved, name);
     const weight = known.get(name)?.weight ?? DEFAULT_ROLE_SETTINGS.weight;
     const priority = known.get(name)?.priority ?? DEFAULT_ROLE_SETTINGS.priority;
-    const has = addQuantities(quantitiesOf(allocated), quantitiesOf(offers));
     const holders = [...(frameworks.get(name) ?? [])].filter(([id]) => seen.has(id));
     const unreserved = allocated.filter(({ reservations, revocable }) => {
       return reservations.length === 0 && !revocable;
@@ -84,7 +83,7 @@ export function* rolesOverview(snapshot: Snapshot): Generator<undefined, readonl
       priority,
       noticeMs: noticeOf(known, name),
       lends: known.get(name)?.lends === true,
-      share: dominantShare(has, total, weight),
+      share: snapshot.fair?.shares.get(name)?.share ?? { share: 0 },
       frameworkIds: holders.map(([id]) => id),
       frameworks: holders.map(([id, holding]) => frameworkStanding(id, holding, total)),
       allocated: amountsOf(allocated),

@@ -1,15 +1,19 @@
 /** Says why a claim has not started, without naming another framework or a hidden role. */
 
+import type { BuiltInName } from "../../api/built-ins.ts";
 import type { WaitsFor } from "../../protocol/records/claims.ts";
 import { unreachable } from "../../std/assert.ts";
+import { withFirstLine } from "../../std/first-line.ts";
 import { formatCount, formatNumber, formatSpan } from "../../std/readable.ts";
 import type { HoldShortage } from "../claim/shortage.ts";
 import type { ClaimStanding } from "../claim/standing.ts";
 import type { ClaimObstacle, ClaimRow } from "../state/claim-rows.ts";
+import { claimLine } from "./line-reason.ts";
 import { quotaReason, type Reader, shortageReason } from "./quota-reason.ts";
+import type { Crowding } from "./room-reason.ts";
 import { waitsForText } from "./waits-for.ts";
 
-interface Waits {
+export interface Waits {
   readonly nowMs: number;
   readonly waitsFor: WaitsFor | undefined;
   /** See `shareReason`. */
@@ -20,7 +24,10 @@ interface Waits {
   readonly blockers: number;
   readonly victims: number;
   /** What takes the room that it lacks. */
-  readonly causes: readonly string[];
+  readonly crowding: Crowding | undefined;
+  readonly kind: BuiltInName | undefined;
+  /** The sentence about a task that has its fixed port, which is then the cause. */
+  readonly port: string | undefined;
   readonly shortage: HoldShortage | undefined;
   readonly seesRole: Reader["seesRole"];
 }
@@ -49,7 +56,8 @@ const DOUBTS = {
 export function claimReason(standing: ClaimStanding, waits: Waits): string {
   const { partial, waitsFor } = waits;
   const causes = [partial && PARTS[partial], waitsFor && waitsForText(waitsFor)];
-  return [...causes, statusReason(standing, waits), waits.share].filter(Boolean).join(" ");
+  const details = [...causes, statusReason(standing, waits), waits.share].filter(Boolean).join(" ");
+  return waits.port ? waits.port + details : withFirstLine(claimLine(standing, waits), details);
 }
 
 function statusReason(standing: ClaimStanding, waits: Waits): string {
@@ -71,7 +79,7 @@ function statusReason(standing: ClaimStanding, waits: Waits): string {
     case "QUEUED":
       if (place === undefined) return "Earlier work of the same framework and role comes first.";
       if (status.obstacle !== undefined)
-        return obstacleReason(claim, status.obstacle, seesRole, waits.causes);
+        return obstacleReason(claim, status.obstacle, seesRole, waits.crowding?.causes);
       return place === 1
         ? "First in the queue; the master is choosing agents for it."
         : `Waiting behind ${formatCount(place - 1, "other claim")} in the queue.`;

@@ -23,6 +23,7 @@ import { hasPort } from "../claim/ports.ts";
 import { Rivals } from "../claim/rivals.ts";
 import { holdShortage } from "../claim/shortage.ts";
 import { blockingTasks, type ClaimStanding, isVictimOf } from "../claim/standing.ts";
+import { holdsResources } from "../facts/task.ts";
 import type { ClaimObstacle, ClaimRow } from "../state/claim-rows.ts";
 import { increment } from "../state/counters.ts";
 import type { KeptRow } from "../state/kept-rows.ts";
@@ -102,12 +103,11 @@ export class ClaimView {
     const named = seesAgents ? holds.slice(0, NAMED_MAX) : [];
     const lacksRoom =
       cause?.type === "NO_ROOM" || (cause?.type === "TOO_LARGE" && claim.ports?.some(Boolean));
-    const {
-      causes = [],
-      staying = [],
-      absentPort,
-    }: Partial<Crowding> = lacksRoom ? crowdingOf(this.#state, claim, nowMs) : {};
-    const taken = this.#takenPort(claim, [...staying, ...victims, ...blockers]);
+    const crowding = lacksRoom ? crowdingOf(this.#state, claim, nowMs) : undefined;
+    const { causes = [], staying = [], absentPort }: Partial<Crowding> = crowding ?? {};
+    const taken = this.#takenPort(standing, [...staying, ...victims, ...blockers]);
+    const isIdle = holds.length > 0 && !shortage && blockers.length + victims.length === 0;
+    const isOnlyPort = lacksRoom ? causes.length === 0 : isIdle;
     const blocked_by = cause && QUOTA_CAUSES[cause.type];
     const waits_for = blocked_by ? undefined : this.#waitsFor(standing, nowMs);
     const partial = partialCause(this.#state, standing);
@@ -121,7 +121,9 @@ export class ClaimView {
       blockers: blockers.length,
       victims: victims.length,
       shortage,
-      causes: seesAgents ? causes : [],
+      crowding: seesAgents ? crowding : undefined,
+      kind: builtInOfPrincipal(this.#state.tables.framework.get(claim.frameworkId)?.principal),
+      port: taken?.text,
       seesRole: (role) => isRoleSeen(this.#sees, role),
     });
     return {
@@ -129,7 +131,9 @@ export class ClaimView {
       status: CLAIM_STATUSES[status.state],
       reason: absentPort
         ? `Host port ${absentPort} is outside the port range of every matching agent. ${PORT_ADVICE}`
-        : `${taken?.text ?? ""}${taken && lacksRoom && causes.length === 0 ? TAKEN_ADVICE : reason}`,
+        : taken && isOnlyPort
+          ? taken.text + TAKEN_ADVICE
+          : reason,
       blocked_port: absentPort ?? taken?.port,
       blocked_by,
       waits_for,
@@ -197,11 +201,15 @@ export class ClaimView {
 
   /** The first fixed port that one of the tasks has. */
   #takenPort(
-    { ports = [] }: ClaimRow,
+    { claim: { ports = [] }, holds }: ClaimStanding,
     tasks: readonly TaskRow[],
   ): { readonly port: number; readonly text: string } | undefined {
     for (const port of ports.filter(Boolean)) {
-      const users = tasks.filter(({ resources }) => hasPort(resources, port));
+      // A hold that lacks nothing but a port has no blockers.
+      const neighbors = holds.flatMap(({ agentId }) => this.#state.index.tasksOfAgent(agentId));
+      const users = [...new Set([...tasks, ...neighbors.filter(holdsResources)])].filter(
+        ({ resources }) => hasPort(resources, port),
+      );
       if (users.length === 0) continue;
       const [seen] = this.#tasks(users);
       const user = seen ? `task ${seen.name} on ${seen.hostname}` : "another task";

@@ -1,5 +1,6 @@
 /** Says which quota keeps a claim waiting, and what to do about it. */
 
+import { teamName } from "../../std/first-line.ts";
 import { formatAmount, formatResource } from "../../std/readable.ts";
 import { shellLine } from "../../std/shell-words.ts";
 import type { HoldShortage } from "../claim/shortage.ts";
@@ -12,6 +13,26 @@ export interface Reader {
 }
 
 const SEE_QUOTAS = "(see: rimrock quota list)";
+
+/** The first line of `quotaReason` and of `shortageReason`. */
+export function quotaLine(
+  cause: HoldShortage | Extract<ClaimObstacle, { readonly kind: string }>,
+  reader: Reader,
+): string {
+  const { role, kind, wanted } = cause;
+  const needs = `Needs ${formatResource(kind, wanted / 1_000)}`;
+  if (cause.type !== "QUOTA_LIMIT") {
+    const keeper = cause.kept.largest.find((it) => reader.seesRole(it.role));
+    const whom = keeper ? teamName(keeper.role) : "other teams";
+    return `${needs}, but too much is guaranteed to ${whom}; lower that guarantee, or add agents.`;
+  }
+  const isHidden = isHiddenParent(role, reader);
+  const quota = `the quota of ${teamName(role)}`;
+  const limit = formatAmount(kind, cause.limit / 1_000);
+  return !isHidden && wanted > cause.limit
+    ? `${needs}, more than ${quota} (${limit}); ask for less, or raise the quota.`
+    : `${needs}, but ${quota}${isHidden ? "" : ` (${limit})`} is in use; stop other work, or raise the quota.`;
+}
 
 export function quotaReason(
   obstacle: Extract<ClaimObstacle, { readonly kind: string }>,

@@ -25,6 +25,10 @@ const AGENTS_SIZED = 2_000;
 export interface Crowding {
   /** Sentences that say what has the resources, and how much. */
   readonly causes: readonly string[];
+  /** "2 matching agents are drained" */
+  readonly unavailable: string | undefined;
+  /** Earlier work in the queue holds a part of the room. */
+  readonly isHeld: boolean;
   /** The tasks that stay on agents where the claim would otherwise have more room. */
   readonly staying: readonly TaskRow[];
   /** A fixed port that none of the agents offers to the role. */
@@ -43,11 +47,9 @@ export function crowdingOf(state: MasterState, claim: ClaimRow, nowMs: number): 
     isPartial = suitable.length > AGENTS_READ || all.length > AGENTS_SIZED;
     if (isPartial) break;
   }
-  const [used, held, unavailable] = [
-    new Map<string, number>(),
-    new Map<string, number>(),
-    new Map<string, number>(),
-  ];
+  const used = new Map<string, number>();
+  const held = new Map<string, number>();
+  const unavailable = new Map<string, number>();
   const available: AgentRow[] = [];
   for (const agent of suitable) {
     if (fitter.mayHold(agent, nowMs)) available.push(agent);
@@ -80,21 +82,23 @@ export function crowdingOf(state: MasterState, claim: ClaimRow, nowMs: number): 
   const about = isPartial ? "at least " : "";
   const sentence = (lead: string, sums: ReadonlyMap<string, number>): readonly string[] =>
     sums.size > 0 ? [`${lead} ${about}${formatAmounts(amountsOf(Object.fromEntries(sums)))}.`] : [];
+  const absences = Array.from(
+    unavailable,
+    ([word, count]) =>
+      `${isPartial ? "At least " : ""}${formatCount(count, "matching agent is", "matching agents are")} ${word}`,
+  );
   const causes = [
     ...sentence("Services and other tasks that do not end use", used),
     ...sentence("Earlier work in the queue holds", held),
-    ...Array.from(
-      unavailable,
-      ([word, count]) =>
-        `${isPartial ? "At least " : ""}${formatCount(count, "matching agent is", "matching agents are")} ${word}.`,
-    ),
+    ...absences.map((it) => `${it}.`),
   ];
   const isAbsent = (port: number): boolean =>
     port > 0 &&
     !isPartial &&
     all.length > 0 &&
     !all.some((it) => hasPort(fitter.usableOf(it), port));
-  return { causes, staying, absentPort: claim.ports?.find(isAbsent) };
+  const absentPort = claim.ports?.find(isAbsent);
+  return { causes, unavailable: absences[0], isHeld: held.size > 0, staying, absentPort };
 }
 
 /** Why a claim catches up with only some instances. The planner need not know if all ever fit. */

@@ -2,7 +2,7 @@
 
 import { quantityOf } from "../../resources/quantities.ts";
 import { formatDuration } from "../../std/duration.ts";
-import { formatAmount, formatResource, formatSpan } from "../../std/readable.ts";
+import { formatAmount, formatResource, formatSpan, percentOf } from "../../std/readable.ts";
 import { wantsGpus } from "../facts/gpus.ts";
 import { fairShareOf } from "../share/fair-share.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
@@ -31,7 +31,7 @@ export function shareReason(
   if (!fits || quantityOf(use, kind) >= quantityOf(due, kind)) return undefined;
   const used = formatAmount(kind, quantityOf(use, kind) / 1_000);
   const share = formatResource(kind, quantityOf(due, kind) / 1_000);
-  const before = past ? `, and its past use is ${Math.round(past.share * 100)} %` : "";
+  const before = past ? `, and its past use is ${percentOf(past.share)} %` : "";
   const standing = `Its role uses ${used} of a fair share of ${share}${before}.`;
   if (!isOn) {
     const halfLife = sharing?.halfLifeMs && ` --half-life ${formatDuration(sharing.halfLifeMs)}`;

@@ -1,11 +1,13 @@
 /** Says who goes before a claim or a framework, and why, without revealing a hidden role's use. */
 
+import { builtInNamed } from "../../api/built-ins.ts";
 import type { Sight } from "../../api/rights/actions.ts";
 import { seesFramework } from "../../api/rights/seen-records.ts";
 import { isRoleSeen } from "../../api/rights/seen-roles.ts";
 import type { WaitsFor } from "../../protocol/records/claims.ts";
 import { ANY_ROLE } from "../../resources/roles.ts";
 import { unreachable } from "../../std/assert.ts";
+import { percentOf } from "../../std/readable.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { isPolicyName, policies } from "../allocator/policies/index.ts";
 import type { Policy } from "../allocator/policy.ts";
@@ -59,7 +61,9 @@ export function waitsFor(
 export function waitsForText(waits: WaitsFor): string {
   if (waits.cause === "HIDDEN") return "Other work goes first.";
   const { role, framework } = waits;
-  const who = framework === undefined ? `Role '${role}'` : `Framework '${framework}' of this role`;
+  const kind = framework && builtInNamed(framework);
+  const own = kind ? `The queue of this role's ${kind}` : `Framework '${framework}' of this role`;
+  const who = framework === undefined ? `Role '${role}'` : own;
   switch (waits.cause) {
     case "GUARANTEE":
       return `${who} goes first, because its work is within a quota guarantee.`;
@@ -79,5 +83,5 @@ export function waitsForText(waits: WaitsFor): string {
 }
 
 function sharesText({ share, own_share }: Extract<WaitsFor, { readonly share: number }>): string {
-  return [share, own_share].map((it) => `${Math.round(it * 10_000) / 100} %`).join(" vs. ");
+  return [share, own_share].map((it) => `${percentOf(it)} %`).join(" vs. ");
 }

@@ -17,24 +17,29 @@ import {
 } from "../../sdk/placement/failure-text.ts";
 import type { Needs } from "../../sdk/placement/needs.ts";
 import { failuresOf, type Verdict } from "../../sdk/placement/reasons.ts";
+import { withFirstLine } from "../../std/first-line.ts";
 import { formatAmounts } from "../../std/readable.ts";
 import { type FitContext, fitOf, gangFitOf, mastersReasons } from "./fit.ts";
+import { decidingLine, failuresLine, mastersLine, type Reason } from "./lines.ts";
 import { askWhy, keptOn, plus } from "./survey.ts";
 
 /** Each question makes the master look at every agent. */
 const QUESTIONS_MAX = 5;
 const OBSTACLES_SAID = 3;
 const NO_OBSTACLE = "Enough resources are free; waiting for the master to allocate them.";
+const NO_AGENTS = { cause: "UNAVAILABLE", text: "The cluster has no agents." } as const;
 
 export interface Explanation {
   readonly why: string | undefined;
   readonly obstacles: readonly Obstacle[];
 }
 
+type Declined = Reason & Pick<Explanation, "obstacles">;
+
 /** Lasts for one request, and asks the master once for equal needs. */
 export class Explainer<Context extends FitContext> {
   readonly context: Context;
-  readonly #messages = new Map<string, Promise<string>>();
+  readonly #messages = new Map<string, Promise<Reason>>();
   readonly #responses = new Map<string, Promise<WhyAnswer>>();
   #claims: Promise<readonly ListedClaim[]> | undefined;
   #holding: Promise<readonly Pick<ListedAgent, "hostname" | "holds">[]> | undefined;
@@ -45,30 +50,35 @@ export class Explainer<Context extends FitContext> {
   }
 
   /** For work in a launch queue, with the reason that the queue has recorded. */
-  queued(needs: Needs, recorded: string | undefined, gangSize = 1): Promise<string> | undefined {
+  queued(needs: Needs, recorded: string | undefined, gangSize = 1): Promise<Reason> | undefined {
     const ask = () => this.#whyQueued(needs, recorded, gangSize);
     return askOnce(this.#messages, [needs, recorded, gangSize], ask);
   }
 
-  /** Adds what the work's claim holds. Only the claim shows a quota that all instances exceed. */
+  /**
+   * Adds what the work's claim holds, and begins with the deciding cause. Only the claim shows who
+   * goes first, and a quota that all instances exceed.
+   */
   async withHold(
     claimId: string,
-    reason: Promise<string> | string | undefined,
+    reason: Promise<Reason> | Reason | undefined,
   ): Promise<string | undefined> {
     const { session } = this.context.state();
     const framework = session.frameworkId;
-    if (framework === undefined || !session.claims.has(claimId)) return await reason;
+    if (framework === undefined || !session.claims.has(claimId)) return textOf(await reason);
     this.#claims ??= this.context.operator.allocation.claims({ framework }).then(
       ({ claims }) => claims,
       // An older master has no claims, and `reason` reports a master that does not answer.
       (error) => (SchedulerError.is(error) ? [] : Promise.reject(error)),
     );
-    const [claims, text] = await Promise.all([this.#claims, reason]);
+    const [claims, found] = await Promise.all([this.#claims, reason]);
     const own = claims.find(({ id }) => id === claimId);
-    if (own === undefined) return text;
-    if (own.blocked_by || own.blocked_port || text === undefined || text === NO_OBSTACLE)
+    if (own === undefined) return textOf(found);
+    if (own.blocked_by || own.blocked_port || found === undefined || found.details === NO_OBSTACLE)
       return own.reason;
-    return own.status === "HOLDING" || own.waits_for ? `${text} ${own.reason}` : text;
+    const { line, details } = found;
+    const all = own.status === "HOLDING" || own.waits_for ? `${details} ${own.reason}` : details;
+    return withFirstLine(decidingLine(own, line), all);
   }
 
   /** A sentence, if the master keeps resources for the claim with this id. */
@@ -102,40 +112,50 @@ export class Explainer<Context extends FitContext> {
   }
 
   /** For work that keeps each agent's latest verdict. `summary` is what those alone say. */
-  async declined(needs: Needs, latest: readonly Verdict[], summary: string): Promise<Explanation> {
+  async declined(needs: Needs, latest: readonly Verdict[], summary: string): Promise<Declined> {
     const named = latest.length > 0 ? 10_000 : undefined;
     const ask = () => askWhy(this.context.operator, needs, named);
+    const byOffers = (details: string): Declined => {
+      const failures = failuresOf(latest);
+      return { line: failuresLine(failures), details, obstacles: failures.map(obstacleOf) };
+    };
     try {
       const response = await askOnce(this.#responses, [needs, named], ask);
-      if (response === undefined)
-        return { why: summary, obstacles: failuresOf(latest).map(obstacleOf) };
-      if (response.agents === 0) return { why: "The cluster has no agents.", obstacles: [] };
+      if (response === undefined) return byOffers(summary);
+      if (response.agents === 0) return { line: NO_AGENTS, details: NO_AGENTS.text, obstacles: [] };
       const failures = allFailures(response, latest);
-      const why = failuresText(failures.slice(0, OBSTACLES_SAID), response.agents) || summary;
-      return { why, obstacles: failures.map(obstacleOf) };
+      const details = failuresText(failures.slice(0, OBSTACLES_SAID), response.agents) || summary;
+      const line = failuresLine(failures, response);
+      return { line, details, obstacles: failures.map(obstacleOf) };
     } catch (error) {
       if (!SchedulerError.is(error)) throw error;
-      const why = `${summary} Could not get details from the master: ${error.message}`;
-      return { why, obstacles: failuresOf(latest).map(obstacleOf) };
+      return byOffers(`${summary} Could not get details from the master: ${error.message}`);
     }
   }
 
-  async #whyQueued(needs: Needs, recorded: string | undefined, gangSize: number): Promise<string> {
+  async #whyQueued(needs: Needs, recorded: string | undefined, gangSize: number): Promise<Reason> {
     if (this.context.state().session.frameworkId === undefined)
-      return "Pending: the scheduler is still connecting to the master.";
+      return { details: "Pending: the scheduler is still connecting to the master." };
     try {
-      const { starts, sentence } = await (gangSize > 1 ? gangFitOf : fitOf)(
+      const { starts, sentence, line } = await (gangSize > 1 ? gangFitOf : fitOf)(
         this.context,
         needs,
         gangSize,
       );
-      if (starts !== "NOW") return sentence;
-      return recorded ?? (await mastersReasons(this.context, needs))[0]?.text ?? NO_OBSTACLE;
+      if (starts !== "NOW") return { line, details: sentence };
+      if (recorded !== undefined) return { details: recorded };
+      const [group] = await mastersReasons(this.context, needs);
+      return { line: group && mastersLine(group), details: group?.text ?? NO_OBSTACLE };
     } catch (error) {
       if (!SchedulerError.is(error)) throw error;
-      return `Waiting for resources. Could not get details from the master: ${error.message}`;
+      const details = `Waiting for resources. Could not get details from the master: ${error.message}`;
+      return { details };
     }
   }
+}
+
+export function textOf(reason: Reason | undefined): string | undefined {
+  return reason && withFirstLine(reason.line?.text, reason.details);
 }
 
 /** Undefined for a new question once too many have been asked. */
@@ -164,6 +184,7 @@ function withheld(group: WhyGroup, ruledOut: ReadonlySet<string>): FailureGroup 
   const { reason, agents = [], agent_count, text = reason, kind, wanted = 0, free = 0 } = group;
   const others = agents.filter(({ id }) => !ruledOut.has(id));
   const counted = {
+    code: reason,
     agents: agent_count - (agents.length - others.length),
     hostnames: others.map(({ hostname }) => hostname),
     agentIds: others.map(({ id }) => id),

@@ -13,9 +13,11 @@ import { unavailableText } from "../../sdk/placement/failure-text.ts";
 import { maintenanceConflict } from "../../sdk/placement/maintenance.ts";
 import { type Needs, totalScalars } from "../../sdk/placement/needs.ts";
 import type { Site } from "../../sdk/placement/site.ts";
+import { firstLine } from "../../std/first-line.ts";
 import { groupsOf } from "../../std/groups.ts";
-import { formatAmounts, formatCount, formatNumber } from "../../std/readable.ts";
+import { formatAmounts, formatCount, formatNumber, formatResource } from "../../std/readable.ts";
 import type { Session } from "../core/session.ts";
+import { FULL, type Line, mastersLine } from "./lines.ts";
 import { Quota } from "./quota.ts";
 import {
   askWhy,
@@ -40,6 +42,11 @@ export interface FitContext {
   state(): { readonly session: Session };
   /** If set, machines whose maintenance window the work would reach into count as unavailable. */
   readonly timing?: { readonly nowMs: number; readonly limitMs: number | undefined };
+}
+
+export interface Fit extends RunFit {
+  /** For work that waits. A plan has only the sentence. */
+  readonly line?: Line | undefined;
 }
 
 /** The agents and quotas at one moment. `allocate` lets several definitions compete for them. */
@@ -185,14 +192,22 @@ export class FitCheck {
 const OFFERED = /^OFFERED|_SHARE$|^HIGHER_PRIORITY$|^CAME_LATER$|^DRAWN$/;
 
 /** When and where instances would start that may run one after the other. */
-export async function fitOf(context: FitContext, needs: Needs, instances: number): Promise<RunFit> {
+export async function fitOf(context: FitContext, needs: Needs, instances: number): Promise<Fit> {
   const check = await FitCheck.read(context, "first");
   const fit = await ordinaryFitOf(context, check, needs, instances);
   const isWaiting = fit.starts === "LATER" && fit.agents.length === 0;
   // Only gangs have a limit per agent, and even one of a single member cannot use spare CPUs.
   if (!isWaiting || needs.perAgent !== undefined) return fit;
   const hint = keptHint(check, needs) ?? (await spareHint(context, check, needs));
-  return hint === undefined ? fit : { ...fit, sentence: `${fit.sentence} ${hint}` };
+  if (hint === undefined) return fit;
+  const line = needs.spare && fit.line?.cause === "FULL" ? spareLine(needs) : fit.line;
+  return { ...fit, line, sentence: `${fit.sentence} ${hint}` };
+}
+
+function spareLine(needs: Needs): Line {
+  const cpus = formatResource("cpus", totalScalars(needs).get("cpus"));
+  const text = `No agent has ${cpus} free or spare; it starts when other work ends or goes idle.`;
+  return { cause: "LACK", text };
 }
 
 /** The agent looks free, but its resources are kept for a service that restarts. */
@@ -227,7 +242,7 @@ async function ordinaryFitOf(
   check: FitCheck,
   needs: Needs,
   instances: number,
-): Promise<RunFit> {
+): Promise<Fit> {
   const never = check.overQuota(needs, 1);
   if (never !== undefined) return { starts: "NEVER", sentence: never, agents: [] };
   let fit = fitOn(check, needs, instances);
@@ -239,33 +254,49 @@ async function ordinaryFitOf(
   const quota = reasons.find(({ reason }) => reason.startsWith("QUOTA"));
   const isPassing = reasons.some(({ reason }) => OFFERED.test(reason));
   const held = isPassing ? undefined : reasons.find(({ reason }) => reason === "HELD_FOR_CLAIM");
-  const sentence =
-    check.overQuota({ ...needs, spare: false }, instances) ?? quota?.text ?? held?.text;
-  return sentence === undefined ? fit : { starts: "LATER", sentence, agents: [] };
+  const excess = check.overQuota({ ...needs, spare: false }, instances);
+  const sentence = excess ?? quota?.text ?? held?.text;
+  const line = excess === undefined && quota ? mastersLine(quota) : undefined;
+  return sentence === undefined ? fit : { starts: "LATER", sentence, line, agents: [] };
 }
 
 /** When and where instances would start that all start together. */
-export async function gangFitOf(
-  context: FitContext,
-  needs: Needs,
-  members: number,
-): Promise<RunFit> {
+export async function gangFitOf(context: FitContext, needs: Needs, members: number): Promise<Fit> {
   let check = await FitCheck.read(context, "first");
   if (
     check.isPartial &&
     (check.overCapacity(needs, members) ?? check.shortOfRegion(needs, members))
   )
     check = await FitCheck.read(context, "all");
-  const never = check.overQuota(needs, members) ?? check.overCapacity(needs, members);
-  const sentence =
-    never ?? check.shortOfQuota(needs, members) ?? check.shortOfRegion(needs, members);
-  const fit: RunFit =
-    sentence === undefined
-      ? await fitOf(context, needs, members)
-      : { starts: never === undefined ? "LATER" : "NEVER", sentence, agents: [] };
+  const gang = `gang of ${formatNumber(members)}`;
+  const barred = (
+    starts: Fit["starts"],
+    sentence: string | undefined,
+    line: Line,
+  ): Fit | undefined =>
+    sentence === undefined ? undefined : { starts, sentence, line, agents: [] };
+  const fit =
+    barred("NEVER", check.overQuota(needs, members), {
+      cause: "QUOTA",
+      text: `The ${gang} exceeds the quota of its team; ask for less, or raise the quota.`,
+    }) ??
+    barred("NEVER", check.overCapacity(needs, members), {
+      cause: "UNFIT",
+      text: `Too few agents can run the ${gang}, even when idle; ask for less, or add agents.`,
+    }) ??
+    barred("LATER", check.shortOfQuota(needs, members), {
+      cause: "QUOTA",
+      text: `Quotas leave too little for the ${gang}; stop other work, or change the quotas.`,
+    }) ??
+    barred("LATER", check.shortOfRegion(needs, members), {
+      cause: "UNFIT",
+      text: `No single region has room for the ${gang}; wait, or use --spread.`,
+    }) ??
+    (await fitOf(context, needs, members));
   if (fit.starts === "NOW") return fit;
-  const lead = never === undefined ? "is waiting for room" : "cannot start on this cluster";
-  return { ...fit, sentence: `The gang of ${formatNumber(members)} ${lead}. ${fit.sentence}` };
+  const lead = fit.starts === "LATER" ? "is waiting for room" : "cannot start on this cluster";
+  const line = fit.line ?? { cause: "FULL", text: firstLine(fit.sentence) };
+  return { ...fit, line, sentence: `The ${gang} ${lead}. ${fit.sentence}` };
 }
 
 /** Why the master would not offer the role these resources now. None if it would. */
@@ -282,14 +313,20 @@ function withoutCpus(needs: Needs): Needs {
   return { ...needs, parts };
 }
 
-function fitOn(check: FitCheck, needs: Needs, instances: number): RunFit {
+function fitOn(check: FitCheck, needs: Needs, instances: number): Fit {
   const never = check.overCapacity(needs, 1);
-  if (never !== undefined) return { starts: "NEVER", sentence: never, agents: [] };
+  if (never !== undefined) {
+    const line = { cause: "UNFIT", text: firstLine(never) } as const;
+    return { starts: "NEVER", sentence: never, line, agents: [] };
+  }
   const { sites, sentence } = check.place(needs, instances);
   const used = [...new Set(sites)];
   const agents = used.slice(0, AGENTS_NAMED).map(({ agentId: id, hostname }) => ({ id, hostname }));
-  if (sentence !== undefined)
-    return { starts: "LATER", sentence: check.withUnavailable(needs, sentence), agents };
+  if (sentence !== undefined) {
+    const whole = check.withUnavailable(needs, sentence);
+    const line: Line = whole === sentence ? FULL : { cause: "UNAVAILABLE", text: firstLine(whole) };
+    return { starts: "LATER", sentence: whole, line, agents };
+  }
   const where = formatCount(used.length, "agent");
   return { starts: "NOW", sentence: `Can start now, on ${where}.`, agents };
 }

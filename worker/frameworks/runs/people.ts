@@ -5,6 +5,7 @@ import type { Identity } from "../../api/identity.ts";
 import { isRoleSeen } from "../../api/rights/seen-roles.ts";
 import type { PeopleFilter, RunPeople, RunPerson } from "../../protocol/runs.ts";
 import { unreachable } from "../../std/assert.ts";
+import { formatResource } from "../../std/readable.ts";
 import { maySee } from "../core/rights.ts";
 import { newPerson, type Person, personKey } from "./core/people.ts";
 import type { OverLimit } from "./core/person-limits.ts";
@@ -59,14 +60,19 @@ export function listPeople(
 export function overLimitText(role: string, over: OverLimit): string {
   const amount = (value: number): string => `${over.name}:${value}`;
   const limit = `the limit of ${amount(over.limit)} for each person in the role '${role}'`;
+  const each = `its team's limit of ${formatResource(over.name, over.limit)} per person`;
   switch (over.type) {
     case "TOO_LARGE":
       return (
+        `It needs more than ${each}; ask for less, or raise the limit. ` +
         `The run cannot start: it needs ${amount(over.needed)} at once, more than ${limit}. ` +
         "Submit a smaller run, or ask an operator to raise the limit with `rimrock quota per-person`."
       );
     case "AT_LIMIT":
-      return `Waiting at ${limit}: this person uses ${amount(over.used)}, and the run needs ${amount(over.needed)} more.`;
+      return (
+        `Its owner is at ${each}; it starts when their other runs end. ` +
+        `Waiting at ${limit}: this person uses ${amount(over.used)}, and the run needs ${amount(over.needed)} more.`
+      );
     case "BEHIND":
       return `Queued behind run ${over.runId} of the same person, which is waiting at ${limit}.`;
     default:

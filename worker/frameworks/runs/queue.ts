@@ -4,12 +4,14 @@ import type { ListedClaim } from "../../protocol/records/claims.ts";
 import { endText, failuresFirst } from "../../protocol/run-text.ts";
 import type { QueuedRun, QueueFilter, RunQueue } from "../../protocol/runs.ts";
 import { SchedulerError } from "../../sdk/error.ts";
+import { withFirstLine } from "../../std/first-line.ts";
 import { least } from "../../std/least.ts";
 import { formatCount } from "../../std/readable.ts";
 import type { Visit } from "../built-in.ts";
 import { shapeOf } from "../core/pending.ts";
 import { maySee } from "../core/rights.ts";
-import { Explainer } from "../fit/explainer.ts";
+import { Explainer, textOf } from "../fit/explainer.ts";
+import { decidingLine, type Reason } from "../fit/lines.ts";
 import { dependencyName } from "./core/dependencies.ts";
 import { launchableCount } from "./core/instances.ts";
 import type { RunsKinds } from "./core/kinds.ts";
@@ -41,12 +43,12 @@ export async function listQueue(visit: RunsVisit, filter: QueueFilter): Promise<
     const reason =
       heldBack(state, run) ??
       (over && overLimitText(run.role, over)) ??
-      claim?.reason ??
-      (ahead > 0 ? queuedBehind(ahead) : await whyPending(explainer, run));
+      (claim && (await claimsReason(explainer, run, claim))) ??
+      (ahead > 0 ? queuedBehind(ahead) : textOf(await whyPending(explainer, run)));
     return {
       ...listed,
       place,
-      reason: [setback, reason ?? `Waiting for resources. For details: rimrock runs show ${run.id}`]
+      reason: [reason ?? `Waiting for resources; see: rimrock why run ${run.id}.`, setback]
         .join(" ")
         .trim(),
       expectedStart: claim?.expected_start,
@@ -61,7 +63,7 @@ export async function explainRun(visit: RunsVisit, run: RunRow): Promise<string 
   const absence = unreachableOf(state, run)?.message;
   if (state.countsOf(run).WAITING === 0)
     return absence && run.hold ? `${absence} ${heldBack(state, run)}` : absence;
-  const parts = [lastSetback(state, run), await explainPending(visit, run), absence];
+  const parts = [await explainPending(visit, run), lastSetback(state, run), absence];
   return parts.filter(Boolean).join(" ") || undefined;
 }
 
@@ -98,6 +100,17 @@ async function explainPending(visit: RunsVisit, run: RunRow): Promise<string | u
   return reason ? `${queuedBehind(entry.ahead)} ${reason}` : queuedBehind(entry.ahead);
 }
 
+/** A claim knows neither of spare CPUs, nor which requirement or agent rules a run out. */
+async function claimsReason(
+  explainer: Explainer<RunsVisit>,
+  run: RunRow,
+  claim: ListedClaim,
+): Promise<string> {
+  const isTelling = claim.status !== "IMPOSSIBLE" && claim.place !== undefined && !run.needs.spare;
+  const found = isTelling ? undefined : await whyPending(explainer, run);
+  return withFirstLine(decidingLine(claim, found?.line), claim.reason);
+}
+
 function queuedBehind(ahead: number): string {
   return `Queued behind ${formatCount(ahead, "run")} of the same size.`;
 }
@@ -122,7 +135,7 @@ function heldBack(state: State, run: RunRow): string | undefined {
   return `The run is at its limit of ${formatCount(parallel, "parallel instance")}.`;
 }
 
-function whyPending(explainer: Explainer<RunsVisit>, run: RunRow): Promise<string> | undefined {
+function whyPending(explainer: Explainer<RunsVisit>, run: RunRow): Promise<Reason> | undefined {
   return explainer.queued(run.needs, run.obstacle, run.gang && run.instances);
 }
 

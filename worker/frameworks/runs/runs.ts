@@ -88,7 +88,7 @@ const ROUTES: Handlers<Visit<RunsKinds>, keyof RunRoutes> = {
     const seconds = least([limitSecondsOf(definition, { hasSidecars }), definition.timeoutSeconds]);
     const timing = { nowMs: c.env.nowMs(), limitMs: seconds && seconds * 1_000 };
     const context = { operator: c.env.operator, state: () => c.env.state(), timing };
-    const fit = await (definition.gang ? gangFitOf : fitOf)(context, needs, count);
+    const { line: _, ...fit } = await (definition.gang ? gangFitOf : fitOf)(context, needs, count);
     // The master has checked the quota for one member, and the plan only the visible roles for all.
     const isUnsure = definition.gang && count > 1 && fit.starts === "NOW" && sightOf(c.env.caller);
     return isUnsure ? { ...fit, sentence: `${fit.sentence} ${HIDDEN_GUARANTEES}` } : fit;

@@ -74,7 +74,7 @@ export interface ListedClaim extends ClaimRecord {
   /** The place in the queue, from 1. Absent if the claim is not in the queue. */
   readonly place?: number | undefined;
   readonly status: ClaimStatus;
-  /** Why it has not started. */
+  /** Why it has not started. The first sentence names the deciding cause. */
   readonly reason: string;
   /** Set if its role's quota limit, or the quota guarantee of another role, keeps it waiting. */
   readonly blocked_by?: "QUOTA_LIMIT" | "QUOTA_GUARANTEE" | undefined;

@@ -1,6 +1,7 @@
 /** The claims that need attention: they can never fit, quota blocks them, or they wait long. */
 
 import { claimRef, claimSubject, type ListedClaim } from "../../protocol/records/claims.ts";
+import { firstLine } from "../../std/first-line.ts";
 import { formatCount, formatSpan } from "../../std/readable.ts";
 import type { Get } from "../get.ts";
 import { idleText, spareLoads } from "../idle-services.ts";
@@ -59,7 +60,8 @@ export function claimConcerns(
     claims: readonly ListedClaim[],
   ): Concern[] =>
     claims.slice(0, NAMED_MAX).map((claim) => {
-      const { reason: why, since, role } = claim;
+      const { reason, since, role } = claim;
+      const why = firstLine(reason);
       const facts = {
         work: claimSubject(claim),
         ref: claimRef(claim),

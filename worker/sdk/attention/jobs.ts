@@ -3,6 +3,7 @@
 import type { ListedJob } from "../../protocol/jobs/answers.ts";
 import { JOBS_FRAMEWORK } from "../../protocol/jobs/framework.ts";
 import type { ListPage } from "../../protocol/records/lists.ts";
+import { firstLine } from "../../std/first-line.ts";
 import { formatCount, formatNumber } from "../../std/readable.ts";
 import type { Get } from "../get.ts";
 import { hasBuiltIn } from "./built-in.ts";
@@ -45,7 +46,7 @@ function concernOf(job: ListedJob): Concern {
     { id, times },
     {
       // The job's own reason would repeat the number of failures.
-      why: (skipped ?? failed)?.why ?? job.why ?? "",
+      why: (skipped ?? failed)?.why ?? firstLine(job.why),
       isTaskMessage: failed?.why ? true : undefined,
       since: (skipped ?? failed)?.ended,
       about,

@@ -7,6 +7,7 @@ import { statusText } from "../../protocol/records/status-text.ts";
 import type { ListedService, ServicePage } from "../../protocol/services/answers.ts";
 import { SERVICES_FRAMEWORK, serviceOf } from "../../protocol/services/framework.ts";
 import type { ServiceProblem } from "../../protocol/services/problems.ts";
+import { firstLine } from "../../std/first-line.ts";
 import { formatCount } from "../../std/readable.ts";
 import type { Get } from "../get.ts";
 import { hasCrashed, isPartial, servicePhrase, troubledStates } from "../views/service.ts";
@@ -66,9 +67,9 @@ export async function surveyServices(
   const found = new Map([
     ...troubled.services
       .toSorted((a, b) => rank(a) - rank(b))
-      .map((service): Entry => [service.id, concernOf(service)]),
+      .map((service): Entry => [service.id, concernOf(service, problems)]),
     ...slow.map((service): Entry => {
-      const { severity, outage, why, about } = concernOf(service);
+      const { severity, outage, why, about } = concernOf(service, problems);
       const details = { why, about, since: service.version };
       return [
         service.id,
@@ -174,8 +175,13 @@ function budgetConcerns({ unprotected }: ServicePage): Concern[] {
   return [concern("services.budgets", facts, { why, about: { kind: "services" } })];
 }
 
-function concernOf(service: ListedService): Concern {
-  const { id, state, counts, why = "" } = service;
+function concernOf(service: ListedService, problems: readonly ServiceProblem[]): Concern {
+  const { id, state, counts } = service;
+  // The command that frees a stuck instance may lose data, so it comes with all its conditions.
+  const isStuck = problems.some(
+    (it) => it.id === id && (it.code === "lost" || it.code === "stuck"),
+  );
+  const why = isStuck ? (service.why ?? "") : firstLine(service.why);
   const isDown = counts.ready === 0 && counts.wanted > 0;
   const [phrase, details] = [
     servicePhrase(service),

@@ -26,6 +26,8 @@ export interface Shortage {
 export interface FailureGroup {
   /** Completes "3 agents are …" as well as "Agent node1 is …". */
   readonly phrase: string;
+  /** A `RejectionReason`, or the master's reason for making no offer. */
+  readonly code?: string;
   readonly agents: number;
   /** A few of them. */
   readonly hostnames: readonly string[];

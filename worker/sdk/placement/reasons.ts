@@ -113,6 +113,7 @@ export function failuresOf(verdicts: readonly Verdict[]): readonly FailureGroup[
       misfit
         ? {
             phrase: misfit.phrase,
+            code: misfit.reason,
             shortage: misfit.shortage,
             agents: 1,
             hostnames: [site.hostname],

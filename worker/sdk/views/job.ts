@@ -1,6 +1,7 @@
 /** How people see a job and its runs. */
 
 import type { JobRunState, JobState, ListedJob, ShownJob } from "../../protocol/jobs/answers.ts";
+import { firstLine } from "../../std/first-line.ts";
 import { type Mark, type StateViews, stateWord } from "./states.ts";
 import { applicable, type Next, type TableView } from "./view.ts";
 
@@ -36,7 +37,7 @@ export const jobTable = {
     RESULT: ({ last_run }) => (last_run ? stateWord(last_run.state) : "-"),
     "NEXT RUN": ({ next_due = "-" }) => next_due,
     SCHEDULE: ({ words }) => words,
-    REASON: ({ why = "" }) => why,
+    REASON: ({ why }) => firstLine(why),
   },
   wide: {
     ROLE: (job) => job.role,

@@ -11,6 +11,7 @@ import type {
 } from "../../protocol/services/answers.ts";
 import { poolText } from "../../protocol/services/pool-text.ts";
 import type { ProblemCode } from "../../protocol/services/problems.ts";
+import { firstLine } from "../../std/first-line.ts";
 import { formatCount, formatNumber } from "../../std/readable.ts";
 import { type Mark, type StateView, stateWord } from "./states.ts";
 import { applicable, type Next, type TableView } from "./view.ts";
@@ -127,7 +128,9 @@ export const serviceTable = {
     MEM: ({ resources }) => String(resources.mem),
     CHANGED: ({ version }) => version,
     REASON: ({ why, counts, pool, warnings = [] }) =>
-      [why, pool && poolText(pool), surplusText(counts), ...warnings].filter(Boolean).join(" "),
+      [firstLine(why), pool && poolText(pool), surplusText(counts), ...warnings]
+        .filter(Boolean)
+        .join(" "),
   },
   wide: {
     KIND: ({ kind }) => kind,

@@ -8,6 +8,7 @@ import {
   claimSize,
   type ListedClaim,
 } from "../../protocol/records/claims.ts";
+import { firstLine } from "../../std/first-line.ts";
 import { formatSpan } from "../../std/readable.ts";
 import { get } from "../client/api.ts";
 import { claimLink, roleLink } from "../client/links.ts";
@@ -31,7 +32,7 @@ export function useQueue(filter: ClaimFilter = {}): Read<ClaimList> {
 
 interface QueueTableProps {
   readonly claims: readonly ListedClaim[];
-  /** For a narrow panel: no sizes, ages or reasons. */
+  /** For a narrow panel: only who waits, and why. */
   readonly isBrief?: boolean;
 }
 
@@ -50,17 +51,21 @@ export function QueueTable({ claims, isBrief }: QueueTableProps) {
       ),
     },
     { head: "Role", cell: ({ role }) => <a href={roleLink(role)}>{role}</a> },
-    { head: "State", cell: (claim) => <State state={claim.status} {...claimState(claim)} /> },
-    { head: "Expected start", cell: (claim) => startOf(claim, nowMs) },
     ...wide(
+      { head: "State", cell: (claim) => <State state={claim.status} {...claimState(claim)} /> },
+      { head: "Expected start", cell: (claim) => startOf(claim, nowMs) },
       { head: "Needs", cell: claimSize },
       {
         head: "Waiting",
         kind: "number",
         cell: ({ since }) => formatSpan(Math.max(nowMs - Date.parse(since), 1_000)),
       },
-      { head: "Reason", kind: "text", cell: ({ reason }) => <span class="muted">{reason}</span> },
     ),
+    {
+      head: "Reason",
+      kind: "text",
+      cell: ({ reason }) => <span class="muted">{firstLine(reason)}</span>,
+    },
   ];
   return <Table label="Queue" columns={columns} rows={claims} keyOf={claimRef} />;
 }
@@ -71,7 +76,7 @@ function startOf(claim: ListedClaim, nowMs: number): Child {
   return start ? (
     <strong title={exactTime(start)}>{text}</strong>
   ) : (
-    <span class="muted" title={reason}>
+    <span class="muted" title={firstLine(reason)}>
       {text}
     </span>
   );

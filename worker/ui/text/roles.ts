@@ -2,6 +2,8 @@
 import type { Amounts } from "../../protocol/records/records.ts";
 import type { RoleDocument } from "../../protocol/records/roles.ts";
 import { ancestorsOf } from "../../resources/roles.ts";
+import { SPARE_NAME } from "../../resources/spare.ts";
+import { shareText } from "../../sdk/views/role.ts";
 import { parseBytes } from "../../std/bytes.ts";
 import { compareNaturally } from "../../std/natural-order.ts";
 import { err, ok, type Result } from "../../std/result.ts";
@@ -10,8 +12,8 @@ export interface RoleNode extends RoleDocument {
   readonly depth: number;
   /** With the roles below it. */
   readonly held: Amounts;
-  /** Its fraction of the cluster by weight, if every role with a framework wanted more. */
-  readonly due: number;
+  /** False for a parent that was added. */
+  readonly isListed: boolean;
 }
 
 export function blankRole(name: string): RoleDocument {
@@ -29,14 +31,12 @@ export function blankRole(name: string): RoleDocument {
 /** Parents come before their children, and are added where the master lists none. */
 export function roleTree(roles: readonly RoleDocument[]): readonly RoleNode[] {
   const byName = new Map(roles.map((role) => [role.name, role]));
-  const wanting = new Set<string>();
   const held = new Map<string, Record<string, number>>();
   const listed = new Set(byName.keys());
-  for (const { name, frameworks, allocated } of roles) {
+  for (const { name, allocated } of roles) {
     const above = ancestorsOf(name);
     for (const own of [name, ...above]) {
       byName.set(own, byName.get(own) ?? blankRole(own));
-      if (frameworks.length > 0) wanting.add(own);
       // What the master lists for a role already includes the roles below it.
       if (own !== name && above.some((it) => it.length >= own.length && listed.has(it))) continue;
       const sum = held.get(own) ?? {};
@@ -45,52 +45,32 @@ export function roleTree(roles: readonly RoleDocument[]): readonly RoleNode[] {
     }
   }
   const sorted = [...byName.values()].sort((a, b) => compareNaturally(a.name, b.name));
-  const below = (parent: string, depth: number, share: number): RoleNode[] => {
-    const children = sorted.filter(
-      ({ name }) => name.startsWith(parent) && !name.includes("/", parent.length),
-    );
-    const weightOf = ({ name, weight }: RoleDocument): number => (wanting.has(name) ? weight : 0);
-    const own = byName.get(parent.slice(0, -1));
-    const weights = children.reduce(
-      (sum, role) => sum + weightOf(role),
-      own?.frameworks.length ? 1 : 0,
-    );
-    return children.flatMap((role) => {
-      const due = weights && (share * weightOf(role)) / weights;
-      return [
-        { ...role, depth, due, held: held.get(role.name) ?? {} },
-        ...below(`${role.name}/`, depth + 1, due),
-      ];
-    });
-  };
-  return below("", 0, 1);
+  const below = (parent: string, depth: number): RoleNode[] =>
+    sorted
+      .filter(({ name }) => name.startsWith(parent) && !name.includes("/", parent.length))
+      .flatMap((role) => [
+        { ...role, depth, isListed: listed.has(role.name), held: held.get(role.name) ?? {} },
+        ...below(`${role.name}/`, depth + 1),
+      ]);
+  return below("", 0);
 }
 
-/** The largest fraction of any resource. */
-export function dominantShare(amounts: Amounts, total: Amounts): number {
-  return Math.max(
-    0,
-    ...Object.entries(amounts).map(([kind, amount]) => (total[kind] ? amount / total[kind] : 0)),
-  );
+/** As `role list` prints it. The master gives none for a parent that it does not list. */
+export function roleShareText({ isListed, rimrock, held }: RoleNode): string {
+  return isListed ? shareText({ ...rimrock, allocated: held }) : "";
 }
 
-/**
- * A role's largest share, and its quota of that same resource, as fractions of the cluster. A role
- * that holds nothing is measured by the largest part of its quota.
- */
-export function largestShare({ held, quota }: RoleNode, total: Amounts) {
-  const [resource = ""] = [held, quota.guarantee, quota.limit].flatMap((amounts) => {
-    const most = dominantShare(amounts, total);
-    return Object.entries(amounts)
-      .filter(([kind, amount]) => most > 0 && amount / (total[kind] ?? 0) === most)
-      .map(([kind]) => kind);
-  });
-  const share = ({ [resource]: amount }: Amounts): number | undefined =>
-    amount === undefined ? undefined : amount / (total[resource] ?? 1);
+/** For its bar: the use and quota of its dominant resource, or else of its quota's first. */
+export function quotaFractions({ held, quota, rimrock }: RoleNode, total: Amounts) {
+  const [resource = "cpus"] = Object.keys({ ...quota.guarantee, ...quota.limit });
+  const kind = rimrock.dominant ?? resource;
+  const fraction = (amount: number | undefined): number | undefined =>
+    amount === undefined || !total[kind] ? undefined : amount / total[kind];
+  const spare = kind === "cpus" ? (held[SPARE_NAME] ?? 0) : 0;
   return {
-    allocated: share(held) ?? 0,
-    guarantee: share(quota.guarantee),
-    limit: share(quota.limit),
+    allocated: fraction((held[kind] ?? 0) + spare) ?? 0,
+    guarantee: fraction(quota.guarantee[kind]),
+    limit: fraction(quota.limit[kind]),
   };
 }
 

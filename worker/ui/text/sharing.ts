@@ -5,12 +5,17 @@ import type { ClusterEvent } from "../../protocol/records/events.ts";
 import type { TaskRecord, Time } from "../../protocol/records/records.ts";
 import { runOf } from "../../protocol/run-tasks.ts";
 import { serviceOf } from "../../protocol/services/framework.ts";
-import type { RoleNode } from "./roles.ts";
+import { SPARE_NAME } from "../../resources/spare.ts";
+import { type RoleNode, roleShareText } from "./roles.ts";
 
 /** A top-level role's part of one resource. Only those roles have a quota. */
 export interface RoleShare {
   readonly role: string;
   readonly allocated: number;
+  /** Spare CPUs count toward its share, but toward no quota. */
+  readonly spare: number;
+  /** Of the whole cluster, whatever the resource. */
+  readonly shareText: string;
   readonly guarantee: number | undefined;
   readonly limit: number | undefined;
   /** Its fair share now, and its average part of the cluster if there is a half-life. */
@@ -41,7 +46,10 @@ export function sharesOf(
 ): readonly RoleShare[] {
   const accounts = nodes
     .filter(({ depth }) => depth === 0)
-    .map(({ name, held, quota, rimrock }) => {
+    .map((node) => {
+      const { name, held, quota, rimrock } = node;
+      const spare = resource === "cpus" ? (held[SPARE_NAME] ?? 0) : 0;
+      const standing = { spare, shareText: roleShareText(node), ...fairOf(nodes, name, resource) };
       const allocated = held[resource] ?? 0;
       // A reservation counts toward the guarantee, used or not.
       const consumed = Math.max(allocated, quota.consumed[resource] ?? 0);
@@ -49,7 +57,7 @@ export function sharesOf(
       const unmet = Math.max((guarantee ?? 0) - consumed, 0);
       const excess = Math.max(consumed - (guarantee ?? 0), 0);
       return {
-        share: { role: name, allocated, guarantee, limit, ...fairOf(nodes, name, resource) },
+        share: { role: name, allocated, guarantee, limit, ...standing },
         consumed,
         unmet,
         lendable: rimrock.lends ? unmet : 0,
@@ -69,8 +77,11 @@ export function sharesOf(
       borrowed: part(account.reclaimable, reclaimable),
       lent: part(account.lendable, lendable),
     }))
-    .filter((it) => it.allocated || it.guarantee || it.due || it.past || it.limit !== undefined)
-    .sort((a, b) => b.allocated - a.allocated);
+    .filter(
+      (it) =>
+        it.allocated || it.spare || it.guarantee || it.due || it.past || it.limit !== undefined,
+    )
+    .sort((a, b) => b.allocated + b.spare - a.allocated - a.spare);
 }
 
 /** The master may list only a role's subroles. With a half-life, it lists the role too. */

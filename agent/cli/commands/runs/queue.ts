@@ -1,3 +1,4 @@
+import { firstLine } from "../../../../worker/std/first-line.ts";
 import { formatNumber, formatSpan } from "../../../../worker/std/readable.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
 import { printListing } from "../../toolkit/list/listing.ts";
@@ -31,7 +32,7 @@ that the run waits for has a time limit, and no other work can go first.`,
         PENDING: ({ counts }) => formatNumber(counts.WAITING),
         START: ({ expectedStart }) =>
           expectedStart ? startText(Date.parse(expectedStart) - nowMs) : "-",
-        REASON: ({ reason }) => reason,
+        REASON: ({ reason }) => firstLine(reason),
       },
       wide: { OWNER: ({ owner = "-" }) => owner, CREATED: ({ created }) => created },
       empty: role === undefined ? "no runs are pending" : `no runs are pending in the role ${role}`,

@@ -2,6 +2,7 @@
 
 import { agentLabel } from "../../../../worker/protocol/ids.ts";
 import type * as rimrock from "../../../../worker/protocol/rimrock/operator.ts";
+import { percentOf } from "../../../../worker/std/readable.ts";
 import type { Terminal } from "../command.ts";
 import { alignColumns, counted, paint } from "./print.ts";
 
@@ -42,7 +43,7 @@ export function clientText({ framework_id, framework_name, role }: rimrock.Clien
 
 /** A share, or another fraction. */
 export function percent(share: number): string {
-  return `${Math.round(share * 1_000) / 10} %`;
+  return `${percentOf(share)} %`;
 }
 
 function countText({ agent_count, client_count }: rimrock.WhyGroup): string {

@@ -30,7 +30,7 @@ async function explained(
   const instances = explainer.context.state().instancesOf(run);
   const pending = instances.find((it) => it.state === "WAITING" && it.wait.for === "OFFER");
   const reason = await ask(explainer, pending);
-  return reason === undefined ? why : `${why} ${reason}`;
+  return reason === undefined ? why : `${reason} ${why}`;
 }
 
 function ask(

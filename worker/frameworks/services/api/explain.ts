@@ -2,12 +2,13 @@
 
 import { serviceClaimId } from "../../../protocol/claim-limits.ts";
 import { scalarsOf } from "../../../protocol/services/run-spec.ts";
+import { withFirstLine } from "../../../std/first-line.ts";
 import type { Explainer, Explanation } from "../../fit/explainer.ts";
 import { homeOf, homeText } from "../core/facts/home.ts";
 import { offerStatisticsOf } from "../core/facts/queue.ts";
-import { isWaiting } from "../core/rows/instance-facts.ts";
+import { hasVolumes, isWaiting } from "../core/rows/instance-facts.ts";
 import { instancesOfService } from "../core/selectors.ts";
-import { pinnedText, unpinText, whyWaiting } from "../core/why.ts";
+import { crashLine, pinnedText, unpinText, whyWaiting } from "../core/why.ts";
 import type { ServicesVisit } from "./asking.ts";
 
 const NO_OFFER = "Waiting for an agent with enough free resources.";
@@ -25,10 +26,12 @@ export async function explain(
   explainer: Explainer<ServicesVisit>,
   id: string,
 ): Promise<Explanation> {
-  const mayHaveKept = explainer.context.state().targets.get(id)?.kept !== undefined;
+  const state = explainer.context.state();
+  const mayHaveKept = state.targets.get(id)?.kept !== undefined;
+  const crash = crashLine(state, id, explainer.context.nowMs());
   const { why, obstacles } = await explainWait(explainer, id);
   const kept = why && mayHaveKept ? await explainer.keptFor(serviceClaimId(id)) : undefined;
-  return { why: kept ? `${why} ${kept}` : why, obstacles };
+  return { why: withFirstLine(crash, kept ? `${why} ${kept}` : why) || undefined, obstacles };
 }
 
 async function explainWait(explainer: Explainer<ServicesVisit>, id: string): Promise<Explanation> {
@@ -43,20 +46,33 @@ async function explainWait(explainer: Explainer<ServicesVisit>, id: string): Pro
   const agentState = pinned?.site && (await explainer.inactiveState(pinned.site.agentId));
   if (pinned && agentState)
     return { why: pinnedText(state, pinned, agentState.toLowerCase()), obstacles: [] };
+  const phraseOf = (agentId: string | undefined): string | undefined =>
+    latest.find(({ site }) => site.agentId === agentId)?.misfit?.phrase;
   if (together) {
     const inactive = home && (await explainer.inactiveState(home.agentId));
-    const phrase = latest.find(({ site }) => site.agentId === home?.agentId)?.misfit?.phrase;
+    const phrase = phraseOf(home?.agentId);
     const why = inactive
       ? `That agent is ${inactive.toLowerCase()}. ${unpinText(state, instancesOfService(state, id)[0], home.agentId)}`
       : home
         ? phrase && `That agent is ${phrase}.`
         : latest.length > 0 && sentence;
-    if (why) return { why: together + why, obstacles: [] };
+    const line = home
+      ? tiedLine(home.hostname, "with its project", inactive?.toLowerCase() ?? phrase)
+      : "No agent can take all the services that must run with it; free one, or add one.";
+    if (why) return { why: withFirstLine(line, together + why), obstacles: [] };
   }
   // Services of one role and size share a question.
   const needs = { role: spec.role, parts: [{ scalars: scalarsOf(spec) }] };
-  const { why, obstacles } = await explainer.declined(needs, latest, sentence);
-  return { why: await explainer.withHold(serviceClaimId(id), together + why), obstacles };
+  const { line, details, obstacles } = await explainer.declined(needs, latest, sentence);
+  const why = await explainer.withHold(serviceClaimId(id), { line, details: together + details });
+  const site = pinned && hasVolumes(pinned) && line?.cause === "FULL" ? pinned.site : undefined;
+  const tied = site && tiedLine(site.hostname, "with its volume", phraseOf(site.agentId));
+  return { why: withFirstLine(tied, why), obstacles };
+}
+
+/** `phrase` completes "The agent is …". An agent that makes no offers is full. */
+function tiedLine(hostname: string, tie: string, phrase = "full"): string {
+  return `It must run ${tie} on agent ${hostname}, which is ${phrase}.`;
 }
 
 function waitsForOffers(visit: ServicesVisit, id: string): boolean {

@@ -1,10 +1,12 @@
 /** What a service or an instance waits for, in one sentence. */
 
 import { shortId } from "../../../protocol/ids.ts";
-import { formatSpan } from "../../../std/readable.ts";
+import { cutText } from "../../../std/cut-text.ts";
+import { firstLine } from "../../../std/first-line.ts";
+import { formatNumber, formatSpan } from "../../../std/readable.ts";
 import { isRequiredTo, unmetCondition } from "./deploying/conditions.ts";
 import { homeText } from "./facts/home.ts";
-import { offerStatisticsOf } from "./facts/queue.ts";
+import { delayedUntilMs, offerStatisticsOf } from "./facts/queue.ts";
 import { instanceAdvice, instanceMove } from "./facts/restore-advice.ts";
 import { HOLD_TEXT } from "./facts/writers.ts";
 import { crashLoopText, failureClause } from "./instances/backoff.ts";
@@ -19,6 +21,8 @@ import type { InstanceRow, Launch } from "./rows.ts";
 import { agentOperand, isInformed, lockOf, pendingTargets } from "./selectors.ts";
 import type { State } from "./state.ts";
 import { whyNoVolumes } from "./volumes/shared.ts";
+
+const CRASH_MESSAGE_MAX = 55;
 
 /** Undefined if it waits for nothing, or for an offer that fits. */
 export function whyWaiting(state: State, serviceId: string, nowMs: number): string | undefined {
@@ -68,6 +72,29 @@ export function whyWaiting(state: State, serviceId: string, nowMs: number): stri
   const why = first && whyInFleet(state, fleet, first, nowMs);
   if (why !== undefined || isInformed(state) || (!first && !lock)) return why;
   return "The service scheduler is synchronizing task states with the master.";
+}
+
+/** The first line for a service whose crashes matter more than what its next start waits for. */
+export function crashLine(state: State, serviceId: string, nowMs: number): string | undefined {
+  const target = state.targets.get(serviceId);
+  if (target?.lastFailure === undefined || target.awaits || target.count === 0) return undefined;
+  const { lastFailure, backoff, relapses, problem } = target;
+  const { pending, unsettled, definition } = fleetOf(state, serviceId, nowMs);
+  if (definition.spec.rimrock.step || unsettled.some((it) => it.lostSinceMs !== undefined))
+    return undefined;
+  const isSeries = lastFailure.atMs >= (relapses?.lastMs ?? 0);
+  const count = Math.max(backoff?.failures ?? 0, isSeries ? (relapses?.count ?? 0) : 0);
+  const hasCrashed = pending.some((it) => hasJustFailed(target, it) && !it.exit);
+  const isCrashing = problem?.code === "crashing" && problem.clearedMs === undefined && isSeries;
+  const message = firstLine(lastFailure.message).replace(/\.$/, "") || lastFailure.state;
+  const cause = cutText(message, CRASH_MESSAGE_MAX);
+  if (backoff?.isCrashLoop)
+    return `It kept crashing (${cause}); no longer restarted, so fix it and deploy.`;
+  if (isCrashing || (hasCrashed && count > 1))
+    return `It keeps crashing (${formatNumber(count)} times; ${cause}); see its logs.`;
+  return hasCrashed && delayedUntilMs(target) > nowMs
+    ? `It crashed (${cause}), and restarts after a delay.`
+    : undefined;
 }
 
 function awaitingText(state: State, id: string, awaited: string): string {

@@ -5,6 +5,7 @@ import { CalendarClock } from "lucide";
 import type { JobPage, ListedJob } from "../../../protocol/jobs/answers.ts";
 import { jobStateFilter, jobStateViews, jobTable, runMarks } from "../../../sdk/views/job.ts";
 import { stateMark } from "../../../sdk/views/states.ts";
+import { firstLine } from "../../../std/first-line.ts";
 import { useActions } from "../../client/actions.ts";
 import { useJobs } from "../../client/jobs.ts";
 import { jobLink } from "../../client/links.ts";
@@ -71,7 +72,7 @@ const columns: readonly Column<ListedJob>[] = [
     cell: ({ last_run, why = last_run?.why }) =>
       why && (
         <span class="job-reason" title={why}>
-          {why}
+          {firstLine(why)}
         </span>
       ),
   },

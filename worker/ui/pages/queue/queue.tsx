@@ -2,6 +2,7 @@
 import { ListOrdered } from "lucide";
 import { type ClaimList, claimRef, type ListedClaim } from "../../../protocol/records/claims.ts";
 import type { QueuedRun, RunQueue } from "../../../protocol/runs.ts";
+import { firstLine } from "../../../std/first-line.ts";
 import { formatCount, formatNumber } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
 import { pageLink, roleLink, runLink } from "../../client/links.ts";
@@ -42,7 +43,7 @@ export function QueuePage() {
             Only the role {role}. <a href={pageLink("queue")}>Show all roles</a>
           </span>
         ) : (
-          "Work within its role's guarantee goes first, then roles with a higher priority, then the oldest."
+          "Work within a quota guarantee goes first, then higher priorities, then roles that reclaim their fair share. The policy orders the rest: by default, the smallest share first."
         )
       }
       command={
@@ -92,7 +93,11 @@ function PendingRuns({ role, claims }: PendingRunsProps) {
       cell: ({ expectedStart: expected_start }) =>
         expected_start && expectedStart({ status: "HOLDING", expected_start }, nowMs),
     },
-    { head: "Reason", kind: "text", cell: ({ reason }) => <span class="muted">{reason}</span> },
+    {
+      head: "Reason",
+      kind: "text",
+      cell: ({ reason }) => <span class="muted">{firstLine(reason)}</span>,
+    },
   ];
   const show = ({ runs, count }: RunQueue) =>
     runs.length > 0 && (

@@ -17,9 +17,9 @@ import { State } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import {
   blankRole,
-  dominantShare,
-  largestShare,
+  quotaFractions,
   type RoleNode,
+  roleShareText,
   roleTree,
   settingsOf,
 } from "../../text/roles.ts";
@@ -77,7 +77,7 @@ export function RolesPage() {
     <Page
       title="Roles"
       badge={limited > 0 && <State state="waiting" word={`${limited} at the limit`} />}
-      summary="A role groups workloads for quotas and fair sharing. Select one to edit it."
+      summary="A role is a team, or another group of workloads. Its share is its largest part of one resource, with spare CPUs, divided by its weight."
       command={["role", "list"]}
       actions={[{ label: "New role…", title: "Configure a role", keys: ["n"], run: askName }]}
     >
@@ -107,8 +107,6 @@ function askName(): void {
 const ifAny = (amounts: Amounts): string =>
   Object.keys(amounts).length > 0 ? formatAmounts(amounts) : "";
 
-const percent = (fraction: number): string => `${Math.round(100 * fraction)}%`;
-
 function columnsOf(nodes: readonly RoleNode[], total: Amounts): readonly Column<RoleNode>[] {
   const names = nodes.filter(({ held }) => ifAny(held)).map(({ name }) => name);
   return [
@@ -122,17 +120,17 @@ function columnsOf(nodes: readonly RoleNode[], total: Amounts): readonly Column<
       ),
     },
     {
-      head: "Largest share",
+      head: "Use",
       cell: (node) => (
         <QuotaBar
           total={1}
-          {...largestShare(node, total)}
+          {...quotaFractions(node, total)}
           color={ifAny(node.held) ? roleColor(node.name, names) : "inherit"}
         />
       ),
     },
-    { head: "Now", kind: "number", cell: ({ held }) => percent(dominantShare(held, total)) },
-    { head: "Fair", kind: "number", cell: ({ due }) => percent(due) },
+    { head: "Share", cell: roleShareText },
+    { head: "Due", cell: ({ rimrock: { due: { mem: _, ...due } = {} } }) => ifAny(due) },
     {
       head: "Allocated",
       kind: "text",

@@ -5,6 +5,7 @@ import { messageText } from "../../../protocol/run-text.ts";
 import type { ListedRun, QueuedRun } from "../../../protocol/runs.ts";
 import { asEntered } from "../../../sdk/paths.ts";
 import { runTable, shownState } from "../../../sdk/views/run.ts";
+import { firstLine } from "../../../std/first-line.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";
 import { runLink } from "../../client/links.ts";
@@ -20,7 +21,7 @@ import { type Column, Table } from "../../parts/table.tsx";
 import { Tabs } from "../../parts/tabs.tsx";
 import { Time, useNowMs } from "../../parts/time.tsx";
 import { viewColumns } from "../../text/columns.ts";
-import { isArray, kindOf, progressOf, startText, urgentFirst } from "../../text/runs.ts";
+import { isArray, kindOf, progressOf, urgentFirst } from "../../text/runs.ts";
 import { RunBadge } from "../run/states.tsx";
 
 /** The filter `running` would leave out every array that still has a pending instance. */
@@ -36,7 +37,7 @@ export function RunsPage() {
     on: { types: ["run"] },
     everyMs: POLL_MS.runs,
   });
-  const pending = read.data?.runs.filter((run) => shownState(run) === "WAITING") ?? [];
+  const pending = read.data?.runs.filter(({ counts }) => counts.WAITING > 0) ?? [];
   const queue = useRead(async () => (pending.length > 0 ? get("GET /runs/queue", {}) : null), {
     keys: [pending.length > 0],
     on: { types: ["run"] },
@@ -66,7 +67,7 @@ export function RunsPage() {
           ) : (
             <Table<ListedRun>
               label="Runs"
-              columns={columnsOf(queue.data?.runs ?? [], nowMs)}
+              columns={columnsOf(queue.data?.runs ?? [])}
               rows={urgentFirst(runs, nowMs)}
               keyOf={({ id }) => id}
             />
@@ -78,15 +79,14 @@ export function RunsPage() {
   );
 }
 
-function columnsOf(queue: readonly QueuedRun[], nowMs: number): readonly Column<ListedRun>[] {
+function columnsOf(queue: readonly QueuedRun[]): readonly Column<ListedRun>[] {
   const details = (run: ListedRun) => {
     const message = messageText(run);
-    if (shownState(run) !== "WAITING") return message && <OneLine text={message} />;
     const entry = queue.find(({ id }) => id === run.id);
+    if (shownState(run) !== "WAITING" && (message || !entry))
+      return message && <OneLine text={message} />;
     if (entry === undefined) return <a href={runLink(run.id)}>Why is it pending?</a>;
-    const { place, expectedStart, reason } = entry;
-    const outlook = expectedStart ? `Starts ${startText(expectedStart, nowMs)}.` : reason;
-    return <OneLine text={`Place ${place} in its role. ${outlook}`} />;
+    return firstLine(entry.reason);
   };
   return [
     { head: "State", cell: (run) => <RunBadge run={run} /> },

@@ -5,6 +5,7 @@ import { Layers } from "lucide";
 import type { ListedService } from "../../../protocol/services/answers.ts";
 import { serviceStateViews, serviceTable, troubledStates } from "../../../sdk/views/service.ts";
 import { filterWord } from "../../../sdk/views/states.ts";
+import { firstLine } from "../../../std/first-line.ts";
 import { formatAmounts, formatCount } from "../../../std/readable.ts";
 import { useActions } from "../../client/actions.ts";
 import { serviceLink } from "../../client/links.ts";
@@ -55,7 +56,7 @@ export const columns: readonly Column<ListedService>[] = [
     head: "URL and status",
     kind: "text",
     cell: ({ urls, why, warnings }) => {
-      const [url, status] = [mainUrl(urls), why ?? warnings?.join(" ")];
+      const [url, status] = [mainUrl(urls), firstLine(why) || warnings?.join(" ")];
       return (
         (url || status) && (
           <div>

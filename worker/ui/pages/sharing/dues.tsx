@@ -1,5 +1,5 @@
 /** What each top-level role uses of one resource, against its fair share. */
-import { formatAmount } from "../../../std/readable.ts";
+import { formatAmount, percentOf } from "../../../std/readable.ts";
 import { roleLink } from "../../client/links.ts";
 import { Section } from "../../parts/page.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
@@ -10,7 +10,7 @@ const ROLES_MAX = 20;
 const PAST_USE: Column<RoleShare> = {
   head: "Past use",
   kind: "number",
-  cell: ({ past = 0 }) => `${Math.round(100 * past)}%`,
+  cell: ({ past = 0 }) => `${percentOf(past)}%`,
 };
 
 interface DuesProps {
@@ -22,6 +22,7 @@ export function Dues({ resource, shares }: DuesProps) {
   const rows = shares.slice(0, ROLES_MAX);
   const columns: readonly Column<RoleShare>[] = [
     { head: "Role", kind: "name", cell: ({ role }) => <a href={roleLink(role)}>{role}</a> },
+    { head: "Share", cell: ({ shareText }) => shareText },
     { head: "Use", kind: "number", cell: ({ allocated }) => formatAmount(resource, allocated) },
     { head: "Due", kind: "number", cell: ({ due = 0 }) => formatAmount(resource, due) },
     ...(rows.some(({ past }) => past !== undefined) ? [PAST_USE] : []),

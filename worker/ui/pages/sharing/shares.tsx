@@ -23,11 +23,23 @@ export function Shares({ resource, total, shares }: SharesProps) {
   const columns: readonly Column<RoleShare>[] = [
     { head: "Role", kind: "name", cell: ({ role }) => <a href={roleLink(role)}>{role}</a> },
     {
-      head: "Share",
+      head: "Use",
       kind: "text",
-      cell: (share) => <QuotaBar {...share} total={total} color={roleColor(share.role, names)} />,
+      cell: (share) => (
+        <QuotaBar
+          {...share}
+          allocated={share.allocated + share.spare}
+          total={total}
+          color={roleColor(share.role, names)}
+        />
+      ),
     },
-    { head: "Allocated", kind: "number", cell: ({ allocated }) => amount(allocated) },
+    {
+      head: "Allocated",
+      kind: "number",
+      cell: ({ allocated, spare }) =>
+        amount(allocated) + (spare ? ` + ${amount(spare)} spare` : ""),
+    },
     { head: "Guarantee", kind: "number", cell: ({ guarantee }) => amount(guarantee) },
     { head: "Limit", kind: "number", cell: ({ limit }) => amount(limit) },
   ];

@@ -97,11 +97,10 @@ export function SharingPage() {
 
 function summaryOf(use: Use | undefined, queue: ClaimList | undefined, nowMs: number): string {
   const [largest] = use?.shares ?? [];
-  const percent = largest && use?.total ? Math.round((100 * largest.allocated) / use.total) : 0;
   const who =
     largest &&
-    percent > 0 &&
-    `Largest user: role ${largest.role}, with ${percent}% of the ${use?.resource}.`;
+    largest.allocated + largest.spare > 0 &&
+    `Largest user of ${use?.resource}: role ${largest.role}.`;
   const next = queue?.claims.find(({ place }) => place !== undefined);
   const when = next?.expected_start ? `, expected to start ${expectedStart(next, nowMs)}` : "";
   return [who, next && `Next in the queue: ${next.name}${when}.`].filter(Boolean).join(" ");

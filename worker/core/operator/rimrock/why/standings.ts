@@ -1,5 +1,5 @@
 /**
- * The shares of roles and frameworks, now and just before a given offer, read from the tables.
+ * The shares by which the allocator chose the receiver of an offer, which include other offers.
  * "Before" leaves out that offer and all later ones; tasks always count as they are now.
  */
 import { addQuantities, quantitiesOf } from "../../../../resources/quantities.ts";
@@ -69,12 +69,6 @@ export class Standings {
     return this.#holdings.get(keyOf(client))?.offers.length ?? 0;
   }
 
-  /** The shares of the client and of its top-level role. */
-  sharesOf(client: Client): { readonly share: number; readonly roleShare: number } {
-    const path = pathOf(client);
-    return { share: this.#share(path, path.length), roleShare: this.#share(path, 1) };
-  }
-
   /** Compares the clients as they stood before the offer with that seq. */
   compare(client: Client, other: Client, beforeSeq: number): Comparison {
     const [path, otherPath] = [pathOf(client), pathOf(other)];
@@ -92,7 +86,7 @@ export class Standings {
     return roleSettings(this.#state.tables.role.get(node));
   }
 
-  #share(path: readonly string[], depth: number, beforeSeq = Number.POSITIVE_INFINITY): number {
+  #share(path: readonly string[], depth: number, beforeSeq: number): number {
     const { seqs, shares } = this.#growthOf(path[depth - 1] ?? "", depth);
     let [low, high] = [0, seqs.length];
     while (low < high) {

@@ -8,11 +8,13 @@
 import type { Identity } from "../../../../api/identity.ts";
 import { resourcesSeen } from "../../../../api/rights/seen-roles.ts";
 import type * as rimrock from "../../../../protocol/rimrock/operator.ts";
+import { topRole } from "../../../../resources/roles.ts";
 import { formatResources } from "../../../../resources/text.ts";
 import { err, ok } from "../../../../std/result.ts";
+import { allocationOf } from "../../../allocator/allocation.ts";
 import { unavailabilityOf } from "../../../facts/agent.ts";
 import { amountsOf } from "../../../records/values.ts";
-import { fairShareOf } from "../../../share/fair-share.ts";
+import { fairShareOf, shareOf } from "../../../share/fair-share.ts";
 import type { AgentRow, Client } from "../../../state/rows.ts";
 import type { MasterState } from "../../../state/state.ts";
 import type { Steps } from "../names.ts";
@@ -111,14 +113,13 @@ function standingOf(scene: Scene, asker: Asker): StandingFacts {
   const { state, nowMs, standings } = scene;
   const { framework, role, problem } = asker;
   const client = idOf(asker);
-  const { share, roleShare } = standings.sharesOf(client);
   const { weight, priority } = standings.settingsOf(role);
   const lastMs = state.lastOffers.lastMs(framework.id, role);
   const { use, due, past } = fairShareOf(state, role, nowMs);
   return {
     client: scene.nameOf(client),
-    share,
-    role_share: roleShare,
+    share: allocationOf(state).useOrder().shareOf(client),
+    role_share: shareOf(state, topRole(role)).share,
     role_weight: weight,
     role_priority: priority,
     role_use: amountsOf(use),
