@@ -45,8 +45,11 @@ export class Sizes {
 
 /** A clause, if a volume or a file has collapsed. Volumes that `now` omits do not count. */
 export function collapseOf(before: Sizes, now: Sizes): string | undefined {
+  // A single volume that takes the place of another has probably been renamed.
+  const [gone, ...alsoGone] = [...before.volumes].filter(([name]) => !now.volumes.has(name));
+  const isRenamed = alsoGone.length === 0 && now.volumes.size === before.volumes.size;
   for (const [name, bytes] of now.volumes) {
-    const old = before.volumes.get(name) ?? 0;
+    const old = before.volumes.get(name) ?? (isRenamed ? gone?.[1] : undefined) ?? 0;
     if (hasHalved(old, bytes)) return shrinkText(`the volume '${name}'`, old, bytes);
   }
   if (now.files.size >= FILES_MAX) return undefined;

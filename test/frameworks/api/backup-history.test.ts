@@ -45,6 +45,16 @@ test.each([
   );
 });
 
+test("a renamed volume is compared with its former self, if only one has gone", () => {
+  const withC = (names, bytes) => {
+    const sizes = new Sizes(names);
+    sizes.add("c", "x", bytes);
+    return collapseOf(sizesOf({ "b/x": 900 }), sizes);
+  };
+  expect(withC(["a", "c"], 20)).toContain("volume 'c' shrank from 900 B");
+  expect([withC(["a", "c"], 900), withC(["c"], 20)]).toEqual([undefined, undefined]);
+});
+
 test("truncated logs, deleted uploads and the next day's dump are not a collapse", () => {
   const before = { "a/x.db-wal": 1e6, "a/x.log": 1e6, "a/photo": 1e6, "b/20260101.sql": 900 };
   const now = { "a/x.db-wal": 0, "a/x.log": 0, "b/20260102.sql": 800 };
