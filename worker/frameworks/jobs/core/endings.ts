@@ -31,6 +31,7 @@ export function stopRun(turn: JobsTurn, run: LiveRun, stop: Stop): void {
   if (run.state === "WAITING" || !task || isGivenUp)
     endRun(turn, run, { state: "KILLED", message: stop.message });
   else if (run.stop?.cause !== "PERSON") putRun(turn, { ...run, stop });
+  if (isGivenUp) turn.state.keepForgotten(run, task.taskId);
 }
 
 export function endRun(turn: JobsTurn, run: RunFacts, ending: Ending): void {

@@ -246,6 +246,8 @@ export interface StrayRow extends Row, RunName {
   readonly isKilled: boolean;
   /** The job has gone on without it, because its agent is unreachable. It holds up no run. */
   readonly isAbandoned?: boolean | undefined;
+  /** The master has forgotten its agent, so it takes no calls unless that returns. */
+  readonly isForgotten?: true | undefined;
 }
 
 export interface RoleRow extends Row {

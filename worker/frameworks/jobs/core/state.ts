@@ -27,6 +27,9 @@ import {
 } from "./rows.ts";
 import { JobUsage } from "./usage.ts";
 
+/** Beyond this, the oldest is dropped: its machine is unlikely to return. */
+const FORGOTTEN_MAX = 1_000;
+
 export class State {
   readonly tables: Tables;
   readonly session: Session;
@@ -103,9 +106,9 @@ export class State {
       this.#straysOfJob.follower(({ name, isAbandoned }) => (isAbandoned ? [] : [name])),
       (taskId, _, stray) => {
         const { ledger } = this.session;
-        if (stray) ledger.add(taskId, stray.agentId);
-        else ledger.forget(taskId);
-        if (stray?.isKilled) ledger.kill(taskId);
+        if (stray === undefined || stray.isForgotten) return ledger.forget(taskId);
+        ledger.add(taskId, stray.agentId);
+        if (stray.isKilled) ledger.kill(taskId);
       },
     ]);
   }
@@ -163,6 +166,15 @@ export class State {
   /** Without the abandoned ones. */
   straysOf(name: string): readonly StrayRow[] {
     return [...this.#straysOfJob.get(name)].flatMap((id) => this.strays.get(id) ?? []);
+  }
+
+  /** Its job and its history may be gone by the time that its agent returns. */
+  keepForgotten({ name, dueMs }: RunName, taskId: string): void {
+    const [oldest, ...others] = this.strays.rows().filter(({ isForgotten }) => isForgotten);
+    if (oldest && others.length + 1 >= FORGOTTEN_MAX) this.strays.delete(oldest.taskId);
+    const marks = { isKilled: true, isAbandoned: true, isForgotten: true } as const;
+    const seq = this.strays.get(taskId)?.seq ?? this.tables.newSeq();
+    this.strays.put({ seq, name, dueMs, taskId, agentId: undefined, ...marks });
   }
 
   killStraysOf(name: string): void {

@@ -36,14 +36,18 @@ export function applyUpdate(turn: JobsTurn, status: mesos.TaskStatus): void {
   const attempt = line?.attempts.find((each) => each.taskId === taskId);
   if (line && attempt) amend(state, line, attempt, status);
   const isOver = isFinal(status.state) || CERTAIN_ENDS.some((end) => end === attempt?.state);
+  const known = state.strays.get(taskId);
   if (named === undefined || isOver) {
     state.session.ledger.forget(taskId);
-    state.strays.delete(taskId);
+    if (known?.isKilled && status.state === "TASK_UNKNOWN") state.keepForgotten(known, taskId);
+    else state.strays.delete(taskId);
     if (named) state.untended.add(named.name);
     return;
   }
   // An attempt that was given up must not run beside its successor. Others are somebody's work.
-  const isKilled = named.attempt < (state.line({ ...named, instance: undefined })?.launches ?? 0);
+  const launches = state.line({ ...named, instance: undefined })?.launches ?? 0;
+  const isKilled = known?.isKilled === true || named.attempt < launches;
+  if (known?.isForgotten) state.strays.delete(taskId);
   addStray(state, {
     name: named.name,
     dueMs: named.dueMs,

@@ -68,6 +68,11 @@ export function applyUpdate(turn: RunsTurn, status: mesos.TaskStatus): void {
     : recorded(turn, instance, launch, status);
   // A gang that is stopping gives up a member as soon as the kill finds it unreachable.
   if (after === instance && !run.gang) return;
+  // The master has forgotten the task's agent, which may still return. An imported task may only
+  // be on its way to this cluster, and a gang adds its own orphans.
+  const isForgotten = status.state === "TASK_UNKNOWN" && !isRepeated && !run.gang;
+  if (isForgotten && (!run.imported || isStopping(run, instance)))
+    state.orphans.add(run, status.task_id.value, launch.site.agentId);
   const wasAbsent = state.absent.has(run.id);
   if (run.gang) updateMember(turn, { before: instance, after }, status);
   else if (instance.state === "RUNNING" && after.state !== "RUNNING") {
