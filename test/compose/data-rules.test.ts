@@ -68,6 +68,15 @@ describe("a local folder", () => {
     expect(sentPaths(await stored("web"))).toEqual(["", "/app.ini"]);
   });
 
+  test("with only a tracked placeholder restarts nothing after a local run", async () => {
+    const { apply, write, git } = await open(ON_FOLDER, { "data/.gitkeep": "" });
+    git("init");
+    git("add", ".");
+    await apply();
+    write("data/rows", "1");
+    expect((await apply()).out).toContain("No changes");
+  });
+
   test("seeds no volume that a deleted project has left", async () => {
     const { apply, run, stored } = await open(ON_FOLDER, { "data/rows": "1", "data/a.ini": "" });
     await apply();

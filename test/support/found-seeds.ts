@@ -41,6 +41,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 64, bug: "a plan advised renaming a volume that had been deleted" },
     { seed: 108, bug: "a plan advised renaming a volume that had been renamed again" },
     { seed: 142, bug: "a renamed project's plan omitted a volume that is mounted inside another" },
+    { seed: 301, bug: "local data beside a tracked placeholder restarted a service" },
   ],
   "test/simulator/data/data.slow.test.ts": [
     { seed: 8, bug: "a restore did not warn of a machine that became unreachable meanwhile" },

@@ -120,9 +120,11 @@ export function chooseFiles(choosing: Choosing): Result<Chosen, string> {
     isTracked && found.has(path) && !inputs.has(path);
   if (isUnchanged(files, previous, changes) && !before?.entries.some(isUntracked))
     return ok({ files, unchanged: previous, changes: notes });
-  const isNeeded = seeds || previous !== undefined || filesIn(entries).length > 0;
+  // A folder with only placeholders sends nothing, so local data beside them must not change that.
+  const hasInputs = filesIn(entries).some((it) => !PLACEHOLDER.test(it.slice(1)));
+  if (!seeds && previous === undefined && !hasInputs) return ok({ changes: notes });
   const needsNewAgent = remove.some((it) => stored.get(it)?.isIgnored);
-  return ok({ files: isNeeded ? files : undefined, changes, needsNewAgent });
+  return ok({ files, changes, needsNewAgent });
 }
 
 interface Sorted extends ReturnType<typeof inputsOf> {
