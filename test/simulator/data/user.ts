@@ -99,7 +99,10 @@ class User {
       const plan = (await this.apply()) ?? "";
       await world.sleep(this.pick([0, 8_000]));
       const [line] = /(?<=rimrock )volume rename [^;\n]+/.exec(plan) ?? [];
-      if (!line || (await this.run(`${line} -y`)).code !== 0)
+      const rename = () => this.run(`${line} -y`);
+      let result = line && (await rename());
+      if (result?.text.includes("is in progress")) result = await world.sleep(40_000).then(rename);
+      if (result?.code !== 0)
         throw new Error(`RENAME: '${this.volume}' did not get the earlier data`);
       // The plan has announced the empty volume on which the service ran meanwhile.
       const current = [...oracle.writers].map((it) => it.volume);
