@@ -81,7 +81,7 @@ const SITUATIONS: Record<string, [cause: RegExp, prepare: (scene: Scene) => Prom
     ({ fill }) => fill({ timeLimitSeconds: 600 }).then(() => ({})),
   ],
   services: [
-    /The cluster is full; the work in its way does not end by itself/,
+    /The cluster is full; work that does not end has the CPUs/,
     ({ submit }) => submit("service", { name: "web", cpus: 4, instances: 2 }).then(() => ({})),
   ],
   "a team with a smaller share": [
@@ -156,6 +156,8 @@ test("a gang says whether it has to wait, or can never start", async () => {
   const { submit, check, fill } = await open();
   await fill({ instances: 5 });
   await check("run", await submit("run", { instances: 4, gang: {} }), /whole gang of 4; it waits/);
+  const next = await submit("run", { instances: 5, gang: {} });
+  await check("run", next, /No room for the whole gang of 5/);
   const huge = await submit("run", { role: "lab", instances: 9, gang: {} });
   await check("run", huge, /Too few agents can run the gang of 9, even when idle/);
 });
@@ -184,13 +186,25 @@ test("a service that keeps crashing says that first, also while it waits for roo
     await cluster.settle();
   };
   await crash();
-  await check("service", "/it", /It crashed \(Command exited with status 3\), and restarts/);
+  await check(
+    "service",
+    "/it",
+    /It crashed \(on \S+: Command exited with status 3\), and restarts/,
+  );
   await cluster.advance(7_000);
   await fill({ instances: 100 });
   await crash();
-  const line = await check("service", "/it", /It keeps crashing \(2 times; Command exited/);
+  const line = await check(
+    "service",
+    "/it",
+    /It keeps crashing \(2 times, last on \S+: Command exited/,
+  );
   expect(await rimrock("status")).not.toContain("Core dumped");
   expect(await rimrock("status")).toContain(line);
+  await cluster.advance(7_000);
+  await crash();
+  await cluster.advance(20_000);
+  expect(await rimrock("service list")).toMatch(/running .* It keeps crashing \(3 times/);
 });
 
 test("a service names its dependency, and the agent of its volume", async () => {

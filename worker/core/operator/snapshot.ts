@@ -8,7 +8,9 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 import { add } from "../../resources/algebra.ts";
 import { renderForDocuments } from "../../resources/render.ts";
 import type { Resources } from "../../resources/resource.ts";
+import { shareOf } from "../allocator/role-share.ts";
 import { isRegistered } from "../facts/agent.ts";
+import type { DominantShare } from "../facts/role.ts";
 import { holdingSeen } from "../facts/seen.ts";
 import { holdsResources } from "../facts/task.ts";
 import { type FairShare, fairSharesOf } from "../share/fair-share.ts";
@@ -44,7 +46,10 @@ export interface Snapshot extends SnapshotRows {
   /** See `MasterState.sees`. */
   readonly sees?: Sight;
   /** Only the reads that list roles have these. */
-  readonly fair?: { readonly shares: ReadonlyMap<string, FairShare>; readonly nowMs: number };
+  readonly fair?: {
+    readonly shares: ReadonlyMap<string, FairShare & { readonly share: DominantShare }>;
+    readonly nowMs: number;
+  };
 }
 
 /** Only between steps. */
@@ -55,7 +60,10 @@ export function takeSnapshot({ tables, cold, sees, whole }: MasterState): Snapsh
 
 /** Adds what a list of roles needs. */
 export function withFairShares(snapshot: Snapshot, state: MasterState, nowMs: number): Snapshot {
-  const shares = fairSharesOf({ ...state, tables: state.whole ?? state.tables }, nowMs);
+  const dues = fairSharesOf({ ...state, tables: state.whole ?? state.tables }, nowMs);
+  const shares = new Map(
+    Array.from(dues, ([role, it]) => [role, { ...it, share: shareOf(state, role) }]),
+  );
   return { ...snapshot, fair: { shares, nowMs } };
 }
 

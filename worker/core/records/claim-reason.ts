@@ -1,36 +1,13 @@
 /** Says why a claim has not started, without naming another framework or a hidden role. */
 
-import type { BuiltInName } from "../../api/built-ins.ts";
-import type { WaitsFor } from "../../protocol/records/claims.ts";
 import { unreachable } from "../../std/assert.ts";
 import { withFirstLine } from "../../std/first-line.ts";
 import { formatCount, formatNumber, formatSpan } from "../../std/readable.ts";
-import type { HoldShortage } from "../claim/shortage.ts";
 import type { ClaimStanding } from "../claim/standing.ts";
 import type { ClaimObstacle, ClaimRow } from "../state/claim-rows.ts";
-import { claimLine } from "./line-reason.ts";
+import { claimLine, type Waits } from "./line-reason.ts";
 import { quotaReason, type Reader, shortageReason } from "./quota-reason.ts";
-import type { Crowding } from "./room-reason.ts";
 import { waitsForText } from "./waits-for.ts";
-
-export interface Waits {
-  readonly nowMs: number;
-  readonly waitsFor: WaitsFor | undefined;
-  /** See `shareReason`. */
-  readonly share: string | undefined;
-  /** Why it waits for only some of its instances. */
-  readonly partial: keyof typeof PARTS | undefined;
-  /** The numbers of tasks that must end by themselves, and that are being preempted. */
-  readonly blockers: number;
-  readonly victims: number;
-  /** What takes the room that it lacks. */
-  readonly crowding: Crowding | undefined;
-  readonly kind: BuiltInName | undefined;
-  /** The sentence about a task that has its fixed port, which is then the cause. */
-  readonly port: string | undefined;
-  readonly shortage: HoldShortage | undefined;
-  readonly seesRole: Reader["seesRole"];
-}
 
 const PAUSES = {
   DISCONNECTED: "Its framework is disconnected, so nothing is held for it.",

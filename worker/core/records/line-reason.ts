@@ -1,15 +1,36 @@
 /** The first line of a claim's reason: the one cause that decides, and what would help. */
 
-import { builtInNamed } from "../../api/built-ins.ts";
+import { type BuiltInName, builtInNamed } from "../../api/built-ins.ts";
 import type { WaitsFor } from "../../protocol/records/claims.ts";
 import { unreachable } from "../../std/assert.ts";
 import { teamName } from "../../std/first-line.ts";
 import { formatCount, formatNumber, formatSpan, percentOf } from "../../std/readable.ts";
+import type { HoldShortage } from "../claim/shortage.ts";
 import type { ClaimStanding } from "../claim/standing.ts";
 import type { ClaimObstacle, ClaimRow } from "../state/claim-rows.ts";
-import type { Waits } from "./claim-reason.ts";
-import { quotaLine } from "./quota-reason.ts";
+import { quotaLine, type Reader } from "./quota-reason.ts";
+import type { Crowding } from "./room-reason.ts";
 
+export interface Waits {
+  readonly nowMs: number;
+  readonly waitsFor: WaitsFor | undefined;
+  /** See `shareReason`. */
+  readonly share: string | undefined;
+  /** Why it waits for only some of its instances. */
+  readonly partial: "TOO_LARGE" | "NO_ROOM" | undefined;
+  /** The numbers of tasks that must end by themselves, and that are being preempted. */
+  readonly blockers: number;
+  readonly victims: number;
+  /** What takes the room that it lacks. */
+  readonly crowding: Crowding | undefined;
+  readonly kind: BuiltInName | undefined;
+  /** The sentence about a task that has its fixed port, which is then the cause. */
+  readonly port: string | undefined;
+  readonly shortage: HoldShortage | undefined;
+  readonly seesRole: Reader["seesRole"];
+}
+
+const NOUNS: Readonly<Record<string, string>> = { cpus: "CPUs", mem: "memory", gpus: "GPUs" };
 const SHRINK = "ask for less, or add agents";
 
 /** Undefined if the details already begin with the cause. */
@@ -96,13 +117,13 @@ function obstacleLine(claim: ClaimRow, obstacle: ClaimObstacle, waits: Waits): s
       return `Only ${part} fit, even on idle agents; ${SHRINK}.`;
     }
     case "NO_ROOM": {
-      const { unavailable, isHeld } = waits.crowding ?? {};
+      const { unavailable, isHeld, lacking = "room" } = waits.crowding ?? {};
       if (unavailable)
         return `${unavailable}, and no other has room; bring agents back, or add one.`;
       const full = fullClause(claim);
       if (isHeld)
         return `${full}; ${waits.waitsFor ? rivalClause(waits.waitsFor) : "earlier work in the queue goes first"}.`;
-      return `${full}; the work in its way does not end by itself, so stop some or add agents.`;
+      return `${full}; work that does not end has the ${NOUNS[lacking] ?? lacking}, so stop some or add agents.`;
     }
     case "QUOTA_LIMIT":
     case "QUOTA_HEADROOM":

@@ -27,6 +27,8 @@ export interface Crowding {
   readonly causes: readonly string[];
   /** "2 matching agents are drained" */
   readonly unavailable: string | undefined;
+  /** A resource that the staying tasks use up. */
+  readonly lacking: string | undefined;
   /** Earlier work in the queue holds a part of the room. */
   readonly isHeld: boolean;
   /** The tasks that stay on agents where the claim would otherwise have more room. */
@@ -98,7 +100,8 @@ export function crowdingOf(state: MasterState, claim: ClaimRow, nowMs: number): 
     all.length > 0 &&
     !all.some((it) => hasPort(fitter.usableOf(it), port));
   const absentPort = claim.ports?.find(isAbsent);
-  return { causes, unavailable: absences[0], isHeld: held.size > 0, staying, absentPort };
+  const [isHeld, [lacking]] = [held.size > 0, used.keys()];
+  return { causes, unavailable: absences[0], lacking, isHeld, staying, absentPort };
 }
 
 /** Why a claim catches up with only some instances. The planner need not know if all ever fit. */

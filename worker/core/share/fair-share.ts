@@ -1,9 +1,7 @@
-/** A role's share, due, use and past use, as `role list`, the UI and `why` show them. */
+/** A role's due, use and past use, as `role list` and `why` show them. */
 
 import { quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
-import { allocationOf } from "../allocator/allocation.ts";
-import { type DominantShare, dominantShare } from "../facts/role.ts";
 import { averageAt, type Measure, pastUseKey } from "../state/share-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import type { Branch } from "./dues.ts";
@@ -13,7 +11,6 @@ const KINDS = ["cpus", "mem", "gpus"];
 
 /** Includes the role's subroles. */
 export interface FairShare {
-  readonly share: DominantShare;
   readonly due: Quantities;
   readonly use: Quantities;
   /** With a half-life: its average parts of the cluster, and what they make of its weight. */
@@ -39,25 +36,11 @@ export function fairShareOf(state: MasterState, role: string, nowMs: number): Fa
   const weight = (tables.role.get(role)?.weight ?? 1) * (rowOf("all")?.weightFactor ?? 1);
   const below = tables.belowDue.get(role);
   return {
-    share: shareOf(state, role),
     due: amounts((kind) => dues.of(branches, kind).effective),
     use: amounts((kind) => quantityOf(own?.use ?? {}, kind)),
     ...(halfLifeMs && { past: { share: averageOf("all"), gpuShare: averageOf("gpus"), weight } }),
     reclaimsMs: below && below.sinceMs + reclaimAfterMs,
   };
-}
-
-/**
- * The number by which the queue orders roles, and which its reasons quote. It counts spare CPUs and
- * kept resources, but not offers that are likely to be declined.
- */
-export function shareOf(state: MasterState, role: string): DominantShare {
-  const allocation = allocationOf(state);
-  const node = allocation.useOrder().roleOf(role);
-  if (node === undefined) return { share: 0 };
-  const named = dominantShare(Object.fromEntries(node.allocated), allocation.total);
-  // A tiny weight overflows the share, and JSON cannot express infinity.
-  return { ...named, share: Math.min(node.share, Number.MAX_VALUE) };
 }
 
 /** Of each role that uses or claims resources, or has past use. */

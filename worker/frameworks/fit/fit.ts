@@ -295,7 +295,8 @@ export async function gangFitOf(context: FitContext, needs: Needs, members: numb
     (await fitOf(context, needs, members));
   if (fit.starts === "NOW") return fit;
   const lead = fit.starts === "LATER" ? "is waiting for room" : "cannot start on this cluster";
-  const line = fit.line ?? { cause: "FULL", text: firstLine(fit.sentence) };
+  const text = `No room for the whole ${gang}; it starts when other work ends, or on new agents.`;
+  const line: Line = fit.line && fit.line !== FULL ? fit.line : { cause: "FULL", text };
   return { ...fit, line, sentence: `The ${gang} ${lead}. ${fit.sentence}` };
 }
 

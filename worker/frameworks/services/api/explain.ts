@@ -1,7 +1,9 @@
 /** Says why a service waits: for a delay of its own, or for an offer. */
 
 import { serviceClaimId } from "../../../protocol/claim-limits.ts";
+import { shortId } from "../../../protocol/ids.ts";
 import { scalarsOf } from "../../../protocol/services/run-spec.ts";
+import type { Site } from "../../../sdk/placement/site.ts";
 import { withFirstLine } from "../../../std/first-line.ts";
 import type { Explainer, Explanation } from "../../fit/explainer.ts";
 import { homeOf, homeText } from "../core/facts/home.ts";
@@ -44,8 +46,14 @@ async function explainWait(explainer: Explainer<ServicesVisit>, id: string): Pro
   const [home, together] = [homeOf(state, spec), homeText(state, spec)];
   const pinned = instancesOfService(state, id).find((it) => isWaiting(it) && it.site);
   const agentState = pinned?.site && (await explainer.inactiveState(pinned.site.agentId));
-  if (pinned && agentState)
-    return { why: pinnedText(state, pinned, agentState.toLowerCase()), obstacles: [] };
+  if (pinned?.site && agentState) {
+    const tie = hasVolumes(pinned) ? "with its volume" : "as before";
+    const details = pinnedText(state, pinned, agentState.toLowerCase());
+    return {
+      why: withFirstLine(inactiveLine(pinned.site, tie, agentState), details),
+      obstacles: [],
+    };
+  }
   const phraseOf = (agentId: string | undefined): string | undefined =>
     latest.find(({ site }) => site.agentId === agentId)?.misfit?.phrase;
   if (together) {
@@ -57,7 +65,9 @@ async function explainWait(explainer: Explainer<ServicesVisit>, id: string): Pro
         ? phrase && `That agent is ${phrase}.`
         : latest.length > 0 && sentence;
     const line = home
-      ? tiedLine(home.hostname, "with its project", inactive?.toLowerCase() ?? phrase)
+      ? inactive
+        ? inactiveLine(home, "with its project", inactive)
+        : tiedLine(home.hostname, "with its project", phrase)
       : "No agent can take all the services that must run with it; free one, or add one.";
     if (why) return { why: withFirstLine(line, together + why), obstacles: [] };
   }
@@ -73,6 +83,15 @@ async function explainWait(explainer: Explainer<ServicesVisit>, id: string): Pro
 /** `phrase` completes "The agent is …". An agent that makes no offers is full. */
 function tiedLine(hostname: string, tie: string, phrase = "full"): string {
   return `It must run ${tie} on agent ${hostname}, which is ${phrase}.`;
+}
+
+function inactiveLine(
+  site: Pick<Site, "agentId" | "hostname">,
+  tie: string,
+  state: string,
+): string {
+  const step = `move it, or run "rimrock agent reactivate ${shortId(site.agentId)}"`;
+  return tiedLine(site.hostname, tie, `${state.toLowerCase()}; ${step}`);
 }
 
 function waitsForOffers(visit: ServicesVisit, id: string): boolean {

@@ -22,7 +22,7 @@ import { agentOperand, isInformed, lockOf, pendingTargets } from "./selectors.ts
 import type { State } from "./state.ts";
 import { whyNoVolumes } from "./volumes/shared.ts";
 
-const CRASH_MESSAGE_MAX = 55;
+const CRASH_MESSAGE_MAX = 45;
 
 /** Undefined if it waits for nothing, or for an offer that fits. */
 export function whyWaiting(state: State, serviceId: string, nowMs: number): string | undefined {
@@ -84,15 +84,17 @@ export function crashLine(state: State, serviceId: string, nowMs: number): strin
     return undefined;
   const isSeries = lastFailure.atMs >= (relapses?.lastMs ?? 0);
   const count = Math.max(backoff?.failures ?? 0, isSeries ? (relapses?.count ?? 0) : 0);
-  const hasCrashed = pending.some((it) => hasJustFailed(target, it) && !it.exit);
+  const crashed = pending.find((it) => hasJustFailed(target, it) && !it.exit);
   const isCrashing = problem?.code === "crashing" && problem.clearedMs === undefined && isSeries;
   const message = firstLine(lastFailure.message).replace(/\.$/, "") || lastFailure.state;
-  const cause = cutText(message, CRASH_MESSAGE_MAX);
+  const cause = `on ${lastFailure.hostname}: ${cutText(message, CRASH_MESSAGE_MAX)}`;
   if (backoff?.isCrashLoop)
-    return `It kept crashing (${cause}); no longer restarted, so fix it and deploy.`;
-  if (isCrashing || (hasCrashed && count > 1))
-    return `It keeps crashing (${formatNumber(count)} times; ${cause}); see its logs.`;
-  return hasCrashed && delayedUntilMs(target) > nowMs
+    return `It kept crashing (last ${cause}); it is no longer restarted, so deploy a fix.`;
+  if (isCrashing || (crashed && count > 1))
+    return `It keeps crashing (${formatNumber(count)} times, last ${cause}); see its logs.`;
+  if (crashed?.launch && !isRunning(crashed))
+    return `It is starting again after a crash (${cause}).`;
+  return crashed && delayedUntilMs(target) > nowMs
     ? `It crashed (${cause}), and restarts after a delay.`
     : undefined;
 }

@@ -1,6 +1,5 @@
 /** The jobs with their last and next runs, a page at a time. */
 
-import "./jobs.css";
 import { CalendarClock } from "lucide";
 import type { JobPage, ListedJob } from "../../../protocol/jobs/answers.ts";
 import { jobStateFilter, jobStateViews, jobTable, runMarks } from "../../../sdk/views/job.ts";
@@ -69,12 +68,7 @@ const columns: readonly Column<ListedJob>[] = [
   {
     head: "Reason",
     kind: "text",
-    cell: ({ last_run, why = last_run?.why }) =>
-      why && (
-        <span class="job-reason" title={why}>
-          {firstLine(why)}
-        </span>
-      ),
+    cell: ({ last_run, why = last_run?.why }) => firstLine(why),
   },
 ];
 

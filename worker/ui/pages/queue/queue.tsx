@@ -17,6 +17,9 @@ import { expectedStart } from "../../text/queue.ts";
 import { Claim } from "./claim.tsx";
 
 const LISTED = 200;
+const ORDER =
+  "Work within a quota guarantee goes first, then higher priorities, then roles that reclaim " +
+  "their fair share. The policy orders the rest: by default, the smallest share first.";
 
 export function QueuePage() {
   const parameters = useParameters();
@@ -43,7 +46,7 @@ export function QueuePage() {
             Only the role {role}. <a href={pageLink("queue")}>Show all roles</a>
           </span>
         ) : (
-          "Work within a quota guarantee goes first, then higher priorities, then roles that reclaim their fair share. The policy orders the rest: by default, the smallest share first."
+          ORDER
         )
       }
       command={
