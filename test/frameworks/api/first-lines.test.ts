@@ -81,7 +81,7 @@ const SITUATIONS: Record<string, [cause: RegExp, prepare: (scene: Scene) => Prom
     ({ fill }) => fill({ timeLimitSeconds: 600 }).then(() => ({})),
   ],
   services: [
-    /The cluster is full; work that does not end has the CPUs/,
+    /The cluster is full \(needs 1 cpu\); stop other work that has the CPUs/,
     ({ submit }) => submit("service", { name: "web", cpus: 4, instances: 2 }).then(() => ({})),
   ],
   "a team with a smaller share": [

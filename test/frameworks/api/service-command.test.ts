@@ -102,8 +102,8 @@ test("a service that waits says why, and starts when an agent joins", async () =
   await deploy([app("limited", { role: "team" }), app("big", { cpus: 8 }), picky], "--anyway");
   expect([await why("limited"), await why("big"), await why("picky")]).toMatchInlineSnapshot(`
     [
-      "Needs 1 cpu, but the role 'team' has a quota limit of 1.5, of which services, reservations and earlier claims take 1. Stop some of that work, or raise the limit (see: rimrock quota list).",
-      "Insufficient CPU on agent agent-1: needs 8, only 7 is free.",
+      "Needs 1 cpu, but the quota of team team (1.5) is in use; stop other work, or raise the quota. Needs 1 cpu, but the role 'team' has a quota limit of 1.5, of which services, reservations and earlier claims take 1. Stop some of that work, or raise the limit (see: rimrock quota list).",
+      "The cluster is full (needs 8 cpus); stop other work that has the CPUs, or add agents. Insufficient CPU on agent agent-1: needs 8, only 7 is free.",
       "Agent agent-1 is excluded by the constraint rack:IS:3.",
     ]
   `);

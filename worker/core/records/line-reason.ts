@@ -2,9 +2,16 @@
 
 import { type BuiltInName, builtInNamed } from "../../api/built-ins.ts";
 import type { WaitsFor } from "../../protocol/records/claims.ts";
+import { quantityOf } from "../../resources/quantities.ts";
 import { unreachable } from "../../std/assert.ts";
 import { teamName } from "../../std/first-line.ts";
-import { formatCount, formatNumber, formatSpan, percentOf } from "../../std/readable.ts";
+import {
+  formatCount,
+  formatNumber,
+  formatResource,
+  formatSpan,
+  percentOf,
+} from "../../std/readable.ts";
 import type { HoldShortage } from "../claim/shortage.ts";
 import type { ClaimStanding } from "../claim/standing.ts";
 import type { ClaimObstacle, ClaimRow } from "../state/claim-rows.ts";
@@ -123,7 +130,9 @@ function obstacleLine(claim: ClaimRow, obstacle: ClaimObstacle, waits: Waits): s
       const full = fullClause(claim);
       if (isHeld)
         return `${full}; ${waits.waitsFor ? rivalClause(waits.waitsFor) : "earlier work in the queue goes first"}.`;
-      return `${full}; work that does not end has the ${NOUNS[lacking] ?? lacking}, so stop some or add agents.`;
+      const each = quantityOf(claim.resources, lacking) / 1_000;
+      const needs = each > 0 && !claim.together ? ` (needs ${formatResource(lacking, each)})` : "";
+      return `${full}${needs}; stop other work that has the ${NOUNS[lacking] ?? lacking}, or add agents.`;
     }
     case "QUOTA_LIMIT":
     case "QUOTA_HEADROOM":

@@ -88,7 +88,9 @@ export interface ListedService {
   readonly secrets?: readonly string[] | undefined;
   /** The id of the deployment under way. */
   readonly deployment?: string | undefined;
-  /** One sentence, unless it is running or suspended. `GET /services/service` adds its problem. */
+  /** An instance waits for a decision about its machine or its data. `why` has the choices. */
+  readonly needs_operator?: true | undefined;
+  /** Its first sentence is the deciding cause. `GET /services/service` adds its problem. */
   readonly why?: string | undefined;
   /** What is wrong even if all its instances run, such as a secret that has changed. */
   readonly warnings?: readonly string[] | undefined;

@@ -45,7 +45,7 @@ import {
 } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
 import { secondServerWarning } from "../core/volumes/database-writers.ts";
-import { whyInstancesWait } from "../core/why.ts";
+import { crashLine, whyInstancesWait } from "../core/why.ts";
 import { allSecretsOf } from "../model/backup.ts";
 import { differences } from "../model/difference.ts";
 import { absoluteId, isBelow } from "../model/ids.ts";
@@ -124,7 +124,7 @@ export async function list(asking: Asking<"GET /services">): Promise<ServicePage
       return {
         ...listed,
         ...(filter.secret && { secrets: allSecretsOf(service.spec) }),
-        why: explanation?.why,
+        why: explanation?.why ?? crashLine(visit.state(), service.id, visit.nowMs()),
         ...withUrls(visit.state(), urls, service.spec, warnings),
       };
     }),

@@ -28,6 +28,7 @@ import type { StrayRow } from "../core/rows/volumes.ts";
 import type * as rows from "../core/rows.ts";
 import { containerIpOf, instancesOfService, isOutdated, lockOf } from "../core/selectors.ts";
 import type { State } from "../core/state.ts";
+import { needsOperator } from "../core/why.ts";
 import { poolStatus } from "./pool.ts";
 
 /** A deployment without a deadline may wait for ever, and must not look as if it were moving. */
@@ -55,6 +56,7 @@ export function listedService(
     resources: sizesOf(spec),
     labels: spec.labels,
     deployment: lockOf(state, id)?.id,
+    ...(needsOperator(state, id, nowMs) && { needs_operator: true }),
   };
 }
 

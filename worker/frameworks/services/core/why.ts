@@ -99,6 +99,18 @@ export function crashLine(state: State, serviceId: string, nowMs: number): strin
     : undefined;
 }
 
+/** Whether an instance waits for a decision about its machine or its data. */
+export function needsOperator(state: State, serviceId: string, nowMs: number): boolean {
+  if (!state.targets.has(serviceId)) return false;
+  const fleet = fleetOf(state, serviceId, nowMs);
+  return fleet.unsettled.some(
+    (it) =>
+      (it.lostSinceMs !== undefined && !it.isDrained) ||
+      (isWaiting(it) &&
+        (fleet.whyBlocked(it) || whyNoVolumes(state, fleet.definition.spec, it, nowMs))),
+  );
+}
+
 function awaitingText(state: State, id: string, awaited: string): string {
   const { services } = state;
   // A group among its dependencies may hold services that its owner cannot see.
