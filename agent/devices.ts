@@ -1,4 +1,4 @@
-/** Finds the machine's GPUs and other devices, and reports changes in them and in its disk. */
+/** Finds the machine's GPUs and other devices, and reports changes in them and its faults. */
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -11,6 +11,11 @@ import {
   GPU_SHARED_ATTRIBUTE,
 } from "../worker/protocol/gpu-attributes.ts";
 import { DISK_PRESSURE_ATTRIBUTE } from "../worker/protocol/records/agent-state.ts";
+import {
+  faultAttributes,
+  type MachineFault,
+  type MachineFaults,
+} from "../worker/protocol/records/machine-faults.ts";
 import type * as mesos from "../worker/protocol/v1/mesos.ts";
 import { err, ok, type Result } from "../worker/std/result.ts";
 import { DevicePool } from "./containerizer/devices/pool.ts";
@@ -38,6 +43,7 @@ export class AgentDevices {
   #base: mesos.AgentInfo = { hostname: "" };
   #described: mesos.AgentInfo | undefined;
   #diskPressure: number | undefined;
+  #faults: MachineFaults = {};
   #onChange: ((info: mesos.AgentInfo) => void) | undefined;
 
   constructor(config: Config, { metaDirectory, runtimeDirectory }: WorkDirectory, log: Log) {
@@ -124,6 +130,14 @@ export class AgentDevices {
     this.#announce();
   }
 
+  /** `why`: its cause and advice, or undefined once it is over. */
+  setFault(fault: MachineFault, why: string | undefined): void {
+    if (why === this.#faults[fault]) return;
+    this.#faults = { ...this.#faults, [fault]: why };
+    this.#log(why ? `${fault} fault: ${why}` : `the ${fault} fault has ended`);
+    this.#announce();
+  }
+
   get #wantsGpus(): boolean {
     const { isolation, resources } = this.#config;
     return (
@@ -196,6 +210,7 @@ export class AgentDevices {
       ...scalar(GPU_SHARED_ATTRIBUTE, this.pool.sharedGpuCount()),
       ...text(GPU_FAILURES_ATTRIBUTE, failure?.slice(0, FAILURES_LENGTH_MAX)),
       ...scalar(DISK_PRESSURE_ATTRIBUTE, this.#diskPressure),
+      ...faultAttributes(this.#faults),
     ];
   }
 }

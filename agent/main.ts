@@ -32,6 +32,7 @@ import { ExecutorStreams } from "./host/executor-streams.ts";
 import { History } from "./host/history.ts";
 import type { LeaveReason } from "./host/host.ts";
 import { closeInheritedDescriptors } from "./host/inherited-descriptors.ts";
+import { ClockWatch } from "./host/link/clock-watch.ts";
 import { createDialer, socketRuntime } from "./host/link/dialer.ts";
 import { pollTransport } from "./host/link/poll.ts";
 import { createPoster } from "./host/link/poster.ts";
@@ -48,7 +49,11 @@ import { reconfigure } from "./host/reconfiguration.ts";
 import { keepStartReserve } from "./host/reserve-space.ts";
 import { exit, handleSignals, shutDownRunning } from "./host/shutdown.ts";
 import { SteadyClock } from "./host/steady-clock.ts";
-import { describeWorkDirectoryError, takeWorkDirectory } from "./host/work-directory.ts";
+import {
+  describeWorkDirectoryError,
+  takeWorkDirectory,
+  untilWritable,
+} from "./host/work-directory.ts";
 import { HEADERS_VARIABLE } from "./http-client/headers.ts";
 import { Outward } from "./http-client/outward.ts";
 import { waitForFarHosts } from "./http-client/proxy.ts";
@@ -138,6 +143,7 @@ async function prepare(given: Config): Promise<Setup> {
   const log = stderrLog({ json: given.jsonLog, copy: (line) => logFile?.append(line) });
   let config = await withFoundDocker(given, log);
   closeInheritedDescriptors();
+  await untilWritable(config.workDirectory, log);
   const work = orRefuse(await takeWorkDirectory(config.workDirectory), describeWorkDirectoryError);
   logFile = new LogFile(work.path);
   const devices = new AgentDevices(config, work, log);
@@ -155,7 +161,16 @@ async function prepare(given: Config): Promise<Setup> {
   const projects = new PrivateNetwork({ agentIp: config.ip, peer, endpoints, gateway, log });
   const counters = new Counters();
   const network = { endpoints, gateway, dns, projects, peer, router };
-  return { config, work, devices, outward, counters, log, ...network };
+  return {
+    config,
+    work,
+    devices,
+    outward,
+    clockWatch: new ClockWatch(),
+    counters,
+    log,
+    ...network,
+  };
 }
 
 async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
@@ -291,7 +306,7 @@ async function connect(
   state: AgentState,
   isolators: readonly Isolator[],
 ): Promise<{ transport: Transport; poster: TokenPoster }> {
-  const { config, endpoints, log } = setup;
+  const { config, endpoints, outward, clockWatch, log } = setup;
   const poster = orRefuse(makePoster(setup, state));
   setup.peer.poster = poster;
   setup.peer.agentId = () => state.agent.get("agent")?.id;
@@ -303,7 +318,7 @@ async function connect(
   const transport = new SocketTransport({
     mode: config.link,
     http: pollTransport(config.master, poster),
-    dialer: createDialer({ ...config, outward: setup.outward }, poster),
+    dialer: createDialer({ ...config, outward, clockWatch }, poster),
     runtime: socketRuntime(log),
   });
   return { transport, poster };

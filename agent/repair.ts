@@ -19,18 +19,23 @@ import { TrafficReports } from "./gateway/traffic-reports.ts";
 import type { Poster } from "./host/link/poster.ts";
 import { isOnTrial } from "./host/on-trial.ts";
 import { successorQuestions } from "./host/successors.ts";
+import { watchExpiry } from "./ingress/expiry.ts";
+import { TASK_PREFIX } from "./ingress/sharing.ts";
 import type { Setup } from "./setup.ts";
 import { isPaused } from "./task-checks/paused.ts";
 import { type PublishedPort, probePort } from "./task-checks/published-ports.ts";
 import { digestOf } from "./upgrade/installation.ts";
 
-interface Parts extends Omit<Setup, "work" | "devices" | "outward" | "counters"> {
+interface Parts extends Omit<Setup, "outward" | "counters"> {
   readonly publisher: Publisher;
   readonly poster: Poster;
   readonly state: AgentState;
   readonly containerizer: ComposingContainerizer;
   submit(input: Input): void;
 }
+
+const PORTS_NAMED = 3;
+const PORT_ADVICE = "The agent keeps trying. To see what has the port, run there: ss -lntup";
 
 type Obstruct = (source: "machine" | "docker", obstacle: string | undefined) => void;
 
@@ -68,6 +73,7 @@ export function startRepairs(given: Omit<Parts, "publisher">, publisher: Publish
   const agentId = () => state.agent.get("agent")?.id;
   const traffic = new TrafficReports({ ...parts, hostname: parts.config.hostname, agentId });
   if (parts.router) repeat(() => traffic.round(Date.now()));
+  repeat(faultReports(parts));
   repeat(successorQuestions(parts));
   repeat(async () => {
     const machine = new MachineView();
@@ -110,6 +116,26 @@ export function startRepairs(given: Omit<Parts, "publisher">, publisher: Publish
     findings = new Map(await Promise.all(checks));
   });
   return { reportObstacle: (obstacle: string | undefined) => obstruct("machine", obstacle) };
+}
+
+/** Returns one round of reporting the faults with which the machine still runs tasks. */
+function faultReports(parts: Parts): () => Promise<void> {
+  const { state, devices, gateway, publisher, clockWatch } = parts;
+  const expiry = watchExpiry(parts);
+  let hadLostPorts = false;
+  return async () => {
+    const lost = [...gateway.lostPorts, ...publisher.lostPorts];
+    // The next round of repairs may still open them.
+    const isLasting = hadLostPorts && lost.length > 0;
+    hadLostPorts = lost.length > 0;
+    const ports = `${lost.slice(0, PORTS_NAMED).join(" ")} ${PORT_ADVICE}`;
+    devices.setFault("port", isLasting ? ports : undefined);
+    devices.setFault("clock", clockWatch.fault(Date.now()));
+    const caddy = [...(parts.router ? state.run.values() : [])].find(
+      ({ taskId, frameworkId }) => taskId.startsWith(TASK_PREFIX) && isServices(state, frameworkId),
+    );
+    devices.setFault("certificate", expiry(caddy, Date.now()));
+  };
 }
 
 /** A task that must not be repeated after a success waits for Docker, which has its exit code. */

@@ -50,6 +50,7 @@ import { ClientContainers } from "./host/containers/client-containers.ts";
 import { TerminalInputs } from "./host/containers/input.ts";
 import { ExecutorTokens, readExecutorKey } from "./host/executor-tokens.ts";
 import { FetchCache } from "./host/fetcher/cache.ts";
+import type { ClockWatch } from "./host/link/clock-watch.ts";
 import { keyFile } from "./host/link/machine-key.ts";
 import { createPoster } from "./host/link/poster.ts";
 import { TokenPoster } from "./host/link/token-poster.ts";
@@ -86,6 +87,7 @@ export interface Setup {
   readonly work: WorkDirectory;
   readonly devices: AgentDevices;
   readonly outward: Outward;
+  readonly clockWatch: ClockWatch;
   readonly counters: Counters;
   readonly endpoints: EndpointCopy;
   readonly gateway: Gateway;
@@ -208,7 +210,7 @@ export async function openApi({ config, work, log }: Setup) {
 }
 
 export function makePoster(
-  { config, work, outward, log }: Setup,
+  { config, work, outward, clockWatch, log }: Setup,
   state: AgentState,
 ): Result<TokenPoster, string> {
   const keys = keyFile(work.path);
@@ -216,7 +218,7 @@ export function makePoster(
   if (!stored.ok) return stored;
   const poster = new TokenPoster({
     ...config,
-    poster: createPoster(config.master, outward, config.headers),
+    poster: createPoster(config.master, outward, config.headers, clockWatch),
     keys,
     agentId: () => state.agent.get("agent")?.id,
     monotonicMs: () => performance.now(),

@@ -24,7 +24,7 @@ import { DevicePool } from "./devices/pool.ts";
 import { DockerContainerizer } from "./docker/docker-containerizer.ts";
 import { DockerRecords } from "./docker/records.ts";
 import { ForwardingContainerizer } from "./forwarding.ts";
-import { errnoOf } from "./host/files.ts";
+import { errnoOf, onceWritable } from "./host/files.ts";
 import { ImagedContainerizer } from "./images/imaged-containerizer.ts";
 import type { ImageOptions, ImageRequest, RuntimeChoice } from "./images/options.ts";
 import { ImageStore, type Pruned } from "./images/store.ts";
@@ -241,7 +241,7 @@ export class ComposingContainerizer extends ForwardingContainerizer implements C
   }
 
   async remove(id: ContainerId): Promise<void> {
-    await this.delegate(id).remove(id);
+    await onceWritable(() => this.delegate(id).remove(id));
     this.#forget(id);
   }
 

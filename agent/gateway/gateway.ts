@@ -33,6 +33,7 @@ import {
   type AgentRequest,
   type Call,
   callsOver,
+  isPortKey,
   type Reply,
   type Request,
   type Role,
@@ -65,6 +66,10 @@ interface Peer {
   readonly process?: GatewayRecord & { readonly socket: Socket };
 }
 
+export function whyClosed(errno: string): string {
+  return errno === "EADDRINUSE" ? "another program uses it" : errno;
+}
+
 export class Gateway implements DnsHost {
   find: Find | undefined;
   onRestart: (() => void) | undefined;
@@ -74,6 +79,8 @@ export class Gateway implements DnsHost {
   readonly #folder: string;
   readonly #turns = new Semaphore(1);
   readonly #addresses = new Map<Role, Address>();
+  /** Why each address could not be opened again, as of the last attempt. */
+  readonly #reopenErrors = new Map<Role, string>();
   #settings: Settings;
   /** What the peer has been sent. */
   #services: Services;
@@ -103,6 +110,16 @@ export class Gateway implements DnsHost {
 
   get publishedPorts(): Status["published"] {
     return this.#status.published;
+  }
+
+  /** Sentences about the router and the DNS servers. The publisher reports its own ports. */
+  get lostPorts(): readonly string[] {
+    return [...this.#addresses].flatMap(([role, address]) => {
+      const error = this.#reopenErrors.get(role);
+      if (error === undefined || this.#status.addresses[role] || isPortKey(role)) return [];
+      const server = role === "router" ? "router" : "DNS server";
+      return `Its ${server} cannot reopen ${addressText(address)}: ${whyClosed(error)}.`;
+    });
   }
 
   /** Returns the port. Without an address, it closes what an earlier agent process has opened. */
@@ -225,8 +242,11 @@ export class Gateway implements DnsHost {
     for (const [role, address] of this.#addresses) {
       if (this.#status.addresses[role]) continue;
       const reply = await this.#call({ type: "LISTEN", role, address });
-      if (reply?.ok === false)
+      if (reply?.ok !== false) this.#reopenErrors.delete(role);
+      else if (reply.error !== this.#reopenErrors.get(role)) {
+        this.#reopenErrors.set(role, reply.error);
         this.#options.log(`the gateway cannot reopen ${addressText(address)}: ${reply.error}`);
+      }
     }
   }
 

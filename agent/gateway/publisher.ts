@@ -10,7 +10,7 @@ import type { MachineView } from "../containerizer/network/machine-view.ts";
 import type { Listed } from "../endpoints/copy.ts";
 import { busyPorts } from "../host/busy-ports.ts";
 import type { Log } from "../host/log.ts";
-import type { Gateway } from "./gateway.ts";
+import { type Gateway, whyClosed } from "./gateway.ts";
 
 /** Otherwise sshd would lose its port when it restarts, or starts after the agent. */
 const FREE_MS = 60_000;
@@ -52,6 +52,8 @@ export class Publisher {
   /** Abstract sockets, which show the cluster's other local agents that a port is open. */
   readonly #markers = new Map<PortKey, Server>();
   #warnings = new Map<string, string>();
+  /** The wanted ports that have been open. With a sentence, the port has been lost since. */
+  #opened = new Map<PortKey, string | undefined>();
 
   constructor(options: Options) {
     this.#options = options;
@@ -62,6 +64,11 @@ export class Publisher {
   /** Sentences, if one of the service's ports is not open. */
   warningOf(service: string): string | undefined {
     return this.#warnings.get(service);
+  }
+
+  /** A port that has never been open is a mistake in its service, and not the machine's fault. */
+  get lostPorts(): readonly string[] {
+    return [...this.#opened.values()].flatMap((sentence) => sentence ?? []);
   }
 
   /** Call it after each change, and regularly with `machine`, whose rules it then repairs. */
@@ -79,10 +86,13 @@ export class Publisher {
         if (!wanted.has(key) || this.#isOwn(key)) await this.#close(key);
       const wasBusy = [...this.#busyMs.keys()].join(" ");
       const warnings = new Map<string, string>();
+      const opened = new Map<PortKey, string | undefined>();
       for (const [key, id] of wanted) {
         const isOpen = open.includes(key) && !this.#isOwn(key);
         if (isOpen) await this.#mark(key);
         const errno = isOpen ? undefined : await this.#open(key);
+        if (errno === undefined || this.#opened.has(key))
+          opened.set(key, errno && `It cannot reopen port ${key} of ${id}: ${whyClosed(errno)}.`);
         if (errno === undefined) continue;
         const first = warnings.get(id);
         const reason = `Port ${key} is not open: ${REASONS[errno] ?? errno}.`;
@@ -92,7 +102,7 @@ export class Publisher {
       const served = gateway.publishedPorts?.filter((key) => wanted.has(key) && !this.#isOwn(key));
       await projects.redirect(new Set(served), machine);
       for (const [id, text] of warnings) if (text !== this.warningOf(id)) log(`${id}: ${text}`);
-      this.#warnings = warnings;
+      [this.#warnings, this.#opened] = [warnings, opened];
       const busy = [...this.#busyMs.keys()].join(" ");
       if (busy !== wasBusy && !replacePrivate(file, busy, ".new").ok) log(`cannot write ${file}`);
     });

@@ -23,7 +23,7 @@ import { isLive, outlivesMachine, type VolumeName, volumeKey } from "../core/row
 import { type AgentState, save } from "../core/state.ts";
 import { Checker, type CheckRequest } from "../task-checks/checker.ts";
 import { BackupTasks } from "./backups/backup-tasks.ts";
-import { type Checkpoint, describeCheckpointError, isDiskFull } from "./checkpoint.ts";
+import { type Checkpoint, describeCheckpointError, diskTrouble } from "./checkpoint.ts";
 import { volumesFor } from "./container-specs.ts";
 import type { ClientContainers } from "./containers/client-containers.ts";
 import type { ExecutorStreams } from "./executor-streams.ts";
@@ -257,7 +257,7 @@ export class AgentRunner {
       const committed = checkpoint.commit(changes, { sync, save: () => save(state) });
       if (!committed.ok) {
         const { error } = committed;
-        return err({ message: describeCheckpointError(error), isDiskFull: isDiskFull(error) });
+        return err({ message: describeCheckpointError(error), disk: diskTrouble(error) });
       }
       history.forget(changes, state);
     }

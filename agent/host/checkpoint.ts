@@ -12,7 +12,7 @@
  *    A bad line before a good one is damage, and an error.
  * 3. A new snapshot replaces the old by rename and names an empty journal, so a crash always leaves
  *    a matching pair.
- * 4. A commit that fails on a full disk leaves nothing and may be retried. Space is reserved ahead,
+ * 4. A commit that fails on a full or read-only disk may be retried. Space is reserved ahead,
  *    so that the agent can still end tasks and report them.
  *
  * Synchronous on purpose: no step may run before the last one is committed, and a commit takes a
@@ -35,7 +35,7 @@ import { crc32 } from "node:zlib";
 import { assert } from "../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import type { Change, Row } from "../../worker/std/table.ts";
-import { errnoOf } from "../containerizer/host/files.ts";
+import { errnoOf, ignoreErrors } from "../containerizer/host/files.ts";
 import { keyOf, type Rows, rowsByTable, type StoredRows, type TableName } from "../core/rows.ts";
 import { noRows } from "../core/state.ts";
 import { reserveSpace } from "./reserve-space.ts";
@@ -83,6 +83,7 @@ export class Checkpoint {
   #compactAtBytes: number;
   /** Disk space is reserved for the journal up to this length, where that is possible. */
   #reservedBytes = 0;
+  #mayBeTorn = false;
   /** Runs while the last commits are not synced. */
   #syncTimer: NodeJS.Timeout | undefined;
 
@@ -125,7 +126,7 @@ export class Checkpoint {
   }
 
   /**
-   * Writes the Changes. After an error, no effect may be performed. If `isDiskFull`, the call may
+   * Writes the Changes. After an error, no effect may be performed. With a `diskTrouble`, it may
    * be retried. Otherwise the process must exit, and the next one sees the state before these
    * Changes (or after them, if only the sync failed).
    *
@@ -158,12 +159,20 @@ export class Checkpoint {
   /** Appends the whole line or nothing. */
   #append(line: Buffer): void {
     try {
+      if (this.#mayBeTorn) this.#cutOff();
       writeAll(this.#file, line);
     } catch (cause) {
-      ftruncateSync(this.#file, this.#journalBytes);
+      // A file system that has just become read-only refuses this too.
+      this.#mayBeTorn = true;
+      this.#cutOff();
       throw cause;
     }
     this.#journalBytes += line.length;
+  }
+
+  #cutOff(): void {
+    ftruncateSync(this.#file, this.#journalBytes);
+    this.#mayBeTorn = false;
   }
 
   #reserve(): void {
@@ -194,7 +203,7 @@ export class Checkpoint {
       this.#compactAtBytes = compactAt(writeSnapshot(this.#directory, { journal, rows }));
     } catch {
       if (file !== undefined) closeSync(file);
-      rmSync(path, { force: true });
+      ignoreErrors(() => rmSync(path, { force: true }));
       this.#compactAtBytes = this.#journalBytes + COMPACT_MIN_BYTES;
       return;
     }
@@ -210,10 +219,11 @@ export class Checkpoint {
   }
 }
 
-/** Whether the same commit may succeed later, when there is room on the disk. */
-export function isDiskFull(error: CheckpointError): boolean {
-  const { code } = error;
-  return code === "FILE_FAILED" && error.operation === "write" && DISK_FULL.includes(error.errno);
+/** Set if the same commit may succeed later, once an operator has seen to the disk. */
+export function diskTrouble(error: CheckpointError): "full" | "read-only" | undefined {
+  if (error.code !== "FILE_FAILED" || error.operation !== "write") return undefined;
+  if (error.errno === "EROFS") return "read-only";
+  return DISK_FULL.includes(error.errno) ? "full" : undefined;
 }
 
 function compactAt(snapshotBytes: number): number {

@@ -5,8 +5,8 @@
  * 1. No effect is performed before its Changes are on disk.
  * 2. Effects are performed in order, but launches follow the other local effects, a few per turn
  *    of the event loop, and outgoing effects come last.
- * 3. While the disk is full, the commit is retried and no step runs. Any other failed commit ends
- *    the process, because memory is then ahead of the disk.
+ * 3. While the disk is full or read-only, the commit is retried and no step runs. Any other failed
+ *    commit ends the process, because memory is then ahead of the disk.
  */
 import { unreachable } from "../../worker/std/assert.ts";
 import type { Result } from "../../worker/std/result.ts";
@@ -39,13 +39,14 @@ export interface HostPorts {
 /** The steps that share one commit. */
 export interface Batch extends Outcome {
   readonly inputs: readonly Input[];
-  /** How often its commit has failed on a full disk. */
+  /** How often its commit has failed because of the disk. */
   readonly retries: number;
 }
 
 export interface CommitError {
   readonly message: string;
-  readonly isDiskFull: boolean;
+  /** Set if the commit may succeed later. */
+  readonly disk: "full" | "read-only" | undefined;
 }
 
 export type LeaveReason =
@@ -62,7 +63,8 @@ const LAUNCH_FIRST_MS = 5;
 /** Launches of one turn share a commit and a report. Each blocks I/O for some milliseconds. */
 const LAUNCHES_PER_TURN = 10;
 const DISK_RETRY_MS = 1_000;
-/** While the disk is full, the agent sends a sign of life after every so many retries. */
+const DISK_REMEDIES = { full: "disk space is available", "read-only": "the disk is writable" };
+/** While it waits for the disk, the agent sends a sign of life after every so many retries. */
 const SIGN_OF_LIFE_RETRIES = 20;
 
 export class AgentHost {
@@ -75,7 +77,7 @@ export class AgentHost {
   readonly #outgoing: OutgoingEffect[] = [];
   #cancelFlush: (() => void) | undefined;
   #cancelTimer: (() => void) | undefined;
-  #isDiskFull = false;
+  #awaitedDisk: CommitError["disk"];
   #hasEnded = false;
 
   /** Only the host may change `state`. The first input has to be RECOVERED. */
@@ -96,7 +98,7 @@ export class AgentHost {
     if (this.#inputs.push(input) === 1) this.#runtime.soon(() => this.#drain());
     // A signal changes no row, so it need not wait for the disk.
     const isSignal = input.type === "SHUTDOWN" && input.reason === "SIGNAL";
-    if (this.#isDiskFull && isSignal) this.leave({ type: "SIGNAL" });
+    if (this.#awaitedDisk && isSignal) this.leave({ type: "SIGNAL" });
   }
 
   get isLeaving(): boolean {
@@ -116,7 +118,7 @@ export class AgentHost {
   }
 
   #drain(): void {
-    if (this.#hasEnded || this.#isDiskFull) return;
+    if (this.#hasEnded || this.#awaitedDisk) return;
     const inputs = this.#inputs.splice(0);
     const changes: Change[] = [];
     const effects: Effect[] = [];
@@ -134,14 +136,14 @@ export class AgentHost {
     if (this.#hasEnded) return;
     const committed = this.#ports.commit(batch);
     if (committed.ok) {
-      if (this.#isDiskFull) {
-        this.#runtime.log("disk space is available again: the agent is resuming");
-        this.#setDiskFull(false);
+      if (this.#awaitedDisk) {
+        this.#runtime.log(`${DISK_REMEDIES[this.#awaitedDisk]} again: the agent is resuming`);
+        this.#awaitDisk(undefined);
         this.#runtime.soon(() => this.#drain());
       }
       this.#performAll(batch.effects);
-    } else if (committed.error.isDiskFull) {
-      this.#waitForDisk(batch, committed.error);
+    } else if (committed.error.disk) {
+      this.#waitForDisk(batch, committed.error.disk, committed.error.message);
     } else {
       this.#runtime.log(
         `${committed.error.message}; the agent is exiting, and its tasks keep running`,
@@ -150,13 +152,13 @@ export class AgentHost {
     }
   }
 
-  #waitForDisk(batch: Batch, { message }: CommitError): void {
+  #waitForDisk(batch: Batch, disk: keyof typeof DISK_REMEDIES, message: string): void {
     const { retries } = batch;
-    if (retries === 0) {
+    if (disk !== this.#awaitedDisk) {
       this.#runtime.log(
-        `${message}; the agent is paused until disk space is available, and its tasks keep running`,
+        `${message}; the agent is paused until ${DISK_REMEDIES[disk]}, and its tasks keep running`,
       );
-      this.#setDiskFull(true);
+      this.#awaitDisk(disk);
     } else if (retries % SIGN_OF_LIFE_RETRIES === 0) {
       // Nothing else is sent meanwhile, and the relay considers a silent agent dead.
       this.session.sendStanding(this.#state.standing);
@@ -164,10 +166,10 @@ export class AgentHost {
     this.#runtime.after(DISK_RETRY_MS, () => this.#commit({ ...batch, retries: retries + 1 }));
   }
 
-  #setDiskFull(isFull: boolean): void {
-    this.#isDiskFull = isFull;
-    const why = "the agent cannot save its state because its disk is full";
-    const standing = holdBack(this.#state, isFull ? why : undefined);
+  #awaitDisk(disk: CommitError["disk"]): void {
+    this.#awaitedDisk = disk;
+    const why = disk && `the agent cannot save its state because its disk is ${disk}`;
+    const standing = holdBack(this.#state, why);
     if (standing !== undefined) this.session.sendStanding(standing);
   }
 

@@ -64,6 +64,12 @@ export function handleSignals(
       host.leave({ type: "ASKED" });
     }, REPORTED_DEADLINE_MS);
   });
+  // Work that was cut short cannot go on. The next process waits for the disk, and recovers.
+  process.on("uncaughtExceptionMonitor", (cause) => {
+    if (errnoOf(cause) !== "EROFS") return;
+    log(`${cause.message}; the agent is exiting, and its tasks keep running`);
+    process.exit(1);
+  });
   // The log's reader may have exited, which must not crash the agent.
   process.stderr.on("error", () => {});
   if (!dieWithParent) return;

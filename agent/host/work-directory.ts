@@ -14,7 +14,9 @@
  * later versions do not, and the kernel takes the two for different names.
  */
 import {
+  accessSync,
   chmodSync,
+  constants,
   readdirSync,
   readFileSync,
   readlinkSync,
@@ -23,8 +25,9 @@ import {
 } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { err, ok, type Result } from "../../worker/std/result.ts";
-import { errnoOf, makeDirectory } from "../containerizer/host/files.ts";
+import { errnoOf, makeDirectory, WRITABLE_POLL_MS } from "../containerizer/host/files.ts";
 import { CONTAINER_MARK } from "../containerizer/supervisor/process-table.ts";
 import { releaseStartReserve } from "./reserve-space.ts";
 
@@ -82,6 +85,24 @@ export async function takeWorkDirectory(
   } catch (cause) {
     return err({ code: "UNUSABLE", path, errno: errnoOf(cause) });
   }
+}
+
+/** Whether the file system of `path` is mounted read-only, as after errors of its disk. */
+export function isReadOnly(path: string): boolean {
+  try {
+    accessSync(path, constants.W_OK);
+    return false;
+  } catch (cause) {
+    return errnoOf(cause) === "EROFS";
+  }
+}
+
+/** Only a directory that has been in use is worth waiting for. Any other is a wrong option. */
+export async function untilWritable(path: string, log: (line: string) => void): Promise<void> {
+  const metaDirectory = join(path, "meta");
+  if (!isReadOnly(metaDirectory)) return;
+  log(`the file system of ${path} is read-only (EROFS); the agent starts once it is writable`);
+  while (isReadOnly(metaDirectory)) await sleep(WRITABLE_POLL_MS);
 }
 
 const CHOOSE_ANOTHER = "choose another directory with --work-dir";

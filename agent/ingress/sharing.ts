@@ -16,7 +16,7 @@ import { CertificateExchange, type Peer } from "./exchange.ts";
 
 /** Not less: the ETags of Caddy 2.6 have whole seconds. */
 const EVERY_MS = 1_000;
-const TASK_PREFIX = `${INGRESS_SERVICE.slice(1)}.`;
+export const TASK_PREFIX = `${INGRESS_SERVICE.slice(1)}.`;
 
 interface Parts {
   readonly state: AgentState;

@@ -12,10 +12,13 @@ import { ignoreErrors } from "../containerizer/host/files.ts";
 /** The contents of one host's files, by extension. */
 export type Files = { readonly [Extension in (typeof EXTENSIONS)[number]]: string };
 
-export interface Certificate {
-  readonly files: Files;
+export interface Validity {
   readonly issuedMs: number;
   readonly expiresMs: number;
+}
+
+export interface Certificate extends Validity {
+  readonly files: Files;
 }
 
 /** In the order in which Caddy writes them. */
@@ -27,11 +30,11 @@ const LETS_ENCRYPT = ["acme-v02", "acme-staging-v02"].map(
 );
 
 export class CaddyStorage {
-  readonly #root: string;
+  readonly root: string;
   #seen = new Map<string, { stampMs: number; certificate: Certificate | undefined }>();
 
   constructor(root: string) {
-    this.#root = root;
+    this.root = root;
   }
 
   /** The intact certificates, by `ISSUER/HOST`. */
@@ -45,10 +48,7 @@ export class CaddyStorage {
         // Until the last file changes, a renewal may be half written.
         const stampMs = this.#open([...folder, `${host}.json`], (it) => fs.statSync(it).mtimeMs);
         if (stampMs === undefined) continue;
-        const read = (extension: string): string =>
-          this.#open([...folder, `${host}.${extension}`], (it) =>
-            fs.statSync(it).isFile() ? fs.readFileSync(it, "utf8") : "",
-          ) ?? "";
+        const read = (extension: string): string => this.#read([...folder, `${host}.${extension}`]);
         const known = before.get(name);
         const certificate =
           known?.stampMs === stampMs
@@ -60,11 +60,21 @@ export class CaddyStorage {
     return intact;
   }
 
+  /** The copies of the operator's own certificates, which the task's script puts beside Caddy's. */
+  given(isUsed: (file: string) => boolean): (Validity & { readonly names: readonly string[] })[] {
+    const files = fs.readdirSync(this.root).filter((it) => it.endsWith(".pem") && isUsed(it));
+    return files.flatMap((file) => {
+      const leaf = ignoreErrors(() => new X509Certificate(this.#read([file])));
+      const names = leaf?.subjectAltName?.toLowerCase().match(/(?<=dns:)[^,]+/g) ?? [];
+      return leaf ? { ...validityOf(leaf), names } : [];
+    });
+  }
+
   put(name: string, { files }: Certificate): void {
     const [issuer = "", host = ""] = name.split("/");
     const folder = [...CERTIFICATES, safeName(issuer), safeName(host)];
     for (const extension of EXTENSIONS)
-      writeBeneath(this.#root, [...folder, `${safeName(host)}.${extension}`], files[extension]);
+      writeBeneath(this.root, [...folder, `${safeName(host)}.${extension}`], files[extension]);
   }
 
   /** Caddy registers an account that has no status, and so finds the one that has this key. */
@@ -76,14 +86,20 @@ export class CaddyStorage {
       const issuer = url.replace(/^https:\/\/|\/*(?:\?.*)?$/g, "").replaceAll("/", "-");
       const folder = ["caddy", "acme", safeName(issuer), "users", safeName(email)];
       const contact = [`mailto:${email}`];
-      writeBeneath(this.#root, [...folder, `${user}.key`], key);
-      writeBeneath(this.#root, [...folder, `${user}.json`], JSON.stringify({ contact }));
+      writeBeneath(this.root, [...folder, `${user}.key`], key);
+      writeBeneath(this.root, [...folder, `${user}.json`], JSON.stringify({ contact }));
     }
+  }
+
+  #read(names: readonly string[]): string {
+    const read = (path: string) =>
+      fs.statSync(path).isFile() ? fs.readFileSync(path, "utf8") : "";
+    return this.#open(names, read) ?? "";
   }
 
   /** Undefined if it is missing. */
   #open<Value>(names: readonly string[], use: (path: string) => Value): Value | undefined {
-    const opened = ignoreErrors(() => openBeneath(this.#root, names));
+    const opened = ignoreErrors(() => openBeneath(this.root, names));
     if (opened === undefined) return undefined;
     try {
       return use(`/proc/self/fd/${opened}`);
@@ -99,8 +115,12 @@ export function parseCertificate(files: Files): Certificate | undefined {
     JSON.parse(files.json);
     const leaf = new X509Certificate(files.crt);
     if (!leaf.checkPrivateKey(createPrivateKey(files.key))) return undefined;
-    return { files, issuedMs: Date.parse(leaf.validFrom), expiresMs: Date.parse(leaf.validTo) };
+    return { files, ...validityOf(leaf) };
   });
+}
+
+function validityOf({ validFrom, validTo }: X509Certificate): Validity {
+  return { issuedMs: Date.parse(validFrom), expiresMs: Date.parse(validTo) };
 }
 
 /** Replaces a file atomically. It belongs to the owner of `root`, who is the task's user. */

@@ -17,7 +17,7 @@ import { whyApart } from "../../worker/protocol/link/peers.ts";
 import { projectOf } from "../../worker/protocol/networks.ts";
 import { segmentationOf } from "../../worker/protocol/segments.ts";
 import type { Address, PortKey } from "../../worker/protocol/services/endpoints.ts";
-import { ok } from "../../worker/std/result.ts";
+import { err, ok } from "../../worker/std/result.ts";
 
 const RANGE = "10.238.0.0/15";
 const SHOP = projectOf({ id: "/shop/web", role: "marathon" });
@@ -246,6 +246,39 @@ test("another program keeps its port while it or the agent restarts", async () =
   // The agent's own port is not served, even if an earlier agent opened it.
   expect(await agent([key], [key])()).toMatch(/the agent needs it/);
   expect(redirected).toEqual([key]);
+});
+
+test("a published port counts as lost only if it has been open", async () => {
+  const { server, port } = await program();
+  server.close();
+  const folder = mkdtempSync(join(tmpdir(), "publisher-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const key: PortKey = `${port}/tcp`;
+  const publishedPorts: PortKey[] = [];
+  let isTaken = true;
+  const publisher = new Publisher({
+    gateway: {
+      publishedPorts,
+      listen: async (_, at) =>
+        isTaken ? err("EADDRINUSE") : ok(at ? publishedPorts.push(key) : 0),
+    },
+    services: () => [listed("/web", { published: [{ key, port: 0 }] })],
+    projects: { hosts: () => true, redirect: async () => {} },
+    isMapped: () => false,
+    ownPorts: [],
+    ip: "127.0.0.1",
+    master: new URL("http://lost.test"),
+    file: join(folder, "busy"),
+    monotonicMs: () => 0,
+    log() {},
+  });
+  const lost = [];
+  for (isTaken of [true, false, true, true, false]) {
+    publishedPorts.length = 0;
+    await publisher.update();
+    lost.push(publisher.lostPorts.length);
+  }
+  expect(lost).toEqual([0, 0, 1, 1, 0]);
 });
 
 test("neither a dead machine nor a failed command separates peers", () => {

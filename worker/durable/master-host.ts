@@ -226,6 +226,11 @@ export class MasterHost implements Served<MasterRpc> {
     this.#gate.refused(claimed, "LOGIN", { code: "CREDENTIALS_WRONG" });
   }
 
+  async fullDisks(suspect?: string): Promise<readonly string[]> {
+    if (suspect) await this.#current().recorder.followers.fullDisks.suspect(suspect);
+    return this.#current().recorder.followers.fullDisks.objects;
+  }
+
   libmesosCalled(): void {
     noteLibmesos(this.#ports.store.values, this.#runtime.nowMs());
   }

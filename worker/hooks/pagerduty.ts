@@ -39,7 +39,7 @@ const CONDITIONS: readonly Condition[] = [
 /** By the verb of the event's type. The others are `info`. */
 const SEVERITIES = [
   ["critical", /^service\.(crash_loop|down)$/],
-  ["error", /\.(down|degraded)$/],
+  ["error", /\.(down|degraded|fault_found)$/],
   [
     "error",
     /\.(failed|failing|error|lost|dropped|gone|unreachable|obstructed|silent|stuck|disabled)$/,
@@ -108,7 +108,7 @@ function conditionsOf(types: readonly string[]): readonly Condition[] {
 function subjectOf(message: HookMessage, kind = message.type.split(".")[0]): string | undefined {
   if ("definition" in message) return `${kind}:${message.definition.id}`;
   if ("task" in message) return `task:${message.task.id}`;
-  if ("agent" in message) return `${kind}:${message.agent.id}`;
+  if ("agent" in message) return `${message.problem ?? kind}:${message.agent.id}`;
   if ("framework" in message) return `${kind}:${message.framework.id}`;
   if ("hook" in message) return `hook:${message.hook.name}`;
   if ("token" in message) return `token:${message.token.id}`;

@@ -24,6 +24,7 @@ import {
 import type { ProbeObjects } from "../ports/probe.ts";
 import { UPLOAD_LIMIT_BYTES } from "../protocol/blobs.ts";
 import { type BuildFacts, versionFacts } from "../protocol/build-facts.ts";
+import { clustersWithFullDisk, mayBeDiskFull } from "../runtime/full-disks.ts";
 import type { writeLog } from "../runtime/log.ts";
 import { Reservation } from "../runtime/reservation.ts";
 import { type Runtime, stackOf, systemRuntime } from "../runtime/runtime.ts";
@@ -104,13 +105,11 @@ export interface AppOptions extends EntranceOptions {
 export function createApp(deployment: Deployment, options: AppOptions): Hono<EdgeEnv> {
   const app = new Hono<EdgeEnv>({ getPath: ({ url }) => targetOf(url).path });
   const entrance = new Entrance(deployment, options);
-  const disk = { isFull: false };
   const uploadLimit = new UploadLimit(options.uploadLimitBytes ?? UPLOAD_LIMIT_BYTES);
   const tickets = new Tickets();
   const { runtime = systemRuntime } = options;
   app.use(async (context, next) => {
     if (options.frontDoorKey !== undefined) tickets.note(context.req.raw.headers);
-    context.set("disk", disk);
     beginTrace(context, runtime);
     context.set("log", options.log);
     context.set("database", options.database);
@@ -146,7 +145,7 @@ export function createApp(deployment: Deployment, options: AppOptions): Hono<Edg
     const known = wayToUi(context) ?? (await libmesos.note(context));
     return respond(context, known ?? edgeErrors.NOT_FOUND(context.req.path));
   });
-  app.onError((error, context) => respond(context, failed(error, context)));
+  app.onError(async (error, context) => respond(context, await failed(error, context)));
   return app;
 }
 
@@ -252,16 +251,25 @@ async function headOnly(answer: Response): Promise<Response> {
   return new Response(null, { status: answer.status, headers });
 }
 
-function failed(error: Error, context: EdgeContext): Answer {
+/** The master sends the alert, and finds out when the object can write again. */
+async function noteFullDisk({ object }: ObjectUnreached, context: EdgeContext): Promise<void> {
+  // Both are missing if the request has not got as far as a cluster.
+  const { entry, cluster }: Partial<EdgeContext["var"]> = context.var;
+  // The client gets the first error, whatever the master does.
+  if (object !== "master") await cluster?.master.fullDisks(object).catch(() => {});
+  if (entry) clustersWithFullDisk.add(entry.id);
+}
+
+async function failed(error: Error, context: EdgeContext): Promise<Answer> {
   const isLink = context.req.path.startsWith("/agent-link/");
   if (error instanceof ClusterDeleted) {
     const { clusterName, host } = targetOf(context.req.url);
     const answer = directoryErrors.CLUSTER_NOT_FOUND(clusterName ?? host);
     return isLink ? linkError(answer) : answer;
   }
+  if (error instanceof ObjectUnreached && mayBeDiskFull(error)) await noteFullDisk(error, context);
   if (error instanceof DiskFull) {
     const answer = edgeErrors.DISK_FULL();
-    context.get("disk").isFull = true;
     logRequest(context, "error", `${answer.body} (${error.message})`);
     return isLink ? linkError(linkErrors.TRY_AGAIN(answer.body)) : answer;
   }

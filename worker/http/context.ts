@@ -53,8 +53,6 @@ export interface EdgeEnv {
     /** Keeps built images and large files. */
     blobs: BlobBucket | undefined;
     uploadLimit: UploadLimit;
-    /** Whether an object last reported a full disk. Only then does `/health` call the master. */
-    disk: { isFull: boolean };
   };
 }
 

@@ -8,6 +8,7 @@ import { MasterHost, type MasterPorts } from "../durable/master-host.ts";
 import { Store } from "../durable/store/store.ts";
 import { historyOf } from "../history/postgres.ts";
 import { DEFAULT_CLUSTER } from "../protocol/deployment.ts";
+import { clustersWithFullDisk, mayBeDiskFull } from "../runtime/full-disks.ts";
 import { objectRuntime } from "../runtime/runtime.ts";
 import { CallDepth } from "./call-depth.ts";
 import { chargesIn } from "./charges.ts";
@@ -23,7 +24,7 @@ import {
 import { ALARM, type Meter } from "./meter.ts";
 import { expose, KEEPER_METHODS, MASTER_METHODS, METER_METHODS } from "./methods.ts";
 import { meterOf } from "./object-meter.ts";
-import { Probe, type ProbeCall, type ProbeReply } from "./probe.ts";
+import { Probe, type ProbeCall, type ProbeReply, tryWrite } from "./probe.ts";
 
 /** Gives tests the object's store. RPC cannot reach a symbol. */
 export const store = Symbol("store");
@@ -59,6 +60,15 @@ export class MasterObject extends DurableObject<Env> {
     this.#depth = new CallDepth({ runtime, alarm: ctx.storage });
     this.#probe = new Probe(ctx, env, { clusterId, depth: this.#depth });
     const stubs = stubsWithDepth(stubsOf(env, clusterId), this.#depth);
+    const watched = <T>(object: string, call: Promise<T>): Promise<T> =>
+      call.catch((error: unknown) => {
+        if (mayBeDiskFull(error)) {
+          // Without a client's request, the edge would not learn of it.
+          clustersWithFullDisk.add(clusterId);
+          void host.fullDisks(object);
+        }
+        throw error;
+      });
     const ports: MasterPorts = {
       clusterId,
       runtime,
@@ -68,14 +78,15 @@ export class MasterObject extends DurableObject<Env> {
       history: historyOf(env),
       abort: (reason) => ctx.abort(reason),
       pause: (durationMs) => scheduler.wait(durationMs),
-      callRelay: (call) => stubs.relay(call.relayId).fromMaster(call),
+      tryWrite: (name) => watched(name, tryWrite(env, clusterId, name)),
+      callRelay: (call) => watched(call.relayId, stubs.relay(call.relayId).fromMaster(call)),
       callBuiltIn: (name, delivered) =>
-        stubs
-          .framework(name)
-          .exchange(delivered)
-          .finally(() => this.#meter.blame(`built_in|${name}`)),
+        watched(name, stubs.framework(name).exchange(delivered)).finally(() =>
+          this.#meter.blame(`built_in|${name}`),
+        ),
     };
-    this.#keeper = new Keeper(new MasterHost(ports, settings), {
+    const host: MasterHost = new MasterHost(ports, settings);
+    this.#keeper = new Keeper(host, {
       ...ports,
       settings,
       store: this[store],

@@ -35,6 +35,7 @@ export const MASTER_METHODS = methodsOf<MasterRpc>()(
   "passwords",
   "loginFailed",
   "libmesosCalled",
+  "fullDisks",
   "hasRelay",
   "relayOf",
   "relayBatch",

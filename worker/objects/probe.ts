@@ -3,8 +3,10 @@
  *
  * 1. Chains use raw stubs, because they are meant to reach the limit that `CallDepth` avoids.
  * 2. Only the objects of a scratch cluster write or wait. The directory only describes itself.
+ * 3. TRY_WRITE is the exception: a master sends it to any object that has found its disk full.
  */
 
+import { builtInNames } from "../api/built-ins.ts";
 import {
   CHAIN_CALLS_MAX,
   type ProbedChain,
@@ -22,7 +24,7 @@ type WakingEvent = "alarm" | "frame";
 
 export type ProbeCall =
   | { readonly type: "DESCRIBE"; readonly kind: ProbedKind; readonly name: string }
-  | { readonly type: "COMMIT" | "WAKE_UP" }
+  | { readonly type: "COMMIT" | "WAKE_UP" | "TRY_WRITE" }
   | { readonly type: "EVICT"; readonly alarmAfterMs: number }
   /** `calls` have arrived with this one. */
   | { readonly type: "CHAIN"; readonly calls: number }
@@ -35,6 +37,10 @@ export interface ProbeReply {
   readonly wakeUp?: ProbedWakeUp;
 }
 
+interface Probed {
+  probe(call: ProbeCall): Promise<ProbeReply>;
+}
+
 interface Eviction {
   readonly dueMs: number;
   readonly wakeUp?: ProbedWakeUp;
@@ -43,6 +49,9 @@ interface Eviction {
 export const EVICTED = "evicted by rimrock cluster check";
 const EVENT_WAIT_MS = 10_000;
 const KEY = "probe";
+const TRIAL_KEY = "trial-write";
+/** A few bytes would still fit into the space that the failed write has left. */
+const TRIAL_BYTES = 120_000;
 
 let isolate: string | undefined;
 
@@ -65,8 +74,16 @@ export function callProbe(
   const { MASTER: master, RELAY: relay, DIRECTORY: directory, FRAMEWORK: framework } = env;
   const bindings = { master, relay, directory, services: framework, runs: framework };
   const binding = kind === "jobs" ? framework : bindings[kind];
-  const stub = stubMaker<{ probe(call: ProbeCall): Promise<ProbeReply> }>(env, binding);
+  const stub = stubMaker<Probed>(env, binding);
   return stub(objectName(clusterId, kind)).probe(call);
+}
+
+/** `object`: `directory`, or the name of a relay or a built-in framework. */
+export function tryWrite(env: Env, clusterId: string, object: string): Promise<ProbeReply> {
+  const call = { type: "TRY_WRITE" } as const;
+  const kind = (["directory", ...builtInNames] as const).find((name) => name === object);
+  if (kind) return callProbe(env, { clusterId, kind }, call);
+  return stubMaker<Probed>(env, env.RELAY)(`${clusterId}/${object}`).probe(call);
 }
 
 /** Two objects that are otherwise idle call each other in turn. */
@@ -107,7 +124,16 @@ export class Probe {
     this.#depth = depth;
   }
 
+  async #tryWrite(): Promise<ProbeReply> {
+    const { storage } = this.#ctx;
+    storage.kv.put(TRIAL_KEY, new Uint8Array(TRIAL_BYTES).fill(1));
+    await storage.sync();
+    storage.kv.delete(TRIAL_KEY);
+    return {};
+  }
+
   async serve(call: ProbeCall): Promise<ProbeReply> {
+    if (call.type === "TRY_WRITE") return await this.#tryWrite();
     if (call.type === "DESCRIBE") return { object: this.#describe(call.kind, call.name) };
     if (!this.#isScratch) throw new Error("only the objects of a scratch cluster can be probed");
     const { storage } = this.#ctx;

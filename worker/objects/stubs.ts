@@ -320,7 +320,7 @@ export async function reach<T>(name: string, use: () => Promise<T>): Promise<T> 
     return await use();
   } catch (error) {
     const message = `${name}: ${String(error)}`;
-    throw new (failureClass(message))(message, { cause: error });
+    throw Object.assign(new (failureClass(message))(message, { cause: error }), { object: name });
   }
 }
 

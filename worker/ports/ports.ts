@@ -181,6 +181,8 @@ export interface MasterPort extends KeeperPort, MeterPort {
   ): Promise<readonly (PasswordHash | undefined)[] | RefusedRead>;
   /** Records a wrong password in the audit log. */
   loginFailed(claimed: Principal): Promise<void>;
+  /** The objects that cannot write. `suspect`: a call to that one has failed. */
+  fullDisks(suspect?: string): Promise<readonly string[]>;
   /** Remembers for a while that a client has tried Mesos' v0 protocol. */
   libmesosCalled(): Promise<void>;
   /** Whether the caller may upload the output of tasks as this agent. */
@@ -291,6 +293,8 @@ export interface RelayPort extends MeterPort {
 /** An object did not answer: it is restarting or overloaded, or the connection broke. */
 export class ObjectUnreached extends Error {
   override readonly name = "ObjectUnreached";
+  /** `master`, `directory`, or the name of a relay or a built-in framework. */
+  object = "master";
 }
 
 /** The object could not write because its disk is full. */

@@ -57,7 +57,7 @@ export class GroupProcesses {
       this.#members.delete(groupId);
       const holder = this.#holder(groupId);
       if (holder !== undefined) signalProcess(holder.pid, "SIGKILL");
-      rmSync(this.#pathOf(groupId, "holder"), { force: true });
+      ignoreErrors(() => rmSync(this.#pathOf(groupId, "holder"), { force: true }));
     }
   }
 

@@ -282,9 +282,8 @@ export class DockerContainerizer implements Containerizer {
     if (this.#execs.has(id)) return this.#execs.remove(id);
     await this.destroy(id);
     const container = this.#containers.get(id);
-    if (container === undefined) return;
     this.#containers.delete(id);
-    if (container.dockerId !== "") await this.#removeFromDocker(container.dockerId);
+    if (container?.dockerId) await this.#removeFromDocker(container.dockerId);
     this.#records.remove(id);
     this.#stopWatchIfIdle();
   }

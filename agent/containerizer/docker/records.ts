@@ -92,7 +92,7 @@ export class DockerRecords {
       // Unlike a rename, this fails if the record exists.
       linkSync(own, path);
     });
-    rmSync(own, { force: true });
+    ignoreErrors(() => rmSync(own, { force: true }));
     return reserved;
   }
 

@@ -12,8 +12,11 @@ import {
 } from "node:fs";
 import type { FileHandle } from "node:fs/promises";
 import { dirname } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { type ContainerId, containerId, type FileError } from "../containerizer.ts";
+
+export const WRITABLE_POLL_MS = 1_000;
 
 /** The error's code, like "ENOENT", or its message if it has no code. */
 export function errnoOf(cause: unknown): string {
@@ -31,6 +34,18 @@ export function tryFile<T>(operation: string, path: string, action: () => T): Re
     return ok(action());
   } catch (cause) {
     return err(fileError(operation, path, cause));
+  }
+}
+
+/** Repeats `action` for as long as it finds the file system read-only. */
+export async function onceWritable(action: () => Promise<void>): Promise<void> {
+  for (;;) {
+    try {
+      return await action();
+    } catch (cause) {
+      if (errnoOf(cause) !== "EROFS") throw cause;
+      await sleep(WRITABLE_POLL_MS);
+    }
   }
 }
 

@@ -96,7 +96,7 @@ export class Records {
   whyUnwritable(): string | undefined {
     const path = join(this.directory, ".trial");
     const written = writePrivate(path, "x".repeat(BLOCK_BYTES));
-    rmSync(path, { force: true });
+    ignoreErrors(() => rmSync(path, { force: true }));
     return written.ok ? undefined : written.error.errno;
   }
 
@@ -129,7 +129,7 @@ export class Records {
 
   removeSpare(path: string): void {
     for (const suffix of [...SPARE_SUFFIXES, ".stdout", ".stderr"])
-      rmSync(path + suffix, { force: true });
+      ignoreErrors(() => rmSync(path + suffix, { force: true }));
   }
 
   /** Gives a spare's records to a container whose id is reserved. */
@@ -139,7 +139,7 @@ export class Records {
       return true;
     } catch {
       // The spare's exit must not be read as the container's.
-      rmSync(`${this.pathOf(id)}.ended`, { force: true });
+      ignoreErrors(() => rmSync(`${this.pathOf(id)}.ended`, { force: true }));
       return false;
     }
   }

@@ -80,7 +80,7 @@ export class TerminalInputs {
 
   /** Idempotent. */
   remove(id: string): void {
-    rmSync(join(this.#directory, id), { force: true });
+    ignoreErrors(() => rmSync(join(this.#directory, id), { force: true }));
   }
 }
 

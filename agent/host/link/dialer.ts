@@ -4,6 +4,7 @@ import { err, ok, type Result } from "../../../worker/std/result.ts";
 import { errnoOf } from "../../containerizer/host/files.ts";
 import { agentHeaders, type ExtraHeaders } from "../../http-client/headers.ts";
 import type { Outward } from "../../http-client/outward.ts";
+import type { ClockWatch } from "./clock-watch.ts";
 import {
   ANSWER_BYTES_MAX,
   KEEPALIVE_MS,
@@ -24,6 +25,7 @@ interface Target {
   readonly master: URL;
   readonly outward: Outward;
   readonly headers: ExtraHeaders;
+  readonly clockWatch?: ClockWatch;
 }
 
 export function createDialer(
@@ -46,7 +48,7 @@ export function socketRuntime(log: SocketRuntime["log"]): SocketRuntime {
 }
 
 function upgrade(
-  { master, outward, headers }: Target,
+  { master, outward, headers, clockWatch }: Target,
   path: string,
   { token, timeoutMs }: PostOptions,
 ): Promise<Result<Wire, PostError>> {
@@ -69,6 +71,7 @@ function upgrade(
     }
     socket.on("error", (cause) => settle(noAnswer(errnoOf(cause))));
     socket.once("upgrade", (response) => response.socket.setKeepAlive(true, KEEPALIVE_MS));
+    if (clockWatch) socket.once("upgrade", clockWatch.expect());
     socket.once("open", () => settle(ok(wireOf(socket))));
     socket.once("unexpected-response", async (_request, response) => {
       const answer = await readAnswer(response, master);

@@ -14,6 +14,7 @@ import type { Secret } from "../../../worker/std/secret.ts";
 import { errnoOf } from "../../containerizer/host/files.ts";
 import { agentHeaders, describeRedirect, type ExtraHeaders } from "../../http-client/headers.ts";
 import type { Outward } from "../../http-client/outward.ts";
+import type { ClockWatch } from "./clock-watch.ts";
 
 export type Posted = Result<string, PostError>;
 
@@ -62,7 +63,12 @@ const CONNECT_TIMEOUT_MS = 10_000;
 export const KEEPALIVE_MS = 3_000;
 
 /** `base`: http or https, a path of its own is kept as a prefix. */
-export function createPoster(base: URL, outward: Outward, extra: ExtraHeaders = new Map()): Poster {
+export function createPoster(
+  base: URL,
+  outward: Outward,
+  extra: ExtraHeaders = new Map(),
+  clock?: ClockWatch,
+): Poster {
   const common = { ...agentHeaders(extra), "content-type": "application/json" };
   const agent = outward.agentFor(base);
   const request = base.protocol === "https:" ? httpsRequest : httpRequest;
@@ -89,6 +95,7 @@ export function createPoster(base: URL, outward: Outward, extra: ExtraHeaders = 
         clearTimeout(timer);
         resolve({ result, stale });
       }
+      if (clock) sent.once("response", clock.expect());
       sent.once("socket", (socket) => socket.setKeepAlive(true, KEEPALIVE_MS));
       sent.once("error", (cause) => {
         const errno = errnoOf(cause);

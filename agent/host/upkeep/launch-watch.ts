@@ -10,6 +10,7 @@ import { statfs } from "node:fs/promises";
 import { errnoOf } from "../../containerizer/host/files.ts";
 import { captureProgram } from "../../containerizer/host/programs.ts";
 import type { Log } from "../log.ts";
+import { isReadOnly } from "../work-directory.ts";
 
 export interface LaunchWatchOptions {
   /** Any directory on the disk to watch. */
@@ -67,6 +68,12 @@ export class LaunchWatch {
   }
 
   async #check(): Promise<void> {
+    const { directory } = this.#options;
+    // Nothing can be deleted either.
+    if (isReadOnly(directory))
+      return this.#report(
+        `the file system of ${directory} is read-only (EROFS); repair it, and mount it writable`,
+      );
     let obstacle = await this.#diskObstacle();
     if (obstacle !== undefined) {
       this.#report(obstacle);

@@ -218,7 +218,7 @@ export abstract class MemoryAgent {
     const world = this.#world;
     const { clock } = world;
     if (changes.length > 0 && clock.nowMs < this.diskFullUntilMs) {
-      return err({ message: "ENOSPC", isDiskFull: true });
+      return err({ message: "ENOSPC", disk: "full" });
     }
     witness?.stepped(batch);
     const crashes = world.fault("agentCrashed");

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, describe, expect, test } from "vitest";
 import type { CompletedRunRow } from "../../../agent/core/rows.ts";
 import { noRows } from "../../../agent/core/state.ts";
-import { Checkpoint, isDiskFull } from "../../../agent/host/checkpoint.ts";
+import { Checkpoint, diskTrouble } from "../../../agent/host/checkpoint.ts";
 import { assert } from "../../../worker/std/assert.ts";
 import type { Change } from "../../../worker/std/table.ts";
 import { requirement } from "../../support/require.ts";
@@ -70,7 +70,7 @@ describe.skipIf(root.missing)(root.title("a checkpoint on a full disk"), () => {
     let refused = commit();
     while (refused.ok) refused = commit();
     expect(rows.length).toBeGreaterThan(40);
-    expect(isDiskFull(refused.error)).toBe(true);
+    expect(diskTrouble(refused.error)).toBe("full");
     expect(commit().ok).toBe(false);
     empty(path);
     expect(commit().ok).toBe(true);
@@ -175,6 +175,36 @@ describe.skipIf(root.missing)(root.title("an agent on a full disk"), () => {
     execFileSync("mount", ["--bind", "-o", "ro", sandboxes, sandboxes]);
     master.run("refused", "true");
     expect((await master.state("refused", "TASK_FAILED")).message).toMatch(/sandbox .*: EROFS/);
+  });
+
+  test("reports a read-only disk, ends tasks on it, waits for it at a start, and recovers", async () => {
+    const { master, workDirectory, args, agent } = await agentOnSmallDisk();
+    // A file system with open files cannot be remounted.
+    const lock = () => execFileSync("mount", ["--bind", "-o", "ro", workDirectory, workDirectory]);
+    const unlock = () => execFileSync("umount", ["--lazy", workDirectory]);
+    master.run("killed", "exec sleep 1000");
+    await master.state("killed", "TASK_RUNNING");
+    lock();
+    try {
+      const ids = { framework_id: { value: "f1" }, task_id: { value: "killed" } };
+      master.send({ type: "KILL_TASK", kill_task: { ...ids, run_number: 1n } });
+      await master.state("killed", "TASK_KILLED");
+      await master.until("it says so", () => master.standing?.obstacle?.match(/read-only/)?.[0]);
+    } finally {
+      unlock();
+    }
+    await master.until("it is well again", () => isWell(master));
+    const records = readdirSync(join(workDirectory, "meta/runtime"));
+    expect(records.filter((name) => !name.startsWith("."))).toEqual([]);
+    master.run("later", "true");
+    await master.state("later", "TASK_FINISHED");
+
+    agent.child.kill("SIGKILL");
+    await agent.ended;
+    lock();
+    const [next] = await Promise.all([startAgent(args), sleep(5_000).then(unlock)]);
+    await master.until("it registers", () => master.registrations[1]);
+    expect(agent.log() + next.log()).not.toMatch(/^\s+at /m);
   });
 
   test("starts on it, and finds its tasks", async () => {

@@ -30,9 +30,9 @@ const stopCrashing = async (it) => {
   delete it.launches.web;
   await it.rimrock("service restart /shop/web --force");
 };
-const requests = (fault) => ({
+const requests = (fault, extent) => ({
   apps: [web()],
-  inflict: (it) => it.reportRequests(fault),
+  inflict: (it) => it.reportRequests(fault, extent),
   repair: (it) => it.reportRequests(undefined),
 });
 const link = (apps) => ({
@@ -49,6 +49,13 @@ const attribute = (name, value) => ({
   inflict: (it) => it.setAttribute("north", name, value),
   repair: (it) => it.setAttribute("north", name, undefined),
 });
+const fault = (name) => {
+  const report = (why) => (it) => {
+    it.setAttribute("north", `rimrock_fault.${name}`, why);
+    it.setAttribute("north", "rimrock_fault", why && name);
+  };
+  return { inflict: report("It is broken."), repair: report(undefined) };
+};
 const job = (more, name = "nightly") => ({
   name,
   command: "job",
@@ -144,11 +151,28 @@ export const SCENARIOS = {
   "services.network": link([db(), web()]),
   "service.requests_fail": requests("REQUESTS_FAIL"),
   "service.requests_hang": requests("REQUESTS_HANG"),
+  "service.requests_partial": requests("REQUESTS_FAIL", { type: "PART" }),
+  "service.url": requests("REQUESTS_FAIL", { type: "URL", path: "/old" }),
   "service.stuck": power([db({ instances: 2, ...APART })], "north"),
   "service.degraded": {
     apps: [web()],
     inflict: (it) => it.setHealthy(it.tasks("web")[0], false),
     repair: setAll("web", true),
+  },
+  "services.cause": {
+    apps: [web(), web({ id: "api", cmd: "api", rimrock: { hosts: [] } })],
+    inflict(it) {
+      for (const name of ["web", "api"]) {
+        it.launches[name] = it.refuse;
+        for (const task of it.tasks(name)) it.crash(task);
+      }
+    },
+    async repair(it) {
+      for (const name of ["web", "api"]) {
+        delete it.launches[name];
+        await it.rimrock(`service restart /shop/${name} --force`);
+      }
+    },
   },
   "service.crashed": {
     apps: [web()],
@@ -290,6 +314,9 @@ export const SCENARIOS = {
     repair: (it) => it.cluster.agents.map((agent) => agent.obstruct(undefined)),
   },
   "agent.disk": attribute("disk.pressure", 90),
+  "agent.port": fault("port"),
+  "agent.clock": fault("clock"),
+  "agent.certificate": fault("certificate"),
   "agent.gpus_failed": attribute(GPU_FAILURES_ATTRIBUTE, "xid"),
   "agent.gpus_idle": {
     async inflict(it) {
@@ -397,6 +424,19 @@ export const SCENARIOS = {
     },
   },
 
+  "master.disk": {
+    async inflict(it) {
+      const fetch = () => Promise.reject(new Error("SQLITE_FULL"));
+      it.cluster.site.ports.tryWrite = fetch;
+      await it.cluster.restartMaster();
+      vi.spyOn(it.cluster.plane.framework("services"), "stub").mockReturnValueOnce({ fetch });
+      await it.cluster.request("GET", "/services");
+    },
+    async repair(it) {
+      it.cluster.site.ports.tryWrite = async () => {};
+      await it.cluster.restartMaster();
+    },
+  },
   "master.policy": {
     async inflict(it) {
       Object.assign(policies, { custom: policies.drf });

@@ -3,7 +3,9 @@
 import { GPU_FAILURES_ATTRIBUTE } from "../../protocol/gpu-attributes.ts";
 import { DISK_PRESSURE_ATTRIBUTE } from "../../protocol/records/agent-state.ts";
 import type { EventBody, TypeOf } from "../../protocol/records/events.ts";
-import { type AgentState, timeOf } from "../../protocol/records/records.ts";
+import { faultOf, MACHINE_FAULTS } from "../../protocol/records/machine-faults.ts";
+import { sentenceOf } from "../../protocol/records/problems.ts";
+import { type AgentRecord, type AgentState, timeOf } from "../../protocol/records/records.ts";
 import { contains, equals, subtract, unreserved } from "../../resources/algebra.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { defined } from "../../std/assert.ts";
@@ -35,13 +37,32 @@ export function agentEvents(
   const alerts = alertTypesOf(before, after);
   if (after !== undefined) {
     const types = before ? typesOfChange(before, after) : (["agent.added"] as const);
-    return [...types, ...diskTypes(before, after), ...alerts].map((type) => ({ type, agent }));
+    const all = [...types, ...diskTypes(before, after), ...alerts];
+    return [...all.map((type) => ({ type, agent })), ...faultEvents({ before, after }, agent)];
   }
   const [end, state] = view.state.tables.goneAgent.has(agent.id)
     ? (["agent.gone", "GONE"] as const)
     : (["agent.removed", "REMOVED"] as const);
   const ended = { ...agent, state, since: timeOf(view.stamped.nowMs), obstacle: undefined };
-  return [end, ...alerts].map((type) => ({ type, agent: ended }));
+  const events = [end, ...alerts].map((type) => ({ type, agent: ended }));
+  return [...events, ...faultEvents({ before, after }, ended)];
+}
+
+/** A fault whose text changes is still the same fault. */
+function faultEvents(
+  { before, after }: Pick<TableChange<"agent">, "before" | "after">,
+  agent: AgentRecord,
+): readonly EventBody[] {
+  if (before?.attributes === after?.attributes) return [];
+  return MACHINE_FAULTS.flatMap((fault): EventBody[] => {
+    const [was, is] = [before, after].map((row) => row && faultOf(attributePairs(row), fault));
+    if (Boolean(was) === Boolean(is)) return [];
+    const problem = `agent.${fault}` as const;
+    const sentence = sentenceOf(problem, { name: agent.hostname });
+    return is
+      ? [{ type: "agent.fault_found", agent, problem, message: `${sentence}. ${is}` }]
+      : [{ type: "agent.fault_cleared", agent, problem, message: `Resolved: ${sentence}` }];
+  });
 }
 
 /** One event when a fault begins, and one when it ends, whatever it has turned into meanwhile. */

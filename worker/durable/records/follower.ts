@@ -52,6 +52,8 @@ export interface RecordPorts {
   readonly hooks?: Pick<SenderPorts, "keys" | "network"> | undefined;
   /** Absent without a database. */
   readonly history?: HistoryPort | undefined;
+  /** Has another object write a little. Absent where no disk can fill up, as in memory. */
+  readonly tryWrite?: ((object: string) => Promise<unknown>) | undefined;
   /** The cluster's id in the directory, which outlasts imports and restores. */
   readonly clusterId: string;
   /** For tests. */

@@ -4,6 +4,7 @@ import { Alerts } from "./alerts/alerts.ts";
 import { Archive } from "./archive/archive.ts";
 import { EventStreams } from "./event-streams.ts";
 import type { Follower, FollowerContext } from "./follower.ts";
+import { FullDisks } from "./full-disks.ts";
 import { HistoryOutbox } from "./history/outbox.ts";
 import { HookDeliveries } from "./hook-deliveries.ts";
 import { TaskCache } from "./lists/task-cache.ts";
@@ -15,6 +16,7 @@ export function createFollowers(context: FollowerContext) {
   const [usage, series] = [new Ledger(context), new Series(context)];
   const hooks = new HookDeliveries(context);
   const history = context.ports.history && new HistoryOutbox(context, context.ports.history);
+  const fullDisks = new FullDisks(context);
   return {
     // It completes the events of tasks, so it comes first.
     samples: new Samples(context, usage, series),
@@ -25,7 +27,8 @@ export function createFollowers(context: FollowerContext) {
     streams: new EventStreams(context),
     hooks,
     ...(history && { history }),
-    alerts: new Alerts(context, { hooks, history }),
+    fullDisks,
+    alerts: new Alerts(context, { hooks, history, fullDisks }),
   } satisfies Record<string, Follower>;
 }
 

@@ -13,11 +13,13 @@ import {
   readLoggingToggle,
 } from "../../api/request.ts";
 import { asLine, requestErrors } from "../../api/request-errors.ts";
-import type { DocumentPath } from "../../ports/ports.ts";
+import { type DocumentPath, ObjectOlder } from "../../ports/ports.ts";
 import { UPLOAD_METRICS } from "../../protocol/blobs.ts";
 import type { VersionFacts } from "../../protocol/build-facts.ts";
+import { FULL_DISKS_METRIC } from "../../protocol/records/alerts.ts";
 import { VERSION } from "../../protocol/user-agent.ts";
 import { double, object, string } from "../../protocol/wire/json-document.ts";
+import { clustersWithFullDisk } from "../../runtime/full-disks.ts";
 import { type EdgeAnswer, type EdgeContext, type Route, readOnly } from "../context.ts";
 import { targetOf } from "../target.ts";
 import { uploadMetrics } from "./blobs.ts";
@@ -102,9 +104,11 @@ async function someMetrics(context: EdgeContext, prefixes: readonly string[]): P
   const { cluster, principal } = context.var;
   const read = await cluster.master.document(principal, "/metrics/snapshot", {});
   const pick = async (json: string): Promise<Answer> => {
-    // The master does not know the store of uploads.
-    const uploads = prefixes.includes(UPLOAD_METRICS) ? await uploadMetrics(context) : [];
-    const wanted = [...Object.entries(JSON.parse(json)), ...uploads].filter(([name]) =>
+    const own = JSON.parse(json);
+    // The master does not know the store of uploads. On a full disk, that would fail the response.
+    const asksStore = prefixes.includes(UPLOAD_METRICS) && !own[FULL_DISKS_METRIC];
+    const uploads = asksStore ? await uploadMetrics(context) : [];
+    const wanted = [...Object.entries(own), ...uploads].filter(([name]) =>
       prefixes.some((prefix) => name.startsWith(prefix)),
     );
     return answerOf("application/json", JSON.stringify(Object.fromEntries(wanted)));
@@ -115,10 +119,15 @@ async function someMetrics(context: EdgeContext, prefixes: readonly string[]): P
 }
 
 async function health(context: EdgeContext): Promise<Answer> {
-  const disk = context.get("disk");
-  // This throws while the disk is still full.
-  if (disk.isFull) await readShort(context, { type: "GET_HEALTH" });
-  disk.isFull = false;
+  const { cluster, entry } = context.var;
+  if (!clustersWithFullDisk.has(entry.id)) return DONE;
+  // This throws while the master itself cannot write.
+  const full = await cluster.master.fullDisks().catch((error: unknown) => {
+    if (error instanceof ObjectOlder) return [];
+    throw error;
+  });
+  if (full.length > 0) return edgeErrors.DISK_FULL();
+  clustersWithFullDisk.delete(entry.id);
   return DONE;
 }
 

@@ -39,16 +39,14 @@ export const ALERT_EVENTS = {
     ends: "agent.disk_freed",
     endedBy: ["agent.gone", "agent.removed"],
   },
+  // Each kind of fault has its own alert, which `problem` names.
+  fault: { scope: "fault", begins: ["agent.fault_found"], ends: "agent.fault_cleared" },
   job: {
     begins: ["job.failing", "job.silent", "job.missed", "job.late", "job.long", "job.stuck"],
     ends: "job.recovered",
     endedBy: ["job.deleted"],
   },
-  run: {
-    begins: ["run.stuck"],
-    ends: "run.resolved",
-    endedBy: ["run.finished", "run.failed", "run.killed"],
-  },
+  run: { begins: ["run.stuck"], ends: "run.resolved" },
   framework: { scope: "scheduler", begins: ["framework.down"], ends: "framework.up" },
   offers: { scope: "offers", begins: ["framework.starved"], ends: "framework.served" },
   master: { begins: ["master.degraded"], ends: "master.recovered" },
@@ -66,8 +64,14 @@ export type AlertName = keyof typeof ALERT_EVENTS;
 export const STARVED_MS = 30_000;
 /** How many frameworks the filter `lost` finds. */
 export const LOST_FRAMEWORKS_METRIC = "rimrock/frameworks/lost";
+/** How many objects of the control plane cannot write. Absent while all can. */
+export const FULL_DISKS_METRIC = "rimrock/objects/disk_full";
 
 // The reasons that `status` and an alert have in common.
+export const DISK_FULL_TEXT =
+  "Its disk is full or broken. Tasks keep running, but changes, restarts and other alerts may fail. Free some disk space; it then recovers by itself";
+export const REVOKED_TEXT =
+  "Its key was revoked. To bring it back with its tasks and data, give the machine a new join token";
 export const POLICY_MISSING =
   "The master uses drf until you deploy the policy again, or choose another";
 

@@ -45,6 +45,8 @@ const verbs = {
     "obstructed",
     "disk_filling",
     "disk_freed",
+    "fault_found",
+    "fault_cleared",
     "returned",
     "deactivated",
     "reactivated",
@@ -197,7 +199,12 @@ interface Bodies {
     /** On `task.preempted`. */
     readonly preemption?: PreemptionRecord | undefined;
   };
-  agent: { readonly agent: AgentRecord };
+  agent: {
+    readonly agent: AgentRecord;
+    /** On `agent.fault_found` and `agent.fault_cleared`: the kind of problem, and its text. */
+    readonly problem?: string | undefined;
+    readonly message?: string | undefined;
+  };
   framework: {
     readonly framework: FrameworkRecord;
     /** On the events that begin and end an alert. */

@@ -78,6 +78,18 @@ export const PROBLEMS = {
     advice: SERVICE,
     alert: ["outage", "about a minute"],
   },
+  "service.requests_partial": {
+    severity: "failed",
+    sentence: "Service {id} fails some of its requests",
+    advice: ["View the logs", "service logs {id}"],
+    alert: ["outage", "about a minute, or five failures on a quiet site"],
+  },
+  "service.url": {
+    severity: "waiting",
+    sentence: "One client of service {id} keeps failing on one URL",
+    advice: ["View the logs", "service logs {id}"],
+    alert: { none: "Any client can cause it, and no other is affected." },
+  },
   "service.stuck": {
     severity: "failed",
     sentence: "Service {id} has an instance that needs an operator",
@@ -95,6 +107,12 @@ export const PROBLEMS = {
     sentence: "Services {ids} have a network problem",
     advice: SERVICE,
     alert: ["outage", "30 s"],
+  },
+  "services.cause": {
+    severity: "outage",
+    sentence: "{count} services fail for one reason: {ids}",
+    advice: ["View the first", "service show {id}"],
+    alert: ["outage", "the time for the first of each team, which stands for the others"],
   },
   "service.crashed": {
     severity: "failed",
@@ -198,6 +216,24 @@ export const PROBLEMS = {
     sentence: "The disk of agent {name} is filling up",
     advice: ["List its volumes", "volume list --agent {id}"],
     alert: ["disk", "its report"],
+  },
+  "agent.port": {
+    severity: "failed",
+    sentence: "Agent {name} has lost a port",
+    advice: MACHINE,
+    alert: ["fault", "its report"],
+  },
+  "agent.clock": {
+    severity: "failed",
+    sentence: "The clock of agent {name} is wrong",
+    advice: MACHINE,
+    alert: ["fault", "an error of a minute"],
+  },
+  "agent.certificate": {
+    severity: "failed",
+    sentence: "A certificate on agent {name} was not renewed",
+    advice: ["See why", "logs /rimrock-ingress"],
+    alert: ["fault", "its last two weeks, or the last sixth of a short lifetime, begin"],
   },
   "agent.gpus_failed": {
     severity: "failed",
@@ -340,6 +376,12 @@ export const PROBLEMS = {
     alert: { none: "Running work needs no uploads, and a rejected one names the limit." },
   },
 
+  "master.disk": {
+    severity: "failed",
+    sentence: "The control plane cannot save changes",
+    advice: ["Check again", "status"],
+    alert: ["master", "10 s, if the master itself can still write"],
+  },
   "master.policy": {
     severity: "failed",
     sentence: "The cluster's allocation policy is not deployed",

@@ -2,7 +2,7 @@
 
 import { UPLOAD_METRICS } from "../../protocol/blobs.ts";
 import { jobOf } from "../../protocol/jobs/framework.ts";
-import { LOST_FRAMEWORKS_METRIC } from "../../protocol/records/alerts.ts";
+import { FULL_DISKS_METRIC, LOST_FRAMEWORKS_METRIC } from "../../protocol/records/alerts.ts";
 import type { Counts, ListedFramework, ListKind, ListPage } from "../../protocol/records/lists.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
 import { runOf } from "../../protocol/run-tasks.ts";
@@ -28,6 +28,7 @@ import {
   taskConcerns,
 } from "./concerns.ts";
 import { surveyDisks, uploadConcerns } from "./disks.ts";
+import { afterFullDisk, surveyMachineFaults } from "./faults.ts";
 import { GPUS_ALLOCATED_METRIC, surveyGpus } from "./gpus.ts";
 import { surveyJobs } from "./jobs.ts";
 import { surveyRuns } from "./runs.ts";
@@ -53,21 +54,28 @@ const FAILING_MS = 600_000;
 const EXPLAINED = 2;
 const FIELDS = ["id", "run", "name", "state", "framework", "agent", "status"] as const;
 const METRICS = {
-  prefix: `rimrock/history/,rimrock/hooks/,rimrock/tokens/,rimrock/policy/,rimrock/libmesos/,${LOST_FRAMEWORKS_METRIC},${UPLOAD_METRICS},${GPUS_ALLOCATED_METRIC}`,
+  prefix: ["history", "hooks", "tokens", "policy", "libmesos"]
+    .map((it) => `rimrock/${it}/`)
+    .concat(FULL_DISKS_METRIC, LOST_FRAMEWORKS_METRIC, UPLOAD_METRICS, GPUS_ALLOCATED_METRIC)
+    .join(),
 };
 const METRIC_CHECKS = [outboxConcerns, uploadConcerns, policyConcerns, libmesosConcerns];
 
 export async function survey(get: Get, clock: Clock = systemClock): Promise<Survey> {
   const unchecked: string[] = [];
-  const note = (what: string) => (error: Error) =>
-    void unchecked.push(`Could not check ${what}: ${error.message}`);
-  const [tasks, agents, frameworks, roles, metrics, claims = []] = await Promise.all([
+  let isDiskFull = false;
+  const note = (what: string) => (error: Error) => {
+    isDiskFull ||= SchedulerError.is(error) && error.serverCode === "DISK_FULL";
+    return void unchecked.push(`Could not check ${what}: ${error.message}`);
+  };
+  const [tasks, agents, frameworks, roles, metrics, claims = [], faults = []] = await Promise.all([
     searchList(get, "tasks", { state: ["faulty"], sort: "-since", limit: 300, fields: FIELDS }),
     troubledAgents(get),
     searchList(get, "frameworks", { state: ["live"], sort: "last_offer", limit: 300 }),
     get("GET /roles", {}),
     get("GET /metrics/snapshot", METRICS).catch(note("history and webhooks")),
     surveyClaims(get).catch(note("the queue of claims")),
+    surveyMachineFaults(get).catch(note("the machines' faults")),
   ]);
   const nowMs = clock.now();
   const faulty = await currentFaults(get, tasks, nowMs);
@@ -86,7 +94,7 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
     at < EXPLAINED ? withReason(get, concern, note("why a framework gets no offers")) : concern;
   const known = [...(services?.concerns ?? []), ...(jobs?.concerns ?? [])];
   const concerns = [
-    ...agentConcerns(agents.agents, agents.count).concat(gpus, disks),
+    ...agentConcerns(agents.agents, agents.count).concat(faults, gpus, disks),
     ...known,
     ...frameworkConcerns(lost, nowMs),
     ...stuckRuns,
@@ -102,8 +110,9 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
     ...roleConcerns(roles.roles),
   ];
   const used = new Set(services?.agentIds);
+  concerns.sort((a, b) => rankOf(a, used) - rankOf(b, used));
   return {
-    concerns: concerns.sort((a, b) => rankOf(a, used) - rankOf(b, used)),
+    concerns: isDiskFull || metrics?.[FULL_DISKS_METRIC] ? afterFullDisk(concerns) : concerns,
     unchecked,
     detached_volumes: services?.detachedVolumes,
     idle_cpus: idle,

@@ -20,7 +20,7 @@ import type {
   ProcessLimit,
   RootFileSystem,
 } from "../../containerizer.ts";
-import { tryFile, writePrivate } from "../../host/files.ts";
+import { ignoreErrors, tryFile, writePrivate } from "../../host/files.ts";
 import { deleteFile } from "../../host/quick-delete.ts";
 import type { OciRuntime } from "../../images/spec.ts";
 import { processLimitsOf } from "../../supervisor/command-line.ts";
@@ -187,7 +187,7 @@ export class RuntimeLaunches {
 
   release(id: string): void {
     const path = this.#processFiles.get(id);
-    if (path !== undefined) deleteFile(path);
+    if (path !== undefined) ignoreErrors(() => deleteFile(path));
     this.#processFiles.delete(id);
   }
 

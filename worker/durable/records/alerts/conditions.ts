@@ -5,10 +5,11 @@ import { frameworkRecord } from "../../../core/records/framework.ts";
 import { hookRecord } from "../../../core/records/hook.ts";
 import { needsWarning } from "../../../core/records/token.ts";
 import type { MasterState } from "../../../core/state/state.ts";
-import { POLICY_MISSING } from "../../../protocol/records/alerts.ts";
+import { DISK_FULL_TEXT, POLICY_MISSING } from "../../../protocol/records/alerts.ts";
 import type { EventBody } from "../../../protocol/records/events.ts";
 import { sentenceOf } from "../../../protocol/records/problems.ts";
 import type { FollowedTurn } from "../follower.ts";
+import type { FullDisks } from "../full-disks.ts";
 import type { HistoryOutbox } from "../history/outbox.ts";
 import type { HookDeliveries } from "../hook-deliveries.ts";
 import type { Condition } from "./condition.ts";
@@ -20,6 +21,7 @@ export interface Sources {
   readonly state: MasterState;
   readonly hooks: HookDeliveries;
   readonly history: HistoryOutbox | undefined;
+  readonly fullDisks: FullDisks;
 }
 
 /** `open`: those that have been announced. */
@@ -35,12 +37,13 @@ export function* conditionsOf(
 }
 
 /** Then a turn that was not reviewed may have begun a condition. */
-export function hasFailingParts({ hooks, history }: Sources): boolean {
+export function hasFailingParts({ hooks, history, fullDisks }: Sources): boolean {
+  if (fullDisks.objects.length > 0) return true;
   return history?.trouble !== undefined || hooks.feeds.some(({ progress }) => progress.failure);
 }
 
-function* masterConditions({ state, history }: Sources): Iterable<Condition> {
-  const condition = (kind: "master.policy" | "master.history", why: string): Condition => {
+function* masterConditions({ state, history, fullDisks }: Sources): Iterable<Condition> {
+  const condition = (kind: `master.${"policy" | "history" | "disk"}`, why: string): Condition => {
     const message = `${sentenceOf(kind, {})}. ${why}`;
     return {
       key: kind,
@@ -51,6 +54,7 @@ function* masterConditions({ state, history }: Sources): Iterable<Condition> {
   };
   if (!isPolicyName(state.tables.cluster.get("cluster")?.policy ?? "drf"))
     yield condition("master.policy", POLICY_MISSING);
+  if (fullDisks.objects.length > 0) yield condition("master.disk", DISK_FULL_TEXT);
   if (history?.lastingTrouble) yield condition("master.history", history.lastingTrouble);
 }
 

@@ -1,0 +1,32 @@
+/** The broken parts that Rimrock reports about itself. */
+import { DISK_FULL_TEXT } from "../../protocol/records/alerts.ts";
+import { FAULT_ATTRIBUTE, faultOf, MACHINE_FAULTS } from "../../protocol/records/machine-faults.ts";
+import { type Get, searchList } from "../get.ts";
+import { type Concern, concern } from "./concerns.ts";
+
+export async function surveyMachineFaults(get: Get): Promise<Concern[]> {
+  const filter = { state: ["live"], attribute: [FAULT_ATTRIBUTE], limit: 20 } as const;
+  const { agents } = await searchList(get, "agents", filter);
+  return agents.flatMap(({ id, hostname: name, attributes }) =>
+    MACHINE_FAULTS.flatMap((fault) => {
+      const why = faultOf(attributes, fault);
+      const about = { kind: "agent", id } as const;
+      return why ? concern(`agent.${fault}`, { id, name }, { why, about }) : [];
+    }),
+  );
+}
+
+/** Without writing, the schedulers use no offer, so their reasons would blame the agents. */
+export function afterFullDisk(concerns: readonly Concern[]): Concern[] {
+  const why = "It may be unable to recover until the control plane can save changes";
+  return [
+    concern("master.disk", {}, { why: DISK_FULL_TEXT, about: { kind: "agents" } }),
+    ...concerns
+      .filter(({ kind }) => !/^claims?\./.test(kind))
+      .map((it) =>
+        ["service", "job", "run"].includes(it.about.kind)
+          ? { ...it, why, isTaskMessage: undefined }
+          : it,
+      ),
+  ];
+}
