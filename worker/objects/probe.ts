@@ -24,7 +24,8 @@ type WakingEvent = "alarm" | "frame";
 
 export type ProbeCall =
   | { readonly type: "DESCRIBE"; readonly kind: ProbedKind; readonly name: string }
-  | { readonly type: "COMMIT" | "WAKE_UP" | "TRY_WRITE" }
+  | { readonly type: "COMMIT" | "WAKE_UP" }
+  | { readonly type: "TRY_WRITE" }
   | { readonly type: "EVICT"; readonly alarmAfterMs: number }
   /** `calls` have arrived with this one. */
   | { readonly type: "CHAIN"; readonly calls: number }

@@ -1,4 +1,4 @@
-import {
+import fs, {
   appendFileSync,
   mkdirSync,
   mkdtempSync,
@@ -8,13 +8,18 @@ import {
   truncateSync,
   writeFileSync,
 } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect, test, vi } from "vitest";
 import type { ContainerId } from "../../../agent/containerizer/containerizer.ts";
 import type { CompletedRunRow, StoredRows } from "../../../agent/core/rows.ts";
 import { noRows } from "../../../agent/core/state.ts";
-import { Checkpoint, describeCheckpointError } from "../../../agent/host/checkpoint.ts";
+import {
+  Checkpoint,
+  describeCheckpointError,
+  diskTrouble,
+} from "../../../agent/host/checkpoint.ts";
 import type { AgentId, ExecutorId, FrameworkId, TaskId } from "../../../worker/protocol/ids.ts";
 import { assert } from "../../../worker/std/assert.ts";
 import type { Change } from "../../../worker/std/table.ts";
@@ -154,4 +159,31 @@ test("a folder that cannot be written is an error with its path", () => {
     ok: false,
     error: { code: "FILE_FAILED", path: join(path, "snapshot") },
   });
+});
+
+test("a commit that a read-only disk has torn can be repeated once it is writable", () => {
+  const path = directory();
+  const opened = Checkpoint.open(path);
+  assert(opened.ok, "it opens");
+  const { checkpoint } = opened.value;
+  const commit = () => checkpoint.commit([put(row(1))], { sync: true, save: () => noRows });
+  const { writeSync } = fs;
+  const refuse = (): never => {
+    throw Object.assign(new Error("read-only"), { code: "EROFS" });
+  };
+  vi.spyOn(fs, "ftruncateSync").mockImplementation(refuse);
+  vi.spyOn(fs, "writeSync")
+    .mockImplementation(refuse)
+    .mockImplementationOnce((file) => writeSync(file, "torn"));
+  syncBuiltinESMExports();
+  const refused = commit();
+  vi.restoreAllMocks();
+  syncBuiltinESMExports();
+  expect(!refused.ok && diskTrouble(refused.error)).toBe("read-only");
+  expect(commit().ok).toBe(true);
+  checkpoint.close();
+  const again = Checkpoint.open(path);
+  assert(again.ok, "it opens again");
+  expect(again.value.rows.completedRun).toEqual([row(1)]);
+  again.value.checkpoint.close();
 });
