@@ -1,58 +1,135 @@
 /** Decides from a router's counts whether a service's requests keep failing. Pure. */
 
-import { type RequestFault, requestsIn, TALLY } from "../../worker/protocol/link/traffic.ts";
-import type { TrafficSample } from "../router/traffic.ts";
+import {
+  type FaultExtent,
+  type RequestFault,
+  requestsIn,
+  TALLY,
+} from "../../worker/protocol/link/traffic.ts";
+import { commonTo, type Origin, type TrafficSample } from "../router/traffic.ts";
 
-/** A fault is at least this share of the requests, and this many, for this long. */
+/** A fault is at least this share of the requests, and this many, over this long. */
 const FAILED_SHARE = 0.2;
 const FAILED_MIN = 5;
 export const FAULT_MS = 30_000;
 /** Two groups of long polls that begin at different times look like a pile. */
 const SAMPLES_MIN = 3;
-/** It ends after this long with good responses, or without requests. */
-const RECOVERED_MS = 15_000;
-const QUIET_MS = 120_000;
+/** The window has this much time. On a quiet site, it reaches back further for enough requests. */
+const WINDOW_MS = 120_000;
+const WINDOW_REQUESTS = FAILED_MIN / FAILED_SHARE;
+const WINDOW_MAX_MS = 3_600_000;
+/** A fault ends after three of its longest gaps between failures, within these limits. */
+const RECOVERED_MS = { min: 15_000, withoutResponses: 120_000, max: 600_000 };
+/** From this share on, the service is down. It stays so above the lower one. */
+const OUTAGE_SHARE = { begins: 0.9, lasts: 0.6 };
 
-/** A time in which requests have kept failing. */
-export interface Streak {
-  readonly sinceMs: number;
-  readonly lastFailedMs: number;
-  /** Those with failures. */
-  readonly samples: number;
+/** The requests of a few seconds. */
+interface Count {
+  readonly atMs: number;
+  readonly requests: number;
   readonly errors: number;
   readonly stalled: number;
+  readonly origin: Origin;
+}
+
+export interface Fault {
+  readonly code: RequestFault;
+  /** Absent if nearly all requests fail. */
+  readonly extent?: FaultExtent | undefined;
+}
+
+/** A service's recent requests. */
+export interface Window {
+  /** Oldest first. */
+  readonly counts: readonly Count[];
   /** As of the last sample. */
   readonly waiting: number;
-  /** Set once it has lasted. */
-  readonly fault?: RequestFault | undefined;
+  readonly fault?: Fault | undefined;
 }
 
 /** Call it every few seconds. `sample`: undefined if there was no request. */
-export function nextStreak(
-  streak: Streak | undefined,
+export function nextWindow(
+  before: Window | undefined,
   sample: TrafficSample | undefined,
   nowMs: number,
-): Streak | undefined {
+): Window | undefined {
   // The control plane knows that the service has no ready instance, and whether it should.
   if (sample?.hasInstances === false) return undefined;
-  const { tally = [], waiting = 0 } = sample ?? {};
-  const [newErrors = 0, abandoned = 0] = [tally[TALLY.errors], tally[TALLY.abandoned]];
-  const responses = requestsIn(tally) - abandoned;
+  const waiting = sample?.waiting ?? 0;
+  const added = sample ? [countOf(sample, before?.waiting ?? 0, nowMs)] : [];
+  const all = [...(before?.counts ?? []), ...added.filter(({ requests }) => requests > 0)];
+  // Old failures must not begin the next fault.
+  if (before?.fault && hasRecovered(all, nowMs)) return { counts: [], waiting };
+  const counts = windowOf(all, nowMs);
+  if (counts.length === 0 && waiting === 0) return undefined;
+  // The shorter time finds a busy site's fault sooner.
+  const recent = counts.filter(({ atMs }) => nowMs - atMs <= FAULT_MS + 1_000);
+  const judged = added.some(isBad)
+    ? [recent, counts].map(fromFirstBad).find(keepsFailing)
+    : undefined;
+  return { counts, waiting, fault: judged ? faultOf(judged, before?.fault) : before?.fault };
+}
+
+function countOf(sample: TrafficSample, waitedBefore: number, atMs: number): Count {
+  const { tally, waiting, origin = {} } = sample;
+  const [errors = 0, abandoned = 0] = [tally[TALLY.errors], tally[TALLY.abandoned]];
+  const ended = requestsIn(tally);
   // Long polls wait too, but they do not pile up while nothing gets a response.
-  const piled = responses === 0 ? Math.max(0, waiting - (streak?.waiting ?? 0)) : 0;
-  const failed = newErrors + abandoned + piled;
-  // A share that hovers around the limit must not begin and end faults all the time.
-  const share = streak?.fault ? FAILED_SHARE / 2 : FAILED_SHARE;
-  if (failed === 0 || failed < share * (responses + abandoned + piled)) {
-    const limitMs = responses === 0 ? QUIET_MS : streak?.fault ? RECOVERED_MS : RECOVERED_MS / 2;
-    return streak && nowMs - streak.lastFailedMs < limitMs ? { ...streak, waiting } : undefined;
-  }
-  const sinceMs = streak?.sinceMs ?? nowMs;
-  const errors = (streak?.errors ?? 0) + newErrors;
-  const stalled = (streak?.stalled ?? 0) + abandoned + piled;
-  const samples = (streak?.samples ?? 0) + 1;
-  const hasLasted =
-    nowMs - sinceMs >= FAULT_MS && errors + stalled >= FAILED_MIN && samples >= SAMPLES_MIN;
-  const fault = !hasLasted ? undefined : errors >= stalled ? "REQUESTS_FAIL" : "REQUESTS_HANG";
-  return { sinceMs, lastFailedMs: nowMs, samples, errors, stalled, waiting, fault };
+  const piled = ended === abandoned ? Math.max(0, waiting - waitedBefore) : 0;
+  const stalled = abandoned + piled;
+  return { atMs, requests: ended + piled, errors, stalled, origin: piled > 0 ? {} : origin };
+}
+
+function windowOf(counts: readonly Count[], nowMs: number): readonly Count[] {
+  let requests = 0;
+  const lastDropped = counts.findLastIndex((it) => {
+    const limitMs = requests < WINDOW_REQUESTS ? WINDOW_MAX_MS : WINDOW_MS;
+    requests += it.requests;
+    return nowMs - it.atMs > limitMs;
+  });
+  return counts.slice(lastDropped + 1);
+}
+
+function fromFirstBad(counts: readonly Count[]): readonly Count[] {
+  return counts.slice(counts.findIndex(isBad));
+}
+
+function keepsFailing(counts: readonly Count[]): boolean {
+  const bad = counts.filter(isBad);
+  const spanMs = (bad.at(-1)?.atMs ?? 0) - (bad[0]?.atMs ?? 0);
+  const hasLasted = bad.length >= SAMPLES_MIN && spanMs >= FAULT_MS;
+  return hasLasted && failedIn(bad) >= FAILED_MIN && shareOf(counts) >= FAILED_SHARE;
+}
+
+function faultOf(counts: readonly Count[], before: Fault | undefined): Fault {
+  const bad = counts.filter(isBad);
+  const errors = bad.reduce((sum, it) => sum + it.errors, 0);
+  const code = 2 * errors >= failedIn(bad) ? "REQUESTS_FAIL" : "REQUESTS_HANG";
+  const { client, path, instanceId } = bad.map(({ origin }) => origin).reduce(commonTo);
+  if (client !== undefined && path !== undefined) return { code, extent: { type: "URL", path } };
+  const wasOutage = before !== undefined && before.extent === undefined;
+  const isOutage = shareOf(counts) >= (wasOutage ? OUTAGE_SHARE.lasts : OUTAGE_SHARE.begins);
+  return isOutage ? { code } : { code, extent: { type: "PART", instanceId } };
+}
+
+function hasRecovered(counts: readonly Count[], nowMs: number): boolean {
+  const times = counts.filter(isBad).map(({ atMs }) => atMs);
+  const gapMs = Math.max(0, ...times.slice(1).map((atMs, at) => atMs - (times[at] ?? atMs)));
+  const lastFailedMs = times.at(-1) ?? -Infinity;
+  const hasResponses = (counts.at(-1)?.atMs ?? -Infinity) > lastFailedMs;
+  const leastMs = hasResponses ? RECOVERED_MS.min : RECOVERED_MS.withoutResponses;
+  return nowMs - lastFailedMs >= Math.min(Math.max(leastMs, 3 * gapMs), RECOVERED_MS.max);
+}
+
+/** Half the limit, so that a share that hovers around it does not begin and end many faults. */
+function isBad(count: Count): boolean {
+  return shareOf([count]) >= FAILED_SHARE / 2;
+}
+
+function failedIn(counts: readonly Count[]): number {
+  return counts.reduce((sum, { errors, stalled }) => sum + errors + stalled, 0);
+}
+
+function shareOf(counts: readonly Count[]): number {
+  return failedIn(counts) / counts.reduce((sum, { requests }) => sum + requests, 0);
 }

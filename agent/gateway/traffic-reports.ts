@@ -16,10 +16,13 @@ import { isSameJson } from "../../worker/std/plain-json.ts";
 import type { Poster } from "../host/link/poster.ts";
 import type { Log } from "../host/log.ts";
 import type { Gateway } from "./gateway.ts";
-import { FAULT_MS, nextStreak, type Streak } from "./request-faults.ts";
+import { FAULT_MS, nextWindow, type Window } from "./request-faults.ts";
 
 const MINUTE_MS = 60_000;
 const TIMEOUT_MS = 3_000;
+
+type Faults = Pick<TrafficReport, "faults" | "extents">;
+const NO_FAULTS: Faults = { faults: {}, extents: {} };
 
 interface Parts {
   readonly gateway: Pick<Gateway, "takeTraffic">;
@@ -31,13 +34,13 @@ interface Parts {
 
 export class TrafficReports {
   readonly #parts: Parts;
-  readonly #streaks = new Map<string, Streak>();
+  readonly #windows = new Map<string, Window>();
   #startMs: number | undefined;
   /** The requests that are in no batch yet, and the minute of the first. */
   #open: { readonly minute: number; readonly tallies: Tallies } | undefined;
   /** Kept until the control plane has it. */
   #batch: { readonly id: string; readonly minute: number; readonly tallies: Tallies } | undefined;
-  #sent: Pick<TrafficReport, "faults"> & { readonly minute: number } = { faults: {}, minute: 0 };
+  #sent = { faults: NO_FAULTS, minute: 0 };
   #refusal: string | undefined;
 
   constructor(parts: Parts) {
@@ -56,19 +59,20 @@ export class TrafficReports {
     )
       [this.#batch, this.#open] = [{ id: randomUUID(), ...this.#open }, undefined];
     const faults = this.#faults(nowMs);
-    const isRenewalDue = minute !== this.#sent.minute && Object.keys(faults ?? {}).length > 0;
+    const isRenewalDue =
+      minute !== this.#sent.minute && Object.keys(faults?.faults ?? {}).length > 0;
     const hasNews = faults && !isSameJson(faults, this.#sent.faults);
     if (!(this.#batch || isRenewalDue || hasNews) || !(await this.#post(faults, nowMs))) return;
     this.#batch = undefined;
-    this.#sent = { faults: faults ?? {}, minute };
+    this.#sent = { faults: faults ?? NO_FAULTS, minute };
   }
 
   async #read(nowMs: number, minute: number): Promise<void> {
     const samples = await this.#parts.gateway.takeTraffic();
-    for (const id of new Set([...this.#streaks.keys(), ...Object.keys(samples)])) {
-      const streak = nextStreak(this.#streaks.get(id), samples[id], nowMs);
-      if (streak) this.#streaks.set(id, streak);
-      else this.#streaks.delete(id);
+    for (const id of new Set([...this.#windows.keys(), ...Object.keys(samples)])) {
+      const window = nextWindow(this.#windows.get(id), samples[id], nowMs);
+      if (window) this.#windows.set(id, window);
+      else this.#windows.delete(id);
     }
     const counted = Object.entries(samples).filter(([, { tally }]) => requestsIn(tally) > 0);
     if (counted.length === 0) return;
@@ -77,15 +81,22 @@ export class TrafficReports {
   }
 
   /** Undefined at first: a restart of the agent must not end the faults that it reported before. */
-  #faults(nowMs: number): TrafficReport["faults"] {
+  #faults(nowMs: number): Faults | undefined {
     this.#startMs ??= nowMs;
     if (Math.abs(nowMs - this.#startMs) < FAULT_MS + 10_000) return undefined;
-    const faults = [...this.#streaks].flatMap(([id, { fault }]) => (fault ? [[id, fault]] : []));
-    return Object.fromEntries(faults.slice(0, REPORTED_SERVICES_MAX));
+    const found = [...this.#windows]
+      .flatMap(([id, { fault }]) => (fault ? { id, ...fault } : []))
+      .slice(0, REPORTED_SERVICES_MAX);
+    return {
+      faults: Object.fromEntries(found.map(({ id, code }) => [id, code])),
+      extents: Object.fromEntries(
+        found.flatMap(({ id, extent }) => (extent ? [[id, extent]] : [])),
+      ),
+    };
   }
 
   /** False: try again. */
-  async #post(faults: TrafficReport["faults"], nowMs: number): Promise<boolean> {
+  async #post(faults: Faults | undefined, nowMs: number): Promise<boolean> {
     const { poster, hostname, agentId, log } = this.#parts;
     // The middle of the minute, as an age, because the control plane's clock may differ.
     const batch = this.#batch && {
@@ -93,7 +104,7 @@ export class TrafficReports {
       ageMs: Math.max(0, nowMs - (this.#batch.minute + 0.5) * MINUTE_MS),
       tallies: this.#batch.tallies,
     };
-    const report: TrafficReport = { hostname, faults, batch };
+    const report: TrafficReport = { hostname, ...faults, batch };
     const body = JSON.stringify({ ...report, agentId: agentId() });
     const posted = await poster.post(TRAFFIC_PATH, body, { timeoutMs: TIMEOUT_MS });
     if (posted.ok) return true;

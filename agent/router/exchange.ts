@@ -28,7 +28,7 @@ import { type Page, sendPage } from "./pages.ts";
 import type { Head } from "./response-head.ts";
 import { ResponseReader } from "./response-reader.ts";
 import type { RouteTable } from "./table.ts";
-import type { Traffic } from "./traffic.ts";
+import type { Counted, Traffic } from "./traffic.ts";
 import type { Upstreams } from "./upstreams.ts";
 
 /** RFC 9110, section 9.2.2. */
@@ -56,7 +56,7 @@ interface Attempt {
   stopBody: (() => void) | undefined;
 }
 
-export class Exchange implements SocketUser {
+export class Exchange implements SocketUser, Counted {
   readonly #parts: Parts;
   readonly #request: IncomingMessage;
   readonly #response: ServerResponse;
@@ -71,6 +71,8 @@ export class Exchange implements SocketUser {
   #hasFailed = false;
   #hasContinued = false;
   #upstream: Attempt | undefined;
+  /** The last instance that was tried. */
+  #address: Address | undefined;
   #pause: NodeJS.Timeout | undefined;
   /** Its service's, from when that is known until the request is counted. */
   #traffic: Traffic | undefined;
@@ -83,6 +85,21 @@ export class Exchange implements SocketUser {
     this.#response = response;
     this.#onSwitch = onSwitch;
     this.#replay = IDEMPOTENT.has(response.req.method ?? "") ? [] : undefined;
+  }
+
+  get url(): string {
+    return this.#request.url ?? "/";
+  }
+
+  /** A forged header only makes one client look like several, so any sender's will do. */
+  get client(): string | undefined {
+    return (
+      this.#request.headers["x-forwarded-for"]?.toString() ?? this.#request.socket.remoteAddress
+    );
+  }
+
+  get address(): string | undefined {
+    return this.#address && addressText(this.#address);
   }
 
   start(): void {
@@ -112,6 +129,7 @@ export class Exchange implements SocketUser {
     if (address === undefined)
       return void this.#waitOr(target.addresses.length > 0 ? "UNREACHABLE" : "NO_INSTANCE");
     if (this.#hasFailed) this.#parts.counts.add("retries");
+    this.#address = address;
     this.#send(address);
   }
 
@@ -122,7 +140,7 @@ export class Exchange implements SocketUser {
 
   #count(status: number | undefined): void {
     if (status !== undefined || this.#request.complete) this.#await();
-    if (this.#isAwaited) this.#traffic?.end(status, performance.now() - this.#startMs);
+    if (this.#isAwaited) this.#traffic?.end(status, performance.now() - this.#startMs, this);
     this.#traffic = undefined;
   }
 

@@ -2,7 +2,12 @@
 
 import type { IncomingMessage } from "node:http";
 import { localHostOf } from "../../worker/protocol/router.ts";
-import { type Address, type PortKey, teamOf } from "../../worker/protocol/services/endpoints.ts";
+import {
+  type Address,
+  addressText,
+  type PortKey,
+  teamOf,
+} from "../../worker/protocol/services/endpoints.ts";
 import { type Claim, defaultPortOf, HostTable } from "../../worker/protocol/services/hosts.ts";
 import { DOT_SEGMENT } from "../../worker/protocol/services/http-rules.ts";
 import { overlaps } from "../../worker/std/subnets.ts";
@@ -107,10 +112,13 @@ export class RouteTable {
   takeTraffic(): Record<string, TrafficSample> {
     const samples: Record<string, TrafficSample> = {};
     for (const [id, traffic] of this.#traffic) {
-      const [taken, service] = [traffic.take(), this.#services?.get(id)?.service];
-      if (service === undefined) this.#traffic.delete(id);
-      else if (taken && service !== UNKNOWN)
-        samples[id] = { ...taken, hasInstances: service.instances.length > 0 };
+      const [taken, listed] = [traffic.take(), this.#services?.get(id)];
+      if (listed === undefined) this.#traffic.delete(id);
+      else if (taken && listed.service !== UNKNOWN) {
+        const { address, ...common } = taken.origin ?? {};
+        const origin = taken.origin && { ...common, instanceId: instanceAt(listed, address) };
+        samples[id] = { ...taken, origin, hasInstances: listed.service.instances.length > 0 };
+      }
     }
     return samples;
   }
@@ -161,6 +169,13 @@ function publishedTargets(
 ): [PortKey, readonly Address[]][] {
   const { published = [], bound = [] } = listed.private ?? {};
   return [...published, ...bound].map(({ key, port }) => [key, addressesOf(listed, port, avoided)]);
+}
+
+function instanceAt({ service, tunneled }: Listed, address: string | undefined) {
+  if (service === UNKNOWN || address === undefined) return undefined;
+  return service.instances.find(({ id, addresses }) =>
+    (tunneled?.[id] ?? addresses).some((it) => it && addressText(it) === address),
+  )?.id;
 }
 
 function addressesOf(

@@ -1,33 +1,67 @@
 /** Counts each service's requests, until the agent takes the counts. */
 
-import { BUCKETS_MS, TALLY, TALLY_LENGTH, type Tally } from "../../worker/protocol/link/traffic.ts";
+import {
+  BUCKETS_MS,
+  FAULT_PATH_MAX,
+  TALLY,
+  TALLY_LENGTH,
+  type Tally,
+} from "../../worker/protocol/link/traffic.ts";
 
 /** A client that leaves sooner has changed its mind, which says nothing about the service. */
 const PATIENCE_MS = 1_000;
 /** For a method or an HTTP version, as scanners send them. */
 const UNSUPPORTED = [501, 505];
 
+/** What all failed requests have in common. */
+export interface Origin {
+  readonly client?: string | undefined;
+  /** Unless it is the home page, or was the last to work: then the service has broken. */
+  readonly path?: string | undefined;
+  /** The instance that they went to. The router knows its address, and the agent gets its ID. */
+  readonly address?: string | undefined;
+  readonly instanceId?: string | undefined;
+}
+
+export function commonTo(a: Origin, b: Origin): Origin {
+  const same = (key: keyof Origin) => (a[key] === b[key] ? a[key] : undefined);
+  const [client, path] = [same("client"), same("path")];
+  return { client, path, address: same("address"), instanceId: same("instanceId") };
+}
+
+/** What is read of a request. Only a failure needs more than its URL. */
+export interface Counted {
+  readonly url: string;
+  readonly client: string | undefined;
+  readonly address: string | undefined;
+}
+
 export interface TrafficSample {
   readonly tally: Tally;
   /** The requests that have no response yet. */
   readonly waiting: number;
   readonly hasInstances: boolean;
+  /** Absent without failures. */
+  readonly origin?: Origin | undefined;
 }
 
 export class Traffic {
   #waiting = 0;
   readonly #tally = new Float64Array(TALLY_LENGTH);
+  #origin: Origin | undefined;
+  #lastGoodUrl = "/";
 
   begin(): void {
     this.#waiting++;
   }
 
   /** Once for each `begin`. Without `status`, the client has left. */
-  end(status: number | undefined, tookMs: number): void {
+  end(status: number | undefined, tookMs: number, request: Counted): void {
     this.#waiting--;
     if (status === undefined && tookMs < PATIENCE_MS) return;
-    if (status === undefined) this.#add(TALLY.abandoned, 1);
-    else if (status >= 500 && !UNSUPPORTED.includes(status)) this.#add(TALLY.errors, 1);
+    if (status === undefined) this.#fail(TALLY.abandoned, request);
+    else if (status >= 500 && !UNSUPPORTED.includes(status)) this.#fail(TALLY.errors, request);
+    else if (status < 400) this.#lastGoodUrl = request.url;
     this.#add(TALLY.sumMs, tookMs);
     let bucket = 0;
     while (tookMs > (BUCKETS_MS[bucket] ?? Infinity)) bucket++;
@@ -38,11 +72,26 @@ export class Traffic {
   take(): Omit<TrafficSample, "hasInstances"> | undefined {
     if (this.#waiting === 0 && !this.#tally.some(Boolean)) return undefined;
     const tally = Array.from(this.#tally, Math.round);
+    const origin = this.#origin;
     this.#tally.fill(0);
-    return { tally, waiting: this.#waiting };
+    this.#origin = undefined;
+    return { tally, waiting: this.#waiting, origin };
+  }
+
+  #fail(at: number, { url, client, address }: Counted): void {
+    this.#add(at, 1);
+    const path = pathOf(url);
+    const isNotable = path === "/" || path === pathOf(this.#lastGoodUrl);
+    const origin = { client, path: isNotable ? undefined : path, address };
+    this.#origin = commonTo(origin, this.#origin ?? origin);
   }
 
   #add(at: number, amount: number): void {
     this.#tally[at] = (this.#tally[at] ?? 0) + amount;
   }
+}
+
+/** Operators see it, so it has no query, which may hold a secret, and no control characters. */
+function pathOf(url: string): string {
+  return (url.split("?", 1)[0] ?? url).slice(0, FAULT_PATH_MAX).replace(/[^!-~]/g, "?");
 }

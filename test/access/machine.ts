@@ -26,6 +26,8 @@ import type { TestDeployment } from "../control-plane/deployment.ts";
 export class Machine {
   hostname = "rack1-07";
   attributes: mesos.Attribute[] = [];
+  resourceNames = ["cpus", "mem"];
+  capabilities: string[] = [];
   prefix = "";
   key: MachineKey | undefined;
   agentId: string | undefined;
@@ -117,7 +119,7 @@ export class Machine {
   /** Returns "ok", or what the agent would log or do. */
   async register(more: Partial<link.RegisterRequest> = {}): Promise<string> {
     const { hostname, attributes, agentId, sender } = this;
-    const resources = ["cpus", "mem"].map(
+    const resources = this.resourceNames.map(
       (name): mesos.Resource => ({ name, type: "SCALAR", scalar: { value: 64 } }),
     );
     const answer = await this.send("register", {
@@ -126,6 +128,7 @@ export class Machine {
       agent_info: { hostname, attributes, resources, ...(agentId && { id: sender.agent_id }) },
       ip: "10.0.0.7",
       version: "1.12.0",
+      capabilities: this.capabilities.map((type) => ({ type })),
       ...more,
     });
     if (answer.ok) this.agentId = answer.value.agent_id.value;

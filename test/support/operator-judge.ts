@@ -142,12 +142,17 @@ function clearedMs({ samples, alerts }: Observed, repairedMs: number): number | 
   return Math.max(repairedMs, clean.atMs, ...endsMs) - repairedMs;
 }
 
-const verbOf = ({ type }: ClusterEvent): string => type.replace(/.*\./, "");
+/** Jobs and a machine's faults have other words for the same. */
+const VERBS = { late: "down", fault_found: "down", recovered: "up", fault_cleared: "up" };
+const verbOf = ({ type }: ClusterEvent): string =>
+  type.replace(/.*\.(.*)/, (_, verb) => VERBS[verb] ?? verb);
 const begins = (event: ClusterEvent): boolean => ["down", "degraded"].includes(verbOf(event));
 const ends = (event: ClusterEvent): boolean => verbOf(event) === "up";
 
 function subjectOf(event: ClusterEvent): string {
   if ("definition" in event) return event.definition.id;
+  if ("framework" in event) return `framework ${event.framework.name}`;
+  if ("problem" in event && "agent" in event) return `${event.problem} ${event.agent.hostname}`;
   return "agent" in event ? `agent ${event.agent.hostname}` : event.type;
 }
 

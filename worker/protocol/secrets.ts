@@ -136,3 +136,9 @@ export function withoutUriPasswords(text: string): string {
 function withoutValue(secret: mesos.Secret): mesos.Secret {
   return secret.value === undefined ? secret : { type: "VALUE" };
 }
+
+/**
+ * With a secret's name after it, the executor ID of the master's message to the services framework
+ * that the secret has changed. No real executor has a slash in its ID.
+ */
+export const SECRET_SET = "rimrock/secrets/";

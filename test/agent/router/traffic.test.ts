@@ -9,7 +9,7 @@ import { requestsIn, TALLY } from "../../../worker/protocol/link/traffic.ts";
 import { routeTo } from "./scene.ts";
 
 function taken({ table }) {
-  const { tally, ...rest } = table.takeTraffic()["/web"];
+  const { tally, origin: _, ...rest } = table.takeTraffic()["/web"];
   const [errors, abandoned] = [tally[TALLY.errors], tally[TALLY.abandoned]];
   return { requests: requestsIn(tally), errors, abandoned, ...rest };
 }
@@ -88,14 +88,18 @@ async function openAgent() {
     }
     return agent.reports.at(-1)?.faults?.["/web"];
   };
-  const serve = (count, status, ms = 10) => {
+  const serve = (count, status, ms = 10, request = {}) => {
     for (let n = 0; n < count; n++) {
       traffic.begin();
-      traffic.end(status, ms);
+      traffic.end(status, ms, { url: "/", client: "10.0.0.1", ...request });
     }
   };
   await run(60);
-  return { agent, traffic, run, serve };
+  const extent = () => agent.reports.at(-1).extents["/web"];
+  /** How often the fault has begun or ended. */
+  const changes = () =>
+    agent.reports.filter((it, at, all) => it.faults["/web"] !== all[at - 1]?.faults["/web"]).length;
+  return { agent, traffic, run, serve, extent, changes };
 }
 
 test("an idle router sends nothing, and a busy one each request once, in a report a minute", async () => {
@@ -131,6 +135,76 @@ test("errors are a fault after 30 s, until responses are good or requests stop",
   expect(await run(120)).toBeUndefined();
 });
 
+test("a quiet site whose pages fail beside a monitor's requests has one partial fault", async () => {
+  const { run, serve, extent, changes } = await openAgent();
+  const monitor = () => serve(1, 200, 10, { url: "/health" });
+  const broken = (at) => [monitor(), at % 15 || serve(1, 500)];
+  await run(600, monitor);
+  expect(await run(75, broken)).toBe("REQUESTS_FAIL");
+  expect(await run(3_600, broken)).toBe("REQUESTS_FAIL");
+  expect([extent(), changes()]).toEqual([{ type: "PART" }, 1]);
+  expect(await run(60, monitor)).toBeUndefined();
+});
+
+test("a site with one request a minute is judged by its last requests", async () => {
+  const { run, serve, changes } = await openAgent();
+  await run(3_600, (at) => at % 60 || serve(1, 200));
+  const fifth = (at) => at % 60 || serve(1, at % 300 ? 200 : 500);
+  expect(await run(1_500, fifth)).toBe("REQUESTS_FAIL");
+  await run(36_000, fifth);
+  expect(changes()).toBe(1);
+  expect(await run(600, (at) => at % 60 || serve(1, 200))).toBeUndefined();
+});
+
+test("bursts that fail a third of the requests are one fault", async () => {
+  const { run, serve, changes } = await openAgent();
+  expect(await run(3_600, (at) => serve(100, at % 60 < 20 ? 503 : 200))).toBe("REQUESTS_FAIL");
+  expect(changes()).toBe(1);
+});
+
+test("a busy site's fault begins after 30 s, however long it was well", async () => {
+  const { run, serve } = await openAgent();
+  await run(600, () => serve(100, 200));
+  expect(await run(35, () => [serve(75, 200), serve(25, 500)])).toBe("REQUESTS_FAIL");
+});
+
+test("an outage stays one while a few requests pass, and becomes partial when many do", async () => {
+  const { run, serve, extent } = await openAgent();
+  await run(600, () => serve(10, 200));
+  expect([await run(35, () => serve(10, 500)), extent()]).toEqual(["REQUESTS_FAIL", undefined]);
+  await run(120, () => [serve(8, 500), serve(2, 200)]);
+  expect(extent()).toBeUndefined();
+  await run(60, () => [serve(5, 500), serve(5, 200)]);
+  expect(extent()).toEqual({ type: "PART" });
+});
+
+test.each([
+  ["one client on one URL", (at) => ({ url: `/old?t=${at}` }), { type: "URL", path: "/old" }],
+  ["a path with control characters", () => ({ url: "/\x9b2J" }), { type: "URL", path: "/?2J" }],
+  ["two clients", (at) => ({ url: "/old", client: `10.0.0.${at % 2}` }), undefined],
+  ["two URLs", (at) => ({ url: `/old/${at % 2}` }), undefined],
+  ["the home page", () => ({ url: "/?a" }), undefined],
+  ["the URL that worked last", () => ({ url: "/orders" }), undefined],
+])("the extent of failures: %s", async (_, requestAt, expected) => {
+  const { run, serve, extent } = await openAgent();
+  await run(5, () => serve(1, 200, 10, { url: "/orders?page=1" }));
+  expect(await run(60, (at) => serve(3, 500, 10, requestAt(at)))).toBe("REQUESTS_FAIL");
+  expect(extent()).toEqual(expected);
+});
+
+test("the router knows which client, path and instance its failures have in common", async () => {
+  const answer = (status) => (_, response) => response.writeHead(status).end();
+  const router = await routeTo([answer(200), answer(500)]);
+  const origin = async (...requests) => {
+    for (const request of requests) for (const _ of [1, 2]) await router.ask(request);
+    return router.table.takeTraffic()["/web"].origin;
+  };
+  const { client, instanceId } = await origin({ path: "/a" });
+  expect([client, instanceId]).toEqual([expect.stringContaining("127.0.0.1"), expect.any(String)]);
+  const behindProxy = (ip) => ({ headers: { "x-forwarded-for": ip } });
+  expect(await origin(behindProxy("10.0.0.1"), behindProxy("10.0.0.2"))).toEqual({ instanceId });
+});
+
 test("requests hang if their clients give up, or if they pile up", async () => {
   const { run, serve, traffic } = await openAgent();
   expect(await run(35, () => serve(1, undefined, 3_000))).toBe("REQUESTS_HANG");
@@ -140,14 +214,15 @@ test("requests hang if their clients give up, or if they pile up", async () => {
 
 test.each([
   ["a few errors", ({ serve }) => [serve(90, 200), serve(10, 500)]],
-  ["a burst of errors", ({ serve }, at) => serve(100, at % 60 < 20 ? 503 : 200)],
+  ["a burst of errors", ({ serve }, at) => serve(100, at % 300 < 20 ? 503 : 200)],
+  ["a quiet site's rare errors", ({ serve }, at) => at % 15 || serve(1, at % 120 ? 200 : 500)],
   ["slow responses", ({ serve }) => serve(10, 200, 20_000)],
   ["canceled requests", ({ serve }) => [serve(1, 200), serve(9, undefined, 200)]],
   [
     "long polls",
     ({ traffic }, at) => {
       for (let n = 0; at % 60 === 0 && n < 10; n++) {
-        if (at > 0) traffic.end(200, 60_000);
+        if (at > 0) traffic.end(200, 60_000, { url: "/" });
         traffic.begin();
       }
     },

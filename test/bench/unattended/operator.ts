@@ -1,11 +1,14 @@
 /**
  * What an operator is told about real faults. RIMROCK_FAULTS is a pattern that selects some. With
- * `--quick`, a fault ends as soon as `status` and an alert have reported it.
+ * `--quick`, a fault ends as soon as `status` and an alert have reported it. With
+ * RIMROCK_FULL=yes, another team's batch work keeps the cluster full.
  */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { describeEvent } from "../../../worker/protocol/records/event-text.ts";
 import type { Concern } from "../../../worker/sdk/attention/concerns.ts";
-import { deploy } from "../../network/services.ts";
+import { deploy, ROUTER_PORT } from "../../network/services.ts";
+import { isFull, QUEUE_COMMAND, startQueue } from "../../support/endless-queue.ts";
 import {
   advisedCommands,
   CLEAR_WITHIN_MS,
@@ -16,9 +19,16 @@ import {
 } from "../../support/operator-judge.ts";
 import { requirement } from "../../support/require.ts";
 import type { Benchmark, Measured } from "../figure.ts";
+import { unseenFaultsOf } from "./unseen-faults.ts";
 import { BOX_PORT, FLAGS, WatchedShop } from "./watched-shop.ts";
 
-interface Fault {
+/** Takes the router's port as soon as it is free. */
+const SQUATTER = `const server = net.createServer((socket) => socket.destroy());
+const listen = () => server.listen(${ROUTER_PORT}, "0.0.0.0");
+server.on("error", () => setTimeout(listen, 5)); listen();
+setInterval(() => fs.existsSync("${FLAGS}squat") || process.exit(), 200)`;
+
+export interface Fault {
   readonly cause: RegExp;
   /** What it changes stays, so such faults come last. */
   prepare?(): unknown;
@@ -27,7 +37,11 @@ interface Fault {
   repair?(): unknown;
   /** How much later than usual the calls are known to have failed for 90 s. */
   readonly laterMs?: number;
+  /** No call fails, but exactly one alert must be sent. */
+  readonly isUnseen?: boolean;
 }
+
+const QUEUE = { kind: "runs", role: "lab", cpus: 0.5, command: QUEUE_COMMAND } as const;
 
 function faultsOf(shop: WatchedShop): Record<string, Fault> {
   const { bed } = shop;
@@ -92,6 +106,18 @@ function faultsOf(shop: WatchedShop): Record<string, Fault> {
       inflict: () => shop.restartAgent(box, "ip link del rimrock-wg; mv /usr/bin/wg /run/wg"),
       repair: () => shop.restartAgent(box, "mv /run/wg /usr/bin/wg"),
     },
+    "router without its port": {
+      cause: RegExp(`node3 has lost a port.*${ROUTER_PORT}`, "s"),
+      inflict() {
+        shop.setFlag(box, "squat", "on");
+        box.start([process.execPath, "-e", SQUATTER]);
+        return box.sh(
+          `sleep 2; kill -KILL $(ss -Hltnp sport = :${ROUTER_PORT} | grep -oP 'pid=\\K\\d+')`,
+        );
+      },
+      repair: () => shop.setFlag(box, "squat", "off"),
+    },
+    ...unseenFaultsOf(shop),
     "broken update of the database": {
       cause: /shop\/db.*status 9/s,
       inflict: () => bed.operator.services.deploy(shop.db({}, "process.exit(9)")),
@@ -134,6 +160,10 @@ function routineOf(shop: WatchedShop) {
         rimrock agent drain node2 --yes --timeout 2m; rimrock agent reactivate node2`);
       await deploy(bed, shop.web());
     },
+    "one client on a broken URL": () =>
+      bed.sh(`for second in $(seq 90); do for twice in 1 2; do
+        curl -s -m 3 -H 'Host: shop.test' ${bed.nodes[1].address}:${ROUTER_PORT}/broken; sleep 0.5; done; done`),
+    "drained machine switched off": () => shop.parkNode3(100),
     "ten busy minutes": () => shop.keepBusy(600),
     "restart of the agents": async () => {
       for (const node of bed.nodes) await shop.restartAgent(node);
@@ -160,11 +190,16 @@ export const operatorView: Benchmark = {
     };
     try {
       await shop.open();
+      if (isFull(false)) await startQueue(shop.bed, QUEUE);
       await untilClear(shop, Date.now());
       for (const [name, fault] of Object.entries(faultsOf(shop))) {
         if (!chosen.test(name)) continue;
         const { complaints: found, isLasting, ...times } = await tryFault(shop, fault, quick);
-        note(name, isLasting || quick ? found : [...found, "Calls did not fail for 90 s."], times);
+        note(
+          name,
+          isLasting || quick || fault.isUnseen ? found : [...found, "Calls did not fail for 90 s."],
+          times,
+        );
         const figure = {
           name: `${name}: until the alert`,
           unit: "ms",
@@ -222,6 +257,9 @@ async function tryFault(shop: WatchedShop, fault: Fault, quick: boolean | undefi
   await untilClear(shop, inflictedMs);
   for (const event of observed().alerts) console.error(`  ${event.type}: ${describeEvent(event)}`);
   const judgment = judged(repairedMs);
+  const types = observed().alerts.map(({ type }) => type);
+  if (fault.isUnseen && (types.length !== 2 || judgment.statusMs === undefined))
+    failures.push(`Expected a line in status, one alert and its end, but got: ${types}.`);
   return { ...judgment, complaints: [...judgment.complaints, ...failures] };
 }
 

@@ -77,6 +77,7 @@ export class WatchedShop {
   #watching: Promise<unknown> | undefined;
   #isOpen = true;
   #hasCaddy = false;
+  #isParked = false;
   #lastRow = 0;
 
   async open(): Promise<void> {
@@ -159,6 +160,25 @@ export class WatchedShop {
     await this.bed.untilConnected(node);
   }
 
+  /** Stops what runs on node3, drains it, and switches it off for a while. Calls avoid it. */
+  async parkNode3(seconds: number): Promise<void> {
+    const { bed } = this;
+    this.#isParked = true;
+    await sleep(3_000);
+    await bed.sh(
+      "rimrock service stop /box; rimrock agent drain node3 --yes --deadline 20s --timeout 2m",
+    );
+    // Its disk is in memory, so only its agent goes.
+    await bed.killAgent(bed.nodes[2]);
+    await sleep(seconds * 1_000);
+    const { concerns } = this.#samples.at(-1);
+    if (concerns.length > 0) throw new Error(`Status is not clean: ${concerns[0].what}`);
+    bed.startAgent(bed.nodes[2]);
+    await bed.untilConnected(bed.nodes[2]);
+    await bed.sh("rimrock agent reactivate node3; rimrock service start /box");
+    this.#isParked = false;
+  }
+
   async keepBusy(seconds: number): Promise<void> {
     const routers = this.bed.nodes.slice(1).map(({ address }) => address);
     const program = `${CROWD}; setTimeout(process.exit, ${seconds * 1_000})`;
@@ -183,13 +203,13 @@ export class WatchedShop {
   /** One call visits both sites through both routers. It is dated by its end. */
   async #keepCalling(): Promise<void> {
     while (this.#isOpen) {
-      const visits = this.bed.nodes.slice(1).flatMap((node) => {
+      const visits = this.bed.nodes.slice(1, this.#isParked ? 2 : 3).flatMap((node) => {
         const row = ++this.#lastRow;
         const saving = this.#get(node, "shop.test", `/${row}`).then((text) => {
           if (text === "saved") this.acknowledged.push(row);
           return text;
         });
-        return [saving, this.#get(node, "box.test", "/")];
+        return this.#isParked ? saving : [saving, this.#get(node, "box.test", "/")];
       });
       const secure = `--resolve shop.test:443:${this.bed.nodes[1].address} https://shop.test/0`;
       if (this.#hasCaddy) visits.push(this.bed.sh(`curl -skf -m 3 ${secure} || true`));

@@ -44,5 +44,4 @@ test("a router, a webhook and a status wake nothing on a healthy cluster", async
   const watched = await idleHour({ isWatched: true });
   expect(watched).toEqual(await idleHour({ isWatched: false }));
   expect(watched.slice(3)).toEqual([0, 0, 0]);
-  console.error(watched);
 });

@@ -106,6 +106,8 @@ export async function openShop(apps = [db(), web()]) {
       task.report({ rimrock: { unreachable: why } });
     },
     crash: (task, code = 7) => task.end("TASK_FAILED", `Command exited with status ${code}`),
+    refuse: (task) =>
+      task.end("TASK_FAILED", "No such image", { reason: "REASON_CONTAINER_LAUNCH_FAILED" }),
     /** Each launch of the command runs for so long, and is healthy meanwhile. */
     crashAfter(name, ms) {
       launches[name] = (task) => {
@@ -154,10 +156,15 @@ export async function openShop(apps = [db(), web()]) {
       }
     },
     /** As the router on west reports the app's requests. Without a fault, they succeed again. */
-    async reportRequests(fault) {
+    async reportRequests(fault, extent) {
       shop.isCut = fault !== undefined;
       const faults = fault ? { "/shop/web": fault } : {};
-      const body = { agentId: agent("west").id, hostname: "west", faults };
+      const body = {
+        agentId: agent("west").id,
+        hostname: "west",
+        faults,
+        extents: { "/shop/web": extent },
+      };
       const { status, text } = await cluster.request("POST", TRAFFIC_PATH, body, { token: "" });
       expect(status, text).toBe(200);
     },

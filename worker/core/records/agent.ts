@@ -1,5 +1,6 @@
 /** An agent's row as a record. */
 
+import { REVOKED_TEXT } from "../../protocol/records/alerts.ts";
 import { type AgentRecord, type AgentRef, timeOf } from "../../protocol/records/records.ts";
 import { reservedRoles, reservedTo } from "../../resources/algebra.ts";
 import { attributesText } from "../../resources/document-text.ts";
@@ -67,9 +68,14 @@ function amountsOfTotal(total: Resources): Pick<AgentRecord, "total" | "reserved
 export function agentStanding({
   connection,
   service,
+  revokedMs = -Infinity,
+  registeredMs,
+  reregisteredMs = registeredMs,
 }: AgentRow): Pick<AgentRecord, "state" | "since" | "obstacle"> {
-  if (connection.state === "UNREACHABLE")
-    return { state: "UNREACHABLE", since: timeOf(connection.sinceMs) };
+  if (connection.state === "UNREACHABLE") {
+    const why = revokedMs >= reregisteredMs && { obstacle: REVOKED_TEXT };
+    return { state: "UNREACHABLE", since: timeOf(connection.sinceMs), ...why };
+  }
   // A lost connection must not hide a drain.
   const standing = service.state === "ACTIVE" ? standingOf(connection) : connection.standing;
   if (standing?.state === "LEFT") return { state: "STOPPED", since: timeOf(standing.sinceMs) };

@@ -23,10 +23,21 @@ export type Tallies = Readonly<Record<string, Tally>>;
 export const REQUEST_FAULTS = ["REQUESTS_FAIL", "REQUESTS_HANG"] as const;
 export type RequestFault = (typeof REQUEST_FAULTS)[number];
 
+export const FAULT_PATH_MAX = 200;
+
+/** Which requests fail, if not nearly all. */
+export type FaultExtent =
+  /** `instanceId`: the instance that all of them went to. */
+  | { readonly type: "PART"; readonly instanceId?: string | undefined }
+  /** Only one client's, to one path. */
+  | { readonly type: "URL"; readonly path: string };
+
 export interface TrafficReport {
   readonly hostname: string;
   /** By service ID. They expire unless repeated each minute. Absent: the agent has just started. */
   readonly faults?: Readonly<Record<string, RequestFault>> | undefined;
+  /** For some of `faults`. It is separate so that a control plane of 0.2.0 accepts the report. */
+  readonly extents?: Readonly<Record<string, FaultExtent>> | undefined;
   /** The requests since the last batch. A retry has the same `id`, and is not counted again. */
   readonly batch?:
     | { readonly id: string; readonly ageMs: number; readonly tallies: Tallies }

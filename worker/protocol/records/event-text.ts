@@ -129,7 +129,7 @@ export function describeEvent(event: EventBody): string {
 
 function describeFault(agent: AgentRecord): string {
   const name = `Agent ${nameOf(agent)}`;
-  if (agent.state === "UNREACHABLE") return `${name} is unreachable`;
+  if (agent.state === "UNREACHABLE") return explained(`${name} is unreachable`, agent.obstacle);
   return agent.state === "OBSTRUCTED"
     ? explained(`${name} cannot start tasks`, agent.obstacle)
     : explained(`${name} has withdrawn GPUs`, agent.attributes[GPU_FAILURES_ATTRIBUTE]);

@@ -112,7 +112,7 @@ export interface AgentRecord {
   readonly drain?: DrainRecord | undefined;
   /** When `state` began, where known. */
   readonly since?: Time | undefined;
-  /** Why an obstructed agent cannot start tasks. */
+  /** Why an obstructed agent cannot start tasks, or why an unreachable one cannot return. */
   readonly obstacle?: string | undefined;
   readonly ip: string;
   readonly version: string;

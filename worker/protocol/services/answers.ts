@@ -6,7 +6,7 @@ import type { TaskState } from "../v1/mesos.ts";
 import type { BackupSeries } from "./backups.ts";
 import type { PublishedPort } from "./network-options.ts";
 import type { OfflineMode } from "./policies.ts";
-import type { ServiceProblem } from "./problems.ts";
+import type { ServiceProblem, SharedCause } from "./problems.ts";
 import type { RunSpec } from "./run-spec.ts";
 import type { Labels, Sizes } from "./task-fields.ts";
 import type { LeftData } from "./volume-rename.ts";
@@ -449,6 +449,8 @@ export type ServicePage = Page<"services", ListedService> & {
   readonly unprotected?: { readonly count: number; readonly ids: readonly string[] } | undefined;
   /** The first 100 services that fail their users, in any state. Earlier releases omit it. */
   readonly problems?: readonly ServiceProblem[] | undefined;
+  /** Problems that have one cause. Their services come last in `problems`. */
+  readonly shared_causes?: readonly SharedCause[] | undefined;
   /** Up to 100 services with data that still have old instances after a deployment. */
   readonly half_updated?: readonly { readonly id: string; readonly why: string }[] | undefined;
   /** Up to 100 detached volumes with data that the attached copy lacks, by service or group. */
@@ -459,6 +461,8 @@ export type ServicePage = Page<"services", ListedService> & {
   readonly detached_volumes?: number | undefined;
   /** Up to 100 services in any state whose backup has failed or is overdue. */
   readonly backup_problems?: readonly { readonly id: string; readonly why: string }[] | undefined;
+  /** Up to 100 services at which one client's requests for one path keep failing. */
+  readonly broken_urls?: readonly { readonly id: string; readonly why: string }[] | undefined;
   /** Up to 100 databases that write to the directory of another one. */
   readonly second_servers?: readonly { readonly id: string; readonly why: string }[] | undefined;
 };

@@ -16,6 +16,8 @@ export type ProblemCode =
   /** As a router has measured. */
   | "requests_fail"
   | "requests_hang"
+  /** A fifth of its requests or more fail, but not nearly all. */
+  | "requests_partial"
   /** Some instances are ready, but another one needs an operator, or fails. */
   | "stuck"
   | "degraded";
@@ -34,4 +36,14 @@ export interface ServiceProblem {
   readonly why: string;
   /** Agents whose fault would explain it. Empty if `why` already names the unreachable agent. */
   readonly agent_ids: readonly string[];
+}
+
+/** Several services that fail for one reason. */
+export interface SharedCause {
+  readonly ids: readonly string[];
+  readonly why: string;
+}
+
+export function someOf(ids: readonly string[]): string {
+  return `${ids.slice(0, 3).join(", ")}${ids.length > 3 ? " and others" : ""}`;
 }

@@ -6,7 +6,7 @@ import { timeOf } from "../../protocol/records/records.ts";
 import { statusText } from "../../protocol/records/status-text.ts";
 import type { ListedService, ServicePage } from "../../protocol/services/answers.ts";
 import { SERVICES_FRAMEWORK, serviceOf } from "../../protocol/services/framework.ts";
-import type { ServiceProblem } from "../../protocol/services/problems.ts";
+import { type ServiceProblem, someOf } from "../../protocol/services/problems.ts";
 import { firstLine } from "../../std/first-line.ts";
 import { formatCount } from "../../std/readable.ts";
 import type { Get } from "../get.ts";
@@ -79,12 +79,14 @@ export async function surveyServices(
     ...crashes.flat(),
   ]);
   const concerns = [
-    ...withProblems(found, problems),
+    ...sharedConcerns(troubled),
+    ...withProblems(found, problems, new Set(troubled.shared_causes?.flatMap(({ ids }) => ids))),
     ...unlistedConcerns(troubled),
     ...listed(
       "service.half_updated",
       troubled.half_updated?.filter(({ id }) => !named.has(id)),
     ),
+    ...listed("service.url", troubled.broken_urls),
     ...listed("service.two_servers", troubled.second_servers),
     ...listed("volume.diverged", troubled.diverged_volumes),
     ...listed("volume.renaming", troubled.rename_problems),
@@ -104,11 +106,13 @@ export async function surveyServices(
  * Adds the problems that the control plane sends alerts for.
  *
  * `found` has what the lists of services and tasks have shown, by service. Such a concern keeps its
- * wording, since only a read can ask the master why an instance is pending.
+ * wording, since only a read can ask the master why an instance is pending. The services in
+ * `shared` are left out.
  */
 function withProblems(
   found: ReadonlyMap<string, Concern>,
   problems: readonly ServiceProblem[],
+  shared: ReadonlySet<string>,
 ): Concern[] {
   const concerns = new Map(found);
   const ofLink = new Map<string | undefined, string[]>();
@@ -127,13 +131,25 @@ function withProblems(
   }
   const effects = new Set(problems.flatMap(({ id, cause_id }) => (cause_id ? id : [])));
   return [...concerns]
+    .filter(([id]) => !shared.has(id))
     .sort(([a], [b]) => Number(effects.has(a)) - Number(effects.has(b)))
     .map(([, it]) => it);
 }
 
+function sharedConcerns({ shared_causes = [], problems = [] }: ServicePage): Concern[] {
+  return shared_causes.map(({ ids, why }) => {
+    const own = problems.filter(({ id }) => ids.includes(id));
+    const facts = { id: ids[0] ?? "/", count: ids.length, ids: someOf(ids) };
+    const [since] = own.map((it) => it.since).sort();
+    const found = concern("services.cause", facts, { why, since, about: { kind: "services" } });
+    const isDegraded = own.length === ids.length && own.every(({ code }) => isPartial(code));
+    return isDegraded ? { ...found, outage: undefined } : found;
+  });
+}
+
 function problemConcern(problem: ServiceProblem, found: Concern | undefined): Concern {
   const { id, code, since, cause, cause_id } = problem;
-  const isSignal = code === "network" || code === "requests_fail" || code === "requests_hang";
+  const isSignal = code === "network" || code.startsWith("requests_");
   const kind = `service.${code}` as const;
   // A later release may report a code that this one does not know.
   const known = kind in PROBLEMS ? kind : "service.down";
@@ -153,7 +169,7 @@ function problemConcern(problem: ServiceProblem, found: Concern | undefined): Co
 
 function listed(
   kind:
-    | `service.${"half_updated" | "two_servers" | "backup"}`
+    | `service.${"half_updated" | "url" | "two_servers" | "backup"}`
     | `volume.${"diverged" | "renaming"}`,
   problems: ServicePage["backup_problems"] = [],
 ): Concern[] {

@@ -14,7 +14,7 @@ export function agentTrouble({
   obstacle,
 }: Pick<ListedAgent, "state" | "obstacle">): string | undefined {
   if (state === "UNREACHABLE")
-    return "The master has lost contact with the agent; its tasks may still be running";
+    return obstacle ?? "The master has lost contact with the agent; its tasks may still be running";
   return state === "STOPPED"
     ? "The agent process was stopped; any remaining tasks keep running"
     : obstacle;

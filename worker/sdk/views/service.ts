@@ -86,7 +86,7 @@ export function hasCrashed(state: ServiceState): boolean {
 
 /** Whether the service still has instances that serve. */
 export function isPartial(code: ProblemCode): boolean {
-  return code === "stuck" || code === "degraded";
+  return code === "stuck" || code === "degraded" || code === "requests_partial";
 }
 
 export function serviceVerdict(service: ListedService): string {

@@ -7,6 +7,7 @@ import {
   OLD_VALUES_KEPT,
   SECRET_NAME,
   SECRET_NAME_RULE,
+  SECRET_SET,
   SECRETS_PER_CLUSTER,
   splitVersion,
 } from "../../../protocol/secrets.ts";
@@ -14,6 +15,7 @@ import { isTerminal } from "../../../protocol/task-state.ts";
 import { quoted } from "../../../protocol/wire/decode-error.ts";
 import { defined } from "../../../std/assert.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
+import { runsServices } from "../../facts/framework.ts";
 import {
   isOldValue,
   oldValuesOf,
@@ -23,7 +25,7 @@ import {
   sealedTables,
 } from "../../state/secret-rows.ts";
 import { type MasterState, newSeq } from "../../state/state.ts";
-import { carryOut, refuse, type Turn } from "../../state/turn.ts";
+import { carryOut, refuse, sendEvent, type Turn } from "../../state/turn.ts";
 import { rowOf } from "../../task/secrets.ts";
 import type { RimrockReading } from "./reads.ts";
 
@@ -39,6 +41,10 @@ export function setSecret(turn: Turn, { set_secret: asked = { name: "" } }: rimr
       if (!rows.includes(old)) secret.delete(old.name);
     for (const row of rows.filter((it) => it !== secret.get(it.name)))
       secret.put({ ...row, seq: secret.get(row.name)?.seq ?? newSeq(turn.state) });
+    const executor_id = { value: SECRET_SET + asked.name };
+    const message = { agent_id: { value: "" }, executor_id, data: new Uint8Array() };
+    for (const framework of turn.state.tables.framework.rows().filter(runsServices))
+      sendEvent(turn, framework, { type: "MESSAGE", message });
   });
 }
 

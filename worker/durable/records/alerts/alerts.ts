@@ -28,8 +28,8 @@ const REVIEW_MS = 10_000;
 const REVIEWED_AFTER =
   /^(?:framework\.(?:added|disconnected|reconnected|removed)|hook|token|policy|master)\b/;
 
-const { deployment, backup, disk, job, run } = ALERT_EVENTS;
-const ROUTINE: readonly Alert[] = [deployment, backup, disk, job, run];
+const { deployment, backup, disk, job } = ALERT_EVENTS;
+const ROUTINE: readonly Alert[] = [deployment, backup, disk, job];
 const ROUTINE_TYPES: ReadonlySet<string> = new Set(
   ROUTINE.flatMap(({ begins, ends, endedBy = [] }) => [...begins, ends, ...endedBy]),
 );

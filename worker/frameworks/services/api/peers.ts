@@ -11,6 +11,7 @@ import {
   SUCCESSOR_PATH,
 } from "../../../protocol/link/peers.ts";
 import {
+  FAULT_PATH_MAX,
   REPORTED_SERVICES_MAX,
   REQUEST_FAULTS,
   TALLY_LENGTH,
@@ -61,9 +62,17 @@ const reportSchema = v.object({
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 const byService = <T>(value: v.GenericSchema<unknown, T>) =>
   v.pipe(v.record(text, value), v.maxEntries(REPORTED_SERVICES_MAX));
+const extentSchema = v.variant("type", [
+  v.object({ type: v.literal("PART"), instanceId: optional }),
+  v.object({
+    type: v.literal("URL"),
+    path: v.pipe(v.string(), v.maxLength(FAULT_PATH_MAX), v.regex(/^[!-~]*$/)),
+  }),
+]);
 const trafficSchema = v.object({
   hostname: text,
   faults: v.optional(byService(v.picklist(REQUEST_FAULTS))),
+  extents: v.optional(byService(extentSchema)),
   batch: v.optional(
     v.object({
       id: v.pipe(text, v.maxLength(36)),

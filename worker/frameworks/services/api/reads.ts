@@ -19,7 +19,6 @@ import {
   type ServiceVersion,
   serviceStates,
 } from "../../../protocol/services/answers.ts";
-import type { ServiceProblem } from "../../../protocol/services/problems.ts";
 import type { RunSpec } from "../../../protocol/services/run-spec.ts";
 import { cutText } from "../../../std/cut-text.ts";
 import { maySee } from "../../core/rights.ts";
@@ -31,6 +30,7 @@ import { isHalfUpdated } from "../core/deploying/newer-data.ts";
 import { numberOf, versionNumbers } from "../core/deploying/version-numbers.ts";
 import { findVersion, versionsOf } from "../core/deploying/versions.ts";
 import { diagnose, problemText } from "../core/diagnosis.ts";
+import { brokenUrlText } from "../core/facts/signals.ts";
 import { unprotectedServices } from "../core/instances/preemption.ts";
 import { fleetOf } from "../core/lifecycle/fleet.ts";
 import { shownProblemOf } from "../core/problems.ts";
@@ -43,6 +43,7 @@ import {
   ownedOf,
   shownDefinition,
 } from "../core/selectors.ts";
+import { sharedCauses } from "../core/shared-causes.ts";
 import type { State } from "../core/state.ts";
 import { secondServerWarning } from "../core/volumes/database-writers.ts";
 import { crashLine, whyInstancesWait } from "../core/why.ts";
@@ -137,9 +138,10 @@ export async function list(asking: Asking<"GET /services">): Promise<ServicePage
       why: `Its deployment ended while instances still ran an older version. To update them, run: rimrock service restart ${id}`,
     }));
   const problems = {
-    problems: problemsOf(visit, seen),
+    ...problemsOf(visit, seen),
     half_updated: halfUpdated.length > 0 ? halfUpdated.slice(0, 100) : undefined,
     backup_problems: warningsOf(seen, ({ id }) => backupWarning(state, id)),
+    broken_urls: warningsOf(seen, ({ id }) => brokenUrlText(state, id)),
     second_servers: warningsOf(seen, ({ spec }) => secondServerWarning(state, spec)),
     diverged_volumes: divergedVolumes(visit),
     rename_problems: renameProblems(visit, seen),
@@ -152,16 +154,23 @@ export async function list(asking: Asking<"GET /services">): Promise<ServicePage
 function problemsOf(
   visit: ServicesVisit,
   seen: readonly ServiceRow[],
-): readonly ServiceProblem[] | undefined {
+): Pick<ServicePage, "problems" | "shared_causes"> {
   const [state, nowMs] = [visit.state(), visit.nowMs()];
-  const problems = seen
-    .flatMap(({ id }) => {
-      const problem = shownProblemOf(state, id, nowMs);
-      return problem ? { id, problem } : [];
-    })
+  const all = seen.flatMap(({ id }) => {
+    const problem = shownProblemOf(state, id, nowMs);
+    return problem ? { id, problem } : [];
+  });
+  const causes = sharedCauses(all);
+  // Hundreds with one cause must not hide the one with another.
+  const shared = new Set(causes.flatMap(({ ids }) => ids));
+  const problems = all
+    .sort((a, b) => Number(shared.has(a.id)) - Number(shared.has(b.id)))
     .slice(0, DEFAULT_PAGE_SIZE)
     .map(({ id, problem }) => diagnose(state, fleetOf(state, id, nowMs), problem));
-  return problems.length > 0 ? problems : undefined;
+  return {
+    problems: problems.length > 0 ? problems : undefined,
+    shared_causes: causes.length > 0 ? causes : undefined,
+  };
 }
 
 function warningsOf(
@@ -240,7 +249,7 @@ export async function oneService(asking: Asking<"GET /services/service">): Promi
   };
   const { next, why, ...page } = await explainedInstances(visit, service.id, secrets, {});
   // All its instances may be ready while it keeps crashing, or its requests fail.
-  const [problem] = problemsOf(visit, [service]) ?? [];
+  const [problem] = problemsOf(visit, [service]).problems ?? [];
   const reason = isSettled(known.state)
     ? problem && problemText(problem)
     : [problem?.cause, why].filter(Boolean).join(" ") || undefined;

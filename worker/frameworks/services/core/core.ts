@@ -4,6 +4,7 @@
  */
 
 import { ROLES_PER_FRAMEWORK } from "../../../protocol/limits.ts";
+import { SECRET_SET } from "../../../protocol/secrets.ts";
 import { VOLUME_SYNC } from "../../../protocol/volume-sync.ts";
 import { ANY_ROLE } from "../../../resources/roles.ts";
 import { unreachable } from "../../../std/assert.ts";
@@ -13,6 +14,7 @@ import { hearRights } from "./autoscaling/demand-rights.ts";
 import { converge } from "./converge.ts";
 import { hearMaster, nextProbeMs, probeMaster } from "./deploying/deadlines.ts";
 import { holdUntilMs } from "./facts/writers.ts";
+import { retryUsersOf } from "./instances/backoff.ts";
 import { budgetsOf, stopPreempted } from "./instances/preemption.ts";
 import { findTasksWithoutPolicy } from "./instances/restart-policies.ts";
 import { newStop, putInstance } from "./lifecycle/instances.ts";
@@ -142,10 +144,9 @@ function handleEvent(turn: Turn, event: OtherEvent): void {
     case "FAILURE": {
       if (!event.agent_id || event.executor_id) break;
       const agentId = event.agent_id.value;
-      const wasLost = turn.state.agents.get(agentId)?.isLost;
       loseAgent(turn, agentId);
-      // The event does not say whether the agent is unreachable or removed.
-      const isAwaited = wasLost && turn.state.index.instancesOfAgent.has(agentId);
+      // The event does not say whether the agent is unreachable, revoked or removed.
+      const isAwaited = turn.state.index.instancesOfAgent.has(agentId);
       if (isAwaited || turn.state.peers.has(agentId) || turn.state.volumeSyncs.has(agentId))
         askAboutAgents(turn, [agentId]);
       break;
@@ -157,7 +158,9 @@ function handleEvent(turn: Turn, event: OtherEvent): void {
         break;
       }
       if (agentId === "") {
-        hearRights(turn, executorId, event.data);
+        if (executorId.startsWith(SECRET_SET))
+          retryUsersOf(turn, executorId.slice(SECRET_SET.length));
+        else hearRights(turn, executorId, event.data);
         break;
       }
       notify(turn, [{ role: ANY_ROLE }], {

@@ -2,10 +2,15 @@
 
 import { PROBLEMS, sentenceOf } from "../../../protocol/records/problems.ts";
 import { timeOf } from "../../../protocol/records/records.ts";
-import type { ProblemCode, ServiceProblem } from "../../../protocol/services/problems.ts";
+import {
+  type ProblemCode,
+  type ServiceProblem,
+  someOf,
+} from "../../../protocol/services/problems.ts";
 import { dependenciesOf, instancesOf } from "../../../protocol/services/run-spec.ts";
 import { isPartial } from "../../../sdk/views/service.ts";
 import { unreachable } from "../../../std/assert.ts";
+import { formatCount } from "../../../std/readable.ts";
 import { isInProject } from "../model/project.ts";
 import { agentsOf } from "./facts/reach.ts";
 import { siblingsOf } from "./facts/shared-volumes.ts";
@@ -16,17 +21,20 @@ import { relapsingUntilMs } from "./instances/relapses.ts";
 import { whyStuck } from "./instances/stuck.ts";
 import { type Fleet, fleetOf } from "./lifecycle/fleet.ts";
 import type { Problem } from "./rows/problems.ts";
-import type { Definition } from "./rows.ts";
+import type { Definition, TargetRow } from "./rows.ts";
 import { servicesBelow } from "./selectors.ts";
+import { causeOf, maySeeBoth } from "./shared-causes.ts";
 import type { State } from "./state.ts";
 import { whyUnfinished, whyWaiting } from "./why.ts";
 
 const AGENTS_MAX = 20;
+const AFTER_UPDATE_MS = 600_000;
 
 /** The lower, the less likely it is that another service has caused the symptom. */
 const DEPTHS: Readonly<Record<ProblemCode, number>> = {
   ...{ lost: 0, interrupted: 0, stuck: 0, network: 0 },
-  ...{ down: 1, crashing: 1, unhealthy: 2, degraded: 2, requests_fail: 3, requests_hang: 3 },
+  ...{ down: 1, crashing: 1, unhealthy: 2, degraded: 2 },
+  ...{ requests_fail: 3, requests_hang: 3, requests_partial: 3 },
 };
 
 interface Suspect {
@@ -42,7 +50,7 @@ export function diagnose(state: State, fleet: Fleet, problem: Problem): ServiceP
   const other = first
     ? `The likely cause is ${first.service.id}, which ${phraseOf(first.problem.code)}. ` +
       ownText(state, fleetOf(state, first.service.id, nowMs), first.problem.code)
-    : stoppedText(state, definition, problem);
+    : (stoppedText(state, definition, problem) ?? updateText(definition, problem));
   const agentIds = new Set([
     ...links.flatMap((it) => it.agentIds),
     ...(target.lastFailure && target.lastFailure.atMs >= problem.sinceMs
@@ -67,12 +75,22 @@ function phraseOf(code: ProblemCode): string {
   return PROBLEMS[`service.${code}`].sentence.replace("Service {id} ", "");
 }
 
-export function problemText({ summary, why, cause }: ServiceProblem): string {
-  return [`${summary}.`, why, cause].filter(Boolean).join(" ");
+/** `others`: the services that the alert stands for too. */
+export function problemText(
+  { summary, why, cause }: ServiceProblem,
+  others: readonly TargetRow[] = [],
+): string {
+  const count = formatCount(others.length, "other service has", "other services have");
+  const ids = someOf(others.map(({ id }) => id).sort());
+  const shared = others.length > 0 && `${count} the same cause, and no separate alert: ${ids}.`;
+  return [`${summary}.`, why, cause, shared].filter(Boolean).join(" ");
 }
 
 function ownText(state: State, fleet: Fleet, code: ProblemCode): string {
   const { target, unsettled, nowMs } = fleet;
+  const cause = causeOf(state, fleet, code);
+  if (cause?.type === "LAUNCH" && !target.backoff?.isCrashLoop)
+    return `It cannot start on ${target.lastFailure?.hostname}: ${cause.text}.`;
   switch (code) {
     case "lost":
     case "stuck": {
@@ -96,7 +114,8 @@ function ownText(state: State, fleet: Fleet, code: ProblemCode): string {
       return "";
     case "requests_fail":
     case "requests_hang":
-      return requestFaults(state, target.id)
+    case "requests_partial":
+      return requestFaults(state, target.id, code === "requests_partial" ? "PART" : undefined)
         .map(({ text }) => text)
         .join(" ");
     default:
@@ -187,7 +206,10 @@ function stoppedText(state: State, service: Definition, { code }: Problem): stri
   );
 }
 
-/** The text goes to all who may see the first service. */
-function maySeeBoth(a: Definition, b: Definition): boolean {
-  return a.owner === b.owner && a.spec.role === b.spec.role;
+/** An update succeeds without a health check, even if the new version cannot serve. */
+function updateText({ id, createdAt, revision }: Definition, { code, sinceMs }: Problem) {
+  const afterMs = sinceMs - Date.parse(revision);
+  if (!code.startsWith("requests_") || revision === createdAt) return undefined;
+  if (afterMs < 0 || afterMs > AFTER_UPDATE_MS) return undefined;
+  return `This began just after an update. Check that the new version listens on its port, or run "rimrock service rollback ${id}".`;
 }

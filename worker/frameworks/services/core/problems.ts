@@ -21,6 +21,7 @@ import { healthOf, isRunning, isServing } from "./rows/instance-facts.ts";
 import type { Problem } from "./rows/problems.ts";
 import type { InstanceRow, TargetRow } from "./rows.ts";
 import { definitionAt, isInformed } from "./selectors.ts";
+import { causeOf, covers, othersWith, uncover } from "./shared-causes.ts";
 import type { State } from "./state.ts";
 import { announce, type Turn } from "./turn.ts";
 
@@ -35,9 +36,9 @@ const ONE_SHOT_MAX_MS = 3_600_000;
 
 /** How long a symptom must last to be announced. */
 const ALERT_AFTER_MS: Readonly<Record<ProblemCode, number>> = {
-  // These have taken a while to establish.
-  lost: 0,
-  stuck: 0,
+  // These have taken a while to establish. News of the machine's other tasks follows soon.
+  lost: 1_000,
+  stuck: 1_000,
   crashing: 0,
   down: GRACE_MS,
   unhealthy: GRACE_MS,
@@ -46,12 +47,24 @@ const ALERT_AFTER_MS: Readonly<Record<ProblemCode, number>> = {
   // A router's report outlasts the short interruption that may have caused it.
   requests_fail: GRACE_MS,
   requests_hang: GRACE_MS,
+  requests_partial: GRACE_MS,
   // Planned work delays an alert, but a drain that leaves a database down is still an outage.
   interrupted: 75_000,
 };
 
+type Reviewed = Pick<TargetRow, "problem" | "relapses">;
+
 /** Sends the events that are due, and returns what the caller must store in the target. */
-export function reviewProblem(turn: Turn, fleet: Fleet): Pick<TargetRow, "problem" | "relapses"> {
+export function reviewProblem(turn: Turn, fleet: Fleet): Reviewed {
+  const { id, problem: old } = fleet.target;
+  const reviewed = nextProblem(turn, fleet);
+  const { announced, cause } = reviewed.problem ?? {};
+  const hasChanged = cause?.text !== old?.cause?.text || announced !== old?.announced;
+  if (old?.announced && old.cause && hasChanged) uncover(turn, id);
+  return reviewed;
+}
+
+function nextProblem(turn: Turn, fleet: Fleet): Reviewed {
   const { state, nowMs } = turn;
   const { target, definition } = fleet;
   const { problem: old } = target;
@@ -67,12 +80,20 @@ export function reviewProblem(turn: Turn, fleet: Fleet): Pick<TargetRow, "proble
   // The outage must end, or it would hide the next one.
   const endsOutage = old?.announced === "service.down" && isPartial(code);
   const waitMs = Math.max(ALERT_AFTER_MS[code], endsOutage ? CALM_MS : 0);
-  const alertMs = Math.min(old?.alertMs ?? Infinity, nowMs + waitMs);
-  const problem = { code, sinceMs: old?.sinceMs ?? nowMs, announced: old?.announced };
-  if (old?.announced === type) return { problem, relapses };
+  const cause = causeOf(state, fleet, code);
+  const { sinceMs = nowMs, announced, coveredBy } = old ?? {};
+  const problem = { code, sinceMs, announced, cause };
+  if (announced === type) return { problem, relapses };
+  if (coveredBy && covers(state.targets.get(coveredBy)?.problem, cause, type))
+    return { problem: { ...problem, coveredBy }, relapses };
+  // One that was covered is usually about to recover too.
+  const alertMs = Math.min(old?.alertMs ?? Infinity, nowMs + (coveredBy ? GRACE_MS : waitMs));
   if (nowMs < alertMs) return { problem: { ...problem, alertMs }, relapses };
-  if (endsOutage) announceEnd(turn, fleet, "is partly up again", nowMs - old.sinceMs);
-  announce(turn, definition, type, problemText(diagnose(state, fleet, problem)));
+  const others = cause ? othersWith(state, definition, cause) : [];
+  const first = announced ? undefined : others.find((it) => covers(it.problem, cause, type));
+  if (first) return { problem: { ...problem, coveredBy: first.id }, relapses };
+  if (endsOutage) announceEnd(turn, fleet, "is partly up again", nowMs - sinceMs);
+  announce(turn, definition, type, problemText(diagnose(state, fleet, problem), others));
   return { problem: { ...problem, announced: type }, relapses };
 }
 
@@ -81,7 +102,7 @@ function cleared(turn: Turn, fleet: Fleet, old: Problem): Problem | undefined {
   const { announced, sinceMs, clearedMs = turn.nowMs } = old;
   if (announced === undefined) return undefined;
   if (target.count > 0 && turn.nowMs < clearedMs + CALM_MS)
-    return { ...old, alertMs: undefined, clearedMs };
+    return { ...old, alertMs: undefined, cause: undefined, clearedMs };
   const ifWanted = all.some(isServing) ? "is up again" : "has completed";
   const ifUnwanted = target.pool?.isOn ? "was scaled to zero" : "was stopped or deleted";
   announceEnd(turn, fleet, target.count > 0 ? ifWanted : ifUnwanted, clearedMs - sinceMs);
@@ -128,7 +149,8 @@ function symptomOf(state: State, fleet: Fleet): ProblemCode | undefined {
   // A new version that fails beside the old one fails its deployment instead.
   const judged = pending.filter((it) => !target.rollout || it.revision !== definition.revision);
   const fails = (it: InstanceRow) => isBroken(target, it) || failsChecks(it);
-  return isCrashing || judged.some(fails) ? "degraded" : undefined;
+  if (isCrashing || judged.some(fails)) return "degraded";
+  return requestFaults(state, target.id, "PART").length > 0 ? "requests_partial" : undefined;
 }
 
 /** For a service without a ready instance. Undefined if nobody can expect one yet, or anymore. */

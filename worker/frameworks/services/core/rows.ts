@@ -256,6 +256,8 @@ export interface Failure {
   readonly hostname: string;
   readonly version: Version;
   readonly atMs: number;
+  /** The master or the agent could not start the task. */
+  readonly isAtLaunch?: true | undefined;
 }
 
 /** STOPPED keeps its volumes or its number for a scale-up. DECOMMISSIONED goes for good. */
@@ -443,6 +445,8 @@ export interface PastDeployment extends Deployment, Ending {
 export interface AgentRow extends Site, Row {
   /** The master has reported its loss. The row stays while an instance names it. */
   readonly isLost?: boolean | undefined;
+  /** It was lost because its key was revoked. */
+  readonly isRevoked?: true | undefined;
   /** It has WireGuard. */
   readonly tunnels?: true | undefined;
 }

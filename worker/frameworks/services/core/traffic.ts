@@ -25,11 +25,14 @@ export function reportTraffic(turn: Turn, agentId: string, report: TrafficReport
   const { hostname, batch } = report;
   if (batch) count(state, batch, nowMs - batch.ageMs);
   const known = state.routerFaults.get(agentId);
-  const faults = ofKnownServices(state, report.faults ?? known?.faults ?? {});
+  const current = report.faults ? report : known;
+  const faults = ofKnownServices(state, current?.faults ?? {});
+  const extents = ofKnownServices(state, current?.extents ?? {});
   if (known) dropFaults(turn, known);
   if (Object.keys(faults).length === 0) return ok({});
   const seq = state.tables.newSeq();
-  state.routerFaults.put({ agentId, hostname, faults, dueMs: nowMs + FAULTS_LAST_MS, seq });
+  const dueMs = nowMs + FAULTS_LAST_MS;
+  state.routerFaults.put({ agentId, hostname, faults, extents, dueMs, seq });
   for (const id of Object.keys(faults)) turn.dirty.add(id);
   return ok({});
 }

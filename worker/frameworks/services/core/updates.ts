@@ -150,7 +150,7 @@ function endLaunch(
   const ended = exitedTask(instance.launch, status);
   const next = ended && afterExit(turn.state, instance, ended);
   const hasCompleted = next?.exit && !isFailure(next.exit);
-  if (failed !== undefined && !hasCompleted) recordFailure(turn, instance, failed);
+  if (failed !== undefined && !hasCompleted) recordFailure(turn, instance, failed, status.reason);
   else if (!next?.exit && wasKilledUnhealthy(instance.launch, status))
     countUnhealthy(turn, instance);
   const retryMs = failed && !next?.exit ? backOff(turn, instance, instance.launch) : undefined;

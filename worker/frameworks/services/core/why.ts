@@ -23,6 +23,7 @@ import type { State } from "./state.ts";
 import { whyNoVolumes } from "./volumes/shared.ts";
 
 const CRASH_MESSAGE_MAX = 45;
+const LAUNCH_MESSAGE_MAX = 95;
 
 /** Undefined if it waits for nothing, or for an offer that fits. */
 export function whyWaiting(state: State, serviceId: string, nowMs: number): string | undefined {
@@ -88,6 +89,9 @@ export function crashLine(state: State, serviceId: string, nowMs: number): strin
   const isCrashing = problem?.code === "crashing" && problem.clearedMs === undefined && isSeries;
   const message = firstLine(lastFailure.message).replace(/\.$/, "") || lastFailure.state;
   const cause = `on ${lastFailure.hostname}: ${cutText(message, CRASH_MESSAGE_MAX)}`;
+  // The message is the cause, and often has the advice too.
+  if (lastFailure.isAtLaunch && crashed && !backoff?.isCrashLoop)
+    return `It cannot start on ${lastFailure.hostname}: ${cutText(message, LAUNCH_MESSAGE_MAX)}.`;
   if (backoff?.isCrashLoop)
     return `It kept crashing (last ${cause}); it is no longer restarted, so deploy a fix.`;
   if (isCrashing || (crashed && count > 1))

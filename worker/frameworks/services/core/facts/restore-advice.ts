@@ -3,6 +3,7 @@
  * otherwise its newest good backup, if it has one.
  */
 
+import { REVOKED_TEXT } from "../../../../protocol/records/alerts.ts";
 import { instanceName } from "../../../../protocol/services/instance-name.ts";
 import { persistentVolumesOf, type RunSpec } from "../../../../protocol/services/run-spec.ts";
 import type { FormerName } from "../../../../protocol/services/volumes.ts";
@@ -57,7 +58,7 @@ export function keepAdvice(state: State, instance: InstanceRow, nowMs: number): 
 export function instanceAdvice(
   state: State,
   spec: RunSpec,
-  { member, formerNames }: Pick<Series, "member"> & RenameHistory,
+  { member, formerNames, site }: Pick<Series, "member"> & Pick<InstanceRow, "site"> & RenameHistory,
   nowMs: number,
 ): string | undefined {
   const volumes = [
@@ -74,7 +75,9 @@ export function instanceAdvice(
       formerNames: it.formerNames,
     })),
   ];
-  return volumes.length > 0 ? restoreAdvice(state, volumes, nowMs) : undefined;
+  if (volumes.length === 0) return undefined;
+  const agent = state.agents.get((site ?? usedVolumes(state, spec)[0])?.agentId ?? "");
+  return `${agent?.isRevoked ? `${REVOKED_TEXT}. ` : ""}${restoreAdvice(state, volumes, nowMs)}`;
 }
 
 /** Names one restore, which also fills other services' shared volumes from their backups. */

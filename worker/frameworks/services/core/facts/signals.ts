@@ -10,6 +10,8 @@ import type { RunSpec } from "../../../../protocol/services/run-spec.ts";
 import { routesOf } from "../../model/hosts.ts";
 import { publishedOf } from "../../model/private-network.ts";
 import { isInProject } from "../../model/project.ts";
+import { isServing } from "../rows/instance-facts.ts";
+import type { RouterFaultsRow } from "../rows/traffic.ts";
 import type { AgentRow, PeerRow } from "../rows.ts";
 import { agentOf, instancesOfService } from "../selectors.ts";
 import type { State } from "../state.ts";
@@ -30,23 +32,50 @@ export function linkFaults(state: State, spec: RunSpec): readonly Signal[] {
   return firstOf([...splitsOf(state, spec), ...cutOffRoutersOf(state, spec)]);
 }
 
-/** The routers at which the service's requests have failed, or hung, for 30 s. */
-export function requestFaults(state: State, serviceId: string): readonly Signal[] {
-  const routers = state.routerFaults.rows().filter((it) => !state.agents.get(it.agentId)?.isLost);
+/** The routers at which nearly all of the service's requests keep failing, or a part of them. */
+export function requestFaults(state: State, id: string, extent?: "PART"): readonly Signal[] {
+  const routers = routersWithFault(state, id).filter((it) => it.extents?.[id]?.type === extent);
   return REQUEST_FAULTS.flatMap((code) => {
-    const at = routers
-      .filter(({ faults }) => faults[serviceId] === code)
-      .sort((a, b) => (a.agentId < b.agentId ? -1 : 1))
-      .slice(0, SIGNALS_MAX);
+    const at = routers.filter(({ faults }) => faults[id] === code).slice(0, SIGNALS_MAX);
     if (at.length === 0) return [];
-    const names = at
-      .map(({ hostname }) => hostname)
-      .sort()
-      .join(", ");
-    const what = code === "REQUESTS_FAIL" ? "fail with a 5xx status" : "get no response";
-    const text = `Requests ${what} at the router${at.length > 1 ? "s" : ""} on ${names}.`;
+    const subject = extent ? "Some requests" : "Requests";
+    const text = `${subject} ${failureText(id, at)}.${instanceText(state, id, at)}`;
     return { code, agentIds: at.map(({ agentId }) => agentId), text };
   });
+}
+
+/** One client's failures on one URL, which say little about the service. */
+export function brokenUrlText(state: State, id: string): string | undefined {
+  for (const router of routersWithFault(state, id)) {
+    const extent = router.extents?.[id];
+    if (extent?.type === "URL")
+      return `Its requests for ${extent.path} ${failureText(id, [router])}`;
+  }
+  return undefined;
+}
+
+function routersWithFault(state: State, id: string): readonly RouterFaultsRow[] {
+  return state.routerFaults
+    .rows()
+    .filter(({ agentId, faults }) => id in faults && !state.agents.get(agentId)?.isLost)
+    .sort((a, b) => (a.agentId < b.agentId ? -1 : 1));
+}
+
+function failureText(id: string, routers: readonly RouterFaultsRow[]): string {
+  const names = routers.map(({ hostname }) => hostname).sort();
+  const isError = routers[0]?.faults[id] === "REQUESTS_FAIL";
+  const what = isError ? "fail with a 5xx status" : "get no response";
+  return `${what} at the router${names.length > 1 ? "s" : ""} on ${names.join(", ")}`;
+}
+
+/** Names the instance that all failed requests went to, if the service has others. */
+function instanceText(state: State, id: string, routers: readonly RouterFaultsRow[]): string {
+  const blamed = routers.map(({ extents }) => extents?.[id]);
+  const ids = new Set(blamed.map((it) => (it?.type === "PART" ? it.instanceId : undefined)));
+  const serving = instancesOfService(state, id).filter(isServing);
+  const instance = ids.size === 1 ? serving.find((it) => ids.has(it.id)) : undefined;
+  const task = serving.length > 1 && instance?.launch?.tasks[0];
+  return task ? ` All of them went to task ${task.id} on ${instance?.site?.hostname}.` : "";
 }
 
 /** All services of the project get the same text for one link. */

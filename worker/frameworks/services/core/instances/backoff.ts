@@ -1,9 +1,12 @@
 /** What follows when a task ends by itself: a growing delay, and a stop if it has never worked. */
 
+import { splitVersion } from "../../../../protocol/secrets.ts";
 import { instancesOf, schedulingOf } from "../../../../protocol/services/run-spec.ts";
+import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import { type FailedLaunch, withFailure } from "../../../../sdk/placement/failures.ts";
 import { defined } from "../../../../std/assert.ts";
 import { formatCount, formatSpan } from "../../../../std/readable.ts";
+import { secretNamesOf } from "../../../task/secrets.ts";
 import { hasClients } from "../../model/lifecycle.ts";
 import { delayedUntilMs } from "../facts/queue.ts";
 import { isServing, startedMsOf } from "../rows/instance-facts.ts";
@@ -27,7 +30,13 @@ const REFUSED_DELAY_MS = 1_000;
 /** After so long without a failure, every agent is as good as any other again. */
 const AVOIDED_MS = 600_000;
 
-export function recordFailure({ state, nowMs }: Turn, instance: InstanceRow, task: Task): void {
+export function recordFailure(
+  { state, nowMs }: Turn,
+  instance: InstanceRow,
+  task: Task,
+  reason?: mesos.TaskStatus["reason"],
+): void {
+  const isAtLaunch = task.state === "TASK_ERROR" || reason === "REASON_CONTAINER_LAUNCH_FAILED";
   const { agentId, hostname } = defined(instance.site, "a launch has a site");
   const lastFailure = {
     instanceId: instance.id,
@@ -38,6 +47,7 @@ export function recordFailure({ state, nowMs }: Turn, instance: InstanceRow, tas
     hostname,
     version: instance.version,
     atMs: nowMs,
+    isAtLaunch: isAtLaunch || undefined,
   };
   const target = targetOf(state, instance.serviceId);
   const { revision } = instance;
@@ -55,8 +65,20 @@ export function recordFailure({ state, nowMs }: Turn, instance: InstanceRow, tas
       (!hasClients(definitionAt(state, target.id, instance.version).spec) ||
         servesBeside((it) => it.id !== instance.id))) ||
     (target.rollout !== undefined && servesBeside((it) => it.revision !== revision));
-  const relapses = isUnnoticed ? target.relapses : relapsesAfterCrash(target, instance, nowMs);
+  // What has not started has not come back either, and is simply down.
+  const relapses =
+    isUnnoticed || isAtLaunch ? target.relapses : relapsesAfterCrash(target, instance, nowMs);
   state.targets.put({ ...target, lastFailure, failedOn, relapses });
+}
+
+/** The secret may be what they lacked. */
+export function retryUsersOf({ state, dirty }: Turn, secret: string): void {
+  for (const target of state.targets.rows().filter(({ backoff }) => backoff)) {
+    const names = secretNamesOf(definitionAt(state, target.id, target.version).spec);
+    if (!names.some((it) => splitVersion(it).name === secret)) continue;
+    state.targets.put({ ...target, backoff: undefined });
+    dirty.add(target.id);
+  }
 }
 
 /** The failures that steer the revision's next launch. */

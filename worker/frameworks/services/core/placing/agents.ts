@@ -1,6 +1,7 @@
 /** Agents come into view by their offers, and leave it when the master reports their loss. */
 
 import { TASKS_PER_RECONCILE } from "../../../../protocol/limits.ts";
+import { KEY_REVOKED } from "../../../../protocol/link/peers.ts";
 import { ROUTER_ATTRIBUTE } from "../../../../protocol/router.ts";
 import { isAway } from "../../../../protocol/task-state.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
@@ -136,6 +137,8 @@ export function hearOfAgent(turn: Turn, { task_id, state, message }: mesos.TaskS
   const agentId = task_id.value.slice(QUESTION_PREFIX.length);
   loseAgent(turn, agentId);
   losePeer(turn, agentId, { state, message });
+  const agent = turn.state.agents.get(agentId);
+  if (agent && message === KEY_REVOKED) turn.state.agents.put({ ...agent, isRevoked: true });
   if (state !== "TASK_GONE_BY_OPERATOR") return;
   // The master sends no updates for the tasks of an agent that it had forgotten.
   const { instances, index, session } = turn.state;

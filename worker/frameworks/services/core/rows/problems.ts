@@ -2,6 +2,12 @@
 
 import type { ProblemCode } from "../../../../protocol/services/problems.ts";
 
+/** What several services can fail from: see `shared-causes.ts`. */
+export interface Cause {
+  readonly type: "LAUNCH" | "AGENT";
+  readonly text: string;
+}
+
 export interface Problem {
   /** The latest symptom. */
   readonly code: ProblemCode;
@@ -10,6 +16,9 @@ export interface Problem {
   readonly announced?: "service.degraded" | "service.down" | undefined;
   /** When the symptom is announced, if it lasts and differs from what was announced. */
   readonly alertMs?: number | undefined;
+  readonly cause?: Cause | undefined;
+  /** The service whose alert stands for this problem too. */
+  readonly coveredBy?: string | undefined;
   /** Since when an announced problem has had no symptom. */
   readonly clearedMs?: number | undefined;
 }

@@ -1,6 +1,6 @@
 /** The rows for routers' reports (`../traffic.ts`). */
 
-import type { RequestFault, Tallies } from "../../../../protocol/link/traffic.ts";
+import type { FaultExtent, RequestFault, Tallies } from "../../../../protocol/link/traffic.ts";
 import type { Row } from "../../../../std/table.ts";
 
 /** Exists only while requests fail at this router. */
@@ -9,6 +9,7 @@ export interface RouterFaultsRow extends Row {
   readonly hostname: string;
   /** By service ID. */
   readonly faults: Readonly<Record<string, RequestFault>>;
+  readonly extents?: Readonly<Record<string, FaultExtent>> | undefined;
   /** When it expires. */
   readonly dueMs: number;
 }
