@@ -1,7 +1,6 @@
 /** Finds the certificates of this machine's Caddy that should have been renewed by now. */
 
 import { wildcardOf } from "../../worker/protocol/services/hosts.ts";
-import { formatCount } from "../../worker/std/readable.ts";
 import { taskInfo } from "../core/facts.ts";
 import type { RunRow } from "../core/rows.ts";
 import type { AgentState } from "../core/state.ts";
@@ -69,7 +68,6 @@ export function expiryFault(
   if (first === undefined) return undefined;
   const verb = first.expiresMs > nowMs ? "expires" : "expired";
   const time = new Date(first.expiresMs).toISOString().replace(".000", "");
-  const more =
-    others.length > 0 ? `, and ${formatCount(others.length, "more is", "more are")} due` : "";
+  const more = others.length > 0 ? ` (and ${others.length} more soon)` : "";
   return `The one for ${first.host} ${verb} at ${time}${more}. ${first.advice}`;
 }

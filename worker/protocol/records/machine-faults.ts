@@ -12,7 +12,7 @@ export type MachineFault = (typeof MACHINE_FAULTS)[number];
 /** The cause and the advice of each. A new text makes the agent register again. */
 export type MachineFaults = { readonly [Fault in MachineFault]?: string | undefined };
 
-/** Lists the faults, so that one search finds them all. `rimrock_fault.NAME` has each one's text. */
+/** Lists the faults, so that one search finds all. `rimrock_fault.NAME` has each text. */
 export const FAULT_ATTRIBUTE = "rimrock_fault";
 
 export function faultAttributes(faults: MachineFaults): mesos.Attribute[] {
