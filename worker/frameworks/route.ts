@@ -95,7 +95,7 @@ export function pathsOf<V extends object>(
   });
 }
 
-/** For a rejection without a code of its own. `NOT_FOUND` is the edge's code for a missing route. */
+/** For a rejection without a code. `NOT_FOUND` is the edge's code for a missing route. */
 const CODES: Readonly<Record<number, string>> = {
   403: "FORBIDDEN",
   404: "NO_SUCH_OBJECT",

@@ -3,6 +3,7 @@
  * webhook. node1 has the database, node2 the web app, and node3 a Docker container. The last two
  * have routers.
  */
+
 import { rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { newFolder, says, succeed } from "../../e2e/harness.ts";
@@ -10,6 +11,7 @@ import { TestBed } from "../../network/bed.ts";
 import { deploy, on, ROUTER_PORT } from "../../network/services.ts";
 import { member } from "../../network/spread-shop.ts";
 import { makeAuthority } from "../../support/authority.ts";
+import { QUEUE_NAME } from "../../support/endless-queue.ts";
 import { type Machine, PATH } from "../../workloads/machine.ts";
 
 export const BOX_PORT = 31_080;
@@ -225,7 +227,10 @@ export class WatchedShop {
         sleep(4_000),
       ]);
       // It prints nothing while the control plane restarts.
-      if (json) this.#samples.push({ atMs: Date.now(), concerns: JSON.parse(json).concerns });
+      if (!json) continue;
+      // The endless queue's own wait is expected.
+      const concerns = JSON.parse(json).concerns.filter(({ what }) => !what.includes(QUEUE_NAME));
+      this.#samples.push({ atMs: Date.now(), concerns });
     }
   }
 
