@@ -14,6 +14,8 @@ import { type Gateway, whyClosed } from "./gateway.ts";
 
 /** Otherwise sshd would lose its port when it restarts, or starts after the agent. */
 const FREE_MS = 60_000;
+/** In the file, it marks a port that was open once. */
+const LOST = "lost:";
 const ANY_IP = "0.0.0.0";
 const REASONS: Readonly<Record<string, string>> = {
   EADDRINUSE:
@@ -38,7 +40,7 @@ interface Options {
   readonly ownPorts: readonly PortKey[];
   readonly ip: string;
   readonly master: URL;
-  /** Lists the ports of other programs, for the next agent process. */
+  /** Lists the ports of other programs, and the lost ones, for the next agent process. */
   readonly file: string;
   monotonicMs(): number;
   readonly log: Log;
@@ -54,11 +56,14 @@ export class Publisher {
   #warnings = new Map<string, string>();
   /** The wanted ports that have been open. With a sentence, the port has been lost since. */
   #opened = new Map<PortKey, string | undefined>();
+  #stored: string;
 
   constructor(options: Options) {
     this.#options = options;
-    for (const key of readIfReadable(options.file)?.match(/\S+/g) ?? [])
-      this.#busyMs.set(key, options.monotonicMs());
+    this.#stored = readIfReadable(options.file) ?? "";
+    for (const word of this.#stored.match(/\S+/g) ?? [])
+      if (word.startsWith(LOST)) this.#opened.set(word.slice(LOST.length) as PortKey, undefined);
+      else this.#busyMs.set(word, options.monotonicMs());
   }
 
   /** Sentences, if one of the service's ports is not open. */
@@ -84,7 +89,6 @@ export class Publisher {
       );
       for (const key of new Set([...open, ...this.#markers.keys()]))
         if (!wanted.has(key) || this.#isOwn(key)) await this.#close(key);
-      const wasBusy = [...this.#busyMs.keys()].join(" ");
       const warnings = new Map<string, string>();
       const opened = new Map<PortKey, string | undefined>();
       for (const [key, id] of wanted) {
@@ -92,7 +96,10 @@ export class Publisher {
         if (isOpen) await this.#mark(key);
         const errno = isOpen ? undefined : await this.#open(key);
         if (errno === undefined || this.#opened.has(key))
-          opened.set(key, errno && `It cannot reopen port ${key} of ${id}: ${whyClosed(errno)}.`);
+          opened.set(
+            key,
+            errno && `It cannot reopen the published port ${key}: ${whyClosed(errno)}.`,
+          );
         if (errno === undefined) continue;
         const first = warnings.get(id);
         const reason = `Port ${key} is not open: ${REASONS[errno] ?? errno}.`;
@@ -103,9 +110,16 @@ export class Publisher {
       await projects.redirect(new Set(served), machine);
       for (const [id, text] of warnings) if (text !== this.warningOf(id)) log(`${id}: ${text}`);
       [this.#warnings, this.#opened] = [warnings, opened];
-      const busy = [...this.#busyMs.keys()].join(" ");
-      if (busy !== wasBusy && !replacePrivate(file, busy, ".new").ok) log(`cannot write ${file}`);
+      const text = this.#toStore();
+      if (text !== this.#stored && !replacePrivate(file, text, ".new").ok)
+        log(`cannot write ${file}`);
+      this.#stored = text;
     });
+  }
+
+  #toStore(): string {
+    const lost = [...this.#opened].flatMap(([key, sentence]) => (sentence ? LOST + key : []));
+    return [...this.#busyMs.keys(), ...lost].join(" ");
   }
 
   #isOwn(key: PortKey): boolean {

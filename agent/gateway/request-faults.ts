@@ -19,7 +19,9 @@ const WINDOW_MS = 120_000;
 const WINDOW_REQUESTS = FAILED_MIN / FAILED_SHARE;
 const WINDOW_MAX_MS = 3_600_000;
 /** A fault ends after three of its longest gaps between failures, within these limits. */
-const RECOVERED_MS = { min: 15_000, withoutResponses: 120_000, max: 600_000 };
+const RECOVERED_MS = { min: 15_000, max: 600_000 };
+/** The same, if no request has come since the last failure. */
+const QUIET_MS = { min: WINDOW_MS, max: WINDOW_MAX_MS };
 /** From this share on, the service is down. It stays so above the lower one. */
 const OUTAGE_SHARE = { begins: 0.9, lasts: 0.6 };
 
@@ -28,7 +30,9 @@ interface Count {
   readonly atMs: number;
   readonly requests: number;
   readonly errors: number;
-  readonly stalled: number;
+  readonly abandoned: number;
+  /** Those that were still waiting, while nothing got a response. */
+  readonly piled: number;
   readonly origin: Origin;
 }
 
@@ -57,10 +61,17 @@ export function nextWindow(
   if (sample?.hasInstances === false) return undefined;
   const waiting = sample?.waiting ?? 0;
   const added = sample ? [countOf(sample, before?.waiting ?? 0, nowMs)] : [];
-  const all = [...(before?.counts ?? []), ...added.filter(({ requests }) => requests > 0)];
+  // A response shows that the requests which seemed to pile up were only slow.
+  const hasResponse = added.some((it) => it.requests > it.abandoned + it.piled);
+  const earlier = (before?.counts ?? []).map((it) =>
+    hasResponse ? { ...it, requests: it.requests - it.piled, piled: 0 } : it,
+  );
+  const counts = windowOf(
+    [...earlier, ...added].filter(({ requests }) => requests > 0),
+    nowMs,
+  );
   // Old failures must not begin the next fault.
-  if (before?.fault && hasRecovered(all, nowMs)) return { counts: [], waiting };
-  const counts = windowOf(all, nowMs);
+  if (before?.fault && hasRecovered(counts, nowMs)) return { counts: [], waiting };
   if (counts.length === 0 && waiting === 0) return undefined;
   // The shorter time finds a busy site's fault sooner.
   const recent = counts.filter(({ atMs }) => nowMs - atMs <= FAULT_MS + 1_000);
@@ -76,8 +87,14 @@ function countOf(sample: TrafficSample, waitedBefore: number, atMs: number): Cou
   const ended = requestsIn(tally);
   // Long polls wait too, but they do not pile up while nothing gets a response.
   const piled = ended === abandoned ? Math.max(0, waiting - waitedBefore) : 0;
-  const stalled = abandoned + piled;
-  return { atMs, requests: ended + piled, errors, stalled, origin: piled > 0 ? {} : origin };
+  return {
+    atMs,
+    requests: ended + piled,
+    errors,
+    abandoned,
+    piled,
+    origin: piled > 0 ? {} : origin,
+  };
 }
 
 function windowOf(counts: readonly Count[], nowMs: number): readonly Count[] {
@@ -106,19 +123,23 @@ function faultOf(counts: readonly Count[], before: Fault | undefined): Fault {
   const errors = bad.reduce((sum, it) => sum + it.errors, 0);
   const code = 2 * errors >= failedIn(bad) ? "REQUESTS_FAIL" : "REQUESTS_HANG";
   const { client, path, instanceId } = bad.map(({ origin }) => origin).reduce(commonTo);
-  if (client !== undefined && path !== undefined) return { code, extent: { type: "URL", path } };
+  // An outage does not end because all clients but one have given up.
+  const mayBeNarrow = !before || before.extent?.type === "URL" || shareOf(counts) < 1;
+  if (client !== undefined && path !== undefined && mayBeNarrow)
+    return { code, extent: { type: "URL", path } };
   const wasOutage = before !== undefined && before.extent === undefined;
   const isOutage = shareOf(counts) >= (wasOutage ? OUTAGE_SHARE.lasts : OUTAGE_SHARE.begins);
   return isOutage ? { code } : { code, extent: { type: "PART", instanceId } };
 }
 
 function hasRecovered(counts: readonly Count[], nowMs: number): boolean {
+  if (requestsOf(counts) >= WINDOW_REQUESTS && shareOf(counts) < FAILED_SHARE / 2) return true;
   const times = counts.filter(isBad).map(({ atMs }) => atMs);
   const gapMs = Math.max(0, ...times.slice(1).map((atMs, at) => atMs - (times[at] ?? atMs)));
   const lastFailedMs = times.at(-1) ?? -Infinity;
   const hasResponses = (counts.at(-1)?.atMs ?? -Infinity) > lastFailedMs;
-  const leastMs = hasResponses ? RECOVERED_MS.min : RECOVERED_MS.withoutResponses;
-  return nowMs - lastFailedMs >= Math.min(Math.max(leastMs, 3 * gapMs), RECOVERED_MS.max);
+  const { min, max } = hasResponses ? RECOVERED_MS : QUIET_MS;
+  return nowMs - lastFailedMs >= Math.min(Math.max(min, 3 * gapMs), max);
 }
 
 /** Half the limit, so that a share that hovers around it does not begin and end many faults. */
@@ -127,9 +148,13 @@ function isBad(count: Count): boolean {
 }
 
 function failedIn(counts: readonly Count[]): number {
-  return counts.reduce((sum, { errors, stalled }) => sum + errors + stalled, 0);
+  return counts.reduce((sum, { errors, abandoned, piled }) => sum + errors + abandoned + piled, 0);
 }
 
 function shareOf(counts: readonly Count[]): number {
-  return failedIn(counts) / counts.reduce((sum, { requests }) => sum + requests, 0);
+  return failedIn(counts) / requestsOf(counts);
+}
+
+function requestsOf(counts: readonly Count[]): number {
+  return counts.reduce((sum, { requests }) => sum + requests, 0);
 }

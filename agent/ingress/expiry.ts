@@ -14,6 +14,8 @@ const WARNING_MAX_MS = 14 * 86_400_000;
 const WARNING_SHARE = 1 / 6;
 /** A check reads a file's time for each host. */
 const EVERY_MS = 60_000;
+/** A restart of Caddy renews nothing. */
+const RESTART_MS = 600_000;
 const ADVICE = {
   ordered:
     "Caddy renews it during a visit. Open the site, and check that its DNS record and ports 80 and 443 lead to this machine",
@@ -34,7 +36,7 @@ export function watchExpiry({ state, endpoints, work }: Parts) {
     if (last && Math.abs(nowMs - last.atMs) < EVERY_MS) return last.fault;
     const task = caddy && taskInfo(state, caddy);
     const [volume] = task ? volumesOfTask(task).map((it) => volumePath(work.path, it)) : [];
-    if (!volume?.ok) return undefined;
+    if (!volume?.ok) return last && nowMs - last.atMs < RESTART_MS ? last.fault : undefined;
     const hosts = endpoints.list()?.flatMap(({ routes = [] }) => routes.map(({ host }) => host));
     if (hosts === undefined) return last?.fault;
     if (storage?.root !== volume.value) storage = new CaddyStorage(volume.value);

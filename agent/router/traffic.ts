@@ -12,11 +12,13 @@ import {
 const PATIENCE_MS = 1_000;
 /** For a method or an HTTP version, as scanners send them. */
 const UNSUPPORTED = [501, 505];
+/** These say that the service cannot respond, whatever the URL. */
+const UNAVAILABLE = [502, 503, 504];
 
 /** What all failed requests have in common. */
 export interface Origin {
   readonly client?: string | undefined;
-  /** Unless it is the home page, or was the last to work: then the service has broken. */
+  /** Only if it may be a broken URL: not the home page, and another one was the last to work. */
   readonly path?: string | undefined;
   /** The instance that they went to. The router knows its address, and the agent gets its ID. */
   readonly address?: string | undefined;
@@ -49,7 +51,7 @@ export class Traffic {
   #waiting = 0;
   readonly #tally = new Float64Array(TALLY_LENGTH);
   #origin: Origin | undefined;
-  #lastGoodUrl = "/";
+  #lastGoodUrl: string | undefined;
 
   begin(): void {
     this.#waiting++;
@@ -59,8 +61,8 @@ export class Traffic {
   end(status: number | undefined, tookMs: number, request: Counted): void {
     this.#waiting--;
     if (status === undefined && tookMs < PATIENCE_MS) return;
-    if (status === undefined) this.#fail(TALLY.abandoned, request);
-    else if (status >= 500 && !UNSUPPORTED.includes(status)) this.#fail(TALLY.errors, request);
+    if (status === undefined) this.#fail(status, request);
+    else if (status >= 500 && !UNSUPPORTED.includes(status)) this.#fail(status, request);
     else if (status < 400) this.#lastGoodUrl = request.url;
     this.#add(TALLY.sumMs, tookMs);
     let bucket = 0;
@@ -78,10 +80,11 @@ export class Traffic {
     return { tally, waiting: this.#waiting, origin };
   }
 
-  #fail(at: number, { url, client, address }: Counted): void {
-    this.#add(at, 1);
+  #fail(status: number | undefined, { url, client, address }: Counted): void {
+    this.#add(status === undefined ? TALLY.abandoned : TALLY.errors, 1);
     const path = pathOf(url);
-    const isNotable = path === "/" || path === pathOf(this.#lastGoodUrl);
+    const hasBroken = path === "/" || path === pathOf(this.#lastGoodUrl ?? url);
+    const isNotable = hasBroken || UNAVAILABLE.includes(status ?? 0);
     const origin = { client, path: isNotable ? undefined : path, address };
     this.#origin = commonTo(origin, this.#origin ?? origin);
   }

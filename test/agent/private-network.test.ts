@@ -256,25 +256,29 @@ test("a published port counts as lost only if it has been open", async () => {
   const key: PortKey = `${port}/tcp`;
   const publishedPorts: PortKey[] = [];
   let isTaken = true;
-  const publisher = new Publisher({
-    gateway: {
-      publishedPorts,
-      listen: async (_, at) =>
-        isTaken ? err("EADDRINUSE") : ok(at ? publishedPorts.push(key) : 0),
-    },
-    services: () => [listed("/web", { published: [{ key, port: 0 }] })],
-    projects: { hosts: () => true, redirect: async () => {} },
-    isMapped: () => false,
-    ownPorts: [],
-    ip: "127.0.0.1",
-    master: new URL("http://lost.test"),
-    file: join(folder, "busy"),
-    monotonicMs: () => 0,
-    log() {},
-  });
+  const start = () =>
+    new Publisher({
+      gateway: {
+        publishedPorts,
+        listen: async (_, at) =>
+          isTaken ? err("EADDRINUSE") : ok(at ? publishedPorts.push(key) : 0),
+      },
+      services: () => [listed("/web", { published: [{ key, port: 0 }] })],
+      projects: { hosts: () => true, redirect: async () => {} },
+      isMapped: () => false,
+      ownPorts: [],
+      ip: "127.0.0.1",
+      master: new URL("http://lost.test"),
+      file: join(folder, "busy"),
+      monotonicMs: () => 0,
+      log() {},
+    });
   const lost = [];
+  let publisher = start();
   for (isTaken of [true, false, true, true, false]) {
     publishedPorts.length = 0;
+    // The agent restarts while the port is lost.
+    if (lost.length === 3) publisher = start();
     await publisher.update();
     lost.push(publisher.lostPorts.length);
   }

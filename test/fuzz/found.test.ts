@@ -130,7 +130,29 @@ test("the share of a role with the smallest weight is valid JSON", async () => {
   };
   await cluster.master.apply({}, { type: "AGENT_REGISTER", request: registration() });
   const framework_info = { user: "root", name: "framework", role: "web" };
-  await post("/api/v1/scheduler", { type: "SUBSCRIBE", subscribe: { framework_info } });
+  const stream = await post("/api/v1/scheduler", {
+    type: "SUBSCRIBE",
+    subscribe: { framework_info },
+  });
+  await clock.runUntil(clock.nowMs + 2_000);
+  const reader = stream.body.getReader();
+  let events = "";
+  while (!events.includes('"OFFERS"')) events += Buffer.from((await reader.read()).value);
+  const [offer] = JSON.parse(events.slice(events.indexOf('{"type":"OFFERS"'))).offers.offers;
+  const { id, framework_id, agent_id, resources } = offer;
+  const task = { name: "a", task_id: { value: "a" }, agent_id, resources, command: { value: "a" } };
+  const accept = {
+    offer_ids: [id],
+    operations: [{ type: "LAUNCH", launch: { task_infos: [task] } }],
+  };
+  await app.request("/api/v1/scheduler", {
+    method: "POST",
+    headers: {
+      "Content-Type": "application/json",
+      "Mesos-Stream-Id": stream.headers.get("Mesos-Stream-Id"),
+    },
+    body: JSON.stringify({ type: "ACCEPT", framework_id, accept }),
+  });
   const weight_infos = [{ role: "web", weight: Number.MIN_VALUE }];
   await post("/api/v1", { type: "UPDATE_WEIGHTS", update_weights: { weight_infos } });
   await clock.runUntil(clock.nowMs + 2_000);

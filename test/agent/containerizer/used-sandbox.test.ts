@@ -25,13 +25,18 @@ test("output does not go to a hard link of another file", () => {
   });
 });
 
-test("a pod of plain processes keeps the link to its shared volume, but no other link", () => {
+test("a pod of plain processes repairs the link to its shared volume, but replaces no file", () => {
   const link = (path: string): boolean => {
     const volumes = [{ containerPath: "shared", readOnly: false, source: { kind: "GROUP", path } }];
     const spec = { sandboxDirectory, group: { sandboxDirectory: folder }, volumes };
     return linkGroupVolumes({ spec, account: undefined }).ok;
   };
-  expect(["volume", "volume", "other"].map(link)).toEqual([true, true, false]);
+  expect(["volume", "volume", "other"].map(link)).toEqual([true, true, true]);
+  const shared = join(sandboxDirectory, "shared");
+  expect(fs.readlinkSync(shared)).toMatch(/other$/);
+  fs.rmSync(shared);
+  fs.writeFileSync(shared, "data");
+  expect([link("volume"), fs.readFileSync(shared, "utf8")]).toEqual([false, "data"]);
 });
 
 test.each([

@@ -192,6 +192,39 @@ test.each([
   expect(extent()).toEqual(expected);
 });
 
+test("an outage lasts while only a monitor is left, and until requests succeed", async () => {
+  const { run, serve, extent } = await openAgent();
+  await run(5, () => serve(1, 200, 10, { url: "/style.css" }));
+  await run(60, () => serve(3, 500));
+  const monitor = () => serve(1, 500, 10, { url: "/health" });
+  expect([await run(600, monitor), extent()]).toEqual(["REQUESTS_FAIL", undefined]);
+  await run(200, () => [monitor(), serve(1, 200)]);
+  expect(extent()).toEqual({ type: "URL", path: "/health" });
+});
+
+test.each([
+  ["nothing has worked yet", 0, 500],
+  ["the router cannot reach it", 1, 502],
+])("one caller's failures are an outage if %s", async (_, successes, status) => {
+  const { run, serve, extent } = await openAgent();
+  serve(successes, 200);
+  const call = () => serve(3, status, 10, { url: "/graphql" });
+  expect([await run(200, call), extent()]).toEqual(["REQUESTS_FAIL", undefined]);
+});
+
+test("a fault ends although a few requests still fail regularly", async () => {
+  const { run, serve } = await openAgent();
+  expect(await run(60, (at) => at % 10 || serve(10, 500))).toBe("REQUESTS_FAIL");
+  expect(await run(180, (at) => [serve(9, 200), at % 10 || serve(1, 500)])).toBeUndefined();
+});
+
+test("a site that stays down with a visitor every 11 minutes has one fault", async () => {
+  const { run, serve, agent } = await openAgent();
+  await run(36_000, (at) => at % 660 || serve(1, 500));
+  const faults = agent.reports.map((it) => it.faults["/web"] ?? "-");
+  expect(faults.join("")).toMatch(/^-+(REQUESTS_FAIL)+$/);
+});
+
 test("the router knows which client, path and instance its failures have in common", async () => {
   const answer = (status) => (_, response) => response.writeHead(status).end();
   const router = await routeTo([answer(200), answer(500)]);
@@ -217,6 +250,13 @@ test.each([
   ["a burst of errors", ({ serve }, at) => serve(100, at % 300 < 20 ? 503 : 200)],
   ["a quiet site's rare errors", ({ serve }, at) => at % 15 || serve(1, at % 120 ? 200 : 500)],
   ["slow responses", ({ serve }) => serve(10, 200, 20_000)],
+  [
+    "a quiet site's slow responses",
+    ({ traffic }, at) => {
+      if (at % 60 === 0) traffic.begin();
+      if (at % 60 === 5) traffic.end(200, 6_000, { url: "/" });
+    },
+  ],
   ["canceled requests", ({ serve }) => [serve(1, 200), serve(9, undefined, 200)]],
   [
     "long polls",

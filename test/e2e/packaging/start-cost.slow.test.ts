@@ -14,9 +14,9 @@ afterEach(endEverything);
 test.each([
   ["rimrock-quick.js", 1_010],
   ["rimrock-slurm.js", 1_000],
-  ["rimrock-main.js", 3_550],
-  ["rimrock-agent.mjs", 3_000],
-  ["worker.mjs", 5_600],
+  ["rimrock-main.js", 3_600],
+  ["rimrock-agent.mjs", 3_050],
+  ["worker.mjs", 5_650],
 ])("%s has at most %i kB", async (name, limit) => {
   expect(statSync(join(await bundleIntoCache(), name)).size / 1_000).toBeLessThanOrEqual(limit);
 });

@@ -62,6 +62,15 @@ test("when the service with the alert goes, another one sends it", async () => {
   expect((await lines(shop))[2]).toContain("1 other service has the same cause");
 });
 
+test("an old alert does not stand for a service that fails much later", async () => {
+  const shop = await withoutSecret([...apps(2, USES), app("late", { cmd: "late", ...USES })]);
+  await shop.cluster.advance(60_000);
+  shop.crash(shop.tasks("late")[0]);
+  await shop.cluster.advance(40_000);
+  expect((await lines(shop)).slice(1)).toEqual([expect.stringContaining("/shop/late is down")]);
+  expect(await shop.status()).toHaveLength(1);
+});
+
 test("each team gets its alert, which names no other team's service", async () => {
   const shop = await withoutSecret([...apps(2, USES), ...apps(2, { ...USES, role: "ml" }, "m")]);
   const alerts = await shop.alerts();

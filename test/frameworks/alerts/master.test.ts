@@ -29,6 +29,13 @@ test("a crashed scheduler has an alert, another when its tasks are killed, and a
   ]);
 });
 
+test("a running scheduler with the same name is no successor", async () => {
+  const shop = await openShop([]);
+  await startScheduler(shop.cluster, { timeout: 0 });
+  await (await startScheduler(shop.cluster, { tasks: 1, timeout: 0 })).crash();
+  expect(await kinds(shop)).toEqual(["framework.lost"]);
+});
+
 test("a scheduler without a failover timeout has an alert at once", async () => {
   const shop = await openShop([]);
   await (await startScheduler(shop.cluster, { tasks: 1, timeout: 0 })).crash();

@@ -43,7 +43,7 @@ test.each(["run", "gang"] as const)("a preempted %s says when, and for whom", as
   const { cluster, show, preempt } = await startWork(kind);
   await preempt();
   await cluster.advance("20s");
-  for (const text of [await show(), await cluster.cli("runs queue")])
+  for (const text of [await show(), await cluster.cli("runs queue --json")])
     expect(text).toMatch(/ended at 2026\S+: Preempted .* \(run urgent-\w+\)/);
 });
 

@@ -133,7 +133,7 @@ test("the holds of earlier claims do not split a gang", async () => {
   }
   await cluster.advance("10s");
   expect(await gang()).toBe("");
-  expect(await cluster.cli("runs queue")).toMatch(/only 1 of its 2 instances in one region/);
+  expect(await cluster.cli("runs queue --json")).toMatch(/only 1 of its 2 instances in one region/);
   await free("east-a1");
   await cluster.advance("40s");
   expect(agentsOf()).toBe("east-a1 east-a2");
@@ -215,7 +215,7 @@ test("free room in another region does not put off the review of a stalled gang"
     await cluster.advance("16m");
     await free("west-a1");
   }
-  expect(await cluster.cli("runs queue")).toMatch(/It waited an hour/);
+  expect(await cluster.cli("runs queue --json")).toMatch(/It waited an hour/);
 });
 
 test.each([1, 2, 3])("all gangs of a busy cluster start, and none is split: %i", async (seed) => {

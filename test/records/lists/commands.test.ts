@@ -80,6 +80,7 @@ test("status names what fails, with the next step, in at most ten lines", async 
   expect(metrics).toContain("rimrock/hooks/failing");
   expect(metrics.filter((name) => !/^rimrock\/(hooks|history|tokens)\//.test(name))).toEqual([
     "master/gpus_used",
+    "rimrock/frameworks/lost",
     "rimrock/libmesos/seen",
     "rimrock/policy/missing",
   ]);

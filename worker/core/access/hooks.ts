@@ -9,6 +9,8 @@ import type { MasterState } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
 import { withAcls } from "./acls.ts";
 
+const EXPIRED = "its owner's token expired";
+
 /**
  * Undefined if the owner could not add the hook now. The expiry of an issuer's token does not
  * count: it ends a session, not the principal's access.
@@ -33,11 +35,14 @@ export function giveUpHook(
   { name, reason }: { readonly name: string; readonly reason: string },
 ): void {
   const row = turn.state.tables.hook.get(name);
-  if (row !== undefined) switchOff(turn, row, reason);
+  if (row === undefined) return;
+  // A delivery may notice the expiry before the timer, whose time is rounded up to a second.
+  const isExpired = hasExpired(credentialOf(turn.state, row.owner?.proof), turn.nowMs);
+  switchOff(turn, row, isExpired ? EXPIRED : reason);
 }
 
 export function hookDue(turn: Turn, row: HookRow): void {
-  if (hasExpired(row.owner?.proof, turn.nowMs)) switchOff(turn, row, "its owner's token expired");
+  if (hasExpired(row.owner?.proof, turn.nowMs)) switchOff(turn, row, EXPIRED);
   else turn.state.tables.hook.put({ ...row, isExpiring: true });
 }
 

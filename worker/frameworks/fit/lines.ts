@@ -76,7 +76,11 @@ export function failuresLine(
     const [state, step] = OUT_OF_SERVICE[code] ?? [];
     if (state === undefined) continue;
     const who = agents === 1 ? `Agent ${hostnames[0]} is` : `${formatNumber(agents)} agents are`;
-    const text = `${who} ${state}, and no other can take it; ${step} ${agents === 1 ? "that agent" : "them"}, or add one.`;
+    // Nothing says whether the absent agent is large enough, so the size comes first.
+    const others = failures.some(({ shortage }) => shortage?.isTotal)
+      ? "no other is large enough; ask for less, "
+      : "no other can take it; ";
+    const text = `${who} ${state}, and ${others}${step} ${agents === 1 ? "that agent" : "them"}, or add one.`;
     return { cause: "UNAVAILABLE", text };
   }
   if (failures.some(({ code }) => code === "InsufficientPorts")) {

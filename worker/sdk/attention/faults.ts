@@ -16,6 +16,9 @@ export async function surveyMachineFaults(get: Get): Promise<Concern[]> {
   );
 }
 
+const WAITS_FOR_OFFERS =
+  /^service\.(down|interrupted|degraded|waiting|slow)$|^job\.late|^run\.spare/;
+
 /** Without writing, the schedulers use no offer, so their reasons would blame the agents. */
 export function afterFullDisk(concerns: readonly Concern[]): Concern[] {
   const why = "It may be unable to recover until the control plane can save changes";
@@ -23,10 +26,6 @@ export function afterFullDisk(concerns: readonly Concern[]): Concern[] {
     concern("master.disk", {}, { why: DISK_FULL_TEXT, about: { kind: "agents" } }),
     ...concerns
       .filter(({ kind }) => !/^claims?\./.test(kind))
-      .map((it) =>
-        ["service", "job", "run"].includes(it.about.kind)
-          ? { ...it, why, isTaskMessage: undefined }
-          : it,
-      ),
+      .map((it) => (WAITS_FOR_OFFERS.test(it.kind) ? { ...it, why } : it)),
   ];
 }

@@ -67,9 +67,9 @@ export async function surveyServices(
   const found = new Map([
     ...troubled.services
       .toSorted((a, b) => rank(a) - rank(b))
-      .map((service): Entry => [service.id, concernOf(service)]),
+      .map((service): Entry => [service.id, concernOf(service, problems)]),
     ...slow.map((service): Entry => {
-      const { severity, outage, why, about } = concernOf(service);
+      const { severity, outage, why, about } = concernOf(service, problems);
       const details = { why, about, since: service.version };
       return [
         service.id,
@@ -191,10 +191,14 @@ function budgetConcerns({ unprotected }: ServicePage): Concern[] {
   return [concern("services.budgets", facts, { why, about: { kind: "services" } })];
 }
 
-function concernOf(service: ListedService): Concern {
+function concernOf(service: ListedService, problems: readonly ServiceProblem[]): Concern {
   const { id, state, counts } = service;
   // The command that frees a stuck instance may lose data, so it comes with all its conditions.
-  const why = service.needs_operator ? (service.why ?? "") : firstLine(service.why);
+  // A control plane of 0.2.0 shows that only by the problem's code.
+  const isStuck =
+    service.needs_operator ??
+    problems.some((it) => it.id === id && (it.code === "lost" || it.code === "stuck"));
+  const why = isStuck ? (service.why ?? "") : firstLine(service.why);
   const isDown = counts.ready === 0 && counts.wanted > 0;
   const [phrase, details] = [
     servicePhrase(service),

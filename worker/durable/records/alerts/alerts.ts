@@ -121,7 +121,9 @@ export class Alerts implements Follower {
       if (open && (isPending || open.kind === kind)) after.set(key, open);
       else if (!isPending) {
         after.set(key, condition);
-        if (!isSentByCore) events.push(event);
+        // The webhook delivers again, and only its expiry is left.
+        if (open && kind === "hook.expiring") events.push(endOf(this.#sources, open), event);
+        else if (!isSentByCore) events.push(event);
         this.#hasChanged = true;
       }
     }

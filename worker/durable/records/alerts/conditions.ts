@@ -16,6 +16,8 @@ import type { Condition } from "./condition.ts";
 import { frameworkConditions } from "./frameworks.ts";
 
 const HOOK_FAILING_MS = 300_000;
+/** Every team sees the alert, so it omits the database's own message. */
+const HISTORY_TEXT = "The control plane's log has the database's error";
 
 export interface Sources {
   readonly state: MasterState;
@@ -55,7 +57,7 @@ function* masterConditions({ state, history, fullDisks }: Sources): Iterable<Con
   if (!isPolicyName(state.tables.cluster.get("cluster")?.policy ?? "drf"))
     yield condition("master.policy", POLICY_MISSING);
   if (fullDisks.objects.length > 0) yield condition("master.disk", DISK_FULL_TEXT);
-  if (history?.lastingTrouble) yield condition("master.history", history.lastingTrouble);
+  if (history?.lastingTrouble) yield condition("master.history", HISTORY_TEXT);
 }
 
 function* hookConditions({ hooks }: Sources): Iterable<Condition> {

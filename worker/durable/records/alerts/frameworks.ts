@@ -111,15 +111,19 @@ function* lossesIn(state: MasterState, turn: FollowedTurn): Iterable<Condition> 
       deadline: undefined,
     } as const;
     const untilMs = nowMs + (hadTimeout ? LOST_MS.withTimeout : LOST_MS.without);
-    yield conditionOf("framework.lost", framework, { why, dueMs: 0, untilMs });
+    // It is due at once. The time is when the scheduler left, which tells its successors apart.
+    const dueMs = hadTimeout ? connection.sinceMs : nowMs;
+    yield conditionOf("framework.lost", framework, { why, dueMs, untilMs });
   }
 }
 
 /** A scheduler that starts again gets a new ID, but has the same name and principal. */
-function hasSuccessor({ tables }: MasterState, { event }: Condition): boolean {
+function hasSuccessor({ tables }: MasterState, { event, dueMs }: Condition): boolean {
   if (!("framework" in event)) return false;
   const { name, principal } = event.framework;
-  const connected = tables.framework.rows().filter((it) => it.connection.state === "CONNECTED");
+  const connected = tables.framework
+    .rows()
+    .filter((it) => it.connection.state === "CONNECTED" && it.registeredMs >= dueMs);
   return connected.map(frameworkRef).some((it) => it.name === name && it.principal === principal);
 }
 

@@ -21,7 +21,7 @@ import { healthOf, isRunning, isServing } from "./rows/instance-facts.ts";
 import type { Problem } from "./rows/problems.ts";
 import type { InstanceRow, TargetRow } from "./rows.ts";
 import { definitionAt, isInformed } from "./selectors.ts";
-import { causeOf, covers, othersWith, uncover } from "./shared-causes.ts";
+import { COVER_MS, causeOf, coverOf, othersWith, uncover } from "./shared-causes.ts";
 import type { State } from "./state.ts";
 import { announce, type Turn } from "./turn.ts";
 
@@ -58,9 +58,8 @@ type Reviewed = Pick<TargetRow, "problem" | "relapses">;
 export function reviewProblem(turn: Turn, fleet: Fleet): Reviewed {
   const { id, problem: old } = fleet.target;
   const reviewed = nextProblem(turn, fleet);
-  const { announced, cause } = reviewed.problem ?? {};
-  const hasChanged = cause?.text !== old?.cause?.text || announced !== old?.announced;
-  if (old?.announced && old.cause && hasChanged) uncover(turn, id);
+  if (old?.coversUntilMs && old.coversUntilMs !== reviewed.problem?.coversUntilMs)
+    uncover(turn, id);
   return reviewed;
 }
 
@@ -82,19 +81,20 @@ function nextProblem(turn: Turn, fleet: Fleet): Reviewed {
   const waitMs = Math.max(ALERT_AFTER_MS[code], endsOutage ? CALM_MS : 0);
   const cause = causeOf(state, fleet, code);
   const { sinceMs = nowMs, announced, coveredBy } = old ?? {};
-  const problem = { code, sinceMs, announced, cause };
+  const coversUntilMs = cause?.text === old?.cause?.text ? old?.coversUntilMs : undefined;
+  const problem = { code, sinceMs, announced, cause, coversUntilMs };
   if (announced === type) return { problem, relapses };
-  if (coveredBy && covers(state.targets.get(coveredBy)?.problem, cause, type))
-    return { problem: { ...problem, coveredBy }, relapses };
   // One that was covered is usually about to recover too.
   const alertMs = Math.min(old?.alertMs ?? Infinity, nowMs + (coveredBy ? GRACE_MS : waitMs));
+  const mayBeCovered = !announced && (coveredBy !== undefined || nowMs >= alertMs);
+  const first = mayBeCovered && coverOf(state, definition, { ...problem, coveredBy }, type);
+  if (first) return { problem: { ...problem, coveredBy: first }, relapses };
   if (nowMs < alertMs) return { problem: { ...problem, alertMs }, relapses };
-  const others = cause ? othersWith(state, definition, cause) : [];
-  const first = announced ? undefined : others.find((it) => covers(it.problem, cause, type));
-  if (first) return { problem: { ...problem, coveredBy: first.id }, relapses };
   if (endsOutage) announceEnd(turn, fleet, "is partly up again", nowMs - sinceMs);
+  const others = cause ? othersWith(state, definition, cause) : [];
   announce(turn, definition, type, problemText(diagnose(state, fleet, problem), others));
-  return { problem: { ...problem, announced: type }, relapses };
+  const untilMs = others.length > 0 ? nowMs + COVER_MS : undefined;
+  return { problem: { ...problem, announced: type, coversUntilMs: untilMs }, relapses };
 }
 
 function cleared(turn: Turn, fleet: Fleet, old: Problem): Problem | undefined {
@@ -102,7 +102,7 @@ function cleared(turn: Turn, fleet: Fleet, old: Problem): Problem | undefined {
   const { announced, sinceMs, clearedMs = turn.nowMs } = old;
   if (announced === undefined) return undefined;
   if (target.count > 0 && turn.nowMs < clearedMs + CALM_MS)
-    return { ...old, alertMs: undefined, cause: undefined, clearedMs };
+    return { ...old, alertMs: undefined, cause: undefined, coversUntilMs: undefined, clearedMs };
   const ifWanted = all.some(isServing) ? "is up again" : "has completed";
   const ifUnwanted = target.pool?.isOn ? "was scaled to zero" : "was stopped or deleted";
   announceEnd(turn, fleet, target.count > 0 ? ifWanted : ifUnwanted, clearedMs - sinceMs);

@@ -16,6 +16,9 @@ import type { Turn } from "./turn.ts";
 /** With fewer services on a lost machine, an alert for each says more than one for all. */
 const SERVICES_MIN = { LAUNCH: 2, AGENT: 4 };
 
+/** A service that fails later is news, even if the cause is known. */
+export const COVER_MS = 300_000;
+
 /** The failure that keeps the service's tasks from starting, before its program has a say. */
 function launchFailureOf({ target, pending }: Fleet): Failure | undefined {
   const { lastFailure } = target;
@@ -35,7 +38,7 @@ export function causeOf(state: State, fleet: Fleet, code: ProblemCode): Cause | 
   return failure ? { type: "LAUNCH", text: failure.message.replace(/\.$/, "") } : undefined;
 }
 
-/** The team's other services that have the cause. None if they are too few to count as one. */
+/** The team's other services with the cause and no alert. None if they are too few to be one. */
 export function othersWith(state: State, service: Definition, cause: Cause): readonly TargetRow[] {
   const others = state.targets
     .rows()
@@ -43,19 +46,31 @@ export function othersWith(state: State, service: Definition, cause: Cause): rea
       ({ id, version, problem }) =>
         problem?.cause?.text === cause.text &&
         id !== service.id &&
+        !problem.announced &&
+        !problem.coveredBy &&
         maySeeBoth(service, definitionAt(state, id, version)),
     );
   return others.length + 1 >= SERVICES_MIN[cause.type] ? others : [];
 }
 
-/** An alert about some instances does not cover an outage. */
-export function covers(
-  first: Problem | undefined,
-  cause: Cause | undefined,
+/** The service of the same team whose alert stands for this problem too. */
+export function coverOf(
+  state: State,
+  service: Definition,
+  { cause, sinceMs, coveredBy = "" }: Problem,
   type: Problem["announced"],
-): boolean {
-  const hasCause = cause !== undefined && first?.cause?.text === cause.text;
-  return hasCause && (first.announced === type || first.announced === "service.down");
+): string | undefined {
+  const covers = ({ id, version, problem: first }: TargetRow): boolean =>
+    sinceMs <= (first?.coversUntilMs ?? -Infinity) &&
+    first?.cause?.text === cause?.text &&
+    // An alert about some instances does not cover an outage.
+    (first?.announced === type || first?.announced === "service.down") &&
+    maySeeBoth(service, definitionAt(state, id, version));
+  if (cause === undefined) return undefined;
+  const known = state.targets.get(coveredBy);
+  if (known && covers(known)) return known.id;
+  for (const target of state.targets.values()) if (covers(target)) return target.id;
+  return undefined;
 }
 
 /** Call it when the service no longer has the cause that it announced. */

@@ -55,7 +55,7 @@ export function whyWaiting(state: State, serviceId: string, nowMs: number): stri
   const home = state.agents.get(fleet.home?.agentId ?? "");
   if (home?.isLost && unready && !unready.site)
     return (
-      `${homeText(state, fleet.definition.spec)}That agent is unreachable. ` +
+      `It must run on agent ${home.hostname}, which is unreachable. ${homeText(state, fleet.definition.spec)}` +
       `If the machine is permanently down and powered off, run: rimrock agent gone ${agentOperand(state, home.agentId)}`
     );
   const stranded = fleet.keepsUnreachable ? fleet.stranded : [];
@@ -107,11 +107,14 @@ export function crashLine(state: State, serviceId: string, nowMs: number): strin
 export function needsOperator(state: State, serviceId: string, nowMs: number): boolean {
   if (!state.targets.has(serviceId)) return false;
   const fleet = fleetOf(state, serviceId, nowMs);
+  const isHomeLost = state.agents.get(fleet.home?.agentId ?? "")?.isLost;
   return fleet.unsettled.some(
     (it) =>
       (it.lostSinceMs !== undefined && !it.isDrained) ||
       (isWaiting(it) &&
-        (fleet.whyBlocked(it) || whyNoVolumes(state, fleet.definition.spec, it, nowMs))),
+        (isHomeLost ||
+          fleet.whyBlocked(it) ||
+          whyNoVolumes(state, fleet.definition.spec, it, nowMs))),
   );
 }
 

@@ -17,6 +17,8 @@ export interface Problem {
   /** When the symptom is announced, if it lasts and differs from what was announced. */
   readonly alertMs?: number | undefined;
   readonly cause?: Cause | undefined;
+  /** Its alert has named `cause`, and stands for the problems with it that begin until then. */
+  readonly coversUntilMs?: number | undefined;
   /** The service whose alert stands for this problem too. */
   readonly coveredBy?: string | undefined;
   /** Since when an announced problem has had no symptom. */
