@@ -15,7 +15,7 @@ import { type Gateway, whyClosed } from "./gateway.ts";
 /** Otherwise sshd would lose its port when it restarts, or starts after the agent. */
 const FREE_MS = 60_000;
 /** In the file, it marks a port that was open once. */
-const LOST = "lost:";
+const OPENED = "opened:";
 const ANY_IP = "0.0.0.0";
 const REASONS: Readonly<Record<string, string>> = {
   EADDRINUSE:
@@ -40,7 +40,7 @@ interface Options {
   readonly ownPorts: readonly PortKey[];
   readonly ip: string;
   readonly master: URL;
-  /** Lists the ports of other programs, and the lost ones, for the next agent process. */
+  /** Lists the ports of other programs, and its own, for the next agent process. */
   readonly file: string;
   monotonicMs(): number;
   readonly log: Log;
@@ -62,7 +62,8 @@ export class Publisher {
     this.#options = options;
     this.#stored = readIfReadable(options.file) ?? "";
     for (const word of this.#stored.match(/\S+/g) ?? [])
-      if (word.startsWith(LOST)) this.#opened.set(word.slice(LOST.length) as PortKey, undefined);
+      if (word.startsWith(OPENED))
+        this.#opened.set(word.slice(OPENED.length) as PortKey, undefined);
       else this.#busyMs.set(word, options.monotonicMs());
   }
 
@@ -118,8 +119,8 @@ export class Publisher {
   }
 
   #toStore(): string {
-    const lost = [...this.#opened].flatMap(([key, sentence]) => (sentence ? LOST + key : []));
-    return [...this.#busyMs.keys(), ...lost].join(" ");
+    const opened = [...this.#opened.keys()].map((key) => OPENED + key);
+    return [...this.#busyMs.keys(), ...opened].join(" ");
   }
 
   #isOwn(key: PortKey): boolean {

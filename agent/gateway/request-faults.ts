@@ -61,10 +61,11 @@ export function nextWindow(
   if (sample?.hasInstances === false) return undefined;
   const waiting = sample?.waiting ?? 0;
   const added = sample ? [countOf(sample, before?.waiting ?? 0, nowMs)] : [];
-  // A response shows that the requests which seemed to pile up were only slow.
-  const hasResponse = added.some((it) => it.requests > it.abandoned + it.piled);
+  // If responses shrink the pile, its requests were only slow.
+  const wereSlow =
+    waiting < (before?.waiting ?? 0) && added.some((it) => it.requests > it.abandoned + it.piled);
   const earlier = (before?.counts ?? []).map((it) =>
-    hasResponse ? { ...it, requests: it.requests - it.piled, piled: 0 } : it,
+    wereSlow ? { ...it, requests: it.requests - it.piled, piled: 0 } : it,
   );
   const counts = windowOf(
     [...earlier, ...added].filter(({ requests }) => requests > 0),
@@ -123,17 +124,19 @@ function faultOf(counts: readonly Count[], before: Fault | undefined): Fault {
   const errors = bad.reduce((sum, it) => sum + it.errors, 0);
   const code = 2 * errors >= failedIn(bad) ? "REQUESTS_FAIL" : "REQUESTS_HANG";
   const { client, path, instanceId } = bad.map(({ origin }) => origin).reduce(commonTo);
-  // An outage does not end because all clients but one have given up.
-  const mayBeNarrow = !before || before.extent?.type === "URL" || shareOf(counts) < 1;
-  if (client !== undefined && path !== undefined && mayBeNarrow)
-    return { code, extent: { type: "URL", path } };
   const wasOutage = before !== undefined && before.extent === undefined;
   const isOutage = shareOf(counts) >= (wasOutage ? OUTAGE_SHARE.lasts : OUTAGE_SHARE.begins);
+  // An outage does not end because all clients but one have given up.
+  if (client !== undefined && path !== undefined && !(wasOutage && isOutage))
+    return { code, extent: { type: "URL", path } };
   return isOutage ? { code } : { code, extent: { type: "PART", instanceId } };
 }
 
 function hasRecovered(counts: readonly Count[], nowMs: number): boolean {
-  if (requestsOf(counts) >= WINDOW_REQUESTS && shareOf(counts) < FAILED_SHARE / 2) return true;
+  const since = fromFirstBad(counts);
+  const isLong = nowMs - (since[0]?.atMs ?? nowMs) >= FAULT_MS;
+  if (isLong && requestsOf(since) >= WINDOW_REQUESTS && shareOf(since) < FAILED_SHARE / 2)
+    return true;
   const times = counts.filter(isBad).map(({ atMs }) => atMs);
   const gapMs = Math.max(0, ...times.slice(1).map((atMs, at) => atMs - (times[at] ?? atMs)));
   const lastFailedMs = times.at(-1) ?? -Infinity;

@@ -57,6 +57,7 @@ interface Attempt {
 }
 
 export class Exchange implements SocketUser, Counted {
+  isSent = false;
   readonly #parts: Parts;
   readonly #request: IncomingMessage;
   readonly #response: ServerResponse;
@@ -182,6 +183,7 @@ export class Exchange implements SocketUser, Counted {
   #write(attempt: Attempt, head: string): void {
     const { socket } = attempt;
     const request = this.#request;
+    this.isSent = true;
     attempt.sent = hasBody(request) ? "PART" : "ALL";
     if (attempt.sent === "ALL") return void socket.write(head, "latin1");
     socket.cork();

@@ -12,8 +12,6 @@ import {
 const PATIENCE_MS = 1_000;
 /** For a method or an HTTP version, as scanners send them. */
 const UNSUPPORTED = [501, 505];
-/** These say that the service cannot respond, whatever the URL. */
-const UNAVAILABLE = [502, 503, 504];
 
 /** What all failed requests have in common. */
 export interface Origin {
@@ -36,6 +34,8 @@ export interface Counted {
   readonly url: string;
   readonly client: string | undefined;
   readonly address: string | undefined;
+  /** An instance has received it. Otherwise its URL made no difference. */
+  readonly isSent: boolean;
 }
 
 export interface TrafficSample {
@@ -80,11 +80,11 @@ export class Traffic {
     return { tally, waiting: this.#waiting, origin };
   }
 
-  #fail(status: number | undefined, { url, client, address }: Counted): void {
+  #fail(status: number | undefined, { url, client, address, isSent }: Counted): void {
     this.#add(status === undefined ? TALLY.abandoned : TALLY.errors, 1);
     const path = pathOf(url);
     const hasBroken = path === "/" || path === pathOf(this.#lastGoodUrl ?? url);
-    const isNotable = hasBroken || UNAVAILABLE.includes(status ?? 0);
+    const isNotable = hasBroken || !isSent;
     const origin = { client, path: isNotable ? undefined : path, address };
     this.#origin = commonTo(origin, this.#origin ?? origin);
   }

@@ -277,8 +277,8 @@ test("a published port counts as lost only if it has been open", async () => {
   let publisher = start();
   for (isTaken of [true, false, true, true, false]) {
     publishedPorts.length = 0;
-    // The agent restarts while the port is lost.
-    if (lost.length === 3) publisher = start();
+    // The agent restarts before and after it has lost the port.
+    if (lost.length >= 2) publisher = start();
     await publisher.update();
     lost.push(publisher.lostPorts.length);
   }

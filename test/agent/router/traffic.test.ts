@@ -91,7 +91,7 @@ async function openAgent() {
   const serve = (count, status, ms = 10, request = {}) => {
     for (let n = 0; n < count; n++) {
       traffic.begin();
-      traffic.end(status, ms, { url: "/", client: "10.0.0.1", ...request });
+      traffic.end(status, ms, { url: "/", client: "10.0.0.1", isSent: true, ...request });
     }
   };
   await run(60);
@@ -165,7 +165,11 @@ test("bursts that fail a third of the requests are one fault", async () => {
 test("a busy site's fault begins after 30 s, however long it was well", async () => {
   const { run, serve } = await openAgent();
   await run(600, () => serve(100, 200));
-  expect(await run(35, () => [serve(75, 200), serve(25, 500)])).toBe("REQUESTS_FAIL");
+  const quarter = () => [serve(75, 200), serve(25, 500)];
+  expect([await run(35, quarter), await run(10, quarter)]).toEqual([
+    "REQUESTS_FAIL",
+    "REQUESTS_FAIL",
+  ]);
 });
 
 test("an outage stays one while a few requests pass, and becomes partial when many do", async () => {
@@ -197,19 +201,25 @@ test("an outage lasts while only a monitor is left, and until requests succeed",
   await run(5, () => serve(1, 200, 10, { url: "/style.css" }));
   await run(60, () => serve(3, 500));
   const monitor = () => serve(1, 500, 10, { url: "/health" });
-  expect([await run(600, monitor), extent()]).toEqual(["REQUESTS_FAIL", undefined]);
+  const scanner = (at) => [monitor(), at === 300 && serve(1, 404)];
+  expect([await run(600, scanner), extent()]).toEqual(["REQUESTS_FAIL", undefined]);
   await run(200, () => [monitor(), serve(1, 200)]);
   expect(extent()).toEqual({ type: "URL", path: "/health" });
 });
 
 test.each([
-  ["nothing has worked yet", 0, 500],
-  ["the router cannot reach it", 1, 502],
-])("one caller's failures are an outage if %s", async (_, successes, status) => {
+  ["nothing has worked yet", 0, true],
+  ["the router cannot reach it", 1, false],
+])("one caller's failures are an outage if %s", async (_, successes, isSent) => {
   const { run, serve, extent } = await openAgent();
   serve(successes, 200);
-  const call = () => serve(3, status, 10, { url: "/graphql" });
+  const call = () => serve(3, 502, 10, { url: "/graphql", isSent });
   expect([await run(200, call), extent()]).toEqual(["REQUESTS_FAIL", undefined]);
+});
+
+test("requests hang although a monitor's get responses", async () => {
+  const { run, serve, traffic } = await openAgent();
+  expect(await run(90, (at) => [traffic.begin(), at % 20 || serve(1, 200)])).toBe("REQUESTS_HANG");
 });
 
 test("a fault ends although a few requests still fail regularly", async () => {

@@ -36,6 +36,14 @@ test("a running scheduler with the same name is no successor", async () => {
   expect(await kinds(shop)).toEqual(["framework.lost"]);
 });
 
+test("a successor may connect before its predecessor leaves", async () => {
+  const shop = await openShop([]);
+  const first = await startScheduler(shop.cluster, { tasks: 1, timeout: 0 });
+  await startScheduler(shop.cluster, { timeout: 0 });
+  await first.crash();
+  expect(await kinds(shop)).toEqual([]);
+});
+
 test("a scheduler without a failover timeout has an alert at once", async () => {
   const shop = await openShop([]);
   await (await startScheduler(shop.cluster, { tasks: 1, timeout: 0 })).crash();

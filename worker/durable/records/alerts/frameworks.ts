@@ -17,6 +17,7 @@ import type { Condition } from "./condition.ts";
 
 /** Long enough for a scheduler to restart. */
 const AWAY_MS = 30_000;
+const OVERLAP_MS = 5 * MINUTE_MS;
 const STARVED_ALERT_MS = 10 * MINUTE_MS;
 /** A framework without a failover timeout has declared that its tasks end with its scheduler. */
 const LOST_MS = { withTimeout: DAY_MS, without: 10 * MINUTE_MS };
@@ -120,10 +121,12 @@ function* lossesIn(state: MasterState, turn: FollowedTurn): Iterable<Condition> 
 /** A scheduler that starts again gets a new ID, but has the same name and principal. */
 function hasSuccessor({ tables }: MasterState, { event, dueMs }: Condition): boolean {
   if (!("framework" in event)) return false;
-  const { name, principal } = event.framework;
+  const { name, principal, registered } = event.framework;
+  // A successor may connect shortly before the master notices that the scheduler has left.
+  const fromMs = Math.max(Date.parse(registered) + 1, dueMs - OVERLAP_MS);
   const connected = tables.framework
     .rows()
-    .filter((it) => it.connection.state === "CONNECTED" && it.registeredMs >= dueMs);
+    .filter((it) => it.connection.state === "CONNECTED" && it.registeredMs >= fromMs);
   return connected.map(frameworkRef).some((it) => it.name === name && it.principal === principal);
 }
 
