@@ -23,13 +23,16 @@ export class LibmesosNotices {
     const { req } = context;
     if (req.method !== "POST" || req.header(LIBMESOS_HEADER) === undefined) return undefined;
     const answer = { status: 404, headers: { "Content-Type": PLAIN_TEXT }, body: TEXT } as const;
-    await this.#entrance.serve(context, "OWN_PROOF", async ({ var: { entry, cluster, nowMs } }) => {
+    // libmesos sends no credentials, but `rimrock proxy` adds them.
+    const realm = req.header("Authorization") === undefined ? "OWN_PROOF" : "frameworks";
+    await this.#entrance.serve(context, realm, async ({ var: { entry, cluster, nowMs } }) => {
       if (this.#rate.waitSeconds(entry.id, nowMs) > 0) return answer;
       this.#rate.spend(entry.id, nowMs);
       const source = req.header("CF-Connecting-IP");
       logRequest(context, "warn", source ? `${TEXT} It called from ${source}.` : TEXT);
-      // The call proves no identity, so it reaches `status` only where nobody needs one.
-      if (this.#entrance.isOpen("frameworks")) await cluster.master.libmesosCalled();
+      // Only a client that could register a framework reaches everyone's `status`.
+      if (realm === "frameworks" || this.#entrance.isOpen("frameworks"))
+        await cluster.master.libmesosCalled();
       return answer;
     });
     return answer;

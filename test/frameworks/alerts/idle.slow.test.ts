@@ -12,7 +12,7 @@ import { app, dnsCluster } from "../reach/dns-cluster.ts";
 const MINUTE_MS = 60_000;
 
 /** What the master and the services are billed for in an hour, some minutes after the last use. */
-async function idleHour({ isWatched }) {
+async function idleHour({ isWatched, instances }) {
   const c = await dnsCluster();
   const network = { reach: PUBLIC_HTTPS, fetch: async () => new Response("") };
   c.site.options = { hookNetwork: network };
@@ -22,7 +22,7 @@ async function idleHour({ isWatched }) {
   const router = { name: ROUTER_ATTRIBUTE, type: "SCALAR", scalar: { value: 8080 } };
   c.addNode("socket", { hasDns: isWatched, attributes: isWatched ? [router] : [] });
   await c.advance(1_000);
-  await c.change("/services", app("/web", 1, { rimrock: { hosts: ["shop.example.com"] } }));
+  await c.change("/services", app("/web", instances, { rimrock: { hosts: ["shop.example.com"] } }));
   await c.pass(MINUTE_MS);
   if (isWatched) {
     await c.change("/hooks", { name: "ops", url: "https://ops.example/hook", types: ["alerts"] });
@@ -40,8 +40,13 @@ async function idleHour({ isWatched }) {
   return totals().map((it, at) => it - before[at]);
 }
 
-test("a router, a webhook and a status wake nothing on a healthy cluster", async () => {
-  const watched = await idleHour({ isWatched: true });
-  expect(watched).toEqual(await idleHour({ isWatched: false }));
-  expect(watched.slice(3)).toEqual([0, 0, 0]);
+test("a router, a webhook and a status wake nothing on an idle cluster", async () => {
+  expect(await idleHour({ isWatched: true, instances: 0 })).toEqual([0, 0, 0, 0, 0, 0]);
+});
+
+// A running task has the master record its usage each hour, and a webhook has to pass that event.
+test("beside a running service, they cost the master one request an hour", async () => {
+  const [requests, ...rest] = await idleHour({ isWatched: false, instances: 1 });
+  expect(await idleHour({ isWatched: true, instances: 1 })).toEqual([requests + 1, ...rest]);
+  expect(rest.slice(2)).toEqual([0, 0, 0]);
 });

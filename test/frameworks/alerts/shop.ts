@@ -107,7 +107,11 @@ export async function openShop(apps = [db(), web()]) {
     },
     crash: (task, code = 7) => task.end("TASK_FAILED", `Command exited with status ${code}`),
     refuse: (task) =>
-      task.end("TASK_FAILED", "No such image", { reason: "REASON_CONTAINER_LAUNCH_FAILED" }),
+      task.report({
+        state: "TASK_FAILED",
+        message: "No such image",
+        reason: "REASON_CONTAINER_LAUNCH_FAILED",
+      }),
     /** Each launch of the command runs for so long, and is healthy meanwhile. */
     crashAfter(name, ms) {
       launches[name] = (task) => {

@@ -441,7 +441,9 @@ test.each(["", " --now"])(
     await shell.start(`agent drain ${hostname}${flag}`).end();
     await cluster.advance(10_000);
     const hint = `agent reactivate ${shortId(id)}`;
-    const { out } = await shell.run("list");
+    expect((await shell.run("list")).out).toContain("is drained");
+    expect((await shell.start("status --json").end()).out).toContain(hint);
+    const { why: out } = (await cluster.request("GET", "/services")).json.services[0];
     expect(out).toMatch(/agent is drained\. .* "rimrock volume move \w+\/data --agent auto"/);
     expect(out).toContain(`To stay, run: rimrock ${hint}`);
     await shell.start(hint).end();

@@ -110,7 +110,7 @@ export function needsOperator(state: State, serviceId: string, nowMs: number): b
   const isHomeLost = state.agents.get(fleet.home?.agentId ?? "")?.isLost;
   return fleet.unsettled.some(
     (it) =>
-      (it.lostSinceMs !== undefined && !it.isDrained) ||
+      it.lostSinceMs !== undefined ||
       (isWaiting(it) &&
         (isHomeLost ||
           fleet.whyBlocked(it) ||
