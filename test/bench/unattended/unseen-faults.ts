@@ -1,6 +1,6 @@
 /** Faults that the shop's client does not notice, and that the operator must still hear of. */
 import { Scheduler } from "../../../worker/sdk/index.ts";
-import { deploy, nodeService, ROUTER_PORT } from "../../network/services.ts";
+import { deploy, nodeService, on, ROUTER_PORT } from "../../network/services.ts";
 import { queueFramework, queueTasks } from "../../support/endless-queue.ts";
 import type { Fault } from "./operator.ts";
 import { FLAGS, type WatchedShop } from "./watched-shop.ts";
@@ -95,7 +95,11 @@ function quietSite(shop: WatchedShop): Fault {
     async prepare() {
       await deploy(
         bed,
-        nodeService("/quiet", QUIET, { cpus: 0.1, rimrock: { hosts: ["quiet.test"] } }),
+        nodeService("/quiet", QUIET, {
+          cpus: 0.1,
+          ...on(bed.nodes[1]),
+          rimrock: { hosts: ["quiet.test"] },
+        }),
       );
       for (const script of [visit("/health", 5), visit("/", 13)]) bed.start("sh", "-c", script);
     },
@@ -111,7 +115,14 @@ function missingSecret({ bed }: WatchedShop): Fault {
     cause: /10 services.*Secret 'key' does not exist/s,
     async prepare() {
       await setSecret();
-      for (const id of ids) await deploy(bed, { id, cmd: "exec sleep 77803", ...SMALL, ...SECRET });
+      for (const id of ids)
+        await deploy(bed, {
+          id,
+          cmd: "exec sleep 77803",
+          ...on(bed.nodes[1]),
+          ...SMALL,
+          ...SECRET,
+        });
     },
     async inflict() {
       await bed.sh("rimrock secret remove key --yes");

@@ -80,6 +80,13 @@ export async function earlierProjects(
       `the new project ${group.id} starts with empty volumes, and ${other} has the same services. ` +
       `To update ${other} instead, add 'name: ${other.slice(1)}' to the file. To stop it and take its data over, run:`;
     if (commands.size > 0) warnings.push([heading, ...commands].join("\n  "));
+    // A database that starts between two renames would apply its journal to the wrong file.
+    for (const { id, name } of empty)
+      if (new Set(found.flatMap((it) => (it.name === name ? it.id : []))).size > 1)
+        warnings.push(
+          `the data of ${group.id}/${id} is in several volumes. If that service already runs, ` +
+            `run "rimrock service stop ${group.id}/${id}" before the renames, and start it afterward`,
+        );
   }
   // Of a deleted project, the control plane finds only the volumes with an equal name.
   for (const mount of empty) {

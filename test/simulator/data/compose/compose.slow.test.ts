@@ -2,9 +2,13 @@ import { expect, test } from "vitest";
 import { seeds } from "../../../support/search.ts";
 import { runComposeModel } from "./user.ts";
 
-test.each(seeds(10))("a Compose project keeps its data (seed %i)", async (seed) => {
-  expect((await runComposeModel(seed)).join()).toMatch(/starts with \d+ records/);
-});
+// The last two rename a folder that has another volume mounted inside it.
+test.each([...seeds(10), 5068, 5124])(
+  "a Compose project keeps its data (seed %i)",
+  async (seed) => {
+    expect((await runComposeModel(seed)).join()).toMatch(/starts with \d+ records/);
+  },
+);
 
 // These found their bugs without the shapes.
 test.each(seeds(0))("so does one of the usual shape (seed %i)", async (seed) => {

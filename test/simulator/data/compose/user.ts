@@ -193,7 +193,7 @@ export class User {
     this.#hasOldNames ||= text.includes("volume rename");
     await this.#takeOver(text);
     // The earlier version has mounted a subfolder, which the user does not want.
-    if (/warning: .* will show the folder '\S+\/inner'/.test(text)) await this.apply();
+    if (/warning: .* will show .*\/inner\b/.test(text)) await this.apply();
     await this.check();
   }
 
@@ -329,7 +329,11 @@ export class User {
   async #takeOver(plan: string): Promise<void> {
     const lines = new Set(plan.match(/(?<=rimrock )volume rename [^;\n]+/g));
     if (lines.size > 0) await this.site.world.sleep(this.pick([0, 8_000]));
+    const stopped: string[] = [];
+    for (const id of new Set(plan.match(/(?<="rimrock service stop )\S+(?=" before the renames)/g)))
+      if ((await this.run(`service stop ${id} --force`)).code === 0) stopped.push(id);
     for (const line of lines) await this.insist(`${line} -y`);
+    for (const id of stopped) await this.insist(`service start ${id}`);
   }
 
   async #settle(): Promise<void> {

@@ -66,7 +66,8 @@ export function leftDataOf(
     const found = emptyMounts(search.state, before?.spec, spec).flatMap((mount) => {
       if (backs.some((it) => isFilledBy(it, mount))) return [];
       const earlier = earlierData(search, { before: before?.spec, spec }, mount);
-      return earlier.length > 0 ? described(spec, mount, earlier) : [];
+      if (earlier.length === 0) return [];
+      return [described(spec, mount, earlier), ...innerData(search, before?.spec, { spec, mount })];
     });
     for (const back of instancesOf(spec) > 0 ? backs : []) {
       const warning = `The service starts without its data. ${renamedText(back)}`;
@@ -146,6 +147,28 @@ function earlierData(
     });
   const best = Math.max(...candidates.map(({ score }) => score));
   return candidates.filter(({ score }) => score === best).slice(0, VOLUMES_NAMED);
+}
+
+/** The volumes that were mounted inside the replaced mount have a part of its data. */
+function innerData(
+  search: Search,
+  before: RunSpec | undefined,
+  { spec, mount }: { spec: RunSpec; mount: Mount },
+): readonly LeftData[] {
+  const old = before && mount.kind === "shared volume" ? mountsOf(before) : [];
+  const outer = old.find(({ path }) => path === mount.path);
+  const isInner = ({ key, path }: Mount): boolean =>
+    key !== outer?.key &&
+    isWithin(path, mount.path) &&
+    !mountsOf(spec).some((it) => it.path === path);
+  return (outer ? old.filter(isInner) : []).flatMap(({ name, path, subPath }) => {
+    const volume = search.find(`at ${parentOf(spec.id)} ${name}`).find(({ isLeft }) => isLeft);
+    if (volume === undefined) return [];
+    const to_folder = [mount.subPath ?? [], path.slice(mount.path.length + 1)].flat().join("/");
+    const rename = { id: volume.name, name: mount.name, from_folder: subPath, to_folder };
+    const warning = `The data of ${path} is in ${volume.name}. To keep using it too, then run this, before the change: ${renameCommand(rename)}`;
+    return { code: "DATA_LEFT_BEHIND", warning, renames: [rename] };
+  });
 }
 
 function pastMounts({ state, pastOf }: Search, volume: Volume): readonly Mount[] {
