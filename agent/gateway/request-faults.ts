@@ -1,6 +1,7 @@
 /** Decides from a router's counts whether a service's requests keep failing. Pure. */
 
 import {
+  BUCKETS_MS,
   type FaultExtent,
   type RequestFault,
   requestsIn,
@@ -14,6 +15,7 @@ const FAILED_MIN = 5;
 export const FAULT_MS = 30_000;
 /** Two groups of long polls that begin at different times look like a pile. */
 const SAMPLES_MIN = 3;
+const FIRST_SLOW_BUCKET = TALLY.buckets + BUCKETS_MS.indexOf(5_000);
 /** The window has this much time. On a quiet site, it reaches back further for enough requests. */
 const WINDOW_MS = 120_000;
 const WINDOW_REQUESTS = FAILED_MIN / FAILED_SHARE;
@@ -61,9 +63,7 @@ export function nextWindow(
   if (sample?.hasInstances === false) return undefined;
   const waiting = sample?.waiting ?? 0;
   const added = sample ? [countOf(sample, before?.waiting ?? 0, nowMs)] : [];
-  // If responses shrink the pile, its requests were only slow.
-  const wereSlow =
-    waiting < (before?.waiting ?? 0) && added.some((it) => it.requests > it.abandoned + it.piled);
+  const wereSlow = sample !== undefined && answersWaiting(sample, before?.waiting ?? 0);
   const earlier = (before?.counts ?? []).map((it) =>
     wereSlow ? { ...it, requests: it.requests - it.piled, piled: 0 } : it,
   );
@@ -80,6 +80,14 @@ export function nextWindow(
     ? [recent, counts].map(fromFirstBad).find(keepsFailing)
     : undefined;
   return { counts, waiting, fault: judged ? faultOf(judged, before?.fault) : before?.fault };
+}
+
+/** Then the requests that seemed to pile up were only slow. A monitor's quick ones do not count. */
+function answersWaiting({ tally, waiting }: TrafficSample, waitedBefore: number): boolean {
+  const abandoned = tally[TALLY.abandoned] ?? 0;
+  // A long poll's client asks again at once, so the pile does not shrink.
+  const slow = tally.slice(FIRST_SLOW_BUCKET).reduce((sum, count) => sum + count, 0);
+  return slow > abandoned || (waiting < waitedBefore && requestsIn(tally) > abandoned);
 }
 
 function countOf(sample: TrafficSample, waitedBefore: number, atMs: number): Count {

@@ -277,6 +277,16 @@ test.each([
       }
     },
   ],
+  [
+    "long polls whose clients join one by one",
+    ({ traffic }, at) => {
+      for (const sinceS of [0, 10, 20, 35, 45].map((joinS) => at - joinS)) {
+        if (sinceS < 0 || sinceS % 30 !== 0) continue;
+        if (sinceS > 0) traffic.end(200, 30_000, { url: "/" });
+        traffic.begin();
+      }
+    },
+  ],
   ["a scanner's odd methods", ({ serve }) => serve(5, 501)],
   [
     "long polls that begin at two times",

@@ -5,7 +5,8 @@ import { queueFramework, queueTasks } from "../../support/endless-queue.ts";
 import type { Fault } from "./operator.ts";
 import { FLAGS, type WatchedShop } from "./watched-shop.ts";
 
-const SMALL = { cpus: 0.05, mem: 32 };
+/** They fit into what the endless queue leaves of a machine. */
+const SMALL = { cpus: 0.01, mem: 32 };
 const QUIET = `http.createServer(({ url }, response) =>
   response.writeHead(url !== "/health" && fs.existsSync("${FLAGS}quiet") ? 500 : 200).end(),
 ).listen(process.env.PORT0)`;
@@ -96,7 +97,7 @@ function quietSite(shop: WatchedShop): Fault {
       await deploy(
         bed,
         nodeService("/quiet", QUIET, {
-          cpus: 0.1,
+          cpus: 0.05,
           ...on(bed.nodes[1]),
           rimrock: { hosts: ["quiet.test"] },
         }),

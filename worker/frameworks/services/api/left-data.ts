@@ -160,12 +160,16 @@ function innerData(
   const isInner = ({ key, path }: Mount): boolean =>
     key !== outer?.key &&
     isWithin(path, mount.path) &&
-    !mountsOf(spec).some((it) => it.path === path);
-  return (outer ? old.filter(isInner) : []).flatMap(({ name, path, subPath }) => {
+    !mountsOf(spec).some((it) => isWithin(path, it.path) && !isWithin(mount.path, it.path));
+  // A rename replaces its folder, so deeper ones come later.
+  const inner = (outer ? old.filter(isInner) : []).sort((a, b) => a.path.length - b.path.length);
+  return inner.flatMap(({ name, path, subPath }) => {
     const volume = search.find(`at ${parentOf(spec.id)} ${name}`).find(({ isLeft }) => isLeft);
-    if (volume === undefined) return [];
+    // Another service of the plan may want it.
+    if (volume === undefined || volume.wantedFolders) return [];
+    const role = volume.role === spec.role ? undefined : spec.role;
     const to_folder = [mount.subPath ?? [], path.slice(mount.path.length + 1)].flat().join("/");
-    const rename = { id: volume.name, name: mount.name, from_folder: subPath, to_folder };
+    const rename = { id: volume.name, name: mount.name, role, from_folder: subPath, to_folder };
     const warning = `The data of ${path} is in ${volume.name}. To keep using it too, then run this, before the change: ${renameCommand(rename)}`;
     return { code: "DATA_LEFT_BEHIND", warning, renames: [rename] };
   });
