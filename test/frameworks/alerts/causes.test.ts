@@ -172,3 +172,19 @@ test("one client on one URL is a line in `status`, and no alert", async () => {
   ]);
   expect(await shop.alerts()).toEqual([]);
 });
+
+test("a service that lacks its secret keeps its room on a full cluster", async () => {
+  const shop = await openShop([]);
+  const setSecret = () => shop.shell("secret set pw", { input: "value" }).end();
+  await setSecret();
+  await shop.apply(...apps(1, { ...USES, cpus: 1 }));
+  const queue = { name: "queue", command: "work", role: "lab", cpus: 1, mem: 16, instances: 100 };
+  await shop.cluster.until(shop.operator.runs.create(queue));
+  await shop.cluster.advance(70_000);
+  await shop.rimrock("secret remove pw -y");
+  shop.crash(shop.tasks("serve")[0]);
+  await shop.cluster.advance(40_000);
+  await setSecret();
+  await shop.cluster.advance(3_000);
+  expect(shop.tasks("serve")).toHaveLength(1);
+});

@@ -90,7 +90,7 @@ export function crashLine(state: State, serviceId: string, nowMs: number): strin
   const message = firstLine(lastFailure.message).replace(/\.$/, "") || lastFailure.state;
   const cause = `on ${lastFailure.hostname}: ${cutText(message, CRASH_MESSAGE_MAX)}`;
   // The message is the cause, and often has the advice too.
-  if (lastFailure.isAtLaunch && crashed && !backoff?.isCrashLoop)
+  if (lastFailure.isAtLaunch && crashed && backoff && !backoff.isCrashLoop)
     return `It cannot start on ${lastFailure.hostname}: ${cutText(message, LAUNCH_MESSAGE_MAX)}.`;
   if (backoff?.isCrashLoop)
     return `It kept crashing (last ${cause}); it is no longer restarted, so deploy a fix.`;

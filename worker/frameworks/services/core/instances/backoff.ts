@@ -76,7 +76,11 @@ export function retryUsersOf({ state, dirty }: Turn, secret: string): void {
   for (const target of state.targets.rows().filter(({ backoff }) => backoff)) {
     const names = secretNamesOf(definitionAt(state, target.id, target.version).spec);
     if (!names.some((it) => splitVersion(it).name === secret)) continue;
-    state.targets.put({ ...target, backoff: undefined });
+    // The master's message may ask for what has just been done.
+    const message = `No task has started since secret '${secret}' was set`;
+    const { lastFailure: last } = target;
+    const lastFailure = last?.state === "TASK_ERROR" ? { ...last, message } : last;
+    state.targets.put({ ...target, backoff: undefined, lastFailure });
     dirty.add(target.id);
   }
 }

@@ -10,6 +10,7 @@ import { isAway, isTerminal } from "../../../../protocol/task-state.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import { totalScalars } from "../../../../sdk/placement/needs.ts";
 import type { Site } from "../../../../sdk/placement/site.ts";
+import { secretNamesOf } from "../../../task/secrets.ts";
 import { parseTaskId } from "../../model/ids.ts";
 import { needsOf } from "../../model/needs.ts";
 import { isTied, possibleAgents } from "../facts/home.ts";
@@ -85,7 +86,10 @@ export function keptOf(state: State, fleet: Fleet): Kept | undefined {
     : target.count;
   // An instance with a reservation has its resources whether it runs or not.
   const settled = all.filter((it) => it.exit || (it.reservation && it.goal === "RUNNING"));
-  const running = all.filter((it) => !it.reservation && isOccupying(it));
+  // The master refuses a launch whose secret is missing, and then has no task's resources to keep.
+  const mayBeRefused = ({ launch }: InstanceRow): boolean =>
+    secretNamesOf(spec).length > 0 && launch?.tasks[0]?.state === "TASK_STAGING";
+  const running = all.filter((it) => !it.reservation && isOccupying(it) && !mayBeRefused(it));
   const waiting = pending.filter((it) => !it.reservation && isWaiting(it));
   const sumOf = (instances: readonly InstanceRow[], kind: string): number =>
     instances.reduce((sum, it) => sum + (sizeOf(it.version).get(kind) ?? 0), 0);
