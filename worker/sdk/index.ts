@@ -32,6 +32,12 @@ export { type AccessOptions, type Credentials, credentialsFromEnvironment } from
 export { SchedulerError, type SchedulerErrorCode } from "./error.ts";
 export type { SchedulerEvent, SchedulerEventType } from "./event.ts";
 export type { CallOptions } from "./master-client.ts";
+export type {
+  OperationCallbacks,
+  OperationCallbacks as VolumeCallbacks,
+  OperationQuestion,
+  OperationQuestion as VolumeQuestion,
+} from "./operation.ts";
 export { Operator, type OperatorOptions } from "./operator.ts";
 export { type Capacity, capacityFor } from "./placement/capacity.ts";
 export { checkConstraint } from "./placement/constraints.ts";
@@ -114,7 +120,6 @@ export {
 } from "./transport.ts";
 export { backUpService, listBackups } from "./volume-operations/backups.ts";
 export { moveVolume } from "./volume-operations/move.ts";
-export type { VolumeCallbacks, VolumeQuestion } from "./volume-operations/operation.ts";
 export { type Renamed, renameVolume } from "./volume-operations/rename.ts";
 export type { Replaced } from "./volume-operations/replace.ts";
 export { type Restored, type RestoreOptions, restoreService } from "./volume-operations/restore.ts";

@@ -3,6 +3,7 @@
 import { ISOLATION_MODES } from "../../../worker/protocol/isolation.ts";
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
 import type { ListedService } from "../../../worker/protocol/services/answers.ts";
+import { allPages } from "../../../worker/sdk/pages.ts";
 import { printDone } from "../toolkit/change.ts";
 import {
   type CommandContext,
@@ -12,7 +13,6 @@ import {
   oneOperand,
   someOperands,
 } from "../toolkit/command.ts";
-import { allPages } from "../toolkit/list/pages.ts";
 import { alignColumns, counted, printable, warn } from "../toolkit/terminal/print.ts";
 
 const show = defineCommand({

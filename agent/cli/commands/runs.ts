@@ -2,6 +2,7 @@
 
 import type { ListedRun, Run, RunDefinition } from "../../../worker/protocol/runs.ts";
 import { sleep } from "../../../worker/sdk/clock.ts";
+import { allPages } from "../../../worker/sdk/pages.ts";
 import { runStateText, runSteps, runTable } from "../../../worker/sdk/views/run.ts";
 import { stateCounts } from "../../../worker/sdk/views/states.ts";
 import { firstLine } from "../../../worker/std/first-line.ts";
@@ -20,7 +21,6 @@ import { readDefinitions, registryFlag } from "../toolkit/definitions/definition
 import { EXIT_INTERRUPTED } from "../toolkit/exit-code.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
-import { allPages } from "../toolkit/list/pages.ts";
 import { untilInterrupted } from "../toolkit/tasks/log-view.ts";
 import { printable, warn } from "../toolkit/terminal/print.ts";
 import { runsGet } from "./runs/get.ts";

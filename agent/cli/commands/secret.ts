@@ -7,6 +7,7 @@ import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
 import { SECRET_BYTES, SECRET_NAME, SECRET_NAME_RULE } from "../../../worker/protocol/secrets.ts";
 import type { ListedService } from "../../../worker/protocol/services/answers.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
+import { allPages } from "../../../worker/sdk/pages.ts";
 import { errnoOf } from "../../containerizer/host/files.ts";
 import { confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
 import {
@@ -20,7 +21,6 @@ import {
 } from "../toolkit/command.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
-import { allPages } from "../toolkit/list/pages.ts";
 import { errorText } from "../toolkit/terminal/error-line.ts";
 import { readHidden } from "../toolkit/terminal/hidden-input.ts";
 import { counted, timeOf, warn } from "../toolkit/terminal/print.ts";

@@ -8,7 +8,7 @@ import { defineCommand, oneOperand } from "../toolkit/command.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
 import { agentIdOf } from "../toolkit/lookup/known-agents.ts";
-import { printing, withPrompts } from "../toolkit/volume-callbacks.ts";
+import { printing, withPrompts } from "../toolkit/operation-callbacks.ts";
 
 const operands = { kind: "words", placeholder: "SERVICE" } as const;
 const memberFlag = {

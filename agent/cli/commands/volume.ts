@@ -6,12 +6,13 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { shortId } from "../../../worker/protocol/ids.ts";
 import type { Volume } from "../../../worker/protocol/services/volumes.ts";
+import { allPages } from "../../../worker/sdk/pages.ts";
 import { statesHelp } from "../../../worker/sdk/views/states.ts";
 import { applicable, type Columns } from "../../../worker/sdk/views/view.ts";
 import { volumeStateViews } from "../../../worker/sdk/views/volume.ts";
 import { verified } from "../../../worker/sdk/volume-operations/archive.ts";
 import { moveVolume } from "../../../worker/sdk/volume-operations/move.ts";
-import { described, hostOf } from "../../../worker/sdk/volume-operations/operation.ts";
+import { described, hostOf } from "../../../worker/sdk/volume-operations/names.ts";
 import { counterpartOf, untilCreated } from "../../../worker/sdk/volume-operations/replace.ts";
 import { type MeasuredVolume, usedText, withUsage } from "../../../worker/sdk/volume-usage.ts";
 import { formatAmount } from "../../../worker/std/readable.ts";
@@ -26,10 +27,9 @@ import {
 } from "../toolkit/command.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
-import { allPages } from "../toolkit/list/pages.ts";
 import { agentIdOf } from "../toolkit/lookup/known-agents.ts";
+import { withPrompts } from "../toolkit/operation-callbacks.ts";
 import { counted, printPage, warn } from "../toolkit/terminal/print.ts";
-import { withPrompts } from "../toolkit/volume-callbacks.ts";
 import { PART_SUFFIX } from "./files/download.ts";
 import { backupCommands } from "./volume-backups.ts";
 

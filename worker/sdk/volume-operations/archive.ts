@@ -3,8 +3,9 @@
 import { ATTRIBUTES_FEATURE } from "../../protocol/link/features.ts";
 import type { Volume } from "../../protocol/services/volumes.ts";
 import { SchedulerError } from "../error.ts";
+import { type Context, confirmOrFail, fail, reasonOf } from "../operation.ts";
 import type { Operator } from "../operator.ts";
-import { type Context, confirmOrFail, fail, hostOf, reasonOf } from "./operation.ts";
+import { hostOf } from "./names.ts";
 
 /** Agents of earlier releases drop extended attributes, and cannot say whether there were any. */
 export async function riskOfCopy(

@@ -6,8 +6,8 @@ import {
   type VolumeBackup,
 } from "../../protocol/services/backups.ts";
 import { sleep } from "../clock.ts";
+import { type Context, fail, failIfAborted, type OperationCallbacks } from "../operation.ts";
 import type { Operator } from "../operator.ts";
-import { type Context, fail, failIfAborted, type VolumeCallbacks } from "./operation.ts";
 
 const POLL_MS = 500;
 /** A list usually starts within these polls, and then prints nothing but the backups. */
@@ -19,7 +19,7 @@ const OTHERS_NAMED = 10;
 export async function backUpService(
   operator: Operator,
   service: string,
-  options: Pick<BackupRequest, "member" | "init" | "accept_shrink"> & VolumeCallbacks = {},
+  options: Pick<BackupRequest, "member" | "init" | "accept_shrink"> & OperationCallbacks = {},
 ): Promise<VolumeBackup> {
   const { member, init, accept_shrink } = options;
   const request = { service, member, init, accept_shrink, action: "backup" } as const;
@@ -31,7 +31,7 @@ export async function backUpService(
 export function listBackups(
   operator: Operator,
   service: string,
-  options: Pick<BackupRequest, "member" | "agent" | "from"> & VolumeCallbacks = {},
+  options: Pick<BackupRequest, "member" | "agent" | "from"> & OperationCallbacks = {},
 ): Promise<readonly VolumeBackup[]> {
   const { member, agent, from } = options;
   return runBackupTask({ ...options, operator }, { service, member, agent, from, action: "list" });

@@ -1,9 +1,10 @@
 /** Moves a volume, and the instances that use it, to another agent. */
 
+import { confirmOrFail, fail, type OperationCallbacks } from "../operation.ts";
 import type { Operator } from "../operator.ts";
 import { usedText, withUsage } from "../volume-usage.ts";
 import { confirmCopy } from "./archive.ts";
-import { confirmOrFail, described, fail, type VolumeCallbacks } from "./operation.ts";
+import { described } from "./names.ts";
 import { copyVolume, counterpartOf, type Replaced, replaceVolumes } from "./replace.ts";
 
 /**
@@ -14,7 +15,7 @@ import { copyVolume, counterpartOf, type Replaced, replaceVolumes } from "./repl
 export async function moveVolume(
   operator: Operator,
   name: string,
-  options: { readonly agent: string } & VolumeCallbacks,
+  options: { readonly agent: string } & OperationCallbacks,
 ): Promise<Replaced> {
   const { agent } = options;
   const context = { ...options, operator };

@@ -4,16 +4,15 @@ import type { RenamePlan, VolumeRename } from "../../protocol/services/volume-re
 import type { Volume } from "../../protocol/services/volumes.ts";
 import { sleep } from "../clock.ts";
 import { SchedulerError } from "../error.ts";
-import type { Operator } from "../operator.ts";
 import {
   type Context,
   confirmOrFail,
-  described,
   fail,
-  hostOf,
+  type OperationCallbacks,
   reasonOf,
-  type VolumeCallbacks,
-} from "./operation.ts";
+} from "../operation.ts";
+import type { Operator } from "../operator.ts";
+import { described, hostOf } from "./names.ts";
 import { attachFilled, untilStarted, untilUnused } from "./replace.ts";
 
 const PROBES_MAX = 5;
@@ -36,7 +35,7 @@ export interface Renamed {
 export async function renameVolume(
   operator: Operator,
   rename: VolumeRename,
-  callbacks: VolumeCallbacks = {},
+  callbacks: OperationCallbacks = {},
 ): Promise<Renamed> {
   const context = { ...callbacks, operator };
   const planned = await operator.volumes.startRename({ ...rename, plan: true });

@@ -7,8 +7,9 @@ import { agentLabel } from "../../protocol/ids.ts";
 import type { Volume } from "../../protocol/services/volumes.ts";
 import { sleep } from "../clock.ts";
 import { SchedulerError } from "../error.ts";
+import { type Context, fail, failIfAborted, reasonOf } from "../operation.ts";
 import { verified } from "./archive.ts";
-import { type Context, fail, failIfAborted, hostOf, reasonOf } from "./operation.ts";
+import { hostOf } from "./names.ts";
 
 const POLL_MS = 250;
 const CREATE_POLLS = 120;

@@ -10,16 +10,16 @@ import { isResident, type RunSpec, sharedVolumesOf } from "../../protocol/servic
 import type { Volume } from "../../protocol/services/volumes.ts";
 import { formatCount } from "../../std/readable.ts";
 import { SchedulerError } from "../error.ts";
+import { type Context, confirmOrFail, fail, type OperationCallbacks } from "../operation.ts";
 import type { Operator } from "../operator.ts";
 import { confirmCopy } from "./archive.ts";
 import { runBackupTask } from "./backups.ts";
 import { matchVolumes } from "./former-names.ts";
-import { type Context, confirmOrFail, fail, type VolumeCallbacks } from "./operation.ts";
 import { copyVolume, counterpartOf, type Replaced, replaceVolumes } from "./replace.ts";
 import { preventSeed } from "./unseeded.ts";
 
 /** The options of `restoreService`. */
-export interface RestoreOptions extends Pick<BackupRequest, "member" | "from">, VolumeCallbacks {
+export interface RestoreOptions extends Pick<BackupRequest, "member" | "from">, OperationCallbacks {
   /** The backup's ID. Default: the newest good one. */
   readonly backup?: string | undefined;
   /** The ID of the agent for the new volumes, or "auto". Default: that of the current ones. */

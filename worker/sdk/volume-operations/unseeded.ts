@@ -7,7 +7,7 @@
 import { SENT_RECORD } from "../../protocol/project-files.ts";
 import { sharedVolumesOf } from "../../protocol/services/run-spec.ts";
 import type { Volume } from "../../protocol/services/volumes.ts";
-import type { Context } from "./operation.ts";
+import type { Context } from "../operation.ts";
 
 const BLOCK_BYTES = 512;
 

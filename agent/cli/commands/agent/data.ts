@@ -4,9 +4,9 @@ import { INGRESS_SERVICE } from "../../../../worker/protocol/router.ts";
 import type { Volume } from "../../../../worker/protocol/services/volumes.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
+import { allPages } from "../../../../worker/sdk/pages.ts";
 import { counterpartOf } from "../../../../worker/sdk/volume-operations/replace.ts";
 import type { CommandContext } from "../../toolkit/command.ts";
-import { allPages } from "../../toolkit/list/pages.ts";
 import { printable, warn } from "../../toolkit/terminal/print.ts";
 
 export interface AgentData {

@@ -28,9 +28,9 @@ import {
   type KnownAgent,
   knownAgents,
 } from "../../toolkit/lookup/known-agents.ts";
+import { withPrompts } from "../../toolkit/operation-callbacks.ts";
 import { untilInterrupted } from "../../toolkit/tasks/log-view.ts";
 import { printable, warn } from "../../toolkit/terminal/print.ts";
-import { withPrompts } from "../../toolkit/volume-callbacks.ts";
 import { type HandOver, planHandOver, runCaddyOn, startSuccessor } from "../ingress/hand-over.ts";
 import { type AgentData, dataOn, lossesOf, unlessMissing } from "./data.ts";
 import { awaitDrained } from "./drain.ts";

@@ -3,9 +3,9 @@
 import type { App } from "../../../../worker/protocol/services/app.ts";
 import { isPod } from "../../../../worker/protocol/services/run-spec.ts";
 import type { Volume } from "../../../../worker/protocol/services/volumes.ts";
+import { allPages } from "../../../../worker/sdk/pages.ts";
 import { agentPlatforms } from "../../toolkit/build/publish.ts";
 import type { CommandContext } from "../../toolkit/command.ts";
-import { allPages } from "../../toolkit/list/pages.ts";
 import { settleBinds } from "./bind-sources.ts";
 import { gpuAgentsOf } from "./gpu-shares.ts";
 import { chooseImages } from "./images.ts";

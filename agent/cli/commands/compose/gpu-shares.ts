@@ -4,9 +4,9 @@ import type { CommonFields } from "../../../../worker/protocol/common-fields.ts"
 import { GPU_SHARE } from "../../../../worker/protocol/gpu-attributes.ts";
 import type { ListedAgent } from "../../../../worker/protocol/records/lists.ts";
 import type { Volume } from "../../../../worker/protocol/services/volumes.ts";
+import { allPages } from "../../../../worker/sdk/pages.ts";
 import { gpuAdmits, gpuConstraints } from "../../../../worker/sdk/placement/gpus.ts";
 import type { CommandContext } from "../../toolkit/command.ts";
-import { allPages } from "../../toolkit/list/pages.ts";
 import { asksForAmd } from "./devices.ts";
 import type { ComposeFiles, Conversion } from "./model.ts";
 

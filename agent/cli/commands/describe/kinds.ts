@@ -11,10 +11,10 @@ import { instanceName, isNamed } from "../../../../worker/protocol/services/inst
 import type { Volume } from "../../../../worker/protocol/services/volumes.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
+import { allPages } from "../../../../worker/sdk/pages.ts";
 import { agentWord } from "../../../../worker/sdk/views/agent.ts";
 import { runStateText } from "../../../../worker/sdk/views/run.ts";
 import { stateWord } from "../../../../worker/sdk/views/states.ts";
-import { allPages } from "../../toolkit/list/pages.ts";
 import { knownAgents } from "../../toolkit/lookup/known-agents.ts";
 import { runsNamed } from "../../toolkit/lookup/named-runs.ts";
 import { aliasesOf } from "../../toolkit/lookup/task-aliases.ts";

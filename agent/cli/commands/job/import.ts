@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { parse, resolve } from "node:path";
 import type { ListedJob } from "../../../../worker/protocol/jobs/answers.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
+import { allPages } from "../../../../worker/sdk/pages.ts";
 import {
   type CommandContext,
   defineCommand,
@@ -13,7 +14,6 @@ import {
   someOperands,
 } from "../../toolkit/command.ts";
 import { readText } from "../../toolkit/definitions/definition-file.ts";
-import { allPages } from "../../toolkit/list/pages.ts";
 import { lastOf } from "../../toolkit/lookup/names.ts";
 import { printable, printJson, warn } from "../../toolkit/terminal/print.ts";
 import { crontabForms, type Entry, namePart, parseCrontab } from "./crontab.ts";

@@ -4,6 +4,7 @@ import {
   type ListedJob,
 } from "../../../../worker/protocol/jobs/answers.ts";
 import { hostText } from "../../../../worker/protocol/run-text.ts";
+import { allPages } from "../../../../worker/sdk/pages.ts";
 import { jobStateFilter, jobStateViews, jobTable } from "../../../../worker/sdk/views/job.ts";
 import { statesHelp, stateWord } from "../../../../worker/sdk/views/states.ts";
 import type { Columns } from "../../../../worker/sdk/views/view.ts";
@@ -11,7 +12,6 @@ import { formatCount, formatSpan } from "../../../../worker/std/readable.ts";
 import { shellLine } from "../../../../worker/std/shell-words.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
 import { printListing } from "../../toolkit/list/listing.ts";
-import { allPages } from "../../toolkit/list/pages.ts";
 import { warn } from "../../toolkit/terminal/print.ts";
 import { jobIn, jobOperand } from "./operands.ts";
 

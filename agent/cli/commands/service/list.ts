@@ -3,13 +3,13 @@ import type {
   ServiceInstance,
 } from "../../../../worker/protocol/services/answers.ts";
 import { instanceName } from "../../../../worker/protocol/services/instance-name.ts";
+import { allPages } from "../../../../worker/sdk/pages.ts";
 import { serviceStateViews, serviceTable } from "../../../../worker/sdk/views/service.ts";
 import { statesHelp, stateWord } from "../../../../worker/sdk/views/states.ts";
 import type { Columns } from "../../../../worker/sdk/views/view.ts";
 import type { CommandContext } from "../../toolkit/command.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
 import { printListing } from "../../toolkit/list/listing.ts";
-import { allPages } from "../../toolkit/list/pages.ts";
 import { warn } from "../../toolkit/terminal/print.ts";
 import { serviceIn, serviceOperand } from "./operands.ts";
 

@@ -1,8 +1,8 @@
 import type { Plan, ServiceVersion } from "../../../../worker/protocol/services/answers.ts";
+import { allPages } from "../../../../worker/sdk/pages.ts";
 import type { Columns } from "../../../../worker/sdk/views/view.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
 import { printListing } from "../../toolkit/list/listing.ts";
-import { allPages } from "../../toolkit/list/pages.ts";
 import { lastOf } from "../../toolkit/lookup/names.ts";
 import { serviceIn, serviceOperand } from "./operands.ts";
 

@@ -3,7 +3,7 @@ import type { ListedTask } from "../../../../worker/protocol/records/lists.ts";
 import type { Amounts } from "../../../../worker/protocol/records/records.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
-import { allPages } from "../../toolkit/list/pages.ts";
+import { allPages } from "../../../../worker/sdk/pages.ts";
 import type { Owner } from "./view.ts";
 
 /** A sum takes a search for each row, so it is not repeated for every key and event. */

@@ -6,10 +6,10 @@
  */
 import type { ListedService } from "../../../../worker/protocol/services/answers.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
+import { allPages } from "../../../../worker/sdk/pages.ts";
 import { nearest } from "../../../../worker/std/nearest.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import { fail } from "../command.ts";
-import { allPages } from "../list/pages.ts";
 
 /** How many candidates an error lists. */
 const LISTED = 10;

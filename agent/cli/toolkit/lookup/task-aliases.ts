@@ -7,7 +7,7 @@ import { instanceName } from "../../../../worker/protocol/services/instance-name
 import { APP_TASK } from "../../../../worker/protocol/services/run-spec.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
-import { allPages } from "../list/pages.ts";
+import { allPages } from "../../../../worker/sdk/pages.ts";
 
 /** For `--help`. */
 export const TASK_HELP = `TASK is a task ID, ID prefix or name, a service (/shop/web, or web), a job, or an instance as

@@ -6,18 +6,18 @@ import type { Service } from "../../../protocol/services/answers.ts";
 import type { VolumeBackup } from "../../../protocol/services/backups.ts";
 import { backupColumns, missingBackupText } from "../../../sdk/views/backup.ts";
 import { backUpService, listBackups } from "../../../sdk/volume-operations/backups.ts";
-import { hostOf } from "../../../sdk/volume-operations/operation.ts";
+import { hostOf } from "../../../sdk/volume-operations/names.ts";
 import { restoreService } from "../../../sdk/volume-operations/restore.ts";
 import { operator } from "../../client/operator.ts";
 import { useRead } from "../../client/read.ts";
 import { Confirm, fieldValue, openDialog } from "../../parts/dialog.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
+import { AgentChoice, useOperation, Warnings } from "../../parts/operation.tsx";
 import { Empty, Facts, Section } from "../../parts/page.tsx";
 import { RowActions } from "../../parts/row-actions.tsx";
 import { State } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
-import { AgentChoice, useVolumeOperation, Warnings } from "../../parts/volume-operation.tsx";
 
 interface Series {
   readonly service: Service;
@@ -147,7 +147,7 @@ function commandOf(verb: string, { service, member }: Series): readonly string[]
 }
 
 function BackUp({ service, member, onEnd }: Series & { onEnd(): void }) {
-  const { run, log } = useVolumeOperation();
+  const { run, log } = useOperation();
   const act = () =>
     run(async (callbacks) => {
       const { id } = await backUpService(operator, service.id, { ...callbacks, member }).finally(
@@ -167,7 +167,7 @@ function BackUp({ service, member, onEnd }: Series & { onEnd(): void }) {
 }
 
 function Restore({ service, member, backup }: Series & { readonly backup: VolumeBackup }) {
-  const { run, log } = useVolumeOperation();
+  const { run, log } = useOperation();
   const [agent, setAgent] = useState("");
   const home = service.volumes?.find(
     (it) => it.state !== "detached" && it.member === member && !it.why,

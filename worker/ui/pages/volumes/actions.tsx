@@ -5,7 +5,7 @@ import type { Volume } from "../../../protocol/services/volumes.ts";
 import { pathOf } from "../../../sdk/paths.ts";
 import { stateWord } from "../../../sdk/views/states.ts";
 import { moveVolume } from "../../../sdk/volume-operations/move.ts";
-import { hostOf } from "../../../sdk/volume-operations/operation.ts";
+import { hostOf } from "../../../sdk/volume-operations/names.ts";
 import { formatAmount, formatCount } from "../../../std/readable.ts";
 import { get, search, send } from "../../client/api.ts";
 import { PREFIX } from "../../client/links.ts";
@@ -15,8 +15,8 @@ import { Store } from "../../client/store.ts";
 import { Confirm, fieldValue, openDialog } from "../../parts/dialog.tsx";
 import { Field, FileField } from "../../parts/field.tsx";
 import { Problem } from "../../parts/loaded.tsx";
+import { AgentChoice, useOperation } from "../../parts/operation.tsx";
 import type { RowAction } from "../../parts/row-actions.tsx";
-import { AgentChoice, useVolumeOperation } from "../../parts/volume-operation.tsx";
 
 /** Counts this tab's changes, so that the list follows them at once. */
 export const changes = new Store(0);
@@ -54,7 +54,7 @@ export function actionsOf(volume: Volume): readonly RowAction[] {
 }
 
 function Move({ volume }: OfVolume) {
-  const { run, log } = useVolumeOperation();
+  const { run, log } = useOperation();
   const [agent, setAgent] = useState("");
   const act = () =>
     run(async (callbacks) => {

@@ -4,7 +4,7 @@ import { HardDrive } from "lucide";
 import type { VolumeState } from "../../../protocol/services/volumes.ts";
 import { stateMark } from "../../../sdk/views/states.ts";
 import { volumeStateViews } from "../../../sdk/views/volume.ts";
-import { hostOf } from "../../../sdk/volume-operations/operation.ts";
+import { hostOf } from "../../../sdk/volume-operations/names.ts";
 import { type MeasuredVolume, usedText, withUsage } from "../../../sdk/volume-usage.ts";
 import { formatAmount, formatCount } from "../../../std/readable.ts";
 import { get } from "../../client/api.ts";

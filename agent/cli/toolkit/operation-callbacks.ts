@@ -1,11 +1,11 @@
-/** Connects the SDK's operations on volumes to the terminal. */
+/** Connects the SDK's operations to the terminal. */
 
-import type { VolumeCallbacks } from "../../../worker/sdk/volume-operations/operation.ts";
+import type { OperationCallbacks } from "../../../worker/sdk/operation.ts";
 import { canAsk, confirmOrFail } from "./change.ts";
 import { type CommandContext, fail } from "./command.ts";
 import { printable, warn } from "./terminal/print.ts";
 
-export function printing(context: CommandContext): VolumeCallbacks {
+export function printing(context: CommandContext): OperationCallbacks {
   return {
     onProgress: (line) => context.terminal.err(`  ${printable(line)}\n`),
     onWarning: (warning) => warn(context, warning),
@@ -16,7 +16,7 @@ export function printing(context: CommandContext): VolumeCallbacks {
 export async function withPrompts<T>(
   context: CommandContext,
   { yes }: { readonly yes: boolean | undefined },
-  operation: (callbacks: VolumeCallbacks) => Promise<T>,
+  operation: (callbacks: OperationCallbacks) => Promise<T>,
 ): Promise<T> {
   const abort = new AbortController();
   let offInterrupt: (() => void) | undefined;

@@ -1,4 +1,6 @@
-import type { Page, PageRequest } from "../../../../worker/protocol/services/answers.ts";
+/** Reads a list that the API serves in pages. */
+
+import type { Page, PageRequest } from "../protocol/services/answers.ts";
 
 export async function allPages<Name extends string, Item>(
   name: Name,

@@ -1,19 +1,19 @@
-/** The parts of a dialog that moves, backs up or restores volumes. */
+/** The parts of a dialog that runs one of the SDK's operations, such as a move or a restore. */
 import { useEffect, useState } from "hono/jsx/dom";
-import type { VolumeCallbacks } from "../../sdk/volume-operations/operation.ts";
+import type { OperationCallbacks } from "../../sdk/operation.ts";
 import { allAgents } from "../client/all-agents.ts";
 import { useRead } from "../client/read.ts";
 import { fieldValue } from "./dialog.tsx";
 import { ReadProblem } from "./loaded.tsx";
 
 /** `log` shows what the operation reports. Closing the dialog interrupts the operation. */
-export function useVolumeOperation() {
+export function useOperation() {
   const [abort] = useState(() => new AbortController());
   const [step, setStep] = useState("");
   const [warnings, setWarnings] = useState<readonly string[]>([]);
   useEffect(() => () => abort.abort(), []);
   const run = async (
-    operation: (callbacks: VolumeCallbacks) => Promise<string>,
+    operation: (callbacks: OperationCallbacks) => Promise<string>,
   ): Promise<string> => {
     const unread: string[] = [];
     setWarnings([]);

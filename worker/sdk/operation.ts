@@ -1,11 +1,14 @@
-/** What the operations on volumes share. Each takes several requests, which the client drives. */
+/**
+ * What the SDK's operations share. An operation takes several requests, or decides whether data is
+ * lost. It takes an `Operator` and these callbacks, returns values and throws `SchedulerError`, and
+ * knows no flags, terminal or exit codes, so that the CLI, the UI and programs can all run it.
+ */
 
-import type { Volume } from "../../protocol/services/volumes.ts";
-import { SchedulerError } from "../error.ts";
-import type { Operator } from "../operator.ts";
+import { SchedulerError } from "./error.ts";
+import type { Operator } from "./operator.ts";
 
-/** A question that a move or a restore asks before it goes on. */
-export interface VolumeQuestion {
+/** A question that an operation asks before it goes on. */
+export interface OperationQuestion {
   readonly text: string;
   /** Agreeing gives other services empty or older volumes. */
   readonly affectsOthers: boolean;
@@ -13,19 +16,19 @@ export interface VolumeQuestion {
   readonly risk?: string | undefined;
 }
 
-/** How a caller follows and controls a move, a backup or a restore. */
-export interface VolumeCallbacks {
-  /** Ends the operation. Unless the new volumes are attached already, the old ones stay in use. */
+/** How a caller follows and controls an operation, such as a move or a restore. */
+export interface OperationCallbacks {
+  /** Ends the operation. A move or restore keeps the old volumes, unless it has attached the new. */
   readonly signal?: AbortSignal | undefined;
   /** Receives a line for each step. */
   onProgress?(line: string): void;
   /** Receives what the user should know, such as which backups were skipped. */
   onWarning?(warning: string): void;
   /** Returns whether to go on. Default: yes, unless the question affects others or has a risk. */
-  confirm?(question: VolumeQuestion): boolean | Promise<boolean>;
+  confirm?(question: OperationQuestion): boolean | Promise<boolean>;
 }
 
-export interface Context extends VolumeCallbacks {
+export interface Context extends OperationCallbacks {
   readonly operator: Operator;
 }
 
@@ -37,7 +40,7 @@ export function failIfAborted(signal: AbortSignal | undefined): void {
   if (signal?.aborted) throw new SchedulerError("ABORTED", "interrupted", { cause: signal.reason });
 }
 
-export async function confirmOrFail(context: Context, question: VolumeQuestion): Promise<void> {
+export async function confirmOrFail(context: Context, question: OperationQuestion): Promise<void> {
   if (!context.confirm && question.affectsOthers)
     fail("other services would get empty or older volumes; to accept that, pass 'confirm'");
   if (!context.confirm && question.risk) fail(`${question.risk}, or pass 'confirm'`);
@@ -48,12 +51,4 @@ export async function confirmOrFail(context: Context, question: VolumeQuestion):
 export function reasonOf(cause: unknown): string {
   if (SchedulerError.is(cause) && cause.serverMessage) return cause.serverMessage.trim();
   return cause instanceof Error ? cause.message : String(cause);
-}
-
-export function hostOf({ hostname, agent_id }: Volume): string {
-  return hostname ?? agent_id;
-}
-
-export function described(volume: Volume): string {
-  return `volume ${volume.name} of ${volume.service} on ${hostOf(volume)}`;
 }
