@@ -65,6 +65,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "network/retire": [
     "agent/cli/commands/agent/",
     "agent/cli/commands/ingress/",
+    "worker/sdk/ingress/",
     "worker/sdk/volume-operations/",
   ],
   "bench/peers/peers": ["test/bench/peers/"],
@@ -201,6 +202,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "network/https-machines": [
     "agent/ingress/",
     "agent/cli/commands/ingress/",
+    "worker/sdk/ingress/",
     "worker/frameworks/services/core/placing/",
     "worker/frameworks/services/core/facts/",
   ],

@@ -8,7 +8,7 @@ import { printable, warn } from "./terminal/print.ts";
 export function printing(context: CommandContext): OperationCallbacks {
   return {
     onProgress: (line) => context.terminal.err(`  ${printable(line)}\n`),
-    onWarning: (warning) => warn(context, warning),
+    onWarning: (warning) => warn(context, printable(warning)),
   };
 }
 

@@ -1,5 +1,8 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import { caddyDefinition } from "../../../worker/sdk/ingress/caddy.ts";
+import { timeOf } from "../../../worker/sdk/ingress/state.ts";
+import { hashOf } from "../../../worker/sdk/ingress/tunnel.ts";
 import { app, openShell } from "../api/shell.ts";
 import type { AgentSpec } from "../support/cluster.ts";
 import { TUNNEL_ID, tunnelToken } from "./tunnel-token.ts";
@@ -281,4 +284,22 @@ test("a machine on which Caddy keeps crashing delays the others' restarts only b
     ?.end();
   await cluster.advance(30_000);
   expect((await services.get("rimrock-ingress")).counts.ready).toBe(2);
+});
+
+test("hashes and Caddy's definition are those of release 0.2.0, so that nothing restarts", () => {
+  const settings = { router: "127.0.0.1:8080", agent: "*", machines: "a,b" };
+  const definition = caddyDefinition(
+    { ...settings, email: "jörg@example.com", certificates: "site" },
+    { versions: ["0123456789ab"], hasKey: true },
+  );
+  const texts = [
+    "",
+    `site 2 ${timeOf(1_772_359_200.5)}`,
+    `zertifikat-ü 1 ${timeOf(1)}`,
+    `eyJ${"a".repeat(180)}`,
+    JSON.stringify(definition),
+  ];
+  expect(texts.map(hashOf).join(" ")).toBe(
+    "e3b0c44298fc aa2e493dc91e acaa33786233 7f83bde7340c 907f9141bb16",
+  );
 });

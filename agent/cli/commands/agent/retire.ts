@@ -9,6 +9,12 @@ import { INGRESS_SERVICE } from "../../../../worker/protocol/router.ts";
 import type { DrainedService } from "../../../../worker/protocol/services/answers.ts";
 import { writtenHostPathsOf } from "../../../../worker/protocol/services/run-spec.ts";
 import type { Volume } from "../../../../worker/protocol/services/volumes.ts";
+import {
+  type HandOver,
+  planHandOver,
+  runCaddyOn,
+  startSuccessor,
+} from "../../../../worker/sdk/ingress/hand-over.ts";
 import { pathOf } from "../../../../worker/sdk/paths.ts";
 import { riskOfCopy } from "../../../../worker/sdk/volume-operations/archive.ts";
 import { moveVolume } from "../../../../worker/sdk/volume-operations/move.ts";
@@ -28,10 +34,9 @@ import {
   type KnownAgent,
   knownAgents,
 } from "../../toolkit/lookup/known-agents.ts";
-import { withPrompts } from "../../toolkit/operation-callbacks.ts";
+import { printing, withPrompts } from "../../toolkit/operation-callbacks.ts";
 import { untilInterrupted } from "../../toolkit/tasks/log-view.ts";
 import { printable, warn } from "../../toolkit/terminal/print.ts";
-import { type HandOver, planHandOver, runCaddyOn, startSuccessor } from "../ingress/hand-over.ts";
 import { type AgentData, dataOn, lossesOf, unlessMissing } from "./data.ts";
 import { awaitDrained } from "./drain.ts";
 
@@ -92,7 +97,7 @@ async function retire(context: CommandContext, options: Options): Promise<number
   if (target?.id === agent.id) failUsage("--to must name another agent");
   if (target && target.state !== "ACTIVE") fail(`agent ${agentLabel(target)} is not active`);
   const remains = await remainsOn(context, agent);
-  const ingress = await planHandOver(context, agent.hostname, target?.hostname);
+  const ingress = await planHandOver(operator, agent.hostname, target?.hostname);
   const steps = stepsOf(remains, ingress, { known, target });
   const lines = [`To retire ${label}:`, ...steps.map((it, at) => `  ${at + 1}. ${it}`)];
   if (options.plan) printDone(context, lines.join("\n"), { id: agent.id, steps });
@@ -107,7 +112,7 @@ async function retire(context: CommandContext, options: Options): Promise<number
   if (options.plan) return 0;
   if (!options.yes) await confirmOrFail(context, `Retire and permanently remove ${label}?`);
 
-  if (ingress) await startSuccessor(context, ingress);
+  if (ingress) await startSuccessor({ ...printing(context), operator }, ingress);
   await moveVolumes(context, { agent, target }, options);
   if (ingress) await stopCaddy(context, ingress, options);
   checkCapacity(await remainsOn(context, agent), agent);
@@ -289,7 +294,7 @@ async function stopCaddy(
     if (!/^\s*y(es)?\s*$/i.test((await ask(context, question)) ?? ""))
       fail(`Caddy still runs on ${from}; repeat this command when the DNS records have changed`);
   }
-  await runCaddyOn(context, to);
+  await runCaddyOn({ ...printing(context), operator: context.operator }, to);
   context.terminal.err(`Caddy now runs on ${to.join(", ")}\n`);
 }
 

@@ -1,28 +1,26 @@
 /** `rimrock ingress enable` with `--acme` or `--certificate`. */
 
-import { randomBytes } from "node:crypto";
-import { SHARING } from "../../../../worker/protocol/router.ts";
 import type { Service } from "../../../../worker/protocol/services/answers.ts";
+import {
+  ALL_MACHINES,
+  certificatesOf,
+  HEALTH_PATH,
+  machinesOf,
+} from "../../../../worker/sdk/ingress/caddy.ts";
+import { untilRunningOn } from "../../../../worker/sdk/ingress/machines.ts";
+import { planCaddy } from "../../../../worker/sdk/ingress/plan-caddy.ts";
+import { routedHosts } from "../../../../worker/sdk/ingress/state.ts";
+import type { Agent, Settings } from "../../../../worker/sdk/ingress/tunnel.ts";
 import {
   type CommandContext,
   type Flags,
   type FlagValues,
-  fail,
   failUsage,
 } from "../../toolkit/command.ts";
-import { printable, timeOf, warn } from "../../toolkit/terminal/print.ts";
+import { EXIT_TIMEOUT } from "../../toolkit/exit-code.ts";
+import { printing } from "../../toolkit/operation-callbacks.ts";
+import { printable, warn } from "../../toolkit/terminal/print.ts";
 import { change, judgePlan } from "../service/changes.ts";
-import {
-  ALL_MACHINES,
-  caddyDefinition,
-  certificatesOf,
-  HEALTH_PATH,
-  isShared,
-  machinesOf,
-} from "./caddy.ts";
-import { keepCertificates, place, untilRunningOn } from "./machines.ts";
-import { routedHosts, routerAgents } from "./state.ts";
-import { type Agent, hashOf, type Settings, TOKEN_SECRET } from "./tunnel.ts";
 
 export const httpsFlags = {
   acme: { kind: "switch", help: "get certificates from Let's Encrypt, and accept its terms" },
@@ -64,48 +62,29 @@ export async function enableHttps(
     readonly service: Service | undefined;
   },
 ): Promise<number> {
-  const { services, secrets } = context.operator;
-  const asked = withFlags(known, values);
-  // A machine that is down for a while keeps its Caddy.
-  const away = (await routerAgents(context, "away")).filter(({ hostname }) =>
-    machinesOf(known).includes(hostname),
-  );
-  const settings = place(context, asked, [...agents, ...away]);
-  if (service && !values.anyway) await keepCertificates(context, service, settings);
-  const { secrets: stored = [] } = await secrets.list();
-  const versions = certificatesOf(settings).map((name) => {
-    const { version, updated } =
-      stored.find((secret) => secret.name === name) ??
-      fail(`there is no secret ${name}; run: cat CHAIN.pem KEY.pem | rimrock secret set ${name}`);
-    return hashOf(`${name} ${version} ${timeOf(updated)}`);
+  const operation = { ...printing(context), operator: context.operator };
+  const { settings, active, deploy } = await planCaddy(operation, {
+    settings: withFlags(known, values),
+    agents,
+    service,
+    mayLoseCertificates: values.anyway === true,
   });
-  const definition = (hasKey: boolean) =>
-    JSON.stringify(caddyDefinition(settings, { versions, hasKey }));
-  // Only an operator can store the first, so a later command knows that it can trust the labels.
-  const missing = [TOKEN_SECRET, ...(isShared(settings) ? [SHARING.secret] : [])].filter(
-    (name) => !stored.some((secret) => secret.name === name),
-  );
-  const planned = definition(!missing.includes(SHARING.secret));
-  const hosts = await routedHosts(context);
-  let code = await change(context, values, async (how) => {
-    if (!how.plan && missing.length > 0) {
-      const { plan } = await services.deploy(planned, { plan: true });
+  const hosts = await routedHosts(context.operator);
+  const code = await change(context, values, async (how) => {
+    const changed = await deploy(how, (plan) => {
       const misfit = plan.services[0]?.misfit;
       if (misfit?.impossible && !how.anyway) warn(context, printable(misfit.why));
       judgePlan(plan, values);
-      for (const name of missing) await secrets.set(name, { value: randomBytes(32) });
-    }
-    return { ...(await services.deploy(how.plan ? planned : definition(true), how)), hosts };
+    });
+    return { ...changed, hosts };
   });
+  if (code !== 0) return code;
+  const waits = values.wait || values.timeout;
+  if (waits && !(await untilRunningOn(operation, active, values.timeout))) return EXIT_TIMEOUT;
+  if (context.json) return 0;
   const machines = machinesOf(settings);
-  const active = machines.filter((name) =>
-    agents.some((it) => it.hostname === name && it.service === "ACTIVE"),
-  );
-  if (code === 0 && (values.wait || values.timeout))
-    code = await untilRunningOn(context, active, values.timeout);
-  if (code !== 0 || context.json) return code;
   const wildcards = hosts.filter((host) => host.startsWith("*"));
-  if (wildcards.length > 0 && versions.length === 0)
+  if (wildcards.length > 0 && certificatesOf(settings).length === 0)
     warn(context, printable(`wildcard hosts need --certificate: ${wildcards.join(", ")}`));
   if (machines.length === 1)
     warn(

@@ -2,30 +2,17 @@
 
 import { INGRESS_SERVICE } from "../../../../worker/protocol/router.ts";
 import { SECRET_BYTES } from "../../../../worker/protocol/secrets.ts";
-import type { Service } from "../../../../worker/protocol/services/answers.ts";
 import { HOSTNAME } from "../../../../worker/protocol/services/hosts.ts";
+import { CADDY_IMAGE } from "../../../../worker/sdk/ingress/caddy.ts";
 import {
-  type CommandContext,
-  defineCommand,
-  type Flags,
-  type FlagValues,
-  fail,
-  failUsage,
-} from "../../toolkit/command.ts";
-import { readText } from "../../toolkit/definitions/definition-file.ts";
-import { readHidden } from "../../toolkit/terminal/hidden-input.ts";
-import { printable, warn } from "../../toolkit/terminal/print.ts";
-import { anywayFlag, change, changeFlags, judgePlan } from "../service/changes.ts";
-import { CADDY_IMAGE } from "./caddy.ts";
-import { asksForHttps, enableHttps, httpsFlags } from "./enable-https.ts";
-import {
+  checkTrusted,
   cloudflareOf,
   readIngress,
   routedHosts,
   routerAgents,
   setupFacts,
   tokenUpdated,
-} from "./state.ts";
+} from "../../../../worker/sdk/ingress/state.ts";
 import {
   type Agent,
   definitionOf,
@@ -38,7 +25,20 @@ import {
   settingsOf,
   TOKEN_SECRET,
   tunnelIdOf,
-} from "./tunnel.ts";
+} from "../../../../worker/sdk/ingress/tunnel.ts";
+import {
+  type CommandContext,
+  defineCommand,
+  type Flags,
+  type FlagValues,
+  fail,
+  failUsage,
+} from "../../toolkit/command.ts";
+import { readText } from "../../toolkit/definitions/definition-file.ts";
+import { readHidden } from "../../toolkit/terminal/hidden-input.ts";
+import { printable, warn } from "../../toolkit/terminal/print.ts";
+import { anywayFlag, change, changeFlags, judgePlan } from "../service/changes.ts";
+import { asksForHttps, enableHttps, httpsFlags } from "./enable-https.ts";
 
 const INSTANCES = 2;
 
@@ -99,9 +99,9 @@ omit keep their values, and empty input keeps the stored token.`,
     const { services, secrets } = context.operator;
     const given = flagSettings(values);
     const [service, updated, agents] = await Promise.all([
-      readIngress(context),
-      tokenUpdated(context),
-      routerAgents(context, "live"),
+      readIngress(context.operator),
+      tokenUpdated(context.operator),
+      routerAgents(context.operator, "live"),
     ]);
     checkTrusted(service, updated);
     const stored = settingsOf(service?.labels);
@@ -122,7 +122,7 @@ omit keep their values, and empty input keeps the stored token.`,
       definitionOf({ ...settings, tokenUpdated: time }, instances);
     const planned = definitionAt(isNew && updated ? "now" : updated);
     const cloudflare = cloudflareOf(settings);
-    const hosts = await routedHosts(context);
+    const hosts = await routedHosts(context.operator);
     const code = await change(context, values, async (how) => {
       const stores = isNew && !how.plan;
       if (stores) {
@@ -132,7 +132,7 @@ omit keep their values, and empty input keeps the stored token.`,
         judgePlan(plan, values);
         await secrets.set(TOKEN_SECRET, { value: Buffer.from(token) });
       }
-      const definition = stores ? definitionAt(await tokenUpdated(context)) : planned;
+      const definition = stores ? definitionAt(await tokenUpdated(context.operator)) : planned;
       return { ...(await services.deploy(definition, how)), cloudflare, hosts };
     });
     if (code !== 0 || context.json) return code;
@@ -146,21 +146,6 @@ omit keep their values, and empty input keeps the stored token.`,
     return 0;
   },
 });
-
-/** Another user could have created it with a program of their own, which would get the token. */
-function checkTrusted(service: Service | undefined, updated: string | undefined): void {
-  if (service !== undefined && updated === undefined)
-    fail(
-      `the service ${INGRESS_SERVICE} exists without its secret ${TOKEN_SECRET}; run "rimrock ingress disable" first`,
-    );
-}
-
-/** For a command that deploys it again with the settings in its labels. */
-export async function readTrustedIngress(context: CommandContext): Promise<Service | undefined> {
-  const service = await readIngress(context);
-  if (service) checkTrusted(service, await tokenUpdated(context));
-  return service;
-}
 
 function usesCaddy(stored: Settings, values: Values): boolean {
   if (stored.agent === undefined && !asksForHttps(values)) return false;

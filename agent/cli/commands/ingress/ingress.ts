@@ -1,15 +1,20 @@
 /** `rimrock ingress`: Caddy or a Cloudflare Tunnel in front of the agents' routers. */
 
 import { INGRESS_SERVICE, SHARING } from "../../../../worker/protocol/router.ts";
+import { CADDY_IMAGE } from "../../../../worker/sdk/ingress/caddy.ts";
+import { readMachines } from "../../../../worker/sdk/ingress/machines.ts";
+import {
+  cloudflareOf,
+  readIngress,
+  routedHosts,
+  setupFacts,
+} from "../../../../worker/sdk/ingress/state.ts";
+import { IMAGE, settingsOf, TOKEN_SECRET } from "../../../../worker/sdk/ingress/tunnel.ts";
 import { formatCount } from "../../../../worker/std/readable.ts";
 import { confirmOrFail, printDone, yesFlag } from "../../toolkit/change.ts";
 import { defineCommand, EXIT_FAILED } from "../../toolkit/command.ts";
 import { printPage } from "../../toolkit/terminal/print.ts";
-import { CADDY_IMAGE } from "./caddy.ts";
 import { enable } from "./enable.ts";
-import { readMachines } from "./machines.ts";
-import { cloudflareOf, readIngress, routedHosts, setupFacts } from "./state.ts";
-import { IMAGE, settingsOf, TOKEN_SECRET } from "./tunnel.ts";
 
 const status = defineCommand({
   name: "ingress status",
@@ -18,7 +23,7 @@ const status = defineCommand({
 It cannot check DNS records, or the route at Cloudflare.`,
   examples: ["rimrock ingress status"],
   run: async (_values, context) => {
-    const service = await readIngress(context);
+    const service = await readIngress(context.operator);
     if (service === undefined) {
       const text = "ingress is disabled; enable it with: rimrock ingress enable";
       printDone(context, text, { state: "disabled" });
@@ -26,7 +31,7 @@ It cannot check DNS records, or the route at Cloudflare.`,
     }
     const { id, counts, why, warnings, instances, last_failure: failure } = service;
     const settings = settingsOf(service.labels);
-    const hosts = await routedHosts(context);
+    const hosts = await routedHosts(context.operator);
     const state = counts.ready > 0 ? "connected" : "disconnected";
     const agents = instances.flatMap((it) => (it.state === "running" ? (it.hostname ?? []) : []));
     const facts = {
@@ -43,10 +48,12 @@ It cannot check DNS records, or the route at Cloudflare.`,
       [`service show ${id}`, "show its instances and deployments"],
     ] as const;
     const cloudflare = settings.agent ? undefined : cloudflareOf(settings);
-    const machines = (await readMachines(context, service)).map(({ report, ...machine }) => ({
-      ...machine,
-      certificates: report?.count,
-    }));
+    const machines = (await readMachines(context.operator, service)).map(
+      ({ report, ...machine }) => ({
+        ...machine,
+        certificates: report?.count,
+      }),
+    );
     const rows = machines.map(({ hostname, state, why = "", certificates: count }) => [
       hostname,
       state,
@@ -69,7 +76,7 @@ running. Caddy's issued certificates are deleted; a tunnel and its DNS record re
   run: async ({ plan, yes }, context) => {
     const { services, secrets } = context.operator;
     const [service, { secrets: stored = [] }] = await Promise.all([
-      readIngress(context),
+      readIngress(context.operator),
       secrets.list(),
     ]);
     const own = [TOKEN_SECRET, SHARING.secret].filter((name) =>

@@ -1,16 +1,11 @@
 /** The machines that run Caddy: which ones to use, and what each of them holds. */
 
-import {
-  INGRESS_SERVICE,
-  SHARING,
-  type SharingReport,
-} from "../../../../worker/protocol/router.ts";
-import type { Service } from "../../../../worker/protocol/services/answers.ts";
-import { sleep } from "../../../../worker/sdk/clock.ts";
-import { sandboxPlace } from "../../../../worker/sdk/task-io/task-output.ts";
-import { type CommandContext, fail } from "../../toolkit/command.ts";
-import { EXIT_TIMEOUT } from "../../toolkit/exit-code.ts";
-import { printable, warn } from "../../toolkit/terminal/print.ts";
+import { INGRESS_SERVICE, SHARING, type SharingReport } from "../../protocol/router.ts";
+import type { Service } from "../../protocol/services/answers.ts";
+import { sleep } from "../clock.ts";
+import { type Context, fail, failIfAborted } from "../operation.ts";
+import type { Operator } from "../operator.ts";
+import { sandboxPlace } from "../task-io/task-output.ts";
 import { ALL_MACHINES, type CaddySettings, isShared, machinesOf } from "./caddy.ts";
 import { type Agent, machinesByRouter, runsImages, type Settings, settingsOf } from "./tunnel.ts";
 
@@ -21,7 +16,7 @@ const WAIT_MS = 600_000;
 
 /** A router believes what a proxy says about the visitor only if it connects over loopback. */
 export function place(
-  context: CommandContext,
+  { onWarning }: Context,
   settings: Settings,
   all: readonly Agent[],
 ): CaddySettings {
@@ -52,7 +47,7 @@ export function place(
   const needs = `--router ${router}${program ? "" : ", and must be able to run images"}`;
   const why = `Caddy cannot run on ${unused.join(", ")}: like the other machines, each needs ${needs}`;
   if (unused.length > 0 && chosen) fail(why);
-  if (unused.length > 0) warn(context, printable(why));
+  if (unused.length > 0) onWarning?.(why);
   // Projects and shared certificates need the same release of the agent.
   const old = suitable.filter((it) => names.has(it.hostname) && it.lacks?.includes("projects"));
   if (isShared(placed) && old.length > 0)
@@ -61,11 +56,8 @@ export function place(
         'run "rimrock agent upgrade", or choose one machine with --agent',
     );
   if (program !== settings.program)
-    warn(
-      context,
-      printable(
-        `${machines} cannot run images, so Caddy must be in the PATH there, and the agent must run as root`,
-      ),
+    onWarning?.(
+      `${machines} cannot run images, so Caddy must be in the PATH there, and the agent must run as root`,
     );
   return placed;
 }
@@ -78,10 +70,7 @@ export interface CaddyMachine {
   readonly report: SharingReport | undefined;
 }
 
-export function readMachines(
-  { operator }: CommandContext,
-  service: Service,
-): Promise<CaddyMachine[]> {
+export function readMachines(operator: Operator, service: Service): Promise<CaddyMachine[]> {
   const settings = settingsOf(service.labels);
   const read = async (hostname: string): Promise<CaddyMachine> => {
     const own = service.instances.filter((it) => it.hostname === hostname);
@@ -99,46 +88,47 @@ export function readMachines(
       offset: 0,
       length: 1_024,
     };
+    const limit = new AbortController();
+    const cancel = operator.clock.after(REPORT_TIMEOUT_MS, () => limit.abort());
     const report = await operator
-      .readFile(agent, file, { signal: AbortSignal.timeout(REPORT_TIMEOUT_MS) })
-      .then(({ data }): SharingReport => JSON.parse(Buffer.from(data).toString()))
-      .catch(() => undefined);
+      .readFile(agent, file, { signal: limit.signal })
+      .then(({ data }): SharingReport => JSON.parse(new TextDecoder().decode(data)))
+      .catch(() => undefined)
+      .finally(cancel);
     return { hostname, state, why, report };
   };
   return Promise.all(machinesOf(settings).map(read));
 }
 
-/** A deployment does not wait for a machine that it adds. Returns the exit code. */
+/** A deployment does not wait for a machine that it adds. False after the timeout. */
 export async function untilRunningOn(
-  context: CommandContext,
+  context: Context,
   names: readonly string[],
   timeoutMs = WAIT_MS,
-): Promise<number> {
+): Promise<boolean> {
   const { services, clock } = context.operator;
-  for (const endMs = clock.now() + timeoutMs; ; await sleep(clock, POLL_MS)) {
+  for (const endMs = clock.now() + timeoutMs; ; await sleep(clock, POLL_MS, context.signal)) {
+    failIfAborted(context.signal);
     const { instances } = await services.get(INGRESS_SERVICE);
     const running = instances.filter(({ state }) => state === "running");
     const late = names.filter((name) => !running.some(({ hostname }) => hostname === name));
-    if (late.length === 0) return 0;
+    if (late.length === 0) return true;
     if (clock.now() < endMs) continue;
-    warn(
-      context,
-      printable(`Caddy is not ready on ${late.join(", ")}; see: rimrock ingress status`),
-    );
-    return EXIT_TIMEOUT;
+    context.onWarning?.(`Caddy is not ready on ${late.join(", ")}; see: rimrock ingress status`);
+    return false;
   }
 }
 
 /** Fails unless a machine that stays has what the others take with them. */
 export async function keepCertificates(
-  context: CommandContext,
+  operator: Operator,
   service: Service,
   next: Settings,
 ): Promise<void> {
   const [before, after] = [settingsOf(service.labels), machinesOf(next)];
   const leaving = machinesOf(before).filter((name) => !after.includes(name));
   if (before.email === undefined || leaving.length === 0) return;
-  const machines = await readMachines(context, service);
+  const machines = await readMachines(operator, service);
   const kept = machines.flatMap(({ hostname, report }) =>
     report && after.includes(hostname) ? report : [],
   );

@@ -1,18 +1,14 @@
-/** What the `ingress` commands read from the cluster, and what the user must set at Cloudflare. */
+/** Reads the ingress from the cluster, and what the user must set at Cloudflare. */
 
-import {
-  INGRESS_SERVICE,
-  LOCAL_DOMAIN,
-  ROUTER_ATTRIBUTE,
-} from "../../../../worker/protocol/router.ts";
-import type { Service } from "../../../../worker/protocol/services/answers.ts";
-import { SchedulerError } from "../../../../worker/sdk/error.ts";
-import { type CommandContext, fail } from "../../toolkit/command.ts";
-import { searchAll } from "../../toolkit/list/search.ts";
-import { timeOf } from "../../toolkit/terminal/print.ts";
+import { INGRESS_SERVICE, LOCAL_DOMAIN, ROUTER_ATTRIBUTE } from "../../protocol/router.ts";
+import type { Service } from "../../protocol/services/answers.ts";
+import { SchedulerError } from "../error.ts";
+import { fail } from "../operation.ts";
+import type { Operator } from "../operator.ts";
+import { allPages } from "../pages.ts";
 import { type Agent, type Settings, settingsOf, TOKEN_SECRET } from "./tunnel.ts";
 
-export async function readIngress({ operator }: CommandContext): Promise<Service | undefined> {
+export async function readIngress(operator: Operator): Promise<Service | undefined> {
   const service = await operator.services.get(INGRESS_SERVICE).catch((error: unknown) => {
     if (SchedulerError.is(error) && error.status === 404) return undefined;
     throw error;
@@ -24,23 +20,44 @@ export async function readIngress({ operator }: CommandContext): Promise<Service
   return service;
 }
 
+/** Another user could have created it with a program of their own, which would get the token. */
+export function checkTrusted(service: Service | undefined, updated: string | undefined): void {
+  if (service !== undefined && updated === undefined)
+    fail(
+      `the service ${INGRESS_SERVICE} exists without its secret ${TOKEN_SECRET}; run "rimrock ingress disable" first`,
+    );
+}
+
+/** For an operation that deploys it again with the settings in its labels. */
+export async function readTrustedIngress(operator: Operator): Promise<Service | undefined> {
+  const service = await readIngress(operator);
+  if (service) checkTrusted(service, await tokenUpdated(operator));
+  return service;
+}
+
 export function routerAgents(
-  { operator }: CommandContext,
+  operator: Operator,
   state: "live" | "away",
 ): Promise<readonly Agent[]> {
   const fields = ["hostname", "attributes", "lacks", "service"] as const;
-  return searchAll(operator, "agents", { state: [state], attribute: [ROUTER_ATTRIBUTE], fields });
+  const search = { state: [state], attribute: [ROUTER_ATTRIBUTE], fields };
+  return allPages("agents", (page) => operator.records.search("agents", { ...search, ...page }));
 }
 
 /** Undefined if no token is stored. */
-export async function tokenUpdated({ operator }: CommandContext): Promise<string | undefined> {
+export async function tokenUpdated(operator: Operator): Promise<string | undefined> {
   const { secrets = [] } = await operator.secrets.list();
   const secret = secrets.find(({ name }) => name === TOKEN_SECRET);
   return secret && `${timeOf(secret.updated)} (version ${secret.version})`;
 }
 
+/** Labels contain this text and hashes of it, so another format would restart the ingress. */
+export function timeOf(seconds: number | undefined): string | undefined {
+  return seconds === undefined ? undefined : new Date(seconds * 1_000).toISOString();
+}
+
 /** The hosts that routers serve to a tunnel. */
-export async function routedHosts({ operator }: CommandContext): Promise<readonly string[]> {
+export async function routedHosts(operator: Operator): Promise<readonly string[]> {
   const routes = (await operator.services.endpoints()).flatMap(({ routes = [] }) => routes);
   const hosts = new Set(routes.map(({ host }) => host));
   return [...hosts].filter((host) => !host.endsWith(`.${LOCAL_DOMAIN}`)).sort();

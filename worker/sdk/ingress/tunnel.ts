@@ -1,12 +1,12 @@
 /** The service that runs `cloudflared`: where it can run, its definition, and its token. */
 
-import { createHash } from "node:crypto";
-import { lackOf, limitsLacking } from "../../../../worker/protocol/abilities.ts";
-import { CLOUDFLARED_PORT } from "../../../../worker/protocol/networks.ts";
-import type { ListedAgent } from "../../../../worker/protocol/records/lists.ts";
-import { INGRESS_SERVICE, ROUTER_ATTRIBUTE, routerOf } from "../../../../worker/protocol/router.ts";
-import type { AppFile } from "../../../../worker/protocol/services/app.ts";
-import type { Labels } from "../../../../worker/protocol/services/task-fields.ts";
+import { lackOf, limitsLacking } from "../../protocol/abilities.ts";
+import { CLOUDFLARED_PORT } from "../../protocol/networks.ts";
+import type { ListedAgent } from "../../protocol/records/lists.ts";
+import { INGRESS_SERVICE, ROUTER_ATTRIBUTE, routerOf } from "../../protocol/router.ts";
+import type { AppFile } from "../../protocol/services/app.ts";
+import type { Labels } from "../../protocol/services/task-fields.ts";
+import { sha256Hex } from "../sha256.ts";
 
 export const TOKEN_SECRET = "rimrock-ingress-token";
 /** Cloudflare supports a release for one year. */
@@ -133,7 +133,7 @@ export function definitionOf(settings: Placed, instances: number): AppFile {
 export function tunnelIdOf(token: string): string | undefined {
   if (token.length % 4 !== 0 || !/^[A-Za-z\d+/]+={0,2}$/.test(token)) return undefined;
   try {
-    const { a, s, t } = JSON.parse(Buffer.from(token, "base64").toString());
+    const { a, s, t } = JSON.parse(atob(token));
     const isComplete = [a, s, t].every((field) => typeof field === "string");
     return isComplete && /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/i.test(t) ? t : undefined;
   } catch {
@@ -143,5 +143,5 @@ export function tunnelIdOf(token: string): string | undefined {
 
 /** A token has a long random secret, so its hash reveals nothing. */
 export function hashOf(text: string): string {
-  return createHash("sha256").update(text).digest("hex").slice(0, 12);
+  return sha256Hex(new TextEncoder().encode(text)).slice(0, 12);
 }

@@ -9,8 +9,9 @@ import {
   INGRESS_SERVICE,
   ROUTER_ATTRIBUTE,
   SHARING,
-} from "../../../../worker/protocol/router.ts";
-import { shellQuoted } from "../../../../worker/std/shell-words.ts";
+} from "../../protocol/router.ts";
+import { encodeBase64 } from "../../protocol/wire/base64.ts";
+import { shellQuoted } from "../../std/shell-words.ts";
 import { labelsOf, METRICS_PORT, patternOf, routerPattern, type Settings } from "./tunnel.ts";
 
 export const CADDY_IMAGE = "caddy:2.11";
@@ -68,7 +69,7 @@ export function caddyDefinition(
     },
     files: Object.entries(forms).map(([name, onDemand]) => {
       const config = configOf(settings, { healthPort: port, copies, onDemand });
-      return { name, base64: Buffer.from(JSON.stringify(config)).toString("base64") };
+      return { name, base64: encodeBase64(new TextEncoder().encode(JSON.stringify(config))) };
     }),
     volumes: [
       { name: "data", size: 100 },
