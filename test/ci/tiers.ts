@@ -63,6 +63,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "test/agent/installed/",
   ],
   "network/retire": [
+    "worker/sdk/agent-operations/",
     "agent/cli/commands/agent/",
     "agent/cli/commands/ingress/",
     "worker/sdk/ingress/",
@@ -86,8 +87,8 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "test/compat/python-mesos/",
   ],
   "compose/apps": [
-    "agent/cli/commands/compose/",
-    "agent/cli/toolkit/build/",
+    "agent/compose/",
+    "agent/publish/build/",
     "agent/containerizer/",
     "agent/private-network/",
     "agent/router/",
@@ -95,13 +96,13 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "test/compose/",
   ],
   "compose/as-in-compose": [
-    "agent/cli/commands/compose/",
+    "agent/compose/",
     "agent/containerizer/images/",
     "agent/private-network/",
     "worker/frameworks/services/",
     "test/compose/",
   ],
-  "compose/as-in-docker": ["agent/containerizer/", "agent/cli/commands/compose/", "test/compose/"],
+  "compose/as-in-docker": ["agent/containerizer/", "agent/compose/", "test/compose/"],
   "compose/beside-queue": [
     "worker/core/claim/",
     "worker/frameworks/core/claims.ts",
@@ -138,11 +139,11 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "e2e/failures/hostile-cluster": ["worker/http/", "worker/protocol/wire/"],
   "e2e/local-cluster/idle-supervisor": ["agent/dev/"],
   "e2e/tasks/containerd-store": [
-    "agent/cli/commands/compose/images.ts",
-    "agent/cli/toolkit/build/",
+    "agent/compose/images.ts",
+    "agent/publish/build/",
     "worker/http/blobs/",
   ],
-  "e2e/tasks/large-image": ["worker/http/blobs/", "agent/cli/toolkit/build/"],
+  "e2e/tasks/large-image": ["worker/http/blobs/", "agent/publish/build/"],
   "e2e/failures/large-tasks": ["worker/durable/", "worker/relay/", "agent/host/link/"],
   "e2e/failures/memory": ["worker/runtime/", "worker/http/", "worker/durable/"],
   "e2e/packaging/package": [
@@ -206,11 +207,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "worker/frameworks/services/core/placing/",
     "worker/frameworks/services/core/facts/",
   ],
-  "network/segments": [
-    "agent/private-network/",
-    "agent/gateway/",
-    "agent/cli/commands/compose/network.ts",
-  ],
+  "network/segments": ["agent/private-network/", "agent/gateway/", "agent/compose/network.ts"],
   "network/names": ["agent/dns/", "agent/endpoints/", "agent/containerizer/"],
   "simulator/built-ins": ["worker/frameworks/", "agent/core/", "test/simulator/"],
   "network/offline": ["agent/core/", "agent/host/", "agent/endpoints/"],

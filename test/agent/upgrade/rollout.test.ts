@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
-import { type Rollout, rollOut } from "../../../agent/cli/commands/agent/rollout.ts";
 import { exposureOf } from "../../../agent/upgrade/context.ts";
+import { type Rollout, rollOut } from "../../../worker/sdk/agent-operations/rollout.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import { ok } from "../../../worker/std/result.ts";
 import { machine, upgraderOn } from "./machine.ts";

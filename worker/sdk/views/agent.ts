@@ -1,5 +1,6 @@
 /** How people see an agent. */
 
+import { agentLabel, shortId } from "../../protocol/ids.ts";
 import { agentStateWord } from "../../protocol/records/agent-state.ts";
 import type { ListedAgent } from "../../protocol/records/lists.ts";
 import { stateWord } from "./states.ts";
@@ -18,6 +19,14 @@ export function agentTrouble({
   return state === "STOPPED"
     ? "The agent process was stopped; any remaining tasks keep running"
     : obstacle;
+}
+
+export function stuckDrainAdvice(agent: Pick<ListedAgent, "id" | "hostname">): string {
+  return (
+    `${agentLabel(agent)} is unreachable, so its drain cannot finish until it returns. ` +
+    "Check the machine and its network. If it will never return, " +
+    `give it up with its data: rimrock agent gone ${shortId(agent.id)}`
+  );
 }
 
 export function attributesText({ attributes }: { readonly attributes: object }): string {

@@ -38,7 +38,6 @@ import {
 } from "../../toolkit/terminal/print.ts";
 import { agentLogs } from "./logs.ts";
 import { listAgents, type VersionedAgent } from "./search.ts";
-import { agentUpgrade } from "./upgrade.ts";
 
 /** The column GPUS shows these. */
 const GPU_ATTRIBUTES = new Set([GPU_MODEL_ATTRIBUTE, GPU_MEMORY_ATTRIBUTE, GPU_SHARED_ATTRIBUTE]);
@@ -248,11 +247,4 @@ ${AGENT_HELP}`,
     }),
 });
 
-export const agentCommands = [
-  agentList,
-  agentShow,
-  agentLogs,
-  agentDeactivate,
-  agentReactivate,
-  agentUpgrade,
-];
+export const agentCommands = [agentList, agentShow, agentLogs, agentDeactivate, agentReactivate];

@@ -6,7 +6,11 @@ import { type ListedBudget, shortfallOf } from "../../../../worker/protocol/reco
 import { batchWorkOf } from "../../../../worker/protocol/run-tasks.ts";
 import type { DrainedService } from "../../../../worker/protocol/services/answers.ts";
 import { serviceOf } from "../../../../worker/protocol/services/framework.ts";
-import { sleep } from "../../../../worker/sdk/clock.ts";
+import {
+  awaitDrained,
+  batchWorkOn,
+  TASKS_LISTED,
+} from "../../../../worker/sdk/agent-operations/drain.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { formatSpan } from "../../../../worker/std/readable.ts";
 import { confirmOrFail, yesFlag } from "../../toolkit/change.ts";
@@ -15,20 +19,17 @@ import {
   defineCommand,
   type Flags,
   type FlagValues,
-  fail,
   failUsage,
   someOperands,
 } from "../../toolkit/command.ts";
 import { EXIT_TIMEOUT } from "../../toolkit/exit-code.ts";
 import { AGENT_HELP, findAgent, namedAgent } from "../../toolkit/lookup/known-agents.ts";
-import { lastOf, type Named } from "../../toolkit/lookup/names.ts";
+import type { Named } from "../../toolkit/lookup/names.ts";
+import { printing } from "../../toolkit/operation-callbacks.ts";
 import { untilInterrupted } from "../../toolkit/tasks/log-view.ts";
 import { errorText } from "../../toolkit/terminal/error-line.ts";
 import { counted, printable, printJson, tableLines, warn } from "../../toolkit/terminal/print.ts";
 import { warnOfData } from "./data.ts";
-
-const POLL_MS = 500;
-const TASKS_LISTED = 1_000;
 
 const flags = {
   plan: {
@@ -79,8 +80,9 @@ In a terminal, the command asks for confirmation in two cases: if the drain woul
 service or exceed a budget, and with --mark-gone. -y skips that prompt. --now does not check for
 disruption. In a script, the command drains without asking.
 
-With --wait or --timeout, exits with 0 when all agents are drained, 1 if a drain is canceled,
-and ${EXIT_TIMEOUT} after the timeout or Ctrl-C. In that last case the drain continues.
+With --wait or --timeout, exits with 0 when all agents are drained, 1 if a drain is canceled or
+its agent is unreachable or removed, and ${EXIT_TIMEOUT} after the timeout or Ctrl-C. Ending the wait
+does not end the drain.
 
 ${AGENT_HELP}`,
   flags,
@@ -107,7 +109,7 @@ ${AGENT_HELP}`,
     for (const { id, label } of agents) {
       await startDrain(context, id, values);
       if (!json) terminal.out(`${printable(label)} is being drained\n`);
-      const batch = json || values.now ? "" : await batchWorkOn(context, id);
+      const batch = json || values.now ? "" : await batchWorkOn(operator, id);
       const span = formatSpan(values.deadline ?? DRAIN_DEADLINE_SECONDS * 1_000);
       if (batch)
         terminal.err(`  waiting up to ${span} for ${printable(batch)}; --now does not wait\n`);
@@ -115,9 +117,15 @@ ${AGENT_HELP}`,
     if (json) terminal.out(`${JSON.stringify(ids)}\n`);
     if (!values.wait && values.timeout === undefined) return 0;
     const untilMs = context.operator.clock.now() + (values.timeout ?? Infinity);
-    return untilInterrupted(context, (signal) =>
-      awaitDrained(context, agents, { signal, untilMs }),
-    );
+    return untilInterrupted(context, async (signal) => {
+      const waiting = { ...printing(context), operator, signal };
+      for (const agent of agents) {
+        const drain = { ...agent, marksGone: values["mark-gone"], untilMs };
+        if (!(await awaitDrained(waiting, drain))) return EXIT_TIMEOUT;
+        if (!json) terminal.out(`${printable(agent.label)} is drained\n`);
+      }
+      return 0;
+    });
   },
 });
 
@@ -263,75 +271,4 @@ async function printPlan(
     `${tables.join("\n\n") || `No tasks are running on ${ids.map(shortId).join(", ")}.`}\n`,
   );
   return 0;
-}
-
-export async function awaitDrained(
-  context: CommandContext,
-  agents: readonly Named[],
-  { signal, untilMs }: { readonly signal: AbortSignal; readonly untilMs: number },
-): Promise<number> {
-  for (const agent of agents) {
-    const { id, label } = agent;
-    let said = "";
-    for (
-      let line = await progressOf(context, agent);
-      line;
-      line = await progressOf(context, agent)
-    ) {
-      if (line !== said) context.terminal.err(`  ${printable(line)}\n`);
-      said = line;
-      if (signal.aborted || context.operator.clock.now() >= untilMs) {
-        warn(
-          context,
-          `stopped waiting, but the drain continues; see: rimrock agent show ${shortId(id)}`,
-        );
-        return EXIT_TIMEOUT;
-      }
-      await sleep(
-        context.operator.clock,
-        Math.min(POLL_MS, untilMs - context.operator.clock.now()),
-      );
-    }
-    if (!context.json) context.terminal.out(`${printable(label)} is drained\n`);
-  }
-  return 0;
-}
-
-/** Undefined once the agent is drained. */
-async function progressOf(
-  context: CommandContext,
-  { id, label }: Named,
-): Promise<string | undefined> {
-  const { operator } = context;
-  const fields = ["hostname", "state", "service", "drain", "tasks"] as const;
-  const page = await operator.records.search("agents", { id, fields }).catch((error: unknown) => {
-    if (SchedulerError.is(error) && error.retryable) return undefined;
-    throw error;
-  });
-  if (page === undefined) return "The cluster is not responding; retrying.";
-  const [agent = fail(`${label} was removed before it was drained`)] = page.agents;
-  const { hostname, state, service, drain, tasks } = agent;
-  if (service === "DRAINED" || state === "GONE") return undefined;
-  if (service !== "DRAINING") fail(`the drain of ${label} was canceled`);
-  const batch = drain?.moving_until && (await batchWorkOn(context, id));
-  const waiting = batch ? `waiting until ${drain?.moving_until} for ${batch}` : "moving services";
-  const moving = drain?.moving_until ? waiting : "stopping tasks";
-  const phase = state === "UNREACHABLE" ? "unreachable" : moving;
-  return `${hostname}: ${phase}, ${counted(tasks, "task")} left`;
-}
-
-/** The jobs and runs that a drain waits for, such as "run a-1f, job b". Empty if none is known. */
-async function batchWorkOn({ operator }: CommandContext, agent: string): Promise<string> {
-  const search = {
-    agent,
-    state: ["live"],
-    fields: ["id", "name", "framework"],
-    limit: TASKS_LISTED,
-  } as const;
-  const { tasks } = await operator.records.search("tasks", search).catch((error: unknown) => {
-    // The drain is under way, and does not depend on this detail.
-    if (SchedulerError.is(error)) return { tasks: [] };
-    throw error;
-  });
-  return lastOf([...new Set(tasks.flatMap((task) => batchWorkOf(task) ?? []))], 5);
 }

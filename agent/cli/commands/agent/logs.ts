@@ -3,9 +3,10 @@ import { AGENT_LOG_PATH } from "../../../../worker/protocol/task-output.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import type { AgentPlace } from "../../../../worker/sdk/task-io/agent-files.ts";
+import { readLog } from "../../../../worker/sdk/task-io/read-log.ts";
 import { defineCommand, fail, oneOperand } from "../../toolkit/command.ts";
 import { AGENT_HELP, findAgent } from "../../toolkit/lookup/known-agents.ts";
-import { printLog, untilInterrupted } from "../../toolkit/tasks/log-view.ts";
+import { untilInterrupted } from "../../toolkit/tasks/log-view.ts";
 import { eventSink, textSink } from "../../toolkit/tasks/task-place.ts";
 import { warn } from "../../toolkit/terminal/print.ts";
 
@@ -44,8 +45,8 @@ ${AGENT_HELP}`,
         "some log lines are missing: the agent rotated its log before this command could read them",
       );
     return await untilInterrupted(context, async (signal) => {
-      const view = { sink, signal, onGap, ended: new Promise<void>(() => {}) };
-      await printLog(operator, place, { ...view, follow, tail });
+      const view = { follow, tail, signal, onGap, ended: new Promise<void>(() => {}) };
+      for await (const { data } of readLog(operator, place, view)) sink.write(data);
       sink.end();
       return 0;
     });

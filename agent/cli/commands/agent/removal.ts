@@ -1,4 +1,4 @@
-/** The commands that empty or remove an agent. The script for common commands omits them. */
+/** The commands that upgrade, empty or remove an agent. The quick script omits them. */
 
 import { changeEach, yesFlag } from "../../toolkit/change.ts";
 import { defineCommand } from "../../toolkit/command.ts";
@@ -6,6 +6,7 @@ import { AGENT_HELP, namedAgent } from "../../toolkit/lookup/known-agents.ts";
 import { warnOfData } from "./data.ts";
 import { agentDrain } from "./drain.ts";
 import { agentRetire } from "./retire.ts";
+import { agentUpgrade } from "./upgrade.ts";
 
 const agentGone = defineCommand({
   name: "agent gone",
@@ -36,4 +37,4 @@ ${AGENT_HELP}`,
     }),
 });
 
-export const removalCommands = [agentDrain, agentRetire, agentGone];
+export const removalCommands = [agentUpgrade, agentDrain, agentRetire, agentGone];

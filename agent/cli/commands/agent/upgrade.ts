@@ -1,11 +1,11 @@
-import { createHash } from "node:crypto";
-import { setTimeout as sleep } from "node:timers/promises";
 import {
   shortDigest,
   UPGRADE_TIMEOUT_MS,
   UPGRADE_TRIAL_MS,
 } from "../../../../worker/protocol/agent-upgrade.ts";
 import { agentLabel } from "../../../../worker/protocol/ids.ts";
+import type { UpgradeOutcome as Outcome } from "../../../../worker/sdk/agent-operations/rollout.ts";
+import { planUpgrade, UPGRADE_PARALLEL } from "../../../../worker/sdk/agent-operations/upgrade.ts";
 import {
   type CommandContext,
   defineCommand,
@@ -13,8 +13,8 @@ import {
   failUsage,
 } from "../../toolkit/command.ts";
 import { AGENT_HELP, agentAmong, type KnownAgent } from "../../toolkit/lookup/known-agents.ts";
+import { errorText } from "../../toolkit/terminal/error-line.ts";
 import { printable, printJson, warn } from "../../toolkit/terminal/print.ts";
-import { type Outcome, rollOut } from "./rollout.ts";
 import { listAgents } from "./search.ts";
 
 const WORDS: { readonly [R in Outcome["result"]]: string } = {
@@ -43,7 +43,7 @@ ${AGENT_HELP}`,
       help: "number of agents to upgrade at once, after the first",
       minimum: 1,
       maximum: 500,
-      fallback: 3,
+      fallback: UPGRADE_PARALLEL,
     },
     timeout: {
       kind: "duration",
@@ -66,22 +66,23 @@ ${AGENT_HELP}`,
     if (all === operands.words.length > 0)
       failUsage("specify either the agents to upgrade or --all");
     const agents = await chosenAgents(context);
-    const { data } = await operator.agentFile();
-    const sha256 = createHash("sha256").update(data).digest("hex");
     const say = (line: string): void => {
       if (!json) terminal.out(`${printable(line)}\n`);
     };
-    say(`target agent build: ${shortDigest(sha256)}`);
-    const outcomes = await rollOut(agents, {
+    const plan = await planUpgrade(
       operator,
-      upgrade: { sha256, timeout_ms: Math.round(timeout), trial_ms: Math.round(trial) },
-      parallel,
-      isDryRun,
-      clock: { nowMs: () => performance.now(), sleep },
-      onStart: (agent) => say(`${agentLabel(agent)}: upgrading`),
-      onOutcome: ({ result, why, ...agent }) =>
-        say(`${agentLabel(agent)}: ${WORDS[result]}${why === undefined ? "" : `: ${why}`}`),
-    });
+      { agents, parallel, timeoutMs: timeout, trialMs: trial },
+      {
+        onStart: (agent) => say(`${agentLabel(agent)}: upgrading`),
+        onOutcome(outcome) {
+          const { result, why, ...agent } = worded(outcome);
+          say(`${agentLabel(agent)}: ${WORDS[result]}${why === undefined ? "" : `: ${why}`}`);
+        },
+      },
+    );
+    const { sha256 } = plan;
+    say(`target agent build: ${shortDigest(sha256)}`);
+    const outcomes = (await (isDryRun ? plan.preview() : plan.run())).map(worded);
     if (json) printJson(context, { sha256, agents: outcomes });
     const isDone = outcomes.every(({ result }) => SUCCESSES.includes(result));
     if (isDone) say(summaryOf(outcomes));
@@ -94,6 +95,10 @@ async function chosenAgents(context: CommandContext): Promise<readonly KnownAgen
   const known = await listAgents(context, undefined);
   const { words } = context.operands;
   return words.length === 0 ? known : [...new Set(words.map((word) => agentAmong(known, word)))];
+}
+
+function worded({ error, ...outcome }: Outcome): Outcome {
+  return error ? { ...outcome, why: errorText(error) } : outcome;
 }
 
 function summaryOf(outcomes: readonly Outcome[]): string {

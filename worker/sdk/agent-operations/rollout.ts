@@ -1,24 +1,35 @@
 /**
  * Paces the upgrade of many agents. It keeps no state: each machine finishes or goes back by
- * itself, so an interrupted rollout continues when the command is run again.
+ * itself, so an interrupted rollout continues when it is run again.
  */
 
-import { UPGRADE_STEP_MS } from "../../../../worker/protocol/agent-upgrade.ts";
-import type * as link from "../../../../worker/protocol/link/messages.ts";
-import { SchedulerError } from "../../../../worker/sdk/error.ts";
-import type { Operator } from "../../../../worker/sdk/operator.ts";
-import { stateWord } from "../../../../worker/sdk/views/states.ts";
-import type { KnownAgent } from "../../toolkit/lookup/known-agents.ts";
-import { errorText } from "../../toolkit/terminal/error-line.ts";
+import { UPGRADE_STEP_MS } from "../../protocol/agent-upgrade.ts";
+import type * as link from "../../protocol/link/messages.ts";
+import { SchedulerError } from "../error.ts";
+import { failIfAborted, reasonOf } from "../operation.ts";
+import type { Operator } from "../operator.ts";
+import { stateWord } from "../views/states.ts";
 
-type Agent = Pick<KnownAgent, "id" | "hostname" | "state">;
-
-interface Verdict {
-  readonly result: "UPGRADED" | "CURRENT" | "OUTDATED" | "SKIPPED" | "FAILED" | "UNTRIED";
-  readonly why?: string;
+/** An agent as `records.search` lists it. */
+export interface AgentToUpgrade {
+  readonly id: string;
+  readonly hostname: string;
+  readonly state: string;
 }
 
-export type Outcome = Omit<Agent, "state"> & Verdict;
+/** What an upgrade has done with one agent. */
+export interface UpgradeOutcome {
+  readonly id: string;
+  readonly hostname: string;
+  /** Only a preview reports OUTDATED. UNTRIED means that another agent's upgrade failed first. */
+  readonly result: "UPGRADED" | "CURRENT" | "OUTDATED" | "SKIPPED" | "FAILED" | "UNTRIED";
+  /** Why it failed or was skipped, or a warning after an upgrade. */
+  readonly why?: string;
+  /** The error of the request, if that is what `why` describes. */
+  readonly error?: SchedulerError;
+}
+
+type Verdict = Omit<UpgradeOutcome, "id" | "hostname">;
 
 export interface Rollout {
   readonly operator: Pick<Operator, "upgradeStatus" | "upgradeAgent">;
@@ -26,8 +37,9 @@ export interface Rollout {
   readonly parallel: number;
   readonly isDryRun: boolean;
   readonly clock: { nowMs(): number; sleep(ms: number): Promise<void> };
-  onStart(agent: Agent): void;
-  onOutcome(outcome: Outcome): void;
+  readonly signal?: AbortSignal | undefined;
+  onStart(agent: AgentToUpgrade): void;
+  onOutcome(outcome: UpgradeOutcome): void;
 }
 
 const POLL_MS = 500;
@@ -35,9 +47,12 @@ const POLL_MS = 500;
 const RESTARTS_MS = 60_000;
 
 /** Rejects if the caller lacks the right. */
-export async function rollOut(agents: readonly Agent[], rollout: Rollout): Promise<Outcome[]> {
+export async function rollOut(
+  agents: readonly AgentToUpgrade[],
+  rollout: Rollout,
+): Promise<UpgradeOutcome[]> {
   const waiting = agents.toReversed();
-  const outcomes: Outcome[] = [];
+  const outcomes: UpgradeOutcome[] = [];
   const results = new Set<Verdict["result"]>();
   const work = async (isEnough: () => boolean): Promise<void> => {
     while (!results.has("FAILED") && !isEnough()) {
@@ -61,8 +76,11 @@ export async function rollOut(agents: readonly Agent[], rollout: Rollout): Promi
 }
 
 /** Undefined if the agent is to be upgraded. */
-async function survey({ id, state }: Agent, rollout: Rollout): Promise<Verdict | undefined> {
-  if (state === "UNREACHABLE" || state === "LEFT")
+async function survey(
+  { id, state }: AgentToUpgrade,
+  rollout: Rollout,
+): Promise<Verdict | undefined> {
+  if (["UNREACHABLE", "LEFT", "STOPPED", "GONE", "REMOVED"].includes(state))
     return {
       result: "SKIPPED",
       why: `the agent is not connected (${stateWord(state).toUpperCase()})`,
@@ -75,28 +93,34 @@ async function survey({ id, state }: Agent, rollout: Rollout): Promise<Verdict |
   } catch (error) {
     if (!SchedulerError.is(error) || error.status === 401 || error.status === 403) throw error;
     // Without a status, the control plane itself is out of reach.
-    return { result: error.status === undefined ? "FAILED" : "SKIPPED", why: errorText(error) };
+    return {
+      result: error.status === undefined ? "FAILED" : "SKIPPED",
+      why: reasonOf(error),
+      error,
+    };
   }
 }
 
-async function upgradeOne(agent: Agent, rollout: Rollout): Promise<Verdict> {
+async function upgradeOne(agent: AgentToUpgrade, rollout: Rollout): Promise<Verdict> {
+  failIfAborted(rollout.signal);
   try {
     await rollout.operator.upgradeAgent(agent.id, rollout.upgrade);
     rollout.onStart(agent);
     return await awaitVerdict(agent, rollout);
   } catch (error) {
-    if (!SchedulerError.is(error)) throw error;
-    return { result: "FAILED", why: errorText(error) };
+    if (!SchedulerError.is(error) || error.code === "ABORTED") throw error;
+    return { result: "FAILED", why: reasonOf(error), error };
   }
 }
 
 async function awaitVerdict(
-  { id }: Agent,
-  { operator, upgrade, clock }: Rollout,
+  { id }: AgentToUpgrade,
+  { operator, upgrade, clock, signal }: Rollout,
 ): Promise<Verdict> {
   const longestMs = 2 * (UPGRADE_STEP_MS + upgrade.timeout_ms) + upgrade.trial_ms + RESTARTS_MS;
   for (const deadlineMs = clock.nowMs() + longestMs; clock.nowMs() < deadlineMs; ) {
     await clock.sleep(POLL_MS);
+    failIfAborted(signal);
     const status = await operator.upgradeStatus(id).catch(async (error) => {
       if (!SchedulerError.is(error) || !error.retryable) throw error;
       await clock.sleep(error.retryAfterMs ?? 0);

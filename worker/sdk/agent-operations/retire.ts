@@ -1,0 +1,210 @@
+/**
+ * Retires an agent. Nothing is stored: each step follows from what the agent still has, so
+ * repeating the operation continues it. The drain comes last, because after a failed move the
+ * services must be able to start again where they were.
+ */
+
+import { agentLabel, shortId } from "../../protocol/ids.ts";
+import { formatSpan } from "../../std/readable.ts";
+import { type HandOver, planHandOver, runCaddyOn, startSuccessor } from "../ingress/hand-over.ts";
+import { fail, failIfAborted, failOption, type OperationCallbacks } from "../operation.ts";
+import type { Operator } from "../operator.ts";
+import { riskOfCopy } from "../volume-operations/archive.ts";
+import { moveVolume } from "../volume-operations/move.ts";
+import { lossesOf, unlessMissing } from "./data.ts";
+import { awaitDrained } from "./drain.ts";
+import { type FoundAgent, findAgent } from "./find.ts";
+import {
+  type AtStake,
+  DataLossError,
+  dataObstacles,
+  isAttached,
+  type Remains,
+  remainsOn,
+  stepsOf,
+} from "./remains.ts";
+
+/** The options of `planRetirement`. */
+export interface RetirementOptions {
+  /** The hostname or ID of the agent to retire. */
+  readonly agent: string;
+  /** The hostname or ID of the agent that gets the volumes and Caddy. Default: one with room. */
+  readonly to?: string | undefined;
+  /** Gives up the data that cannot be moved. No response of `confirm` does that. */
+  readonly discardData?: boolean | undefined;
+}
+
+/** The steps of a retirement that report their end. */
+export type RetirementStep = "MOVE_VOLUME" | "STOP_CADDY" | "DRAIN";
+
+/** `confirm` is asked only before Caddy stops, so that DNS records can be changed first. */
+export interface RetirementCallbacks extends OperationCallbacks {
+  /** Receives each step that has finished. Default: `onProgress`. */
+  onStepDone?(line: string, step: RetirementStep): void;
+}
+
+/** The result of `planRetirement`. */
+export interface RetirementPlan {
+  /** The agent that `run` removes. */
+  readonly agent: { readonly id: string; readonly hostname: string };
+  /** What `run` does, as sentences. Empty if the agent is already retired. */
+  readonly steps: readonly string[];
+  /** What `discardData` gives up besides what the steps name, such as host paths. */
+  readonly warnings: readonly string[];
+  /** Throws if `run` would be refused, because of data or a service that cannot move. */
+  check(): void;
+  /** Checks again, and resolves once the agent is removed. After a failure, plan and run again. */
+  run(): Promise<void>;
+}
+
+interface Retirement extends RetirementCallbacks {
+  readonly operator: Operator;
+  readonly agent: FoundAgent;
+  readonly target: FoundAgent | undefined;
+  readonly discardData: boolean;
+}
+
+/**
+ * Plans to move an agent's volumes, ingress and services away, and to remove it permanently.
+ * Nothing changes until `run`. The volumes' data passes through this process.
+ */
+export async function planRetirement(
+  operator: Operator,
+  { agent: name, to, discardData }: RetirementOptions,
+  callbacks: RetirementCallbacks = {},
+): Promise<RetirementPlan> {
+  const agent = await findAgent(operator, name);
+  const named = { id: agent.id, hostname: agent.hostname };
+  if (agent.state === "GONE")
+    return { agent: named, steps: [], warnings: [], check: () => {}, run: async () => {} };
+  checkConnected(agent);
+  const target = to === undefined ? undefined : await findAgent(operator, to);
+  if (target?.id === agent.id) failOption("'to' must name another agent");
+  if (target && target.state !== "ACTIVE") fail(`agent ${agentLabel(target)} is not active`);
+  const context = { ...callbacks, operator, agent, target, discardData: discardData === true };
+  const remains = await remainsOn(operator, agent.id);
+  const ingress = await planHandOver(operator, agent.hostname, target?.hostname);
+  const ends = remains.movable.length > 0 ? [agent.id, target?.id ?? agent.id] : [];
+  const risk = await riskOfCopy(operator, ends);
+  const { unmovable, paths } = remains;
+  const check = (): void => {
+    checkData(context, { ...unmovable, paths, risk });
+    checkCapacity(remains, agent);
+    if (agent.drain?.mark_gone && remains.movable.length > 0)
+      fail(
+        `the drain of ${agent.hostname} would remove it before its volumes are moved; first run: rimrock agent reactivate ${shortId(agent.id)}`,
+      );
+  };
+  return {
+    agent: named,
+    steps: await stepsOf(operator, remains, { ingress, target: target?.hostname }),
+    warnings: [
+      ...(paths.length > 0 ? [`this gives up the host paths ${paths.join(", ")}`] : []),
+      ...(risk ? [`warning: ${risk}`] : []),
+    ],
+    check,
+    async run() {
+      check();
+      await retire(context, ingress);
+    },
+  };
+}
+
+async function retire(context: Retirement, ingress: HandOver | undefined): Promise<void> {
+  const { operator, signal } = context;
+  const { id } = context.agent;
+  const label = `agent ${agentLabel(context.agent)}`;
+  failIfAborted(signal);
+  if (ingress) await startSuccessor(context, ingress);
+  await moveVolumes(context);
+  if (ingress) await stopCaddy(context, ingress);
+  checkCapacity(await checkedRemains(context), context.agent);
+  const { service, drain } = await findAgent(operator, id);
+  failIfAborted(signal);
+  if (service !== "DRAINING" && service !== "DRAINED") await operator.drainAgent({ agent_id: id });
+  const marksGone = drain?.mark_gone ?? false;
+  const isDrained = await awaitDrained(context, { id, label, marksGone, untilMs: Infinity });
+  if (!isDrained) failIfAborted(signal);
+  reportDone(context, `${label} is drained`, "DRAIN");
+  // A volume may have been created here before the drain began.
+  const { unmovable } = await moveVolumes(context);
+  const last = await findAgent(operator, id);
+  if (last.state === "GONE") return;
+  // The master lists other frameworks' volumes only while it has the agent.
+  checkConnected(last);
+  // The plan has named the detached copies, apart from those that the moves have left.
+  for (const loss of lossesOf({ ...unmovable, detached: [] }))
+    context.onWarning?.(`this gives up ${loss}`);
+  failIfAborted(signal);
+  await operator.change({ type: "MARK_AGENT_GONE", mark_agent_gone: { agent_id: { value: id } } });
+}
+
+function checkConnected(agent: FoundAgent): void {
+  if (agent.state === "UNREACHABLE" || agent.state === "STOPPED" || agent.state === "REMOVED")
+    fail(
+      `agent ${agentLabel(agent)} is not connected, so nothing can be moved from it; start it again, or see what is lost with it: rimrock agent gone ${shortId(agent.id)}`,
+    );
+}
+
+function checkData({ discardData }: Retirement, atStake: AtStake): void {
+  if (!discardData && dataObstacles(atStake, "").length > 0) throw new DataLossError(atStake);
+}
+
+/** Data can appear at any time after the plan, so every new list is checked. */
+async function checkedRemains(context: Retirement): Promise<Remains> {
+  const remains = await remainsOn(context.operator, context.agent.id);
+  checkData(context, { ...remains.unmovable, paths: remains.paths });
+  return remains;
+}
+
+/** The drain would wait until its deadline, and then stop such a service. */
+function checkCapacity({ services }: Remains, agent: FoundAgent): void {
+  const stuck = services.find((it) => it.is_stranded || (it.action === "move" && it.disrupted));
+  if (stuck)
+    fail(
+      `${stuck.id} cannot move. ${stuck.message} Add capacity, or to accept that, first run: rimrock agent drain ${shortId(agent.id)} --wait`,
+    );
+}
+
+/** Returns once a new list has no volume to move. */
+async function moveVolumes(context: Retirement): Promise<Remains> {
+  const { operator, target } = context;
+  for (;;) {
+    const remains = await checkedRemains(context);
+    if (remains.movable.length === 0) return remains;
+    for (const { id } of remains.movable) {
+      // The volumes of a project move together, so this one may have left already.
+      const volume = await operator.volumes.get(id).catch(unlessMissing);
+      if (!volume || !isAttached(volume)) continue;
+      failIfAborted(context.signal);
+      const startMs = operator.clock.now();
+      const { volumes } = await moveVolume(operator, volume.id, {
+        ...context,
+        agent: target?.id ?? "auto",
+        confirm({ risk }) {
+          // Only now is it known which agent "auto" has chosen.
+          checkData(context, { risk });
+          if (risk) context.onWarning?.(risk);
+          return true;
+        },
+      });
+      const span = formatSpan(operator.clock.now() - startMs);
+      const line = `Moved ${volume.name} to ${volumes[0]?.hostname}, with a pause of at most ${span}`;
+      reportDone(context, line, "MOVE_VOLUME");
+    }
+  }
+}
+
+async function stopCaddy(context: Retirement, { from, to }: HandOver): Promise<void> {
+  failIfAborted(context.signal);
+  const text = `Stop Caddy on ${from}? No DNS record may point there any more.`;
+  if (context.confirm && !(await context.confirm({ text, affectsOthers: false })))
+    fail(`Caddy still runs on ${from}; repeat this command when the DNS records have changed`);
+  await runCaddyOn(context, to);
+  reportDone(context, `Caddy now runs on ${to.join(", ")}`, "STOP_CADDY");
+}
+
+function reportDone(context: Retirement, line: string, step: RetirementStep): void {
+  if (context.onStepDone) context.onStepDone(line, step);
+  else context.onProgress?.(line);
+}
