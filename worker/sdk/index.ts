@@ -26,6 +26,21 @@ export type * as master from "../protocol/v1/master.ts";
 export type * as mesos from "../protocol/v1/mesos.ts";
 export type * as scheduler from "../protocol/v1/scheduler.ts";
 export type { BackOffOptions } from "../std/back-off.ts";
+export { listAgentLosses } from "./agent-operations/data.ts";
+export {
+  planRetirement,
+  type RetirementCallbacks,
+  type RetirementOptions,
+  type RetirementPlan,
+  type RetirementStep,
+} from "./agent-operations/retire.ts";
+export type { AgentToUpgrade, UpgradeOutcome } from "./agent-operations/rollout.ts";
+export {
+  planUpgrade,
+  type UpgradeCallbacks,
+  type UpgradeOptions,
+  type UpgradePlan,
+} from "./agent-operations/upgrade.ts";
 export type { ClaimOptions, ResourceClaim } from "./claims.ts";
 export { type Clock, type ClockOptions, sleep, systemClock } from "./clock.ts";
 export { type AccessOptions, type Credentials, credentialsFromEnvironment } from "./credentials.ts";
@@ -99,6 +114,8 @@ export {
   type StoredTask,
 } from "./scheduler/store.ts";
 export { TaskLedger } from "./scheduler/task-ledger.ts";
+export { type LastOutput, lastOutput, type OutputLine } from "./service-failure.ts";
+export { replaceSecret, type SecretReplacement, setVariables } from "./service-settings.ts";
 export type { PortForward } from "./task-io/port-forward.ts";
 export { type FollowOptions, followFile, outputPath } from "./task-io/sandbox.ts";
 export {
@@ -119,6 +136,11 @@ export {
   type Transport,
 } from "./transport.ts";
 export { backUpService, listBackups } from "./volume-operations/backups.ts";
+export {
+  backUpGroup,
+  type GroupBackupPlan,
+  planGroupBackup,
+} from "./volume-operations/group-backup.ts";
 export { moveVolume } from "./volume-operations/move.ts";
 export { type Renamed, renameVolume } from "./volume-operations/rename.ts";
 export type { Replaced } from "./volume-operations/replace.ts";

@@ -30,7 +30,7 @@ import type {
 import type { OneOff, OneOffRequest } from "../protocol/services/one-off.ts";
 import type { RunSpec, ServiceFile } from "../protocol/services/run-spec.ts";
 import type { ServiceTraffic } from "../protocol/services/traffic.ts";
-import type { ShortService } from "../protocol/short-form.ts";
+import type { ShortService, WrittenFile } from "../protocol/short-form.ts";
 import { type FollowEventsOptions, followMessages } from "./follow-events.ts";
 import type { CallOptions } from "./master-client.ts";
 import { RouteGroup } from "./routes.ts";
@@ -93,8 +93,15 @@ export class Services extends RouteGroup {
     return this.routes.call("GET /services/definition", { ...options, id });
   }
 
-  /** Returns one page of the deployments of all services, newest first. */
-  deployments(options: PageOptions = {}): Promise<Page<"deployments", Deployment>> {
+  /** Returns that definition as people write it: in the short form, and without defaults. */
+  file(id: string, options: { version?: string } & CallOptions = {}): Promise<WrittenFile> {
+    return this.routes.call("GET /services/file", { ...options, id });
+  }
+
+  /** Returns one page of the deployments of all services, or of a group's, newest first. */
+  deployments(
+    options: PageOptions & { readonly group?: string } = {},
+  ): Promise<Page<"deployments", Deployment>> {
     return this.routes.call("GET /services/deployments", options);
   }
 
@@ -105,7 +112,12 @@ export class Services extends RouteGroup {
 
   /** Creates or updates services and groups in one deployment. Also accepts a JSON string. */
   deploy(
-    file: ServiceFile | ShortService | readonly (ServiceFile | ShortService)[] | string,
+    file:
+      | ServiceFile
+      | ShortService
+      | WrittenFile
+      | readonly (ServiceFile | ShortService)[]
+      | string,
     options: DeployParameters & CallOptions = {},
   ): Promise<Changed> {
     return this.routes.call("POST /services", options, file);

@@ -11,7 +11,7 @@ import type { RunSpec, ServiceFile } from "../services/run-spec.ts";
 import type { ServiceTraffic } from "../services/traffic.ts";
 import type { RenamePlan, VolumeRename } from "../services/volume-rename.ts";
 import type * as volumes from "../services/volumes.ts";
-import type { ShortJob, ShortRun, ShortService } from "../short-form.ts";
+import type { ShortJob, ShortRun, ShortService, WrittenFile } from "../short-form.ts";
 
 export interface Keyed {
   /** An idempotency key: repeated requests with the same key create only one run. */
@@ -60,6 +60,8 @@ export interface ServiceRoutes {
     query: OfService & OfVersion;
     response: RunSpec;
   };
+  /** Get a version of a service's definition as a file in the short form, without defaults */
+  "GET /services/file": { query: OfService & OfVersion; response: WrittenFile };
   /** List orphaned tasks and volumes */
   "GET /services/strays": { response: { readonly strays: readonly services.Stray[] } };
   /** Get only the service metrics from `/metrics` */
@@ -139,7 +141,11 @@ export interface ServiceRoutes {
   };
   /** List the deployments of one service or of all services, newest first */
   "GET /services/deployments": {
-    query: Partial<OfService> & services.PageRequest;
+    query: Partial<OfService> &
+      services.PageRequest & {
+        /** Instead of `id`: the deployments of the services that this group has now. */
+        readonly group?: string | undefined;
+      };
     response: services.Page<"deployments", services.Deployment>;
   };
   /** Get a deployment */
@@ -237,6 +243,8 @@ export interface JobRoutes {
   "POST /jobs/preview": { body: Schedule | string; response: SchedulePreview };
   /** Get a job */
   "GET /jobs/job": { query: OfJob; response: jobs.ShownJob };
+  /** Get a job's definition as a file in the short form, without defaults */
+  "GET /jobs/file": { query: OfJob; response: WrittenFile };
   /** List a job's runs, newest first */
   "GET /jobs/history": { query: OfJob & jobs.HistoryFilter; response: jobs.HistoryPage };
   /** Get only the job metrics from `/metrics` */

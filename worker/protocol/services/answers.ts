@@ -77,6 +77,8 @@ export interface ListedService {
   readonly is_tenant?: boolean | undefined;
   readonly version: Time;
   readonly counts: InstanceCounts;
+  /** How often its present instances were started again after a failure. Absent for 0. */
+  readonly restarts?: number | undefined;
   /** Present if the service is autoscaled. */
   readonly pool?: PoolStatus | undefined;
   /** Of one instance. */
@@ -341,6 +343,8 @@ export interface ChangeParameters {
 export interface DeployParameters extends ChangeParameters {
   /** The IDs of services in the file that are neither changed nor started again. */
   readonly leave?: readonly string[] | undefined;
+  /** A version. Responds with 409 if a service in the file has a later one, or does not exist. */
+  readonly unchanged_since?: Time | undefined;
 }
 
 export interface Changed {

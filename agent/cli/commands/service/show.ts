@@ -9,11 +9,18 @@ import { isPod, type RunSpec } from "../../../../worker/protocol/services/run-sp
 import type { ServiceTraffic } from "../../../../worker/protocol/services/traffic.ts";
 import { isComposeLabel } from "../../../../worker/protocol/services/volumes.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
+import type { Operator } from "../../../../worker/sdk/operator.ts";
 import { hostLabels } from "../../../../worker/sdk/placement/failure-text.ts";
+import { currentFailure, lastOutput } from "../../../../worker/sdk/service-failure.ts";
 import { adviseService, type SizeAdvice, sizeFacts } from "../../../../worker/sdk/size-advice.ts";
 import { missingBackupText } from "../../../../worker/sdk/views/backup.ts";
 import { requestText } from "../../../../worker/sdk/views/resources.ts";
-import { failureLine, serviceSteps, surplusText } from "../../../../worker/sdk/views/service.ts";
+import {
+  failureLine,
+  serviceSteps,
+  surplusText,
+  warningsBeside,
+} from "../../../../worker/sdk/views/service.ts";
 import { stateWord } from "../../../../worker/sdk/views/states.ts";
 import { trafficText } from "../../../../worker/sdk/views/traffic.ts";
 import type { Columns } from "../../../../worker/sdk/views/view.ts";
@@ -28,6 +35,7 @@ import {
   tableOf,
 } from "../../toolkit/terminal/print.ts";
 import { volumeColumns } from "../volume.ts";
+import { quotedLine } from "./failure.ts";
 import { instanceColumns } from "./list.ts";
 import { serviceIn, serviceOperand } from "./operands.ts";
 import { poolFacts } from "./pool.ts";
@@ -78,10 +86,10 @@ export const show = defineCommand({
     }).map(([title, rows]) => ({ title, rows }));
     const title = `${service.kind === "pod" ? "pod" : "service"} ${service.id} is ${stateWord(service.state)}`;
     const json = { ...service, versions, deployments, size, traffic };
-    return printPage(
-      { title, facts: factsOf(service, size, traffic), tables, next: serviceSteps(service), json },
-      context,
-    );
+    const failing = context.json ? {} : await failureFacts(context.operator, service);
+    // The keys of the first object decide the order.
+    const facts = { reason: "", ...failing, ...factsOf(service, size, traffic) };
+    return printPage({ title, facts, tables, next: serviceSteps(service), json }, context);
   },
 });
 
@@ -89,6 +97,20 @@ export const show = defineCommand({
 function ifTooOld(cause: unknown): undefined {
   if (!(cause instanceof SchedulerError && cause.status === 404)) throw cause;
   return undefined;
+}
+
+async function failureFacts(operator: Operator, service: Service): Promise<Page["facts"]> {
+  const restarts = service.restarts?.toString();
+  const failure = currentFailure(service, operator.clock.now());
+  if (failure === undefined) return { restarts };
+  const output = await lastOutput(operator, failure.task_id, { framework: service.framework_id });
+  const lines =
+    output.state === "READ" ? output.lines.map(quotedLine) : [`Unavailable. ${output.why}`];
+  return {
+    restarts: restarts ?? "0",
+    "last failure": failureLine(failure),
+    "last output": lines.length > 0 ? lines : "none",
+  };
 }
 
 function factsOf(
@@ -99,7 +121,7 @@ function factsOf(
   const { why, counts, resources, role, labels, last_failure: failure } = service;
   return {
     reason: [why, surplusText(counts)].filter(Boolean).join(" "),
-    warning: service.warnings?.join(" "),
+    warning: warningsBeside(why, service.warnings).join(" "),
     version: service.version_number
       ?.toString()
       .concat(service.author ? `, saved by ${service.author}` : ""),

@@ -1,6 +1,6 @@
 /** The routes that change definitions. */
 
-import { anyText, truth, wholeNumber } from "../../../api/parameters.ts";
+import { anyText, type Parameter, truth, wholeNumber } from "../../../api/parameters.ts";
 import type { Changed, Transferred } from "../../../protocol/services/answers.ts";
 import {
   dependenciesOf,
@@ -14,7 +14,7 @@ import { pastDeployments } from "../core/deploying/history.ts";
 import { mayTransfer, ONLY_OPERATORS, servicesToTransfer } from "../core/deploying/transfer.ts";
 import { VERSIONS_KEPT, versionsOf } from "../core/deploying/versions.ts";
 import type { ServiceRow } from "../core/rows.ts";
-import { groupOf, listServices, treeOf } from "../core/selectors.ts";
+import { findService, groupOf, listServices, treeOf } from "../core/selectors.ts";
 import { backupSecretsOf, withCurrentBackup } from "../model/backup.ts";
 import { changeFile, changeSpecs } from "../model/changes.ts";
 import { changeKind } from "../model/difference.ts";
@@ -28,14 +28,21 @@ import { volumesBelow } from "./volumes.ts";
 
 const OF_ONE = { ...CHANGE_PARAMETERS, id: anyText };
 const OF_SEVERAL = { ...CHANGE_PARAMETERS, id: texts };
+/** Versions are compared as text, so no other form of a time will do. */
+const exactVersion: Parameter<string> = {
+  wanted: "a version, such as 2026-01-31T10:11:12.345Z",
+  parse: ([text = ""]) => (/^\d{4}-\d\d-\d\dT[\d:]{8}\.\d{3}Z$/.test(text) ? text : undefined),
+};
 
 export async function deploy(asking: Asking<"POST /services">): Promise<Changed> {
   const { env: visit } = asking;
-  const { leave = [], ...how } = parametersOf(asking, { ...CHANGE_PARAMETERS, leave: texts });
+  const table = { ...CHANGE_PARAMETERS, leave: texts, unchanged_since: exactVersion };
+  const { leave = [], unchanged_since: since, ...how } = parametersOf(asking, table);
   const left = new Set(leave.map(idOf));
   const document = await bodyOf(asking);
   return await apply(visit, how, () => {
     const change = valid(changeFile(document, readingOf(visit)));
+    if (since !== undefined) for (const { id } of change.specs) requireUnchanged(visit, id, since);
     const tree = treeOf(visit.state());
     for (const id of left) {
       const [sent, stored] = [change.specs.find((it) => it.id === id), tree.spec(id)];
@@ -46,6 +53,16 @@ export async function deploy(asking: Asking<"POST /services">): Promise<Changed>
     const specs = change.specs.filter(({ id }) => !left.has(id));
     return { change: { ...change, specs }, keepsVolumes: true };
   });
+}
+
+function requireUnchanged(visit: ServicesVisit, id: string, since: string): void {
+  const version = findService(visit.state(), visit.caller, id)?.version;
+  if (version !== undefined && version <= since) return;
+  refuse(
+    409,
+    `Service '${id}' was ${version ? "changed" : "deleted"} after you read it, so your change was not made. Review the service, and try again.`,
+    "SERVICE_CHANGED",
+  );
 }
 
 export function scale(asking: Asking<"POST /services/scale">): Promise<Changed> {
@@ -201,7 +218,7 @@ function changeTo(visit: ServicesVisit, ...specs: readonly RunSpec[]): TreeChang
 function previous(visit: ServicesVisit, service: ServiceRow): RunSpec {
   const state = visit.state();
   const past = pastDeployments(state, visit.caller, {
-    serviceId: service.id,
+    serviceIds: [service.id],
     limit: VERSIONS_KEPT,
   });
   const unproved = new Set(

@@ -16,6 +16,7 @@ import {
   affectedIds,
   isOutdated,
   listDeployments,
+  listServices,
   lockOf,
   pendingTargets,
 } from "../core/selectors.ts";
@@ -37,18 +38,21 @@ const REPORT_MS = 0.5;
 /** Up to this size, a deployment is reported at once and in full. */
 const SMALL_SIZE = 100;
 
-/** Newest first, of one service or of all. */
+/** Newest first, of one service, of a group, or of all. */
 export function history(
   asking: Asking<"GET /services/deployments">,
 ): Page<"deployments", Deployment> {
   const { env: visit } = asking;
   const {
     id,
+    group,
     cursor,
     limit = DEFAULT_PAGE_SIZE,
-  } = parametersOf(asking, { id: anyText, cursor: anyText, limit: pageSize });
+  } = parametersOf(asking, { id: anyText, group: anyText, cursor: anyText, limit: pageSize });
+  if (id !== undefined && group !== undefined) refuse(400, "Give either 'id' or 'group'.");
+  const members = group ? listServices(visit.state(), visit.caller, idOf(group)) : undefined;
   const found = recentDeployments(visit, {
-    serviceId: id && idOf(id),
+    serviceIds: id ? [idOf(id)] : members?.map((it) => it.id),
     before: cursor,
     limit: limit + 1,
   });
@@ -64,10 +68,10 @@ export function recentDeployments(
   visit: ServicesVisit,
   request: Parameters<typeof pastDeployments>[2],
 ): readonly rows.Deployment[] {
-  const [state, { serviceId, before }] = [visit.state(), request];
+  const [state, { serviceIds, before }] = [visit.state(), request];
+  const locks = serviceIds && new Set(serviceIds.map((id) => lockOf(state, id)?.id));
   const running = listDeployments(state, visit.caller).filter(
-    ({ id, version }) =>
-      (!serviceId || lockOf(state, serviceId)?.id === id) && (!before || version < before),
+    ({ id, version }) => (locks?.has(id) ?? true) && (!before || version < before),
   );
   return [...running, ...pastDeployments(state, visit.caller, request)].sort((a, b) =>
     a.version < b.version ? 1 : -1,

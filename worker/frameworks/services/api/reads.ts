@@ -20,6 +20,7 @@ import {
   serviceStates,
 } from "../../../protocol/services/answers.ts";
 import type { RunSpec } from "../../../protocol/services/run-spec.ts";
+import type { WrittenFile } from "../../../protocol/short-form.ts";
 import { cutText } from "../../../std/cut-text.ts";
 import { maySee } from "../../core/rights.ts";
 import { Explainer, type Explanation } from "../../fit/explainer.ts";
@@ -50,6 +51,8 @@ import { crashLine, whyInstancesWait } from "../core/why.ts";
 import { allSecretsOf } from "../model/backup.ts";
 import { differences } from "../model/difference.ts";
 import { absoluteId, isBelow } from "../model/ids.ts";
+import { shortFile } from "../model/short-file.ts";
+import { readingOf } from "./apply.ts";
 import { type Asking, type ServicesVisit, serviceNamed, texts } from "./asking.ts";
 import { checkStatuses } from "./check-status.ts";
 import { listedDeployment, recentDeployments } from "./deployments.ts";
@@ -224,7 +227,7 @@ export async function oneService(asking: Asking<"GET /services/service">): Promi
   const service = serviceNamed(visit, id);
   const state = visit.state();
   const failure = state.targets.get(service.id)?.lastFailure;
-  const [deployment] = recentDeployments(visit, { serviceId: service.id, limit: 1 });
+  const [deployment] = recentDeployments(visit, { serviceIds: [service.id], limit: 1 });
   const volumes = volumesBelow(visit, service.id)
     .slice(0, DEFAULT_PAGE_SIZE)
     .map((it) => withRecovery(visit, it));
@@ -347,11 +350,17 @@ function savedBy({ restoredBy, author }: Definition): string | undefined {
   return restoredBy ?? author.value;
 }
 
-export function definition(asking: Asking<"GET /services/definition">): RunSpec {
+export function definition(
+  asking: Asking<"GET /services/definition" | "GET /services/file">,
+): RunSpec {
   const { id, version } = parametersOf(asking, { id: anyText, version: anyText });
   const service = serviceNamed(asking.env, id);
   const named = versionNamed(asking.env, service, version ?? service.version);
   return shownDefinition(asking.env.caller, named, service).spec;
+}
+
+export function file(asking: Asking<"GET /services/file">): WrittenFile {
+  return shortFile(definition(asking), readingOf(asking.env));
 }
 
 /** `name` is a version's number or its timestamp. */

@@ -14,6 +14,7 @@ import type {
 import { APP_TASK, instancesOf, isPod, sizesOf } from "../../../protocol/services/run-spec.ts";
 import { wantedCount } from "../core/facts/queue.ts";
 import { exitCodeOf, exitsOf, isFailure } from "../core/instances/exits.ts";
+import { restartsOf } from "../core/instances/restart-count.ts";
 import { hasFailed, runStateOf } from "../core/instances/steps.ts";
 import {
   healthOf,
@@ -44,6 +45,7 @@ export function listedService(
   nowMs: number,
 ): ListedService {
   const { id, spec, version } = service;
+  const restarts = instancesOfService(state, id).reduce((sum, it) => sum + restartsOf(it), 0);
   return {
     id,
     kind: isPod(spec) ? "pod" : "app",
@@ -52,6 +54,7 @@ export function listedService(
     ...(isTenant(service.author) && { is_tenant: true }),
     version,
     counts: countsOf(state, id),
+    ...(restarts > 0 && { restarts }),
     pool: poolStatus(state, id, nowMs),
     resources: sizesOf(spec),
     labels: spec.labels,

@@ -19,7 +19,7 @@ import type { Site } from "../../../sdk/placement/site.ts";
 import type { Row } from "../../../std/table.ts";
 import type { Author } from "../../core/contract.ts";
 import type { Owned } from "../../core/rights.ts";
-import type { Problem, Relapses } from "./rows/problems.ts";
+import type { InstanceFailures, Problem, Relapses } from "./rows/problems.ts";
 import type { RenameHistory, VolumeSize } from "./rows/volumes.ts";
 
 /** When a change was accepted, as `2026-01-31T10:11:12.345Z`. No two changes share a version. */
@@ -286,6 +286,7 @@ export interface InstanceRow extends Row, RenameHistory {
   readonly exit?: Exit | undefined;
   /** With `rimrock.maxRestarts`: how often it was restarted after a failure. */
   readonly restarts?: number | undefined;
+  readonly failures?: InstanceFailures | undefined;
   /** Since when its agent has been unreachable or gone. */
   readonly lostSinceMs?: number | undefined;
   /** The `lostSinceMs` for which `service.stuck` was announced. */

@@ -9,6 +9,7 @@ import { parseTaskId } from "../model/ids.ts";
 import { handleBackupUpdate } from "./backups/tasks.ts";
 import { backOff, countUnhealthy, recordFailure } from "./instances/backoff.ts";
 import { afterExit, isFailure } from "./instances/exits.ts";
+import { failuresAfter } from "./instances/restart-count.ts";
 import { endRun } from "./instances/steps.ts";
 import { announceCutOff } from "./instances/stuck.ts";
 import { withReadings, withStatus } from "./instances/task-status.ts";
@@ -168,6 +169,7 @@ function endLaunch(
   } else {
     leaveSharedVolumes(turn, instance);
     const freed = stays ? {} : { site: undefined, lostSinceMs: undefined };
+    const hasFailed = failed !== undefined || wasKilledUnhealthy(instance.launch, status);
     putInstance(turn, {
       ...instance,
       ...freed,
@@ -175,6 +177,7 @@ function endLaunch(
       launch: undefined,
       sinceMs: turn.nowMs,
       retryMs,
+      failures: failuresAfter(instance, { hasFailed }),
     });
   }
 }

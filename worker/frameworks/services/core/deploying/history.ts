@@ -19,7 +19,8 @@ export function findDeployment(
 }
 
 export interface HistoryRequest {
-  readonly serviceId?: string | undefined;
+  /** Only the deployments of these services. */
+  readonly serviceIds?: readonly string[] | undefined;
   /** The version of the last deployment on the page before. */
   readonly before?: Version | undefined;
   readonly limit: number;
@@ -29,13 +30,16 @@ export interface HistoryRequest {
 export function pastDeployments(
   state: State,
   caller: Identity,
-  { serviceId, before, limit }: HistoryRequest,
+  { serviceIds, before, limit }: HistoryRequest,
 ): readonly PastDeployment[] {
   const { history, historyKeys } = state.cold;
   const versions =
-    serviceId === undefined
+    serviceIds === undefined
       ? history.keys({ after: before, order: "DESCENDING", limit: Math.max(limit, 1_000) })
-      : storedVersions(historyKeys, serviceId).filter((it) => before === undefined || it < before);
+      : [...new Set(serviceIds.flatMap((id) => storedVersions(historyKeys, id)))]
+          .filter((it) => before === undefined || it < before)
+          .sort()
+          .reverse();
   const found: PastDeployment[] = [];
   for (const version of versions) {
     if (found.length >= limit) break;

@@ -32,3 +32,12 @@ export interface Relapses {
   /** How long the service had been up before the last one. */
   readonly upMs: number;
 }
+
+/** The failures of an instance's ended launches, for its restart count. */
+export interface InstanceFailures {
+  /** A new revision starts the count again. */
+  readonly revision: string;
+  readonly count: number;
+  /** The incarnation that failed last. That failure is not a restart until the next launch. */
+  readonly incarnation?: number | undefined;
+}

@@ -1,0 +1,109 @@
+/** Why a service fails: which failure matters now, and what its task wrote last. */
+
+import type { TaskRecord } from "../protocol/records/records.ts";
+import type { Failure, Service } from "../protocol/services/answers.ts";
+import { type OutputStream, outputStreams } from "../protocol/task-output.ts";
+import { SchedulerError } from "./error.ts";
+import type { CallOptions } from "./master-client.ts";
+import { reasonOf } from "./operation.ts";
+import type { Operator } from "./operator.ts";
+import { listRotated } from "./task-io/rotated-log.ts";
+import { findOutput } from "./task-io/task-output.ts";
+import { abortable } from "./transport.ts";
+import { hasCrashed } from "./views/service.ts";
+
+const RECENT_FAILURE_MS = 600_000;
+/** Of each stream, so that a busy stdout cannot displace the error. */
+const LINES = 10;
+const TAIL_BYTES = 8_192;
+/** An unreachable agent must not hold up a page or a command. */
+const WAIT_MS = 5_000;
+
+type Failing = Pick<Service, "state" | "version" | "restarts" | "last_failure" | "last_deployment">;
+
+/** The last failure, if it may explain the service's state, restarts or rollback. */
+export function currentFailure(service: Failing, nowMs: number): Failure | undefined {
+  const { state, version, restarts, last_failure: failure, last_deployment: last } = service;
+  if (hasCrashed(state) || state === "failed") return failure;
+  if (!failure || nowMs - Date.parse(failure.at) >= RECENT_FAILURE_MS) return undefined;
+  const isUnready = state === "degraded" || state === "deploying" || state === "waiting";
+  return restarts || last?.rolls_back || (isUnready && failure.at >= version) ? failure : undefined;
+}
+
+export interface OutputLine {
+  readonly stream: OutputStream;
+  readonly text: string;
+}
+
+/** The result of `lastOutput`. `why` is a sentence. */
+export type LastOutput =
+  | { readonly state: "READ"; readonly lines: readonly OutputLine[] }
+  | { readonly state: "UNAVAILABLE"; readonly why: string };
+
+/**
+ * Returns the last ten lines of a task's stdout, and then of its stderr, from its agent or the
+ * output bucket. The task may still run. Gives up after 5 s.
+ */
+export async function lastOutput(
+  operator: Operator,
+  taskId: string,
+  options: CallOptions & { readonly framework?: string | undefined } = {},
+): Promise<LastOutput> {
+  const limit = new AbortController();
+  const cancel = operator.clock.after(WAIT_MS, () => limit.abort());
+  const signal = AbortSignal.any([limit.signal, options.signal ?? []].flat());
+  try {
+    return await abortable(readOutput(operator, taskId, { ...options, signal }), signal);
+  } catch (error) {
+    if (signal.aborted) return unavailable("The task's agent did not respond in time.");
+    if (!SchedulerError.is(error)) throw error;
+    if (error.code === "NOT_FOUND")
+      return unavailable("The task never started, or its agent no longer has its files.");
+    return unavailable(reasonOf(error));
+  } finally {
+    cancel();
+  }
+}
+
+function unavailable(why: string): LastOutput {
+  return { state: "UNAVAILABLE", why };
+}
+
+async function readOutput(
+  operator: Operator,
+  id: string,
+  { framework, signal }: { readonly framework?: string | undefined; readonly signal: AbortSignal },
+): Promise<LastOutput> {
+  const { records } = operator;
+  const task =
+    (await records.search("tasks", { framework, id, limit: 1 }, { signal })).tasks[0] ??
+    (await records.history("tasks", { framework, task: id }, { signal })).tasks[0];
+  if (task === undefined) return unavailable("The cluster no longer has a record of the task.");
+  if (task.state === "TASK_ERROR") return unavailable("The task never started.");
+  const streams = outputStreams.map(async (stream) => {
+    const text = await tailOf(operator, task, stream, signal);
+    const lines = text === "" ? [] : text.trimEnd().split(/\r?\n/);
+    return lines.slice(-LINES).map((line) => ({ stream, text: line }));
+  });
+  return { state: "READ", lines: (await Promise.all(streams)).flat() };
+}
+
+async function tailOf(
+  operator: Operator,
+  task: TaskRecord,
+  stream: OutputStream,
+  signal: AbortSignal,
+): Promise<string> {
+  const found = await findOutput(operator, task, stream, { signal });
+  if (found.source === "BUCKET") return new TextDecoder().decode(found.data.slice(-TAIL_BYTES));
+  // The log may have been rotated just before the task ended.
+  const older = found.size < TAIL_BYTES ? await listRotated(operator, { ...found, signal }) : [];
+  const decoder = new TextDecoder();
+  let text = "";
+  for (const { path, size } of [...older.slice(0, 1), found]) {
+    const tail = { path, offset: Math.max(0, size - TAIL_BYTES), length: TAIL_BYTES };
+    const { data } = await operator.readFile(found.agentId, tail, { signal });
+    text += decoder.decode(data, { stream: true });
+  }
+  return text;
+}
