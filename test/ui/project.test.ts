@@ -1,8 +1,11 @@
 /** What the pages say about the services of a project. */
 import { expect, test } from "vitest";
 import { IMAGE_LABEL } from "../../worker/protocol/services/volumes.ts";
+import { lonePoints, resourceTitle } from "../../worker/ui/text/chart.ts";
 import { addressAt, ipOf } from "../../worker/ui/text/endpoints.ts";
+import { certificateText } from "../../worker/ui/text/project.ts";
 import { serviceRow } from "../../worker/ui/text/services.ts";
+import { claimTaskName, frameworkTitle } from "../../worker/ui/text/task-verdict.ts";
 import { openShop, web } from "../frameworks/alerts/shop.ts";
 
 test("a port that is only on the private network is shown at the container's address", async () => {
@@ -29,4 +32,28 @@ test("the overview marks a service whose requests fail, although its instances a
   expect(serviceRow(app, concerns)).toEqual({ state: "failing", fact: "2 of 2 ready" });
   expect(serviceRow(db, concerns)).toEqual({ state: "running", fact: "1 of 1 ready" });
   expect(serviceRow({ ...db, state: "completed" }, concerns).fact).toBe("completed");
+});
+
+test("a URL's certificate is named after the ingress that serves it", () => {
+  const of = (settings) => certificateText("https://shop.example.com", settings);
+  const caddy = { agent: "*", email: "a@example.com" };
+  expect(certificateText("http://shop.example.com", caddy)).toContain("No certificate");
+  expect(of(undefined)).toContain("the proxy");
+  expect(of({ tunnel: "t" })).toBe("From Cloudflare");
+  expect(of(caddy)).toContain("Let's Encrypt");
+  expect(of({ agent: "*", certificates: "a,b" })).toBe("Your own (a, b)");
+  expect(of({ ...caddy, certificates: "a" })).toMatch(/Your own.*otherwise Caddy/);
+});
+
+test("internal names are replaced, but another Marathon keeps its own", () => {
+  const framework = { id: "f", name: "marathon" };
+  expect(frameworkTitle({ ...framework, principal: "rimrock:marathon" })).toBe("services");
+  expect(frameworkTitle({ ...framework, principal: "ops" })).toBe("marathon");
+  const id = `shop_web.instance-${"0".repeat(36)}._app.1`;
+  expect(claimTaskName({ id, name: "web.shop" })).toBe("/shop/web");
+  expect(resourceTitle("cpus_revocable")).toBe("Spare CPUs");
+});
+
+test("a minute with requests between two without is drawn as a point", () => {
+  expect(lonePoints([3, null, 1, 2, null, 0, null])).toEqual([0, 5]);
 });

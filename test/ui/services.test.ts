@@ -3,15 +3,10 @@ import { principalOfBuiltIn } from "../../worker/api/built-ins.ts";
 import { instanceIdOf, taskIdOf } from "../../worker/frameworks/services/model/ids.ts";
 import { serviceOf } from "../../worker/protocol/services/framework.ts";
 import { secretUsesOf } from "../../worker/protocol/services/secret-uses.ts";
+import { currentFailure } from "../../worker/sdk/service-failure.ts";
 import { differencesOf } from "../../worker/ui/text/differences.ts";
 import { otherMountsOf, programsOf } from "../../worker/ui/text/service-definition.ts";
-import {
-  currentFailure,
-  listVerdict,
-  mainUrl,
-  recentSetback,
-  rolloutRows,
-} from "../../worker/ui/text/services.ts";
+import { listVerdict, mainUrl, recentSetback, rolloutRows } from "../../worker/ui/text/services.ts";
 import { taskName } from "../../worker/ui/text/task-verdict.ts";
 import { startCluster } from "../frameworks/support/cluster.ts";
 import { surveyOf } from "./surveyor.ts";

@@ -25,6 +25,11 @@ export function serviceLink(id: string, parameters?: object): string {
   return pageLink(`services${id.split("/").map(encodeURIComponent).join("/")}`, parameters);
 }
 
+/** The group that contains a service, which has a page like it. Empty at the top level. */
+export function projectIdOf(serviceId: string): string {
+  return serviceId.slice(0, serviceId.lastIndexOf("/"));
+}
+
 export function jobLink(name: string, parameters?: object): string {
   return pageLink(`jobs/${encodeURIComponent(name)}`, parameters);
 }

@@ -1,5 +1,7 @@
 /** One resource as a bar: in use by tasks, offered, and a thin line for what is measured. */
+
 import { formatAmount } from "../../std/readable.ts";
+import { resourceWord } from "../text/chart.ts";
 
 interface BarProps {
   readonly name: string;
@@ -15,7 +17,7 @@ export function Bar({ name, total = 0, allocated = 0, offered = 0, measured }: B
     .flatMap(([what, value]) => (value === undefined ? [] : `${formatAmount(name, value)} ${what}`))
     .join(", ");
   return (
-    <span class="bar" role="img" aria-label={`${name}: ${label}`} title={label}>
+    <span class="bar" role="img" aria-label={`${resourceWord(name)}: ${label}`} title={label}>
       <i class="allocated" style={width(allocated)} />
       <i class="offered" style={width(offered)} />
       <i class="measured" style={width(measured)} />

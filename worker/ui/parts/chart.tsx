@@ -9,7 +9,9 @@ import {
   amountText,
   amountTicks,
   latestOf,
+  lonePoints,
   peakOf,
+  resourceWord,
   stack,
   timeLabels,
   timeSteps,
@@ -27,10 +29,15 @@ export interface Line {
   readonly values: Values;
 }
 
+/** In seconds since 1970. */
+export type Period = readonly [from: number, to: number];
+
 interface ChartProps {
   readonly resource: string;
   /** Seconds since 1970. */
   readonly time: readonly number[];
+  /** Where the time axis begins and ends, for charts that share it. Default: as `time` does. */
+  readonly period?: Period | undefined;
   /** One that is always zero is left out. */
   readonly lines: readonly Line[];
   /** Piles up the filled lines, the first at the bottom. */
@@ -105,7 +112,7 @@ export function Chart(props: ChartProps) {
         class="plot"
         style={{ height: `${height}px` }}
         role="img"
-        aria-label={`${resource} over time. ${words.join("; ")}`}
+        aria-label={`${resourceWord(resource)} over time. ${words.join("; ")}`}
       />
       <div class="chart-key">{lines.map((line) => entry(line, latestOf(line.values)))}</div>
       {pointer && (
@@ -127,11 +134,16 @@ function usePlot(drawing: Drawing, data: Plot.AlignedData) {
   const plot = useRef<Plot>(null);
   const latest = useRef(data);
   latest.current = data;
+  const period = useRef<Period | undefined>(undefined);
+  period.current = drawing.period;
   const [pointer, setPointer] = useState<Pointer | undefined>(undefined);
   useAttached(() => {
     const element = box.current;
     if (!element) return;
-    const options = optionsOf(drawing, element, setPointer);
+    const options = optionsOf(drawing, element, {
+      point: setPointer,
+      period: () => period.current ?? undefined,
+    });
     const made = new Plot(options, latest.current ?? data, element);
     const sizes = new ResizeObserver(
       () =>
@@ -152,7 +164,7 @@ function usePlot(drawing: Drawing, data: Plot.AlignedData) {
   ]);
   useEffect(() => {
     if (plot.current?.series.length === data.length) plot.current.setData(data);
-  }, [JSON.stringify(data)]);
+  }, [JSON.stringify([data, drawing.period])]);
   return { box, pointer };
 }
 
@@ -182,10 +194,16 @@ function alignedData(time: readonly number[], columns: readonly Values[]): Plot.
     : [[...time], ...columns.map((values) => [...values])];
 }
 
+const LONE_POINTS: Plot.Series.Points = {
+  show: false,
+  size: 4,
+  filter: (made, at) => lonePoints(made.data[at] ?? []),
+};
+
 function optionsOf(
   { resource, lines, isStacked, height }: Drawing,
   element: HTMLElement,
-  point: (pointer: Pointer | undefined) => void,
+  { point, period }: { point(pointer: Pointer | undefined): void; period(): Period | undefined },
 ): Plot.Options {
   // A canvas cannot resolve `light-dark`.
   const resolved = (color: string): string => {
@@ -216,7 +234,7 @@ function optionsOf(
       tzDate: (seconds) => Plot.tzDate(new Date(seconds * 1_000), "Etc/UTC"),
     }),
     scales: {
-      x: { range: (_, from, to) => [Math.min(from, to - 30), to] },
+      x: { range: (_, from, to) => [...(period() ?? [Math.min(from, to - 30), to])] },
       y: { range: (_, __, most) => [0, (most || 1) * 1.04] },
     },
     axes: [
@@ -253,7 +271,7 @@ function optionsOf(
           width: dash ? 1 : 1.5,
           stroke: resolved(`var(${colour})`),
           fill: isFilled ? resolved(fillOf(colour)) : undefined,
-          points: { show: false },
+          points: { ...LONE_POINTS, fill: resolved(`var(${colour})`) },
         }),
       ),
     ],

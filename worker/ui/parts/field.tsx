@@ -7,23 +7,30 @@ interface FieldProps {
   readonly initial?: string | undefined;
   readonly hint?: string | undefined;
   readonly isSecret?: boolean;
+  /** A single-line field would drop the line breaks of `initial`. */
+  readonly isMultiline?: boolean;
   onText(text: string): void;
 }
 
-export function Field({ label, initial = "", hint, isSecret, onText }: FieldProps) {
-  const input = useRef<HTMLInputElement>(null);
+export function Field({ label, initial = "", hint, isSecret, isMultiline, onText }: FieldProps) {
+  const input = useRef<HTMLInputElement & HTMLTextAreaElement>(null);
   useLayoutEffect(() => {
     if (input.current) input.current.value = initial;
   }, []);
-  return (
+  const common = {
+    ref: input,
+    placeholder: hint,
+    onInput: (event: Event) => onText(fieldValue(event)),
+  };
+  return isMultiline ? (
     <label class="field">
       {label}
-      <input
-        ref={input}
-        type={isSecret ? "password" : "text"}
-        placeholder={hint}
-        onInput={(event) => onText(fieldValue(event))}
-      />
+      <textarea {...common} rows={2} spellcheck={false} />
+    </label>
+  ) : (
+    <label class="field">
+      {label}
+      <input {...common} type={isSecret ? "password" : "text"} />
     </label>
   );
 }

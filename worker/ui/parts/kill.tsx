@@ -4,7 +4,7 @@ import type { TaskRecord } from "../../protocol/records/records.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import { formatCount } from "../../std/readable.ts";
 import { send } from "../client/api.ts";
-import { taskName } from "../text/task-verdict.ts";
+import { frameworkTitle, taskName } from "../text/task-verdict.ts";
 import { Confirm, openDialog } from "./dialog.tsx";
 import { notify } from "./notice.tsx";
 
@@ -45,7 +45,7 @@ export function confirmKill(given: readonly TaskRecord[]): void {
     >
       <ul>
         {tasks.slice(0, NAMED).map((task) => (
-          <li>{`${taskName(task)} on ${task.agent.hostname} (framework ${task.framework.name})`}</li>
+          <li>{`${taskName(task)} on ${task.agent.hostname} (framework ${frameworkTitle(task.framework)})`}</li>
         ))}
       </ul>
       <p>

@@ -3,7 +3,7 @@ import type { ResourceSeries } from "../../protocol/records/series.ts";
 import { formatAmount } from "../../std/readable.ts";
 import { get } from "../client/api.ts";
 import { useRead } from "../client/read.ts";
-import { latestOf, resourceTitle, roleBands } from "../text/chart.ts";
+import { latestOf, resourceTitle, resourceWord, roleBands } from "../text/chart.ts";
 import { Chart, type Line, mark } from "./chart.tsx";
 import { Loaded } from "./loaded.tsx";
 import { Empty } from "./page.tsx";
@@ -44,7 +44,7 @@ export function RoleChart(props: RoleChartProps) {
     series.resources[resource] || !read.isCurrent ? (
       <RoleBandsChart {...props} series={series} />
     ) : (
-      <Empty>{`No agent has reported ${resource} in this period.`}</Empty>
+      <Empty>{`No agent has reported ${resourceWord(resource)} in this period.`}</Empty>
     );
   return <Loaded read={read} what="the use by role" show={show} />;
 }

@@ -13,14 +13,17 @@ interface TableProps<Row> {
   readonly columns: readonly Column<Row>[];
   readonly rows: readonly Row[];
   keyOf(row: Row): string;
+  /** Gathers the rows below headings, in the order of each group's first row. */
+  readonly groups?: { of(row: Row): string; head(group: string): Child } | undefined;
 }
 
 const NOTHING = new Set<Child>([undefined, false, ""]);
 
 /** The keys j and k move among the elements that have `data-row`. */
-export function Table<Row>({ label, columns, rows, keyOf }: TableProps<Row>) {
+export function Table<Row>({ label, columns, rows, keyOf, groups }: TableProps<Row>) {
   const isEmpty = ({ cell }: Column<Row>): boolean =>
     rows.length > 0 && rows.every((row) => NOTHING.has(cell(row)));
+  const groupOf = groups?.of ?? (() => "");
   return (
     <table class="table" aria-label={label}>
       <thead>
@@ -32,17 +35,28 @@ export function Table<Row>({ label, columns, rows, keyOf }: TableProps<Row>) {
           ))}
         </tr>
       </thead>
-      <tbody>
-        {rows.map((row) => (
-          <tr key={keyOf(row)} data-row>
-            {columns.map(({ head, kind, cell }) => (
-              <td key={head} class={kind} data-head={head}>
-                {cell(row)}
-              </td>
+      {[...new Set(groups ? rows.map(groupOf) : [""])].map((group) => (
+        <tbody key={`group ${group}`}>
+          {groups && (
+            <tr key="head" class="group">
+              <th scope="rowgroup" colspan={columns.length}>
+                {groups.head(group)}
+              </th>
+            </tr>
+          )}
+          {rows
+            .filter((row) => groupOf(row) === group)
+            .map((row) => (
+              <tr key={keyOf(row)} data-row>
+                {columns.map(({ head, kind, cell }) => (
+                  <td key={head} class={kind} data-head={head}>
+                    {cell(row)}
+                  </td>
+                ))}
+              </tr>
             ))}
-          </tr>
-        ))}
-      </tbody>
+        </tbody>
+      ))}
     </table>
   );
 }

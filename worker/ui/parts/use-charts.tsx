@@ -5,7 +5,7 @@ import { formatAmount, formatNumber } from "../../std/readable.ts";
 import { get } from "../client/api.ts";
 import { useRead } from "../client/read.ts";
 import { latestOf, resourceTitle } from "../text/chart.ts";
-import { Chart, mark } from "./chart.tsx";
+import { Chart, mark, type Period } from "./chart.tsx";
 import { Loaded } from "./loaded.tsx";
 import { Empty } from "./page.tsx";
 
@@ -15,9 +15,10 @@ interface UseChartsProps {
   readonly agent?: string;
   /** An age such as "1d". Default: an hour. */
   readonly range?: string | undefined;
+  readonly period?: Period | undefined;
 }
 
-export function UseCharts({ service, agent, range }: UseChartsProps) {
+export function UseCharts({ service, agent, range, period }: UseChartsProps) {
   const asked = {
     framework: service && (service.framework_id ?? SERVICES_FRAMEWORK),
     id_prefix: service && `${service.id.slice(1).replaceAll("/", "_")}.instance-`,
@@ -25,10 +26,23 @@ export function UseCharts({ service, agent, range }: UseChartsProps) {
     since: range || "1h",
   };
   const read = useRead(() => get("GET /series/tasks", asked), { keys: [asked], everyMs: 10_000 });
-  return <Loaded read={read} what="the resource usage" show={(series) => <Drawn {...series} />} />;
+  return (
+    <Loaded
+      read={read}
+      what="the resource usage"
+      show={(series) => <Drawn {...series} period={period} />}
+    />
+  );
 }
 
-function Drawn({ time, cpus, mem, count, summed }: SummedSeries) {
+function Drawn({
+  time,
+  cpus,
+  mem,
+  count,
+  summed,
+  period,
+}: SummedSeries & Pick<UseChartsProps, "period">) {
   if (time.length === 0) return <Empty>No tasks ran in this period.</Empty>;
   return (
     <div>
@@ -40,6 +54,7 @@ function Drawn({ time, cpus, mem, count, summed }: SummedSeries) {
               key={name}
               resource={name}
               time={time}
+              period={period}
               title={resourceTitle(name)}
               note={
                 now === undefined

@@ -6,6 +6,7 @@ import {
   Box,
   CalendarClock,
   ChartColumn,
+  Globe,
   HardDrive,
   type IconNode,
   KeyRound,
@@ -61,7 +62,7 @@ export const pages: readonly PageEntry[] = [
     icon: Layers,
     key: "s",
     list: async () => (await import("../pages/services/services.tsx")).ServicesPage,
-    one: async () => (await import("../pages/service/service.tsx")).ServicePage,
+    one: async () => (await import("../pages/project/project.tsx")).ServiceOrProject,
   },
   {
     path: "jobs",
@@ -114,6 +115,14 @@ export const pages: readonly PageEntry[] = [
     icon: HardDrive,
     key: "v",
     list: async () => (await import("../pages/volumes/volumes.tsx")).VolumesPage,
+  },
+  {
+    path: "domains",
+    title: "Domains",
+    group: "Infrastructure",
+    icon: Globe,
+    key: "w",
+    list: async () => (await import("../pages/domains/domains.tsx")).DomainsPage,
   },
   {
     path: "maintenance",

@@ -1,4 +1,4 @@
-/** Every page, every action of this page, and any service, job, task, agent or framework. */
+/** Every page, every action of this page, and any project, service, job, task, agent or framework. */
 
 import { useLayoutEffect, useState } from "hono/jsx/dom";
 import { JOBS_FRAMEWORK } from "../../protocol/jobs/framework.ts";
@@ -8,13 +8,20 @@ import { agentWord } from "../../sdk/views/agent.ts";
 import { stateWord } from "../../sdk/views/states.ts";
 import type { Action } from "../client/actions.ts";
 import { get, search } from "../client/api.ts";
-import { agentLink, frameworkLink, jobLink, serviceLink, taskLink } from "../client/links.ts";
+import {
+  agentLink,
+  frameworkLink,
+  jobLink,
+  projectIdOf,
+  serviceLink,
+  taskLink,
+} from "../client/links.ts";
 import { navigate } from "../client/location.ts";
 import { useRead } from "../client/read.ts";
 import { useStore } from "../client/store.ts";
 import { closeDialog, fieldValue } from "../parts/dialog.tsx";
 import { ReadProblem } from "../parts/loaded.tsx";
-import { taskName } from "../text/task-verdict.ts";
+import { frameworkTitle, taskName } from "../text/task-verdict.ts";
 import { allActions, singleKeys } from "./keys.ts";
 
 async function findThings(text: string): Promise<readonly Action[]> {
@@ -36,7 +43,11 @@ async function findThings(text: string): Promise<readonly Action[]> {
     title: `${title}, ${stateWord(state)}`,
     run: () => navigate(href),
   });
+  const projects = [...new Set(services.map(({ id }) => projectIdOf(id)))].filter((id) =>
+    text.split(" ").every((word) => id.includes(word)),
+  );
   return [
+    ...projects.map((id) => ({ title: `Project ${id}`, run: () => navigate(serviceLink(id)) })),
     ...services.map(({ id, state }) => opening(`Service ${id}`, state, serviceLink(id))),
     ...jobs.map(({ name, state }) => opening(`Job ${name}`, state, jobLink(name))),
     ...agents.map((it) => opening(`Agent ${it.hostname}`, agentWord(it), agentLink(it.id))),
@@ -45,7 +56,7 @@ async function findThings(text: string): Promise<readonly Action[]> {
     ),
     ...tasks.map((task) =>
       opening(
-        `Task ${taskName(task)} (framework ${task.framework.name})`,
+        `Task ${taskName(task)} (framework ${frameworkTitle(task.framework)})`,
         task.state,
         taskLink(task),
       ),

@@ -6,6 +6,7 @@ export type Values = readonly (number | null)[];
 
 const NAMES: Readonly<Record<string, string>> = {
   cpus: "CPU",
+  cpus_revocable: "Spare CPUs",
   mem: "Memory",
   disk: "Disk",
   gpus: "GPU",
@@ -13,6 +14,11 @@ const NAMES: Readonly<Record<string, string>> = {
 
 export function resourceTitle(resource: string): string {
   return Object.hasOwn(NAMES, resource) ? `${NAMES[resource]}` : resource;
+}
+
+/** Within a sentence. */
+export function resourceWord(resource: string): string {
+  return resource === "cpus_revocable" ? "spare CPUs" : resource;
 }
 
 /** At most five round amounts from 0 to `most`, whose labels all differ. */
@@ -56,6 +62,12 @@ export function stack(columns: readonly Values[]): Values[] {
     sums = values.map((value, at) => (value ?? 0) + (sums[at] ?? 0));
     return sums;
   });
+}
+
+/** The indexes of the values between two gaps, which no line would show. */
+export function lonePoints(values: ArrayLike<number | null | undefined>): number[] {
+  const has = (at: number): boolean => typeof values[at] === "number";
+  return Array.from(values, (_, at) => at).filter((at) => has(at) && !has(at - 1) && !has(at + 1));
 }
 
 export function peakOf(values: Values): number {

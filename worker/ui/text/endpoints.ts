@@ -9,6 +9,11 @@ export function isPrivate({ definition }: Service): boolean {
   return definition.networks.some(({ name }) => name === PRIVATE_NETWORK);
 }
 
+/** An app that declares no port still gets one, named `default`. */
+export function hasOwnPorts({ definition, urls }: Service): boolean {
+  return urls !== undefined || portsOf(definition).some(({ name }) => name !== "default");
+}
+
 /** On the private network, an endpoint has its machine's address, and not the container's. */
 export function ipOf(service: Service, { id, ip }: ServingInstance): string | undefined {
   return isPrivate(service) ? service.instances.find((it) => it.id === id)?.ip : ip;

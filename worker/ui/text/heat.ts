@@ -5,6 +5,7 @@ import type { ListedAgent } from "../../protocol/records/lists.ts";
 import { agentWord } from "../../sdk/views/agent.ts";
 import { compareNaturally } from "../../std/natural-order.ts";
 import { formatAmount, formatAmounts, formatCount } from "../../std/readable.ts";
+import { resourceWord } from "./chart.ts";
 
 export const heatFields = [
   "id",
@@ -125,7 +126,9 @@ export function describeHolds(
   return holds.map(({ claim, held, wanted, kept }) => {
     if (kept) return keptText({ claim, held });
     const [has, needs] = [held, wanted].map((it) => formatAmount(resource, own(it, resource)));
-    const what = own(wanted, resource) ? `${has} of ${needs} ${resource}` : "other resources";
+    const what = own(wanted, resource)
+      ? `${has} of ${needs} ${resourceWord(resource)}`
+      : "other resources";
     return `Holding ${what} for ${claim?.name ?? "other work"}`;
   });
 }
@@ -168,7 +171,7 @@ export function stepOf(heat: Heat): number | undefined {
 
 /** "3 of 8 cpus allocated" */
 export function describeHeat({ amount, total }: Heat, { resource, measure }: Scale): string {
-  if (amount === undefined) return `${resource} usage not measured`;
-  if (total === 0) return `no ${resource}`;
-  return `${formatAmount(resource, amount)} of ${formatAmount(resource, total)} ${resource} ${MEASURE_WORDS.get(measure)}`;
+  if (amount === undefined) return `${resourceWord(resource)} usage not measured`;
+  if (total === 0) return `no ${resourceWord(resource)}`;
+  return `${formatAmount(resource, amount)} of ${formatAmount(resource, total)} ${resourceWord(resource)} ${MEASURE_WORDS.get(measure)}`;
 }

@@ -4,7 +4,6 @@ import type { Counts } from "../../protocol/records/lists.ts";
 import type {
   CheckStatus,
   Deployment,
-  Failure,
   ListedService,
   Service,
 } from "../../protocol/services/answers.ts";
@@ -76,19 +75,7 @@ export function deploymentText({ state, rolls_back }: Deployment): string {
   return rolls_back && state === "succeeded" ? "Rolled back" : DEPLOYMENT_TEXTS[state];
 }
 
-const RECENT_FAILURE_MS = 600_000;
 const RECENT_SETBACK_MS = 3_600_000;
-
-/** The last failure, if it may explain why the service is not healthy now. */
-export function currentFailure(
-  { state, version, last_failure: failure }: Pick<Service, "state" | "version" | "last_failure">,
-  nowMs: number,
-): Failure | undefined {
-  if (hasCrashed(state)) return failure;
-  if (!failure || (state !== "degraded" && state !== "deploying")) return undefined;
-  const isRecent = failure.at >= version && nowMs - Date.parse(failure.at) < RECENT_FAILURE_MS;
-  return isRecent ? failure : undefined;
-}
 
 /** The last deployment, if it recently failed or rolled another back, and `why` does not say so. */
 export function recentSetback(

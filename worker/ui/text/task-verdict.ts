@@ -1,10 +1,12 @@
 /** A task's story: its verdict, and where the time went. */
 
-import { jobOf } from "../../protocol/jobs/framework.ts";
+import { builtInPrincipal, isBuiltIn } from "../../protocol/built-in-principal.ts";
+import { JOBS_FRAMEWORK, jobOf } from "../../protocol/jobs/framework.ts";
 import { KNOWN } from "../../protocol/known-messages.ts";
+import type { ClaimTask } from "../../protocol/records/claims.ts";
 import type { StatusRecord, TaskRecord } from "../../protocol/records/records.ts";
 import { statusText } from "../../protocol/records/status-text.ts";
-import { serviceOf } from "../../protocol/services/framework.ts";
+import { SERVICES_FRAMEWORK, serviceOf } from "../../protocol/services/framework.ts";
 import { isAway, isTerminal } from "../../protocol/task-state.ts";
 import { stateWord } from "../../sdk/views/states.ts";
 import { taskState } from "../../sdk/views/task.ts";
@@ -15,6 +17,19 @@ export function taskName(task: Pick<TaskRecord, "id" | "name" | "framework">): s
   const service = serviceOf(task);
   if (service === undefined) return jobOf(task)?.name ?? (task.name || task.id);
   return /\._app\.\d+$/.test(task.id) ? service : `${service} (${task.name})`;
+}
+
+/** For a task in a claim's way, whose framework is known only by its ID. */
+export function claimTaskName({ id, name }: Pick<ClaimTask, "id" | "name">): string {
+  const framework = { id: "", name: "", user: "", principal: builtInPrincipal(SERVICES_FRAMEWORK) };
+  return taskName({ id, name: name ?? "", framework });
+}
+
+/** The built-in frameworks have the names of those that they replace. */
+export function frameworkTitle(framework: TaskRecord["framework"]): string {
+  const { id, name } = framework;
+  if (!isBuiltIn(framework)) return name || id;
+  return { [SERVICES_FRAMEWORK]: "services", [JOBS_FRAMEWORK]: "jobs" }[name] ?? name;
 }
 
 /** "Failed after 3 s: exit code 7". Undefined for a task that is well, or has finished. */

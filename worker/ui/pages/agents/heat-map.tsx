@@ -1,4 +1,5 @@
 /** The heat map with its choices, its legend, and a table as its text. */
+
 import { type Child, useEffect, useMemo, useState } from "hono/jsx/dom";
 import type { ListFilter } from "../../../protocol/records/lists.ts";
 import { formatAmount, formatNumber } from "../../../std/readable.ts";
@@ -11,6 +12,7 @@ import { Section } from "../../parts/page.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
 import { resourceNames } from "../../text/agent-verdict.ts";
+import { resourceWord } from "../../text/chart.ts";
 import {
   attributeOf,
   groupAgents,
@@ -102,7 +104,7 @@ function ChosenMap({
         title="Totals by group"
         aside={
           <small>
-            Number of agents by percentage of {resource} {MEASURE_WORDS.get(measure)}
+            Number of agents by percentage of {resourceWord(resource)} {MEASURE_WORDS.get(measure)}
           </small>
         }
       >
@@ -128,7 +130,7 @@ function Choice({ label, parameter, chosen, values, words }: ChoiceProps) {
       <select value={chosen} onInput={(event) => setParameters({ [parameter]: fieldValue(event) })}>
         {[...new Set([...values, chosen])].map((value) => (
           <option key={value} value={value} selected={value === chosen}>
-            {words?.get(value) ?? attributeOf(value) ?? value}
+            {words?.get(value) ?? attributeOf(value) ?? resourceWord(value)}
           </option>
         ))}
       </select>

@@ -15,6 +15,7 @@ import { Empty, Facts, Page, Section } from "../../parts/page.tsx";
 import { State } from "../../parts/state.tsx";
 import { Time } from "../../parts/time.tsx";
 import { Why } from "../../parts/why.tsx";
+import { resourceWord } from "../../text/chart.ts";
 import { declinedText } from "../../text/declined.ts";
 import { Trial } from "./trial.tsx";
 
@@ -83,7 +84,8 @@ function propertiesOf(framework: ListedFramework): Readonly<Record<string, Child
     ),
     Tasks: isLive && formatNumber(tasks),
     Allocated: isLive && formatAmounts(allocated),
-    "Largest share": isLive && resource && `${Math.round(share * 100)}% of ${resource}`,
+    "Largest share":
+      isLive && resource && `${Math.round(share * 100)}% of ${resourceWord(resource)}`,
     Principal: framework.principal,
     "State changed": <Time at={framework.since} />,
     ID: <Id id={id} />,

@@ -17,6 +17,7 @@ import { State } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Time, useNowMs } from "../../parts/time.tsx";
 import { claimState, expectedStart } from "../../text/queue.ts";
+import { claimTaskName } from "../../text/task-verdict.ts";
 
 /** `name` is a `claimRef`. The claim is read by itself: it may be beyond the listed ones. */
 export function Claim({ name }: { readonly name: string }) {
@@ -70,7 +71,7 @@ const columns: readonly Column<Row>[] = [
     head: "Task",
     kind: "name",
     cell: ({ id, name, framework_id }) => (
-      <a href={taskLink({ id, framework: { id: framework_id } })}>{name || id}</a>
+      <a href={taskLink({ id, framework: { id: framework_id } })}>{claimTaskName({ id, name })}</a>
     ),
   },
   { head: "Role", cell: ({ role }) => role },

@@ -11,6 +11,7 @@ import { Facts, Section } from "../../parts/page.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { exactTime, Time, useNowMs } from "../../parts/time.tsx";
 import { startText } from "../../text/runs.ts";
+import { claimTaskName } from "../../text/task-verdict.ts";
 
 /** Holding resources makes no event. */
 const POLL_MS = 10_000;
@@ -83,7 +84,7 @@ const blockerColumns: readonly Column<ClaimTask>[] = [
     head: "Task",
     kind: "name",
     cell: ({ id, name, framework_id }) => (
-      <a href={taskLink({ id, framework: { id: framework_id } })}>{name || id}</a>
+      <a href={taskLink({ id, framework: { id: framework_id } })}>{claimTaskName({ id, name })}</a>
     ),
   },
   { head: "Role", kind: "extra", cell: ({ role }) => role },

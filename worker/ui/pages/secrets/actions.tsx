@@ -90,7 +90,7 @@ function Delete({ name }: SecretInfo) {
       label="Delete"
       isDestructive
       typed={name}
-      command={["secret", "remove", name]}
+      command={["secret", "delete", name]}
       act={act}
     >
       <p>New tasks that need this secret will not start. Running tasks keep its value.</p>
@@ -99,7 +99,7 @@ function Delete({ name }: SecretInfo) {
   );
 }
 
-function UsedBy({ name }: { readonly name: string }) {
+export function UsedBy({ name }: { readonly name: string }) {
   return (
     <Loaded
       read={useDependents(name)}
@@ -113,17 +113,18 @@ function UsedBy({ name }: { readonly name: string }) {
   );
 }
 
-function useValue() {
+export function useValue() {
   const [text, setText] = useState("");
   const [file, setFile] = useState<File | undefined>(undefined);
-  const base64 = async (): Promise<string> => {
+  const bytes = async (): Promise<Uint8Array> => {
     const value = file ?? new Blob([text]);
     if (value.size === 0) throw new Error("The value is empty. Nothing was stored.");
     if (value.size > SECRET_BYTES)
       throw new Error(`The value is larger than the limit of ${formatBytes(SECRET_BYTES)}.`);
-    const bytes = new Uint8Array(await value.arrayBuffer());
-    return btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));
+    return new Uint8Array(await value.arrayBuffer());
   };
+  const base64 = async (): Promise<string> =>
+    btoa(Array.from(await bytes(), (byte) => String.fromCharCode(byte)).join(""));
   const fields = (
     <div>
       <label>
@@ -146,7 +147,7 @@ function useValue() {
       <FileField label="Or read it from a file" onFile={setFile} />
     </div>
   );
-  return { isGiven: file !== undefined || text !== "", base64, fields };
+  return { isGiven: file !== undefined || text !== "", bytes, base64, fields };
 }
 
 function useUsers(initial: SecretUsers) {

@@ -1,17 +1,18 @@
 /** What can be done to a service and to its deployment. Each asks first. */
 
 import { useState } from "hono/jsx/dom";
-import type { Deployment, Service } from "../../../protocol/services/answers.ts";
+import type { Deployment, ListedService, Service } from "../../../protocol/services/answers.ts";
 import { instancesOf, isResident } from "../../../protocol/services/run-spec.ts";
 import { asEntered } from "../../../sdk/paths.ts";
 import { get, send } from "../../client/api.ts";
-import { pageLink, serviceLink } from "../../client/links.ts";
+import { pageLink } from "../../client/links.ts";
 import { navigate } from "../../client/location.ts";
 import { useRead } from "../../client/read.ts";
 import { Confirm, openDialog } from "../../parts/dialog.tsx";
 import { Field } from "../../parts/field.tsx";
 import type { PageAction } from "../../parts/page.tsx";
 import { Warnings } from "../../parts/warnings.tsx";
+import { applyNote } from "../../text/project.ts";
 import { openEditor } from "./editor.tsx";
 import { Planned } from "./planned.tsx";
 
@@ -23,16 +24,6 @@ export function serviceActions(service: Service): readonly PageAction[] {
     keys: [key],
     run,
   });
-  const restart = () =>
-    openDialog(
-      `Restart ${id}?`,
-      <Planned
-        label="Restart"
-        request={(options) => send("POST /services/restart", { id, ...options })}
-        command={["service", "restart", id]}
-        onDone={() => navigate(serviceLink(id))}
-      />,
-    );
   // A pool's count cannot be set: it can only be stopped and started.
   const isOn = instancesOf(service.definition) > 0;
   const verb = isOn ? "Stop" : "Start";
@@ -51,8 +42,8 @@ export function serviceActions(service: Service): readonly PageAction[] {
   return [
     action("Edit", "e", () => openEditor(service)),
     scaleAction,
-    action("Restart", "r", restart),
-    action("Roll back", "b", () => confirmRollBack(id)),
+    action("Restart", "r", () => confirmRestart(id)),
+    action("Roll back", "b", () => confirmRollBack(service)),
     {
       ...action("Delete", "X", () => openDialog(`Delete ${id}?`, <Delete service={service} />)),
       isDestructive: true,
@@ -80,7 +71,8 @@ function Delete({ service: { id, definition } }: { readonly service: Service }) 
   );
 }
 
-function Scale({ service: { id, definition } }: { readonly service: Service }) {
+export function Scale({ service }: { readonly service: Service }) {
+  const { id, definition } = service;
   const [instances, setInstances] = useState(String(instancesOf(definition)));
   return (
     <Planned
@@ -89,6 +81,7 @@ function Scale({ service: { id, definition } }: { readonly service: Service }) {
         send("POST /services/scale", { id, instances: asEntered(instances), ...options })
       }
       command={["service", "scale", id, instances]}
+      note={applyNote(service, "instances")}
     >
       <Field
         label={
@@ -101,14 +94,32 @@ function Scale({ service: { id, definition } }: { readonly service: Service }) {
   );
 }
 
-export function confirmRollBack(id: string, version?: string): void {
+/** The first tab of a service's or a project's page shows the deployment. */
+const showSummary = (): void => navigate(location.pathname);
+
+/** `id` may be a group's. */
+export function confirmRestart(id: string): void {
+  openDialog(
+    `Restart ${id}?`,
+    <Planned
+      label="Restart"
+      request={(options) => send("POST /services/restart", { id, ...options })}
+      command={["service", "restart", id]}
+      onDone={showSummary}
+    />,
+  );
+}
+
+export function confirmRollBack(service: ListedService, version?: string): void {
+  const { id } = service;
   openDialog(
     `Roll back ${id}?`,
     <Planned
       label="Roll back"
       request={(options) => send("POST /services/rollback", { id, version, ...options })}
       command={["service", "rollback", id, ...(version ? ["--to", version] : [])]}
-      onDone={() => navigate(serviceLink(id))}
+      note={applyNote(service, "rollback")}
+      onDone={showSummary}
     />,
   );
 }

@@ -9,13 +9,14 @@ import {
 } from "../../../protocol/services/endpoints.ts";
 import { instanceName } from "../../../protocol/services/instance-name.ts";
 import { portsOf } from "../../../protocol/services/run-spec.ts";
+import { projectIdOf } from "../../client/links.ts";
 import { linkWith } from "../../client/location.ts";
 import { useServices } from "../../client/services.ts";
 import { Command, Copyable } from "../../parts/copy.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
 import { Empty, Facts, Section } from "../../parts/page.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
-import { addressAt, ipOf, isPrivate } from "../../text/endpoints.ts";
+import { addressAt, hasOwnPorts, ipOf, isPrivate } from "../../text/endpoints.ts";
 import { Url } from "./state.tsx";
 
 const SHOWN = 200;
@@ -54,15 +55,17 @@ export function EndpointsPanel({ service }: { readonly service: Service }) {
   );
 }
 
-/** How other services find it. On the private network, those of its project use its short name. */
+/** How other services find it. Those of its project use its short name. */
 function namesOf(service: Service, ports: ServiceEndpoints["ports"]) {
   const { id, definition } = service;
+  const name = id.slice(id.lastIndexOf("/") + 1);
   if (!isPrivate(service))
     return {
-      "DNS name": <Copyable text={dnsNameOf(id)} />,
-      "Service ports": ports.flatMap(({ servicePort }) => servicePort ?? []).join(", "),
+      "In its project": projectIdOf(id) && <Copyable text={name} />,
+      "DNS name": !projectIdOf(id) && <Copyable text={dnsNameOf(id)} />,
+      "Service ports":
+        hasOwnPorts(service) && ports.flatMap(({ servicePort }) => servicePort ?? []).join(", "),
     };
-  const name = id.slice(id.lastIndexOf("/") + 1);
   const texts = portsOf(definition).flatMap((it) =>
     it.containerPort ? `${name}:${it.containerPort}` : [],
   );
@@ -132,7 +135,10 @@ function Addresses({
         <Facts
           facts={{
             ...namesOf(service, ports),
-            "HAProxy configuration": ports.length > 0 && !isPrivate(service) && (
+            "From other projects": projectIdOf(id) && !isPrivate(service) && (
+              <Copyable text={dnsNameOf(id)} />
+            ),
+            "HAProxy configuration": hasOwnPorts(service) && !isPrivate(service) && (
               <Command words={["service", "proxy", "--haproxy", id]} />
             ),
           }}

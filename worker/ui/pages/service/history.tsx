@@ -23,10 +23,11 @@ import { confirmRollBack } from "./actions.tsx";
 const ROWS = 10;
 const RECENT_ROWS = 3;
 
-export function History({ service: { id, version: newest } }: { readonly service: Service }) {
+export function History({ service }: { readonly service: Service }) {
+  const { id, version: newest } = service;
   const chosen = useParameters().get("version") ?? newest;
   const rollBack = (
-    <button type="button" onClick={() => confirmRollBack(id, chosen)}>
+    <button type="button" onClick={() => confirmRollBack(service, chosen)}>
       Roll back to this version…
     </button>
   );
@@ -161,25 +162,9 @@ function Deployments({ id }: { readonly id: string }) {
     cursor: pager.cursor,
     limit: ROWS,
   });
-  const columns: readonly Column<Deployment>[] = [
-    {
-      head: "State",
-      cell: ({ state }) => <State state={state} mark={deploymentMarks[state]} />,
-    },
-    {
-      head: "Change",
-      cell: ({ services, rolls_back }) =>
-        rolls_back ? "roll back" : actionText(services.find((each) => each.id === id)?.action),
-    },
-    { head: "Started", cell: ({ started }) => <Time at={started} /> },
-    {
-      head: "Duration",
-      kind: "number",
-      cell: ({ started, ended }) => ended && formatSpan(Date.parse(ended) - Date.parse(started)),
-    },
-    { head: "Author", cell: ({ author }) => author },
-    { head: "Reason", kind: "text", cell: ({ why }) => why },
-  ];
+  const columns = deploymentColumns(({ services, rolls_back }) =>
+    rolls_back ? "roll back" : actionText(services.find((each) => each.id === id)?.action),
+  );
   return (
     <Section title="Deployments">
       <Loaded
@@ -197,4 +182,24 @@ function Deployments({ id }: { readonly id: string }) {
       {pager.buttons(read)}
     </Section>
   );
+}
+
+export function deploymentColumns(
+  changeOf: Column<Deployment>["cell"],
+): readonly Column<Deployment>[] {
+  return [
+    {
+      head: "State",
+      cell: ({ state }) => <State state={state} mark={deploymentMarks[state]} />,
+    },
+    { head: "Change", kind: "name", cell: changeOf },
+    { head: "Started", cell: ({ started }) => <Time at={started} /> },
+    {
+      head: "Duration",
+      kind: "number",
+      cell: ({ started, ended }) => ended && formatSpan(Date.parse(ended) - Date.parse(started)),
+    },
+    { head: "Author", cell: ({ author }) => author },
+    { head: "Reason", kind: "text", cell: ({ why }) => why },
+  ];
 }

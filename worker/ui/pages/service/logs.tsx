@@ -91,6 +91,25 @@ export function Logs({ service }: { readonly service: Service }) {
   return <Loaded read={read} what="the tasks" show={show} />;
 }
 
+export function ProjectLogs({ group }: { readonly group: string }) {
+  const filter = { framework: SERVICES_FRAMEWORK, text: `${group.slice(1).replaceAll("/", "_")}_` };
+  const read = useRead(() => recentTasks(filter), {
+    on: { types: ["task"], framework: filter.framework },
+  });
+  const show = (found: readonly TaskRecord[]) => {
+    const all = found.filter((it) => serviceOf(it)?.startsWith(`${group}/`));
+    return (
+      <div>
+        <p class="muted" hidden={all.length <= MERGED_MAX}>
+          {`The logs of ${MERGED_MAX} of ${all.length} tasks, running ones first. Each service's page has its own.`}
+        </p>
+        <MergedLogView sources={sourcesOf(all, group)} />
+      </div>
+    );
+  };
+  return <Loaded read={read} what="the tasks" show={show} />;
+}
+
 /** `tasks` are newest first. Those that run count before those that have ended. */
 function sourcesOf(tasks: readonly TaskRecord[], group: string): readonly Source[] {
   return tasks

@@ -17,14 +17,19 @@ interface PlannedProps {
   request(options: ChangeParameters): Promise<Changed>;
   /** The plan is read again when this file or the command changes. */
   readonly file?: string;
-  readonly command: readonly string[];
+  readonly command?: readonly string[];
+  /** What the next `apply` does to this change. */
+  readonly note?: string;
+  /** False while a field that the plan does not depend on is empty. */
+  readonly isReady?: boolean;
   onDone?(plan: Plan): void;
   /** Stands beside the plan, and can show its error. */
   editor?(plan: Read<unknown>): Child;
   readonly children?: Child;
 }
 
-export function Planned({ label, request, file, command, onDone, editor, children }: PlannedProps) {
+export function Planned(props: PlannedProps) {
+  const { label, request, file, command, note, isReady = true, onDone, editor, children } = props;
   const { isTicked, box } = useBoxes(CONSENTS);
   const read = useRead(() => request({ plan: true }), {
     keys: [command, file],
@@ -47,15 +52,16 @@ export function Planned({ label, request, file, command, onDone, editor, childre
     <Confirm
       label={label}
       isDestructive={lost !== undefined}
-      isReady={read.isCurrent && changed.length > 0 && flags.every(isTicked)}
+      isReady={isReady && read.isCurrent && changed.length > 0 && flags.every(isTicked)}
       typed={lost?.id}
-      command={[...command, ...flags.map((flag) => `--${flag}`)]}
+      command={command && [...command, ...flags.map((flag) => `--${flag}`)]}
       act={act}
     >
       <div>{editor?.(read) ?? children}</div>
       <PlanView read={read} steps={changed} show={(step) => <Step key={step.id} {...step} />}>
         {flags.map(box)}
       </PlanView>
+      <div>{note && <p class="warning">{note}</p>}</div>
     </Confirm>
   );
 }

@@ -1,19 +1,19 @@
 /** What is wrong with a service now. A healthy service has none of this. */
 
-import type { Deployment, Failure, Obstacle, Service } from "../../../protocol/services/answers.ts";
+import type { Deployment, Obstacle, Service } from "../../../protocol/services/answers.ts";
 import { hostLabels } from "../../../sdk/placement/failure-text.ts";
+import { currentFailure } from "../../../sdk/service-failure.ts";
 import { formatCount, formatNumber } from "../../../std/readable.ts";
-import { pageLink, serviceLink, taskLink } from "../../client/links.ts";
+import { pageLink, serviceLink } from "../../client/links.ts";
 import { useServices } from "../../client/services.ts";
-import { NamedTaskLog } from "../../parts/log/task-log.tsx";
 import { Section } from "../../parts/page.tsx";
-import { State } from "../../parts/state.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
-import { Time, useNowMs } from "../../parts/time.tsx";
-import { currentFailure, recentSetback } from "../../text/services.ts";
+import { useNowMs } from "../../parts/time.tsx";
+import { recentSetback } from "../../text/services.ts";
+import { LastFailure } from "./failure.tsx";
 
 export function Problems({ service }: { readonly service: Service }) {
-  const { id, state, why, obstacles, counts, warnings = [], framework_id = "" } = service;
+  const { id, state, why, obstacles, counts, warnings = [] } = service;
   const nowMs = useNowMs();
   const [failure, setback] = [currentFailure(service, nowMs), recentSetback(service, nowMs)];
   // The deployment's panel explains these two.
@@ -42,7 +42,9 @@ export function Problems({ service }: { readonly service: Service }) {
           <p class="warning">{warning}</p>
         ))}
       </div>
-      <div>{failure && <LastFailure {...failure} frameworkId={framework_id} />}</div>
+      <div>
+        {failure && <LastFailure title="Last failure" service={service} failure={failure} />}
+      </div>
       <div>
         {obstacles.length > 0 && (
           <Section title="Why instances are pending">
@@ -93,26 +95,3 @@ const obstacleColumns: readonly Column<Obstacle>[] = [
     ),
   },
 ];
-
-function LastFailure({
-  at,
-  task_id,
-  state,
-  message,
-  hostname,
-  frameworkId,
-}: Failure & { readonly frameworkId: string }) {
-  return (
-    <Section
-      title="Last failure"
-      aside={<a href={taskLink({ id: task_id, framework: { id: frameworkId } })}>Open the task</a>}
-    >
-      <p>
-        <State state={state} /> <Time at={at} />
-        {hostname && ` on ${hostname}`}
-        {message && `: ${message}`}
-      </p>
-      <NamedTaskLog framework={frameworkId} id={task_id} isBrief />
-    </Section>
-  );
-}

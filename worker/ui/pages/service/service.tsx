@@ -1,8 +1,10 @@
 /** One service. */
 
+import { useLayoutEffect } from "hono/jsx/dom";
 import type { Service } from "../../../protocol/services/answers.ts";
+import { SchedulerError } from "../../../sdk/error.ts";
 import { requestText } from "../../../sdk/views/resources.ts";
-import { roleLink, serviceLink } from "../../client/links.ts";
+import { projectIdOf, roleLink, serviceLink } from "../../client/links.ts";
 import { useServices } from "../../client/services.ts";
 import { TabbedPage, type TabView } from "../../parts/tabbed-page.tsx";
 import { Time } from "../../parts/time.tsx";
@@ -55,9 +57,11 @@ const backupsView: TabView<Service> = {
   show: (service) => <Backups service={service} />,
 };
 
-export function ServicePage({ ids }: { readonly ids: readonly string[] }) {
-  const id = `/${ids.join("/")}`;
+/** `onMissing`: there is no such service, but the ID may be a project's. */
+export function ServicePage({ id, onMissing }: { readonly id: string; onMissing(): void }) {
   const read = useServices("GET /services/service", { id }, 10_000);
+  const isMissing = SchedulerError.is(read.error, "NOT_FOUND");
+  useLayoutEffect(() => void (isMissing && onMissing()), [isMissing]);
   return (
     <TabbedPage<Service>
       noun="service"
@@ -75,9 +79,11 @@ export function ServicePage({ ids }: { readonly ids: readonly string[] }) {
 
 function propertiesOf(service: Service) {
   const { id, role, resources, urls = [], version, version_number, author, definition } = service;
-  const url = mainUrl(urls);
+  const [url, project] = [mainUrl(urls), projectIdOf(id)];
   return {
     Ready: <ReadyCount service={service} />,
+    Restarts: service.restarts ?? 0,
+    Project: project && <a href={serviceLink(project)}>{project}</a>,
     URL: url && <Url url={url} />,
     Type: kindText(definition),
     Role: <a href={roleLink(role)}>{role}</a>,

@@ -12,7 +12,7 @@ import { type Column, Table } from "../../parts/table.tsx";
 import { Time } from "../../parts/time.tsx";
 import { otherMountsOf } from "../../text/service-definition.ts";
 
-const columns: readonly Column<Volume>[] = [
+export const volumeColumns: readonly Column<Volume>[] = [
   {
     head: "State",
     cell: ({ state }) => (
@@ -32,7 +32,10 @@ const columns: readonly Column<Volume>[] = [
     cell: ({ agent_id, hostname = agent_id }) => <a href={agentLink(agent_id)}>{hostname}</a>,
   },
   { head: "Size", kind: "number", cell: ({ size_mb }) => formatAmount("disk", size_mb) },
-  { head: "Last backup", cell: ({ last_backup: at }) => at && <Time at={at} /> },
+  {
+    head: "Last backup",
+    cell: ({ last_backup: at }) => (at ? <Time at={at} /> : <span class="muted">No backup</span>),
+  },
   { head: "Reason", kind: "text", cell: ({ why }) => why },
 ];
 
@@ -43,7 +46,9 @@ export function Volumes({ service }: { readonly service: Service }) {
   if (volumes === undefined && mounts.length === 0) return <div />;
   return (
     <Section title="Volumes">
-      {volumes && <Table label="Volumes" rows={volumes} keyOf={({ id }) => id} columns={columns} />}
+      {volumes && (
+        <Table label="Volumes" rows={volumes} keyOf={({ id }) => id} columns={volumeColumns} />
+      )}
       {missing && <p class="warning">{missing}</p>}
       {mounts.length > 0 && <Facts facts={Object.fromEntries(mounts)} />}
     </Section>

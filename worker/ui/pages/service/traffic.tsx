@@ -1,27 +1,38 @@
 /** The requests that routers passed to a service: how many, how many failed, and how fast. */
 
-import { useState } from "hono/jsx/dom";
 import type { RequestCounts, ServiceTraffic } from "../../../protocol/services/traffic.ts";
 import { trafficText } from "../../../sdk/views/traffic.ts";
 import { get } from "../../client/api.ts";
 import { useRead } from "../../client/read.ts";
-import { Chart } from "../../parts/chart.tsx";
+import { Chart, type Period } from "../../parts/chart.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
 import { Empty, Section } from "../../parts/page.tsx";
 
-const RANGES = { minute: "Last hour", hour: "Last 2 days" } as const;
-type Step = keyof typeof RANGES;
+export const RANGES = {
+  minute: { title: "Last hour", age: "1h", seconds: 3_600 },
+  hour: { title: "Last 2 days", age: "2d", seconds: 172_800 },
+} as const;
+export type Step = keyof typeof RANGES;
 
-export function Traffic({ id }: { readonly id: string }) {
-  const [step, setStep] = useState<Step>("minute");
+interface Axis {
+  readonly step: Step;
+  readonly period: Period;
+}
+
+export function Traffic({
+  id,
+  onStep,
+  ...axis
+}: Axis & { readonly id: string; onStep(step: Step): void }) {
+  const { step } = axis;
   const asked = { id, step };
   const read = useRead(() => get("GET /services/traffic", asked), {
     keys: [asked],
     everyMs: 30_000,
   });
   const choice = (
-    <select aria-label="Period" onChange={() => setStep(step === "hour" ? "minute" : "hour")}>
-      {Object.entries(RANGES).map(([value, title]) => (
+    <select aria-label="Period" onChange={() => onStep(step === "hour" ? "minute" : "hour")}>
+      {Object.entries(RANGES).map(([value, { title }]) => (
         <option key={value} value={value} selected={value === step}>
           {title}
         </option>
@@ -30,26 +41,27 @@ export function Traffic({ id }: { readonly id: string }) {
   );
   return (
     <Section title="Requests" aside={choice}>
-      <Loaded read={read} what="the requests" show={(it) => <Drawn {...it} step={step} />} />
+      <Loaded read={read} what="the requests" show={(it) => <Drawn {...it} {...axis} />} />
     </Section>
   );
 }
 
-function Drawn({ total, steps: all, step }: ServiceTraffic & { readonly step: Step }) {
+function Drawn({ total, steps: all, step, period }: ServiceTraffic & Axis) {
   if (total.requests === 0) return <Empty>No router got a request in this period.</Empty>;
   // Routers report a minute after its end, so the last steps would look like a drop to zero.
   const last = all.findLastIndex(({ requests }) => requests > 0);
   const steps = all.slice(0, Math.max(last + 1, all.length - 2));
   const time = steps.map(({ start }) => Date.parse(start) / 1_000);
   const of = (field: keyof RequestCounts) => steps.map((it) => it[field] ?? null);
-  // A line needs two points, so a step without requests counts as zero.
-  const ms = (field: keyof RequestCounts) => steps.map((it) => Math.ceil(it[field] ?? 0));
+  // A step without requests has no latency, and is a gap.
+  const ms = (field: keyof RequestCounts) => of(field).map((it) => it && Math.ceil(it));
   const [counts, latencies] = trafficText(total).split("; ");
   return (
     <div class="charts">
       <Chart
         resource="requests"
         time={time}
+        period={period}
         title={`Requests per ${step}`}
         note={counts}
         lines={[
@@ -61,6 +73,7 @@ function Drawn({ total, steps: all, step }: ServiceTraffic & { readonly step: St
       <Chart
         resource="latency"
         time={time}
+        period={period}
         title="Latency in ms"
         note={latencies}
         lines={[

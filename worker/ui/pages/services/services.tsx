@@ -8,7 +8,7 @@ import { filterWord } from "../../../sdk/views/states.ts";
 import { firstLine } from "../../../std/first-line.ts";
 import { formatAmounts, formatCount } from "../../../std/readable.ts";
 import { useActions } from "../../client/actions.ts";
-import { serviceLink } from "../../client/links.ts";
+import { projectIdOf, serviceLink } from "../../client/links.ts";
 import { setParameters, useParameters } from "../../client/location.ts";
 import { useServices } from "../../client/services.ts";
 import { Command } from "../../parts/copy.tsx";
@@ -69,6 +69,11 @@ export const columns: readonly Column<ListedService>[] = [
   },
 ];
 
+const BY_PROJECT = {
+  of: ({ id }: ListedService): string => projectIdOf(id),
+  head: (id: string) => (id ? <a href={serviceLink(id)}>{`Project ${id}`}</a> : "No project"),
+};
+
 /** A row does not move while the pointer is over the table. */
 function ServiceTable({ services }: { readonly services: readonly ListedService[] }) {
   const [held, setHeld] = useState<readonly string[]>([]);
@@ -84,6 +89,7 @@ function ServiceTable({ services }: { readonly services: readonly ListedService[
         columns={columns}
         rows={services.toSorted((a, b) => place(a) - place(b))}
         keyOf={({ id }) => id}
+        groups={services.some(({ id }) => projectIdOf(id)) ? BY_PROJECT : undefined}
       />
     </div>
   );

@@ -1,4 +1,5 @@
 /** The agent map, with the room that is held for the queue. */
+
 import { useMemo } from "hono/jsx/dom";
 import { formatAmount, formatCount } from "../../../std/readable.ts";
 import { search } from "../../client/api.ts";
@@ -6,6 +7,7 @@ import { pageLink } from "../../client/links.ts";
 import { useRead } from "../../client/read.ts";
 import { Loaded } from "../../parts/loaded.tsx";
 import { Empty, Section } from "../../parts/page.tsx";
+import { resourceWord } from "../../text/chart.ts";
 import { groupAgents, groupings, type HeatAgent, heatFields, heldOn } from "../../text/heat.ts";
 import { HeatCanvas, HeatLegend } from "../agents/heat-canvas.tsx";
 
@@ -32,7 +34,7 @@ export function HeldRoom({ resource }: { readonly resource: string }) {
       <Empty>No agent is holding room for work in the queue.</Empty>
     ) : (
       <AgentMap agents={agents} resource={resource}>
-        {`${formatAmount(resource, held)} ${resource} held on ${where}`}
+        {`${formatAmount(resource, held)} ${resourceWord(resource)} held on ${where}`}
       </AgentMap>
     );
   };

@@ -1,10 +1,12 @@
 /** What each top-level role has now, against its quota. */
+
 import { formatAmount, formatCount } from "../../../std/readable.ts";
 import { pageLink, roleLink } from "../../client/links.ts";
 import { Empty, Section } from "../../parts/page.tsx";
 import { QuotaBar, QuotaKey } from "../../parts/quota-bar.tsx";
 import { roleColor } from "../../parts/role-color.ts";
 import { type Column, Table } from "../../parts/table.tsx";
+import { resourceWord } from "../../text/chart.ts";
 import type { RoleShare } from "../../text/sharing.ts";
 
 const ROLES_MAX = 8;
@@ -55,7 +57,7 @@ export function Shares({ resource, total, shares }: SharesProps) {
       {rows.length > 0 ? (
         <Table label="Shares" columns={columns} rows={rows} keyOf={({ role }) => role} />
       ) : (
-        <Empty>{`No role uses ${resource} or has a quota for it.`}</Empty>
+        <Empty>{`No role uses ${resourceWord(resource)} or has a quota for it.`}</Empty>
       )}
       <p hidden={shares.length === rows.length}>
         <a href={pageLink("roles")}>{formatCount(shares.length - rows.length, "more role")}</a>

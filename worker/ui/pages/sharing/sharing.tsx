@@ -14,7 +14,7 @@ import { QueueTable, useQueue } from "../../parts/queue-table.tsx";
 import { RoleBandsChart } from "../../parts/role-chart.tsx";
 import { Tabs } from "../../parts/tabs.tsx";
 import { useNowMs } from "../../parts/time.tsx";
-import { resourceTitle } from "../../text/chart.ts";
+import { resourceTitle, resourceWord } from "../../text/chart.ts";
 import { expectedStart } from "../../text/queue.ts";
 import { roleTree } from "../../text/roles.ts";
 import { type RoleShare, sharesOf } from "../../text/sharing.ts";
@@ -113,7 +113,7 @@ function Allocation({ resource, series, total, shares }: Use) {
         {total > 0 ? (
           <RoleBandsChart resource={resource} series={series} height={150} />
         ) : (
-          <Empty icon={Users}>{`No connected agent has ${resource}.`}</Empty>
+          <Empty icon={Users}>{`No connected agent has ${resourceWord(resource)}.`}</Empty>
         )}
       </Section>
       <Shares resource={resource} total={total} shares={shares} />

@@ -31,7 +31,7 @@ import { Empty, Page } from "../../parts/page.tsx";
 import { TaskState } from "../../parts/state.tsx";
 import { Tabs } from "../../parts/tabs.tsx";
 import { Time } from "../../parts/time.tsx";
-import { taskName } from "../../text/task-verdict.ts";
+import { frameworkTitle, taskName } from "../../text/task-verdict.ts";
 import { Definition } from "./definition.tsx";
 import { Files } from "./files.tsx";
 import { Summary } from "./summary.tsx";
@@ -88,7 +88,7 @@ function propertiesOf(task: TaskRecord) {
     Service: service && <a href={serviceLink(service)}>{service}</a>,
     Job: job && <a href={jobLink(job.name, { due })}>{job.name}</a>,
     Run: run && <a href={runLink(run)}>{run}</a>,
-    Framework: <a href={frameworkLink(framework.id)}>{framework.name || framework.id}</a>,
+    Framework: <a href={frameworkLink(framework.id)}>{frameworkTitle(framework)}</a>,
     Role: <a href={roleLink(role)}>{role}</a>,
     Agent: <a href={agentLink(agent.id)}>{agent.hostname || agent.id}</a>,
     Resources: formatAmounts(resources),

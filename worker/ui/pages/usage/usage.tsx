@@ -18,6 +18,7 @@ import { Tabs } from "../../parts/tabs.tsx";
 import { Time } from "../../parts/time.tsx";
 import { resourceNames } from "../../text/agent-verdict.ts";
 import { resourceTitle } from "../../text/chart.ts";
+import { frameworkTitle } from "../../text/task-verdict.ts";
 import { UsageCharts } from "./charts.tsx";
 import { Oversized } from "./oversized.tsx";
 
@@ -69,7 +70,7 @@ function hours(line: Line, measure: UsageMeasure, name: string): string {
 
 function nameOf({ role, user, framework, agent, day, hour }: Line) {
   if (role) return <a href={roleLink(role)}>{role}</a>;
-  if (framework) return <a href={frameworkLink(framework.id)}>{framework.name || framework.id}</a>;
+  if (framework) return <a href={frameworkLink(framework.id)}>{frameworkTitle(framework)}</a>;
   return agent ? (
     <a href={agentLink(agent.id)}>{agent.hostname || agent.id}</a>
   ) : (

@@ -11,7 +11,7 @@ import { agentLink, frameworkLink, type TaskTab, taskLink } from "../../client/l
 import { newEvents } from "../../client/live.ts";
 import { navigate } from "../../client/location.ts";
 import { Store, useStore } from "../../client/store.ts";
-import { taskName } from "../../text/task-verdict.ts";
+import { frameworkTitle, taskName } from "../../text/task-verdict.ts";
 import { confirmKill } from "../kill.tsx";
 import { Empty } from "../page.tsx";
 import { TaskState } from "../state.tsx";
@@ -50,7 +50,7 @@ export const taskColumns: readonly ListColumn<TaskRecord>[] = [
     kind: "extra",
     width: "2fr",
     sort: "framework",
-    cell: ({ framework: { id, name } }) => <a href={frameworkLink(id)}>{name || id}</a>,
+    cell: ({ framework }) => <a href={frameworkLink(framework.id)}>{frameworkTitle(framework)}</a>,
   },
   { head: "Role", kind: "extra", width: "1.2fr", sort: "role", cell: ({ role }) => role },
   {
