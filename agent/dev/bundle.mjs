@@ -77,7 +77,11 @@ const IMPORT_WORKER_BUNDLE = {
     })),
 };
 /** The test kit finds the command two folders above its own file, as it does in the sources. */
-const LIBRARY_ENTRIES = { sdk: "worker/sdk/index.ts", "testing/index": "agent/testing/index.ts" };
+const LIBRARY_ENTRIES = {
+  sdk: "worker/sdk/index.ts",
+  compose: "agent/compose/index.ts",
+  "testing/index": "agent/testing/index.ts",
+};
 /**
  * The test kit's CommonJS dependencies load Node's modules with `require`. `REQUIRE_BANNER` would
  * also go into the SDK, so each such module gets an ES module that imports it.
@@ -94,7 +98,7 @@ const IMPORT_REQUIRED_BUILTINS = {
     }));
   },
 };
-/** One build, so that both share one copy of the SDK, which imports nothing of Node. */
+/** One build, so that all share one copy of the SDK, which imports nothing of Node. */
 const LIBRARIES = {
   entryPoints: LIBRARY_ENTRIES,
   splitting: true,

@@ -36,7 +36,7 @@ export async function applyDefinitions(target: CommandTarget, source: Definition
     await runCommand(target, ["apply", `--file=${isUrl ? fileURLToPath(source) : source}`]);
     return;
   }
-  const { jsonOf } = await import("../cli/toolkit/definitions/definition-file.ts");
+  const { jsonOf } = await import("../publish/definitions.ts");
   await runCommand(target, ["apply", "--file=-"], { input: jsonOf(source, "apply") });
 }
 

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { build } from "esbuild";
-import { archiveOf, digestOfContent } from "../../agent/cli/commands/compose/local-folder.ts";
+import { archiveOf, digestOfContent } from "../../agent/compose/local-folder.ts";
 import { withArchive } from "../../agent/containerizer/images/project-archive.ts";
 import { updateFiles } from "../../agent/containerizer/images/update-files.ts";
 import { assert } from "../../worker/std/assert.ts";

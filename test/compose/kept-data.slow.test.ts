@@ -1,7 +1,7 @@
 /** Which image a Compose service gets, and where its data is kept. */
 import { chmodSync, mkdirSync, rmSync, symlinkSync, truncateSync } from "node:fs";
 import { describe, expect, test, vi } from "vitest";
-import { volumeNameOf } from "../../agent/cli/commands/compose/project-tree.ts";
+import { volumeNameOf } from "../../agent/compose/project-tree.ts";
 import { NOT_UPDATED } from "../../worker/protocol/project-files.ts";
 import { machine } from "../frameworks/api/project.ts";
 import { MemoryBucket } from "../support/memory-bucket.ts";

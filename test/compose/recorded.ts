@@ -12,7 +12,7 @@ import { dirname, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { expect, onTestFinished } from "vitest";
 import { parse, stringify } from "yaml";
-import { relativePwd } from "../../agent/cli/commands/compose/bind-sources.ts";
+import { relativePwd } from "../../agent/compose/bind-sources.ts";
 import { openProject } from "../frameworks/api/project.ts";
 import { imitateDocker } from "../simulator/data/compose/docker.ts";
 
@@ -40,12 +40,15 @@ export async function open(text: string, files: Files = {}, agents = undefined) 
   let newest = 1;
   /** Points every tag to the next image, whose digest ends in its number. */
   const publish = (): number => ++newest;
-  const run = async (line: string, how = {}) => {
+  const withDocker = <T>(work: () => Promise<T>): Promise<T> => {
     const restore = imitateDocker(
       () => newest,
       (words) => replay(file, folder, words).replaceAll(TOP, top),
     );
-    const { code, out, err } = await project.start(line.trim(), how).end().finally(restore);
+    return work().finally(restore);
+  };
+  const run = async (line: string, how = {}) => {
+    const { code, out, err } = await withDocker(() => project.start(line.trim(), how).end());
     await project.cluster.advance(30_000);
     return { code, out: out.replaceAll(top, TOP), err: err.replaceAll(top, TOP) };
   };
@@ -57,7 +60,7 @@ export async function open(text: string, files: Files = {}, agents = undefined) 
       stdio: "pipe",
     }).toString();
   const stored = (name: string) => project.services.definition(`/shop/${name}`);
-  return { ...project, folder, write, run, apply, git, stored, publish };
+  return { ...project, folder, write, run, apply, git, stored, publish, withDocker };
 }
 
 export function recordingsIn(file: string): Recording[] {

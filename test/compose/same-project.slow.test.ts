@@ -2,7 +2,7 @@
 import { cpSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { volumeNameOf } from "../../agent/cli/commands/compose/project-tree.ts";
+import { volumeNameOf } from "../../agent/compose/project-tree.ts";
 import { requirement } from "../support/require.ts";
 import { open, web } from "./in-memory.ts";
 

@@ -49,3 +49,11 @@ function characterAt(
   }
   return undefined;
 }
+
+const PLAIN = /^[ -~]*$/;
+const CONTROLS = /[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu;
+
+/** Keeps a name in a message on one line, and at a known width. */
+export function printable(text: string): string {
+  return PLAIN.test(text) ? text : shownFileName(text).replace(CONTROLS, "?");
+}

@@ -18,7 +18,7 @@ export interface OperationQuestion {
 
 /** How a caller follows and controls an operation, such as a move or a restore. */
 export interface OperationCallbacks {
-  /** Ends the operation. A move or restore keeps the old volumes, unless it has attached the new. */
+  /** Ends the operation. A move or restore keeps the old volumes, unless the new are attached. */
   readonly signal?: AbortSignal | undefined;
   /** Receives a line for each step. */
   onProgress?(line: string): void;
@@ -34,6 +34,18 @@ export interface Context extends OperationCallbacks {
 
 export function fail(message: string): never {
   throw new SchedulerError("REFUSED", message);
+}
+
+/** Whether `fail` threw it, as opposed to a request that failed. */
+export function isRefusal(error: unknown): error is SchedulerError {
+  return SchedulerError.is(error, "REFUSED") && error.status === undefined;
+}
+
+/** The caller gave an operation an invalid option. A command reports it as wrong usage. */
+export class OptionError extends SchedulerError {}
+
+export function failOption(message: string): never {
+  throw new OptionError("INVALID_CALL", message);
 }
 
 export function failIfAborted(signal: AbortSignal | undefined): void {

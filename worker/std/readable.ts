@@ -78,3 +78,9 @@ export function formatAge(timeMs: number, nowMs: number): string {
   if (ms < 5_000) return "just now";
   return timeMs < nowMs ? `${formatSpan(ms)} ago` : `in ${formatSpan(ms)}`;
 }
+
+/** Lists the last `count` names and counts the rest. */
+export function lastOf(names: readonly string[], count: number): string {
+  const more = names.length > count ? `, and ${names.length - count} more` : "";
+  return `${names.slice(-count).join(", ")}${more}`;
+}

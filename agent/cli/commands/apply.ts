@@ -1,10 +1,11 @@
-/** `rimrock apply`: sorts definitions by kind, and hands them to `job add` and `service deploy`. */
+/** `rimrock apply`: sorts definitions by kind, for `job create` and `service deploy`. */
 
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { kindOfDefinition } from "../../../worker/protocol/definition-kind.ts";
 import { isObject } from "../../../worker/protocol/wire/descriptor.ts";
 import { shellLine } from "../../../worker/std/shell-words.ts";
+import { type Definition, joinedJson, nameSources } from "../../publish/definitions.ts";
 import { yesFlag } from "../toolkit/change.ts";
 import {
   type CommandContext,
@@ -14,15 +15,9 @@ import {
   fail,
   failUsage,
 } from "../toolkit/command.ts";
-import {
-  type Definition,
-  joinedJson,
-  nameSources,
-  readEachDefinition,
-  registryFlag,
-} from "../toolkit/definitions/definition-file.ts";
+import { readEachDefinition, registryFlag } from "../toolkit/definitions/definition-file.ts";
+import { isCompose } from "../toolkit/definitions/detect-compose.ts";
 import { printJson } from "../toolkit/terminal/print.ts";
-import { isCompose } from "./compose/detect.ts";
 import { saveJobs } from "./job/save.ts";
 import { anywayFlag, change, changeFlags } from "./service/changes.ts";
 import { WAIT_HELP } from "./service/wait.ts";
@@ -94,7 +89,7 @@ ${WAIT_HELP}`,
     if (composed !== undefined) {
       if (composed !== paths[0] || (paths.length > 1 && paths.some(isDirectory)))
         failUsage(`${composed} is a Compose project; apply it by itself`);
-      const { applyCompose } = await import("./compose/apply-compose.ts");
+      const { applyCompose } = await import("./apply-compose.ts");
       const apply: Part["apply"] = (...given) => applyCompose(paths, ...given);
       if (values.print) return await apply(context, values);
       return await applyAll([{ kind: "services", apply }], context, values);

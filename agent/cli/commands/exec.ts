@@ -7,6 +7,7 @@ import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { pause } from "../../../worker/sdk/back-off.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import { Inbox } from "../../../worker/sdk/scheduler/inbox.ts";
+import { dataPart } from "../../../worker/sdk/task-io/process-input.ts";
 import {
   type CommandContext,
   defineCommand,
@@ -19,7 +20,7 @@ import { EXIT_INTERRUPTED, EXIT_NO_STATUS } from "../toolkit/exit-code.ts";
 import { TASK_HELP } from "../toolkit/lookup/task-aliases.ts";
 import { lookUpTask } from "../toolkit/lookup/task-lookup.ts";
 import { pairs } from "../toolkit/tasks/run-command.ts";
-import { dataPart, type Place, placeOf } from "../toolkit/tasks/task-place.ts";
+import { type Place, placeOf } from "../toolkit/tasks/task-place.ts";
 import { warn } from "../toolkit/terminal/print.ts";
 
 export const exec = defineCommand({

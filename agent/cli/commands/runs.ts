@@ -8,7 +8,7 @@ import { stateCounts } from "../../../worker/sdk/views/states.ts";
 import { firstLine } from "../../../worker/std/first-line.ts";
 import { formatAge, formatCount, formatNumber } from "../../../worker/std/readable.ts";
 import { repeatedKey } from "../../../worker/std/repeated-key.ts";
-import type { PublishOptions } from "../toolkit/build/publish.ts";
+import type { PublishOptions } from "../../publish/build/publish.ts";
 import { confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
 import {
   type CommandContext,

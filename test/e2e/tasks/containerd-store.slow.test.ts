@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { gzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { chooseImages } from "../../../agent/cli/commands/compose/images.ts";
+import { chooseImages } from "../../../agent/compose/images.ts";
 import { type DockerDaemon, startDockerDaemon } from "../../support/docker-daemon.ts";
 import { startImageRegistry } from "../../support/image-registry.ts";
 import { requirement } from "../../support/require.ts";

@@ -1,6 +1,6 @@
 /** Segments of the private network, as the control plane sees them. */
 import { expect, test } from "vitest";
-import { networkOf } from "../../../agent/cli/commands/compose/network.ts";
+import { networkOf } from "../../../agent/compose/network.ts";
 import { endpointSource } from "../../../worker/frameworks/services/api/endpoint-source.ts";
 import { placesIn } from "../../../worker/frameworks/services/api/endpoints-of.ts";
 import { machine, openProject } from "./project.ts";

@@ -1,9 +1,9 @@
 /** The table of docs/reference/limits.md equals the constants. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import * as pack from "../../../agent/cli/toolkit/files/pack.ts";
 import * as agent from "../../../agent/core/limits.ts";
 import { agentOptions } from "../../../agent/options/table.ts";
+import * as pack from "../../../agent/publish/files/pack.ts";
 import { LIFETIME_SECONDS } from "../../../worker/auth/envelopes.ts";
 import { CREDENTIALS_MAX } from "../../../worker/core/operator/rimrock/credentials.ts";
 import { HOOKS_MAX } from "../../../worker/core/operator/rimrock/hooks.ts";

@@ -1,8 +1,8 @@
 /** What `restart`, `depends_on` and `healthcheck` become. */
 import * as v from "valibot";
 import { expect, test } from "vitest";
-import { lifecycleOf } from "../../../agent/cli/commands/compose/lifecycle.ts";
-import { projectSchema } from "../../../agent/cli/commands/compose/model.ts";
+import { lifecycleOf } from "../../../agent/compose/lifecycle.ts";
+import { projectSchema } from "../../../agent/compose/model.ts";
 
 /** Converts the service `a`, on which `b` depends if there is a `condition`. */
 function convert(a, { condition, image } = {}) {

@@ -13,8 +13,8 @@ import {
   unpackLocally,
   uploadedArchive,
 } from "../../../agent/cli/commands/cp/local.ts";
-import { unpackInContainer } from "../../../agent/cli/toolkit/tasks/container-archive.ts";
 import { writeMember } from "../../../agent/containerizer/images/tar-blocks.ts";
+import { unpackInContainer } from "../../../agent/publish/container-archive.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import { FakeCli } from "./fake-cli.ts";
 
@@ -103,9 +103,7 @@ test("an upload whose input is rejected fails, even if tar keeps waiting", async
     sendAgentInput: () => Promise.reject(rejection),
     openAgentStream: async (_agent, _call, signal) => new PassThrough({ signal }),
   };
-  const id = { value: "a" };
-  const statuses = [{ container_status: { container_id: id } }];
-  const task = { task_id: id, agent_id: id, state: "TASK_RUNNING", statuses };
+  const task = { agentId: "a", container: { value: "a" }, label: "a" };
   const { signal } = new AbortController();
   const upload = unpackInContainer({ operator }, { task, path: "/" }, Readable.from([]), signal);
   await Promise.all([expect(upload).rejects.toBe(rejection), vi.runAllTimersAsync()]);

@@ -2,8 +2,8 @@ import { execFileSync } from "node:child_process";
 import { buffer } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
-import { openScratchFile, savedLayers } from "../../../agent/cli/toolkit/build/saved-image.ts";
 import { findProgram } from "../../../agent/containerizer/supervisor/host-tools.ts";
+import { openScratchFile, savedLayers } from "../../../agent/publish/build/saved-image.ts";
 import { tarOf } from "../../support/tar.ts";
 
 const layer = tarOf([{ name: "data", content: "x".repeat(3_000_000) }]);

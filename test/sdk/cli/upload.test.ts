@@ -1,9 +1,9 @@
 import { expect, test, vi } from "vitest";
-import { Uploader } from "../../../agent/cli/toolkit/build/upload.ts";
+import { Uploader } from "../../../agent/publish/build/upload.ts";
 
 function openUploader() {
   const blobs = { putPart: vi.fn(), commit: vi.fn(async () => {}) };
-  const context = { operator: { blobs }, terminal: { err: () => {} } };
+  const context = { operator: { blobs } };
   return { ...blobs, uploader: new Uploader(context, "red") };
 }
 

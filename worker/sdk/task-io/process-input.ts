@@ -70,3 +70,7 @@ function recordOf(attach_container_input: Part): Uint8Array {
   const call = { type: "ATTACH_CONTAINER_INPUT", attach_container_input } as const;
   return encodeRecord(encodeProtobuf("mesos.v1.agent.Call", call));
 }
+
+export function dataPart(data: Uint8Array): agent.CallAttachContainerInput {
+  return { type: "PROCESS_IO", process_io: { type: "DATA", data: { type: "STDIN", data } } };
+}

@@ -11,8 +11,10 @@ import { text } from "node:stream/consumers";
 import { createGunzip } from "node:zlib";
 import { DIGEST } from "../../../../worker/protocol/blobs.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
-import { Uploader } from "../../toolkit/build/upload.ts";
+import { isRefusal } from "../../../../worker/sdk/operation.ts";
+import { Uploader } from "../../../publish/build/upload.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
+import { localContext } from "../../toolkit/local-context.ts";
 import { warn } from "../../toolkit/terminal/print.ts";
 import type { BlobName } from "./inventory.ts";
 
@@ -60,7 +62,7 @@ export class SavedBlobs {
 
   /** Returns whether the cluster has the blob afterwards. An image follows its layers. */
   async upload(blob: BlobName): Promise<boolean> {
-    const uploader = new Uploader(this.#context, blob.role);
+    const uploader = new Uploader(localContext(this.#context), blob.role);
     const name = blob.digest.slice(0, 19);
     try {
       const [[missing], path] = [await uploader.missing([blob.digest]), await this.#find(blob)];
@@ -71,7 +73,7 @@ export class SavedBlobs {
       if (missing) await uploader.upload([missing, content]);
       return true;
     } catch (error) {
-      if (!SchedulerError.is(error)) throw error;
+      if (isRefusal(error) || !SchedulerError.is(error)) throw error;
       warn(this.#context, `cannot upload ${name}: ${error.message}`);
       return false;
     }

@@ -5,16 +5,18 @@ import { posix, resolve } from "node:path";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { errnoOf } from "../../../containerizer/host/files.ts";
 import { LayerError } from "../../../containerizer/images/tar-members.ts";
-import { type CommandContext, fail, failUsage } from "../../toolkit/command.ts";
-import { serviceNamed, taskLabel, workloadNamesOf } from "../../toolkit/lookup/task-aliases.ts";
-import { lookUpTask } from "../../toolkit/lookup/task-lookup.ts";
 import {
   type ContainerPath,
   containerArchive,
+  type RunningTask,
   splitPath,
   statInContainer,
   unpackInContainer,
-} from "../../toolkit/tasks/container-archive.ts";
+} from "../../../publish/container-archive.ts";
+import { type CommandContext, fail, failUsage } from "../../toolkit/command.ts";
+import { localContext } from "../../toolkit/local-context.ts";
+import { serviceNamed, taskLabel, workloadNamesOf } from "../../toolkit/lookup/task-aliases.ts";
+import { lookUpTask } from "../../toolkit/lookup/task-lookup.ts";
 import { untilInterrupted } from "../../toolkit/tasks/log-view.ts";
 import { placeOf } from "../../toolkit/tasks/task-place.ts";
 import { warn } from "../../toolkit/terminal/print.ts";
@@ -46,13 +48,13 @@ export function copy(context: CommandContext, how: { followsLink: boolean }): Pr
     const copying = { ...how, context, signal };
     try {
       const task = await lookUpTask(context, word);
-      const place = { task, path: await absolutePath(context, task, path) };
+      const place = { task: running(task), path: await absolutePath(context, task, path) };
       if (from) await download(copying, place, destination);
       else {
         const tasks = await instancesMeant(context, task, word);
         if (source === "-" && tasks.length > 1)
           fail(`standard input can go to only one instance of ${word}, such as ${taskLabel(task)}`);
-        for (const each of tasks) await upload(copying, source, { ...place, task: each });
+        for (const each of tasks) await upload(copying, source, { ...place, task: running(each) });
       }
     } catch (error) {
       if (error instanceof LayerError) fail(`cannot copy ${source}: ${error.message}`);
@@ -62,6 +64,10 @@ export function copy(context: CommandContext, how: { followsLink: boolean }): Pr
     }
     return 0;
   });
+}
+
+function running(task: mesos.Task): RunningTask {
+  return { ...placeOf(task), label: taskLabel(task) };
 }
 
 async function absolutePath({ operator }: CommandContext, task: mesos.Task, path: string) {
@@ -87,9 +93,9 @@ async function instancesMeant(context: CommandContext, task: mesos.Task, word: s
 async function download(copying: Copying, source: ContainerPath, local: string): Promise<void> {
   const { context, signal, followsLink } = copying;
   const { path, kind } = await remoteKind(copying, source, { followsLink });
-  if (kind === undefined) fail(`${source.path} does not exist in ${taskLabel(source.task)}`);
+  if (kind === undefined) fail(`${source.path} does not exist in ${source.task.label}`);
   const [member, name] = [splitPath(path)[1], nameOf(source.path)];
-  const archive = containerArchive(context, { ...source, path }, signal);
+  const archive = containerArchive(localContext(context), { ...source, path }, signal);
   if (local === "-") {
     if (context.keyboard.size()) fail("a tar archive is not for a terminal; redirect the output");
     const named = member === name ? archive : renamedArchive(archive, { from: member, to: name });
@@ -115,7 +121,7 @@ async function upload(copying: Copying, local: string, to: ContainerPath): Promi
   if (local === "-") {
     if (found.kind !== "FOLDER") fail(`${to.path} must be an existing folder to take an archive`);
     const input = uploadedArchive(context.keyboard.bytes());
-    return await unpackInContainer(context, to, input, signal);
+    return await unpackInContainer(localContext(context), to, input, signal);
   }
   const stat = await (followsLink ? fs.stat : fs.lstat)(local).catch(ifMissing);
   if (stat === undefined) fail(`${local} does not exist`);
@@ -124,13 +130,13 @@ async function upload(copying: Copying, local: string, to: ContainerPath): Promi
   // A conflict at the top can be rejected before anything is copied.
   if (found.kind === "FOLDER" && as !== ".") {
     const path = `${folder}/${as}`;
-    const old = await statInContainer(context, { ...to, path }, signal);
+    const old = await statInContainer(localContext(context), { ...to, path }, signal);
     if (old && (old.type === "5") !== (kind === "FOLDER"))
       fail(`cannot replace ${path} with ${local}: only one of them is a folder`);
   }
   const path = followsLink ? await fs.realpath(local) : local;
   const input = localArchive(path, as, (problem) => warn(context, problem));
-  await unpackInContainer(context, { ...to, path: folder }, input, signal);
+  await unpackInContainer(localContext(context), { ...to, path: folder }, input, signal);
 }
 
 /** The folder that gets the copy, and its name there. `real`: the destination after its links. */
@@ -157,7 +163,7 @@ async function remoteKind(
   { followsLink }: { readonly followsLink: boolean },
 ): Promise<{ readonly path: string; readonly kind: Kind }> {
   for (let [path, links] = [given, 0]; links < LINKS_MAX; links++) {
-    const found = await statInContainer(context, { task, path }, signal);
+    const found = await statInContainer(localContext(context), { task, path }, signal);
     if (found?.type !== "2" || !followsLink)
       return { path, kind: found && (found.type === "5" ? "FOLDER" : "FILE") };
     const link = Buffer.from(found.link, "latin1").toString();

@@ -8,6 +8,7 @@ import {
   scheduleOf,
 } from "../../../../worker/protocol/jobs/job.ts";
 import { artifactOf } from "../../../../worker/protocol/task-files.ts";
+import { type LocalContent, readFileFlags } from "../../../publish/files/local-files.ts";
 import {
   type CommandContext,
   type Flags,
@@ -16,7 +17,7 @@ import {
   orFail,
 } from "../../toolkit/command.ts";
 import { parseEach } from "../../toolkit/command-line/parse.ts";
-import { type LocalContent, readFileFlags } from "../../toolkit/files/local-files.ts";
+import { localContext } from "../../toolkit/local-context.ts";
 import {
   deviceFields,
   imageOf,
@@ -170,8 +171,8 @@ export async function settingsOf(
     startDeadlineSeconds: seconds(values["start-deadline"]),
   } satisfies Fields;
   if (archive) {
-    const { publishFiles } = await import("../../toolkit/build/publish.ts");
-    await publishFiles(context, archive, {
+    const { publishFiles } = await import("../../../publish/build/publish.ts");
+    await publishFiles(localContext(context), archive, {
       kind: "job",
       role,
       name: values.name,

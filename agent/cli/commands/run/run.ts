@@ -23,6 +23,7 @@ import {
 } from "../../../../worker/sdk/run-task.ts";
 import { longLived } from "../../../../worker/sdk/scheduler/long-lived.ts";
 import { formatCount } from "../../../../worker/std/readable.ts";
+import { type LocalContent, readFileFlags } from "../../../publish/files/local-files.ts";
 import {
   type CommandContext,
   defineCommand,
@@ -38,7 +39,7 @@ import {
   EXIT_TIMEOUT,
   exitCodeOf,
 } from "../../toolkit/exit-code.ts";
-import { type LocalContent, readFileFlags } from "../../toolkit/files/local-files.ts";
+import { localContext } from "../../toolkit/local-context.ts";
 import {
   deviceFields,
   imageOf,
@@ -273,8 +274,8 @@ async function uploadFiles(
   archive: LocalContent["archive"],
 ): Promise<void> {
   if (archive === undefined) return;
-  const { publishFiles } = await import("../../toolkit/build/publish.ts");
-  await publishFiles(context, archive, { kind: "run", role });
+  const { publishFiles } = await import("../../../publish/build/publish.ts");
+  await publishFiles(localContext(context), archive, { kind: "run", role });
 }
 
 const AGENTS_READ = 1_000;

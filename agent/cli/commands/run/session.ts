@@ -5,8 +5,9 @@ import { holderOf, LEASE } from "../../../../worker/protocol/interactive-run.ts"
 import type { RunDefinition } from "../../../../worker/protocol/runs.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { commandInfo, nameOf } from "../../../../worker/sdk/run-task.ts";
+import { dataPart } from "../../../../worker/sdk/task-io/process-input.ts";
 import { type CommandContext, failUsage } from "../../toolkit/command.ts";
-import { dataPart, placeOf } from "../../toolkit/tasks/task-place.ts";
+import { placeOf } from "../../toolkit/tasks/task-place.ts";
 import { ExecSession, terminalOf } from "../exec.ts";
 
 export interface SessionFlags {

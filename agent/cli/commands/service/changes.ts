@@ -6,6 +6,11 @@ import type {
   Plan,
 } from "../../../../worker/protocol/services/answers.ts";
 import { isObject } from "../../../../worker/protocol/wire/descriptor.ts";
+import {
+  deletionQuestion,
+  RejectedPlanError,
+  requireAccepted,
+} from "../../../../worker/sdk/service-plan.ts";
 import { shellLine } from "../../../../worker/std/shell-words.ts";
 import { ask, canAsk, confirmOrFail, printDone, yesFlag } from "../../toolkit/change.ts";
 import {
@@ -72,32 +77,31 @@ export async function change(
   return judgePlan(changed.plan, values);
 }
 
-export function judgePlan({ services, locked_by }: Plan, { force, anyway }: Values): number {
-  const unfit = services.find(({ misfit }) => misfit?.impossible);
-  if (unfit && !anyway)
-    fail(
-      `this change would be rejected because ${unfit.id} cannot run on this cluster; use --anyway to deploy it and leave it pending`,
-    );
-  if (!force && locked_by.length > 0)
-    fail(
-      `this change would be rejected because deployment ${locked_by[0]} is in progress; use --force to override it`,
-    );
-  return 0;
+export function judgePlan(plan: Plan, values: Values): number {
+  try {
+    requireAccepted(plan, values);
+    return 0;
+  } catch (error) {
+    return failRejected(error);
+  }
 }
 
-export async function confirmDeletion(
+/** Names the flag that overrides a rejected plan. Other errors pass. */
+export function failRejected(error: unknown): never {
+  if (!(error instanceof RejectedPlanError)) throw error;
+  const effect = { anyway: "deploy it and leave it pending", force: "override it" }[error.option];
+  return fail(`${error.reason}; use --${error.option} to ${effect}`);
+}
+
+async function confirmDeletion(
   context: CommandContext,
   { plan }: Changed,
   values: Values,
 ): Promise<void> {
-  const deleted = plan.services.filter(({ action }) => action === "delete");
-  if (deleted.length === 0) return;
+  const question = deletionQuestion(plan);
+  if (question === undefined) return;
   judgePlan(plan, values);
-  const ids = deleted.map(({ id }) => id);
-  const data = deleted.some((service) => service.destroys_data)
-    ? ", and permanently destroy the persistent volumes"
-    : "";
-  await confirmOrFail(context, `Delete ${lastOf(ids, 10)}${data}?`);
+  await confirmOrFail(context, question.text);
 }
 
 export const deploy = defineCommand({

@@ -6,6 +6,7 @@
 import { version } from "../../../../package.json";
 import type { ClockOptions } from "../../../../worker/sdk/clock.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
+import { OptionError } from "../../../../worker/sdk/operation.ts";
 import { defined } from "../../../../worker/std/assert.ts";
 import type { Command, CommandContext, Terminal } from "../command.ts";
 import { CommandExit, type Environment, EXIT_FAILED, EXIT_USAGE } from "../command.ts";
@@ -79,6 +80,10 @@ export async function runCli(
       // A failure may quote names that tasks chose.
       warn({ terminal }, error.exitCode === EXIT_FAILED ? printable(error.message) : error.message);
       return error.exitCode;
+    }
+    if (error instanceof OptionError) {
+      warn({ terminal }, error.message);
+      return EXIT_USAGE;
     }
     const login = SchedulerError.is(error, "UNAUTHENTICATED") && context?.contextName;
     const advice = login

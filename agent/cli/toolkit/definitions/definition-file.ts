@@ -5,21 +5,23 @@ import { dirname, extname } from "node:path";
 import {
   type DefinitionKind,
   foreignFormat,
-  kindOfDefinition,
   NOMAD_JOB,
 } from "../../../../worker/protocol/definition-kind.ts";
 import { REQUEST_BYTES } from "../../../../worker/protocol/limits.ts";
-import { isObject } from "../../../../worker/protocol/wire/descriptor.ts";
 import { parseYaml } from "../../../../worker/sdk/definition-yaml.ts";
-import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import { ok, type Result } from "../../../../worker/std/result.ts";
 import { errnoOf } from "../../../containerizer/host/files.ts";
 import { decodeText, parseJsonFile } from "../../../options/text-files.ts";
-import type { PublishOptions } from "../build/publish.ts";
+import type { PublishOptions } from "../../../publish/build/publish.ts";
+import {
+  type Definition,
+  joinedJson,
+  resolveDefinitions,
+  type WrittenDefinition,
+} from "../../../publish/definitions.ts";
 import { type CommandContext, type Flags, fail, type Keyboard } from "../command.ts";
-import { type LocalContent, type Origin, withLocalFiles } from "../files/local-files.ts";
+import { localContext } from "../local-context.ts";
 import { readAll } from "../terminal/hidden-input.ts";
-import { printable, warn } from "../terminal/print.ts";
 import { runModule } from "./definition-module.ts";
 
 const HCL_JOB = /^job "[^"\n]+" \{\s*$/m;
@@ -36,18 +38,6 @@ export const registryFlag = {
   },
 } as const satisfies Flags;
 
-export interface WrittenDefinition extends Omit<Definition, "json"> {
-  /** The base of its relative paths. Default: the current folder. */
-  readonly folder: string | undefined;
-}
-
-export interface Definition {
-  /** The file's path, or "standard input". */
-  readonly source: string;
-  readonly value: unknown;
-  readonly json: string;
-}
-
 /** The definitions of all files, as one JSON text. */
 export async function readDefinitions(
   context: CommandContext,
@@ -56,11 +46,6 @@ export async function readDefinitions(
   options: PublishOptions,
 ): Promise<string> {
   return joinedJson(await readEachDefinition(context, paths, kind, options));
-}
-
-export function joinedJson(definitions: readonly Definition[]): string {
-  const texts = definitions.map(({ json }) => json);
-  return texts.length === 1 ? texts.join() : `[${texts.join()}]`;
 }
 
 export async function readEachDefinition(
@@ -87,50 +72,7 @@ export async function readEachDefinition(
       definitions.push({ source, value, folder });
     }
   }
-  return await resolveDefinitions(context, definitions, { ...options, kind });
-}
-
-/** Reads `files`, and replaces `build` with `image`. With `plan`, it builds and uploads nothing. */
-export async function resolveDefinitions(
-  context: CommandContext,
-  definitions: readonly WrittenDefinition[],
-  { kind, ...options }: PublishOptions & { readonly kind?: DefinitionKind | undefined },
-): Promise<readonly Definition[]> {
-  const pending: LocalContent[] = [];
-  const read = definitions.map(({ source, value, folder }) => {
-    const origin: Origin = {
-      folder,
-      kind,
-      refuse: (reason) => fail(`${source}: ${reason}`),
-      warn: (message) => warn(context, printable(`${source}: ${message}`)),
-    };
-    const filled = withLocalFiles(JSON.parse(jsonOf(value, source)), origin, pending);
-    return { source, value, filled };
-  });
-  const current = (): Definition[] =>
-    read.map(({ filled, ...rest }) => ({ ...rest, json: JSON.stringify(filled) }));
-  if (pending.length === 0) return current();
-  const planServices = async () => {
-    const sent = current().filter(
-      ({ value }) => (kind ?? (isObject(value) && kindOfDefinition(value))) === "service",
-    );
-    if (sent.length === 0) return [];
-    const planning = context.operator.services.deploy(joinedJson(sent), { plan: true });
-    return (await planning.catch((error: unknown) => nameSources(error, sent))).plan.services;
-  };
-  await (await import("../build/publish.ts")).publish(context, pending, options, planServices);
-  return current();
-}
-
-/** The cluster names a definition by its index in the request. */
-export function nameSources(error: unknown, sent: readonly Definition[]): never {
-  const text = SchedulerError.is(error) ? (error.serverMessage ?? "") : "";
-  const named = text.replace(/(?<=[:.?] )\[(\d+)\](?:\.|: )/g, (whole, index: string) => {
-    const source = sent[Number(index)]?.source;
-    return source === undefined ? whole : `${source}: `;
-  });
-  if (named !== text) fail(named);
-  throw error;
+  return await resolveDefinitions(localContext(context), definitions, { ...options, kind });
 }
 
 /** The path "-" stands for standard input. */
@@ -160,24 +102,4 @@ async function parse(text: string, path: string): Promise<Result<unknown, string
   // YAML's flow style also starts with a bracket. A quoted first key means JSON, and its errors.
   const isFlow = ending !== ".json" && /^[\s[]*\{\s*[a-z]/i.test(text);
   return json.ok || !isFlow ? json : await parseYaml(text);
-}
-
-/** Refuses the values that JSON would silently turn into "not given". */
-export function jsonOf(definition: unknown, name: string): string {
-  if (typeof definition !== "object" || definition === null)
-    fail(`${name}: a definition must be an object, not ${String(definition).slice(0, 40)}`);
-  try {
-    return JSON.stringify(definition, (field, value: unknown) => {
-      if (typeof value === "bigint") return Number(value);
-      if (typeof value === "number" && !Number.isFinite(value))
-        fail(`${name}: ${field} is ${value}, but must be a finite number`);
-      const kind = [Function, Map, Set, Promise].find((type) => value instanceof type);
-      return kind
-        ? fail(`${name}: ${field} is a ${kind.name}; a definition can contain only JSON data`)
-        : value;
-    });
-  } catch (cause) {
-    if (cause instanceof TypeError) fail(`${name}: a definition has a circular reference`);
-    throw cause;
-  }
 }

@@ -4,10 +4,12 @@
  * Tries ids, then names, then aliases, then id prefixes, and stops at the first kind that matches,
  * so that an exact word is never ambiguous with a prefix.
  */
+
 import type { ListedService } from "../../../../worker/protocol/services/answers.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import { allPages } from "../../../../worker/sdk/pages.ts";
 import { nearest } from "../../../../worker/std/nearest.ts";
+import { lastOf } from "../../../../worker/std/readable.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
 import { fail } from "../command.ts";
 
@@ -69,11 +71,7 @@ export function onlyOne<T>(word: string, found: readonly T[], noun: Noun<T>): Re
   return err(`"${word}" matches ${found.length} ${noun.noun}s; specify one of: ${list}`);
 }
 
-/** Lists the last `count` names and counts the rest. */
-export function lastOf(names: readonly string[], count: number): string {
-  const more = names.length > count ? `, and ${names.length - count} more` : "";
-  return `${names.slice(-count).join(", ")}${more}`;
-}
+export { lastOf };
 
 /** An object's id, and how messages refer to it: "agent node-7 (S1)". */
 export interface Named {

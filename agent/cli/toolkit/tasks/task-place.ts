@@ -3,7 +3,6 @@
 import { shortId } from "../../../../worker/protocol/ids.ts";
 import type { OutputStream } from "../../../../worker/protocol/task-output.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
-import type * as agent from "../../../../worker/protocol/v1/agent.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import { sandboxPlace, type TaskIds } from "../../../../worker/sdk/task-io/task-output.ts";
@@ -224,8 +223,4 @@ export function placeOf(task: mesos.Task): Place {
     fail(`task ${name} is not running yet (${state}); try again after it has started`);
   }
   return { agentId: agent_id.value, container };
-}
-
-export function dataPart(data: Uint8Array): agent.CallAttachContainerInput {
-  return { type: "PROCESS_IO", process_io: { type: "DATA", data: { type: "STDIN", data } } };
 }

@@ -1,13 +1,14 @@
 import stringWidth from "string-width";
-import { shownFileName } from "../../../../worker/protocol/file-name.ts";
+import { printable } from "../../../../worker/protocol/file-name.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import type { Columns, Next } from "../../../../worker/sdk/views/view.ts";
 import { formatSpan } from "../../../../worker/std/readable.ts";
 import type { CommandContext, Terminal } from "../command.ts";
 import { COLOURS } from "./safe-terminal.ts";
 
+export { printable };
+
 const PLAIN = /^[ -~]*$/;
-const CONTROLS = /[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu;
 
 type Rows = readonly (readonly string[])[];
 
@@ -55,10 +56,15 @@ export function labeledRows(label: string, lines: readonly string[]): string[][]
   return lines.map((line, index) => [index === 0 ? label : "", line]);
 }
 
+export function resourceWord(name: string): string {
+  return name === "cpus_revocable" ? "spare cpus" : name;
+}
+
 /** "cpus 2, mem 512" */
 export function resourcesText(resources: Readonly<Record<string, unknown>>): string {
   const parts = Object.entries(resources).map(
-    ([name, value]) => `${name} ${value}${name === "mem" || name === "disk" ? " MB" : ""}`,
+    ([name, value]) =>
+      `${resourceWord(name)} ${value}${name === "mem" || name === "disk" ? " MB" : ""}`,
   );
   return parts.length === 0 ? "nothing" : parts.join(", ");
 }
@@ -191,13 +197,10 @@ export type Amounts = Readonly<Record<string, number>>;
 
 /** "cpus=2 mem=64", or a dash. */
 export function amountsText(amounts: Amounts = {}): string {
-  const parts = Object.entries(amounts).map(([kind, value]) => `${kind}=${value}`);
+  const parts = Object.entries(amounts).map(
+    ([kind, value]) => `${resourceWord(kind).replace("spare ", "spare-")}=${value}`,
+  );
   return parts.length === 0 ? "-" : parts.join(" ");
-}
-
-/** Keeps a name on one line and at a known width. `safe-terminal.ts` guards all other text. */
-export function printable(text: string): string {
-  return PLAIN.test(text) ? text : shownFileName(text).replace(CONTROLS, "?");
 }
 
 /** Formats a duration, to the second at most. */

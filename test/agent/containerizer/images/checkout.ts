@@ -4,8 +4,8 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { onTestFinished } from "vitest";
-import { chooseFiles } from "../../../../agent/cli/commands/compose/choose-files.ts";
-import { archiveOf, listLocal } from "../../../../agent/cli/commands/compose/local-folder.ts";
+import { chooseFiles } from "../../../../agent/compose/choose-files.ts";
+import { archiveOf, listLocal } from "../../../../agent/compose/local-folder.ts";
 import {
   parseIndex,
   readIndex,

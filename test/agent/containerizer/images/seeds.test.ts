@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { fingerprintOf } from "../../../../agent/cli/commands/compose/choose-files.ts";
+import { fingerprintOf } from "../../../../agent/compose/choose-files.ts";
 import { inputsOf } from "../../../../agent/containerizer/images/file-kinds.ts";
 import { readIndex } from "../../../../agent/containerizer/images/project-archive.ts";
 import { preventSeed } from "../../../../worker/sdk/volume-operations/unseeded.ts";

@@ -14,11 +14,7 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import {
-  archiveOf,
-  ChangedFileError,
-  listLocal,
-} from "../../../../agent/cli/commands/compose/local-folder.ts";
+import { archiveOf, ChangedFileError, listLocal } from "../../../../agent/compose/local-folder.ts";
 import { withArchive } from "../../../../agent/containerizer/images/project-archive.ts";
 import { updateFiles } from "../../../../agent/containerizer/images/update-files.ts";
 

@@ -14,10 +14,10 @@ import {
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { pack } from "../../../../agent/cli/toolkit/files/pack.ts";
 import { FetchCache } from "../../../../agent/host/fetcher/cache.ts";
 import { fetchUris } from "../../../../agent/host/fetcher/fetcher.ts";
 import { Outward } from "../../../../agent/http-client/outward.ts";
+import { pack } from "../../../../agent/publish/files/pack.ts";
 import { commandInfo } from "../../../../worker/sdk/run-task.ts";
 import { namesIn, read, tree } from "./tree.ts";
 

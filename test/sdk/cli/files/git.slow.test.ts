@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { entriesAt } from "../../../../agent/cli/toolkit/files/walk.ts";
+import { entriesAt } from "../../../../agent/publish/files/walk.ts";
 import { requirement } from "../../../support/require.ts";
 import { fc } from "../../../support/search.ts";
 import { tree } from "./tree.ts";

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { onTestFinished } from "vitest";
-import { readFileFlags } from "../../../../agent/cli/toolkit/files/local-files.ts";
+import { readFileFlags } from "../../../../agent/publish/files/local-files.ts";
 
 /** A name that ends in "/" is a folder, and a content that starts with "-> " is a link. */
 export function tree(entries: Readonly<Record<string, string | Buffer>>, root = newRoot()): string {
