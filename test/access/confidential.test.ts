@@ -99,7 +99,13 @@ test.each([
   const leaks = [...received].filter(([, text]) => text.includes(MARKER) || text.includes(ENCODED));
   expect(leaks.map(([request]) => request)).toEqual([]);
   const marked = [...received].flatMap(([key, text]) => (text.includes(HIDDEN) ? key : [])).join();
-  for (const path of ["/services/service", "/services/definition", "/task-command", "/v2/queue"])
+  for (const path of [
+    "/services/service",
+    "/services/definition",
+    "/services/file",
+    "/task-command",
+    "/v2/queue",
+  ])
     expect(marked).toContain(path);
   for (const stream of streams.slice(0, 2)) expect(stream()).toContain(HIDDEN);
 

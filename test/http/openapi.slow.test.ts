@@ -148,6 +148,7 @@ async function services(checker: OpenApiChecker) {
     await services.instances(id, { limit: 1 });
     await services.versions(id);
     await services.definition(id);
+    await services.file(id);
     await services.history(id);
   }
   expect(await services.endpoints({ id: ["/shop"] })).toHaveLength(1);
@@ -206,6 +207,7 @@ async function jobsAndRuns(checker: OpenApiChecker) {
   await jobs.list();
   await jobs.metrics();
   await jobs.get("parent");
+  await jobs.file("parent");
   await jobs.history("parent", { limit: 1 });
   await jobs.graph("child", { due });
   await jobs.delete("child");

@@ -4,10 +4,10 @@ import service from "../../docs/schemas/service.json";
 import { parseJob } from "../../worker/frameworks/jobs/model/definition.ts";
 import { valid } from "../../worker/frameworks/route.ts";
 import { changeFile } from "../../worker/frameworks/services/model/changes.ts";
+import { yamlOf } from "../../worker/sdk/write-yaml.ts";
 import { fieldUnder, suggestionsAt } from "../../worker/ui/text/definition/completion.ts";
 import { formatOf, jsonOfFile } from "../../worker/ui/text/definition/format.ts";
 import { rejectedPlaces, syntaxProblem } from "../../worker/ui/text/definition/problems.ts";
-import { yamlOf } from "../../worker/ui/text/definition/yaml.ts";
 import { SAMPLES } from "../frameworks/model/samples.ts";
 import { fc } from "../support/search.ts";
 

@@ -151,6 +151,9 @@ export type ShortJob = Header<"job"> &
   } & ShortTask &
   Written<Omit<Job, keyof ShortTask | "name" | "schedule">>;
 
+/** A stored definition as a file, in the short form and without defaults. Apply it as JSON. */
+export type WrittenFile = Readonly<Record<string, unknown>>;
+
 /** What the published JSON Schemas describe. */
 export interface DefinitionFiles {
   readonly service: ShortService | PodFile | GroupFile;

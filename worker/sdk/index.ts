@@ -18,7 +18,7 @@ export type { GroupFile } from "../protocol/services/group.ts";
 export type { Pod, PodFile } from "../protocol/services/pod.ts";
 export type { RunSpec, ServiceFile } from "../protocol/services/run-spec.ts";
 export type { VolumeRename } from "../protocol/services/volume-rename.ts";
-export type { ShortJob, ShortRun, ShortService } from "../protocol/short-form.ts";
+export type { ShortJob, ShortRun, ShortService, WrittenFile } from "../protocol/short-form.ts";
 export { AGENT_LOG_PATH } from "../protocol/task-output.ts";
 export { isTerminal } from "../protocol/task-state.ts";
 export type * as agent from "../protocol/v1/agent.ts";

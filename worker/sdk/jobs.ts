@@ -15,7 +15,7 @@ import type {
   ShownJob,
 } from "../protocol/jobs/answers.ts";
 import type { JobDefinition, RunInput, Schedule, SchedulePreview } from "../protocol/jobs/job.ts";
-import type { ShortJob } from "../protocol/short-form.ts";
+import type { ShortJob, WrittenFile } from "../protocol/short-form.ts";
 import type { CallOptions } from "./master-client.ts";
 import { type KeyedOptions, RouteGroup } from "./routes.ts";
 
@@ -34,6 +34,11 @@ export class Jobs extends RouteGroup {
   /** Returns a job's definition and status. */
   get(name: string, options: CallOptions = {}): Promise<ShownJob> {
     return this.routes.call("GET /jobs/job", { ...options, name });
+  }
+
+  /** Returns a job's definition as people write it: in the short form, and without defaults. */
+  file(name: string, options: CallOptions = {}): Promise<WrittenFile> {
+    return this.routes.call("GET /jobs/file", { ...options, name });
   }
 
   /** Returns the job metrics in the Prometheus text format. `records.metrics` includes them. */

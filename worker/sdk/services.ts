@@ -112,12 +112,7 @@ export class Services extends RouteGroup {
 
   /** Creates or updates services and groups in one deployment. Also accepts a JSON string. */
   deploy(
-    file:
-      | ServiceFile
-      | ShortService
-      | WrittenFile
-      | readonly (ServiceFile | ShortService)[]
-      | string,
+    file: ServiceFile | ShortService | readonly (ServiceFile | ShortService)[] | string,
     options: DeployParameters & CallOptions = {},
   ): Promise<Changed> {
     return this.routes.call("POST /services", options, file);

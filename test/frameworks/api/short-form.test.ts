@@ -268,3 +268,30 @@ test("Marathon's API does not read the short form", async () => {
   expect([status, json.container]).toEqual([201, undefined]);
   expect(headers.get("Warning")).toContain("'image'");
 });
+
+test.for(["service", "job"])(
+  "apply accepts what %s show --yaml prints, with no change",
+  async (noun) => {
+    const { start, send } = await open();
+    const files = [{ name: "site", base64: "YQ==" }];
+    const written = { image: "nginx:1", env: { A: "1.10" }, files, volumes: ["./site:/site:ro"] };
+    expect((await send[noun](written)).status).toBeLessThan(300);
+    const { out } = await start(`${noun} show a --yaml`).end();
+    expect(out).toBe(`kind: ${noun}
+name: a
+image: nginx:1
+env:
+  A: "1.10"
+volumes:
+  - ./site:/site:ro
+files:
+  - name: site
+    base64: YQ==
+`);
+    const input = JSON.parse((await start(`${noun} show a --yaml --json`).end()).out);
+    expect((await start("apply -f - --plan", { input }).end()).out).toMatch(
+      /no changes|unchanged/i,
+    );
+    expect((await start(`${noun} show a --yaml --definition`).end()).code).toBe(2);
+  },
+);

@@ -1,13 +1,15 @@
 /** The dialog that edits a file. Its draft outlasts the dialog and a reload. */
+
 import type { Child } from "hono/jsx/dom";
 import { useMemo } from "hono/jsx/dom";
-import type { DefinitionKind } from "../../protocol/definition-kind.ts";
 import { draftOf } from "../client/preferences.ts";
-import type { Read } from "../client/read.ts";
+import { type Read, useRead } from "../client/read.ts";
 import { type Store, useStore } from "../client/store.ts";
+import { writtenFile } from "../client/written-file.ts";
 import { sentenceOf } from "../text/answers.ts";
 import { openDialog } from "./dialog.tsx";
 import { CodeEditor, type EditorCode, WithEditor } from "./editor/editor.tsx";
+import { Loaded } from "./loaded.tsx";
 
 export interface Draft {
   readonly code: EditorCode;
@@ -16,26 +18,38 @@ export interface Draft {
 }
 
 interface File {
-  readonly kind: DefinitionKind;
+  readonly kind: "service" | "job";
   /** Absent for a new definition. */
   readonly name: string | undefined;
-  /** A stored definition, or the text of an example. */
-  readonly start: object | string;
+  /** The text that a new definition starts with. */
+  readonly example: string;
   show(draft: Draft): Child;
 }
 
 export function openFile(file: File): void {
   openDialog(
     file.name ? `Edit ${file.name}` : `New ${file.kind}`,
-    <WithEditor kind={file.kind} show={(code) => <Drafted code={code} {...file} />} />,
+    <WithEditor kind={file.kind} show={(code) => <Opened code={code} {...file} />} />,
   );
 }
 
-function Drafted({ code, kind, name = "", start, show }: File & Pick<Draft, "code">) {
-  const draft = useMemo(() => {
-    const original = typeof start === "string" ? start : code.yamlOf(start);
-    return { code, original, draft: draftOf(`${kind} ${name}`, original) };
-  }, []);
+function Opened(props: File & Pick<Draft, "code">) {
+  const { kind, name, example, code } = props;
+  const read = useRead(async () => (name ? code.yamlOf(await writtenFile(kind, name)) : example));
+  return (
+    <Loaded
+      read={read}
+      what="the definition"
+      show={(original) => <Drafted {...props} original={original} />}
+    />
+  );
+}
+
+function Drafted({ code, kind, name = "", original, show }: File & Omit<Draft, "draft">) {
+  const draft = useMemo(
+    () => ({ code, original, draft: draftOf(`${kind} ${name}`, original) }),
+    [],
+  );
   return <div>{show(draft)}</div>;
 }
 

@@ -6,9 +6,9 @@ import { useActions } from "../client/actions.ts";
 import { pageLink } from "../client/links.ts";
 import { linkWith, navigate, useParameters } from "../client/location.ts";
 import type { Read } from "../client/read.ts";
-import { copy } from "./copy.tsx";
+import { Definition } from "./definition.tsx";
 import { Loaded } from "./loaded.tsx";
-import { Empty, Page, type PageAction, Section } from "./page.tsx";
+import { Empty, Page, type PageAction } from "./page.tsx";
 import { Tabs } from "./tabs.tsx";
 
 export interface TabView<Thing> {
@@ -42,8 +42,16 @@ export function TabbedPage<Thing extends Defined>({
   read,
   ...props
 }: TabbedProps<Thing>) {
+  const parameters = useParameters();
+  const definitionView: TabView<Defined> = {
+    tab: "definition",
+    title: "Definition",
+    key: "y",
+    words: ["show", parameters.get("form") === "long" ? "--definition" : "--yaml"],
+    show: ({ definition }) => <Definition noun={noun} name={name} definition={definition} />,
+  };
   const views = [...props.views, definitionView];
-  const chosen = useParameters().get("tab");
+  const chosen = parameters.get("tab");
   const view = views.find(({ tab }) => tab === chosen) ?? views[0] ?? definitionView;
   const isUnknown = SchedulerError.is(read.error, "NOT_FOUND");
   const thing = isUnknown ? undefined : read.data;
@@ -85,25 +93,3 @@ export function TabbedPage<Thing extends Defined>({
     </Page>
   );
 }
-
-const definitionView: TabView<Defined> = {
-  tab: "definition",
-  title: "Definition",
-  key: "y",
-  words: ["show", "--definition"],
-  show: ({ definition }) => {
-    const text = JSON.stringify(definition, null, 2);
-    return (
-      <Section
-        title="Definition"
-        aside={
-          <button type="button" class="link" onClick={() => copy(text)}>
-            Copy the definition
-          </button>
-        }
-      >
-        <pre class="definition">{text}</pre>
-      </Section>
-    );
-  },
-};

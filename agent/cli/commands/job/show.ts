@@ -6,6 +6,7 @@ import { formatSpan } from "../../../../worker/std/readable.ts";
 import { shellText } from "../../../../worker/std/shell-words.ts";
 import { defineCommand } from "../../toolkit/command.ts";
 import { fileNames } from "../../toolkit/definitions/change-text.ts";
+import { printFile, yamlFlag } from "../../toolkit/definitions/print-file.ts";
 import { lastOf } from "../../toolkit/lookup/names.ts";
 import {
   type Page,
@@ -24,12 +25,15 @@ export const show = defineCommand({
   name: "job show",
   summary: "Show a job's status, schedule and recent runs",
   flags: {
-    definition: { kind: "switch", help: "print only the definition, as JSON that job add accepts" },
+    ...yamlFlag,
+    definition: { kind: "switch", help: "print only the definition, as JSON with all its fields" },
   },
   operands: jobOperand,
-  examples: ["rimrock job show backup", "rimrock job show backup --definition"],
-  run: async ({ definition }, context) => {
-    const job = await context.operator.jobs.get(jobIn(context));
+  examples: ["rimrock job show backup", "rimrock job show backup --yaml > backup.yaml"],
+  run: async ({ yaml, definition }, context) => {
+    const { jobs } = context.operator;
+    if (yaml) return printFile(context, { definition }, () => jobs.file(jobIn(context)));
+    const job = await jobs.get(jobIn(context));
     if (definition) return printJson(context, job.definition);
     const tables = Object.entries({
       parameters: Object.entries(job.definition.parameters).map(([name, it]) => [

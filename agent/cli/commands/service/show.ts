@@ -26,6 +26,7 @@ import { trafficText } from "../../../../worker/sdk/views/traffic.ts";
 import type { Columns } from "../../../../worker/sdk/views/view.ts";
 import { defineCommand } from "../../toolkit/command.ts";
 import { fileNames } from "../../toolkit/definitions/change-text.ts";
+import { printFile, yamlFlag } from "../../toolkit/definitions/print-file.ts";
 import {
   firstRows,
   type Page,
@@ -45,7 +46,8 @@ export const show = defineCommand({
   name: "service show",
   summary: "Show a service's status, instances and deployment history",
   flags: {
-    definition: { kind: "switch", help: "print only the definition, as JSON that can be deployed" },
+    ...yamlFlag,
+    definition: { kind: "switch", help: "print only the definition, in Marathon's JSON form" },
     at: {
       kind: "text",
       placeholder: "VERSION",
@@ -61,10 +63,11 @@ export const show = defineCommand({
     },
   },
   operands: serviceOperand,
-  examples: ["rimrock service show web", "rimrock service show web --definition"],
-  run: async ({ definition, at, history: limit }, context) => {
+  examples: ["rimrock service show web", "rimrock service show web --yaml > web.yaml"],
+  run: async ({ yaml, definition, at, history: limit }, context) => {
     const { services, records } = context.operator;
     const id = await serviceIn(context);
+    if (yaml) return printFile(context, { definition }, () => services.file(id, { version: at }));
     if (definition || at !== undefined)
       return printJson(context, await services.definition(id, { version: at }));
     const [service, { versions }, { deployments }, size] = await Promise.all([

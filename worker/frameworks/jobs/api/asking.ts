@@ -31,7 +31,7 @@ export function jobNamed(visit: JobsVisit, parameter: string | undefined): JobRo
 }
 
 export function jobIn(
-  asking: Asking<"GET /jobs/job" | `POST /jobs/${"pause" | "resume" | "delete"}`>,
+  asking: Asking<`GET /jobs/${"job" | "file"}` | `POST /jobs/${"pause" | "resume" | "delete"}`>,
 ): JobRow {
   return jobNamed(asking.env, parametersOf(asking, { name: anyText }).name);
 }

@@ -1,5 +1,6 @@
 /** The routes that read one job: its definition, its history and its graph. */
 
+import { defaultRoleOf } from "../../../api/authorizer.ts";
 import {
   anyText,
   DEFAULT_PAGE_SIZE,
@@ -16,12 +17,14 @@ import {
   jobRunStates,
   type ShownJob,
 } from "../../../protocol/jobs/answers.ts";
+import type { WrittenFile } from "../../../protocol/short-form.ts";
 import { Explainer } from "../../fit/explainer.ts";
 import { granted, parametersOf, required } from "../../route.ts";
 import { GRAPH_MAX, HISTORY_MAX, JOB_LIVE_MAX } from "../core/limits.ts";
 import type { JobRow } from "../core/rows.ts";
 import { findJob, findRun, graphOf, historyOf } from "../core/selectors.ts";
 import { previewOf } from "../model/preview.ts";
+import { shortFile } from "../model/short-file.ts";
 import { type Asking, type JobsVisit, jobIn, jobNamed, runIn } from "./asking.ts";
 import { explainJob, explainRun } from "./explain.ts";
 import { stateOfRun, timeOf } from "./shapes.ts";
@@ -45,6 +48,12 @@ export async function oneJob(asking: Asking<"GET /jobs/job">): Promise<ShownJob>
     historyPage(visit, explainer, job, {}),
   ]);
   return { ...listed, ...details, runs, next_runs: next };
+}
+
+export function file(asking: Asking<"GET /jobs/file">): WrittenFile {
+  const { env: visit } = asking;
+  const job = visit.state().definitionOf(jobIn(asking).name);
+  return shortFile(job, visit.nowMs(), defaultRoleOf(visit.caller));
 }
 
 export function history(asking: Asking<"GET /jobs/history">): Promise<HistoryPage> {

@@ -6,7 +6,7 @@ import type { JobsVisit } from "./asking.ts";
 import { kill, remove, retry, run, setPaused } from "./commands.ts";
 import { list } from "./list.ts";
 import { metrics } from "./metrics.ts";
-import { graph, history, oneJob, oneRun } from "./reads.ts";
+import { file, graph, history, oneJob, oneRun } from "./reads.ts";
 import { preview, save } from "./save.ts";
 
 const ROUTES: Handlers<JobsVisit, keyof JobRoutes> = {
@@ -14,6 +14,7 @@ const ROUTES: Handlers<JobsVisit, keyof JobRoutes> = {
   "POST /jobs": save,
   "POST /jobs/preview": preview,
   "GET /jobs/job": oneJob,
+  "GET /jobs/file": file,
   "GET /jobs/history": history,
   "GET /jobs/metrics": metrics,
   "GET /jobs/graph": graph,

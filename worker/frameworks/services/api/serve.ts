@@ -14,7 +14,7 @@ import { metrics } from "./metrics.ts";
 import { runOneOff } from "./one-off.ts";
 import { peerPaths } from "./peers.ts";
 import { pushDemand } from "./pool.ts";
-import { definition, instances, list, oneService, versions } from "./reads.ts";
+import { definition, file, instances, list, oneService, versions } from "./reads.ts";
 import { traffic } from "./traffic.ts";
 import {
   attachVolumes,
@@ -33,6 +33,7 @@ const ROUTES: Handlers<ServicesVisit, keyof ServiceRoutes> = {
   "GET /services/instances": instances,
   "GET /services/versions": versions,
   "GET /services/definition": definition,
+  "GET /services/file": file,
   "GET /services/strays": ({ env }) => ({ strays: seenStrays(env) }),
   "GET /services/metrics": metrics,
   "GET /services/traffic": traffic,

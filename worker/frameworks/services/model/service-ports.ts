@@ -58,7 +58,7 @@ function keptPorts(app: App, stored: RunSpec | undefined): number[] {
     .map((port) => port || take(left.values().next().value));
 }
 
-function withNumbers(app: App, ports: readonly number[]): App {
+export function withNumbers(app: App, ports: readonly number[]): App {
   const { container } = app;
   if (container?.portMappings === undefined) {
     const portDefinitions = app.portDefinitions?.map((each, index) => ({

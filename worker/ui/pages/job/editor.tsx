@@ -37,7 +37,7 @@ export function openEditor(job?: ShownJob): void {
   openFile({
     kind: "job",
     name: job?.name,
-    start: job?.definition ?? example(),
+    example: example(),
     show: (draft) => <Editor {...draft} />,
   });
 }
@@ -79,7 +79,7 @@ function Editor(props: Draft) {
       }
       command={[
         "job",
-        "add",
+        "create",
         `job.${formatOf(file)}`,
         ...flags.filter(isTicked).map((flag) => `--${flag}`),
       ]}

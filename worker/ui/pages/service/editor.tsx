@@ -26,7 +26,7 @@ export function openEditor(service?: Service): void {
   openFile({
     kind: "service",
     name: service?.id,
-    start: service?.definition ?? EXAMPLE,
+    example: EXAMPLE,
     show: (draft) => (
       <div>
         {Object.keys(service?.labels ?? {}).some(isComposeLabel) && (

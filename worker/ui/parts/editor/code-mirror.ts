@@ -19,7 +19,7 @@ import { helpFrom } from "./help.ts";
 import { problemsIn, setRejection } from "./problems.ts";
 import { theme } from "./theme.ts";
 
-export { yamlOf } from "../../text/definition/yaml.ts";
+export { yamlOf } from "../../../sdk/write-yaml.ts";
 
 export interface EditorOptions {
   readonly label: string;

@@ -2,7 +2,21 @@
 import { Document, isScalar, isSeq, visit } from "yaml";
 
 /** What says most about a definition comes first. */
-const LEADING = ["id", "name", "description", "schedule", "parents", "cmd", "args", "container"];
+const LEADING = [
+  ...[
+    "kind",
+    "id",
+    "name",
+    "description",
+    "schedule",
+    "parents",
+    "image",
+    "command",
+    "cmd",
+    "args",
+  ],
+  ...["instances", "cpus", "mem", "disk", "gpus", "ports", "env", "volumes", "container"],
+];
 
 export function yamlOf(definition: object): string {
   const leading = Object.fromEntries(LEADING.map((key) => [key, undefined]));
