@@ -23,9 +23,9 @@ export class FakeFiles {
 
   readonly transport = inProcessTransport((request) => this.answer(request));
 
-  write(path: string, text: string): void {
+  write(path: string, text: string | Uint8Array): void {
     const before = this.#files.get(path) ?? new Uint8Array();
-    const more = new TextEncoder().encode(text);
+    const more = Buffer.from(text);
     const all = new Uint8Array(before.length + more.length);
     all.set(before);
     all.set(more, before.length);

@@ -7,7 +7,9 @@ import { SchedulerError } from "./error.ts";
 import type { CallOptions } from "./master-client.ts";
 import { reasonOf } from "./operation.ts";
 import type { Operator } from "./operator.ts";
-import { listRotated } from "./task-io/rotated-log.ts";
+import { bodyOf } from "./task-io/bursts.ts";
+import { byTime, type DatedBytes, LineDates } from "./task-io/log-times.ts";
+import { listRotated, readMarks } from "./task-io/rotated-log.ts";
 import { findOutput } from "./task-io/task-output.ts";
 import { abortable } from "./transport.ts";
 import { hasCrashed } from "./views/service.ts";
@@ -41,8 +43,8 @@ export type LastOutput =
   | { readonly state: "UNAVAILABLE"; readonly why: string };
 
 /**
- * Returns the last ten lines of a task's stdout, and then of its stderr, from its agent or the
- * output bucket. The task may still run. Gives up after 5 s.
+ * Returns the last ten lines of a task's stdout and of its stderr, merged by time, from its agent
+ * or the output bucket. The task may still run. Gives up after 5 s.
  */
 export async function lastOutput(
   operator: Operator,
@@ -81,11 +83,17 @@ async function readOutput(
   if (task === undefined) return unavailable("The cluster no longer has a record of the task.");
   if (task.state === "TASK_ERROR") return unavailable("The task never started.");
   const streams = outputStreams.map(async (stream) => {
-    const text = await tailOf(operator, task, stream, signal);
-    const lines = text === "" ? [] : text.trimEnd().split(/\r?\n/);
-    return lines.slice(-LINES).map((line) => ({ stream, text: line }));
+    const lines = (await tailOf(operator, task, stream, signal)).flatMap(({ timeMs, data }) => {
+      const texts = new TextDecoder()
+        .decode(data)
+        .replace(/\r?\n$/, "")
+        .split(/\r?\n/);
+      return texts.map((text) => ({ timeMs, stream, text }));
+    });
+    return lines.slice(0, lines.findLastIndex(({ text }) => text.trim()) + 1).slice(-LINES);
   });
-  return { state: "READ", lines: (await Promise.all(streams)).flat() };
+  const merged = (await Promise.all(streams)).flat().sort(byTime);
+  return { state: "READ", lines: merged.map(({ stream, text }) => ({ stream, text })) };
 }
 
 async function tailOf(
@@ -93,17 +101,17 @@ async function tailOf(
   task: TaskRecord,
   stream: OutputStream,
   signal: AbortSignal,
-): Promise<string> {
+): Promise<readonly DatedBytes[]> {
   const found = await findOutput(operator, task, stream, { signal });
-  if (found.source === "BUCKET") return new TextDecoder().decode(found.data.slice(-TAIL_BYTES));
+  if (found.source === "BUCKET") return [{ timeMs: 0, data: found.data.slice(-TAIL_BYTES) }];
   // The log may have been rotated just before the task ended.
   const older = found.size < TAIL_BYTES ? await listRotated(operator, { ...found, signal }) : [];
-  const decoder = new TextDecoder();
-  let text = "";
+  const parts: Uint8Array[] = [];
   for (const { path, size } of [...older.slice(0, 1), found]) {
     const tail = { path, offset: Math.max(0, size - TAIL_BYTES), length: TAIL_BYTES };
-    const { data } = await operator.readFile(found.agentId, tail, { signal });
-    text += decoder.decode(data, { stream: true });
+    parts.push((await operator.readFile(found.agentId, tail, { signal })).data);
   }
-  return text;
+  const [bytes, marks] = [bodyOf(parts), await readMarks(operator, found)];
+  const offset = (marks.at(-1)?.size ?? 0) - bytes.length;
+  return new LineDates().cut(bytes, { offset, marks, nowMs: operator.clock.now() });
 }

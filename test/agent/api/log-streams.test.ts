@@ -16,12 +16,12 @@ import { expect, onTestFinished, test } from "vitest";
 import { answerLinkedCall } from "../../../agent/api/call-request.ts";
 import { LogStreams, STREAMS_MAX } from "../../../agent/api/log-streams.ts";
 import { filesRoot } from "../../../agent/api/view.ts";
-import { printLog } from "../../../agent/cli/toolkit/tasks/log-view.ts";
 import { outputFolder } from "../../../agent/host/sandbox.ts";
 import { LogWatch } from "../../../agent/host/upkeep/upkeep.ts";
 import { decodeLogRecord, LOG_PIECE_BYTES } from "../../../worker/protocol/log-stream.ts";
 import { decodeJson } from "../../../worker/protocol/wire/json.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
+import { readLog } from "../../../worker/sdk/task-io/read-log.ts";
 import { type FollowOptions, followFile } from "../../../worker/sdk/task-io/sandbox.ts";
 import { inProcessTransport } from "../../../worker/sdk/transport.ts";
 import { until } from "./ask.ts";
@@ -291,7 +291,11 @@ test("a stream ends when `latest` leads to another run, which needs its own perm
   expect(sent.map((bytes) => String(Buffer.from(bytes)).split("}\n")[1])).toEqual(["mine\n"]);
 });
 
-test("printLog follows `latest` past the exit of an earlier run with the same task ID", async () => {
+async function printLog(operator, place, { sink, ...options }) {
+  for await (const { data } of readLog(operator, place, options)) sink.write(data);
+}
+
+test("readLog follows `latest` past the exit of an earlier run with the same task ID", async () => {
   const { write, exit, sandbox, operator, signal } = lab();
   write("earlier\n");
   await exit();
@@ -321,13 +325,13 @@ test("a rotated file that links out of the sandbox is not read", async () => {
   expect(String(await follow().done)).toBe("one\n");
 });
 
-test.each(["followFile", "printLog"])("%s polls on after a downgrade of the agent", async (by) => {
+test.each(["followFile", "readLog"])("%s polls on after a downgrade of the agent", async (by) => {
   const { follow, write, rotate, link, disconnect, operator, signal } = lab();
   write("first line\n");
   await rotate();
   write("one\n");
   const parts: Uint8Array[] = [];
-  if (by === "printLog") {
+  if (by === "readLog") {
     const sink = { write: (bytes: Uint8Array) => void parts.push(bytes), end() {} };
     const view = {
       follow: true,
@@ -339,7 +343,7 @@ test.each(["followFile", "printLog"])("%s polls on after a downgrade of the agen
     void printLog(operator, { agentId: "a", path: PATH }, view);
   }
   const shows =
-    by === "printLog"
+    by === "readLog"
       ? (all: string) => until(all, () => String(Buffer.concat(parts)) === all)
       : follow().shows;
   await shows("first line\none\n");

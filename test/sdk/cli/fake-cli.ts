@@ -2,6 +2,7 @@
 
 import { commands } from "../../../agent/cli/commands/index.ts";
 import { runCli } from "../../../agent/cli/toolkit/command-line/cli.ts";
+import type { ClockOptions } from "../../../worker/sdk/clock.ts";
 import type { Transport } from "../../../worker/sdk/transport.ts";
 import { FakeFiles } from "../fake-files.ts";
 import { MASTER_URL, ScriptedMaster } from "../scripted-master.ts";
@@ -67,6 +68,10 @@ export class FakeCli {
   environment: Readonly<Record<string, string>> = {};
   out = "";
   err = "";
+  /** Both streams, as `2>&1` gives them. */
+  both = Buffer.alloc(0);
+  /** Default: the real time. */
+  timing: ClockOptions | undefined;
   /** Set: nothing can be written to stdout, as on a full disk. */
   outError: Error | undefined;
   readonly #listeners = new Set<() => void>();
@@ -84,20 +89,27 @@ export class FakeCli {
         out: (piece) => {
           if (this.outError !== undefined) throw this.outError;
           this.out += text(piece);
+          this.#note(piece);
         },
         err: (piece) => {
           this.err += text(piece);
+          this.#note(piece);
         },
       },
       keyboard: this.keyboard,
       environment: { RIMROCK_MASTER: MASTER_URL, ...this.environment },
       transport: () => this.transport,
+      timing: this.timing,
       onReaderGone: () => {},
       onInterrupt: (listener) => {
         this.#listeners.add(listener);
         return () => this.#listeners.delete(listener);
       },
     });
+  }
+
+  #note(piece: string | Uint8Array): void {
+    this.both = Buffer.concat([this.both, Buffer.from(piece)]);
   }
 
   interrupt(): void {

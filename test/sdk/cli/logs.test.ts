@@ -1,8 +1,8 @@
 /** `rimrock logs`, on a master with tasks and an agent with files. */
 import { expect, test } from "vitest";
-import { findTail, lastLines, printLog } from "../../../agent/cli/toolkit/tasks/log-view.ts";
-import { readPieces } from "../../../agent/cli/toolkit/tasks/read-pieces.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
+import { findTail, lastLines, readLog } from "../../../worker/sdk/task-io/read-log.ts";
+import { readPieces } from "../../../worker/sdk/task-io/read-pieces.ts";
 import { readMarks } from "../../../worker/sdk/task-io/rotated-log.ts";
 import { FakeFiles } from "../fake-files.ts";
 import { MASTER_URL } from "../scripted-master.ts";
@@ -91,7 +91,8 @@ function rotatedLog(newest = "e\n5\n") {
     };
     const watch = { ended: Promise.resolve(), signal: new AbortController().signal };
     const onGap = () => write(Buffer.from("[gap]"));
-    await printLog(operator, place, { ...watch, onGap, sink: { write, end() {} }, ...view });
+    for await (const { data } of readLog(operator, place, { ...watch, onGap, ...view }))
+      if (data.length > 0) write(data);
     return shown;
   };
   return { files, print, marks: () => readMarks(operator, place) };
@@ -128,5 +129,5 @@ test("--since reaches into rotated files", async () => {
   for (const [at, suffix] of [".2", ".1", ""].entries())
     files.touch(`/s/f${suffix}`, 1_000 * (at + 1));
   const times = { marks: await marks(), sinceMs: 1_500 };
-  expect(await print({ follow: false, times })).toBe("three\n5\n");
+  expect(await print({ follow: false, ...times })).toBe("three\n5\n");
 });

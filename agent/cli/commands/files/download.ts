@@ -8,8 +8,8 @@ import { fileNameBytes } from "../../../../worker/protocol/file-name.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import type { AgentPlace } from "../../../../worker/sdk/task-io/agent-files.ts";
+import { readPieces } from "../../../../worker/sdk/task-io/read-pieces.ts";
 import { err, ok, type Result } from "../../../../worker/std/result.ts";
-import { readPieces } from "../../toolkit/tasks/read-pieces.ts";
 
 function onDisk(path: string): Buffer {
   return Buffer.from(fileNameBytes(path));

@@ -4,6 +4,7 @@ import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import { type AgentPlace, listFolder } from "../../../../worker/sdk/task-io/agent-files.ts";
+import { readPieces } from "../../../../worker/sdk/task-io/read-pieces.ts";
 import { nearest } from "../../../../worker/std/nearest.ts";
 import { err } from "../../../../worker/std/result.ts";
 import {
@@ -18,7 +19,6 @@ import { printListing } from "../../toolkit/list/listing.ts";
 import { agentIdOf, agentLabelOf } from "../../toolkit/lookup/known-agents.ts";
 import { TASK_HELP } from "../../toolkit/lookup/task-aliases.ts";
 import { findTask } from "../../toolkit/lookup/task-lookup.ts";
-import { readPieces } from "../../toolkit/tasks/read-pieces.ts";
 import { sandboxOf } from "../../toolkit/tasks/task-place.ts";
 import { errorText } from "../../toolkit/terminal/error-line.ts";
 import { counted, plainTime, printable, printJson, warn } from "../../toolkit/terminal/print.ts";

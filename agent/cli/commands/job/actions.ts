@@ -19,7 +19,12 @@ import { jobOperands, runIn, runOperands, wordsBeforeDashes } from "./operands.t
 import { judge, pollRun, WAIT_HELP, waitFlags, waitFor } from "./wait.ts";
 
 const NAMED = 10;
-const ALL_OUTPUT = { streams: ["stdout", "stderr"], follow: true, tail: undefined } as const;
+const ALL_OUTPUT = {
+  streams: ["stdout", "stderr"],
+  follow: true,
+  tail: undefined,
+  isFromStart: true,
+} as const;
 
 export const run = defineCommand({
   name: "job run",

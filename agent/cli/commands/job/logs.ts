@@ -1,8 +1,9 @@
 import type { JobAttempt, JobRun } from "../../../../worker/protocol/jobs/answers.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { type CommandContext, defineCommand, fail, failUsage } from "../../toolkit/command.ts";
+import { type LogChoice, showLogs } from "../../toolkit/tasks/task-logs.ts";
 import { printable, warn } from "../../toolkit/terminal/print.ts";
-import { type LogChoice, logChoice, logFlags, showLogs } from "../logs.ts";
+import { logChoice, logFlags } from "../logs.ts";
 import { runIn, runOperands } from "./operands.ts";
 import { pollRun, type Waiting, waitFor } from "./wait.ts";
 

@@ -104,7 +104,7 @@ async function follow(
       await session.attach(task).catch(stopFor);
       isInSession = false;
     }
-    const whole = { follow: true, tail: undefined, sinceMs: undefined, timestamps: false };
+    const whole = { follow: true, tail: undefined, isFromStart: true };
     const choice = { ...whole, streams: ["stdout", "stderr"] as const, showsStates: context.json };
     await printOutput(context, id, choice, leave.signal).catch((error) => {
       if (leave.signal.aborted) return;

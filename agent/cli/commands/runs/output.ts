@@ -5,8 +5,8 @@ import type { LaunchedTask, ListedRun, RunInstance } from "../../../../worker/pr
 import { isFinal } from "../../../../worker/protocol/task-state.ts";
 import type * as mesos from "../../../../worker/protocol/v1/mesos.ts";
 import { type CommandContext, CommandExit } from "../../toolkit/command.ts";
+import { type LogChoice, showLogs } from "../../toolkit/tasks/task-logs.ts";
 import { printable, warn } from "../../toolkit/terminal/print.ts";
-import { type LogChoice, showLogs } from "../logs.ts";
 import { locate, pollRun } from "./status.ts";
 
 const PAGE_LENGTH = 200;

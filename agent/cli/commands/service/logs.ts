@@ -8,6 +8,7 @@ import { APP_TASK } from "../../../../worker/protocol/services/run-spec.ts";
 import { type CommandContext, defineCommand, fail, failUsage } from "../../toolkit/command.ts";
 import { lookUpTask } from "../../toolkit/lookup/task-lookup.ts";
 import { untilInterrupted } from "../../toolkit/tasks/log-view.ts";
+import { showLogs } from "../../toolkit/tasks/task-logs.ts";
 import { printable, warn } from "../../toolkit/terminal/print.ts";
 import {
   type Choice,
@@ -16,7 +17,6 @@ import {
   pastLaunches,
   showGroupLogs,
   showLaunches,
-  showLogs,
   TASKS_MAX,
   type Tasks,
 } from "../logs.ts";
@@ -26,10 +26,10 @@ import { serviceIdOf } from "./operands.ts";
 export const logs = defineCommand({
   name: "service logs",
   summary: "Show the logs of a service's instances",
-  description: `Prints the instances' stdout to stdout and their stderr to stderr, with the instance name
-before each line. If no instance is running, shows the logs of the last failed task. With -f,
-also follows instances that start later, until Ctrl-C. With --since, first prints the launches
-that have ended since then, such as those that crashed.
+  description: `Prints the instances' stdout to stdout and their stderr to stderr, merged in the order of
+their times, with the instance name before each line. If no instance is running, shows the logs
+of the last failed task. With -f, also follows instances that start later, until Ctrl-C. With
+--since, includes the launches that have ended since then, such as those that crashed.
 
 For a group, such as a Compose project, prints the logs of all its services, including the last
 task of each one that has exited or is stopped.`,

@@ -84,7 +84,7 @@ export async function withoutMember(
   return found ? found.id + container : word;
 }
 
-function partsOf(
+export function partsOf(
   taskId: string,
 ): Record<"service" | "instance" | "uuid" | "container", string> | undefined {
   const [, instance = "", path, uuid = "", container = ""] = SERVICE_TASK.exec(taskId) ?? [];

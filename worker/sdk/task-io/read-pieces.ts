@@ -1,6 +1,7 @@
-import { SchedulerError } from "../../../../worker/sdk/error.ts";
-import type { Operator } from "../../../../worker/sdk/operator.ts";
-import { type AgentPlace, openFile } from "../../../../worker/sdk/task-io/agent-files.ts";
+/** Reads a file on an agent, as fast as the agent allows. */
+import { SchedulerError } from "../error.ts";
+import type { Operator } from "../operator.ts";
+import { type AgentPlace, openFile } from "./agent-files.ts";
 
 const PIECE_BYTES = 64 * 1024;
 /** Concurrent reads. Each waits for the agent's next poll, so serial reads would be slow. */
@@ -17,11 +18,14 @@ interface Range {
   readonly to: number;
 }
 
-/** Without `to`, reads up to the initial size: a growing file has no other end. */
+/**
+ * Without `to`, reads up to the initial size: a growing file has no other end. `isOneOfMany`: holds
+ * no connection between pieces, because browsers and agents allow only a few at once.
+ */
 export async function* readPieces(
   operator: Operator,
   place: AgentPlace,
-  { from, to }: { readonly from: number; readonly to?: number },
+  { from, to, isOneOfMany }: Pick<Range, "from"> & { to?: number; isOneOfMany?: boolean },
 ): AsyncGenerator<FilePiece, void> {
   const length = Math.min(PIECE_BYTES, (to ?? Infinity) - from);
   const first = await operator.readFile(place.agentId, { path: place.path, offset: from, length });
@@ -31,7 +35,10 @@ export async function* readPieces(
   let at = from + first.data.length;
   while (at < end) {
     const before = at;
-    for await (const data of rest(operator, place, { from: at, to: end })) {
+    for await (const data of (isOneOfMany ? inMessages : rest)(operator, place, {
+      from: at,
+      to: end,
+    })) {
       yield { data, size };
       at += data.length;
     }
