@@ -1,6 +1,7 @@
 /** The process of the `rimrock` command. */
 import { fstatSync, writeSync } from "node:fs";
 import { isatty } from "node:tty";
+import { stopSignals } from "../host/hang-up.ts";
 import { waitForFarHosts } from "../http-client/proxy.ts";
 import { openTransport } from "../http-client/transport.ts";
 import type { Command, Keyboard, Terminal } from "./toolkit/command.ts";
@@ -18,6 +19,7 @@ const readerGone = (): void => {
 };
 
 export async function runProcess(commands: readonly Command[]): Promise<never> {
+  const signals = stopSignals();
   const argv = process.argv.slice(2);
   waitForFarHosts();
   // These commands use `fetch`, whose HTTP parser is WebAssembly. Optimizing it takes long, and the
@@ -33,7 +35,6 @@ export async function runProcess(commands: readonly Command[]): Promise<never> {
       cleanUp = listener;
     },
     onInterrupt: (listener) => {
-      const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
       for (const signal of signals) process.on(signal, listener);
       return () => {
         for (const signal of signals) process.off(signal, listener);

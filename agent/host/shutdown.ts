@@ -10,6 +10,7 @@ import { untilNetworksReleased } from "../containerizer/network/networked-contai
 import { TICKS_PER_SECOND } from "../containerizer/supervisor/process-table.ts";
 import { REMOVED_BY_MASTER, RESTART_WANTED } from "./exit-codes.ts";
 import { gatewayFolder, stopGateway } from "./gateway-record.ts";
+import { stopSignals } from "./hang-up.ts";
 import type { AgentHost, LeaveReason } from "./host.ts";
 import type { Log } from "./log.ts";
 import { DISMISSED, sendToGuard } from "./on-trial.ts";
@@ -48,7 +49,7 @@ export function handleSignals(
     }, PARENT_ENDED_DEADLINE_MS);
   };
   const leave = (): void => host.submit({ type: "SHUTDOWN", reason: "SIGNAL" });
-  for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const) {
+  for (const signal of stopSignals()) {
     process.once(signal, dieWithParent ? endWithParent : leave);
   }
   process.once("SIGUSR1", () => {

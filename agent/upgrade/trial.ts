@@ -3,6 +3,7 @@
  * guard: it runs the candidate as a child, on the real work directory. So going back relies on no
  * code of the new release, and a reboot during the trial goes back too.
  */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { shortDigest } from "../../worker/protocol/agent-upgrade.ts";
@@ -12,6 +13,7 @@ import { identityOf, isAlive } from "../containerizer/supervisor/ends.ts";
 import { signalProcess } from "../containerizer/supervisor/isolation.ts";
 import type { ProcessIdentity } from "../containerizer/supervisor/records.ts";
 import { RESTART_WANTED } from "../host/exit-codes.ts";
+import { stopSignals } from "../host/hang-up.ts";
 import type { Log } from "../host/log.ts";
 import { DISMISSED, REGISTERED, TRIAL_VARIABLE } from "../host/on-trial.ts";
 import type { Installation, TrialPlan } from "./installation.ts";
@@ -41,7 +43,6 @@ type Verdict =
 /** Time from SIGTERM to SIGKILL. */
 const STOP_MS = 5_000;
 const POLL_MS = 20;
-const STOP_SIGNALS = ["SIGTERM", "SIGINT", "SIGHUP"] as const;
 const INTERRUPTED = "the agent or its machine was stopped while the new version was being tested";
 
 /** Returns this process's exit code, or undefined if it should run as the agent. */
@@ -115,7 +116,7 @@ function watch(child: ChildProcess, { timeoutMs, trialMs }: TrialPlan): Promise<
   }, timeoutMs);
   const stop = (): void => end({ type: "STOPPED", exitCode: 0 });
   const endTasks = (): void => void child.kill("SIGUSR1");
-  for (const signal of STOP_SIGNALS) process.on(signal, stop);
+  for (const signal of stopSignals()) process.on(signal, stop);
   process.on("SIGUSR1", endTasks);
   child.on("message", (message) => {
     isDismissed ||= message === DISMISSED;
@@ -130,7 +131,7 @@ function watch(child: ChildProcess, { timeoutMs, trialMs }: TrialPlan): Promise<
   return new Promise((resolve) => {
     child.once("close", (code, signal) => {
       clearTimeout(silence);
-      for (const name of STOP_SIGNALS) process.off(name, stop);
+      for (const name of stopSignals()) process.off(name, stop);
       process.off("SIGUSR1", endTasks);
       if (isDismissed) return resolve({ type: "STOPPED", exitCode: code ?? 1 });
       resolve(verdict ?? failed(`the new agent exited with ${signal ?? `status ${code}`}`));

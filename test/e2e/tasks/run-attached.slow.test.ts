@@ -76,6 +76,27 @@ test.each(["SIGKILL", "SIGTERM", "SIGHUP"])("%s to the CLI ends its -i run", asy
   });
 });
 
+test.each([
+  ["nohup", "FINISHED"],
+  ["env", "KILLED"],
+])("after its terminal closes, a run under %s is %s", async (name, state) => {
+  const [gate, log] = ["gate", "log"].map((file) => join(newFolder(), file));
+  const task = `echo up; until [ -e ${gate} ]; do sleep 0.1; done`;
+  // The shell leads the session, so the kernel hangs up its foreground job when it dies.
+  const line = `${name} node ${CLI} run --name ${name} '${task}' >${log} 2>&1; true`;
+  const terminal = withInput("script", ["-qefc", line, "/dev/null"]);
+  const what = () => `the run has started or ended: ${existsSync(log) && readFileSync(log)}`;
+  await until(() => existsSync(log) && /^up$/m.test(readFileSync(log, "utf8")), { what });
+  process.kill(terminal.pid, "SIGKILL");
+  await terminal.ended;
+  if (name === "nohup") {
+    await new Promise((resolve) => setTimeout(resolve, 3_000));
+    writeFileSync(gate, "");
+  }
+  await until(async () => (await named(name)).ended, { what });
+  expect((await named(name)).state).toBe(state);
+});
+
 test("an -i run ends when it is killed, and at its time limit", async () => {
   const killed = withInput("node", [CLI, "run", "-i", "--name", "killed", "echo up; cat"]);
   const limited = withInput("node", [CLI, "run", "-i", "--limit", "1s", "cat"]);

@@ -7,8 +7,19 @@ import { identifyProcess, isAlive } from "../../../dev/supervised-process.ts";
 
 const WATCH_MS = 200;
 
+/** Calls `listener` when the npm that started this process has ended, except by a hangup. */
+export function watchNpm(listener: () => void): void {
+  // npm does not survive SIGHUP under `nohup`. Without `nohup`, the signal stops this process too.
+  let hasHungUp = false;
+  process.once("SIGHUP", () => {
+    hasHungUp = true;
+  });
+  // Node runs timers before it delivers pending signals.
+  watchParent(() => setImmediate(() => hasHungUp || listener()));
+}
+
 /** Calls `listener`, possibly more than once, when the direct parent has ended. */
-export function watchParent(listener: () => void): void {
+function watchParent(listener: () => void): void {
   const parent = process.ppid;
   setInterval(() => {
     if (process.ppid !== parent) listener();

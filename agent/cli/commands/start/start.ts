@@ -24,7 +24,7 @@ import {
 } from "../../toolkit/command.ts";
 import { plainResources, scalarIn } from "../../toolkit/terminal/print.ts";
 import { administratorAt, hasOtherLogin, planAccess, reportAccess } from "./access.ts";
-import { watchCaller, watchParent } from "./parent.ts";
+import { watchCaller, watchNpm } from "./parent.ts";
 import { accessFlags, respellMesosSwitch } from "./realms.ts";
 
 const DEFAULT_PORT = 5050;
@@ -213,7 +213,7 @@ function untilInterrupted(
     });
     if (temporary) watchCaller(resolve);
     // npm does not forward every signal.
-    else if (environment.npm_command !== undefined) watchParent(resolve);
+    else if (environment.npm_command !== undefined) watchNpm(resolve);
   });
 }
 
