@@ -43,7 +43,7 @@ test("grants are added and taken back one by one", async () => {
     { version: 1, roles: ["b"], principals: ["p"] },
   ]);
   expect(await user.json("secret reseal")).toEqual({ resealed: 0, unopened: [] });
-  await user.json("secret remove db");
+  await user.json("secret delete db");
   expect(await user.json("secret list")).toEqual([]);
 });
 
@@ -57,7 +57,7 @@ test("mistakes are explained without quoting what may be a value", async () => {
     [`secret set db --from-file ${user.file("x".repeat(SECRET_BYTES + 1))}`]:
       "larger than the limit",
     "secret allow db": "--role",
-    "secret remove db": "no secret with this name",
+    "secret delete db": "no secret with this name",
     "run --secret db-password true": "only letters",
     "run --secret A=swordfish! true": "K=SECRET",
     "run --image-secret login true": "requires --image",

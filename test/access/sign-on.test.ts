@@ -203,13 +203,13 @@ test("removing the issuer ends a session at once, and signing out revokes its co
   passMinutes(6);
   expect(await copy.whoami()).toMatch(/^401 .*invalid_grant/);
   await browser.signIn(provider);
-  await admin.json("issuer remove staff");
+  await admin.json("issuer delete staff");
   expect(await browser.whoami()).toMatch(/^401 .*no longer accepts/);
 });
 
 test("adding a removed issuer again does not bring its sessions back", async () => {
   const { admin, provider, browser } = await signedIn();
-  await admin.json("issuer remove staff");
+  await admin.json("issuer delete staff");
   await admin.json(`${SET} ${RULE} --client-secret-file -`, { input: CLIENT_SECRET });
   expect(await browser.whoami()).toMatch(/^401 .*no longer accepts/);
   await browser.signIn(provider);

@@ -113,7 +113,7 @@ test.each([
   ['token import {"credentials":[]}', "as a file"],
   ["cluster create default", "already exists"],
   ["cluster hosts red", "no cluster"],
-  ["issuer remove x", "no issuer"],
+  ["issuer delete x", "no issuer"],
   ["issuer set x --issuer https://i.example --audience a", "--rules FILE"],
 ])("%s is refused", async (line, why) => {
   expect(await (await User.admin()).refusal(line)).toContain(why);
@@ -188,6 +188,6 @@ test("an issuer's rules hold for the cluster that was called, unless they name o
   expect(await user.json("issuer list")).toMatchObject([
     { rules: [{ cluster: "blue" }, { cluster: "default" }] },
   ]);
-  await user.json("issuer remove ci");
+  await user.json("issuer delete ci");
   expect(await user.json("issuer list")).toEqual([]);
 });

@@ -83,7 +83,7 @@ const substitute = (text: string): string =>
     .replace(/^curl .*nodejs\.org.*\n/m, "")
     // What the user types at a prompt.
     .replace(/^rimrock secret set/gm, `printf ${KEY} | $&`)
-    .replace(/^rimrock hook add/gm, "echo http://127.0.0.1:8099/ | $&");
+    .replace(/^rimrock hook create/gm, "echo http://127.0.0.1:8099/ | $&");
 
 /** `…` stands for any text in a line, or for any lines. Columns may be wider. */
 function patternOf(sample: string): RegExp {

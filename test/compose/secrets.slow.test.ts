@@ -29,7 +29,7 @@ describe.skipIf(compose.missing)(compose.title("a Compose project's secret"), ()
   test.for(["apply", "secret set"])("that was removed gets a new version from %s", async (by) => {
     const { apply, write, run, cluster, folder, launched } = await open(FILE, { key: "leaked" });
     await apply();
-    expect((await run("secret remove shop/key -y")).code).toBe(0);
+    expect((await run("secret delete shop/key -y")).code).toBe(0);
     write("key", "new");
     if (by !== "apply") await run(`secret set shop/key --from-file ${folder}/key`);
     for (const flags of ["--plan", ""])

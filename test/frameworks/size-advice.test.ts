@@ -82,7 +82,7 @@ test("why and status name the idle service behind which a run or job waits", asy
   await rimrock("run -d --name batch --cpus 4 work");
   expect(await rimrock("why batch")).toContain(`${HINT} To run on them, use --spare`);
   expect(await rimrock("status")).toMatch(/hint +Services hold idle.*\n.*rimrock why run batch-/);
-  await rimrock("job add nightly --command work");
+  await rimrock("job create nightly --command work");
   await rimrock("job run nightly");
   expect(await rimrock("why nightly")).toContain(HINT);
 });

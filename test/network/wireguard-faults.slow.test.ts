@@ -98,7 +98,7 @@ describe.skipIf(needs.missing)(needs.title("WireGuard with a relay"), () => {
     await bed.sh(
       `RIMROCK_TOKEN=$(rimrock token create --kind framework --principal other) rimrock service deploy /tmp/other.json`,
     );
-    await bed.sh("rimrock job add /tmp/job.json; rimrock job run dump --wait");
+    await bed.sh("rimrock job create /tmp/job.json; rimrock job run dump --wait");
     const output = await bed.sh(`token=$(rimrock token create --kind framework --principal team)
       RIMROCK_TOKEN=$token rimrock run --network rimrock-private:/shop -- true 2>&1 || :`);
     expect(output).toContain("or you may not change them");

@@ -32,7 +32,7 @@ test("a task's name stays text in Slack and Discord", async () => {
   const scene = await HookScene.start();
   const lab = await Lab.start(scene.site);
   for (const format of ["slack", "discord"]) {
-    const line = `hook add - --name ${format} --format ${format} --on task.staging --role ${ROLE}`;
+    const line = `hook create - --name ${format} --format ${format} --on task.staging --role ${ROLE}`;
     const { out } = await scene.run(line, { input: `https://${format}.example/in\n` });
     expect(out).toContain(`test it with: rimrock hook test ${format}`);
   }
@@ -134,7 +134,9 @@ test("a stored PagerDuty hook gets the resolving types that its filter lacks", (
 test("PagerDuty's alert is triggered and resolved, and its key stays sealed", async () => {
   const scene = await HookScene.start();
   await scene.add("other");
-  await scene.run("hook add --name events --format pagerduty --on hook.disabled", { input: KEY });
+  await scene.run("hook create --name events --format pagerduty --on hook.disabled", {
+    input: KEY,
+  });
   await scene.run("hook disable other");
   await scene.sent("events");
   scene.deploy();
@@ -171,7 +173,7 @@ test("PagerDuty's alert is triggered and resolved, and its key stays sealed", as
 
 test("a key in place of the URL is refused without being sent or shown", async () => {
   const scene = await HookScene.start();
-  const refusal = await scene.refusal(`hook add ${KEY} --format pagerduty --on job`);
+  const refusal = await scene.refusal(`hook create ${KEY} --format pagerduty --on job`);
   expect(refusal).toContain("the integration key is read from a prompt");
   expect(refusal).not.toContain(KEY);
 });

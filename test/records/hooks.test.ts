@@ -16,7 +16,7 @@ test("a hook gets its new events in order, and the standard's library verifies t
   const scene = await HookScene.start();
   await scene.change("web/early");
   const input = `https://me:p%40ss@a.example${PATH}\n`;
-  const { out } = await scene.run("hook add - --name a --on weight,quota --role web", { input });
+  const { out } = await scene.run("hook create - --name a --on weight,quota --role web", { input });
   await scene.change("web", "webby", "web/ü");
   expect(await scene.sent("a")).toEqual(["web", "web/ü"]);
   expect((await scene.run("hook test a")).out).toBe(
@@ -309,7 +309,7 @@ test("mistakes are refused without quoting the URL", async () => {
     expect(refusal).toContain(sentence);
     expect(refusal).not.toContain("hidden");
   }
-  expect(await scene.refusal("hook remove b")).toContain("no webhook with this name");
+  expect(await scene.refusal("hook delete b")).toContain("no webhook with this name");
   await Promise.all(roles(49).map((name) => scene.add(name)));
   await expect(scene.add("b")).rejects.toThrow("limit of 50 webhooks");
 });
@@ -328,7 +328,7 @@ test("a restore revives no removed hook, keeps a newer one, and reports a gap", 
   const scene = await HookScene.start();
   await scene.add("old");
   const back = scene.mark();
-  await scene.json("hook remove old");
+  await scene.json("hook delete old");
   await scene.add("new");
   await scene.json(back);
   await scene.change("x");

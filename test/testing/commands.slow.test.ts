@@ -68,7 +68,7 @@ test("errors are those of rimrock apply, and change nothing", async () => {
 test("a command line has a shell's quotes, and may start with rimrock", async () => {
   const cluster = newCluster();
   await cluster.cli(
-    String.raw`rimrock job add j --cmd 'echo "a  b"'\ "\"$C\d" --schedule "0 6 * * *"`,
+    String.raw`rimrock job create j --cmd 'echo "a  b"'\ "\"$C\d" --schedule "0 6 * * *"`,
   );
   await cluster.cli("job run j");
   const [task] = await cluster.until(() => (cluster.ran().length > 0 ? cluster.ran() : undefined));

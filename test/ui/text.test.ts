@@ -120,7 +120,7 @@ test("a quota's way back restores what it was", () => {
   expect(back("guarantees cpus:2;mem:64, limits cpus:4")).toBe(
     "quota set a --guarantee cpus=2 --guarantee mem=64 --limit cpus=4",
   );
-  expect(back()).toBe("quota remove a");
+  expect(back()).toBe("quota delete a");
 });
 
 test("a quota's way back does not end or begin the lending of its guarantee", () => {

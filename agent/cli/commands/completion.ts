@@ -8,7 +8,7 @@ import {
   type Flags,
   failUsage,
 } from "../toolkit/command.ts";
-import { expandAliases } from "../toolkit/command-line/aliases.ts";
+import { expandAliases, SYNONYMS } from "../toolkit/command-line/aliases.ts";
 import { commandStart, GLOBAL_FLAGS, parseCommandLine } from "../toolkit/command-line/parse.ts";
 import { chooseTarget, connect } from "../toolkit/connection/target.ts";
 import { kinds } from "./top/view.ts";
@@ -106,7 +106,11 @@ async function candidatesAfter(
   if (flag?.placeholder) return await namesOf(name, { line, typed }, context);
   if (typed.startsWith("-")) return Object.keys(flags).flatMap(longFlags);
   const nextWords = further.flatMap((whole) => whole.slice(begun.length).split(" ", 1));
-  if (command === undefined) return nextWords;
+  if (command === undefined) {
+    // A synonym is offered only once it cannot be the start of a shown verb.
+    if (nextWords.some((word) => word.startsWith(typed))) return nextWords;
+    return Object.keys(SYNONYMS).filter((word) => nextWords.includes(SYNONYMS[word] ?? ""));
+  }
   if (command.name === "top") return kinds;
   if (command.name === "describe" || command.name === "why") {
     const ask = (noun: string) => namesOf(noun, { line, typed }, context).catch(() => []);

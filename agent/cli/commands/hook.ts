@@ -1,4 +1,4 @@
-/** `rimrock hook`: webhooks. No command shows a URL, and only `add` the signing secret. */
+/** `rimrock hook`: webhooks. No command shows a URL, and only `create` the signing secret. */
 
 import { HOOK_NAME, hookFormats, type ListedHook } from "../../../worker/protocol/records/hooks.ts";
 import { confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
@@ -21,8 +21,8 @@ const operands = { kind: "words", placeholder: "NAME" } as const;
 const PAGERDUTY_URL = "https://events.pagerduty.com/v2/enqueue";
 
 const add = defineCommand({
-  name: "hook add",
-  summary: "Add a webhook that sends cluster events to a URL",
+  name: "hook create",
+  summary: "Create a webhook that sends cluster events to a URL",
   description: `Each event is sent as a signed POST request, and retried if delivery fails. After three days of
 failures, the webhook is disabled.
 
@@ -32,7 +32,7 @@ down, and when it is back.
 The signing secret is printed only once. If the URL itself is secret, pass "-" to read it from a
 prompt or standard input. The webhook receives only the events that you have permission to see,
 and stops when your credential expires or is revoked. It sends a warning two weeks before the
-expiry. A webhook that the administrator adds belongs to the cluster, and never expires.
+expiry. A webhook that the administrator creates belongs to the cluster, and never expires.
 
 With --format pagerduty, the integration key is read from a prompt or standard input, and the URL
 is optional. The events that resolve the chosen alerts are added to --on.`,
@@ -56,9 +56,9 @@ is optional. The events that resolve the chosen alerts are added to --on.`,
   },
   operands: { kind: "words", placeholder: "URL" },
   examples: [
-    "rimrock hook add https://example.com/rimrock --on task.failed --role web",
-    "rimrock hook add - --name chat --format slack --on alerts",
-    "rimrock hook add --format pagerduty --on alerts",
+    "rimrock hook create https://example.com/rimrock --on task.failed --role web",
+    "rimrock hook create - --name chat --format slack --on alerts",
+    "rimrock hook create --format pagerduty --on alerts",
   ],
   run: async ({ on, name, format, role, framework, agent, task }, context) => {
     if (format !== undefined && !hookFormats.some((known) => known === format))
@@ -128,7 +128,7 @@ const list = defineList({
           gaps === 0 ? String(delivered) : `${delivered} (${counted(gaps, "gap")})`,
         STATE: stateText,
       },
-      empty: "there are no webhooks; add one with: rimrock hook add URL --on task.failed",
+      empty: "there are no webhooks; create one with: rimrock hook create URL --on task.failed",
     }),
 });
 
@@ -200,11 +200,11 @@ from its event log in the meantime are never delivered.`,
 });
 
 const remove = defineCommand({
-  name: "hook remove",
-  summary: "Remove a webhook and its signing secret",
+  name: "hook delete",
+  summary: "Delete a webhook and its signing secret",
   flags: yesFlag,
   operands,
-  examples: ["rimrock hook remove chat"],
+  examples: ["rimrock hook delete chat"],
   run: async ({ yes }, context) => {
     const name = nameIn(context);
     if (!yes)

@@ -271,12 +271,12 @@ const list = defineList({
 });
 
 const remove = defineCommand({
-  name: "issuer remove",
+  name: "issuer delete",
   summary: "Stop trusting an OIDC identity provider",
   description: `The provider's tokens are no longer accepted. Services and jobs that its users saved can no
 longer start new tasks.`,
   operands: { kind: "words", placeholder: "NAME" },
-  examples: ["rimrock issuer remove ci"],
+  examples: ["rimrock issuer delete ci"],
   run: async (_values, context) => {
     const name = oneOperand(context, "specify one issuer; see: rimrock issuer list");
     await context.operator.issuers.remove(name);

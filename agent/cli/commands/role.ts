@@ -225,10 +225,10 @@ function plainAmounts(amounts: Readonly<Record<string, mesos.ValueScalar>> = {})
 }
 
 const quotaRemove = defineCommand({
-  name: "quota remove",
-  summary: "Remove the guarantees and limits of roles",
+  name: "quota delete",
+  summary: "Delete the guarantees and limits of roles",
   operands: { kind: "words", placeholder: "ROLE..." },
-  examples: ["rimrock quota remove eng"],
+  examples: ["rimrock quota delete eng"],
   run: (_values, context) =>
     changeEach(context, {
       noun: "role",
@@ -309,7 +309,7 @@ must send claims. See "rimrock role preemptible --help".`,
     const limits = amountsOf("--limit", limit);
     if (guarantee.length + limit.length === 0) {
       failUsage(
-        "specify at least one --guarantee or --limit; to remove a quota, use: rimrock quota remove ROLE",
+        "specify at least one --guarantee or --limit; to delete a quota, use: rimrock quota delete ROLE",
       );
     }
     if (lend && guarantee.length === 0) failUsage("--lend needs a --guarantee to lend");

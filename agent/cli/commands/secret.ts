@@ -135,11 +135,11 @@ const list = defineList({
 });
 
 const remove = defineCommand({
-  name: "secret remove",
-  summary: "Remove a secret; running tasks keep its value",
+  name: "secret delete",
+  summary: "Delete a secret; running tasks keep its value",
   flags: yesFlag,
   operands,
-  examples: ["rimrock secret remove db-password"],
+  examples: ["rimrock secret delete db-password"],
   run: async ({ yes }, context) => {
     const name = nameIn(context);
     const used_by = await dependentsOf(context, name);

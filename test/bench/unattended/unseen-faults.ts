@@ -126,7 +126,7 @@ function missingSecret({ bed }: WatchedShop): Fault {
         });
     },
     async inflict() {
-      await bed.sh("rimrock secret remove key --yes");
+      await bed.sh("rimrock secret delete key --yes");
       for (const node of bed.nodes)
         await node.sh("kill $(pgrep -xf 'sleep 77803') 2>/dev/null || :");
     },

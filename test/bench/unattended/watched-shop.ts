@@ -87,7 +87,7 @@ export class WatchedShop {
     await bed.open();
     this.#receiver = bed.start(process.execPath, "-e", RECEIVER);
     await says(this.#receiver, /listening/);
-    await bed.sh("rimrock hook add http://127.0.0.1:9000/ --on alerts");
+    await bed.sh("rimrock hook create http://127.0.0.1:9000/ --on alerts");
     await deploy(bed, this.db());
     await deploy(bed, this.web());
     await deploy(bed, {

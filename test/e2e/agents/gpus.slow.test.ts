@@ -343,7 +343,7 @@ describe.skipIf(cgroups.missing).concurrent(cgroups.title("machines with GPUs"),
     it.start();
     await it.offers(2);
     const size = ["--cpus", "0.1", "--mem", "32", "--retries", "0"];
-    await cli("job", "add", "kappa", ...size, "--gpu-model", "kappa", "--", "sh", "-c", HOLD);
+    await cli("job", "create", "kappa", ...size, "--gpu-model", "kappa", "--", "sh", "-c", HOLD);
     await cli("job", "run", "kappa");
     expect(await it.holders(1)).toHaveProperty("GPU-kappa-0");
     it.set({ "GPU-kappa-0": "reset" });

@@ -47,7 +47,7 @@ test("the cluster's counts agree with an independent meter, and survive a crash"
   };
 
   // The framework's first write creates its table, which only the meter counts.
-  await command("job add", "first", "--schedule", "@yearly", "--", "true");
+  await command("job create", "first", "--schedule", "@yearly", "--", "true");
   expect((await report()).counted.rows_written).toBeLessThan(500);
   let before = await uncounted();
   await until(
@@ -59,7 +59,7 @@ test("the cluster's counts agree with an independent meter, and survive a crash"
     { what: () => "the cluster is quiet" },
   );
   await whileAsking(command("run", "--", "true"));
-  await whileAsking(command("job add", "often", "--schedule", "@yearly", "--", "true"));
+  await whileAsking(command("job create", "often", "--schedule", "@yearly", "--", "true"));
   await whileAsking(command("job run", "often"));
   for (const path of ["/health", "/nothing", "/services", "/state", "/metrics"])
     await (await fetch(cluster.url + path)).text();

@@ -70,7 +70,7 @@ test("services, a job, runs, logs, exec and a framework survive cuts and evictio
   const cmd = `echo $$ >> ${folder}/restarts; sleep 0.5`;
   await services.deploy({ ...small, id: "/restarting", cmd, instances: 4, backoffSeconds: 0 });
   const framework = startFramework(url, gated("own"));
-  await succeed(run("job", "add", "report", ...smallFlags, "--cmd", gated("job"), "--yes"));
+  await succeed(run("job", "create", "report", ...smallFlags, "--cmd", gated("job"), "--yes"));
   const followers = {
     job: run("job", "run", "report", "--follow"),
     attached: run("run", ...smallFlags, `${gated("attached")}; exit 3`),

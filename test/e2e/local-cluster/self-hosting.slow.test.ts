@@ -200,7 +200,7 @@ describe.skipIf(tools.missing)(tools.title("the self-hosting guide"), () => {
     server.write(`var/backups/rimrock/default/${old[0]}.blobs/layer`, "");
     server.write("model.bin", randomBytes(1_500_000).toString("base64"));
     const job = { name: "score", command: "wc -c model.bin", cpus: 0.1, files: ["model.bin"] };
-    await cli(`job add ${server.write("job.json", JSON.stringify(job))}`);
+    await cli(`job create ${server.write("job.json", JSON.stringify(job))}`);
     await succeed(runUnit("rimrock-export.service"));
     const kept = readdirSync(folder).sort();
     expect(kept).toEqual([

@@ -89,17 +89,17 @@ describe.skipIf(needs.missing || requirement("cgroups").missing)(needs.title("bu
       volumes: ["./large:/large:ro"],
       command: 'echo "$B" $(md5sum /large)',
     });
-    expect(await cli("job add job.json")).toContain("Uploaded the files of sum");
+    expect(await cli("job create job.json")).toContain("Uploaded the files of sum");
     await cli("job run sum --wait");
     const sum = createHash("md5").update(large).digest("hex");
     expect(await cli("job logs sum")).toContain(`a $b --c ${sum}`);
   }, 120_000);
 
-  test("job add uploads a large --file, unless it only plans", async () => {
+  test("job create uploads a large --file, unless it only plans", async () => {
     const { write, cli } = newApp();
     const large = randomBytes(200_000);
     write("large", large);
-    const add = (flags: string) => cli(`job add flagged --file large ${flags} -- md5sum large`);
+    const add = (flags: string) => cli(`job create flagged --file large ${flags} -- md5sum large`);
     expect(await add("--plan")).not.toContain("Upload");
     expect(await add("--yes")).toContain("Uploaded the files of flagged");
     await cli("job run flagged --wait");

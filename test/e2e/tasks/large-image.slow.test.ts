@@ -39,7 +39,7 @@ test.skipIf(needs.missing || requirement("cgroups").missing)(
     }
     write("job.json", { name: "sum", build: { tags: ["large"] }, command: "md5sum /data" });
 
-    const killed = start("job add job.json");
+    const killed = start("job create job.json");
     await says(killed, /Uploading layer 2/);
     killed.child.kill("SIGKILL");
     await killed.ended;
@@ -51,7 +51,7 @@ test.skipIf(needs.missing || requirement("cgroups").missing)(
     expect((await jobs.list()).jobs).toEqual([]);
     expect(readdirSync(scratch).filter((name) => /^rimrock-(image|build)/.test(name))).toEqual([]);
 
-    const resumed = start("job add job.json");
+    const resumed = start("job create job.json");
     await says(resumed, /Resuming the upload of layer 2/);
     await until(async () => (await storedParts()) > parts + 3, { what: () => textOf(resumed) });
     await killAndAwaitRestart(cluster, "control-plane");

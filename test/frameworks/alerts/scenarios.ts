@@ -64,7 +64,7 @@ const job = (more, name = "nightly") => ({
   ...more,
 });
 const startJob = async (it, more = {}) => {
-  await it.rimrock("job add -", job({ ...on("north"), ...more }));
+  await it.rimrock("job create -", job({ ...on("north"), ...more }));
   await it.rimrock("job run nightly");
   await it.cluster.advance(5_000);
 };
@@ -338,14 +338,17 @@ export const SCENARIOS = {
     repair: async (it) => [await startJob(it), it.tasks("job")[0].end("TASK_FINISHED")],
   },
   "job.skipped": {
-    inflict: (it) => it.rimrock("job add -", job({ schedule: "* * * * *" })),
+    inflict: (it) => it.rimrock("job create -", job({ schedule: "* * * * *" })),
     seconds: 60,
     repair: command("job delete nightly -y"),
   },
   "job.late": {
     inflict: async (it) => [
       await fill(it),
-      await it.rimrock("job add -", job({ schedule: "*/5 * * * *", alarms: { lateSeconds: 5 } })),
+      await it.rimrock(
+        "job create -",
+        job({ schedule: "*/5 * * * *", alarms: { lateSeconds: 5 } }),
+      ),
     ],
     seconds: 250,
     repair: command("job delete nightly -y"),
@@ -358,7 +361,7 @@ export const SCENARIOS = {
     async inflict(it) {
       it.launches.job = it.crash;
       await it.rimrock(
-        "job add -",
+        "job create -",
         times(11, (at) => job({ retries: 0, schedule: "* * * * *" }, `j${at}`)),
       );
     },
@@ -486,6 +489,6 @@ export const SCENARIOS = {
       await it.rimrock("weight set team=2");
     },
     viewer: true,
-    repair: command("hook remove ops"),
+    repair: command("hook delete ops"),
   },
 };

@@ -54,7 +54,7 @@ async function open({ agents = 1, ...options } = {}) {
 
 test("a large job starts although small jobs keep filling each gap", async () => {
   const { rimrock, pass, launchesOf, now } = await open();
-  await rimrock("job add - --anyway", [
+  await rimrock("job create - --anyway", [
     { name: "small", schedule: "* * * * * *", cmd: "small 2.5", cpus: 1.2, overlap: "allow" },
     { name: "large", cmd: "large 1", cpus: 4, highPriority: true },
   ]);
@@ -142,7 +142,7 @@ test("only work whose time limit ends in time uses resources that are held", asy
   await submit("unlimited 1");
   await submit("slow 1", { timeLimitSeconds: 120 });
   await submit("short 10", { timeLimitSeconds: 20 });
-  await rimrock("job add quick --cpus 1 --limit 20s --cmd quick");
+  await rimrock("job create quick --cpus 1 --limit 20s --cmd quick");
   await rimrock("job run quick");
   await pass(20);
   const started = () =>
@@ -200,7 +200,7 @@ test.each([
   const { cluster, operator, rimrock, deploy, pass, launchesOf } = await open();
   await rimrock("role preemptible batch=1s");
   await rimrock("quota set prod --guarantee cpus=4 --lend");
-  await rimrock("job add -", [
+  await rimrock("job create -", [
     { name: "first", cmd: "first 20", cpus: 4, role: "batch", ...fields },
     { name: "second", cmd: "second 1", cpus: 4, role: "batch" },
   ]);

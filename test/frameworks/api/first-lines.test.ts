@@ -36,7 +36,7 @@ async function open() {
     const work = { ...WORK, ...fields };
     if (kind === "service") return post("/services?anyway=true", work).then(() => `/${work.name}`);
     if (kind === "run") return post("/runs", work);
-    await rimrock("job add - --anyway", work);
+    await rimrock("job create - --anyway", work);
     await rimrock(`job run ${work.name}`);
     await cluster.advance(7_000);
     return work.name;

@@ -46,7 +46,7 @@ test("the plans of services and jobs show the warnings", async () => {
   const { deploy, start } = await openShell();
   expect((await deploy(app("web", VIP), "--plan")).out).toContain("warning: The port label VIP_0");
   const input = { name: "a", cmd: "curl leader.mesos" };
-  expect((await start("job add - --plan", { input }).end()).out).toContain(
+  expect((await start("job create - --plan", { input }).end()).out).toContain(
     "! The name leader.mesos",
   );
 });

@@ -71,7 +71,7 @@ test("batch borrows the whole cluster, and a service gets its half back in time"
 test("a preemption shows to the task's owner, without another tenant's claim", async () => {
   const { cluster, rimrock, preemptions } = await setUp({ secure: true });
   await rimrock("role priority urgent=1");
-  await rimrock("quota remove prod");
+  await rimrock("quota delete prod");
   const submit = async (principal: string, role: string, instances: number) => {
     const token = await cluster.token({ kind: "framework", principal, roles: [role] });
     const run = { role, cpus: 4, instances, command: "work" };
@@ -138,7 +138,7 @@ test("a drain stops no instance below keep before its deadline, and its plan say
 
 test.each(["pack", "spread"])("an update uses the room that its claim held: %s", async (how) => {
   const { cluster, operator, deploy, inRole, rimrock, killed } = await setUp();
-  await rimrock("quota remove prod");
+  await rimrock("quota delete prod");
   await rimrock("role preemptible batch=off");
   const upgradeStrategy = { minimumHealthCapacity: 0.5, maximumOverCapacity: 0.5 };
   const web = { role: "prod", cpus: 2, instances: 2, upgradeStrategy, rimrock: { placement: how } };

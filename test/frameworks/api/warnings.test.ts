@@ -73,7 +73,7 @@ test("a rollback that leaves a wrong secret in place says so", async () => {
 
 test("a missing secret is reported by its removal, by the service, and by every plan", async () => {
   const { cluster, operator, start, run, deploy } = await withSecret();
-  expect((await start("secret remove pw --yes").end()).out).toContain(
+  expect((await start("secret delete pw --yes").end()).out).toContain(
     "no new task of service /web, job nightly can start",
   );
   const missing = expect.stringContaining("Secret 'pw' does not exist");
@@ -152,7 +152,7 @@ test("the Chronos API reads a start time with fields of one digit", async () => 
 test("a new scheduled job warns if a dead machine would stop it for good", async () => {
   const { start } = await openShell();
   const warns = async (line: string) =>
-    (await start(`job add ${line} -- true`).end()).out.includes("unreachableSeconds");
+    (await start(`job create ${line} -- true`).end()).out.includes("unreachableSeconds");
   expect(await warns("a --schedule @daily")).toBe(true);
   expect(await warns("a --schedule @hourly")).toBe(false);
   expect(await warns("manual")).toBe(false);

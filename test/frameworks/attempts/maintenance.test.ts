@@ -14,7 +14,7 @@ async function clusterOf(...names: string[]) {
     cluster,
     async submit(name: string, fields: object, kind = "run") {
       const input = JSON.stringify({ name, command: name, ...fields });
-      await cluster.cli(kind === "job" ? "job add -" : "runs submit -", { input });
+      await cluster.cli(kind === "job" ? "job create -" : "runs submit -", { input });
       if (kind === "job") await cluster.cli(`job run ${name}`);
       await cluster.advance("3s");
     },

@@ -36,7 +36,7 @@ export async function startWork(
   const isJob = kind.startsWith("job");
   const definition = { name: "work", role: "batch", command: "work", ...SHAPES[kind], ...fields };
   const input = JSON.stringify(definition);
-  await cluster.cli(isJob ? "job add -" : "runs submit -", { input });
+  await cluster.cli(isJob ? "job create -" : "runs submit -", { input });
   if (isJob) await cluster.cli("job run work");
   await cluster.advance("3s");
   const noun = isJob ? "job" : "runs";

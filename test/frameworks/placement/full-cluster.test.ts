@@ -315,7 +315,7 @@ describe("work that asked for spare CPUs yields its ordinary ones", () => {
       ...fields,
     };
     const input = JSON.stringify(work);
-    await cluster.cli(kind === "job" ? "job add -" : "runs submit -", { input });
+    await cluster.cli(kind === "job" ? "job create -" : "runs submit -", { input });
     if (kind === "job") await cluster.cli("job run crunch");
     await cluster.advance("20s");
     expect(count("crunch")).toBe(2);

@@ -79,7 +79,7 @@ test("memory goes first to the work that can have ordinary CPUs", async () => {
 
 test.each([
   ["runs", ["run -d --spare --cpus 2 work"], "runs show work"],
-  ["jobs", ["job add work --spare --cpus 2 --command work", "job run work"], "job history work"],
+  ["jobs", ["job create work --spare --cpus 2 --command work", "job run work"], "job history work"],
 ])("%s ask for spare CPUs only while they have such work", async (_, lines, show) => {
   const { rimrock, tasks, kinds, cluster, asksForSpare } = await start();
   await rimrock("run -d --name owner --cpus 2 work");
@@ -113,7 +113,7 @@ test.each([
   ["run", ["run -d --spare --cpus 2 --mem 600 work"], "runs show work"],
   [
     "job",
-    ["job add work --spare --cpus 2 --mem 600 --retries 0 --command work", "job run work"],
+    ["job create work --spare --cpus 2 --mem 600 --retries 0 --command work", "job run work"],
     "job history work --json",
   ],
 ])("a starved %s starts again without a retry, and says why", async (_, lines, show) => {
@@ -168,7 +168,7 @@ test("a job's run on an unreachable agent is replaced on spare CPUs", async () =
   const sizes = ["cpus:2;mem:1024", "cpus:2;mem:1024"].map((resources) => ({ resources }));
   const { rimrock, cluster, kinds, tasks } = await start(sizes);
   await rimrock("run -d --name owner --cpus 2 work");
-  await rimrock("job add work --spare --cpus 2 --unreachable 1m --command work");
+  await rimrock("job create work --spare --cpus 2 --unreachable 1m --command work");
   await rimrock("job run work");
   expect(kinds()).toEqual(["ordinary", "ordinary"]);
   const [owners, lost] = tasks.map((task) =>
@@ -184,7 +184,7 @@ test("a job's run on an unreachable agent is replaced on spare CPUs", async () =
 test("status reports a job that waits for spare CPUs", async () => {
   const { rimrock, cluster } = await start([{ resources: "cpus:2;mem:1024" }]);
   await rimrock("run -d --cpus 2 work");
-  await rimrock("job add work --spare --cpus 1 --command work");
+  await rimrock("job create work --spare --cpus 1 --command work");
   await rimrock("job run work");
   await cluster.advance(660_000);
   expect(await rimrock("status")).toContain("Job work is behind schedule");

@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { commands } from "../../../agent/cli/commands/index.ts";
 import { expandAliases, suggestCommand } from "../../../agent/cli/toolkit/command-line/aliases.ts";
+import { FakeCli } from "./fake-cli.ts";
 
 const names = commands.map(({ name }) => name);
 
@@ -47,6 +48,9 @@ test.each([
   "task",
   "delete task web",
   "agent rm S1",
+  "agent remove S1",
+  "token remove a",
+  "secret add a",
   "constructor",
   "",
 ])("'%s' stays as it is", (typed) => {
@@ -59,8 +63,8 @@ test.each([
   ["task rm web", "task kill"],
   ["stop web", "task kill"],
   ["framework delete 0003", "framework teardown"],
-  ["quotas delete web", "quota remove"],
-  ["quota remove web", "quota remove"],
+  ["quotas rm web", "quota delete"],
+  ["token remove a", "token revoke"],
   ["gone S1", "agent gone"],
   ["schedule m1", "maintenance schedule"],
   ["list", undefined],
@@ -71,4 +75,36 @@ test.each([
 
 test("every command is itself", () => {
   for (const name of names) expect(expandAliases(name.split(" "), names)).toEqual(name.split(" "));
+});
+
+test("every noun shows create and delete, and accepts add and remove", async () => {
+  expect(names.filter((name) => / (add|new|remove|rm|destroy)$/.test(name))).toEqual([]);
+  const output = async (line: string) => {
+    const cli = new FakeCli();
+    return [await cli.run(...line.split(" ")), cli.out];
+  };
+  const own = names.filter((name) => / (create|delete)$/.test(name));
+  const released = [
+    "job add",
+    "hook add",
+    "hook remove",
+    "secret remove",
+    "quota remove",
+    "issuer remove",
+  ];
+  const others = own.map((name) => name.replace(/create$/, "add").replace(/delete$/, "remove"));
+  expect(others).toEqual(expect.arrayContaining(released));
+  for (const [at, other] of others.entries()) {
+    const name = own[at];
+    expect(expandAliases([...other.split(" "), "x", "-y"], names).join(" ")).toBe(`${name} x -y`);
+    for (const line of ["NAME --help", "help NAME", "completion --candidates -- NAME --"])
+      expect(await output(line.replace("NAME", other))).toEqual(
+        await output(line.replace("NAME", name)),
+      );
+    expect(await output(`completion --candidates -- ${other}`)).toEqual([
+      0,
+      `${other.split(" ")[1]}\n`,
+    ]);
+  }
+  expect((await output("completion --candidates -- hook "))[1]).not.toMatch(/add|remove/);
 });

@@ -93,7 +93,7 @@ test.each<readonly [string, master.Call, string]>([
     "set the quota of role eng\n",
   ],
   [
-    "quota remove eng",
+    "quota delete eng",
     { type: "REMOVE_QUOTA", remove_quota: { role: "eng" } },
     "role eng no longer has a quota\n",
   ],
@@ -174,7 +174,7 @@ test.each([
   "quota set eng --limit cpus",
   "quota set eng --limit cpus=many",
   "quota set eng --limit cpu=1",
-  "quota remove",
+  "quota delete",
   "weight set",
   "weight set eng",
   "weight set eng=heavy",

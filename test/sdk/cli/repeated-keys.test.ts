@@ -16,7 +16,7 @@ test.each([
   ["acl check run_tasks root --principal bob --file", "run_tasks"],
   ["token import", "credentials"],
   ["runs submit", "tasks"],
-  ["job add", "args"],
+  ["job create", "args"],
 ])("rimrock %s refuses a file with a repeated key", async (line, key) => {
   const folder = mkdtempSync(join(tmpdir(), "rimrock-test-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));

@@ -27,7 +27,7 @@ export const journeys: Journeys = {
     onTestFinished(async () => {
       await scheduler.teardown();
       await running;
-      await command("quota remove lab");
+      await command("quota delete lab");
     });
     const row = (table: string, name: RegExp) =>
       page.getByRole("table", { name: table }).getByRole("row", { name });

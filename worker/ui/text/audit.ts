@@ -28,7 +28,7 @@ export function wayBack(
   if (field === "policy" && before) return ["policy", "set", before];
   if (field === "service" && before === "ACTIVE") return ["agent", "reactivate", shortId(name)];
   if (field !== "quota" || before?.endsWith("…")) return undefined;
-  if (!before) return ["quota", "remove", name];
+  if (!before) return ["quota", "delete", name];
   const flags = [...before.matchAll(/(guarantee|limit)s ([^,]+)/g)].flatMap(
     ([, flag, amounts = ""]) =>
       amounts.split(";").flatMap((amount) => [`--${flag}`, amount.replace(":", "=")]),

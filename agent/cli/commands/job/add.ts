@@ -8,10 +8,10 @@ import { wordsBeforeDashes } from "./operands.ts";
 import { previewLines, saveFlags, saveJobs } from "./save.ts";
 
 const USAGE =
-  "usage: rimrock job add NAME --schedule '30 2 * * *' -- COMMAND, or: rimrock job add FILE...";
+  "usage: rimrock job create NAME --schedule '30 2 * * *' -- COMMAND, or: rimrock job create FILE...";
 
 export const add = defineCommand({
-  name: "job add",
+  name: "job create",
   summary: "Create or replace jobs, from flags or from files",
   description: `A job runs on a --schedule, --after other jobs, or only when started manually. The command
 prints the next five scheduled times. In a terminal, it asks for confirmation if the job
@@ -31,9 +31,9 @@ is invalid, none are saved. Replacing a job keeps its history, and a paused job 
   flags: { ...definitionFlags, ...saveFlags, ...registryFlag },
   operands: { kind: "words", placeholder: "NAME -- COMMAND... | FILE..." },
   examples: [
-    "rimrock job add backup --schedule '30 2 * * *' --zone Europe/Paris -- /opt/backup --all",
-    "rimrock job add report --after backup --retries 3 --command 'df -h | mail ops'",
-    "rimrock job add nightly.yaml --plan",
+    "rimrock job create backup --schedule '30 2 * * *' --zone Europe/Paris -- /opt/backup --all",
+    "rimrock job create report --after backup --retries 3 --command 'df -h | mail ops'",
+    "rimrock job create nightly.yaml --plan",
   ],
   run: async (values, context) => {
     const words = wordsBeforeDashes(context);

@@ -108,7 +108,7 @@ function entryOf(
     ],
     [
       MAILTO,
-      "MAILTO becomes the job's owner, but no email is sent; for notifications, see rimrock hook add",
+      "MAILTO becomes the job's owner, but no email is sent; for notifications, see rimrock hook create",
     ],
     [RANDOM_DELAY, "RANDOM_DELAY is ignored, so the job starts without a random delay"],
     [

@@ -37,7 +37,7 @@ const flags = {
     help: "prefix of the job names (default: the file name)",
   },
   zone: { ...zoneFlag.zone, help: "time zone if CRON_TZ is unset (default: local)" },
-  print: { kind: "switch", help: "only print the definitions, for use with job add" },
+  print: { kind: "switch", help: "only print the definitions, for use with job create" },
   replace: { kind: "switch", help: "replace existing jobs with the same names" },
   ...saveFlags,
   ...settingFlags,

@@ -41,7 +41,7 @@ export const list = defineList({
       empty:
         state.length > 0 || text || role
           ? "no jobs match the filters"
-          : "no jobs yet; to create one, see: rimrock job add --help",
+          : "no jobs yet; to create one, see: rimrock job create --help",
     });
   },
 });

@@ -1,8 +1,8 @@
 /**
  * Maps docker, kubectl and nomad habits ("ps", "get tasks", "describe task web") to our commands.
  *
- * Real command names are never rewritten. Irreversible commands have no aliases, except that their
- * words may come in either order.
+ * Real command names are never rewritten. Irreversible commands have no aliases, except for
+ * `SYNONYMS`, and that their words may come in either order.
  */
 import { adviceFor } from "./guesses.ts";
 import { commandStart } from "./parse.ts";
@@ -43,6 +43,9 @@ const NOUNS: Readonly<Record<string, string>> = {
   contexts: "context",
   issuers: "issuer",
 };
+
+/** Each noun that has one of these verbs accepts the other word too. The help shows the value. */
+export const SYNONYMS: Readonly<Record<string, string>> = { add: "create", remove: "delete" };
 
 const VERBS: Readonly<Record<string, readonly string[]>> = {
   ls: ["list"],
@@ -138,7 +141,7 @@ function expandWords(
     [noun(second), first],
   ] as const;
   for (const [thing, verb] of second === "" ? [] : orders) {
-    const meant = lookUp(VERBS, verb) ?? [verb];
+    const meant = lookUp(VERBS, verb) ?? [shownVerb(verb)];
     // With a name it means "show", without one "list".
     for (const name of rest.length > 0 ? meant.toReversed() : meant) {
       if (isKnown(`${thing} ${name}`)) return [thing, name, ...rest];
@@ -157,7 +160,7 @@ function expandWords(
   return whole === undefined ? undefined : [...whole.split(" "), ...words.slice(1)];
 }
 
-/** Other tools' verbs for removal. We have a different verb for each noun. */
+/** Other tools' verbs for removal. Not every noun has `delete`, so they only get a suggestion. */
 const REMOVE_VERBS = ["delete", "rm", "remove", "stop", "cancel", "terminate", "destroy", "purge"];
 
 const REMOVE_COMMANDS: Readonly<Record<string, string>> = {
@@ -167,12 +170,12 @@ const REMOVE_COMMANDS: Readonly<Record<string, string>> = {
   service: "service delete",
   volume: "volume delete",
   job: "job delete",
-  secret: "secret remove",
-  hook: "hook remove",
+  secret: "secret delete",
+  hook: "hook delete",
   framework: "framework teardown",
-  quota: "quota remove",
+  quota: "quota delete",
   token: "token revoke",
-  issuer: "issuer remove",
+  issuer: "issuer delete",
   context: "logout",
 };
 
@@ -186,8 +189,10 @@ const STOP_COMMANDS: Readonly<Record<string, string>> = {
 export function adviseOn(line: readonly string[], names: readonly string[]): string | undefined {
   const words = line.slice(commandStart(line));
   const [first = "", second = ""] = words;
-  const pair = adviceFor(`${noun(first)} ${second}`) ?? adviceFor(`${noun(second)} ${first}`);
-  const advice = pair ?? adviceFor(first);
+  const pair =
+    adviceFor(`${noun(first)} ${shownVerb(second)}`) ??
+    adviceFor(`${noun(second)} ${shownVerb(first)}`);
+  const advice = pair ?? adviceFor(shownVerb(first));
   const isNoun = names.some((name) => name.startsWith(`${noun(first)} `));
   const typed = pair || isNoun ? `${first} ${second}` : first;
   if (advice !== undefined) return `unknown command "${typed}". ${advice}`;
@@ -221,6 +226,10 @@ function suggestRemoval([first = "", second = ""]: readonly string[]): string | 
 /** Our noun for a plural or for another tool's word. */
 export function noun(word: string): string {
   return lookUp(NOUNS, word) ?? word;
+}
+
+function shownVerb(word: string): string {
+  return lookUp(SYNONYMS, word) ?? word;
 }
 
 function lookUp<T>(table: Readonly<Record<string, T>>, word: string): T | undefined {

@@ -41,12 +41,9 @@ const ADVICE: ReadonlyMap<string, string> = new Map(
     "service update": EDIT,
     "service set-env": EDIT,
     "secret create": 'To create or replace a secret, run "rimrock secret set NAME".',
-    "job create":
-      'To create a job, run "rimrock job add NAME --schedule SCHEDULE -- COMMAND" or ' +
-      '"rimrock apply -f FILE".',
     "job validate": VALIDATE,
     "files put": 'To copy a file into a running task, run "rimrock cp FILE TASK:PATH".',
-    "job add -f": 'To create a job from a file, run "rimrock apply -f FILE".',
+    "job create -f": 'To create a job from a file, run "rimrock apply -f FILE".',
     "logs --previous": PREVIOUS,
     "logs -p": PREVIOUS,
     "service logs --previous": PREVIOUS,
@@ -57,8 +54,9 @@ const ADVICE: ReadonlyMap<string, string> = new Map(
     "run --rm":
       'A run leaves no container. For "docker compose run", use "rimrock service run SERVICE".',
     "run --time": 'To limit the time of each attempt, use "rimrock run --limit TIME".',
-    "run --schedule": 'To run a command on a schedule, use "rimrock job add --schedule SCHEDULE".',
-    "run --cron": 'To run a command on a schedule, use "rimrock job add --schedule SCHEDULE".',
+    "run --schedule":
+      'To run a command on a schedule, use "rimrock job create --schedule SCHEDULE".',
+    "run --cron": 'To run a command on a schedule, use "rimrock job create --schedule SCHEDULE".',
     "run --dry-run":
       'To check a run without starting it, use "rimrock runs submit FILE --dry-run".',
     "run --plan": 'To check a run without starting it, use "rimrock runs submit FILE --plan".',

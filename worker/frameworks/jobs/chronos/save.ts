@@ -84,7 +84,7 @@ function replacing(before: Job, settings: Settings, trigger: Trigger): Record<st
   if ("container" in changes && hasHiddenParts(before)) {
     refuse(
       400,
-      "The container has settings that the Chronos API cannot express. Change the job with `rimrock job add`.",
+      "The container has settings that the Chronos API cannot express. Change the job with `rimrock job create`.",
     );
   }
   if (isObject(changes.env)) {

@@ -113,7 +113,7 @@ function Hooks() {
     <Empty
       icon={Webhook}
       title="No webhooks"
-      command={["hook", "add", "URL", "--on", "task.failed"]}
+      command={["hook", "create", "URL", "--on", "task.failed"]}
     >
       A webhook sends events to a URL of your choice.
     </Empty>
