@@ -6,6 +6,7 @@ import { descendantsOf } from "../../../worker/protocol/token-lineage.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import type { Operator } from "../../../worker/sdk/operator.ts";
 import { pathOf } from "../../../worker/sdk/paths.ts";
+import { createTeamToken, type TeamTerms } from "../../../worker/sdk/team-token.ts";
 import { parseDurationMs } from "../../../worker/std/duration.ts";
 import { Secret } from "../../../worker/std/secret.ts";
 import { shellLine } from "../../../worker/std/shell-words.ts";
@@ -13,6 +14,7 @@ import { warnIfIsolationUnset } from "../toolkit/access/isolation.ts";
 import { importPasswords, readPasswords } from "../toolkit/access/passwords.ts";
 import { printDone } from "../toolkit/change.ts";
 import {
+  type CommandContext,
   defineCommand,
   type Flags,
   fail,
@@ -25,7 +27,7 @@ import { plainUrl } from "../toolkit/connection/cluster-url.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
 import { type Noun, onlyOne } from "../toolkit/lookup/names.ts";
-import { counted, printable, printJson, timeOf } from "../toolkit/terminal/print.ts";
+import { counted, printable, printJson, timeOf, warn } from "../toolkit/terminal/print.ts";
 
 /** Ten years. */
 const LIFETIME_SECONDS_MAX = 3_650 * 86_400;
@@ -40,14 +42,18 @@ export const roleFlag = {
 
 const create = defineCommand({
   name: "token create",
-  summary: "Create an access token for a person, a framework or new machines",
-  description: `Prints only the token on standard output. It cannot be shown again. The kinds are:
+  summary: "Create an access token for a colleague, a framework or new machines",
+  description: `Prints only the token on standard output. It cannot be shown again.
+
+--team gives a colleague access to one team for 90 days, and also prints the command that logs
+them in. They can deploy, run and see only that team's work. For other access, use --kind:
 
   operator   full access to this cluster; expires after 90 days by default
   viewer     read-only access; expires after 90 days by default
   framework  lets a scheduler run tasks in its roles; does not expire by default
   join       adds machines to the cluster as agents; expires after 1 hour by default`,
   flags: {
+    team: { kind: "text", placeholder: "ROLE", help: "the only team that the token can work in" },
     kind: {
       kind: "text",
       placeholder: "KIND",
@@ -57,7 +63,7 @@ const create = defineCommand({
     principal: {
       kind: "text",
       placeholder: "NAME",
-      help: "name of the token's owner, used in access lists and the audit log",
+      help: "name of the token's owner, used in access lists and the audit log (with --team, default: the team)",
     },
     ...roleFlag,
     lifetime: {
@@ -89,13 +95,24 @@ const create = defineCommand({
     },
   },
   examples: [
+    "rimrock token create --team physics --description alice",
     "rimrock token create --kind operator --principal alice",
     "rimrock token create --kind framework --principal marathon --role web",
     "rimrock token create --kind join --uses 20 --name-pattern 'rack1-*'",
   ],
   run: async (values, context) => {
     const { kind, principal, role: roles, description, uses, attributes } = values;
-    if (kind === undefined) failUsage("--kind is required: operator, viewer, framework or join");
+    if (values.team !== undefined) {
+      const others = ["kind", "role", "uses", "name-pattern", "attributes"] as const;
+      const extra = others.find((name) => [values[name] ?? []].flat().length > 0);
+      if (extra) failUsage(`use either --team or --${extra}, not both`);
+      const lifetime_seconds = lifetimeSeconds(values.lifetime);
+      return await invite(context, { team: values.team, principal, description, lifetime_seconds });
+    }
+    if (kind === undefined)
+      failUsage(
+        "--kind is required: operator, viewer, framework or join; for a colleague, use --team ROLE",
+      );
     if (kind !== "join" && !principal)
       failUsage(
         "--principal NAME is required: the name of the person or framework that will use the token",
@@ -115,13 +132,29 @@ const create = defineCommand({
     if (context.json) return printJson(context, { id, token, expires: timeOf(expires) ?? null });
     context.terminal.out(`${token}\n`);
     const lines = [
-      `Save this token now; it cannot be shown again. Its ID is ${id}, and it is valid until ${timeOf(expires) ?? "revoked"}.`,
+      saveText({ id, expires }),
       ...nextSteps(terms, { url: plainUrl(context.master.url), token }),
     ];
     context.terminal.err(`${lines.join("\n")}\n`);
     return 0;
   },
 });
+
+async function invite(context: CommandContext, terms: Omit<TeamTerms, "url">): Promise<number> {
+  const { operator, terminal, master, json } = context;
+  const url = plainUrl(master.url);
+  const { id, token, expires, login, warning } = await createTeamToken(operator, { ...terms, url });
+  if (warning) warn(context, warning);
+  if (json) return printJson(context, { id, token, expires: timeOf(expires) ?? null, login });
+  terminal.out(`${token}\n`);
+  const send = `Send this line to your colleague privately. It logs them in to team ${terms.team}:`;
+  terminal.err(`${saveText({ id, expires })}\n${printable(send)}\n  ${login}\n`);
+  return 0;
+}
+
+function saveText({ id, expires }: Pick<rimrock.Token, "id" | "expires">): string {
+  return `Save this token now; it cannot be shown again. Its ID is ${id}, and it is valid until ${timeOf(expires) ?? "revoked"}.`;
+}
 
 /** 0 means no expiry. */
 function lifetimeSeconds(text: string | undefined): number | undefined {
@@ -262,7 +295,7 @@ async function ownerlessHooksText(operator: Operator): Promise<string> {
       .map(
         ({ name, origin }) =>
           `webhook ${name} has no owner and is disabled. If ${origin} may get the events that you ` +
-          `see, run: rimrock hook enable ${name}; otherwise: rimrock hook remove ${name}\n`,
+          `see, run: rimrock hook enable ${name}; otherwise: rimrock hook delete ${name}\n`,
       );
     return lines.join("");
   } catch (error) {

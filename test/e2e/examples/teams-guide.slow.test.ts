@@ -34,9 +34,11 @@ test.skipIf(cgroups.missing)(
       "# As the colleague": { XDG_CONFIG_HOME: newFolder() },
     };
     const cwd = newFolder();
+    let token = "";
     const run = async (commands: string): Promise<string> => {
       const script = commands
         .replace("https://rimrock.example.com", url)
+        .replace("echo TOKEN", `echo ${token}`)
         .replace(/ +# fails$/gm, " && exit 99");
       const prelude = `exec 2>&1; rimrock() { "${process.execPath}" "${ROOT}/agent/bin/rimrock.mjs" "$@"; }`;
       const env = users[commands.split("\n")[0]];
@@ -47,6 +49,7 @@ test.skipIf(cgroups.missing)(
     for (const { language, text } of codeBlocks("docs/guides/teams.md")) {
       if (language === "sh") output = await run(text);
       else expect(output).toMatch(patternOf(text.trim().split("\n")));
+      token = /echo (eyJ\S+)/.exec(output)?.[1] ?? token;
     }
     expect(output).toMatch(/^physics /m);
     expect(await run("# As the colleague\nrimrock whoami # fails")).toContain("revoked");

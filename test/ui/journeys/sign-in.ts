@@ -72,6 +72,15 @@ export const journeys: Journeys = {
     await button("Create").click();
     const token = await page.getByText(/^eyJ/).innerText();
     await button("Done").click();
+    await button("New token…").click();
+    await page.getByLabel("Kind").selectOption("team");
+    await page.getByLabel("Team (role)").fill("physics");
+    await inspect("team-token");
+    await button("Create").click();
+    const line = await page.getByText(/^echo eyJ/).innerText();
+    expect(line).toContain(` | rimrock login ${url}`);
+    await inspect("team-login");
+    await button("Done").click();
     await inspect("tokens");
     await button("Sign out admin").click();
 
@@ -147,7 +156,7 @@ export const journeys: Journeys = {
     await signIn();
     await page.getByText("Sign out c-carol").waitFor();
     expect(state.revoked).toBe(1);
-    await admin("issuer remove staff");
+    await admin("issuer delete staff");
     await page.getByText(/no longer accepts the identity provider staff/).waitFor();
     await inspect("session-ended");
   },

@@ -4,10 +4,13 @@ import { useState } from "hono/jsx/dom";
 import { KeyRound } from "lucide";
 import type * as rimrock from "../../../protocol/rimrock/operator.ts";
 import { descendantsOf } from "../../../protocol/token-lineage.ts";
+import { createTeamToken } from "../../../sdk/team-token.ts";
 import { DURATION_FORM, parseDurationMs } from "../../../std/duration.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { get, send } from "../../client/api.ts";
+import { PREFIX } from "../../client/links.ts";
 import { useParameters } from "../../client/location.ts";
+import { operator } from "../../client/operator.ts";
 import { useRead } from "../../client/read.ts";
 import { Copyable, Id } from "../../parts/copy.tsx";
 import { Confirm, closeDialog, fieldValue, openDialog } from "../../parts/dialog.tsx";
@@ -98,9 +101,9 @@ export function TokensPage() {
             <Empty
               icon={KeyRound}
               title="No tokens"
-              command={["token", "create", "--kind", "viewer", "--principal", "alice"]}
+              command={["token", "create", "--team", "physics"]}
             >
-              A token gives a person, a framework or a new machine access to this cluster.
+              A token gives a colleague, a framework or a new machine access to this cluster.
             </Empty>
           )
         }
@@ -170,46 +173,101 @@ function Revoke({
   );
 }
 
+const KINDS = {
+  viewer: "viewer: reads everything",
+  team: "team member: works in one team",
+  operator: "operator: manages the cluster",
+  framework: "framework: a scheduler program",
+};
+
 function NewToken() {
-  const [terms, setTerms] = useState({ kind: "viewer", principal: "", roles: "", lifetime: "30d" });
+  const [terms, setTerms] = useState({
+    kind: "viewer",
+    name: "",
+    team: "",
+    roles: "",
+    lifetime: "30d",
+  });
   const set = (name: keyof typeof terms) => (text: string) =>
     setTerms((old) => ({ ...old, [name]: text.trim() }));
-  const { kind, principal } = terms;
+  const { kind, name, team } = terms;
+  const isTeam = kind === "team";
   const act = async (): Promise<string> => {
     const lifetime = terms.lifetime ? parseDurationMs(terms.lifetime) : undefined;
     if (lifetime?.ok === false) throw new Error(`Enter the lifetime as ${DURATION_FORM}.`);
-    const roles = kind === "framework" && terms.roles ? terms.roles.split(/[\s,]+/) : undefined;
     const lifetime_seconds = (lifetime?.value ?? 0) / 1_000;
-    const { token } = await send("POST /tokens", {}, { kind, principal, roles, lifetime_seconds });
-    openDialog(
-      `Token for ${principal}`,
-      <div>
-        <p>Copy the token now. It will not be shown again.</p>
-        <Copyable text={token} />
-        <div class="buttons">
-          <button type="button" onClick={closeDialog}>
-            Done
-          </button>
-        </div>
-      </div>,
-    );
+    if (isTeam) {
+      const url = location.origin + PREFIX;
+      const asked = { team, url, description: name, lifetime_seconds };
+      const { login, warning } = await createTeamToken(operator, asked);
+      const lead =
+        "Send this line to your colleague privately. It logs them in, and will not be shown again.";
+      openDialog(`Access to team ${team}`, <Created lead={lead} text={login} warning={warning} />);
+      return "Created";
+    }
+    const roles = kind === "framework" && terms.roles ? terms.roles.split(/[\s,]+/) : undefined;
+    const asked = { kind, principal: name, roles, lifetime_seconds };
+    const { token } = await send("POST /tokens", {}, asked);
+    const lead = "Copy the token now. It will not be shown again.";
+    openDialog(`Token for ${name}`, <Created lead={lead} text={token} />);
     return "Created";
   };
   return (
-    <Confirm label="Create" isReady={principal !== ""} act={act}>
-      <Field label="Principal (user or program name)" onText={set("principal")} />
+    <Confirm label="Create" isReady={(isTeam ? team : name) !== ""} act={act}>
+      <Field
+        label={isTeam ? "Colleague's name" : "Principal (user or program name)"}
+        onText={set("name")}
+      />
       <label>
         Kind
         <select onChange={(event) => set("kind")(fieldValue(event))}>
-          {["viewer", "operator", "framework"].map((name) => (
-            <option>{name}</option>
+          {Object.entries(KINDS).map(([value, title]) => (
+            <option value={value}>{title}</option>
           ))}
         </select>
       </label>
-      <Field label="Lifetime" initial="30d" hint="never expires" onText={set("lifetime")} />
       <div>
-        {kind === "framework" && <Field label="Roles" hint="web, batch" onText={set("roles")} />}
+        {isTeam && (
+          <Field
+            key="team"
+            label="Team (role)"
+            initial={team}
+            hint="physics"
+            onText={set("team")}
+          />
+        )}
+        {kind === "framework" && (
+          <Field
+            key="roles"
+            label="Roles"
+            initial={terms.roles}
+            hint="web, batch"
+            onText={set("roles")}
+          />
+        )}
       </div>
+      <Field label="Lifetime" initial="30d" hint="never expires" onText={set("lifetime")} />
     </Confirm>
+  );
+}
+
+interface CreatedProps {
+  readonly lead: string;
+  readonly text: string;
+  readonly warning?: string | undefined;
+}
+
+function Created({ lead, text, warning }: CreatedProps) {
+  return (
+    <div>
+      <p>{lead}</p>
+      <Copyable text={text} />
+      {warning && <p class="warning">{warning}</p>}
+      <div class="buttons">
+        <button type="button" onClick={closeDialog}>
+          Done
+        </button>
+      </div>
+    </div>
   );
 }
