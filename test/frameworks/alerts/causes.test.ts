@@ -19,7 +19,7 @@ async function withoutSecret(services) {
   await setSecret();
   await shop.apply(...services);
   await shop.cluster.advance(70_000);
-  await shop.rimrock("secret remove pw -y");
+  await shop.rimrock("secret delete pw -y");
   for (const task of shop.tasks("serve")) shop.crash(task);
   await shop.cluster.advance(300_000);
   return { ...shop, setSecret };
@@ -38,6 +38,8 @@ test("a secret that many services lack is one line and one alert, and setting it
     expect.stringMatching(/is down\. It cannot start on \w+: Secret 'pw' .* 11 other services/),
   ]);
   expect((await shop.get("s0")).why).toMatch(/^It cannot start on \w+: Secret 'pw' does not exist/);
+  expect((await shop.cli("service list --text s0")).out.match(/Secret 'pw'/g)).toHaveLength(1);
+  expect((await shop.cli("service show s0")).out).not.toContain("warning");
   const delays = () =>
     shop
       .state()
@@ -181,7 +183,7 @@ test("a service that lacks its secret keeps its room on a full cluster", async (
   const queue = { name: "queue", command: "work", role: "lab", cpus: 1, mem: 16, instances: 100 };
   await shop.cluster.until(shop.operator.runs.create(queue));
   await shop.cluster.advance(70_000);
-  await shop.rimrock("secret remove pw -y");
+  await shop.rimrock("secret delete pw -y");
   shop.crash(shop.tasks("serve")[0]);
   await shop.cluster.advance(40_000);
   await setSecret();

@@ -50,7 +50,7 @@ test("a short id names the same framework everywhere, though built-in ones also 
   expect(shown).toEqual(["0000", runs.id.slice(0, 8)]);
   expect(await out("framework list")).toMatch(/BUILT-IN\n.* -\n.* for detached runs\n$/);
   expect(await out("task list --name web", terminal())).toMatch(
-    new RegExp(` node-10 \\(S0\\) +${first.name}$`, "m"),
+    new RegExp(` node-10 \\(S0\\) +${first.name} +\\S+$`, "m"),
   );
   for (const [at, { id }] of [first, runs].entries()) {
     expect((await yard.json(`framework show ${shown[at]}`)).id).toBe(id);

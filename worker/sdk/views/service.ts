@@ -128,7 +128,12 @@ export const serviceTable = {
     MEM: ({ resources }) => String(resources.mem),
     CHANGED: ({ version }) => version,
     REASON: ({ why, counts, pool, warnings = [] }) =>
-      [firstLine(why), pool && poolText(pool), surplusText(counts), ...warnings]
+      [
+        firstLine(why),
+        pool && poolText(pool),
+        surplusText(counts),
+        ...warningsBeside(firstLine(why), warnings),
+      ]
         .filter(Boolean)
         .join(" "),
   },
@@ -139,6 +144,11 @@ export const serviceTable = {
     URLS: ({ urls }) => urls?.join(",") ?? "-",
   },
 } satisfies TableView<ListedService>;
+
+/** Leaves out a warning whose cause, such as a missing secret, the reason already states. */
+export function warningsBeside(reason = "", warnings: readonly string[] = []): readonly string[] {
+  return warnings.filter((it) => !reason.includes(it.split(". ").at(-1)?.split(";")[0] ?? it));
+}
 
 /** Explains a ready count such as 4/3. Undefined if no more are ready than desired. */
 export function surplusText({ ready, wanted, outdated }: InstanceCounts): string | undefined {

@@ -19,6 +19,7 @@ import {
   scalarIn,
 } from "../../toolkit/terminal/print.ts";
 
+const NAME_WIDTH = 32;
 const FRAMEWORK_WIDTH = 24;
 
 export const taskList = defineList({
@@ -46,23 +47,33 @@ and faulty (failed, lost or unhealthy).`,
     const { operator } = context;
     const { all, framework } = values;
     const search = searchIn("tasks", values);
-    const names = isShortForm(context) ? await namesById(operator) : new Map<string, string>();
+    const isTable = !context.json && /^(table|wide)$/.test(context.output?.form ?? "table");
+    const tasks = await (search
+      ? foundTasks(operator, { state: all ? undefined : "live", ...search, framework })
+      : knownTasks(operator, values));
+    const isNamed = isTable && tasks.length > 0;
+    const names = isNamed ? await namesById(operator) : new Map<string, string>();
+    const roles = new Map(tasks.map(({ role, ...task }) => [task, role]));
+    const machineOf = ({ agent_id }: PlainTask): string | undefined => names.get(agent_id);
     return printListing(context, {
-      items: await (search
-        ? foundTasks(operator, { state: all ? undefined : "live", ...search, framework })
-        : knownTasks(operator, values)),
+      items: [...roles.keys()],
       columns: {
         ID: ({ id }) => id,
-        NAME: ({ name }) => name,
+        NAME: shownName,
         STATE: ({ state }) => state,
         CPUS: ({ resources }) => cpusText(resources),
         "MEM MB": ({ resources }) => String(scalarIn(resources, "mem")),
         AGENT: ({ agent_id }) => agent_id,
         FRAMEWORK: ({ framework_id }) => framework_id,
+        ROLE: (task) => roles.get(task) ?? "-",
+        // Scripts read the IDs, so for them the machine's name comes last.
+        ...(!isShortForm(context) && {
+          HOSTNAME: (task: PlainTask) => machineOf(task)?.split(" ")[0] ?? "-",
+        }),
       },
       short: {
-        NAME: shownName,
-        AGENT: ({ agent_id }) => names.get(agent_id) ?? agent_id,
+        NAME: (task) => cutToWidth(printable(shownName(task)), NAME_WIDTH),
+        AGENT: (task) => machineOf(task) ?? task.agent_id,
         FRAMEWORK: (task) => names.get(task.framework_id) || frameworkOf(task),
       },
       wide: {
@@ -97,7 +108,9 @@ async function namesById(operator: Operator): Promise<ReadonlyMap<string, string
   }
 }
 
-type PlainTask = ReturnType<typeof plainTask>;
+type TaskWithRole = ReturnType<typeof plainTask>;
+/** As `--json` prints it. */
+type PlainTask = Omit<TaskWithRole, "role">;
 
 /** A task does not name its framework's principal, but a built-in one has a UUID of its own. */
 function frameworkOf({ framework_id: id, agent_id }: PlainTask): string {
@@ -107,7 +120,7 @@ function frameworkOf({ framework_id: id, agent_id }: PlainTask): string {
 async function knownTasks(
   operator: Operator,
   { all, framework }: { all: boolean; framework: string | undefined },
-): Promise<readonly PlainTask[]> {
+): Promise<readonly TaskWithRole[]> {
   const { get_tasks: answer = {} } = await operator.ask({ type: "GET_TASKS" });
   const tasks = [
     ...(answer.pending_tasks ?? []),
@@ -126,7 +139,7 @@ async function knownTasks(
 async function foundTasks(
   operator: Operator,
   search: AnyFlagValues,
-): Promise<readonly PlainTask[]> {
+): Promise<readonly TaskWithRole[]> {
   const tasks = await searchAll(operator, "tasks", search);
   return tasks.map(({ id, name, state, executor_id = "", resources, status, ...task }) => ({
     id,
@@ -135,6 +148,7 @@ async function foundTasks(
     framework_id: task.framework.id,
     agent_id: task.agent.id,
     executor_id,
+    role: task.role,
     resources,
     reason: status?.reason ?? null,
     message: status?.message ?? null,
@@ -150,6 +164,7 @@ function plainTask(task: mesos.Task) {
     framework_id: task.framework_id.value,
     agent_id: task.agent_id.value,
     executor_id: task.executor_id?.value ?? "",
+    role: task.resources?.[0]?.allocation_info?.role,
     resources: plainResources(task.resources),
     reason: last?.reason ?? null,
     message: last?.message ?? null,

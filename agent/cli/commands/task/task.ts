@@ -18,7 +18,12 @@ import {
 } from "../../toolkit/command.ts";
 import { EXIT_INTERRUPTED } from "../../toolkit/exit-code.ts";
 import { agentLabelOf, unavailableAgents } from "../../toolkit/lookup/known-agents.ts";
-import { TASK_HELP, taskLabel, withoutMember } from "../../toolkit/lookup/task-aliases.ts";
+import {
+  shownName,
+  TASK_HELP,
+  taskLabel,
+  withoutMember,
+} from "../../toolkit/lookup/task-aliases.ts";
 import { findTask } from "../../toolkit/lookup/task-lookup.ts";
 import { allTasks, isSame, longName, pickTask, sandboxOf } from "../../toolkit/tasks/task-place.ts";
 import { failIfWaiting } from "../../toolkit/tasks/waiting-run.ts";
@@ -107,7 +112,7 @@ function pageOf(
     facts: {
       state: `${state}${sinceText(task, nowMs)}`,
       healthy: healthy === undefined ? undefined : healthy ? "yes" : "no",
-      name: task.name,
+      name: shownName({ id: task.task_id.value, name: task.name }),
       id: task.task_id.value,
       framework,
       agent,

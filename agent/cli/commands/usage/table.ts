@@ -8,7 +8,7 @@ import type {
 import type { UsageReport } from "../../../../worker/protocol/records/usage-report.ts";
 import { quantityOf } from "../../../../worker/resources/quantities.ts";
 import type { CsvCell } from "../../toolkit/terminal/csv.ts";
-import { printable } from "../../toolkit/terminal/print.ts";
+import { printable, resourceWord } from "../../toolkit/terminal/print.ts";
 
 type Line = UsageGroup & Priced & { readonly isTotal?: true };
 type Column<Cell> = readonly [head: string, cell: (line: Line) => Cell];
@@ -55,10 +55,10 @@ export function usageColumns(
 ): Readonly<Record<string, (line: Line) => string>> {
   const numbers = [
     ...amountColumns(report, "allocated").map(
-      ([name, cell]): Column<number> => [`${name}-h`, cell],
+      ([name, cell]): Column<number> => [`${resourceWord(name)}-h`, cell],
     ),
     ...amountColumns(report, "used").map(
-      ([name, cell]): Column<number> => [`used ${name}-h`, cell],
+      ([name, cell]): Column<number> => [`used ${resourceWord(name)}-h`, cell],
     ),
     ...costColumns(report),
   ].map(([head, cell]): Column<string> => [head, (line) => numberText(cell(line))]);
