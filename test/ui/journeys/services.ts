@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import type { Page } from "playwright-core";
 import { expect } from "vitest";
 import { handsOn, type Journeys } from "../journey.ts";
@@ -55,7 +56,14 @@ export const journeys: Journeys = {
     const lines = page.getByRole("log").getByText(`first ${MARKUP}`);
     await lines.nth(1).waitFor();
     expect(await lines.first().textContent()).toMatch(/\d\d:\d\d:\d\d.* cart\/\w{8} first/);
+    await page.getByLabel("Time range").selectOption("1h");
+    await page.getByText("A range does not show new lines.").waitFor();
     await inspect("service-logs");
+    const [file] = await Promise.all([page.waitForEvent("download"), button("Download").click()]);
+    expect(
+      readFileSync(await file.path(), "utf8").match(/^\S+Z cart\/\w{8} \| first/gm),
+    ).toHaveLength(2);
+    await page.getByLabel("Time range").selectOption("");
     await page.getByLabel("Task", { exact: true }).selectOption("project");
     await lines.nth(1).waitFor();
     await page.getByLabel("Task", { exact: true }).selectOption({ index: 2 });

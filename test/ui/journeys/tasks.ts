@@ -40,6 +40,51 @@ export const journeys: Journeys = {
     expect(readFileSync(await file.path(), "utf8")).toContain("fatal: no such table\n");
   },
 
+  "a log is in the order of its times, and has a time range and a download": async ({
+    scene,
+    page,
+    inspect,
+  }) => {
+    const talk =
+      "echo starting; sleep 3; echo 'no database' >&2; sleep 3; printf 'recovered \\377'";
+    const [task] = await scene.run({
+      name: "ordered",
+      hostname: "node-2",
+      tasks: { ordered: talk },
+    });
+    await page.goto(scene.cluster.url + taskLink(task, "log"));
+    await handsOn(page).badge("finished");
+    await page.reload();
+    const lines = page.getByRole("log").locator(".log-lines > div");
+    const shows = (...words: string[]) =>
+      expect
+        .poll(() => lines.allTextContents())
+        .toEqual(words.map((it) => expect.stringContaining(it)));
+    const downloaded = async (name: string) => {
+      const button = page.getByRole("button", { name, exact: true });
+      const [file] = await Promise.all([page.waitForEvent("download"), button.click()]);
+      return readFileSync(await file.path(), "latin1");
+    };
+    await shows("starting", "no database", "recovered");
+    await inspect("log-ordered");
+    expect(await downloaded("Download")).toBe("starting\nno database\nrecovered \xff");
+    // The field's text has no seconds if they are 0.
+    const time = (await lines.nth(1).innerText())
+      .slice(0, 19)
+      .replace(" ", "T")
+      .replace(/:00$/, "");
+    await page.getByLabel("Time range").selectOption("custom");
+    await page.getByLabel("From", { exact: true }).fill(time);
+    await shows("no database", "recovered");
+    expect(await downloaded("Download stdout")).toBe("recovered \xff");
+    await page.getByLabel("To", { exact: true }).fill(time);
+    await shows("no database");
+    await inspect("log-range");
+    expect(await downloaded("Download")).toBe("no database\n");
+    await page.getByLabel("Time range").selectOption("");
+    await shows("starting", "no database", "recovered");
+  },
+
   "a log opens at its end, stays put when scrolled up, and outlasts its task": async ({
     scene,
     page,

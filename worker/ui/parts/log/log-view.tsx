@@ -3,6 +3,8 @@ import "./log.css";
 import { type Child, memo, useLayoutEffect, useMemo, useRef, useState } from "hono/jsx/dom";
 import { IMAGE_NOTES } from "../../../protocol/task-output.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
+import { byTime } from "../../../sdk/task-io/log-times.ts";
+import type { TimeRange } from "../../../sdk/task-io/read-log.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { useActions } from "../../client/actions.ts";
 import { setParameters, useParameters } from "../../client/location.ts";
@@ -13,23 +15,27 @@ import { SearchField } from "../list/filter-bar.tsx";
 import { Problem } from "../loaded.tsx";
 import { notify } from "../notice.tsx";
 import { exactTime, Time } from "../time.tsx";
-import { download } from "./files.ts";
+import { downloadFile, downloadLog, outputFiles } from "./files.ts";
 import { type Chunk, Log, type LogFile, type ShownLog } from "./log.ts";
 import { MergedLog, type Source } from "./merged.ts";
+import { RANGE_LINES, RangeLog } from "./range.ts";
+import { RangeChoice, useRange } from "./range-choice.tsx";
 
 interface LogProps {
   /** Read once: give the view a `key` that changes with them. */
   readonly files: readonly LogFile[];
   readonly hasEnded?: boolean;
+  /** The files are a task's streams, which have times. */
+  readonly isDated?: boolean;
   /** Only the last lines, without controls. */
   readonly isBrief?: boolean;
 }
 
 const BRIEF_BYTES = 4_096;
 
-export function LogView({ files, hasEnded = false, isBrief }: LogProps) {
+export function LogView({ files, hasEnded = false, isDated = false, isBrief }: LogProps) {
   const log = useMemo(
-    () => new Log(files, { openingBytes: isBrief ? BRIEF_BYTES : undefined }),
+    () => new Log(files, { isDated, openingBytes: isBrief ? BRIEF_BYTES : undefined }),
     [],
   );
   log.hasEnded = hasEnded;
@@ -38,10 +44,21 @@ export function LogView({ files, hasEnded = false, isBrief }: LogProps) {
     void log.follow(stop.signal);
     return () => stop.abort();
   }, []);
-  const downloads = files.map((file) => (
-    <button type="button" onClick={() => download(file)}>{`Download ${file.name}`}</button>
-  ));
-  return <Frame log={log} isBrief={isBrief} buttons={downloads} remark={() => remarkOn(log)} />;
+  const buttons = (range: TimeRange | undefined) => [
+    isDated && (
+      <button type="button" onClick={() => downloadLog("output.log", files, range)}>
+        Download
+      </button>
+    ),
+    ...files.map((file) => (
+      <button
+        type="button"
+        onClick={() => (isDated ? downloadLog(file.name, [file], range) : downloadFile(file))}
+      >{`Download ${file.name}`}</button>
+    )),
+  ];
+  const dated = isDated ? files : undefined;
+  return <Frame {...{ log, isBrief, dated, buttons }} remark={() => remarkOn(log)} />;
 }
 
 /** Several tasks' lines, each with its time and its task. */
@@ -61,18 +78,28 @@ export function MergedLogView({ sources }: { readonly sources: readonly Source[]
         </p>
       );
     });
-  return <Frame log={log} remark={remark} />;
+  const files = sources.flatMap(({ task, label }) => outputFiles(task, label));
+  const buttons = (range: TimeRange | undefined) => (
+    <button type="button" onClick={() => downloadLog("merged.log", files, range)}>
+      Download
+    </button>
+  );
+  return <Frame log={log} dated={files} buttons={buttons} remark={remark} />;
 }
 
 interface FrameProps {
   readonly log: ShownLog;
   readonly isBrief?: boolean | undefined;
-  readonly buttons?: Child;
+  /** The streams from which a time range can be chosen. */
+  readonly dated?: readonly LogFile[] | undefined;
+  buttons?(range: TimeRange | undefined): Child;
   /** What is wrong with the log now. */
   remark(): Child;
 }
 
-function Frame({ log, isBrief, buttons, remark }: FrameProps) {
+function Frame({ log, isBrief, dated, buttons, remark }: FrameProps) {
+  const chosen = useRange();
+  const range = dated && !isBrief ? chosen : undefined;
   const parameters = useParameters();
   const wanted = (!isBrief && parameters.get("text")) || "";
   const wraps = parameters.get("wrap") !== "no";
@@ -83,15 +110,55 @@ function Frame({ log, isBrief, buttons, remark }: FrameProps) {
       {!isBrief && (
         <div class="controls">
           <SearchField what="the loaded lines" text={wanted} />
+          {dated && <RangeChoice range={range} />}
           <button type="button" aria-pressed={wraps ? "true" : "false"} onClick={toggleWrap}>
             Wrap
           </button>
-          {buttons}
+          <span class="log-range">{buttons?.(range)}</span>
         </div>
       )}
-      <Text log={log} remark={remark} wanted={wanted.toLowerCase()} />
+      <div>
+        {dated && range ? (
+          <RangeText
+            key={JSON.stringify(range)}
+            files={dated}
+            range={range}
+            wanted={wanted.toLowerCase()}
+          />
+        ) : (
+          <Text key="latest" log={log} remark={remark} wanted={wanted.toLowerCase()} />
+        )}
+      </div>
     </div>
   );
+}
+
+interface RangeProps {
+  readonly files: readonly LogFile[];
+  readonly range: TimeRange;
+  readonly wanted: string;
+}
+
+function RangeText({ files, range, wanted }: RangeProps) {
+  const log = useMemo(() => new RangeLog(), []);
+  useLayoutEffect(() => {
+    const stop = new AbortController();
+    void log.read(files, range, stop.signal);
+    return () => stop.abort();
+  }, []);
+  const remark = () => {
+    if (log.version.get() === 0) return undefined;
+    const extent = log.isCut
+      ? `These are the first ${formatCount(RANGE_LINES, "line")} of the range; the download has all of them.`
+      : log.chunks.length === 0
+        ? "No output in this range."
+        : "A range does not show new lines.";
+    return [
+      <p class="muted">{extent}</p>,
+      ...[...log.problems].map((it) => <p class="warning">{it}</p>),
+    ];
+  };
+  return <Text log={log} remark={remark} wanted={wanted} />;
 }
 
 function Text({ log, remark, wanted }: FrameProps & { readonly wanted: string }) {
@@ -111,7 +178,7 @@ function Text({ log, remark, wanted }: FrameProps & { readonly wanted: string })
     box.current?.scrollBy(0, 1);
     log.readEarlier().catch((error: Error) => notify(sentenceOf(error)));
   };
-  const chunks = [...log.chunks, ...log.unfinished];
+  const chunks = [...log.chunks, ...log.unfinished].sort(byTime);
   const remarked = remark();
   const unseen = log.arrived - (leftAt ?? log.arrived);
   return (
@@ -175,7 +242,7 @@ function remarkOn({ problem, isKept, hasEnded, arrived }: Log) {
   return (
     <p class="warning">
       {hasEnded
-        ? "File not found: it was never written, or was deleted with the task's sandbox directory."
+        ? "File not found: it was never written, or was deleted with the task's sandbox directory or machine."
         : "The file does not exist on the agent yet."}
     </p>
   );
@@ -193,11 +260,8 @@ const Lines = memo(({ chunk, wanted }: { readonly chunk: Chunk; readonly wanted:
     <div class={name === "stderr" ? "log-lines stderr" : "log-lines"}>
       {shown.map(({ spans, line }) => (
         <div class={isNote(line) ? "log-note" : ""}>
-          {source && (
-            <span class="log-source">
-              {timeMs && exactTime(timeMs)} {source}{" "}
-            </span>
-          )}
+          {timeMs ? <span class="log-source log-time">{`${exactTime(timeMs)} `}</span> : ""}
+          {source && <span class="log-source">{`${source} `}</span>}
           {spans.map(({ text, classes }) => (classes ? <span class={classes}>{text}</span> : text))}
         </div>
       ))}

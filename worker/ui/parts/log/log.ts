@@ -1,11 +1,14 @@
 /**
  * Reads files on an agent from their ends, and follows them with short reads.
  *
- * Text is only ever added to, or cut at its beginning: a failure never empties the view.
+ * A dated log is in the order of its times. Text is only ever added to, or cut at its beginning: a
+ * failure never empties the view.
  */
 import type { OutputMark } from "../../../protocol/output-times.ts";
 import { pause } from "../../../sdk/back-off.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
+import type { AgentPlace } from "../../../sdk/task-io/agent-files.ts";
+import { byTime, LineDates } from "../../../sdk/task-io/log-times.ts";
 import { RotatedLog, readMarks } from "../../../sdk/task-io/rotated-log.ts";
 import type { FoundOutput } from "../../../sdk/task-io/task-output.ts";
 import { operator } from "../../client/operator.ts";
@@ -15,6 +18,10 @@ import { LineSplitter } from "../../text/log-lines.ts";
 
 export interface LogFile {
   readonly name: string;
+  /** In a merged log: the task. */
+  readonly source?: string | undefined;
+  /** When the task's state last changed, which dates the bucket's copy. */
+  readonly endedMs?: number;
   find(): Promise<FoundOutput>;
 }
 
@@ -25,7 +32,7 @@ export interface Chunk {
   /** In a dated log: when the lines were written. The bucket's copy has no times. */
   readonly timeMs?: number | undefined;
   /** In a merged log: the task that wrote them. */
-  readonly source?: string;
+  readonly source?: string | undefined;
 }
 
 /** What a view needs of a log. */
@@ -48,13 +55,14 @@ interface Reader extends LogFile {
   isOpen: boolean;
   /** In a dated log: when the last bytes that were read were written. */
   timeMs?: number | undefined;
-  /** In a dated log: the times of the bytes that are yet to be read. */
+  readonly dates: LineDates;
+  /** In a dated log: the times of the bytes that existed at the opening. */
   marks: readonly OutputMark[];
   readMs: number;
 }
 
 /** What is read within this time of the last read was written just now. */
-const CURRENT_MS = 10_000;
+const CURRENT_MS = 1_000;
 const PIECE_BYTES = 64 * 1024;
 const PAUSE_MS = { least: 300, most: 3_000 };
 /** While the view is at the end, older lines go. Otherwise reading stops at the larger bound. */
@@ -75,6 +83,8 @@ export class Log {
   readonly #openingBytes: number;
   readonly #isDated: boolean;
   #keys = 0;
+  /** New lines never go before those that are shown, even if this browser's clock is behind. */
+  #floorMs = 0;
 
   constructor(
     files: readonly LogFile[],
@@ -86,6 +96,7 @@ export class Log {
       splitter: new LineSplitter(),
       start: 0,
       isOpen: false,
+      dates: new LineDates(),
       marks: [],
       readMs: 0,
     }));
@@ -112,6 +123,7 @@ export class Log {
       } catch (thrown) {
         this.problem = { sinceMs: Date.now(), ...this.problem, error: errorOf(thrown) };
       }
+      this.#floorMs = Math.max(...this.#readers.map(({ timeMs = 0 }) => timeMs));
       this.#changed();
       const { error } = this.problem ?? {};
       const isDone = error
@@ -136,8 +148,16 @@ export class Log {
         throw new Error("The log was rotated. Its earlier parts are in the Files tab.");
       if (reader.start !== start) continue;
       const splitter = new LineSplitter();
-      const lines = splitter.push(fromWholeLine(reader, offset, data));
-      this.chunks.unshift(...this.#chunked({ name }, lines.concat(splitter.rest || [])));
+      const whole = fromWholeLine(reader, offset, data);
+      const at = { offset: reader.start, marks: reader.marks, nowMs: 0 };
+      const pieces = new LineDates().cut(whole, at);
+      const chunks = pieces.flatMap(({ timeMs, data }, index) => {
+        const lines = splitter
+          .push(data)
+          .concat((index === pieces.length - 1 && splitter.rest) || []);
+        return this.#chunked({ name, timeMs: this.#isDated ? timeMs : undefined }, lines);
+      });
+      this.chunks.unshift(...chunks);
     }
     this.#changed();
   }
@@ -155,8 +175,7 @@ export class Log {
         { path: found.path, offset, length: PIECE_BYTES },
         { signal },
       );
-      reader.marks =
-        this.#isDated && data.length > 0 ? await readMarks(operator, found, "NEWEST") : [];
+      reader.marks = data.length > 0 ? await this.#marksOf(found) : [];
       const onGap = (): void =>
         this.#add(reader, [
           "[some output is missing: the log was rotated before it could be read]",
@@ -169,7 +188,7 @@ export class Log {
         onGap,
       });
       const whole = fromWholeLine(reader, offset, data);
-      this.#takeDated(reader, whole, reader.start);
+      this.#takeDated(reader, whole, { offset: reader.start, marks: reader.marks });
     }
     reader.isOpen = true;
     reader.readMs = Date.now();
@@ -178,27 +197,37 @@ export class Log {
   async #readMore(reader: Reader): Promise<void> {
     const { log, place } = reader;
     if (!log || !place) return;
-    if (this.#isDated && Date.now() - reader.readMs > CURRENT_MS)
-      reader.marks = await readMarks(operator, place, "NEWEST");
-    for await (const bytes of log.next(this.hasEnded))
-      this.#takeDated(reader, bytes, log.newestOffset - bytes.length);
-    reader.readMs = Date.now();
+    const isCurrent = Date.now() - reader.readMs <= CURRENT_MS;
+    let marks: readonly OutputMark[] | undefined;
+    let size = 0;
+    for await (const bytes of log.next(this.hasEnded)) {
+      size += bytes.length;
+      // These bytes cannot be read again, so without marks they get the time of their arrival.
+      marks ??= isCurrent ? [] : await this.#marksOf(place).catch(() => []);
+      this.#takeDated(reader, bytes, { offset: log.newestOffset - bytes.length, marks });
+    }
+    // The rest of a backlog is as old as its beginning.
+    if (size < PIECE_BYTES / 2 || isCurrent) reader.readMs = Date.now();
   }
 
-  /** `start`: their offset in the newest file. Earlier bytes get the time of its first mark. */
-  #takeDated(reader: Reader, bytes: Uint8Array, start: number): void {
-    let from = 0;
-    for (const { size, timeMs } of reader.marks.filter(({ size }) => size > start)) {
-      this.#take(reader, bytes.subarray(from, size - start), timeMs);
-      from = size - start;
-    }
-    this.#take(reader, bytes.subarray(from), Date.now());
-    reader.marks = reader.marks.filter(({ size }) => size > start + bytes.length);
+  async #marksOf(place: AgentPlace): Promise<readonly OutputMark[]> {
+    return this.#isDated ? await readMarks(operator, place, "NEWEST") : [];
+  }
+
+  /** `offset` is in the newest file. Earlier bytes get the time of its first mark. */
+  #takeDated(
+    reader: Reader,
+    bytes: Uint8Array,
+    at: { readonly offset: number; readonly marks: readonly OutputMark[] },
+  ): void {
+    for (const { timeMs, data } of reader.dates.cut(bytes, { ...at, nowMs: Date.now() }))
+      this.#take(reader, data, timeMs);
   }
 
   #take(reader: Reader, bytes: Uint8Array, timeMs: number | undefined): void {
     if (bytes.length === 0) return;
-    if (this.#isDated) reader.timeMs = timeMs;
+    if (this.#isDated && timeMs !== undefined)
+      reader.timeMs = Math.max(timeMs, reader.timeMs ?? 0, reader.isOpen ? this.#floorMs : 0);
     this.#add(reader, reader.splitter.push(bytes));
   }
 
@@ -227,6 +256,7 @@ export class Log {
   }
 
   #changed(): void {
+    this.chunks.sort(byTime);
     this.version.set(this.version.get() + 1);
   }
 }

@@ -1,6 +1,7 @@
 /** The last lines of several tasks, in the order in which they were written. */
 import type { TaskRecord } from "../../../protocol/records/records.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
+import { byTime } from "../../../sdk/task-io/log-times.ts";
 import { Store } from "../../client/store.ts";
 import { outputFiles } from "./files.ts";
 import { type Chunk, Log, type ShownLog } from "./log.ts";
@@ -78,7 +79,7 @@ export class MergedLog implements ShownLog {
       .flatMap((part) =>
         [...part.log.chunks, ...part.log.unfinished].map((it) => this.#label(part, it)),
       )
-      .sort((a, b) => (a.timeMs ?? 0) - (b.timeMs ?? 0));
+      .sort(byTime);
     let left = this.#isFollowing ? LINES_SHOWN : Infinity;
     const cut = all.findLastIndex(({ lines }) => {
       left -= lines.length;

@@ -16,7 +16,14 @@ export function TaskLog({
 }) {
   if (task.state === "TASK_ERROR")
     return <p class="problem">The task never started. {task.status?.message}</p>;
-  return <LogView files={outputFiles(task)} hasEnded={isTerminal(task.state)} isBrief={isBrief} />;
+  return (
+    <LogView
+      files={outputFiles(task)}
+      hasEnded={isTerminal(task.state)}
+      isDated
+      isBrief={isBrief}
+    />
+  );
 }
 
 /** Looks the task up first. */
