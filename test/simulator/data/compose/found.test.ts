@@ -47,3 +47,7 @@ test("a project takes its data back to a name that has a detached volume", () =>
     await user.renameProject("shop");
     await user.renameProject("store");
   }));
+
+test("a database does not start between the renames of its folder and of its file", async () => {
+  expect((await runComposeModel(5870)).join("\n")).toContain("$ service stop /shop/ledger");
+});

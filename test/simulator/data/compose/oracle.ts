@@ -65,6 +65,8 @@ export class Oracle {
     if ([...owed].every((it) => found.includes(it))) this.#heirs.add(writer);
     if (program === "db" && this.#heirs.has(writer) && image !== this.#databaseImage)
       throw new Error(`UPGRADED: ${service} runs a newer image on the old data`);
+    // Without a record of its own in the file, a copy that was seeded again would pass for an heir.
+    if (writer.sqlite && owed.size === 0) write(writer, "first", 0);
     this.starts++;
     this.writers.add(writer);
     this.append(writer);

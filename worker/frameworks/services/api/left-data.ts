@@ -170,7 +170,11 @@ function innerData(
     const role = volume.role === spec.role ? undefined : spec.role;
     const to_folder = [mount.subPath ?? [], path.slice(mount.path.length + 1)].flat().join("/");
     const rename = { id: volume.name, name: mount.name, role, from_folder: subPath, to_folder };
-    const warning = `The data of ${path} is in ${volume.name}. To keep using it too, then run this, before the change: ${renameCommand(rename)}`;
+    // A database that starts between two renames would apply its journal to the wrong file.
+    const warning =
+      `The data of ${path} is in ${volume.name}, and needs a second rename. After the change, ` +
+      `run "rimrock service stop ${spec.id}" before the renames, and start it afterward. ` +
+      `The second rename is: ${renameCommand(rename)}`;
     return { code: "DATA_LEFT_BEHIND", warning, renames: [rename] };
   });
 }
