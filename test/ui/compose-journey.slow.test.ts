@@ -21,7 +21,7 @@ services:
       - |
         echo "connecting to $$DB_HOST"
         sleep 1
-        wget -T 2 -qO- "$$DB_HOST:5432/image-data/seed" || { echo "fatal: no database at $$DB_HOST" >&2; exit 3; }
+        nc -w 2 $$DB_HOST 5432 -e true || { echo "fatal: no database at $$DB_HOST" >&2; exit 3; }
         echo "$$GREETING from web"
         exec sleep 3600
     environment: {DB_HOST: "127.0.0.1", GREETING: hello}
@@ -39,7 +39,8 @@ volumes: {data: }
 `;
 
 describe.skipIf(needs.some(({ missing }) => missing))(title, () => {
-  const bed = new TestBed();
+  // `reboots` puts the image stores on a file system that overlayfs accepts.
+  const bed = new TestBed({ reboots: true });
   let browser: Browser;
 
   beforeAll(async () => {
@@ -58,7 +59,7 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, () => {
 
   test("a crash is explained, fixed by a variable, and a later change rolled back", async () => {
     const context = await browser.newContext({ viewport: DESKTOP });
-    context.setDefaultTimeout(120_000);
+    context.setDefaultTimeout(90_000);
     const page = await context.newPage();
     const faults: string[] = [];
     watchFaults(page, faults);

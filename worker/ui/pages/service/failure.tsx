@@ -1,7 +1,8 @@
 /** A service's last failure, with its restart count and the last lines of that launch. */
 
 import type { Failure, Service } from "../../../protocol/services/answers.ts";
-import { type LastOutput, lastOutput } from "../../../sdk/service-failure.ts";
+import { IMAGE_NOTES } from "../../../protocol/task-output.ts";
+import { type LastOutput, lastOutput, type OutputLine } from "../../../sdk/service-failure.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { taskLink } from "../../client/links.ts";
 import { operator } from "../../client/operator.ts";
@@ -19,6 +20,11 @@ interface FailureProps {
   readonly failure: Failure;
 }
 
+/** The agent reports the download of an image in the task's stderr. */
+function isOwn({ stream, text }: OutputLine): boolean {
+  return stream === "stdout" || !Object.values(IMAGE_NOTES).some((it) => text.startsWith(it));
+}
+
 export function LastFailure({ title, service, failure }: FailureProps) {
   const { id, restarts = 0, framework_id: framework } = service;
   const { at, task_id, state, message, hostname } = failure;
@@ -34,10 +40,10 @@ export function LastFailure({ title, service, failure }: FailureProps) {
       </p>
     ) : (
       <div class="last-output" role="log" aria-live="off" aria-label={`Last output of ${id}`}>
-        {output.lines.map(({ stream, text }) => (
+        {output.lines.filter(isOwn).map(({ stream, text }) => (
           <div class={stream}>{spansOf(text).map((span) => span.text)}</div>
         ))}
-        {output.lines.length === 0 && "The task wrote no output."}
+        {!output.lines.some(isOwn) && "The task wrote no output."}
       </div>
     );
   return (
