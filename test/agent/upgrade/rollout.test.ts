@@ -80,3 +80,12 @@ test("an upgrade warns if running containers can write to the new file", async (
   await roll("custom", { operator, onOutcome });
   expect(onOutcome.mock.calls).toMatchObject([[{ result: "UPGRADED", why: warning }]]);
 });
+
+test("an interrupted rollout stops waiting, and starts no further upgrade", async () => {
+  const abort = new AbortController();
+  const onStart = vi.fn(() => abort.abort());
+  const { signal } = abort;
+  await expect(roll("good good", { signal, onStart })).rejects.toMatchObject({ code: "ABORTED" });
+  await expect(roll("good", { signal, onStart })).rejects.toMatchObject({ code: "ABORTED" });
+  expect(onStart).toHaveBeenCalledTimes(1);
+});

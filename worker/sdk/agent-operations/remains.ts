@@ -1,6 +1,7 @@
 /** What an agent still has, what retiring does about it, and what forbids that. */
 
 import { printable } from "../../protocol/file-name.ts";
+import type { ListedAgent } from "../../protocol/records/lists.ts";
 import { INGRESS_SERVICE } from "../../protocol/router.ts";
 import type { DrainedService } from "../../protocol/services/answers.ts";
 import { writtenHostPathsOf } from "../../protocol/services/run-spec.ts";
@@ -52,7 +53,9 @@ export async function stepsOf(
 ): Promise<readonly string[]> {
   const search = { state: ["live", "away"], fields: ["hostname", "ip"] } as const;
   const known = ingress
-    ? await allPages("agents", (page) => operator.records.search("agents", { ...search, ...page }))
+    ? await allPages<"agents", Pick<ListedAgent, "hostname" | "ip">>("agents", (page) =>
+        operator.records.search("agents", { ...search, ...page }),
+      )
     : [];
   const withAddress = (name: string): string =>
     `${name} (${known.find(({ hostname }) => hostname === name)?.ip ?? "address unknown"})`;

@@ -41,7 +41,9 @@ export function routerAgents(
 ): Promise<readonly Agent[]> {
   const fields = ["hostname", "attributes", "lacks", "service"] as const;
   const search = { state: [state], attribute: [ROUTER_ATTRIBUTE], fields };
-  return allPages("agents", (page) => operator.records.search("agents", { ...search, ...page }));
+  return allPages<"agents", Agent>("agents", (page) =>
+    operator.records.search("agents", { ...search, ...page }),
+  );
 }
 
 /** Undefined if no token is stored. */

@@ -79,7 +79,7 @@ export function patternOf(names: readonly string[]): string {
   return [...new Set(names)].join("|").replaceAll(".", "[.]");
 }
 
-interface Placed extends Settings {
+export interface Placed extends Settings {
   readonly router: string;
 }
 

@@ -52,19 +52,20 @@ export function Warnings({ warnings }: { readonly warnings: readonly string[] })
 }
 
 interface AgentChoiceProps {
+  readonly label?: string;
   /** The text of the first option, whose value is empty. */
   readonly placeholder: string;
   readonly exceptId?: string | undefined;
   onAgent(id: string): void;
 }
 
-export function AgentChoice({ placeholder, exceptId, onAgent }: AgentChoiceProps) {
+export function AgentChoice({ label = "Agent", placeholder, exceptId, onAgent }: AgentChoiceProps) {
   const read = useRead(() => allAgents({ state: ["active"], fields: ["id", "hostname"] }));
   const agents = (read.data ?? []).filter(({ id }) => id !== exceptId);
   return (
     <div>
       <label>
-        Agent
+        {label}
         <select onChange={(event) => onAgent(fieldValue(event))}>
           <option value="">{placeholder}</option>
           {agents.map(({ id, hostname }) => (

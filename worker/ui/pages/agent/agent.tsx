@@ -23,9 +23,9 @@ import { State } from "../../parts/state.tsx";
 import { Tabs } from "../../parts/tabs.tsx";
 import { Time } from "../../parts/time.tsx";
 import { Why } from "../../parts/why.tsx";
-import { isConnected } from "../../text/agent-verdict.ts";
 import { usePlan } from "../maintenance/plan.ts";
 import { scheduleMaintenance } from "../maintenance/schedule-dialog.tsx";
+import { operandOf } from "./operand.ts";
 import { serviceActions } from "./service-actions.tsx";
 import { Summary } from "./summary.tsx";
 
@@ -52,8 +52,7 @@ export function AgentPage({ ids: [name = ""] }: { readonly ids: readonly string[
     { title: "Show the agent's summary", keys: ["d"], run: () => navigate(agentLink(name)) },
     { title: "Copy the agent's ID", keys: ["c"], run: () => copy(id) },
   ]);
-  // A host name may also belong to a newer agent than one that has left.
-  const operand = (agent && isConnected(agent) && agent.hostname) || id;
+  const operand = agent ? operandOf(agent) : name;
   const commands = new Map([
     ["tasks", ["task", "list", "--agent"]],
     ["offers", ["why", "agent"]],

@@ -11,23 +11,23 @@ import { useRead } from "../../client/read.ts";
 import { Confirm, fieldValue } from "../../parts/dialog.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
 import { EvictionPreview, readEviction, UNTYPED_TASKS_MAX } from "./eviction.tsx";
+import { LossList, useLosses } from "./losses.tsx";
+import { type NamedAgent, operandOf } from "./operand.ts";
 
 /** Machines are usually drained one after the other, in the same way. */
 let last = { deadline: `${DRAIN_DEADLINE_SECONDS / 60}m`, grace: "5m" };
 
-export function DrainDialog({
-  id,
-  hostname,
-  drain,
-}: Pick<ListedAgent, "id" | "hostname" | "drain">) {
+export function DrainDialog(agent: NamedAgent & Pick<ListedAgent, "drain">) {
+  const { id, hostname, drain } = agent;
   const [deadline, setDeadline] = useState(last.deadline);
   const [grace, setGrace] = useState(last.grace);
   const isKilling = drain !== undefined && drain.moving_until === undefined;
   const [isNow, setIsNow] = useState(isKilling);
   const [marksGone, setMarksGone] = useState(drain?.mark_gone ?? false);
   const options = { on: { agent: id } };
-  const read = useRead(() => readEviction((agent) => agent.id === id), options);
+  const read = useRead(() => readEviction((it) => it.id === id), options);
   const plan = useRead(() => send("GET /services/drain-plan", { agent: [id] }), options);
+  const losses = useLosses(id, { isRemoved: marksGone });
   const [deadlineMs, graceMs] = [isNow ? undefined : msOf(deadline), msOf(grace)];
   const isGraceValid = graceMs !== undefined || grace.trim() === "";
   const isValid = isGraceValid && (isNow || deadlineMs !== undefined);
@@ -46,9 +46,9 @@ export function DrainDialog({
     <Confirm
       label={count > 0 ? `Drain and stop ${formatCount(count, "task")}` : "Drain"}
       isDestructive
-      isReady={isValid && read.data !== undefined}
+      isReady={isValid && read.data !== undefined && losses.isKnown}
       typed={marksGone || count > UNTYPED_TASKS_MAX ? hostname : undefined}
-      command={isValid ? ["agent", "drain", id, ...flags] : undefined}
+      command={isValid ? ["agent", "drain", operandOf(agent), ...flags] : undefined}
       act={act}
     >
       <EvictionPreview read={read} plan={plan.data} />
@@ -84,6 +84,7 @@ export function DrainDialog({
         <input type="checkbox" checked={marksGone} onInput={() => setMarksGone(!marksGone)} /> After
         the drain, mark the agent gone (removes it permanently)
       </label>
+      <div>{marksGone && <LossList agent={agent} losses={losses} />}</div>
     </Confirm>
   );
 }

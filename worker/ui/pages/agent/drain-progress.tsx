@@ -3,6 +3,7 @@ import type { ListedAgent } from "../../../protocol/records/lists.ts";
 import type { DrainRecord, TaskRecord } from "../../../protocol/records/records.ts";
 import { batchWorkOf } from "../../../protocol/run-tasks.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
+import { stuckDrainAdvice } from "../../../sdk/views/agent.ts";
 import { search } from "../../client/api.ts";
 import { frameworkLink, taskLink } from "../../client/links.ts";
 import { useRead } from "../../client/read.ts";
@@ -11,8 +12,7 @@ import { Empty, Section } from "../../parts/page.tsx";
 import { TaskState } from "../../parts/state.tsx";
 import { Table } from "../../parts/table.tsx";
 import { Time, useNowMs } from "../../parts/time.tsx";
-import { isConnected } from "../../text/agent-verdict.ts";
-import { taskName } from "../../text/task-verdict.ts";
+import { frameworkTitle, taskName } from "../../text/task-verdict.ts";
 
 export function DrainProgress({
   agent,
@@ -40,10 +40,11 @@ export function DrainProgress({
         ) : (
           "There is no deadline: each task gets its full grace period."
         )}
-        {!isConnected(agent) && " The drain cannot finish until the agent reconnects."}
+        {agent.state === "STOPPED" && " The drain cannot finish until the agent reconnects."}
         {drain.mark_gone &&
           " After the drain, the agent will be marked gone (removed permanently)."}
       </p>
+      <div>{agent.state === "UNREACHABLE" && <p class="problem">{stuckDrainAdvice(agent)}</p>}</div>
       <Loaded
         read={read}
         what="the remaining tasks"
@@ -68,7 +69,7 @@ export function DrainProgress({
                   head: "Framework",
                   kind: "text",
                   cell: ({ framework }) => (
-                    <a href={frameworkLink(framework.id)}>{framework.name}</a>
+                    <a href={frameworkLink(framework.id)}>{frameworkTitle(framework)}</a>
                   ),
                 },
                 {

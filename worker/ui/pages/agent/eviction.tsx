@@ -1,5 +1,5 @@
 /** What taking agents out of service ends, and whether that fits elsewhere. */
-import { taskName } from "../../text/task-verdict.ts";
+import { frameworkTitle, taskName } from "../../text/task-verdict.ts";
 import "./eviction.css";
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
 import type { DrainPlan } from "../../../protocol/services/answers.ts";
@@ -112,7 +112,7 @@ function Places({ plan, ...eviction }: Eviction & { readonly plan: DrainPlan | u
               kind: "name",
               cell: ({ task }) => <a href={taskLink(task)}>{taskName(task)}</a>,
             },
-            { head: "Framework", kind: "text", cell: ({ task }) => task.framework.name },
+            { head: "Framework", kind: "text", cell: ({ task }) => frameworkTitle(task.framework) },
             { head: "Requests", cell: ({ task }) => formatAmounts(task.resources) },
             {
               head: "Can move",

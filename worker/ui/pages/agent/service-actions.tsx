@@ -2,15 +2,22 @@
 
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
 import { formatCount } from "../../../std/readable.ts";
-import { call, get } from "../../client/api.ts";
+import { call } from "../../client/api.ts";
 import { useRead } from "../../client/read.ts";
 import { Confirm, openDialog } from "../../parts/dialog.tsx";
 import type { PageAction } from "../../parts/page.tsx";
-import { Warnings } from "../../parts/warnings.tsx";
+import { isConnected } from "../../text/agent-verdict.ts";
 import { DrainDialog } from "./drain-dialog.tsx";
 import { EvictionPreview, readEviction } from "./eviction.tsx";
+import { LossList, useLosses } from "./losses.tsx";
+import { operandOf } from "./operand.ts";
+import { openRetire } from "./retire-dialog.tsx";
+import { UpgradeDialog } from "./upgrade-dialog.tsx";
 
-type Agent = Pick<ListedAgent, "id" | "hostname" | "service" | "drain" | "tasks">;
+type Agent = Pick<
+  ListedAgent,
+  "id" | "hostname" | "state" | "rimrock_version" | "service" | "drain" | "tasks"
+>;
 
 /** Only those that the master accepts in the agent's present state. */
 export function serviceActions(agent: Agent): readonly PageAction[] {
@@ -40,19 +47,25 @@ export function serviceActions(agent: Agent): readonly PageAction[] {
     ],
     DRAINED: [reactivate],
   };
+  const whileConnected = [
+    { label: "Upgrade…", ...asking(`Upgrade ${hostname}`, UpgradeDialog) },
+    { label: "Retire…", title: `Retire ${hostname}`, run: () => openRetire(agent) },
+  ];
   return [
     ...byService[service],
+    ...(isConnected(agent) ? whileConnected : []),
     { label: "Mark gone…", isDestructive: true, ...asking(`Mark ${hostname} gone`, Gone) },
   ];
 }
 
-function Deactivate({ id, hostname, tasks }: Agent) {
+function Deactivate(agent: Agent) {
+  const { id, hostname, tasks } = agent;
   const act = async (): Promise<string> => {
     await call({ type: "DEACTIVATE_AGENT", deactivate_agent: { agent_id: { value: id } } });
     return `Deactivated ${hostname}`;
   };
   return (
-    <Confirm label="Deactivate" command={["agent", "deactivate", id]} act={act}>
+    <Confirm label="Deactivate" command={["agent", "deactivate", operandOf(agent)]} act={act}>
       <p>
         No new tasks will be scheduled on this agent, and its outstanding resource offers are
         withdrawn. {tasks > 0 && `Its ${formatCount(tasks, "task keeps", "tasks keep")} running.`}
@@ -61,24 +74,23 @@ function Deactivate({ id, hostname, tasks }: Agent) {
   );
 }
 
-function Reactivate({ id, hostname }: Agent) {
+function Reactivate(agent: Agent) {
+  const { id, hostname } = agent;
   const act = async (): Promise<string> => {
     await call({ type: "REACTIVATE_AGENT", reactivate_agent: { agent_id: { value: id } } });
     return `Reactivated ${hostname}`;
   };
   return (
-    <Confirm label="Reactivate" command={["agent", "reactivate", id]} act={act}>
+    <Confirm label="Reactivate" command={["agent", "reactivate", operandOf(agent)]} act={act}>
       <p>New tasks can be scheduled on this agent again.</p>
     </Confirm>
   );
 }
 
-function Gone({ id, hostname }: Agent) {
-  const stored = useRead(() => get("GET /volumes", { agent: id, limit: 1_000 }));
-  const advice = stored.data?.volumes.flatMap(({ name, service, recovery }) =>
-    recovery ? `Volume ${name} of ${service}: ${recovery}` : [],
-  );
-  const read = useRead(() => readEviction((agent) => agent.id === id), { on: { agent: id } });
+function Gone(agent: Agent) {
+  const { id, hostname } = agent;
+  const losses = useLosses(id, { isRemoved: true });
+  const read = useRead(() => readEviction((it) => it.id === id), { on: { agent: id } });
   const count = read.data?.count ?? 0;
   const act = async (): Promise<string> => {
     await call({ type: "MARK_AGENT_GONE", mark_agent_gone: { agent_id: { value: id } } });
@@ -88,12 +100,12 @@ function Gone({ id, hostname }: Agent) {
     <Confirm
       label={count > 0 ? `Mark gone and stop ${formatCount(count, "task")}` : "Mark gone"}
       isDestructive
-      isReady={read.data !== undefined}
+      isReady={read.data !== undefined && losses.isKnown}
       typed={hostname}
-      command={["agent", "gone", id]}
+      command={["agent", "gone", operandOf(agent)]}
       act={act}
     >
-      <Warnings texts={advice} />
+      <LossList agent={agent} losses={losses} />
       <p>
         This permanently removes the agent from the cluster and cannot be undone. The agent shuts
         down and cannot reconnect. The cluster deletes its records of the agent's reservations and

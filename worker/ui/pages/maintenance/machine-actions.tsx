@@ -3,6 +3,7 @@
 import type { MachineID } from "../../../protocol/v1/mesos.ts";
 import { machineKey, machineText, unscheduleMachines } from "../../../sdk/maintenance.ts";
 import { formatCount } from "../../../std/readable.ts";
+import { pageLink } from "../../client/links.ts";
 import { operator } from "../../client/operator.ts";
 import { useRead } from "../../client/read.ts";
 import { Confirm, openDialog } from "../../parts/dialog.tsx";
@@ -97,6 +98,13 @@ function Down({ machines, window }: Chosen) {
         <p class="warning">
           {formatCount(unwilling.size, "framework has", "frameworks have")} not agreed to move tasks
           off these machines.
+        </p>
+      )}
+      {(read.data?.instancesWithVolumes.length ?? 0) > 0 && (
+        <p class="warning">
+          Volumes stay on these machines, and their services are down until the agents return. To
+          keep a service running, first <a href={pageLink("volumes")}>move its volume</a>. For a
+          machine that will not return, choose Retire on its agent's page instead.
         </p>
       )}
       <EvictionPreview read={read} />

@@ -6,6 +6,7 @@ import { Loaded, ReadProblem } from "../../parts/loaded.tsx";
 import { Page } from "../../parts/page.tsx";
 import { useNowMs } from "../../parts/time.tsx";
 import { planVerdict } from "../../text/calendar.ts";
+import { frameworkTitle } from "../../text/task-verdict.ts";
 import { Calendar } from "./calendar.tsx";
 import { usePlan } from "./plan.ts";
 import { scheduleMaintenance } from "./schedule-dialog.tsx";
@@ -15,10 +16,15 @@ export function MaintenancePage() {
   const read = usePlan();
   const nowMs = useNowMs();
   const frameworks = useRead(
-    () => search("frameworks", { state: ["live"], fields: ["id", "name"], limit: 1_000 }),
+    () =>
+      search("frameworks", {
+        state: ["live"],
+        fields: ["id", "name", "user", "principal"],
+        limit: 1_000,
+      }),
     { on: { types: ["framework.added"] } },
   );
-  const names = new Map(frameworks.data?.frameworks.map(({ id, name }) => [id, name]));
+  const names = new Map(frameworks.data?.frameworks.map((it) => [it.id, frameworkTitle(it)]));
   return (
     <Page
       title="Maintenance"
