@@ -9,12 +9,12 @@ import { dirname, isAbsolute, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { crc32 } from "node:zlib";
 import { compileCached } from "./code-cache.ts";
+import { QUICK_WORDS } from "./quick-words.ts";
 
-const QUICK_WORDS = ["agent", "exec", "logs", "run", "runs", "task"];
 const words = process.argv.slice(2);
 
 if (words.join() !== "--help" || !printStoredHelp()) {
-  if (QUICK_WORDS.includes(words[0] ?? "")) await runScript("quick");
+  if (QUICK_WORDS.some((word) => word === words[0])) await runScript("quick");
   if (words.includes("slurm")) await runScript("slurm");
   await runScript("main");
 }

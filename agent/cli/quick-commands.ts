@@ -1,20 +1,22 @@
 /** Finds a line's commands without importing all others. */
 
+import type { QuickWord } from "./quick-words.ts";
 import type { Command } from "./toolkit/command.ts";
 import { expandAliases } from "./toolkit/command-line/aliases.ts";
 import { commandStart } from "./toolkit/command-line/parse.ts";
 
 export type Loader = () => Promise<readonly Command[]>;
 
-/** `boot.ts` lists these words too. */
-export const QUICK_LOADERS: ReadonlyMap<string, Loader> = new Map<string, Loader>([
-  ["agent", async () => (await import("./commands/agent/agent.ts")).agentCommands],
-  ["exec", async () => [(await import("./commands/exec.ts")).exec]],
-  ["logs", async () => [(await import("./commands/logs.ts")).logs]],
-  ["run", async () => [(await import("./commands/run/run.ts")).run]],
-  ["runs", async () => (await import("./commands/runs.ts")).quickRunsCommands],
-  ["task", async () => (await import("./commands/task/task.ts")).taskCommands],
-]);
+export const QUICK_LOADERS: ReadonlyMap<string, Loader> = new Map(
+  Object.entries<Loader>({
+    agent: async () => (await import("./commands/agent/agent.ts")).agentCommands,
+    exec: async () => [(await import("./commands/exec.ts")).exec],
+    logs: async () => [(await import("./commands/logs.ts")).logs],
+    run: async () => [(await import("./commands/run/run.ts")).run],
+    runs: async () => (await import("./commands/runs.ts")).quickRunsCommands,
+    task: async () => (await import("./commands/task/task.ts")).taskCommands,
+  } satisfies Record<QuickWord, Loader>),
+);
 
 /** Undefined for mistakes and aliases, which need every command's name. */
 export async function commandsFor(

@@ -110,6 +110,12 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "test/compose/",
     "test/support/endless-queue.ts",
   ],
+  "compose/program": [
+    "agent/compose/",
+    "agent/publish/",
+    "worker/sdk/agent-operations/",
+    "test/compose/program.slow.test.ts",
+  ],
   "compose/production": ["agent/private-network/", "worker/frameworks/services/", "test/compose/"],
   "compose/production-guide": [
     "docs/guides/production.md",

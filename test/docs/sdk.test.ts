@@ -4,12 +4,17 @@ import { expect, test } from "vitest";
 import { COMPILER } from "../../worker/protocol/http/schemas.mjs";
 import { expectCurrent, table } from "./generated.ts";
 
-const [SDK, KIT] = ["worker/sdk/", "agent/testing/"];
+const [SDK, COMPOSE, KIT] = ["worker/sdk/", "agent/compose/", "agent/testing/"];
 
 test("the SDK reference has the current signature of every export", async () => {
   const { classes, parts, values, types, data } = referenceOf(
     SDK,
     getProgramFromFiles([`${SDK}index.ts`], COMPILER),
+  );
+  const composeFiles = [`${COMPOSE}index.ts`, `${COMPOSE}options.ts`];
+  const compose = referenceOf(
+    COMPOSE,
+    getProgramFromFiles(composeFiles, { ...COMPILER, noResolve: true, noLib: true }),
   );
   await expectCurrent(
     "reference/sdk.md",
@@ -27,6 +32,10 @@ and use it. Start with [Scheduler](#scheduler) to run tasks, or [Operator](#oper
       ...types,
       "## Types of messages and definitions",
       table(["export", "meaning"], data),
+      "## Compose",
+      "`rimrock/compose` exports these. They need Node.js and Docker Compose.",
+      ...compose.values,
+      ...compose.types,
     ].join("\n\n"),
   );
 });

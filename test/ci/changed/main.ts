@@ -98,10 +98,10 @@ async function check(changed: readonly string[], isOutdated: () => boolean): Pro
   if (errors) console.log(errors);
   if (left.length > 0) console.log(`Not run, or interrupted (add -- --all):${some(left)}`);
   if (slow.length > 0) console.log(`Not run (npm run test:slow -- PATH):${some(slow)}`);
-  const verdict = hasFailed || errors ? "FAILED" : "PASSED";
+  const verdict = hasFailed || errors ? "FAILED" : left.length > 0 ? "INCOMPLETE" : "PASSED";
   const ran = `${finished.size} of ${fast.length} affected test files`;
   console.log(`${verdict}: ran ${hasTypes ? "types, " : ""}lint and ${ran}.`);
-  return verdict === "PASSED";
+  return verdict !== "FAILED";
 }
 
 function errorsOf(program: string, args: readonly string[]): Promise<string> {

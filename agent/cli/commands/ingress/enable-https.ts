@@ -1,6 +1,6 @@
 /** `rimrock ingress enable` with `--acme` or `--certificate`. */
 
-import type { Service } from "../../../../worker/protocol/services/answers.ts";
+import type { Plan, Service } from "../../../../worker/protocol/services/answers.ts";
 import {
   ALL_MACHINES,
   certificatesOf,
@@ -71,11 +71,7 @@ export async function enableHttps(
   });
   const hosts = await routedHosts(context.operator);
   const code = await change(context, values, async (how) => {
-    const changed = await deploy(how, (plan) => {
-      const misfit = plan.services[0]?.misfit;
-      if (misfit?.impossible && !how.anyway) warn(context, printable(misfit.why));
-      judgePlan(plan, values);
-    });
+    const changed = await deploy(how, (plan) => judgeIngress(context, plan, values));
     return { ...changed, hosts };
   });
   if (code !== 0) return code;
@@ -102,6 +98,13 @@ export async function enableHttps(
   ];
   context.terminal.out(`\n${lines.map((line) => printable(line)).join("\n")}\n`);
   return 0;
+}
+
+/** The plan is not printed at this point, so the reason comes first. */
+export function judgeIngress(context: CommandContext, plan: Plan, values: Values): void {
+  const misfit = plan.services[0]?.misfit;
+  if (misfit?.impossible && !values.anyway) warn(context, printable(misfit.why));
+  judgePlan(plan, values);
 }
 
 function withFlags(known: Settings, values: Values): Settings {

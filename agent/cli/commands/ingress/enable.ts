@@ -4,6 +4,7 @@ import { INGRESS_SERVICE } from "../../../../worker/protocol/router.ts";
 import { SECRET_BYTES } from "../../../../worker/protocol/secrets.ts";
 import { HOSTNAME } from "../../../../worker/protocol/services/hosts.ts";
 import { CADDY_IMAGE } from "../../../../worker/sdk/ingress/caddy.ts";
+import { planTunnel } from "../../../../worker/sdk/ingress/plan-tunnel.ts";
 import {
   checkTrusted,
   cloudflareOf,
@@ -15,8 +16,6 @@ import {
 } from "../../../../worker/sdk/ingress/state.ts";
 import {
   type Agent,
-  definitionOf,
-  hashOf,
   IMAGE,
   METRICS_PORT,
   machinesByRouter,
@@ -37,8 +36,8 @@ import {
 import { readText } from "../../toolkit/definitions/definition-file.ts";
 import { readHidden } from "../../toolkit/terminal/hidden-input.ts";
 import { printable, warn } from "../../toolkit/terminal/print.ts";
-import { anywayFlag, change, changeFlags, judgePlan } from "../service/changes.ts";
-import { asksForHttps, enableHttps, httpsFlags } from "./enable-https.ts";
+import { anywayFlag, change, changeFlags } from "../service/changes.ts";
+import { asksForHttps, enableHttps, httpsFlags, judgeIngress } from "./enable-https.ts";
 
 const INSTANCES = 2;
 
@@ -96,7 +95,6 @@ omit keep their values, and empty input keeps the stored token.`,
     "rimrock ingress enable --from-file token.txt --program /usr/bin/cloudflared --dry-run",
   ],
   run: async (values, context) => {
-    const { services, secrets } = context.operator;
     const given = flagSettings(values);
     const [service, updated, agents] = await Promise.all([
       readIngress(context.operator),
@@ -113,27 +111,17 @@ omit keep their values, and empty input keeps the stored token.`,
       });
     const { instances, ...placed } = place(context, { ...stored, ...given }, agents);
     const token = await readToken(context, values, { isStored: updated !== undefined });
-    // "rimrock secret set" may have replaced the token that the labels describe.
-    const known = stored.tokenUpdated === updated ? stored : {};
-    const tokenHash = token ? hashOf(token) : known.tokenHash;
-    const settings = { ...placed, tokenHash, tunnel: token ? tunnelIdOf(token) : known.tunnel };
-    const isNew = token !== undefined && tokenHash !== known.tokenHash;
-    const definitionAt = (time: string | undefined) =>
-      definitionOf({ ...settings, tokenUpdated: time }, instances);
-    const planned = definitionAt(isNew && updated ? "now" : updated);
+    const { settings, deploy } = planTunnel(context.operator, {
+      placed,
+      instances,
+      token,
+      updated,
+    });
     const cloudflare = cloudflareOf(settings);
     const hosts = await routedHosts(context.operator);
     const code = await change(context, values, async (how) => {
-      const stores = isNew && !how.plan;
-      if (stores) {
-        const { plan } = await services.deploy(planned, { plan: true });
-        const misfit = plan.services[0]?.misfit;
-        if (misfit?.impossible && !how.anyway) warn(context, printable(misfit.why));
-        judgePlan(plan, values);
-        await secrets.set(TOKEN_SECRET, { value: Buffer.from(token) });
-      }
-      const definition = stores ? definitionAt(await tokenUpdated(context.operator)) : planned;
-      return { ...(await services.deploy(definition, how)), cloudflare, hosts };
+      const changed = await deploy(how, (plan) => judgeIngress(context, plan, values));
+      return { ...changed, cloudflare, hosts };
     });
     if (code !== 0 || context.json) return code;
     const steps = Object.entries(setupFacts(settings)).map(([name, text]) => `  ${name}: ${text}`);

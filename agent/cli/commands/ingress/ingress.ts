@@ -1,15 +1,16 @@
 /** `rimrock ingress`: Caddy or a Cloudflare Tunnel in front of the agents' routers. */
 
-import { INGRESS_SERVICE, SHARING } from "../../../../worker/protocol/router.ts";
+import { INGRESS_SERVICE } from "../../../../worker/protocol/router.ts";
 import { CADDY_IMAGE } from "../../../../worker/sdk/ingress/caddy.ts";
 import { readMachines } from "../../../../worker/sdk/ingress/machines.ts";
+import { planIngressRemoval } from "../../../../worker/sdk/ingress/plan-tunnel.ts";
 import {
   cloudflareOf,
   readIngress,
   routedHosts,
   setupFacts,
 } from "../../../../worker/sdk/ingress/state.ts";
-import { IMAGE, settingsOf, TOKEN_SECRET } from "../../../../worker/sdk/ingress/tunnel.ts";
+import { IMAGE, settingsOf } from "../../../../worker/sdk/ingress/tunnel.ts";
 import { formatCount } from "../../../../worker/std/readable.ts";
 import { confirmOrFail, printDone, yesFlag } from "../../toolkit/change.ts";
 import { defineCommand, EXIT_FAILED } from "../../toolkit/command.ts";
@@ -74,18 +75,7 @@ running. Caddy's issued certificates are deleted; a tunnel and its DNS record re
   flags: { plan: { kind: "switch", help: "only show what would be removed" }, ...yesFlag },
   examples: ["rimrock ingress disable"],
   run: async ({ plan, yes }, context) => {
-    const { services, secrets } = context.operator;
-    const [service, { secrets: stored = [] }] = await Promise.all([
-      readIngress(context.operator),
-      secrets.list(),
-    ]);
-    const own = [TOKEN_SECRET, SHARING.secret].filter((name) =>
-      stored.some((it) => it.name === name),
-    );
-    const removed = [
-      ...(service ? [`service ${INGRESS_SERVICE}`] : []),
-      ...own.map((name) => `secret ${name}`),
-    ];
+    const { removed, isCaddy, run } = await planIngressRemoval(context.operator);
     if (removed.length === 0) return printDone(context, "ingress is already disabled", { removed });
     if (plan) return printDone(context, `would remove ${removed.join(" and ")}`, { removed });
     if (!yes)
@@ -93,9 +83,8 @@ running. Caddy's issued certificates are deleted; a tunnel and its DNS record re
         context,
         "Disable ingress? No request reaches a service through it then.",
       );
-    if (service) await services.delete(INGRESS_SERVICE, { force: true });
-    for (const name of own) await secrets.remove(name);
-    const rest = settingsOf(service?.labels).agent
+    await run();
+    const rest = isCaddy
       ? "the certificates from ACME are deleted"
       : "the tunnel and its DNS record remain at Cloudflare";
     return printDone(context, `removed ${removed.join(" and ")}; ${rest}`, { removed });

@@ -11,6 +11,7 @@ import {
   RejectedPlanError,
   requireAccepted,
 } from "../../../../worker/sdk/service-plan.ts";
+import { transferService } from "../../../../worker/sdk/transfer.ts";
 import { shellLine } from "../../../../worker/std/shell-words.ts";
 import { ask, canAsk, confirmOrFail, printDone, yesFlag } from "../../toolkit/change.ts";
 import {
@@ -262,11 +263,9 @@ Tasks run with the rights of whoever deployed them, until the new owner changes 
   operands: serviceOperand,
   examples: ["rimrock service transfer /shop --to ci"],
   run: async (values, context) => {
-    const { services, secrets } = context.operator;
     const id = oneOperand(context, "specify one project or service, such as /shop");
     const to = values.to || failUsage("specify the new owner with --to");
-    const done = await services.transfer(id, to);
-    for (const name of done.secrets) await secrets.set(name, { allow: { principals: [to] } });
+    const done = await transferService(context.operator, id, to);
     const flags = ["--principal", to, ...done.roles.flatMap((role) => ["--role", role])];
     const lines = [
       `${to} now owns ${lastOf(done.services, 10)}`,

@@ -1,4 +1,5 @@
 /** What the package's types must reject. It needs no types but TypeScript's own. */
+import { applyCompose } from "rimrock/compose";
 import type { Operator } from "rimrock/sdk";
 import { everySeed, LocalCluster, TestCluster } from "rimrock/testing";
 
@@ -7,6 +8,8 @@ const local = await LocalCluster.start({ agents: 2 });
 export const operators: Operator[] = [cluster.operator, local.operator];
 export const found: number = await local.until(async (): Promise<number | undefined> => 1);
 
+// @ts-expect-error: the files are a list.
+await applyCompose(cluster.operator, { files: "compose.yaml" });
 // @ts-expect-error: there is no such option.
 new TestCluster({ machines: {} });
 // @ts-expect-error: a duration has a unit.
