@@ -1,6 +1,9 @@
+import { execFileSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import type { Page } from "playwright-core";
 import { expect } from "vitest";
-import { rimrock, succeed } from "../../e2e/harness.ts";
+import { newFolder, rimrock, startProcess, succeed } from "../../e2e/harness.ts";
 import { handsOn, type Journeys } from "../journey.ts";
 import { MARKUP } from "../scene.ts";
 
@@ -75,6 +78,118 @@ export const journeys: Journeys = {
     await page.getByLabel("to confirm").fill("worn-1");
     await confirm(page, "Mark gone");
     await shows(page, "gone", 0);
+  },
+
+  "a machine is retired with a service's data, also after the tab has closed halfway": async ({
+    scene,
+    page,
+    visit,
+    inspect,
+  }) => {
+    const { services, volumes, records } = scene.operator;
+    const { dialog } = handsOn(page);
+    const running = (hostname: string) =>
+      expect
+        .poll(() => services.get("/ledger"), { timeout: 90_000 })
+        .toMatchObject({ instances: [{ hostname, state: "running" }] });
+    const { id } = await scene.addAgent("old-1", "ledger");
+    await services.deploy({
+      name: "ledger",
+      command: "[ -e data/rows ] || echo $MESOS_TASK_ID $$ >data/rows; exec sleep 86400",
+      volumes: [{ name: "data", size: 8 }],
+      ...{ cpus: 0.01, mem: 32, constraints: [["rack", "IS", "ledger"]] },
+    });
+    await running("old-1");
+    const heir = await scene.addAgent("heir-1", "ledger");
+    const rows = async () => {
+      const { id: volume } = await volumes.get("/ledger");
+      const archive = new Response(await volumes.download(volume, { live: true }));
+      const input = Buffer.from(await archive.arrayBuffer());
+      return execFileSync("tar", ["-xzO"], { input, encoding: "utf8" });
+    };
+    await expect.poll(rows, { timeout: 30_000 }).not.toBe("");
+    const written = await rows();
+
+    let release = (): void => {};
+    const held = new Promise<void>((resolve) => (release = resolve));
+    await visit(`agents/${id}`);
+    await page.route("**/api/v1", (route) => held.then(() => route.continue()));
+    await button(page, "Mark gone…").click();
+    await dialog.getByLabel("to confirm").fill("old-1");
+    await dialog.getByText("pinned by its persistent volume").waitFor();
+    expect(await button(page, "Mark gone and stop 1 task").isDisabled()).toBe(true);
+    release();
+    await dialog.getByText(/This gives up the volume .* of \/ledger/).waitFor();
+    await inspect("agent-gone");
+    await button(page, "Retire it instead").click();
+    await dialog.getByLabel("Move volumes to").selectOption("heir-1");
+    await dialog.getByText(/Move the volume .* to heir-1. This pauses \/ledger/).waitFor();
+    await dialog.getByText("Choosing Retire again is safe").waitFor();
+    await dialog.getByLabel("to confirm").fill("old-1");
+    await inspect("agent-retire");
+    await page.route("**/volumes/archive?*upload=*", () => {});
+    await button(page, "Retire").click();
+    await dialog.getByText(/Copying .* from old-1 to heir-1/).waitFor();
+    await inspect("agent-retiring");
+
+    await page.reload();
+    await page.unrouteAll({ behavior: "ignoreErrors" });
+    await button(page, "Retire…").click();
+    await dialog.getByLabel("to confirm").fill("old-1");
+    await confirm(page, "Retire");
+    await shows(page, "gone", 0);
+    await running("heir-1");
+    expect(await rows()).toBe(written);
+
+    await services.delete("/ledger", { keep_volumes: true });
+    await visit(`agents/${heir.id}`);
+    await shows(page, "active", 0);
+    await button(page, "Retire…").click();
+    await dialog.getByLabel("to confirm").fill("heir-1");
+    await dialog.getByText("These volumes cannot be moved").waitFor();
+    expect(await button(page, "Retire").isDisabled()).toBe(true);
+    await inspect("agent-retire-refused");
+    await dialog.getByRole("checkbox").check();
+    await confirm(page, "Retire");
+    const { agents } = await records.search("agents", { id: heir.id });
+    expect(agents).toMatchObject([{ state: "GONE" }]);
+  },
+
+  "an agent is upgraded, also after the tab has closed halfway": async ({
+    scene,
+    page,
+    visit,
+    inspect,
+  }) => {
+    const { operator, cluster } = scene;
+    const { dialog } = handsOn(page);
+    const current = Buffer.from((await operator.agentFile()).data);
+    const file = join(newFolder(), "rimrock-agent.mjs");
+    writeFileSync(file, `${current}// An earlier release.\n`);
+    const args = `--master ${cluster.url} --work-dir ${newFolder()} --hostname stale-1 --containerizer process --supervised`;
+    const serviceManager = 'while "$@"; [ $? = 75 ]; do :; done';
+    startProcess("sh", ["-c", serviceManager, "sh", process.execPath, file, ...args.split(" ")]);
+
+    const stale = async () => (await operator.records.search("agents", { name: "stale-1" })).agents;
+    await expect.poll(stale, { timeout: 90_000 }).toHaveLength(1);
+    await visit("agents/stale-1");
+    await button(page, "Upgrade…").click();
+    await dialog.getByText("Choosing Upgrade again is safe").waitFor();
+    await inspect("agent-upgrade");
+    await button(page, "Upgrade").click();
+    await dialog.getByText("Waiting for stale-1 to restart").waitFor();
+    await page.reload();
+    await button(page, "Upgrade…").click();
+    const upToDate = dialog.getByText("This agent is up to date");
+    // The machine goes on by itself, and may finish before the click.
+    await Promise.any([confirm(page, "Upgrade"), upToDate.waitFor()]);
+    expect(readFileSync(file).equals(current)).toBe(true);
+    await page.reload();
+    await button(page, "Upgrade…").click();
+    await upToDate.waitFor();
+    expect(await button(page, "Upgrade").isDisabled()).toBe(true);
+    const [{ id }] = await stale();
+    await operator.change({ type: "MARK_AGENT_GONE", mark_agent_gone: { agent_id: id } });
   },
 
   "the usage page charts each role, and a tooltip has the values under the pointer": async ({

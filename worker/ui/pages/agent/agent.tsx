@@ -136,7 +136,7 @@ function scheduleAction({ hostname, ip, drain }: ListedAgent): readonly PageActi
   return [
     {
       title: `Schedule maintenance of ${hostname}`,
-      label: "Schedule maintenance…",
+      label: "Maintenance…",
       run: () => scheduleMaintenance({ machines: [{ hostname, ip }] }),
     },
   ];

@@ -105,12 +105,12 @@ function Gone(agent: Agent) {
       command={["agent", "gone", operandOf(agent)]}
       act={act}
     >
-      <LossList agent={agent} losses={losses} />
       <p>
         This permanently removes the agent from the cluster and cannot be undone. The agent shuts
         down and cannot reconnect. The cluster deletes its records of the agent's reservations and
         persistent volumes. The volumes' files stay on the machine's disk.
       </p>
+      <LossList agent={agent} losses={losses} />
       <EvictionPreview read={read} />
     </Confirm>
   );
