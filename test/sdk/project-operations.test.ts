@@ -1,5 +1,6 @@
 /** What a project's page reads and changes, through the SDK. */
 import { expect, test, vi } from "vitest";
+import { inProcessTransport, Operator, systemClock } from "../../worker/sdk/index.ts";
 import { currentFailure, lastOutput } from "../../worker/sdk/service-failure.ts";
 import { replaceSecret, setVariables } from "../../worker/sdk/service-settings.ts";
 import { backUpGroup, planGroupBackup } from "../../worker/sdk/volume-operations/group-backup.ts";
@@ -71,12 +72,17 @@ test("service show begins with the restarts and last lines of a task that its ag
 test("output that cannot be read has a reason", async () => {
   const shop = await openProject();
   await shop.apply(app("web", { cmd: "web" }));
-  serveFiles(shop);
+  const files = serveFiles(shop);
   const { id } = shop.task("web");
   await shop.end("web", "TASK_FAILED");
   const why = async (task) => (await shop.cluster.until(lastOutput(shop.operator, task))).why;
   expect(await why(id)).toContain("no longer has its files");
   expect(await why("other")).toContain("no longer has a record");
+  vi.spyOn(files, "answer").mockReturnValue(new Promise(() => {}));
+  const clock = { ...systemClock, after: (ms, run) => systemClock.after(ms / 100, run) };
+  const transport = inProcessTransport(shop.cluster.fetch);
+  const hurried = new Operator({ master: shop.cluster.url, transport, clock });
+  expect((await lastOutput(hurried, id)).why).toContain("did not respond in time");
 });
 
 test("a variable is not set over a change or a deletion that came after the read", async () => {
@@ -171,15 +177,21 @@ test("a group's backup names the volumes that it leaves out, and goes on after a
     schedule: "0 0 29 2 *",
   };
   const db = (id) => app(id, { ...WITH_VOLUME, rimrock: { backup } });
-  await shop.apply(db("a"), db("b"), app("files", WITH_VOLUME), app("web"));
+  const partial = app("b", {
+    volumes: ["data", "cache"].map((name) => ({ name, size: 10 })),
+    rimrock: { backup: { ...backup, volumes: ["data"] } },
+  });
+  await shop.apply(db("a"), partial, app("files", WITH_VOLUME), app("web"));
   const plan = await planGroupBackup(operator, "/shop");
   expect(plan.backups).toEqual([{ service: "/shop/a" }, { service: "/shop/b" }]);
-  expect(plan.skipped.map(({ service }) => service)).toEqual(["/shop/files"]);
+  expect(plan.skipped.map(({ service, path }) => `${service} ${path}`).sort()).toEqual([
+    "/shop/b cache",
+    "/shop/files data",
+  ]);
   const secret = { name: "restic", value: bytes("y"), group: "/shop" };
   await expect(replaceSecret(operator, secret)).rejects.toThrow("no service of /shop gives");
   shop.cluster.onLaunch = (task) => task.end("TASK_FAILED", "no repository");
-  const timer = setInterval(() => shop.cluster.advance(1_000), 100);
-  await expect(backUpGroup(operator, plan).finally(() => clearInterval(timer))).rejects.toThrow(
+  await expect(shop.cluster.until(backUpGroup(operator, plan))).rejects.toThrow(
     /2 of 2 backups failed: .*\/shop\/a.*\/shop\/b/,
   );
 });

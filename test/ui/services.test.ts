@@ -38,6 +38,11 @@ test("a failure or a rollback stands out only while it is news", () => {
   expect(shown("deploying", 49)).toBeUndefined();
   expect(shown("degraded", 54)).toBeDefined();
   expect(shown("stopped", 1)).toBeDefined();
+  const running = (state: string, more: object) =>
+    currentFailure({ state: "running", last_failure: { at: at(54), state }, ...more }, 55 * 60_000);
+  expect(running("TASK_FAILED", { restarts: 1 })).toBeDefined();
+  expect(running("TASK_ERROR", { restarts: 1 })).toBeUndefined();
+  expect(running("TASK_ERROR", { last_deployment: { rolls_back: "d1" } })).toBeDefined();
   const last_deployment = { state: "succeeded", rolls_back: "d1", ended: at(0) };
   expect(recentSetback({ last_deployment }, 59 * 60_000)).toBe(last_deployment);
   expect(recentSetback({ last_deployment }, 61 * 60_000)).toBeUndefined();

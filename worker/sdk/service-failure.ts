@@ -28,8 +28,12 @@ export function currentFailure(service: Failing, nowMs: number): Failure | undef
   const { state, version, restarts, last_failure: failure, last_deployment: last } = service;
   if (hasCrashed(state) || state === "failed") return failure;
   if (!failure || nowMs - Date.parse(failure.at) >= RECENT_FAILURE_MS) return undefined;
+  // The message of a refused launch, such as a missing secret, is untrue once a task runs.
+  const hasRestarted = restarts && failure.state !== "TASK_ERROR";
   const isUnready = state === "degraded" || state === "deploying" || state === "waiting";
-  return restarts || last?.rolls_back || (isUnready && failure.at >= version) ? failure : undefined;
+  return hasRestarted || last?.rolls_back || (isUnready && failure.at >= version)
+    ? failure
+    : undefined;
 }
 
 export interface OutputLine {

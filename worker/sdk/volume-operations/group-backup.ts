@@ -12,7 +12,7 @@ import { backUpService } from "./backups.ts";
 export interface GroupBackupPlan {
   /** One for each service, or for each member of a set. */
   readonly backups: readonly Pick<BackupRequest, "service" | "member">[];
-  /** The volumes whose services have no `rimrock.backup`. */
+  /** The volumes that no service's `rimrock.backup` covers. */
   readonly skipped: readonly Volume[];
 }
 
@@ -31,7 +31,12 @@ export async function planGroupBackup(operator: Operator, group: string): Promis
     const numbers = [...new Set(members)].sort((a, b) => a - b);
     return numbers.length > 0 ? numbers.map((member) => ({ service, member })) : [{ service }];
   });
-  const skipped = volumes.filter((it) => !usersOf(it).some((id) => configured.includes(id)));
+  const isCovered = (volume: Volume): boolean =>
+    definitions.some(
+      ({ id, rimrock: { backup } }) =>
+        backup && usersOf(volume).includes(id) && (backup.volumes?.includes(volume.path) ?? true),
+    );
+  const skipped = volumes.filter((it) => !isCovered(it));
   return { backups, skipped };
 }
 

@@ -1,4 +1,4 @@
-/** Every page, every action of this page, and any project, service, job, task, agent or framework. */
+/** Every page, every action of this page, and any object by its name. */
 
 import { useLayoutEffect, useState } from "hono/jsx/dom";
 import { JOBS_FRAMEWORK } from "../../protocol/jobs/framework.ts";

@@ -53,7 +53,7 @@ function BackUp({ group }: { readonly group: string }) {
       await backUpGroup(operator, { backups, skipped }, callbacks);
       return `Saved ${formatCount(backups.length, "backup")}.`;
     });
-  const left = `Not backed up, because their services have no rimrock.backup (in Compose, x-rimrock.backup): ${skipped.map(({ name }) => name).join(", ")}`;
+  const left = `Not backed up, because no rimrock.backup (in Compose, x-rimrock.backup) covers them: ${skipped.map(({ name }) => name).join(", ")}`;
   return (
     <Confirm label="Back up now" isReady={backups.length > 0} act={act}>
       <p>The services keep running. Keep this dialog open until the last backup has started.</p>
