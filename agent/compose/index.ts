@@ -1,5 +1,6 @@
 /** `rimrock/compose`: does for a program what `rimrock apply` does with a Compose file. */
 
+import { printable } from "../../worker/protocol/file-name.ts";
 import type { Changed, Deployment } from "../../worker/protocol/services/answers.ts";
 import { confirmOrFail, fail, failIfAborted, failOption } from "../../worker/sdk/operation.ts";
 import type { Operator } from "../../worker/sdk/operator.ts";
@@ -11,33 +12,42 @@ import { prepare, preview, readProject, requireNewFiles, restartForFiles } from 
 
 export type { ComposeOptions, ComposeResult } from "./options.ts";
 
+const OPTIONS: { readonly [Name in keyof ComposeOptions]-?: true } = {
+  ...{ files: true, services: true, pull: true, registry: true, force: true, anyway: true },
+  ...{ environment: true, signal: true, confirm: true },
+  ...{ onProgress: true, onWarning: true, onOutput: true },
+};
+
 /** Returns what `applyCompose` would change. It builds and stores nothing. */
 export async function planCompose(
   operator: Operator,
   options: ComposeOptions,
 ): Promise<ComposeResult> {
-  const { context, resultOf } = begin(operator, options);
+  const context = contextOf(operator, options);
   const { plan, deploy } = await preview(await readProject(context, options));
-  return resultOf(plan, await deploy({ force: options.force, anyway: options.anyway }));
+  const changed = await deploy({ force: options.force, anyway: options.anyway });
+  reportWarnings(context, changed);
+  return resultOf(plan, changed);
 }
 
 /**
  * Builds and uploads what the project needs, deploys it, and waits until the deployment has
  * succeeded or waits for its canaries to be promoted. If it fails, so does this call. Without
  * `confirm`, it rejects a change that would destroy volumes or leave their data behind. `signal`
- * ends the wait, but not a deployment that has begun.
+ * takes effect between these steps, and does not stop a deployment that has begun.
  */
 export async function applyCompose(
   operator: Operator,
   options: ComposeOptions,
 ): Promise<ComposeResult> {
-  const { context, resultOf } = begin(operator, options);
+  const context = contextOf(operator, options);
   const draft = await readProject(context, options);
   const { plan, deploy } = await prepare(draft, (question, warnings) => {
     for (const warning of warnings) context.onWarning?.(warning);
     return confirmOrFail(context, question);
   });
   const changed = await deploy({ force: options.force, anyway: options.anyway });
+  reportWarnings(context, changed);
   const deployment = await finished(context, changed);
   if (deployment?.state === "paused") return resultOf(plan, { ...changed, deployment });
   const restart = await restartForFiles(draft, plan, changed);
@@ -46,27 +56,32 @@ export async function applyCompose(
   return resultOf(plan, { ...changed, deployment: restarted ?? deployment });
 }
 
-/** Collects the warnings, so that a caller without `onWarning` gets them too. */
-function begin(
-  operator: Operator,
-  options: ComposeOptions,
-): { readonly context: LocalContext; resultOf(plan: Plan, changed: Changed): ComposeResult } {
+function contextOf(operator: Operator, options: ComposeOptions): LocalContext {
   if (!Array.isArray(options.files) || options.files.length === 0)
     failOption('files must be a list of paths, such as ["compose.yaml"]');
-  const warnings = new Set<string>();
-  const onWarning = (warning: string): void => {
-    if (!warnings.has(warning)) options.onWarning?.(warning);
-    warnings.add(warning);
+  // A caller who passes `dryRun` must not deploy.
+  const unknown = Object.keys(options).find((name) => !Object.hasOwn(OPTIONS, name));
+  if (unknown) failOption(`there is no option '${unknown}'; to change nothing, call planCompose`);
+  // A warning about data must not go unseen, so it needs no callback.
+  const { environment = process.env, onWarning = console.warn } = options;
+  const warned = new Set<string>();
+  const warnOnce = (warning: string): void => {
+    if (!warned.has(warning)) onWarning(warning);
+    warned.add(warning);
   };
-  return {
-    context: { ...options, operator, environment: options.environment ?? process.env, onWarning },
-    resultOf(plan, changed) {
-      for (const { left_data = [] } of changed.plan.services)
-        for (const { warning } of left_data) onWarning(`warning: ${warning}`);
-      const shown = inComposeTerms(changed, plan);
-      return { ...shown, project: plan.group.id, warnings: [...warnings] };
-    },
-  };
+  return { ...options, operator, environment, onWarning: warnOnce };
+}
+
+function reportWarnings({ onWarning }: LocalContext, { plan }: Changed): void {
+  for (const { id, warnings = [], left_data = [] } of plan.services)
+    for (const text of warnings) {
+      const isAsked = left_data.some(({ warning }) => warning === text);
+      onWarning?.(printable(isAsked ? `warning: ${text}` : `warning: ${id}: ${text}`));
+    }
+}
+
+function resultOf(plan: Plan, changed: Changed): ComposeResult {
+  return { ...inComposeTerms(changed, plan), project: plan.group.id };
 }
 
 async function finished(

@@ -15,9 +15,8 @@ import {
   statSync,
 } from "node:fs";
 import { basename, dirname, join, relative, sep } from "node:path";
-import { printable } from "../../worker/protocol/file-name.ts";
 import type { ArchiveEntry, ArchiveIndex, Content } from "../../worker/protocol/project-files.ts";
-import { SchedulerError } from "../../worker/sdk/error.ts";
+import { OperationError } from "../../worker/sdk/operation.ts";
 import { isWithin } from "../../worker/std/paths.ts";
 import { formatBytes, formatCount } from "../../worker/std/readable.ts";
 import { err, ok, type Result } from "../../worker/std/result.ts";
@@ -204,11 +203,11 @@ export function entryOf({ path, local, stat, git, failure }: Found): LocalEntry 
 }
 
 /** A file changed between two reads. */
-export class ChangedFileError extends SchedulerError {
+export class ChangedFileError extends OperationError {
   constructor(path: string) {
     const advice = "stop what writes to it, or list it in x-rimrock.exclude";
-    const problem = `${printable(path)} changed while it was read, so nothing was changed`;
-    super("REFUSED", `${problem}; ${advice}`);
+    const problem = `${path} changed while it was read, so nothing was changed`;
+    super(`${problem}; ${advice}`);
   }
 }
 

@@ -3,7 +3,7 @@
 import type { Deployment, Plan } from "../../worker/protocol/services/answers.ts";
 import type { OperationCallbacks } from "../../worker/sdk/operation.ts";
 
-/** Which project to apply, as the flags of `rimrock apply` say it. */
+/** Which project to apply, and how. */
 export interface ProjectOptions {
   /** Compose files to merge in order, or one directory in which Compose finds its own. */
   readonly files: readonly string[];
@@ -19,9 +19,9 @@ export interface ProjectOptions {
   readonly anyway?: boolean | undefined;
 }
 
-/** The options of `planCompose` and `applyCompose`. */
+/** The options of `planCompose` and `applyCompose`. Warnings go to `console.warn` by default. */
 export interface ComposeOptions extends ProjectOptions, OperationCallbacks {
-  /** The variables for Compose and Docker. Default: `process.env`. */
+  /** All variables for Compose and Docker, including `PATH`. Default: `process.env`. */
   readonly environment?: Readonly<Record<string, string | undefined>> | undefined;
   /** Receives what Docker prints, such as the log of a build. */
   onOutput?(bytes: Uint8Array): void;
@@ -35,6 +35,4 @@ export interface ComposeResult {
   readonly plan: Plan;
   /** Missing after `planCompose`, and if nothing had to change. */
   readonly deployment?: Deployment | undefined;
-  /** All that `onWarning` has received, and the plan's own warnings about data. */
-  readonly warnings: readonly string[];
 }

@@ -10,7 +10,7 @@ import { dirname, join, posix } from "node:path";
 import { type ArchiveEntry, IMAGE_VOLUMES } from "../../worker/protocol/project-files.ts";
 import type { App } from "../../worker/protocol/services/app.ts";
 import { splitFetch } from "../../worker/protocol/task-files.ts";
-import { fail, isRefusal } from "../../worker/sdk/operation.ts";
+import { fail, OperationError } from "../../worker/sdk/operation.ts";
 import { isWithin } from "../../worker/std/paths.ts";
 import { BlockReader, type Header } from "../containerizer/images/tar-blocks.ts";
 import { contentOf, nextMember } from "../containerizer/images/tar-members.ts";
@@ -176,7 +176,7 @@ async function save(
     }
     await reader.drain();
   } catch (cause) {
-    if (!isRefusal(cause)) throw cause;
+    if (!(cause instanceof OperationError)) throw cause;
     // The old image lacks this VOLUME.
     if (entries.size === 0 && cause.message.includes("No such file")) return [];
     rmSync(dirname(copy), { recursive: true });

@@ -10,7 +10,7 @@ import { IGNORE_IMAGE_USER } from "../../worker/protocol/interactive-run.ts";
 import type * as mesos from "../../worker/protocol/v1/mesos.ts";
 import { pause } from "../../worker/sdk/back-off.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";
-import { type Context, fail } from "../../worker/sdk/operation.ts";
+import { type Context, fail, OperationError } from "../../worker/sdk/operation.ts";
 import { dataPart } from "../../worker/sdk/task-io/process-input.ts";
 import { BlockReader, type Header } from "../containerizer/images/tar-blocks.ts";
 import { nextMember } from "../containerizer/images/tar-members.ts";
@@ -92,7 +92,7 @@ export function splitPath(path: string): readonly [string, string] {
   return path.endsWith("/") || name === ".." ? [path, "."] : [posix.dirname(path), name];
 }
 
-class TarFailed extends SchedulerError {}
+class TarFailed extends OperationError {}
 
 interface TarCall {
   readonly task: RunningTask;
@@ -172,5 +172,5 @@ function judge(
     );
   const isExit = status !== undefined && (status & 127) === 0;
   const why = (isExit && lines.slice(0, 3).join("; ")) || message;
-  throw new TarFailed("REFUSED", `${subject}: ${why}`);
+  throw new TarFailed(`${subject}: ${why}`);
 }

@@ -133,3 +133,23 @@
       volumes:
         new:
           name: shop_new
+- files:
+    compose.yaml: |
+      services:
+        web: {image: web, volumes: [/data], scale: 2}
+  outputs:
+    -f compose.yaml config: |
+      name: shop
+      services:
+        web:
+          image: web
+          networks:
+            default: null
+          scale: 2
+          volumes:
+            - type: volume
+              target: /data
+              volume: {}
+      networks:
+        default:
+          name: shop_default

@@ -1,8 +1,10 @@
 /** `rimrock/compose`: a program applies a Compose file, with the protections of the command. */
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { errorLine } from "../../agent/cli/toolkit/terminal/error-line.ts";
 import { applyCompose, planCompose } from "../../agent/compose/index.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";
+import { OperationError } from "../../worker/sdk/operation.ts";
 import { Operator } from "../../worker/sdk/operator.ts";
 import { inProcessTransport } from "../../worker/sdk/transport.ts";
 import { app, WITH_VOLUME } from "../frameworks/api/shell.ts";
@@ -75,10 +77,11 @@ test("the error has each mistake of the file", async () => {
   expect(error.message).toMatch(/has 1 error; nothing was changed\nservices.web.restart: must be/);
 });
 
-test("a missing file or an empty list is a clear error", async () => {
+test("a missing file, an empty list or an unknown option is a clear error", async () => {
   const { apply, folder } = await openProgram(withMode("a"));
   for (const files of [[], "compose.yaml"])
     await expect(apply({ files })).rejects.toThrow("files must be a list of paths");
+  await expect(apply({ dryRun: true })).rejects.toThrow("there is no option 'dryRun'");
   const error = await apply({ files: [`${folder}/none.yaml`] }).catch((it) => it);
   expect([error.code, error.message]).toEqual([
     "REFUSED",
@@ -96,7 +99,7 @@ test("a service that fits no machine needs 'anyway'", async () => {
   expect((await services.list()).services).toEqual([]);
 });
 
-test("data is left behind only with a confirmation, and the result has the warning", async () => {
+test("data is left behind only with a confirmation, and each warning arrives once", async () => {
   const { apply, write, stored } = await openProgram(onVolume("old"));
   await apply();
   const before = await stored("web");
@@ -104,8 +107,10 @@ test("data is left behind only with a confirmation, and the result has the warni
   await expect(apply()).rejects.toThrow(/empty volumes.*or pass 'confirm'/);
   await expect(apply({ confirm: () => false })).rejects.toThrow("canceled");
   expect(await stored("web")).toEqual(before);
-  const { warnings } = await apply({ confirm: () => true });
+  const warnings = [];
+  await apply({ confirm: () => true, onWarning: (it) => warnings.push(it) });
   expect(warnings.filter((it) => it.includes("rimrock volume rename"))).toHaveLength(1);
+  expect(warnings).toContainEqual(expect.stringMatching(/shop.web: .* no longer be mounted/));
 });
 
 test("a service that the file lacks is removed, and its volume is kept", async () => {
@@ -132,4 +137,17 @@ test("a project's service is shown as a file that changes nothing", async () => 
   const input = JSON.parse((await run("service show /shop/web --yaml --json")).out);
   expect(input).toMatchObject({ name: "/shop/web", image: expect.stringContaining("web@") });
   expect((await start("apply -f - --plan", { input }).end()).out).toContain("No changes");
+});
+
+test("without a callback, warnings go to the console", async () => {
+  const { apply } = await openProgram(web("volumes: [/data], scale: 2"));
+  const warn = vi.spyOn(console, "warn").mockImplementation(() => {});
+  await apply();
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining("which is lost"));
+  warn.mockRestore();
+});
+
+test("the command adds no hint of its own to an operation's error", () => {
+  const message = "Not authorized to use role '*'. Name a role of your token.";
+  expect(errorLine(new OperationError(message))).toBe(`rimrock: ${message}`);
 });

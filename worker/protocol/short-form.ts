@@ -151,7 +151,7 @@ export type ShortJob = Header<"job"> &
   } & ShortTask &
   Written<Omit<Job, keyof ShortTask | "name" | "schedule">>;
 
-/** A stored definition as a file, in the short form and without defaults. Apply it as JSON. */
+/** A definition in the short form, without defaults. To apply it, pass `JSON.stringify(file)`. */
 export type WrittenFile = Readonly<Record<string, unknown>>;
 
 /** What the published JSON Schemas describe. */

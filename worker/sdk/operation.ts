@@ -32,11 +32,18 @@ export interface Context extends OperationCallbacks {
   readonly operator: Operator;
 }
 
-export function fail(message: string): never {
-  throw new SchedulerError("REFUSED", message);
+/** An operation cannot go on, although no request has failed. The message has its own advice. */
+export class OperationError extends SchedulerError {
+  constructor(message: string) {
+    super("REFUSED", message);
+  }
 }
 
-/** Whether `fail` threw it, as opposed to a request that failed. */
+export function fail(message: string): never {
+  throw new OperationError(message);
+}
+
+/** Whether an operation has refused to go on, as opposed to a request that failed. */
 export function isRefusal(error: unknown): error is SchedulerError {
   return SchedulerError.is(error, "REFUSED") && error.status === undefined;
 }

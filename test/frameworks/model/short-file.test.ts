@@ -1,11 +1,13 @@
 /** A stored definition is shown as a short file, which means the same when it is applied. */
-import { expect, test } from "vitest";
+
+import { expect, test, vi } from "vitest";
 import { parseJob } from "../../../worker/frameworks/jobs/model/definition.ts";
 import { shortFile as shortJob } from "../../../worker/frameworks/jobs/model/short-file.ts";
 import { changeFile } from "../../../worker/frameworks/services/model/changes.ts";
 import { servicePortsOf } from "../../../worker/frameworks/services/model/service-ports.ts";
 import { shortFile } from "../../../worker/frameworks/services/model/short-file.ts";
 import { changedTree } from "../../../worker/frameworks/services/model/tree.ts";
+import { shorten } from "../../../worker/frameworks/task/shorten.ts";
 import { kindOfDefinition } from "../../../worker/protocol/definition-kind.ts";
 import { parseYaml } from "../../../worker/sdk/definition-yaml.ts";
 import { yamlOf } from "../../../worker/sdk/write-yaml.ts";
@@ -145,4 +147,11 @@ test("a service port is shown if a load balancer's labels need it, or the user c
   expect(shown(0)).not.toContain("10000");
   expect(shown(8080)).toContain("8080");
   expect(shown(10_500, { HAPROXY_GROUP: "external" })).toContain("10500");
+});
+
+test("a huge definition is read only a few times", () => {
+  const long = Object.fromEntries(Array.from({ length: 20_000 }, (_, at) => [`field${at}`, at]));
+  const read = vi.fn((file) => file);
+  expect(shorten(long, { kind: "service", read, toShort: [], toText: [] })).toMatchObject(long);
+  expect(read.mock.calls.length).toBeLessThan(10);
 });

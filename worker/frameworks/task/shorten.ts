@@ -24,7 +24,14 @@ export interface Shortening {
 }
 
 /** Their keys are the user's, so they have no defaults. */
-const MAPS = new Set(["env", "environment", "labels", "secrets", "options", "parameters"]);
+const MAPS = new Set([
+  ...["env", "environment", "labels", "secrets", "options", "parameters"],
+  ...["links", "dependsOn", "devices", "checkHeaders"],
+]);
+/** The JSON values that all reads may have together. A huge definition keeps some defaults. */
+const READ_VALUES_MAX = 100_000;
+/** Reading this much text takes as long as reading one value. */
+const CHARACTERS_PER_VALUE = 500;
 /** In a list, a default is among the most common values of its field. This bounds the reads. */
 const VALUES_TRIED = 4;
 /** Stands for each item of a list. */
@@ -37,10 +44,14 @@ export function shorten(long: Document, { kind, read, toShort, toText }: Shorten
   // A definition of an earlier release may break a newer rule. Then nothing can be verified.
   if (meant === undefined) return long;
   let file = long;
+  let readsLeft = READ_VALUES_MAX / costOf(long);
   const attempt = (candidate: Document): void => {
-    if (!isSameJson(candidate, file) && isSameJson(read(candidate), meant)) file = candidate;
+    if (readsLeft <= 0 || isSameJson(candidate, file)) return;
+    readsLeft--;
+    if (isSameJson(read(candidate), meant)) file = candidate;
   };
   const dropDefaults = (path: Path): void => {
+    if (readsLeft <= 0) return;
     if (path.length > 0 && path.at(-1) !== EACH)
       for (const value of mostCommon(valuesAt(file, path))) attempt(without(file, path, value));
     if (MAPS.has(path.at(-1) ?? "")) return;
@@ -54,6 +65,12 @@ export function shorten(long: Document, { kind, read, toShort, toText }: Shorten
   dropDefaults([]);
   for (const rewrite of toText) attempt(rewrite(file));
   return kindOfDefinition(file) === kind ? file : { kind, ...file };
+}
+
+function costOf(value: unknown): number {
+  if (typeof value === "string") return 1 + value.length / CHARACTERS_PER_VALUE;
+  const parts = typeof value === "object" && value !== null ? Object.values(value) : [];
+  return parts.reduce((sum: number, it) => sum + costOf(it), 1);
 }
 
 function valuesAt(value: unknown, [key, ...rest]: Path): readonly unknown[] {

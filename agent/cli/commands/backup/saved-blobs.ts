@@ -11,7 +11,7 @@ import { text } from "node:stream/consumers";
 import { createGunzip } from "node:zlib";
 import { DIGEST } from "../../../../worker/protocol/blobs.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
-import { isRefusal } from "../../../../worker/sdk/operation.ts";
+import { OperationError } from "../../../../worker/sdk/operation.ts";
 import { Uploader } from "../../../publish/build/upload.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
 import { localContext } from "../../toolkit/local-context.ts";
@@ -73,7 +73,7 @@ export class SavedBlobs {
       if (missing) await uploader.upload([missing, content]);
       return true;
     } catch (error) {
-      if (isRefusal(error) || !SchedulerError.is(error)) throw error;
+      if (error instanceof OperationError || !SchedulerError.is(error)) throw error;
       warn(this.#context, `cannot upload ${name}: ${error.message}`);
       return false;
     }

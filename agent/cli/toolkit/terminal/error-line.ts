@@ -1,11 +1,13 @@
 /** Words an error for the terminal: the server's own message, or what failed and a next step. */
 
+import { printable } from "../../../../worker/protocol/file-name.ts";
 import { KNOWN } from "../../../../worker/protocol/known-messages.ts";
 import {
   SchedulerError,
   type SchedulerErrorCode,
   TokenError,
 } from "../../../../worker/sdk/error.ts";
+import { OperationError } from "../../../../worker/sdk/operation.ts";
 
 /** The next step for each code. The error's message says what happened and where. */
 const HINTS: { readonly [C in SchedulerErrorCode]: string } = {
@@ -46,6 +48,8 @@ const COMMANDS: readonly (readonly [advice: RegExp, command: string])[] = [
 
 /** Has no trailing newline. */
 export function errorLine(error: unknown): string {
+  // An operation's message has its own advice, and may quote names that tasks chose.
+  if (error instanceof OperationError) return `rimrock: ${printable(errorText(error))}`;
   if (!SchedulerError.is(error)) return `rimrock: ${errorText(error)}`;
   const hint = masterMessage(error) === undefined ? hintFor(error) : "";
   const request = error.status === 500 && error.requestId ? ` (request ID ${error.requestId})` : "";

@@ -67,7 +67,13 @@ export function leftDataOf(
       if (backs.some((it) => isFilledBy(it, mount))) return [];
       const earlier = earlierData(search, { before: before?.spec, spec }, mount);
       if (earlier.length === 0) return [];
-      return [described(spec, mount, earlier), ...innerData(search, before?.spec, { spec, mount })];
+      const inner = innerData(search, before?.spec, { spec, mount });
+      // A database that starts between two renames would apply its journal to the wrong file.
+      const advice =
+        inner.length > 0
+          ? `It is in several volumes. To keep using it, run "rimrock service stop ${spec.id}" before the renames, and start it after the last one. First run`
+          : "To keep using it, run this before or after the change";
+      return [described(spec, mount, earlier, advice), ...inner];
     });
     for (const back of instancesOf(spec) > 0 ? backs : []) {
       const warning = `The service starts without its data. ${renamedText(back)}`;
@@ -170,11 +176,7 @@ function innerData(
     const role = volume.role === spec.role ? undefined : spec.role;
     const to_folder = [mount.subPath ?? [], path.slice(mount.path.length + 1)].flat().join("/");
     const rename = { id: volume.name, name: mount.name, role, from_folder: subPath, to_folder };
-    // A database that starts between two renames would apply its journal to the wrong file.
-    const warning =
-      `The data of ${path} is in ${volume.name}, and needs a second rename. After the change, ` +
-      `run "rimrock service stop ${spec.id}" before the renames, and start it afterward. ` +
-      `The second rename is: ${renameCommand(rename)}`;
+    const warning = `The data of ${path} is in ${volume.name}. To keep using it too, then run: ${renameCommand(rename)}`;
     return { code: "DATA_LEFT_BEHIND", warning, renames: [rename] };
   });
 }
@@ -188,7 +190,12 @@ function pastMounts({ state, pastOf }: Search, volume: Volume): readonly Mount[]
   return specs.flatMap(mountsOf).filter(({ name }) => name === path);
 }
 
-function described(spec: RunSpec, mount: Mount, earlier: readonly Earlier[]): LeftData {
+function described(
+  spec: RunSpec,
+  mount: Mount,
+  earlier: readonly Earlier[],
+  advice: string,
+): LeftData {
   const group = parentOf(spec.id);
   const renames = earlier.map(({ volume, folder, mountedAt = "" }): VolumeRename => {
     const isOwn = mount.kind === "volume";
@@ -211,7 +218,7 @@ function described(spec: RunSpec, mount: Mount, earlier: readonly Earlier[]): Le
   const names = earlier.map(({ volume }) => `${volume.name} of ${volume.service}`).join(", ");
   const warning =
     `The ${mountLabel(mount)} starts empty. If this is a rename, the earlier data stays in ${names}. ` +
-    `To keep using it, run this before or after the change: ${renames.map(renameCommand).join("; or: ")}`;
+    `${advice}: ${renames.map(renameCommand).join("; or: ")}`;
   return { code: "DATA_LEFT_BEHIND", warning, renames };
 }
 

@@ -77,9 +77,10 @@ export function retryUsersOf({ state, dirty }: Turn, secret: string): void {
     const names = secretNamesOf(definitionAt(state, target.id, target.version).spec);
     if (!names.some((it) => splitVersion(it).name === secret)) continue;
     // The master's message may ask for what has just been done.
-    const message = `No task has started since secret '${secret}' was set`;
+    const message = `Secret '${secret}' was missing or not allowed, and has been set since`;
     const { lastFailure: last } = target;
-    const lastFailure = last?.state === "TASK_ERROR" ? { ...last, message } : last;
+    const isCause = last?.state === "TASK_ERROR" && last.message?.includes(`'${secret}`);
+    const lastFailure = isCause ? { ...last, message } : last;
     state.targets.put({ ...target, backoff: undefined, lastFailure });
     dirty.add(target.id);
   }
