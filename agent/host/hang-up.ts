@@ -44,3 +44,8 @@ export function stopSignals(): readonly NodeJS.Signals[] {
   signals = survives ? ["SIGINT", "SIGTERM"] : ["SIGINT", "SIGTERM", "SIGHUP"];
   return signals;
 }
+
+/** False before the first call of `stopSignals`. */
+export function ignoresHangUp(): boolean {
+  return signals?.includes("SIGHUP") === false;
+}

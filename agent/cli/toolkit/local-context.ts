@@ -1,5 +1,6 @@
 /** Connects the operations that build and upload from this computer to the terminal. */
 
+import { ignoresHangUp } from "../../host/hang-up.ts";
 import type { LocalContext } from "../../publish/context.ts";
 import type { CommandContext } from "./command.ts";
 import { warn } from "./terminal/print.ts";
@@ -8,6 +9,8 @@ export function localContext({ operator, environment, terminal }: CommandContext
   return {
     operator,
     environment,
+    // A child of Node does not inherit that SIGHUP is ignored.
+    isDetached: ignoresHangUp(),
     onProgress: (line) => terminal.err(`${line}\n`),
     onWarning: (warning) => warn({ terminal }, warning),
     onOutput: (bytes) => terminal.err(bytes),

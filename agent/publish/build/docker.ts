@@ -224,6 +224,7 @@ export async function docker(
 ): Promise<string> {
   const child = spawn("docker", args, {
     cwd,
+    detached: context.isDetached,
     // An attestation has a timestamp, which would give each build a new digest in a registry.
     env: { BUILDX_NO_DEFAULT_ATTESTATIONS: "1", ...context.environment },
     stdio: ["pipe", typeof stdout === "number" ? stdout : "pipe", stderr ?? "pipe"],

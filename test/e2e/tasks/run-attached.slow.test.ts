@@ -93,8 +93,10 @@ test.each([
     await new Promise((resolve) => setTimeout(resolve, 3_000));
     writeFileSync(gate, "");
   }
-  await until(async () => (await named(name)).ended, { what });
-  expect((await named(name)).state).toBe(state);
+  const { records } = new Operator({ master: env.RIMROCK_MASTER });
+  const ended = async () => (await records.search("tasks", { name, state: ["ended"] })).tasks[0];
+  await until(ended, { what });
+  expect((await ended()).state).toBe(`TASK_${state}`);
 });
 
 test("an -i run ends when it is killed, and at its time limit", async () => {
