@@ -276,7 +276,13 @@ describe("a project", () => {
   beforeAll(async () => {
     const small = { cpus: 0.1, mem: 32, rimrock: { proofSeconds: 0, drainSeconds: 0 } };
     const apps = [
-      { id: "api", cmd: "echo serving; exec sleep 600", env: { WORD: "stored" }, ...small },
+      {
+        id: "api",
+        cmd: "echo serving; exec sleep 600",
+        env: { WORD: "stored" },
+        dependencies: ["/shop/seed"],
+        ...small,
+      },
       { id: "seed", cmd: "echo seeded", ...small, rimrock: { step: true } },
     ];
     const file = Buffer.from(JSON.stringify({ id: "/shop", apps }));
@@ -286,7 +292,7 @@ describe("a project", () => {
   test("has merged logs, with those of a finished step", async () => {
     for (const name of ["shop", "/shop"])
       expect((await run(["logs", name])).out.toString()).toMatch(
-        /^api\/\w+ \| serving\nseed\/\w+ \| seeded\n$/,
+        /^seed\/\w+ \| seeded\napi\/\w+ \| serving\n$/,
       );
   });
 

@@ -76,7 +76,7 @@ export function Logs({ service }: { readonly service: Service }) {
             <a href={taskLink(task)}>Open the task</a>
           ) : (
             <span class="muted">
-              {`The last lines of each task${all.length > MERGED_MAX ? `, for ${MERGED_MAX} of ${all.length} tasks` : ""}`}
+              {`Merged by time${all.length > MERGED_MAX ? `, for ${MERGED_MAX} of ${all.length} tasks` : ""}`}
             </span>
           )}
           <a href={pageLink("tasks", filter)}>All tasks</a>

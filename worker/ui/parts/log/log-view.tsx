@@ -114,7 +114,7 @@ function Frame({ log, isBrief, dated, buttons, remark }: FrameProps) {
           <button type="button" aria-pressed={wraps ? "true" : "false"} onClick={toggleWrap}>
             Wrap
           </button>
-          <span class="log-range">{buttons?.(range)}</span>
+          <span class="log-buttons">{buttons?.(range)}</span>
         </div>
       )}
       <div>
