@@ -236,7 +236,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "testing/example": ["agent/testing/", "docs/examples/queue-typescript/", "worker/sdk/"],
   "testing/report": ["agent/testing/"],
   "testing/workloads": ["agent/testing/"],
-  "ui/compose-journey": ["worker/ui/pages/project/", "worker/ui/pages/service/", "test/ui/"],
+  "ui/compose-journey": ["worker/ui/pages/", "test/ui/"],
   "ui/page-journeys": ["worker/ui/", "worker/sdk/", "test/ui/"],
   "worker/long-values": ["worker/durable/", "worker/protocol/"],
 };

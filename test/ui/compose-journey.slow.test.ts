@@ -57,7 +57,7 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, () => {
     await bed.close();
   });
 
-  test("a crash is explained, fixed by a variable, and a later change rolled back", async () => {
+  test("a crash is explained, fixed by a variable, a change rolled back, and a machine retired", async () => {
     const context = await browser.newContext({ viewport: DESKTOP });
     context.setDefaultTimeout(90_000);
     const page = await context.newPage();
@@ -115,6 +115,21 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, () => {
       state: "running",
       definition: { env: { DB_HOST: "db", GREETING: "hello" } },
     });
+
+    await bed.sh("rimrock exec /store/db -- sh -c 'echo 42 >/data/rows'");
+    const [{ hostname }] = (await bed.operator.services.get("/store/db")).instances;
+    await follow("Summary");
+    await page
+      .getByRole("table", { name: "Volumes" })
+      .getByRole("link", { name: hostname })
+      .click();
+    await button("Retire…").click();
+    await dialog.getByLabel("to confirm").fill(hostname);
+    await confirm("Retire");
+    await badge("gone");
+    await page.goto(`${bed.url}/ui/services/store`);
+    await page.getByRole("row", { name: /^running db/ }).waitFor();
+    expect(await bed.sh("rimrock exec /store/db -- cat /data/rows")).toBe("42");
     expect(faults).toEqual([]);
   }, 600_000);
 });

@@ -136,10 +136,12 @@ export const journeys: Journeys = {
     await inspect("service-no-output");
     await secrets.set("kiosk/key", { value: Buffer.from("key") });
     await page.getByRole("img", { name: /^mem over time.*used/ }).waitFor();
+    expect(await page.getByRole("heading", { name: "Last failure" }).count()).toBe(0);
     await inspect("service-charts");
     const usage = page.waitForRequest(/series\/tasks.*since=2d/);
     await page.getByLabel("Period").selectOption("hour");
     await usage;
+    await page.unrouteAll({ behavior: "wait" });
     await services.delete("/kiosk", { force: true });
     await secrets.remove("kiosk/key");
   },
