@@ -255,7 +255,9 @@ function isUnchanged(
   previous: StoredArchive | undefined,
   { add = [], replace = [], remove = [] }: FileChanges = {},
 ): boolean {
-  if (previous?.index) return add.length + replace.length + remove.length === 0;
+  // Only a checkout sends this file, and the folder that it keeps exists anyway.
+  const isNeeded = (path: string): boolean => !/^\/\.(?:git)?keep$/.test(path);
+  if (previous?.index) return !add.some(isNeeded) && replace.length + remove.length === 0;
   return previous?.file.name.endsWith(fingerprintOf(files)) === true;
 }
 

@@ -51,3 +51,7 @@ test("a project takes its data back to a name that has a detached volume", () =>
 test("a database does not start between the renames of its folder and of its file", async () => {
   expect((await runComposeModel(5870)).join("\n")).toContain("$ service stop /shop/ledger");
 });
+
+test("a checkout's .gitkeep restarts nothing after an apply without git", async () => {
+  expect((await runComposeModel(6401)).join("\n")).not.toContain("add 1 file: data/.gitkeep");
+});

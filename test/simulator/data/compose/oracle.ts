@@ -2,7 +2,7 @@
  * What a Compose project's programs may rely on. The oracle sees only their folders.
  *
  * 1. Starting a container changes no data, and adds some only to an empty folder that the user has
- *    just introduced. Without git, an imported file may count as an input, and be added.
+ *    just introduced. Without git, a file may count as an input by its name, and be added.
  * 2. Once faults have ended, each program has all that it has written or was seeded with.
  * 3. Two programs share a database's folder only after a warning, and never PostgreSQL's.
  * 4. PostgreSQL's data stays with its image, since the user never asks for a newer one.
@@ -34,6 +34,8 @@ export class Oracle {
   mayShare = false;
   maySeed = true;
   mayLoseJournal = false;
+  /** The project was applied without git, so a local file with the name of an input is one. */
+  hasNamesOnly = false;
   starts = 0;
   /** The writers that continue the program's data. Others run on a volume that awaits a rename. */
   readonly #heirs = new Set<Writer>();
@@ -49,7 +51,8 @@ export class Oracle {
     const changed = Object.keys(before).filter((path) => before[path] !== after[path]);
     if (changed.length > 0) throw new Error(`REPLACED: ${program} lost ${changed.join(", ")}`);
     const pathsIn = (files: Files) => Object.keys(files).filter((it) => files[it] !== IMPORTED);
-    const added = pathsIn(after).filter((path) => !(path in before));
+    const isInput = (path: string) => this.hasNamesOnly && /^local\d+\.yaml$/.test(path);
+    const added = pathsIn(after).filter((path) => !(path in before) && !isInput(path));
     if (added.length > 0 && (!this.maySeed || pathsIn(before).length > 0))
       throw new Error(`SEEDED: ${program} got the local ${added.join(", ")}`);
   }

@@ -234,6 +234,7 @@ export class User {
     const line = `apply -f ${project.file} -y --force --anyway`;
     project.save();
     this.site.oracle.maySeed ||= this.#hasOldNames;
+    this.site.oracle.hasNamesOnly ||= !project.hasGit;
     this.#hasOldNames = false;
     // Another layout is worth a look at the plan.
     const plan = before?.commit !== commit && renamesFirst && (await this.insist(`${line} --plan`));
