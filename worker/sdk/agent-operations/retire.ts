@@ -140,10 +140,14 @@ async function retire(context: Retirement, ingress: HandOver | undefined): Promi
 }
 
 function checkConnected(agent: FoundAgent): void {
-  if (agent.state === "UNREACHABLE" || agent.state === "STOPPED" || agent.state === "REMOVED")
-    fail(
-      `agent ${agentLabel(agent)} is not connected, so nothing can be moved from it; start it again, or see what is lost with it: rimrock agent gone ${shortId(agent.id)}`,
-    );
+  const { id, state } = agent;
+  if (state !== "UNREACHABLE" && state !== "STOPPED" && state !== "REMOVED") return;
+  // After an import, the short ID of a removed agent may be that of a current one.
+  const operand = state === "REMOVED" ? id : shortId(id);
+  fail(
+    `agent ${agentLabel(agent)} is not connected, so nothing can be moved from it; ` +
+      `start it again, or see what is lost with it: rimrock agent gone ${operand}`,
+  );
 }
 
 function checkData({ discardData }: Retirement, atStake: AtStake): void {

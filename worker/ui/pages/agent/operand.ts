@@ -6,7 +6,8 @@ import { isConnected } from "../../text/agent-verdict.ts";
 
 export type NamedAgent = Pick<ListedAgent, "id" | "hostname" | "state">;
 
-/** A hostname may also belong to a newer agent than one that has left. */
+/** A newer agent may have the hostname of one that has left, or the short ID of a removed one. */
 export function operandOf(agent: NamedAgent): string {
+  if (agent.state === "GONE" || agent.state === "REMOVED") return agent.id;
   return (isConnected(agent) && agent.hostname) || shortId(agent.id);
 }
