@@ -1,6 +1,7 @@
 """Write schedulers and executors for Rimrock. `rimrock.messages` has the messages' types."""
 
 from ._claims import ClaimOffers
+from ._client import Client
 from ._error import ErrorCode, RimrockError
 from ._executor import Executor
 from ._reconciliation import is_terminal
@@ -10,6 +11,7 @@ from ._sender import PendingCall
 
 __all__ = [
     "ClaimOffers",
+    "Client",
     "ErrorCode",
     "Executor",
     "Fit",

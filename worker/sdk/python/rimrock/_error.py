@@ -29,6 +29,8 @@ class RimrockError(Exception):
         self.message = message
         self.status = status
         self.retry_after_seconds = 0.0
+        #: The server's own name for the error, such as "RUN_NOT_FOUND", if it sent one.
+        self.server_code: str | None = None
 
     def __str__(self) -> str:
         return self.message

@@ -95,14 +95,17 @@ class Client:
         with self.guarded():
             return self.checked(self.request(body, headers)).read()
 
-    def request(self, body: bytes, headers: dict[str, str]) -> HTTPResponse:
+    def request(
+        self, body: bytes | None, headers: dict[str, str], method: str = "POST", path: str = ""
+    ) -> HTTPResponse:
+        """`path`, with its query, continues the URL."""
         connection = self._connection
         if connection.sock is not None and _has_input(connection.sock):
             connection.close()  # The server has closed it while it was idle.
         own = {"user-agent": _USER_AGENT, "content-type": "application/json"}
         access = self._access.headers() if self._is_trusted else {}
         all_headers = {**own, "accept": "application/json", **access, **headers}
-        connection.request("POST", self._target, body, all_headers | self._proxy_login)
+        connection.request(method, self._target + path, body, all_headers | self._proxy_login)
         self.socket: socket.socket = connection.sock
         return connection.getresponse()
 
