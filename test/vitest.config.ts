@@ -48,6 +48,8 @@ const realPrograms = {
     // Node parses extra certificates at every start, and these tests start it hundreds of times.
     NODE_EXTRA_CA_CERTS: "",
     REGISTRY_CA_CERTS: process.env.NODE_EXTRA_CA_CERTS ?? "",
+    // A program that inherits `_=nohup` ignores SIGHUP.
+    _: "",
     // Agents look for a daemon by themselves. They must find only one that a test has started.
     RIMROCK_AGENT_DOCKER_SOCKET: fileURLToPath(new URL("../dist/no-docker.sock", import.meta.url)),
   },

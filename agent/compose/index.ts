@@ -61,7 +61,10 @@ function contextOf(operator: Operator, options: ComposeOptions): LocalContext {
     failOption('files must be a list of paths, such as ["compose.yaml"]');
   // A caller who passes `dryRun` must not deploy.
   const unknown = Object.keys(options).find((name) => !Object.hasOwn(OPTIONS, name));
-  if (unknown) failOption(`there is no option '${unknown}'; to change nothing, call planCompose`);
+  if (unknown)
+    failOption(
+      `there is no option '${unknown}'; the options are ${Object.keys(OPTIONS).join(", ")}`,
+    );
   // A warning about data must not go unseen, so it needs no callback.
   const { environment = process.env, onWarning = console.warn } = options;
   const warned = new Set<string>();

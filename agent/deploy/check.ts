@@ -4,6 +4,7 @@
  * 1. Nothing here fails the deployment, which is complete by then.
  * 2. Only problems are listed, so that the token and the next commands stay on the screen.
  */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { SchedulerError } from "../../worker/sdk/error.ts";
 import type { Secret } from "../../worker/std/secret.ts";
@@ -11,6 +12,7 @@ import { waitsFor } from "../cli/cluster-check/check.ts";
 import { lineText, summaryText } from "../cli/cluster-check/report.ts";
 import { runChecks, table } from "../cli/cluster-check/run-checks.ts";
 import { connect } from "../cli/toolkit/connection/target.ts";
+import { stopSignals } from "../host/hang-up.ts";
 import { openTransport } from "../http-client/transport.ts";
 import { urlsOf } from "./addresses.ts";
 import { administratorTarget } from "./administrator.ts";
@@ -56,7 +58,7 @@ export const checkDeployment: Ports["check"] = async ({ target, addresses, isTok
   const interrupt = new AbortController();
   const abort = (): void => interrupt.abort(new Error("it was interrupted"));
   // npm forwards the terminal's signal, so one Ctrl-C arrives twice.
-  const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+  const signals = stopSignals();
   for (const signal of signals) process.on(signal, abort);
   try {
     const signal = AbortSignal.any([interrupt.signal, AbortSignal.timeout(READY_MS)]);

@@ -1,4 +1,5 @@
 /** Runs wrangler. Secrets reach it through a pipe, and never a file or its log. */
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -8,12 +9,13 @@ import { join } from "node:path";
 import { err, ok, type Result } from "../../worker/std/result.ts";
 import { Secret } from "../../worker/std/secret.ts";
 import { fail } from "../cli/toolkit/command.ts";
+import { ignoreHangUp, ignoresHangUp, stopSignals } from "../host/hang-up.ts";
 import { chooseWrangler, type Program } from "./choose-wrangler.ts";
 import { type Configuration, type Login, revealAll, type Upload, type Wrangler } from "./ports.ts";
 
 const require = createRequire(import.meta.url);
 const CONFIGURATION_FILE = "wrangler.toml";
-const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+const SIGNALS = stopSignals();
 
 /** `commit` tags the uploaded version; the master reports it. */
 export function installedWrangler(
@@ -51,7 +53,8 @@ function configuration(program: Program): Configuration {
     config: CONFIGURATION_FILE,
   });
   // Loading wrangler adds listeners that would exit with 0, even in the middle of an upload.
-  for (const signal of SIGNALS) process.removeAllListeners(signal);
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.removeAllListeners(signal);
+  if (ignoresHangUp()) ignoreHangUp();
   const routes = [file.routes ?? file.route ?? []]
     .flat()
     .map((route) => (typeof route === "string" ? { pattern: route } : route));

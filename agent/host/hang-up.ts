@@ -11,8 +11,8 @@ import { isatty } from "node:tty";
 
 export interface Surroundings {
   readonly platform: NodeJS.Platform;
-  /** Of stdin, stdout and stderr. A socket leads to a parent program, such as Node or systemd. */
-  readonly streams: readonly ("TERMINAL" | "SOCKET" | "OTHER")[];
+  /** Of stdin, stdout and stderr. A pipe or socket leads to a program, such as tee or systemd. */
+  readonly streams: readonly ("TERMINAL" | "PROGRAM" | "OTHER")[];
   /** The variable `_`, where bash and zsh put the program that they have started. */
   readonly startedAs: string | undefined;
 }
@@ -20,7 +20,7 @@ export interface Surroundings {
 export function looksLikeNohup({ platform, streams, startedAs = "" }: Surroundings): boolean {
   const [input, ...outputs] = streams;
   if (outputs.includes("TERMINAL") || (input === "TERMINAL" && platform === "linux")) return false;
-  return /(^|\/)nohup$/.test(startedAs) || !outputs.includes("SOCKET");
+  return /(^|\/)nohup$/.test(startedAs) || !outputs.includes("PROGRAM");
 }
 
 let signals: readonly NodeJS.Signals[] | undefined;
@@ -33,16 +33,22 @@ export function stopSignals(): readonly NodeJS.Signals[] {
   if (signals) return signals;
   const streams = [0, 1, 2].map((descriptor) => {
     if (isatty(descriptor)) return "TERMINAL";
-    return fstatSync(descriptor).isSocket() ? "SOCKET" : "OTHER";
+    const stat = fstatSync(descriptor);
+    return stat.isSocket() || stat.isFIFO() ? "PROGRAM" : "OTHER";
   });
   const survives = looksLikeNohup({
     platform: process.platform,
     streams,
     startedAs: process.env._,
   });
-  if (survives) process.on("SIGHUP", () => {});
+  if (survives) ignoreHangUp();
   signals = survives ? ["SIGINT", "SIGTERM"] : ["SIGINT", "SIGTERM", "SIGHUP"];
   return signals;
+}
+
+/** For a caller that has removed all listeners of the signal. */
+export function ignoreHangUp(): void {
+  process.on("SIGHUP", () => {});
 }
 
 /** False before the first call of `stopSignals`. */

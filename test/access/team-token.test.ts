@@ -70,3 +70,11 @@ test("colleagues share their team's work, and cannot touch another team's", asyn
   expect(it.running()).toEqual(["serve", "work"]);
   expect(await bob("service stop /sim")).toMatchObject({ code: 0 });
 });
+
+test("a team token does not take the name of a principal that has other rights", async () => {
+  const admin = await User.admin();
+  await admin.json("token create --kind framework --principal ops --role prod");
+  expect(await admin.refusal("token create --team ops")).toContain("choose another name");
+  expect(await admin.json("token list")).toHaveLength(1);
+  await admin.json("token create --team ops --principal ops-team");
+});

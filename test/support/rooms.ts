@@ -319,6 +319,7 @@ export const mayImport = {
     "worker/sdk",
     "worker/config",
     "agent/http-client",
+    "agent/host",
     "agent/options",
     "agent/dev",
     "agent/cli/toolkit",

@@ -128,6 +128,7 @@ export {
   type TaskIds,
 } from "./task-io/task-output.ts";
 export type { ForwardedConnection } from "./task-io/tunnel.ts";
+export { createTeamToken, type TeamTerms, type TeamToken } from "./team-token.ts";
 export { transferService } from "./transfer.ts";
 export {
   type HttpTransportOptions,

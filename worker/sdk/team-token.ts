@@ -1,7 +1,9 @@
 /** A token for a colleague who works in one team. */
+
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import { shellLine } from "../std/shell-words.ts";
 import { SchedulerError } from "./error.ts";
+import { fail } from "./operation.ts";
 import type { Operator } from "./operator.ts";
 
 /** As for the other tokens of people. */
@@ -33,7 +35,19 @@ export async function createTeamToken(
   if (!/^[^\s*%,]+$/.test(team))
     throw new SchedulerError("INVALID_CALL", `a team is one role, such as physics, not "${team}"`);
   // This comes first, so that its failure cannot lose a token that exists.
-  const { mode } = await operator.isolation.get();
+  const [{ mode }, { tokens = [] }] = await Promise.all([
+    operator.isolation.get(),
+    operator.tokens.list(),
+  ]);
+  // A principal owns its work, whichever of its tokens has started that.
+  const other = tokens.find(
+    (it) => it.principal === principal && (it.kind !== "framework" || it.roles?.join() !== team),
+  );
+  if (other)
+    fail(
+      `the principal ${principal} has other rights than those of team ${team}, by the token ${other.id}, ` +
+        "and the colleague would own its work; choose another name with --principal",
+    );
   const terms = { kind: "framework", principal, roles: [team], description, lifetime_seconds };
   const created = await operator.tokens.create(terms);
   return {

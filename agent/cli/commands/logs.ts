@@ -128,6 +128,7 @@ export function logChoice(
 /** Each task that is followed holds two connections, and costs a request every other second. */
 export const TASKS_MAX = 20;
 const GROUP_TASKS_MAX = 100;
+const LOOKUPS_AT_ONCE = 8;
 
 /** Task id → the prefix of its lines. */
 export type Tasks = readonly (readonly [string, string])[];
@@ -192,8 +193,12 @@ export async function showLaunches(
   const unseen = async (): Promise<Tasks> => (await current()).filter(([id]) => !seen.has(id));
   const lookUp = async (tasks: Tasks, own: LogChoice): Promise<readonly Wanted[]> => {
     const found: Wanted[] = [];
-    for (const [id, prefix] of tasks)
-      if (!signal.aborted) found.push({ ...own, prefix, task: await lookUpTask(context, id) });
+    for (let at = 0; at < tasks.length && !signal.aborted; at += LOOKUPS_AT_ONCE) {
+      const batch = tasks
+        .slice(at, at + LOOKUPS_AT_ONCE)
+        .map(async ([id, prefix]) => ({ ...own, prefix, task: await lookUpTask(context, id) }));
+      found.push(...(await Promise.all(batch)));
+    }
     return found;
   };
   let past = await lookUp(earlier, { ...choice, follow: false });

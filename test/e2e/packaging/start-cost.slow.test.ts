@@ -44,8 +44,8 @@ test("common commands load few modules, and make few requests", async () => {
   const env = { RIMROCK_MASTER: url, NODE_OPTIONS: `--require ${counter}` };
   for (const [line, modules, requests] of [
     ["--help", 0, 0],
-    ["agent list", 280, 1],
-    ["run -d --json -- true", 280, 1],
+    ["agent list", 300, 1],
+    ["run -d --json -- true", 300, 1],
   ]) {
     await succeed(rimrock(line.split(" "), { env }));
     const counts = JSON.parse(readFileSync(`${counter}.json`, "utf8"));

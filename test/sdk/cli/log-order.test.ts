@@ -141,6 +141,21 @@ test("logs -f follows a service through a crash, an update and a move, until its
   expect(cli.err).toMatch(/is unreachable; waiting.*\n.*now following/);
 });
 
+test("after a crash, logs -f does not replay an instance that has run for long", async () => {
+  const it = await openLogs();
+  await it.apply(app("web", { cmd: "web", backoffSeconds: 0 }));
+  const [first, { cli, shows, ended }] = [it.task("web"), it.follow("web")];
+  await shows("out", "web 1");
+  await it.run("scale /shop/web 2");
+  await it.cluster.advance(900_000);
+  first.end("TASK_FAILED", "Command exited");
+  await it.cluster.advance(5_000);
+  await shows("out", "web 3");
+  await it.run("delete /shop/web -y");
+  await it.cluster.advance(600_000);
+  expect([await ended, cli.out]).toEqual([0, "web 1\nweb 3\n"]);
+});
+
 test.each([
   ["job", ["job create work --retries 1 --command work", "job run work"]],
   ["run", ["run -d --name work --retries 1 work"]],

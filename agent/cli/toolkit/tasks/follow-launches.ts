@@ -18,6 +18,8 @@ import { hasStarted, STATE_POLL_MS, showLogs, type Wanted } from "./task-logs.ts
 
 /** After the output has ended, the master soon learns of the exit. */
 const EXIT_POLL_MS = 200;
+/** In an update, a replacement starts before its predecessor ends, by at most the deadline. */
+const OVERLAP_MS = 600_000;
 /** A run's task is `RUN[.INSTANCE][_tryN][.TASK]`. */
 const RUN_ID = /^[\w-]+-[\da-f]{8}(?=$|\.|_try)/;
 
@@ -61,7 +63,8 @@ export async function followLaunches(
     const next = await launches.after(last, taskLabel(task));
     if (next === undefined) return worst;
     // An instance that ran all along joins at the point where the last one left.
-    const sinceMs = isEarlier(next, last) ? Date.parse(last?.status?.time ?? "") : first.sinceMs;
+    const isOld = isEarlier(next, last) || ranBeside(next, last);
+    const sinceMs = isOld ? Date.parse(last?.status?.time ?? "") : first.sinceMs;
     wanted = { ...first, task: await lookUpTask(context, next.id), tail: undefined, sinceMs };
     const where = next.agent.hostname ?? next.agent.id;
     warn(context, printable(`now following task ${taskLabel(wanted.task)} on ${where}`));
@@ -140,13 +143,18 @@ class Launches {
           ? endedAt !== undefined && (status?.time ?? "") >= endedAt
           : state !== "TASK_UNREACHABLE",
       );
-    const later = fitting.findLast((it) => !isEarlier(it, last));
+    const later = fitting.findLast((it) => !isEarlier(it, last) && !ranBeside(it, last));
     return later ?? fitting.find((it) => last?.state === "TASK_KILLED" && !isTerminal(it.state));
   }
 }
 
 function isEarlier({ launched = "" }: TaskRecord, other: TaskRecord | undefined): boolean {
   return launched < (other?.launched ?? "");
+}
+
+/** Whether it started so long before the other's end that it is no replacement. */
+function ranBeside({ launched = "" }: TaskRecord, other: TaskRecord | undefined): boolean {
+  return Date.parse(launched) < Date.parse(other?.status?.time ?? "") - OVERLAP_MS;
 }
 
 function isTransient(error: unknown): boolean {
@@ -163,7 +171,11 @@ async function workloadOf(
   const parts = partsOf(id);
   if (parts && word !== id) {
     const { service, container, instance } = parts;
-    const isWhole = serviceNamed(task, (await candidatesFor(operator, word)).alias) !== undefined;
+    // The usual names need no request, which would delay the first output.
+    const isWhole =
+      service.endsWith(`/${word}`) ||
+      serviceNamed(task, word) !== undefined ||
+      serviceNamed(task, (await candidatesFor(operator, word)).alias) !== undefined;
     return {
       name: isWhole ? `service ${service}` : `instance ${taskLabel(task)}`,
       text: isWhole ? taskIdPrefixOf(service) : instance,

@@ -21,6 +21,7 @@ import {
   type KeptOutput,
   outputPlace,
 } from "../../../../worker/sdk/task-io/task-output.ts";
+import { abortable } from "../../../../worker/sdk/transport.ts";
 import type { CommandContext } from "../command.ts";
 import { taskLabel } from "../lookup/task-aliases.ts";
 import { isAlive } from "../lookup/task-lookup.ts";
@@ -196,18 +197,20 @@ function needsTimes({ sinceMs, timestamps }: LogChoice): boolean {
 async function marksOf(
   context: CommandContext,
   wanted: Wanted,
-  { stream, isMerged, what }: Reading & { readonly what: string },
+  { stream, isMerged, what, signal }: Reading & { readonly what: string },
 ): Promise<readonly OutputMark[]> {
   const { task, follow } = wanted;
   const isAsked = needsTimes(wanted);
   if (!isAsked && !isMerged) return [];
-  const marks = await readMarks(context.operator, outputPlace(idsOf(task), stream)).catch(
-    (error) => {
-      // Following waits for a task that has no sandbox yet, and for an unreachable agent.
-      if (follow && SchedulerError.is(error, isAsked ? "NOT_FOUND" : undefined)) return [];
-      throw error;
-    },
-  );
+  const marks = await abortable(
+    readMarks(context.operator, outputPlace(idsOf(task), stream)),
+    signal,
+  ).catch((error) => {
+    if (signal.aborted) return [];
+    // Following waits for a task that has no sandbox yet, and for an unreachable agent.
+    if (follow && SchedulerError.is(error, isAsked ? "NOT_FOUND" : undefined)) return [];
+    throw error;
+  });
   const startedMs = (task.statuses?.[0]?.timestamp ?? 0) * 1_000;
   if (isAsked && marks.length === 1 && (marks[0]?.timeMs ?? 0) - startedMs > BRIEF_MS)
     warn(

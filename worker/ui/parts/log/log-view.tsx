@@ -149,7 +149,7 @@ function RangeText({ files, range, wanted }: RangeProps) {
   const remark = () => {
     if (log.version.get() === 0) return undefined;
     const extent = log.isCut
-      ? `These are the first ${formatCount(RANGE_LINES, "line")} of the range; the download has all of them.`
+      ? `These are the first ${formatCount(RANGE_LINES, "line")} of the range; the download has the rest.`
       : log.chunks.length === 0
         ? "No output in this range."
         : "A range does not show new lines.";

@@ -79,7 +79,8 @@ export function retryUsersOf({ state, dirty }: Turn, secret: string): void {
     // The master's message may ask for what has just been done.
     const message = `Secret '${secret}' was missing or not allowed, and has been set since`;
     const { lastFailure: last } = target;
-    const isCause = last?.state === "TASK_ERROR" && last.message?.includes(`'${secret}`);
+    const isNamed = ["'", "@"].some((end) => last?.message?.includes(`'${secret}${end}`));
+    const isCause = last?.state === "TASK_ERROR" && isNamed;
     const lastFailure = isCause ? { ...last, message } : last;
     state.targets.put({ ...target, backoff: undefined, lastFailure });
     dirty.add(target.id);
