@@ -1,12 +1,13 @@
 /** Bundles the web UI. Each file's name has its hash, so browsers may keep it for ever. */
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
-import { basename, join, resolve } from "node:path";
+import { basename, dirname, join, relative, resolve } from "node:path";
 
 const PAGE = "worker/ui/index.html";
 const MAIN = "worker/ui/main.tsx";
 const STREAM_WORKER = "worker/ui/client/stream-worker.ts";
 /** Loads beside the main bundle, not after it. */
 const FIRST_VIEW = "worker/ui/pages/overview/overview.tsx";
+const LAZY = "lazy";
 
 const urlOf = (output) => `/ui/assets/${basename(output)}`;
 
@@ -30,6 +31,7 @@ export async function bundleUi(build, { root, folder }) {
     format: "esm",
     splitting: true,
     define,
+    plugins: [keepFirstViewWhole(resolve(root, FIRST_VIEW))],
   });
   const { inputs, outputs } = metafile;
   const outputOf = (entry) =>
@@ -53,5 +55,29 @@ export async function bundleUi(build, { root, folder }) {
     join(folder, "index.html"),
     readFileSync(join(root, PAGE), "utf8").replace("<!-- bundles -->", tags.join("\n    ")),
   );
-  return [PAGE, ...Object.keys(worker.inputs), ...Object.keys(inputs)];
+  const sources = Object.keys(inputs).filter((path) => !path.startsWith(`${LAZY}:`));
+  return [PAGE, ...Object.keys(worker.inputs), ...sources];
+}
+
+/**
+ * esbuild makes a chunk for each set of pages that share code, which cuts the first view into
+ * dozens of files that compress badly. Every document preloads the first view anyway, so each lazy
+ * module imports it too, and its code stays together.
+ */
+function keepFirstViewWhole(firstView) {
+  const setup = (build) => {
+    build.onResolve({ filter: /^\..*\.tsx?$/ }, ({ kind, path, resolveDir }) => {
+      const file = resolve(resolveDir, path);
+      if (kind !== "dynamic-import" || file === firstView) return undefined;
+      // The client is imported before the shell, whose styles must stay before those of the pages.
+      if (basename(dirname(file)) === "client") return undefined;
+      // A relative path keeps the hashes the same in every checkout.
+      return { namespace: LAZY, path: relative(dirname(firstView), file) };
+    });
+    build.onLoad({ filter: /./, namespace: LAZY }, ({ path }) => ({
+      contents: `import "./${basename(firstView)}"; export * from ${JSON.stringify(`./${path}`)};`,
+      resolveDir: dirname(firstView),
+    }));
+  };
+  return { name: "first-view", setup };
 }
