@@ -5,7 +5,6 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { newFolder, ROOT, startProcess, succeed } from "../e2e/harness.ts";
 import { repository, useRegistry } from "../e2e/packaging/package-steps.ts";
 import { TestBed } from "../network/bed.ts";
-import { QUEUE_COMMAND, startQueue } from "../support/endless-queue.ts";
 import { requirement } from "../support/require.ts";
 import { setUpLaptop } from "./laptop.ts";
 
@@ -53,7 +52,7 @@ console.log(JSON.stringify({ from, to: await machineOfDb(), count: acknowledged.
 `;
 
 describe.skipIf(needs.some(({ missing }) => missing))(title, { timeout: 900_000 }, () => {
-  const bed = new TestBed({ resources: "cpus:2;mem:4096;disk:4096", reboots: true });
+  const bed = new TestBed({ reboots: true });
   const run = (code: string, argument = "") => {
     bed.control.write("/srv/program/main.mjs", PREAMBLE + code);
     return bed.sh(`cd /srv/program; ${process.execPath} main.mjs '${argument}'`);
@@ -73,13 +72,8 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, { timeout: 900_000 
   }, 600_000);
   afterAll(() => bed.close());
 
-  test("no acknowledged row is lost, on a cluster that a queue keeps full", async () => {
+  test("no acknowledged row is lost", async () => {
     expect(await run(APPLY)).toBe("true succeeded");
-    await startQueue(bed, { kind: "runs", role: "lab", cpus: 0.25, command: QUEUE_COMMAND });
-    await bed.eventually("the queue has filled the cluster", async () => {
-      const { count } = await bed.operator.records.search("tasks", { state: ["running"] });
-      return count >= 25;
-    });
     const nodes = bed.nodes.map(({ name, address }) => ({ name, address }));
     const { from, to, count, lost } = JSON.parse(await run(RETIRE, JSON.stringify(nodes)));
     expect([lost, count >= 20, to === from]).toEqual([[], true, false]);

@@ -60,11 +60,11 @@ export interface Timing extends Required<ClockOptions> {
 }
 
 export function timingOf({ clock = systemClock, random }: ClockOptions): Timing {
-  if (random === undefined) {
-    return { clock, random: () => Math.random(), uuid: () => crypto.randomUUID() };
-  }
+  // A page on plain HTTP has no `crypto.randomUUID`.
+  const next = random ?? (() => (crypto.getRandomValues(new Uint8Array(1))[0] ?? 0) / 256);
   const digit = (place: string): string =>
-    (place === "x" ? Math.floor(random() * 16) : 8 + Math.floor(random() * 4)).toString(16);
+    (place === "x" ? Math.floor(next() * 16) : 8 + Math.floor(next() * 4)).toString(16);
   const uuid = (): string => "xxxxxxxx-xxxx-4xxx-yxxx-xxxxxxxxxxxx".replace(/[xy]/g, digit);
-  return { clock, random, uuid };
+  if (random) return { clock, random, uuid };
+  return { clock, random: () => Math.random(), uuid: () => crypto.randomUUID?.() ?? uuid() };
 }

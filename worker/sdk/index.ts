@@ -27,6 +27,7 @@ export type * as mesos from "../protocol/v1/mesos.ts";
 export type * as scheduler from "../protocol/v1/scheduler.ts";
 export type { BackOffOptions } from "../std/back-off.ts";
 export { listAgentLosses } from "./agent-operations/data.ts";
+export { DataLossError } from "./agent-operations/remains.ts";
 export {
   planRetirement,
   type RetirementCallbacks,

@@ -2,6 +2,7 @@
 
 import { gzipSync } from "node:zlib";
 import { expect, test, vi } from "vitest";
+import { timingOf } from "../../../worker/sdk/clock.ts";
 import {
   inProcessTransport,
   listAgentLosses,
@@ -220,7 +221,7 @@ test("an agent that someone marks gone during the wait does not count as drained
   await removed.cli("agent gone a --yes");
   expect(await removed.waiting.end()).toMatchObject({
     code: 1,
-    err: expect.stringMatching(/removed before it was drained.*rimrock status/),
+    err: expect.stringMatching(/removed during the wait.*rimrock status/),
   });
 });
 
@@ -228,4 +229,44 @@ test("a drain that marks the agent gone ends its wait with 0", async () => {
   const { waiting, end } = await startWaiting("agent drain a --wait --mark-gone");
   await end("long");
   expect((await waiting.end()).code).toBe(0);
+});
+
+test("a plan that has become outdated is not run", async () => {
+  const { cluster, connect, operator, stateOfA } = await open([app("web")]);
+  const plan = await cluster.until(planRetirement(connect(), { agent: "a" }));
+  const onA = { constraints: [["hostname", "IS", "a"]] };
+  await cluster.until(operator.services.deploy(app("/db", { ...OWN, ...onA })));
+  await cluster.advance(10_000);
+  await expect(cluster.until(plan.run())).rejects.toThrow("has changed; review the new plan");
+  expect(await stateOfA()).toBe("ACTIVE");
+});
+
+test("a machine that is scheduled for maintenance is refused before its volume moves", async () => {
+  const { cli, retire, volumes } = await open([app("db", OWN)]);
+  expect((await cli("maintenance schedule a --in 30d --for 1h")).code).toBe(0);
+  await expect(retire()).rejects.toThrow("rimrock maintenance cancel a");
+  expect(await volumes()).toMatchObject([{ hostname: "a" }]);
+});
+
+test("a machine that is reactivated after its drain is not removed", async () => {
+  const { retire, operator, cluster, connect, stateOfA } = await open([app("web")]);
+  const reactivate_agent = { agent_id: { value: cluster.agents[0].id } };
+  let phase = "DRAINING";
+  const patient = connect(async (_request, send) => {
+    if (phase === "DRAINED") {
+      phase = "REACTIVATED";
+      await operator.change({ type: "REACTIVATE_AGENT", reactivate_agent });
+    }
+    return await send();
+  });
+  const onStepDone = () => (phase = "DRAINED");
+  await expect(retire(patient, {}, { onStepDone })).rejects.toThrow("was reactivated");
+  expect(await stateOfA()).toBe("ACTIVE");
+});
+
+test("a volume moves without crypto.randomUUID, which a page on plain HTTP lacks", () => {
+  vi.stubGlobal("crypto", { getRandomValues: crypto.getRandomValues.bind(crypto) });
+  const ids = [timingOf({}).uuid(), timingOf({}).uuid()];
+  vi.unstubAllGlobals();
+  expect([ids[0], new Set(ids).size]).toEqual([expect.stringMatching(/^[\da-f-]{36}$/), 2]);
 });

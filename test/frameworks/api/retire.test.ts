@@ -43,7 +43,7 @@ test("retire does not list the volumes for each move, and moves each once", asyn
   watch(cluster, ({ url }) => (lists += Number(/\/volumes\?.*agent=/.test(url))));
   const { code, err } = await cli("agent retire a");
   expect([code, err.match(/^Moved/gm)?.length, hosts()], err).toEqual([0, 6, ["b"]]);
-  expect(lists).toBe(5);
+  expect(lists).toBe(6);
 });
 
 test("retire stops at data that has appeared since its plan", async () => {

@@ -57,7 +57,7 @@ async function progressOf(
   if (agent?.service === "DRAINED" || (agent?.state === "GONE" && marksGone)) return undefined;
   if (agent === undefined || agent.state === "GONE" || agent.state === "REMOVED")
     fail(
-      `${label} was removed before it was drained; to see which services wait for it or its data, run: rimrock status`,
+      `${label} was removed during the wait; to see which services wait for it or its data, run: rimrock status`,
     );
   const { hostname, state, service, drain, tasks } = agent;
   if (service !== "DRAINING") fail(`the drain of ${label} was canceled`);

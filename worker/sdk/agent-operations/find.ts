@@ -5,7 +5,7 @@ import { SchedulerError } from "../error.ts";
 import { fail, failOption } from "../operation.ts";
 import type { Operator } from "../operator.ts";
 
-const FIELDS = ["id", "hostname", "state", "service", "drain"] as const;
+const FIELDS = ["id", "hostname", "state", "service", "drain", "maintenance"] as const;
 
 export type FoundAgent = Pick<ListedAgent, (typeof FIELDS)[number]>;
 

@@ -51,9 +51,11 @@ export interface RetirementPlan {
   readonly steps: readonly string[];
   /** What `discardData` gives up besides what the steps name, such as host paths. */
   readonly warnings: readonly string[];
+  /** Equal for plans that move, pause and give up the same things. */
+  readonly fingerprint: string;
   /** Throws if `run` would be refused, because of data or a service that cannot move. */
   check(): void;
-  /** Checks again, and resolves once the agent is removed. After a failure, plan and run again. */
+  /** Resolves once the agent is removed. If it fails, or the plan is outdated, plan again. */
   run(): Promise<void>;
 }
 
@@ -70,13 +72,40 @@ interface Retirement extends RetirementCallbacks {
  */
 export async function planRetirement(
   operator: Operator,
-  { agent: name, to, discardData }: RetirementOptions,
+  options: RetirementOptions,
   callbacks: RetirementCallbacks = {},
 ): Promise<RetirementPlan> {
+  const { context, ingress: _, ...plan } = await survey(operator, options, callbacks);
+  if (context === undefined) return { ...plan, run: async () => {} };
+  return {
+    ...plan,
+    async run() {
+      // A prompt may have been open for long.
+      const now = await survey(operator, { ...options, agent: plan.agent.id }, callbacks);
+      if (now.context === undefined) return;
+      now.check();
+      if (now.fingerprint !== plan.fingerprint)
+        fail(`the data or ingress of ${plan.agent.hostname} has changed; review the new plan`);
+      await retire(now.context, now.ingress);
+    },
+  };
+}
+
+interface Survey extends Omit<RetirementPlan, "run"> {
+  /** Undefined if the agent is already retired. */
+  readonly context?: Retirement;
+  readonly ingress?: HandOver | undefined;
+}
+
+async function survey(
+  operator: Operator,
+  { agent: name, to, discardData }: RetirementOptions,
+  callbacks: RetirementCallbacks,
+): Promise<Survey> {
   const agent = await findAgent(operator, name);
   const named = { id: agent.id, hostname: agent.hostname };
   if (agent.state === "GONE")
-    return { agent: named, steps: [], warnings: [], check: () => {}, run: async () => {} };
+    return { agent: named, steps: [], warnings: [], fingerprint: "", check: () => {} };
   checkConnected(agent);
   const target = to === undefined ? undefined : await findAgent(operator, to);
   if (target?.id === agent.id) failOption("'to' must name another agent");
@@ -86,28 +115,40 @@ export async function planRetirement(
   const ingress = await planHandOver(operator, agent.hostname, target?.hostname);
   const ends = remains.movable.length > 0 ? [agent.id, target?.id ?? agent.id] : [];
   const risk = await riskOfCopy(operator, ends);
-  const { unmovable, paths } = remains;
-  const check = (): void => {
-    checkData(context, { ...unmovable, paths, risk });
-    checkCapacity(remains, agent);
-    if (agent.drain?.mark_gone && remains.movable.length > 0)
-      fail(
-        `the drain of ${agent.hostname} would remove it before its volumes are moved; first run: rimrock agent reactivate ${shortId(agent.id)}`,
-      );
-  };
+  const { unmovable, paths, movable } = remains;
+  const { volumes, detached, foreign, repositories } = unmovable;
+  const ids = [movable, volumes, detached].map((all) => all.map(({ id }) => id));
   return {
+    context,
+    ingress,
     agent: named,
     steps: await stepsOf(operator, remains, { ingress, target: target?.hostname }),
     warnings: [
       ...(paths.length > 0 ? [`this gives up the host paths ${paths.join(", ")}`] : []),
       ...(risk ? [`warning: ${risk}`] : []),
     ],
-    check,
-    async run() {
-      check();
-      await retire(context, ingress);
+    fingerprint: JSON.stringify([ingress, ids, foreign, repositories, paths, risk]),
+    check() {
+      checkData(context, { ...unmovable, paths, risk });
+      checkCapacity(remains, agent);
+      checkDrainable(agent, remains);
     },
   };
+}
+
+/** The drain comes last, so what would make it fail or remove the agent is checked first. */
+function checkDrainable(
+  { id, hostname, drain, maintenance }: FoundAgent,
+  { movable }: Remains,
+): void {
+  if (maintenance)
+    fail(
+      `${hostname} is scheduled for maintenance, so it cannot be drained; first run: rimrock maintenance cancel ${hostname}`,
+    );
+  if (drain?.mark_gone && movable.length > 0)
+    fail(
+      `the drain of ${hostname} would remove it before its volumes are moved; first run: rimrock agent reactivate ${shortId(id)}`,
+    );
 }
 
 async function retire(context: Retirement, ingress: HandOver | undefined): Promise<void> {
@@ -132,6 +173,7 @@ async function retire(context: Retirement, ingress: HandOver | undefined): Promi
   if (last.state === "GONE") return;
   // The master lists other frameworks' volumes only while it has the agent.
   checkConnected(last);
+  if (last.service !== "DRAINED") fail(`${label} was reactivated, so it is not removed`);
   // The plan has named the detached copies, apart from those that the moves have left.
   for (const loss of lossesOf({ ...unmovable, detached: [] }))
     context.onWarning?.(`this gives up ${loss}`);
@@ -203,7 +245,7 @@ async function stopCaddy(context: Retirement, { from, to }: HandOver): Promise<v
   failIfAborted(context.signal);
   const text = `Stop Caddy on ${from}? No DNS record may point there any more.`;
   if (context.confirm && !(await context.confirm({ text, affectsOthers: false })))
-    fail(`Caddy still runs on ${from}; repeat this command when the DNS records have changed`);
+    fail(`Caddy still runs on ${from}; retire it again when the DNS records have changed`);
   await runCaddyOn(context, to);
   reportDone(context, `Caddy now runs on ${to.join(", ")}`, "STOP_CADDY");
 }

@@ -46,7 +46,7 @@ export function DrainDialog(agent: NamedAgent & Pick<ListedAgent, "drain">) {
     <Confirm
       label={count > 0 ? `Drain and stop ${formatCount(count, "task")}` : "Drain"}
       isDestructive
-      isReady={isValid && read.data !== undefined && losses.isKnown}
+      isReady={isValid && read.data !== undefined && losses.isSettled}
       typed={marksGone || count > UNTYPED_TASKS_MAX ? hostname : undefined}
       command={isValid ? ["agent", "drain", operandOf(agent), ...flags] : undefined}
       act={act}

@@ -9,7 +9,9 @@ import { isConnected } from "../../text/agent-verdict.ts";
 import type { NamedAgent } from "./operand.ts";
 import { openRetire } from "./retire-dialog.tsx";
 
-type Losses = Read<readonly string[]> & { readonly isKnown: boolean };
+type Losses = Read<readonly string[]> & { readonly isSettled: boolean };
+
+const UNKNOWN = "The volumes could not be checked. Any data on this machine is lost with it.";
 
 export function useLosses(id: string, { isRemoved }: { readonly isRemoved: boolean }): Losses {
   const read = useRead(async () => (isRemoved ? await listAgentLosses(operator, id) : []), {
@@ -17,7 +19,8 @@ export function useLosses(id: string, { isRemoved }: { readonly isRemoved: boole
     on: { agent: id },
     isOfFramework: true,
   });
-  return { ...read, isKnown: read.isCurrent && read.data !== undefined && !read.error };
+  // A dead machine must be removable while the services framework is down, too.
+  return { ...read, isSettled: read.isCurrent };
 }
 
 export function LossList({
@@ -34,6 +37,7 @@ export function LossList({
         what="the data on this machine"
         show={(all) => <Warnings texts={all.map((loss) => `This gives up ${loss}`)} />}
       />
+      <Warnings texts={losses.isCurrent && losses.error ? [UNKNOWN] : []} />
       {isConnected(agent) ? (
         <p>
           This machine still works.{" "}

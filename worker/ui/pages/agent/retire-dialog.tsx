@@ -35,8 +35,8 @@ function RetireDialog(agent: NamedAgent) {
       confirm: ({ text }) => window.confirm(text),
       onStepDone: (line) => setDone((old) => [...old, line]),
     });
-    // The consent is for the losses that the dialog has shown.
-    if (discardData && textOf(plan) !== textOf(shown))
+    // The consent is for the pauses and losses that the dialog has shown.
+    if (plan.fingerprint !== shown?.fingerprint)
       throw new Error("The plan has changed. Review it, and confirm again.");
     await plan.run();
     return `Retired ${agent.hostname}. You can now uninstall the agent on the machine.`;
@@ -54,7 +54,7 @@ function RetireDialog(agent: NamedAgent) {
     <Confirm
       label="Retire"
       isDestructive
-      isReady={shown !== undefined && refusal === undefined}
+      isReady={shown !== undefined && shown.steps.length > 0 && refusal === undefined}
       typed={agent.hostname}
       command={["agent", "retire", operandOf(agent), ...flags]}
       act={act}
@@ -106,8 +106,9 @@ function Progress({ done }: { readonly done: readonly string[] }) {
     <div>
       <p>
         Volumes are copied through your browser, so keep this dialog open and this tab visible. If
-        it closes halfway, no data is lost, and paused services start again within about a minute.{" "}
-        <strong>Choosing Retire again is safe</strong>, and continues with what is left.
+        it closes halfway, no data is lost, and paused services start again within about a minute. A
+        drain that has begun continues. <strong>Choosing Retire again is safe</strong>, and
+        continues with what is left.
       </p>
       <div aria-live="polite">
         {done.map((line) => (
@@ -126,10 +127,6 @@ function refusalOf(plan: RetirementPlan): Error | undefined {
     if (isRefusal(error)) return error;
     throw error;
   }
-}
-
-function textOf(plan: RetirementPlan | undefined): string {
-  return JSON.stringify([plan?.steps, plan?.warnings]);
 }
 
 function explained(error: Error): string {

@@ -100,7 +100,7 @@ function Gone(agent: Agent) {
     <Confirm
       label={count > 0 ? `Mark gone and stop ${formatCount(count, "task")}` : "Mark gone"}
       isDestructive
-      isReady={read.data !== undefined && losses.isKnown}
+      isReady={read.data !== undefined && losses.isSettled}
       typed={hostname}
       command={["agent", "gone", operandOf(agent)]}
       act={act}

@@ -1,10 +1,10 @@
 /** Shows whether an agent needs the control plane's version, and gives it that version. */
 
-import { useState } from "hono/jsx/dom";
+import { useRef, useState } from "hono/jsx/dom";
 import { shortDigest } from "../../../protocol/agent-upgrade.ts";
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
 import type { UpgradeOutcome } from "../../../sdk/agent-operations/rollout.ts";
-import { planUpgrade } from "../../../sdk/agent-operations/upgrade.ts";
+import { planUpgrade, type UpgradePlan } from "../../../sdk/agent-operations/upgrade.ts";
 import type { OperationCallbacks } from "../../../sdk/operation.ts";
 import { operator } from "../../client/operator.ts";
 import { useRead } from "../../client/read.ts";
@@ -17,9 +17,12 @@ export function UpgradeDialog(agent: NamedAgent & Pick<ListedAgent, "rimrock_ver
   const { id, hostname, rimrock_version: version } = agent;
   const { run, log } = useOperation();
   const [isRunning, setIsRunning] = useState(false);
+  const planned = useRef<UpgradePlan>(null);
   const read = useRead(
     async () => {
-      const plan = await planUpgrade(operator, { agents: [id] });
+      // Planning downloads the whole agent, so it happens once.
+      planned.current ??= await planUpgrade(operator, { agents: [id] });
+      const plan = planned.current;
       return { sha256: plan.sha256, outcome: (await plan.preview())[0] };
     },
     // An upgrade that another tab has started restarts the agent twice.
@@ -30,7 +33,8 @@ export function UpgradeDialog(agent: NamedAgent & Pick<ListedAgent, "rimrock_ver
       onProgress?.(`Waiting for ${hostname} to restart and try the new version`);
     const plan = await planUpgrade(operator, { agents: [id] }, { signal, onStart });
     const [{ result, why = "" } = { result: "UNTRIED" }] = await plan.run();
-    if (result === "UPGRADED" || result === "CURRENT") return `Upgraded ${hostname}. ${why}`;
+    if (result === "CURRENT") return `${hostname} is already up to date`;
+    if (result === "UPGRADED") return `Upgraded ${hostname}. ${why}`;
     throw new Error(`${hostname} was not upgraded: ${why}`);
   };
   const act = (): Promise<string> => {

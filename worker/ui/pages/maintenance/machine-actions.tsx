@@ -104,7 +104,8 @@ function Down({ machines, window }: Chosen) {
         <p class="warning">
           Volumes stay on these machines, and their services are down until the agents return. To
           keep a service running, first <a href={pageLink("volumes")}>move its volume</a>. For a
-          machine that will not return, choose Retire on its agent's page instead.
+          machine that will not return, cancel its maintenance, and choose Retire on its agent's
+          page.
         </p>
       )}
       <EvictionPreview read={read} />
