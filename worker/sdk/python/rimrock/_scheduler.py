@@ -5,7 +5,7 @@ import os
 from base64 import b64encode
 from collections import deque
 from collections.abc import Iterator, Sequence
-from copy import deepcopy
+from copy import copy, deepcopy
 from typing import Any, Callable, Literal, cast
 from urllib.request import getproxies
 
@@ -32,7 +32,7 @@ class Scheduler:
 
     def __init__(
         self,
-        master: str,
+        master: str | Endpoint,
         framework: m.FrameworkInfo,
         *,
         token: str | Callable[[], str] | None = None,
@@ -41,7 +41,11 @@ class Scheduler:
     ) -> None:
         if acknowledge not in ("AUTOMATIC", "EXPLICIT"):
             raise RimrockError("INVALID_CALL", "'acknowledge' must be AUTOMATIC or EXPLICIT")
-        endpoint = Endpoint(master, "/api/v1/scheduler", Access(token, os.environ), getproxies())
+        if isinstance(master, str):
+            master = Endpoint(master, "", Access(token, os.environ), getproxies())
+        endpoint = copy(master)
+        endpoint.path = "/api/v1/scheduler"
+        endpoint.url += endpoint.path
         self._connection = Connection(endpoint, self._subscribe_call, self._received, self._lost)
         self._lock = self._connection.changed
         self._calls = Sender(self._connection, self._envelope)
