@@ -3,6 +3,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { withDistinctClasses } from "./class-names.mjs";
 import { contractSchemas } from "./schemas.mjs";
 
 const here = fileURLToPath(new URL(".", import.meta.url));
@@ -38,7 +39,12 @@ function successOf({ response, events, file, status }, required) {
       content: json(response),
     };
   if (response) return { description: "Success.", content: json(response) };
-  if (file) return { description: "The file.", content: { [file.const]: text } };
+  if (file) {
+    // Client generators drop a response unless they know one of its types.
+    const bytes = { "application/octet-stream": { schema: { type: "string", format: "binary" } } };
+    const content = { [file.const]: text, ...(!file.const.startsWith("text/") && bytes) };
+    return { description: "The file.", content };
+  }
   if (events) {
     // OpenAPI 3.1 cannot describe the items of a stream; 3.2 calls this `itemSchema`.
     const content = { "text/event-stream": { ...text, "x-data-schema": events } };
@@ -91,7 +97,7 @@ function openApi() {
         password: { type: "http", scheme: "basic" },
       },
       responses: { Error: error },
-      schemas,
+      schemas: withDistinctClasses(schemas),
     },
   };
   return `${indented(document, 3)}\n`;
