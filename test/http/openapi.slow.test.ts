@@ -11,6 +11,7 @@ import { exportJWK, generateKeyPair, SignJWT } from "jose";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Upgrader } from "../../agent/upgrade/upgrader.ts";
 import { PUBLIC_HTTPS } from "../../worker/api/hook-reach.ts";
+import { encodeLogRecord, LOG_TYPE } from "../../worker/protocol/log-stream.ts";
 import { historyKinds } from "../../worker/protocol/records/history.ts";
 import { Operator } from "../../worker/sdk/operator.ts";
 import { pathOf } from "../../worker/sdk/paths.ts";
@@ -220,6 +221,11 @@ async function jobsAndRuns(checker: OpenApiChecker) {
   await runs.kill(waiting.id);
   const { id: running } = await runs.create({ command: "x" });
   await cluster.advance(5_000);
+  const position = { after: "", offset: 0 };
+  const data = encodeLogRecord({ position, state: "CURRENT", hasGap: false, data: Buffer.of() });
+  for (const agent of cluster.agents)
+    agent.onCall = () => ({ status: 200, content_type: LOG_TYPE, data });
+  await (await runs.log(running, { instance: 1, signal: new AbortController().signal })).text();
   await runs.signal(running, "USR1");
   await runs.requeue(running, { instance: 1 });
   await runs.update(running, { hold: true, parallel: null, labels: { a: "b" } });

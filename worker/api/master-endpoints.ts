@@ -19,7 +19,7 @@ import { historyErrors } from "./history-errors.ts";
 import { hookErrors } from "./hook-errors.ts";
 import { type masterCalls, type rimrockCalls, WHOLE_STATE } from "./master-calls.ts";
 import { registrationErrors } from "./master-errors.ts";
-import { outputErrors } from "./output-errors.ts";
+import { logErrors, outputErrors } from "./output-errors.ts";
 import {
   may,
   mayGet,
@@ -237,6 +237,7 @@ export const masterEndpoints = {
   "/blobs/commit": upload,
   "/blobs/prune": upload,
   "/blobs/content": { kind: "READ", permission: may("MANAGE_ACCESS"), errors: [blobErrors] },
+  "/runs/:id/log": { kind: "STREAM", permission: mayOn("ACCESS_SANDBOX"), errors: [logErrors] },
   "/runs/*": definitions("runs"),
   "/jobs/*": definitions("jobs"),
   "/ping": open,
@@ -288,8 +289,9 @@ export type RoutedPath = {
       : P;
 }[MasterPath];
 
-/** The paths that `/help` and the docs list: all but those for agents, front door and UI. */
+/** What `/help` and the docs list: the fixed paths, except for agents, front door and UI. */
 export const listedPaths = Object.keys(masterEndpoints)
   .filter((path) => !/^\/(?:agent|agent-link|front-door|ui|session)(?:\/|$)/.test(path))
+  .filter((path) => !path.includes("/:"))
   .map((path) => path.replace(/\/\*$/, ""))
   .sort();

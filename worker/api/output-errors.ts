@@ -20,3 +20,26 @@ export const outputErrors = {
       "RIMROCK_OUTPUT_KEY.",
   }),
 };
+
+/** `what` names a run, or one of its instances or attempts. */
+export const logErrors = {
+  ...withStatus(404, {
+    LOG_NOT_FOUND: (what: string) => `There is no ${what}. See: rimrock runs show RUN`,
+  }),
+  ...withStatus(409, {
+    LOG_NOT_STARTED: (what: string) =>
+      `There is no log yet, because ${what} has not started. Try again later.`,
+  }),
+  ...withStatus(410, {
+    LOG_GONE: (what: string, why: string) => `The log of ${what} is not available: ${why}.`,
+  }),
+  ...withStatus(501, {
+    LOG_AGENT_TOO_OLD: (host: string) =>
+      `The agent on ${host} is too old to serve this log. Upgrade it, or use: rimrock runs logs`,
+  }),
+  ...withStatus(503, {
+    LOG_UNREACHABLE: (what: string, host: string) =>
+      `The log of ${what} is on the machine ${host}, which does not respond, and no storage ` +
+      "bucket has a copy. Try again after it reconnects.",
+  }),
+};

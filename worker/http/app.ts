@@ -73,6 +73,7 @@ import { checkAtEdge, operatorRoute } from "./routes/master-api.ts";
 import { metricsRoutes } from "./routes/metrics.ts";
 import { portForwardRoutes } from "./routes/port-forward.ts";
 import { probeRoute } from "./routes/probe.ts";
+import { runLogRoute } from "./routes/run-log.ts";
 import { schedulerRoute } from "./routes/scheduler-api.ts";
 import { deliverSecrets, secretRoutes } from "./routes/secrets.ts";
 import { sessionRoutes } from "./routes/session.ts";
@@ -186,12 +187,14 @@ function guardOf(entrance: Entrance, key: string, endpoint: Endpoint): Guard {
 }
 
 /** The routes of the contract. */
-function handlersOf({ hookNetwork = NO_NETWORK, assets, probeObjects }: AppOptions): Handlers {
+function handlersOf(options: AppOptions): Handlers {
+  const { hookNetwork = NO_NETWORK, assets, probeObjects, runtime = systemRuntime } = options;
   return {
     "GET /openapi.json": openApiRoute,
     "GET /agent/install": installRoute(assets),
     "GET /agent/rimrock-agent.mjs": agentFileRoute(assets),
     "GET /task-output": readOutput,
+    "GET /runs/:id/log": runLogRoute(runtime),
     "GET /cost": costRoute,
     "POST /probe": probeRoute({ assets, probeObjects }),
     ...aclRoutes,

@@ -3,6 +3,18 @@
 export const outputStreams = ["stdout", "stderr"] as const;
 export type OutputStream = (typeof outputStreams)[number];
 
+/** The path of a task's sandbox in its agent's file API. `parent`: the container of its group. */
+export function sandboxPath(ids: {
+  readonly framework: string;
+  readonly executor: string;
+  readonly container?: string | undefined;
+  readonly parent?: string | undefined;
+}): string {
+  const { framework, executor, container = "latest", parent } = ids;
+  const run = parent === undefined ? container : `${parent}/containers/${container}`;
+  return `/frameworks/${framework}/executors/${executor}/runs/${run}`;
+}
+
 /** The agent reports the download of an image in the task's stderr, in lines that begin so. */
 export const IMAGE_NOTES = { fetching: "Fetching the image '", fetched: "Fetched the image '" };
 
@@ -19,8 +31,10 @@ export const OUTPUT_FILES_MAX = 64;
 /** Of a principal and a user together: S3 allows an object 2 KB of metadata. */
 export const OUTPUT_OWNER_BYTES = 1_024;
 
-/** On an answer of `/task-output`: how many bytes the sandbox had before the tail. */
+/** On output from the bucket: how many bytes the sandbox had before the tail. */
 export const SKIPPED_HEADER = "Rimrock-Skipped-Bytes";
+/** On a run's log: the number of its attempt. */
+export const ATTEMPT_HEADER = "Rimrock-Attempt";
 
 /**
  * If READ_FILE accepts this type besides JSON, the agent gives it to a JSON response when it has

@@ -1,5 +1,6 @@
 /** Commands that the cluster runs once, with nobody attached. Use it as `operator.runs`. */
 
+import type { RunLogParameters } from "../protocol/http/cluster.ts";
 import type {
   InstanceChoice,
   InstanceFilter,
@@ -62,6 +63,11 @@ export class Runs extends RouteGroup {
   /** Returns one page of a run's instances, in the order of their numbers. */
   instances(id: string, options: InstanceFilter & CallOptions = {}): Promise<InstancePage> {
     return this.routes.call("GET /runs/:id/instances", { ...options, id });
+  }
+
+  /** Opens the log of one instance. Only `signal` limits the time; read or cancel the body. */
+  log(id: string, options: RunLogParameters & Required<CallOptions>): Promise<Response> {
+    return this.routes.open("GET /runs/:id/log", { ...options, id });
   }
 
   /** Queues the failed and killed instances of a run that has ended again. */

@@ -35,6 +35,10 @@ export class TestAgent {
   limits: link.RegisterRequest["limits"];
   /** Set it to keep one archive for all volumes. Without it, the agent is too old for that. */
   archive: Buffer | undefined;
+  /** Set it to respond to calls of the agent's API. */
+  onCall:
+    | ((call: link.CommandCall) => Pick<link.CallReply, "status" | "content_type" | "data">)
+    | undefined;
   /** What its uploads report as lost. */
   incomplete: string | undefined;
   /** Like an agent of an earlier release, or one whose messages are lost. */
@@ -303,6 +307,12 @@ export class TestAgent {
     if (command.apply_operation) this.resources = command.apply_operation.resources;
     if (command.shutdown) this.#shutDown();
     if (command.call?.volume) void this.#transfer(command.call.call_id, command.call.volume);
+    else if (command.call && this.onCall) {
+      const { relayId } = this.#registered;
+      const ids = { ...this.#sender(), call_id: command.call.call_id, sequence: 0, last: true };
+      const reply = { ...ids, ...this.onCall(command.call.restricted?.call ?? command.call) };
+      void this.#site.plane.cluster.relay(relayId).callReply(relayId, reply);
+    }
   }
 
   #keepRecords(sent = []): void {

@@ -86,9 +86,10 @@ export async function relayed(
   context: EdgeContext,
   call: RelayedCall,
   body?: ReadableStream<Uint8Array>,
+  agent = context.req.param("agent") ?? "",
 ): Promise<EdgeAnswer> {
   // Any text will do: the master looks it up.
-  const agentId = (context.req.param("agent") ?? "") as AgentId;
+  const agentId = agent as AgentId;
   const { cluster, principal } = context.var;
   const type = typeOf(call);
   const audit = auditOf(call);
@@ -98,11 +99,11 @@ export async function relayed(
   const { relayId, rights, isViewer } = typeof found === "string" ? { relayId: found } : found;
   const { accept, "message-accept": message_accept } = context.req.header();
   const complete = {
+    ...(accept !== undefined && { accept }),
     ...call,
     request_id: principal.requestId,
     traceparent: principal.traceparent,
     ...(principal.proof && { proof: principal.proof }),
-    ...(accept !== undefined && { accept }),
     ...(message_accept !== undefined && { message_accept }),
     ...(principal.value !== undefined && { principal: principal.value }),
     ...(isViewer && { is_viewer: true }),

@@ -19,30 +19,39 @@ import {
 } from "../../protocol/task-output.ts";
 import { utf8Length } from "../../protocol/wire/utf8.ts";
 import { err, ok } from "../../std/result.ts";
-import type { Bucket, ObjectName } from "../bucket.ts";
+import type { Bucket, ObjectName, StoredOutput } from "../bucket.ts";
 import { type EdgeContext, requestOf } from "../context.ts";
 import { type ContextOf, readQuery } from "../handler.ts";
+
+export const OUTPUT_HEADERS = {
+  "Content-Type": PLAIN_TEXT,
+  "X-Content-Type-Options": "nosniff",
+  "Cache-Control": "no-store",
+} as const;
 
 export async function readOutput(context: ContextOf<"GET /task-output">): Promise<Answer> {
   const refused = await authorize(context, masterEndpoints["/task-output"].permission);
   if (refused) return refused;
   const name = readName(context);
   if (!name.ok) return name.error;
-  const stored = await context.var.bucket?.read(name.value);
-  if (stored === undefined) return outputErrors.NO_BUCKET();
-  if (!stored.ok) return outputErrors.BUCKET_FAILED(stored.error);
+  const kept = await readKept(context, name.value);
+  if (!kept.ok) return kept.error;
+  const headers = { ...OUTPUT_HEADERS, [SKIPPED_HEADER]: String(kept.value.skippedBytes) };
+  return { status: 200, headers, body: kept.value.data };
+}
+
+export async function readKept(
+  context: EdgeContext,
+  name: ObjectName,
+): Promise<Checked<StoredOutput>> {
+  const stored = await context.var.bucket?.read(name);
+  if (stored === undefined) return err(outputErrors.NO_BUCKET());
+  if (!stored.ok) return err(outputErrors.BUCKET_FAILED(stored.error));
   // A missing object has no owner, so a limited caller cannot tell it from another's.
   const action = { type: "ACCESS_SANDBOX", ...stored.value?.place } as const;
   const denied = await authorize(context, { kind: "ACTION", action });
-  if (denied) return denied;
-  if (stored.value === undefined) return outputErrors.OUTPUT_NOT_KEPT();
-  const headers = {
-    "Content-Type": PLAIN_TEXT,
-    "X-Content-Type-Options": "nosniff",
-    "Cache-Control": "no-store",
-    [SKIPPED_HEADER]: String(stored.value.skippedBytes),
-  };
-  return { status: 200, headers, body: stored.value.data };
+  if (denied) return err(denied);
+  return stored.value ? ok(stored.value) : err(outputErrors.OUTPUT_NOT_KEPT());
 }
 
 /** Always asks the master: access lists also bind callers without credentials. */

@@ -15,6 +15,23 @@ export interface OfTask {
   readonly task: string;
 }
 
+export interface RunLogParameters {
+  /** Default: stdout. */
+  readonly stream?: OutputStream | undefined;
+  /** From 1, which is the default. */
+  readonly instance?: number | undefined;
+  /** From 1. Default: the latest, whose number is in the header `Rimrock-Attempt`. */
+  readonly attempt?: number | undefined;
+  /** The name of one task of a group. Default: the first that is not a sidecar. */
+  readonly task?: string | undefined;
+  /** Skips this many bytes, counted from the oldest that log rotation has kept. */
+  readonly offset?: number | undefined;
+  /** Instead of `offset`: starts with the last lines, within the last 4 MiB. */
+  readonly tail?: number | undefined;
+  /** Streams new output until the attempt has ended. */
+  readonly follow?: boolean | undefined;
+}
+
 export interface OutputParameters extends OfTask {
   readonly agent: string;
   readonly container?: string | undefined;
@@ -56,6 +73,8 @@ export interface ClusterRoutes {
   "GET /task-command": { query: OfTask; response: rimrock.TaskCommand };
   /** Get the stored end of a terminated task's stdout or stderr */
   "GET /task-output": { query: OutputParameters; file: "text/plain" };
+  /** Get or follow a run's stdout or stderr, from its agent or else from the bucket */
+  "GET /runs/:id/log": { query: RunLogParameters; file: "text/plain" };
   /** Kill a task of any framework */
   "POST /kill-task": { body: rimrock.KillTask };
   /** Move an agent's service instances to other agents, then stop its remaining tasks */

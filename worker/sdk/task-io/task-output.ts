@@ -1,6 +1,6 @@
 /** Finds a task's sandbox and output from its record alone, on its agent or in the bucket. */
 import type { TaskRecord } from "../../protocol/records/records.ts";
-import { type OutputStream, SKIPPED_HEADER } from "../../protocol/task-output.ts";
+import { type OutputStream, SKIPPED_HEADER, sandboxPath } from "../../protocol/task-output.ts";
 import { sleep } from "../clock.ts";
 import { SchedulerError } from "../error.ts";
 import type { CallOptions } from "../master-client.ts";
@@ -37,10 +37,9 @@ const AGENT_PATIENCE_MS = 3_000;
 
 /** Returns the agent and path of a task's sandbox (its working directory). */
 export function sandboxPlace(task: TaskIds): AgentPlace {
-  const { container_id: container = "latest", parent_container_id: parent } = task;
-  const runs = `/frameworks/${task.framework.id}/executors/${task.executor_id || task.id}/runs`;
-  const run = parent === undefined ? container : `${parent}/containers/${container}`;
-  return { agentId: task.agent.id, path: `${runs}/${run}` };
+  const { container_id: container, parent_container_id: parent } = task;
+  const ids = { framework: task.framework.id, executor: task.executor_id || task.id };
+  return { agentId: task.agent.id, path: sandboxPath({ ...ids, container, parent }) };
 }
 
 /** Returns the agent and path of a task's stdout or stderr file. */
