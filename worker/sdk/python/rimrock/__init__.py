@@ -1,9 +1,14 @@
-"""Write schedulers and executors for Rimrock. `rimrock.messages` has the messages' types."""
+"""Submit work with `Client`, or write schedulers and executors for Rimrock.
+
+`rimrock.messages` has the types of their messages.
+"""
 
 from ._claims import ClaimOffers
-from ._client import Client
+from ._client import Client, RunOptions
+from ._client_run import Run, RunFailedError
 from ._error import ErrorCode, RimrockError
 from ._executor import Executor
+from ._pool import PoolExecutor
 from ._reconciliation import is_terminal
 from ._resources import Fit, take_resources
 from ._scheduler import Scheduler
@@ -16,7 +21,11 @@ __all__ = [
     "Executor",
     "Fit",
     "PendingCall",
+    "PoolExecutor",
     "RimrockError",
+    "Run",
+    "RunFailedError",
+    "RunOptions",
     "Scheduler",
     "is_terminal",
     "take_resources",

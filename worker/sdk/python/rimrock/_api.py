@@ -6,11 +6,14 @@ import socket
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from http.client import HTTPResponse
-from typing import Any, Optional, Union
+from typing import TYPE_CHECKING, Any, Optional, Union
 from urllib.parse import urlencode
 
 from . import _http
 from ._error import RimrockError
+
+if TYPE_CHECKING:
+    from typing_extensions import Self
 
 Query = Mapping[str, Optional[Union[str, int, float, bool]]]
 
@@ -97,6 +100,29 @@ class Body:
         with self._connection.guarded():
             yield from self.response
 
+    def events(self) -> Iterator[tuple[str | None, Any]]:
+        """Yields the name and the JSON of server-sent events. Always ends by raising."""
+        name = None
+        with self._connection.guarded():
+            for line in self.response:
+                if line.startswith(b"event:"):
+                    name = line[6:].strip().decode()
+                elif line.startswith(b"data:"):
+                    yield name, json.loads(line[5:].strip() or b"null")
+                    name = None
+        raise RimrockError("STREAM_ENDED", f"{self._connection.url} closed the event stream")
+
+    def log_records(self) -> Iterator[tuple[dict[str, Any], bytes]]:
+        """Yields the progress and the data of each record of a log. Always ends by raising."""
+        with self._connection.guarded():
+            while length := self.response.readline(10):
+                record = self.response.read(int(length))
+                if len(record) < int(length):
+                    break
+                progress, _, data = record.partition(b"\n")
+                yield json.loads(progress), data
+        raise RimrockError("STREAM_ENDED", f"{self._connection.url} broke off the log")
+
     def interrupt(self) -> None:
         """Ends the reading, from any thread."""
         with suppress(OSError):
@@ -107,7 +133,7 @@ class Body:
         self.response.close()
         self._connection.close()
 
-    def __enter__(self) -> Body:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:

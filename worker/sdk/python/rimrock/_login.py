@@ -14,7 +14,6 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, Callable
 from urllib.parse import urlsplit
-from urllib.request import getproxies
 
 from ._access import Access
 from ._api import Api
@@ -53,7 +52,7 @@ def connect(
     variables["RIMROCK_HEADERS"] = "\n".join(lines + kept)
 
     def endpoint(token: str | Callable[[], str] | None) -> Endpoint:
-        return Endpoint(url, "", Access(token, variables), getproxies())
+        return Endpoint(url, "", Access(token, variables), variables)
 
     if token is not None or variables.keys() & _LOGIN_VARIABLES.values():
         return endpoint(token)

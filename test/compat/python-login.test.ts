@@ -1,0 +1,140 @@
+/** `rimrock.Client()` finds the same cluster and login as the CLI. */
+import { mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { join } from "node:path";
+import { afterAll, expect, onTestFinished, test } from "vitest";
+import { defineCommand } from "../../agent/cli/toolkit/command.ts";
+import { parseCommandLine } from "../../agent/cli/toolkit/command-line/parse.ts";
+import { chooseTarget, connect } from "../../agent/cli/toolkit/connection/target.ts";
+import { inProcessTransport } from "../../worker/sdk/transport.ts";
+import { endEverything, newFolder, ROOT, succeed, textOf } from "../e2e/harness.ts";
+import { python } from "./python/programs.ts";
+
+afterAll(endEverything);
+
+function homeWith(contexts: unknown): string {
+  const home = newFolder();
+  mkdirSync(join(home, ".config/rimrock"), { recursive: true });
+  writeFileSync(join(home, ".config/rimrock/contexts.json"), JSON.stringify(contexts));
+  return home;
+}
+
+const [A, B, LOCAL] = ["https://a.example", "http://b.example:81", "http://127.0.0.1:5050"];
+const admin = `e30.${Buffer.from('{"kind":"admin"}').toString("base64url")}.x`;
+const tokenFile = join(newFolder(), "token");
+writeFileSync(tokenFile, "filed\n");
+const HOME = homeWith({
+  current: "blue",
+  contexts: [
+    { name: "other", url: `${A}/c/blue`, token: "other" },
+    { name: "blue", url: `${A}/c/blue`, token: "blue", headers: { "X-Gate": "g" }, ca: "/ca" },
+    { name: "admin", url: A, token: admin },
+    { name: "b", url: B, principal: "p", secret: "s" },
+    { name: "file", url: `${B}/c/f`, tokenFile },
+  ],
+});
+const blue = (url: string, token = "blue") => [url, `Bearer ${token}`, "g", "/ca"];
+const plain = (url: string, token?: string) => [url, token ? `Bearer ${token}` : null, null, null];
+const basic = (url: string) => [url, `Basic ${btoa("p:s")}`, null, null];
+const BLUE = `${A}/c/blue`;
+
+/** Arguments, variables, and the URL, Authorization, X-Gate and CA that follow. */
+const CASES: readonly [Record<string, string>, Record<string, string>, unknown][] = [
+  [{}, { HOME: newFolder() }, plain(LOCAL)],
+  [{}, { HOME: "" }, plain(LOCAL)],
+  [{}, {}, blue(BLUE)],
+  [{}, { HOME: "", XDG_CONFIG_HOME: join(HOME, ".config") }, blue(BLUE)],
+  [{}, { XDG_CONFIG_HOME: "relative", RIMROCK_MASTER: "", RIMROCK_TOKEN: "" }, blue(BLUE)],
+  [{}, { RIMROCK_TOKEN: "given" }, blue(BLUE, "given")],
+  [{}, { RIMROCK_TOKEN_FILE: tokenFile }, blue(BLUE, "filed")],
+  [{}, { RIMROCK_HEADERS: "x-gate: h", RIMROCK_CA: "/own" }, [BLUE, "Bearer blue", "h", "/own"]],
+  [{}, { RIMROCK_CONTEXT: "b" }, basic(B)],
+  [{}, { RIMROCK_CONTEXT: "b", RIMROCK_TOKEN: "given" }, plain(B, "given")],
+  [{}, { RIMROCK_CONTEXT: "file" }, plain(`${B}/c/f`, "filed")],
+  [{}, { RIMROCK_CONTEXT: "other", RIMROCK_MASTER: "b.example:81" }, basic(B)],
+  [{}, { RIMROCK_MASTER: "https://c.example" }, plain("https://c.example")],
+  [{}, { RIMROCK_MASTER: "http://a.example/c/blue" }, plain("http://a.example/c/blue")],
+  [{ master: `${BLUE}/` }, { RIMROCK_MASTER: B }, blue(BLUE)],
+  [{ master: "https://A.example:443/c/blue" }, {}, blue(BLUE)],
+  [{ cluster: "red" }, {}, plain(`${A}/c/red`, admin)],
+  [{ cluster: "red", master: B }, {}, basic(`${B}/c/red`)],
+  [{ cluster: "red", context: "blue" }, {}, blue(`${A}/c/red`)],
+  [
+    { context: "b" },
+    { RIMROCK_MASTER: A, RIMROCK_TOKEN: "t", RIMROCK_HEADERS: "X-Gate: h" },
+    basic(B),
+  ],
+  [{ context: "b", master: A }, {}, "refused"],
+  [{ context: "none" }, {}, "refused"],
+  [{ cluster: "Red" }, {}, "refused"],
+  [{}, { RIMROCK_PRINCIPAL: "p" }, "refused"],
+  [{}, { RIMROCK_TOKEN: "t", RIMROCK_TOKEN_FILE: tokenFile }, "refused"],
+  [{}, { HOME: homeWith({ contexts: [{ name: "x", url: A, token: 1 }] }) }, "refused"],
+  [{}, { HOME: homeWith([]) }, "refused"],
+];
+const cases = CASES.map(([args, env]) => ({ args, env: { HOME, ...env } }));
+const expected = CASES.map(([, , outcome]) => outcome);
+
+test("the CLI follows the table", async () => {
+  const command = defineCommand({ name: "x", summary: "", flags: {}, run: async () => 0 });
+  const outcomeOf = async ({ args, env: environment }) => {
+    const flags = Object.entries(args).map(([name, value]) => `--${name}=${value}`);
+    const parsed = parseCommandLine(["x", ...flags], [command], environment);
+    const { target } = chooseTarget({ ...parsed.value, environment });
+    let sent: Request;
+    const transport = inProcessTransport((request) => {
+      sent = request;
+      return Response.json({});
+    });
+    await connect(target, () => transport).operator.runs.list();
+    const headers = ["Authorization", "X-Gate"].map((name) => sent.headers.get(name));
+    return [sent.url.replace(/\/runs$/, ""), ...headers, target.ca ?? null];
+  };
+  const outcomes = cases.map((it) => outcomeOf(it).catch(() => "refused"));
+  expect(await Promise.all(outcomes)).toEqual(expected);
+});
+
+test("the Python client follows the table", async () => {
+  const ran = python([join(ROOT, "test/compat/python/login.py"), JSON.stringify(cases)]);
+  const outcomes = (await succeed(ran)).out.map((line) => JSON.parse(line));
+  const normal = (it) => it.map?.((x, at) => (at ? x : new URL(x).href.replace(/\/$/, ""))) ?? it;
+  expect(outcomes.map(normal)).toEqual(expected);
+});
+
+test("programs renew a single sign-on in turn, and say when it has ended", async () => {
+  let [number, isOver] = [0, false];
+  const server = createServer(({ url, headers }, response) => {
+    if (url !== "/session/token") return response.end("{}");
+    // Like a provider, it accepts each token only once.
+    if (isOver || headers.authorization !== `Bearer t${number++}`)
+      return response.writeHead(401).end("Expired.");
+    setTimeout(() => response.end(JSON.stringify({ token: `t${number}`, refresh_in: 0 })), 20);
+  });
+  await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
+  onTestFinished(() => void server.close());
+  const [url, session] = [`http://127.0.0.1:${server.address().port}`, join(newFolder(), "s")];
+  writeFileSync(session, "t0");
+  // The lock of a process that has died.
+  writeFileSync(`${session}.lock`, String(2 ** 22 + 1));
+  const contexts = [{ name: "s", url, issuer: "sso", tokenFile: session }];
+  const env = { HOME: homeWith({ current: "s", contexts }), XDG_CONFIG_HOME: "" };
+  const script = `import rimrock; c = rimrock.Client()\nfor _ in range(5): c.api.call("GET", "/")`;
+  await succeed(python(["-c", script], env));
+  await Promise.all([1, 2, 3].map(() => succeed(python(["-c", script], env))));
+  expect([readFileSync(session, "utf8"), statSync(session).mode & 0o777]).toEqual(["t20", 0o600]);
+  isOver = true;
+  const late = python(["-c", `import rimrock; rimrock.Client().get(1)`], env);
+  await late.ended;
+  expect(textOf(late)).toMatch(/RimrockError: Expired.*run: rimrock login \S+ --issuer sso$/);
+});
+
+test("the options of `submit` are the fields of a run", async () => {
+  const script = "import rimrock; print(*rimrock.RunOptions.__annotations__)";
+  const [names] = (await succeed(python(["-c", script]))).out;
+  const camel = names.replace(/_(.)/g, (_, letter) => letter.toUpperCase()).split(" ");
+  const { schemas } = JSON.parse(
+    readFileSync(join(ROOT, "worker/protocol/http/openapi.json"), "utf8"),
+  ).components;
+  const others = ["command", "files", "kind", "$schema", "build", "sidecar"];
+  expect([...camel, ...others].sort()).toEqual(Object.keys(schemas.ShortRun.properties).sort());
+});
