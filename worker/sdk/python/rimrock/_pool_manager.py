@@ -1,0 +1,415 @@
+# A pool's framework. It launches workers for the queued calls, and deals the calls out to them.
+#
+# 1. An unfinished call is in the queue, or at exactly one worker.
+# 2. The manager's thread owns the workers and completes the futures. It never waits for a request.
+from __future__ import annotations
+
+import math
+import pickle
+import sys
+import threading
+import time
+from collections import OrderedDict, deque
+from concurrent.futures import BrokenExecutor, Future
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Any, Literal
+from uuid import uuid4
+
+from . import messages as m
+from ._api import Api
+from ._connection import log
+from ._error import RimrockError
+from ._pool_channel import Channel
+from ._pool_launch import Launch
+from ._reconciliation import is_terminal
+from ._resources import take_resources
+from ._scheduler import Scheduler
+
+_TRIES = 3
+_IDLE_SECONDS = 10.0
+# A worker gets about this much work in advance, so that it is busy while messages travel.
+_AHEAD_SECONDS = 1.0
+_AHEAD_CALLS_MAX = 4096
+_AHEAD_BYTES_MAX = 2 << 20
+_END_SECONDS = 5.0
+# An agent on which a worker cannot start is avoided. If none has worked yet, the pool fails once
+# so many agents are, or no other has had room for a while.
+_AVOID_SECONDS = 60.0
+_AVOIDED_MAX = 20
+_OTHER_AGENT_SECONDS = 2.0
+_EXPLAIN_SECONDS = 5.0
+
+
+class RemoteTraceback(Exception):
+    """The `__cause__` of an exception from a worker."""
+
+
+@dataclass(eq=False)
+class Call:
+    id: int
+    future: Future[Any]
+    function: bytes
+    arguments: bytes
+    crashes: int = 0
+    #: The most calls that its worker may have. It shrinks until a call that kills workers is alone.
+    company: int = _AHEAD_CALLS_MAX
+
+
+@dataclass(eq=False)
+class _Worker:
+    id: str
+    agent_id: m.AgentID
+    hostname: str
+    channel: Channel
+    state: Literal["STARTING", "READY", "LEAVING"] = "STARTING"
+    ready_at: float = 0.0
+    busy_at: float = 0.0
+    crashed_at: float = -math.inf
+    calls: dict[int, Call] = field(default_factory=dict)
+    function: bytes = b""
+    company: int = _AHEAD_CALLS_MAX
+    #: The recent mean duration of its calls, and how many calls it has been measured on.
+    call_seconds: float = 0.0
+    measured: int = 0
+
+    def window(self) -> int:
+        ahead = round(_AHEAD_SECONDS / max(self.call_seconds, 1e-6))
+        return min(1 + min(ahead, 8 * self.measured), self.company)
+
+
+class Manager:
+    def __init__(self, api: Api, launch: Launch) -> None:
+        self._api, self._launch = api, launch
+        #: Guards `queue`, and the changes of `state` and `failure`.
+        self.lock = threading.Lock()
+        self.queue: OrderedDict[int, Call] = OrderedDict()
+        self.state: Literal["OPEN", "DRAINING", "ABORTED"] = "OPEN"
+        self.failure: str | None = None
+        self.has_news, self.has_started = threading.Event(), threading.Event()
+        self._has_ended, self.has_stopped = threading.Event(), threading.Event()
+        self._events: deque[m.SchedulerEvent] = deque()
+        self._workers: dict[str, _Worker] = {}
+        self._prefix = f"{launch.name}-{uuid4().hex[:6]}"
+        self._launched = 0
+        self._has_worked = False
+        # By agent ID: when a worker could not start there, and why.
+        self._avoided: dict[str, tuple[float, str]] = {}
+        self._claimed: object = None
+        self._framework_id = ""
+        self._is_connected = False
+        self._scheduler = self._new_scheduler()
+        # All start now, because Python 3.12 starts no thread while the program exits.
+        self.thread, self._watcher, reader = (
+            threading.Thread(target=work, name="rimrock-pool", daemon=True)
+            for work in (self._manage, self._watch, self._read_events)
+        )
+        for thread in (self._watcher, self.thread, reader):
+            thread.start()
+
+    def fail(self, message: str) -> None:
+        with self.lock:
+            self.failure, self.state = self.failure or message, "ABORTED"
+        self.has_news.set()
+        self.has_started.set()
+
+    def _new_scheduler(self) -> Scheduler:
+        framework: m.FrameworkInfo = {
+            "name": self._prefix,
+            "user": "",
+            "roles": [self._launch.role],
+            "capabilities": [{"type": "MULTI_ROLE"}, {"type": "RESERVATION_REFINEMENT"}],
+            "checkpoint": True,
+            "failover_timeout": self._launch.silence_seconds,
+        }
+        if "gpus" in self._launch.resources:
+            framework["capabilities"].append({"type": "GPU_RESOURCES"})
+        scheduler = Scheduler(self._api.endpoint, framework)
+        scheduler.suppress()
+        return scheduler
+
+    def _read_events(self) -> None:
+        while not self._has_ended.is_set():
+            # The monotonic clock stands still while a laptop sleeps.
+            heard_at, is_connected = time.time(), False
+            try:
+                for event in self._scheduler.subscribe():
+                    if is_connected := event["type"] != "DISCONNECTED":
+                        heard_at = time.time()
+                    self._events.append(event)
+                    self.has_news.set()
+            except Exception as error:  # noqa: BLE001 (The futures get it.)
+                is_removed = isinstance(error, RimrockError) and error.code == "FRAMEWORK_REMOVED"
+                is_late = not is_connected and time.time() - heard_at > self._launch.silence_seconds
+                if not (is_removed and is_late):
+                    return self.fail(str(error))
+                log.warning("the pool was disconnected for too long, and starts new workers")
+                self._scheduler = self._new_scheduler()
+
+    def _watch(self) -> None:
+        """Makes the requests that may take long: explains a wait, and tears the framework down."""
+        explained, was_waiting = "", False
+        while not self._has_ended.wait(_EXPLAIN_SECONDS / 2):
+            workers = list(self._workers.values())
+            is_waiting = bool(self.queue) and not any(it.state == "READY" for it in workers)
+            if not is_waiting:
+                explained = ""
+            elif was_waiting and (reason := self._reason(workers)):
+                # Later sentences have times, which keep changing.
+                if (cause := reason.partition(". ")[0]) != explained:
+                    log.warning("%d calls are waiting for a worker: %s", len(self.queue), reason)
+                explained = cause
+            was_waiting = is_waiting
+        # Otherwise the master removes the framework after its failover timeout.
+        with suppress(RimrockError):
+            self._scheduler.teardown()
+
+    def _reason(self, workers: list[_Worker]) -> str:
+        if starting := [it for it in workers if it.state == "STARTING"]:
+            return f"task {starting[0].id} is still starting on {starting[0].hostname}"
+        try:
+            listed = self._api.call("GET", "/claims", {"framework": self._scheduler.framework_id})
+        except RimrockError as error:
+            return str(error)
+        return " ".join(claim["reason"] for claim in listed["claims"])
+
+    def _manage(self) -> None:
+        try:
+            while self.state == "OPEN" or (self.state == "DRAINING" and self._count_calls()):
+                self._step()
+            # Workers that quit by themselves are listed as finished, instead of killed.
+            deadline = time.monotonic() + _END_SECONDS
+            while self.state == "DRAINING" and time.monotonic() < deadline:
+                if all(it.state == "STARTING" for it in self._workers.values()):
+                    break
+                self._step()
+        except BaseException as error:
+            self.fail(f"the pool's thread has failed: {error!r}")
+            raise
+        finally:
+            for worker in list(self._workers.values()):
+                self._remove(worker)
+            while call := self._next_call(company=0):
+                call.future.set_exception(BrokenExecutor(self.failure))
+            self._has_ended.set()
+            self._watcher.join(_END_SECONDS)
+            self._scheduler.stop()
+            self.has_stopped.set()
+
+    def _count_calls(self) -> int:
+        return len(self.queue) + sum(len(it.calls) for it in self._workers.values())
+
+    def _step(self) -> None:
+        self.has_news.wait(0.1 if self._workers or self.queue else None)
+        self.has_news.clear()
+        now = time.monotonic()
+        offers: list[m.Offer] = []
+        for _ in range(len(self._events)):
+            event = self._events.popleft()
+            if event["type"] == "OFFERS":
+                offers += event["offers"]
+            else:
+                self._handle(event, now)
+        if not self._is_connected or self.state == "ABORTED":
+            return
+        self._deal(now)
+        unused = [offer for offer in offers if not self._launch_on(offer, now)]
+        # The claim precedes the workers' QUIT, so it competes for the resources that they free.
+        self._claim()
+        self._review_avoided(now)
+        for offer in unused:
+            self._scheduler.decline(offer, {"refuse_seconds": 60})
+        for worker in list(self._workers.values()):
+            silence = now - worker.channel.heard_at
+            if worker.state != "STARTING" and silence > self._launch.silence_seconds:
+                self._scheduler.shutdown(worker.agent_id, worker.id)
+                self._lose(worker, f"It was silent for {silence:.0f} s", is_crash=False)
+            elif worker.state != "STARTING":
+                worker.channel.flush(now)
+        # What arrives during this pause shares messages.
+        time.sleep(0.002)
+
+    def _handle(self, event: m.SchedulerEvent, now: float) -> None:
+        if event["type"] == "SUBSCRIBED":
+            self._is_connected, self._claimed = True, None
+            self.has_started.set()
+            for it in list(self._workers.values()):
+                it.channel.resume(now)
+                if event["framework_id"]["value"] != self._framework_id:
+                    self._remove(it)
+            self._framework_id = event["framework_id"]["value"]
+        elif event["type"] == "DISCONNECTED":
+            self._is_connected = False
+        elif event["type"] == "MESSAGE":
+            if worker := self._workers.get(event["executor_id"]["value"]):
+                for kind, *fields in worker.channel.receive(event["data"], now):
+                    if worker.id in self._workers:
+                        self._receive(worker, kind, fields, now)
+        elif event["type"] == "UPDATE":
+            status = event["status"]
+            worker = self._workers.get(status["task_id"]["value"])
+            if worker and is_terminal(status["state"]):
+                is_crash = status["state"] in ("TASK_FAILED", "TASK_ERROR")
+                cause = status.get("message", status["state"])
+                if is_crash and worker.state == "STARTING":
+                    self._fail_start(worker, cause, now)
+                else:
+                    # The agent ends a task soon after one of its processes ran out of memory.
+                    is_blamed = now - worker.crashed_at < _END_SECONDS
+                    self._lose(worker, cause, is_crash=is_crash and not is_blamed)
+
+    def _receive(self, worker: _Worker, kind: str, fields: list[Any], now: float) -> None:
+        if kind == "READY" and fields[0] != sys.version_info[:2]:
+            kind, fields = "UNFIT", ["It has Python {}.{}".format(*fields[0])]
+        if kind == "UNFIT":
+            self._scheduler.shutdown(worker.agent_id, worker.id)
+            self._fail_start(worker, fields[0], now)
+        elif kind == "READY":
+            worker.state, worker.ready_at, worker.busy_at = "READY", now, now
+            worker.channel.put("FILES", *self._launch.archives)
+        elif kind == "DONE":
+            self._has_worked = True
+            worker.measured += 1
+            worker.call_seconds += (fields[1] - worker.call_seconds) / min(worker.measured, 8)
+            _complete(worker.calls.pop(fields[0]).future, *fields[2:])
+        elif kind == "CRASHED":
+            worker.crashed_at = now
+            self._blame(worker.calls.pop(fields[0]), worker, fields[1])
+        else:
+            worker.measured = 0
+            self._requeue(worker.calls.pop(fields[0]))
+
+    def _deal(self, now: float) -> None:
+        workers = [it for it in self._workers.values() if it.state != "LEAVING"]
+        total = self._count_calls()
+        for worker in sorted(workers, key=lambda it: len(it.calls)):
+            if worker.state == "STARTING":
+                continue
+            is_expired = now - worker.ready_at > self._launch.worker_seconds and worker.function
+            if not worker.calls:
+                worker.company = _AHEAD_CALLS_MAX
+            while (
+                not is_expired
+                and len(worker.calls) < min(worker.window(), total / len(workers))
+                and len(worker.channel.unconfirmed) < _AHEAD_BYTES_MAX
+                and (call := self._next_call(company=len(worker.calls) + 1))
+            ):
+                function = None if call.function == worker.function else call.function
+                worker.channel.put("CALL", call.id, function, call.arguments)
+                worker.calls[call.id], worker.function = call, call.function
+                worker.company = min(worker.company, call.company)
+            is_over = self.state == "DRAINING" and not total
+            if worker.calls:
+                worker.busy_at = now
+            elif is_expired or is_over or now - worker.busy_at > _IDLE_SECONDS:
+                worker.state = "LEAVING"
+                worker.channel.put("QUIT")
+
+    def _next_call(self, company: int) -> Call | None:
+        with self.lock:
+            while self.queue and next(iter(self.queue.values())).company >= company:
+                _, call = self.queue.popitem(last=False)
+                if call.future.running() or call.future.set_running_or_notify_cancel():
+                    return call
+        return None
+
+    def _count_wanted(self) -> int:
+        workers = [it for it in self._workers.values() if it.state != "LEAVING"]
+        uncovered = len(self.queue) - sum(not it.calls for it in workers)
+        return max(0, min(uncovered, self._launch.max_workers - len(workers)))
+
+    def _claim(self) -> None:
+        # The master does not serve a claim again soon after a launch, so the ID changes with each.
+        count, avoided = self._count_wanted(), list(self._avoided)
+        claimed = (self._launched, count, avoided)
+        if claimed != self._claimed:
+            self._claimed = claimed
+            claim = self._launch.claim(f"worker-{self._launched + 1}", count)
+            self._scheduler.claim([{**claim, "avoided_agents": avoided}] if count else [])
+            (self._scheduler.revive if count else self._scheduler.suppress)()
+
+    def _launch_on(self, offer: m.Offer, now: float) -> bool:
+        # Only the master knows which agents can run images.
+        is_unsure = self._launch.image and "claim_id" not in offer.get("rimrock_terms", {})
+        if is_unsure or offer["agent_id"]["value"] in self._avoided:
+            return False
+        tasks, rest, agent_id = [], offer.get("resources", []), offer["agent_id"]
+        while self._count_wanted() and (fit := take_resources(rest, self._launch.resources)):
+            self._launched += 1
+            task_id, rest = f"{self._prefix}.{self._launched}", fit.rest
+            send = partial(self._scheduler.message, agent_id, task_id)
+            channel = Channel(send, self._launch.silence_seconds, now)
+            self._workers[task_id] = _Worker(task_id, agent_id, offer["hostname"], channel)
+            tasks.append(self._launch.task(task_id, fit.taken))
+        if tasks:
+            self._scheduler.launch(offer, tasks)
+        return bool(tasks)
+
+    def _fail_start(self, worker: _Worker, cause: str, now: float) -> None:
+        self._remove(worker)
+        message = (
+            f"worker {worker.id} cannot start on {worker.hostname}: {cause.rstrip('.')}. "
+            f"Workers need Python {sys.version_info[0]}.{sys.version_info[1]}, like this program, "
+            f"as '{self._launch.python}'; set `python` or `image`. See: rimrock logs {worker.id}"
+        )
+        if worker.agent_id["value"] not in self._avoided:
+            log.warning("%s", message)
+        self._avoided[worker.agent_id["value"]] = (now, message)
+
+    def _review_avoided(self, now: float) -> None:
+        if not self._avoided:
+            return
+        failed_at, message = max(self._avoided.values())
+        is_stuck = self.queue and not self._workers and now - failed_at > _OTHER_AGENT_SECONDS
+        is_hopeless = len(self._avoided) >= _AVOIDED_MAX and all(
+            it.state == "STARTING" for it in self._workers.values()
+        )
+        if not self._has_worked and (is_stuck or is_hopeless):
+            self.fail(message)
+        self._avoided = {k: it for k, it in self._avoided.items() if now - it[0] < _AVOID_SECONDS}
+
+    def _lose(self, worker: _Worker, cause: str, *, is_crash: bool) -> None:
+        count = len(worker.calls)
+        if count:
+            log.warning("worker %s was lost with %d calls: %s", worker.id, count, cause)
+        if is_crash and count == 1:
+            self._blame(worker.calls.popitem()[1], worker, cause)
+        elif is_crash:
+            for call in worker.calls.values():
+                call.company = max(1, count // 8)
+        self._remove(worker)
+
+    def _remove(self, worker: _Worker) -> None:
+        del self._workers[worker.id]
+        for call in reversed(worker.calls.values()):
+            self._requeue(call)
+
+    def _blame(self, call: Call, worker: _Worker, cause: str) -> None:
+        call.crashes += 1
+        if call.crashes < _TRIES:
+            return self._requeue(call)
+        message = f"the call has crashed its worker {_TRIES} times. {cause.rstrip('.')}"
+        call.future.set_exception(RuntimeError(f"{message}. See: rimrock logs {worker.id}"))
+
+    def _requeue(self, call: Call) -> None:
+        with self.lock:
+            self.queue[call.id] = call
+            self.queue.move_to_end(call.id, last=False)
+
+
+def _complete(future: Future[Any], pickled: bytes, traceback: str | None) -> None:
+    try:
+        value = pickle.loads(pickled)
+        if traceback is not None and not isinstance(value, BaseException):
+            raise TypeError("it is not an exception")
+    except Exception as error:  # noqa: BLE001 (The future gets it.)
+        if traceback is None:
+            return future.set_exception(error)
+        summary = traceback.rstrip().rpartition("\n")[2]
+        value = RuntimeError(f"the call raised an exception that cannot be pickled: {summary}")
+    if traceback is None:
+        return future.set_result(value)
+    # An exception that is a frozen dataclass rejects an assignment.
+    BaseException.__setattr__(value, "__cause__", RemoteTraceback(f'\n"""\n{traceback}"""'))
+    future.set_exception(value)
