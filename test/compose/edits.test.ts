@@ -62,7 +62,7 @@ test("apply returns to deploy.replicas or to 1, and undoes a rollback", async ()
   const { services, get, stored, apply, settled, write } = await openShop();
   for (const name of ["worker", "plain"]) await settled(services.scale(`/shop/${name}`, 3));
   expect(applyNote(await get("plain"), "instances")).toContain(
-    `${UNDONE}: it returns to the file's deploy.replicas, or to 1 if the file sets none`,
+    `${UNDONE}: it returns to the file's deploy.replicas or scale, or to 1 if the file sets none`,
   );
   await apply();
   expect([(await stored("worker")).instances, (await stored("plain")).instances]).toEqual([2, 1]);

@@ -14,7 +14,7 @@ const title = needs.reduce((text, need) => need.title(text), "a program with the
 const PREAMBLE = `
 import { applyCompose } from "rimrock/compose";
 import { credentialsFromEnvironment, Operator, planRetirement, SchedulerError } from "rimrock/sdk";
-const operator = new Operator({ master: process.env.RIMROCK_MASTER, ...credentialsFromEnvironment(process.env) });
+const operator = new Operator({ master: process.env.RIMROCK_MASTER, credentials: credentialsFromEnvironment(process.env) });
 `;
 const APPLY = `
 const error = await applyCompose(operator, { files: ["none.yaml"] }).catch((it) => it);

@@ -19,7 +19,7 @@ async function openProgram(text: string, files = {}) {
   const { cluster, folder, withDocker } = project;
   const { edge, admin: token } = cluster.site;
   const transport = inProcessTransport((request) => edge.fetch(request));
-  const operator = new Operator({ master: cluster.url, token, transport });
+  const operator = new Operator({ master: cluster.url, credentials: { token }, transport });
   const calling =
     (operation) =>
     (options = {}) =>

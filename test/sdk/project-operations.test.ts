@@ -189,9 +189,37 @@ test("a group's backup names the volumes that it leaves out, and goes on after a
     "/shop/files data",
   ]);
   const secret = { name: "restic", value: bytes("y"), group: "/shop" };
-  await expect(replaceSecret(operator, secret)).rejects.toThrow("no service of /shop gives");
+  await expect(replaceSecret(operator, secret)).rejects.toThrow("/shop/a are encrypted with");
   shop.cluster.onLaunch = (task) => task.end("TASK_FAILED", "no repository");
   await expect(shop.cluster.until(backUpGroup(operator, plan))).rejects.toThrow(
     /2 of 2 backups failed: .*\/shop\/a.*\/shop\/b/,
+  );
+});
+
+test.each([{ set: {} }, {}])(
+  "a backup leaves out the volume that scaling down has left: %j",
+  async (set) => {
+    const shop = await openProject();
+    await shop.operator.secrets.set("restic", { value: bytes("x") });
+    const secrets = { RESTIC_PASSWORD: "restic" };
+    const backup = { repository: "/backups", secrets, schedule: "0 0 29 2 *" };
+    await shop.apply(app("db", { ...WITH_VOLUME, instances: 2, rimrock: set }));
+    await shop.apply(app("db", { ...WITH_VOLUME, instances: 1, rimrock: { ...set, backup } }));
+    await shop.cluster.advance(30_000);
+    const { backups, skipped } = await planGroupBackup(shop.operator, "/shop");
+    expect([backups.length, skipped.map(({ state }) => state)]).toEqual([1, ["idle"]]);
+  },
+);
+
+test("replacing a secret does not run a service's migration again", async () => {
+  const shop = await openProject();
+  await shop.operator.secrets.set("key", { value: bytes("x") });
+  await shop.apply(app("web", { env: { KEY: { secret: "key" } }, rimrock: { before: "migrate" } }));
+  await shop.end("migrate");
+  const secret = { name: "key", value: bytes("y"), group: "/shop" };
+  const { plan } = await replaceSecret(shop.operator, secret, { plan: true });
+  expect(plan.services.map(({ id }) => id)).toEqual(["/shop/web"]);
+  await expect(replaceSecret(shop.operator, { ...secret, name: "other" })).rejects.toThrow(
+    "no service of /shop gives",
   );
 });

@@ -1,4 +1,4 @@
-/** Reads a list that the API serves in pages. */
+/** Reads lists that take several requests. */
 
 import type { Page, PageRequest } from "../protocol/services/answers.ts";
 
@@ -13,4 +13,17 @@ export async function allPages<Name extends string, Item>(
     cursor = page.next;
     if (cursor === undefined) return items;
   }
+}
+
+const READS_AT_ONCE = 8;
+
+/** Reads one thing for each item, a few at a time, so that a long list hits no rate limit. */
+export async function readEach<Item, Result>(
+  items: readonly Item[],
+  read: (item: Item) => Promise<Result>,
+): Promise<readonly Result[]> {
+  const results: Result[] = [];
+  for (let at = 0; at < items.length; at += READS_AT_ONCE)
+    results.push(...(await Promise.all(items.slice(at, at + READS_AT_ONCE).map(read))));
+  return results;
 }

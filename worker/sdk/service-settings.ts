@@ -6,7 +6,7 @@ import { secretUsesOf } from "../protocol/services/secret-uses.ts";
 import type { Variables } from "../protocol/services/task-fields.ts";
 import { fail, reasonOf } from "./operation.ts";
 import type { Operator } from "./operator.ts";
-import { allPages } from "./pages.ts";
+import { allPages, readEach } from "./pages.ts";
 import { requireAccepted } from "./service-plan.ts";
 
 /** A pod's containers may have more of their own. */
@@ -17,7 +17,8 @@ export function variablesOf(definition: RunSpec): Variables {
 /**
  * Sets environment variables of a service, or removes those that are null, and changes nothing
  * else. `service` is a result of `services.get`: if the service has changed since then, this
- * rejects with the `serverCode` SERVICE_CHANGED. With `plan`, it only returns the plan.
+ * rejects with the `serverCode` SERVICE_CHANGED. With `plan`, it only returns the plan. A control
+ * plane of 0.2.0 rejects it.
  */
 export function setVariables(
   operator: Operator,
@@ -51,6 +52,9 @@ export async function replaceSecret(
   { name, value, group }: SecretReplacement,
   options: ChangeParameters = {},
 ): Promise<Changed> {
+  const [encrypted] = await backupsEncryptedWith(operator, name);
+  if (encrypted)
+    fail(`the backups of ${encrypted} are encrypted with ${name}, and no other value opens them`);
   const ids = (await secretUsers(operator, { name, group })).map(({ id }) => id);
   if (ids.length === 0)
     fail(
@@ -70,14 +74,33 @@ export async function replaceSecret(
     );
 }
 
-/** Leaves out the services that use the secret only for backups, which need no restart. */
+/**
+ * Leaves out the services that use the secret only for backups, which need no restart, and the
+ * steps of `rimrock.before`, which a restart must not run again.
+ */
 export async function secretUsers(
-  { services }: Operator,
+  operator: Operator,
   { name, group }: Pick<SecretReplacement, "name" | "group">,
 ): Promise<readonly RunSpec[]> {
-  const listed = await allPages("services", (page) =>
-    services.list({ ...page, group, secret: name }),
+  const all = await definitionsWith(operator, { secret: name, group });
+  const steps = new Set(all.flatMap(({ id, rimrock }) => (rimrock.before ? `${id}.before` : [])));
+  return all.filter(
+    (it) => !steps.has(it.id) && secretUsesOf(it).some(({ secret }) => secret === name),
   );
-  const definitions = await Promise.all(listed.map(({ id }) => services.definition(id)));
-  return definitions.filter((it) => secretUsesOf(it).some(({ secret }) => secret === name));
+}
+
+/** The IDs of the services whose backups are encrypted with this secret. */
+export async function backupsEncryptedWith(operator: Operator, name: string): Promise<string[]> {
+  const all = await definitionsWith(operator, { secret: name });
+  return all.flatMap(({ id, rimrock }) =>
+    rimrock.backup?.secrets.RESTIC_PASSWORD?.split(":")[0] === name ? id : [],
+  );
+}
+
+async function definitionsWith(
+  { services }: Operator,
+  filter: { readonly secret: string; readonly group?: string },
+): Promise<readonly RunSpec[]> {
+  const listed = await allPages("services", (page) => services.list({ ...page, ...filter }));
+  return await readEach(listed, ({ id }) => services.definition(id));
 }

@@ -45,8 +45,7 @@ export async function createTeamToken(
   );
   if (other)
     fail(
-      `the principal ${principal} has other rights than those of team ${team}, by the token ${other.id}, ` +
-        "and the colleague would own its work; choose another name with --principal",
+      `the principal ${principal} already has the token ${other.id} with different rights; choose another name with --principal`,
     );
   const terms = { kind: "framework", principal, roles: [team], description, lifetime_seconds };
   const created = await operator.tokens.create(terms);

@@ -5,39 +5,47 @@ import type { Volume } from "../../protocol/services/volumes.ts";
 import { SchedulerError } from "../error.ts";
 import { fail, type OperationCallbacks, reasonOf } from "../operation.ts";
 import type { Operator } from "../operator.ts";
-import { allPages } from "../pages.ts";
+import { allPages, readEach } from "../pages.ts";
 import { backUpService } from "./backups.ts";
 
 /** The result of `planGroupBackup`. */
 export interface GroupBackupPlan {
   /** One for each service, or for each member of a set. */
   readonly backups: readonly Pick<BackupRequest, "service" | "member">[];
-  /** The volumes that no service's `rimrock.backup` covers. */
+  /** The volumes that these backups leave out, including kept and detached ones. */
   readonly skipped: readonly Volume[];
 }
 
 /** Finds what `backUpGroup` would back up, and what it would leave out. */
 export async function planGroupBackup(operator: Operator, group: string): Promise<GroupBackupPlan> {
-  const filter = { service: group, state: ["in-use", "idle"] };
-  const volumes = await allPages("volumes", (page) =>
-    operator.volumes.list({ ...page, ...filter }),
+  const all = await allPages("volumes", (page) =>
+    operator.volumes.list({ ...page, service: group }),
   );
-  const usersOf = ({ shared_by, service }: Volume): readonly string[] => shared_by ?? [service];
-  const ids = [...new Set(volumes.flatMap(usersOf))].sort();
-  const definitions = await Promise.all(ids.map((id) => operator.services.definition(id)));
-  const configured = definitions.flatMap(({ id, rimrock }) => (rimrock.backup ? id : []));
-  const backups = configured.flatMap((service): GroupBackupPlan["backups"] => {
-    const members = volumes.flatMap((it) => (it.service === service ? (it.member ?? []) : []));
-    const numbers = [...new Set(members)].sort((a, b) => a - b);
-    return numbers.length > 0 ? numbers.map((member) => ({ service, member })) : [{ service }];
-  });
-  const isCovered = (volume: Volume): boolean =>
-    definitions.some(
-      ({ id, rimrock: { backup } }) =>
-        backup && usersOf(volume).includes(id) && (backup.volumes?.includes(volume.path) ?? true),
-    );
-  const skipped = volumes.filter((it) => !isCovered(it));
-  return { backups, skipped };
+  const attached = all.filter(({ state }) => state === "in-use" || state === "idle");
+  const ids = [...new Set(attached.flatMap(usersOf))].sort();
+  const services = await readEach(ids, (id) => operator.services.get(id));
+  const backups: GroupBackupPlan["backups"][number][] = [];
+  const covered = new Set<Volume>();
+  for (const { id, definition, backup_series = [{}] } of services) {
+    const { backup } = definition.rimrock;
+    if (backup === undefined) continue;
+    const used = attached.filter((it) => usersOf(it).includes(id));
+    for (const { member } of backup_series) {
+      backups.push({ service: id, ...(member !== undefined && { member }) });
+      // A backup reads one instance, although one that was scaled away still has its volumes.
+      const own = used.filter((it) => !it.shared_by && it.member === member);
+      const source = own.find(({ state }) => state === "in-use") ?? own[0];
+      for (const it of used) {
+        const isRead = it.shared_by !== undefined || it.instance_id === source?.instance_id;
+        if (isRead && (backup.volumes?.includes(it.path) ?? true)) covered.add(it);
+      }
+    }
+  }
+  return { backups, skipped: all.filter((it) => !covered.has(it)) };
+}
+
+function usersOf({ shared_by, service }: Volume): readonly string[] {
+  return shared_by ?? [service];
 }
 
 /** Makes a plan's backups in turn. If one fails, it makes the others, and then rejects. */

@@ -22,7 +22,7 @@ export function applyNote(service: Pick<ListedService, "labels">, edit: ServiceE
     : "If this service comes from a file, the next rimrock apply of it undoes this";
   const effects: Readonly<Record<ServiceEdit, string>> = {
     variable: "it restores the file's variables, and removes all others",
-    instances: "it returns to the file's deploy.replicas, or to 1 if the file sets none",
+    instances: "it returns to the file's deploy.replicas or scale, or to 1 if the file sets none",
     rollback: "it deploys what the file says again",
   };
   return `${lead}: ${effects[edit]}. To keep the change, edit the file too.`;
@@ -32,7 +32,7 @@ export function applyNote(service: Pick<ListedService, "labels">, edit: ServiceE
 export function secretApplyNote(name: string, users: readonly RunSpec[]): string {
   return users.some((it) => !isPod(it) && secretVersionsIn(it).has(name))
     ? "The next rimrock apply of the Compose file undoes this: it stores the value of the secret's file or variable again. To keep the change, edit that too."
-    : "The next rimrock apply keeps the new value, because it does not come from the project's file.";
+    : "The next rimrock apply of this project keeps the new value. If another project's Compose file provides the secret, applying that one undoes this.";
 }
 
 export interface Domain {
@@ -50,7 +50,7 @@ export function certificateText(url: string, ingress: Settings | undefined): str
   if (ingress === undefined) return "From the proxy in front of the cluster";
   const { agent, email, directory = "Let's Encrypt", certificates } = ingress;
   if (agent === undefined) return "From Cloudflare";
-  const ordered = `Caddy orders and renews it at ${directory}`;
+  const ordered = `Caddy orders and renews it with ${directory}`;
   if (!certificates) return ordered;
   const own = `Your own (${certificates.replaceAll(",", ", ")})`;
   return email ? `${own} if that covers the host; otherwise ${ordered}` : own;

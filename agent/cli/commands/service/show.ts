@@ -110,7 +110,7 @@ async function failureFacts(operator: Operator, service: Service): Promise<Page[
   const lines =
     output.state === "READ" ? output.lines.map(quotedLine) : [`Unavailable. ${output.why}`];
   return {
-    restarts: restarts ?? "0",
+    restarts,
     "last failure": failureLine(failure),
     "last output": lines.length > 0 ? lines : "none",
   };

@@ -3,12 +3,16 @@ import "./secrets.css";
 import { useState } from "hono/jsx/dom";
 import type { SecretInfo, SecretUsers } from "../../../protocol/rimrock/operator.ts";
 import { SECRET_BYTES, SECRET_NAME, SECRET_NAME_RULE } from "../../../protocol/secrets.ts";
+import { backupsEncryptedWith } from "../../../sdk/service-settings.ts";
 import { formatBytes } from "../../../std/readable.ts";
 import { get, send } from "../../client/api.ts";
+import { operator } from "../../client/operator.ts";
+import { useRead } from "../../client/read.ts";
 import { Confirm, fieldValue, openDialog } from "../../parts/dialog.tsx";
 import { Field, FileField } from "../../parts/field.tsx";
 import { Loaded } from "../../parts/loaded.tsx";
 import type { RowAction } from "../../parts/row-actions.tsx";
+import { Warnings } from "../../parts/warnings.tsx";
 import { Dependents, useDependents } from "./dependents.tsx";
 
 export function actionsOf(secret: SecretInfo): readonly RowAction[] {
@@ -100,16 +104,26 @@ function Delete({ name }: SecretInfo) {
 }
 
 export function UsedBy({ name }: { readonly name: string }) {
+  const encrypted = useRead(() => backupsEncryptedWith(operator, name));
+  const warning = (ids: readonly string[]): string =>
+    `This is the password of the backups of ${ids.join(", ")}. Without a copy of its value, they can never be restored.`;
   return (
-    <Loaded
-      read={useDependents(name)}
-      what="the services and jobs that use it"
-      show={(dependents) => (
-        <p>
-          Used by <Dependents of={dependents} shown={20} />
-        </p>
-      )}
-    />
+    <div>
+      <Loaded
+        read={useDependents(name)}
+        what="the services and jobs that use it"
+        show={(dependents) => (
+          <p>
+            Used by <Dependents of={dependents} shown={20} />
+          </p>
+        )}
+      />
+      <Loaded
+        read={encrypted}
+        what="the backups that need it"
+        show={(ids) => <Warnings texts={ids.length > 0 ? [warning(ids)] : []} />}
+      />
+    </div>
   );
 }
 

@@ -1,6 +1,6 @@
 /** Sets or removes one environment variable of a service. */
 
-import { type Child, useState } from "hono/jsx/dom";
+import { type Child, useRef, useState } from "hono/jsx/dom";
 import type { Service } from "../../../protocol/services/answers.ts";
 import { setVariables, variablesOf } from "../../../sdk/service-settings.ts";
 import { get } from "../../client/api.ts";
@@ -19,7 +19,12 @@ export function openVariables(id: string): void {
 
 /** The read does not follow events, so that the plan reports a change by someone else. */
 export function WithService({ id, show }: { readonly id: string; show(service: Service): Child }) {
-  const read = useRead(() => get("GET /services/service", { id }));
+  // A page reads again after it has reconnected, which would hide such a change.
+  const first = useRef<Service>(null);
+  const read = useRead(async () => {
+    first.current ??= await get("GET /services/service", { id });
+    return first.current;
+  });
   return <Loaded read={read} what="the service" show={show} />;
 }
 
