@@ -4,7 +4,8 @@ import { openShell } from "../api/shell.ts";
 
 async function begin(hostnames: readonly string[]) {
   const { cluster, start, operator } = await openShell({ agents: 0 });
-  for (const hostname of hostnames) await cluster.addAgent({ hostname });
+  for (const hostname of hostnames)
+    await cluster.addAgent({ hostname, attributes: `${hostname}:true` });
   return async (options: string) => {
     const { out, err } = await start(
       `slurm exec -- sbatch --parsable ${options} --wrap true`,
@@ -23,6 +24,15 @@ test("a list of nodes matches whole names, in which a dot is only a dot", async 
   expect(await submit("-w ./absent")).toContain("cannot read the file ./absent of --nodelist");
   expect(await submit("-C a&b|c")).toContain("invalid --constraint 'a&b|c'");
   expect(await submit("-C a|b")).toContain("Too few nodes have the features");
+});
+
+test("features in brackets select a node, unless several nodes would have to agree", async () => {
+  const submit = await begin(["a100", "v100"]);
+  expect(await submit("--constraint=[v100]")).toBe("v100");
+  expect(await submit("-C [k80|a100]&a100")).toBe("a100");
+  expect(await submit("-N2 -C [a100|v100]")).toContain("only for a job with one node");
+  expect(await submit("-N2 -C (a100|v100)")).toBe("a100,v100");
+  expect(await submit("-C [a100*1&v100*1]")).toContain("without counts");
 });
 
 test("a list may have 370 numbered nodes, and a longer one is rejected", async () => {

@@ -55,6 +55,12 @@ export async function choicesOf(context: CommandContext, line: Line): Promise<re
     return shapesOf(line, required, active).map((shape) => choiceOf(shape, [partition]));
   });
   const [first = fail(`${UNAVAILABLE} No active agent matches; see sinfo`)] = choices;
+  // In brackets, all nodes must have the same one of the features.
+  const [matching] = /\[[^\]]*\|.*?\]/.exec(line.given.get("constraint") ?? "") ?? [];
+  if (matching !== undefined && choices.some(({ shape }) => shape.nodes > 1))
+    fail(
+      `--constraint ${matching} is supported only for a job with one node; name one feature, or use parentheses to let the nodes differ`,
+    );
   const areAlike = choices.every(
     ({ shape }) => shape.nodes === 1 && JSON.stringify(shape) === JSON.stringify(first.shape),
   );
@@ -101,10 +107,14 @@ function wishOf({ given }: Line): Wish {
   const constraint = given.get("constraint") ?? "";
   const terms = constraint.split(/[&,]/).filter(Boolean);
   const features = terms.map((term) => {
-    const inner = /^\((.*)\)$/.exec(term)?.[1];
+    const inner = /^(?:\(.*\)|\[.*\])$/.test(term) ? term.slice(1, -1) : undefined;
     const names = inner !== undefined || terms.length === 1 ? (inner ?? term).split("|") : [term];
     if (!names.every((name) => /^[\w./-]+$/.test(name)))
-      invalid("constraint", constraint, "a form such as a&b, a|b or (a|b)&c");
+      invalid(
+        "constraint",
+        constraint,
+        "a form such as a&b, a|b, [a|b] or (a|b)&c, without counts",
+      );
     return names;
   });
   return { partitions: named.length > 0 ? named : [ALL_PARTITION], features, required, excluded };
