@@ -113,11 +113,13 @@ function trustedAuthorities(own: string | undefined): SecureContext {
   const [machine = ""] = texts(
     process.env.SSL_CERT_FILE ? [process.env.SSL_CERT_FILE] : MACHINE_FILES,
   );
+  // As in curl, an issuing CA is trusted without its root.
+  const allowPartialTrustChain = true;
   try {
-    return createSecureContext({ ca: [...ca, machine] });
+    return createSecureContext({ ca: [...ca, machine], allowPartialTrustChain });
   } catch {
     // A corrupt host bundle must not disable the other authorities.
-    return createSecureContext({ ca });
+    return createSecureContext({ ca, allowPartialTrustChain });
   }
 }
 

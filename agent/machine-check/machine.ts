@@ -9,6 +9,7 @@ import { findRestic, whyResticIsTooOld } from "../host/backups/restic-program.ts
 import { agentHeaders, describeRedirect } from "../http-client/headers.ts";
 import { proxyFor, proxyShown } from "../http-client/proxy.ts";
 import { outwardTransport } from "../http-client/transport.ts";
+import { TRUST_ADVICE } from "../http-client/untrusted.ts";
 import type { Config } from "../options/config.ts";
 
 const GIGABYTE = 1024 ** 3;
@@ -189,9 +190,7 @@ function whyOf(cause: unknown): string {
 
 function adviceFor(cause: unknown): string {
   const code = codeOf(cause);
-  if (/CERT|SELF_SIGNED|UNABLE_TO_VERIFY|ISSUER/.test(code)) {
-    return "if it uses a private CA, pass the CA certificate with --ca FILE";
-  }
+  if (/CERT|SELF_SIGNED|UNABLE_TO_VERIFY|ISSUER/.test(code)) return TRUST_ADVICE;
   if (code === "ENOTFOUND" || code === "EAI_AGAIN") {
     return "check the hostname; if you use a proxy, set HTTPS_PROXY";
   }

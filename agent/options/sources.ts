@@ -92,7 +92,10 @@ export function readOptions(sources: OptionSources): Result<GivenOptions, readon
   const path = given.get("config")?.value ?? environment.get("config")?.value;
   const file: Read = path ? readConfigFile(path, sources) : ok(new Map());
   if (!file.ok) return file;
-  const written = [...new Map([...file.value, ...environment, ...given])];
+  // The CLI reads this variable too, so any setting of the agent's own overrides it.
+  const ca = sources.env.RIMROCK_CA?.trim();
+  const shared: Given = new Map(ca ? [["ca", { value: ca, label: "RIMROCK_CA" }]] : []);
+  const written = [...new Map([...shared, ...file.value, ...environment, ...given])];
   const errors = written
     .filter(([name, { value }]) => isSwitch(name) && value !== "true" && value !== "false")
     .map(([, { value, label }]) => `${label} must be true or false, not '${value}'`);

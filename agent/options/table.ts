@@ -407,7 +407,7 @@ export const agentOptions = {
   },
   ca: {
     placeholder: "FILE",
-    help: "PEM file of CA certificates to trust in addition to the public CAs",
+    help: "PEM file of CA certificates to trust in addition to the public CAs (or set RIMROCK_CA)",
     isPath: true,
     parse: values.certificates,
   },

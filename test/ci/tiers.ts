@@ -80,6 +80,8 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "compat/cpp/library": ["worker/sdk/cpp/", "test/compat/cpp/", "docs/examples/queue-cpp/"],
   "compat/java-driver": [...MESOS_API, "agent/api/", "worker/sdk/java/", "test/compat/java/"],
   "compat/mesos-go": [...MESOS_API, "test/compat/mesos-go/"],
+  "compat/outward/clients": ["agent/http-client/", "worker/sdk/", "test/compat/outward/"],
+  "compat/python-pool-faults": ["worker/sdk/python/", "worker/core/claim/", "test/compat/python/"],
   "compat/python-mesos": [
     ...MESOS_API,
     "agent/api/",

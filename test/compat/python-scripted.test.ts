@@ -225,6 +225,85 @@ for event in scheduler.subscribe(): scheduler.stop()`;
     expect(master.types()).toEqual(["SUBSCRIBE"]);
   });
 
+  const program = (url: string, body: string, settings = "}") =>
+    succeed(
+      python([
+        "-c",
+        `import rimrock
+scheduler = rimrock.Scheduler("${url}", {"name": "n", "user": ""${settings})\n${body}`,
+      ]),
+    );
+
+  test("kills and tears down after the loop, and reports a call that it cannot send", async () => {
+    const master = await startScriptedServer();
+    const body = `for event in scheduler.subscribe(): break
+scheduler.kill("t"); scheduler.revive(); scheduler.teardown(); scheduler.teardown()`;
+    const { err } = await program(master.url, body);
+    expect(master.types()).toEqual(["SUBSCRIBE", "SUBSCRIBE", "KILL", "SUBSCRIBE", "TEARDOWN"]);
+    const { framework_info } = master.calls[1].subscribe;
+    expect(framework_info).toMatchObject({ id: id("f"), failover_timeout: 120 });
+    expect(err).toEqual(["REVIVE was not sent: the subscription has ended"]);
+  });
+
+  test("does not come back to tear down its successor", async () => {
+    const master = await startScriptedServer();
+    const body = `try:\n  for event in scheduler.subscribe(): scheduler.revive()
+finally: scheduler.teardown()`;
+    const error = { message: "Framework failed over" };
+    master.intercept("REVIVE", () => master.send({ type: "ERROR", error }));
+    await expect(program(master.url, body)).rejects.toThrow(/TEARDOWN was not sent/);
+    expect(master.types()).toEqual(["SUBSCRIBE", "REVIVE"]);
+  });
+
+  test.each([
+    ["}", "pass", ["KILL", "TEARDOWN"]],
+    ["}", "scheduler.stop()", ["KILL"]],
+    [', "failover_timeout": 5}', "pass", ["KILL"]],
+  ])("in a with block, given %s and %s, sends %j", async (settings, last, types) => {
+    const master = await startScriptedServer();
+    const body = `with scheduler:
+  for event in scheduler.subscribe(timeout=0.05):
+    if event["type"] == "TIMEOUT" and scheduler.framework_id: break
+  scheduler.kill("t"); ${last}`;
+    await program(master.url, body, settings);
+    expect(master.types()).toEqual(["SUBSCRIBE", ...types]);
+  });
+
+  test("reports RECONCILED once for each stream, after the last answer", async () => {
+    const { master, puppet } = await start({ options: { reports_reconciled: true } });
+    master.send(update("TASK_RUNNING"));
+    await puppet.nth("UPDATE");
+    master.endStream();
+    await seen(master, "RECONCILE");
+    master.send(update("TASK_RUNNING"));
+    master.send(MARK);
+    await puppet.nth("FAILURE");
+    expect(puppet.out.map((line) => JSON.parse(line).type).join(" ")).toBe(
+      "SUBSCRIBED RECONCILED UPDATE DISCONNECTED SUBSCRIBED UPDATE RECONCILED FAILURE",
+    );
+  });
+
+  test("warns once of an unknown field or value, and sends it", async () => {
+    const { master, puppet } = await start({ framework: { capabilities: [{ type: "GPUS" }] } });
+    master.send(offers("o", "p"));
+    await puppet.nth("OFFERS");
+    await puppet.run("for name in 'tu': launch(name, command={'environment': {'A': 'b'}}).wait()");
+    expect(JSON.stringify(master.callsOf("ACCEPT"))).toContain('{"A":"b"}');
+    await expect
+      .poll(() => puppet.err.map((line) => line.split(" has no effect")[0]))
+      .toEqual([
+        "unknown value 'GPUS' of call.subscribe.framework_info.capabilities.type",
+        "unknown field call.accept.operations.launch.task_infos.command.environment.A",
+      ]);
+  });
+
+  test("does not log a proxy's error page", async () => {
+    const { master, puppet } = await start();
+    master.intercept("SUBSCRIBE", (it) => it.writeHead(502).end("<html>\r\n<h1>Bad Gateway"));
+    master.endStream();
+    await expect.poll(() => puppet.err.at(-1)).toMatch(/: the server is unavailable \(HTTP 502/);
+  });
+
   test("does not repeat a rate-limited launch that a later call may report as lost", async () => {
     const { master, puppet } = await start();
     master.send(offers("o"));

@@ -69,6 +69,7 @@ export function pythonTypes(types, isMapEntry) {
   for (const [pkg, api] of Object.entries(APIS)) {
     const kinds = types.get(`${pkg}.Event.Type`).values.map(({ name }) => name);
     const shown = [...kinds.filter((kind) => !HIDDEN_EVENTS.includes(kind)), "DISCONNECTED"];
+    if (api === "Scheduler") shown.push("RECONCILED", "TIMEOUT");
     const events = shown.map((kind) => eventOf(pkg, kind));
     blocks.set(`${api}Event`, alias(`${api}Event`, "Union", events));
   }

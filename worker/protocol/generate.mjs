@@ -6,6 +6,7 @@
 // Fields keep the order of the table, which is the order of their declaration: JSON is written in
 // it. (An encoder that needs the order of the numbers sorts for itself.)
 import { readFileSync, writeFileSync } from "node:fs";
+import { cppFields } from "./generate-cpp.mjs";
 import { pythonTypes } from "./generate-python.mjs";
 
 const here = new URL(".", import.meta.url);
@@ -189,3 +190,4 @@ for (const [full, t] of types) {
 out += "}\nexport type MessageName = keyof Messages;\n";
 writeFileSync(new URL("descriptors.ts", here), out);
 writeFileSync(new URL("../sdk/python/rimrock/messages.py", here), pythonTypes(types, isMapEntry));
+writeFileSync(new URL("../sdk/cpp/include/rimrock/fields.h", here), cppFields(types, isMapEntry));

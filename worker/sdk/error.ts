@@ -150,7 +150,9 @@ export function responseError(
   const { url, status, body } = response;
   const serverMessage = body.slice(0, 1_000);
   const origin = `HTTP ${status} from ${url}`;
-  const message = body === "" ? origin : `${serverMessage} (${origin})`;
+  const page = status >= 500 ? "the server is unavailable" : "a web page";
+  const text = /^\s*<(?:!doctype|html)/i.test(body) ? page : serverMessage;
+  const message = body === "" ? origin : `${text} (${origin})`;
   const serverCode = details.serverCode ?? UNCODED.find(([text]) => body.startsWith(text))?.[1];
   const options = { ...details, status, url, serverMessage, serverCode };
   return new SchedulerError(codeOfStatus(status, body), message, options);

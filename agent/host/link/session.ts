@@ -15,6 +15,7 @@ import { defined } from "../../../worker/std/assert.ts";
 import { err, ok, type Result } from "../../../worker/std/result.ts";
 import type { Effect } from "../../core/effect.ts";
 import type { Input } from "../../core/input.ts";
+import { isUntrusted, TRUST_ADVICE } from "../../http-client/untrusted.ts";
 import type {
   EndpointFollower,
   LinkAnswer,
@@ -327,8 +328,9 @@ export class Session {
         this.#runtime.after(SITE_RETURN_MS, this.#endpoints.keepEmptied());
       this.#hideDeparted = void this.#hideDeparted?.();
     } else if (this.#trouble !== error.why) {
-      if (this.#trouble === undefined || error.code === "REFUSED") {
-        log(`cannot connect to ${master}: ${error.why}; tasks keep running, retrying`);
+      const advice = isUntrusted(error.why) ? ` (${TRUST_ADVICE})` : "";
+      if (this.#trouble === undefined || error.code === "REFUSED" || advice) {
+        log(`cannot connect to ${master}: ${error.why}${advice}; tasks keep running, retrying`);
       }
       this.#trouble = error.why;
       this.#troubleSinceMs ??= this.#runtime.nowMs();

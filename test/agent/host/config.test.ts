@@ -164,6 +164,17 @@ describe("the command line", () => {
     });
   });
 
+  test("RIMROCK_CA names the certificates, unless the agent has its own setting", () => {
+    const line = ["--master", "http://x"];
+    const expected = { value: { config: { certificates: files["/etc/ca.pem"] } } };
+    expect(readCommandLine(line, { RIMROCK_CA: "/etc/ca.pem" })).toMatchObject(expected);
+    const env = { RIMROCK_CA: "/etc/none.pem" };
+    expect(readCommandLine([...line, "--ca", "/etc/ca.pem"], env)).toMatchObject(expected);
+    expect(readCommandLine(line, env)).toMatchObject({
+      error: [expect.stringMatching(/^RIMROCK_CA /)],
+    });
+  });
+
   test("containerizers are named as in Mesos, and Docker's options are its own", () => {
     const line = ["--master", "http://x", "--containerizers", "docker, mesos"];
     const more = ["--docker-socket", "/run/d.sock", "--docker-config", '{"auths": {}}'];

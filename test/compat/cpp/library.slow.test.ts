@@ -151,6 +151,21 @@ describe.skipIf(cpp.missing)(cpp.title("the C++ library"), () => {
     expect(await start(master.url).ended).toBe(1);
   });
 
+  test("reports an unknown field, a proxy's error page, and a call that it never sent", async () => {
+    const { master, puppet } = await subscribed();
+    puppet.tell([{ type: "KILL", kill: { task_id: id("a"), policy: {} } }]);
+    await master.gets("KILL");
+    master.responses.set("SUBSCRIBE", (response) =>
+      response.writeHead(502, { "Content-Type": "text/html" }).end("<html>"),
+    );
+    master.write("3\nbad");
+    await says(puppet, /"the server is unavailable \(HTTP 502.*SUBSCRIBED/s);
+    master.responses.set("KILL", () => master.send(error("Framework failed over")));
+    puppet.tell([kill("b")]);
+    await puppet.ended;
+    expect(puppet.err.join()).toMatch(/unknown field call.kill.policy .*KILL may not have been/);
+  });
+
   test("reconnects after five missing heartbeats", async () => {
     const master = await startMaster(0.02);
     start(master.url);

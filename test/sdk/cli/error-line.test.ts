@@ -65,6 +65,11 @@ test("a failed authentication names the cluster", () => {
   );
 });
 
+test("an untrusted certificate gets advice about the CA", () => {
+  const error = new SchedulerError("UNAVAILABLE", "no response: UNABLE_TO_VERIFY_LEAF_SIGNATURE");
+  expect(errorLine(error)).toMatch(/RIMROCK_CA$/);
+});
+
 test("a 404 without a master's message may come from any server", () => {
   for (const body of ["<html>Not Found.</html>", "404 page not found", ""]) {
     expect(answered(404, body)).toContain("check that --master is the URL of a Rimrock");

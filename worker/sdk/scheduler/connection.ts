@@ -21,6 +21,7 @@ import { operatorCall } from "../operator.ts";
 import { type PlainIds, withWireIds } from "../plain-ids.ts";
 import { batchesFor, type CallBatches } from "./call-batches.ts";
 import { eventStream } from "./event-stream.ts";
+import { warnOfUnknownFields } from "./unknown-fields.ts";
 
 const PATH = "/api/v1/scheduler";
 const STREAM_ID_HEADER = "Mesos-Stream-Id";
@@ -72,11 +73,13 @@ type SchedulerCall = PlainIds<Omit<wire.Call, "framework_id">>;
 export class Connection {
   readonly #options: ConnectionOptions;
   readonly #waiters = new Set<Waiter>();
+  readonly #warned = new Set<string>();
   #frameworkId: FrameworkId | undefined;
   #storedId: string | undefined;
   #tookOver = false;
   #live: LiveStream | undefined;
   #running = false;
+  #wasLeft = false;
   /** True once SUBSCRIBED came: what follows is a resumption. */
   #wasSubscribed = false;
 
@@ -96,6 +99,11 @@ export class Connection {
   /** Whether `run` is keeping a stream open, or trying to. */
   get running(): boolean {
     return this.#running;
+  }
+
+  /** Whether the author has ended a subscription that was still this scheduler's own. */
+  get wasLeft(): boolean {
+    return this.#wasLeft && !this.#running;
   }
 
   get subscribed(): boolean {
@@ -129,9 +137,25 @@ export class Connection {
       await sleep(this.#options.clock, retryMs, signal);
     }
     this.#running = false;
+    this.#wasLeft = this.#wasSubscribed && end === undefined;
     const gone = end ?? new SchedulerError("NOT_SUBSCRIBED", "the subscription has ended");
     for (const waiter of this.#waiters) waiter.reject(gone);
     return end;
+  }
+
+  /** Sends one call on a stream of its own, after `run` has ended. Connects only once. */
+  async alone(call: SchedulerCall, options: CallOptions): Promise<void> {
+    const abort = new AbortController();
+    const sink: Sink = { event: async () => {}, lost: (error) => abort.abort(error) };
+    const running = this.run(sink, abort.signal);
+    try {
+      await this.repeated(call, options);
+    } catch (error) {
+      throw abort.signal.reason ?? error;
+    } finally {
+      abort.abort();
+      await running;
+    }
   }
 
   async #loadId(): Promise<SchedulerError | undefined> {
@@ -235,6 +259,7 @@ export class Connection {
         }),
         headers: { [STREAM_ID_HEADER]: live.streamId },
       } as const;
+      warnOfUnknownFields(post.message, this.#warned);
       await (live.batches ?? this.#options.client).post(post, options);
     } catch (cause) {
       const error = this.#live === live ? asOutage(cause) : ofLostStream(asOutage(cause));
@@ -358,6 +383,7 @@ export class Connection {
         message: this.#options.subscribeCall(this.#frameworkId ?? this.#storedId),
         headers: { Accept: "application/json" },
       } as const;
+      warnOfUnknownFields(post.message, this.#warned);
       this.#tookOver = post.message.framework_id !== undefined;
       const response = await client.open(post, abort.signal);
       const streamId = response.headers.get(STREAM_ID_HEADER);

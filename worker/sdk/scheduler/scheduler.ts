@@ -353,14 +353,15 @@ export class Scheduler<Metadata = unknown> {
 
   /**
    * Removes the framework permanently, kills its tasks, and empties the `store`. `subscribe` or
-   * `run` then returns.
+   * `run` then returns. After you have left the loop, it connects once more.
    */
   async teardown(options: CallOptions = {}): Promise<void> {
+    const send = this.#connection.wasLeft && !this.#tearingDown ? "alone" : "repeated";
     this.#tearingDown = true;
     try {
       // A terminal update that is acknowledged leaves its task in the history as it ended.
       await this.#background.settled();
-      await this.#connection.repeated({ type: "TEARDOWN" }, options);
+      await this.#connection[send]({ type: "TEARDOWN" }, options);
     } catch (error) {
       this.#tearingDown = SchedulerError.is(error, "FRAMEWORK_REMOVED");
       if (!this.#tearingDown) throw error;

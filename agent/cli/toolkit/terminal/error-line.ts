@@ -8,6 +8,7 @@ import {
   TokenError,
 } from "../../../../worker/sdk/error.ts";
 import { OperationError } from "../../../../worker/sdk/operation.ts";
+import { isUntrusted, TRUST_ADVICE } from "../../../http-client/untrusted.ts";
 
 /** The next step for each code. The error's message says what happened and where. */
 const HINTS: { readonly [C in SchedulerErrorCode]: string } = {
@@ -109,5 +110,6 @@ function hintFor(error: SchedulerError): string {
     return 'list your roles with "rimrock whoami", and choose one with "rimrock run --role ROLE"';
   }
   if (status === 429 || error instanceof TokenError) return "";
+  if (status === undefined && isUntrusted(message)) return TRUST_ADVICE;
   return HINTS[code];
 }

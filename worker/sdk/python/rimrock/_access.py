@@ -13,6 +13,8 @@ from typing import Callable
 from ._error import RimrockError
 
 _RESERVED = "accept|authorization|connection|content-.*|expect|host|transfer-encoding|upgrade"
+# Trusts an issuing CA without its root, as curl does. Python 3.9 has no name for this flag.
+_PARTIAL_CHAIN = 0x80000
 
 
 class Access:
@@ -29,6 +31,8 @@ class Access:
         try:
             return {**self._headers, "authorization": _bearer(self._token())}
         except Exception as error:
+            if isinstance(error, RimrockError) and error.code == "UNAUTHENTICATED":
+                raise  # A single sign-on has ended, so waiting cannot help.
             raise RimrockError("UNAVAILABLE", f"cannot get a token: {error}") from error
 
     def _use_variables(self, variables: Mapping[str, str]) -> str | Callable[[], str] | None:
@@ -90,6 +94,7 @@ def _trust(ca_file: str | None) -> ssl.SSLContext | None:
     context = ssl.create_default_context()
     # Python 3.13 rejects many private authorities that the rimrock command accepts.
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    context.verify_flags |= _PARTIAL_CHAIN
     try:
         context.load_verify_locations(ca_file)
     except OSError as error:

@@ -12,7 +12,7 @@ from contextlib import closing
 from typing import Any, Callable
 
 from ._error import InterceptedError, RimrockError, event_error
-from ._http import Endpoint, Stream, encode
+from ._http import Client, Endpoint, Stream, encode
 
 Event = dict[str, Any]
 FLUSH_SECONDS = 10
@@ -71,12 +71,14 @@ class Connection:
 
         threading.Thread(target=run, name="rimrock", daemon=True).start()
 
-    def events(self) -> Iterator[Event]:
+    def events(self, timeout: float | None = None) -> Iterator[Event]:
         while True:
             with self.changed:
-                self.changed.wait_for(
-                    lambda: self.inbox or self.failures or self.is_stopping or self.is_closed
-                )
+                if not self.changed.wait_for(
+                    lambda: self.inbox or self.failures or self.is_stopping or self.is_closed,
+                    timeout,
+                ):
+                    self.inbox.append({"type": "TIMEOUT"})
                 self.raise_failure()
                 if self._end and not self.inbox and not self.is_stopping:
                     raise self._end
@@ -84,6 +86,21 @@ class Connection:
                     return
                 event = self.inbox.popleft()
             yield event
+
+    @property
+    def was_left(self) -> bool:
+        """Whether the program has closed a subscription that was still its own."""
+        return self.is_closed and self.was_subscribed and not self._end
+
+    def send_alone(self, call: bytes, subscribe: bytes) -> None:
+        """Sends one call on a stream of its own, in a single attempt."""
+        with closing(Stream(self.endpoint, subscribe)) as stream:
+            events = stream.events()
+            first = next(events)
+            if first.get("type") == "ERROR":
+                raise event_error(first["error"]["message"], was_subscribed=False)
+            with closing(Client(self.endpoint, stream.url)) as client:
+                client.post(call, stream.headers)
 
     def raise_failure(self) -> None:
         if self.failures:

@@ -46,6 +46,8 @@ class InterceptedError(RimrockError):
 
 
 def response_error(url: str, status: int, body: str, retry_after: str) -> RimrockError:
+    if re.match(r"\s*<(!doctype|html)", body, re.IGNORECASE):
+        body = "the server is unavailable" if status >= 500 else "a web page"
     message = f"{body.strip()[:1000]} (HTTP {status} from {url})".lstrip()
     error = RimrockError(_code_of_status(status, body), message, status)
     if retry_after.isdecimal():

@@ -17,6 +17,7 @@ from . import messages as m
 from ._access import Access
 from ._connection import FLUSH_SECONDS, Connection, Event, after, log
 from ._error import RimrockError
+from ._fields import warn_of_unknown
 from ._http import Endpoint, encode
 from ._sender import PendingCall, Sender
 
@@ -81,6 +82,7 @@ class Executor:
         """Reports a task's state. `status` needs only `task_id` and `state`."""
         if status["state"] == "TASK_STAGING":
             raise RimrockError("INVALID_CALL", "an executor cannot report TASK_STAGING")
+        warn_of_unknown(status, m.TaskStatus, "status")
         uuid = b64encode(uuid4().bytes).decode()
         own = {"uuid": uuid, "source": "SOURCE_EXECUTOR", "timestamp": time.time()}
         update = {"status": {**deepcopy(status), **own, "executor_id": self._ids["executor_id"]}}

@@ -7,22 +7,21 @@ import selectors
 import socket
 import ssl
 from base64 import b64encode
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
 from typing import Any
 from urllib.parse import unquote_to_bytes, urljoin, urlsplit
-from urllib.request import proxy_bypass
 
 from ._access import Access
 from ._error import InterceptedError, RimrockError, response_error
+from ._proxy import choose_proxy
 
 # Cloudflare rejects some libraries' default.
 _USER_AGENT = "rimrock/0.2.0"
 _REDIRECTS_MAX = 5
 _CALL_SECONDS = 15
 _SUBSCRIBE_SECONDS = 30
-_LOOPBACK = r"(.*\.)?localhost|127(\.\d+){3}|::1"
 
 
 def encode(message: object) -> bytes:
@@ -33,7 +32,8 @@ def encode(message: object) -> bytes:
 
 
 class Endpoint:
-    def __init__(self, base: str, path: str, access: Access, proxies: dict[str, str]) -> None:
+    def __init__(self, base: str, path: str, access: Access, proxies: Mapping[str, str]) -> None:
+        """`proxies` has the environment variables that choose a proxy."""
         try:
             parts = urlsplit(base)
             is_valid = parts.scheme in ("http", "https") and parts.hostname and parts.port != 0
@@ -50,12 +50,11 @@ class Endpoint:
 
     def proxy_for(self, url: str) -> tuple[str, dict[str, str]] | None:
         """The proxy's HOST:PORT, and the header with its login."""
-        target = urlsplit(url)
-        named = self._proxies.get(target.scheme)
-        if not named or re.fullmatch(_LOOPBACK, target.hostname or "") or proxy_bypass(target[1]):
+        named = choose_proxy(url, self._proxies)
+        if not named:
             return None
         with suppress(ValueError):
-            proxy = urlsplit(named if "://" in named else f"http://{named}")
+            proxy = urlsplit(named)
             login, _, address = proxy.netloc.rpartition("@")
             if proxy.scheme == "http" and proxy.hostname:
                 basic = f"Basic {b64encode(unquote_to_bytes(login)).decode()}"
@@ -64,7 +63,7 @@ class Endpoint:
         # The message leaves the URL out, because it may contain a password.
         raise RimrockError(
             "INVALID_CALL",
-            f"{target.scheme.upper()}_PROXY is not an http:// URL; "
+            f"{urlsplit(url).scheme.upper()}_PROXY or ALL_PROXY is not an http:// URL; "
             "use http://[USER:PASSWORD@]HOST:PORT, or add the master to NO_PROXY",
         )
 

@@ -46,6 +46,10 @@ class Reconciliation:
         self._unanswered: dict[Key, None] = {}
         self._timer: Timer | None = None
 
+    @property
+    def is_answered(self) -> bool:
+        return not self._unanswered
+
     def update(self, key: Key, *, has_ended: bool, agent_id: m.AgentID | None) -> None:
         self._unanswered.pop(key, None)
         if has_ended:

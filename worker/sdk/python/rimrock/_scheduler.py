@@ -6,18 +6,21 @@ from base64 import b64encode
 from collections import deque
 from collections.abc import Iterator, Sequence
 from copy import copy, deepcopy
+from threading import RLock
 from typing import Any, Callable, Literal, cast
-from urllib.request import getproxies
 
 from . import messages as m
 from ._access import Access
 from ._connection import FLUSH_SECONDS, Connection, Event, log
 from ._error import RimrockError
+from ._fields import warn_of_unknown
 from ._http import Endpoint, encode
 from ._reconciliation import PROBE, Reconciliation, created_by, is_terminal
 from ._sender import OnDone, PendingCall, Repeat, Sender
 
 _HANDLED_MAX = 4096
+# Long enough for tasks to survive a broken connection.
+_FAILOVER_SECONDS = 120
 # With a shorter failover timeout, closing a stream risks the framework and all of its tasks.
 _REPLACE_FAILOVER_SECONDS_MIN = 60
 _ABOUT_OFFERS = ("OFFERS", "RESCIND", "INVERSE_OFFERS", "RESCIND_INVERSE_OFFER")
@@ -27,7 +30,14 @@ _UPDATES = ("UPDATE", "UPDATE_OPERATION_STATUS")
 class Scheduler:
     """Receives offers and launches tasks. It reconnects, reconciles and acknowledges by itself.
 
-    Calls return at once, from any thread, and reach the master in order.
+    Calls return at once, from any thread, and reach the master in order. An unknown field in a
+    call is logged as a warning. The framework's `failover_timeout` defaults to 120 seconds.
+
+    In a `with` statement, it stays connected until the block ends. It then calls `teardown`, unless
+    you have called `stop`, or set a `failover_timeout` so that the tasks outlive the program.
+
+    With `reports_reconciled`, a RECONCILED event follows each SUBSCRIBED event once the master has
+    reported every known task. Wait for it before you replace tasks that seem to be missing.
     """
 
     def __init__(
@@ -38,21 +48,27 @@ class Scheduler:
         token: str | Callable[[], str] | None = None,
         acknowledge: Literal["AUTOMATIC", "EXPLICIT"] = "AUTOMATIC",
         offer_constraints: m.OfferConstraints | None = None,
+        reports_reconciled: bool = False,
     ) -> None:
         if acknowledge not in ("AUTOMATIC", "EXPLICIT"):
             raise RimrockError("INVALID_CALL", "'acknowledge' must be AUTOMATIC or EXPLICIT")
         if isinstance(master, str):
-            master = Endpoint(master, "", Access(token, os.environ), getproxies())
+            master = Endpoint(master, "", Access(token, os.environ), os.environ)
         endpoint = copy(master)
         endpoint.path = "/api/v1/scheduler"
         endpoint.url += endpoint.path
         self._connection = Connection(endpoint, self._subscribe_call, self._received, self._lost)
         self._lock = self._connection.changed
+        self._alone_lock = RLock()
         self._calls = Sender(self._connection, self._envelope)
         # Their order does not matter, so they never wait behind other calls.
         self._acknowledgements = Sender(self._connection, self._envelope)
         self._reconciliation = Reconciliation(self._connection, self._calls)
         self._framework = deepcopy(framework)
+        self._outlives_block = "failover_timeout" in framework
+        self._framework.setdefault("failover_timeout", _FAILOVER_SECONDS)
+        self._reports_reconciled = reports_reconciled
+        self._owes_reconciled = self._is_in_block = False
         self._offer_constraints = deepcopy(offer_constraints)
         self._is_automatic = acknowledge == "AUTOMATIC"
         self._suppressed: set[str] = set()
@@ -64,29 +80,45 @@ class Scheduler:
         if "id" in framework:
             self._reconciliation.alive[PROBE] = None
 
+    def __enter__(self) -> Scheduler:  # noqa: PYI034 (Python 3.9 has no Self.)
+        self._is_in_block = True
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._is_in_block, connection = False, self._connection
+        try:
+            if not self._outlives_block and connection.live and not connection.is_stopping:
+                self.teardown()
+        finally:
+            self._disconnect()
+        connection.raise_failure()
+
     @property
     def framework_id(self) -> str | None:
         """Pass it as the framework's `id` after a restart, to take over its tasks."""
         return self._framework["id"]["value"] if "id" in self._framework else None
 
-    def subscribe(self) -> Iterator[m.SchedulerEvent]:
-        """Yields events until `teardown` or `stop`. Raises if reconnecting cannot help."""
+    def subscribe(self, timeout: float | None = None) -> Iterator[m.SchedulerEvent]:
+        """Yields events until `teardown` or `stop`. Raises if reconnecting cannot help.
+
+        After `timeout` seconds without an event, it yields a TIMEOUT event. Leaving the loop
+        disconnects, except in a `with` statement. After that, `kill`, `shutdown` and `teardown`
+        connect once more and wait for the response, and other calls log that they were not sent.
+        """
         connection = self._connection
         connection.start()
         self._calls.start(threads=1)
         self._acknowledgements.start(threads=3)
         try:
-            for event in connection.events():
+            for event in connection.events(timeout):
                 # The program may change the event.
                 call = _acknowledgement(event["status"]) if event["type"] in _UPDATES else None
                 yield cast(m.SchedulerEvent, event)
                 if call and self._is_automatic:
                     self._mark_handled(*call)
         finally:
-            self._flush()
-            if not self._calls.is_idle() and not connection.is_closed:
-                log.warning("stopping with calls that the master has not confirmed")
-            connection.close()
+            if not self._is_in_block:
+                self._disconnect()
         connection.raise_failure()
 
     def launch(
@@ -178,7 +210,7 @@ class Scheduler:
         return call
 
     def kill(self, task_id: str | m.TaskID, policy: m.KillPolicy | None = None) -> PendingCall:
-        return self._call("KILL", "ALWAYS", task_id=_id(task_id), kill_policy=policy)
+        return self._end_tasks("KILL", task_id=_id(task_id), kill_policy=policy)
 
     def reconcile(self, task_ids: Sequence[str | m.TaskID] = ()) -> PendingCall:
         """Requests an UPDATE event with the state of each task (default: all)."""
@@ -187,7 +219,7 @@ class Scheduler:
     def shutdown(self, agent_id: str | m.AgentID, executor_id: str | m.ExecutorID) -> PendingCall:
         """Shuts down a custom executor and its tasks."""
         ids = {"agent_id": _id(agent_id), "executor_id": _id(executor_id)}
-        return self._call("SHUTDOWN", "ALWAYS", None, **ids)
+        return self._end_tasks("SHUTDOWN", **ids)
 
     def message(
         self, agent_id: str | m.AgentID, executor_id: str | m.ExecutorID, data: bytes
@@ -209,12 +241,14 @@ class Scheduler:
             if "id" not in self._framework:
                 raise RimrockError("NOT_SUBSCRIBED", "wait for the SUBSCRIBED event")
             info: m.FrameworkInfo = {**deepcopy(framework), "id": self._framework["id"]}
+            info.setdefault("failover_timeout", self._framework["failover_timeout"])
             kept = self._offer_constraints
             constraints = kept if offer_constraints is None else deepcopy(offer_constraints)
 
             def done(error: RimrockError | None) -> None:
                 if not error:
                     self._framework, self._offer_constraints = info, constraints
+                    self._outlives_block |= "failover_timeout" in framework
 
             fields = self._settings(info, constraints)
             return self._call("UPDATE_FRAMEWORK", "ALWAYS", done, **fields)
@@ -223,22 +257,25 @@ class Scheduler:
         """Sends any other call of the scheduler API, once."""
         if "type" not in call or call["type"] in ("SUBSCRIBE", "ACCEPT"):
             raise RimrockError("INVALID_CALL", "send() needs a type other than SUBSCRIBE or ACCEPT")
-        return self._calls.send(encode(call), "NEVER")
+        return self._calls.send(_checked(call), "NEVER")
 
     def teardown(self) -> None:
         """Removes the framework for good and kills its tasks. Waits, then ends the event loop."""
         if not self._connection.is_started:
             raise RimrockError("NOT_SUBSCRIBED", "call subscribe() before teardown()")
+        if self._is_removed:
+            return
         # A task whose last update is acknowledged stays in the history as it ended.
         self._flush()
         self._is_tearing_down = True
         try:
-            self._calls.send(encode({"type": "TEARDOWN"}), "ALWAYS").wait()
+            self._end_tasks("TEARDOWN").wait()
         except RimrockError:
             self._is_tearing_down = False
             # The stream may have reported the removal first.
             if not self._is_removed:
                 raise
+        self._is_removed = True
         self.stop()
 
     def stop(self) -> None:
@@ -249,6 +286,22 @@ class Scheduler:
         self, kind: str, repeat: Repeat, on_done: OnDone | None = None, **fields: object
     ) -> PendingCall:
         return self._calls.send(_encode_call(kind, fields), repeat, on_done)
+
+    def _end_tasks(self, kind: str, **fields: object) -> PendingCall:
+        body = _encode_call(kind, fields) if fields else encode({"type": kind})
+        with self._lock:
+            if self._is_removed or not self._connection.was_left:
+                return self._calls.send(body, "ALWAYS")
+            subscribe = encode(self._subscribe_call())
+        # A second subscription would displace the first.
+        with self._alone_lock:
+            return self._calls.send_alone(body, subscribe)
+
+    def _disconnect(self) -> None:
+        self._flush()
+        if not self._calls.is_idle() and not self._connection.is_closed:
+            log.warning("stopping with calls that the master has not confirmed")
+        self._connection.close()
 
     def _envelope(self) -> bytes:
         return encode({"framework_id": self._framework.get("id")})
@@ -265,7 +318,7 @@ class Scheduler:
 
     def _replace_stream(self) -> None:
         """Subscribes again, so that the master rejects a call that arrives late."""
-        if self._framework.get("failover_timeout", 0) >= _REPLACE_FAILOVER_SECONDS_MIN:
+        if self._framework["failover_timeout"] >= _REPLACE_FAILOVER_SECONDS_MIN:
             self._connection.abandon(self._connection.live)
 
     def _settings(
@@ -281,6 +334,7 @@ class Scheduler:
     def _subscribe_call(self) -> object:
         identity = {"framework_id": self._framework["id"]} if "id" in self._framework else {}
         subscribe = self._settings(self._framework, self._offer_constraints)
+        warn_of_unknown(subscribe, m.SchedulerCallSubscribe, "call.subscribe")
         return {"type": "SUBSCRIBE", **identity, "subscribe": subscribe}
 
     def _lost(self, error: RimrockError) -> None:
@@ -293,10 +347,17 @@ class Scheduler:
             connection.stop()
 
     def _received(self, event: Event) -> None:
+        self._deliver(event)
+        if self._owes_reconciled and self._reconciliation.is_answered:
+            self._owes_reconciled = False
+            self._connection.inbox.append({"type": "RECONCILED"})
+
+    def _deliver(self, event: Event) -> None:
         kind, inbox = event["type"], self._connection.inbox
         if kind == "SUBSCRIBED":
             self._framework["id"] = _id(event["framework_id"]["value"])
             self._reconciliation.ask(list(self._reconciliation.alive))
+            self._owes_reconciled = self._reports_reconciled
             self._repeat_claims()
         elif kind in ("OFFERS", "INVERSE_OFFERS"):
             event.setdefault(kind.lower(), [])
@@ -376,7 +437,13 @@ def _acknowledgement(status: Any) -> tuple[str, bytes] | None:
 
 def _encode_call(kind: str, fields: dict[str, object]) -> bytes:
     given = {name: value for name, value in fields.items() if value is not None}
-    return encode({"type": kind, kind.lower(): given})
+    return _checked({"type": kind, kind.lower(): given})
+
+
+def _checked(call: object) -> bytes:
+    body = encode(call)
+    warn_of_unknown(call, m.SchedulerCall, "call")
+    return body
 
 
 def _roles_of(framework: m.FrameworkInfo) -> list[str]:

@@ -88,8 +88,19 @@ class Sender:
             call = PendingCall(connection, body, repeat, connection.live, on_done)
             if not connection.is_closed:
                 self._queue.append(call)
+            elif repeat in ("NEVER", "ALWAYS"):
+                log.warning("%s was not sent: the subscription has ended", json.loads(body)["type"])
             connection.changed.notify_all()
         return call
+
+    def send_alone(self, body: bytes, subscribe: bytes) -> PendingCall:
+        """For a call that ends tasks, after the connection has closed. Raises if it fails."""
+        try:
+            self._connection.send_alone(self._envelope()[:-1] + b"," + body[1:], subscribe)
+        except RimrockError as error:
+            if error.code != "FRAMEWORK_REMOVED":
+                raise
+        return PendingCall(self._connection, body, "NEVER", None, None, _outcome=[None])
 
     def _run(self) -> None:
         connection, changed = self._connection, self._connection.changed

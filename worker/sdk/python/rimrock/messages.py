@@ -1719,6 +1719,14 @@ class SchedulerEventDisconnected(TypedDict):
     error: RimrockError
 
 
+class SchedulerEventReconciled(TypedDict):
+    type: Literal["RECONCILED"]
+
+
+class SchedulerEventTimeout(TypedDict):
+    type: Literal["TIMEOUT"]
+
+
 SchedulerEvent = Union[
     SchedulerEventSubscribed,
     SchedulerEventOffers,
@@ -1731,6 +1739,8 @@ SchedulerEvent = Union[
     SchedulerEventRescindInverseOffer,
     SchedulerEventUpdateOperationStatus,
     SchedulerEventDisconnected,
+    SchedulerEventReconciled,
+    SchedulerEventTimeout,
 ]
 
 

@@ -46,6 +46,7 @@ class Connection {
 
   Connection(std::string master, Access access, Listener& listener)
       : url_(master.erase(master.find_last_not_of('/') + 1) + "/api/v1/scheduler"),
+        proxy_(choose_proxy(url_)),
         access_(prepare(std::move(access))),
         listener_(listener) {
     if (!std::regex_match(url_, std::regex(R"(https?://[^/@?#\s]+/[^?#\s]*)")))
@@ -105,7 +106,7 @@ class Connection {
 
   void subscribe() {
     std::vector<std::string> headers{"Content-Type: application/json"};
-    stream_ = std::make_unique<Request>(pool_, url_, access_, headers,
+    stream_ = std::make_unique<Request>(pool_, url_, proxy_, access_, headers,
                                         listener_.subscribe_call().dump(), SUBSCRIBE_TIMEOUT);
     state_ = State::SUBSCRIBING;
   }
@@ -154,7 +155,7 @@ class Connection {
       }
     } else if (stream.headers.count("mesos-stream-id")) {
       reason = url_ + " closed the event stream";
-    } else if (stream.status < 400 || is_page(stream)) {
+    } else if (stream.status < 400 || (is_page(stream) && stream.status < 500)) {
       reason = describe(stream.status, "a redirect or a web page came in place of the master");
       // Before the first subscription, this means that a setting is wrong.
       is_final = framework_id_.is_null() && !is_temporary(stream.status, "");
@@ -195,8 +196,8 @@ class Connection {
     std::vector<std::string> headers{"Mesos-Stream-Id: " + stream_->headers["mesos-stream-id"]};
     if (count > 1) headers.push_back("Content-Type: application/recordio");
     headers.push_back(std::string(count > 1 ? "Message-" : "") + "Content-Type: application/json");
-    calls_ = std::make_unique<Request>(pool_, url_, access_, headers, count > 1 ? batch : first,
-                                       CALL_TIMEOUT);
+    calls_ = std::make_unique<Request>(pool_, url_, proxy_, access_, headers,
+                                       count > 1 ? batch : first, CALL_TIMEOUT);
     for (; count > 0; count--, queue_.pop_front()) sent_.push_back(std::move(queue_.front()));
   }
 
@@ -205,7 +206,8 @@ class Connection {
     json answers = json::parse(request->body, nullptr, false);
     if (request->result != CURLE_OK || !answers.is_array() || answers.size() != sent_.size()) {
       // One answer applies to all calls. Status 0 stands for none from the master.
-      bool is_answered = request->result == CURLE_OK && !is_page(*request);
+      bool is_answered =
+          request->result == CURLE_OK && (!is_page(*request) || is_temporary(request->status, ""));
       json answer = {{"status", is_answered ? request->status : 0},
                      {"headers", request->headers},
                      {"body", request->result == CURLE_OK ? request->body : request->failure()}};
@@ -255,14 +257,16 @@ class Connection {
     return Seconds(0);
   }
 
-  std::string describe(long status, const std::string& body) const {
+  std::string describe(long status, std::string body) const {
+    if (std::regex_search(lowercase(body.substr(0, 100)), std::regex(R"(^\s*<(!doctype|html))")))
+      body = status >= 500 ? "the server is unavailable" : "a web page";
     std::string source = status == 0 ? "no response" : "HTTP " + std::to_string(status);
     return trim(body.substr(0, 1000) + " (" + source + " from " + url_ + ")");
   }
 
   void wait(Seconds time) { due_ = Clock::now() + std::chrono::ceil<Clock::duration>(time); }
 
-  std::string url_;
+  std::string url_, proxy_;
   Access access_;
   Listener& listener_;
   json framework_id_;

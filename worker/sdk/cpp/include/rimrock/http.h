@@ -4,24 +4,18 @@
 #include <curl/curl.h>
 
 #include <algorithm>
-#include <cctype>
 #include <chrono>
 #include <map>
 #include <memory>
 #include <optional>
 #include <regex>
 
-#include "access.h"
+#include "proxy.h"
 
 namespace rimrock::detail {
 
 using Clock = std::chrono::steady_clock;
 using Seconds = std::chrono::duration<double>;
-
-inline std::string lowercase(std::string text) {
-  for (char& each : text) each = static_cast<char>(std::tolower(static_cast<unsigned char>(each)));
-  return text;
-}
 
 // Returns the settings in the form that libcurl needs. Throws Error if a header is invalid.
 inline Access prepare(Access access) {
@@ -53,7 +47,7 @@ class Request {
   // Counts only time spent waiting, so that a slow event handler causes no timeout.
   Seconds silence{0}, silence_max;
 
-  Request(const Pool& pool, const std::string& url, const Access& access,
+  Request(const Pool& pool, const std::string& url, const std::string& proxy, const Access& access,
           std::vector<std::string> lines, const std::string& content, Seconds timeout)
       : silence_max(timeout), pool_(pool.get()) {
     if (!pool_ || !curl_) throw std::bad_alloc();
@@ -73,6 +67,8 @@ class Request {
     curl_blob ca{const_cast<char*>(access.ca.data()), access.ca.size(), CURL_BLOB_COPY};
     if (!access.ca.empty()) set(CURLOPT_CAINFO_BLOB, &ca);
     set(CURLOPT_URL, url.c_str());
+    set(CURLOPT_PROXY, proxy.c_str());
+    set(CURLOPT_NOPROXY, "");
     set(CURLOPT_USERAGENT, "rimrock/0.2.0");
     set(CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});
     set(CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);

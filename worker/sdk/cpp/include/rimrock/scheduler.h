@@ -5,9 +5,11 @@
 //   while (auto event = scheduler.next()) { ... }
 #pragma once
 
+#include <iostream>
 #include <set>
 
 #include "connection.h"
+#include "fields.h"
 
 namespace rimrock {
 
@@ -40,8 +42,15 @@ class Scheduler : private detail::Connection::Listener {
         connection_(std::move(master), std::move(access), *this) {
     failover_timeout_ = *framework.emplace("failover_timeout", 120).first;
     settings_["framework_info"] = std::move(framework);
+    warn_of_unknown(settings_, "scheduler.Call.Subscribe", "call.subscribe");
   }
   Scheduler(const Scheduler&) = delete;
+  ~Scheduler() override {
+    for (const char* type : {"ACCEPT", "KILL", "SHUTDOWN", "MESSAGE"}) {
+      if (!is_torn_down_ && connection_.has_pending(type))
+        std::cerr << "rimrock: " << type << " may not have been sent; call flush() first\n";
+    }
+  }
 
   // Acknowledges the previous update, and waits for an event. Returns nothing after `teardown`.
   // Besides the master's events, there are DISCONNECTED, which has a "reason" and ends all offers,
@@ -95,6 +104,7 @@ class Scheduler : private detail::Connection::Listener {
       failover_timeout_ = *framework.emplace("failover_timeout", failover_timeout_).first;
     }
     connection_.send(call);
+    warn_of_unknown(call, "scheduler.Call", "call");
     for (const json& task : tasks_of(call))
       tasks_[task.at("task_id").at("value")] = task.at("agent_id");
   }
@@ -133,6 +143,31 @@ class Scheduler : private detail::Connection::Listener {
     if (connection_.is_live() && detail::Clock::now() >= reconcile_due_) reconcile();
     if (connection_.is_live() && owes_claims_) repeat_claims();
     connection_.step(std::min(limit, detail::Seconds(1)));
+  }
+
+  // The master ignores what it does not know, as Mesos does, so a misspelled field would vanish.
+  // This only warns, because the field may be harmless, or the master newer than the library.
+  void warn_of_unknown(const json& value, const std::string& type, const std::string& path) {
+    static const json types = json::parse(detail::CALL_FIELDS);
+    if (type.empty()) return;
+    const json& known = types.at(type);
+    auto warn = [&](const std::string& what) {
+      if (!warned_.insert(what).second) return;
+      std::cerr << "rimrock: unknown " << what
+                << " has no effect, unless the cluster is newer than this library\n";
+    };
+    if (value.is_array()) {
+      for (const json& each : value) warn_of_unknown(each, type, path);
+    } else if (known.is_array() && value.is_string()) {
+      if (std::find(known.begin(), known.end(), value) == known.end())
+        warn("value " + value.dump() + " of " + path);
+    } else if (known.is_object() && value.is_object()) {
+      for (const auto& [key, part] : value.items()) {
+        auto field = known.find(known.contains("*") ? "*" : key);
+        if (field == known.end()) warn("field " + path + "." + key);
+        else warn_of_unknown(part, field->get<std::string>(), path + "." + key);
+      }
+    }
   }
 
   json subscribe_call() override {
@@ -295,6 +330,7 @@ class Scheduler : private detail::Connection::Listener {
   json owed_;                               // Acknowledges the event that is being handled.
   std::map<std::string, bool> is_handled_;  // Recent updates, by their acknowledgement's text.
   std::deque<std::string> handled_;         // Those that are handled, oldest first.
+  std::set<std::string> warned_;
   detail::Connection connection_;
 };
 

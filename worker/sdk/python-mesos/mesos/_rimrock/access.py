@@ -16,6 +16,8 @@ RESERVED = re.compile(
 )
 # Rimrock's and OpenID Connect's tokens are JWTs. Any other secret is a password.
 TOKEN = re.compile(r"\s*eyJ[\w-]+\.[\w-]+\.[\w-]+\s*$")
+# Python has no name for this flag of OpenSSL before 3.10.
+PARTIAL_CHAIN = 0x80000
 
 
 def variable(name):
@@ -35,6 +37,8 @@ def basic(principal, password):
 
 def tls_context():
     context = ssl.create_default_context()
+    # Accepts the same private authorities as the rimrock command, such as an issuing CA alone.
+    context.verify_flags = context.verify_flags & ~ssl.VERIFY_X509_STRICT | PARTIAL_CHAIN
     try:
         if variable("RIMROCK_CA"):
             context.load_verify_locations(variable("RIMROCK_CA"))

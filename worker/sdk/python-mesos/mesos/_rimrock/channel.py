@@ -3,20 +3,19 @@
 import _socket
 import contextlib
 import fcntl
-import re
 import socket
 
 from .access import basic
 from .failure import REJECTED, TEMPORARY, Failure, connection_failure, describe
 from .process import now
+from .proxy import choose_proxy
 from .wire import to_str
 
 try:
     import http.client as httplib
     from urllib.parse import unquote, urlsplit
-    from urllib.request import proxy_bypass
 except ImportError:
-    from urllib import proxy_bypass, unquote
+    from urllib import unquote
 
     import httplib
     from urlparse import urlsplit
@@ -26,7 +25,6 @@ TIMEOUT_SECONDS = 30
 IDLE_SECONDS_MAX = 3
 RECORD_BYTES_MAX = 256 << 20
 TEXT_BYTES_MAX = 4000
-LOOPBACK = re.compile(r"((.*\.)?localhost|127(\.\d+){3}|::1)$")
 # Python 2.7's CertificateError is a ValueError.
 NETWORK_ERRORS = (EnvironmentError, httplib.HTTPException, ValueError)
 
@@ -46,14 +44,15 @@ def origin_of(url):
 
 # Returns the proxy's (host, port), or None for a direct connection, and the header with its login.
 def _proxy_for(proxies, scheme, host, port):
-    if scheme not in proxies or LOOPBACK.match(host) or proxy_bypass("%s:%d" % (host, port)):
+    url = choose_proxy(proxies, scheme, host, port)
+    if not url:
         return None, {}
-    url = proxies[scheme] if "://" in proxies[scheme] else "http://" + proxies[scheme]
     origin = origin_of(url)
     if not origin or origin[0] != "http":
         # The message leaves the URL out, because it may contain a password.
         advice = "use http://[USER:PASSWORD@]HOST:PORT, or add the master to NO_PROXY"
-        raise Failure(REJECTED, "%s_PROXY is not an http:// URL; %s" % (scheme.upper(), advice))
+        names = "%s_PROXY or ALL_PROXY" % scheme.upper()
+        raise Failure(REJECTED, "%s is not an http:// URL; %s" % (names, advice))
     parts = urlsplit(url)
     login = basic(unquote(parts.username or ""), unquote(parts.password or ""))["authorization"]
     return origin[1:], {"proxy-authorization": login} if parts.username else {}

@@ -1,5 +1,6 @@
 """The URL of a scheduler or executor API. Adds credentials, and follows redirects."""
 
+import os
 import re
 import time
 
@@ -8,10 +9,7 @@ from .failure import TEMPORARY, Failure, describe, response_failure
 
 try:
     from urllib.parse import urljoin
-    from urllib.request import getproxies
 except ImportError:
-    from urllib import getproxies
-
     from urlparse import urljoin
 
 SCHEDULER_PATH = "/api/v1/scheduler"
@@ -43,7 +41,7 @@ class Endpoint(object):
     def __init__(self, url, credentials, tls=None):
         self.url, self._credentials, self.tls = url, credentials, tls
         # An executor's agent is on the same machine.
-        self.proxies = getproxies() if url.endswith(SCHEDULER_PATH) else {}
+        self.proxies = dict(os.environ) if url.endswith(SCHEDULER_PATH) else {}
         self._has_subscribed = False
 
     # Leaves the channel at the start of the events. Its URL is then the leader's.

@@ -32,6 +32,8 @@ def connection_failure(url, proxy, error):
 
 
 def response_failure(url, status, text, kind=None):
+    if re.match(r"(?i)\s*<(!doctype|html)", text):
+        text = "the server is unavailable" if status >= 500 else "a web page"
     message = "%s (HTTP %d from %s)" % (text, status, describe(url))
     return Failure(kind or _kind_of(status, text.lower()), message.strip())
 

@@ -38,28 +38,32 @@ final class Endpoint {
 
   final URI url;
   private final Access access;
+  private final Proxies proxies;
   private final HttpClient client;
   private volatile boolean hasSubscribed;
 
   /** Throws IllegalArgumentException for an invalid address or setting. */
   static Endpoint ofMaster(String master, Access access) {
     URI url = URI.create(baseUrl(master) + SCHEDULER_PATH);
-    HttpClient.Builder client = HttpClient.newBuilder();
+    Proxies proxies = new Proxies(System.getenv());
+    proxies.select(url); // Reports an invalid setting now.
+    HttpClient.Builder client = HttpClient.newBuilder().proxy(proxies);
     String caFile = Access.variable("RIMROCK_CA");
     if (caFile != null) client.sslContext(Trust.including(caFile));
-    return new Endpoint(url, access, client);
+    return new Endpoint(url, access, proxies, client);
   }
 
   static Endpoint ofAgent(String hostAndPort) {
     URI url = URI.create("http://" + hostAndPort + "/api/v1/executor");
     // The agent is on this machine, so the JVM's proxy settings do not apply.
     HttpClient.Builder client = HttpClient.newBuilder().proxy(HttpClient.Builder.NO_PROXY);
-    return new Endpoint(url, Access.toAgent(), client);
+    return new Endpoint(url, Access.toAgent(), new Proxies(Map.of()), client);
   }
 
-  private Endpoint(URI url, Access access, HttpClient.Builder builder) {
+  private Endpoint(URI url, Access access, Proxies proxies, HttpClient.Builder builder) {
     this.url = url;
     this.access = access;
+    this.proxies = proxies;
     // HTTP/1.1 gives the stream its own connection, so a stalled one is never used again.
     client = builder.version(HttpClient.Version.HTTP_1_1).build();
   }
@@ -234,9 +238,10 @@ final class Endpoint {
     headers.forEach(request::setHeader);
     Body body = new Body(target);
     try {
+      proxies.headers(target).forEach(request::setHeader);
       if (TIMEOUT_ENDS_STREAMS) return awaitHead(request.build(), body);
       return client.send(request.timeout(Duration.ofMillis(TIMEOUT_MS)).build(), head -> body);
-    } catch (IOException error) {
+    } catch (IOException | IllegalArgumentException error) {
       throw Failure.of(target, error);
     } catch (InterruptedException error) {
       // Before Java 16, an interrupted request goes on.

@@ -48,7 +48,9 @@ final class Failure extends Exception {
 
   /** For an error response. */
   static Failure of(URI url, int status, String body) {
-    String message = body + " (HTTP " + status + " from " + describe(url) + ")";
+    String page = status >= 500 ? "the server is unavailable" : "a web page";
+    String text = body.matches("(?is)\\s*<(!doctype|html).*") ? page : body;
+    String message = text + " (HTTP " + status + " from " + describe(url) + ")";
     return new Failure(kindOf(status, body), message.trim());
   }
 
