@@ -123,7 +123,7 @@ except rimrock.RunFailedError as error: print(error.run.exit_code, str(error).sp
     expect(out).toEqual(["['1'] ['a'] ['try', 'try']", "['1', '2'] ['b']", "4 why"]);
   });
 
-  test("a rotated log is read whole, by its own team only", async () => {
+  test("a rotated log is read whole, by its own team only, and as access lists allow", async () => {
     const [id, ...out] = await run(`
 run = client.submit("seq 1 200000; sleep 3; seq 200001 400000")
 print(run.id)
@@ -135,6 +135,11 @@ print(run.logs(tail=250000).split()[0])`);
     expect(text).toHaveLength(2_688_895);
     expect(await (await log(id, "offset=2688888")).text()).toBe("400000\n");
     expect((await log(id, "", tokens.bob)).status).toBe(404);
+    const denied = { principals: { values: ["ann"] }, users: { type: "NONE" } };
+    await operator.call("PUT /acls", {}, JSON.stringify({ access_sandboxes: [denied] }));
+    const statuses = [(await log(id)).status, (await log(id, "tail=1")).status];
+    await operator.call("PUT /acls", {}, "{}");
+    expect(statuses).toEqual([403, 403]);
   });
 
   test("readers that leave do not use up an agent's calls", async () => {

@@ -59,16 +59,13 @@ test("a log is read across its rotated files, from an offset or from its last li
   expect(await get("instance=2")).toBe("404 LOG_NOT_FOUND");
 });
 
-test("another team cannot read a log, and access lists apply to the owner", async () => {
+test("another team cannot read a log", async () => {
   const { cluster, files, id, get } = await start();
   files.set(id, ["private"]);
   const other = await cluster.token({ kind: "framework", principal: "bob", roles: ["shop"] });
   expect(await get("", other)).toBe("404 NO_SUCH_OBJECT");
   expect(await get("", "")).toMatch(/^401/);
   expect(await get()).toBe("private");
-  const acls = { access_sandboxes: [{ principals: { values: ["ann"] }, users: { type: "NONE" } }] };
-  expect((await cluster.request("PUT", "/acls", acls)).status).toBe(200);
-  expect(await get()).toMatch(/^403/);
 });
 
 test("the latest attempt is the default, but a follower waits for a retry", async () => {
@@ -94,6 +91,13 @@ test("following ends with the task, also if the agent does not report the end", 
   cluster.tasks()[0].end("TASK_FINISHED");
   await cluster.advance(3_000);
   expect(await followed).toBe("one\ntwo\n");
+});
+
+test("the response names its call, which the local front door ends if the reader leaves", async () => {
+  const { cluster, files, id } = await start();
+  files.set(id, ["one\n"]);
+  const { headers } = await cluster.request("GET", `/runs/${id}/log`);
+  expect(headers.get("Rimrock-Call-Name")).toMatch(/^relay-1\//);
 });
 
 test("a response that cannot be completed breaks off, and an old agent is named", async () => {

@@ -17,35 +17,37 @@ function* classesAt(schema, parent, key) {
   for (const [index, member] of (schema.anyOf ?? []).entries())
     yield* classesAt(member, parent, `${key}_type_${index}`);
   if (!isObject(schema) && !schema.enum) return;
-  const name = () => parent + pascal(schema.title ?? key);
-  yield { schema, key, name: name() };
-  yield* inlineClasses(schema, name());
+  const name = parent + pascal(key);
+  yield { schema, name };
+  yield* inlineClasses(schema, name);
 }
 
-/** Changes how schemas are named, but neither what they accept nor a name that they have. */
+/** Names some inline schemas. Neither what a schema accepts nor an existing name changes. */
 export function withDistinctClasses(given) {
   const schemas = structuredClone(given);
+  const hoist = (schema, name) => {
+    if (name in schemas) throw new Error(`two schemas are called ${name}`);
+    schemas[name] = { ...schema };
+    for (const key of Object.keys(schema)) if (key !== "description") delete schema[key];
+    schema.$ref = `#/components/schemas/${name}`;
+  };
   for (const [name, { anyOf = [] }] of Object.entries(schemas)) {
     // The generator reads the inline members of a named union twice, and so meets their own inline
     // objects twice.
     const nests = (member) => [...inlineClasses(member, "")].some((it) => isObject(it.schema));
     if (!anyOf.some((member) => isObject(member) && nests(member))) continue;
     for (const [index, member] of anyOf.entries()) {
-      if (!isObject(member)) continue;
       const { const: only, enum: [first = only] = [] } = member.properties?.type ?? {};
-      const own = name + pascal(first?.split(".")[0] ?? `form_${index + 1}`);
-      if (own in schemas) throw new Error(`two schemas are called ${own}`);
-      schemas[own] = member;
-      anyOf[index] = { $ref: `#/components/schemas/${own}` };
+      if (isObject(member)) hoist(member, name + pascal(first?.split(".")[0] ?? `form_${index}`));
     }
   }
   const taken = new Map(Object.entries(schemas));
   for (const [parent, named] of Object.entries(schemas)) {
-    for (const { schema, key, name } of inlineClasses(named, parent)) {
+    for (const { schema, name } of inlineClasses(named, parent)) {
       if (!taken.has(name)) taken.set(name, schema);
       // Equal enums may share a class.
       else if (!schema.enum || String(schema.enum) !== String(taken.get(name).enum))
-        schema.title = pascal(`${key}_field`);
+        hoist(schema, `${name}Field`);
     }
   }
   return schemas;

@@ -28,7 +28,7 @@ export interface RunLogParameters {
   readonly offset?: number | undefined;
   /** Instead of `offset`: starts with the last lines, within the last 4 MiB. */
   readonly tail?: number | undefined;
-  /** Streams new output until the attempt has ended. */
+  /** Streams new output until the attempt has ended. If the response breaks off, use `offset`. */
   readonly follow?: boolean | undefined;
 }
 

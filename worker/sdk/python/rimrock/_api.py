@@ -18,7 +18,6 @@ if TYPE_CHECKING:
 Query = Mapping[str, Optional[Union[str, int, float, bool]]]
 
 _TIMEOUT_SECONDS = 60.0
-_CHUNK_BYTES = 1 << 16
 
 
 class Api:
@@ -90,15 +89,6 @@ class Body:
     def __init__(self, connection: _http.Client, response: HTTPResponse) -> None:
         self._connection = connection
         self.response = response
-
-    def chunks(self) -> Iterator[bytes]:
-        with self._connection.guarded():
-            while chunk := self.response.read1(_CHUNK_BYTES):
-                yield chunk
-
-    def lines(self) -> Iterator[bytes]:
-        with self._connection.guarded():
-            yield from self.response
 
     def events(self) -> Iterator[tuple[str | None, Any]]:
         """Yields the name and the JSON of server-sent events. Always ends by raising."""

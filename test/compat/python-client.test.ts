@@ -1,4 +1,4 @@
-/** `rimrock.Client()` finds the same cluster and login as the CLI. */
+/** `rimrock.Client` without a cluster. It must find the same address and login as the CLI. */
 import { mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
@@ -126,6 +126,24 @@ test("programs renew a single sign-on in turn, and say when it has ended", async
   const late = python(["-c", `import rimrock; rimrock.Client().get(1)`], env);
   await late.ended;
   expect(textOf(late)).toMatch(/RimrockError: Expired.*run: rimrock login \S+ --issuer sso$/);
+});
+
+test("`submit` repeats its key after a lost response, and kills the run at Ctrl-C", async () => {
+  const requests: string[] = [];
+  const server = createServer(({ url }, response) => {
+    requests.push(url);
+    if (requests.length === 1) response.destroy();
+    else if (requests.length === 2) submitting.child.kill("SIGINT");
+    else response.end('{"id":"r"}');
+  });
+  await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
+  onTestFinished(() => void server.close());
+  const env = { HOME: "", RIMROCK_MASTER: `127.0.0.1:${server.address().port}` };
+  const submitting = python(["-c", "import rimrock; rimrock.Client().submit('true')"], env);
+  await submitting.ended;
+  expect(requests[0]).toMatch(/^\/runs\?key=./);
+  expect(requests).toEqual([...Array(3).fill(requests[0]), "/runs/r/kill"]);
+  expect(submitting.err.at(-1)).toBe("KeyboardInterrupt");
 });
 
 test("the options of `submit` are the fields of a run", async () => {
