@@ -7,6 +7,7 @@ import { hama } from "./programs/hama.ts";
 import { hdfs } from "./programs/hdfs.ts";
 import { hpcc } from "./programs/hpcc.ts";
 import { infinispan } from "./programs/infinispan.ts";
+import { jupyterhub } from "./programs/jupyterhub.ts";
 import { kafka } from "./programs/kafka.ts";
 import { memcached } from "./programs/memcached.ts";
 import { mpich } from "./programs/mpich.ts";
@@ -14,6 +15,7 @@ import { node } from "./programs/node.ts";
 import { postgresqlFailover } from "./programs/postgresql-failover.ts";
 import { queues } from "./programs/queue.ts";
 import { rails } from "./programs/rails.ts";
+import { ray } from "./programs/ray.ts";
 import { s3 } from "./programs/s3.ts";
 import { singularity } from "./programs/singularity.ts";
 import { slurm } from "./programs/slurm.ts";
@@ -46,8 +48,10 @@ export const workloads: readonly Workload[] = [
   hpcc,
   mpich,
   torchrun,
+  ray,
   buildbot,
   slurm,
+  jupyterhub,
   dpark,
   hama,
   infinispan,
