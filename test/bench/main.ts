@@ -43,6 +43,7 @@ import { paperOverhead } from "./paper/overhead.ts";
 import { paperSharing } from "./paper/sharing.ts";
 import { peers } from "./peers/peers.ts";
 import { projectFiles } from "./project-files.ts";
+import { pythonPool } from "./python-pool.ts";
 import { reads } from "./reads.ts";
 import { scaleParts } from "./scale/parts.ts";
 import { servicesAtRest } from "./services/at-rest.ts";
@@ -119,6 +120,7 @@ const benchmarks: readonly Benchmark[] = [
   ...limitHeaps,
   ...scaleParts,
   peers,
+  pythonPool,
   slurm,
   unattended,
   operatorView,
@@ -156,6 +158,7 @@ if (values.help || unknown !== undefined) {
   console.log("For allocator and sharing: RIMROCK_SHARING=all adds GPUs, reclaiming and past use");
   console.log("For cost/restarts: [--job-seconds N], default 600");
   console.log("For peers, which downloads Nomad and runs only by name: [--quick] is a short trial");
+  console.log("For python-pool, which downloads Dask and runs only by name: [--quick] is a trial");
   console.log("For unattended, which runs only by name: [--quick] has one fault of each kind");
   console.log("For unattended/faults: RIMROCK_FULL=yes adds another team's endless queue");
   console.log("For services/beside-queue, which runs only by name: [--quick] has one round");

@@ -1,0 +1,65 @@
+"""One round of the benchmark `python-pool` for one system. Prints its figures as JSON."""
+
+import json
+import sys
+import time
+from contextlib import contextmanager
+
+WORKERS = 2
+
+
+@contextmanager
+def rimrock_map():
+    from rimrock import Client
+
+    started = time.perf_counter()
+    with Client().executor(cpus=1, mem="256M", max_workers=WORKERS, python=sys.executable) as pool:
+        yield started, lambda function, items: list(pool.map(function, items))
+
+
+@contextmanager
+def dask_map():
+    from distributed import Client, LocalCluster
+    from rimrock import Client as Rimrock
+
+    started = time.perf_counter()
+    settings = {"host": "127.0.0.1", "dashboard_address": None, "silence_logs": 50}
+    with LocalCluster(n_workers=0, **settings) as cluster, Client(cluster) as client:
+        worker = [sys.executable, "-m", "distributed.cli.dask_worker", cluster.scheduler_address]
+        worker += ["--nthreads=1", "--no-nanny", "--no-dashboard", "--host=127.0.0.1"]
+        run = Rimrock().submit(worker, cpus=1, mem="256M", instances=WORKERS)
+        try:
+            yield started, lambda f, items: client.gather(client.map(f, items, pure=False))
+        finally:
+            run.kill()
+
+
+def worker_id(seconds):
+    import os
+
+    time.sleep(seconds)
+    return os.getpid()
+
+
+def seconds_of(work):
+    started = time.perf_counter()
+    work()
+    return time.perf_counter() - started
+
+
+def measure(system, calls, sleeps):
+    with {"Rimrock": rimrock_map, "Dask": dask_map}[system]() as (started, map_all):
+        assert map_all(abs, [-1]) == [1]
+        first = time.perf_counter() - started
+        while len(set(map_all(worker_id, [0.05] * 20))) < WORKERS:
+            pass
+        results = []
+        empty = seconds_of(lambda: results.extend(map_all(abs, range(calls))))
+        assert results == list(range(calls))
+        sleeping = seconds_of(lambda: map_all(time.sleep, [0.1] * sleeps))
+    ideal = 0.1 * sleeps / WORKERS
+    return {"firstMs": 1000 * first, "rate": calls / empty, "percent": 100 * ideal / sleeping}
+
+
+if __name__ == "__main__":
+    print(json.dumps(measure(sys.argv[1], int(sys.argv[2]), int(sys.argv[3]))))

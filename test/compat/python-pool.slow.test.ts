@@ -1,0 +1,55 @@
+/** `Client.executor` of the Python package. The assertions are in python/pool.py. */
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { Operator } from "../../worker/sdk/index.ts";
+import { endEverything, rimrock, startProcess, succeed, textOf } from "../e2e/harness.ts";
+import { blocksOf } from "../e2e/page.ts";
+import { createClusterWithAgent } from "../e2e/shared-cluster.ts";
+import { requirement } from "../support/require.ts";
+import { installWithExecutor, POOL_PROGRAMS } from "./python/pool-venv.ts";
+
+const needs = requirement("python-venv");
+let url: string;
+let python: string;
+
+const run = (name: string) =>
+  succeed(startProcess(python, [POOL_PROGRAMS, name], { env: { RIMROCK_MASTER: url } }));
+
+describe.skipIf(needs.missing)(needs.title("a Python executor"), () => {
+  beforeAll(async () => {
+    [{ url }, python] = await Promise.all([createClusterWithAgent(), installWithExecutor()]);
+  }, 300_000);
+  afterAll(endEverything);
+
+  test("returns results and exceptions, and fails only a call that crashes", async () => {
+    const { err } = await run("usual");
+    expect(err).toEqual([]);
+  });
+
+  test("finishes its calls at the program's exit, and leaves a log and no framework", async () => {
+    const [task = ""] = (await run("unclosed")).out;
+    expect(textOf(await succeed(rimrock(["logs", task, "--master", url])))).toContain("noise");
+    const { get_frameworks } = await new Operator({ master: url }).ask({ type: "GET_FRAMEWORKS" });
+    expect(get_frameworks?.frameworks ?? []).toEqual([]);
+  });
+
+  test("runs the guide's example", async () => {
+    const [example] = blocksOf("docs/guides/python-client.md", "python").filter((it) =>
+      it.includes("client.executor("),
+    );
+    const where = "import site; print(site.getsitepackages()[0])";
+    const [packages = ""] = (await succeed(startProcess(python, ["-c", where]))).out;
+    const args = ["-c", `import rimrock\nclient = rimrock.Client("${url}")\n${example}`];
+    // The agent has this process's PATH, on which the example's workers find their `python3`.
+    const env = { PYTHONPATH: packages, PYTHONDONTWRITEBYTECODE: "1" };
+    expect((await succeed(startProcess("python3", args, { env }))).out).toEqual(["332833500"]);
+  });
+
+  test("says why its calls have no worker", async () => {
+    const [{ err }] = await Promise.all([run("without_workers"), run("other_version")]);
+    expect(err.join("\n")).toMatch(/2 calls are waiting for a worker: It is too large/);
+  });
+
+  test("delivers each record once, although messages are lost, repeated and reordered", async () => {
+    await run("lossy_channel");
+  });
+});
