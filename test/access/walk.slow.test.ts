@@ -92,8 +92,6 @@ test(
       "GET /volumes/archive 404",
       "PUT /volumes/archive 404",
       "POST /volumes/link 404",
-      // No run of the lab has a task; `http/run-log.test.ts` covers who may read a log.
-      "GET /runs/:id/log 404",
     ]);
     // All other filtered reads have something to hide. `sight.test.ts` covers the master's here.
     const blank = outcomes.filter(

@@ -29,7 +29,8 @@ interface Caller {
 function isRead({ step, hasChanged }: Outcome): boolean {
   return (
     !hasChanged &&
-    (step.kind.endsWith("READ") || ["operator SUBSCRIBE", "GET /events"].includes(step.name))
+    (step.kind.endsWith("READ") ||
+      ["operator SUBSCRIBE", "GET /events", "GET /runs/1/log"].includes(step.name))
   );
 }
 
@@ -162,6 +163,7 @@ function isRefusal({ name, kind, permission }: Step, status: number, text: strin
   // The volumes of others look unknown. `frameworks/api/volumes.slow.test.ts` asks for
   // one that exists.
   if (/\/volumes\/(archive|usage|link)$/.test(name)) return text.includes("There is no volume");
+  if (name === "GET /runs/1/log") return text.includes("There is no detached run");
   if (name === "scheduler SUBSCRIBE") return text.includes('"message":"Not authorized');
   // Mesos answers another principal's call with 400.
   return name.startsWith("scheduler ") && status === 400 && text.includes("principal");

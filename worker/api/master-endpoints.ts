@@ -237,7 +237,11 @@ export const masterEndpoints = {
   "/blobs/commit": upload,
   "/blobs/prune": upload,
   "/blobs/content": { kind: "READ", permission: may("MANAGE_ACCESS"), errors: [blobErrors] },
-  "/runs/:id/log": { kind: "STREAM", permission: mayOn("ACCESS_SANDBOX"), errors: [logErrors] },
+  "/runs/:id/log": {
+    kind: "STREAM",
+    permission: mayOn("ACCESS_SANDBOX"),
+    errors: [logErrors, relayErrors, outputErrors],
+  },
   "/runs/*": definitions("runs"),
   "/jobs/*": definitions("jobs"),
   "/ping": open,

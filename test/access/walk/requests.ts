@@ -151,7 +151,7 @@ const builtInRequests: Requests = {
   "/volumes/archive": [get("?id=none"), put("", "?id=none")],
   "/volumes/link": [post({}, "?id=none")],
   "/volumes": [get()],
-  "/runs/:id/log": [get()],
+  "/runs/1/log": [get()],
   "/runs": [get(), post({ command: "true", role })],
   "/jobs": [get(), post({ name: "new", cmd: "true", role }, "?anyway=true")],
   "/chronos/ping": [get()],
