@@ -24,13 +24,16 @@ console.log(SchedulerError.is(error, "REFUSED"), deployment.state);
 const RETIRE = `
 const machineOfDb = async () => (await operator.services.get("/shop/db")).instances[0].hostname;
 const from = await machineOfDb();
-const shop = \`http://\${JSON.parse(process.argv[2]).find(({ name }) => name !== from).address}:8000\`;
+// The published port moves with the project.
+const ask = (path, init) => Promise.any(JSON.parse(process.argv[2]).map(async (address) => {
+  const response = await fetch(\`http://\${address}:8000\${path}\`, { ...init, signal: AbortSignal.timeout(5_000) });
+  return response.ok ? await response.text() : Promise.reject();
+}));
 const acknowledged = [];
 let rows = 0;
 async function write() {
   const body = \`row\${++rows}\`;
-  const response = await fetch(\`\${shop}/add\`, { method: "POST", body, signal: AbortSignal.timeout(5_000) }).catch(() => {});
-  if (response?.ok) acknowledged.push(body);
+  await ask("/add", { method: "POST", body }).then(() => acknowledged.push(body), () => {});
   await new Promise((resolve) => setTimeout(resolve, 100));
 }
 async function writeRows(count) {
@@ -46,7 +49,7 @@ try {
 }
 await writer;
 await writeRows(10);
-const stored = (await (await fetch(shop)).text()).split(/[ ,]/);
+const stored = (await ask("/")).split(/[ ,]/);
 const lost = acknowledged.filter((row) => !stored.includes(row));
 console.log(JSON.stringify({ from, to: await machineOfDb(), count: acknowledged.length, lost }));
 `;
@@ -74,7 +77,7 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, { timeout: 900_000 
 
   test("no acknowledged row is lost", async () => {
     expect(await run(APPLY)).toBe("true succeeded");
-    const nodes = bed.nodes.map(({ name, address }) => ({ name, address }));
+    const nodes = bed.nodes.map(({ address }) => address);
     const { from, to, count, lost } = JSON.parse(await run(RETIRE, JSON.stringify(nodes)));
     expect([lost, count >= 20, to === from]).toEqual([[], true, false]);
     expect(await bed.sh("rimrock agent list")).not.toContain(from);
