@@ -195,7 +195,8 @@ describe.skipIf(needs.missing)(
     });
 
     test.each(["fatal_call", "out_of_memory"])("fails only the future of a %s", async (name) => {
-      await succeed(start(name));
+      const { err } = await succeed(start(name));
+      expect(err.filter((line) => line.includes("was lost")).length).toBeLessThanOrEqual(8);
     });
 
     test("moves calls that are behind a slow one to another worker", async () => {

@@ -101,11 +101,11 @@ class Manager:
         self._is_connected = False
         self._scheduler = self._new_scheduler()
         # All start now, because Python 3.12 starts no thread while the program exits.
-        self.thread, self._watcher, reader = (
+        self.thread, self._watcher, self._reader = (
             threading.Thread(target=work, name="rimrock-pool", daemon=True)
             for work in (self._manage, self._watch, self._read_events)
         )
-        for thread in (self._watcher, self.thread, reader):
+        for thread in (self._watcher, self.thread, self._reader):
             thread.start()
 
     def fail(self, message: str) -> None:
@@ -162,8 +162,9 @@ class Manager:
                 explained = cause
             was_waiting = is_waiting
         # Otherwise the master removes the framework after its failover timeout.
-        with suppress(RimrockError):
-            self._scheduler.teardown()
+        if self._reader.is_alive():
+            with suppress(RimrockError):
+                self._scheduler.teardown()
 
     def _reason(self, workers: list[_Worker]) -> str:
         if starting := [it for it in workers if it.state == "STARTING"]:
@@ -403,7 +404,7 @@ def _complete(future: Future[Any], pickled: bytes, traceback: str | None) -> Non
         value = pickle.loads(pickled)
         if traceback is not None and not isinstance(value, BaseException):
             raise TypeError("it is not an exception")
-    except Exception as error:  # noqa: BLE001 (The future gets it.)
+    except BaseException as error:  # noqa: BLE001 (The future gets it.)
         if traceback is None:
             return future.set_exception(error)
         summary = traceback.rstrip().rpartition("\n")[2]
