@@ -194,6 +194,18 @@ test("an older libmesos, which sends an empty Host, is reported through both doo
   );
 });
 
+test("it passes on what HTTP allows", async () => {
+  const Accept = ["application/json", "text/plain"];
+  await ask("/version", { Accept });
+  expect(seen.accept).toBe(Accept.join(", "));
+  expect((await ask(`${own.origin}/version`)).status).toBe(200);
+  const powerShell = { "User-Agent": "Mozilla/5.0 (Windows NT; en-US) WindowsPowerShell/5.1" };
+  expect((await ask("/version", powerShell)).status).toBe(200);
+  const halfClosed = connect(Number(own.port), own.hostname);
+  halfClosed.end(`GET /version HTTP/1.1\r\nHost: ${own.host}\r\n\r\n`);
+  expect((await halfClosed.toArray()).join("")).toMatch(/^HTTP\/1.1 200 .*"version"/s);
+});
+
 test("a client's own credentials are replaced", async () => {
   const given = { Authorization: "Basic eDp5", Cookie: "a=b", Origin: own.origin };
   expect(JSON.parse((await ask("/whoami", given)).text).principal).toBe("admin");

@@ -37,12 +37,18 @@ export function createProxy(options: ProxyOptions): Server {
     lastFailure = text;
   };
   const settings = { keepAliveTimeout: 0, requestTimeout: 0, keepAlive: true, noDelay: true };
-  return createServer(settings, (request, response) => {
+  const server = createServer(settings, (request, response) => {
+    // A client may close its side right after its request. If it does so later, it has left.
+    const leave = (): void => void (response.headersSent && response.destroy());
+    const socket = request.socket.once("end", leave);
+    response.once("finish", () => socket.off("end", leave));
     // Some clients read the response only after they have sent the whole body.
     response.on("finish", () => request.complete || request.removeAllListeners("data").resume());
     const own = ownAddressOf(request);
     if (own === undefined || isFromForeignPage(request))
       return refuse(response, 403, "The proxy rejects foreign Host and Origin headers.");
+    if (mayBeFromPage(request))
+      return refuse(response, 403, "A browser must send an Origin header, or accept text/html.");
     const url = urlOf(options.cluster, request);
     if (url === undefined) return refuse(response, 400, "The path is not within the cluster.");
     forward(options, { request, response, url, own }).then(report, (cause) => {
@@ -52,6 +58,8 @@ export function createProxy(options: ProxyOptions): Server {
       refuse(response, 502, `The proxy ${text}`);
     });
   });
+  // Without this property, which Node's types omit, a half-close discards the response.
+  return Object.assign(server, { httpAllowHalfOpen: true });
 }
 
 /** Undefined for a foreign name, which a page may have pointed at this machine. */
@@ -69,15 +77,22 @@ function ownAddressOf({ headers, socket }: IncomingMessage): OwnAddress | undefi
 
 function isFromForeignPage(request: IncomingMessage): boolean {
   const { host = "", "sec-fetch-site": site } = request.headers;
-  const { "user-agent": client = "", accept = "" } = request.headers;
-  const page = pageHost(request);
-  // Over plain HTTP, a page can load an image or a script without naming itself.
-  if (site === undefined && page === undefined)
-    return client.startsWith("Mozilla/") && !accept.includes("text/html");
-  return site === "cross-site" || site === "same-site" || (page ?? host) !== host;
+  return site === "cross-site" || site === "same-site" || (pageHost(request) ?? host) !== host;
 }
 
-function urlOf(cluster: string, { url: path = "" }: IncomingMessage): URL | undefined {
+/** Over plain HTTP, a page can load an image or a script without naming itself. */
+function mayBeFromPage(request: IncomingMessage): boolean {
+  const { "sec-fetch-site": site, "user-agent": client = "", accept = "" } = request.headers;
+  const isUnnamed = site === undefined && pageHost(request) === undefined;
+  // PowerShell begins its User-Agent as browsers do. A page cannot choose one for such a request.
+  const isBrowser = client.startsWith("Mozilla/") && !client.includes("PowerShell/");
+  return isUnnamed && isBrowser && !accept.includes("text/html");
+}
+
+function urlOf(cluster: string, { url: target = "", headers }: IncomingMessage): URL | undefined {
+  // A target may be a whole URL (RFC 9112, 3.2.2), but this proxy serves only its own host.
+  const [, host, rest = ""] = /^http:\/\/([^/?]+)\/?(.*)$/is.exec(target) ?? [];
+  const path = host && host.toLowerCase() === headers.host?.toLowerCase() ? `/${rest}` : target;
   if (!path.startsWith("/")) return undefined;
   const url = new URL(cluster + path.replace(OLD_PATH, "$1"));
   return url.href.startsWith(new URL(`${cluster}/`).href) ? url : undefined;
@@ -123,7 +138,10 @@ async function requestFor(
 ): Promise<Request> {
   const { method = "GET", rawHeaders } = request;
   const passed = pairsOf(endToEnd(rawHeaders)).filter(([name]) => !OWN_HEADER.test(name));
-  const headers = { ...Object.fromEntries(passed), "accept-encoding": "identity" };
+  const combined = new Map<string, string>();
+  for (const [name, value] of passed)
+    combined.set(name, combined.has(name) ? `${combined.get(name)}, ${value}` : value);
+  const headers = { ...Object.fromEntries(combined), "accept-encoding": "identity" };
   const init = { method, headers, redirect: "manual" } as const;
   const length = Number(request.headers["content-length"] ?? 0);
   const isChunked = request.headers["transfer-encoding"] !== undefined;
