@@ -72,7 +72,15 @@ export const journeys: Journeys = {
     await follow("Endpoints");
     await page.getByRole("table", { name: "Endpoints" }).waitFor();
     await inspect("service-endpoints");
+    await follow("Definition");
+    await page.locator(".definition").getByText("name: /store/cart").waitFor();
+    await inspect("service-definition");
+    await follow("Marathon's form");
+    await page.locator(".definition").getByText('"killSelection"').waitFor();
+    await follow("Endpoints");
     await page.keyboard.press("e");
+    await dialog.getByText("No changes").waitFor();
+    expect(await editor.innerText()).not.toContain("killSelection");
     await editor.fill(version("second"));
     await dialog.locator("ins").getByText("second").waitFor();
     await inspect("service-edit");

@@ -54,7 +54,9 @@ function BackUp({ group }: { readonly group: string }) {
       const rest = skipped.length > 0 ? `, without ${formatCount(skipped.length, "volume")}` : "";
       return `Saved ${formatCount(backups.length, "backup")}${rest}.`;
     });
-  const left = `Not backed up, because they are not in use, or no rimrock.backup (in Compose, x-rimrock.backup) covers them: ${skipped.map(({ name }) => name).join(", ")}`;
+  const why =
+    "they are not in use, or no rimrock.backup (in Compose, x-rimrock.backup) covers them";
+  const left = `Not backed up, because ${why}: ${skipped.map(({ name }) => name).join(", ")}`;
   return (
     <Confirm label="Back up now" isReady={backups.length > 0} act={act}>
       <p>The services keep running. Keep this dialog open until the last backup has started.</p>
