@@ -160,8 +160,7 @@ describe.skipIf(cpp.missing)(cpp.title("the C++ library"), () => {
     );
     master.write("3\nbad");
     await says(puppet, /"the server is unavailable \(HTTP 502.*SUBSCRIBED/s);
-    master.responses.set("KILL", () => master.send(error("Framework failed over")));
-    puppet.tell([kill("b")]);
+    puppet.tell(`${JSON.stringify([kill("b")])}\nquit`);
     await puppet.ended;
     expect(puppet.err.join()).toMatch(/unknown field call.kill.policy .*KILL may not have been/);
   });

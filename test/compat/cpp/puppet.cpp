@@ -1,5 +1,6 @@
 // puppet MASTER FRAMEWORK FILE: prints events, and runs each line that is added to the file. A line
-// is "teardown", "exit", or a list of calls. With SLOW set, a rejection takes it three seconds.
+// is "teardown", "exit", "quit" (without flushing), or a list of calls. With SLOW set, a rejection
+// takes it three seconds.
 #include <iostream>
 #include <thread>
 
@@ -18,6 +19,7 @@ int main(int, char** argv) try {
       commands.clear();
       for (std::string line; std::getline(commands, line);) {
         if (line == "exit") return scheduler.flush(), 0;
+        if (line == "quit") return 0;
         if (line == "teardown") scheduler.teardown();
         else for (const json& call : json::parse(line)) scheduler.send(call);
       }

@@ -47,7 +47,7 @@ class Scheduler : private detail::Connection::Listener {
   Scheduler(const Scheduler&) = delete;
   ~Scheduler() override {
     for (const char* type : {"ACCEPT", "KILL", "SHUTDOWN", "MESSAGE"}) {
-      if (!is_torn_down_ && connection_.has_pending(type))
+      if (!is_torn_down_ && !connection_.end && connection_.has_pending(type))
         std::cerr << "rimrock: " << type << " may not have been sent; call flush() first\n";
     }
   }
