@@ -92,6 +92,21 @@ for data in (bytes(9_000_000), os.urandom(9_000_000)):
     expect(out).toEqual(["True src/a/b.py", "9000000", "9000000"]);
   });
 
+  test("a folder is sent without what git ignores, and an instance without a log hides no other", async () => {
+    const out = await run(`
+import os
+os.system("git init -q repo; cd repo; mkdir -p out/a; touch app key.pem out/a/b; echo 'out\\n*.pem' >.gitignore")
+print(client.submit("find repo out -type f", files=["repo", "repo/out"]).wait().logs().split())
+os.symlink("../square.py", "repo/link")
+try: client.submit("true", files=["repo"])
+except rimrock.RimrockError as error: print(error)
+run = client.submit("echo first; exec sleep 60", instances=2, parallel=1)
+next(run.follow())
+print(run.logs(), end="")
+run.kill().wait(check=False)`);
+    expect(out).toEqual(["['repo/app', 'out/a/b']", expect.stringContaining("leads out"), "first"]);
+  });
+
   test("mistakes are refused, and start nothing", async () => {
     const { count } = await operator.runs.list();
     const out = await run(`

@@ -107,7 +107,7 @@ async function open(
 /** Throws unless it reaches the end, so that the client sees a broken response. */
 async function* recordsOf(start: Reading, first: Response): AsyncGenerator<LogRecord, void> {
   const { context, runtime, query } = start;
-  for (let [reading, response, round] = [start, first, 1]; round < ROUNDS_MAX; round++) {
+  for (let [reading, response, round] = [start, first, 1]; ; round++) {
     const decoder = new RecordDecoder(2 * LOG_PIECE_BYTES);
     let last: LogRecord | undefined;
     for await (const bytes of response.body ?? []) {
@@ -124,6 +124,7 @@ async function* recordsOf(start: Reading, first: Response): AsyncGenerator<LogRe
     }
     if (last === undefined) break;
     if (last.state === "EXITED" || (last.state === "CURRENT" && !query.follow)) return;
+    if (round === ROUNDS_MAX) break;
     if (last.state === "CURRENT") {
       await new Promise<void>((resolve) => runtime.after(PAUSE_MS, resolve));
       const found = await findSource(context, { ...query, attempt: start.source.attempt });

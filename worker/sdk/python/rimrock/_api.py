@@ -111,7 +111,7 @@ class Body:
                     break
                 progress, _, data = record.partition(b"\n")
                 yield json.loads(progress), data
-        raise RimrockError("STREAM_ENDED", f"{self._connection.url} broke off the log")
+        raise RimrockError("STREAM_ENDED", f"{self._connection.url} closed the log stream early")
 
     def interrupt(self) -> None:
         """Ends the reading, from any thread."""

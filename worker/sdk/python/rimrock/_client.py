@@ -107,7 +107,7 @@ class Client:
 
         `instances` or `each` make an array, and `gang={}` starts its instances together.
         `files` are local files and folders for the sandbox, or a dictionary from names in the
-        sandbox to paths or bytes. Hidden entries of folders and `__pycache__` are left out.
+        sandbox to paths or bytes. Of folders, it omits hidden and git-ignored entries.
         Repeating a call with the same `key`, even in another process, returns the first run.
         """
         for name in options:
@@ -121,10 +121,16 @@ class Client:
         query = {"key": key or str(uuid.uuid4())}
         try:
             return Run(self.api, self._call("POST", "/runs", query, definition), is_own=True)
+        except RimrockError as error:
+            if error.retryable:
+                error.message += f". The run may exist; to retry, pass key={query['key']!r}"
+            raise
         except KeyboardInterrupt:
-            # The request may have arrived, and only its repetition tells the run's ID.
-            with suppress(RimrockError):
-                Run(self.api, self.api.call("POST", "/runs", query, definition)).kill()
+            # The request may have arrived, and only its repetition tells the run's ID. The run of
+            # a caller's own key may be an earlier one.
+            if not key:
+                with suppress(RimrockError):
+                    Run(self.api, self.api.call("POST", "/runs", query, definition)).kill()
             raise
 
     def executor(self, **options: Unpack[PoolOptions]) -> PoolExecutor:
@@ -158,9 +164,8 @@ class Client:
 
     def apply_job(self, definition: Mapping[str, Any]) -> dict[str, Any]:
         """Creates or replaces a job from the content of its file. Returns what has changed."""
-        saved: dict[str, Any] = self._call("POST", "/jobs", None, _with_files(definition))["jobs"][
-            0
-        ]
+        response = self._call("POST", "/jobs", None, _with_files(definition))
+        saved: dict[str, Any] = response["jobs"][0]
         return saved
 
     def close(self) -> None:

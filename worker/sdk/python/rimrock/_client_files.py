@@ -3,8 +3,10 @@ from __future__ import annotations
 
 import gzip
 import io
+import logging
 import os
 import posixpath
+import subprocess
 import tarfile
 from base64 import b64encode
 from collections.abc import Mapping, Sequence
@@ -58,12 +60,20 @@ def _archive(files: Files) -> bytes:
     )
     buffer = io.BytesIO()
     seen: set[str] = set()
+    ignored: set[str] = set()
 
     def checked(entry: tarfile.TarInfo) -> tarfile.TarInfo | None:
         entry.name = posixpath.normpath(entry.name)
         last = posixpath.basename(entry.name)
-        if entry.name != name and (last.startswith(".") or last == "__pycache__"):
+        is_hidden = last.startswith(".") or last == "__pycache__"
+        if entry.name != name and (is_hidden or entry.name in ignored):
             return None
+        if entry.isdev():
+            raise _refused(f"{entry.name} is a pipe or a device")
+        if entry.issym() and _leaves(posixpath.relpath(entry.name, name), entry.linkname):
+            raise _refused(
+                f"the link {entry.name} leads out of its folder; name its target instead"
+            )
         if entry.name in seen and not entry.isdir():
             raise _refused(f"two files are named {entry.name}")
         if entry.name.split("/")[0] in ("stdout", "stderr"):
@@ -87,8 +97,32 @@ def _archive(files: Files) -> bytes:
                 checked(entry)
                 tar.addfile(entry, io.BytesIO(source))
             else:
+                ignored = {posixpath.normpath(f"{name}/{it}") for it in _ignored_in(source)}
                 tar.add(os.path.realpath(source), name, filter=checked)
     return buffer.getvalue()
+
+
+def _ignored_in(folder: _Path) -> list[str]:
+    """What git ignores below a folder, which often includes keys. An ignored folder is sent whole."""
+    if not os.path.isdir(folder):
+        return []
+    words = ["git", "ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory"]
+    try:
+        check = ["git", "check-ignore", "-q", "."]
+        if subprocess.run(check, cwd=folder, capture_output=True, check=False).returncode == 0:
+            return []
+        listed = subprocess.run(words, cwd=folder, capture_output=True, check=True).stdout
+    except (OSError, subprocess.CalledProcessError):
+        if os.path.exists(os.path.join(folder, ".gitignore")):
+            message = "git cannot read %s, so the files in its .gitignore are sent too"
+            logging.getLogger("rimrock").warning(message, folder)
+        return []
+    return os.fsdecode(listed).split("\0")[:-1]
+
+
+def _leaves(link: str, target: str) -> bool:
+    path = posixpath.normpath(posixpath.join(posixpath.dirname(link), target))
+    return path.split("/")[0] in ("", "..")
 
 
 def _digest(content: bytes) -> str:

@@ -10,7 +10,7 @@ from contextlib import suppress
 from typing import Any, Callable, Literal, TypeVar
 
 from ._api import Api
-from ._error import RimrockError
+from ._error import InterceptedError, RimrockError
 
 RunState = Literal["WAITING", "RUNNING", "KILLING", "FINISHED", "FAILED", "KILLED", "TIMED_OUT"]
 LogStream = Literal["stdout", "stderr"]
@@ -18,6 +18,7 @@ _T = TypeVar("_T")
 
 _log = logging.getLogger("rimrock")
 _LOG_TYPE = "application/vnd.rimrock.log"
+_WITHOUT_LOG = ("LOG_NOT_STARTED", "LOG_GONE", "LOG_UNREACHABLE")
 _PATIENCE_SECONDS = 30
 # Longer than an agent's grace period.
 _STOP_SECONDS = 10
@@ -63,7 +64,7 @@ class Run:
         return self
 
     def wait(self, timeout: float | None = None, *, check: bool = True) -> Run:
-        """Returns the run when it has ended, however long the control plane is away meanwhile.
+        """Returns the run when it has ended, however long the control plane is unreachable.
 
         With `check`, it raises RunFailedError unless the run has succeeded. After `timeout`
         seconds it raises TimeoutError, and the run continues. Ctrl-C kills a run from `submit`,
@@ -99,7 +100,16 @@ class Run:
         """
         numbers = range(1, self.info["instances"] + 1) if instance is None else [instance]
         query = {"stream": stream, "tail": tail, "attempt": attempt, "task": task}
-        pieces = (data for it in numbers for data in self._read({**query, "instance": it}))
+        pieces: list[bytes] = []
+        for number in numbers:
+            try:
+                pieces += self._read({**query, "instance": number})
+            except RimrockError as error:
+                # One instance without a log must not hide the others.
+                if len(numbers) == 1 or error.server_code not in _WITHOUT_LOG:
+                    raise
+                if error.server_code != "LOG_NOT_STARTED":
+                    _log.warning("%s", error)
         return b"".join(pieces).decode(errors="replace")
 
     def follow(
@@ -157,7 +167,11 @@ class Run:
                         if progress["state"] in ("EXITED", query.get("follow") or "CURRENT"):
                             return
             except RimrockError as error:
-                may_write = query.get("follow") and error.server_code != "LOG_UNREACHABLE"
+                if start and error.server_code == "LOG_NOT_STARTED":
+                    # Its agent is restarting. The caller would begin again at the first line.
+                    error.code = "UNAVAILABLE"
+                has_ended = error.server_code in ("LOG_UNREACHABLE", "BUCKET_FAILED")
+                may_write = query.get("follow") and not has_ended
                 patience.pause(error, math.inf if may_write else seconds)
 
     def _await_end(self, seconds: float) -> None:
@@ -239,6 +253,9 @@ class _Patience:
         """Raises `error` if a retry cannot help, or if the outage has lasted for `seconds`."""
         now = time.monotonic()
         self._since = self._since if self._failures else now
+        # A sign-in page or an untrusted certificate does not go away as an outage does.
+        if isinstance(error, InterceptedError):
+            seconds = min(seconds, _PATIENCE_SECONDS)
         if not error.retryable or now - self._since >= seconds:
             raise error
         self._failures += 1

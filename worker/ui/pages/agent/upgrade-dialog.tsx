@@ -20,10 +20,12 @@ export function UpgradeDialog(agent: NamedAgent & Pick<ListedAgent, "rimrock_ver
   const planned = useRef<UpgradePlan>(null);
   const read = useRead(
     async () => {
-      // Planning downloads the whole agent, so it happens once.
-      planned.current ??= await planUpgrade(operator, { agents: [id] });
-      const plan = planned.current;
-      return { sha256: plan.sha256, outcome: (await plan.preview())[0] };
+      const plan = planned.current ?? (await planUpgrade(operator, { agents: [id] }));
+      const [outcome] = await plan.preview();
+      // Planning downloads the whole agent, so it is repeated only while this agent is not ready.
+      planned.current =
+        outcome?.result === "OUTDATED" || outcome?.result === "CURRENT" ? plan : null;
+      return { sha256: plan.sha256, outcome };
     },
     // An upgrade that another tab has started restarts the agent twice.
     { on: isRunning ? [] : { types: ["agent"], agent: id } },
