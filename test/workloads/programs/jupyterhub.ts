@@ -11,13 +11,13 @@ const FILES = "http://client:8000/user/alice/api/contents";
 export const jupyterhub: Workload = {
   name: "jupyterhub",
   machines: 1,
-  sharedDirectory: "/home",
+  sharedDirectory: "/data",
   async prove(site) {
     for (const machine of [site.client, ...site.machines])
-      await machine.sh("useradd -u 4001 -s /bin/bash alice");
-    await site.sh(`install -d -o alice /home/alice; echo hello >/home/alice/note.txt
-      rimrock token create --kind framework --principal alice >/home/alice/token
-      unset RIMROCK_TOKEN XDG_CONFIG_HOME; runuser -u alice -- rimrock login $RIMROCK_MASTER --token-file /home/alice/token
+      await machine.sh("useradd -u 4001 -d /data/alice -s /bin/bash alice");
+    await site.sh(`install -d -o alice /data/alice; echo hello >/data/alice/note.txt
+      rimrock token create --kind framework --principal alice >/data/alice/token
+      unset RIMROCK_TOKEN XDG_CONFIG_HOME; runuser -u alice -- rimrock login $RIMROCK_MASTER --token-file /data/alice/token
       echo '${TEST_SETTINGS}' >>jupyterhub_config.py`);
     site.start(
       `unset RIMROCK_TOKEN XDG_CONFIG_HOME; exec >/tmp/hub.log 2>&1\n${commandsOf("jupyterhub", "Deploy")}`,
