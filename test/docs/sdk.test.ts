@@ -112,7 +112,7 @@ function referenceOf(folder: string, program: ReturnType<typeof getProgramFromFi
 
   const exported = checker
     .getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(`${folder}index.ts`)))
-    .map((alias) => [alias.name, checker.getAliasedSymbol(alias)])
+    .map((it) => [it.name, it.valueDeclaration ? it : checker.getAliasedSymbol(it)])
     .sort(([a], [b]) => a.localeCompare(b, "en"));
   const kindOf = ([, { declarations, valueDeclaration }]) => {
     const [node] = declarations;
