@@ -86,7 +86,7 @@ test("an unconfigured authority is not trusted, even through a proxy", async () 
   const outward = new Outward({ keepAlive: false });
   const poster = createPoster(new URL(`https://${HOST}:${port}`), outward);
   expect(await poster.post("/", "{}", postOptions)).toMatchObject({
-    error: { code: "UNREACHABLE", errno: "UNABLE_TO_VERIFY_LEAF_SIGNATURE" },
+    error: { code: "UNREACHABLE", errno: "UNABLE_TO_GET_ISSUER_CERT_LOCALLY" },
   });
   poster.close();
 });
@@ -97,7 +97,7 @@ test("agent and command trust the system's authorities; a damaged one does no ha
   const url = `https://${HOST}:${port}`;
   const answer = (): Promise<Response> =>
     outwardTransport().send(new Request(url), AbortSignal.timeout(5_000));
-  await expect(answer()).rejects.toThrow(/verify the first certificate/);
+  await expect(answer()).rejects.toThrow(/get local issuer certificate/);
   vi.stubEnv("SSL_CERT_FILE", authority.caFile);
   expect((await answer()).status).toBe(200);
   const broken = join(folder, "broken.pem");
@@ -250,7 +250,7 @@ test("the SDK's own requests use the proxy and the certificates too", async () =
     );
   expect(await echo(authority.ca)).toBe("hi");
   expect(proxy.asked).toEqual([`CONNECT ${HOST}:${port}`]);
-  await expect(echo()).rejects.toThrow(/verify the first certificate/);
+  await expect(echo()).rejects.toThrow(/get local issuer certificate/);
 });
 
 test("the command's transport is ended by its signal, before and within an answer", async () => {

@@ -58,7 +58,10 @@ test("agent and command work behind a proxy, with a private certificate authorit
 
   const lost = rimrock(["agent", "list", "--master", master], { env });
   expect(await lost.ended).toBe(1);
-  expect(textOf(lost)).toMatch(/certificate|UNABLE_TO_VERIFY/i);
+  expect(textOf(lost)).toMatch(/certificate.*RIMROCK_CA/);
+  const untrusting = startAgent(master, newFolder(), [], env);
+  await expect.poll(() => textOf(untrusting)).toMatch(/cannot connect.*RIMROCK_CA/);
+  untrusting.child.kill();
 
   const given = ["--ca", authority.caFile];
   const agent = startAgent(master, newFolder(), [...given, "--resources", "cpus:1;mem:256"], env);
