@@ -32,6 +32,10 @@ describe.skipIf(needs.missing)(needs.title("a Python executor"), () => {
     expect(get_frameworks?.frameworks ?? []).toEqual([]);
   });
 
+  test("cancels at a shutdown also the calls that a worker has got in advance", async () => {
+    await run("canceled");
+  });
+
   test("runs the guide's example", async () => {
     const [example] = blocksOf("docs/guides/python-client.md", "python").filter((it) =>
       it.includes("client.executor("),

@@ -98,6 +98,17 @@ def usual():
         pool.submit(int)
 
 
+def canceled():
+    with executor(max_workers=1) as pool:
+        # The worker pauses until results are delivered.
+        assert sum(map(len, pool.map(bytes, [1 << 20] * 12))) == 12 << 20
+        list(pool.map(int, range(3000)))
+        futures = [pool.submit(time.sleep, 2) for _ in range(200)]
+        futures[0].result()
+        pool.shutdown(cancel_futures=True)
+    assert sum(not it.cancelled() and it.exception() is None for it in futures) < 10
+
+
 def without_workers():
     for options in ({"max_workers": 0}, {"mem": "much"}, {"cpus": -1}):
         with raises(ValueError, f"{next(iter(options))} must be"):

@@ -107,7 +107,7 @@ class Client:
 
         `instances` or `each` make an array, and `gang={}` starts its instances together.
         `files` are local files and folders for the sandbox, or a dictionary from names in the
-        sandbox to paths or bytes. Of folders, it omits hidden and git-ignored entries.
+        sandbox to paths or bytes. Hidden and git-ignored files in folders are omitted.
         Repeating a call with the same `key`, even in another process, returns the first run.
         """
         for name in options:

@@ -72,7 +72,7 @@ def _archive(files: Files) -> bytes:
             raise _refused(f"{entry.name} is a pipe or a device")
         if entry.issym() and _leaves(posixpath.relpath(entry.name, name), entry.linkname):
             raise _refused(
-                f"the link {entry.name} leads out of its folder; name its target instead"
+                f"the link {entry.name} points outside its folder; name its target instead"
             )
         if entry.name in seen and not entry.isdir():
             raise _refused(f"two files are named {entry.name}")

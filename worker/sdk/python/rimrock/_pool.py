@@ -58,8 +58,10 @@ class PoolExecutor(Executor):
     prints goes to its task's log, which `rimrock logs TASK` shows.
 
     A pickled call, a result, and `files` may each have 64 MiB. A call runs again if its worker is
-    lost. One that crashes its worker three times fails with RuntimeError. If workers cannot start,
-    all calls fail with BrokenExecutor. The logger "rimrock" warns when calls have no worker.
+    lost. One that crashes its worker three times fails with RuntimeError. If no worker has ever
+    started, all calls fail with BrokenExecutor. The logger "rimrock" warns when calls have no
+    worker. A worker gets about a second of calls in advance, which `cancel()` cannot stop.
+    Results are pickles, so this program trusts the agents that run its workers.
 
     The program waits for its calls before it exits, except after Ctrl-C. If it is killed or cut
     off, its workers end after `silence_seconds`. A worker that is silent for as long is replaced.
@@ -84,9 +86,10 @@ class PoolExecutor(Executor):
         try:
             import cloudpickle  # type: ignore[import-not-found,import-untyped,unused-ignore]
         except ModuleNotFoundError as error:
-            message = "an executor needs the extra 'executor'. Run: pip install cloudpickle"
+            message = "an executor needs cloudpickle. Run: pip install cloudpickle"
             raise ModuleNotFoundError(message, name=error.name) from None
         self._dumps: Callable[[object], bytes] = cloudpickle.dumps
+        sources = sorted(Path(cloudpickle.__file__).parent.glob("*.py"))
         script = Path(sys.argv[0] if sys.argv else "").stem[:40]
         launch = Launch(
             name=re.sub(r"[^\w-]", "_", script, flags=re.ASCII)
@@ -96,7 +99,7 @@ class PoolExecutor(Executor):
             image=image,
             python=python,
             env=dict(env or {}),
-            archives=[pack(files), pack([Path(cloudpickle.__file__).parent])],
+            archives=[pack(files), pack({f"cloudpickle/{it.name}": it for it in sources})],
             max_workers=max_workers,
             worker_seconds=worker_seconds,
             silence_seconds=silence_seconds,
@@ -106,7 +109,11 @@ class PoolExecutor(Executor):
         self._function = b""
         self._manager = Manager(api, launch)
         atexit.register(self._at_exit)
-        self._manager.has_started.wait()
+        try:
+            self._manager.has_started.wait()
+        except KeyboardInterrupt:
+            self._interrupt()
+            raise
         if self._manager.failure:
             raise BrokenExecutor(self._manager.failure)
 
@@ -158,6 +165,7 @@ class PoolExecutor(Executor):
             queued = list(manager.queue.values()) if cancel_futures else []
         for call in queued:
             call.future.cancel()
+        manager.cancels_queued |= cancel_futures
         manager.has_news.set()
         if wait:
             if threading.current_thread() is manager.thread:

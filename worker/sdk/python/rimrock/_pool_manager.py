@@ -10,7 +10,7 @@ import sys
 import threading
 import time
 from collections import OrderedDict, deque
-from concurrent.futures import BrokenExecutor, Future
+from concurrent.futures import BrokenExecutor, CancelledError, Future
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
@@ -54,7 +54,7 @@ class Call:
     arguments: bytes
     crashes: int = 0
     #: The most calls that its worker may have. It shrinks until a call that kills workers is alone.
-    company: int = _AHEAD_CALLS_MAX
+    max_calls: int = _AHEAD_CALLS_MAX
 
 
 @dataclass(eq=False)
@@ -69,21 +69,24 @@ class _Worker:
     crashed_at: float = -math.inf
     calls: dict[int, Call] = field(default_factory=dict)
     function: bytes = b""
-    company: int = _AHEAD_CALLS_MAX
+    max_calls: int = _AHEAD_CALLS_MAX
     #: The recent mean duration of its calls, and how many calls it has been measured on.
     call_seconds: float = 0.0
     measured: int = 0
 
     def window(self) -> int:
         ahead = round(_AHEAD_SECONDS / max(self.call_seconds, 1e-6))
-        return min(1 + min(ahead, 8 * self.measured), self.company)
+        return min(1 + min(ahead, 8 * self.measured), self.max_calls)
 
 
 class Manager:
     def __init__(self, api: Api, launch: Launch) -> None:
         self._api, self._launch = api, launch
-        #: Guards `queue`, and the changes of `state` and `failure`.
-        self.lock = threading.Lock()
+        #: Guards `queue`, and the changes of `state` and `failure`. It is reentrant, because
+        #: the garbage collector may cancel the futures of an abandoned `map` at any point.
+        self.lock = threading.RLock()
+        #: Cancels the calls that come back from workers, which count as running already.
+        self.cancels_queued = False
         self.queue: OrderedDict[int, Call] = OrderedDict()
         self.state: Literal["OPEN", "DRAINING", "ABORTED"] = "OPEN"
         self.failure: str | None = None
@@ -161,8 +164,8 @@ class Manager:
                     log.warning("%d calls are waiting for a worker: %s", len(self.queue), reason)
                 explained = cause
             was_waiting = is_waiting
-        # Otherwise the master removes the framework after its failover timeout.
-        if self._reader.is_alive():
+        # If this fails, the master removes the framework after its failover timeout.
+        if self._framework_id:
             with suppress(RimrockError):
                 self._scheduler.teardown()
 
@@ -191,7 +194,10 @@ class Manager:
         finally:
             for worker in list(self._workers.values()):
                 self._remove(worker)
-            while call := self._next_call(company=0):
+            if self.queue:
+                # A program that is exiting reads no future.
+                log.warning("%d calls have failed: %s", len(self.queue), self.failure)
+            while call := self._next_call(max_calls=0):
                 call.future.set_exception(BrokenExecutor(self.failure))
             self._has_ended.set()
             self._watcher.join(_END_SECONDS)
@@ -243,8 +249,13 @@ class Manager:
         elif event["type"] == "DISCONNECTED":
             self._is_connected = False
         elif event["type"] == "MESSAGE":
-            if worker := self._workers.get(event["executor_id"]["value"]):
-                for kind, *fields in worker.channel.receive(event["data"], now):
+            worker = self._workers.get(event["executor_id"]["value"])
+            # A message has pickles, so only the worker's own agent may send it.
+            if worker and event["agent_id"] == worker.agent_id:
+                records = worker.channel.receive(event["data"], now)
+                # Each returned call goes to the head of the queue, so the oldest must come last.
+                returned = [it for it in reversed(records) if it[0] == "RETURNED"]
+                for kind, *fields in [it for it in records if it[0] != "RETURNED"] + returned:
                     if worker.id in self._workers:
                         self._receive(worker, kind, fields, now)
         elif event["type"] == "UPDATE":
@@ -262,8 +273,8 @@ class Manager:
 
     def _receive(self, worker: _Worker, kind: str, fields: list[Any], now: float) -> None:
         if kind == "READY" and fields[0] != sys.version_info[:2]:
-            kind, fields = "UNFIT", ["It has Python {}.{}".format(*fields[0])]
-        if kind == "UNFIT":
+            kind, fields = "START_FAILED", ["It has Python {}.{}".format(*fields[0])]
+        if kind == "START_FAILED":
             self._scheduler.shutdown(worker.agent_id, worker.id)
             self._fail_start(worker, fields[0], now)
         elif kind == "READY":
@@ -282,24 +293,29 @@ class Manager:
             self._requeue(worker.calls.pop(fields[0]))
 
     def _deal(self, now: float) -> None:
+        while self.cancels_queued and (call := self._next_call(max_calls=0)):
+            call.future.set_exception(CancelledError())
         workers = [it for it in self._workers.values() if it.state != "LEAVING"]
         total = self._count_calls()
         for worker in sorted(workers, key=lambda it: len(it.calls)):
             if worker.state == "STARTING":
                 continue
+            if not worker.function and len(worker.channel.unconfirmed) >= _AHEAD_BYTES_MAX:
+                # It still receives `files`, which is no idle time.
+                worker.ready_at = worker.busy_at = now
             is_expired = now - worker.ready_at > self._launch.worker_seconds and worker.function
             if not worker.calls:
-                worker.company = _AHEAD_CALLS_MAX
+                worker.max_calls = _AHEAD_CALLS_MAX
             while (
                 not is_expired
                 and len(worker.calls) < min(worker.window(), total / len(workers))
                 and len(worker.channel.unconfirmed) < _AHEAD_BYTES_MAX
-                and (call := self._next_call(company=len(worker.calls) + 1))
+                and (call := self._next_call(max_calls=len(worker.calls) + 1))
             ):
                 function = None if call.function == worker.function else call.function
                 worker.channel.put("CALL", call.id, function, call.arguments)
                 worker.calls[call.id], worker.function = call, call.function
-                worker.company = min(worker.company, call.company)
+                worker.max_calls = min(worker.max_calls, call.max_calls)
             is_over = self.state == "DRAINING" and not total
             if worker.calls:
                 worker.busy_at = now
@@ -307,9 +323,9 @@ class Manager:
                 worker.state = "LEAVING"
                 worker.channel.put("QUIT")
 
-    def _next_call(self, company: int) -> Call | None:
+    def _next_call(self, max_calls: int) -> Call | None:
         with self.lock:
-            while self.queue and next(iter(self.queue.values())).company >= company:
+            while self.queue and next(iter(self.queue.values())).max_calls >= max_calls:
                 _, call = self.queue.popitem(last=False)
                 if call.future.running() or call.future.set_running_or_notify_cancel():
                     return call
@@ -378,7 +394,7 @@ class Manager:
             self._blame(worker.calls.popitem()[1], worker, cause)
         elif is_crash:
             for call in worker.calls.values():
-                call.company = max(1, count // 8)
+                call.max_calls = max(1, count // 8)
         self._remove(worker)
 
     def _remove(self, worker: _Worker) -> None:

@@ -1,8 +1,9 @@
 # A pool's worker: a custom executor with one task, which passes calls to a child process.
 #
 # It receives ("FILES", *archives), ("CALL", id, function or None for the last one, arguments) and
-# ("QUIT",). It sends ("READY", Python version), ("UNFIT", cause), and for each call one of
-# ("DONE", id, seconds, pickle, traceback or None), ("CRASHED", id, cause) and ("RETURNED", id).
+# ("QUIT",). It sends ("READY", Python version), ("START_FAILED", cause), and for each call
+# one of ("DONE", id, seconds, pickle, traceback or None), ("CRASHED", id, cause)
+# and ("RETURNED", id).
 from __future__ import annotations
 
 import io
@@ -25,6 +26,8 @@ from ._pool_channel import Channel
 _RETURN_SECONDS = 3.0
 # Results share a message for this long, as long as the worker has enough to do.
 _BATCH_SECONDS = 0.2
+# Calls pause while so many bytes of results wait for the network, or they would fill the memory.
+_BACKLOG_BYTES = 4 << 20
 
 
 class _Call(NamedTuple):
@@ -105,7 +108,7 @@ class Worker:
                         for archive in fields:
                             _extract(archive)
                     except OSError as error:
-                        self._channel.put("UNFIT", f"It cannot store `files`: {error}")
+                        self._channel.put("START_FAILED", f"It cannot store `files`: {error}")
                 else:
                     self._end("TASK_FINISHED", "The pool has released the worker")
 
@@ -120,8 +123,11 @@ class Worker:
             command = [sys.executable, "-u", sys.argv[0], "call", str(other_end.fileno())]
             self._child = child = subprocess.Popen(command, pass_fds=[other_end.fileno()])
             other_end.close()
-            function = None
+            function, fresh_bytes = None, 0
             while True:
+                if fresh_bytes > _BACKLOG_BYTES:
+                    self._await_delivery()
+                    fresh_bytes = 0
                 while (call := self._next_call(arrived_before=float("inf"))) is None:
                     self._has_calls.wait()
                     self._has_calls.clear()
@@ -133,7 +139,7 @@ class Worker:
                     outcome = pipe.recv()
                 except (EOFError, OSError):
                     break
-                function = call.function
+                function, fresh_bytes = call.function, fresh_bytes + len(outcome[0])
                 self._report("DONE", call.id, time.monotonic() - started_at, *outcome)
             pipe.close()
             child.kill()
@@ -141,6 +147,11 @@ class Worker:
             cause = f"exited with {code}" if code >= 0 else f"got signal {-code}"
             hint = ", as when it exceeds `mem`" if code == -9 else ""
             self._report("CRASHED", call.id, f"Its process {cause}{hint}")
+
+    def _await_delivery(self) -> None:
+        self._has_news.set()
+        while self._outcomes or len(self._channel.unconfirmed) > _BACKLOG_BYTES:
+            time.sleep(0.01)
 
     def _report(self, *outcome: object) -> None:
         # The end of the worker is not the call's fault.
