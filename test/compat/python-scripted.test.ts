@@ -245,6 +245,16 @@ scheduler.kill("t"); scheduler.revive(); scheduler.teardown(); scheduler.teardow
     expect(err).toEqual(["REVIVE was not sent: the subscription has ended"]);
   });
 
+  test("does not come back for a kill after stop(), which hands the framework over", async () => {
+    const master = await startScriptedServer();
+    const body = `for event in scheduler.subscribe(): scheduler.stop()\nscheduler.kill("t")`;
+    const { err } = await program(master.url, body);
+    expect([master.types(), err]).toEqual([
+      ["SUBSCRIBE"],
+      [expect.stringMatching(/^KILL was not/)],
+    ]);
+  });
+
   test("does not come back to tear down its successor", async () => {
     const master = await startScriptedServer();
     const body = `try:\n  for event in scheduler.subscribe(): scheduler.revive()

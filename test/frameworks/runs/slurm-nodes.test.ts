@@ -32,7 +32,7 @@ test("features in brackets select a node, unless several nodes would have to agr
   expect(await submit("-C [k80|a100]&a100")).toBe("a100");
   expect(await submit("-N2 -C [a100|v100]")).toContain("only for a job with one node");
   expect(await submit("-N2 -C (a100|v100)")).toBe("a100,v100");
-  expect(await submit("-C [a100*1&v100*1]")).toContain("without counts");
+  expect(await submit("-C [a100*1&v100*1]")).toContain("counts, and & in brackets, are not");
 });
 
 test("a list may have 370 numbered nodes, and a longer one is rejected", async () => {

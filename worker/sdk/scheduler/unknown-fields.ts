@@ -19,8 +19,11 @@ export function warnOfUnknownFields(call: object, warned: Set<string>): void {
     if (type.kind !== "MESSAGE" && type.kind !== "MAP") return;
     if (Array.isArray(value)) for (const each of value) visit(each, type, path);
     if (!isObject(value)) return;
-    for (const [key, part] of Object.entries(value)) {
-      const inner = type.kind === "MAP" ? type.value : typesOf(type.name).get(key);
+    const types = type.kind === "MAP" ? undefined : typesOf(type.name);
+    for (const key of Object.keys(value)) {
+      const [part, inner] = [value[key], type.kind === "MAP" ? type.value : types?.get(key)];
+      // Every call passes here, and most fields are known scalars.
+      if (inner !== undefined && typeof part !== "object") continue;
       const field = `${path}.${key}`;
       if (inner !== undefined) visit(part, inner, field);
       else if (part !== undefined && !warned.has(field)) {

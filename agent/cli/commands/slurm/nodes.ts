@@ -113,7 +113,7 @@ function wishOf({ given }: Line): Wish {
       invalid(
         "constraint",
         constraint,
-        "a form such as a&b, a|b, [a|b] or (a|b)&c, without counts",
+        "a form such as a&b, a|b, [a|b] or (a|b)&c; counts, and & in brackets, are not supported",
       );
     return names;
   });

@@ -76,7 +76,7 @@ class Scheduler:
         self._requests_pending = 0
         self._unhandled: set[str] = set()
         self._handled: dict[str, None] = {}
-        self._is_tearing_down = self._is_removed = False
+        self._is_tearing_down = self._is_removed = self._was_stopped = False
         if "id" in framework:
             self._reconciliation.alive[PROBE] = None
 
@@ -89,6 +89,8 @@ class Scheduler:
         try:
             if not self._outlives_block and connection.live and not connection.is_stopping:
                 self.teardown()
+            elif not self._outlives_block and self.framework_id and not connection.is_stopping:
+                log.warning("not connected, so the tasks may run until the failover timeout")
         finally:
             self._disconnect()
         connection.raise_failure()
@@ -104,6 +106,7 @@ class Scheduler:
         After `timeout` seconds without an event, it yields a TIMEOUT event. Leaving the loop
         disconnects, except in a `with` statement. After that, `kill`, `shutdown` and `teardown`
         connect once more and wait for the response, and other calls log that they were not sent.
+        After `stop`, only `teardown` does that.
         """
         connection = self._connection
         connection.start()
@@ -280,6 +283,7 @@ class Scheduler:
 
     def stop(self) -> None:
         """Ends the event loop. The tasks keep running for the framework's `failover_timeout`."""
+        self._was_stopped = True
         self._connection.stop()
 
     def _call(
@@ -290,7 +294,11 @@ class Scheduler:
     def _end_tasks(self, kind: str, **fields: object) -> PendingCall:
         body = _encode_call(kind, fields) if fields else encode({"type": kind})
         with self._lock:
-            if self._is_removed or not self._connection.was_left:
+            # After `stop`, another scheduler may have taken over, and a kill must not displace it.
+            may_connect = self._connection.was_left and (
+                kind == "TEARDOWN" or not self._was_stopped
+            )
+            if self._is_removed or not may_connect:
                 return self._calls.send(body, "ALWAYS")
             subscribe = encode(self._subscribe_call())
         # A second subscription would displace the first.
