@@ -19,7 +19,7 @@ test("spare CPUs are shown apart from allocated ones", async () => {
   expect(await rimrock("role list")).toMatch(/batch .* 75% of cpus \(3 spare\) +3 spare/);
   expect(await rimrock("framework list")).toMatch(/batch +3 spare/);
   expect(await rimrock("ps")).toMatch(/x-1 +TASK_RUNNING +1 spare/);
-  expect(await rimrock("usage")).toMatch(/CPUS REVOCABLE-H.*batch +0 +\S+ +0\.3/s);
+  expect(await rimrock("usage")).toMatch(/SPARE CPUS-H.*batch +0 +\S+ +0\.3/s);
   const { text } = await cluster.request("GET", "/metrics");
   expect(text).toContain('rimrock_resource_allocated{resource="cpus",unit="core"} 4\n');
   expect(text).toContain('rimrock_resource_allocated{resource="cpus_revocable",unit="core"} 3\n');
