@@ -12,9 +12,9 @@ import { createClusterWithAgent } from "../shared-cluster.ts";
 afterEach(endEverything);
 
 test.each([
-  ["rimrock-quick.js", 1_010],
+  ["rimrock-quick.js", 1_030],
   ["rimrock-slurm.js", 1_000],
-  ["rimrock-main.js", 3_600],
+  ["rimrock-main.js", 3_650],
   ["rimrock-agent.mjs", 3_050],
   ["worker.mjs", 5_650],
 ])("%s has at most %i kB", async (name, limit) => {

@@ -90,19 +90,19 @@ export const journeys: Journeys = {
     const { dialog } = handsOn(page);
     const running = (hostname: string) =>
       expect
-        .poll(() => services.get("/ledger"), { timeout: 90_000 })
+        .poll(() => services.get("/invoices"), { timeout: 90_000 })
         .toMatchObject({ instances: [{ hostname, state: "running" }] });
-    const { id } = await scene.addAgent("old-1", "ledger");
+    const { id } = await scene.addAgent("old-1", "invoices");
     await services.deploy({
-      name: "ledger",
+      name: "invoices",
       command: "[ -e data/rows ] || echo $MESOS_TASK_ID $$ >data/rows; exec sleep 86400",
       volumes: [{ name: "data", size: 8 }],
-      ...{ cpus: 0.01, mem: 32, constraints: [["rack", "IS", "ledger"]] },
+      ...{ cpus: 0.01, mem: 32, constraints: [["rack", "IS", "invoices"]] },
     });
     await running("old-1");
-    const heir = await scene.addAgent("heir-1", "ledger");
+    const heir = await scene.addAgent("heir-1", "invoices");
     const rows = async () => {
-      const { id: volume } = await volumes.get("/ledger");
+      const { id: volume } = await volumes.get("/invoices");
       const archive = new Response(await volumes.download(volume, { live: true }));
       const input = Buffer.from(await archive.arrayBuffer());
       return execFileSync("tar", ["-xzO"], { input, encoding: "utf8" });
@@ -119,11 +119,11 @@ export const journeys: Journeys = {
     await dialog.getByText("pinned by its persistent volume").waitFor();
     expect(await button(page, "Mark gone and stop 1 task").isDisabled()).toBe(true);
     release();
-    await dialog.getByText(/This gives up the volume .* of \/ledger/).waitFor();
+    await dialog.getByText(/This gives up the volume .* of \/invoices/).waitFor();
     await inspect("agent-gone");
     await button(page, "Retire it instead").click();
     await dialog.getByLabel("Move volumes to").selectOption("heir-1");
-    await dialog.getByText(/Move the volume .* to heir-1. This pauses \/ledger/).waitFor();
+    await dialog.getByText(/Move the volume .* to heir-1. This pauses \/invoices/).waitFor();
     await dialog.getByText("Choosing Retire again is safe").waitFor();
     await dialog.getByLabel("to confirm").fill("old-1");
     await inspect("agent-retire");
@@ -141,7 +141,7 @@ export const journeys: Journeys = {
     await running("heir-1");
     expect(await rows()).toBe(written);
 
-    await services.delete("/ledger", { keep_volumes: true });
+    await services.delete("/invoices", { keep_volumes: true });
     await visit(`agents/${heir.id}`);
     await shows(page, "active", 0);
     await button(page, "Retire…").click();
