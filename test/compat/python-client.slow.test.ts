@@ -104,7 +104,11 @@ run = client.submit("echo first; exec sleep 60", instances=2, parallel=1)
 next(run.follow())
 print(run.logs(), end="")
 run.kill().wait(check=False)`);
-    expect(out).toEqual(["['repo/app', 'out/a/b']", expect.stringContaining("points outside"), "first"]);
+    expect(out).toEqual([
+      "['repo/app', 'out/a/b']",
+      expect.stringContaining("points outside"),
+      "first",
+    ]);
   });
 
   test("mistakes are refused, and start nothing", async () => {
