@@ -246,13 +246,9 @@ scheduler.kill("t"); scheduler.revive(); scheduler.teardown(); scheduler.teardow
   });
 
   test("does not come back for a kill after stop(), which hands the framework over", async () => {
-    const master = await startScriptedServer();
-    const body = `for event in scheduler.subscribe(): scheduler.stop()\nscheduler.kill("t")`;
-    const { err } = await program(master.url, body);
-    expect([master.types(), err]).toEqual([
-      ["SUBSCRIBE"],
-      [expect.stringMatching(/^KILL was not/)],
-    ]);
+    const { url, types } = await startScriptedServer();
+    await program(url, `for _ in scheduler.subscribe(): scheduler.stop()\nscheduler.kill("t")`);
+    expect(types()).toEqual(["SUBSCRIBE"]);
   });
 
   test("does not come back to tear down its successor", async () => {

@@ -325,9 +325,17 @@ class Manager:
 
     def _next_call(self, max_calls: int) -> Call | None:
         with self.lock:
-            while self.queue and next(iter(self.queue.values())).max_calls >= max_calls:
-                _, call = self.queue.popitem(last=False)
-                if call.future.running() or call.future.set_running_or_notify_cancel():
+            while self.queue:
+                try:
+                    call = next(iter(self.queue.values()))
+                except (StopIteration, RuntimeError, KeyError):
+                    continue  # The garbage collector has canceled a call meanwhile.
+                if call.max_calls < max_calls:
+                    break
+                future = call.future
+                if self.queue.pop(call.id, None) and (
+                    future.running() or future.set_running_or_notify_cancel()
+                ):
                     return call
         return None
 

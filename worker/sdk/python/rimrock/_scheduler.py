@@ -87,9 +87,10 @@ class Scheduler:
     def __exit__(self, *_: object) -> None:
         self._is_in_block, connection = False, self._connection
         try:
-            if not self._outlives_block and connection.live and not connection.is_stopping:
+            tears_down = not self._outlives_block and not connection.is_stopping
+            if tears_down and connection.live:
                 self.teardown()
-            elif not self._outlives_block and self.framework_id and not connection.is_stopping:
+            elif tears_down and connection.was_subscribed and not connection.is_closed:
                 log.warning("not connected, so the tasks may run until the failover timeout")
         finally:
             self._disconnect()
