@@ -18,6 +18,7 @@ test("compatibility and access control stay in the first tier, unless they need 
     "test/compat/cpp/library.slow.test.ts",
     JAVA,
     GO,
+    "test/compat/outward/clients.slow.test.ts",
     "test/compat/python-mesos.slow.test.ts",
   ]);
 });

@@ -81,7 +81,6 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "compat/java-driver": [...MESOS_API, "agent/api/", "worker/sdk/java/", "test/compat/java/"],
   "compat/mesos-go": [...MESOS_API, "test/compat/mesos-go/"],
   "compat/outward/clients": ["agent/http-client/", "worker/sdk/", "test/compat/outward/"],
-  "compat/python-pool-faults": ["worker/sdk/python/", "worker/core/claim/", "test/compat/python/"],
   "compat/python-mesos": [
     ...MESOS_API,
     "agent/api/",
@@ -150,6 +149,11 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "agent/compose/images.ts",
     "agent/publish/build/",
     "worker/http/blobs/",
+  ],
+  "e2e/tasks/python-pool-faults": [
+    "worker/sdk/python/",
+    "worker/core/claim/",
+    "test/compat/python/",
   ],
   "e2e/tasks/large-image": ["worker/http/blobs/", "agent/publish/build/"],
   "e2e/failures/large-tasks": ["worker/durable/", "worker/relay/", "agent/host/link/"],

@@ -11,9 +11,18 @@ import { pipeline } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createServer } from "node:tls";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { Operator } from "../../worker/sdk/index.ts";
-import { createTeamToken } from "../../worker/sdk/team-token.ts";
-import { delayingProxy } from "../bench/delaying-proxy.ts";
+import { Operator } from "../../../worker/sdk/index.ts";
+import { createTeamToken } from "../../../worker/sdk/team-token.ts";
+import { delayingProxy } from "../../bench/delaying-proxy.ts";
+import {
+  installWithExecutor,
+  POOL_PROGRAMS,
+  SYSTEM_PYTHON,
+} from "../../compat/python/pool-venv.ts";
+import { makeAuthority } from "../../support/authority.ts";
+import { startImageRegistry } from "../../support/image-registry.ts";
+import { findProcesses } from "../../support/processes.ts";
+import { requirement } from "../../support/require.ts";
 import {
   atEnd,
   endEverything,
@@ -27,12 +36,7 @@ import {
   type TestCluster,
   type TestProcess,
   until,
-} from "../e2e/harness.ts";
-import { makeAuthority } from "../support/authority.ts";
-import { startImageRegistry } from "../support/image-registry.ts";
-import { findProcesses } from "../support/processes.ts";
-import { requirement } from "../support/require.ts";
-import { installWithExecutor, POOL_PROGRAMS, SYSTEM_PYTHON } from "./python/pool-venv.ts";
+} from "../harness.ts";
 
 const [cgroups, venv] = [requirement("cgroups"), requirement("python-venv")];
 const needs = cgroups.missing ? cgroups : venv;
