@@ -17,7 +17,9 @@ export type CallerKind =
   | "framework"
   | "agent"
   /** May only add machines. */
-  | "join";
+  | "join"
+  /** The runner of fleets. It may only report them and get their orders. */
+  | "fleet";
 
 /** A caller in an open realm is anonymous, and has none of these fields. */
 export interface Identity {

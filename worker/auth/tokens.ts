@@ -10,7 +10,15 @@ import { Secret } from "../std/secret.ts";
 import { DEPLOYMENT, type Keys, randomHex } from "./keys.ts";
 
 export const TOKEN_ISSUER = "rimrock";
-const KINDS: readonly CallerKind[] = ["admin", "operator", "viewer", "framework", "agent", "join"];
+const KINDS: readonly CallerKind[] = [
+  "admin",
+  "operator",
+  "viewer",
+  "framework",
+  "agent",
+  "join",
+  "fleet",
+];
 
 export interface TokenClaims {
   /** The cluster's id. */

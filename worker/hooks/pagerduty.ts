@@ -112,6 +112,7 @@ function subjectOf(message: HookMessage, kind = message.type.split(".")[0]): str
   if ("framework" in message) return `${kind}:${message.framework.id}`;
   if ("hook" in message) return `hook:${message.hook.name}`;
   if ("token" in message) return `token:${message.token.id}`;
+  if ("fleet" in message) return `${message.problem ?? kind}:${message.fleet.name}`;
   if ("problem" in message) return message.problem;
   if ("machine" in message) return `machine:${message.machine.hostname}/${message.machine.ip}`;
   return undefined;

@@ -19,6 +19,7 @@ export const KNOWN = {
   signaled: "terminated with signal ",
   backupCommand: "the backup's command ",
   noRepository: "there is no repository",
+  takenBack: "was taken back by its provider",
   /** Mesos' master refuses a subscription in the same words. */
   notAuthorized: "Not authorized",
 } as const;

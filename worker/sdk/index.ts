@@ -1,5 +1,6 @@
 /** The SDK's one entry, `rimrock/sdk`: what authors of frameworks import. */
 
+export type * as fleets from "../protocol/fleets.ts";
 export type { BodyOf, ParametersOf, ResponseOf, RouteName } from "../protocol/http/contract.ts";
 export type * as jobs from "../protocol/jobs/answers.ts";
 export type { Job, JobDefinition } from "../protocol/jobs/job.ts";

@@ -16,6 +16,7 @@ import type { Clock, ClockOptions } from "./clock.ts";
 import { Allocation, Backups, Clusters } from "./cluster.ts";
 import type { AccessOptions } from "./credentials.ts";
 import { SchedulerError } from "./error.ts";
+import { Fleets } from "./fleets.ts";
 import { Hooks } from "./hooks.ts";
 import { Jobs } from "./jobs.ts";
 import { type CallOptions, failure, MasterClient } from "./master-client.ts";
@@ -54,6 +55,8 @@ export class Operator extends UntypedCalls {
   readonly records: Records;
   /** Webhooks. */
   readonly hooks: Hooks;
+  /** Machines that start and stop on demand. */
+  readonly fleets: Fleets;
   /** One-off commands. */
   readonly runs: Runs;
   /** Scheduled jobs, and jobs that run after other jobs. */
@@ -101,6 +104,7 @@ export class Operator extends UntypedCalls {
     this.#routes = routes;
     this.records = new Records(routes, client);
     this.hooks = new Hooks(routes);
+    this.fleets = new Fleets(routes);
     this.runs = new Runs(routes);
     this.jobs = new Jobs(routes);
     this.services = new Services(routes);

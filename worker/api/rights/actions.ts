@@ -54,6 +54,10 @@ export type PlainAction =
         | "MANAGE_SECRETS"
         /** Ours: webhooks. */
         | "MANAGE_HOOKS"
+        /** Ours: reports fleets, which gives out join tokens. */
+        | "SYNC_FLEETS"
+        /** Ours: pauses, resumes and deletes fleets. */
+        | "MANAGE_FLEETS"
         /** Ours: makes a machine run the agent that the control plane serves. */
         | "UPGRADE_AGENT"
         /** Ours: exchanges a join token for a machine's identity. */

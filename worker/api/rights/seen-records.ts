@@ -92,6 +92,7 @@ function isSeen(
   if ("definition" in event) return seesDefinition(sees, event.definition);
   if ("offers" in event) return seesFramework(sees, event.offers.framework);
   if ("inverse_offer" in event) return seesFramework(sees, event.inverse_offer.framework);
+  if ("fleet" in event) return sees({ type: "VIEW_AGENT" });
   if ("machine" in event)
     return sees({ type: "GET_MAINTENANCE_SCHEDULE", machine: event.machine.hostname });
   if ("operation" in event) {

@@ -39,6 +39,8 @@ export const rights: { readonly [T in Question["type"]]: Right } = {
   MANAGE_ACCESS: { ...of(MANAGERS, "manage_access"), isOptional: true },
   MANAGE_SECRETS: { ...of(MANAGERS, "manage_secrets"), isOptional: true },
   MANAGE_HOOKS: { ...of(MANAGERS, "manage_hooks"), isOptional: true },
+  SYNC_FLEETS: { ...of([...MANAGERS, "fleet"], "manage_access"), isOptional: true },
+  MANAGE_FLEETS: of(OPERATORS, "drain_agents"),
   JOIN: of(["join"]),
   REGISTER_AGENT: of(["agent", "anonymous"], "register_agents"),
 

@@ -14,6 +14,7 @@ const DEFAULT_LIFETIME_SECONDS: { readonly [K in CallerKind]?: number } = {
   operator: 90 * DAY_SECONDS,
   viewer: 90 * DAY_SECONDS,
   framework: 0,
+  fleet: 0,
   join: 3_600,
 };
 /** A join token may stand on a command line, so it has to expire. */
@@ -27,7 +28,13 @@ export function parseTokenTerms(
 ): Result<TokenTerms, string> {
   const { description, uses, name_pattern: namePattern, attributes } = asked;
   const principal = asked.principal ?? (asked.kind === "join" ? "agent" : "");
-  const grant = parseGrant({ ...asked, principal }, ["operator", "viewer", "framework", "join"]);
+  const grant = parseGrant({ ...asked, principal }, [
+    "operator",
+    "viewer",
+    "framework",
+    "join",
+    "fleet",
+  ]);
   if (!grant.ok) return grant;
   if ([description, namePattern, attributes].some((text = "") => text.length > TEXT_LENGTH_MAX)) {
     return err(

@@ -13,15 +13,8 @@ import { machineOf, unavailabilityMessage } from "../facts/agent.ts";
 import { runsBatchWork, runsServices, wantsNotice } from "../facts/framework.ts";
 import { holdsResources } from "../facts/task.ts";
 import { refuseMs } from "../offer/refuse.ts";
-import type {
-  AgentRow,
-  ExecutorRow,
-  FrameworkRow,
-  InverseAnswerRow,
-  InverseOfferRow,
-  OfferRow,
-  TaskRow,
-} from "../state/rows.ts";
+import type { InverseAnswerRow, InverseOfferRow } from "../state/maintenance-rows.ts";
+import type { AgentRow, ExecutorRow, FrameworkRow, OfferRow, TaskRow } from "../state/rows.ts";
 import { clusterId, type MasterState, newSeq, takeNumber } from "../state/state.ts";
 import { inverseKey } from "../state/tables.ts";
 import { nanoseconds, sendEvent, type Turn } from "../state/turn.ts";

@@ -43,6 +43,8 @@ export function termsOf(
     ...(keepFor && { keepFor }),
     ...(keepFor && keep_if_finished && { keepIfFinished: true }),
     ...(spare && { spare }),
+    ...(endless && task.rimrock_terms?.every_agent && { everyAgent: true }),
+    ...(endless && task.rimrock_terms?.movable && { movable: true }),
     ...(unit && { unit }),
     ...(budget && { budget }),
     ...(budget && healthChecksOf(task).length > 0 && { hasHealthCheck: true }),

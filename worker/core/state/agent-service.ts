@@ -18,4 +18,6 @@ export interface DrainConfig {
   /** 64-bit nanoseconds as decimal text. Absent: each task's kill policy applies. */
   readonly maxGracePeriodNs?: string;
   readonly markGone: boolean;
+  /** Its fleet is stopping the machine, or has switched it off. A person's drain replaces this. */
+  readonly byFleet?: true;
 }

@@ -78,6 +78,10 @@ export interface TaskTerms {
   readonly keepIfFinished?: true;
   /** It asked for spare CPUs, so it yields to every claim, whichever CPUs it got. */
   readonly spare?: true;
+  /** Its service runs on every agent, so it keeps no machine of a fleet on. */
+  readonly everyAgent?: true;
+  /** A safe drain replaces it without a gap, so a fleet may move it to stop its machine. */
+  readonly movable?: true;
   /** When its time limit ends, counted from its launch. Custom executors enforce no limit. */
   readonly endsMs?: number;
 }

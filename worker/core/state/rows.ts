@@ -39,9 +39,11 @@ import type {
   TaskTerms,
 } from "./claim-rows.ts";
 import type { CommandRow } from "./command-rows.ts";
+import type { DemandRow, FleetMachineRow, FleetMembership, FleetRow } from "./fleet-rows.ts";
 import type { HookRow } from "./hook-rows.ts";
 import type { KeepRow, KeptRow } from "./kept-rows.ts";
 import type { KeptStatuses } from "./kept-statuses.ts";
+import type { InverseAnswerRow, InverseOfferRow, MachineRow } from "./maintenance-rows.ts";
 import type { RemovedSecrets, SecretRow, SecretUse } from "./secret-rows.ts";
 import type { BelowDueRow, PastUseRow, SharingSettings } from "./share-rows.ts";
 import type { SpareLeaseRow, SpareRow } from "./spare-rows.ts";
@@ -184,6 +186,7 @@ export interface AgentRow extends Row {
   readonly wasObstructed?: true | undefined;
   readonly connection: AgentConnection;
   readonly service: AgentService;
+  readonly fleet?: FleetMembership | undefined;
 }
 
 /** An agent that an operator marked gone, which may never return; the oldest rows go first. */
@@ -345,41 +348,6 @@ export interface RoleRow extends Row {
   readonly personLimit?: Quantities;
 }
 
-/** A machine in the maintenance schedule. */
-export interface MachineRow extends Row {
-  /** As the operator wrote them; at least one of the two is not empty. */
-  readonly hostname: string;
-  readonly ip: string;
-  readonly mode: "DRAINING" | "DOWN";
-  /** Machines with the same number share a window of the schedule. */
-  readonly window: number;
-  /** Nanoseconds as decimal text: 64 bits. No duration: for ever. */
-  readonly startNs: string;
-  readonly durationNs?: string;
-  /** While it is DOWN: the agents that were removed for that. */
-  readonly removedAgents?: readonly string[];
-}
-
-/** An outstanding inverse offer (volatile). */
-export interface InverseOfferRow extends Row {
-  readonly id: OfferId;
-  readonly frameworkId: FrameworkId;
-  readonly agentId: AgentId;
-  readonly createdMs: number;
-  /** Sent with `awaits_batch_work`. It is sent again when the agent's jobs and runs have ended. */
-  readonly awaitsBatchWork?: true | undefined;
-}
-
-/** A framework's last answer to an inverse offer. */
-export interface InverseAnswerRow extends Row {
-  readonly frameworkId: FrameworkId;
-  readonly agentId: AgentId;
-  readonly status: "ACCEPT" | "DECLINE";
-  readonly answeredMs: number;
-  /** Absent once the answer's filter has expired. */
-  readonly askAgainMs?: number;
-}
-
 /** An open stream of operator events (volatile): when its next heartbeat is due. */
 export interface SubscriberRow extends Row {
   readonly id: StreamId;
@@ -431,6 +399,9 @@ export interface Rows {
   kept: KeptRow;
   belowDue: BelowDueRow;
   pastUse: PastUseRow;
+  fleet: FleetRow;
+  fleetMachine: FleetMachineRow;
+  demand: DemandRow;
   plan: PlanRow;
   hold: HoldRow;
   inverseOffer: InverseOfferRow;
@@ -475,6 +446,9 @@ export const durable: { readonly [T in TableName]: (row: Rows[T]) => boolean } =
   kept: () => true,
   belowDue: () => true,
   pastUse: () => true,
+  fleet: () => true,
+  fleetMachine: () => true,
+  demand: () => true,
   plan: () => false,
   hold: () => false,
   inverseOffer: () => false,

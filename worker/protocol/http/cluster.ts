@@ -1,6 +1,7 @@
 /** The routes that operate a cluster. `contract.ts` explains the entries. */
 
 import type { BlobCommit, MissingBlob, OfBlob, OfRole, UnfinishedCommit } from "../blobs.ts";
+import type { FleetList, FleetOrders, FleetSync } from "../fleets.ts";
 import type * as link from "../link/messages.ts";
 import type { ProbeQuery, ProbeResult } from "../probe.ts";
 import type { AddedHook, HookAttempt, HookList, ListedHook } from "../records/hooks.ts";
@@ -130,6 +131,16 @@ export interface ClusterRoutes {
     query: OfBlob & { readonly part?: string | undefined };
     file: "application/octet-stream";
   };
+  /** List fleets, with each machine and the reason for its state */
+  "GET /fleets": { response: FleetList };
+  /** Report a runner's fleets, and get the machines that it must start and stop */
+  "POST /fleets/sync": { body: FleetSync; response: FleetOrders };
+  /** Pause a fleet: it starts no machines, but still stops idle ones */
+  "POST /fleets/:name/pause": { response: undefined };
+  /** Let a fleet start machines again */
+  "POST /fleets/:name/resume": { response: undefined };
+  /** Delete a fleet, once its machines have stopped */
+  "DELETE /fleets/:name": { response: undefined };
   /** List webhooks */
   "GET /hooks": { response: HookList };
   /** Add a webhook */

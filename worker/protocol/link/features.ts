@@ -5,3 +5,5 @@ export const SEEDS_ONCE_FEATURE = "seeds_once";
 export const ATTRIBUTES_FEATURE = "volume_attributes";
 /** It restores a volume from the name that it had in the backup. */
 export const FORMER_NAMES_FEATURE = "former_names";
+/** After a DRAIN with `report_uploads`, its standing says when all output is in the bucket. */
+export const REPORTS_UPLOADS_FEATURE = "reports_uploads";

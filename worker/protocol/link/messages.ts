@@ -159,6 +159,7 @@ export interface CommandApplyOperation {
 /** `rimrock.link.Command.Drain` */
 export interface CommandDrain {
   readonly config: mesos.DrainConfig;
+  readonly report_uploads?: boolean;
 }
 
 /** `rimrock.link.Command.Shutdown` */
@@ -386,6 +387,7 @@ export interface Standing {
   readonly number: number;
   readonly obstacle?: string;
   readonly leaves?: boolean;
+  readonly uploaded_after?: bigint;
 }
 
 /** `rimrock.link.StatusUpdate` */

@@ -55,6 +55,8 @@ export const ALERT_EVENTS = {
     ends: "hook.resolved",
     endedBy: ["hook.enabled", "hook.removed"],
   },
+  // Each kind of problem has its own alert, which `problem` names.
+  fleet: { begins: ["fleet.failing"], ends: "fleet.resolved" },
   token: { begins: ["token.expiring"], ends: "token.resolved" },
 } as const satisfies Readonly<Record<string, Alert>>;
 

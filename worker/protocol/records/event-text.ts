@@ -66,6 +66,7 @@ export function describeEvent(event: EventBody): string {
   const phrase = PHRASES[verb] ?? verb;
   if ("task" in event && event.preemption) return describePreemption(event.task, event.preemption);
   if ("task" in event) return describeTask(event.task, phrase);
+  if ("fleet" in event) return event.message;
   if ("message" in event && event.message) return event.message;
   if (event.type === "agent.disk_filling")
     return `The disk of agent ${nameOf(event.agent)} is ${event.agent.attributes[DISK_PRESSURE_ATTRIBUTE]} % full`;

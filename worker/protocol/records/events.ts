@@ -83,6 +83,20 @@ const verbs = {
   policy: ["changed"],
   hook: ["added", "disabled", "enabled", "removed", "expiring", "failing", "resolved"],
   token: ["expiring", "resolved"],
+  fleet: [
+    "added",
+    "updated",
+    "paused",
+    "resumed",
+    "deleting",
+    "removed",
+    "machine_starting",
+    "machine_joined",
+    "machine_stopping",
+    "machine_stopped",
+    "failing",
+    "resolved",
+  ],
   maintenance: ["scheduled", "started", "ended"],
   service: [
     "saved",
@@ -251,6 +265,16 @@ interface Bodies {
     readonly message?: string | undefined;
   };
   token: { readonly token: ExpiringToken };
+  fleet: {
+    readonly fleet: {
+      readonly name: string;
+      /** On the events of one machine. */
+      readonly machine?: string | undefined;
+    };
+    /** On `fleet.failing` and `fleet.resolved`: the kind of problem. */
+    readonly problem?: string | undefined;
+    readonly message: string;
+  };
   maintenance: {
     readonly machine: {
       readonly hostname: string;

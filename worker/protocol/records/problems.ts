@@ -4,6 +4,7 @@
  */
 
 import { ALERT_EVENTS, type AlertName, type EventType } from "./alerts.ts";
+import { FLEET_PROBLEMS } from "./fleet-problems.ts";
 
 export interface ProblemKind {
   /** An `outage` is a failure that a service's users see. */
@@ -247,6 +248,7 @@ export const PROBLEMS = {
     advice: ["List its tasks", "task list --agent {id}"],
     alert: { none: "Idle GPUs are waste, but nothing fails." },
   },
+  ...FLEET_PROBLEMS,
 
   "job.failed": {
     severity: "failed",

@@ -25,6 +25,8 @@ export interface Call {
   readonly set_passwords?: SetPasswords;
   readonly set_acls?: AclFile;
   readonly check_access?: AccessQuestion;
+  readonly sync_fleets?: SyncFleets;
+  readonly fleet?: string;
   readonly set_isolation?: SetIsolation;
 }
 
@@ -65,7 +67,11 @@ export type CallType =
   | "ADD_HOOK"
   | "REMOVE_HOOK"
   | "ENABLE_HOOK"
-  | "DISABLE_HOOK";
+  | "DISABLE_HOOK"
+  | "SYNC_FLEETS"
+  | "PAUSE_FLEET"
+  | "RESUME_FLEET"
+  | "DELETE_FLEET";
 
 /** `rimrock.operator.Answer` */
 export interface Answer {
@@ -106,6 +112,7 @@ export interface WhyAnswer {
   readonly groups_left_out?: number;
   readonly agent?: WhyAgent;
   readonly master_up_seconds: number;
+  readonly fleets?: readonly string[];
 }
 
 /** `rimrock.operator.WhyStanding` */
@@ -634,6 +641,13 @@ export interface NamedHook {
   readonly name: string;
   readonly skip?: boolean;
   readonly take_over?: boolean;
+}
+
+/** `rimrock.operator.SyncFleets` */
+export interface SyncFleets {
+  readonly json: string;
+  readonly has_bucket?: boolean;
+  readonly can_sign?: boolean;
 }
 
 /** `rimrock.operator.SetIsolation` */

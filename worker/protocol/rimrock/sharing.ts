@@ -11,6 +11,7 @@ export interface Requests {
   readonly wants_notice?: boolean;
   readonly keep?: readonly Keep[];
   readonly every_agent?: readonly Claim[];
+  readonly demand?: readonly Claim[];
 }
 
 /** `rimrock.sharing.Claim` */
@@ -33,6 +34,7 @@ export interface Claim {
   readonly name?: string;
   readonly author?: string;
   readonly user?: string;
+  readonly launched?: number;
 }
 
 /** `rimrock.sharing.Budget` */
@@ -59,6 +61,16 @@ export interface OfferTerms {
   readonly kept?: boolean;
   readonly half_life_seconds?: number;
   readonly person_limit?: Readonly<Record<string, number>>;
+  readonly has_fleets?: boolean;
+  readonly fleet?: FleetTerms;
+}
+
+/** `rimrock.sharing.FleetTerms` */
+export interface FleetTerms {
+  readonly name: string;
+  readonly temporary?: boolean;
+  readonly only_gpus?: boolean;
+  readonly only_every_agent?: boolean;
 }
 
 /** `rimrock.sharing.BackupTerms` */
@@ -97,6 +109,8 @@ export interface TaskTerms {
   readonly backup?: BackupTerms;
   readonly volume_records?: readonly VolumeRecord[];
   readonly confidential?: boolean;
+  readonly every_agent?: boolean;
+  readonly movable?: boolean;
 }
 
 /** `rimrock.sharing.SharedVolume` */

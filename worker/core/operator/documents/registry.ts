@@ -19,7 +19,8 @@ import {
 } from "../../facts/agent.ts";
 import { masterInfo } from "../../facts/master-info.ts";
 import { machineMessage, scheduleMessage } from "../../maintenance/schedule.ts";
-import type { AgentRow, MachineRow } from "../../state/rows.ts";
+import type { MachineRow } from "../../state/maintenance-rows.ts";
+import type { AgentRow } from "../../state/rows.ts";
 import type { MasterState } from "../../state/state.ts";
 import { nanoseconds } from "../../state/turn.ts";
 import { drainInfo } from "../agents.ts";

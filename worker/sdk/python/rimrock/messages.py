@@ -957,6 +957,8 @@ class TaskTerms(TypedDict, total=False):
     backup: BackupTerms
     volume_records: list[VolumeRecord]
     confidential: bool
+    every_agent: bool
+    movable: bool
 
 
 class _TaskInfo(TypedDict):
@@ -1171,6 +1173,7 @@ class Claim(_Claim, total=False):
     name: str
     author: str
     user: str
+    launched: int
 
 
 class Budget(TypedDict):
@@ -1194,6 +1197,7 @@ class Requests(TypedDict, total=False):
     wants_notice: bool
     keep: list[Keep]
     every_agent: list[Claim]
+    demand: list[Claim]
 
 
 class SchedulerCallRequest(TypedDict, total=False):
@@ -1386,6 +1390,16 @@ class AgentLimits(TypedDict, total=False):
     networks: list[AgentNetwork]
 
 
+class _FleetTerms(TypedDict):
+    name: str
+
+
+class FleetTerms(_FleetTerms, total=False):
+    temporary: bool
+    only_gpus: bool
+    only_every_agent: bool
+
+
 class OfferTerms(TypedDict, total=False):
     claim_id: str
     claim_offers: int
@@ -1396,6 +1410,8 @@ class OfferTerms(TypedDict, total=False):
     kept: bool
     half_life_seconds: float
     person_limit: dict[str, float]
+    has_fleets: bool
+    fleet: FleetTerms
 
 
 class _Offer(TypedDict):

@@ -1,0 +1,113 @@
+/** Fleets: sets of equal machines that start when work waits, and stop when they are idle. */
+
+import type { ProblemName } from "./records/problems.ts";
+import type { Amounts, Time } from "./records/records.ts";
+
+/** What the master knows of a fleet. Its commands stay with the runner. */
+export interface FleetSpec {
+  /** Lowercase letters, digits and hyphens. */
+  readonly name: string;
+  /** Of each machine, such as "cpus:8;mem:31000". */
+  readonly resources: string;
+  /** Of each machine, such as "kind:spot". */
+  readonly attributes?: string | undefined;
+  /** For machines that are created and deleted: the most that may exist at once. */
+  readonly max?: number | undefined;
+  /** Instead of `max`: the hostnames of machines that are switched on and off. */
+  readonly machines?: readonly string[] | undefined;
+  /** How many machines stay on. Default: 0. */
+  readonly min?: number | undefined;
+  /** How many empty machines stay on. Default: 0. */
+  readonly ready?: number | undefined;
+  /** How long a machine is idle before it stops. Default: 300. */
+  readonly idleSeconds?: number | undefined;
+  /** How long a machine may take to join. Default: 600. */
+  readonly startSeconds?: number | undefined;
+  /** Allows the fleet without a bucket. The output of tasks then ends with their machine. */
+  readonly discardOutput?: boolean | undefined;
+  /** The only roles that may start and use its machines. `a/%` matches the subroles of `a`. */
+  readonly roles?: readonly string[] | undefined;
+}
+
+/** A fleet, and what its runner has seen. */
+export interface FleetReport extends FleetSpec {
+  /** The machines that are on, or that exist. Absent if the command `list` has failed. */
+  readonly listed?: readonly string[] | undefined;
+  /** The machines whose command `start` has failed since the last successful call. */
+  readonly failed?: readonly string[] | undefined;
+}
+
+export interface FleetSync {
+  /** Earlier fleets are used first. */
+  readonly fleets: readonly FleetReport[];
+}
+
+export interface FleetOrder {
+  readonly fleet: string;
+  readonly name: string;
+}
+
+export interface StartOrder extends FleetOrder {
+  /** For a machine that is created: a join token for this name alone, if tokens are in use. */
+  readonly token?: string | undefined;
+  /** For such a machine: the attributes that its agent must have, including `fleet`. */
+  readonly attributes?: string | undefined;
+}
+
+export interface FleetOrders {
+  /** Each is given once. */
+  readonly start: readonly StartOrder[];
+  /** Each is repeated until the machine is no longer listed. */
+  readonly stop: readonly FleetOrder[];
+}
+
+export type FleetMachineState = "OFF" | "STARTING" | "ON" | "DRAINING" | "STOPPING";
+
+export interface ListedFleetMachine {
+  readonly name: string;
+  readonly state: FleetMachineState;
+  readonly since: Time;
+  /** Absent until its agent has joined. */
+  readonly agent_id?: string | undefined;
+  /** Why it is in this state, such as "runs 3 tasks" or "idle for 2 min". */
+  readonly why: string;
+  /** From each start order to the end of the stop. */
+  readonly hours: number;
+}
+
+export type FleetProblemName = Extract<ProblemName, `fleet.${string}`>;
+
+export interface FleetProblem {
+  readonly kind: FleetProblemName;
+  /** The details, which follow the sentence of the kind. */
+  readonly message: string;
+}
+
+export interface ListedFleet {
+  readonly spec: FleetSpec;
+  /** Only an ACTIVE fleet starts machines. BACKING_OFF follows a failed start. */
+  readonly state: "ACTIVE" | "BACKING_OFF" | "PAUSED" | "DELETING";
+  /** Of each machine: as a real one has reported it, or else as declared. */
+  readonly size: Amounts;
+  /** Of each machine, likewise. */
+  readonly attributes: Readonly<Record<string, string>>;
+  /** When its runner last called, to within a minute. */
+  readonly last_sync: Time;
+  /** Of all its machines, including those that have been deleted. */
+  readonly hours: number;
+  readonly problems: readonly FleetProblem[];
+  /** A fleet with `max` lists only the machines that exist. */
+  readonly machines: readonly ListedFleetMachine[];
+}
+
+export interface FleetList {
+  readonly fleets: readonly ListedFleet[];
+}
+
+export const FLEET_DEFAULTS = { min: 0, ready: 0, idleSeconds: 300, startSeconds: 600 } as const;
+/** How often a runner calls. */
+export const FLEET_SYNC_MS = 10_000;
+/** The attribute of a created machine that names its fleet. */
+export const FLEET_ATTRIBUTE = "fleet";
+/** The number of fleets. Absent without any, so that `status` need not list them. */
+export const FLEETS_METRIC = "rimrock/fleets/count";

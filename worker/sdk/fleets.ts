@@ -1,0 +1,33 @@
+/** Manages a cluster's fleets. Use it as `operator.fleets`. */
+
+import type { FleetList, FleetOrders, FleetReport } from "../protocol/fleets.ts";
+import type { CallOptions } from "./master-client.ts";
+import { RouteGroup } from "./routes.ts";
+
+/** `operator.fleets`: machines that start when work waits, and stop when they are idle. */
+export class Fleets extends RouteGroup {
+  /** Lists the fleets, with each machine and the reason for its state. */
+  list({ signal }: CallOptions = {}): Promise<FleetList> {
+    return this.routes.call("GET /fleets", { signal });
+  }
+
+  /** Reports a runner's fleets, and returns the machines that it must start and stop. */
+  sync(fleets: readonly FleetReport[], { signal }: CallOptions = {}): Promise<FleetOrders> {
+    return this.routes.call("POST /fleets/sync", { signal }, { fleets });
+  }
+
+  /** Pauses a fleet: it starts no machines, but still stops idle ones. */
+  pause(name: string, { signal }: CallOptions = {}): Promise<void> {
+    return this.routes.call("POST /fleets/:name/pause", { name, signal });
+  }
+
+  /** Lets a fleet start machines again, also after failed starts or a deletion that has begun. */
+  resume(name: string, { signal }: CallOptions = {}): Promise<void> {
+    return this.routes.call("POST /fleets/:name/resume", { name, signal });
+  }
+
+  /** Deletes a fleet, once its work has ended and its runner has stopped its machines. */
+  remove(name: string, { signal }: CallOptions = {}): Promise<void> {
+    return this.routes.call("DELETE /fleets/:name", { name, signal });
+  }
+}
