@@ -43,12 +43,17 @@ export function registerRequest(state: AgentState): link.RegisterRequest {
     ip: facts.ip,
     version: facts.version,
     rimrock_version: VERSION,
+    // Only such an agent gets `rimrock_terms.shared_volumes` and `rimrock_terms.backup`.
     mounts_shared_volumes: true,
     platform: facts.platform ?? "linux/amd64",
     resolves_secrets: true,
+    // Only such an agent gets a task with the `rimrock` field.
     runs_several_checks: true,
+    // It understands `protocol/launcher.ts`.
     runs_launcher: true,
+    // It understands `protocol/signals.ts`, `warning_signal` and a kill's `is_preemption`.
     sends_signals: true,
+    // It understands the optional fields of `SharedVolume`, and keeps a project's networks apart.
     runs_projects: true,
     features: [
       SEEDS_ONCE_FEATURE,

@@ -3,7 +3,7 @@
  *
  * Whatever the invariants depend on is done in every turn (`repair`). Looking for plans, moving
  * holds and making offers share the allocator's budget, and go on in the next turn (`advance`).
- * The docs list the steps of both in order, with who adds to each work set.
+ * Each step of either empties its own work set (`state/claim-agenda.ts`).
  */
 
 import { isEmpty } from "../../resources/algebra.ts";

@@ -60,7 +60,7 @@ type From = readonly VolumeCopy["state"][];
 const UNUSED: From = ["FILLING", "DETACHED", "ORPHANED"];
 const ANY: From = ["CREATING", "ATTACHED", "KEPT", ...UNUSED];
 
-/** The column "From" of the document's table. */
+/** The states in which each change may be made. */
 const FROM: { readonly [T in Transition["type"]]: From } = {
   POSTPONE: ["CREATING"],
   FILL: ["CREATING"],
