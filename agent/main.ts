@@ -218,7 +218,7 @@ async function run(setup: Setup, upgrade: UpgradeContext): Promise<void> {
       if (volume) return await transfers.answer(volume, request);
       return asked ? upgrader.answer(asked) : await answerLinkedCall(view, request, log);
     },
-    prepare: (changes) => uploader.note(changes),
+    uploader,
     observe: (changes) => {
       counters.count(changes);
       parts.containers.observe(changes);

@@ -17,7 +17,7 @@ import {
   fetched,
   launchFailed,
 } from "./container-life.ts";
-import type { Effect } from "./effect.ts";
+import type { Effect, ExitReason } from "./effect.ts";
 import { executorUpdated } from "./entrusted-runs.ts";
 import { advanceExecutors, executorSubscribed, queueExecutorMessage } from "./executors.ts";
 import { customExecutor, customExecutors } from "./facts.ts";
@@ -33,6 +33,7 @@ import { preemptStarved } from "./spare.ts";
 import { hearOfSuccessor, makeWayFor } from "./stand-ins.ts";
 import { settleStanding } from "./standing.ts";
 import { type AgentState, registeredAgent, type StepContext } from "./state.ts";
+import { settleUploads, uploadsFinished } from "./uploads.ts";
 
 export interface Outcome {
   readonly changes: readonly Change[];
@@ -51,6 +52,7 @@ export function step(state: AgentState, { input, nowMs, wallMs, seed }: StampedI
   runDueChecks(state, context);
   advanceExecutors(state, context);
   endDrain(state);
+  settleUploads(state, context);
   sendDueUpdates(state, context);
   settleStanding(state, context);
   exitWhenEmpty(state, context);
@@ -61,18 +63,13 @@ export function step(state: AgentState, { input, nowMs, wallMs, seed }: StampedI
 function take(state: AgentState, context: StepContext, input: Input): void {
   switch (input.type) {
     case "RECOVERED":
-      recoverVolumes(state, context, input.containers);
-      recover(state, context, input.containers);
-      context.effects.push({ type: "REGISTER" });
+      takeRecovery(state, context, input);
       return;
     case "REGISTERED":
     case "REGISTER_AGAIN":
     case "INFO_CHANGED":
     case "LIMITS_CHANGED":
       takeRegistration(state, context, input);
-      return;
-    case "GONE":
-      shutDown(state, context, { type: "MASTER_SHUTDOWN", message: input.message });
       return;
     case "COMMANDS":
       takeCommands(state, context, input);
@@ -111,15 +108,34 @@ function take(state: AgentState, context: StepContext, input: Input): void {
     case "STARVED":
       preemptStarved(state, context, input.containerId);
       return;
+    case "UPLOADS_FINISHED":
+      uploadsFinished(state, input.command);
+      return;
     case "TIMER_DUE":
       state.timerMs = undefined;
       return;
+    case "GONE":
     case "SHUTDOWN":
-      shutDown(state, context, { type: input.reason });
+      shutDown(state, context, exitReasonOf(input));
       return;
     default:
       unreachable(input);
   }
+}
+
+function exitReasonOf(input: Input & { readonly type: "GONE" | "SHUTDOWN" }): ExitReason {
+  if (input.type === "SHUTDOWN") return { type: input.reason };
+  return { type: "MASTER_SHUTDOWN", message: input.message };
+}
+
+function takeRecovery(
+  state: AgentState,
+  context: StepContext,
+  { containers }: Input & { readonly type: "RECOVERED" },
+): void {
+  recoverVolumes(state, context, containers);
+  recover(state, context, containers);
+  context.effects.push({ type: "REGISTER" });
 }
 
 function takeRegistration(

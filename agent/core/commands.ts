@@ -97,6 +97,8 @@ export function runCommands(
       state.agent.put({ ...agent, lastCommand: String(command.number) });
     }
     handlers[command.type](state, context, command);
+    // A reactivated agent may get a drain's last acknowledgement together with its next task.
+    if (command.type === "ACKNOWLEDGE") endDrain(state);
     if (state.exitWhenEmpty?.type === "MASTER_SHUTDOWN") return;
   }
 }
@@ -260,6 +262,8 @@ function startDrain(state: AgentState, context: StepContext, command: link.Comma
   if (config === undefined) return;
   const seq = state.drain.get("drain")?.seq ?? newSeq(state);
   state.drain.put({ seq, marksGone: config.mark_gone === true });
+  if (command.drain?.report_uploads && command.number !== undefined)
+    state.agent.put({ ...registeredAgent(state), reportsUploadsAfter: String(command.number) });
   const longestMs = milliseconds(config.max_grace_period);
   for (const run of [...state.run.values()]) {
     if (isAbandoned(run)) continue;

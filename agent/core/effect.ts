@@ -115,6 +115,8 @@ export type Effect =
   | { readonly type: "MAKE_VOLUME"; readonly volume: VolumeName }
   /** Deletes a persistent volume's directory. Lost: its row remains, so recovery retries. */
   | { readonly type: "REMOVE_VOLUME"; readonly volume: VolumeName }
+  /** Uploads the output of all ended tasks. Lost: the next process asks again. */
+  | { readonly type: "FINISH_UPLOADS"; readonly command: string }
   /**
    * Registers, with a fresh `registerRequest` for each attempt. Lost: the next start does it.
    * `keepsLink`: the master still knows the session, and only the agent's info has changed.

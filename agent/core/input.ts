@@ -114,6 +114,8 @@ export type Input =
     }
   /** The tasks of this executor run on spare CPUs, which their owners keep using. */
   | { readonly type: "STARVED"; readonly containerId: ContainerId }
+  /** The result of FINISH_UPLOADS: no output is left to upload. */
+  | { readonly type: "UPLOADS_FINISHED"; readonly command: string }
   /** A due time has come (or may have come: a wake-up too early does nothing). */
   | { readonly type: "TIMER_DUE" }
   | { readonly type: "SHUTDOWN"; readonly reason: ShutdownReason };

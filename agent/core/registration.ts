@@ -5,6 +5,7 @@ import { REQUEST_BYTES } from "../../worker/protocol/limits.ts";
 import {
   ATTRIBUTES_FEATURE,
   FORMER_NAMES_FEATURE,
+  REPORTS_UPLOADS_FEATURE,
   SEEDS_ONCE_FEATURE,
 } from "../../worker/protocol/link/features.ts";
 import type * as link from "../../worker/protocol/link/messages.ts";
@@ -59,6 +60,7 @@ export function registerRequest(state: AgentState): link.RegisterRequest {
       SEEDS_ONCE_FEATURE,
       ATTRIBUTES_FEATURE,
       FORMER_NAMES_FEATURE,
+      REPORTS_UPLOADS_FEATURE,
       ...(facts.offersSpareCpus ? [SPARE_FEATURE] : []),
     ],
     ...(facts.enforcesStrictIsolation && { enforces_strict_isolation: true }),
@@ -90,7 +92,10 @@ export function registered(state: AgentState, context: StepContext, agentId: Age
     forgetExecutors(state, context);
     for (const framework of [...state.framework.values()]) state.framework.delete(framework.id);
     state.drain.delete("drain");
-    state.agent.put({ ...row, id: agentId, lastCommand: "0" });
+    state.agent.put({ ...row, id: agentId, lastCommand: "0", reportsUploadsAfter: undefined });
+    // Command numbers start again, so an earlier report could pass for that of a later drain.
+    state.awaitedUploads = undefined;
+    state.uploadedAfter = undefined;
   }
   noteContact(state, context);
   state.link = { state: "IDLE" };

@@ -27,6 +27,8 @@ interface AgentRow extends Row {
   readonly lastCommand: string;
   /** When the master last answered, by the wall clock. Kept only for runs with `restart`. */
   readonly contactMs?: number;
+  /** The number of the last DRAIN with `report_uploads`, until the next task. */
+  readonly reportsUploadsAfter?: string | undefined;
 }
 
 export interface FrameworkRow extends Row {

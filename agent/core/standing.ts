@@ -1,6 +1,6 @@
 /**
  * The agent's standing: whether it cannot launch tasks, or is leaving. In both cases the master
- * stops offering it, and its tasks keep running.
+ * stops offering it, and its tasks keep running. It also carries the result of `uploads.ts`.
  *
  * Standings are not stored. They may arrive out of order, so the highest number of a session wins.
  */
@@ -26,15 +26,20 @@ export function holdBack(state: AgentState, why: string | undefined): link.Stand
 
 /** The standing that the process sends as it exits. */
 export function lastStanding(state: AgentState): link.Standing {
-  return { number: state.standing.number + 1, leaves: true };
+  return { ...nextStanding(state), leaves: true };
 }
 
 /** Undefined: nothing has changed, or the registration will carry the change. */
 function newStanding(state: AgentState): link.Standing | undefined {
   const isEnding = state.exitWhenEmpty?.type === "ASKED";
   const obstacle = isEnding ? ENDING : (state.heldBy ?? state.obstacle);
-  if (obstacle === state.standing.obstacle) return undefined;
-  const number = state.standing.number + 1;
-  state.standing = obstacle === undefined ? { number } : { number, obstacle };
+  const { standing, uploadedAfter } = state;
+  if (obstacle === standing.obstacle && uploadedAfter === standing.uploaded_after) return undefined;
+  state.standing = { ...nextStanding(state), ...(obstacle !== undefined && { obstacle }) };
   return state.link.state === "UNREGISTERED" ? undefined : state.standing;
+}
+
+function nextStanding({ standing, uploadedAfter }: AgentState): link.Standing {
+  const number = standing.number + 1;
+  return uploadedAfter === undefined ? { number } : { number, uploaded_after: uploadedAfter };
 }

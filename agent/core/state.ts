@@ -115,6 +115,10 @@ export interface AgentState extends Tables {
   obstacle: string | undefined;
   /** Why the agent cannot take steps; undefined: it can. */
   heldBy: string | undefined;
+  /** The number of the DRAIN for which this process has asked for FINISH_UPLOADS. */
+  awaitedUploads: string | undefined;
+  /** The number of the last DRAIN after which no output was left to upload. */
+  uploadedAfter: bigint | undefined;
   /** The newest standing, sent already or waiting for the registration. */
   standing: link.Standing;
   /** The process ends with this reason as soon as no run holds a container. */
@@ -176,6 +180,8 @@ export function newState(facts: AgentFacts, rows: StoredRows): AgentState {
     executorTraffic: { messagesPassed: 0, messagesDropped: 0, updatesDropped: 0 },
     obstacle: undefined,
     heldBy: undefined,
+    awaitedUploads: undefined,
+    uploadedAfter: undefined,
     standing: { number: 0 },
     exitWhenEmpty: undefined,
     timerMs: undefined,

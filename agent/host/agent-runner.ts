@@ -40,6 +40,7 @@ import { Launcher, type LauncherOptions } from "./launcher.ts";
 import { type CallHandler, callPort, serveLinkedCall } from "./linked-call.ts";
 import { type Log, taskLines } from "./log.ts";
 import { mayBeStartFailure, whyNotStarted } from "./output/start-failure.ts";
+import type { OutputUploader } from "./output/uploader.ts";
 import type { EndpointFollower, Runtime, Transport } from "./ports.ts";
 import { outputFolder } from "./sandbox.ts";
 import { KeptSecrets } from "./secrets/kept-secrets.ts";
@@ -63,8 +64,7 @@ interface AgentRunnerOptions extends LauncherOptions {
   readonly log: Log;
   readonly answerCall: CallHandler;
   readonly containers: Pick<ClientContainers, "known" | "recovered">;
-  /** Receives all Changes just before they are committed. */
-  readonly prepare: (changes: readonly Change[]) => void;
+  readonly uploader: Pick<OutputUploader, "note" | "finish">;
   /** Receives all Changes once they are committed. */
   readonly observe: (changes: readonly Change[]) => void;
   /** Called once; ends the process. */
@@ -251,7 +251,7 @@ export class AgentRunner {
       const kept = history.keep(changes);
       if (retries === 0) {
         this.#logFailure(kept);
-        this.#options.prepare(changes);
+        this.#options.uploader.note(changes);
       }
       const sync = changes.some(outlivesMachine);
       const committed = checkpoint.commit(changes, { sync, save: () => save(state) });
@@ -316,9 +316,16 @@ export class AgentRunner {
         return executorStreams.send(effect.connection, effect.event);
       case "CLOSE_EXECUTOR_STREAM":
         return executorStreams.close(effect.connection);
+      case "FINISH_UPLOADS":
+        return this.#finishUploads(effect.command);
       default:
         return unreachable(effect);
     }
+  }
+
+  async #finishUploads(command: string): Promise<void> {
+    await this.#options.uploader.finish();
+    this.host.submit({ type: "UPLOADS_FINISHED", command });
   }
 
   async #remove(containerId: ContainerId): Promise<void> {

@@ -117,6 +117,32 @@ test("without a bucket nothing is written or waited for", () => {
   expect([existsSync(machine.notes), vi.getTimerCount()]).toEqual([false, 0]);
 });
 
+test("finishing waits for no delay, and for nothing without a bucket", async () => {
+  await machine.uploader.finish();
+  machine.end("t");
+  await machine.uploader.finish();
+  expect(machine.bucket).toEqual({ "t/stdout": "t" });
+  machine.end("u");
+  machine.tailBytes = 0;
+  await machine.uploader.finish();
+});
+
+test.each(["accepts", "refuses for a day"])("finishing lasts until the bucket %s", async (end) => {
+  machine.refused = /t/;
+  machine.end("t");
+  for (let failures = 0; failures < 10; failures++) await machine.uploader.flush();
+  const finished = vi.fn();
+  const finishing = machine.uploader.finish().then(finished);
+  await machine.uploader.flush();
+  expect(finished).not.toHaveBeenCalled();
+  expect(machine.lines).toContain("this machine stays on until the logs of 1 tasks are uploaded");
+  if (end === "accepts") machine.refused = undefined;
+  else vi.setSystemTime(Date.now() + 24 * 3_600_000);
+  vi.advanceTimersByTime(10_000);
+  await finishing;
+  expect(machine.lines.at(-1)).toMatch(end === "accepts" ? /works again/ : /will not be uploaded/);
+});
+
 test("tasks share requests, and one that fails holds up no other", async () => {
   machine.refused = /^t0\//;
   for (let at = 0; at < 40; at++) machine.end(`t${at}`);

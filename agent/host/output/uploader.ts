@@ -25,6 +25,8 @@ export interface UploaderOptions extends BatchPorts {
 /** Tasks that end within this time share a request. */
 const GATHER_MS = 1_000;
 const RETRY_MAX_MS = 300_000;
+/** While a fleet keeps the machine on for these uploads. */
+const FINISHING_RETRY_MAX_MS = 10_000;
 const PENDING_MAX = 5_000;
 const PENDING_MAX_MS = 24 * 3_600_000;
 /** How long uploads may delay the exit. After a signal, a next process usually finishes them. */
@@ -39,6 +41,8 @@ export class OutputUploader {
   /** Consecutive batches in which every run has failed. */
   #failures = 0;
   #trouble: string | undefined;
+  /** Each resolves a call of `finish`. */
+  readonly #finishing: (() => void)[] = [];
 
   constructor(options: UploaderOptions) {
     this.#options = options;
@@ -63,9 +67,20 @@ export class OutputUploader {
       clearTimeout(this.#timer);
       this.#timer = undefined;
       this.#running = undefined;
+      if (this.#pending.size === 0) for (const resolve of this.#finishing.splice(0)) resolve();
       this.#schedule();
     });
     return this.#running;
+  }
+
+  /** Uploads at once. Resolves when every run is uploaded or given up, at most a day after it. */
+  async finish(): Promise<void> {
+    const finished = new Promise<void>((resolve) => this.#finishing.push(resolve));
+    await this.flush();
+    const left = this.#pending.size;
+    if (left > 0)
+      this.#options.log(`this machine stays on until the logs of ${left} tasks are uploaded`);
+    await finished;
   }
 
   /** Whether a sandbox must stay. A failing bucket must not keep a disk full. */
@@ -97,7 +112,8 @@ export class OutputUploader {
 
   #schedule(): void {
     if (this.#pending.size === 0) return;
-    const delayMs = Math.min(GATHER_MS * 2 ** this.#failures, RETRY_MAX_MS);
+    const longestMs = this.#finishing.length > 0 ? FINISHING_RETRY_MAX_MS : RETRY_MAX_MS;
+    const delayMs = Math.min(GATHER_MS * 2 ** this.#failures, longestMs);
     this.#timer ??= setTimeout(() => void this.flush(), delayMs * (1 - Math.random() / 2)).unref();
   }
 

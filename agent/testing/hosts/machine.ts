@@ -62,6 +62,8 @@ export class Machine {
   readonly programs: ExecutorProgram[] = [];
   onTaskStart: ((task: mesos.TaskInfo) => void) | undefined;
   startProgram: StartProgram;
+  /** Until then, the output of ended tasks is not in the bucket. */
+  uploadsUntilMs = 0;
   readonly #programs: Programs;
   readonly #witness: Witness | undefined;
   readonly #world: Environment;
@@ -204,6 +206,8 @@ export class Machine {
         // Behind the events that are on their way.
         return clock.after(1, () => program?.closed(effect.connection));
       }
+      case "FINISH_UPLOADS":
+        return this.#finishUploads(effect.command);
       // The core has to ignore the result of a cancelled check.
       case "CANCEL_CHECK":
       case "UPDATE_LIMITS":
@@ -211,6 +215,14 @@ export class Machine {
       default:
         return unreachable(effect);
     }
+  }
+
+  #finishUploads(command: string): void {
+    const { clock } = this.#world;
+    const agent = this.#agent;
+    clock.after(Math.max(this.uploadsUntilMs - clock.nowMs, 0), () => {
+      if (this.#agent === agent) agent?.submit({ type: "UPLOADS_FINISHED", command });
+    });
   }
 
   #table(name: string): Map<string, string> {

@@ -1,4 +1,8 @@
 import { expect, test } from "vitest";
+import { registerRequest } from "../../../agent/core/registration.ts";
+import { lastStanding } from "../../../agent/core/standing.ts";
+import type { AgentId } from "../../../worker/protocol/ids.ts";
+import { REPORTS_UPLOADS_FEATURE } from "../../../worker/protocol/link/features.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import {
   Bench,
@@ -124,4 +128,71 @@ test("an agent without tasks is drained at once", () => {
   const bench = new Bench();
   drain(bench, 1);
   expect(bench.state.drain.size).toBe(0);
+});
+
+function drainForFleet(bench: Bench, number: number) {
+  const drain = { config: {}, report_uploads: true };
+  return bench.commands({ type: "DRAIN", number: BigInt(number), drain });
+}
+
+const uploaded = (bench: Bench, command: string) =>
+  bench.input({ type: "UPLOADS_FINISHED", command });
+
+test("uploads are reported after the tasks have ended, and in every later standing", () => {
+  const bench = running();
+  expect(registerRequest(bench.state).features).toContain(REPORTS_UPLOADS_FEATURE);
+  expect(types(drainForFleet(bench, 2))).not.toContain("FINISH_UPLOADS");
+  const [killed] = statuses(bench.ended(1, signaled("SIGTERM", 15)));
+  bench.reportDone();
+  expect(types(bench.acknowledge(killed as mesos.TaskStatus))).toEqual(["POLL", "FINISH_UPLOADS"]);
+  expect(bench.input({ type: "TIMER_DUE" })).toEqual([]);
+  const standing = { number: 1, uploaded_after: 2n };
+  expect(uploaded(bench, "2")).toEqual([{ type: "STANDING", standing }]);
+  bench.run(3, task("t3"));
+  bench.input({ type: "LAUNCH_OBSTACLE", obstacle: "full" });
+  expect(registerRequest(bench.state).standing).toMatchObject({ number: 2, uploaded_after: 2n });
+  expect(lastStanding(bench.state)).toEqual({ number: 3, uploaded_after: 2n, leaves: true });
+});
+
+test("other drains do not wait for uploads", () => {
+  expect(types(drain(new Bench(), 1))).toEqual(["POLL"]);
+});
+
+test("a new process reports uploads again, until the agent is given a task", () => {
+  const bench = new Bench();
+  drainForFleet(bench, 1);
+  uploaded(bench, "1");
+  expect(types(bench.crash([], { hasMachineRestarted: true }))).toContain("FINISH_UPLOADS");
+  expect(registerRequest(bench.state).standing).toBeUndefined();
+  uploaded(bench, "1");
+  expect(bench.register()).toContainEqual({
+    type: "STANDING",
+    standing: { number: 1, uploaded_after: 1n },
+  });
+  expect(types(bench.run(2))).toContain("LAUNCH");
+  expect(bench.state.agent.get("agent")?.reportsUploadsAfter).toBeUndefined();
+});
+
+test("the uploads of an earlier drain, or for another cluster, are not reported", () => {
+  const bench = new Bench();
+  drainForFleet(bench, 1);
+  expect(drainForFleet(bench, 2)).toContainEqual({ type: "FINISH_UPLOADS", command: "2" });
+  expect(uploaded(bench, "1")).toEqual([]);
+  uploaded(bench, "2");
+  bench.input({ type: "REGISTER_AGAIN" });
+  bench.register("other-S0" as AgentId);
+  expect(bench.state.standing).toEqual({ number: 2 });
+  expect(types(drainForFleet(bench, 2))).toContain("FINISH_UPLOADS");
+});
+
+test("a task that arrives with the drain's last acknowledgement runs", () => {
+  const bench = running();
+  drainForFleet(bench, 2);
+  const [{ task_id, uuid }] = statuses(bench.ended(1, exited(0))) as [Required<mesos.TaskStatus>];
+  bench.reportDone();
+  const effects = bench.commands(
+    { type: "ACKNOWLEDGE", acknowledge: { framework_id: { value: "f1" }, task_id, uuid } },
+    { type: "RUN_TASK", number: 3n, run_task: { framework: framework("f1"), task: task("t3") } },
+  );
+  expect(types(effects)).toContain("LAUNCH");
 });
