@@ -37,7 +37,7 @@ export type News = Announcement | { readonly audit: AuditedCommand };
 
 export interface AuthoredCall {
   readonly call: scheduler.Call;
-  /** One for each operation of an ACCEPT, or each of a REQUEST's `claims` and `every_agent`. */
+  /** One per operation of an ACCEPT, or per entry of `claims`, `every_agent` and `demand`. */
   readonly authors?: readonly Author[] | undefined;
 }
 

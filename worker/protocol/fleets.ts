@@ -111,3 +111,5 @@ export const FLEET_SYNC_MS = 10_000;
 export const FLEET_ATTRIBUTE = "fleet";
 /** The number of fleets. Absent without any, so that `status` need not list them. */
 export const FLEETS_METRIC = "rimrock/fleets/count";
+/** The executor ID of the master's message on whether fleets exist. Its data is `OfferTerms`. */
+export const FLEETS_NOTICE = "rimrock/fleets";

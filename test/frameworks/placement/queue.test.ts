@@ -12,7 +12,7 @@ function serve(items, offers = [offer("a", "", FOUR_CPUS)]) {
     frameworkId: "F",
     revive: (role) => seen.revived.add(role),
     batch: { nowMs: 0, offers, deliveries: new Map(), unused: new Map() },
-    claims: { launched() {} },
+    claims: { launched() {}, demand: { countLaunch() {} } },
   };
   launchQueue(session, poolOf(offers), {
     items,

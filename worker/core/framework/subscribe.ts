@@ -39,6 +39,7 @@ import type { FrameworkConnection, FrameworkRow } from "../state/rows.ts";
 import { clusterId, newSeq, takeNumber } from "../state/state.ts";
 import { carryOut, refuse, reply, sendCommands, sendEvent, type Turn } from "../state/turn.ts";
 import { builtInOfStream, isImpostor } from "./built-in.ts";
+import { reportFleetsTo } from "./fleet-notice.ts";
 import { auditAdoption, checkClaim, isAdoption, mayUseRoles, withPrincipal } from "./ownership.ts";
 import { validateSubscribe, validateUpdate } from "./validate.ts";
 
@@ -170,6 +171,7 @@ function greet(turn: Turn, framework: FrameworkRow, streamId: StreamId): void {
     },
   });
   if (hasHeartbeats) sendEvent(turn, framework, { type: "HEARTBEAT" });
+  if (turn.state.tables.fleet.size > 0) reportFleetsTo(turn, framework);
 }
 
 export function errorEvent(message: string): scheduler.Event {

@@ -5,7 +5,8 @@
  *    a gang or GPU work at once. Any other queue that moves sends and stores nothing, unless its
  *    offers say that its role has lent a guarantee, or is below its share.
  * 2. REQUEST is sent when its content changes, and again after each subscription.
- * 3. Nothing waits for a reply, so a master that ignores REQUEST schedules as it always has.
+ * 3. While a fleet exists, it also has the demand (`fleet-demand.ts`).
+ * 4. Nothing waits for a reply, so a master that ignores REQUEST schedules as it always has.
  */
 
 import type * as sharing from "../../protocol/rimrock/sharing.ts";
@@ -14,6 +15,7 @@ import { isSameJson } from "../../std/plain-json.ts";
 import type { Row, Table } from "../../std/table.ts";
 import { textHash } from "../../std/text-hash.ts";
 import type { Author, Kinds } from "./contract.ts";
+import { type DemandSource, FleetDemand } from "./fleet-demand.ts";
 import { claimOf, needsGpus, type Pending, shapeOf } from "./pending.ts";
 import type { Tables } from "./tables.ts";
 import type { Turn } from "./turn.ts";
@@ -37,6 +39,8 @@ const KEY = "claims";
 export interface Wishes {
   /** Within each role, in launch order. */
   readonly pending: Iterable<Pending>;
+  /** All of it, each instance counted once in a `count`. Called only while a fleet exists. */
+  readonly waiting?: (() => Iterable<Pending>) | undefined;
   readonly budgets?: readonly sharing.Budget[] | undefined;
   /** The claims for which the master should go on keeping what their tasks have left. */
   readonly keep?: readonly sharing.Keep[] | undefined;
@@ -51,6 +55,8 @@ export interface Wishes {
 /** What the master was last sent. Absent until the first REQUEST. */
 interface ClaimsRow extends Row {
   readonly digest: number;
+  /** Of the demand, if there was any. */
+  readonly demandDigest?: number | undefined;
   readonly claims: readonly Standing[];
 }
 
@@ -74,7 +80,13 @@ interface Size {
   others: number;
 }
 
+interface Cluster {
+  readonly homeRegion: string | undefined;
+  readonly hasFleets: boolean;
+}
+
 export class Claims {
+  readonly demand = new FleetDemand();
   readonly #rows: Table<ClaimsRow>;
   readonly #standing: Map<string, Standing>;
   /** By shape, the latest last. Forgetting them only makes a claim earlier. */
@@ -133,8 +145,9 @@ export class Claims {
   }
 
   /** Call this at the end of each step while the subscription stands. */
-  review<K extends Kinds>(turn: Turn<K>, wishesOf: () => Wishes, homeRegion?: string): void {
+  review<K extends Kinds>(turn: Turn<K>, wishesOf: () => Wishes, cluster: Cluster): void {
     const { nowMs } = turn;
+    const { homeRegion, hasFleets } = cluster;
     if (nowMs < this.#pausedUntilMs) {
       this.#dueMs = this.#pausedUntilMs;
       return;
@@ -143,7 +156,8 @@ export class Claims {
       if (atMs + CLAIM_AFTER_MS > nowMs) break;
       this.#launchedMs.delete(shape);
     }
-    const { pending, budgets = [], keep = [], everyAgent = [], wantsNotice, work = 0 } = wishesOf();
+    const wishes = wishesOf();
+    const { pending, budgets = [], keep = [], everyAgent = [], wantsNotice, work = 0 } = wishes;
     const { chosen, backfillRoles, items, dueMs } = this.#choose(pending, nowMs);
     const claims: sharing.Claim[] = [];
     const authors: Author[] = [];
@@ -183,7 +197,9 @@ export class Claims {
       ...(backfillRoles.length > 0 && { backfill_roles: backfillRoles }),
       ...(wantsNotice && { wants_notice: true }),
     };
-    this.#send(turn, requests, authors);
+    const avoidedBy = (id: string) => this.#standing.get(id)?.avoided?.agents ?? [];
+    const waiting = hasFleets ? wishes.waiting : undefined;
+    this.#send(turn, requests, authors, waiting && { waiting, avoidedBy, homeRegion });
   }
 
   #choose(pending: Iterable<Pending>, nowMs: number) {
@@ -241,15 +257,37 @@ export class Claims {
     return { chosen, backfillRoles: [...backfillRoles].sort(), items, dueMs };
   }
 
-  #send<K extends Kinds>(turn: Turn<K>, rimrock: sharing.Requests, authors: Author[]): void {
+  #send<K extends Kinds>(
+    turn: Turn<K>,
+    requests: sharing.Requests,
+    authors: readonly Author[],
+    source: DemandSource | undefined,
+  ): void {
     const stored = this.#rows.get(KEY);
-    if (stored === undefined && Object.keys(rimrock).length === 0 && !this.#mustRepeat) return;
-    const digest = textHash(JSON.stringify([rimrock, authors]));
-    const row = { seq: 0, digest, claims: [...this.#standing.values()] };
+    const digest = textHash(JSON.stringify([requests, authors]));
+    const isNew = stored ? digest !== stored.digest : Object.keys(requests).length > 0;
+    const demand = this.demand.review(source, turn.nowMs, { isSending: isNew || this.#mustRepeat });
+    this.#dueMs = least([this.#dueMs, demand.staleUntilMs]);
+    const hasMoved =
+      demand.digest !== stored?.demandDigest || demand.entries.some((it) => it.launched);
+    const isSending = isNew || hasMoved || this.#mustRepeat;
+    if (stored === undefined && !isSending) return;
+    const row = {
+      seq: 0,
+      digest,
+      ...(demand.digest !== undefined && { demandDigest: demand.digest }),
+      claims: [...this.#standing.values()],
+    };
     if (!isSameJson(row, stored)) this.#rows.put(row);
-    if (digest === stored?.digest && !this.#mustRepeat) return;
+    if (!isSending) return;
     this.#mustRepeat = false;
-    turn.effects.push({ type: "CALL", call: { type: "REQUEST", request: { rimrock } }, authors });
+    if (hasMoved) this.demand.pause(turn.nowMs);
+    const rimrock = { ...requests, ...(demand.entries.length > 0 && { demand: demand.entries }) };
+    turn.effects.push({
+      type: "CALL",
+      call: { type: "REQUEST", request: { rimrock } },
+      authors: [...authors, ...demand.authors],
+    });
   }
 }
 

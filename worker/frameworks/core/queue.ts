@@ -124,6 +124,7 @@ export function launchQueue<Item>(
           const { operation, author, tasks, bytes } = prepared;
           pool.launch(placement, withAuthor(operation, author, needs), author);
           batch.unused.delete(id);
+          session.claims.demand.countLaunch(pending);
           // The master may still be freeing room for the rest of a claim that it has delivered.
           if (!batch.deliveries.has(id) && !shortRoles.has(needs.role))
             session.claims.launched(pending, batch.nowMs);

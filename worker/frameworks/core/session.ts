@@ -3,7 +3,10 @@
  * answers offers, asks for declined ones again when its needs change, and claims what it waits for.
  */
 
+import { FLEETS_NOTICE } from "../../protocol/fleets.ts";
+import type { OfferTerms } from "../../protocol/rimrock/sharing.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
+import { decodeUtf8 } from "../../protocol/wire/utf8.ts";
 import { type Answer, OfferPool } from "../../sdk/placement/offer-pool.ts";
 import { Leftovers } from "../../sdk/placement/packing.ts";
 import type { Site } from "../../sdk/placement/site.ts";
@@ -28,6 +31,7 @@ const KEY = "session";
 interface SessionRow extends Row {
   readonly homeRegion?: string | undefined;
   readonly isReconciling: boolean;
+  readonly hasFleets?: true | undefined;
 }
 
 /** The batch of offers that is being answered. */
@@ -56,11 +60,13 @@ export class Session {
   #current: OpenBatch | undefined;
   #frameworkId: string | undefined;
   #homeRegion: string | undefined;
+  #hasFleets: boolean;
 
   constructor(tables: Tables, principal: string) {
     this.#principal = principal;
     this.#rows = tables.open<SessionRow>(KEY, () => KEY);
     this.#homeRegion = this.#rows.get(KEY)?.homeRegion;
+    this.#hasFleets = this.#rows.get(KEY)?.hasFleets === true;
     this.claims = new Claims(tables);
   }
 
@@ -71,6 +77,11 @@ export class Session {
 
   get homeRegion(): string | undefined {
     return this.#homeRegion;
+  }
+
+  /** As the master last reported it. A framework that has never subscribed has no report. */
+  get hasFleets(): boolean {
+    return this.#hasFleets;
   }
 
   /** Only during `answer`. */
@@ -91,7 +102,10 @@ export class Session {
   hear<K extends Kinds>(turn: Turn<K>, heard: Input<K> | MasterEvent): void {
     if (heard.type === "UPDATE") this.ledger.update(heard.status);
     else if (heard.type === "RESCIND") this.#batches.rescind(heard.offer_id.value);
+    else if (heard.type === "MESSAGE") this.#hasFleets = fleetsIn(heard) ?? this.#hasFleets;
     else if (heard.type === "SUBSCRIBED") {
+      // A notice follows if there are any.
+      this.#hasFleets = false;
       this.claims.subscribed();
       this.#frameworkId = heard.framework_id.value;
       this.#homeRegion = heard.master_info?.domain?.fault_domain?.region.name;
@@ -171,15 +185,29 @@ export class Session {
       const decline = { offer_ids, filters: { refuse_seconds: 0 } };
       effects.push({ type: "CALL", call: { type: "DECLINE", decline } });
     }
-    this.claims.review(turn, wishesOf, this.#homeRegion);
+    this.claims.review(turn, wishesOf, this);
     if (roles.length > 0)
       effects.push({ type: "CALL", call: { type: "REVIVE", revive: { roles } } });
-    const row = { seq: 0, homeRegion: this.#homeRegion, isReconciling: !this.ledger.isReconciled };
+    const row: SessionRow = {
+      seq: 0,
+      homeRegion: this.#homeRegion,
+      isReconciling: !this.ledger.isReconciled,
+      ...(this.#hasFleets && { hasFleets: true }),
+    };
     const stored = this.#rows.get(KEY);
-    if (stored?.isReconciling !== row.isReconciling || stored.homeRegion !== row.homeRegion) {
-      this.#rows.put(row);
-    }
+    const isStored =
+      stored?.isReconciling === row.isReconciling &&
+      stored.homeRegion === row.homeRegion &&
+      stored.hasFleets === row.hasFleets;
+    if (!isStored) this.#rows.put(row);
   }
+}
+
+/** Undefined for any other message. No executor can forge one without an agent ID. */
+function fleetsIn(message: Extract<MasterEvent, { readonly type: "MESSAGE" }>) {
+  if (message.agent_id.value || message.executor_id.value !== FLEETS_NOTICE) return undefined;
+  const terms: OfferTerms = JSON.parse(defined(decodeUtf8(message.data), "the master sends UTF-8"));
+  return terms.has_fleets === true;
 }
 
 /**

@@ -73,13 +73,13 @@ export function failuresText(groups: readonly FailureGroup[], total?: number): s
 
 /** For agents that match the work, but take no tasks. Undefined if there are none. */
 export function unavailableText(
-  agents: readonly Pick<AgentRecord, "id" | "hostname" | "state" | "obstacle">[],
+  agents: readonly Pick<AgentRecord, "id" | "hostname" | "state" | "obstacle" | "off">[],
 ): string | undefined {
   const [first] = agents;
   if (first === undefined) return undefined;
   const more =
     agents.length > 1 ? ` (${formatNumber(agents.length)} matching agents are unavailable)` : "";
-  const next = /^DRAIN|^DEACTIVATED/.test(first.state)
+  const next = !first.off && /^DRAIN|^DEACTIVATED/.test(first.state)
     ? "To use it again, run `rimrock agent reactivate"
     : "See `rimrock agent show";
   return `Agent ${first.hostname} matches, but is ${agentStateWord(first)}${more}. ${next} ${shortId(first.id)}\`.`;

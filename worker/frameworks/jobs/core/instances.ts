@@ -71,6 +71,16 @@ export function tendInstances(turn: JobsTurn, named: RunName): void {
   for (const instance of ready) askForOffer(turn, instance);
 }
 
+/** The instances that have no row yet, and that `parallel` would allow to run now. */
+export function unopenedCount(state: State, named: RunName): number {
+  const { run, progress } = wholeOf(state, named);
+  if (progress.stop) return 0;
+  const { instances, opened } = progress;
+  const most = Math.min(state.job(run.name).rules.parallel ?? Infinity, INSTANCES_LIVE_MAX);
+  const left = instances - opened - successesAbove(run.successes, opened);
+  return Math.max(0, Math.min(left, most - state.instancesOf(run).length));
+}
+
 /** A run always gets one row, and more only up to half of its principal's share. */
 function roomFor(state: State, run: RunFacts, live: readonly { readonly state: string }[]): number {
   const { owner, rules, needs } = state.job(run.name);

@@ -2,6 +2,8 @@
 
 import type { OfferPool } from "../../../sdk/placement/offer-pool.ts";
 import type { Placement } from "../../../sdk/placement/placer.ts";
+import { defined } from "../../../std/assert.ts";
+import { groupsOf } from "../../../std/groups.ts";
 import type { Wishes } from "../../core/claims.ts";
 import type { Author } from "../../core/contract.ts";
 import type { Pending } from "../../core/pending.ts";
@@ -9,6 +11,7 @@ import { launchQueue, type PreparedLaunch } from "../../core/queue.ts";
 import { inTrace } from "../../core/rights.ts";
 import { parseTaskId, taskOf } from "../model/launch.ts";
 import { after } from "./alarms.ts";
+import { unopenedCount } from "./instances.ts";
 import type { JobsTurn } from "./kinds.ts";
 import { ATTEMPTS_MAX } from "./limits.ts";
 import { liveFactsOf, offerWait, putRun } from "./lines.ts";
@@ -57,7 +60,23 @@ export function wishesOf(state: State): Wishes {
   for (const { run } of queue) counts.set(run.name, (counts.get(run.name) ?? 0) + 1);
   const backlogOf = ({ run }: Queued) => ({ backlog: (counts.get(run.name) ?? 1) - 1 });
   // Spreading would run the getters.
-  return { pending: queue.map((item) => Object.assign(pendingOf(state, item), backlogOf(item))) };
+  const pending = queue.map((item) => Object.assign(pendingOf(state, item), backlogOf(item)));
+  return { pending, waiting: () => waitingOf(state, queue) };
+}
+
+/** One for each job, which is then read from disk once. */
+function* waitingOf(state: State, queue: readonly Queued[]): Iterable<Pending> {
+  for (const items of groupsOf(queue, ({ run }) => run.name)) {
+    const first = defined(items[0], "a group has a member");
+    const wholes = new Set(
+      items.flatMap(({ run }) => (run.instance === undefined ? [] : run.dueMs)),
+    );
+    const unopened = [...wholes].map((dueMs) =>
+      unopenedCount(state, { name: first.run.name, dueMs }),
+    );
+    const count = unopened.reduce((sum, it) => sum + it, items.length);
+    yield Object.assign(pendingOf(state, first), { count });
+  }
 }
 
 interface Queued {

@@ -96,6 +96,7 @@ export function launchWaiting(turn: RunsTurn, pool: OfferPool<Author>): void {
 
 export function wishesOf(state: State, nowMs: number): Wishes {
   const pending: Pending[] = [];
+  const counts = new Map<RunRow, number>();
   let work = 0;
   for (const [role, { waiting }] of state.roles) {
     work += waiting.size;
@@ -109,10 +110,23 @@ export function wishesOf(state: State, nowMs: number): Wishes {
         count = withinLimit(state, run, { count, taken: wished.get(key) ?? 0 });
         wished.set(key, (wished.get(key) ?? 0) + count);
       }
-      if (count > 0) pending.push({ ...pendingOf(state, run), backlog: run.gang ? 0 : count - 1 });
+      if (count === 0) continue;
+      pending.push({ ...pendingOf(state, run), backlog: run.gang ? 0 : count - 1 });
+      counts.set(run, count);
     }
   }
-  return { pending, work: work - pending.length };
+  function* waiting(): Iterable<Pending> {
+    for (const [run, count] of counts) {
+      const spread = run.gang ? undefined : () => spreadOf(state, run);
+      yield { ...pendingOf(state, run), count, spread };
+    }
+  }
+  return { pending, waiting, work: work - pending.length };
+}
+
+function spreadOf(state: State, run: RunRow): Spread {
+  const running = state.instancesOf(run).filter((instance) => instance.state === "RUNNING");
+  return new Spread(running.flatMap(({ launch }) => launch?.site ?? []));
 }
 
 /** By ID, the role's runs that wait because of the limit for each person. */
@@ -178,8 +192,7 @@ function requestOf(turn: RunsTurn, run: RunRow, most: number): LaunchRequest | u
   if (count === 0) return undefined;
   const pending = takePending(state, run);
   const parameterOf = state.archive.parametersOf(run.id);
-  const running = state.instancesOf(run).filter((instance) => instance.state === "RUNNING");
-  const spread = new Spread(running.flatMap(({ launch }) => launch?.site ?? []));
+  const spread = spreadOf(state, run);
   let definition: RunDefinition | undefined;
   let members: Members | undefined;
   return {

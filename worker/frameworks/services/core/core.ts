@@ -19,7 +19,7 @@ import { budgetsOf, stopPreempted } from "./instances/preemption.ts";
 import { findTasksWithoutPolicy } from "./instances/restart-policies.ts";
 import { newStop, putInstance } from "./lifecycle/instances.ts";
 import { askAboutAgents, hearOfAgent, isAboutAgent, loseAgent } from "./placing/agents.ts";
-import { everyAgentServices, pendingServices } from "./placing/claims.ts";
+import { everyAgentServices, pendingServices, waitingServices } from "./placing/claims.ts";
 import { keepsOf, noteEnd } from "./placing/kept.ts";
 import {
   answerForVacated,
@@ -86,6 +86,7 @@ export const servicesCore = scheduler<ServicesKinds, Turn>({
   },
   wishes: (state, nowMs) => ({
     ...pendingServices(state, nowMs),
+    waiting: () => waitingServices(state, nowMs),
     budgets: budgetsOf(state),
     keep: keepsOf(state),
     everyAgent: everyAgentServices(state),

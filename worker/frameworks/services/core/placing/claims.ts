@@ -9,7 +9,7 @@ import { needsFor } from "../../../core/tenants.ts";
 import { needsOf } from "../../model/needs.ts";
 import { provenOf } from "../autoscaling/pool.ts";
 import { findStandalone } from "../facts/copies.ts";
-import { isTied, projectNeeds } from "../facts/home.ts";
+import { isTied, projectNeeds, tiedServices } from "../facts/home.ts";
 import { delayedUntilMs } from "../facts/queue.ts";
 import { fleetOf, launchMsOf, placeableOf } from "../lifecycle/fleet.ts";
 import type { Definition } from "../rows.ts";
@@ -30,11 +30,9 @@ const CLAIM_KEPT_AFTER_MS = 100;
 /** In each role, those that have been pending longest, and those with kept resources. */
 export function pendingServices(state: State, nowMs: number): Pick<Wishes, "pending" | "work"> {
   const { wantingOfRole } = state.index;
-  const queuedMs = (id: string) => state.targets.get(id)?.queuedMs ?? nowMs;
   const kept = new Set(latestKept(state, nowMs).slice(0, KEPT_MAX));
   const wanting = [...wantingOfRole.headings()].sort().flatMap((role) =>
-    [...wantingOfRole.get(role)]
-      .sort((a, b) => queuedMs(a) - queuedMs(b) || (a < b ? -1 : 1))
+    longestWaiting(state, role, nowMs)
       .filter((id, at) => at < SERVICES_MAX || kept.has(id))
       .map((id) => ({ id, role, isKept: kept.has(id) })),
   );
@@ -45,6 +43,31 @@ export function pendingServices(state: State, nowMs: number): Pick<Wishes, "pend
     ],
     work: wanting.reduce((sum, { id }) => sum + state.index.instancesOfService.get(id).size, 0),
   };
+}
+
+/** Every pending service, but for those that run on every agent, which follow the machines. */
+export function* waitingServices(state: State, nowMs: number): Iterable<Pending> {
+  const { wantingOfRole, everyAgent } = state.index;
+  /** The services whose project has stated the needs of all its members. */
+  const covered = new Set<string>();
+  for (const role of [...wantingOfRole.headings()].sort()) {
+    for (const id of longestWaiting(state, role, nowMs)) {
+      if (everyAgent.has(id) || covered.has(id)) continue;
+      const pending = pendingOf(state, { id, role, isKept: false }, nowMs);
+      if (pending === undefined) continue;
+      const spec = state.services.get(id)?.spec;
+      if (spec && !pending.agents && isTied(state, spec))
+        for (const member of tiedServices(state, spec)) covered.add(member.id);
+      yield pending;
+    }
+  }
+}
+
+function longestWaiting({ index, targets }: State, role: string, nowMs: number): readonly string[] {
+  const queuedMs = (id: string) => targets.get(id)?.queuedMs ?? nowMs;
+  return [...index.wantingOfRole.get(role)].sort(
+    (a, b) => queuedMs(a) - queuedMs(b) || (a < b ? -1 : 1),
+  );
 }
 
 /** A move or a restore creates its volumes only on an agent that has room for their services. */

@@ -364,6 +364,10 @@ function launch(
           },
   });
   pool.launch(placement, operation, inTrace(author, lockOf(state, spec.id)?.traceparent));
+  if (state.session.hasFleets) {
+    const needs = needsFor(author, needsOf(spec));
+    state.session.claims.demand.countLaunch({ id: serviceClaimId(spec.id), needs, author });
+  }
   const staged = stagedLaunch(turn, spec, { id, incarnation });
   const launched = putInstance(turn, {
     ...instance,

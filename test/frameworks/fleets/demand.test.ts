@@ -1,0 +1,104 @@
+import { expect, test } from "vitest";
+import { app } from "../api/shell.ts";
+import { CLOUD, openFleets } from "./cluster.ts";
+
+const ONE_CPU = { resources: "cpus:1;mem:4096;disk:1000;ports:[31000-31009]" };
+const sizes = (demand) => demand.map(({ resources, count }) => `${count} x ${resources.cpus}`);
+
+async function open(options = {}) {
+  const opened = await openFleets(options);
+  await opened.cluster.plane.wake();
+  await opened.sync(CLOUD);
+  return opened;
+}
+
+test("without a fleet, no REQUEST has demand", async () => {
+  const { cluster, submit, requests } = await openFleets({ agents: [ONE_CPU] });
+  await submit({ instances: 5 });
+  await cluster.advance(20_000);
+  expect(requests.length).toBeGreaterThan(0);
+  expect(requests.filter(({ demand }) => demand)).toEqual([]);
+});
+
+test("runs report all that waits at once, by size, and each gang apart", async () => {
+  const { cluster, submit, demandOf, requests } = await open();
+  await submit({ instances: 100_000 });
+  await cluster.settle();
+  expect(sizes(demandOf("runs"))).toEqual(["100000 x 1"]);
+  const [{ id }] = demandOf("runs");
+  await submit({ instances: 50, parallel: 3 });
+  await submit({ cpus: 2 });
+  await submit({ cpus: 3, spare: true });
+  await submit({ cpus: 4, hold: true });
+  for (const _ of [1, 2]) await submit({ cpus: 5, instances: 3, gang: {} });
+  await cluster.advance(5_000);
+  const demand = demandOf("runs");
+  expect(sizes(demand)).toEqual(["100003 x 1", "1 x 2", "3 x 5", "3 x 5"]);
+  expect(demand[0].id).toBe(id);
+  const { claims, authors } = requests.at(-1);
+  expect(claims.map((it) => it.id)).toContain(demand[2].id);
+  expect(authors).toHaveLength(claims.length + demand.length);
+});
+
+test("demand alone is sent at most every 5 s, with its launches, until it is empty", async () => {
+  const { cluster, submit, requests } = await open({ agents: [ONE_CPU] });
+  await submit({ instances: 20 });
+  for (let at = 0; at < 40; at++) {
+    await cluster.advance(1_000);
+    for (const task of cluster.tasks()) task.end("TASK_FINISHED");
+  }
+  expect(requests.at(-1).demand).toBeUndefined();
+  for (const [at, { atMs }] of requests.slice(1).entries())
+    expect(atMs - requests[at].atMs).toBeGreaterThanOrEqual(5_000);
+  const entries = requests.flatMap(({ demand = [] }) => demand);
+  expect(entries.length).toBeGreaterThan(2);
+  for (const [at, { count, launched }] of entries.slice(1).entries())
+    expect(launched).toBe(entries[at].count - count);
+});
+
+test("a framework still knows of fleets after its sleep, and after a lost call", async () => {
+  const { cluster, submit, demandOf } = await open();
+  await submit({});
+  await cluster.advance(60_000);
+  cluster.restartFramework("runs");
+  await submit({});
+  await cluster.advance(5_000);
+  expect(sizes(demandOf("runs"))).toEqual(["2 x 1"]);
+  cluster.loseCalls();
+  await submit({});
+  await cluster.advance(10_000);
+  expect(sizes(demandOf("runs"))).toEqual(["3 x 1"]);
+});
+
+test("at most 200 entries are sent, and every role has its share of them", async () => {
+  const { cluster, submit, demandOf } = await open();
+  for (let at = 0; at < 205; at++) await submit({ role: "many", mem: 100 + at });
+  await submit({ role: "few" });
+  await cluster.advance(5_000);
+  expect(demandOf("runs")).toHaveLength(200);
+  expect(demandOf("runs").map(({ role }) => role)).toContain("few");
+});
+
+test("jobs count the instances that have no row yet, up to parallel", async () => {
+  const { cluster, send, demandOf } = await open();
+  const input = [
+    { name: "wide", cmd: "work", cpus: 1, instances: 700 },
+    { name: "narrow", cmd: "work", cpus: 2, instances: 700, parallel: 150 },
+  ];
+  for (const job of input) {
+    await send("POST", "/jobs?anyway=true", job);
+    await send("POST", `/jobs/run?name=${job.name}`);
+  }
+  await cluster.advance(5_000);
+  expect(sizes(demandOf("jobs"))).toEqual(["700 x 1", "150 x 2"]);
+});
+
+test("services report all their instances, but not those that run on every agent", async () => {
+  const { cluster, send, demandOf } = await open();
+  const many = Array.from({ length: 70 }, (_, at) => app(`/web${at}`, { instances: 2 }));
+  const apart = app("/apart", { instances: 3, constraints: [["hostname", "UNIQUE"]] });
+  const daemon = app("/daemon", { cpus: 2, rimrock: { everyAgent: true } });
+  await send("POST", "/services?anyway=true", [...many, apart, daemon]);
+  await cluster.advance(10_000);
+  expect(sizes(demandOf("services")).sort()).toEqual(["140 x 1", "3 x 1"]);
+});
