@@ -4,6 +4,7 @@
  */
 
 import { describeOperationError, type OperationError } from "../operation/operation-error.ts";
+import { shortId } from "../protocol/ids.ts";
 import type { TaskState } from "../protocol/v1/mesos.ts";
 import type { Resources } from "../resources/resource.ts";
 import { describeTextError, formatResources, type TextError } from "../resources/text.ts";
@@ -199,6 +200,18 @@ export const serviceErrors = {
   ...withStatus(404, { AGENT_NOT_FOUND: noSuchAgent }),
 };
 
+/** For calls that the master would relay to an agent. */
+const stoppedMachineErrors = {
+  ...withStatus(404, {
+    AGENT_DELETED: ({ agentId, fleet }: Agent & { readonly fleet: string }) =>
+      `The machine of agent ${shortId(agentId)} was deleted by its fleet, ${fleet}.`,
+  }),
+  ...withStatus(503, {
+    AGENT_OFF: ({ agentId, fleet }: Agent & { readonly fleet: string }) =>
+      `The machine of agent ${shortId(agentId)} was switched off by its fleet, ${fleet}.`,
+  }),
+};
+
 /** Agents act on these codes: AGENT_GONE makes them exit. */
 export const registrationErrors = {
   ...withStatus(400, {
@@ -315,6 +328,7 @@ export const callErrors = {
   ...serviceErrors,
   ...registrationErrors,
   ...machineErrors,
+  ...stoppedMachineErrors,
   ...operationErrors,
   ...taskErrors,
   ...questionErrors,

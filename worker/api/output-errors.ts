@@ -41,5 +41,8 @@ export const logErrors = {
     LOG_UNREACHABLE: (what: string, host: string) =>
       `The log of ${what} is on the machine ${host}, which does not respond, and no storage ` +
       "bucket has a copy. Try again after it reconnects.",
+    LOG_MACHINE_OFF: (what: string, host: string) =>
+      `The log of ${what} is on the machine ${host}, which its fleet has switched off, and no ` +
+      "storage bucket has a copy. Try again when the machine is on.",
   }),
 };

@@ -19,6 +19,7 @@ import { rightsToRelay } from "../api/relayed-rights.ts";
 import { passwordHashOf } from "../core/access/credentials.ts";
 import { unknownKeyError } from "../core/access/machines.ts";
 import { isParting, speaksForAgent } from "../core/agent/uploads.ts";
+import { stoppedByFleet } from "../core/facts/parked.ts";
 import { nextDueMs } from "../core/master.ts";
 import { snapshotFor } from "../core/operator/events.ts";
 import type { RelayBatch, RelayBatchAnswer } from "../core/relay/exchange.ts";
@@ -265,6 +266,8 @@ export class MasterHost implements Served<MasterRpc> {
     const { kind, permission, call = type, target } = { ...relayedCalls[type], ...audit };
     const caller = this.#gate.enter(principal, { call, permission });
     if (!caller.ok) return { refused: caller.error };
+    const refused = stoppedByFleet(this.#current().state, agentId);
+    if (refused) return { refused };
     const relayId = this.#current().state.tables.agent.get(agentId)?.relayId;
     if (relayId && kind === "CHANGE" && (principal.proof || type === "UPGRADE_AGENT"))
       this.#turn(caller.value, { type: "AGENT_CALLED", callName: call, agentId, target });

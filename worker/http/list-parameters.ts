@@ -96,6 +96,8 @@ const forms: { readonly [K in ListKind]: ListForm<K> } = {
       "drain",
       "since",
       "obstacle",
+      "fleet",
+      "off",
       "ip",
       "version",
       "rimrock_version",

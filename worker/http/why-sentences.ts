@@ -190,10 +190,7 @@ function agentWords(
         help: `After its tasks have exited, run: rimrock agent reactivate ${agent}`,
       };
     case "AGENT_DRAINED":
-      return {
-        text: "The agent is drained, so it gets no new tasks.",
-        help: `To use it again, run: rimrock agent reactivate ${agent}`,
-      };
+      return drainedWords(finding, agent);
     case "AGENT_OBSTRUCTED":
       return {
         text:
@@ -218,6 +215,18 @@ function agentWords(
     default:
       return unreachable(finding);
   }
+}
+
+function drainedWords({ fleet }: Of<"AGENT_DRAINED">, agent: string): Words {
+  if (fleet === undefined)
+    return {
+      text: "The agent is drained, so it gets no new tasks.",
+      help: `To use it again, run: rimrock agent reactivate ${agent}`,
+    };
+  return {
+    text: `The machine is off. Fleet ${fleet} switches it on when work waits for it.`,
+    help: "To see the fleet's state, run: rimrock fleet list",
+  };
 }
 
 function barrierWords(

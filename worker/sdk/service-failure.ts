@@ -10,7 +10,7 @@ import type { Operator } from "./operator.ts";
 import { bodyOf } from "./task-io/bursts.ts";
 import { byTime, type DatedBytes, LineDates } from "./task-io/log-times.ts";
 import { listRotated, readMarks } from "./task-io/rotated-log.ts";
-import { findOutput } from "./task-io/task-output.ts";
+import { findOutput, lostWithMachine } from "./task-io/task-output.ts";
 import { abortable } from "./transport.ts";
 import { hasCrashed } from "./views/service.ts";
 
@@ -63,6 +63,8 @@ export async function lastOutput(
   } catch (error) {
     if (signal.aborted) return unavailable("The task's agent did not respond in time.");
     if (!SchedulerError.is(error)) throw error;
+    const lost = lostWithMachine(error);
+    if (lost) return unavailable(lost);
     if (error.code === "NOT_FOUND")
       return unavailable("The task never started, or its agent no longer has its files.");
     return unavailable(reasonOf(error));

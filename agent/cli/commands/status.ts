@@ -2,6 +2,7 @@
 
 import type { Concern } from "../../../worker/sdk/attention/concerns.ts";
 import { type Survey, survey, verdictOf } from "../../../worker/sdk/attention/survey.ts";
+import { withOff } from "../../../worker/sdk/views/agent.ts";
 import { stateCounts } from "../../../worker/sdk/views/states.ts";
 import { formatAmount, formatNumber } from "../../../worker/std/readable.ts";
 import { shellLine } from "../../../worker/std/shell-words.ts";
@@ -69,7 +70,7 @@ async function printStatus(
   const volumes = detached
     ? [["volumes", `${formatNumber(detached)} detached; see: rimrock volume list`]]
     : [];
-  const counts = [...countRows(found.counts), ...volumes];
+  const counts = [...countRows(found), ...volumes];
   const levels = resources
     .filter(({ name, total }) => name === "cpus" || name === "mem" || (name === "gpus" && total))
     .map(({ name, total, allocated, offered, free, unavailable }) => {
@@ -135,10 +136,12 @@ function concernLines(
 }
 
 /** A cluster that only runs other frameworks has no lines for services and jobs. */
-function countRows(counts: Survey["counts"]): string[][] {
-  return Object.entries(counts).flatMap(([kind, states = {}]) => {
+function countRows({ counts, agents_off, fleets }: Survey): string[][] {
+  const shown = { ...counts, agents: withOff(counts.agents, agents_off) };
+  const rows = Object.entries(shown).flatMap(([kind, states = {}]) => {
     const text = stateCounts(states);
     if (text === "" && (kind === "services" || kind === "jobs")) return [];
     return [[kind, text || "none"]];
   });
+  return fleets ? [...rows, ["fleets", `${formatNumber(fleets)}; see: rimrock fleet list`]] : rows;
 }

@@ -76,7 +76,7 @@ async function agentsByVersion(operator: Operator): Promise<AgentVersions> {
   const versions = await agentVersions(operator);
   if (!versions.ok) return { counts: null, lines: [`agents: ${versions.error.message}`] };
   const counts = new Map<string, number>();
-  for (const name of versions.value.values())
+  for (const { rimrock_version: name } of versions.value.values())
     if (name !== undefined) counts.set(name, (counts.get(name) ?? 0) + 1);
   const sorted = [...counts].sort(([a], [b]) => a.localeCompare(b, "en", { numeric: true }));
   return {

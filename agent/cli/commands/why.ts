@@ -8,7 +8,7 @@ import {
   oneOperand,
   type Terminal,
 } from "../toolkit/command.ts";
-import { counted, paint, span } from "../toolkit/terminal/print.ts";
+import { counted, paint, printable, span } from "../toolkit/terminal/print.ts";
 import { agentText, clientText, percent, reasonLines } from "../toolkit/terminal/reasons.ts";
 import { diagnose } from "./describe/diagnose.ts";
 import { findAmong, findNamed, NAMES_HELP, namedOperands } from "./describe/find.ts";
@@ -46,12 +46,13 @@ function whyText(answer: rimrock.WhyAnswer, { terminal }: CommandContext): strin
   const more = answer.clients - Math.min(standings.length, STANDINGS_SHOWN);
   if (standings.length > 0 && more > 0) lines.push(`and ${formatCount(more, "more framework")}`);
   if (standings.length > 0) lines.push("");
-  lines.push(...groupLines(answer, terminal));
+  lines.push(...groupLines(answer, terminal), ...(answer.fleets ?? []).map(printable));
   return `${lines.join("\n")}\n`;
 }
 
 function groupLines(answer: rimrock.WhyAnswer, terminal: Terminal): string[] {
-  const { groups = [], agents, clients, clients_examined } = answer;
+  const { groups = [], agents, clients, clients_examined, fleets = [] } = answer;
+  if (agents === 0 && fleets.length > 0) return ["No machine is on."];
   if (agents === 0)
     return ['The cluster has no agents. Start "rimrock-agent" on a machine to add one.'];
   if (clients === 0)

@@ -118,7 +118,9 @@ export function boundUnreachable(turn: Turn, most: number): void {
 /** Irreversible: its id and its key are refused from now on, and whatever it ran counts as lost. */
 export function markGone(turn: Turn, agent: AgentRow): void {
   const keyId = keyOfSession(agent.sessionId);
-  recordGone(turn, { id: agent.id, hostname: agent.hostname, ...(keyId && { keyId }) });
+  const { id, hostname, fleet } = agent;
+  const deletedBy = fleet?.isTemporary && { fleet: fleet.name };
+  recordGone(turn, { id, hostname, ...(keyId && { keyId }), ...deletedBy });
   removeAgent(turn, agent, {
     state: "TASK_GONE_BY_OPERATOR",
     reason: "REASON_AGENT_REMOVED_BY_OPERATOR",

@@ -7,6 +7,7 @@ import { operations } from "../../operation/index.ts";
 import type { Resource, Resources } from "../../resources/resource.ts";
 import { SPARE_NAME, spareCpus, spareIn } from "../../resources/spare.ts";
 import { isInService, registeredAgents } from "../facts/agent.ts";
+import { isOff } from "../facts/parked.ts";
 import { operationInfo } from "../operation/feedback.ts";
 import { type Counters, increment } from "../state/counters.ts";
 import type { MasterState } from "../state/state.ts";
@@ -41,13 +42,16 @@ function queueGauges(state: MasterState): Metrics {
 function agentGauges(state: MasterState): Metrics {
   const connected = registeredAgents(state);
   const active = connected.filter(isInService).length;
+  const unreachable = state.tables.agent
+    .rows()
+    .filter((row) => row.connection.state === "UNREACHABLE" && !isOff(row));
   return {
     "master/slaves_connected": connected.length,
     // An agent is either connected or unreachable.
     "master/slaves_disconnected": 0,
     "master/slaves_active": active,
     "master/slaves_inactive": connected.length - active,
-    "master/slaves_unreachable": state.tables.agent.size - connected.length,
+    "master/slaves_unreachable": unreachable.length,
   };
 }
 

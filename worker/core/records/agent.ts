@@ -7,6 +7,7 @@ import { attributesText } from "../../resources/document-text.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { Recent } from "../../std/recent.ts";
 import { agentAttributes, agentDomain, standingOf } from "../facts/agent.ts";
+import { isOff } from "../facts/parked.ts";
 import type { AgentRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { amountsIn, shortPairs, shortText } from "./values.ts";
@@ -22,6 +23,7 @@ export function agentRecord(row: AgentRow): AgentRecord {
     id,
     hostname,
     ...agentStanding(row),
+    fleet: row.fleet?.name,
     service: service.state,
     drain: drainRecord(row),
     ip,
@@ -65,13 +67,12 @@ function amountsOfTotal(total: Resources): Pick<AgentRecord, "total" | "reserved
   return { total: amountsIn(total), reserved: Object.fromEntries(reserved) };
 }
 
-export function agentStanding({
-  connection,
-  service,
-  revokedMs = -Infinity,
-  registeredMs,
-  reregisteredMs = registeredMs,
-}: AgentRow): Pick<AgentRecord, "state" | "since" | "obstacle"> {
+export function agentStanding(
+  row: AgentRow,
+): Pick<AgentRecord, "state" | "since" | "obstacle" | "off"> {
+  const { connection, service, revokedMs = -Infinity, reregisteredMs = row.registeredMs } = row;
+  if (service.state === "DRAINED" && isOff(row))
+    return { state: "DRAINED", since: timeOf(service.startedMs), off: true };
   if (connection.state === "UNREACHABLE") {
     const why = revokedMs >= reregisteredMs && { obstacle: REVOKED_TEXT };
     return { state: "UNREACHABLE", since: timeOf(connection.sinceMs), ...why };

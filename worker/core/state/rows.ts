@@ -197,6 +197,8 @@ export interface GoneAgentRow extends Row {
   readonly goneMs: number;
   /** The key that its machine had. */
   readonly keyId?: string;
+  /** The fleet that has deleted its machine. */
+  readonly fleet?: string;
 }
 
 /** An outstanding offer (volatile). */

@@ -4,6 +4,7 @@ import type { BuiltInName } from "../../api/built-ins.ts";
 import { Exposition } from "../../api/metrics/exposition.ts";
 import { sees } from "../../api/permission.ts";
 import { isRoleSeen } from "../../api/rights/seen-roles.ts";
+import { isOff } from "../../core/facts/parked.ts";
 import { TaskTally } from "../../core/metrics/frameworks.ts";
 import { RoleSums } from "../../core/metrics/roles.ts";
 import { stateSeenBy } from "../../core/operator/sight.ts";
@@ -50,6 +51,8 @@ export function* scrape(
   const away: ScrapedAgent[] = [];
   yield* eachInSteps(rows, (row) => {
     if (shard !== undefined && shardOf(row) !== shard) return;
+    // `rimrock_agent_up 0` would raise an alert.
+    if (isOff(row)) return;
     const { id, hostname, relayId, connection } = row;
     const isAway = connection.state === "UNREACHABLE" || connection.standing?.state === "LEFT";
     (isAway ? away : present).push({ id, hostname, relayId, isAway });

@@ -192,7 +192,8 @@ async function withoutAgent(
   const { context, query, source } = reading;
   const { task, framework, what } = source;
   if (![404, 503, 504].includes(failure.status)) return failure;
-  const isRemoved = "code" in failure && failure.code === "AGENT_NOT_FOUND";
+  const code = "code" in failure ? failure.code : undefined;
+  const isRemoved = code === "AGENT_NOT_FOUND" || code === "AGENT_DELETED";
   if (!source.hasEnded)
     return failure.status === 404 && !isRemoved ? logErrors.LOG_NOT_STARTED(what) : failure;
   const ids = { agent: task.agent.id, framework, task: task.id, container: task.containerId };
@@ -211,9 +212,12 @@ async function withoutAgent(
     return { status: 200, headers, body };
   }
   if (kept?.error.code === "BUCKET_FAILED") return kept.error;
+  const { hostname } = task.agent;
+  if (code === "AGENT_OFF") return logErrors.LOG_MACHINE_OFF(what, hostname);
   if (failure.status !== 404) return unreachable(source);
+  const fate = code === "AGENT_DELETED" ? "deleted by its fleet" : "removed";
   const why = isRemoved
-    ? `its machine ${task.agent.hostname} was removed, and no storage bucket has a copy`
+    ? `its machine ${hostname} was ${fate}, and no storage bucket has a copy`
     : "the task never started, or the agent has deleted its old files";
   return logErrors.LOG_GONE(what, why);
 }

@@ -10,10 +10,13 @@ export const LOST_CONNECTION = "it has lost its connection to the master";
 export function agentStateWord({
   state,
   obstacle,
+  off,
 }: {
   readonly state: string;
   readonly obstacle?: string | undefined;
+  readonly off?: boolean | undefined;
 }): string {
+  if (off) return "off";
   if (state !== "OBSTRUCTED") return state.toLowerCase();
   return obstacle === LOST_CONNECTION ? "disconnected" : "unready";
 }

@@ -84,7 +84,7 @@ export type ListField<K extends ListKind> = keyof Listed[K] & string;
 
 export const stateGroups = {
   tasks: ["live", "ended", "faulty"],
-  agents: ["live", "away", "ended", "faulty", "held", "troubled"],
+  agents: ["live", "away", "ended", "faulty", "held", "troubled", "off"],
   frameworks: ["live", "away", "ended", "lost"],
 } as const;
 export type StateGroup<K extends ListKind> = (typeof stateGroups)[K][number];
@@ -142,6 +142,8 @@ export interface ListCounts {
   readonly count: number;
   /** What all filters but `state` match. */
   readonly states: Counts;
+  /** Agents only: how many of the DRAINED ones in `states` are off. Absent if none is. */
+  readonly off?: number | undefined;
   /** How many matches come before this page. */
   readonly offset: number;
   /** Tasks only: when the oldest completed task that is kept ended. */

@@ -114,6 +114,10 @@ export interface AgentRecord {
   readonly since?: Time | undefined;
   /** Why an obstructed agent cannot start tasks, or why an unreachable one cannot return. */
   readonly obstacle?: string | undefined;
+  /** The fleet that starts and stops its machine. */
+  readonly fleet?: string | undefined;
+  /** Its fleet has switched the machine off. `state` is then DRAINED. */
+  readonly off?: true | undefined;
   readonly ip: string;
   readonly version: string;
   readonly registered: Time;

@@ -148,6 +148,7 @@ export interface AgentLimits {
   readonly lacks_ipc_namespaces?: boolean;
   readonly lacks_projects?: boolean;
   readonly lacks_seeding?: boolean;
+  readonly lacks_volumes?: boolean;
   readonly allowed_capabilities?: string;
   readonly networks?: readonly AgentNetwork[];
 }

@@ -168,6 +168,7 @@ export interface WhyGroup {
   readonly obstacle?: string;
   readonly claim?: string;
   readonly kept?: boolean;
+  readonly fleet?: string;
 }
 
 /** `rimrock.operator.WhyGuarantee` */
@@ -498,6 +499,8 @@ export interface UnavailableAgent {
   readonly tasks: number;
   readonly resources?: readonly mesos.Resource[];
   readonly attributes?: readonly mesos.Attribute[];
+  readonly fleet?: string;
+  readonly off?: boolean;
 }
 
 /** `rimrock.operator.AgentAbsence` */

@@ -7,7 +7,7 @@ import type { Operator } from "../operator.ts";
 
 const FIELDS = ["id", "hostname", "state", "service", "drain", "maintenance"] as const;
 
-export type FoundAgent = Pick<ListedAgent, (typeof FIELDS)[number]>;
+export type FoundAgent = Pick<ListedAgent, (typeof FIELDS)[number] | "off">;
 
 /** `name` is an ID or a hostname, which means the current agent if the machine has joined again. */
 export async function findAgent({ records }: Operator, name: string): Promise<FoundAgent> {

@@ -182,8 +182,8 @@ async function retire(context: Retirement, ingress: HandOver | undefined): Promi
 }
 
 function checkConnected(agent: FoundAgent): void {
-  const { id, state } = agent;
-  if (state !== "UNREACHABLE" && state !== "STOPPED" && state !== "REMOVED") return;
+  const { id, state, off } = agent;
+  if (!off && state !== "UNREACHABLE" && state !== "STOPPED" && state !== "REMOVED") return;
   // After an import, the short ID of a removed agent may be that of a current one.
   const operand = state === "REMOVED" ? id : shortId(id);
   fail(

@@ -53,6 +53,7 @@ export interface Concern {
     | {
         readonly kind:
           | "agents"
+          | "fleets"
           | "frameworks"
           | "services"
           | "jobs"

@@ -1,6 +1,7 @@
 /** The few small reads behind the web UI's overview and `rimrock status`. */
 
 import { UPLOAD_METRICS } from "../../protocol/blobs.ts";
+import { FLEETS_METRIC } from "../../protocol/fleets.ts";
 import { jobOf } from "../../protocol/jobs/framework.ts";
 import { FULL_DISKS_METRIC, LOST_FRAMEWORKS_METRIC } from "../../protocol/records/alerts.ts";
 import type { Counts, ListedFramework, ListKind, ListPage } from "../../protocol/records/lists.ts";
@@ -29,6 +30,7 @@ import {
 } from "./concerns.ts";
 import { surveyDisks, uploadConcerns } from "./disks.ts";
 import { afterFullDisk, limitConcerns, surveyMachineFaults } from "./faults.ts";
+import { surveyFleets } from "./fleets.ts";
 import { GPUS_ALLOCATED_METRIC, surveyGpus } from "./gpus.ts";
 import { surveyJobs } from "./jobs.ts";
 import { surveyRuns } from "./runs.ts";
@@ -41,6 +43,10 @@ export interface Survey {
   readonly counts: { readonly [K in ListKind]: Counts } & {
     readonly [K in "services" | "jobs"]?: Counts | undefined;
   };
+  /** How many of the DRAINED agents are off. */
+  readonly agents_off?: number | undefined;
+  /** The number of fleets. With one, a cluster needs no agent while it is idle. */
+  readonly fleets?: number | undefined;
   /** The copies that moves, restores and renames have left. They use disk space. */
   readonly detached_volumes?: number | undefined;
   /** Set while a run or job waits, and services leave as many CPUs idle as it needs. */
@@ -57,6 +63,7 @@ const METRICS = {
   prefix: ["history", "hooks", "tokens", "policy", "libmesos", "free_plan"]
     .map((it) => `rimrock/${it}/`)
     .concat(FULL_DISKS_METRIC, LOST_FRAMEWORKS_METRIC, UPLOAD_METRICS, GPUS_ALLOCATED_METRIC)
+    .concat(FLEETS_METRIC)
     .join(),
 };
 const METRIC_CHECKS = [
@@ -86,29 +93,26 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
   ]);
   const nowMs = clock.now();
   const faulty = await currentFaults(get, tasks, nowMs);
-  const [services, jobs, access = [], stuckRuns = [], gpus = [], disks = [], idle, lost = []] =
+  const [services, jobs, access = [], stuckRuns = [], machines = [], idle, lost = []] =
     await Promise.all([
       surveyServices(get, { frameworks, tasks: faulty, nowMs }).catch(note("services")),
       surveyJobs(get, frameworks).catch(note("jobs")),
       surveyAccess(get, metrics ?? {}, nowMs).catch(note("webhooks and tokens")),
       surveyRuns(get, frameworks, nowMs).catch(note("runs")),
-      surveyGpus(get, metrics ?? {}).catch(note("GPUs")),
-      surveyDisks(get, clock).catch(note("disks")),
+      surveyMachines(get, { metrics: metrics ?? {}, clock, note }),
       surveyIdleCpus(get, claims).catch(note("idle CPUs")),
       lostFrameworks(get, metrics ?? {}).catch(note("removed frameworks")),
     ]);
   const explained = (concern: Concern, at: number) =>
     at < EXPLAINED ? withReason(get, concern, note("why a framework gets no offers")) : concern;
   const known = [...(services?.concerns ?? []), ...(jobs?.concerns ?? [])];
+  const ended = faulty.filter((task) => !isRunning(task));
   const concerns = [
-    ...agentConcerns(agents.agents, agents.count).concat(faults, gpus, disks),
+    ...agentConcerns(agents.agents, agents.count).concat(faults, machines),
     ...known,
     ...frameworkConcerns(lost, nowMs),
     ...stuckRuns,
-    ...runConcerns(
-      faulty.filter((task) => !isRunning(task)),
-      nowMs,
-    ),
+    ...runConcerns(ended, nowMs),
     ...claimConcerns(claims, { known, nowMs }),
     ...taskConcerns(ofOtherFrameworks(faulty, frameworks)),
     ...METRIC_CHECKS.flatMap((of) => of(metrics ?? {})),
@@ -123,6 +127,8 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
     unchecked,
     detached_volumes: services?.detachedVolumes,
     idle_cpus: idle,
+    agents_off: agents.off,
+    fleets: metrics?.[FLEETS_METRIC],
     counts: {
       services: services?.states,
       jobs: jobs?.states,
@@ -131,6 +137,24 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
       frameworks: frameworks.states,
     },
   };
+}
+
+interface MachineSurvey {
+  readonly metrics: Readonly<Record<string, number>>;
+  readonly clock: Clock;
+  readonly note: (what: string) => (error: Error) => undefined;
+}
+
+async function surveyMachines(
+  get: Get,
+  { metrics, clock, note }: MachineSurvey,
+): Promise<Concern[]> {
+  const found = await Promise.all([
+    surveyFleets(get, metrics).catch(note("fleets")),
+    surveyGpus(get, metrics).catch(note("GPUs")),
+    surveyDisks(get, clock).catch(note("disks")),
+  ]);
+  return found.flatMap((concerns) => concerns ?? []);
 }
 
 function codeOf(error: Error): string | undefined {
@@ -210,9 +234,10 @@ export function mainReason({
   return (standings.every(({ problem }) => problem) && standings[0]?.problem) || widest;
 }
 
-export function verdictOf({ concerns: { length }, counts, unchecked }: Survey): string {
+export function verdictOf({ concerns: { length }, counts, fleets, unchecked }: Survey): string {
   if (length > 0) return `${formatCount(length, "problem needs", "problems need")} attention`;
-  if (Object.keys(counts.agents).length === 0) return "No agent has joined the cluster yet";
+  if (Object.keys(counts.agents).length === 0 && !fleets)
+    return "No agent has joined the cluster yet";
   return unchecked.length > 0
     ? "No problems found, but some checks could not run"
     : "Nothing needs attention";

@@ -79,9 +79,10 @@ export function unavailableText(
   if (first === undefined) return undefined;
   const more =
     agents.length > 1 ? ` (${formatNumber(agents.length)} matching agents are unavailable)` : "";
-  const next = !first.off && /^DRAIN|^DEACTIVATED/.test(first.state)
-    ? "To use it again, run `rimrock agent reactivate"
-    : "See `rimrock agent show";
+  const next =
+    !first.off && /^DRAIN|^DEACTIVATED/.test(first.state)
+      ? "To use it again, run `rimrock agent reactivate"
+      : "See `rimrock agent show";
   return `Agent ${first.hostname} matches, but is ${agentStateWord(first)}${more}. ${next} ${shortId(first.id)}\`.`;
 }
 

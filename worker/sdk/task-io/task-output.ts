@@ -97,3 +97,13 @@ export async function findOutput(
     found.abort();
   }
 }
+
+/** The cause of an error of `findOutput`, in sentences, if the task's machine is off or gone. */
+export function lostWithMachine(error: unknown): string | undefined {
+  if (!SchedulerError.is(error)) return undefined;
+  const noCopy = "No storage bucket has a copy of the output.";
+  if (error.serverCode === "AGENT_NOT_FOUND")
+    return `The task's machine was removed from the cluster. ${noCopy}`;
+  const isByFleet = error.serverCode === "AGENT_OFF" || error.serverCode === "AGENT_DELETED";
+  return isByFleet ? `${error.serverMessage} ${noCopy}` : undefined;
+}

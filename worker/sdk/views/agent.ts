@@ -2,12 +2,24 @@
 
 import { agentLabel, shortId } from "../../protocol/ids.ts";
 import { agentStateWord } from "../../protocol/records/agent-state.ts";
-import type { ListedAgent } from "../../protocol/records/lists.ts";
+import type { Counts, ListedAgent } from "../../protocol/records/lists.ts";
 import { stateWord } from "./states.ts";
 
 /** In lowercase. Unlike `stateWord`, it tells an unready agent from a disconnected one. */
 export function agentWord(agent: Parameters<typeof agentStateWord>[0]): string {
   return stateWord(agentStateWord(agent));
+}
+
+/** The API counts agents that are `off` as DRAINED. People see them as OFF. */
+export function withOff(states: Counts, off = 0): Counts {
+  if (off === 0) return states;
+  const { DRAINED: drained = 0, ...others } = states;
+  return { ...others, ...(drained > off && { DRAINED: drained - off }), OFF: off };
+}
+
+/** For the mark beside `agentWord`. */
+export function shownState({ state, off }: Pick<ListedAgent, "state" | "off">): string {
+  return off ? "OFF" : state;
 }
 
 export function agentTrouble({

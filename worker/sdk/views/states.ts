@@ -41,6 +41,7 @@ const MARKS: Readonly<Record<string, Mark>> = {
   unhealthy: "unhealthy",
   finished: "done",
   drained: "done",
+  off: "idle",
   killed: "killed",
   deactivated: "killed",
   removed: "killed",

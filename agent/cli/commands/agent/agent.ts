@@ -14,7 +14,7 @@ import { agentWord, attributesText } from "../../../../worker/sdk/views/agent.ts
 import { gpusText } from "../../../../worker/sdk/views/resources.ts";
 import type { Next } from "../../../../worker/sdk/views/view.ts";
 import { changeEach } from "../../toolkit/change.ts";
-import { defineCommand, oneOperand } from "../../toolkit/command.ts";
+import { type CommandContext, defineCommand, oneOperand } from "../../toolkit/command.ts";
 import { defineList } from "../../toolkit/list/list-command.ts";
 import { printListing } from "../../toolkit/list/listing.ts";
 import { searchFlags, searchIn } from "../../toolkit/list/search.ts";
@@ -26,6 +26,7 @@ import {
   namedAgent,
   uniqueIdAmong,
 } from "../../toolkit/lookup/known-agents.ts";
+import { knownFleets } from "../../toolkit/lookup/known-fleets.ts";
 import { shownName } from "../../toolkit/lookup/task-aliases.ts";
 import { allTasks, uniqueName } from "../../toolkit/tasks/task-place.ts";
 import {
@@ -48,8 +49,9 @@ const agentList = defineList({
   summary: "List the agents (worker machines) and their resources",
   description: `The CPU, memory and GPU columns show each agent's total, with the amount allocated to tasks in
 parentheses. Unreachable agents are listed too: their tasks may still be running, and reappear
-when the agent reconnects. Besides an agent state, --state accepts live, away (unreachable or
-stopped), ended (permanently removed) and faulty (unreachable, or unable to start tasks).`,
+when the agent reconnects. Besides an agent state, --state accepts live, off (switched off by its
+fleet), away (unreachable, stopped or off), ended (permanently removed) and faulty (unreachable,
+or unable to start tasks).`,
   flags: searchFlags.agents,
   examples: [
     "rimrock agent list --watch",
@@ -57,7 +59,6 @@ stopped), ended (permanently removed) and faulty (unreachable, or unable to star
     "rimrock agent list --json",
   ],
   run: async (values, context) => {
-    const { url } = context.master;
     const search = searchIn("agents", values);
     const agents = await listAgents(context, search);
     return printListing(context, {
@@ -66,6 +67,9 @@ stopped), ended (permanently removed) and faulty (unreachable, or unable to star
         ID: ({ id }) => id,
         HOSTNAME: ({ hostname }) => hostname,
         STATE: stateText,
+        ...(agents.some(({ fleet }) => fleet) && {
+          FLEET: ({ fleet }: PlainAgent) => fleet ?? "-",
+        }),
         "CPUS (ALLOCATED)": (agent) => usage(agent, "cpus"),
         "MEM MB (ALLOCATED)": (agent) => usage(agent, "mem"),
         ...(agents.some((agent) => gpusOf(agent)) && {
@@ -90,12 +94,16 @@ stopped), ended (permanently removed) and faulty (unreachable, or unable to star
         "MESOS API": ({ version }) => version,
         REGISTERED: ({ registered_at }) => registered_at ?? "-",
       },
-      empty: search
-        ? "no agents match the filters"
-        : `no agent has joined ${url}; start one with: rimrock-agent --master ${url}`,
+      empty: search || agents.length > 0 ? "no agents match the filters" : await noAgents(context),
     });
   },
 });
+
+async function noAgents({ operator, master: { url }, json }: CommandContext): Promise<string> {
+  return !json && (await knownFleets(operator)).length > 0
+    ? "no machine is on; fleets start them when work waits. See: rimrock fleet list"
+    : `no agent has joined ${url}; start one with: rimrock-agent --master ${url}`;
+}
 
 /** An agent as `agent list --json` prints it. */
 type PlainAgent = Omit<VersionedAgent, "service">;
@@ -152,7 +160,7 @@ function pageOf(
   agent: KnownAgent,
   tasks: readonly mesos.Task[],
   nowMs: number,
-  { lacks, networks, rimrock_version }: Partial<ListedAgent> = {},
+  { lacks, networks, rimrock_version, fleet }: Partial<ListedAgent> = {},
 ): Omit<Page, "next"> {
   const { id, hostname, ip, state, since, why, version, resources, allocated, offered } = agent;
   const ago = since && ` for ${span((nowMs - Date.parse(since)) / 1_000)}`;
@@ -162,6 +170,7 @@ function pageOf(
       state: `${stateText(agent)}${ago ?? ""}${why === undefined ? "" : `: ${why}`}`,
       "desired state":
         agent.service === state || agent.service === "ACTIVE" ? undefined : agent.service,
+      fleet,
       id,
       machine: ip && `${hostname}/${ip}`,
       total: resourcesText(resources),
@@ -189,6 +198,7 @@ function pageOf(
     json: {
       ...agent,
       rimrock_version,
+      fleet,
       lacks,
       networks,
       tasks: tasks.map(({ task_id, framework_id, name, state: taskState }) => {
@@ -198,11 +208,12 @@ function pageOf(
   };
 }
 
-function stateText({ state, why }: PlainAgent): string {
-  return agentWord({ state, obstacle: why }).toUpperCase();
+function stateText({ state, why, off }: PlainAgent): string {
+  return agentWord({ state, obstacle: why, off }).toUpperCase();
 }
 
-function nextOf({ state, service }: KnownAgent, name: string): readonly Next[] {
+function nextOf({ state, service, off }: KnownAgent, name: string): readonly Next[] {
+  if (off) return [["fleet list", "see its fleet, which switches it on when work waits"]];
   if (state === "UNREACHABLE") {
     return [[`agent gone ${name}`, "remove it permanently, and mark its tasks as gone"]];
   }

@@ -35,7 +35,7 @@ export async function listAgents(
     const [agents, versions] = await Promise.all([whole(), agentVersions(operator)]);
     return agents.map((agent) => ({
       ...agent,
-      rimrock_version: versions.ok ? versions.value.get(agent.id) : undefined,
+      ...(versions.ok && versions.value.get(agent.id)),
     }));
   }
   const fields = json || output ? allFields : tableFields;
@@ -60,7 +60,7 @@ export async function listAgents(
 }
 
 function knownAgent(
-  agent: Pick<ListedAgent, (typeof allFields)[number]> & Versioned,
+  agent: Pick<ListedAgent, (typeof allFields)[number] | "fleet" | "off"> & Versioned,
 ): VersionedAgent {
   const {
     id,
@@ -80,6 +80,8 @@ function knownAgent(
     state: state === "STOPPED" ? "LEFT" : state,
     since: state === service ? undefined : agent.since,
     why: agent.obstacle,
+    fleet: agent.fleet,
+    off: agent.off,
     service,
     version,
     resources: agent.total,

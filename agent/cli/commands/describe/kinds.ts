@@ -82,8 +82,8 @@ export const KINDS = {
     });
   },
   agent: async (operator) =>
-    (await knownAgents(operator)).map(({ id, hostname, state, why }) => {
-      const word = agentWord({ state, obstacle: why }).toUpperCase();
+    (await knownAgents(operator)).map(({ id, hostname, state, why, off }) => {
+      const word = agentWord({ state, obstacle: why, off }).toUpperCase();
       return { id, names: [[shortId(id)], [hostname]], state, word, isPast: state === "GONE" };
     }),
   framework: async (operator) => {

@@ -31,6 +31,10 @@ export interface KnownAgent {
   /** For a fault: when it began, and the reason if known. */
   readonly since: string | undefined;
   readonly why: string | undefined;
+  /** Mesos' lists omit it, so `knownAgents` has it only for an agent that is unavailable. */
+  readonly fleet?: string | undefined;
+  /** Its fleet has switched the machine off. `state` is then DRAINED. */
+  readonly off?: true | undefined;
   readonly version: string;
   readonly resources: PlainResources;
   readonly allocated: PlainResources;
@@ -116,8 +120,9 @@ function awayAgent(agent: rimrock.UnavailableAgent): KnownAgent {
   };
 }
 
-function outageOf({ state, since, why }: rimrock.UnavailableAgent) {
-  return { state, since: new Date(since * 1_000).toISOString(), why };
+function outageOf({ state, since, why, fleet, off }: rimrock.UnavailableAgent) {
+  const outage = { state, since: new Date(since * 1_000).toISOString(), why, fleet };
+  return off ? ({ ...outage, state: "DRAINED", off } as const) : outage;
 }
 
 function plainAttributes(attributes: readonly mesos.Attribute[] = []): Record<string, string> {
@@ -129,7 +134,8 @@ const agentNoun: Noun<KnownAgent> = {
   list: "rimrock agent list",
   idsOf: ({ id }) => [id, shortId(id)],
   namesOf: ({ hostname }) => [hostname],
-  textOf: ({ id, hostname, state }) => `${id} (${hostname}, ${stateWord(state).toUpperCase()})`,
+  textOf: ({ id, hostname, state, off }) =>
+    `${id} (${hostname}, ${off ? "OFF" : stateWord(state).toUpperCase()})`,
 };
 
 /** Ends the command unless exactly one agent matches. */

@@ -19,6 +19,7 @@ import { readMarks } from "../../../../worker/sdk/task-io/rotated-log.ts";
 import {
   findOutput,
   type KeptOutput,
+  lostWithMachine,
   outputPlace,
 } from "../../../../worker/sdk/task-io/task-output.ts";
 import { abortable } from "../../../../worker/sdk/transport.ts";
@@ -175,6 +176,9 @@ async function problemOf(
   task: mesos.Task,
   { error, what }: { readonly error: SchedulerError; readonly what: string },
 ): Promise<string> {
+  // Below, a machine that an operator has removed is named by its hostname.
+  const lost = error.serverCode !== "AGENT_NOT_FOUND" && lostWithMachine(error);
+  if (lost) return printable(`the output of task ${taskLabel(task)} is not available. ${lost}`);
   if (error.code !== "NOT_FOUND") return `cannot read ${what}: ${errorText(error)}`;
   const id = task.agent_id.value;
   const found = await operator.records.search("agents", { id }).catch((failure: unknown) => {
@@ -233,7 +237,8 @@ async function keptInstead(
     return found.source === "BUCKET" ? found : undefined;
   } catch (error) {
     // Following waits a while for an agent that is away.
-    if (follow && SchedulerError.is(error) && error.status === 503) return undefined;
+    const isAway = SchedulerError.is(error) && error.status === 503 && !lostWithMachine(error);
+    if (follow && isAway) return undefined;
     throw error;
   }
 }

@@ -8,6 +8,7 @@ import { renderForDocuments } from "../../../resources/render.ts";
 import { err, ok } from "../../../std/result.ts";
 import { policies } from "../../allocator/policies/index.ts";
 import { agentAttributes, standingOf } from "../../facts/agent.ts";
+import { isOff } from "../../facts/parked.ts";
 import type { AuditRow } from "../../state/audit-rows.ts";
 import { AUDIT_ENTRIES_MAX } from "../../state/constants.ts";
 import type { AgentRow } from "../../state/rows.ts";
@@ -154,7 +155,8 @@ function unavailableAgent(
     ip,
     state,
     since: sinceMs / 1_000,
-    ...(why !== undefined && { why }),
+    ...(isOff(agent) ? { off: true } : why !== undefined && { why }),
+    ...(agent.fleet && { fleet: agent.fleet.name }),
     service: service.state,
     version,
     registered: registeredMs / 1_000,

@@ -38,6 +38,8 @@ interface AgentEntry extends ListEntry {
   /** Without hidden reservations. Undefined if the agent is gone. */
   readonly row: AgentRow | undefined;
   readonly held: Held;
+  readonly fleet: string | undefined;
+  readonly off?: true | undefined;
 }
 
 type AgentList = List<"agents", AgentEntry>;
@@ -57,7 +59,11 @@ export function* searchAgents(
   const measuredOf = ({ row, held }: AgentEntry) =>
     row && held.tasks.length > 0 ? followers.samples.measuredOn(row, nowMs) : undefined;
   const claims = new ClaimView(state, sees);
+  let off = 0;
   const list: AgentList = {
+    onCounted: (entry) => {
+      if (entry.off) off++;
+    },
     batches: inBatches(rows, AGENTS_AT_ONCE, (row) => entryOf(row, heldOn(row.id), sees)),
     tests: testsOf(state, query.filter, sees),
     groups: { ...groups, held: ({ id }) => claims.holdsOn(id) !== undefined },
@@ -88,14 +94,22 @@ export function* searchAgents(
         },
       ),
   };
-  return ok(yield* searchList(list, query));
+  const found = yield* searchList(list, { ...query, fields: withFleet(query.fields) });
+  return ok(off > 0 ? { ...found, off } : found);
+}
+
+/** These come with `state`, so that a client need not name fields that earlier releases reject. */
+function withFleet(fields: ListQuery<"agents">["fields"]): ListQuery<"agents">["fields"] {
+  return fields?.includes("state") ? [...fields, "fleet", "off"] : fields;
 }
 
 function entryOf(row: AgentRow | GoneAgentRow, held: Held, sees: Sight | undefined): AgentEntry {
   const { id, hostname: name = "", seq: tie } = row;
-  if ("goneMs" in row)
-    return { id, name, tie, state: "GONE", sinceMs: row.goneMs, row: undefined, held };
-  const { state, since } = agentStanding(row);
+  if ("goneMs" in row) {
+    const { goneMs: sinceMs, fleet } = row;
+    return { id, name, tie, state: "GONE", sinceMs, row: undefined, held, fleet };
+  }
+  const { state, since, off } = agentStanding(row);
   const sinceMs =
     since === undefined ? (row.reregisteredMs ?? row.registeredMs) : Date.parse(since);
   return {
@@ -106,15 +120,18 @@ function entryOf(row: AgentRow | GoneAgentRow, held: Held, sees: Sight | undefin
     sinceMs,
     row: sees ? { ...row, total: resourcesSeen(sees, row.total) } : row,
     held,
+    fleet: row.fleet?.name,
+    off,
   };
 }
 
-function goneRecord({ id, name, state, sinceMs }: AgentEntry): Partial<ListedAgent> {
+function goneRecord({ id, name, state, sinceMs, fleet }: AgentEntry): Partial<ListedAgent> {
   return {
     id,
     hostname: name,
     state,
     since: timeOf(sinceMs),
+    fleet,
     attributes: {},
     total: {},
     reserved: {},
@@ -146,7 +163,9 @@ function yieldingOf({ held }: AgentEntry, sees: Sight | undefined): Amounts | un
 
 const groups: Omit<AgentList["groups"], "held"> = {
   live: (agent) => !groups.away(agent) && !groups.ended(agent),
-  away: ({ state }) => state === "UNREACHABLE" || state === "STOPPED",
+  // Clients ask for `live` and `away` to get every agent, and expect to reach the live ones.
+  away: ({ state, off = false }) => off || state === "UNREACHABLE" || state === "STOPPED",
+  off: ({ off = false }) => off,
   ended: ({ state }) => state === "GONE",
   faulty: ({ state }) => state === "UNREACHABLE" || state === "OBSTRUCTED",
   // A drained machine may be switched off.
@@ -176,12 +195,11 @@ function zoneOf(row: AgentRow): string {
   return agentDomain(row)?.fault_domain?.zone.name ?? "";
 }
 
-function hasWord({ row }: AgentEntry, word: RegExp): boolean {
+function hasWord({ row, fleet = "" }: AgentEntry, word: RegExp): boolean {
   if (row === undefined) return false;
   const { obstacle = "" } = agentStanding(row);
-  return [row.ip, zoneOf(row), obstacle, ...Object.values(attributePairs(row))].some((text) =>
-    word.test(text),
-  );
+  const texts = [row.ip, zoneOf(row), obstacle, fleet, ...Object.values(attributePairs(row))];
+  return texts.some((text) => word.test(text));
 }
 
 function testsOf(

@@ -70,6 +70,8 @@ export interface List<K extends ListKind, E extends ListEntry> {
   readonly tests: readonly EntryTest<E>[];
   readonly groups: { readonly [G in StateGroup<K>]: (entry: E) => boolean };
   readonly sorts: { readonly [S in ListSort<K>["by"]]: (entry: E, member: string) => SortValue };
+  /** Called for each entry that `states` counts. */
+  readonly onCounted?: (entry: E) => void;
   /** Whether the word occurs anywhere but in the id or the name. */
   hasWord(entry: E, word: RegExp): boolean;
   /** Must not hold on to more of the entry than the record needs. Undefined: no longer kept. */

@@ -44,6 +44,7 @@ export function* searchList<K extends ListKind, E extends ListEntry>(
   const visit = (entry: E): void => {
     for (const test of tests) if (!test(entry)) return;
     increment(states, entry.state);
+    list.onCounted?.(entry);
     if (!hasState(entry)) return;
     count++;
     const place = { key: shortKey(keyOf(entry, sort.member)), tie: entry.tie };

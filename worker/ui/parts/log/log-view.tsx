@@ -5,6 +5,7 @@ import { IMAGE_NOTES } from "../../../protocol/task-output.ts";
 import { SchedulerError } from "../../../sdk/error.ts";
 import { byTime } from "../../../sdk/task-io/log-times.ts";
 import type { TimeRange } from "../../../sdk/task-io/read-log.ts";
+import { lostWithMachine } from "../../../sdk/task-io/task-output.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { useActions } from "../../client/actions.ts";
 import { setParameters, useParameters } from "../../client/location.ts";
@@ -229,6 +230,9 @@ function remarkOn({ problem, isKept, hasEnded, arrived }: Log) {
         </p>
       )
     );
+  const lost = lostWithMachine(problem.error);
+  // Without `hasEnded`, this may be the agent's own log.
+  if (lost) return <p class="warning">{hasEnded ? lost : sentenceOf(problem.error)}</p>;
   if (!SchedulerError.is(problem.error, "NOT_FOUND"))
     return (
       <Problem

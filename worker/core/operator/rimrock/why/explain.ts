@@ -25,6 +25,7 @@ import {
 import { applyRules, type Candidate, type Rejection } from "../../../allocator/rules.ts";
 import { standingOf } from "../../../facts/agent.ts";
 import { frameworkInfo, hasCapability } from "../../../facts/framework.ts";
+import { isOff } from "../../../facts/parked.ts";
 import { dominantShare } from "../../../facts/role.ts";
 import { holdsResources } from "../../../facts/task.ts";
 import { decidesByOf } from "../../../records/waits-for.ts";
@@ -111,10 +112,12 @@ export function agentScene(scene: Scene, agent: AgentRow): AgentScene {
 }
 
 function agentFinding(
-  { connection, service }: AgentRow,
+  agent: AgentRow,
   free: Resources | undefined,
   nowMs: number,
 ): Finding | undefined {
+  const { connection, service, fleet } = agent;
+  if (fleet && isOff(agent)) return { reason: "AGENT_DRAINED", fleet: fleet.name };
   if (connection.state === "UNREACHABLE") {
     return { reason: "AGENT_UNREACHABLE", since_seconds: secondsSince(connection.sinceMs, nowMs) };
   }

@@ -27,7 +27,9 @@ type Cause =
   | Because<"AVAILABLE">
   | Because<"AGENT_UNREACHABLE" | "AGENT_LEFT" | "AGENT_DRAINING", "since_seconds">
   | Because<"AGENT_OBSTRUCTED", "obstacle" | "since_seconds">
-  | Because<"AGENT_DEACTIVATED" | "AGENT_DRAINED" | "AGENT_OVERCOMMITTED">
+  | Because<"AGENT_DEACTIVATED" | "AGENT_OVERCOMMITTED">
+  /** `fleet` is set if that fleet has switched the machine off. */
+  | (Because<"AGENT_DRAINED"> & Pick<rimrock.WhyGroup, "fleet">)
   /** The client needs `amount`, but the whole agent has only `free` of `kind`. */
   | Because<"TOO_SMALL", "amount" | "kind" | "wanted" | "free">
   | Because<"RESERVED", "amount" | "role">
@@ -74,6 +76,7 @@ export function keyOf(finding: Finding): string {
     "capability" in finding ? finding.capability : "",
     "region" in finding ? finding.region : "",
     "obstacle" in finding ? finding.obstacle : "",
+    "fleet" in finding ? finding.fleet : "",
     "claim" in finding ? finding.claim : "",
     "isSinceStart" in finding ? finding.isSinceStart : "",
     holder === undefined ? "" : `${holder.framework_id} ${holder.role}`,
