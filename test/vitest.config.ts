@@ -98,7 +98,7 @@ export default defineConfig({
           testTimeout: 60_000 * patience,
           include: [
             "test/*.test.ts",
-            "test/{access,compose,core,cost,docs,frameworks,fuzz,http,operation,records,relay,resources,scenarios,sdk,simulator,std,testing,ui,wire}/**/*.test.ts",
+            "test/{access,compose,core,cost,docs,fleets,frameworks,fuzz,http,operation,records,relay,resources,scenarios,sdk,simulator,std,testing,ui,wire}/**/*.test.ts",
           ],
           exclude: slow,
         },
