@@ -266,6 +266,7 @@ export const mayImport = {
     "agent/containerizer",
     "agent/publish",
   ],
+  "agent/fleet": ["worker/std", "worker/protocol", "worker/resources", "worker/sdk"],
   "agent/cli/toolkit": [
     "agent/publish",
     "agent/port-forward",
@@ -306,6 +307,7 @@ export const mayImport = {
     "agent/dev/front-door", // the proxy frames events as it does
     "agent/publish",
     "agent/compose",
+    "agent/fleet",
     "agent/cli/toolkit",
     "agent/cli/cluster-check",
   ],

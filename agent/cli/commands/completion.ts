@@ -152,7 +152,7 @@ async function namesOf(
   );
   const parsed = parseCommandLine([...globals, "version"], commands, environment);
   if (!parsed.ok || parsed.value.kind !== "RUN") return [];
-  const { records, runs, services, jobs } = connect(
+  const { records, runs, services, jobs, fleets } = connect(
     chooseTarget({ ...parsed.value, environment }).target,
     openTransport,
   ).operator;
@@ -174,6 +174,7 @@ async function namesOf(
     return (await jobs.list({ ...asked, ...options })).jobs.map(({ name }) => name);
   if (noun === "agent" || noun === "machine")
     return (await records.search("agents", asked, options)).agents.map(({ hostname }) => hostname);
+  if (noun === "fleet") return (await fleets.list(options)).fleets.map(({ spec }) => spec.name);
   if (noun !== "framework" && noun !== "role") return [];
   const { frameworks } = await records.search("frameworks", asked, options);
   return frameworks.flatMap(({ name, roles }) => (noun === "role" ? roles : name));

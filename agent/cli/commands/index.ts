@@ -20,6 +20,7 @@ import { describe } from "./describe/describe.ts";
 import { events } from "./events.ts";
 import { exec } from "./exec.ts";
 import { filesCommands } from "./files/files.ts";
+import { fleetCommands } from "./fleet/fleet.ts";
 import { frameworkCommands } from "./framework.ts";
 import { help } from "./help.ts";
 import { historyCommands } from "./history/history.ts";
@@ -71,6 +72,7 @@ export const commands: readonly Command[] = [
   ...jobCommands,
   ...agentCommands,
   ...removalCommands,
+  ...fleetCommands,
   ...taskCommands,
   logs,
   exec,

@@ -51,14 +51,15 @@ them in. They can deploy, run and see only that team's work. For other access, u
   operator   full access to this cluster; expires after 90 days by default
   viewer     read-only access; expires after 90 days by default
   framework  lets a scheduler run tasks in its roles; does not expire by default
-  join       adds machines to the cluster as agents; expires after 1 hour by default`,
+  join       adds machines to the cluster as agents; expires after 1 hour by default
+  fleet      lets "rimrock fleet serve" start and stop machines; does not expire by default`,
   flags: {
     team: { kind: "text", placeholder: "ROLE", help: "the only team that the token can work in" },
     kind: {
       kind: "text",
       placeholder: "KIND",
       help: "kind of token",
-      choices: ["operator", "viewer", "framework", "join"],
+      choices: ["operator", "viewer", "framework", "join", "fleet"],
     },
     principal: {
       kind: "text",
@@ -111,15 +112,15 @@ them in. They can deploy, run and see only that team's work. For other access, u
     }
     if (kind === undefined)
       failUsage(
-        "--kind is required: operator, viewer, framework or join; for a colleague, use --team ROLE",
+        "--kind is required: operator, viewer, framework, join or fleet; for a colleague, use --team ROLE",
       );
-    if (kind !== "join" && !principal)
+    if (kind !== "join" && kind !== "fleet" && !principal)
       failUsage(
         "--principal NAME is required: the name of the person or framework that will use the token",
       );
     const terms = {
       kind,
-      principal,
+      principal: principal ?? (kind === "fleet" ? "fleet-runner" : undefined),
       roles,
       description,
       uses,
@@ -179,6 +180,11 @@ function nextSteps(
       `${install} --name NAME`,
     ];
   }
+  if (kind === "fleet")
+    return [
+      "To start a runner, save the token in a file that only the runner can read, and run:",
+      `  rimrock fleet serve fleets.yaml --master ${url} --token-file FILE`,
+    ];
   if (kind !== "framework")
     return ["To log in, run this and paste the token at the prompt:", `  rimrock login ${url}`];
   return [

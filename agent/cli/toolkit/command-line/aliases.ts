@@ -19,6 +19,7 @@ const NOUNS: Readonly<Record<string, string>> = {
   allocs: "task",
   pod: "task",
   pods: "task",
+  fleets: "fleet",
   frameworks: "framework",
   services: "service",
   svc: "service",

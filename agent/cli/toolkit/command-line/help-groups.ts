@@ -31,7 +31,7 @@ export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
   ],
   Troubleshoot: ["describe", "why", "logs", "exec", "cp", "port-forward", "task", "files"],
   Monitor: ["status", "top", "ui", "events", "history", "usage", "cost", "hook"],
-  "Manage machines": ["agent", "maintenance"],
+  "Manage machines": ["agent", "fleet", "maintenance"],
   "Share resources": ["framework", "role", "quota", "weight", "policy", "claim", "what-if"],
   "Control access": [
     ...["login", "logout", "whoami", "context", "proxy"],
@@ -55,6 +55,7 @@ export const NOUN_MEANINGS: Readonly<Record<string, string>> = {
   history: "The history records finished tasks and past changes to the cluster.",
   hook: "A hook is a webhook: it sends the cluster's events to a URL.",
   agent: "An agent is a machine that runs tasks, like a Kubernetes node.",
+  fleet: "A fleet is a set of equal machines that start when work waits, and stop when idle.",
   maintenance: "A maintenance schedule announces downtime, so that work can leave a machine first.",
   framework: "A framework is a scheduler: it is offered free resources and starts tasks on them.",
   role: "A role is a team or purpose that resources are allocated to, with a weight and a quota.",

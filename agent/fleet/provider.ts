@@ -1,0 +1,181 @@
+/**
+ * Runs one fleet's commands, and knows what may be reported of its machines.
+ *
+ * 1. One command runs per name at a time.
+ * 2. A name counts as listed from its start order on. A listing can show that a name has gone only
+ *    if it began after that name's last command ended.
+ * 3. Without a recent, successful listing, nothing is reported as listed or as unlisted.
+ */
+
+import { readFleetReports } from "../../worker/protocol/fleet-spec.ts";
+import { FLEET_DEFAULTS, type FleetReport, type StartOrder } from "../../worker/protocol/fleets.ts";
+import type { Clock } from "../../worker/sdk/clock.ts";
+import { formatSpan } from "../../worker/std/readable.ts";
+import type { Fleet } from "./file.ts";
+import type { Shell } from "./shell.ts";
+import { userData } from "./user-data.ts";
+
+export interface Surroundings {
+  readonly clock: Clock;
+  readonly shell: Shell;
+  /** Where new machines reach the cluster. */
+  readonly joinUrl: string;
+  log(line: string): void;
+}
+
+type Verb = "start" | "stop";
+
+/** A name with a command that waits, runs, or has ended too recently for a listing to show it. */
+interface Unsettled {
+  waiting?: { readonly verb: Verb; readonly order: StartOrder } | undefined;
+  running?: Verb | undefined;
+  /** `listings`: how many had begun by then. */
+  ended?: { readonly verb: Verb; readonly listings: number };
+  isListed: boolean;
+}
+
+/** For each verb, so that hanging starts cannot keep machines from stopping. */
+export const COMMANDS_AT_ONCE = 16;
+export const LIST_LIMIT_MS = 60_000;
+export const STOP_LIMIT_MS = 300_000;
+/** How long the result of `list` is reported while the next one runs. */
+export const LISTING_LIFE_MS = 30_000;
+
+export class Provider {
+  readonly #fleet: Fleet;
+  readonly #around: Surroundings;
+  readonly #unsettled = new Map<string, Unsettled>();
+  readonly #failed = new Set<string>();
+  readonly #processes = new Map<AbortController, keyof Fleet["commands"]>();
+  readonly #work = new Set<Promise<void>>();
+  #listing: { readonly names: ReadonlySet<string>; readonly endedMs: number } | undefined;
+  #listings = 0;
+  #isClosed = false;
+
+  constructor(fleet: Fleet, around: Surroundings) {
+    this.#fleet = fleet;
+    this.#around = around;
+  }
+
+  /** Runs `list`, unless it is still running. */
+  async list(): Promise<void> {
+    if (this.#running("list") > 0) return;
+    const number = ++this.#listings;
+    const printed = await this.#run("list", LIST_LIMIT_MS);
+    const listed = printed === undefined ? undefined : (printed.match(/\S+/g) ?? []);
+    // The master would reject the whole call, which ends the runner.
+    const isValid = readFleetReports([{ ...this.#fleet.spec, listed }]).ok;
+    if (!isValid) this.#log(`list printed ${listed?.length} names, which is too many`);
+    const endedMs = this.#around.clock.now();
+    this.#listing = listed && isValid ? { names: new Set(listed), endedMs } : undefined;
+    for (const [name, { waiting, running, ended }] of this.#unsettled)
+      if (!waiting && !running && ended && ended.listings < number) this.#unsettled.delete(name);
+  }
+
+  report(): FleetReport {
+    const report = { ...this.#fleet.spec, failed: [...this.#failed] };
+    const listing = this.#listing;
+    if (!listing || Math.abs(this.#around.clock.now() - listing.endedMs) > LISTING_LIFE_MS)
+      return report;
+    const listed = new Set(listing.names);
+    for (const [name, { isListed }] of this.#unsettled) if (isListed) listed.add(name);
+    return { ...report, listed: [...listed] };
+  }
+
+  /** Takes the master's response to `report`. */
+  obey({ name, failed = [] }: FleetReport, orders: Record<Verb, readonly StartOrder[]>): void {
+    for (const machine of failed) this.#failed.delete(machine);
+    for (const verb of ["stop", "start"] as const)
+      for (const order of orders[verb]) if (order.fleet === name) this.#enqueue(verb, order);
+    this.#advance();
+  }
+
+  /** Begins no more commands, and kills those that have not ended within `graceMs`. */
+  async close(graceMs: number): Promise<void> {
+    this.#isClosed = true;
+    const reason = "was killed, because the runner is stopping";
+    for (const [control, verb] of this.#processes) if (verb === "list") control.abort(reason);
+    const cancel = this.#around.clock.after(graceMs, () => {
+      for (const control of this.#processes.keys()) control.abort(reason);
+    });
+    await Promise.all(this.#work);
+    cancel();
+  }
+
+  #enqueue(verb: Verb, order: StartOrder): void {
+    const known = this.#unsettled.get(order.name);
+    const machine = known ?? { isListed: this.#listing?.names.has(order.name) ?? false };
+    this.#unsettled.set(order.name, machine);
+    if (verb === "start") machine.isListed = true;
+    // A stop is repeated only after a listing. Otherwise, with a slow `list`, each listing would be
+    // older than the last stop, and the machine would never count as gone.
+    const isRepeat = verb === "stop" && (machine.running ?? machine.ended?.verb) === "stop";
+    // A stop replaces a start that has not begun.
+    machine.waiting = isRepeat ? undefined : { verb, order };
+  }
+
+  #advance(): void {
+    for (const machine of this.#unsettled.values()) {
+      const { waiting, running } = machine;
+      if (this.#isClosed || !waiting || running) continue;
+      if (this.#running(waiting.verb) >= COMMANDS_AT_ONCE) continue;
+      machine.waiting = undefined;
+      machine.running = waiting.verb;
+      const work = this.#execute(waiting.verb, waiting.order).then(() => {
+        this.#work.delete(work);
+        machine.running = undefined;
+        machine.ended = { verb: waiting.verb, listings: this.#listings };
+        this.#advance();
+      });
+      this.#work.add(work);
+    }
+  }
+
+  async #execute(verb: Verb, order: StartOrder): Promise<void> {
+    const { startSeconds = FLEET_DEFAULTS.startSeconds } = this.#fleet.spec;
+    this.#log(`${verb === "start" ? "starting" : "stopping"} ${order.name}`);
+    const limitMs = verb === "start" ? startSeconds * 1_000 : STOP_LIMIT_MS;
+    const printed = await this.#run(verb, limitMs, order);
+    if (printed === undefined && verb === "start") this.#failed.add(order.name);
+  }
+
+  /** Logs a failure, and returns undefined for it. */
+  async #run(
+    verb: keyof Fleet["commands"],
+    limitMs: number,
+    order?: StartOrder,
+  ): Promise<string | undefined> {
+    const { clock, shell, joinUrl } = this.#around;
+    const { spec, commands } = this.#fleet;
+    const control = new AbortController();
+    const cancel = clock.after(limitMs, () =>
+      control.abort(`was killed after ${formatSpan(limitMs)}`),
+    );
+    this.#processes.set(control, verb);
+    const isCreation = order && verb === "start" && spec.max !== undefined;
+    const result = await shell({
+      script: commands[verb],
+      variables: { RIMROCK_FLEET: spec.name, ...(order && { RIMROCK_MACHINE: order.name }) },
+      userData: isCreation ? userData(order, joinUrl) : undefined,
+      isQuery: verb === "list",
+      signal: control.signal,
+    });
+    this.#processes.delete(control);
+    cancel();
+    if (result.ok) return result.value;
+    if (verb === "list" && this.#isClosed) return undefined;
+    const { reason, output } = result.error;
+    this.#log(`${verb}${order ? ` of ${order.name}` : ""} ${reason}`);
+    const shown = order?.token ? output.replaceAll(order.token, "[token]") : output;
+    for (const line of shown.split(/[\r\n]+/)) if (line.trim() !== "") this.#log(`  ${line}`);
+    return undefined;
+  }
+
+  #running(wanted: keyof Fleet["commands"]): number {
+    return [...this.#processes.values()].filter((verb) => verb === wanted).length;
+  }
+
+  #log(text: string): void {
+    this.#around.log(`${this.#fleet.spec.name}: ${text}`);
+  }
+}
