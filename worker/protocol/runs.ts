@@ -299,6 +299,8 @@ export interface ListedRun {
   readonly held?: string;
   /** Set while one of its instances waits for an unreachable agent. */
   readonly unreachable?: UnreachableAttempt;
+  /** Set while instances wait in a cluster with fleets, which may start machines for them. */
+  readonly hasFleets?: boolean;
 }
 
 export interface Run extends ListedRun {

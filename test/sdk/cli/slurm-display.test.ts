@@ -75,6 +75,7 @@ async function slurm(line: string, environment = {}, runs = RUNS) {
     paths.push(new URL(request.url).pathname);
     // Like release 0.2.0.
     if (paths.at(-1) === "/runs/people") return new Response("No such run.", { status: 404 });
+    if (paths.at(-1) === "/fleets") return new Response("Not found.", { status: 404 });
     return Response.json(respond(new URL(request.url), runs));
   };
   const code = await cli.run("slurm", "exec", "--", ...line.split(" "));

@@ -100,7 +100,9 @@ or unable to start tasks).`,
 });
 
 async function noAgents({ operator, master: { url }, json }: CommandContext): Promise<string> {
-  return !json && (await knownFleets(operator)).length > 0
+  // The list is complete without this hint.
+  const fleets = json ? [] : await knownFleets(operator).catch(() => []);
+  return fleets.length > 0
     ? "no machine is on; fleets start them when work waits. See: rimrock fleet list"
     : `no agent has joined ${url}; start one with: rimrock-agent --master ${url}`;
 }

@@ -1,7 +1,6 @@
 /** `sinfo`: agents as nodes in partitions. */
 
 import { type CommandContext, fail } from "../../toolkit/command.ts";
-import { type KnownAgent, knownAgents } from "../../toolkit/lookup/known-agents.ts";
 import { scalarIn, warn } from "../../toolkit/terminal/print.ts";
 import type { Line } from "./arguments.ts";
 import {
@@ -16,6 +15,7 @@ import {
   tableLines,
 } from "./columns.ts";
 import { ALL_PARTITION, HAS_FEATURE } from "./labels.ts";
+import { knownNodes, type Node, POWER_SUFFIXES } from "./power.ts";
 import { type Style, styleOf } from "./style.ts";
 import {
   printDocument,
@@ -35,7 +35,7 @@ const STATE_NAMES = {
   drain: "drained",
   down: "down",
 };
-/** What --states accepts. No agent is ever in those of the second line. */
+/** What --states accepts. No node is ever in most of those after the first line. */
 const STATE_WORDS = `idle mixed allocated drain drng draining drained down no_respond
   unknown future futr reserved resv npc perfctrs cloud completing planned fail maint power_down
   powering_down powered_down powering_up reboot reboot^ reboot_issued reboot_requested`.split(
@@ -48,14 +48,14 @@ export const NO_RESERVATIONS = "No reservations in the system";
 /** One line of sinfo. */
 export interface Nodes {
   readonly partition: string;
-  readonly agents: readonly KnownAgent[];
+  readonly agents: readonly Node[];
 }
 
 const total = ({ agents }: Nodes, side: "resources" | "allocated", name: string): number =>
   agents.reduce((sum, agent) => sum + scalarIn(agent[side], name), 0);
 const hosts = ({ agents }: Nodes): string => agents.map(({ hostname }) => hostname).join();
 const ofAgent =
-  (of: (agent: KnownAgent) => string | number | undefined, none = "n/a") =>
+  (of: (agent: Node) => string | number | undefined, none = "n/a") =>
   ({ agents: [agent] }: Nodes) =>
     agent ? of(agent) : none;
 const amount = (side: "resources" | "allocated", name: string) =>
@@ -81,8 +81,8 @@ export function nodeFields(style: Style): readonly Field<Nodes>[] {
   const table: Table<Nodes> = {
     "Partition%P": ({ partition }) => partition + (partition === ALL_PARTITION ? "*" : ""),
     "PartitionName%R=PARTITION": ({ partition }) => partition,
-    "StateCompact%t=STATE": ofAgent(stateOf),
-    "StateLong%T=STATE": ofAgent((agent) => STATE_NAMES[stateOf(agent)]),
+    "StateCompact%t=STATE": ofAgent((agent) => stateOf(agent) + suffixOf(agent)),
+    "StateLong%T=STATE": ofAgent((agent) => STATE_NAMES[stateOf(agent)] + suffixOf(agent)),
     "StateComplete=STATECOMPLETE": ofAgent((agent) => statesOf(agent).join("+")),
     "NodeHost%n=HOSTNAMES": ofAgent(({ hostname }) => hostname, ""),
     "NodeAddr%o": ofAgent(({ ip, hostname }) => ip ?? hostname, ""),
@@ -102,7 +102,7 @@ export function nodeFields(style: Style): readonly Field<Nodes>[] {
     "TimeStamp%H=TIMESTAMP": ofAgent(({ since }) =>
       style.time(since ? Date.parse(since) : undefined),
     ),
-    "Version%v": ofAgent(({ version }) => version),
+    "Version%v": ofAgent(({ version }) => version || "N/A"),
     ...{
       "Available%a=AVAIL": "up",
       "Time%l=TIMELIMIT": "infinite",
@@ -199,7 +199,7 @@ async function selectedNodes(context: CommandContext, { given, items }: Line): P
   const wanted = items("nodes") && expandHosts(items("nodes")?.join() ?? "");
   const words = items("states") ?? (given.has("list-reasons") ? ["down", "drain"] : ["all"]);
   const states = words.map((word) => word.toLowerCase().split("&").map(stateNamed));
-  const isSelected = (agent: KnownAgent): boolean => {
+  const isSelected = (agent: Node): boolean => {
     const own = [...statesOf(agent), stateOf(agent), STATE_NAMES[stateOf(agent)], "all"];
     if (own.includes("mixed")) own.push("allocated");
     const isDead = own.includes("down");
@@ -228,7 +228,7 @@ function stateNamed(word: string): string {
 
 /** The first is the default partition, which has every agent. */
 export async function partitionsOf(context: CommandContext): Promise<readonly Nodes[]> {
-  const known = await knownAgents(context.operator, (problem) => warn(context, problem));
+  const known = await knownNodes(context.operator, (problem) => warn(context, problem));
   const all = known.toSorted((a, b) => a.hostname.localeCompare(b.hostname));
   const names = all.flatMap(({ attributes }) => attributes.partition ?? []).sort();
   return [...new Set([ALL_PARTITION, ...names])].map((partition) => ({
@@ -239,7 +239,7 @@ export async function partitionsOf(context: CommandContext): Promise<readonly No
   }));
 }
 
-function featuresOf({ attributes }: KnownAgent): string | undefined {
+function featuresOf({ attributes }: Node): string | undefined {
   const names = Object.keys(attributes).filter((name) => attributes[name] === HAS_FEATURE);
   return names.join() || undefined;
 }
@@ -248,17 +248,22 @@ function gpusText(nodes: Nodes, side: "resources" | "allocated"): string {
   return total(nodes, side, "gpus") ? `,gres/gpu=${total(nodes, side, "gpus")}` : "";
 }
 
-/** A base state, and `drain` if an operator has taken the agent out of service. */
-function statesOf({ state, service, resources, allocated }: KnownAgent): readonly string[] {
+/** A base state, `drain` if an operator has taken the node out of service, and its power state. */
+function statesOf({ state, service, resources, allocated, power }: Node): readonly string[] {
   const used = scalarIn(allocated, "cpus");
   const load = used === 0 ? "idle" : scalarIn(resources, "cpus") - used < 1 ? "allocated" : "mixed";
-  return [state === service ? load : "down", ...(service === "ACTIVE" ? [] : ["drain"])];
+  const flags = [service === "ACTIVE" ? [] : "drain", power ?? []].flat();
+  return [state === service ? load : "down", ...flags];
 }
 
-function stateOf(agent: KnownAgent): keyof typeof STATE_NAMES {
+function suffixOf({ power }: Node): string {
+  return power ? POWER_SUFFIXES[power] : "";
+}
+
+function stateOf(agent: Node): keyof typeof STATE_NAMES {
   const [base, flag] = statesOf(agent);
   if (base === "down") return "down";
-  if (flag) return base === "idle" ? "drain" : "drng";
+  if (flag === "drain") return base === "idle" ? "drain" : "drng";
   return base === "idle" ? "idle" : base === "mixed" ? "mix" : "alloc";
 }
 

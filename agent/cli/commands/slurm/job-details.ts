@@ -4,9 +4,11 @@ import type { TaskUse } from "../../../../worker/protocol/records/records.ts";
 import type { LaunchedTask } from "../../../../worker/protocol/runs.ts";
 import { SchedulerError } from "../../../../worker/sdk/error.ts";
 import type { CommandContext } from "../../toolkit/command.ts";
+import { knownFleets } from "../../toolkit/lookup/known-fleets.ts";
 import type { Need } from "./columns.ts";
 import { dependencyText } from "./dependencies.ts";
 import { findRuns, isNamedBy, type Job, PAGE, parseJobId, REQUESTS_AT_ONCE } from "./jobs.ts";
+import { isStartingFor } from "./power.ts";
 
 /** A task enters the history a moment after its run has learned of its end. */
 const HISTORY_DELAY_MS = 60_000;
@@ -21,6 +23,8 @@ export interface JobRow extends Job {
   readonly expectedStartMs?: number | undefined;
   /** What it still waits for, as Slurm writes it. */
   readonly awaited?: string;
+  /** A fleet is starting a machine that suits it. */
+  readonly isPoweringUp?: boolean;
 }
 
 /** The one step that stands for everything that a job ran. */
@@ -44,10 +48,11 @@ export async function withDetails(
   const queued = jobs.filter((it) => it.state === "PENDING" && !it.run.hold && !it.dependencies[0]);
   const filter = { run: queued.length === 1 ? queued[0]?.run.id : undefined, limit: PAGE };
   const names = [...new Set(jobs.flatMap(({ run }) => run.after ?? []))];
-  const [usage, queue, awaited] = await Promise.all([
+  const [usage, queue, awaited, fleets] = await Promise.all([
     needs.includes("usage") ? usageOf(context, jobs) : undefined,
     needs.includes("queue") && queued[0] ? context.operator.runs.queue(filter) : undefined,
     needs.includes("dependencies") && names[0] ? findRuns(context, { names }) : [],
+    queued.some(({ run }) => run.hasFleets) ? knownFleets(context.operator) : [],
   ]);
   const starts = new Map(queue?.runs.map(({ id, expectedStart }) => [id, expectedStart]));
   const runs = new Map(awaited.map((run) => [run.id, run]));
@@ -57,6 +62,7 @@ export async function withDetails(
       ...job,
       usage: usage && job.tasks.map(({ id }) => usage.get(id)),
       expectedStartMs: start ? Date.parse(start) : undefined,
+      isPoweringUp: fleets.some((fleet) => isStartingFor(fleet, job)),
       awaited: needs.includes("dependencies") ? dependencyText(job, runs) : "",
     };
   });

@@ -300,7 +300,9 @@ function exitCodeText(job: Job): string {
   return `${exitOf(job).code}:${exitOf(job).signal}`;
 }
 
-function reasonOf({ run, labels, state, dependencies, tasks: [task] }: Job): string {
+function reasonOf(job: JobRow): string {
+  const { run, labels, state, dependencies } = job;
+  const [task] = job.tasks;
   if (state === "TIMEOUT") return "TimeLimit";
   if (state === "OUT_OF_MEMORY") return "OutOfMemory";
   if (state === "NODE_FAIL") return "NodeDown";
@@ -314,5 +316,6 @@ function reasonOf({ run, labels, state, dependencies, tasks: [task] }: Job): str
   if (dependencies.length > 0) return "Dependency";
   if (run.startAt) return "BeginTime";
   const parallel = Number(labels.array?.split("%")[1]);
-  return run.counts.RUNNING >= parallel ? "JobArrayTaskLimit" : "Resources";
+  if (run.counts.RUNNING >= parallel) return "JobArrayTaskLimit";
+  return job.isPoweringUp ? "PowerUpNode" : "Resources";
 }

@@ -4,10 +4,10 @@ import { readFileSync } from "node:fs";
 import type { RunSettings } from "../../../../worker/protocol/runs.ts";
 import { errnoOf } from "../../../containerizer/host/files.ts";
 import { type CommandContext, fail } from "../../toolkit/command.ts";
-import { type KnownAgent, knownAgents } from "../../toolkit/lookup/known-agents.ts";
 import { scalarIn } from "../../toolkit/terminal/print.ts";
 import type { Line } from "./arguments.ts";
 import { ALL_PARTITION, HAS_FEATURE } from "./labels.ts";
+import { isOpenTo, knownNodes, type Node, takesJobs } from "./power.ts";
 import {
   asksForGpus,
   type Machine,
@@ -46,15 +46,43 @@ export async function choicesOf(context: CommandContext, line: Line): Promise<re
   const hasList = [partitions, required, ...features].some((it) => it.length > 1);
   const needsAgents = hasList || excluded.length > 0 || least !== most || needsMachine(line);
   const agents = needsAgents ? await matchingAgents(context, line, wish) : undefined;
+  const choices = variantsOf(wish, agents).flatMap((it) => choicesAmong(line, ...it));
+  return choices.length > 0 ? choices : fail(`${UNAVAILABLE} No active agent matches; see sinfo`);
+}
+
+type Variant = readonly [Wish, (readonly Node[])?];
+
+/**
+ * Alternative features become a list of hostnames, which cannot cover machines that do not exist
+ * yet. So each fleet of those gets a variant that names the features which its machines have.
+ */
+function variantsOf(wish: Wish, nodes: readonly Node[] | undefined): readonly Variant[] {
+  const unnamed = nodes?.filter(({ isUnnamed }) => isUnnamed) ?? [];
+  if (!nodes || unnamed.length === 0 || wish.features.every((names) => names.length === 1))
+    return [[wish, nodes]];
+  const narrowed = [...new Set(unnamed.map(({ attributes }) => attributes))].map((own): Variant => {
+    const features = wish.features.map((names) =>
+      names.filter((name) => own[name] === HAS_FEATURE).slice(0, 1),
+    );
+    return [{ ...wish, features }, nodes.filter((node) => hasFeatures(node, features))];
+  });
+  const named = nodes.filter(({ isUnnamed }) => !isUnnamed);
+  return named.length > 0 ? [...narrowed, [wish, named]] : narrowed;
+}
+
+function choicesAmong(line: Line, wish: Wish, agents?: readonly Node[]): readonly Choice[] {
+  const { partitions, required } = wish;
   const choiceOf = (shape: Shape, partitions: readonly string[]): Choice => {
     return { shape, partitions, selection: selectionOf({ ...wish, partitions }, agents) };
   };
   const distinct = partitions.includes(ALL_PARTITION) ? [ALL_PARTITION] : partitions;
   const choices = distinct.flatMap((partition) => {
-    const active = agents?.filter((it) => it.state === "ACTIVE" && isIn(it, partition));
-    return shapesOf(line, required, active).map((shape) => choiceOf(shape, [partition]));
+    const active = agents?.filter((it) => takesJobs(it) && isIn(it, partition));
+    const shapes = shapesOf(line, required, active && suitedTo(line, active));
+    return shapes.map((shape) => choiceOf(shape, [partition]));
   });
-  const [first = fail(`${UNAVAILABLE} No active agent matches; see sinfo`)] = choices;
+  const [first] = choices;
+  if (first === undefined) return [];
   // In brackets, all nodes must have the same one of the features.
   const [matching] = /\[[^\]]*\|.*?\]/.exec(line.given.get("constraint") ?? "") ?? [];
   if (matching !== undefined && choices.some(({ shape }) => shape.nodes > 1))
@@ -68,27 +96,47 @@ export async function choicesOf(context: CommandContext, line: Line): Promise<re
   return areAlike ? [choiceOf(first.shape, usable)] : choices;
 }
 
-/** The agents with the job's features, among those that it names. An unknown name is an error. */
+/**
+ * Leaves out the fleets that would not take the job, unless no other node is left: --exclusive may
+ * yet add GPUs, and the control plane chooses the role of a job without an account.
+ */
+function suitedTo(line: Line, nodes: readonly Node[]): readonly Node[] {
+  const job = { hasGpus: asksForGpus(line), role: line.given.get("account") ?? "*" };
+  const suited = nodes.filter(({ ofFleet }) => !ofFleet || isOpenTo(ofFleet, job));
+  return suited.length > 0 ? suited : nodes;
+}
+
+/** The nodes with the job's features, among those that it names. An unknown name is an error. */
 export async function matchingAgents(
   { operator }: CommandContext,
   line: Line,
   { partitions, features, required, excluded }: Wish = wishOf(line),
-): Promise<readonly KnownAgent[]> {
-  const agents = await knownAgents(operator);
+): Promise<readonly Node[]> {
+  const agents = await knownNodes(operator);
   const hosts = new Set(agents.map(({ hostname }) => hostname));
   for (const host of [...required, ...excluded])
     if (!hosts.has(host)) fail(`Invalid node name specified: ${host}; see sinfo`);
+  for (const { hostname, isUnnamed } of agents)
+    if (isUnnamed && required.includes(hostname))
+      fail(
+        `${hostname} stands for a machine that does not exist yet; use a partition or a feature`,
+      );
   for (const partition of partitions)
     if (partition !== ALL_PARTITION && !agents.some((it) => isIn(it, partition)))
       fail(`invalid partition specified: ${partition}; see sinfo`);
   return agents.filter(
-    ({ hostname, attributes }) =>
-      (required.length > 0 ? required.includes(hostname) : !excluded.includes(hostname)) &&
-      features.every((names) => names.some((name) => attributes[name] === HAS_FEATURE)),
+    (node) =>
+      (required.length > 0
+        ? required.includes(node.hostname)
+        : !excluded.includes(node.hostname)) && hasFeatures(node, features),
   );
 }
 
-function isIn({ attributes }: KnownAgent, partition: string): boolean {
+function hasFeatures({ attributes }: Node, features: Wish["features"]): boolean {
+  return features.every((names) => names.some((name) => attributes[name] === HAS_FEATURE));
+}
+
+function isIn({ attributes }: Node, partition: string): boolean {
   return partition === ALL_PARTITION || attributes.partition === partition;
 }
 
@@ -132,7 +180,7 @@ function readHosts(option: string, path: string): string {
  * As in Slurm, a range of -N gives the most nodes that are free now. The fewest that can hold the
  * job come second. Empty if the shape depends on a machine, and there is none.
  */
-function shapesOf(line: Line, hosts: readonly string[], agents?: readonly KnownAgent[]): Shape[] {
+function shapesOf(line: Line, hosts: readonly string[], agents?: readonly Node[]): Shape[] {
   const { given } = line;
   const [largest] = (agents ?? [])
     .map((agent) => machineOf(agent, {}))
@@ -159,17 +207,18 @@ function shapesOf(line: Line, hosts: readonly string[], agents?: readonly KnownA
     machines.filter((it) => it.cpus >= shape.cpus && it.mem >= shape.mem && it.gpus >= shape.gpus)
       .length >= shape.nodes;
   const possible = shapes.find(fitting(agents.map((it) => machineOf(it, {})))) ?? fewest;
-  const free = shapes.findLast(fitting(agents.map((it) => machineOf(it, it.allocated))));
+  const on = agents.filter(({ power }) => !power);
+  const free = shapes.findLast(fitting(on.map((it) => machineOf(it, it.allocated))));
   return free && free !== possible && !given.has("use-min-nodes") ? [free, possible] : [possible];
 }
 
-function machineOf({ resources }: KnownAgent, used: KnownAgent["allocated"]): Machine {
+function machineOf({ resources }: Node, used: Node["allocated"]): Machine {
   const left = (name: string) => Math.floor(scalarIn(resources, name) - scalarIn(used, name));
   return { cpus: left("cpus"), mem: left("mem"), gpus: left("gpus") };
 }
 
 /** Single values are attributes, which the control planes of earlier releases know too. */
-function selectionOf(wish: Wish, agents: readonly KnownAgent[] = []): Choice["selection"] {
+function selectionOf(wish: Wish, agents: readonly Node[] = []): Choice["selection"] {
   const attributes: Record<string, string> = {};
   const constraints: string[][] = [];
   const allow = (field: string, values: readonly string[]): void => {

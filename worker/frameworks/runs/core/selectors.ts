@@ -117,6 +117,7 @@ export function listedRun(state: State, run: RunRow): ListedRun {
     gang: run.gang,
     held: whyHeld(state, run),
     unreachable: unreachableOf(state, run),
+    hasFleets: (state.session.hasFleets && state.countsOf(run).WAITING > 0) || undefined,
   };
 }
 
