@@ -40,6 +40,7 @@ export function eventLink(event: ClusterEvent): string {
   if ("role" in event) return roleLink(event.role);
   if ("hook" in event) return pageLink("events", { tab: "hooks" });
   if ("token" in event) return pageLink("tokens");
+  if ("fleet" in event) return pageLink("fleets");
   if ("machine" in event) return pageLink("maintenance");
   const { agent, framework } = concernsOf(event);
   if (agent?.id) return agentLink(agent.id);

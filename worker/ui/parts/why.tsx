@@ -16,6 +16,7 @@ export function Why({ question }: { readonly question: rimrock.Why }) {
     on: question.agent ? { agent: question.agent } : { types: ["agent", "framework", "audit"] },
     everyMs: question.agent ? 15_000 : 60_000,
   });
+  const fleets = read.data?.fleets ?? [];
   const show = ({ standings = [], groups = [], agents }: rimrock.WhyAnswer) => {
     const all = [
       ...(question.agent ? [] : standings.flatMap(({ problem }) => problem ?? [])),
@@ -32,6 +33,11 @@ export function Why({ question }: { readonly question: rimrock.Why }) {
   return (
     <div>
       <Loaded read={read} what="the reasons" show={show} />
+      <div>
+        {fleets.map((sentence) => (
+          <p key={sentence}>{sentence}</p>
+        ))}
+      </div>
       <small>
         Updated <Time at={read.readMs} />{" "}
         <button type="button" class="link" onClick={read.refresh}>

@@ -15,6 +15,7 @@ import {
   ListOrdered,
   LockKeyhole,
   Play,
+  Power,
   Scale,
   ScrollText,
   Server,
@@ -107,6 +108,14 @@ export const pages: readonly PageEntry[] = [
     key: "a",
     list: async () => (await import("../pages/agents/agents.tsx")).AgentsPage,
     one: async () => (await import("../pages/agent/agent.tsx")).AgentPage,
+  },
+  {
+    path: "fleets",
+    title: "Fleets",
+    group: "Infrastructure",
+    icon: Power,
+    key: "l",
+    list: async () => (await import("../pages/fleets/fleets.tsx")).FleetsPage,
   },
   {
     path: "volumes",

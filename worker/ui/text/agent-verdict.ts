@@ -10,13 +10,14 @@ export function agentVerdict({
   id,
   state,
   tasks,
-}: Pick<ListedAgent, "hostname" | "id" | "state" | "tasks">): string {
+  off,
+}: Pick<ListedAgent, "hostname" | "id" | "state" | "tasks" | "off">): string {
   const load = formatCount(tasks, "task");
   const phrases: { readonly [S in AgentState]: string } = {
     ACTIVE: tasks > 0 ? `is running ${load}` : "is idle",
     DEACTIVATED: tasks > 0 ? `is deactivated and still running ${load}` : "is deactivated",
     DRAINING: tasks > 0 ? `is draining: ${load} left` : "is draining",
-    DRAINED: "is drained",
+    DRAINED: off ? "is off" : "is drained",
     OBSTRUCTED: "cannot start tasks",
     STOPPED: "was stopped",
     UNREACHABLE: "is unreachable",
@@ -26,8 +27,17 @@ export function agentVerdict({
   return `${hostname || id} ${phrases[state]}`;
 }
 
-/** What a state means, and what to do about it. */
-export const agentAdvice: { readonly [S in AgentState]?: string } = {
+/** What the agent's state means, and what to do about it. */
+export function adviceOn({
+  state,
+  off,
+  fleet,
+}: Pick<ListedAgent, "state" | "off" | "fleet">): string | undefined {
+  if (off) return `This machine is off. Fleet ${fleet} switches it on when work waits for it.`;
+  return fleet && state === "GONE" ? `Fleet ${fleet} has deleted this machine.` : ADVICE[state];
+}
+
+const ADVICE: { readonly [S in AgentState]?: string } = {
   DEACTIVATED: "No new tasks are scheduled on this agent until you reactivate it.",
   DRAINED:
     "All tasks on this agent have stopped, and their frameworks were notified. Reactivate the agent when the machine is ready again.",
@@ -43,7 +53,9 @@ export const agentAdvice: { readonly [S in AgentState]?: string } = {
 
 /** "40 agents: 1 unreachable, 2 draining". Gone agents do not count. */
 export function agentsVerdict(states: ListCounts["states"]): string {
-  const present = agentStates.filter((state) => state !== "GONE" && states[state]).reverse();
+  const present = ["OFF", ...agentStates]
+    .filter((state) => state !== "GONE" && states[state])
+    .reverse();
   const count = present.reduce((sum, state) => sum + (states[state] ?? 0), 0);
   const unusual = present.filter((state) => state !== "ACTIVE");
   if (count === 0) return "No agents";
@@ -52,8 +64,8 @@ export function agentsVerdict(states: ListCounts["states"]): string {
 }
 
 /** Whether calls can reach the agent. */
-export function isConnected({ state }: Pick<ListedAgent, "state">): boolean {
-  return !["STOPPED", "UNREACHABLE", "GONE", "REMOVED"].includes(state);
+export function isConnected({ state, off }: Pick<ListedAgent, "state" | "off">): boolean {
+  return !off && !["STOPPED", "UNREACHABLE", "GONE", "REMOVED"].includes(state);
 }
 
 /** The names that occur, with the usual ones first. */

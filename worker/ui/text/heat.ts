@@ -22,7 +22,7 @@ export const heatFields = [
   "holds",
   "measured",
 ] as const;
-export type HeatAgent = Pick<ListedAgent, (typeof heatFields)[number]>;
+export type HeatAgent = Pick<ListedAgent, (typeof heatFields)[number] | "off">;
 
 export const measures = ["asked", "free", "held", "measured"] as const;
 
@@ -56,7 +56,7 @@ const GROUPS_MAX = 200;
 const ATTRIBUTE = "attributes.";
 export const HEAT_STEPS = ["0–20%", "20–40%", "40–60%", "60–80%", "80–100%"];
 
-type Placed = Pick<HeatAgent, "zone" | "region" | "attributes" | "state" | "obstacle">;
+type Placed = Pick<HeatAgent, "zone" | "region" | "attributes" | "state" | "obstacle" | "off">;
 
 /** The values for `by` that suit these agents, the most useful first. */
 export function groupings(agents: readonly Placed[]): readonly string[] {

@@ -5,7 +5,7 @@ import { Server } from "lucide";
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
 import { AGENT_LOG_PATH } from "../../../protocol/task-output.ts";
 import { sameMachine } from "../../../sdk/maintenance.ts";
-import { agentWord } from "../../../sdk/views/agent.ts";
+import { agentWord, shownState } from "../../../sdk/views/agent.ts";
 import { formatNumber } from "../../../std/readable.ts";
 import { useActions } from "../../client/actions.ts";
 import { search } from "../../client/api.ts";
@@ -62,7 +62,7 @@ export function AgentPage({ ids: [name = ""] }: { readonly ids: readonly string[
   return (
     <Page
       title={agent?.hostname || name}
-      badge={agent && <State state={agent.state} word={agentWord(agent)} />}
+      badge={agent && <State state={shownState(agent)} word={agentWord(agent)} />}
       properties={agent && propertiesOf(agent)}
       command={[...(commands.get(tab) ?? ["agent", "show"]), operand]}
       actions={agent ? [...(window ? [] : scheduleAction(agent)), ...serviceActions(agent)] : []}
@@ -91,6 +91,7 @@ function propertiesOf(agent: ListedAgent) {
   return {
     Tasks: formatNumber(tasks),
     "In this state since": since && state !== "DRAINED" && <Time at={since} />,
+    Fleet: agent.fleet && <a href={pageLink("fleets")}>{agent.fleet}</a>,
     Address: ip,
     Region: region,
     Zone: zone ?? attributes.zone,

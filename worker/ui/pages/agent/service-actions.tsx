@@ -16,7 +16,7 @@ import { UpgradeDialog } from "./upgrade-dialog.tsx";
 
 type Agent = Pick<
   ListedAgent,
-  "id" | "hostname" | "state" | "rimrock_version" | "service" | "drain" | "tasks"
+  "id" | "hostname" | "state" | "rimrock_version" | "service" | "drain" | "tasks" | "off"
 >;
 
 /** Only those that the master accepts in the agent's present state. */
@@ -45,7 +45,8 @@ export function serviceActions(agent: Agent): readonly PageAction[] {
       { ...drain, label: "Speed up drain…" },
       ...(agent.drain?.moving_until ? [reactivate] : []),
     ],
-    DRAINED: [reactivate],
+    // Its fleet would no longer switch it on.
+    DRAINED: agent.off ? [] : [reactivate],
   };
   const whileConnected = [
     { label: "Upgrade…", ...asking(`Upgrade ${hostname}`, UpgradeDialog) },

@@ -10,19 +10,20 @@ import { pageLink } from "../../client/links.ts";
 import { Facts, Section } from "../../parts/page.tsx";
 import { Tag } from "../../parts/tag.tsx";
 import { UseCharts } from "../../parts/use-charts.tsx";
-import { agentAdvice, isConnected } from "../../text/agent-verdict.ts";
+import { adviceOn, isConnected } from "../../text/agent-verdict.ts";
 import { DrainProgress } from "./drain-progress.tsx";
 import { Health } from "./health.tsx";
 import { ByRole, ByTask, Resources } from "./resources.tsx";
 
 export function Summary({ agent }: { readonly agent: ListedAgent }) {
   const { id, state, service, drain, obstacle } = agent;
+  const advice = adviceOn(agent);
   const isDraining = service === "DRAINING";
   return (
     <div>
-      {agentAdvice[state] && (
-        <p class={state === service ? "warning" : "problem"}>
-          {obstacle && <strong>{obstacle}.</strong>} {agentAdvice[state]}
+      {advice && (
+        <p class={state === service || (agent.fleet && state === "GONE") ? "warning" : "problem"}>
+          {obstacle && <strong>{obstacle}.</strong>} {advice}
         </p>
       )}
       <div>{drain && isDraining && <DrainProgress agent={agent} drain={drain} />}</div>

@@ -1,6 +1,7 @@
 /** All agents, as a table or as a heat map. Both follow the same filters. */
 import "./agents.css";
 import { Server } from "lucide";
+import { withOff } from "../../../sdk/views/agent.ts";
 import { formatAmount } from "../../../std/readable.ts";
 import { useActions } from "../../client/actions.ts";
 import { get } from "../../client/api.ts";
@@ -22,7 +23,8 @@ import { HeatMap } from "./heat-map.tsx";
 export function AgentsPage() {
   const list = useList("agents");
   const isMap = useParameters().get("view") === "map";
-  const states = list.read.data?.states;
+  const page = list.read.data;
+  const states = page && withOff(page.states, page.off);
   const levels = useRead(() => get("GET /series/resources", { since: "1m" }), {
     on: { types: ["task", "agent"] },
   });

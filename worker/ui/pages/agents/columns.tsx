@@ -2,7 +2,7 @@
 
 import { GPU_SHARE } from "../../../protocol/gpu-attributes.ts";
 import type { ListedAgent } from "../../../protocol/records/lists.ts";
-import { agentWord } from "../../../sdk/views/agent.ts";
+import { agentWord, shownState } from "../../../sdk/views/agent.ts";
 import { gpusText } from "../../../sdk/views/resources.ts";
 import { formatAmount, formatNumber } from "../../../std/readable.ts";
 import { agentLink } from "../../client/links.ts";
@@ -33,7 +33,7 @@ export const agentColumns: readonly ListColumn<ListedAgent>[] = [
     head: "State",
     width: "110px",
     sort: "state",
-    cell: (agent) => <State state={agent.state} word={agentWord(agent)} />,
+    cell: (agent) => <State state={shownState(agent)} word={agentWord(agent)} />,
   },
   {
     head: "Zone or rack",

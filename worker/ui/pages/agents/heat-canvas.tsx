@@ -2,7 +2,7 @@
 
 import "./heat.css";
 import { type Child, useLayoutEffect, useMemo, useRef, useState } from "hono/jsx/dom";
-import { agentWord } from "../../../sdk/views/agent.ts";
+import { agentWord, shownState } from "../../../sdk/views/agent.ts";
 import { defined } from "../../../std/assert.ts";
 import { formatCount } from "../../../std/readable.ts";
 import { useAttached } from "../../client/attached.ts";
@@ -161,10 +161,8 @@ function Tip({ cell, layout, scale }: CursorProps & { readonly cell: Cell }) {
           <strong>{agent.hostname}</strong> <small>{group.name}</small>{" "}
         </span>
         <span>
-          <State state={agent.state} word={agentWord(agent)} />, {formatCount(
-            agent.tasks,
-            "task",
-          )}{" "}
+          <State state={shownState(agent)} word={agentWord(agent)} />,{" "}
+          {formatCount(agent.tasks, "task")}{" "}
         </span>
         <span>{describeHeat(heatOf(agent, scale), scale)} </span>
         {describeHolds(agent, scale.resource).map((line) => (

@@ -16,8 +16,8 @@ import { totalOf } from "./summary.ts";
 const TRIAL_TASKS = 10;
 const LIVE = ["TASK_STAGING", "TASK_STARTING", "TASK_RUNNING", "TASK_KILLING", "TASK_UNREACHABLE"];
 
-export function isNew({ counts: { services, jobs, tasks, agents } }: Survey): boolean {
-  if (totalOf(agents) === 0) return true;
+export function isNew({ counts: { services, jobs, tasks, agents }, fleets }: Survey): boolean {
+  if (totalOf(agents) === 0 && !fleets) return true;
   // Services or jobs that could not be counted may well exist.
   if (services === undefined || jobs === undefined) return false;
   const work = totalOf(services) + totalOf(jobs) + totalOf(tasks, LIVE);
@@ -27,10 +27,10 @@ export function isNew({ counts: { services, jobs, tasks, agents } }: Survey): bo
 const addMachine = async () => (await import("../agents/add-machine.tsx")).addMachine();
 const newService = async () => (await import("../service/editor.tsx")).openEditor();
 
-export function FirstSteps({ counts }: Survey) {
+export function FirstSteps({ counts, fleets = 0 }: Survey) {
   const agents = totalOf(counts.agents) - totalOf(counts.agents, ["GONE", "REMOVED"]);
   const done = [
-    agents > 0,
+    agents + fleets > 0,
     totalOf(counts.tasks, ["TASK_FINISHED"]) > 0,
     totalOf(counts.services) > 0,
   ];
@@ -53,11 +53,7 @@ export function FirstSteps({ counts }: Survey) {
     <Section title="Three steps to your first service" aside={progress}>
       <ol class="steps">
         <Step {...step(0)} title="Add a machine">
-          <p>
-            {agents > 0
-              ? `${formatCount(agents, "machine has", "machines have")} joined the cluster.`
-              : "Tasks run on your own Linux machines. One command installs the agent, which connects out to this cluster, even from behind NAT."}
-          </p>
+          <p>{machinesText({ agents, fleets })}</p>
           <div>{button(0, "Add a machine…", addMachine)}</div>
         </Step>
         <Step {...step(1)} title="Run a command">
@@ -81,6 +77,13 @@ export function FirstSteps({ counts }: Survey) {
       </ol>
     </Section>
   );
+}
+
+function machinesText({ agents, fleets }: Readonly<Record<"agents" | "fleets", number>>): string {
+  if (fleets > 0) return "A fleet starts machines when work waits.";
+  return agents > 0
+    ? `${formatCount(agents, "machine has", "machines have")} joined the cluster.`
+    : "Tasks run on your own Linux machines. One command installs the agent, which connects out to this cluster, even from behind NAT.";
 }
 
 interface StepProps {

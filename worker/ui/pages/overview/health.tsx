@@ -3,7 +3,7 @@
 import type { Child } from "hono/jsx/dom";
 import type { ListedJob } from "../../../protocol/jobs/answers.ts";
 import type { Counts } from "../../../protocol/records/lists.ts";
-import { agentWord } from "../../../sdk/views/agent.ts";
+import { agentWord, shownState, withOff } from "../../../sdk/views/agent.ts";
 import { jobStateViews } from "../../../sdk/views/job.ts";
 import { serviceStateViews } from "../../../sdk/views/service.ts";
 import {
@@ -22,9 +22,9 @@ import { Time } from "../../parts/time.tsx";
 import { serviceRow } from "../../text/services.ts";
 import { type AgentRow, type Summary, totalOf } from "./summary.ts";
 
-export function Health({ concerns, counts, services, jobs, agents }: Summary) {
+export function Health({ concerns, counts, agents_off, services, jobs, agents }: Summary) {
   // The master remembers agents that have left for good.
-  const { GONE: _gone, REMOVED: _removed, ...present } = counts.agents;
+  const { GONE: _gone, REMOVED: _removed, ...present } = withOff(counts.agents, agents_off);
   return (
     <div class="health">
       <Panel
@@ -56,7 +56,7 @@ export function Health({ concerns, counts, services, jobs, agents }: Summary) {
         rows={agents.map((agent) => ({
           name: agent.hostname,
           href: agentLink(agent.id),
-          state: agent.state,
+          state: shownState(agent),
           word: agentWord(agent),
           fact: agentFact(agent),
         }))}
@@ -77,10 +77,10 @@ function jobFact({ state, next_due: next, last_run: last }: ListedJob): Child {
   );
 }
 
-function agentFact({ state, obstacle, allocated, total }: AgentRow): string {
+function agentFact({ state, obstacle, off, allocated, total }: AgentRow): string {
   return state === "ACTIVE"
     ? `${formatNumber(allocated.cpus ?? 0)} of ${formatCount(total.cpus ?? 0, "CPU")}`
-    : agentWord({ state, obstacle });
+    : agentWord({ state, obstacle, off });
 }
 
 interface Row {

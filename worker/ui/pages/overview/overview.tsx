@@ -17,7 +17,18 @@ import { readSummary, type Summary, totalOf } from "./summary.ts";
 export function OverviewPage() {
   const read = useRead(readSummary, {
     on: {
-      types: ["task", "agent", "framework", "quota", "hook", "token", "service", "job", "claim"],
+      types: [
+        "task",
+        "agent",
+        "framework",
+        "quota",
+        "hook",
+        "token",
+        "service",
+        "job",
+        "claim",
+        "fleet",
+      ],
     },
     isOfFramework: true,
     everyMs: 120_000,
@@ -52,11 +63,11 @@ export function OverviewPage() {
 }
 
 function Verdict(summary: Summary) {
-  const { concerns, unchecked, counts } = summary;
+  const { concerns, unchecked, counts, fleets = 0 } = summary;
   const [worst] = concerns;
   if (worst)
     return <State state="" mark={worst.severity} word={formatCount(concerns.length, "problem")} />;
-  const isHealthy = unchecked.length === 0 && totalOf(counts.agents) > 0;
+  const isHealthy = unchecked.length === 0 && totalOf(counts.agents) + fleets > 0;
   return <State state="" mark={isHealthy ? "running" : "idle"} word={verdictOf(summary)} />;
 }
 

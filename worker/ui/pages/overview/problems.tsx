@@ -65,10 +65,9 @@ function linkOf({ about, command: [noun, verb, ref = ""] }: Concern): string {
   if ("id" in about) return LINKS[about.kind](about.id);
   if (about.kind === "jobs") return pageLink("jobs", { state: "troubled" });
   if (about.kind === "services") return pageLink("services", { state: troubledStates.join() });
-  if (about.kind === "tokens" || about.kind === "roles" || about.kind === "frameworks")
-    return pageLink(about.kind);
+  if (["tokens", "roles", "frameworks", "fleets"].includes(about.kind)) return pageLink(about.kind);
   if (about.kind === "history") return pageLink("tasks", { view: "history" });
   return about.kind === "agents"
-    ? pageLink("agents", { state: "faulty,away" })
+    ? pageLink("agents", { state: "troubled" })
     : pageLink("events", { tab: "hooks" });
 }

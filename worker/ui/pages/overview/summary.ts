@@ -10,7 +10,7 @@ import { get, search } from "../../client/api.ts";
 const ROWS = 5;
 const AGENT_FIELDS = ["id", "hostname", "state", "obstacle", "total", "allocated"] as const;
 
-export type AgentRow = Pick<ListedAgent, (typeof AGENT_FIELDS)[number]>;
+export type AgentRow = Pick<ListedAgent, (typeof AGENT_FIELDS)[number] | "off">;
 
 /** Each list has a few rows, those in trouble first. */
 export interface Summary extends Survey {
@@ -46,8 +46,9 @@ export async function readSummary(): Promise<Summary> {
     firstOf(
       ({ id }) => id,
       [
-        isTroubled("agent") && agents(["faulty", "away"]),
+        isTroubled("agent") && agents(["troubled"]),
         totalOf(counts.agents) > 0 && agents(["live"]),
+        found.agents_off !== undefined && agents(["off"]),
       ],
     ),
   ]);

@@ -178,18 +178,26 @@ const KINDS = {
   team: "team member: works in one team",
   operator: "operator: manages the cluster",
   framework: "framework: a scheduler program",
+  fleet: "fleet: a runner that starts and stops machines",
 };
 
+/** The default. A runner whose token expires can no longer stop its machines. */
+function lifetimeOf(kind: string): string {
+  return kind === "fleet" ? "" : "30d";
+}
+
+const NEW_TERMS = { kind: "viewer", name: "", team: "", roles: "", lifetime: "30d" };
+
+function withKind(terms: typeof NEW_TERMS, kind: string): typeof NEW_TERMS {
+  const isSame = lifetimeOf(kind) === lifetimeOf(terms.kind);
+  return { ...terms, kind, lifetime: isSame ? terms.lifetime : lifetimeOf(kind) };
+}
+
 function NewToken() {
-  const [terms, setTerms] = useState({
-    kind: "viewer",
-    name: "",
-    team: "",
-    roles: "",
-    lifetime: "30d",
-  });
+  const [terms, setTerms] = useState(NEW_TERMS);
   const set = (name: keyof typeof terms) => (text: string) =>
     setTerms((old) => ({ ...old, [name]: text.trim() }));
+  const setKind = (kind: string): void => setTerms((old) => withKind(old, kind));
   const { kind, name, team } = terms;
   const isTeam = kind === "team";
   const act = async (): Promise<string> => {
@@ -220,7 +228,7 @@ function NewToken() {
       />
       <label>
         Kind
-        <select onChange={(event) => set("kind")(fieldValue(event))}>
+        <select onChange={(event) => setKind(fieldValue(event))}>
           {Object.entries(KINDS).map(([value, title]) => (
             <option value={value}>{title}</option>
           ))}
@@ -246,7 +254,15 @@ function NewToken() {
           />
         )}
       </div>
-      <Field label="Lifetime" initial="30d" hint="never expires" onText={set("lifetime")} />
+      <div>
+        <Field
+          key={lifetimeOf(kind)}
+          label="Lifetime"
+          initial={lifetimeOf(kind)}
+          hint="never expires"
+          onText={set("lifetime")}
+        />
+      </div>
     </Confirm>
   );
 }

@@ -2,6 +2,7 @@
 
 import { type Child, memo, useLayoutEffect, useRef, useState } from "hono/jsx/dom";
 import type { Listed, ListKind } from "../../../protocol/records/lists.ts";
+import { withOff } from "../../../sdk/views/agent.ts";
 import { stateMark } from "../../../sdk/views/states.ts";
 import { useActions } from "../../client/actions.ts";
 import { linkWith, setParameters, useParameters } from "../../client/location.ts";
@@ -36,6 +37,7 @@ interface ListProps<K extends ListKind> {
 export function List<K extends ListKind>({ children, empty, ...props }: ListProps<K>) {
   const { kind, read, filters } = props.list;
   const faulty = kind === "frameworks" ? "away" : "faulty";
+  const states = read.data && withOff(read.data.states, read.data.off);
   useActions([
     {
       title: `Toggle: only ${kind} with problems`,
@@ -53,7 +55,7 @@ export function List<K extends ListKind>({ children, empty, ...props }: ListProp
     );
   return (
     <div>
-      <FilterBar what={kind} names={listFilters[kind]} states={read.data?.states}>
+      <FilterBar what={kind} names={listFilters[kind]} states={states}>
         {children}
       </FilterBar>
       <Loaded
