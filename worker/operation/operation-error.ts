@@ -58,6 +58,9 @@ const operationErrors = {
   PERSISTENCE_ID_IN_USE: (e: { id: string; role: string }) =>
     `Persistence ID '${e.id}' is not unique: the agent has a volume of that name for ` +
     `role '${e.role}'; choose another ID`,
+  AGENT_TEMPORARY: (e: { fleet: string }) =>
+    `The fleet '${e.fleet}' deletes this agent's machine when it stops, so the agent takes no ` +
+    "persistent volumes; use a fixed machine, or a fleet with 'machines'",
   VOLUME_NOT_FOUND: (e: { id: string }) =>
     `Persistent volumes not found: the agent has no volume '${e.id}' that matches the request`,
   VOLUME_IN_USE: (e: { id: string }) =>

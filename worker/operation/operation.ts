@@ -32,6 +32,8 @@ export interface OperationFacts {
   /** Absent without credentials; the operation may then name any principal. */
   readonly principal?: string;
   readonly agentCapabilities: readonly mesos.AgentInfoCapabilityType[];
+  /** The agent's fleet, if that deletes the machine when it stops. */
+  readonly temporaryIn?: string | undefined;
   /** The agent's total. */
   readonly total: Resources;
   /** Used by tasks and executors on the agent; offers do not count. */

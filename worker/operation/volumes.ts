@@ -21,6 +21,7 @@ export const create: OperationModule = {
   convert: ({ create: part }, facts) => {
     const volumes = readNamed(part?.volumes, facts);
     if (!volumes.ok) return volumes;
+    if (facts.temporaryIn) return err({ code: "AGENT_TEMPORARY", fleet: facts.temporaryIn });
     const names = new Set(facts.total.filter(isPersistentVolume).map(nameOf));
     for (const volume of volumes.value) {
       const error = checkVolume(volume, facts);

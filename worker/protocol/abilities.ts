@@ -37,6 +37,7 @@ export const AGENT_FEATURES = [
   "ipc_namespaces",
   "projects",
   "seeding",
+  "volumes",
 ] as const;
 
 export type AgentFeature = (typeof AGENT_FEATURES)[number];
@@ -60,6 +61,7 @@ export const FEATURE_NAMES: { readonly [F in AgentFeature]: string } = {
   ipc_namespaces: "IPC namespaces",
   projects: "project folders and separate networks",
   seeding: "seeding project folders only once",
+  volumes: "persistent volumes",
 };
 
 /**
@@ -107,6 +109,8 @@ const PHRASES: { readonly [A in AgentFeature | "any_image" | "any_runtime"]: str
   projects:
     "too old to mount project folders and image volumes, or to separate networks (see rimrock agent upgrade)",
   seeding: "too old to seed project folders only once (see rimrock agent upgrade)",
+  volumes:
+    "temporary, and would lose a volume when stopped (use a fixed machine, or a fleet with 'machines')",
 };
 
 const ABSOLUTE_URI = /^(?:\/|data:|[a-z][a-z0-9+.-]*:\/\/)/i;

@@ -104,7 +104,7 @@ export function registeredAgents({ tables }: MasterState): readonly AgentRow[] {
   return [...tables.agent.values()].filter(isRegistered);
 }
 
-/** What the agent cannot run, because of its release or its configuration. */
+/** What the agent cannot run, because of its release, its configuration or its fleet. */
 export function lacksOf({
   resolvesSecrets,
   mountsSharedVolumes,
@@ -116,6 +116,7 @@ export function lacksOf({
   platform,
   hasOciRuntime,
   lacks = [],
+  fleet,
 }: Pick<
   AgentRow,
   | "resolvesSecrets"
@@ -128,6 +129,7 @@ export function lacksOf({
   | "platform"
   | "hasOciRuntime"
   | "lacks"
+  | "fleet"
 >): readonly AgentFeature[] {
   return [
     ...(resolvesSecrets ? [] : (["secrets"] as const)),
@@ -141,5 +143,6 @@ export function lacksOf({
     ...(features?.includes(SEEDS_ONCE_FEATURE) ? [] : (["seeding"] as const)),
     // A runtime is of no use to an agent that runs no images itself.
     ...(hasOciRuntime || lacks.includes("images") ? [] : (["oci_runtime"] as const)),
+    ...(fleet?.isTemporary ? (["volumes"] as const) : []),
   ];
 }

@@ -8,6 +8,7 @@
  */
 
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
+import { coversRole } from "../../api/rights/acls.ts";
 import { limitsLacking } from "../../protocol/abilities.ts";
 import { AGENT_LIMITS_LABEL } from "../../protocol/task-checks.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
@@ -52,7 +53,7 @@ export function offerToSend(
 ): mesos.Offer {
   const plain = withLimits(state, offerMessage(offer, framework, agent), framework, agent);
   const termed = withPeople(state, withTerms(state, plain, offer, framework), offer, framework);
-  const message = withReturn(termed, framework, agent);
+  const message = withFleet(withReturn(termed, framework, agent), offer, agent);
   const { executor, machine } = state.tables;
   // Most clusters have neither.
   if (executor.size === 0 && machine.size === 0) return message;
@@ -114,6 +115,18 @@ function withReturn(
     ...offer,
     rimrock_terms: { ...offer.rimrock_terms, returned_seconds: returnedMs / 1_000 },
   };
+}
+
+function withFleet(message: mesos.Offer, { role }: OfferRow, agent: AgentRow): mesos.Offer {
+  if (agent.fleet === undefined) return message;
+  const { name, isTemporary, isForGpus, roles } = agent.fleet;
+  const fleet = {
+    name,
+    ...(isTemporary && { temporary: true }),
+    ...(isForGpus && { only_gpus: true }),
+    ...(roles && !coversRole(roles, role) && { only_every_agent: true }),
+  };
+  return { ...message, rimrock_terms: { ...message.rimrock_terms, fleet } };
 }
 
 /** Whether a claim for more of what is offered could take back a guarantee that the role lends. */

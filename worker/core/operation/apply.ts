@@ -74,6 +74,7 @@ export function operationFacts(
 ): OperationFacts {
   const facts = {
     agentCapabilities: agent.capabilities,
+    temporaryIn: agent.fleet?.isTemporary ? agent.fleet.name : undefined,
     total: agent.total,
     used: usedOf(state, agent),
   };

@@ -18,6 +18,8 @@ export type Cause =
   | "PREEMPTED"
   /** Its agent was drained, or taken down for maintenance. */
   | "DRAINED"
+  /** Its machine belonged to a fleet, and the provider has taken it back. */
+  | "TAKEN_BACK"
   /** The task or a person has asked for another attempt. */
   | "REQUEUED"
   /** Its machine could not start the command. */
@@ -47,6 +49,7 @@ const POLICY: Readonly<Record<Cause, Record<Kind, Action> & { noRequeue?: Action
   TIME_LIMIT: { run: "RETRY", gang: "RETRY", job: "RETRY" },
   PREEMPTED: { run: "REQUEUE", gang: "REQUEUE", job: "REQUEUE", noRequeue: "END" },
   DRAINED: { run: "REQUEUE", gang: "REQUEUE", job: "REQUEUE", noRequeue: "RETRY" },
+  TAKEN_BACK: { run: "REQUEUE", gang: "REQUEUE", job: "REQUEUE", noRequeue: "RETRY" },
   REQUEUED: { run: "REQUEUE", gang: "REQUEUE", job: "REQUEUE" },
   NOT_STARTED: { run: "RELOCATE", gang: "RELOCATE", job: "RELOCATE", noRequeue: "RETRY" },
   FALSE_START: { run: "RELOCATE", gang: "RELOCATE", job: "RELOCATE", noRequeue: "RETRY" },
@@ -89,6 +92,8 @@ export function causeOf(status: LastStatus): Cause {
   if (status.rimrock_preempted_by !== undefined) return "PREEMPTED";
   if (reason === "REASON_MAX_COMPLETION_TIME_REACHED") return "TIME_LIMIT";
   if (reason === "REASON_AGENT_DRAINING" || isMaintenance(status)) return "DRAINED";
+  if (state === "TASK_GONE_BY_OPERATOR" && status.message?.includes(KNOWN.takenBack))
+    return "TAKEN_BACK";
   if (state === "TASK_FAILED") return causeOfFailure(status);
   return CAUSE_OF_STATE[state] ?? "FAILED";
 }

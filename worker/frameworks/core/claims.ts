@@ -16,7 +16,7 @@ import type { Row, Table } from "../../std/table.ts";
 import { textHash } from "../../std/text-hash.ts";
 import type { Author, Kinds } from "./contract.ts";
 import { type DemandSource, FleetDemand } from "./fleet-demand.ts";
-import { claimOf, needsGpus, type Pending, shapeOf } from "./pending.ts";
+import { type Cluster, claimOf, needsGpus, type Pending, shapeOf } from "./pending.ts";
 import type { Tables } from "./tables.ts";
 import type { Turn } from "./turn.ts";
 
@@ -78,11 +78,6 @@ interface Size {
   isDue: boolean;
   /** The instances of the rest. */
   others: number;
-}
-
-interface Cluster {
-  readonly homeRegion: string | undefined;
-  readonly hasFleets: boolean;
 }
 
 export class Claims {
@@ -147,7 +142,6 @@ export class Claims {
   /** Call this at the end of each step while the subscription stands. */
   review<K extends Kinds>(turn: Turn<K>, wishesOf: () => Wishes, cluster: Cluster): void {
     const { nowMs } = turn;
-    const { homeRegion, hasFleets } = cluster;
     if (nowMs < this.#pausedUntilMs) {
       this.#dueMs = this.#pausedUntilMs;
       return;
@@ -166,7 +160,7 @@ export class Claims {
     for (const each of chosen) {
       const { id, author } = each;
       const avoided = lasting(this.#standing.get(id)?.avoided, nowMs);
-      const claim = claimOf(each, { avoided: avoided?.agents ?? [], homeRegion });
+      const claim = claimOf(each, avoided?.agents ?? [], cluster);
       if (claim === undefined || claims.some((it) => it.id === id)) continue;
       const { length } = JSON.stringify(claim);
       if (length > lengthLeft) continue;
@@ -177,7 +171,7 @@ export class Claims {
     }
     const firsts: sharing.Claim[] = [];
     for (const each of everyAgent) {
-      const claim = claimOf(each, { avoided: [], homeRegion });
+      const claim = claimOf(each, [], cluster);
       if (claim === undefined) continue;
       firsts.push(claim);
       authors.push(each.author);
@@ -198,8 +192,8 @@ export class Claims {
       ...(wantsNotice && { wants_notice: true }),
     };
     const avoidedBy = (id: string) => this.#standing.get(id)?.avoided?.agents ?? [];
-    const waiting = hasFleets ? wishes.waiting : undefined;
-    this.#send(turn, requests, authors, waiting && { waiting, avoidedBy, homeRegion });
+    const waiting = cluster.hasFleets ? wishes.waiting : undefined;
+    this.#send(turn, requests, authors, waiting && { waiting, avoidedBy, cluster });
   }
 
   #choose(pending: Iterable<Pending>, nowMs: number) {

@@ -6,7 +6,7 @@
 import type * as sharing from "../../protocol/rimrock/sharing.ts";
 import { textHash } from "../../std/text-hash.ts";
 import type { Author } from "./contract.ts";
-import { claimOf, type Pending, shapeOf } from "./pending.ts";
+import { type Cluster, claimOf, type Pending, shapeOf } from "./pending.ts";
 
 /** A change of demand alone causes a REQUEST at most this often. */
 const PAUSE_MS = 5_000;
@@ -20,7 +20,7 @@ export interface DemandSource {
   /** In launch order within each role, with the true `count` of each. */
   waiting(): Iterable<Pending>;
   avoidedBy(claimId: string): readonly string[];
-  readonly homeRegion: string | undefined;
+  readonly cluster: Cluster;
 }
 
 interface Report {
@@ -79,7 +79,7 @@ export class FleetDemand {
     const groups = inTurns(groupsByRole(source));
     const isCheap = groups.reduce((sum, [, { items }]) => sum + items, 0) <= CHEAP_ITEMS;
     if (!isCheap) this.pause(nowMs);
-    const report = reportOf(groups, source.homeRegion);
+    const report = reportOf(groups, source.cluster);
     const entries = report.entries.map((entry) => {
       const launched = this.#launched.get(entry.id);
       return launched ? { ...entry, launched } : entry;
@@ -90,7 +90,7 @@ export class FleetDemand {
   }
 }
 
-function reportOf(groups: readonly [string, Group][], homeRegion: string | undefined): Report {
+function reportOf(groups: readonly [string, Group][], cluster: Cluster): Report {
   const entries: sharing.Claim[] = [];
   const authors: Author[] = [];
   let lengthLeft = LENGTH_MAX;
@@ -98,7 +98,7 @@ function reportOf(groups: readonly [string, Group][], homeRegion: string | undef
     if (entries.length === ENTRIES_MAX) break;
     // The members of a group differ in their time limits.
     const times = first.together ? {} : { limitSeconds: undefined, deadlineMs: undefined };
-    const claim = claimOf({ ...first, ...times, id }, { avoided: [...avoided], homeRegion });
+    const claim = claimOf({ ...first, ...times, id }, [...avoided], cluster);
     if (claim === undefined) continue;
     const entry = { ...claim, count: Math.min(count, COUNT_MAX) };
     const { length } = JSON.stringify(entry);

@@ -4,9 +4,11 @@
  */
 
 import { commandExitCode } from "../../protocol/exit-code.ts";
+import { KNOWN } from "../../protocol/known-messages.ts";
 import { PREEMPTED_BY_OWNER } from "../../protocol/spare.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { neverRan } from "../../sdk/never-ran.ts";
+import type { Site } from "../../sdk/placement/site.ts";
 import { cutText } from "../../std/cut-text.ts";
 import type { Session } from "./session.ts";
 
@@ -35,6 +37,14 @@ export function neverArrived(
  */
 export function wasOvertaken({ state, reason }: mesos.TaskStatus, known: mesos.TaskState): boolean {
   return state === known && reason !== "REASON_RECONCILIATION";
+}
+
+/** A reconciliation does not say why a machine is gone, so a temporary one counts as taken back. */
+export function withRemovalCause(status: mesos.TaskStatus, site: Site): mesos.TaskStatus {
+  const isUnexplained =
+    status.state === "TASK_GONE_BY_OPERATOR" && status.reason === "REASON_RECONCILIATION";
+  if (!isUnexplained || site.fleetKind !== "TEMPORARY") return status;
+  return { ...status, message: `Machine ${site.hostname} ${KNOWN.takenBack}, or was removed` };
 }
 
 export function storedMessage(status: mesos.TaskStatus): string | undefined {

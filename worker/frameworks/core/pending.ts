@@ -13,7 +13,7 @@ import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
 import type * as sharing from "../../protocol/rimrock/sharing.ts";
 import type * as scheduler from "../../protocol/v1/scheduler.ts";
 import { leastGpuMemory } from "../../sdk/placement/gpus.ts";
-import { type Constraint, type Needs, totalScalars } from "../../sdk/placement/needs.ts";
+import { type Constraint, keepsData, type Needs, totalScalars } from "../../sdk/placement/needs.ts";
 import { isHostname } from "../../sdk/placement/site.ts";
 import type { Spread } from "../../sdk/placement/spread.ts";
 import { least } from "../../std/least.ts";
@@ -57,6 +57,12 @@ export interface Pending {
   readonly spread?: (() => Spread) | undefined;
 }
 
+/** What a claim depends on besides its work. */
+export interface Cluster {
+  readonly homeRegion: string | undefined;
+  readonly hasFleets: boolean;
+}
+
 /** Less than the master takes. A claim that says less only has more deliveries declined. */
 const LISTED_AGENTS_MAX = 1_000;
 const CONSTRAINTS_LENGTH_MAX = 8_000;
@@ -91,10 +97,8 @@ export function limitMsOf(
  */
 export function claimOf(
   pending: Pending,
-  {
-    avoided,
-    homeRegion,
-  }: { readonly avoided: readonly string[]; readonly homeRegion: string | undefined },
+  avoided: readonly string[],
+  { homeRegion, hasFleets }: Cluster,
 ): sharing.Claim | undefined {
   const { id, needs, count, together, agents, retriedMs, sinceMs } = pending;
   // Not the time that is left, because a claim that changes loses its holds.
@@ -130,12 +134,19 @@ export function claimOf(
     agents: usable,
     avoided_agents:
       avoidedAgents.length > 0 ? avoidedAgents.slice(0, LISTED_AGENTS_MAX).sort() : undefined,
-    abilities: needs.abilities,
+    abilities: abilitiesOf(needs, hasFleets),
     limit_seconds:
       limitSeconds > 0 && limitSeconds <= CLAIM_LIMIT_SECONDS_MAX ? limitSeconds : undefined,
     backlog: Math.min(pending.backlog ?? 0, BACKLOG_MAX) || undefined,
     similar: roughly(Math.min(pending.similar ?? 0, BACKLOG_MAX)) || undefined,
   });
+}
+
+/** Only the machines of fleets lack "volumes", and an older master would reject that name. */
+function abilitiesOf(needs: Needs, hasFleets: boolean): Needs["abilities"] {
+  if (!keepsData(needs)) return needs.abilities;
+  const others = needs.abilities?.filter((it) => it !== "volumes");
+  return hasFleets ? [...(others ?? []), "volumes"] : others;
 }
 
 /** Rounds down to a power of two, or each new run would cost a REQUEST. */

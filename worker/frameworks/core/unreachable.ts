@@ -5,6 +5,8 @@
  * 2. It is given up only when an offer fits. Until then it goes on if its agent returns.
  * 3. An offer of an agent that has itself just returned extends the wait, because the machines of a
  *    site come back one by one.
+ * 4. A temporary machine has probably been taken back, so nobody is alerted until its fleet has had
+ *    time to say so.
  */
 
 import { RETURN_WINDOW_MS, type UnreachableAttempt } from "../../protocol/batch.ts";
@@ -13,10 +15,24 @@ import type { Placement } from "../../sdk/placement/placer.ts";
 import type { Site } from "../../sdk/placement/site.ts";
 import type { OpenBatch } from "./session.ts";
 
+/** Long enough for a slow `list` of a fleet, or for a restart of its runner. */
+export const FLEET_NEWS_MS = 300_000;
+
 export interface Absence {
   readonly sinceMs: number;
+  /** Set for `FLEET_NEWS_MS` on a temporary machine. */
+  readonly awaitsFleet?: true | undefined;
   readonly extendedToMs?: number | undefined;
   readonly isOverdue?: true | undefined;
+}
+
+export function newAbsence({ fleetKind }: Site, nowMs: number): Absence {
+  return { sinceMs: nowMs, ...(fleetKind === "TEMPORARY" && { awaitsFleet: true }) };
+}
+
+/** When `awaitsFleet` ends. */
+export function fleetNewsMs(absence: Absence | undefined): number | undefined {
+  return absence?.awaitsFleet && absence.sinceMs + FLEET_NEWS_MS;
 }
 
 /** Undefined without a limit. */
@@ -49,11 +65,13 @@ export interface Outlook {
 
 export function shownAbsence(
   { agentId: id, hostname }: Site,
-  { sinceMs, isOverdue }: Absence,
+  { sinceMs, isOverdue, awaitsFleet }: Absence,
   outlook: Outlook | undefined,
 ): UnreachableAttempt {
   const facts = { agent: { id, hostname }, since: new Date(sinceMs).toISOString() };
   const lead = `Agent ${hostname} is unreachable.`;
+  if (outlook === undefined && awaitsFleet)
+    return { ...facts, message: `${lead} The attempt ends if its fleet finds the machine gone.` };
   if (outlook === undefined) {
     const command = ["agent", "gone", shortId(id)];
     const message = `${lead} The run waits until the agent returns. If the machine is gone for good, run: rimrock ${command.join(" ")}`;

@@ -20,7 +20,7 @@ import { failuresOf, type Verdict } from "../../sdk/placement/reasons.ts";
 import { withFirstLine } from "../../std/first-line.ts";
 import { formatAmounts } from "../../std/readable.ts";
 import { type FitContext, fitOf, gangFitOf, mastersReasons } from "./fit.ts";
-import { decidingLine, failuresLine, mastersLine, type Reason } from "./lines.ts";
+import { decidingLine, failuresLine, type Line, mastersLine, type Reason } from "./lines.ts";
 import { askWhy, keptOn, plus } from "./survey.ts";
 
 /** Each question makes the master look at every agent. */
@@ -28,6 +28,11 @@ const QUESTIONS_MAX = 5;
 const OBSTACLES_SAID = 3;
 const NO_OBSTACLE = "Enough resources are free; waiting for the master to allocate them.";
 const NO_AGENTS = { cause: "UNAVAILABLE", text: "The cluster has no agents." } as const;
+const ALL_OFF = {
+  cause: "UNAVAILABLE",
+  text: "No machine of a fleet is on. See: rimrock fleet list",
+} as const;
+const LACKS_ROOM: readonly (Line["cause"] | undefined)[] = ["FULL", "UNAVAILABLE", "UNFIT"];
 
 export interface Explanation {
   readonly why: string | undefined;
@@ -43,7 +48,7 @@ export class Explainer<Context extends FitContext> {
   readonly #responses = new Map<string, Promise<WhyAnswer>>();
   #claims: Promise<readonly ListedClaim[]> | undefined;
   #holding: Promise<readonly Pick<ListedAgent, "hostname" | "holds">[]> | undefined;
-  #inactive: Promise<readonly Pick<ListedAgent, "id" | "state">[]> | undefined;
+  #inactive: Promise<readonly Pick<ListedAgent, "id" | "state" | "off">[]> | undefined;
 
   constructor(context: Context) {
     this.context = context;
@@ -77,7 +82,13 @@ export class Explainer<Context extends FitContext> {
     if (own.blocked_by || own.blocked_port || found === undefined || found.details === NO_OBSTACLE)
       return own.reason;
     const { line, details } = found;
-    const all = own.status === "HOLDING" || own.waits_for ? `${details} ${own.reason}` : details;
+    // Only the master knows what fleets do for the work.
+    if (session.hasFleets && own.status !== "IMPOSSIBLE" && LACKS_ROOM.includes(line?.cause))
+      return own.reason;
+    const all =
+      own.status === "HOLDING" || own.waits_for || session.hasFleets
+        ? `${details} ${own.reason}`
+        : details;
     return withFirstLine(decidingLine(own, line), all);
   }
 
@@ -108,7 +119,7 @@ export class Explainer<Context extends FitContext> {
         // The explanation that follows reports a master that does not answer.
         (error) => (SchedulerError.is(error) ? [] : Promise.reject(error)),
       );
-    return (await this.#inactive).find(({ id }) => id === agentId)?.state;
+    return (await this.#inactive).find(({ id, off }) => id === agentId && !off)?.state;
   }
 
   /** For work that keeps each agent's latest verdict. `summary` is what those alone say. */
@@ -122,7 +133,8 @@ export class Explainer<Context extends FitContext> {
     try {
       const response = await askOnce(this.#responses, [needs, named], ask);
       if (response === undefined) return byOffers(summary);
-      if (response.agents === 0) return { line: NO_AGENTS, details: NO_AGENTS.text, obstacles: [] };
+      const none = this.context.state().session.hasFleets ? ALL_OFF : NO_AGENTS;
+      if (response.agents === 0) return { line: none, details: none.text, obstacles: [] };
       const failures = allFailures(response, latest);
       const details = failuresText(failures.slice(0, OBSTACLES_SAID), response.agents) || summary;
       const line = failuresLine(failures, response);
@@ -184,7 +196,8 @@ function withheld(group: WhyGroup, ruledOut: ReadonlySet<string>): FailureGroup 
   const { reason, agents = [], agent_count, text = reason, kind, wanted = 0, free = 0 } = group;
   const others = agents.filter(({ id }) => !ruledOut.has(id));
   const counted = {
-    code: reason,
+    // Its fleet switches such an agent on, so nobody has to reactivate it.
+    code: reason === "AGENT_DRAINED" && group.fleet ? "AGENT_OFF" : reason,
     agents: agent_count - (agents.length - others.length),
     hostnames: others.map(({ hostname }) => hostname),
     agentIds: others.map(({ id }) => id),
@@ -195,7 +208,7 @@ function withheld(group: WhyGroup, ruledOut: ReadonlySet<string>): FailureGroup 
     return { ...counted, phrase: shortagePhrase(shortage), shortage };
   }
   const cause = clauseOf(text);
-  const isPaused = /^AGENT_(?:DRAIN|DEACTIVATED)/.test(reason);
+  const isPaused = /^AGENT_(?:DRAIN|DEACTIVATED)/.test(counted.code);
   const advice =
     isPaused && others[0]
       ? `; to undo that, run \`rimrock agent reactivate ${shortId(others[0].id)}\``

@@ -3,6 +3,7 @@
  * agents from the master, so it is current after any sleep.
  */
 
+import type { ListedFleet } from "../../protocol/fleets.ts";
 import type { Amounts } from "../../protocol/records/records.ts";
 import type { WhyGroup } from "../../protocol/rimrock/operator.ts";
 import type { RunFit } from "../../protocol/runs.ts";
@@ -17,6 +18,7 @@ import { firstLine } from "../../std/first-line.ts";
 import { groupsOf } from "../../std/groups.ts";
 import { formatAmounts, formatCount, formatNumber, formatResource } from "../../std/readable.ts";
 import type { Session } from "../core/session.ts";
+import { FleetRoom, readFleets } from "./fleets.ts";
 import { FULL, type Line, mastersLine } from "./lines.ts";
 import { Quota } from "./quota.ts";
 import {
@@ -49,10 +51,22 @@ export interface Fit extends RunFit {
   readonly line?: Line | undefined;
 }
 
+interface Kind {
+  /** The work runs on every agent, whatever a fleet's terms. */
+  readonly servesAgent?: boolean | undefined;
+}
+
+interface Among extends Kind {
+  /** The ids of agents that must not be used. */
+  readonly excluded?: ReadonlySet<string | undefined>;
+  readonly peers?: readonly Site[];
+}
+
 /** The agents and quotas at one moment. `allocate` lets several definitions compete for them. */
 export class FitCheck {
   readonly survey: Survey;
   readonly quota: Quota;
+  readonly fleetRoom: FleetRoom;
   /** There are agents that it has not read, and that a check with `agents: "all"` would. */
   readonly isPartial: boolean;
   readonly #homeRegion: string | undefined;
@@ -68,17 +82,27 @@ export class FitCheck {
     { wantsDetails } = { wantsDetails: false },
   ): Promise<FitCheck> {
     const limit = AGENTS_READ[agents];
-    const survey = await surveyMachines(context.operator, { limit, wantsDetails });
-    return new FitCheck(survey, context, limit);
+    const [survey, fleets] = await Promise.all([
+      surveyMachines(context.operator, { limit, wantsDetails }),
+      readFleets(context.operator, context.state().session),
+    ]);
+    return new FitCheck(survey, fleets, context, limit);
   }
 
-  private constructor(survey: Survey, context: FitContext, limit: number) {
+  private constructor(
+    survey: Survey,
+    fleets: readonly ListedFleet[],
+    context: FitContext,
+    limit: number,
+  ) {
     this.survey = survey;
     this.quota = new Quota(survey.roles);
     this.isPartial = !survey.isComplete && limit < AGENTS_READ.all;
     this.#homeRegion = context.state().session.homeRegion;
-    this.#empty = survey.machines.map(emptied);
-    for (const machine of survey.machines.filter(({ state }) => state === "ACTIVE")) {
+    this.fleetRoom = new FleetRoom(fleets, survey.machines);
+    const machines = survey.machines.filter(({ id }) => !this.fleetRoom.isLeaving(id));
+    this.#empty = machines.map(emptied);
+    for (const machine of machines.filter(({ state }) => state === "ACTIVE")) {
       const conflict = context.timing && maintenanceConflict(windowOf(machine), context.timing);
       if (conflict) this.#closed.set(machine, conflict.phrase);
       else this.#active.set(machine.id, { machine, free: freeOn(machine) });
@@ -96,49 +120,66 @@ export class FitCheck {
   shortOfQuota(needs: Needs, instances: number): string | undefined {
     const { machines, isComplete } = this.survey;
     const wanted = times(Object.fromEntries(totalScalars(needs)), instances);
-    const total = (kind: string) => machines.reduce((sum, it) => sum + (it.total[kind] ?? 0), 0);
+    const total = (kind: string) =>
+      machines.reduce((sum, it) => sum + (it.total[kind] ?? 0), this.fleetRoom.unseenTotal(kind));
     return (
       this.quota.shortage(needs.role, wanted) ??
       (isComplete ? this.quota.keptBack(needs.role, wanted, total) : undefined)
     );
   }
 
-  /** A message, if the instances would not fit even with nothing else running. */
-  overCapacity(needs: Needs, instances: number): string | undefined {
-    return capacityFor(this.#empty, {
-      needs,
-      instances,
-      homeRegion: this.#homeRegion,
-      areTotals: true,
-    }).sentence;
+  /** A message, if the instances would not fit even with nothing else running, and all fleets on. */
+  overCapacity(needs: Needs, instances: number, { servesAgent }: Kind = {}): string | undefined {
+    const wish = { needs, instances, servesAgent, areTotals: true };
+    const { sentence } = this.#capacity(this.#empty, wish);
+    const unseen = sentence === undefined ? [] : this.fleetRoom.unseen(wish);
+    if (unseen.length === 0) return sentence;
+    const ofAll = this.#capacity([...this.#empty, ...unseen], wish).sentence;
+    return ofAll && `${sentence} With the machines that fleets can add: ${ofAll}`;
   }
 
-  /** Where the instances would start now, apart from the agents in `excluded`. */
-  place(
-    needs: Needs,
-    instances: number,
-    excluded?: ReadonlySet<string | undefined>,
-    peers?: readonly Site[],
-  ): Capacity {
-    if (this.#active.size === 0)
-      return { sites: [], sentence: "No agent is accepting tasks now. See: rimrock agent list" };
-    const free = [...this.#active.values()]
-      .filter(({ machine }) => !excluded?.has(machine.id))
-      .map((it) => withRoom(it.machine, it.free));
-    return capacityFor(free, {
-      needs,
-      instances,
-      homeRegion: this.#homeRegion,
-      peers,
-    });
+  #capacity(agents: readonly KnownAgent[], wish: Parameters<typeof capacityFor>[1]): Capacity {
+    const offered = agents.map((it) => this.fleetRoom.offered(it, wish.needs));
+    return capacityFor(offered, { ...wish, homeRegion: this.#homeRegion });
+  }
+
+  /** The fleet that would start a machine for an instance that finds no room. */
+  fleetFor(needs: Needs): string | undefined {
+    const machines = this.fleetRoom.startable({ needs, instances: 1 });
+    const fits = (it: KnownAgent) => this.#capacity([it], { needs, instances: 1 }).sites[0];
+    return machines.find(fits)?.fleet?.name;
+  }
+
+  /** As `place`, but if that leaves instances out, it succeeds when fleets would make room. */
+  placeWithFleets(needs: Needs, instances: number, among: Among = {}): Capacity {
+    const now = this.place(needs, instances, among);
+    const more = now.sentence === undefined ? [] : this.fleetRoom.startable({ needs, instances });
+    if (more.length === 0) return now;
+    const { excluded, ...wish } = among;
+    const agents = [...this.#free(), ...more].filter(({ id }) => !excluded?.has(id?.value));
+    const later = this.#capacity(agents, { needs, instances, ...wish });
+    return later.sentence === undefined ? later : now;
+  }
+
+  #free(): readonly KnownAgent[] {
+    return Array.from(this.#active.values(), (it) => withRoom(it.machine, it.free));
+  }
+
+  /** Where the instances would start now. */
+  place(needs: Needs, instances: number, { excluded, ...wish }: Among = {}): Capacity {
+    if (this.#active.size === 0) {
+      const list = this.fleetRoom.fleets.length > 0 ? "fleet" : "agent";
+      return { sites: [], sentence: `No agent is accepting tasks now. See: rimrock ${list} list` };
+    }
+    const free = this.#free().filter(({ id }) => !excluded?.has(id?.value));
+    return this.#capacity(free, { needs, instances, ...wish });
   }
 
   /** Whether one instance would fit now on that agent, or else on any. */
   hasRoom(needs: Needs, agentId?: string): boolean {
     const agents = agentId ? [this.#active.get(agentId) ?? []].flat() : [...this.#active.values()];
     const free = agents.map((it) => withRoom(it.machine, it.free));
-    const wish = { needs, instances: 1, homeRegion: this.#homeRegion };
-    return capacityFor(free, wish).sites.length > 0;
+    return this.#capacity(free, { needs, instances: 1 }).sites.length > 0;
   }
 
   /** A message, if a gang fits now only across regions, and waits for one that is large enough. */
@@ -147,8 +188,7 @@ export class FitCheck {
     const regions = groupsOf(machines, ({ machine }) => machine.region ?? this.#homeRegion);
     if (regions.length <= 1 || needs.placement === "spread") return undefined;
     const fits = (agents: readonly KnownAgent[]): boolean =>
-      capacityFor(agents, { needs, instances, homeRegion: this.#homeRegion }).sentence ===
-      undefined;
+      this.#capacity(agents, { needs, instances }).sentence === undefined;
     const fitsNow = (some: typeof machines) =>
       fits(some.map((it) => withRoom(it.machine, it.free)));
     const fitsEmpty = (some: typeof machines) => fits(some.map((it) => emptied(it.machine)));
@@ -158,8 +198,7 @@ export class FitCheck {
 
   /** Whether one instance would fit on the machine with nothing else running. */
   matches(machine: Machine, needs: Needs): boolean {
-    const wish = { needs, instances: 1, homeRegion: this.#homeRegion };
-    return capacityFor([emptied(machine)], wish).sites.length > 0;
+    return this.#capacity([emptied(machine)], { needs, instances: 1 }).sites.length > 0;
   }
 
   /** Leads the `sentence` of `place` with the agents that match but take no tasks. */
@@ -323,6 +362,11 @@ function fitOn(check: FitCheck, needs: Needs, instances: number): Fit {
   const { sites, sentence } = check.place(needs, instances);
   const used = [...new Set(sites)];
   const agents = used.slice(0, AGENTS_NAMED).map(({ agentId: id, hostname }) => ({ id, hostname }));
+  const fleet = sentence === undefined ? undefined : check.fleetFor(needs);
+  if (fleet !== undefined) {
+    const text = `The agents that are on have too little room; the fleet ${fleet} can start machines for it.`;
+    return { starts: "LATER", sentence: text, line: { cause: "FULL", text }, agents };
+  }
   if (sentence !== undefined) {
     const whole = check.withUnavailable(needs, sentence);
     const line: Line = whole === sentence ? FULL : { cause: "UNAVAILABLE", text: firstLine(whole) };

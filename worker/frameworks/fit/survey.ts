@@ -43,7 +43,12 @@ const ANY_PORT: mesos.Resource = {
 export interface Machine extends Pick<ListedAgent, (typeof FIELDS)[number]> {
   /** Its ports, and its path and mount disks. Undefined if they were not read. */
   readonly details: readonly mesos.Resource[] | undefined;
+  /** Its fleet has switched it off. This comes with the field `state`. */
+  readonly off?: ListedAgent["off"];
 }
+
+/** What decides whether work suits a machine. */
+type Build = Omit<Machine, "state" | "allocated">;
 
 export interface Survey {
   /** The emptiest first. */
@@ -101,7 +106,7 @@ export function windowOf({ maintenance }: Machine): mesos.Unavailability | undef
 }
 
 /** The machine with nothing running on it. */
-export function emptied(machine: Machine): KnownAgent {
+export function emptied(machine: Build): KnownAgent {
   const reserved = Object.entries(machine.reserved).flatMap(([role, amounts]) =>
     scalars(amounts).map(
       (it): mesos.Resource => ({ ...it, reservations: [{ type: "STATIC", role }] }),
@@ -155,7 +160,7 @@ function scalars(amounts: Amounts): readonly mesos.Resource[] {
   return Object.entries(amounts).flatMap(([name, it]) => (it >= 0.001 ? scalar(name, it) : []));
 }
 
-function agentInfo(machine: Machine, resources: readonly mesos.Resource[]): KnownAgent {
+function agentInfo(machine: Build, resources: readonly mesos.Resource[]): KnownAgent {
   const { id, hostname, region, zone, details = [ANY_PORT] } = machine;
   return {
     id: { value: id },

@@ -20,6 +20,8 @@ export interface Capacity {
 export interface KnownAgent extends mesos.AgentInfo {
   /** What it cannot run. */
   readonly limits?: Lot["limits"];
+  /** Its fleet's terms for the role of the needs. */
+  readonly fleet?: Lot["fleet"];
 }
 
 /**
@@ -34,11 +36,13 @@ export function capacityFor(
     readonly homeRegion?: string | undefined;
     /** Where the service's other instances run, for its constraints. */
     readonly peers?: readonly Site[] | undefined;
+    /** As in `Wish`. */
+    readonly servesAgent?: boolean | undefined;
     /** The agents' `resources` are their totals. This only changes the wording of `sentence`. */
     readonly areTotals?: boolean | undefined;
   },
 ): Capacity {
-  const { needs, instances, homeRegion, peers = [] } = wish;
+  const { needs, instances, homeRegion, peers = [], servesAgent } = wish;
   const lots = new Map<string, Lot>();
   for (const agent of agents) {
     const site = siteOf(agent);
@@ -49,13 +53,20 @@ export function capacityFor(
       placed: 0,
       room: Infinity,
       limits: agent.limits,
+      fleet: agent.fleet,
     });
   }
   const rejections = new Rejections();
   const circumstances = { nowMs: 0, random: () => 0, homeRegion };
   const placer = new Placer(
     lots,
-    { needs, instances: instances + peers.length, spread: new Spread(peers), rejections },
+    {
+      needs,
+      instances: instances + peers.length,
+      spread: new Spread(peers),
+      rejections,
+      servesAgent,
+    },
     circumstances,
   );
   const claim = needs.volumes?.length ? { reservation: { key: "", volumes: "NEW" } as const } : {};

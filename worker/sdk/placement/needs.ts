@@ -98,6 +98,11 @@ export function constraintText({ field, operator, value }: Constraint): string {
   return value ? `${field}:${operator}:${value}` : `${field}:${operator}`;
 }
 
+/** Whether the instance leaves data on its agent, which a temporary machine would lose. */
+export function keepsData({ volumes = [], abilities = [] }: Needs): boolean {
+  return volumes.length > 0 || abilities.some((it) => it === "shared_volumes" || it === "volumes");
+}
+
 /** The scalars of all parts together, without volumes. */
 export function totalScalars({ parts }: Pick<Needs, "parts">): ReadonlyMap<string, number> {
   const total = new Map<string, number>();

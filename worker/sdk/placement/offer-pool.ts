@@ -63,6 +63,7 @@ export class OfferPool<Author = void> {
         placed: 0,
         room: INSTANCES_PER_CALL,
         limits: offer.rimrock,
+        fleet: offer.rimrock_terms?.fleet,
         operations: [],
         authors: [],
       };
@@ -166,7 +167,7 @@ export class OfferPool<Author = void> {
     const declined = new Map<number, mesos.OfferID[]>();
     for (const lot of [...this.#lots.values()].flatMap((lots) => [...lots.values()])) {
       const { offerIds: offer_ids, operations, authors } = lot;
-      this.#circumstances.leftovers?.record(lot);
+      this.#circumstances.leftovers?.record({ ...lot, atMs: this.#circumstances.nowMs });
       const leftMs = longestRefusalMs(lot, this.#circumstances.nowMs);
       const refuse_seconds = Math.min(refuseSeconds, Math.ceil(leftMs / 1_000));
       if (operations.length > 0) {

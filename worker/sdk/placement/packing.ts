@@ -1,5 +1,6 @@
 /** Packing: an instance goes to the agent with the least room that still fits it. */
 
+import type { FleetTerms } from "../../protocol/rimrock/sharing.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { scalarOf } from "../resources.ts";
 import { type Constraint, type Needs, totalScalars } from "./needs.ts";
@@ -11,20 +12,24 @@ const AGENTS_KEPT = 32;
 export interface Leftover {
   readonly site: Site;
   readonly resources: readonly mesos.Resource[];
+  readonly fleet?: FleetTerms | undefined;
+  /** When it was recorded. */
+  readonly atMs?: number | undefined;
 }
 
 /**
  * Remembers what was left on the agents that a scheduler used last. When offers arrive in several
- * batches, packed instances wait briefly for such an agent instead of using an emptier one.
+ * batches, packed instances wait briefly for such an agent instead of using an emptier one. Any
+ * instance does so instead of using an emptier machine of a fleet.
  */
 export class Leftovers {
   /** By agent id, the latest last. */
   readonly #agents = new Map<string, Leftover>();
 
   /** Records what a batch left of an agent's offers, after it put `placed` instances there. */
-  record({ site, resources, placed }: Leftover & { readonly placed: number }): void {
+  record({ site, resources, fleet, atMs, placed }: Leftover & { readonly placed: number }): void {
     if (!this.#agents.delete(site.agentId) && placed === 0) return;
-    this.#agents.set(site.agentId, { site, resources });
+    this.#agents.set(site.agentId, { site, resources, fleet, atMs });
     const [oldest = ""] = this.#agents.keys();
     if (this.#agents.size > AGENTS_KEPT) this.#agents.delete(oldest);
   }

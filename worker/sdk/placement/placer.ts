@@ -1,25 +1,30 @@
 /** Chooses an agent for one instance of a service after another. */
 
 import { lackOf } from "../../protocol/abilities.ts";
+import type { FleetTerms } from "../../protocol/rimrock/sharing.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { ANY_ROLE } from "../../resources/roles.ts";
 import { assert } from "../../std/assert.ts";
 import { cutText } from "../../std/cut-text.ts";
 import { groupsOf } from "../../std/groups.ts";
 import { err } from "../../std/result.ts";
-import { Candidates } from "./candidates.ts";
+import { Candidates, evensHosts, isOnlyHost } from "./candidates.ts";
 import { admits, meets, type Peers } from "./constraints.ts";
 import { EXCLUDED } from "./failure-text.ts";
 import { busyPortsOn, type Failures, failureCounts, patienceEndMs } from "./failures.ts";
+import { type Bond, fleetMisfit } from "./fleets.ts";
 import { gpuMismatch, hasGpus, wantsGpus } from "./gpus.ts";
 import { maintenanceConflict } from "./maintenance.ts";
 import { type Constraint, constraintText, type Needs, totalScalars } from "./needs.ts";
-import { type Leftovers, roomFor } from "./packing.ts";
+import { type Leftover, type Leftovers, roomFor } from "./packing.ts";
 import type { Misfit, Rejections } from "./reasons.ts";
 import { type Holder, persistenceId } from "./reservations.ts";
 import { findVolume, type Share, takeShare, usableResources } from "./share.ts";
 import { fieldOf, type Site } from "./site.ts";
 import { takeSpareShare } from "./spare.ts";
+
+/** A machine of a fleet may be gone by the time that an older leftover is read. */
+const LEFTOVER_FRESH_MS = 10_000;
 
 /** The time, randomness and framework details that placement depends on. */
 export interface Circumstances {
@@ -55,7 +60,8 @@ export interface Wish extends Peers {
   readonly failures?: Failures | undefined;
   /**
    * When the instances began to wait for offers. For 2 s from then, packed instances wait for a
-   * fuller agent of `Circumstances.leftovers` that is not in this batch.
+   * fuller agent of `Circumstances.leftovers` that is not in this batch. So do all instances that
+   * would use a machine of a fleet, also for a fixed agent.
    */
   readonly sinceMs?: number | undefined;
   /**
@@ -68,6 +74,16 @@ export interface Wish extends Peers {
    * They cannot be reserved, so the instance must have no volumes.
    */
   readonly onSpareCpus?: boolean | undefined;
+  /**
+   * The instances run on an agent for its own sake, like a log shipper or a backup. A fleet that
+   * admits only certain roles, or only work with GPUs, still takes them.
+   */
+  readonly servesAgent?: boolean | undefined;
+  /**
+   * Several instances use two hosts if they can. Otherwise they fill one machine of a fleet after
+   * the other.
+   */
+  readonly wantsTwoHosts?: boolean | undefined;
 }
 
 /** The requirements of one specific instance, in addition to its service's `Needs`. */
@@ -113,6 +129,7 @@ export interface Lot {
   /** It was passed over, and is wanted again at this time. */
   wantedAtMs?: number | undefined;
   readonly limits?: mesos.Offer["rimrock"];
+  readonly fleet?: FleetTerms | undefined;
 }
 
 /** Chooses an agent for each instance of one service. Create it with `OfferPool.placer`. */
@@ -126,8 +143,8 @@ export class Placer {
   readonly #failures: ReadonlyMap<string, number>;
   /** The fewest failures of an agent whose offer may still come. */
   readonly #awaitedFailures: number;
-  /** The least room of an agent whose offer packed instances still wait for, and until when. */
-  readonly #fuller: { readonly room: number; readonly untilMs: number } | undefined;
+  /** The agents with room whose offers may still come. Read at the first need. */
+  #awaited: readonly (Leftover & { readonly room: number })[] | undefined;
   #candidates: Candidates<Lot> | undefined;
   /** While `all` runs: the lots that it has used, as they were before. */
   #undo: Map<Lot, Pick<Lot, "resources" | "placed" | "room">> | undefined;
@@ -144,7 +161,6 @@ export class Placer {
     this.#awaitedFailures = (isPatient ? failures.agents : [])
       .filter((site) => !lots.has(site.agentId) && this.#constraintMisfit(site) === undefined)
       .reduce((least, site) => Math.min(least, this.#failures.get(site.agentId) ?? 0), Infinity);
-    this.#fuller = needs.placement === "pack" ? this.#awaitedRoom() : undefined;
   }
 
   /** Places one instance and takes its resources from the offers. Undefined if no agent fits. */
@@ -226,14 +242,25 @@ export class Placer {
 
   #newCandidates(): Candidates<Lot> {
     const { needs, spread } = this.#wish;
-    return new Candidates(
-      this.#lots.values(),
-      needs.constraints ?? [],
+    return new Candidates([...this.#lots.values()], {
+      constraints: needs.constraints ?? [],
       spread,
-      this.#failures,
-      wantsGpus(totalScalars(needs)) ? () => false : hasGpus,
-      needs.placement === "pack" ? (lot) => roomFor(needs, lot.resources) : undefined,
-    );
+      failures: this.#failures,
+      packs: needs.placement === "pack",
+      wantsTwoHosts: this.#wantsTwoHosts(),
+      isSpared: wantsGpus(totalScalars(needs)) ? () => false : hasGpus,
+      roomOf: (lot) => roomFor(needs, lot.resources),
+    });
+  }
+
+  #wantsTwoHosts(): boolean {
+    const { wantsTwoHosts = false, instances, needs } = this.#wish;
+    return wantsTwoHosts && instances > 1 && needs.placement !== "pack";
+  }
+
+  #bondOf({ agentId, reservation }: Claim): Bond {
+    if (this.#wish.servesAgent || reservation?.volumes === "EXISTING") return "RESIDENT";
+    return agentId === undefined ? "FREE" : "PINNED";
   }
 
   #placeOn(lot: Lot, { agentId, reservation }: Claim): Placement | undefined {
@@ -247,6 +274,7 @@ export class Placer {
         ? volumeMisfit(lot, needs, holder)
         : (roleMisfit(lot, needs, holder) ?? this.#constraintMisfit(site))) ??
       abilityMisfit(lot, needs) ??
+      fleetMisfit(lot.fleet, needs, this.#bondOf({ agentId, reservation })) ??
       this.#maintenanceMisfit(lot);
     const busyPorts = busyPortsOn(failures?.launches ?? [], site.agentId);
     const take = this.#wish.onSpareCpus ? takeSpareShare : takeShare;
@@ -285,25 +313,33 @@ export class Placer {
 
   /** Passes over an agent that fits, if a fuller one may be about to make an offer. */
   #awaitFuller(lot: Lot): Misfit | undefined {
-    const fuller = this.#fuller;
-    if (fuller === undefined || roomFor(this.#wish.needs, lot.resources) <= fuller.room)
-      return undefined;
-    lot.wantedAtMs = Math.min(lot.wantedAtMs ?? Infinity, fuller.untilMs);
-    const phrase = "briefly avoided because a fuller agent may have room (placement: pack)";
+    const { needs, spread, sinceMs = -Infinity } = this.#wish;
+    const { nowMs } = this.#circumstances;
+    const packs = needs.placement === "pack";
+    if (!packs && (!lot.fleet || evensHosts(needs.constraints ?? []))) return undefined;
+    const untilMs = patienceEndMs({ sinceMs });
+    if (nowMs >= untilMs) return undefined;
+    this.#awaited ??= this.#awaitedAgents();
+    const own = roomFor(needs, lot.resources);
+    const isBetter = ({ site, fleet, room, atMs = 0 }: Leftover & { readonly room: number }) => {
+      if (!lot.fleet) return !fleet && room < own;
+      if (nowMs > atMs + LEFTOVER_FRESH_MS) return false;
+      return (!fleet || room < own) && !(this.#wantsTwoHosts() && isOnlyHost(spread, site));
+    };
+    if (!this.#awaited.some(isBetter)) return undefined;
+    lot.wantedAtMs = Math.min(lot.wantedAtMs ?? Infinity, untilMs);
+    const why = packs ? "placement: pack" : "fleets stop idle machines";
+    const phrase = `briefly avoided because a fuller agent may have room (${why})`;
     return { reason: "UnfulfilledConstraint", phrase, isMomentary: true };
   }
 
-  #awaitedRoom(): { readonly room: number; readonly untilMs: number } | undefined {
-    const { needs, sinceMs = -Infinity } = this.#wish;
-    const { nowMs, leftovers } = this.#circumstances;
-    const untilMs = patienceEndMs({ sinceMs });
-    if (leftovers === undefined || nowMs >= untilMs) return undefined;
-    const rooms = leftovers
-      .all()
+  #awaitedAgents(): readonly (Leftover & { readonly room: number })[] {
+    const { needs } = this.#wish;
+    return (this.#circumstances.leftovers?.all() ?? [])
       .filter(({ site }) => !this.#lots.has(site.agentId) && !this.#failures.has(site.agentId))
-      .filter(({ site }) => this.#constraintMisfit(site) === undefined)
-      .map(({ resources }) => roomFor(needs, resources));
-    return { room: Math.min(...rooms.filter((room) => room >= 1)), untilMs };
+      .filter((it) => !(this.#constraintMisfit(it.site) ?? fleetMisfit(it.fleet, needs, "FREE")))
+      .map((it) => ({ ...it, room: roomFor(needs, it.resources) }))
+      .filter(({ room }) => room >= 1);
   }
 
   #constraintMisfit(site: Site): Misfit | undefined {

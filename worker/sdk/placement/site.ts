@@ -13,6 +13,8 @@ export interface Site {
   readonly ip?: string;
   readonly region?: string;
   readonly zone?: string;
+  /** Set if an offer said that a fleet stops its machine: by deleting it, or by switching it off. */
+  readonly fleetKind?: "TEMPORARY" | "PERMANENT";
   /** Attribute values as strings, such as `2.5`, `[1-3,5-7]` or `{a,b}`. */
   readonly attributes: Readonly<Record<string, string>>;
 }
@@ -21,6 +23,7 @@ export interface Site {
 export function siteOf(agent: mesos.Offer | mesos.AgentInfo): Site {
   const domain = agent.domain?.fault_domain;
   const ip = "url" in agent ? agent.url?.address.ip : undefined;
+  const fleet = "agent_id" in agent ? agent.rimrock_terms?.fleet : undefined;
   // Of two attributes with one name, the first counts.
   const attributes = (agent.attributes ?? []).toReversed();
   return {
@@ -28,6 +31,7 @@ export function siteOf(agent: mesos.Offer | mesos.AgentInfo): Site {
     hostname: agent.hostname,
     ...(ip && { ip }),
     ...(domain && { region: domain.region.name, zone: domain.zone.name }),
+    ...(fleet && { fleetKind: fleet.temporary ? "TEMPORARY" : "PERMANENT" }),
     attributes: Object.fromEntries(attributes.map((it) => [it.name, comparedText(it)])),
   };
 }

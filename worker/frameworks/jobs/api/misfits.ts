@@ -11,6 +11,7 @@ import type { JobsVisit } from "./asking.ts";
 
 /** Each may be compared with every agent. */
 const KINDS_CHECKED = 50;
+const NO_AGENTS = "The cluster has no agents; runs will stay pending.";
 
 interface Misfits {
   /** A sentence, by job. */
@@ -35,8 +36,8 @@ export async function misfitsOf(visit: JobsVisit, jobs: readonly Job[]): Promise
   if (resized.length === 0) return { misfits };
   try {
     let check = await FitCheck.read(visit, "first");
-    if (check.survey.machines.length === 0)
-      return { misfits, unchecked: "The cluster has no agents; runs will stay pending." };
+    const hasAgents = check.survey.machines.length > 0;
+    if (!hasAgents && check.fleetRoom.fleets.length === 0) return { misfits, unchecked: NO_AGENTS };
     const verdicts = new Map<string, string | undefined>();
     for (const job of resized) {
       const author = nextAuthor(visit.caller, state.jobs.get(job.name)?.author);
@@ -55,6 +56,8 @@ export async function misfitsOf(visit: JobsVisit, jobs: readonly Job[]): Promise
         verdicts.set(key, check.overQuota(needs, 1) ?? check.overCapacity(needs, 1));
       }
       const verdict = verdicts.get(key);
+      if (verdict && !hasAgents)
+        return { misfits, unchecked: `${NO_AGENTS} No fleet can run '${job.name}'.` };
       if (verdict) misfits.set(job.name, verdict);
     }
     return { misfits };

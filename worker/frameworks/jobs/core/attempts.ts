@@ -16,7 +16,7 @@ import { putRun, putWaiting } from "./lines.ts";
 import { enqueue } from "./queue.ts";
 import { type Attempt, lastAttemptOf, type RunningRun } from "./rows.ts";
 
-const LOSSES: readonly Cause[] = ["LOST", "FALSE_START", "NOT_STARTED", "DRAINED"];
+const LOSSES: readonly Cause[] = ["LOST", "FALSE_START", "NOT_STARTED", "DRAINED", "TAKEN_BACK"];
 /** Runs may be days apart, so it is not time that lets a job try an agent again. */
 const SUCCESSES_TO_FORGET = 10;
 
@@ -46,6 +46,8 @@ export function concludeAttempt(
       state: "FAILED",
       message: "Result unknown: the run finished after the backup that was restored had been taken",
     });
+  // The limit may have passed only because the machine was gone.
+  else if (cause === "TAKEN_BACK") endAttempt(turn, run, cause, message);
   else if (run.stop || cause === "TIME_LIMIT")
     endAttempt(turn, run, "TIME_LIMIT", timeLimitText(run));
   else if (cause === "FINISHED") awaitReport(turn, run, statusCode);

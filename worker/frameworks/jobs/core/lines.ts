@@ -3,7 +3,7 @@
 import { least } from "../../../std/least.ts";
 import { askAgainAtMs } from "../../core/launches.ts";
 import { needsFor } from "../../core/tenants.ts";
-import { type Absence, waitEndMs } from "../../core/unreachable.ts";
+import { type Absence, fleetNewsMs, newAbsence, waitEndMs } from "../../core/unreachable.ts";
 import { after } from "./alarms.ts";
 import { isExpected } from "./graph.ts";
 import type { JobsTurn } from "./kinds.ts";
@@ -102,17 +102,20 @@ export function putRun({ state, nowMs }: JobsTurn, given: LiveRun): void {
   const run = given.state === "RUNNING" ? { ...given, absence: absenceOf(given, nowMs) } : given;
   // Its alarm may have to be raised or cleared.
   if (isAway(run) || state.absent.has(run.name)) state.untended.add(run.name);
-  const times = Object.values(timesOf(state.job(run.name).rules, run));
+  const times: (number | undefined)[] = Object.values(timesOf(state.job(run.name).rules, run));
   const hasArrived = run.attempts.at(-1)?.startedMs !== undefined;
   if (isAway(run)) times.push(askAgainAtMs(nowMs, { hasArrived }));
+  if (run.state === "RUNNING") times.push(fleetNewsMs(run.absence));
   const seq = state.runs.get(runKey(run))?.seq ?? state.tables.newSeq();
   state.runs.put({ ...run, seq, tendAtMs: least(times) });
 }
 
 function absenceOf(run: RunningRun, nowMs: number): Absence | undefined {
   if (!isAway(run)) return undefined;
-  const { absence = { sinceMs: nowMs } } = run;
-  return isReplaceable(run) ? absence : { sinceMs: absence.sinceMs };
+  const { absence = newAbsence(lastAttemptOf(run).site, nowMs) } = run;
+  const { sinceMs, awaitsFleet: _, ...wait } = absence;
+  const awaitsFleet = nowMs < (fleetNewsMs(absence) ?? 0);
+  return { sinceMs, ...(isReplaceable(run) && wait), ...(awaitsFleet && { awaitsFleet }) };
 }
 
 /** A run from a backup may have ended long ago. */
@@ -142,7 +145,8 @@ export function timesOf(rules: Rules, run: LiveRun): Partial<Record<Moment, numb
     const waitEnd = waitEndMs(run.absence, rules.unreachableSeconds);
     // Then the time limit does not end the wait: the task may have finished in time.
     const awaitsRoom = waitEnd !== undefined && isReplaceable(run);
-    const abandon = run.stop?.cause === "REPLACED" ? launchedMs : least([limit, waitEnd]);
+    const limitEnd = limit && Math.max(limit, fleetNewsMs(run.absence) ?? 0);
+    const abandon = run.stop?.cause === "REPLACED" ? launchedMs : least([limitEnd, waitEnd]);
     return {
       late,
       long: run.isLong ? undefined : after(startedMs, rules.alarms.longSeconds),

@@ -25,7 +25,7 @@ export function takeOverdue(
   if (extendedToMs > nowMs) {
     putRun(turn, {
       ...run,
-      absence: run.absence && { sinceMs: run.absence.sinceMs, extendedToMs },
+      absence: run.absence && { ...run.absence, isOverdue: undefined, extendedToMs },
     });
     return undefined;
   }

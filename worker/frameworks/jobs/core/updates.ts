@@ -2,7 +2,13 @@
 
 import { isAway, isFinal, isTerminal } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
-import { exitCodeOf, neverArrived, storedMessage, wasOvertaken } from "../../core/launches.ts";
+import {
+  exitCodeOf,
+  neverArrived,
+  storedMessage,
+  wasOvertaken,
+  withRemovalCause,
+} from "../../core/launches.ts";
 import { parseTaskId } from "../model/launch.ts";
 import { concludeAttempt, withAttempt } from "./attempts.ts";
 import { stopRun } from "./endings.ts";
@@ -30,7 +36,7 @@ export function applyUpdate(turn: JobsTurn, status: mesos.TaskStatus): void {
   const named = parseTaskId(taskId);
   const line = named && (state.line(named) ?? state.line({ ...named, instance: undefined }));
   if (line?.state === "RUNNING" && isAwaited(line, status)) {
-    follow(turn, line, status);
+    follow(turn, line, withRemovalCause(status, lastAttemptOf(line).site));
     return;
   }
   const attempt = line?.attempts.find((each) => each.taskId === taskId);

@@ -110,6 +110,7 @@ function endOf(run: RunRow, member: InstanceRow, task: TaskEntry): GangEnd | und
   if (cause === "PREEMPTED") return end(cause, "was preempted");
   if (cause === "REQUEUED") return end(cause, "was requeued");
   if (cause === "DRAINED") return end(cause, `was ${task.message?.toLowerCase()}`);
+  if (cause === "TAKEN_BACK") return end(cause, "lost its machine");
   if (cause === "NOT_STARTED") return end(cause, "could not be started");
   if (LOST.has(task.state) && taskOf(member).state === "TASK_STAGING")
     return end("FALSE_START", "could not be started");

@@ -203,6 +203,7 @@ export function noteFailure(
 export function extendWait(state: State, instance: InstanceRow, extendedToMs: number): void {
   const { launch } = instance;
   if (launch?.absence === undefined) return;
-  const absence = { sinceMs: launch.absence.sinceMs, extendedToMs };
+  const { isOverdue: _, ...wait } = launch.absence;
+  const absence = { ...wait, extendedToMs };
   state.instances.put({ ...instance, launch: { ...launch, absence } });
 }

@@ -25,9 +25,10 @@ export function whyHeld(state: State, run: RunRow): string | undefined {
   );
 }
 
-/** Describes the first unreachable instance, if there is one. */
+/** Describes an unreachable instance, if there is one: the first that may need a person. */
 export function unreachableOf(state: State, run: RunRow): UnreachableAttempt | undefined {
-  const [instance] = state.indexed(state.absent, run);
+  const absent = state.indexed(state.absent, run);
+  const instance = absent.find(({ launch }) => !launch?.absence?.awaitsFleet) ?? absent[0];
   if (instance?.launch?.absence === undefined) return undefined;
   return shownAbsence(instance.launch.site, instance.launch.absence, outlookOf(run, instance));
 }

@@ -5,6 +5,7 @@ import type { InstanceState } from "../../../protocol/runs.ts";
 import { PREEMPTED_BY_OWNER } from "../../../protocol/spare.ts";
 import { isFinal } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
+import { least } from "../../../std/least.ts";
 import { formatSpan } from "../../../std/readable.ts";
 import {
   type Action,
@@ -19,7 +20,9 @@ import {
   neverArrived,
   storedMessage,
   wasOvertaken,
+  withRemovalCause,
 } from "../../core/launches.ts";
+import { fleetNewsMs, newAbsence } from "../../core/unreachable.ts";
 import { announceIfStuck, endIfDone } from "./endings.ts";
 import { updateMember } from "./gangs.ts";
 import { holdIfUnseen } from "./import.ts";
@@ -41,8 +44,10 @@ import { stopSidecars, withoutUnreachableSidecars } from "./sidecars.ts";
 /** Of one attempt. */
 const LAUNCHES_MAX = 10;
 
-export function applyUpdate(turn: RunsTurn, status: mesos.TaskStatus): void {
+export function applyUpdate(turn: RunsTurn, reported: mesos.TaskStatus): void {
   const { state } = turn;
+  const site = state.instanceOfTask(reported.task_id.value)?.launch?.site;
+  const status = site ? withRemovalCause(reported, site) : reported;
   const gangId = state.orphans.update(status);
   if (gangId !== undefined) {
     const gang = state.runs.get(gangId);
@@ -86,7 +91,10 @@ export function applyUpdate(turn: RunsTurn, status: mesos.TaskStatus): void {
     stopSidecars(state, after);
   }
   holdIfUnseen(turn, state.run(run.id), status);
-  if (!wasAbsent) announceIfStuck(turn, run);
+  // The earlier absences may all be on temporary machines, which raise no alert at first.
+  const isNews = after.launch?.absence && !launch.absence && !after.launch.absence.awaitsFleet;
+  if (!wasAbsent || (isNews && state.session.hasFleets && !state.run(run.id).hasAlert))
+    announceIfStuck(turn, run);
   endIfDone(turn, state.run(run.id));
 }
 
@@ -119,14 +127,21 @@ function completeResult({ state, nowMs }: RunsTurn, status: mesos.TaskStatus): v
   state.archive.putResult({ ...result, launch: { ...result.launch, tasks } });
 }
 
-export function askAboutUnreachable({ state, nowMs }: RunsTurn): void {
+export function askAboutUnreachable(turn: RunsTurn): void {
+  const { state, nowMs } = turn;
   for (;;) {
     const instance = state.instances.get(state.questions.takeDue(nowMs) ?? "");
     if (instance?.launch === undefined) return;
     const { launch } = instance;
     for (const task of launch.tasks) if (!isOver(task)) state.session.ledger.ask(task.id);
-    const askAtMs = askAgainAtMs(nowMs, launch);
-    state.instances.put({ ...instance, launch: { ...launch, askAtMs } });
+    const isUnexplained = (fleetNewsMs(launch.absence) ?? Infinity) <= nowMs;
+    const absence =
+      isUnexplained && launch.absence
+        ? { ...launch.absence, awaitsFleet: undefined }
+        : launch.absence;
+    const askAtMs = least([askAgainAtMs(nowMs, launch), fleetNewsMs(absence)]);
+    state.instances.put({ ...instance, launch: { ...launch, absence, askAtMs } });
+    if (isUnexplained) announceIfStuck(turn, state.run(instance.runId));
   }
 }
 
@@ -146,7 +161,7 @@ function recorded(
   const tasks = withoutUnreachableSidecars(state, run, { ...before, tasks: reported });
   const isAway = tasks.some((task) => task.state === "TASK_UNREACHABLE" && !isOver(task));
   // The tasks of a group return one by one, and earlier releases stored no absence.
-  const absence = isAway ? (before.absence ?? { sinceMs: nowMs }) : undefined;
+  const absence = isAway ? (before.absence ?? newAbsence(before.site, nowMs)) : undefined;
   const isSame = absence === before.absence && tasks.every((task, at) => task === before.tasks[at]);
   if (before.mayHaveRun && isSame) return instance;
   const hasArrived = before.hasArrived || status.state !== "TASK_UNREACHABLE";
@@ -156,7 +171,9 @@ function recorded(
     mayHaveRun: true,
     hasArrived,
     absence,
-    askAtMs: isAway ? askAgainAtMs(nowMs, { hasArrived }) : undefined,
+    askAtMs: isAway
+      ? least([askAgainAtMs(nowMs, { hasArrived }), fleetNewsMs(absence)])
+      : undefined,
   };
   return { ...instance, state: stateOf(tasks), launch };
 }

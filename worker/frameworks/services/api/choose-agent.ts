@@ -40,10 +40,10 @@ export async function chooseAgent(
   const free = (agent: ListedAgent, name: string): number =>
     plus(freeOn(agent), agent.yielding)[name] ?? 0;
   const fits = (agent: ListedAgent): boolean =>
-    !lackOf(
-      limitsLacking(agent.lacks ?? [], agent.networks, agent.allowed_capabilities),
-      needs.abilities,
-    ) &&
+    !lackOf(limitsLacking(agent.lacks ?? [], agent.networks, agent.allowed_capabilities), [
+      ...(needs.abilities ?? []),
+      "volumes",
+    ]) &&
     [...totalScalars(needs)].every(([name, amount]) => free(agent, name) - amount > -0.001) &&
     (needs.constraints ?? []).every((it) =>
       admits(it, fieldOf({ ...agent, agentId: agent.id }, it.field)),

@@ -149,7 +149,7 @@ function takeRoom(
   const excluded = new Set([...drained, ...portTaken]);
   const author = state.services.get(spec.id)?.author;
   const needs = author ? needsFor(author, needsOf(spec)) : needsOf(spec);
-  const { sites } = check.place(needs, here.length, excluded, peers);
+  const { sites } = check.placeWithFleets(needs, here.length, { excluded, peers });
   for (const { agentId } of sites) check.allocate(agentId, amountsOf(spec, 1));
   if (sites.length < here.length)
     return `The other agents have capacity for ${formatNumber(sites.length)} of ${formatCount(here.length, "instance")}. ${ROOM_ADVICE}`;

@@ -37,7 +37,7 @@ import { announceStuck } from "./instances/stuck.ts";
 import { needsTending, tendAll, timesOf } from "./instances/tend.ts";
 import { awaitedOf, type Fleet, fleetOf } from "./lifecycle/fleet.ts";
 import { retire } from "./lifecycle/instances.ts";
-import { keepOnePerAgent } from "./placing/every-agent.ts";
+import { awaitsFleetsFromMs, keepOnePerAgent } from "./placing/every-agent.ts";
 import { keptOf } from "./placing/kept.ts";
 import { gatheringEndMs, wantOf } from "./placing/want.ts";
 import { problemTimesOf, reviewProblem } from "./problems.ts";
@@ -190,6 +190,7 @@ function isReached(state: State, fleet: Fleet): boolean {
   const isOver = (it: InstanceRow): boolean => isCompleted(it) || (!mustComplete && isDone(it));
   // The successors of displaced instances may never find room.
   if (fleet.displaced.size > 0) return counted.filter(isOver).length === target.count;
+  if (fleet.nowMs >= awaitsFleetsFromMs(state, fleet, target.queuedMs)) return true;
   const isOpenEnded = definition.spec.rimrock.everyAgent && target.count > 0;
   return (
     (isOpenEnded ? counted.length > 0 : counted.length === target.count) && counted.every(isOver)
@@ -234,6 +235,7 @@ function rest(turn: Turn, fleet: Fleet): void {
     .filter(needsTending)
     .flatMap((instance) => timesOf(state, fleet, instance));
   times.push(gatheredMs, expiryMsOf(definition), recoveryMsOf(fleet));
+  if (target.rollout) times.push(awaitsFleetsFromMs(state, fleet, queuedMs));
   const kept = keptOf(state, fleet);
   times.push(...problemTimesOf(reviewed, fleet), kept?.untilMs ?? Infinity);
   for (const ms of [...poolTimesOf(fleet), ...gaugeTimesOf(fleet), ...policyTimesOf(fleet)])

@@ -16,11 +16,12 @@ import { diagnose, problemText } from "./diagnosis.ts";
 import { linkFaults, requestFaults } from "./facts/signals.ts";
 import { hasJustFailed, hasSurvivor, relapsingUntilMs, withRelapse } from "./instances/relapses.ts";
 import { whyStuck } from "./instances/stuck.ts";
+import { routineUntilMs } from "./instances/tend.ts";
 import type { Fleet } from "./lifecycle/fleet.ts";
 import { healthOf, isRunning, isServing } from "./rows/instance-facts.ts";
 import type { Problem } from "./rows/problems.ts";
 import type { InstanceRow, TargetRow } from "./rows.ts";
-import { definitionAt, isInformed } from "./selectors.ts";
+import { agentOf, definitionAt, isInformed } from "./selectors.ts";
 import { COVER_MS, causeOf, coverOf, othersWith, uncover } from "./shared-causes.ts";
 import type { State } from "./state.ts";
 import { announce, type Turn } from "./turn.ts";
@@ -157,11 +158,16 @@ function symptomOf(state: State, fleet: Fleet): ProblemCode | undefined {
 function outageOf(state: State, fleet: Fleet): ProblemCode | undefined {
   const { target, all, pending, nowMs } = fleet;
   const wanted = all.filter(({ goal }) => goal === "RUNNING");
-  if (wanted.some((it) => it.lostSinceMs !== undefined && !it.isDrained)) return "lost";
+  // The loss of a temporary machine is routine, so it counts as an interruption at first.
+  const isLost = (it: InstanceRow) =>
+    it.lostSinceMs !== undefined && !it.isDrained && nowMs >= routineUntilMs(state, it);
+  if (wanted.some(isLost)) return "lost";
   if (pending.some((it) => isBroken(target, it) || it.exit)) return "down";
   if (pending.some(failsChecks)) return "unhealthy";
   if (wanted.length > 0 && wanted.every(({ exit }) => exit))
     return isServer(state, fleet) ? "down" : undefined;
+  const followsFleets = fleet.definition.spec.rimrock.everyAgent && state.session.hasFleets;
+  if (followsFleets && wanted.every((it) => agentOf(state, it)?.fleetKind)) return undefined;
   const isStarting =
     (target.rollout && !hasServed(state, target)) || nowMs < poolStartEndMs(target);
   return isStarting && !target.problem?.announced ? undefined : "interrupted";

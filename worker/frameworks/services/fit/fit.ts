@@ -168,11 +168,15 @@ function checkedNeeds({ survey }: FitCheck, spec: RunSpec): Needs {
 }
 
 function overCapacity(check: FitCheck, needs: Needs, spec: RunSpec): string | undefined {
-  const sentence = check.overCapacity(needs, instancesOf(spec));
+  const sentence = check.overCapacity(needs, instancesOf(spec), kindOf(spec));
   if (sentence === undefined || !/insufficient/i.test(sentence)) return sentence;
   const roles = check.survey.machines.flatMap(({ reserved }) => Object.keys(reserved));
   const other = roles.find((role) => !mayUse(spec.role, role));
   return other ? `${sentence} Resources reserved for role '${other}' are not counted.` : sentence;
+}
+
+function kindOf({ rimrock }: RunSpec): { readonly servesAgent: boolean } {
+  return { servesAgent: rimrock.everyAgent };
 }
 
 /** Checked for the first service of each project. */
@@ -182,8 +186,10 @@ function overOneAgent(
   project: readonly RunSpec[] = [],
 ): string | undefined {
   if (project[0] !== spec) return undefined;
-  const spreads = check.survey.machines.some((it) => it.networks?.some(({ tunnels }) => tunnels));
-  if (spreads) return undefined;
+  const { machines } = check.survey;
+  const spreads = machines.some((it) => it.networks?.some(({ tunnels }) => tunnels));
+  // Machines that do not exist yet may have WireGuard.
+  if (spreads || (machines.length === 0 && check.fleetRoom.fleets.length > 0)) return undefined;
   const others = project.slice(1).map((it) => ({ spec: it, author }));
   const why = check.overCapacity(jointNeeds({ spec, author }, others), 1);
   return why && `The services of its group must fit on one agent together. ${why}`;
@@ -202,10 +208,11 @@ function takeRoom(
   const needs = { ...checked, volumes, acceptedRoles: undefined };
   const taken = new Set(hasFixedPort(spec) ? launched.map(({ site }) => site?.agentId) : []);
   const isBeside = restarts && startsBeforeStopping(spec, launched.length);
-  const isStuck = isBeside && check.place(needs, 1, taken).sites.length === 0;
+  const isStuck =
+    isBeside && check.placeWithFleets(needs, 1, { excluded: taken }).sites.length === 0;
   for (const instance of launched)
     check.allocate(instance.site?.agentId ?? "", amountsOf(definitionOf(state, instance).spec, -1));
-  const { sites, sentence } = check.place(needs, instancesOf(spec));
+  const { sites, sentence } = check.placeWithFleets(needs, instancesOf(spec), kindOf(spec));
   for (const { agentId } of sites) check.allocate(agentId, amountsOf(spec, 1));
   if (sentence === undefined) return isStuck ? { why: stallText(spec), stalls: true } : undefined;
   const why = check.withUnavailable(needs, sentence);

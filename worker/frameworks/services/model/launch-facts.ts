@@ -19,6 +19,8 @@ export interface Launch {
   readonly checksHost?: boolean | undefined;
   /** An update launches it, so it may be a broken version that exits with status 0. */
   readonly isUpdating?: boolean | undefined;
+  /** A fleet may move it to stop its machine. */
+  readonly isMovable?: boolean | undefined;
   readonly restart?: RestartPolicy | undefined;
   readonly volumeRecords?: readonly VolumeRecord[] | undefined;
   readonly sharedVolumes?: readonly SharedVolume[] | undefined;

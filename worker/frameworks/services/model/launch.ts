@@ -45,6 +45,8 @@ export function* taskInfos(launch: Launch): Iterable<mesos.TaskInfo> {
     budget: spec.id,
     ...(!spec.rimrock.step && { keep_for: serviceClaimId(spec.id) }),
     ...((launch.isUpdating || isServer(spec)) && { keep_if_finished: true }),
+    ...(spec.rimrock.everyAgent && { every_agent: true }),
+    ...(launch.isMovable && { movable: true }),
     ...(restart && { restart }),
     ...((spec.rimrock.confidential || spec.rimrock.plainEnvironment) && {
       confidential: isConfidential(spec),

@@ -1386,6 +1386,7 @@ class AgentLimits(TypedDict, total=False):
     lacks_ipc_namespaces: bool
     lacks_projects: bool
     lacks_seeding: bool
+    lacks_volumes: bool
     allowed_capabilities: str
     networks: list[AgentNetwork]
 

@@ -108,7 +108,13 @@ export function launchBackupTasks({ state, nowMs, dirty }: Turn, pool: OfferPool
       if (why !== task.why) state.backupTasks.put({ ...task, why });
     };
     const placement = pool
-      .placer({ needs, spread: new Spread(), instances: 1, rejections: { record } })
+      .placer({
+        needs,
+        spread: new Spread(),
+        instances: 1,
+        rejections: { record },
+        servesAgent: agentId !== undefined,
+      })
       .next({ agentId });
     if (placement === undefined) continue;
     const { site, parts } = placement;

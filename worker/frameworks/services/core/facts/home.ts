@@ -114,12 +114,14 @@ export function jointNeeds(first: Member, others: readonly Member[]): Needs {
   const disks = new Map(
     shared.map(({ name, size: disk = DEFAULT_SIZE_MB }) => [name, { scalars: { disk } }]),
   );
+  // The members' own volumes count only as disk here.
+  const ofVolumes = all.some(({ volumes }) => volumes?.length) ? (["volumes"] as const) : [];
   return {
     ...needsOf(first.spec),
     volumes: [],
     parts: [...parts, ...disks.values()],
     constraints: all.flatMap(({ constraints = [] }) => constraints).filter(isAboutAgent),
-    abilities: [...new Set(all.flatMap(({ abilities = [] }) => abilities))],
+    abilities: [...new Set([...all.flatMap(({ abilities = [] }) => abilities), ...ofVolumes])],
   };
 }
 

@@ -1,6 +1,7 @@
 /** Instances that stay exited, because `rimrock.restart` does not start them again. */
 
 import { commandExitCode, explainsExit } from "../../../../protocol/exit-code.ts";
+import { KNOWN } from "../../../../protocol/known-messages.ts";
 import { defined } from "../../../../std/assert.ts";
 import { mayExit } from "../../model/lifecycle.ts";
 import { removeInstance } from "../lifecycle/instances.ts";
@@ -18,6 +19,7 @@ export function afterExit(
   const { spec } = definitionOf(state, instance);
   if (!mayExit(spec)) return {};
   const { restart, maxRestarts } = spec.rimrock;
+  if (restart === "on-failure" && message.includes(KNOWN.takenBack)) return {};
   const restarts = (instance.restarts ?? 0) + (offline?.count ?? 0);
   if (restart === "on-failure" && end !== "TASK_FINISHED" && restarts < (maxRestarts ?? Infinity))
     return maxRestarts === undefined ? {} : { restarts: restarts + 1 };

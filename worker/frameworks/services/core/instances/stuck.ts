@@ -9,7 +9,7 @@ import type { Definition, InstanceRow } from "../rows.ts";
 import { agentOperand, definitionOf, targetOf } from "../selectors.ts";
 import { announce, type Turn } from "../turn.ts";
 import { whyNoVolumes } from "../volumes/scheduling.ts";
-import { expungeMsOf } from "./tend.ts";
+import { expungeMsOf, routineUntilMs } from "./tend.ts";
 
 /** Once for each loss. */
 export function announceStuck(turn: Turn, fleet: Fleet): void {
@@ -42,6 +42,7 @@ export function whyStuck(
 ): string | undefined {
   const { lostSinceMs, isDrained, launch, goal, site, serviceId } = instance;
   if (lostSinceMs === undefined || isDrained) return undefined;
+  if (nowMs < routineUntilMs(state, instance)) return undefined;
   const name = instanceLabel(instance);
   const advice = instanceAdvice(state, fleet.definition.spec, instance, nowMs);
   const loss = advice ? " with empty volumes" : "";

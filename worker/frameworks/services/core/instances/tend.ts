@@ -2,6 +2,7 @@
 
 import { schedulingOf, tasksOf } from "../../../../protocol/services/run-spec.ts";
 import { formatSpan } from "../../../../std/readable.ts";
+import { FLEET_NEWS_MS } from "../../../core/unreachable.ts";
 import { provenOf } from "../autoscaling/pool.ts";
 import { type Fleet, inactiveMsOf, launchMsOf, patienceEndMs } from "../lifecycle/fleet.ts";
 import { putInstance, removeInstance } from "../lifecycle/instances.ts";
@@ -14,7 +15,7 @@ import {
   startedMsOf,
 } from "../rows/instance-facts.ts";
 import type { InstanceRow } from "../rows.ts";
-import { definitionOf } from "../selectors.ts";
+import { agentOf, definitionOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import { announce, type Turn } from "../turn.ts";
 import { detach } from "../volumes/scheduling.ts";
@@ -75,10 +76,19 @@ export function timesOf(state: State, fleet: Fleet, instance: InstanceRow): read
     inactiveMsOf(spec, instance),
     expungeMsOf(fleet, instance),
     patienceEndMs(spec, instance),
+    routineUntilMs(state, instance),
     killMsOf(state, instance),
     proofMsOf(state, instance),
     isWaiting(instance) ? launchMsOf(fleet, instance) : Infinity,
   ];
+}
+
+/** Until then, the fleet of a lost temporary machine may still report that it was taken back. */
+export function routineUntilMs(state: State, instance: InstanceRow): number {
+  const { lostSinceMs } = instance;
+  const isRoutine =
+    lostSinceMs !== undefined && agentOf(state, instance)?.fleetKind === "TEMPORARY";
+  return isRoutine ? lostSinceMs + FLEET_NEWS_MS : 0;
 }
 
 /** When an instance on a lost agent is given up. */

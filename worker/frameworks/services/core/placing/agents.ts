@@ -24,7 +24,7 @@ const QUESTION_PREFIX = "about-agent:";
 /** How long the other agents of a site get to follow the first one that returns. */
 const SITE_RETURN_MS = 30_000;
 /** By then, a replacement has seen the offers of all agents that were connected. */
-const OFFERS_SEEN_MS = 5_000;
+export const OFFERS_SEEN_MS = 5_000;
 
 /**
  * When a site's uplink returns, its first agent would get the replacements for all the others,
@@ -101,7 +101,7 @@ export function loseAgent(turn: Turn, agentId: string): void {
   for (const instance of rowsOf(state.instances, state.index.instancesOfAgent.get(agentId))) {
     const { launch, lostSinceMs = nowMs, member, goal } = instance;
     if (launch === undefined) putInstance(turn, { ...instance, lostSinceMs, isDrained: undefined });
-    if (member === undefined || goal !== "RUNNING") continue;
+    if (member === undefined || goal !== "RUNNING" || agent.fleetKind === "TEMPORARY") continue;
     const message =
       `Member ${member} (a numbered instance) stays assigned to agent ${agent.hostname}, which is unreachable. ` +
       "It does not start elsewhere until it is replaced, manually or after rimrock.set.replaceAfterSeconds.";

@@ -13,6 +13,7 @@ import { isDone } from "../rows/instance-facts.ts";
 import { agentOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
+import { OFFERS_SEEN_MS } from "./agents.ts";
 
 export function coverAgents(turn: Turn, fleet: Fleet, sites: readonly Site[]): void {
   const { target, definition, all } = fleet;
@@ -47,6 +48,19 @@ export function keepOnePerAgent(turn: Turn, fleet: Fleet): void {
       isUpdating && old.length === 0 && instance.revision !== definition.revision;
     if (isLeftBehind && !instance.isUpdating) stopInstance(turn, { ...instance, isUpdating: true });
   }
+}
+
+/**
+ * From then on, a service without any agent only waits for a fleet to start a machine, which does
+ * not hold up its deployment. By then, the agents that are on have made their offers.
+ */
+export function awaitsFleetsFromMs(
+  { session }: State,
+  { definition, all }: Fleet,
+  queuedMs: number | undefined,
+): number {
+  const isIdle = definition.spec.rimrock.everyAgent && session.hasFleets && all.length === 0;
+  return isIdle && queuedMs !== undefined ? queuedMs + OFFERS_SEEN_MS : Infinity;
 }
 
 function admission({ session }: State, { definition }: Fleet): (site: Site) => boolean {

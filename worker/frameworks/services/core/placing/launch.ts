@@ -27,7 +27,7 @@ import { failedLaunches } from "../instances/backoff.ts";
 import { memberSites, memberStart, replacedIp } from "../instances/sets.ts";
 import { type Fleet, fleetOf, launchMsOf, memberAhead, placeableOf } from "../lifecycle/fleet.ts";
 import { dropUnreserved, putInstance, stagedLaunch } from "../lifecycle/instances.ts";
-import { reserves, staysInPlace } from "../rows/bounds.ts";
+import { isMovable, reserves, staysInPlace } from "../rows/bounds.ts";
 import { withVerdicts } from "../rows/offer-record.ts";
 import type { Definition, InstanceRow } from "../rows.ts";
 import { agentOf, definitionAt, lockOf, ownedOf } from "../selectors.ts";
@@ -74,7 +74,12 @@ export function placeService(
   let fleet = fleetOf(state, id, nowMs);
   const { spec, author } = fleet.definition;
   if (spec.rimrock.everyAgent && spec.role === role) {
-    coverAgents(turn, fleet, pool.sites(role, needsFor(author, needsOf(spec)).abilities));
+    const { abilities = [] } = needsFor(author, needsOf(spec));
+    coverAgents(
+      turn,
+      fleet,
+      pool.sites(role, isResident(spec) ? [...abilities, "volumes"] : abilities),
+    );
     fleet = fleetOf(state, id, nowMs);
   }
   const verdicts: Verdict[] = [];
@@ -187,7 +192,8 @@ function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[
       // Its peers were taken into account when its agent was chosen.
       const keptPorts = member === undefined ? undefined : site.hostPorts;
       const needs = needsFor(definition.author, needsOf(spec, keptPorts));
-      placer = pool.placer({ needs, spread: new Spread(), instances: 1, rejections, failures });
+      const wish = { needs, rejections, failures, servesAgent: spec.rimrock.everyAgent };
+      placer = pool.placer({ ...wish, spread: new Spread(), instances: 1 });
     }
     const asked = verdicts.length;
     const placement = placer.next(claimOf(placing, instance));
@@ -218,8 +224,18 @@ function roamingPlacer(
   const { pool, definition } = placing;
   const { replaced, isGathering, ...peers } = peersOf(turn, placing);
   const needs = needsFor(definition.author, needsOf(definition.spec));
-  const sinceMs = needs.placement === "pack" ? waitingSinceMs(placing, turn.nowMs) : undefined;
-  const wish = { ...peers, ...given, needs, sinceMs, obstacle: placing.obstacle };
+  const { state } = turn;
+  const mayWait = state.session.hasFleets && !hasHeldRoom(state, definition.id);
+  const sinceMs =
+    needs.placement === "pack" || mayWait ? waitingSinceMs(placing, turn.nowMs) : undefined;
+  const wish = {
+    ...peers,
+    ...given,
+    needs,
+    sinceMs,
+    obstacle: placing.obstacle,
+    wantsTwoHosts: true,
+  };
   const apart = pool.placer({ ...wish, replaced });
   if (isGathering || replaced === undefined) return apart;
   let beside: Placer | undefined;
@@ -346,6 +362,7 @@ function launch(
     frameworkId: defined(state.session.frameworkId, "offers come with a subscription"),
     placement,
     isUpdating: fleet.isUpdating,
+    isMovable: !definition.oneOffOf && isMovable(spec, fleet.target.count),
     restart: restartPolicyOf(spec, instance),
     sharedVolumes: sharedMountsOf(state, definition),
     volumeRecords: recordCopiesOf(turn, instance),

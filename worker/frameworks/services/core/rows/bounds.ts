@@ -11,7 +11,9 @@ import {
 import { IMAGE_LABEL } from "../../../../protocol/services/volumes.ts";
 import { isWithin } from "../../../../std/paths.ts";
 import { type Mount, mountsOf } from "../../model/mounts.ts";
+import { needsOf } from "../../model/needs.ts";
 import { mostInstancesOf } from "../../model/pool.ts";
+import { isInProject } from "../../model/project.ts";
 
 /** Whether its instances stay on their agents. An update then stops each before it starts it. */
 export function staysInPlace(spec: RunSpec): boolean {
@@ -58,6 +60,21 @@ export function rollingBounds(
   const maxCapacity = stopsFirst ? count : Math.max(most, asked + 1);
   const wanted = isRollBack || spec.rimrock.set !== undefined ? count : asked;
   return { minHealthy: Math.max(0, Math.min(wanted, maxCapacity - 1)), maxCapacity };
+}
+
+/**
+ * Whether a drain replaces an instance without a gap, and loses nothing. The master decides by size
+ * alone that another machine has room, so constraints and fixed ports rule a move out.
+ */
+export function isMovable(spec: RunSpec, count: number): boolean {
+  if (runsOnce(spec) || isInProject(spec) || isAtMostOne(spec)) return false;
+  const { constraints = [], parts } = needsOf(spec);
+  return (
+    rollingBounds(spec, { count }).maxCapacity > count &&
+    !mountsOf(spec).some(({ isWritable }) => isWritable) &&
+    constraints.length === 0 &&
+    !parts.some(({ ports = [] }) => ports.some(Boolean))
+  );
 }
 
 /** A second copy would open the same files, so no `upgradeStrategy` may start one. */

@@ -1,0 +1,136 @@
+/** The machines that fleets could add, for a fit check on paper. */
+
+import { coversRole } from "../../api/rights/acls.ts";
+import { FLEET_ATTRIBUTE, type ListedFleet } from "../../protocol/fleets.ts";
+import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
+import { BRIDGE_NETWORK, isNetworkAbility } from "../../protocol/networks.ts";
+import type { Amounts } from "../../protocol/records/records.ts";
+import { SchedulerError } from "../../sdk/error.ts";
+import type { Operator } from "../../sdk/operator.ts";
+import type { KnownAgent } from "../../sdk/placement/capacity.ts";
+import type { Needs } from "../../sdk/placement/needs.ts";
+import type { Session } from "../core/session.ts";
+import { emptied, type Machine } from "./survey.ts";
+
+/** An agent measures its disk, so a fleet need not declare one. In MB. */
+const UNKNOWN_DISK = 2 ** 30;
+
+/** A framework that has never subscribed cannot know whether fleets exist, so it asks too. */
+export async function readFleets(
+  operator: Operator,
+  { hasFleets, frameworkId }: Session,
+): Promise<readonly ListedFleet[]> {
+  if (!hasFleets && frameworkId !== undefined) return [];
+  try {
+    return (await operator.fleets.list()).fleets;
+  } catch (error) {
+    // An older master has no fleets.
+    if (!hasFleets && SchedulerError.is(error)) return [];
+    throw error;
+  }
+}
+
+export interface Work {
+  readonly needs: Needs;
+  readonly instances: number;
+}
+
+export class FleetRoom {
+  readonly fleets: readonly ListedFleet[];
+  /** By agent id. */
+  readonly #fleetOf = new Map<string, ListedFleet>();
+  readonly #surveyed: ReadonlyMap<string, Machine>;
+
+  constructor(fleets: readonly ListedFleet[], surveyed: readonly Machine[]) {
+    this.fleets = fleets;
+    this.#surveyed = new Map(fleets.length > 0 ? surveyed.map((it) => [it.id, it]) : []);
+    for (const fleet of fleets)
+      for (const { agent_id } of fleet.machines) if (agent_id) this.#fleetOf.set(agent_id, fleet);
+  }
+
+  /** Whether the agent's fleet is being deleted, so that it takes no new work again. */
+  isLeaving(agentId: string): boolean {
+    return this.#fleetOf.get(agentId)?.state === "DELETING";
+  }
+
+  /** The agent as its offers to the role would show it. */
+  offered(agent: KnownAgent, { role }: Needs): KnownAgent {
+    const fleet = this.#fleetOf.get(agent.id?.value ?? "");
+    return fleet ? { ...agent, fleet: termsOf(fleet, role) } : agent;
+  }
+
+  /** The machines that the survey lacks, but of each fleet no more than the work could use. */
+  unseen(work: Work): readonly KnownAgent[] {
+    return this.#lasting().flatMap((fleet) => this.#unseenOf(fleet, work));
+  }
+
+  /** The empty machines that fleets would start for the work now. */
+  startable(work: Work): readonly KnownAgent[] {
+    return this.#lasting()
+      .filter(({ state }) => state !== "PAUSED")
+      .flatMap((fleet) => {
+        const known = fleet.machines
+          .filter(({ state }) => state !== "ON")
+          .flatMap(({ agent_id = "" }) => this.#surveyed.get(agent_id) ?? [])
+          // A person's drain keeps a machine off.
+          .filter(({ state, off }) => off || state !== "DRAINED" || fleet.spec.max !== undefined)
+          .filter(({ state }) => state !== "ACTIVE");
+        const agents = known.map((it) => this.offered(emptied(it), work.needs));
+        return [...agents, ...this.#unseenOf(fleet, work)];
+      });
+  }
+
+  /** How much of a resource the machines have that the survey lacks. */
+  unseenTotal(kind: string): number {
+    return this.#lasting().reduce(
+      (sum, fleet) => sum + this.#unseenNames(fleet, Infinity).length * (sizeOf(fleet)[kind] ?? 0),
+      0,
+    );
+  }
+
+  #lasting(): readonly ListedFleet[] {
+    return this.fleets.filter(({ state }) => state !== "DELETING");
+  }
+
+  #unseenOf(fleet: ListedFleet, { needs, instances }: Work): readonly KnownAgent[] {
+    return this.#unseenNames(fleet, instances).map((name) => templateOf(fleet, name, needs));
+  }
+
+  /** `most` limits only machines that are all alike. A constraint may name one of a rack. */
+  #unseenNames({ spec, machines }: ListedFleet, most: number): readonly string[] {
+    const seen = machines.filter(({ agent_id = "" }) => this.#surveyed.has(agent_id));
+    const names = new Set(seen.map(({ name }) => name));
+    if (spec.machines) return spec.machines.filter((name) => !names.has(name));
+    const length = Math.min((spec.max ?? 0) - seen.length, most);
+    return Array.from({ length }, (_, at) => `${spec.name}-${at + 1}`);
+  }
+}
+
+function termsOf({ spec, size }: ListedFleet, role: string): KnownAgent["fleet"] {
+  return {
+    name: spec.name,
+    temporary: spec.max !== undefined,
+    only_gpus: Boolean(size.gpus || size[GPU_SHARE]),
+    only_every_agent: spec.roles !== undefined && !coversRole(spec.roles, role),
+  };
+}
+
+function sizeOf({ size }: ListedFleet): Amounts {
+  return { disk: UNKNOWN_DISK, ...size };
+}
+
+/** Only a real machine shows what it cannot run, so this one can run everything. */
+function templateOf(fleet: ListedFleet, hostname: string, needs: Needs): KnownAgent {
+  const { name, max } = fleet.spec;
+  const networks = (needs.abilities ?? []).filter(isNetworkAbility).map((it) => it.split(":")[1]);
+  const agent = emptied({
+    id: `${name}/${hostname}`,
+    hostname,
+    attributes: { ...fleet.attributes, ...(max !== undefined && { [FLEET_ATTRIBUTE]: name }) },
+    total: sizeOf(fleet),
+    reserved: {},
+    networks: networks.map((it = BRIDGE_NETWORK) => ({ name: it, maps_ports: true })),
+    details: undefined,
+  });
+  return { ...agent, fleet: termsOf(fleet, needs.role) };
+}
