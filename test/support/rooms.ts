@@ -385,6 +385,7 @@ export const layers: Readonly<Record<string, readonly (readonly string[])[]>> = 
     ["*"],
     ["allocator"],
     ["claim"],
+    ["fleet"],
     ["operator", "metrics", "records"],
     ["load", "master", "invariants"],
     ["what-if", "questions"],

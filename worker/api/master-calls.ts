@@ -7,6 +7,7 @@ import type * as scheduler from "../protocol/v1/scheduler.ts";
 import { aclErrors, credentialErrors } from "./access-errors.ts";
 import type { ErrorTable } from "./answer.ts";
 import { type CallTable, NOT_SERVED } from "./call.ts";
+import { fleetErrors } from "./fleet-errors.ts";
 import { hookErrors } from "./hook-errors.ts";
 import {
   frameworkErrors,
@@ -146,6 +147,10 @@ export const rimrockCalls = {
   REMOVE_HOOK: change("hook", may("MANAGE_HOOKS"), hookErrors),
   ENABLE_HOOK: change("hook", may("MANAGE_HOOKS"), hookErrors),
   DISABLE_HOOK: change("hook", may("MANAGE_HOOKS"), hookErrors),
+  SYNC_FLEETS: change("sync_fleets", may("SYNC_FLEETS"), fleetErrors),
+  PAUSE_FLEET: change("fleet", may("MANAGE_FLEETS"), fleetErrors),
+  RESUME_FLEET: change("fleet", may("MANAGE_FLEETS"), fleetErrors),
+  DELETE_FLEET: change("fleet", may("MANAGE_FLEETS"), fleetErrors),
   // These only write the audit entry; the edge then reads the records.
   EXPORT: { kind: "CHANGE", permission: may("MANAGE_ACCESS") },
   EXPORT_SECRETS: { kind: "CHANGE", permission: may("ADMINISTER") },

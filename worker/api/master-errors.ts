@@ -10,6 +10,7 @@ import type { Resources } from "../resources/resource.ts";
 import { describeTextError, formatResources, type TextError } from "../resources/text.ts";
 import { aclErrors, admissionErrors, credentialErrors, machineErrors } from "./access-errors.ts";
 import { type ErrorAnswer, type ErrorOf, errorAnswer, withStatus } from "./answer.ts";
+import { fleetErrors } from "./fleet-errors.ts";
 import { hookErrors } from "./hook-errors.ts";
 import { requestErrors } from "./request-errors.ts";
 import { secretErrors } from "./secret-errors.ts";
@@ -192,6 +193,9 @@ export const serviceErrors = {
       `The drain's ${field} must be between 0 and ${most}.`,
     AGENT_ACTIVE: (agent: NamedAgent) =>
       `Agent ${nameOf(agent)} is already active, so there is nothing to reactivate.`,
+    AGENT_PARKED: (agent: NamedAgent) =>
+      `The fleet of agent ${nameOf(agent)} has drained it to stop its machine, and reactivates ` +
+      "it when the machine is switched on. To keep machines on, raise the fleet's 'min'.",
     AGENT_STILL_DRAINING: (agent: NamedAgent) =>
       `Agent ${nameOf(agent)} is still draining: it has unfinished tasks or operations. ` +
       "Reactivate it when 'rimrock agent list' (GET_AGENTS) shows it as DRAINED.",
@@ -334,6 +338,7 @@ export const callErrors = {
   ...questionErrors,
   ...aclErrors,
   ...hookErrors,
+  ...fleetErrors,
   ...trialErrors,
   ...credentialErrors,
 };

@@ -32,6 +32,8 @@ const exceptions: { readonly [P in MasterPath]?: EndpointRealm } = {
   "/acls/*": "access",
   "/secrets/*": "access",
   "/hooks/*": "access",
+  // It gives out join tokens.
+  "/fleets/sync": "access",
   "/tokens/*": "access",
   "/credentials/*": "access",
   "/clusters/*": "access",

@@ -17,7 +17,7 @@ import { joinMachine, logInMachine } from "./access/machines.ts";
 import { registerAgent } from "./agent/register.ts";
 import { forgetAgent } from "./agent/remove.ts";
 import { introduceAgents, relayBatch, relaySilent, watchAllRelays } from "./agent/reports.ts";
-import { endMoves, settleDrains } from "./agent/service.ts";
+import { movesDue, settleDrains } from "./agent/service.ts";
 import { settleSpare, spareLeaseDue } from "./agent/spare.ts";
 import { reportUndeliveredEnds } from "./agent/unreachable.ts";
 import { watchAgent } from "./agent/watch.ts";
@@ -28,6 +28,8 @@ import { belowDueDue } from "./claim/below-due.ts";
 import { planDue } from "./claim/deliver.ts";
 import { keptDue, settleKept } from "./claim/kept.ts";
 import { settleClaims } from "./claim/settle.ts";
+import { fleetDue } from "./fleet/definitions.ts";
+import { agentRegistered } from "./fleet/members.ts";
 import { endRests, noteBuiltIn } from "./framework/built-in.ts";
 import { schedulerCall } from "./framework/call.ts";
 import { heartbeat, recoverAll, sendBacklogs, streamClosed } from "./framework/connection.ts";
@@ -143,9 +145,11 @@ function handle(turn: Turn, input: Input): void {
     case "OPERATOR_SUBSCRIBE":
       subscribeOperator(turn, input.streamId);
       return;
-    case "AGENT_REGISTER":
-      registerAgent(turn, input);
+    case "AGENT_REGISTER": {
+      const agent = registerAgent(turn, input);
+      if (agent !== undefined) agentRegistered(turn, agent);
       return;
+    }
     case "AGENT_JOIN":
       joinMachine(turn, input);
       return;
@@ -228,7 +232,7 @@ function handleDueRows(turn: Turn): void {
 const whenDue: { readonly [T in TableName]?: (turn: Turn, row: Rows[T]) => void } = {
   framework: removeFramework,
   agent: (turn, row) => {
-    if (movingUntilMs(row) !== undefined) endMoves(turn, row);
+    if (movingUntilMs(row) !== undefined) movesDue(turn, row);
     else if (row.connection.state === "UNREACHABLE") forgetAgent(turn, row);
     else turn.state.tables.agent.put({ ...row, wasObstructed: undefined });
   },
@@ -247,6 +251,7 @@ const whenDue: { readonly [T in TableName]?: (turn: Turn, row: Rows[T]) => void 
   spareLease: spareLeaseDue,
   credential: ({ state }, row) => state.tables.credential.put({ ...row, isExpiring: true }),
   hook: hookDue,
+  fleet: fleetDue,
 };
 
 function handleDueRow<T extends TableName>(turn: Turn, table: T, key: string): void {

@@ -64,6 +64,7 @@ import { credentialRoutes } from "./routes/credentials.ts";
 import { directoryRoutes } from "./routes/directory.ts";
 import { documentRoutes, versionRoute } from "./routes/documents.ts";
 import { eventRoutes } from "./routes/events.ts";
+import { fleetRoutes } from "./routes/fleets.ts";
 import { foreignApi, pingRoute } from "./routes/foreign-api.ts";
 import { frontDoorRoutes } from "./routes/front-door.ts";
 import { helpRoute, openApiRoute } from "./routes/help.ts";
@@ -242,6 +243,7 @@ function handlersOf(options: () => AppOptions): Handlers {
     ...credentialRoutes,
     ...directoryRoutes,
     ...eventRoutes,
+    ...fleetRoutes,
     ...historyRoutes,
     ...hookRoutes(() => options().hookNetwork ?? NO_NETWORK),
     ...issuerRoutes,

@@ -89,6 +89,7 @@ function wordsOf(finding: Finding, agent: string, latest: rimrock.WhyGroup): Wor
     case "AGENT_NOT_MULTI_ROLE":
     case "AGENT_NOT_HIERARCHICAL":
     case "AGENT_NOT_STRICT":
+    case "AGENT_NOT_FOR_ROLE":
     case "FRAMEWORK_NOT_GPU_AWARE":
     case "FRAMEWORK_NOT_REGION_AWARE":
     case "CONSTRAINED":
@@ -234,6 +235,7 @@ function barrierWords(
     | "AGENT_NOT_MULTI_ROLE"
     | "AGENT_NOT_HIERARCHICAL"
     | "AGENT_NOT_STRICT"
+    | "AGENT_NOT_FOR_ROLE"
     | "FRAMEWORK_NOT_GPU_AWARE"
     | "FRAMEWORK_NOT_REGION_AWARE"
     | "CONSTRAINED"
@@ -249,6 +251,11 @@ function barrierWords(
       return {
         text: "The role is nested (like 'parent/child'), which the agent does not support.",
         help: "Upgrade the agent to a version with the HIERARCHICAL_ROLE capability.",
+      };
+    case "AGENT_NOT_FOR_ROLE":
+      return {
+        text: "The agent's fleet does not allow the role, or is about to stop the machine.",
+        help: "Run 'rimrock fleet list', and add the role to the fleet's 'roles'.",
       };
     case "AGENT_NOT_STRICT":
       return {

@@ -36,7 +36,8 @@ import { reconcileRuns } from "./reconcile-runs.ts";
 import { introduceAgent } from "./reports.ts";
 import { connectionAtRegistration, withObstruction } from "./service.ts";
 
-export function registerAgent(turn: Turn, input: Registration): void {
+/** Returns the agent, unless it is refused. */
+export function registerAgent(turn: Turn, input: Registration): AgentRow | undefined {
   count(
     turn,
     input.request.agent_info.id ? "messages_reregister_slave" : "messages_register_slave",
@@ -44,7 +45,7 @@ export function registerAgent(turn: Turn, input: Registration): void {
   const checked = check(turn, input);
   if (!checked.ok) {
     refuse(turn, checked.error);
-    return;
+    return undefined;
   }
   const { request } = checked.value;
   countAbove(turn.state, "seq", Number(request.last_command ?? 0n));
@@ -70,6 +71,7 @@ export function registerAgent(turn: Turn, input: Registration): void {
   reconcileRuns(turn, agent, request, known);
   if (known?.connection.state === "UNREACHABLE") operationsReturned(turn, agent);
   introduceAgent(turn, agent);
+  return agents.get(agent.id);
 }
 
 /** An agent without an id is found by session: its reply was lost, or it registered twice. */

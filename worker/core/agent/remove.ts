@@ -116,7 +116,7 @@ export function boundUnreachable(turn: Turn, most: number): void {
 }
 
 /** Irreversible: its id and its key are refused from now on, and whatever it ran counts as lost. */
-export function markGone(turn: Turn, agent: AgentRow): void {
+export function markGone(turn: Turn, agent: AgentRow, cause?: string): void {
   const keyId = keyOfSession(agent.sessionId);
   const { id, hostname, fleet } = agent;
   const deletedBy = fleet?.isTemporary && { fleet: fleet.name };
@@ -124,7 +124,8 @@ export function markGone(turn: Turn, agent: AgentRow): void {
   removeAgent(turn, agent, {
     state: "TASK_GONE_BY_OPERATOR",
     reason: "REASON_AGENT_REMOVED_BY_OPERATOR",
-    message: `An operator marked agent ${agent.hostname} (${agent.id}) as permanently gone`,
+    message:
+      cause ?? `An operator marked agent ${agent.hostname} (${agent.id}) as permanently gone`,
     advice: "to join as a new agent, start it with a new --work-dir",
   });
 }

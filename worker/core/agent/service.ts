@@ -11,6 +11,7 @@
 import type * as link from "../../protocol/link/messages.ts";
 import type { Change } from "../../std/table.ts";
 import { isInService } from "../facts/agent.ts";
+import { isDrainedByFleet } from "../facts/fleet.ts";
 import { runsBatchWork, runsServices, wantsNotice } from "../facts/framework.ts";
 import { rescindOffersOfAgent } from "../offer/offer.ts";
 import { canSpare } from "../preemption/budgets.ts";
@@ -26,8 +27,11 @@ import type { Turn } from "../state/turn.ts";
 import { markGone } from "./remove.ts";
 
 export function deactivateAgent(turn: Turn, agent: AgentRow): void {
-  if (agent.service.state !== "ACTIVE") return;
-  turn.state.tables.agent.put({ ...agent, service: { state: "DEACTIVATED" } });
+  // Its fleet would reactivate it.
+  if (isDrainedByFleet(agent) && movingUntilMs(agent) === undefined)
+    drainAgent(turn, agent, { markGone: false });
+  else if (agent.service.state !== "ACTIVE" && !isDrainedByFleet(agent)) return;
+  else turn.state.tables.agent.put({ ...agent, service: { state: "DEACTIVATED" } });
   rescindOffersOfAgent(turn, agent.id);
 }
 
@@ -60,8 +64,14 @@ export function drainSafely(
   rescindOffersOfAgent(turn, agent.id);
 }
 
+/** A fleet never kills service instances to stop their machine. */
+export function movesDue(turn: Turn, agent: AgentRow): void {
+  if (isDrainedByFleet(agent)) reactivateAgent(turn, agent);
+  else endMoves(turn, agent);
+}
+
 /** Nothing is left to wait for, or the deadline has passed: the agent kills what remains. */
-export function endMoves(turn: Turn, agent: AgentRow): void {
+function endMoves(turn: Turn, agent: AgentRow): void {
   if (agent.service.state === "DRAINING") drainAgent(turn, agent, agent.service.config);
 }
 
@@ -175,14 +185,16 @@ export function connectionAtRegistration(
 function connectionWith(
   turn: Turn,
   connection: AgentConnection,
-  { number, obstacle, leaves }: link.Standing,
+  { number, obstacle, leaves, uploaded_after }: link.Standing,
 ): AgentConnection {
   if (connection.state !== "CONNECTED") return connection;
   const before = connection.standing;
   if (before !== undefined && before.number >= number) return connection;
   const sinceMs = turn.nowMs;
   if (leaves === true) return { ...connection, standing: { state: "LEFT", number, sinceMs } };
-  if (obstacle === undefined) return { ...connection, standing: { state: "READY", number } };
+  const uploads = uploaded_after !== undefined && { uploadedAfter: Number(uploaded_after) };
+  if (obstacle === undefined)
+    return { ...connection, standing: { state: "READY", number, ...uploads } };
   return {
     ...connection,
     standing: {
@@ -190,6 +202,7 @@ function connectionWith(
       number,
       sinceMs,
       obstacle: obstacle.slice(0, OBSTACLE_LENGTH_MAX),
+      ...uploads,
     },
   };
 }

@@ -123,8 +123,9 @@ export class AgentTable {
   /** Adds or updates the agent, and returns its slot. */
   put(row: AgentRow): number {
     const slot = this.#slots.get(row.id) ?? this.#add(row);
-    if (this.#rows[slot]?.total !== row.total) {
-      this.#isPlain[slot] = Number(isPlain(row.total, this.kinds));
+    if (this.#rows[slot]?.total !== row.total || this.#rows[slot]?.fleet !== row.fleet) {
+      // Only the rules know a fleet's roles.
+      this.#isPlain[slot] = Number(!row.fleet?.roles && isPlain(row.total, this.kinds));
       this.#allRanges[slot] = this.#rangeIdOf(row.total);
     }
     this.#rows[slot] = row;

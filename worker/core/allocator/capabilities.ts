@@ -10,11 +10,13 @@
  * nested role.
  */
 
+import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import { GPU_MODEL_ATTRIBUTE } from "../../protocol/gpu-attributes.ts";
 import { add, withoutRefinements } from "../../resources/algebra.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { spareCpus } from "../../resources/spare.ts";
 import { agentAttributes, agentDomain } from "../facts/agent.ts";
+import { admitsRole } from "../facts/fleet.ts";
 import { hasCapability } from "../facts/framework.ts";
 import type { AgentRow, FrameworkRow } from "../state/rows.ts";
 import type { MasterSettings } from "../state/settings.ts";
@@ -32,7 +34,7 @@ interface Mismatch {
   agent(agent: AgentRow, master: MasterDomain): boolean;
   client(framework: FrameworkRow, role: string, isStrict: boolean): boolean;
 }
-export type MismatchReason = Mismatch["reason"];
+export type MismatchReason = Mismatch["reason"] | "AGENT_NOT_FOR_ROLE";
 
 const mismatches: readonly Mismatch[] = [
   {
@@ -69,6 +71,9 @@ export function mismatchOf(
   agent: AgentRow,
 ): MismatchReason | undefined {
   const { isStrict = false } = master;
+  // The built-in frameworks read this in their offers, because daemons of any role may run there.
+  if (agent.fleet && !admitsRole(agent.fleet, role) && !builtInOfPrincipal(framework.principal))
+    return "AGENT_NOT_FOR_ROLE";
   return mismatches.find(
     (each) => each.client(framework, role, isStrict) && each.agent(agent, master),
   )?.reason;

@@ -13,6 +13,7 @@ import { hasSpare } from "../../resources/spare.ts";
 import { defined } from "../../std/assert.ts";
 import { mismatchOf, strip } from "../allocator/capabilities.ts";
 import { isInService, machineOf } from "../facts/agent.ts";
+import { takesWork } from "../facts/fleet.ts";
 import { lacksIn, strictIsolation } from "../facts/isolation.ts";
 import { admits, constraintsOf, storedConstraints } from "../facts/offer-constraints.ts";
 import { holdsResources } from "../facts/task.ts";
@@ -191,6 +192,9 @@ export class Fitter {
     const { role, agents, avoidedAgents, abilities, constraints } = this.claim;
     if (agents && !lists(agents, agent.id)) return false;
     if (avoidedAgents && lists(avoidedAgents, agent.id)) return false;
+    // What runs on every agent has an entry of its own, or names its agents.
+    if (!takesWork(agent.fleet, this.claim) && !agents && !tables.everyAgent.has(this.key))
+      return false;
     const master = { domain: settings.domain, isStrict: strictIsolation(tables) !== undefined };
     if (mismatchOf(master, this.#framework, role, agent) !== undefined) return false;
     if (

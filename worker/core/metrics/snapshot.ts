@@ -3,6 +3,7 @@
  * There may be very many tasks, so they are summed while the response is read.
  */
 
+import { FLEETS_METRIC } from "../../protocol/fleets.ts";
 import type * as master from "../../protocol/v1/master.ts";
 import { double, object } from "../../protocol/wire/json-document.ts";
 import { eachInSteps } from "../../std/each-in-steps.ts";
@@ -41,6 +42,7 @@ export function measure({ state, seen = state, nowMs, counters, shell }: Measure
   add(Object.entries(operationMetrics(state, counters)), "master/");
   add(Object.entries(frameworkMetrics(seen, counters)));
   add(Object.entries(shell ?? {}));
+  if (state.tables.fleet.size > 0) metrics.set(FLEETS_METRIC, state.tables.fleet.size);
   const frameworks = [...state.tables.framework.values()];
   const shown = seen.tables.framework.rows();
   const tasks = [...state.tables.task.values()];

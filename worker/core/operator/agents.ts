@@ -14,6 +14,7 @@ import { hasJoined } from "../agent/register.ts";
 import { markForgottenGone, markGone } from "../agent/remove.ts";
 import { deactivateAgent, drainAgent, drainSafely, reactivateAgent } from "../agent/service.ts";
 import { agentInfo, isInService, machineOf } from "../facts/agent.ts";
+import { isDrainedByFleet } from "../facts/fleet.ts";
 import { drainConfigMessage } from "../relay/commands.ts";
 import type { DrainConfig } from "../state/agent-service.ts";
 import { movingUntilMs } from "../state/index.ts";
@@ -166,6 +167,9 @@ function checkReactivation(turn: Turn, agentId: string): Result<AgentRow, CallEr
   const { state } = agent.value.service;
   if (state === "ACTIVE")
     return err({ code: "AGENT_ACTIVE", agentId, hostname: agent.value.hostname });
+  // The order to stop its machine may be on its way.
+  if (agent.value.fleet && isDrainedByFleet(agent.value) && state === "DRAINED")
+    return err({ code: "AGENT_PARKED", agentId, hostname: agent.value.hostname });
   // While services move, the agent has killed nothing, so the drain can be cancelled.
   if (state === "DRAINING" && movingUntilMs(agent.value) === undefined)
     return err({ code: "AGENT_STILL_DRAINING", agentId, hostname: agent.value.hostname });

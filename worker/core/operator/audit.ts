@@ -147,6 +147,11 @@ const auditedTables: {
     }),
     whenDeleted: true,
   },
+  fleet: {
+    subject: ({ name }) => `fleet ${name}`,
+    facts: ({ mode }) => ({ mode }),
+    whenDeleted: true,
+  },
   machine: {
     subject: ({ hostname, ip }) => `machine ${[hostname, ip].filter(Boolean).join(" / ")}`,
     facts: ({ mode, startNs, durationNs }) => ({

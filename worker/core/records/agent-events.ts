@@ -81,6 +81,8 @@ function faultLevelOf(row: AgentRow): 0 | 1 | 2 {
   if (row.service.state === "DRAINED") return 0;
   // A stopped agent is usually restarting. If not, it soon becomes unreachable.
   const trouble = troubleOf(row);
+  // Its provider may have taken it back. Otherwise its fleet sends `fleet.unreachable`.
+  if (row.fleet?.isTemporary && trouble === "agent.unreachable" && !row.wasObstructed) return 0;
   if (row.wasObstructed || (trouble !== undefined && trouble !== "agent.stopped")) return 2;
   return GPU_FAILURES_ATTRIBUTE in attributePairs(row) ? 1 : 0;
 }

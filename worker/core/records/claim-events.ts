@@ -5,6 +5,7 @@
 
 import type { EventBody, TypeOf } from "../../protocol/records/events.ts";
 import { isFinal } from "../claim/standing.ts";
+import { couldGrowFor } from "../fleet/plan.ts";
 import type { ClaimObstacle, ClaimRow, PlanRow } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
 import { claimKey, keyOf, type Tables } from "../state/tables.ts";
@@ -58,7 +59,11 @@ export function claimEvents(view: TurnView): readonly EventBody[] {
     const obstacle = waived.get(key) ?? tables.plan.get(key)?.obstacle;
     if (!claim || !obstacle || (obstacle.type === "TOO_LARGE" && oversize.has(claim.seq))) continue;
     if (waived.has(key)) oversize.add(claim.seq);
-    if (isFinal(obstacle) && !(before?.obstacle && isFinal(before.obstacle)))
+    const isNews = isFinal(obstacle) && !(before?.obstacle && isFinal(before.obstacle));
+    const mayGrow = (): boolean =>
+      obstacle.type === "TOO_LARGE" &&
+      couldGrowFor(view.state, claim, { fitting: obstacle.instances, nowMs: view.stamped.nowMs });
+    if (isNews && !mayGrow())
       add(
         "claim.impossible",
         claim,

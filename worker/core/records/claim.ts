@@ -24,6 +24,7 @@ import { Rivals } from "../claim/rivals.ts";
 import { holdShortage } from "../claim/shortage.ts";
 import { blockingTasks, type ClaimStanding, isVictimOf } from "../claim/standing.ts";
 import { holdsResources } from "../facts/task.ts";
+import { couldGrowFor } from "../fleet/plan.ts";
 import type { ClaimObstacle, ClaimRow } from "../state/claim-rows.ts";
 import { increment } from "../state/counters.ts";
 import type { KeptRow } from "../state/kept-rows.ts";
@@ -31,7 +32,9 @@ import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, clientKey, keyOf } from "../state/tables.ts";
 import { claimReason } from "./claim-reason.ts";
+import { FleetReasons } from "./fleet-reason.ts";
 import { frameworkRef } from "./framework.ts";
+import type { Waits } from "./line-reason.ts";
 import { type Crowding, crowdingOf, partialCause } from "./room-reason.ts";
 import { shareReason } from "./share-reason.ts";
 import { amountsOf, shortText } from "./values.ts";
@@ -74,6 +77,7 @@ export class ClaimView {
   /** A reference has to be decoded from the FrameworkInfo. */
   readonly #frameworks = new Map<string, FrameworkRef>();
   #rivals: Rivals | undefined;
+  #fleets: FleetReasons | undefined;
 
   constructor(state: MasterState, sees: Sight | undefined) {
     this.#state = state;
@@ -126,18 +130,17 @@ export class ClaimView {
       port: taken?.text,
       seesRole: (role) => isRoleSeen(this.#sees, role),
     });
+    const ofAgents = absentPort
+      ? `Host port ${absentPort} is outside the port range of every matching agent. ${PORT_ADVICE}`
+      : taken && isOnlyPort
+        ? taken.text + TAKEN_ADVICE
+        : reason;
     return {
       place,
-      status: CLAIM_STATUSES[status.state],
-      reason: absentPort
-        ? `Host port ${absentPort} is outside the port range of every matching agent. ${PORT_ADVICE}`
-        : taken && isOnlyPort
-          ? taken.text + TAKEN_ADVICE
-          : reason,
+      ...this.#withFleets(standing, { ofAgents, cause, partial, nowMs }),
       blocked_port: absentPort ?? taken?.port,
       blocked_by,
       waits_for,
-      too_large: partial === "TOO_LARGE" || undefined,
       held: amountsOf(Object.fromEntries(heldBy(holds))),
       expected_start: expectedStartMs === undefined ? undefined : timeOf(expectedStartMs),
       agent_count: holds.length,
@@ -146,6 +149,27 @@ export class ClaimView {
       blockers: this.#tasks(blockers),
       victim_count: victims.length,
       victims: this.#tasks(victims),
+    };
+  }
+
+  /** Work that is too large for the agents is not impossible if a fleet can add the room. */
+  #withFleets(
+    { claim, status }: ClaimStanding,
+    facts: Pick<Waits, "partial" | "nowMs"> & {
+      readonly ofAgents: string;
+      readonly cause: ClaimObstacle | Waits["shortage"];
+    },
+  ): Pick<ListedClaim, "status" | "reason" | "too_large"> {
+    const { ofAgents, cause, partial, nowMs } = facts;
+    const fitting = cause?.type === "TOO_LARGE" ? cause.instances : undefined;
+    const isTooLarge = fitting !== undefined || partial === "TOO_LARGE";
+    const mayGrow = isTooLarge && couldGrowFor(this.#state, claim, { fitting, nowMs });
+    const isWaiting = mayGrow && status.state === "NEVER_FITS";
+    this.#fleets ??= new FleetReasons(this.#state, nowMs);
+    return {
+      status: isWaiting ? "PENDING" : CLAIM_STATUSES[status.state],
+      reason: this.#fleets.ofClaim(claim, { ofAgents, mayGrow }),
+      too_large: (partial === "TOO_LARGE" && !mayGrow) || undefined,
     };
   }
 

@@ -23,6 +23,7 @@ import { decodeStored } from "../state/stored.ts";
 import { agentEvents } from "./agent-events.ts";
 import { auditRecord } from "./audit.ts";
 import { claimEvents, preemptionEvent } from "./claim-events.ts";
+import { fleetEvents, machineEvents } from "./fleet.ts";
 import { frameworkRecord } from "./framework.ts";
 import { hookEvents } from "./hook.ts";
 import { offerEvents } from "./offer-events.ts";
@@ -67,6 +68,8 @@ const derivers: { readonly [T in TableName]?: Deriver<T> } = {
   operation: operationEvents,
   role: roleEvents,
   hook: hookEvents,
+  fleet: fleetEvents,
+  fleetMachine: machineEvents,
   credential: tokenEvents,
   machine: maintenanceEvents,
   inverseAnswer: inverseOfferEvents,

@@ -135,7 +135,8 @@ function commandMessage(state: MasterState, row: CommandRow): link.Command | und
     }
     case "DRAIN": {
       const config = drainConfigMessage(command.config);
-      return { type: "DRAIN", number, drain: { config } };
+      const uploads = command.config.byFleet && { report_uploads: true };
+      return { type: "DRAIN", number, drain: { config, ...uploads } };
     }
     case "SHUTDOWN":
       return { type: "SHUTDOWN", number, shutdown: { message: command.message } };

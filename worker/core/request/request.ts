@@ -11,6 +11,7 @@ import type { FrameworkRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import { refuse, reply, type Turn } from "../state/turn.ts";
+import { dropDemand, replaceDemand } from "./demand.ts";
 import { dropKeeping, isSameRow, replaceKeeping } from "./keeping.ts";
 import { sized, stillNarrowed } from "./size.ts";
 import { type AskedClaim, validateRequests } from "./validate.ts";
@@ -37,6 +38,8 @@ export function request(
   if (requests === undefined || asked === undefined) return;
   replaceClaims(turn, framework.id, asked.value.claims);
   replaceKeeping(turn, framework.id, asked.value);
+  // The claims of other frameworks stand for their demand.
+  if (turn.authors) replaceDemand(turn, framework.id, requests.demand ?? []);
   replaceBudgets(turn.state, framework.id, requests.budgets ?? []);
   replaceSettings(turn.state, framework, requests);
 }
@@ -60,9 +63,11 @@ function permitted(
     const rights = rightsOf(claim, (requests.claims?.length ?? 0) + at);
     return rights !== undefined && mayPassQueue(state, rights);
   });
+  const before = (requests.claims?.length ?? 0) + (requests.every_agent?.length ?? 0);
+  const demand = requests.demand?.filter((claim, at) => rightsOf(claim, before + at));
   const keep = requests.keep?.filter(({ role }) => roles.includes(role));
   const backfill_roles = requests.backfill_roles?.filter((role) => roles.includes(role));
-  return { ...requests, claims, every_agent, keep, backfill_roles };
+  return { ...requests, claims, every_agent, demand, keep, backfill_roles };
 }
 
 /** Without authentication everyone is an operator, unless isolation is strict. */
@@ -76,6 +81,7 @@ export function dropClaims(state: MasterState, id: FrameworkId, roles: readonly 
     if (!roles.includes(claim.role)) dropClaim(state, claim);
   }
   dropKeeping(state, id, roles);
+  dropDemand(state, id, ({ role }) => !roles.includes(role));
 }
 
 export function dropRequests(state: MasterState, id: FrameworkId): void {

@@ -11,7 +11,10 @@ export type AgentConnection =
   | { readonly state: "UNREACHABLE"; readonly sinceMs: number };
 
 /** `number` orders the reports of a session; a lower one is stale. */
-export type AgentStanding =
+export type AgentStanding = {
+  /** The number of the latest DRAIN after which all output of its tasks was in the bucket. */
+  readonly uploadedAfter?: number;
+} & (
   | { readonly state: "READY"; readonly number: number }
   /** The agent cannot start tasks; `obstacle` says why. */
   | {
@@ -21,4 +24,5 @@ export type AgentStanding =
       readonly sinceMs: number;
     }
   /** The agent was stopped on purpose; its tasks keep running for the next process to recover. */
-  | { readonly state: "LEFT"; readonly number: number; readonly sinceMs: number };
+  | { readonly state: "LEFT"; readonly number: number; readonly sinceMs: number }
+);

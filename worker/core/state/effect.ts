@@ -5,6 +5,7 @@
 
 import type { Proof } from "../../api/identity.ts";
 import type { CallError } from "../../api/master-errors.ts";
+import type { FleetOrder, StartOrder } from "../../protocol/fleets.ts";
 import type { AgentId, RelayId, SessionId, StreamId } from "../../protocol/ids.ts";
 import type * as link from "../../protocol/link/messages.ts";
 import type * as master from "../../protocol/v1/master.ts";
@@ -86,8 +87,20 @@ export type Reply =
   | { readonly type: "REFUSED"; readonly error: CallError }
   | { readonly type: "REGISTERED"; readonly agentId: AgentId; readonly relayId: RelayId }
   | { readonly type: "RELAY_REPLY"; readonly replies: readonly RelayReply[] }
+  | {
+      readonly type: "FLEET_ORDERS";
+      readonly start: readonly MachineStart[];
+      readonly stop: readonly FleetOrder[];
+    }
   /** 200 with an empty body: carried out. */
   | { readonly type: "DONE" };
+
+/** A start order, with the claims of the join token that the edge must sign for it. */
+export interface MachineStart extends Omit<StartOrder, "token"> {
+  readonly join?:
+    | { readonly id: string; readonly principal: string; readonly expiresMs: number | undefined }
+    | undefined;
+}
 
 /** Replies to those messages of a batch that need one. */
 export type RelayReply =

@@ -1,23 +1,106 @@
 /** The rows of fleets (docs/internals/fleets.md). A cluster without fleets has none. */
 
+import type { AgentFeature } from "../../protocol/abilities.ts";
 import type { FleetSpec } from "../../protocol/fleets.ts";
 import type { AgentId } from "../../protocol/ids.ts";
+import type { AgentNetwork } from "../../protocol/rimrock/checks.ts";
+import type { Resources } from "../../resources/resource.ts";
 import type { Row } from "../../std/table.ts";
 import type { ClaimRow } from "./claim-rows.ts";
 
 export interface FleetRow extends Row {
   readonly name: string;
   readonly spec: FleetSpec;
+  /** Its place in its runner's file. */
+  readonly position: number;
+  /** Begins the names of the machines that it creates. An import drops it. */
+  readonly prefix?: string | undefined;
+  readonly mode: "ACTIVE" | "PAUSED" | "DELETING";
+  /** Its runner's last call, rewritten once a minute. */
+  readonly syncedMs: number;
+  /** Since when its runner has had no list of machines. */
+  readonly listFailingMs?: number | undefined;
+  /** How long the machines that it no longer has were on. */
+  readonly usedMs: number;
+  /** Of a fleet that creates machines. Otherwise each machine has its own. */
+  readonly failure?: StartFailure | undefined;
+  /** From the latest agent that has registered. */
+  readonly learned?: MachineFacts | undefined;
+  /** When a machine last joined, and how long that takes on average. */
+  readonly boot?: { readonly joinedMs: number; readonly durationMs: number } | undefined;
+  /** The demands, by key, that have left an empty machine of it unused. */
+  readonly ignoredBy?: readonly { readonly key: string; readonly untilMs: number }[] | undefined;
 }
+
+/** Starts have failed `count` times in a row. */
+export interface StartFailure {
+  readonly cause: "FAILED" | "UNLISTED" | "NEVER_JOINED";
+  readonly machine: string;
+  readonly count: number;
+  readonly atMs: number;
+  /** When the next attempt may begin. */
+  readonly untilMs: number;
+}
+
+/** The parts of an agent's row that decide which work it can run. */
+export interface MachineFacts {
+  readonly info: string;
+  readonly attributes?: string | undefined;
+  readonly total: Resources;
+  readonly lacks: readonly AgentFeature[];
+  readonly networks?: readonly AgentNetwork[] | undefined;
+  readonly allowedCapabilities?: string | undefined;
+  readonly enforcesStrictIsolation?: boolean | undefined;
+}
+
+export type Phase =
+  /** A temporary machine has no row instead. */
+  | { readonly state: "OFF" }
+  | { readonly state: "STARTING"; readonly tokenId?: string | undefined }
+  | {
+      readonly state: "ON";
+      /** Since when it has had nothing but tasks that may move, and nothing has needed it. */
+      readonly idleSinceMs?: number | undefined;
+      /** Since when it has been empty although this demand could start on it. */
+      readonly awaited?: { readonly key: string; readonly sinceMs: number } | undefined;
+      /** Its services did not move, and are left alone until then. */
+      readonly staysUntilMs?: number | undefined;
+    }
+  /** The commands of this drain have numbers above `drainSeq`. */
+  | { readonly state: "DRAINING"; readonly drainSeq: number }
+  | { readonly state: "STOPPING"; readonly cause: StopCause };
+
+export type StopCause =
+  | StartFailure["cause"]
+  | "IDLE"
+  | "TAKEN_BACK"
+  | "UNREACHABLE"
+  | "MARKED_GONE"
+  | "STRAY";
 
 export interface FleetMachineRow extends Row {
   readonly fleet: string;
   readonly name: string;
   readonly agentId?: AgentId | undefined;
+  readonly phase: Phase;
+  /** When it entered the phase. */
+  readonly sinceMs: number;
+  /** When it was last started, unless it is off. */
+  readonly onSinceMs?: number | undefined;
+  /** How long it was on before that. */
+  readonly usedMs: number;
+  /** Its runner has listed it since it was started. */
+  readonly wasListed?: true | undefined;
+  /** Since when its runner's lists have lacked it, although it is not off. */
+  readonly unlistedMs?: number | undefined;
+  readonly failure?: StartFailure | undefined;
 }
 
 /** All the instances of one size that a built-in framework is waiting for. */
-export interface DemandRow extends ClaimRow {}
+export interface DemandRow extends ClaimRow {
+  /** How many of them have started lately, on machines that were on already. */
+  readonly launches?: readonly (readonly [atMs: number, count: number])[] | undefined;
+}
 
 /** What an agent's fleet means for its offers. Only the master sets it. */
 export interface FleetMembership {
@@ -28,4 +111,18 @@ export interface FleetMembership {
   readonly isForGpus: boolean;
   /** It takes only work in these roles, and what runs on every agent. Absent: any role. */
   readonly roles?: readonly string[] | undefined;
+}
+
+/** How long the launches of a demand count toward its pace. */
+export const PACE_WINDOW_MS = 60_000;
+/** A runner that is at work rewrites `syncedMs` sooner. */
+export const RUNNER_SILENT_MS = 90_000;
+
+/**
+ * A runner that still reports a deleted fleet would define it again. That does no harm if no role
+ * may use it, as after `rimrock fleet check`.
+ */
+export function fleetDueMs({ mode, spec, syncedMs }: FleetRow): number | undefined {
+  if (mode !== "DELETING") return undefined;
+  return spec.roles?.length === 0 ? syncedMs : syncedMs + RUNNER_SILENT_MS;
 }

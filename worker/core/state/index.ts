@@ -8,6 +8,7 @@ import { least } from "../../std/least.ts";
 import type { Change, Row } from "../../std/table.ts";
 import { TimerQueue } from "../../std/timer-queue.ts";
 import { AGENT_MEMORY_MS, OBSTACLE_RECHECK_MS } from "./constants.ts";
+import { fleetDueMs } from "./fleet-rows.ts";
 import { hookDueMs } from "./hook-rows.ts";
 import type { AgentRow, Rows, TableName, TaskRow } from "./rows.ts";
 import { isSpareWork } from "./spare-rows.ts";
@@ -27,8 +28,12 @@ const dueMs: { readonly [T in TableName]?: (row: Rows[T]) => number | undefined 
     const { connection, wasObstructed, reregisteredMs = 0 } = row;
     if (wasObstructed && connection.state === "CONNECTED" && connection.standing === undefined)
       return movingUntilMs(row) ?? reregisteredMs + OBSTACLE_RECHECK_MS;
-    // An agent that has data stays listed until an operator gives that up.
-    const expires = connection.state === "UNREACHABLE" && !row.total.some(isPersistentVolume);
+    // An agent that has data stays listed until an operator gives that up. So does one that its
+    // fleet may switch on again.
+    const expires =
+      connection.state === "UNREACHABLE" &&
+      !row.total.some(isPersistentVolume) &&
+      row.fleet?.isTemporary !== false;
     return movingUntilMs(row) ?? (expires ? connection.sinceMs + AGENT_MEMORY_MS : undefined);
   },
   goneAgent: (row) => row.goneMs + AGENT_MEMORY_MS,
@@ -46,6 +51,7 @@ const dueMs: { readonly [T in TableName]?: (row: Rows[T]) => number | undefined 
   spareLease: (row) => row.dueMs,
   credential: (row) => (row.isExpiring ? undefined : tokenWarningMs(row)),
   hook: hookDueMs,
+  fleet: fleetDueMs,
 };
 
 /** How long after its notice a task may live on before its executor is shut down. */
@@ -98,6 +104,8 @@ export class Index {
   readonly claimsOfFramework = this.#by("claim", (row) => row.frameworkId);
   readonly budgetsOfFramework = this.#by("budget", (row) => row.frameworkId);
   readonly everyAgentOfFramework = this.#by("everyAgent", (row) => row.frameworkId);
+  readonly demandOfFramework = this.#by("demand", (row) => row.frameworkId);
+  readonly machinesOfFleet = this.#by("fleetMachine", (row) => row.fleet);
   readonly keepsOfFramework = this.#by("keep", (row) => row.frameworkId);
   readonly keptOfAgent = this.#by("kept", (row) => row.agentId);
   readonly keptOfClaim = this.#by("kept", (row) => claimKey(row.frameworkId, row.claimId));

@@ -26,7 +26,7 @@ const SHARED_NAME_LENGTH_MAX = 200;
 function leanAgent(row: AgentRow, { shared, index }: MasterState, before?: AgentRow): AgentRow {
   // Keys are loaded first.
   const machine = index.keysOfAgent(row.id)[0]?.machine;
-  return {
+  const lean: AgentRow = {
     seq: row.seq,
     id: reuse(row.id, machine?.agentId),
     info: shared.text(row.info),
@@ -61,6 +61,7 @@ function leanAgent(row: AgentRow, { shared, index }: MasterState, before?: Agent
     connection: shared.json(row.connection),
     service: shared.json(row.service),
   };
+  return row.fleet ? { ...lean, fleet: shared.json(row.fleet) } : lean;
 }
 
 function leanKey(row: CredentialRow, { shared, tables }: MasterState): CredentialRow {

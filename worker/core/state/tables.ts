@@ -42,7 +42,7 @@ export const keyOf: { readonly [T in TableName]: (row: Rows[T]) => string } = {
   belowDue: (row) => row.role,
   pastUse: (row) => pastUseKey(row.measure, row.role),
   fleet: (row) => row.name,
-  fleetMachine: (row) => row.name,
+  fleetMachine: (row) => row.name.toLowerCase(),
   demand: (row) => claimKey(row.frameworkId, row.id),
   plan: (row) => claimKey(row.frameworkId, row.id),
   hold: (row) => `${row.agentId}/${claimKey(row.frameworkId, row.claimId)}`,

@@ -12,6 +12,8 @@ const CARRIED: readonly TableName[] = [
   "hook",
   "builtIn",
   "authorLimit",
+  "fleet",
+  "fleetMachine",
 ];
 /** In characters. With one more row of these tables it still fits one stored value. */
 const PART_LENGTH = 400_000;

@@ -5,6 +5,7 @@
  * 2. Every agent is stale (`core/facts/stale.ts`): it has no session and is not offered.
  * 3. Every framework has the whole recovery wait to subscribe again.
  * 4. An imported hook is disabled, so that a copy of a cluster alerts nobody.
+ * 5. An imported fleet is paused, and stops only machines whose agents come to the copy.
  */
 
 import { recoveredConnection } from "../../core/facts/failover.ts";
@@ -28,7 +29,7 @@ const ROWS_AT_ONCE = 100;
 
 export type Reviver = (record: RowRecord) => RowRecord;
 
-/** Revives agents, frameworks and hooks, and returns other rows as they are. */
+/** Revives agents, frameworks, hooks and fleets, and returns other rows as they are. */
 export function reviverOf(runtime: Runtime): Reviver {
   const nowMs = runtime.nowMs();
   const random = runtime.uuid();
@@ -51,6 +52,9 @@ export function reviverOf(runtime: Runtime): Reviver {
         row: { ...rest, disabled: { sinceMs: nowMs, reason: "it was imported from a backup" } },
       };
     }
+    if (table === "fleet") return { table, row: { ...row, mode: "PAUSED", prefix: undefined } };
+    if (table === "fleetMachine" && row.phase.state !== "OFF")
+      return { table, row: { ...row, phase: { state: "ON" }, sinceMs: nowMs } };
     if (table !== "agent") return record;
     const connection =
       row.connection.state === "CONNECTED" ? awaited : { ...row.connection, sinceMs: nowMs };

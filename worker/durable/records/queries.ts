@@ -11,6 +11,7 @@ import { listBudgets } from "./budget-list.ts";
 import { listClaims } from "./claim-list.ts";
 import { listCostParties } from "./cost-query.ts";
 import { searchEvents } from "./event-search.ts";
+import { listFleets } from "./fleet-list.ts";
 import { searchOutbox, unsentBatch } from "./history/queries.ts";
 import { listHooks, sealedHook } from "./hook-reads.ts";
 import { searchAgents } from "./lists/agents.ts";
@@ -36,6 +37,7 @@ const queries = {
   },
   GET_CLAIMS: { permission: masterEndpoints["/claims"].permission, run: listClaims },
   GET_BUDGETS: { permission: masterEndpoints["/budgets"].permission, run: listBudgets },
+  GET_FLEETS: { permission: masterEndpoints["/fleets"].permission, run: listFleets },
   GET_HOOKS: { permission: masterEndpoints["/hooks/*"].permission, run: listHooks },
   TEST_HOOK: { permission: masterEndpoints["/hooks/*"].permission, run: sealedHook },
   SCRAPE: { permission: masterEndpoints["/metrics"].permission, run: scrape },

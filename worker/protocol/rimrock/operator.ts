@@ -223,7 +223,8 @@ export type WhyReason =
   | "AGENT_OBSTRUCTED"
   | "AGENT_LEFT"
   | "AGENT_NOT_STRICT"
-  | "HELD_FOR_CLAIM";
+  | "HELD_FOR_CLAIM"
+  | "AGENT_NOT_FOR_ROLE";
 
 /** `rimrock.operator.AgentName` */
 export interface AgentName {

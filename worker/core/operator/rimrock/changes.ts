@@ -8,12 +8,15 @@ import type { CallError } from "../../../api/master-errors.ts";
 import type * as rimrock from "../../../protocol/rimrock/operator.ts";
 import { isTerminal } from "../../../protocol/task-state.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
+import { deleteFleet, pauseFleet, resumeFleet } from "../../fleet/definitions.ts";
+import { syncFleets } from "../../fleet/sync.ts";
 import type { TaskRow } from "../../state/rows.ts";
 import { taskKey } from "../../state/tables.ts";
 import { authorized, carryOut, reply, type Turn } from "../../state/turn.ts";
 import { enqueueKill } from "../../task/kill.ts";
 import { safeDrainCall } from "../agents.ts";
 import { audited } from "../audit.ts";
+import { permissionError } from "../sight.ts";
 import { type PriorityUpdate, parsePriorities, setPriorities } from "../weights.ts";
 import { setAcls } from "./acls.ts";
 import { createToken, revokeToken, setPasswords } from "./credentials.ts";
@@ -42,6 +45,10 @@ const changes: Partial<Record<rimrock.CallType, Handler>> = {
   REMOVE_HOOK: removeHook,
   ENABLE_HOOK: enableHook,
   DISABLE_HOOK: disableHook,
+  SYNC_FLEETS: syncFleets,
+  PAUSE_FLEET: pauseFleet,
+  RESUME_FLEET: resumeFleet,
+  DELETE_FLEET: deleteFleet,
   EXPORT: (turn) => reply(turn, { type: "DONE" }),
   EXPORT_SECRETS: (turn) => reply(turn, { type: "DONE" }),
   CREATE_TOKEN: createToken,
@@ -52,10 +59,14 @@ const changes: Partial<Record<rimrock.CallType, Handler>> = {
 export function rimrockChange(turn: Turn, call: rimrock.Call): void {
   const { type } = call;
   const change = changes[type];
-  if (change !== undefined) {
-    const { permission } = rimrockCalls[type];
-    audited(turn, { call: type, permission }, () => change(turn, call));
-  } else reply(turn, { type: "REFUSED", error: { code: "CALL_NOT_SERVED", callType: type } });
+  if (change === undefined) {
+    reply(turn, { type: "REFUSED", error: { code: "CALL_NOT_SERVED", callType: type } });
+    return;
+  }
+  const { permission } = rimrockCalls[type];
+  // A runner calls every 10 s, so `defineFleets` audits only the definitions that change.
+  if (type === "SYNC_FLEETS" && !permissionError(turn.principal, permission)) change(turn, call);
+  else audited(turn, { call: type, permission }, () => change(turn, call));
 }
 
 function setPrioritiesCall(turn: Turn, { set_priorities: call }: rimrock.Call): void {

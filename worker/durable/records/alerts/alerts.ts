@@ -26,7 +26,7 @@ const ROUTINE_MAX = 2_000;
 /** For the conditions that change without an event. */
 const REVIEW_MS = 10_000;
 const REVIEWED_AFTER =
-  /^(?:framework\.(?:added|disconnected|reconnected|removed)|hook|token|policy|master)\b/;
+  /^(?:framework\.(?:added|disconnected|reconnected|removed)|fleet|hook|token|policy|master)\b/;
 
 const { deployment, backup, disk, job } = ALERT_EVENTS;
 const ROUTINE: readonly Alert[] = [deployment, backup, disk, job];

@@ -15,6 +15,7 @@ import type { FullDisks } from "../full-disks.ts";
 import type { HistoryOutbox } from "../history/outbox.ts";
 import type { HookDeliveries } from "../hook-deliveries.ts";
 import type { Condition } from "./condition.ts";
+import { fleetConditions } from "./fleets.ts";
 import { frameworkConditions } from "./frameworks.ts";
 
 const HOOK_FAILING_MS = 300_000;
@@ -38,11 +39,13 @@ export function* conditionsOf(
   yield* frameworkConditions(sources.state, turn, open);
   yield* masterConditions(sources);
   yield* hookConditions(sources);
+  yield* fleetConditions(sources.state, turn.stamped.nowMs, open);
   yield* tokenConditions(sources, turn, open);
 }
 
 /** Then a turn that was not reviewed may have begun a condition. */
-export function hasFailingParts({ hooks, history, fullDisks, freePlan }: Sources): boolean {
+export function hasFailingParts({ state, hooks, history, fullDisks, freePlan }: Sources): boolean {
+  if (state.tables.fleet.size > 0) return true;
   if (fullDisks.objects.length > 0 || freePlan?.warning) return true;
   return history?.trouble !== undefined || hooks.feeds.some(({ progress }) => progress.failure);
 }
@@ -107,6 +110,7 @@ export function endOf({ state: { tables } }: Sources, { kind, event }: Condition
   }
   if (!("framework" in event)) {
     const message = `Resolved: ${"message" in event && event.message?.replace(/\. .*/s, "")}`;
+    if ("fleet" in event) return { ...event, type: "fleet.resolved", message };
     return { type: "master.recovered", problem: kind, message };
   }
   const { id, name } = event.framework;

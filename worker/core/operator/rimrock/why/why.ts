@@ -14,6 +14,7 @@ import { err, ok } from "../../../../std/result.ts";
 import { allocationOf } from "../../../allocator/allocation.ts";
 import { shareOf } from "../../../allocator/role-share.ts";
 import { unavailabilityOf } from "../../../facts/agent.ts";
+import { FleetReasons } from "../../../records/fleet-reason.ts";
 import { amountsOf } from "../../../records/values.ts";
 import { fairShareOf } from "../../../share/fair-share.ts";
 import type { AgentRow, Client } from "../../../state/rows.ts";
@@ -69,6 +70,7 @@ export function* why(
     Math.min(call.why?.named ?? 0, NAMED_MAX / Math.max(1, examined.length)),
   );
   yield* addFindings(groups, scene, examined, { agents, isOfOne });
+  const fleets = new FleetReasons(state, nowMs).ofClients(askers.map(idOf));
   const answer: WhyFacts = {
     policy: state.tables.cluster.get("cluster")?.policy ?? "",
     agents: agents.length,
@@ -81,6 +83,7 @@ export function* why(
     groups: groups.list(),
     groups_left_out: groups.leftOut === 0 ? undefined : groups.leftOut,
     agent: agent && agentFacts(scene, agentScene(scene, agent)),
+    ...(fleets.length > 0 && { fleets }),
     master_up_seconds: Math.max(0, nowMs - state.startedMs) / 1_000,
   };
   return ok({ why: answer });

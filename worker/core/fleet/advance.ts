@@ -1,0 +1,232 @@
+/**
+ * Moves the machines of a fleet on, by what its runner has seen (docs/internals/fleets.md).
+ *
+ * 1. Nothing is concluded from a list that is absent, or from a single one that lacks a name.
+ * 2. A machine is stopped only if it has no work, or if it no longer exists.
+ * 3. A name that the fleet has not made or been given is never touched.
+ */
+
+import type { FleetReport } from "../../protocol/fleets.ts";
+import { HOST_NAME } from "../../protocol/identifiers.ts";
+import { KNOWN } from "../../protocol/known-messages.ts";
+import { REPORTS_UPLOADS_FEATURE } from "../../protocol/link/features.ts";
+import { unreachable } from "../../std/assert.ts";
+import { HOUR_MS, MINUTE_MS } from "../../std/periods.ts";
+import { markGone } from "../agent/remove.ts";
+import { reactivateAgent } from "../agent/service.ts";
+import { isDrainedByFleet } from "../facts/fleet.ts";
+import type { FleetMachineRow, FleetRow, StartFailure } from "../state/fleet-rows.ts";
+import { movingUntilMs } from "../state/index.ts";
+import type { AgentRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import type { Turn } from "../state/turn.ts";
+import {
+  agentOf,
+  awaySinceMs,
+  isKnown,
+  isTemporary,
+  loadOf,
+  machineNamed,
+  settingsOf,
+} from "./machine.ts";
+import { adoptAgents, wake } from "./members.ts";
+import { enter, failStart, newMachine, stopMachine, switchedOff } from "./transitions.ts";
+
+/** How long a provider's list may lag behind a start. */
+const LIST_LAG_MS = MINUTE_MS;
+/** How long a machine must be both unlisted and disconnected to count as lost. */
+const LOSS_MS = 20_000;
+/** By then, an agent that was switched off has become unreachable. */
+const SILENCE_MS = 90_000;
+/** For an agent that cannot report its uploads, or whose output may be discarded. */
+const UPLOAD_WAIT_MS = MINUTE_MS;
+const MOVE_WAIT_MS = 10 * MINUTE_MS;
+/** After a restore or an import, agents that the master does not know register within this time. */
+const RENEWAL_MS = 10 * MINUTE_MS;
+
+interface Seen {
+  readonly fleet: FleetRow;
+  readonly machine: FleetMachineRow;
+  readonly agent: AgentRow | undefined;
+  /** Undefined if the runner has no list. */
+  readonly isListed: boolean | undefined;
+  /** For how long the lists have lacked it; 0 without a list. */
+  readonly unlistedForMs: number;
+  readonly hasFailed: boolean;
+}
+
+export function advanceFleet(turn: Turn, fleet: FleetRow, report: FleetReport): void {
+  const { state, nowMs } = turn;
+  const listed = report.listed && new Set(report.listed.map((name) => name.toLowerCase()));
+  const failed = new Set(report.failed);
+  const listFailingMs = listed ? undefined : (fleet.listFailingMs ?? nowMs);
+  const failure = unlessOld(fleet.failure, nowMs);
+  if (listFailingMs !== fleet.listFailingMs || failure !== fleet.failure)
+    state.tables.fleet.put({ ...fleet, listFailingMs, failure });
+  for (const row of state.index.machinesOfFleet(fleet.name)) {
+    const isListed = listed?.has(row.name.toLowerCase());
+    const machine = noted(turn, row, isListed);
+    advance(turn, {
+      ...{ fleet, machine, isListed, agent: agentOf(state, machine) },
+      unlistedForMs: isListed === false ? nowMs - (machine.unlistedMs ?? nowMs) : 0,
+      hasFailed: failed.has(machine.name),
+    });
+  }
+  if (listed && isTemporary(fleet)) findStrays(turn, fleet, listed);
+}
+
+/** Without another attempt, nothing else would end its alert. */
+function unlessOld(failure: StartFailure | undefined, nowMs: number): StartFailure | undefined {
+  return failure && nowMs < failure.untilMs + HOUR_MS ? failure : undefined;
+}
+
+function noted({ state, nowMs }: Turn, row: FleetMachineRow, isListed?: boolean): FleetMachineRow {
+  const failure = unlessOld(row.failure, nowMs);
+  const isNews = isListed !== undefined && row.phase.state !== "OFF";
+  const wasListed = row.wasListed ?? ((isNews && isListed) || undefined);
+  const unlistedMs = isNews ? (isListed ? undefined : (row.unlistedMs ?? nowMs)) : row.unlistedMs;
+  if (failure === row.failure && wasListed === row.wasListed && unlistedMs === row.unlistedMs)
+    return row;
+  return state.tables.fleetMachine.put({ ...row, failure, wasListed, unlistedMs });
+}
+
+function advance(turn: Turn, seen: Seen): void {
+  const { machine, agent } = seen;
+  const { phase } = machine;
+  switch (phase.state) {
+    case "OFF":
+      // A start that was given up has switched it on after all.
+      if (seen.isListed && machine.failure) enter(turn, machine, { state: "STARTING" });
+      else if (seen.isListed && agent && isAwake(turn, machine, agent)) wake(turn, machine, agent);
+      return;
+    case "STARTING":
+      advanceStart(turn, seen);
+      return;
+    case "ON":
+      advanceLoss(turn, seen);
+      return;
+    case "DRAINING":
+      if (!advanceLoss(turn, seen) && agent) advanceDrain(turn, seen, agent, phase.drainSeq);
+      return;
+    case "STOPPING": {
+      // The order is repeated while a lagging list may still come to show the machine.
+      const isSure = machine.wasListed || turn.nowMs - machine.sinceMs >= LIST_LAG_MS;
+      if (seen.isListed === false && isSure) switchedOff(turn, machine);
+      else if (isKnown(agent) && !mayStop(turn.state, agent)) enter(turn, machine, { state: "ON" });
+      return;
+    }
+    default:
+      unreachable(phase);
+  }
+}
+
+/** A machine that was suspended only briefly goes on with its session, and does not register. */
+function isAwake({ nowMs }: Turn, machine: FleetMachineRow, agent: AgentRow): boolean {
+  const isSettled = !isDrainedByFleet(agent) || nowMs - machine.sinceMs >= SILENCE_MS;
+  return isKnown(agent) && awaySinceMs(agent) === undefined && isSettled;
+}
+
+/** A person may have drained it meanwhile, or it may have registered with work after a restore. */
+function mayStop(state: MasterState, agent: AgentRow): boolean {
+  const isTakenOver = !isDrainedByFleet(agent) && awaySinceMs(agent) === undefined;
+  return !isTakenOver && loadOf(state, agent).type === "NONE";
+}
+
+function advanceStart(turn: Turn, { fleet, machine, agent, ...seen }: Seen): void {
+  const { state, nowMs } = turn;
+  if (agent && isAwake(turn, machine, agent)) wake(turn, machine, agent);
+  if (state.tables.fleetMachine.get(machine.name.toLowerCase())?.phase.state !== "STARTING") return;
+  // A machine that Wake-on-LAN starts may be listed only once it has booted.
+  const isMissing = isTemporary(fleet) && seen.unlistedForMs >= LIST_LAG_MS;
+  const isLate = nowMs - machine.sinceMs >= settingsOf(fleet).startMs;
+  if (!seen.hasFailed && !isMissing && !isLate) return;
+  if (agent && loadOf(state, agent).type !== "NONE") enter(turn, machine, { state: "ON" });
+  else if (seen.isListed === false || !strangerOf(state, fleet, machine))
+    failStart(turn, machine, seen.hasFailed ? "FAILED" : isMissing ? "UNLISTED" : "NEVER_JOINED");
+}
+
+/** A busy agent that may be on this machine, under a hostname that the fleet does not expect. */
+export function strangerOf(
+  state: MasterState,
+  fleet: FleetRow,
+  { agentId, sinceMs }: FleetMachineRow,
+): AgentRow | undefined {
+  if (agentId !== undefined || (isTemporary(fleet) && fleet.boot)) return undefined;
+  return state.tables.agent.rows().find((agent) => {
+    const joinedMs = (!isTemporary(fleet) && agent.reregisteredMs) || agent.registeredMs;
+    return !agent.fleet && joinedMs >= sinceMs && loadOf(state, agent).type !== "NONE";
+  });
+}
+
+/** Returns whether the machine's agent is away, or the machine has left its phase. */
+function advanceLoss(turn: Turn, { fleet, machine, agent, unlistedForMs }: Seen): boolean {
+  const { state, nowMs } = turn;
+  const sinceMs = agent ? awaySinceMs(agent) : machine.sinceMs;
+  if (sinceMs === undefined && isKnown(agent)) return false;
+  const isUnreachable = agent?.connection.state === "UNREACHABLE";
+  const awayMs = nowMs - (sinceMs ?? nowMs);
+  const isLong = awayMs >= settingsOf(fleet).startMs;
+  // A list that has never had the name proves little.
+  const isAway = machine.wasListed ? isUnreachable || awayMs >= LOSS_MS : isLong;
+  const isLost = isAway && unlistedForMs >= LOSS_MS;
+  if (!isTemporary(fleet)) {
+    if (isLost) switchedOff(turn, machine);
+    // The agent has left its drained machine, so no report of uploads will come.
+    else if (isLong && isKnown(agent) && mayStop(state, agent) && isDrainedByFleet(agent))
+      stopMachine(turn, machine, "UNREACHABLE");
+  } else if (isLost) stopMachine(turn, machine, "TAKEN_BACK");
+  else if (state.tables.goneAgent.has(machine.agentId ?? ""))
+    stopMachine(turn, machine, "MARKED_GONE");
+  else if (isUnreachable && isLong && isKnown(agent) && loadOf(state, agent).type === "NONE")
+    stopMachine(turn, machine, "UNREACHABLE");
+  return true;
+}
+
+function advanceDrain(turn: Turn, seen: Seen, agent: AgentRow, drainSeq: number): void {
+  const { fleet, machine } = seen;
+  const { service, connection } = agent;
+  if (!isDrainedByFleet(agent) || !("startedMs" in service)) enter(turn, machine, { state: "ON" });
+  else if (movingUntilMs(agent) !== undefined) {
+    if (turn.nowMs - machine.sinceMs >= MOVE_WAIT_MS) cancelMove(turn, machine, agent);
+  } else if (service.state === "DRAINED") {
+    const standing = connection.state === "CONNECTED" ? connection.standing : undefined;
+    const mayGiveUp =
+      fleet.spec.discardOutput || !agent.features?.includes(REPORTS_UPLOADS_FEATURE);
+    const isUploaded =
+      (standing?.uploadedAfter ?? 0) > drainSeq ||
+      (mayGiveUp && turn.nowMs - service.startedMs >= UPLOAD_WAIT_MS);
+    if (loadOf(turn.state, agent).type === "VOLUMES") cancelMove(turn, machine, agent);
+    else if (isUploaded) stopMachine(turn, machine, "IDLE");
+  }
+}
+
+export function cancelMove(turn: Turn, machine: FleetMachineRow, agent: AgentRow): void {
+  enter(turn, machine, { state: "ON", staysUntilMs: turn.nowMs + HOUR_MS });
+  reactivateAgent(turn, agent);
+}
+
+/** Listed machines with the fleet's prefix and no row. A start that was given up leaves those. */
+function findStrays(turn: Turn, fleet: FleetRow, listed: ReadonlySet<string>): void {
+  const { state, nowMs } = turn;
+  const { tables } = state;
+  const renewedMs = tables.cluster.get("cluster")?.renewal?.atMs;
+  const names = [...listed].filter(
+    (it) => it.startsWith(`${fleet.prefix}-`) && HOST_NAME.test(it) && !machineNamed(state, it),
+  );
+  const rows = names.map((name) =>
+    enter(turn, { ...newMachine(turn, fleet), name, wasListed: true }, { state: "ON" }),
+  );
+  if (rows.length > 0) adoptAgents(turn);
+  const isAwaited = renewedMs !== undefined && nowMs - renewedMs < RENEWAL_MS;
+  for (const machine of state.index.machinesOfFleet(fleet.name)) {
+    const isStray = machine.phase.state === "ON" && machine.agentId === undefined;
+    if (isStray && !isAwaited && machine.name.startsWith(`${fleet.prefix}-`))
+      stopMachine(turn, machine, "STRAY");
+  }
+  // A restore brings back the agents of machines that have been deleted since.
+  for (const agent of renewedMs === undefined ? [] : tables.agent.rows()) {
+    const isOrphan = agent.fleet?.name === fleet.name && !machineNamed(state, agent.hostname);
+    if (isOrphan && agent.connection.state === "UNREACHABLE")
+      markGone(turn, agent, `Machine ${agent.hostname} of fleet ${fleet.name} ${KNOWN.takenBack}`);
+  }
+}

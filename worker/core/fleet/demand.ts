@@ -1,0 +1,161 @@
+/** The work that waits, and how much of it fits into a room. */
+
+import type { AgentId } from "../../protocol/ids.ts";
+import { isNetworkAbility } from "../../protocol/networks.ts";
+import { add, NO_RESOURCES } from "../../resources/algebra.ts";
+import { quantityOf } from "../../resources/quantities.ts";
+import type { Quantities, Resources } from "../../resources/resource.ts";
+import { isSameJson } from "../../std/plain-json.ts";
+import { Fitter } from "../claim/openings.ts";
+import { wantsGpus } from "../facts/gpus.ts";
+import { holdsResources, isEndless } from "../facts/task.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
+import { type DemandRow, type FleetRow, PACE_WINDOW_MS } from "../state/fleet-rows.ts";
+import type { AgentRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { keyOf } from "../state/tables.ts";
+import type { Room } from "./rooms.ts";
+
+/** Largest first. The claims of a framework that reports no demand stand for it. */
+export function waitingWork(state: MasterState): DemandRow[] {
+  const { tables } = state;
+  const reporting = new Set(tables.demand.rows().map(({ frameworkId }) => frameworkId));
+  const claims = tables.claim
+    .rows()
+    .filter(({ frameworkId }) => !reporting.has(frameworkId))
+    .map((claim) => ({ ...claim, count: claim.asked?.most ?? claim.count }));
+  const isWanted = ({ frameworkId, role }: ClaimRow): boolean => {
+    const framework = tables.framework.get(frameworkId);
+    return framework?.connection.state === "CONNECTED" && !framework.suppressedRoles.includes(role);
+  };
+  const larger = (kind: string, a: ClaimRow, b: ClaimRow): number =>
+    quantityOf(b.resources, kind) - quantityOf(a.resources, kind);
+  return [...tables.demand.rows(), ...claims]
+    .filter(isWanted)
+    .sort(
+      (a, b) =>
+        Number(wantsGpus(b)) - Number(wantsGpus(a)) || larger("cpus", a, b) || larger("mem", a, b),
+    );
+}
+
+/** Whether the claim is for some of the demand's instances. */
+export function standsFor(claim: ClaimRow, demand: DemandRow): boolean {
+  if (claim.frameworkId !== demand.frameworkId) return false;
+  if (claim.together || demand.together) return claim.id === demand.id;
+  return (
+    claim.role === demand.role &&
+    claim.constraints === demand.constraints &&
+    isSameJson([claim.resources, claim.abilities], [demand.resources, demand.abilities])
+  );
+}
+
+/** One demand, within one plan. */
+export class Work {
+  readonly row: DemandRow;
+  readonly key: string;
+  readonly #state: MasterState;
+  readonly #nowMs: number;
+  readonly #fitter: Fitter;
+  /** An empty machine that the work has declined must not make room for buying another. */
+  readonly #avoidingNone: Fitter;
+  readonly #size: readonly (readonly [kind: string, thousandths: number])[];
+  readonly #shape: readonly (readonly [kind: string, thousandths: number])[];
+  /** What is held or kept for its own claims. */
+  readonly #own = new Map<AgentId, Resources>();
+  readonly #accepted = new Map<AgentRow, boolean>();
+
+  constructor(state: MasterState, row: DemandRow, nowMs: number) {
+    const { avoidedAgents: _, ...unavoiding } = row;
+    this.row = row;
+    this.key = keyOf.demand(row);
+    this.#state = state;
+    this.#nowMs = nowMs;
+    this.#fitter = new Fitter(state, row);
+    this.#avoidingNone = new Fitter(state, unavoiding);
+    this.#size = Object.entries(row.resources);
+    this.#shape = Object.entries(this.#fitter.shape);
+    const { index } = state;
+    for (const claim of index.claimsOfFramework(row.frameworkId)) {
+      if (!standsFor(claim, row)) continue;
+      const key = keyOf.claim(claim);
+      for (const { agentId, resources } of [...index.holdsOfClaim(key), ...index.keptOfClaim(key)])
+        this.#own.set(agentId, add(this.#own.get(agentId) ?? NO_RESOURCES, resources));
+    }
+  }
+
+  /** How many instances will start within this time, at the pace of the last minute. */
+  startingWithin(durationMs: number): number {
+    const { launches = [], createdMs } = this.row;
+    const recent = launches.filter(([atMs]) => this.#nowMs - atMs < PACE_WINDOW_MS);
+    const launched = recent.reduce((sum, [, count]) => sum + count, 0);
+    const windowMs = Math.max(1, Math.min(PACE_WINDOW_MS, this.#nowMs - createdMs));
+    return Math.floor((launched * durationMs) / windowMs);
+  }
+
+  ignores(fleet: FleetRow | undefined): boolean {
+    return fleet?.ignoredBy?.some((it) => it.key === this.key && it.untilMs > this.#nowMs) ?? false;
+  }
+
+  accepts({ agent, fleet, isEmpty }: Room): boolean {
+    let verdict = this.#accepted.get(agent);
+    if (verdict === undefined) {
+      const fitter = isEmpty ? this.#avoidingNone : this.#fitter;
+      // The networks of a machine are not known before the first has joined.
+      const isGuess = agent.id === "" && !fleet?.learned;
+      const seen = isGuess ? { ...agent, networks: networksOf(this.row) } : agent;
+      verdict = fitter.accepts(seen) && !fitter.meetsMaintenance(agent, this.#nowMs);
+      this.#accepted.set(agent, verdict);
+    }
+    return verdict;
+  }
+
+  /** How many more instances the plan can put into the room. */
+  fitsInto(room: Room): number {
+    const { agent, left, taken, isEmpty, fleet } = room;
+    const own = this.#own.size > 0 && !isEmpty ? this.#own.get(agent.id) : undefined;
+    // Most rooms of a full cluster end here.
+    if (!own) for (const [kind, each] of this.#size) if ((left[kind] ?? 0) < each) return 0;
+    if (!this.accepts(room) || (isEmpty && this.ignores(fleet))) return 0;
+    return this.#instancesIn(agent, own ? add(room.resources, own) : room.resources, taken);
+  }
+
+  /** How many instances the machine could run once all tasks that end have ended. */
+  capacityOf(room: Room): number {
+    const { tables, index } = this.#state;
+    const { agent, resources, isEmpty } = room;
+    if (!this.accepts(room)) return 0;
+    if (isEmpty) return this.ignores(room.fleet) ? 0 : this.#instancesIn(agent, resources);
+    if (this.#fitter.capacityOf(agent) === 0) return 0;
+    const endless = index.tasksOfAgent(agent.id).filter((it) => isEndless(tables, it));
+    const amounts: Record<string, number> = {};
+    for (const task of endless.filter(holdsResources))
+      for (const [kind, amount] of Object.entries(this.#fitter.amountsIn(task.resources)))
+        amounts[kind] = (amounts[kind] ?? 0) + amount;
+    return this.#instancesIn(agent, agent.total, amounts);
+  }
+
+  take(room: Room, instances: number): void {
+    room.taken ??= {};
+    for (const [kind, each] of this.#shape) {
+      room.taken[kind] = (room.taken[kind] ?? 0) + each * instances;
+      room.left[kind] = Math.max(0, (room.left[kind] ?? 0) - each * instances);
+    }
+  }
+
+  #instancesIn(agent: AgentRow, resources: Resources, taken: Quantities = {}): number {
+    const usable = this.#fitter.usableIn(agent, resources);
+    let count = this.row.perAgent ?? this.row.count;
+    for (const [kind, each] of this.#shape)
+      count = Math.min(
+        count,
+        Math.floor((quantityOf(usable, kind) - quantityOf(taken, kind)) / each),
+      );
+    return Math.max(0, count);
+  }
+}
+
+function networksOf({ abilities = [] }: ClaimRow): AgentRow["networks"] {
+  return abilities
+    .filter(isNetworkAbility)
+    .map((ability) => ({ name: ability.slice(ability.indexOf(":") + 1), maps_ports: true }));
+}

@@ -1,0 +1,228 @@
+/** Finds the machines that nothing needs, and closes them. */
+
+import {
+  containsQuantities,
+  quantitiesOf,
+  subtractQuantities,
+} from "../../resources/quantities.ts";
+import type { Quantities } from "../../resources/resource.ts";
+import { HOUR_MS, MINUTE_MS } from "../../std/periods.ts";
+import { isSameJson } from "../../std/plain-json.ts";
+import { isDrainedByFleet, takesWork } from "../facts/fleet.ts";
+import type { FleetMachineRow, FleetRow, Phase } from "../state/fleet-rows.ts";
+import { movingUntilMs } from "../state/index.ts";
+import type { AgentRow, TaskRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import type { Turn } from "../state/turn.ts";
+import {
+  agentOf,
+  awaySinceMs,
+  isInMaintenance,
+  isKnown,
+  isTemporary,
+  type Load,
+  loadOf,
+  machineNamed,
+  settingsOf,
+} from "./machine.ts";
+import type { Plan } from "./plan.ts";
+import { type Room, Rooms } from "./rooms.ts";
+import { drainMachine, fleetOf } from "./transitions.ts";
+
+/** Work that leaves a suitable machine empty for so long cannot use the fleet after all. */
+const IGNORED_AFTER_MS = MINUTE_MS;
+const IGNORED_MAX = 256;
+/** How many machines are tried for a move at a time. */
+const MOVE_CANDIDATES_MAX = 20;
+
+type On = Extract<Phase, { readonly state: "ON" }>;
+
+export interface Use {
+  readonly machine: FleetMachineRow & { readonly phase: On };
+  readonly agent: AgentRow | undefined;
+  readonly load: Load | undefined;
+  /** Why it stays on. IDLE: for no reason, or only for tasks that may move. */
+  readonly reason: "AWAY" | "OPERATOR" | "LOAD" | "WORK" | "READY" | "MIN" | "IDLE";
+}
+
+/** Why each machine is on, and how many more `min` and `ready` ask for. It changes nothing. */
+export function usesOf(
+  state: MasterState,
+  fleet: FleetRow,
+  plan: Plan,
+): { readonly uses: readonly Use[]; readonly missing: number } {
+  const { min, ready } = settingsOf(fleet);
+  const rooms = plan.rooms.filter((room) => room.fleet?.name === fleet.name);
+  const needed = new Set(rooms.filter(({ taken }) => taken).map(({ machine }) => machine?.name));
+  const coming = rooms.filter(
+    ({ stage, taken }) => stage === "STARTING" || (stage === "OFF" && taken),
+  );
+  const uses = state.index.machinesOfFleet(fleet.name).flatMap((machine): Use[] => {
+    const { phase } = machine;
+    if (phase.state !== "ON") return [];
+    const agent = agentOf(state, machine);
+    const load = agent && loadOf(state, agent);
+    const isNeeded =
+      needed.has(machine.name) || state.index.holdsOfAgent(agent?.id ?? "").length > 0;
+    const reason = ownReason(state, fleet, { agent, load }) ?? (isNeeded ? "WORK" : "IDLE");
+    return [{ machine: { ...machine, phase }, agent, load, reason }];
+  });
+  let lacksReady = ready - coming.filter(({ taken }) => !taken).length;
+  const readied = uses.map((use): Use => {
+    const isSpare = use.reason === "IDLE" && use.load?.type === "NONE";
+    return isSpare && lacksReady-- > 0 ? { ...use, reason: "READY" } : use;
+  });
+  // A machine that is still starting cannot stand in for one that is on.
+  let lacksMin = min - readied.filter(({ reason }) => reason !== "IDLE").length;
+  const busyFirst = readied.toSorted((a, b) => tasksOf(b).length - tasksOf(a).length);
+  const kept = new Set(busyFirst.filter(({ reason }) => reason === "IDLE" && lacksMin-- > 0));
+  return {
+    uses: readied.map((use) => (kept.has(use) ? { ...use, reason: "MIN" } : use)),
+    missing: Math.max(0, lacksReady, lacksMin - coming.length),
+  };
+}
+
+function ownReason(
+  state: MasterState,
+  fleet: FleetRow,
+  { agent, load }: Pick<Use, "agent" | "load">,
+): Use["reason"] | undefined {
+  if (!isKnown(agent) || awaySinceMs(agent) !== undefined) return "AWAY";
+  const { state: service } = agent.service;
+  // A person who drains a temporary machine has no further use for it.
+  const isGivenUp = service === "DRAINED" && isTemporary(fleet);
+  if ((service !== "ACTIVE" && !isGivenUp) || isInMaintenance(state, agent.hostname))
+    return "OPERATOR";
+  return load?.type === "NONE" || load?.type === "MOVABLE" ? undefined : "LOAD";
+}
+
+function tasksOf({ load }: Use): readonly TaskRow[] {
+  return load && "tasks" in load ? load.tasks : [];
+}
+
+/** Keeps each machine's idle time, and drains those whose time is up. */
+export function closeIdle(turn: Turn, uses: readonly Use[], plan: Plan): void {
+  const { state, nowMs } = turn;
+  const awaited = awaitedMachines(plan);
+  const due: Use[] = [];
+  for (const use of uses) {
+    const { machine, agent, load, reason } = use;
+    const key = load?.type === "NONE" ? awaited.get(machine.name) : undefined;
+    const { awaited: before, staysUntilMs, idleSinceMs = nowMs } = machine.phase;
+    const phase: On = {
+      state: "ON",
+      ...(reason === "IDLE" && { idleSinceMs }),
+      ...(key && { awaited: before?.key === key ? before : { key, sinceMs: nowMs } }),
+      ...(staysUntilMs && staysUntilMs > nowMs && { staysUntilMs }),
+    };
+    if (!isSameJson(phase, machine.phase)) state.tables.fleetMachine.put({ ...machine, phase });
+    if (key && nowMs - (phase.awaited?.sinceMs ?? nowMs) >= IGNORED_AFTER_MS)
+      noteIgnored(turn, fleetOf(turn, machine), key);
+    const isClosed =
+      agent?.fleet?.roles?.length === 0 && fleetOf(turn, machine).spec.roles?.length !== 0;
+    const idleMs = isClosed ? 0 : settingsOf(fleetOf(turn, machine)).idleMs;
+    if (reason === "IDLE" && nowMs - idleSinceMs >= idleMs)
+      due.push({ ...use, machine: { ...machine, phase } });
+  }
+  const shared = due.length > 0 ? sharedMachines(state) : undefined;
+  const free = due.filter(({ machine }) => !shared?.has(machine.name));
+  for (const { machine, agent, load } of free)
+    if (agent && load?.type === "NONE") drainMachine(turn, { machine, agent }, "AT_ONCE");
+  if (plan.placed.every(({ rooms }) => rooms.length === 0)) moveServices(turn, free);
+}
+
+/** By name, the empty machines on which a demand could start at once, with that demand's key. */
+function awaitedMachines({ placed }: Plan): ReadonlyMap<string, string> {
+  const awaited = new Map<string, string>();
+  for (const { work, startable } of placed)
+    for (const { machine, isEmpty } of startable)
+      if (machine && isEmpty && !awaited.has(machine.name)) awaited.set(machine.name, work.key);
+  return awaited;
+}
+
+function noteIgnored({ state, nowMs }: Turn, fleet: FleetRow, key: string): void {
+  const others = (fleet.ignoredBy ?? []).filter((it) => it.key !== key && it.untilMs > nowMs);
+  const ignoredBy = [...others, { key, untilMs: nowMs + HOUR_MS }].slice(-IGNORED_MAX);
+  state.tables.fleet.put({ ...fleet, ignoredBy });
+}
+
+/** The machines that have a second agent, which stopping them would interrupt. */
+export function sharedMachines(state: MasterState): ReadonlySet<string> {
+  const names = new Set<string>();
+  for (const agent of state.tables.agent.values()) {
+    const machine = agent.fleet ? undefined : machineNamed(state, agent.hostname);
+    if (machine === undefined || agentOf(state, machine)?.hostname !== agent.hostname) continue;
+    const isUsed = awaySinceMs(agent) === undefined || loadOf(state, agent).type !== "NONE";
+    if (isUsed) names.add(machine.name);
+  }
+  return names;
+}
+
+/** One machine at a time, and only if all its instances fit on machines that stay. */
+function moveServices(turn: Turn, due: readonly Use[]): void {
+  const { state, nowMs } = turn;
+  const candidates = due
+    .filter(({ load, machine }) => load?.type === "MOVABLE" && !machine.phase.staysUntilMs)
+    // Services that fit nowhere stay candidates, so the search runs only once a minute.
+    .filter(({ machine }) => fleetOf(turn, machine).syncedMs === nowMs)
+    .sort((a, b) => tasksOf(a).length - tasksOf(b).length)
+    .slice(0, MOVE_CANDIDATES_MAX);
+  if (candidates.length === 0 || movingMachines(state).length > 0) return;
+  const rooms = new Rooms(state, nowMs).on({ untilMs: nowMs });
+  const staying = rooms.filter(({ isEmpty, machine }) => !isEmpty || !isIdle(machine));
+  const hosts = hostsOfServices(state);
+  const found = candidates.find((use) => fitElsewhere(tasksOf(use), staying, hosts));
+  if (found?.agent) drainMachine(turn, { machine: found.machine, agent: found.agent }, "MOVING");
+}
+
+function isIdle(machine: FleetMachineRow | undefined): boolean {
+  return machine?.phase.state === "ON" && machine.phase.idleSinceMs !== undefined;
+}
+
+export function movingMachines(
+  state: MasterState,
+): readonly { readonly machine: FleetMachineRow; readonly agent: AgentRow }[] {
+  return [...state.index.movingAgents].flatMap((id) => {
+    const agent = state.tables.agent.get(id);
+    const machine = agent?.fleet && machineNamed(state, agent.hostname);
+    const isOwn = agent && movingUntilMs(agent) && isDrainedByFleet(agent);
+    return isOwn && machine?.phase.state === "DRAINING" ? [{ machine, agent }] : [];
+  });
+}
+
+function serviceOf({ frameworkId, terms }: TaskRow): string {
+  return `${frameworkId}/${terms?.budget ?? terms?.keepFor}`;
+}
+
+function hostsOfServices({ tables }: MasterState): ReadonlyMap<string, ReadonlySet<string>> {
+  const hosts = new Map<string, Set<string>>();
+  for (const task of tables.task.values())
+    if (task.terms?.movable)
+      hosts.set(
+        serviceOf(task),
+        (hosts.get(serviceOf(task)) ?? new Set<string>()).add(task.agentId),
+      );
+  return hosts;
+}
+
+/** A service that runs on two machines must not end up on one. */
+function fitElsewhere(
+  tasks: readonly TaskRow[],
+  rooms: readonly Room[],
+  hosts: ReadonlyMap<string, ReadonlySet<string>>,
+): boolean {
+  const left = new Map<Room, Quantities>();
+  return tasks.every((task) => {
+    const work = { role: task.role, resources: quantitiesOf(task.resources) };
+    const siblings = hosts.get(serviceOf(task));
+    const room = rooms.find(
+      (it) =>
+        containsQuantities(left.get(it) ?? it.left, work.resources) &&
+        it.agent.id !== task.agentId &&
+        takesWork(it.agent.fleet, work) &&
+        !(siblings?.size === 2 && siblings.has(it.agent.id)),
+    );
+    if (room) left.set(room, subtractQuantities(left.get(room) ?? room.left, work.resources));
+    return room !== undefined;
+  });
+}

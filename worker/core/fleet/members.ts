@@ -1,0 +1,98 @@
+/** Binds agents to the machines of fleets by their hostnames. An attribute could be claimed. */
+
+import { isSameJson } from "../../std/plain-json.ts";
+import { reactivateAgent } from "../agent/service.ts";
+import { isInService } from "../facts/agent.ts";
+import { isDrainedByFleet } from "../facts/fleet.ts";
+import { rescindOffersOfAgent } from "../offer/offer.ts";
+import type { FleetMachineRow, FleetMembership, FleetRow } from "../state/fleet-rows.ts";
+import type { AgentRow } from "../state/rows.ts";
+import type { Turn } from "../state/turn.ts";
+import { agentOf, awaySinceMs, isKnown, isTemporary, loadOf, machineNamed } from "./machine.ts";
+import { factsOf, membershipOf } from "./template.ts";
+import { enter, fleetOf, releaseAgent, stopMachine } from "./transitions.ts";
+
+/** In the turn of its registration, and so before its first offer. */
+export function agentRegistered(turn: Turn, registered: AgentRow): void {
+  const { state } = turn;
+  const named = state.tables.fleet.size > 0 && machineNamed(state, registered.hostname);
+  const machine = named && bind(turn, named, registered);
+  const agent = machine ? agentOf(state, machine) : undefined;
+  if (!machine || agent === undefined) {
+    if (registered.fleet || isDrainedByFleet(registered)) releaseAgent(turn, registered);
+    return;
+  }
+  const isEmpty = loadOf(state, agent).type === "NONE";
+  const { phase } = machine;
+  // A stop order may be on its way, so the agent must get no work.
+  if (phase.state === "STOPPING" && isEmpty) stopMachine(turn, machine, phase.cause);
+  else if (phase.state !== "DRAINING") wake(turn, machine, agent);
+}
+
+/** The agent of a machine that is not being stopped is connected. */
+export function wake(turn: Turn, machine: FleetMachineRow, parked: AgentRow): void {
+  const { state, nowMs } = turn;
+  if (isDrainedByFleet(parked)) reactivateAgent(turn, parked);
+  const agent = agentOf(state, machine) ?? parked;
+  const isStarting = machine.phase.state === "STARTING";
+  // An agent that cannot start tasks has not joined yet.
+  if (isStarting && !isInService(agent) && agent.service.state === "ACTIVE") return;
+  if (machine.phase.state !== "ON")
+    enter(turn, { ...machine, failure: undefined }, { state: "ON" });
+  const fleet = fleetOf(turn, machine);
+  const tookMs = nowMs - machine.sinceMs;
+  const durationMs = Math.round((tookMs + (fleet.boot?.durationMs ?? tookMs)) / 2);
+  const next = { ...fleet, learned: factsOf(agent) };
+  if (isStarting)
+    state.tables.fleet.put({ ...next, failure: undefined, boot: { joinedMs: nowMs, durationMs } });
+  else if (!isSameJson(fleet, next)) state.tables.fleet.put(next);
+}
+
+/** For new machines whose agents have registered already. */
+export function adoptAgents(turn: Turn): void {
+  const { state } = turn;
+  for (const agent of state.tables.agent.rows()) {
+    const named = machineNamed(state, agent.hostname);
+    const rival = named && agentOf(state, named);
+    // Of two agents with one hostname, the one that is connected counts.
+    if (!named || (rival && (rival.id === agent.id || awaySinceMs(rival) === undefined))) continue;
+    const machine = bind(turn, named, agent);
+    const bound = machine && agentOf(state, machine);
+    if (machine && isKnown(bound) && awaySinceMs(bound) === undefined) wake(turn, machine, bound);
+  }
+}
+
+/** Undefined if the machine has an agent whose hostname is in another domain. */
+function bind(turn: Turn, machine: FleetMachineRow, agent: AgentRow): FleetMachineRow | undefined {
+  const { state } = turn;
+  const former = agentOf(state, machine);
+  if (former && former.id !== agent.id) {
+    if (former.hostname !== agent.hostname) return undefined;
+    releaseAgent(turn, former);
+  }
+  if (agent.fleet?.name !== machine.fleet)
+    setMembership(turn, agent, membershipOf(fleetOf(turn, machine)));
+  if (machine.agentId === agent.id) return machine;
+  return state.tables.fleetMachine.put({ ...machine, agentId: agent.id });
+}
+
+/** Closes the machines beyond a lowered `max`, the newest first. */
+export function updateMembers(turn: Turn, fleet: FleetRow): void {
+  const { state } = turn;
+  const [open, closed] = [membershipOf(fleet), membershipOf(fleet, { isClosed: true })];
+  let left = isTemporary(fleet) ? (fleet.spec.max ?? 0) : Infinity;
+  for (const machine of state.index.machinesOfFleet(fleet.name)) {
+    const agent = agentOf(state, machine);
+    const isOver = machine.phase.state === "ON" && --left < 0;
+    if (agent !== undefined) setMembership(turn, agent, isOver ? closed : open);
+  }
+}
+
+function setMembership(turn: Turn, agent: AgentRow, fleet: FleetMembership): void {
+  const { tables, filters, allocation } = turn.state;
+  if (isSameJson(agent.fleet, fleet)) return;
+  tables.agent.put({ ...agent, fleet });
+  // Its offers, and what frameworks have declined, had other terms.
+  filters.removeAgent(allocation.slotOf(agent.id));
+  rescindOffersOfAgent(turn, agent.id);
+}

@@ -1,0 +1,80 @@
+/** What quotas let a plan give to each role, and what they keep free for others. */
+
+import { addQuantities, quantityOf, scaleQuantities } from "../../resources/quantities.ts";
+import type { Quantities } from "../../resources/resource.ts";
+import { topRole } from "../../resources/roles.ts";
+import { allocationOf } from "../allocator/allocation.ts";
+import { countedSizeOf } from "../facts/gpus.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
+import type { MasterState } from "../state/state.ts";
+import type { Room } from "./rooms.ts";
+
+export class PlannedQuota {
+  readonly #state: MasterState;
+  readonly #rooms: readonly Room[];
+  /** By top-level role. */
+  readonly #planned = new Map<string, Quantities>();
+
+  /** `rooms`: all that the plan may use. */
+  constructor(state: MasterState, rooms: readonly Room[]) {
+    this.#state = state;
+    this.#rooms = rooms;
+  }
+
+  /** How many instances the role's limit still allows. */
+  withinLimit(work: ClaimRow): number {
+    const top = topRole(work.role);
+    const size = countedSizeOf(this.#state, work);
+    const limits = Object.entries(this.#state.tables.role.get(top)?.quota?.limits ?? {});
+    const counts = limits
+      .filter(([kind]) => quantityOf(size, kind) > 0)
+      .map(([kind, limit]) => (limit - this.#usedBy(top, kind)) / quantityOf(size, kind));
+    return Math.max(0, Math.floor(Math.min(...counts)));
+  }
+
+  /** How many instances leave enough for other roles' guarantees, with every machine started. */
+  besideGuarantees(work: ClaimRow): number {
+    const counts = Object.entries(work.resources).map(([kind, each]) => {
+      const kept = this.keptFrom(work.role, kind);
+      if (kept === 0) return Infinity;
+      const free = this.#rooms.reduce((sum, { left }) => sum + (left[kind] ?? 0), 0);
+      return Math.max(free - kept, this.#unusedBy(topRole(work.role), kind)) / each;
+    });
+    return Math.max(0, Math.floor(Math.min(...counts)));
+  }
+
+  note(work: ClaimRow, instances: number): void {
+    const top = topRole(work.role);
+    const added = scaleQuantities(countedSizeOf(this.#state, work), instances);
+    this.#planned.set(top, addQuantities(this.#planned.get(top) ?? {}, added));
+  }
+
+  /** Whether the plan gives the role more than its own guarantee. */
+  exceedsGuarantee(role: string, kind: string): boolean {
+    return this.#guaranteeOf(topRole(role), kind) < this.#usedBy(topRole(role), kind);
+  }
+
+  /** Thousandths that must stay free for the unused guarantees of other roles. */
+  keptFrom(role: string, kind: string): number {
+    const ledger = allocationOf(this.#state).quota();
+    let kept = 0;
+    for (const top of ledger?.names() ?? [])
+      if (top !== topRole(role) && !ledger?.lendsTo(top, role)) kept += this.#unusedBy(top, kind);
+    return kept;
+  }
+
+  #unusedBy(top: string, kind: string): number {
+    const guarantee = this.#guaranteeOf(top, kind);
+    return guarantee && Math.max(0, guarantee - this.#usedBy(top, kind));
+  }
+
+  #guaranteeOf(top: string, kind: string): number {
+    return quantityOf(this.#state.tables.role.get(top)?.quota?.guarantees ?? {}, kind);
+  }
+
+  /** Unlike the ledger, this leaves out offers and holds, which the plan counts as free. */
+  #usedBy(top: string, kind: string): number {
+    const planned = quantityOf(this.#planned.get(top) ?? {}, kind);
+    return this.#state.allocation.roleUse().usedBy(top, kind) + planned;
+  }
+}

@@ -1,0 +1,154 @@
+/** Machines on paper: the room that each has, or would have once it is started. */
+
+import type { AgentId } from "../../protocol/ids.ts";
+import { add, common, NO_RESOURCES } from "../../resources/algebra.ts";
+import { quantitiesOf } from "../../resources/quantities.ts";
+import type { Resources } from "../../resources/resource.ts";
+import { Fitter, without } from "../claim/openings.ts";
+import { isInService } from "../facts/agent.ts";
+import { isDrainedByFleet } from "../facts/fleet.ts";
+import { holdsResources } from "../facts/task.ts";
+import { type FleetMachineRow, type FleetRow, RUNNER_SILENT_MS } from "../state/fleet-rows.ts";
+import type { AgentRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { agentOf, isInMaintenance, isTemporary, loadOf, machineNamed } from "./machine.ts";
+import { templateOf } from "./template.ts";
+
+/** Frameworks report their demand every 5 s, so it may still count what has just started here. */
+const JUST_JOINED_MS = 7_000;
+
+export interface Room {
+  readonly stage: "ON" | "STARTING" | "OFF";
+  /** A template for a machine whose agent is not known. */
+  readonly agent: AgentRow;
+  readonly fleet?: FleetRow | undefined;
+  /** Absent for a fixed machine, and for one that has yet to be created. */
+  readonly machine?: FleetMachineRow | undefined;
+  /** It is planned as a machine without work. */
+  readonly isEmpty: boolean;
+  readonly resources: Resources;
+  /** Thousandths of `resources` that the plan has not used, whoever may use them. */
+  readonly left: Record<string, number>;
+  /** Thousandths that the plan has used. Absent while the plan does not need the machine. */
+  taken?: Record<string, number>;
+}
+
+/** Why a fleet starts nothing at the moment. */
+export function halt(
+  fleet: FleetRow,
+  nowMs: number,
+): "PAUSED" | "DELETING" | "SILENT" | "BACKING_OFF" | undefined {
+  if (fleet.mode !== "ACTIVE") return fleet.mode;
+  if (nowMs - fleet.syncedMs > RUNNER_SILENT_MS) return "SILENT";
+  return fleet.failure && nowMs < fleet.failure.untilMs ? "BACKING_OFF" : undefined;
+}
+
+/** Makes the rooms of one plan. Equal machines share their resources, which `Fitter` caches by. */
+export class Rooms {
+  readonly #state: MasterState;
+  readonly #nowMs: number;
+  readonly #daemons: readonly Fitter[];
+  readonly #blanks = new Map<AgentRow, Resources>();
+
+  constructor(state: MasterState, nowMs: number) {
+    this.#state = state;
+    this.#nowMs = nowMs;
+    this.#daemons = state.tables.everyAgent.rows().map((entry) => new Fitter(state, entry));
+  }
+
+  /** Of the agents in service, with what time limits will have freed by `untilMs`. */
+  on({ untilMs }: { readonly untilMs: number }): Room[] {
+    const { tables, index, allocation } = this.#state;
+    const ending = this.#endingBy(untilMs);
+    const rooms: Room[] = [];
+    for (const agent of tables.agent.values()) {
+      if (!isInService(agent)) continue;
+      const machine = agent.fleet && machineNamed(this.#state, agent.hostname);
+      const fleet = machine && tables.fleet.get(machine.fleet);
+      const place = { stage: "ON", agent, fleet, machine } as const;
+      if (machine && this.#countsAsEmpty(machine, agent)) {
+        rooms.push(this.#empty(place));
+        continue;
+      }
+      let resources = add(allocation.free(agent) ?? NO_RESOURCES, ending.get(agent.id) ?? []);
+      for (const offer of index.offersOfAgent(agent.id))
+        if (offer.untilMs === undefined) resources = add(resources, offer.resources);
+      rooms.push({ ...place, isEmpty: false, resources, left: { ...quantitiesOf(resources) } });
+    }
+    const rank = ({ fleet, isEmpty }: Room): number => Number(Boolean(fleet)) + Number(isEmpty);
+    return rooms.sort((a, b) => rank(a) - rank(b));
+  }
+
+  /** Of the fleet's machines that are starting, and of all that it could start if not halted. */
+  of(fleet: FleetRow): { readonly starting: Room[]; readonly off: Room[] } {
+    const machines = this.#state.index.machinesOfFleet(fleet.name);
+    const starting = machines.filter(({ phase }) => phase.state === "STARTING");
+    const length = Math.max(0, (fleet.spec.max ?? 0) - machines.length);
+    const off = isTemporary(fleet)
+      ? Array.from({ length }, () => undefined)
+      : machines.filter((it) => it.phase.state === "OFF" && this.#mayWake(it));
+    const template = templateOf(fleet);
+    return {
+      starting: starting.map((machine) =>
+        this.#new({ stage: "STARTING", fleet, machine }, template),
+      ),
+      off: off.map((machine) => this.#new({ stage: "OFF", fleet, machine }, template)),
+    };
+  }
+
+  /** One empty room for each kind of machine that the fleet has. */
+  samplesOf(fleet: FleetRow): Room[] {
+    const machines = isTemporary(fleet)
+      ? [undefined]
+      : this.#state.index.machinesOfFleet(fleet.name);
+    const template = templateOf(fleet);
+    return machines.map((machine) => this.#new({ stage: "OFF", fleet, machine }, template));
+  }
+
+  #new(place: Pick<Room, "stage" | "fleet" | "machine">, template: AgentRow): Room {
+    const { machine } = place;
+    const known = machine && agentOf(this.#state, machine);
+    const named = machine &&
+      !template.fleet?.isTemporary && { ...template, hostname: machine.name };
+    return this.#empty({ ...place, agent: known || named || template });
+  }
+
+  /** Never a machine that a person has taken out of service. */
+  #mayWake(machine: FleetMachineRow): boolean {
+    const state = this.#state;
+    const agent = agentOf(state, machine);
+    if (this.#nowMs < (machine.failure?.untilMs ?? 0) || isInMaintenance(state, machine.name))
+      return false;
+    if (agent === undefined) return !state.tables.goneAgent.has(machine.agentId ?? "");
+    return agent.service.state === "ACTIVE" || isDrainedByFleet(agent);
+  }
+
+  #countsAsEmpty(machine: FleetMachineRow, agent: AgentRow): boolean {
+    const state = this.#state;
+    if (state.index.holdsOfAgent(agent.id).length > 0) return false;
+    const joinedMs = Math.max(agent.reregisteredMs ?? 0, agent.registeredMs);
+    const isNew = this.#nowMs - Math.min(machine.sinceMs, joinedMs) < JUST_JOINED_MS;
+    return isNew || loadOf(state, agent).type === "NONE";
+  }
+
+  #empty(place: Pick<Room, "stage" | "agent" | "fleet" | "machine">): Room {
+    const { agent } = place;
+    let resources = this.#blanks.get(agent);
+    if (resources === undefined) {
+      resources = agent.total;
+      for (const daemon of this.#daemons.filter((it) => it.accepts(agent)))
+        resources = without(resources, daemon.take(common(resources, daemon.usableOf(agent)), 1));
+      this.#blanks.set(agent, resources);
+    }
+    return { ...place, isEmpty: true, resources, left: { ...quantitiesOf(resources) } };
+  }
+
+  #endingBy(untilMs: number): ReadonlyMap<AgentId, Resources> {
+    const ending = new Map<AgentId, Resources>();
+    for (const task of untilMs > this.#nowMs ? this.#state.tables.task.values() : []) {
+      if ((task.terms?.endsMs ?? Infinity) > untilMs || !holdsResources(task)) continue;
+      ending.set(task.agentId, add(ending.get(task.agentId) ?? NO_RESOURCES, task.resources));
+    }
+    return ending;
+  }
+}

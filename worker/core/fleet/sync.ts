@@ -1,0 +1,91 @@
+/**
+ * A runner's call, which is the one turn in which fleets decide. The reply leaves after the commit,
+ * so a machine has its row before it is started.
+ */
+
+import { readFleetReports } from "../../protocol/fleet-spec.ts";
+import type { FleetReport } from "../../protocol/fleets.ts";
+import type * as rimrock from "../../protocol/rimrock/operator.ts";
+import { defined } from "../../std/assert.ts";
+import { err, type Result } from "../../std/result.ts";
+import type { MachineStart } from "../state/effect.ts";
+import type { FleetRow } from "../state/fleet-rows.ts";
+import { refuse, reply, type Turn } from "../state/turn.ts";
+import { advanceFleet, cancelMove } from "./advance.ts";
+import { checkSpecs, defineFleets } from "./definitions.ts";
+import { closeIdle, movingMachines, usesOf } from "./idle.ts";
+import { updateMembers } from "./members.ts";
+import { isBought, type Plan, planFleets } from "./plan.ts";
+import { newMachine, startMachine } from "./transitions.ts";
+
+export function syncFleets(turn: Turn, { sync_fleets: call }: rimrock.Call): void {
+  const { state, nowMs } = turn;
+  const read = readReports(call?.json ?? "");
+  if (!read.ok) {
+    refuse(turn, { code: "FLEET_INVALID", problem: read.error });
+    return;
+  }
+  const reports = read.value;
+  const specs = reports.map(({ listed: _listed, failed: _failed, ...spec }) => spec);
+  const error = checkSpecs(state, specs, { hasBucket: call?.has_bucket === true });
+  if (error !== undefined) {
+    refuse(turn, error);
+    return;
+  }
+  defineFleets(turn, specs);
+  const rowOf = ({ name }: FleetReport): FleetRow =>
+    defined(state.tables.fleet.get(name), "a reported fleet is defined");
+  for (const report of reports) {
+    advanceFleet(turn, rowOf(report), report);
+    updateMembers(turn, rowOf(report));
+  }
+  // The plan covers the fleets of other runners too, or each runner would serve all the work.
+  const plan = planFleets(state, nowMs);
+  const mayStart = !cancelMoves(turn, plan);
+  const used = reports.map((report) => ({ report, ...usesOf(state, rowOf(report), plan) }));
+  const start = (mayStart ? used : []).flatMap(({ report, missing }) =>
+    startMachines(turn, rowOf(report), { plan, missing, canSign: call?.can_sign === true }),
+  );
+  closeIdle(
+    turn,
+    used.flatMap(({ uses }) => uses),
+    plan,
+  );
+  const stop = reports
+    .flatMap(({ name }) => state.index.machinesOfFleet(name))
+    .filter(({ phase }) => phase.state === "STOPPING")
+    .map(({ fleet, name }) => ({ fleet, name }));
+  reply(turn, { type: "FLEET_ORDERS", start, stop });
+}
+
+function readReports(text: string): Result<readonly FleetReport[], string> {
+  const usage = err('Send JSON like {"fleets":[{"name":"cloud","resources":"…","max":10}]}.');
+  try {
+    const { fleets, ...unknown } = JSON.parse(text);
+    return fleets && Object.keys(unknown).length === 0 ? readFleetReports(fleets) : usage;
+  } catch {
+    return usage;
+  }
+}
+
+/** A machine is never replaced by another. Returns whether one has been kept instead. */
+function cancelMoves(turn: Turn, { rooms }: Plan): boolean {
+  const moving = rooms.some(isBought) ? movingMachines(turn.state) : [];
+  for (const { machine, agent } of moving) cancelMove(turn, machine, agent);
+  return moving.length > 0;
+}
+
+function startMachines(
+  turn: Turn,
+  fleet: FleetRow,
+  wish: { readonly plan: Plan; readonly missing: number; readonly canSign: boolean },
+): readonly MachineStart[] {
+  const own = wish.plan.rooms.filter((room) => room.fleet?.name === fleet.name);
+  const spare = own.filter((room) => room.stage === "OFF" && !isBought(room));
+  const wanted = [...own.filter(isBought), ...spare.slice(0, wish.missing)];
+  const isProbing = own.some(({ stage }) => stage === "STARTING");
+  const most = fleet.failure ? Number(!isProbing) : wanted.length;
+  return wanted
+    .slice(0, most)
+    .map(({ machine }) => startMachine(turn, machine ?? newMachine(turn, fleet), wish));
+}

@@ -1,0 +1,165 @@
+/** A fleet as an entry of `GET /fleets`, and the events of fleets. */
+
+import type { ListedFleet, ListedFleetMachine } from "../../protocol/fleets.ts";
+import type { EventBody, TypeOf } from "../../protocol/records/events.ts";
+import { timeOf } from "../../protocol/records/records.ts";
+import { defined, unreachable } from "../../std/assert.ts";
+import { HOUR_MS } from "../../std/periods.ts";
+import { isSameJson } from "../../std/plain-json.ts";
+import { formatCount, formatSpan } from "../../std/readable.ts";
+import { isDrainedByFleet } from "../facts/fleet.ts";
+import { sharedMachines, type Use, usesOf } from "../fleet/idle.ts";
+import { agentOf, isInMaintenance, type Load, settingsOf } from "../fleet/machine.ts";
+import type { Plan } from "../fleet/plan.ts";
+import { problemsOf } from "../fleet/problems.ts";
+import { halt } from "../fleet/rooms.ts";
+import { declaredResources, templateOf } from "../fleet/template.ts";
+import { usedMsOf } from "../fleet/transitions.ts";
+import type { FleetMachineRow, FleetRow, StopCause } from "../state/fleet-rows.ts";
+import { movingUntilMs } from "../state/index.ts";
+import type { MasterState } from "../state/state.ts";
+import { attributePairs } from "./agent.ts";
+import type { TableChange } from "./turn-view.ts";
+import { amountsIn } from "./values.ts";
+
+const STOP_CAUSES: { readonly [C in StopCause]: string } = {
+  IDLE: "it was idle",
+  FAILED: "its start failed",
+  UNLISTED: "it was not listed after its start",
+  NEVER_JOINED: "it did not join in time",
+  TAKEN_BACK: "its provider took it back",
+  UNREACHABLE: "its agent was unreachable and had no work",
+  MARKED_GONE: "its agent was marked gone",
+  STRAY: "it has the fleet's prefix, but no agent",
+};
+
+const LOADS: { readonly [T in Exclude<Load["type"], "TASKS" | "MOVABLE">]: string } = {
+  VOLUMES: "has volumes",
+  RESERVATIONS: "has reservations",
+  EXECUTORS: "runs an executor",
+  KEPT: "keeps room for a task that restarts",
+  NONE: "idle",
+};
+
+const REASONS: { readonly [R in Exclude<Use["reason"], "LOAD" | "IDLE">]: string } = {
+  AWAY: "its agent is not connected",
+  OPERATOR: "an operator has taken it out of service",
+  WORK: "waiting work needs it",
+  READY: "kept empty by 'ready'",
+  MIN: "kept on by 'min'",
+};
+
+interface Scene {
+  readonly state: MasterState;
+  readonly nowMs: number;
+  readonly plan: Plan;
+}
+
+export function listedFleet(scene: Scene, fleet: FleetRow): ListedFleet {
+  const { state, nowMs, plan } = scene;
+  const rows = state.index.machinesOfFleet(fleet.name);
+  const uses = new Map(usesOf(state, fleet, plan).uses.map((use) => [use.machine.name, use]));
+  const needed = new Set(plan.rooms.filter(({ taken }) => taken).map((it) => it.machine?.name));
+  const shared = sharedMachines(state);
+  const whyOf = (row: FleetMachineRow): string => {
+    const use = uses.get(row.name);
+    if (use?.reason === "IDLE" && shared.has(row.name)) return "another agent runs on it";
+    return use ? useText(use, fleet, nowMs) : phaseText(scene, row, needed.has(row.name));
+  };
+  const machines = rows.map(
+    (row): ListedFleetMachine => ({
+      ...{ name: row.name, state: row.phase.state, since: timeOf(row.sinceMs) },
+      ...{ agent_id: row.agentId, why: whyOf(row), hours: hoursOf(usedMsOf(row, nowMs)) },
+    }),
+  );
+  return {
+    spec: fleet.spec,
+    state: halt(fleet, nowMs) === "BACKING_OFF" ? "BACKING_OFF" : fleet.mode,
+    size: amountsIn(fleet.learned?.total ?? declaredResources(fleet.spec)),
+    attributes: attributePairs(templateOf(fleet)),
+    last_sync: timeOf(fleet.syncedMs),
+    hours: hoursOf(rows.reduce((sum, row) => sum + usedMsOf(row, nowMs), fleet.usedMs)),
+    problems: problemsOf(state, fleet, nowMs)
+      .filter(({ dueMs }) => dueMs <= nowMs)
+      .map(({ kind, message }) => ({ kind, message })),
+    machines,
+  };
+}
+
+function hoursOf(ms: number): number {
+  return Math.round((ms / HOUR_MS) * 1_000) / 1_000;
+}
+
+function useText({ reason, load, machine }: Use, fleet: FleetRow, nowMs: number): string {
+  if (load?.type === "TASKS" && reason === "LOAD")
+    return `runs ${formatCount(load.tasks.length, "task")}`;
+  if (load?.type === "MOVABLE" && reason !== "AWAY" && reason !== "OPERATOR")
+    return `runs ${formatCount(load.tasks.length, "service instance")}`;
+  if (reason !== "LOAD" && reason !== "IDLE") return REASONS[reason];
+  if (reason === "LOAD" && load && !("tasks" in load)) return LOADS[load.type];
+  const leftMs = (machine.phase.idleSinceMs ?? nowMs) + settingsOf(fleet).idleMs - nowMs;
+  return leftMs >= 1_000 ? `idle; stops in ${formatSpan(leftMs)}` : "idle; about to stop";
+}
+
+function phaseText({ state, nowMs }: Scene, row: FleetMachineRow, isNeeded: boolean): string {
+  const { phase, failure, name } = row;
+  const agent = agentOf(state, row);
+  switch (phase.state) {
+    case "OFF": {
+      const isOut = agent
+        ? agent.service.state !== "ACTIVE" && !isDrainedByFleet(agent)
+        : state.tables.goneAgent.has(row.agentId ?? "");
+      if (isOut || isInMaintenance(state, name)) return REASONS.OPERATOR;
+      if (!failure || failure.untilMs <= nowMs) return "not needed";
+      return `${STOP_CAUSES[failure.cause]}; skipped for ${formatSpan(failure.untilMs - nowMs)}`;
+    }
+    case "STARTING":
+      return isNeeded ? REASONS.WORK : "waiting for its agent";
+    case "ON":
+      return REASONS.WORK;
+    case "DRAINING":
+      if (agent && movingUntilMs(agent) !== undefined) return "its services are moving";
+      return agent?.service.state === "DRAINED" ? "uploading output" : "ending its last tasks";
+    case "STOPPING":
+      return STOP_CAUSES[phase.cause];
+    default:
+      return unreachable(phase);
+  }
+}
+
+export function fleetEvents({ before, after }: TableChange<"fleet">): readonly EventBody[] {
+  const { name } = defined(after ?? before, "a change has a row");
+  const event = (type: TypeOf<"fleet">, text: string): readonly EventBody[] => [
+    { type, fleet: { name }, message: `Fleet ${name} ${text}` },
+  ];
+  if (!before) return event("fleet.added", "was added");
+  if (!after) return event("fleet.removed", "was deleted");
+  if (before.mode === after.mode)
+    return isSameJson(before.spec, after.spec) ? [] : event("fleet.updated", "was changed");
+  if (after.mode === "DELETING") return event("fleet.deleting", "is being deleted");
+  return after.mode === "PAUSED"
+    ? event("fleet.paused", "was paused")
+    : event("fleet.resumed", "was resumed");
+}
+
+export function machineEvents({
+  before,
+  after,
+}: TableChange<"fleetMachine">): readonly EventBody[] {
+  const { name, fleet } = defined(after ?? before, "a change has a row");
+  const event = (type: TypeOf<"fleet">, text: string): readonly EventBody[] => [
+    {
+      type,
+      fleet: { name: fleet, machine: name },
+      message: `Machine ${name} of fleet ${fleet} ${text}`,
+    },
+  ];
+  const [was, is] = [before?.phase.state ?? "OFF", after?.phase];
+  if (was === is?.state) return [];
+  if (is?.state === "STARTING") return event("fleet.machine_starting", "is starting");
+  if (is?.state === "ON" && was === "STARTING") return event("fleet.machine_joined", "has joined");
+  if (is?.state === "STOPPING")
+    return event("fleet.machine_stopping", `is stopping, because ${STOP_CAUSES[is.cause]}`);
+  const isOff = is ? is.state === "OFF" : was === "STOPPING";
+  return isOff ? event("fleet.machine_stopped", "has stopped") : [];
+}

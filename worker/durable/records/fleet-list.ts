@@ -1,0 +1,28 @@
+/** The query behind `GET /fleets`. */
+
+import { sightOf } from "../../api/authorizer.ts";
+import type { Checked } from "../../api/request.ts";
+import { coversRole } from "../../api/rights/acls.ts";
+import { isRoleSeen } from "../../api/rights/seen-roles.ts";
+import { fleetsOf } from "../../core/fleet/machine.ts";
+import { planFleets } from "../../core/fleet/plan.ts";
+import { listedFleet } from "../../core/records/fleet.ts";
+import type { FleetList, ListedFleet } from "../../protocol/fleets.ts";
+import { ANY_ROLE } from "../../resources/roles.ts";
+import { ok } from "../../std/result.ts";
+import type { QueryContext } from "./query.ts";
+
+export function listFleets({ state, nowMs, principal }: QueryContext): Checked<FleetList> {
+  const sees = sightOf(principal);
+  if (state.tables.fleet.size === 0 || sees?.({ type: "VIEW_AGENT" }) === false)
+    return ok({ fleets: [] });
+  const plan = planFleets(state, nowMs);
+  const isSeen = (pattern: string): boolean =>
+    isRoleSeen(sees, pattern.replace(/\/%$/, "")) ||
+    (principal.roles ?? []).some((own) => coversRole([pattern], own));
+  const seen = (fleet: ListedFleet): ListedFleet => ({
+    ...fleet,
+    spec: { ...fleet.spec, roles: fleet.spec.roles?.filter((it) => it === ANY_ROLE || isSeen(it)) },
+  });
+  return ok({ fleets: fleetsOf(state).map((it) => seen(listedFleet({ state, nowMs, plan }, it))) });
+}

@@ -1,0 +1,95 @@
+/** Reads the fleets of a runner's call or file. Errors are sentences. */
+
+import { nearest } from "../std/nearest.ts";
+import { err, ok, type Result } from "../std/result.ts";
+import type { FleetReport } from "./fleets.ts";
+import { HOST_NAME } from "./identifiers.ts";
+
+export const FLEETS_MAX = 50;
+/** In all fleets of a cluster. */
+export const FLEET_MACHINES_MAX = 5_000;
+const LISTED_MAX = 50_000;
+const TEXT_LENGTH_MAX = 900;
+const WEEK_SECONDS = 7 * 86_400;
+/** It begins the hostnames of its machines, which have at most 63 characters. */
+const FLEET_NAME = /^[a-z0-9](?:[a-z0-9-]{0,38}[a-z0-9])?$/;
+
+type Rule = readonly [isValid: (value: unknown) => boolean, wanted: string];
+
+const isText = (value: unknown): value is string =>
+  typeof value === "string" && value.length <= TEXT_LENGTH_MAX;
+const listOf = (isItem: (item: unknown) => boolean, most: number) => (value: unknown) =>
+  Array.isArray(value) && value.length <= most && value.every(isItem);
+const between = (least: number, most: number): Rule => [
+  (value) => Number.isInteger(value) && Number(value) >= least && Number(value) <= most,
+  `a whole number from ${least} to ${most}`,
+];
+const names: Rule = [listOf((it) => typeof it === "string", LISTED_MAX), "a list of names"];
+
+const RULES: { readonly [F in keyof FleetReport]-?: Rule } = {
+  name: [
+    // The path of the runner's route would hide a fleet with that name.
+    (value) => isText(value) && FLEET_NAME.test(value) && value !== "sync",
+    "1 to 40 lowercase letters, digits and inner hyphens, other than 'sync'",
+  ],
+  resources: [isText, "a text such as 'cpus:8;mem:31000'"],
+  attributes: [isText, "a text such as 'kind:spot'"],
+  max: between(0, FLEET_MACHINES_MAX),
+  machines: [
+    listOf((it) => isText(it) && HOST_NAME.test(it), FLEET_MACHINES_MAX),
+    "a list of hostnames",
+  ],
+  min: between(0, FLEET_MACHINES_MAX),
+  ready: between(0, FLEET_MACHINES_MAX),
+  idleSeconds: between(0, WEEK_SECONDS),
+  startSeconds: between(1, WEEK_SECONDS),
+  discardOutput: [(value) => typeof value === "boolean", "true or false"],
+  roles: [listOf(isText, 100), "a list of at most 100 roles"],
+  listed: names,
+  failed: names,
+};
+
+/** The master also checks the texts of `resources`, `attributes` and `roles`. */
+export function readFleetReports(value: unknown): Result<readonly FleetReport[], string> {
+  if (!Array.isArray(value)) return err("The fleets must be a list.");
+  if (value.length > FLEETS_MAX) return err(`A cluster can have at most ${FLEETS_MAX} fleets.`);
+  const reports: FleetReport[] = [];
+  for (const [at, entry] of value.entries()) {
+    const report = readReport(entry);
+    if (!report.ok) {
+      const name = RULES.name[0](entry?.name) ? entry.name : `number ${at + 1}`;
+      return err(`Fleet ${name} ${report.error}.`);
+    }
+    if (reports.some(({ name }) => name === report.value.name))
+      return err(`Fleet ${report.value.name} is defined twice.`);
+    reports.push(report.value);
+  }
+  return ok(reports);
+}
+
+/** The error continues "Fleet NAME ". */
+function readReport(entry: unknown): Result<FleetReport, string> {
+  if (typeof entry !== "object" || entry === null || Array.isArray(entry))
+    return err("must be an object with the fields name, resources, and max or machines");
+  const fields = Object.entries(entry).filter(([, value]) => value !== undefined && value !== null);
+  const rules = new Map(Object.entries(RULES));
+  for (const [field, value] of fields) {
+    const rule = rules.get(field);
+    if (rule === undefined) {
+      const meant = nearest(field, rules.keys());
+      return err(`has the unknown field '${field.slice(0, 64)}'${meant ? `; use '${meant}'` : ""}`);
+    }
+    if (!rule[0](value)) return err(`has an invalid '${field}'; use ${rule[1]}`);
+  }
+  // The rules have checked the type of each field.
+  const report = Object.fromEntries(fields) as Partial<FleetReport>;
+  const { name, resources, max, machines, min = 0, ready = 0 } = report;
+  if (name === undefined) return err("needs a 'name'");
+  if (resources === undefined) return err(`needs 'resources': ${RULES.resources[1]}`);
+  if ((max === undefined) === (machines === undefined))
+    return err("needs either 'max', to create machines, or 'machines', to switch them on and off");
+  const most = max ?? machines?.length ?? 0;
+  if (Math.max(min, ready) > most)
+    return err(`has a '${min > most ? "min" : "ready"}' above its number of machines, ${most}`);
+  return ok({ ...report, name, resources });
+}
