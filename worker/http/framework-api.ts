@@ -11,6 +11,7 @@ import { addEndpoint, byEndpoint, type Guard } from "./router.ts";
 import { mesosCallRoutes } from "./routes/call-endpoints.ts";
 import { callRoutes } from "./routes/calls.ts";
 import { documentRoutes } from "./routes/documents.ts";
+import { fleetRoutes } from "./routes/fleets.ts";
 import { listRoutes } from "./routes/lists.ts";
 import { operatorRoute } from "./routes/master-api.ts";
 import { secretRoutes } from "./routes/secrets.ts";
@@ -18,7 +19,7 @@ import { targetOf } from "./target.ts";
 
 export type MasterApi = (request: Request, caller: Visitor) => Response | Promise<Response>;
 
-/** Serves the operator API, the endpoints that stand for calls, the lists, roles and secrets. */
+/** Serves the operator API, the endpoints that stand for calls, lists, roles, fleets and secrets. */
 export function masterApiOf(cluster: Cluster): MasterApi {
   const app = new Hono<EdgeEnv>({ getPath: ({ url }) => targetOf(url).path });
   const callers = new WeakMap<Request, Visitor>();
@@ -32,7 +33,12 @@ export function masterApiOf(cluster: Cluster): MasterApi {
   app.all("/roles", guard(documentRoutes["/roles/*"]));
   const rows = {
     ...mesosCallRoutes,
-    ...byEndpoint({ ...callRoutes, ...listRoutes, "GET /secrets": secretRoutes["GET /secrets"] }),
+    ...byEndpoint({
+      ...callRoutes,
+      ...listRoutes,
+      "GET /fleets": fleetRoutes["GET /fleets"],
+      "GET /secrets": secretRoutes["GET /secrets"],
+    }),
   };
   for (const [key, endpoint] of Object.entries<Endpoint>(masterEndpoints)) {
     const paths = rows[key];

@@ -1,19 +1,14 @@
 import { expect, test } from "vitest";
-import { app } from "../api/shell.ts";
+import { app, WITH_VOLUME } from "../api/shell.ts";
 import { CLOUD, openFleets } from "./cluster.ts";
 
 const ONE_CPU = { resources: "cpus:1;mem:4096;disk:1000;ports:[31000-31009]" };
 const sizes = (demand) => demand.map(({ resources, count }) => `${count} x ${resources.cpus}`);
 
-async function open(options = {}) {
-  const opened = await openFleets(options);
-  await opened.cluster.plane.wake();
-  await opened.sync(CLOUD);
-  return opened;
-}
+const open = (options = {}) => openFleets([CLOUD], options);
 
 test("without a fleet, no REQUEST has demand", async () => {
-  const { cluster, submit, requests } = await openFleets({ agents: [ONE_CPU] });
+  const { cluster, submit, requests } = await openFleets([], { agents: [ONE_CPU] });
   await submit({ instances: 5 });
   await cluster.advance(20_000);
   expect(requests.length).toBeGreaterThan(0);
@@ -101,4 +96,27 @@ test("services report all their instances, but not those that run on every agent
   await send("POST", "/services?anyway=true", [...many, apart, daemon]);
   await cluster.advance(10_000);
   expect(sizes(demandOf("services")).sort()).toEqual(["140 x 1", "3 x 1"]);
+});
+
+test("a resting framework reports its work when the first fleet appears, until the last goes", async () => {
+  const { cluster, submit, sync, send, demandOf } = await openFleets([]);
+  await submit({});
+  await cluster.advance(60_000);
+  await sync([{ ...CLOUD, resources: "cpus:0.5;mem:1000" }]);
+  await cluster.settle();
+  expect(sizes(demandOf("runs"))).toEqual(["1 x 1"]);
+  await send("DELETE", "/fleets/cloud");
+  await cluster.advance(600_000);
+  expect(demandOf("runs")).toEqual([]);
+});
+
+test("a claim asks for the ability to keep volumes only while a fleet exists", async () => {
+  const { cluster, send, sync, requests } = await openFleets([]);
+  await send("POST", "/services?anyway=true", app("/db", { role: "db", ...WITH_VOLUME }));
+  await cluster.advance(5_000);
+  expect(requests.at(-1).claims[0].abilities).not.toContain("volumes");
+  await sync([CLOUD]);
+  await cluster.advance(5_000);
+  const { claims, demand } = requests.at(-1);
+  for (const [{ abilities }] of [claims, demand]) expect(abilities).toContain("volumes");
 });

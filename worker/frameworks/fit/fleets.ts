@@ -25,7 +25,7 @@ export async function readFleets(
     return (await operator.fleets.list()).fleets;
   } catch (error) {
     // An older master has no fleets.
-    if (!hasFleets && SchedulerError.is(error)) return [];
+    if (!hasFleets && SchedulerError.is(error) && error.status === 404) return [];
     throw error;
   }
 }
