@@ -191,3 +191,15 @@ test("an issuer's rules hold for the cluster that was called, unless they name o
   await user.json("issuer delete ci");
   expect(await user.json("issuer list")).toEqual([]);
 });
+
+test("a fleet token logs in until it is revoked, although it may read nothing", async () => {
+  const user = await User.admin();
+  const { token } = await user.json("token create --kind fleet");
+  const options = { env: { RIMROCK_TOKEN: token } };
+  const login = `login ${SITE} --context runner`;
+  expect(await user.refusal("agent list", options)).toContain("Permission denied");
+  const revoked = await user.json("token create --kind fleet");
+  await user.json(`token revoke ${revoked.id}`);
+  expect(await user.refusal(login, { env: { RIMROCK_TOKEN: revoked.token } })).toContain("revoked");
+  expect((await user.run(login, options)).out).toContain("as fleet-runner (fleet)");
+});

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { Keys } from "../../../worker/auth/keys.ts";
-import { signAdminToken } from "../../../worker/auth/tokens.ts";
+import { peekClaims, signAdminToken } from "../../../worker/auth/tokens.ts";
 import type * as rimrock from "../../../worker/protocol/rimrock/operator.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import { Secret } from "../../../worker/std/secret.ts";
@@ -31,7 +31,7 @@ import {
   writeSession,
 } from "../toolkit/connection/contexts.ts";
 import { signOff, signOnInBrowser } from "../toolkit/connection/sign-on.ts";
-import { connect, givenHeaders, givenLogin } from "../toolkit/connection/target.ts";
+import { connect, givenHeaders, givenLogin, readToken } from "../toolkit/connection/target.ts";
 import { defineList } from "../toolkit/list/list-command.ts";
 import { printListing } from "../toolkit/list/listing.ts";
 import { readHidden } from "../toolkit/terminal/hidden-input.ts";
@@ -111,6 +111,8 @@ With --root-secret, this command signs an administrator's token from the deploym
     const target = { url, ...given, headers, ca };
     const { operator } = connect(target, context.openTransport);
     const caller = await operator.whoami().catch((error: unknown) => {
+      const runner = fleetRunner(given, error);
+      if (runner) return runner;
       if (!isRoot || !SchedulerError.is(error, "UNAUTHENTICATED")) throw error;
       return fail(`this is not a root secret of ${url}, or this computer's clock is wrong`);
     });
@@ -143,6 +145,14 @@ With --root-secret, this command signs an administrator's token from the deploym
     return printDone(context, printable(sentence), { context: name, url, ...caller });
   },
 });
+
+/** A fleet token may not even ask who it is. The master denies that only to a valid token. */
+function fleetRunner(given: Login | undefined, error: unknown): rimrock.Caller | undefined {
+  if (!SchedulerError.is(error) || error.serverCode !== "NOT_AUTHORIZED") return undefined;
+  const token = given?.tokenFile ? readToken(given.tokenFile) : given?.token;
+  const claims = peekClaims(new Secret(token ?? ""));
+  return claims?.kind === "fleet" ? { kind: "fleet", principal: claims.sub } : undefined;
+}
 
 /** No message quotes the operand, which may be a token typed in the wrong place. */
 function loginUrl(context: CommandContext): string {
