@@ -19,7 +19,7 @@ import { targetOf } from "./target.ts";
 
 export type MasterApi = (request: Request, caller: Visitor) => Response | Promise<Response>;
 
-/** Serves the operator API, the endpoints that stand for calls, lists, roles, fleets and secrets. */
+/** Serves the operator API, the endpoints for calls, and the lists, roles, fleets and secrets. */
 export function masterApiOf(cluster: Cluster): MasterApi {
   const app = new Hono<EdgeEnv>({ getPath: ({ url }) => targetOf(url).path });
   const callers = new WeakMap<Request, Visitor>();

@@ -128,7 +128,7 @@ export class FitCheck {
     );
   }
 
-  /** A message, if the instances would not fit even with nothing else running, and all fleets on. */
+  /** A message, if the instances would not fit with nothing else running, and all fleets on. */
   overCapacity(needs: Needs, instances: number, { servesAgent }: Kind = {}): string | undefined {
     const wish = { needs, instances, servesAgent, areTotals: true };
     const { sentence } = this.#capacity(this.#empty, wish);

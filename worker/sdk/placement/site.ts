@@ -13,7 +13,7 @@ export interface Site {
   readonly ip?: string;
   readonly region?: string;
   readonly zone?: string;
-  /** Set if an offer said that a fleet stops its machine: by deleting it, or by switching it off. */
+  /** Set if an offer said that a fleet stops its machine, by deleting it or switching it off. */
   readonly fleetKind?: "TEMPORARY" | "PERMANENT";
   /** Attribute values as strings, such as `2.5`, `[1-3,5-7]` or `{a,b}`. */
   readonly attributes: Readonly<Record<string, string>>;
