@@ -58,7 +58,9 @@ export function adoptAgents(turn: Turn): void {
     if (!named || (rival && (rival.id === agent.id || awaySinceMs(rival) === undefined))) continue;
     const machine = bind(turn, named, agent);
     const bound = machine && agentOf(state, machine);
-    if (machine && isKnown(bound) && awaySinceMs(bound) === undefined) wake(turn, machine, bound);
+    if (!machine || !isKnown(bound) || awaySinceMs(bound) !== undefined) continue;
+    // An agent that a fleet has just switched off may still seem connected.
+    if (machine.phase.state !== "OFF" || !isDrainedByFleet(bound)) wake(turn, machine, bound);
   }
 }
 

@@ -145,7 +145,11 @@ export function removeMachine(turn: Turn, machine: FleetMachineRow): void {
   tables.fleet.put({ ...fleet, usedMs: fleet.usedMs + usedMsOf(machine, turn.nowMs) });
   tables.fleetMachine.delete(keyOf.fleetMachine(machine));
   const agent = agentOf(turn.state, machine);
-  if (agent !== undefined) releaseAgent(turn, agent);
+  if (agent === undefined) return;
+  // After a power cut, an agent seems connected for a while, and must not get work.
+  if (machine.phase.state === "OFF" && isDrainedByFleet(agent))
+    tables.agent.put({ ...agent, fleet: undefined });
+  else releaseAgent(turn, agent);
 }
 
 /** It is an ordinary agent again. If its machine is off, it stays drained until it registers. */
