@@ -62,7 +62,7 @@ export async function checkFleet(fleet: Fleet, options: CheckOptions): Promise<C
   else {
     // The pause keeps the earlier definition from causing start orders that nobody executes.
     await operator.fleets.pause(name);
-    await operator.fleets.sync([before.spec]);
+    await operator.fleets.sync([{ ...before.spec, listed: [] }]);
     await operator.fleets.resume(name);
   }
   const outcome = defined(trial.outcome, "the trial ends with an outcome");
@@ -96,6 +96,12 @@ async function requireUnused(
     known?.machines.find(({ state }) => state !== "OFF")?.name ??
     machines.find((machine) => names.some((each) => firstLabel(each) === firstLabel(machine)));
   if (on) fail(`machine ${on} is on; a check needs all machines of fleet ${name} to be off`);
+  for (const machine of machines) {
+    const text = firstLabel(machine);
+    const { agents } = await options.operator.records.search("agents", { text, state: ["ACTIVE"] });
+    if (agents.some(({ hostname }) => firstLabel(hostname) === text))
+      fail(`the command list does not print ${machine}, although its agent is connected`);
+  }
 }
 
 function firstLabel(hostname: string): string {
@@ -163,7 +169,7 @@ class Trial {
     const resources = parseResourcesText(this.#fleet.spec.resources);
     assert(resources.ok, "the master has accepted the resources");
     const declared = Object.fromEntries(
-      Array.from(quantitiesOf(resources.value), ([kind, amount]) => [kind, amount / 1_000]),
+      Object.entries(quantitiesOf(resources.value)).map(([kind, amount]) => [kind, amount / 1_000]),
     );
     const lacking = Object.keys(declared).filter(
       (kind) => (actual[kind] ?? 0) < (declared[kind] ?? 0),

@@ -104,7 +104,7 @@ export class Provider {
 
   #enqueue(verb: Verb, order: StartOrder): void {
     const known = this.#unsettled.get(order.name);
-    const machine = known ?? { isListed: this.#listing?.names.has(order.name) ?? false };
+    const machine = known ?? { isListed: this.#listing?.names.has(order.name) ?? true };
     this.#unsettled.set(order.name, machine);
     if (verb === "start") machine.isListed = true;
     // A stop is repeated only after a listing. Otherwise, with a slow `list`, each listing would be

@@ -143,6 +143,13 @@ test("a listing from before a stop does not show the machine as gone", async () 
   expect((await bench.pass(10)).listed).toEqual([]);
 });
 
+test("a machine that is stopped before the first listing is listed until a later one", async () => {
+  const bench = new Bench();
+  Object.assign(bench.seconds, { list: 8, stop: 20 });
+  bench.toStop = ["a"];
+  expect((await bench.serve().pass(16)).listed).toEqual(["a"]);
+});
+
 test("a stopped machine becomes unlisted although the list is slower than the calls", async () => {
   const bench = new Bench();
   bench.exists.add("a");
