@@ -18,6 +18,7 @@ const lineOf = ({ step, status }: Outcome): string => `${step.name} ${status}`;
 const ACTIONS: Readonly<Record<string, readonly string[]>> = {
   "an agent": ["READ_ENDPOINTS"],
   "a join token": ["JOIN"],
+  "a fleet's runner": ["SYNC_FLEETS"],
   "a framework of another principal": ["GET_ENDPOINT_WITH_PATH", "READ_ENDPOINTS"],
   "an operator whom the access lists deny everything": ["GET_ENDPOINT_WITH_PATH", "READ_ENDPOINTS"],
   "a viewer": [

@@ -51,6 +51,10 @@ export const callers = {
     credential: async (lab) => lab.tokens.join,
     may: ({ step }) => step.name === "POST /agent-link/v1/join",
   },
+  "a fleet's runner": {
+    credential: (lab) => lab.token("fleet", "runner"),
+    may: ({ step }) => step.name === "POST /fleets/sync",
+  },
   "a framework of another principal": {
     credential: (lab) => lab.token("framework", "other", ["other"]),
     may: isBlindRead,

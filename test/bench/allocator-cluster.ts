@@ -63,10 +63,17 @@ export class BenchCluster {
     this.apply({ type: "OWN_CALL", call: { type: "SET_POLICY", set_policy: POLICY_WITH_OPTIONS } });
   }
 
-  apply(input: Input): void {
+  apply(input: Input, { defersAllocation = false } = {}): void {
     const turn = ++this.#turn;
     const { state, nowMs } = this;
-    const { effects } = step(state, { turn, nowMs, seed: turn, principal: {}, input });
+    const { effects } = step(state, {
+      turn,
+      nowMs,
+      seed: turn,
+      principal: {},
+      input,
+      defersAllocation,
+    });
     // These frameworks read at once.
     for (const effect of effects) {
       if (effect.type === "AWAIT_READER") this.state.outflow.taken(effect.streamId);
@@ -161,7 +168,7 @@ function subscription(n: number, role: string, spare?: true): Input {
   return { type: "SUBSCRIBE", streamId, call: { type: "SUBSCRIBE", subscribe } };
 }
 
-function registration(n: number, pieces: number, spare?: true): Input {
+export function registration(n: number, pieces: number, spare?: true): Input {
   const scalar = (name: string, value: number): mesos.Resource => ({
     name,
     type: "SCALAR",

@@ -29,6 +29,8 @@ import {
   median,
   numberText,
 } from "./figure.ts";
+import { fleetDays } from "./fleets/days.ts";
+import { fleetPlanning } from "./fleets/planning.ts";
 import { historyEvents } from "./history/events.ts";
 import { historyOutbox } from "./history/outbox.ts";
 import { historyReads } from "./history/reads.ts";
@@ -112,6 +114,8 @@ const benchmarks: readonly Benchmark[] = [
   simulatedGangs,
   realGangs,
   spareCpus,
+  fleetDays,
+  fleetPlanning,
   paperSharing,
   paperLocality,
   paperOverhead,

@@ -283,6 +283,13 @@ async function administration(checker: OpenApiChecker) {
   await Promise.all([hooks.list(), hooks.get("h")]);
   await hooks.enable("h", { skip: true });
   await hooks.remove("h");
+  await operator.fleets.sync([
+    { name: "f", resources: "cpus:1;mem:64", max: 1, min: 1, discardOutput: true, listed: [] },
+  ]);
+  await operator.fleets.pause("f");
+  await operator.fleets.list();
+  await operator.fleets.resume("f");
+  await operator.fleets.remove("f");
   await clusters.create({ name: "blue" });
   await clusters.setHosts("blue", ["blue.example"]);
   await clusters.list();

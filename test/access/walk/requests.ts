@@ -276,6 +276,11 @@ function accessRequests({ site }: Lab): Requests {
       get(),
       get("/h"),
     ],
+    "/fleets": [get()],
+    "/fleets/sync": [post({ fleets: [{ name: "1", resources: "cpus:1;mem:1", max: 1 }] })],
+    "/fleets/1/pause": [post({})],
+    "/fleets/1/resume": [post({})],
+    "/fleets/1": [remove("")],
     "/clusters": [
       get(),
       post({ name: "new" }),

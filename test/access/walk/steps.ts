@@ -77,7 +77,10 @@ function endpointSteps(lab: Lab): readonly Step[] {
   const unwalked = new Set(Object.keys(rimrockCalls).filter((type) => type !== "UNKNOWN"));
   const steps = Object.entries<Endpoint>(masterEndpoints).flatMap(([key, endpoint]) => {
     if ("api" in endpoint) return [];
-    const path = key.replace("/*", "").replace(":relay", "relay-1").replace(":id", "1");
+    const path = key
+      .replace("/*", "")
+      .replace(":relay", "relay-1")
+      .replace(/:id|:name/, "1");
     const all = defined(requests[path], `${path} has a request`);
     const methods = "methods" in endpoint ? Object.values(endpoint.methods) : [];
     const calls = "calls" in endpoint ? endpoint.calls : methods;

@@ -1,4 +1,5 @@
 /** For each kind of problem: how it comes about, and what ends it. */
+
 import { randomBytes } from "node:crypto";
 import { gzipSync } from "node:zlib";
 import { vi } from "vitest";
@@ -12,6 +13,7 @@ import { digestOf } from "../../support/image-registry.ts";
 import { machine } from "../api/project.ts";
 import { app } from "../api/shell.ts";
 import { exported, importInto } from "../support/backup.ts";
+import { FLEET_SCENARIOS } from "./fleet-scenarios.ts";
 import { db, on, web } from "./shop.ts";
 
 const DAY_S = 86_400;
@@ -456,6 +458,7 @@ export const SCENARIOS = {
   "master.limit": {
     inflict: (it) => it.nearLimit({ item: "rows_written", percent: 91 }),
   },
+  ...FLEET_SCENARIOS,
   "hook.disabled": {
     async inflict(it) {
       const { id, token } = await it.cluster.site.token({ kind: "operator", principal: "ops" });

@@ -45,6 +45,8 @@ export class TestAgent {
   ignoresGauges = false;
   /** Undefined: an agent of an earlier release, which keeps none. */
   volumeRecords = [];
+  /** Sent with the next registration. */
+  moreFeatures: string[] = [];
   #site: AgentSite;
   readonly #info: mesos.AgentInfo;
   readonly #unsent = new Set<TestTask>();
@@ -97,6 +99,11 @@ export class TestAgent {
   stop(): void {
     this.#reportStanding({ number: ++this.#number, leaves: true });
     this.disconnect();
+  }
+
+  /** Reports that the output of all tasks up to this command is in the bucket. */
+  reportUploads(uploaded_after = this.#acknowledged): void {
+    this.#reportStanding({ number: ++this.#number, uploaded_after });
   }
 
   #reportStanding(standing: link.Standing): void {
@@ -224,6 +231,7 @@ export class TestAgent {
       runs_projects: !this.limits?.lacks_projects,
       features: [
         "spare_cpus",
+        ...this.moreFeatures,
         ...(this.limits?.lacks_seeding ? [] : ["seeds_once", "volume_attributes", "former_names"]),
       ],
       limits: this.limits,

@@ -165,6 +165,13 @@ export class ScriptedCluster {
   }
 
   async addAgent(spec: AgentSpec = {}): Promise<TestAgent> {
+    const agent = this.startAgent(spec);
+    await this.settle();
+    return agent;
+  }
+
+  /** It registers when time next passes. */
+  startAgent(spec: AgentSpec): TestAgent {
     const number = this.agents.length + 1;
     const resources = parseResourcesText(
       spec.resources ?? "cpus:8;mem:16384;disk:100000;ports:[31000-32000]",
@@ -185,7 +192,6 @@ export class ScriptedCluster {
         }),
     });
     this.agents.push(agent);
-    await this.settle();
     return agent;
   }
 

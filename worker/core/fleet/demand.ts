@@ -16,6 +16,9 @@ import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Room } from "./rooms.ts";
 
+/** How often a framework reports a demand that changes. */
+const REPORT_MS = 5_000;
+
 /** Largest first. The claims of a framework that reports no demand stand for it. */
 export function waitingWork(state: MasterState): DemandRow[] {
   const { tables } = state;
@@ -88,8 +91,10 @@ export class Work {
     const { launches = [], createdMs } = this.row;
     const recent = launches.filter(([atMs]) => this.#nowMs - atMs < PACE_WINDOW_MS);
     const launched = recent.reduce((sum, [, count]) => sum + count, 0);
-    const windowMs = Math.max(1, Math.min(PACE_WINDOW_MS, this.#nowMs - createdMs));
-    return Math.floor((launched * durationMs) / windowMs);
+    // The launches since the last report are not known yet, and the count still includes them.
+    const knownMs = Math.max(recent.at(-1)?.[0] ?? 0, this.#nowMs - REPORT_MS);
+    const windowMs = Math.max(REPORT_MS, Math.min(PACE_WINDOW_MS, knownMs - createdMs));
+    return Math.floor((launched * (durationMs + this.#nowMs - knownMs)) / windowMs);
   }
 
   ignores(fleet: FleetRow | undefined): boolean {

@@ -1,0 +1,238 @@
+/** When machines stop, and what happens when their commands or their provider fail. */
+import { expect, test } from "vitest";
+import { open } from "./open.ts";
+import { CLOUD, RACK, SIZE } from "./site.ts";
+
+const FIXED = { agents: { fixed: SIZE } };
+const DAEMON = {
+  id: "/metrics",
+  cmd: "collect",
+  cpus: 0.5,
+  mem: 64,
+  rimrock: { everyAgent: true },
+};
+const failing = (wanted: string, outcome = { acts: false, fails: true }) => ({
+  outcome: (verb: string, fleet: string) => (`${verb} ${fleet}` === wanted ? outcome : {}),
+});
+
+test("a rack machine is switched off and on again, keeps its ID, and sends no alert", async () => {
+  const site = await open([RACK], { agents: { n1: SIZE, n2: SIZE } });
+  for (const name of ["n1", "n2"]) site.periods.push({ fleet: "rack", name, fromMs: 0 });
+  const { id } = site.cluster.agent("n1");
+  await site.cluster.advance("8min");
+  expect([site.on(), await site.whys()]).toEqual([[], ["not needed", "not needed"]]);
+  await expect(site.cluster.cli("agent reactivate n1")).rejects.toThrow(/raise the fleet's 'min'/);
+  for (let round = 0; round < 3; round++) {
+    const run = await site.submit(30);
+    await site.cluster.advance("10min");
+    expect([await site.stateOf(run), site.on()]).toEqual(["FINISHED", []]);
+  }
+  expect([site.cluster.agent("n1").id, site.starts(), await site.alerts()]).toEqual([id, 3, []]);
+});
+
+test.each(["drain", "deactivate"])("a machine is not woken after a person's %s", async (verb) => {
+  const site = await open([RACK]);
+  await site.submit(30, { cpus: 4, instances: 2 });
+  await site.cluster.advance("10min");
+  await site.cluster.cli(`agent ${verb} n1${verb === "drain" ? " -y" : ""}`);
+  await site.submit(300, { cpus: 4, instances: 2 });
+  await site.cluster.advance("3min");
+  expect(site.on()).toEqual(["n2"]);
+  expect((await site.whys())[0]).toBe("an operator has taken it out of service");
+});
+
+test("a daemon runs on a new machine, keeps none on, and sends no alert", async () => {
+  const site = await open([CLOUD]);
+  await site.cluster.apply(DAEMON);
+  await site.cluster.advance("2min");
+  expect(site.starts()).toBe(0);
+  await site.submit(100, { instances: 4 });
+  await site.cluster.advance("100s");
+  // The daemon leaves room for three tasks on each machine.
+  expect([site.starts(), site.running().length]).toEqual([2, 6]);
+  await site.cluster.advance("15min");
+  expect([site.on(), await site.alerts()]).toEqual([[], []]);
+});
+
+test("a rack machine with a volume stays on", async () => {
+  const site = await open([CLOUD, RACK]);
+  const volumes = [{ name: "data", size: 10 }];
+  await site.cluster.apply({ id: "/db", cmd: "db", cpus: 1, mem: 64, volumes });
+  await site.cluster.advance("3min");
+  await site.cluster.cli("service scale /db 0");
+  await site.cluster.advance("20min");
+  expect([site.on(), (await site.whys())[0]]).toEqual([["n1"], "has volumes"]);
+});
+
+test("a service moves without a gap once it fits on a machine that stays", async () => {
+  const site = await open([CLOUD], FIXED);
+  await site.submit(900, { cpus: 4 });
+  await site.cluster.advance("5s");
+  await site.cluster.apply({ id: "/web", cmd: "serve", cpus: 2, mem: 64 });
+  await site.cluster.advance("14min");
+  expect([await site.whys(), site.cluster.ran().length]).toEqual([["runs 1 service instance"], 2]);
+  await site.cluster.advance("6min");
+  const [, old, moved] = site.cluster.ran();
+  expect([site.on(), moved.agent, moved.startedMs <= old.endedMs]).toEqual([[], "fixed", true]);
+  expect([site.starts(), await site.alerts()]).toEqual([1, []]);
+});
+
+test("a service that the master wrongly expects to fit elsewhere stays, and buys nothing", async () => {
+  const site = await open([CLOUD], FIXED);
+  const constraints = [["fleet", "LIKE", "cloud"]];
+  await site.cluster.apply({ id: "/web", cmd: "serve", cpus: 2, mem: 64, constraints });
+  await site.cluster.advance("130min");
+  expect([site.starts(), site.cluster.ran().length, site.running().length]).toEqual([1, 1, 1]);
+  expect(await site.alerts()).toEqual([]);
+});
+
+test("a service's two instances stay on two machines", async () => {
+  const site = await open([CLOUD]);
+  await site.submit(200, { cpus: 2, mem: 5_000, instances: 2 });
+  await site.cluster.advance("2min");
+  await site.cluster.apply({ id: "/web", cmd: "serve", instances: 2, cpus: 1, mem: 64 });
+  await site.cluster.advance("30min");
+  expect(new Set(site.running().map(({ agent }) => agent)).size).toBe(2);
+});
+
+test("a machine that its provider takes back costs no retry, and sends no alert", async () => {
+  const site = await open([CLOUD]);
+  const run = await site.submit(300, { retries: 0 });
+  await site.cluster.advance("2min");
+  site.switchOff(site.on()[0]);
+  await site.cluster.advance("15min");
+  expect([await site.stateOf(run), site.starts(), site.on()]).toEqual(["FINISHED", 2, []]);
+  expect(await site.alerts()).toEqual([]);
+});
+
+test("a machine that is cut off but listed keeps its task, and sends an alert", async () => {
+  const site = await open([CLOUD]);
+  await site.submit(3_600, { retries: 0 });
+  await site.cluster.advance("2min");
+  const [name] = site.on();
+  site.cluster.agent(name).cut("30min");
+  await site.cluster.advance("29min");
+  expect(site.running(name)).toHaveLength(1);
+  expect(await site.alerts()).toContain("fleet.failing fleet.unreachable");
+  await site.cluster.advance("3min");
+  expect(await site.alerts()).toContain("fleet.resolved fleet.unreachable");
+});
+
+test("an empty list stops no machine whose agent is connected, and sends an alert", async () => {
+  const site = await open([CLOUD]);
+  await site.submit(900);
+  await site.cluster.advance("2min");
+  site.behavior.lagMs = () => 86_400_000;
+  await site.cluster.advance("10min");
+  expect([site.running().length, await site.alerts()]).toEqual([
+    1,
+    ["fleet.failing fleet.list_failing"],
+  ]);
+});
+
+test("machines that never join are stopped, and retried one at a time with growing pauses", async () => {
+  const site = await open([{ ...CLOUD, startSeconds: 120 }], { bootMs: () => Infinity });
+  await site.submit(100, { cpus: 4, instances: 4 });
+  await site.cluster.advance("30min");
+  expect([site.starts(), await site.alerts()]).toEqual([8, ["fleet.failing fleet.not_joining"]]);
+  site.behavior.bootMs = () => 30_000;
+  await site.cluster.advance("30min");
+  expect([site.cluster.ran().length, site.on()]).toEqual([4, []]);
+  expect((await site.alerts()).at(-1)).toBe("fleet.resolved fleet.not_joining");
+});
+
+test("a later fleet takes over from one whose starts fail", async () => {
+  const site = await open([CLOUD, { ...CLOUD, name: "dear" }], failing("start cloud"));
+  await site.submit(900, { cpus: 4, instances: 3 });
+  await site.cluster.advance("2min");
+  expect([site.running().length, site.on("dear").length]).toEqual([3, 3]);
+  expect(await site.alerts()).toEqual(["fleet.failing fleet.start_failing"]);
+});
+
+test("a rack skips only the machine whose start has failed", async () => {
+  const outcomes = [{ acts: false, fails: true }];
+  const site = await open([RACK], {
+    outcome: (verb) => (verb === "start" && outcomes.pop()) || {},
+  });
+  await site.submit(900);
+  await site.cluster.advance("100s");
+  expect(site.running().map(({ agent }) => agent)).toEqual(["n2"]);
+});
+
+test("a start that fails after it has created its machine leaks nothing", async () => {
+  const site = await open([CLOUD], failing("start cloud", { acts: true, fails: true }));
+  const run = await site.submit(100);
+  await site.cluster.advance("30s");
+  await site.cluster.wait(site.operator.runs.kill(run.id));
+  await site.cluster.advance("3min");
+  expect([site.starts(), site.on()]).toEqual([1, []]);
+});
+
+test("a machine that cannot be stopped counts toward the maximum, and sends an alert", async () => {
+  const site = await open([{ ...CLOUD, max: 1 }], failing("stop cloud"));
+  await site.submit(10);
+  await site.cluster.advance("8min");
+  const run = await site.submit(10);
+  await site.cluster.advance("12min");
+  expect([site.starts(), await site.alerts()]).toEqual([1, ["fleet.failing fleet.stop_failing"]]);
+  site.behavior.outcome = () => ({});
+  await site.cluster.advance("3min");
+  expect(await site.stateOf(run)).toBe("FINISHED");
+});
+
+test("a stray with the fleet's prefix is stopped, and one with a working agent is adopted", async () => {
+  const site = await open([CLOUD]);
+  await site.submit(10);
+  await site.cluster.advance("10min");
+  const prefix = site.periods[0].name.replace(/-\w+$/, "");
+  site.cluster.addAgent(`${prefix}-busy`);
+  await site.submit(600);
+  await site.cluster.advance("1s");
+  for (const name of [`${prefix}-busy`, `${prefix}-idle`, "cloud-0ther000-1"])
+    site.periods.push({ fleet: "cloud", name, fromMs: 0 });
+  await site.cluster.advance("1min");
+  expect(site.on()).toEqual([`${prefix}-busy`, "cloud-0ther000-1"]);
+  await site.cluster.advance("20min");
+  expect(site.on()).toEqual(["cloud-0ther000-1"]);
+});
+
+test("a machine whose agent has another name is not switched off under its task", async () => {
+  const site = await open([{ ...RACK, machines: ["bmc1"] }], { bootMs: () => Infinity });
+  await site.submit(3_600);
+  await site.cluster.advance("1min");
+  site.cluster.addAgent("node1");
+  await site.cluster.advance("20min");
+  expect([site.on(), await site.alerts()]).toEqual([["bmc1"], ["fleet.failing fleet.not_joining"]]);
+});
+
+test("a silent runner sends an alert only while it matters", async () => {
+  const site = await open([CLOUD]);
+  site.runner.restart("20min");
+  await site.cluster.advance("10min");
+  expect(await site.alerts()).toEqual([]);
+  await site.submit(10);
+  await site.cluster.advance("4min");
+  expect(await site.reasons()).toBe("Fleet cloud has a runner that is silent.");
+  await site.cluster.advance("8min");
+  site.runner.restart("1h");
+  await site.cluster.advance("5min");
+  expect(await site.alerts()).toEqual(
+    ["failing", "resolved", "failing"].map((verb) => `fleet.${verb} fleet.silent`),
+  );
+});
+
+test("a lower maximum and a deletion end machines after their tasks, beside an endless queue", async () => {
+  const site = await open([{ ...CLOUD, max: 3 }], FIXED);
+  await site.submit(100, { instances: 1_000 });
+  await site.cluster.advance("3min");
+  site.edit([{ ...CLOUD, max: 2 }]);
+  await site.cluster.advance("4min");
+  expect(site.on()).toHaveLength(2);
+  await site.cluster.wait(site.operator.fleets.remove("cloud"));
+  await site.cluster.advance("4min");
+  expect([site.on(), (await site.list())[0].state]).toEqual([[], "DELETING"]);
+  site.edit([]);
+  await site.cluster.advance("2min");
+  expect([await site.list(), site.starts(), await site.alerts()]).toEqual([[], 3, []]);
+  expect(site.cluster.ran().filter(({ state }) => state === "killed")).toEqual([]);
+});
