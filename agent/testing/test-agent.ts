@@ -56,6 +56,8 @@ export interface TestAgent {
   kill(downtime?: Duration): void;
   /** Starts the agent now if it is down, and otherwise replaces its process. */
   restart(): void;
+  /** Keeps its output from the bucket for this time, so that a fleet cannot stop its machine. */
+  delayUploads(duration: Duration): void;
   /**
    * Starts to move its work elsewhere, as `rimrock agent drain` does. With `duration`, it is
    * reactivated after that time, or by `quiet`.
@@ -186,6 +188,10 @@ export class SimulatedAgent extends MemoryAgent {
       },
       kill: (downtime) => act(() => this.losePower(ms("The argument of kill()", downtime))),
       restart: () => act(() => this.restart("restarts", 0)),
+      delayUploads: (duration) => {
+        const delayMs = durationMs("The argument of delayUploads()", duration);
+        this.machine.uploadsUntilMs = context.world.clock.nowMs + delayMs;
+      },
       drain: async (options = {}) => {
         checkFields("The argument of drain()", options, ["deadline", "duration"]);
         const forMs = ms('"duration" in drain()', options.duration);

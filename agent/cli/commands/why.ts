@@ -8,6 +8,7 @@ import {
   oneOperand,
   type Terminal,
 } from "../toolkit/command.ts";
+import { hasFleets } from "../toolkit/lookup/known-fleets.ts";
 import { counted, paint, printable, span } from "../toolkit/terminal/print.ts";
 import { agentText, clientText, percent, reasonLines } from "../toolkit/terminal/reasons.ts";
 import { diagnose } from "./describe/diagnose.ts";
@@ -20,7 +21,9 @@ const RESOURCES = /^$|^\s*\[|[;=,]|^[^:]*:[^:]*$/;
 async function printWhy(question: rimrock.Why, context: CommandContext): Promise<number> {
   const answer = await context.operator.allocation.why(question);
   const { terminal, json } = context;
-  terminal.out(json ? `${JSON.stringify(plain(answer), null, 2)}\n` : whyText(answer, context));
+  terminal.out(
+    json ? `${JSON.stringify(plain(answer), null, 2)}\n` : await whyText(answer, context),
+  );
   return 0;
 }
 
@@ -30,7 +33,8 @@ function plain(answer: rimrock.WhyAnswer): unknown {
   return { standings: [], ...answer, groups };
 }
 
-function whyText(answer: rimrock.WhyAnswer, { terminal }: CommandContext): string {
+async function whyText(answer: rimrock.WhyAnswer, context: CommandContext): Promise<string> {
+  const { terminal, operator } = context;
   const dim = (text: string): string => paint(terminal, "dim", text);
   const lines: string[] = [];
   if (answer.agent !== undefined) lines.push(...agentLines(answer.agent), "");
@@ -46,15 +50,15 @@ function whyText(answer: rimrock.WhyAnswer, { terminal }: CommandContext): strin
   const more = answer.clients - Math.min(standings.length, STANDINGS_SHOWN);
   if (standings.length > 0 && more > 0) lines.push(`and ${formatCount(more, "more framework")}`);
   if (standings.length > 0) lines.push("");
-  lines.push(...groupLines(answer, terminal), ...(answer.fleets ?? []).map(printable));
+  if (answer.agents > 0) lines.push(...groupLines(answer, terminal));
+  else if (await hasFleets(operator)) lines.push("No machine is on. See: rimrock fleet list");
+  else lines.push('The cluster has no agents. Start "rimrock-agent" on a machine to add one.');
+  lines.push(...(answer.fleets ?? []).map(printable));
   return `${lines.join("\n")}\n`;
 }
 
 function groupLines(answer: rimrock.WhyAnswer, terminal: Terminal): string[] {
-  const { groups = [], agents, clients, clients_examined, fleets = [] } = answer;
-  if (agents === 0 && fleets.length > 0) return ["No machine is on."];
-  if (agents === 0)
-    return ['The cluster has no agents. Start "rimrock-agent" on a machine to add one.'];
+  const { groups = [], clients, clients_examined } = answer;
   if (clients === 0)
     return ["No framework (scheduler) is connected, so no resources are being offered."];
   const lines = reasonLines(groups, { terminal, namesClients: clients > 1 });

@@ -221,7 +221,9 @@ export class Machine {
     const { clock } = this.#world;
     const agent = this.#agent;
     clock.after(Math.max(this.uploadsUntilMs - clock.nowMs, 0), () => {
-      if (this.#agent === agent) agent?.submit({ type: "UPLOADS_FINISHED", command });
+      if (this.#agent !== agent) return;
+      if (this.uploadsUntilMs > clock.nowMs) this.#finishUploads(command);
+      else agent?.submit({ type: "UPLOADS_FINISHED", command });
     });
   }
 

@@ -26,7 +26,7 @@ import {
   namedAgent,
   uniqueIdAmong,
 } from "../../toolkit/lookup/known-agents.ts";
-import { knownFleets } from "../../toolkit/lookup/known-fleets.ts";
+import { hasFleets } from "../../toolkit/lookup/known-fleets.ts";
 import { shownName } from "../../toolkit/lookup/task-aliases.ts";
 import { allTasks, uniqueName } from "../../toolkit/tasks/task-place.ts";
 import {
@@ -100,9 +100,7 @@ or unable to start tasks).`,
 });
 
 async function noAgents({ operator, master: { url }, json }: CommandContext): Promise<string> {
-  // The list is complete without this hint.
-  const fleets = json ? [] : await knownFleets(operator).catch(() => []);
-  return fleets.length > 0
+  return !json && (await hasFleets(operator))
     ? "no machine is on; fleets start them when work waits. See: rimrock fleet list"
     : `no agent has joined ${url}; start one with: rimrock-agent --master ${url}`;
 }

@@ -13,3 +13,8 @@ export async function knownFleets(operator: Operator): Promise<readonly ListedFl
     throw error;
   }
 }
+
+/** For choosing a hint, which is not worth failing a command for. */
+export async function hasFleets(operator: Operator): Promise<boolean> {
+  return (await knownFleets(operator).catch(() => [])).length > 0;
+}

@@ -4,7 +4,7 @@ import { Power } from "lucide";
 import type { ListedFleet, ListedFleetMachine } from "../../../protocol/fleets.ts";
 import { sentenceOf } from "../../../protocol/records/problems.ts";
 import { attributesText } from "../../../sdk/views/agent.ts";
-import type { Mark } from "../../../sdk/views/states.ts";
+import { type Mark, stateCounts } from "../../../sdk/views/states.ts";
 import { formatAmounts, formatCount, formatNumber } from "../../../std/readable.ts";
 import { get, send } from "../../client/api.ts";
 import { agentLink } from "../../client/links.ts";
@@ -53,11 +53,14 @@ export function FleetsPage() {
     everyMs: POLL_MS,
   });
   const all = read.data?.fleets ?? [];
-  const on = formatCount(all.flatMap(running).length, "machine");
+  const on = all.flatMap(({ machines }) => machines).filter(({ state }) => state === "ON");
   return (
     <Page
       title="Fleets"
-      summary={all.length > 0 && `${formatCount(all.length, "fleet")}, ${on} on`}
+      summary={
+        all.length > 0 &&
+        `${formatCount(all.length, "fleet")}, ${formatCount(on.length, "machine")} on`
+      }
       command={["fleet", "list"]}
     >
       <Loaded
@@ -82,13 +85,17 @@ export function FleetsPage() {
   );
 }
 
-function running({ machines }: ListedFleet): readonly ListedFleetMachine[] {
-  return machines.filter(({ state }) => state !== "OFF");
+/** "2 on, 1 starting; at most 20". */
+function machinesText({ machines, spec: { max } }: ListedFleet): string {
+  const counts: Record<string, number> = {};
+  for (const { state } of machines) counts[state] = (counts[state] ?? 0) + 1;
+  const text = stateCounts(counts) || "none";
+  return max === undefined ? text : `${text}; at most ${formatNumber(max)}`;
 }
 
 function Fleet(fleet: ListedFleet) {
   const { spec, state, size, hours, problems, machines, last_sync } = fleet;
-  const { name, max = machines.length } = spec;
+  const { name } = spec;
   const now = useStore(session);
   const mayChange = now.state === "IN" && !ONLOOKERS.includes(now.caller?.kind ?? "");
   const verbs = { ACTIVE: [PAUSE], BACKING_OFF: [RESUME, PAUSE], PAUSED: [RESUME], DELETING: [] };
@@ -108,7 +115,7 @@ function Fleet(fleet: ListedFleet) {
       <Facts
         facts={{
           State: <State state={state} mark={MARKS[state]} />,
-          Machines: `${formatNumber(running(fleet).length)} of ${formatNumber(max)} on`,
+          Machines: machinesText(fleet),
           "Each machine": formatAmounts(size),
           Attributes: attributesText(fleet),
           Roles: spec.roles && (spec.roles.join(", ") || "none"),
