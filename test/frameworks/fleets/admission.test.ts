@@ -95,13 +95,18 @@ test("a parked agent counts once", async () => {
 
 test("pending work says what its fleet does for it", async () => {
   const { cluster, submit, send, sync, start } = await open(CLOUD);
-  const { id } = await submit({ cpus: 8 });
+  const [first, second] = [await submit({ cpus: 4 }), await submit({ cpus: 4 })];
   await send("POST", "/services", app("/web", { cpus: 8 }));
   await send("POST", "/jobs", { name: "work", cmd: "work", cpus: 8 });
   await send("POST", "/jobs/run?name=work");
   await cluster.advance(20_000);
   await sync();
-  for (const line of [`why run ${id}`, "service show /web", "job show work"])
+  for (const line of [
+    `why run ${first.id}`,
+    `runs show ${second.id}`,
+    "service show /web",
+    "job show work",
+  ])
     expect((await start(line).end()).out).toContain("Fleet cloud is starting 1 machine for it.");
 });
 

@@ -116,10 +116,13 @@ test("a service that finds no other machine is down", async () => {
 });
 
 test("a service on every agent is deployed, and not down, while all machines are off", async () => {
-  const { cluster, send, submit, serve, started, machines, announced, alerts } = await open();
+  const { cluster, send, submit, serve, start, started, machines, announced, alerts } =
+    await open();
   await send("POST", "/services", app("/logs", { rimrock: { everyAgent: true } }));
   await serve(900);
   expect([machines.size, announced]).toEqual([0, expect.arrayContaining(["service.deployed"])]);
+  expect((await start("status").end()).out).toContain("Nothing needs attention");
+  expect((await start("service show /logs").end()).out).toContain("is running");
   await submit({});
   await serve(60);
   expect(started.map(({ info }) => info.rimrock_terms?.every_agent)).toEqual([true, undefined]);

@@ -89,7 +89,9 @@ async function explainPending(visit: RunsVisit, run: RunRow): Promise<string | u
   if (over) return overLimitText(run.role, over);
   const explainer = new Explainer(visit);
   // Of the gangs of one size, only the first has a claim. Its reason holds for all of them.
-  const isBehind = run.gang && !state.session.claims.has(claimIdOf(run));
+  // So does what a claim says of fleets, which plan for all runs of its size.
+  const isBehind =
+    (run.gang || state.session.hasFleets) && !state.session.claims.has(claimIdOf(run));
   const line = isBehind ? [...entriesOf(visit, run.role)] : [];
   const entry = line.find((it) => it.run.id === run.id);
   const first =
@@ -106,7 +108,8 @@ async function claimsReason(
   run: RunRow,
   claim: ListedClaim,
 ): Promise<string> {
-  const isTelling = claim.status !== "IMPOSSIBLE" && claim.place !== undefined && !run.needs.spare;
+  const isTried = claim.place !== undefined || explainer.context.state().session.hasFleets;
+  const isTelling = claim.status !== "IMPOSSIBLE" && isTried && !run.needs.spare;
   const found = isTelling ? undefined : await whyPending(explainer, run);
   return withFirstLine(decidingLine(claim, found?.line), claim.reason);
 }

@@ -1,6 +1,7 @@
 /** The few small reads behind the web UI's overview and `rimrock status`. */
 
 import { UPLOAD_METRICS } from "../../protocol/blobs.ts";
+import { isBuiltIn } from "../../protocol/built-in-principal.ts";
 import { FLEETS_METRIC } from "../../protocol/fleets.ts";
 import { jobOf } from "../../protocol/jobs/framework.ts";
 import { FULL_DISKS_METRIC, LOST_FRAMEWORKS_METRIC } from "../../protocol/records/alerts.ts";
@@ -117,7 +118,7 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
     ...taskConcerns(ofOtherFrameworks(faulty, frameworks)),
     ...METRIC_CHECKS.flatMap((of) => of(metrics ?? {})),
     ...access,
-    ...(await Promise.all(frameworkConcerns(frameworks.frameworks, nowMs).map(explained))),
+    ...(await Promise.all(frameworkConcerns(watched(frameworks, metrics), nowMs).map(explained))),
     ...roleConcerns(roles.roles),
   ];
   const used = new Set(services?.agentIds);
@@ -159,6 +160,14 @@ async function surveyMachines(
 
 function codeOf(error: Error): string | undefined {
   return SchedulerError.is(error) ? error.serverCode : undefined;
+}
+
+/** Machines that are off make no offers, and claims show what a built-in framework waits for. */
+function watched(
+  { frameworks }: ListPage<"frameworks">,
+  metrics: Readonly<Record<string, number>> | undefined,
+): ListPage<"frameworks">["frameworks"] {
+  return metrics?.[FLEETS_METRIC] ? frameworks.filter((it) => !isBuiltIn(it)) : frameworks;
 }
 
 function ofOtherFrameworks(

@@ -242,7 +242,7 @@ export class Placer {
 
   #newCandidates(): Candidates<Lot> {
     const { needs, spread } = this.#wish;
-    return new Candidates([...this.#lots.values()], {
+    return new Candidates<Lot>([...this.#lots.values()], {
       constraints: needs.constraints ?? [],
       spread,
       failures: this.#failures,

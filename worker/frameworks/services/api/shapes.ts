@@ -64,7 +64,7 @@ export function listedService(
 }
 
 export function stateOf(state: State, id: string, nowMs: number): ServiceState {
-  const { backoff, rollout, pool, awaits } = state.targets.get(id) ?? {};
+  const { backoff, rollout, pool, awaits, count = 0 } = state.targets.get(id) ?? {};
   const { wanted, ready, waiting } = countsOf(state, id);
   if (backoff?.isCrashLoop && waiting > 0) return "stopped";
   if (rollout?.isPaused) return "paused";
@@ -82,7 +82,8 @@ export function stateOf(state: State, id: string, nowMs: number): ServiceState {
   if (exits.length > 0 && ready === 0 && exits.filter(isFailure).length === wanted)
     return wanted > 0 ? "failed" : "completed";
   if (ready < wanted) return "degraded";
-  return wanted === 0 && !pool?.isOn ? "suspended" : "running";
+  const followsAgents = service?.spec.rimrock.everyAgent && count > 0;
+  return wanted === 0 && !pool?.isOn && !followsAgents ? "suspended" : "running";
 }
 
 /** Also for a deleted service whose tasks still run. */

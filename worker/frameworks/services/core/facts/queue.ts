@@ -45,7 +45,8 @@ export function wantedCount(state: State, { id, version, count }: TargetRow): nu
   const present = instancesOfService(state, id).filter(
     ({ goal, lostSinceMs }) => goal === "RUNNING" && lostSinceMs === undefined,
   );
-  return Math.max(1, present.length);
+  // While all machines of the fleets are off, nothing is missing.
+  return Math.max(state.session.hasFleets ? 0 : 1, present.length);
 }
 
 export interface OfferStatistics {
