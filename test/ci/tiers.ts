@@ -11,6 +11,15 @@ const MESOS_API = [
 ];
 /** What decides how the Worker and the programs are built and started. */
 const BUILD = ["package.json", "package-lock.json", "wrangler.toml", "agent/bin/", "agent/dev/"];
+/** What starts and stops machines. */
+const FLEETS = [
+  "agent/cli/commands/fleet/",
+  "agent/fleet/",
+  "docs/examples/fleets/",
+  "docs/guides/fleets.md",
+  "test/e2e/fleets/",
+  "worker/core/fleet/",
+];
 
 /**
  * CI's second tier: slow files that repeat a feature of the first tier at a larger scale, for a
@@ -150,6 +159,9 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "test/e2e/cloudflare/",
   ],
   "e2e/examples/demo-sharing": ["agent/cli/", "worker/core/claim/", "worker/frameworks/runs/"],
+  "e2e/fleets/ec2": [...FLEETS, "worker/http/install.sh"],
+  "e2e/fleets/ipmi": FLEETS,
+  "e2e/fleets/programs": ["agent/fleet/", "docs/examples/fleets/", "test/e2e/fleets/"],
   "e2e/front-door/hang-ups": ["agent/dev/front-door/", "worker/http/", "worker/durable/"],
   "e2e/front-door/hostile-bytes": ["agent/dev/front-door/"],
   "e2e/failures/hostile-cluster": ["worker/http/", "worker/protocol/wire/"],

@@ -54,6 +54,10 @@ export type RequirementName =
   | "python-marathon"
   | "python-venv"
   | "python2"
+  | "ipmi"
+  | "wakeonlan"
+  | "moto"
+  | "cloud-init"
   | "slurm"
   | "slurm-clients"
   | "prometheus"
@@ -222,6 +226,21 @@ const probes: { readonly [K in RequirementName]: () => string | undefined } = {
       : "Marathon's client missing; apt-get install python3-marathon",
   python2: () =>
     python2Program() ? undefined : "Python 2.7 missing; set RIMROCK_PYTHON2 to it, as .ci/run does",
+  // The simulated controllers listen on IPMI's own port.
+  ipmi: () =>
+    onPath("ipmitool") && onPath("ipmi_sim")
+      ? (probes.root() ?? probes.minio())
+      : "ipmitool or ipmi_sim missing; apt-get install ipmitool openipmi",
+  wakeonlan: () =>
+    onPath("wakeonlan") ? undefined : "wakeonlan missing; apt-get install wakeonlan",
+  moto: () =>
+    ["aws", "moto_server"].every((name) => existsSync(`${process.env.RIMROCK_MOTO}/bin/${name}`))
+      ? (probes.minio() ?? probes.curl())
+      : "the AWS CLI and moto missing; set RIMROCK_MOTO to a venv, as .ci/run does",
+  "cloud-init": () =>
+    existsSync(`${process.env.RIMROCK_CLOUD_INIT}/usr/bin/cloud-init`)
+      ? probes.curl()
+      : "cloud-init missing; unpack its package into RIMROCK_CLOUD_INIT, as .ci/run does",
   slurm: () =>
     ["munged", "slurmctld", "slurmd", "sbatch"].every(onPath)
       ? undefined

@@ -1,7 +1,6 @@
 /** Task output in MinIO, which checks signatures, from a closed cluster and a real agent. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { AwsClient } from "aws4fetch";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { putSigned } from "../../../agent/host/output/put.ts";
 import { Outward } from "../../../agent/http-client/outward.ts";
@@ -24,43 +23,13 @@ import {
   rimrock,
   startAgent,
   startCluster,
-  startProcess,
   succeed,
   textOf,
-  until,
 } from "../harness.ts";
+import { keyId, secret, startBucket } from "../minio.ts";
 
 const minio = requirement("minio");
-const [keyId, secret] = ["rimrock", "not/for+agents"];
 let url = "";
-
-async function startBucket(): Promise<void> {
-  const address = `127.0.0.1:${await freePort()}`;
-  const env = {
-    HOME: newFolder(),
-    MINIO_ROOT_USER: keyId,
-    MINIO_ROOT_PASSWORD: secret,
-    MINIO_UPDATE: "off",
-    MINIO_BROWSER: "off",
-    MINIO_CALLHOME_ENABLE: "off",
-  };
-  const server = startProcess("minio", ["server", "--quiet", "--address", address, newFolder()], {
-    env,
-  });
-  url = `http://${address}/logs`;
-  const client = new AwsClient({
-    accessKeyId: keyId,
-    secretAccessKey: secret,
-    service: "s3",
-    retries: 0,
-  });
-  const create = () =>
-    client.fetch(url, { method: "PUT" }).then(
-      ({ ok }) => ok,
-      () => false,
-    );
-  await until(create, { what: () => `MinIO serves: ${textOf(server)}`, withinMs: 90_000 });
-}
 
 async function startClosed() {
   const env = {
@@ -116,7 +85,9 @@ function launches({ agent_id, framework_id }: mesos.Offer): mesos.OfferOperation
 }
 
 describe.skipIf(minio.missing)(minio.title("a bucket"), () => {
-  beforeAll(startBucket);
+  beforeAll(async () => {
+    url = await startBucket();
+  });
   afterAll(endEverything);
 
   test("takes through a proxy exactly the upload that was signed", async () => {
