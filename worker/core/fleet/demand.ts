@@ -61,6 +61,8 @@ export class Work {
   readonly #fitter: Fitter;
   /** An empty machine that the work has declined must not make room for buying another. */
   readonly #avoidingNone: Fitter;
+  readonly #cpus: number;
+  readonly #mem: number;
   readonly #size: readonly (readonly [kind: string, thousandths: number])[];
   readonly #shape: readonly (readonly [kind: string, thousandths: number])[];
   /** What is held or kept for its own claims. */
@@ -75,6 +77,8 @@ export class Work {
     this.#nowMs = nowMs;
     this.#fitter = new Fitter(state, row);
     this.#avoidingNone = new Fitter(state, unavoiding);
+    this.#cpus = quantityOf(row.resources, "cpus");
+    this.#mem = quantityOf(row.resources, "mem");
     this.#size = Object.entries(row.resources);
     this.#shape = Object.entries(this.#fitter.shape);
     const { index } = state;
@@ -119,6 +123,7 @@ export class Work {
     const { agent, left, taken, isEmpty, fleet } = room;
     const own = this.#own.size > 0 && !isEmpty ? this.#own.get(agent.id) : undefined;
     // Most rooms of a full cluster end here.
+    if (!own && (left.cpus < this.#cpus || left.mem < this.#mem)) return 0;
     if (!own) for (const [kind, each] of this.#size) if ((left[kind] ?? 0) < each) return 0;
     if (!this.accepts(room) || (isEmpty && this.ignores(fleet))) return 0;
     return this.#instancesIn(agent, own ? add(room.resources, own) : room.resources, taken);

@@ -8,7 +8,6 @@
 import { groupsOf } from "../../std/groups.ts";
 import { least } from "../../std/least.ts";
 import { isLocal } from "../claim/locality.ts";
-import { agentDomain } from "../facts/agent.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { Work, waitingWork } from "./demand.ts";
@@ -69,7 +68,6 @@ export function isBought({ stage, taken }: Room): boolean {
 }
 
 class Planner {
-  readonly #state: MasterState;
   readonly #nowMs: number;
   readonly #bootMs: number;
   readonly #quota: PlannedQuota;
@@ -82,7 +80,6 @@ class Planner {
     rooms: readonly Room[],
     { nowMs, bootMs }: Readonly<Record<"nowMs" | "bootMs", number>>,
   ) {
-    this.#state = state;
     this.#nowMs = nowMs;
     this.#bootMs = bootMs;
     this.#quota = new PlannedQuota(state, rooms);
@@ -100,14 +97,18 @@ class Planner {
     const isWatched =
       this.#nowMs - row.createdMs < WATCH_MS &&
       this.#open.some((room) => room.stage === "ON" && work.capacityOf(room) > 0);
-    const rooms = isWatched ? this.#open : [...this.#open, ...this.#closed];
+    const rooms = isWatched ? this.#open : this.#open.concat(this.#closed);
     const fit = row.together
       ? this.#fitGang(work, rooms, count)
       : fill(rooms, count, (room) => work.fitsInto(room));
-    const now = fit.filter(([room, count]) => room.stage === "ON" && work.fitsInto(room) >= count);
-    const startable = row.together && now.length < fit.length ? [] : now.map(([room]) => room);
-    for (const [room, instances] of fit) work.take(room, Math.min(instances, work.fitsInto(room)));
-    this.#openBought();
+    // A gang may also be planned on room that other tasks still use.
+    const free = row.together
+      ? fit.map(([it, most]): Fit[number] => [it, Math.min(most, work.fitsInto(it))])
+      : fit;
+    const now = free.filter(([room]) => room.stage === "ON");
+    const startable = row.together && countOf(now) < count ? [] : now.map(([room]) => room);
+    for (const [room, instances] of free) work.take(room, instances);
+    if (fit.length > 0) this.#openBought();
     const fitted = countOf(fit);
     this.#quota.note(row, fitted);
     const byQuota = allowed === byLimit ? "QUOTA" : "GUARANTEES";
@@ -148,11 +149,9 @@ class Planner {
    * without which it could never start, and its claim waits for the tasks on the others.
    */
   #fitGang(work: Work, rooms: readonly Room[], count: number): Fit {
-    const home = this.#state.settings.domain?.fault_domain?.region.name;
-    const regionOf = ({ agent }: Room) => agentDomain(agent)?.fault_domain?.region.name ?? home;
-    const regions = isLocal(work.row) ? groupsOf(rooms, regionOf) : [];
+    const isSplit = isLocal(work.row) && rooms.some(({ region }) => region !== rooms[0]?.region);
     const cost = (fit: Fit): number => fit.filter(([room]) => room.stage === "OFF").length;
-    for (const groups of regions.length > 1 ? [regions, [rooms]] : [[rooms]]) {
+    for (const groups of isSplit ? [groupsOf(rooms, ({ region }) => region), [rooms]] : [[rooms]]) {
       for (const measure of ["fitsInto", "capacityOf"] as const) {
         const fits = groups.map((group) => fill(group, count, (room) => work[measure](room)));
         const [best] = fits.filter((it) => countOf(it) === count).sort((a, b) => cost(a) - cost(b));

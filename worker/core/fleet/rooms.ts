@@ -2,10 +2,10 @@
 
 import type { AgentId } from "../../protocol/ids.ts";
 import { add, common, NO_RESOURCES } from "../../resources/algebra.ts";
-import { quantitiesOf } from "../../resources/quantities.ts";
+import { quantityOf } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { Fitter, without } from "../claim/openings.ts";
-import { isInService } from "../facts/agent.ts";
+import { agentDomain, isInService } from "../facts/agent.ts";
 import { isDrainedByFleet } from "../facts/fleet.ts";
 import { holdsResources } from "../facts/task.ts";
 import { type FleetMachineRow, type FleetRow, RUNNER_SILENT_MS } from "../state/fleet-rows.ts";
@@ -24,14 +24,17 @@ export interface Room {
   readonly fleet?: FleetRow | undefined;
   /** Absent for a fixed machine, and for one that has yet to be created. */
   readonly machine?: FleetMachineRow | undefined;
+  readonly region: string | undefined;
   /** It is planned as a machine without work. */
   readonly isEmpty: boolean;
   readonly resources: Resources;
   /** Thousandths of `resources` that the plan has not used, whoever may use them. */
-  readonly left: Record<string, number>;
-  /** Thousandths that the plan has used. Absent while the plan does not need the machine. */
-  taken?: Record<string, number>;
+  readonly left: Record<string, number> & Record<"cpus" | "mem", number>;
+  /** Thousandths that the plan has used. Undefined while the plan does not need the machine. */
+  taken: Record<string, number> | undefined;
 }
+
+type Place = Pick<Room, "stage" | "agent" | "fleet" | "machine">;
 
 /** Why a fleet starts nothing at the moment. */
 export function halt(
@@ -73,7 +76,7 @@ export class Rooms {
       let resources = add(allocation.free(agent) ?? NO_RESOURCES, ending.get(agent.id) ?? []);
       for (const offer of index.offersOfAgent(agent.id))
         if (offer.untilMs === undefined) resources = add(resources, offer.resources);
-      rooms.push({ ...place, isEmpty: false, resources, left: { ...quantitiesOf(resources) } });
+      rooms.push(this.#room(place, resources, { isEmpty: false }));
     }
     const rank = ({ fleet, isEmpty }: Room): number => Number(Boolean(fleet)) + Number(isEmpty);
     return rooms.sort((a, b) => rank(a) - rank(b));
@@ -105,12 +108,11 @@ export class Rooms {
     return machines.map((machine) => this.#new({ stage: "OFF", fleet, machine }, template));
   }
 
-  #new(place: Pick<Room, "stage" | "fleet" | "machine">, template: AgentRow): Room {
-    const { machine } = place;
+  #new({ stage, fleet, machine }: Omit<Place, "agent">, template: AgentRow): Room {
     const known = machine && agentOf(this.#state, machine);
     const named = machine &&
       !template.fleet?.isTemporary && { ...template, hostname: machine.name };
-    return this.#empty({ ...place, agent: known || named || template });
+    return this.#empty({ stage, fleet, machine, agent: known || named || template });
   }
 
   /** Never a machine that a person has taken out of service. */
@@ -131,7 +133,7 @@ export class Rooms {
     return isNew || loadOf(state, agent).type === "NONE";
   }
 
-  #empty(place: Pick<Room, "stage" | "agent" | "fleet" | "machine">): Room {
+  #empty(place: Place): Room {
     const { agent } = place;
     let resources = this.#blanks.get(agent);
     if (resources === undefined) {
@@ -140,7 +142,18 @@ export class Rooms {
         resources = without(resources, daemon.take(common(resources, daemon.usableOf(agent)), 1));
       this.#blanks.set(agent, resources);
     }
-    return { ...place, isEmpty: true, resources, left: { ...quantitiesOf(resources) } };
+    return this.#room(place, resources, { isEmpty: true });
+  }
+
+  /** A plan reads every room for every demand, which is fast only if all have the same fields. */
+  #room(place: Place, resources: Resources, { isEmpty }: Pick<Room, "isEmpty">): Room {
+    const { stage, agent, fleet, machine } = place;
+    const domain = agentDomain(agent)?.fault_domain ?? this.#state.settings.domain?.fault_domain;
+    const left: Room["left"] = { cpus: 0, mem: 0 };
+    for (const it of resources)
+      if (it.kind === "SCALAR") left[it.name] = quantityOf(left, it.name) + it.thousandths;
+    const region = domain?.region.name;
+    return { stage, agent, fleet, machine, region, isEmpty, resources, left, taken: undefined };
   }
 
   #endingBy(untilMs: number): ReadonlyMap<AgentId, Resources> {

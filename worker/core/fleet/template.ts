@@ -1,5 +1,6 @@
 /** The agent that a machine of a fleet is expected to be, and what its fleet makes of an agent. */
 
+import { FLEETS_MAX } from "../../protocol/fleet-spec.ts";
 import { FLEET_ATTRIBUTE, type FleetSpec } from "../../protocol/fleets.ts";
 import type { AgentId, RelayId, SessionId } from "../../protocol/ids.ts";
 import { SEEDS_ONCE_FEATURE } from "../../protocol/link/features.ts";
@@ -8,6 +9,7 @@ import { asConfigured } from "../../resources/conversion.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { parseAttributesText, parseResourcesText } from "../../resources/text.ts";
 import { assert } from "../../std/assert.ts";
+import { Recent } from "../../std/recent.ts";
 import { infoTexts, lacksOf } from "../facts/agent.ts";
 import { isGpu } from "../facts/gpus.ts";
 import type { FleetMembership, FleetRow, MachineFacts } from "../state/fleet-rows.ts";
@@ -17,10 +19,14 @@ import { isTemporary } from "./machine.ts";
 /** Agents find these by themselves. Guessing too little would start no machine to correct it. */
 const ASSUMED = "disk:10000000;ports:[1-65535]";
 
+const parsedResources = new Recent<string, Resources>(2 * FLEETS_MAX);
+
 export function declaredResources({ resources }: Pick<FleetSpec, "resources">): Resources {
-  const parsed = parseResourcesText(resources);
-  assert(parsed.ok, "a fleet's resources are valid");
-  return parsed.value;
+  return parsedResources.of(resources, (text) => {
+    const parsed = parseResourcesText(text);
+    assert(parsed.ok, "a fleet's resources are valid");
+    return parsed.value;
+  });
 }
 
 /** In the form of the agent's `--attributes`. */
