@@ -219,3 +219,20 @@ test("'ready' grows a fleet for a framework that states no demand, and 'min' kee
   await site.cluster.advance("15min");
   expect([site.on().length, site.starts()]).toEqual([2, 3]);
 });
+
+test("filling the room that was free does not delay a machine", async () => {
+  const site = await open([CLOUD], { agents: { fixed: "cpus:16;mem:8192" } });
+  await site.submit(3_600, { instances: 40 });
+  await site.cluster.advance("30s");
+  expect(site.starts()).toBe(6);
+});
+
+test("one faulty machine rules out its fleet for only an hour", async () => {
+  const site = await open([GPU], { agent: () => ({ resources: SIZE }) });
+  const run = await site.submit(100, { gpus: 1, instances: 3 });
+  await site.cluster.advance("50min");
+  site.behavior.agent = () => ({});
+  expect([site.starts(), site.on()]).toEqual([3, []]);
+  await site.cluster.advance("20min");
+  expect(await site.stateOf(run)).toBe("FINISHED");
+});

@@ -33,7 +33,11 @@ async function open(options = {}) {
     return { name, agent: await cluster.addAgent({ hostname: name }) };
   }
   const list = async () => (await cluster.request("GET", "/fleets")).json.fleets;
-  return { cluster, post, sync, stopsWithin, join, list };
+  async function submit(): Promise<void> {
+    const { status, text } = await cluster.request("POST", "/runs", { command: "work", cpus: 1 });
+    expect(status, text).toBeLessThan(300);
+  }
+  return { cluster, submit, post, sync, stopsWithin, join, list };
 }
 
 test.each([
@@ -107,8 +111,8 @@ test("a machine is not stopped before its agent has uploaded its output", async 
 });
 
 test("a machine whose agent registers after its stop order gets no work", async () => {
-  const { cluster, sync } = await open();
-  await cluster.request("POST", "/runs?anyway=true", { command: "work", cpus: 1 });
+  const { cluster, sync, submit } = await open();
+  await submit();
   const [{ name }] = (await sync({ min: 1, listed: [] })).start;
   expect((await sync({ listed: [name], failed: [name] })).stop).toEqual([{ fleet: "cloud", name }]);
   await cluster.addAgent({ hostname: name });
@@ -117,13 +121,13 @@ test("a machine whose agent registers after its stop order gets no work", async 
 });
 
 test("a restore keeps the machines that were started since, and their tasks", async () => {
-  const { cluster, sync, join, stopsWithin, list } = await open();
+  const { cluster, sync, submit, join, stopsWithin, list } = await open();
   await sync({ listed: [] });
   const to = cluster.nowMs() / 1_000;
   cluster.plane.recovery.mark(new Date(cluster.nowMs()).toISOString());
   const { name } = await join();
   await cluster.site.json("/restore", { body: { to } });
-  await cluster.request("POST", "/runs?anyway=true", { command: "work", cpus: 1 });
+  await submit();
   expect(await stopsWithin(900, { listed: [name] })).toEqual([]);
   expect((await list())[0].machines).toMatchObject([{ name, why: "runs 1 task" }]);
   const prefix = name.replace(/\w+$/, "");
@@ -139,4 +143,23 @@ test("an imported copy neither starts machines nor stops those of the original",
   const listed = [name, `${name.replace(/\w+$/, "")}later`];
   expect(await copy.stopsWithin(1_800, { min: 3, listed })).toEqual([]);
   expect(await copy.list()).toMatchObject([{ state: "PAUSED", machines: [{ name }] }]);
+});
+
+test("one list that lacks a stopping machine does not free its place", async () => {
+  const { sync, join, stopsWithin } = await open();
+  const fleet = { max: 1, idleSeconds: 0 };
+  const { name } = await join(fleet);
+  expect(await stopsWithin(90, { ...fleet, listed: [name] })).toEqual([name]);
+  expect(await sync({ ...fleet, min: 1, listed: [] })).toEqual({ start: [], stop: [] });
+  expect((await sync({ ...fleet, min: 1, listed: [name] })).stop).toHaveLength(1);
+  await sync({ ...fleet, min: 1, listed: [] });
+  expect((await sync({ ...fleet, min: 1, listed: [] })).start).toHaveLength(1);
+});
+
+test("a team sees neither the roles nor the reservations of others in a fleet", async () => {
+  const { cluster, sync } = await open();
+  await sync({ resources: "cpus:8;mem:16384;cpus(secret):2", roles: ["ml", "secret"] });
+  const token = await cluster.token({ kind: "framework", principal: "ann", roles: ["ml"] });
+  const { text, json } = await cluster.request("GET", "/fleets", undefined, { token });
+  expect([text.includes("secret"), json.fleets[0].spec.roles]).toEqual([false, ["ml"]]);
 });

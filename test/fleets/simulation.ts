@@ -16,8 +16,19 @@ export async function simulateFleets(seed: number): Promise<string[]> {
   const pick = <T>(...choices: T[]) => choices[random.below(choices.length)];
   const chance = (part: number) => random.next() < part;
   const idleSeconds = pick(0, 30, 300);
-  const cloud = { ...CLOUD, max: pick(2, 3, 5), idleSeconds, startSeconds: pick(200, 600) };
-  const specs = pick([cloud], [{ ...RACK, idleSeconds }, cloud], [cloud, { ...cloud, name: "b" }]);
+  const spare = pick({}, {}, { ready: 1 }, { min: 1 });
+  const cloud = {
+    ...CLOUD,
+    ...spare,
+    max: pick(2, 3, 5),
+    idleSeconds,
+    startSeconds: pick(200, 600),
+  };
+  const specs = pick(
+    [cloud],
+    [{ ...RACK, idleSeconds }, cloud],
+    [cloud, { ...CLOUD, name: "b", max: 2 }],
+  );
   const hasFixed = chance(0.5);
   let isCalm = false;
   const [failing, lagMs] = [pick(0, 0.1, 0.3), pick(0, 20_000, 45_000)];
@@ -47,6 +58,8 @@ export async function simulateFleets(seed: number): Promise<string[]> {
     if (chance(0.15)) site.runner.restart(pick("1s", "25s", "4min"));
     if (chance(0.1)) cluster.master.restart(pick("0s", "20s"));
     const victim = pick(...site.on().filter((name) => !RACK.machines.includes(name)));
+    const cut = pick(...new Set(site.running().map(({ agent }) => agent)));
+    if (cut && chance(0.05)) cluster.agent(cut).cut(pick("10s", "50s"));
     if (victim && chance(0.05)) site.switchOff(victim);
     await cluster.advance("45s");
   }
@@ -55,12 +68,16 @@ export async function simulateFleets(seed: number): Promise<string[]> {
     const states = await Promise.all(runs.map(({ id }) => site.operator.runs.get(id)));
     return states.every(({ state }) => state === "FINISHED" || state === "FAILED");
   };
-  const allowed = Number(hasService && !hasFixed);
+  const allowed = Number(hasService && !hasFixed) + Object.keys(spare).length;
   for (let minute = 0; minute < CALM_MINUTES; minute += 5) {
     await cluster.advance("5min");
     if (site.on().length <= allowed && (await cluster.wait(isOver()))) break;
   }
+  await cluster.advance("15min");
+  const starts = site.starts();
+  await cluster.advance("20min");
   const problems = [...site.violations];
+  if (site.starts() > starts) problems.push("machines start without work");
   for (const run of runs) {
     const state = await site.stateOf(run);
     if (state !== "FINISHED") problems.push(`run ${run.id} is ${state}: ${await site.reasons()}`);

@@ -236,3 +236,80 @@ test("a lower maximum and a deletion end machines after their tasks, beside an e
   expect([await site.list(), site.starts(), await site.alerts()]).toEqual([[], 3, []]);
   expect(site.cluster.ran().filter(({ state }) => state === "killed")).toEqual([]);
 });
+
+test("a service does not move onto the machine that 'ready' keeps empty", async () => {
+  const site = await open([{ ...CLOUD, ready: 1 }]);
+  await site.cluster.apply({ id: "/web", cmd: "serve", cpus: 1, mem: 64 });
+  await site.cluster.advance("30min");
+  expect([site.starts(), site.cluster.ran().length]).toEqual([2, 1]);
+});
+
+test("a drained machine does not count as the one that 'ready' keeps empty", async () => {
+  const site = await open([{ ...CLOUD, ready: 1 }]);
+  await site.cluster.advance("2min");
+  const [first] = site.on();
+  await site.cluster.cli(`agent drain ${first} -y`);
+  await site.cluster.advance("8min");
+  expect([site.on().length, site.on().includes(first)]).toEqual([1, false]);
+});
+
+test("a rack machine that has died under a task is skipped once its start fails", async () => {
+  const site = await open([RACK]);
+  await site.submit(3_600, { cpus: 4, instances: 3 });
+  await site.cluster.advance("2min");
+  site.behavior.outcome = (verb) => (verb === "start" ? { acts: false, fails: true } : {});
+  site.switchOff("n1");
+  await site.cluster.advance("10min");
+  expect(site.starts() - 2).toBeLessThanOrEqual(4);
+  expect(await site.alerts()).toContain("fleet.failing fleet.start_failing");
+});
+
+test("a rack machine with a volume is switched on again after a power cut", async () => {
+  const site = await open([RACK]);
+  const volumes = [{ name: "data", size: 10 }];
+  await site.cluster.apply({ id: "/db", cmd: "db", cpus: 1, mem: 64, volumes });
+  await site.cluster.advance("3min");
+  site.switchOff("n1");
+  await site.cluster.advance("5min");
+  expect(site.running().map(({ agent }) => agent)).toEqual(["n1"]);
+});
+
+test("machines that were off before their fleet was defined are no longer a problem", async () => {
+  const site = await open([], { agents: { n1: SIZE, n2: SIZE } });
+  for (const name of RACK.machines) site.cluster.agent(name).kill();
+  await site.cluster.advance("2min");
+  site.edit([RACK]);
+  await site.cluster.advance("1min");
+  expect(await site.alerts()).toEqual(["agent.down", "agent.down", "agent.up", "agent.up"]);
+});
+
+test("a machine that is off can be scheduled for maintenance, and is not woken in it", async () => {
+  const site = await open([RACK]);
+  await site.submit(30, { cpus: 4, instances: 2 });
+  await site.cluster.advance("10min");
+  await site.cluster.cli("maintenance schedule n1 --in 1m --for 30m");
+  await site.submit(300, { cpus: 4, instances: 2 });
+  await site.cluster.advance("3min");
+  expect(site.on()).toEqual(["n2"]);
+});
+
+test("work does not wait for a machine that is left on for another agent's sake", async () => {
+  const boots = [60_000, Infinity];
+  const site = await open([{ ...CLOUD, startSeconds: 120 }], { bootMs: () => boots.pop() });
+  await site.submit(3_600, { cpus: 4 });
+  await site.cluster.advance("30s");
+  site.cluster.addAgent("small", "cpus:1;mem:1024");
+  await site.submit(3_600);
+  await site.cluster.advance("5min");
+  expect(site.running()).toHaveLength(2);
+});
+
+test("an endless queue of spare work keeps no machine on, and is not interrupted", async () => {
+  const site = await open([CLOUD], FIXED);
+  await site.submit(200, { constraints: [["fleet", "IS", "cloud"]] });
+  await site.submit(900, { role: "lab", spare: true, instances: 1_000 });
+  await site.cluster.advance("30min");
+  const there = site.cluster.ran().filter(({ agent }) => agent !== "fixed");
+  expect([site.starts(), site.on(), there.length > 1]).toEqual([1, [], true]);
+  expect(there.filter(({ state }) => state !== "exited")).toEqual([]);
+});

@@ -193,8 +193,9 @@ export class Fitter {
     if (agents && !lists(agents, agent.id)) return false;
     if (avoidedAgents && lists(avoidedAgents, agent.id)) return false;
     // What runs on every agent has an entry of its own, or names its agents.
-    if (!takesWork(agent.fleet, this.claim) && !agents && !tables.everyAgent.has(this.key))
-      return false;
+    const isExempt = (): boolean =>
+      agents?.length === this.claim.count || tables.everyAgent.has(this.key);
+    if (!takesWork(agent.fleet, this.claim) && !isExempt()) return false;
     const master = { domain: settings.domain, isStrict: strictIsolation(tables) !== undefined };
     if (mismatchOf(master, this.#framework, role, agent) !== undefined) return false;
     if (

@@ -13,7 +13,7 @@ import { REPORTS_UPLOADS_FEATURE } from "../../protocol/link/features.ts";
 import { unreachable } from "../../std/assert.ts";
 import { HOUR_MS, MINUTE_MS } from "../../std/periods.ts";
 import { markGone } from "../agent/remove.ts";
-import { reactivateAgent } from "../agent/service.ts";
+import { drainAgent, reactivateAgent } from "../agent/service.ts";
 import { isDrainedByFleet } from "../facts/fleet.ts";
 import type { FleetMachineRow, FleetRow, StartFailure } from "../state/fleet-rows.ts";
 import { movingUntilMs } from "../state/index.ts";
@@ -30,7 +30,14 @@ import {
   settingsOf,
 } from "./machine.ts";
 import { adoptAgents, wake } from "./members.ts";
-import { enter, failStart, newMachine, stopMachine, switchedOff } from "./transitions.ts";
+import {
+  enter,
+  FLEET_DRAIN,
+  failStart,
+  newMachine,
+  stopMachine,
+  switchedOff,
+} from "./transitions.ts";
 
 /** How long a provider's list may lag behind a start. */
 const LIST_LAG_MS = MINUTE_MS;
@@ -75,7 +82,7 @@ export function advanceFleet(turn: Turn, fleet: FleetRow, report: FleetReport): 
   if (listed && isTemporary(fleet)) findStrays(turn, fleet, listed);
 }
 
-/** Without another attempt, nothing else would end its alert. */
+/** Drops a failure an hour after its pause. Without a new start, nothing else ends its alert. */
 function unlessOld(failure: StartFailure | undefined, nowMs: number): StartFailure | undefined {
   return failure && nowMs < failure.untilMs + HOUR_MS ? failure : undefined;
 }
@@ -95,9 +102,7 @@ function advance(turn: Turn, seen: Seen): void {
   const { phase } = machine;
   switch (phase.state) {
     case "OFF":
-      // A start that was given up has switched it on after all.
-      if (seen.isListed && machine.failure) enter(turn, machine, { state: "STARTING" });
-      else if (seen.isListed && agent && isAwake(turn, machine, agent)) wake(turn, machine, agent);
+      advanceOff(turn, seen);
       return;
     case "STARTING":
       advanceStart(turn, seen);
@@ -109,9 +114,7 @@ function advance(turn: Turn, seen: Seen): void {
       if (!advanceLoss(turn, seen) && agent) advanceDrain(turn, seen, agent, phase.drainSeq);
       return;
     case "STOPPING": {
-      // The order is repeated while a lagging list may still come to show the machine.
-      const isSure = machine.wasListed || turn.nowMs - machine.sinceMs >= LIST_LAG_MS;
-      if (seen.isListed === false && isSure) switchedOff(turn, machine);
+      if (seen.unlistedForMs > 0 && seemsStopped(machine, turn.nowMs)) switchedOff(turn, machine);
       else if (isKnown(agent) && !mayStop(turn.state, agent)) enter(turn, machine, { state: "ON" });
       return;
     }
@@ -120,13 +123,31 @@ function advance(turn: Turn, seen: Seen): void {
   }
 }
 
+function advanceOff(turn: Turn, { machine, agent, isListed }: Seen): void {
+  // A start that was given up has switched it on after all.
+  if (isListed && machine.failure) enter(turn, machine, { state: "STARTING" });
+  else if (isListed && agent && isAwake(turn, machine, agent)) wake(turn, machine, agent);
+  else if (isListed === false && machine.usedMs === 0 && agent?.service.state === "ACTIVE") {
+    // It was off already when its fleet was defined, which is no fault.
+    const isAway = isKnown(agent) && awaySinceMs(agent) !== undefined;
+    if (isAway && loadOf(turn.state, agent).type === "NONE") drainAgent(turn, agent, FLEET_DRAIN);
+  }
+}
+
+/** Whether the last list lacked it, and not because that list lags behind its start. */
+export function seemsStopped(machine: FleetMachineRow, nowMs: number): boolean {
+  const { phase, wasListed, unlistedMs, onSinceMs = nowMs } = machine;
+  const hasWorked = wasListed && "cause" in phase && phase.cause === "IDLE";
+  return unlistedMs !== undefined && (hasWorked || nowMs - onSinceMs >= 2 * LIST_LAG_MS);
+}
+
 /** A machine that was suspended only briefly goes on with its session, and does not register. */
 function isAwake({ nowMs }: Turn, machine: FleetMachineRow, agent: AgentRow): boolean {
   const isSettled = !isDrainedByFleet(agent) || nowMs - machine.sinceMs >= SILENCE_MS;
   return isKnown(agent) && awaySinceMs(agent) === undefined && isSettled;
 }
 
-/** A person may have drained it meanwhile, or it may have registered with work after a restore. */
+/** False if a person has taken over its drain, or if it has come back with work after a restore. */
 function mayStop(state: MasterState, agent: AgentRow): boolean {
   const isTakenOver = !isDrainedByFleet(agent) && awaySinceMs(agent) === undefined;
   return !isTakenOver && loadOf(state, agent).type === "NONE";
@@ -140,7 +161,9 @@ function advanceStart(turn: Turn, { fleet, machine, agent, ...seen }: Seen): voi
   const isMissing = isTemporary(fleet) && seen.unlistedForMs >= LIST_LAG_MS;
   const isLate = nowMs - machine.sinceMs >= settingsOf(fleet).startMs;
   if (!seen.hasFailed && !isMissing && !isLate) return;
-  if (agent && loadOf(state, agent).type !== "NONE") enter(turn, machine, { state: "ON" });
+  const isWorking =
+    agent && awaySinceMs(agent) === undefined && loadOf(state, agent).type !== "NONE";
+  if (isWorking) enter(turn, machine, { state: "ON" });
   else if (seen.isListed === false || !strangerOf(state, fleet, machine))
     failStart(turn, machine, seen.hasFailed ? "FAILED" : isMissing ? "UNLISTED" : "NEVER_JOINED");
 }
@@ -187,7 +210,8 @@ function advanceDrain(turn: Turn, seen: Seen, agent: AgentRow, drainSeq: number)
   const { service, connection } = agent;
   if (!isDrainedByFleet(agent) || !("startedMs" in service)) enter(turn, machine, { state: "ON" });
   else if (movingUntilMs(agent) !== undefined) {
-    if (turn.nowMs - machine.sinceMs >= MOVE_WAIT_MS) cancelMove(turn, machine, agent);
+    const isLate = turn.nowMs - machine.sinceMs >= MOVE_WAIT_MS;
+    if (isLate && loadOf(turn.state, agent).type !== "SPARE") cancelMove(turn, machine, agent);
   } else if (service.state === "DRAINED") {
     const standing = connection.state === "CONNECTED" ? connection.standing : undefined;
     const mayGiveUp =

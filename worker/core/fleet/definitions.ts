@@ -67,8 +67,6 @@ function specProblem({ tables, index }: MasterState, spec: FleetSpec): string | 
     return "needs the cpus and mem of each machine in 'resources', such as 'cpus:8;mem:31000'.";
   const attributes = parseAttributesText(spec.attributes ?? "");
   if (!attributes.ok) return `has invalid attributes: ${describeTextError(attributes.error)}`;
-  if (attributes.value.some(({ scalar }) => scalar && !Number.isFinite(scalar.value)))
-    return "has an attribute whose value is too large.";
   if (isTemporary({ spec }) && attributes.value.some(({ name }) => name === FLEET_ATTRIBUTE))
     return `sets the attribute '${FLEET_ATTRIBUTE}', which Rimrock sets itself. Remove it.`;
   const roles = rolesProblem(spec.roles ?? []);

@@ -10,14 +10,16 @@ import { Fitter } from "../claim/openings.ts";
 import { wantsGpus } from "../facts/gpus.ts";
 import { holdsResources, isEndless } from "../facts/task.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
-import { type DemandRow, type FleetRow, PACE_WINDOW_MS } from "../state/fleet-rows.ts";
+import {
+  DEMAND_REPORT_MS,
+  type DemandRow,
+  type FleetRow,
+  PACE_WINDOW_MS,
+} from "../state/fleet-rows.ts";
 import type { AgentRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Room } from "./rooms.ts";
-
-/** How often a framework reports a demand that changes. */
-const REPORT_MS = 5_000;
 
 /** Largest first. The claims of a framework that reports no demand stand for it. */
 export function waitingWork(state: MasterState): DemandRow[] {
@@ -96,8 +98,9 @@ export class Work {
     const recent = launches.filter(([atMs]) => this.#nowMs - atMs < PACE_WINDOW_MS);
     const launched = recent.reduce((sum, [, count]) => sum + count, 0);
     // The launches since the last report are not known yet, and the count still includes them.
-    const knownMs = Math.max(recent.at(-1)?.[0] ?? 0, this.#nowMs - REPORT_MS);
-    const windowMs = Math.max(REPORT_MS, Math.min(PACE_WINDOW_MS, knownMs - createdMs));
+    const knownMs = Math.max(recent.at(-1)?.[0] ?? 0, this.#nowMs - DEMAND_REPORT_MS);
+    const watchedMs = knownMs - createdMs - DEMAND_REPORT_MS;
+    const windowMs = Math.max(DEMAND_REPORT_MS, Math.min(PACE_WINDOW_MS, watchedMs));
     return Math.floor((launched * (durationMs + this.#nowMs - knownMs)) / windowMs);
   }
 

@@ -8,6 +8,7 @@ import {
 import type { Quantities } from "../../resources/resource.ts";
 import { HOUR_MS, MINUTE_MS } from "../../std/periods.ts";
 import { isSameJson } from "../../std/plain-json.ts";
+import { isInService } from "../facts/agent.ts";
 import { isDrainedByFleet, takesWork } from "../facts/fleet.ts";
 import type { FleetMachineRow, FleetRow, Phase } from "../state/fleet-rows.ts";
 import { movingUntilMs } from "../state/index.ts";
@@ -41,7 +42,7 @@ export interface Use {
   readonly machine: FleetMachineRow & { readonly phase: On };
   readonly agent: AgentRow | undefined;
   readonly load: Load | undefined;
-  /** Why it stays on. IDLE: for no reason, or only for tasks that may move. */
+  /** Why it stays on. IDLE: for no reason, or only for movable or spare tasks. */
   readonly reason: "AWAY" | "OPERATOR" | "LOAD" | "WORK" | "READY" | "MIN" | "IDLE";
 }
 
@@ -64,36 +65,41 @@ export function usesOf(
     const load = agent && loadOf(state, agent);
     const isNeeded =
       needed.has(machine.name) || state.index.holdsOfAgent(agent?.id ?? "").length > 0;
-    const reason = ownReason(state, fleet, { agent, load }) ?? (isNeeded ? "WORK" : "IDLE");
+    const reason =
+      ownReason(state, fleet, { agent, load, nowMs: plan.nowMs }) ?? (isNeeded ? "WORK" : "IDLE");
     return [{ machine: { ...machine, phase }, agent, load, reason }];
   });
   let lacksReady = ready - coming.filter(({ taken }) => !taken).length;
   const readied = uses.map((use): Use => {
-    const isSpare = use.reason === "IDLE" && use.load?.type === "NONE";
+    const isSpare = isUsable(use) && use.load?.type === "NONE";
     return isSpare && lacksReady-- > 0 ? { ...use, reason: "READY" } : use;
   });
   // A machine that is still starting cannot stand in for one that is on.
   let lacksMin = min - readied.filter(({ reason }) => reason !== "IDLE").length;
   const busyFirst = readied.toSorted((a, b) => tasksOf(b).length - tasksOf(a).length);
-  const kept = new Set(busyFirst.filter(({ reason }) => reason === "IDLE" && lacksMin-- > 0));
+  const kept = new Set(busyFirst.filter((use) => isUsable(use) && lacksMin-- > 0));
   return {
     uses: readied.map((use) => (kept.has(use) ? { ...use, reason: "MIN" } : use)),
     missing: Math.max(0, lacksReady, lacksMin - coming.length),
   };
 }
 
+function isUsable({ reason, agent }: Use): boolean {
+  return reason === "IDLE" && agent !== undefined && isInService(agent);
+}
+
 function ownReason(
   state: MasterState,
   fleet: FleetRow,
-  { agent, load }: Pick<Use, "agent" | "load">,
+  { agent, load, nowMs }: Pick<Use, "agent" | "load"> & Pick<Plan, "nowMs">,
 ): Use["reason"] | undefined {
   if (!isKnown(agent) || awaySinceMs(agent) !== undefined) return "AWAY";
   const { state: service } = agent.service;
   // A person who drains a temporary machine has no further use for it.
   const isGivenUp = service === "DRAINED" && isTemporary(fleet);
-  if ((service !== "ACTIVE" && !isGivenUp) || isInMaintenance(state, agent.hostname))
+  if ((service !== "ACTIVE" && !isGivenUp) || isInMaintenance(state, agent.hostname, nowMs))
     return "OPERATOR";
-  return load?.type === "NONE" || load?.type === "MOVABLE" ? undefined : "LOAD";
+  return ["NONE", "MOVABLE", "SPARE"].includes(load?.type ?? "") ? undefined : "LOAD";
 }
 
 function tasksOf({ load }: Use): readonly TaskRow[] {
@@ -128,7 +134,9 @@ export function closeIdle(turn: Turn, uses: readonly Use[], plan: Plan): void {
   const free = due.filter(({ machine }) => !shared?.has(machine.name));
   for (const { machine, agent, load } of free)
     if (agent && load?.type === "NONE") drainMachine(turn, { machine, agent }, "AT_ONCE");
-  if (plan.placed.every(({ rooms }) => rooms.length === 0)) moveServices(turn, free);
+    else if (agent && load?.type === "SPARE" && !machine.phase.staysUntilMs)
+      drainMachine(turn, { machine, agent }, "MOVING");
+  if (plan.placed.every(({ rooms }) => rooms.length === 0)) moveServices(turn, free, uses);
 }
 
 /** By name, the empty machines on which a demand could start at once, with that demand's key. */
@@ -159,7 +167,7 @@ export function sharedMachines(state: MasterState): ReadonlySet<string> {
 }
 
 /** One machine at a time, and only if all its instances fit on machines that stay. */
-function moveServices(turn: Turn, due: readonly Use[]): void {
+function moveServices(turn: Turn, due: readonly Use[], uses: readonly Use[]): void {
   const { state, nowMs } = turn;
   const candidates = due
     .filter(({ load, machine }) => load?.type === "MOVABLE" && !machine.phase.staysUntilMs)
@@ -169,14 +177,14 @@ function moveServices(turn: Turn, due: readonly Use[]): void {
     .slice(0, MOVE_CANDIDATES_MAX);
   if (candidates.length === 0 || movingMachines(state).length > 0) return;
   const rooms = new Rooms(state, nowMs).on({ untilMs: nowMs });
-  const staying = rooms.filter(({ isEmpty, machine }) => !isEmpty || !isIdle(machine));
+  // Filling the machine that 'ready' keeps empty would only start another.
+  const forMin = new Set(
+    uses.filter(({ reason }) => reason === "MIN").map(({ agent }) => agent?.id),
+  );
+  const staying = rooms.filter(({ isEmpty, agent }) => !isEmpty || forMin.has(agent.id));
   const hosts = hostsOfServices(state);
   const found = candidates.find((use) => fitElsewhere(tasksOf(use), staying, hosts));
   if (found?.agent) drainMachine(turn, { machine: found.machine, agent: found.agent }, "MOVING");
-}
-
-function isIdle(machine: FleetMachineRow | undefined): boolean {
-  return machine?.phase.state === "ON" && machine.phase.idleSinceMs !== undefined;
 }
 
 export function movingMachines(

@@ -3,9 +3,11 @@
 import { serviceClaimId } from "../../protocol/claim-limits.ts";
 import { FLEET_DEFAULTS } from "../../protocol/fleets.ts";
 import { isDynamicallyReserved, isPersistentVolume } from "../../resources/conversion.ts";
+import { HOUR_MS } from "../../std/periods.ts";
 import { isStale } from "../facts/stale.ts";
 import type { FleetMachineRow, FleetRow } from "../state/fleet-rows.ts";
 import type { AgentRow, TaskRow } from "../state/rows.ts";
+import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey } from "../state/tables.ts";
 
@@ -55,16 +57,25 @@ export function isKnown(agent: AgentRow | undefined): agent is AgentRow {
   return agent !== undefined && !isStale(agent);
 }
 
-export function isInMaintenance({ tables }: MasterState, name: string): boolean {
+/** Whether the machine is down, or its maintenance window is open or about to open. */
+export function isInMaintenance({ tables }: MasterState, name: string, nowMs: number): boolean {
   const own = `${name.toLowerCase()}.`;
-  return tables.machine.rows().some(({ hostname }) => `${hostname.toLowerCase()}.`.startsWith(own));
+  return tables.machine.rows().some(({ hostname, mode, startNs, durationNs }) => {
+    const startMs = Number(startNs) / 1e6;
+    const isNear =
+      startMs < nowMs + HOUR_MS && nowMs < startMs + Number(durationNs ?? Infinity) / 1e6;
+    return (mode === "DOWN" || isNear) && `${hostname.toLowerCase()}.`.startsWith(own);
+  });
 }
 
 /** What keeps a machine from stopping at once, the strongest reason first. */
 export type Load =
   | { readonly type: "VOLUMES" | "RESERVATIONS" | "EXECUTORS" | "KEPT" | "NONE" }
-  /** MOVABLE: all of them are service instances that a drain replaces without a gap. */
-  | { readonly type: "TASKS" | "MOVABLE"; readonly tasks: readonly TaskRow[] };
+  /**
+   * MOVABLE: all of them are service instances that a drain replaces without a gap. SPARE: all have
+   * asked for spare CPUs, so they may finish, but are no reason to pay for the machine.
+   */
+  | { readonly type: "TASKS" | "MOVABLE" | "SPARE"; readonly tasks: readonly TaskRow[] };
 
 /** A task that has ended counts until its framework has acknowledged that. */
 export function loadOf(state: MasterState, { id, total }: AgentRow): Load {
@@ -72,13 +83,14 @@ export function loadOf(state: MasterState, { id, total }: AgentRow): Load {
   if (total.some(isPersistentVolume)) return { type: "VOLUMES" };
   const all = index.tasksOfAgent(id);
   const tasks = all.filter((task) => !runsOnEveryAgent(state, task));
-  if (tasks.some(({ terms }) => !terms?.movable)) return { type: "TASKS", tasks };
+  const isSpare = tasks.length > 0 && tasks.every(isSpareWork);
+  if (!isSpare && tasks.some(({ terms }) => !terms?.movable)) return { type: "TASKS", tasks };
   if (total.some(isDynamicallyReserved) || index.operationsOfAgent(id).length > 0)
     return { type: "RESERVATIONS" };
   const executors = index.executorsOfAgent(id);
   if (executors.some((it) => !all.some(({ executorId }) => executorId === it.id)))
     return { type: "EXECUTORS" };
-  if (tasks.length > 0) return { type: "MOVABLE", tasks };
+  if (tasks.length > 0) return { type: isSpare ? "SPARE" : "MOVABLE", tasks };
   const isKept = index
     .keptOfAgent(id)
     .some((it) => !state.tables.everyAgent.has(claimKey(it.frameworkId, it.claimId)));

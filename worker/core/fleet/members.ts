@@ -1,7 +1,7 @@
 /** Binds agents to the machines of fleets by their hostnames. An attribute could be claimed. */
 
 import { isSameJson } from "../../std/plain-json.ts";
-import { reactivateAgent } from "../agent/service.ts";
+import { drainAgent, reactivateAgent } from "../agent/service.ts";
 import { isInService } from "../facts/agent.ts";
 import { isDrainedByFleet } from "../facts/fleet.ts";
 import { rescindOffersOfAgent } from "../offer/offer.ts";
@@ -10,7 +10,7 @@ import type { AgentRow } from "../state/rows.ts";
 import type { Turn } from "../state/turn.ts";
 import { agentOf, awaySinceMs, isKnown, isTemporary, loadOf, machineNamed } from "./machine.ts";
 import { factsOf, membershipOf } from "./template.ts";
-import { enter, fleetOf, releaseAgent, stopMachine } from "./transitions.ts";
+import { enter, FLEET_DRAIN, fleetOf, releaseAgent, stopMachine } from "./transitions.ts";
 
 /** In the turn of its registration, and so before its first offer. */
 export function agentRegistered(turn: Turn, registered: AgentRow): void {
@@ -27,6 +27,8 @@ export function agentRegistered(turn: Turn, registered: AgentRow): void {
   // A stop order may be on its way, so the agent must get no work.
   if (phase.state === "STOPPING" && isEmpty) stopMachine(turn, machine, phase.cause);
   else if (phase.state !== "DRAINING") wake(turn, machine, agent);
+  // An agent that has been upgraded meanwhile has not stored the request to report its uploads.
+  else if (isEmpty && isDrainedByFleet(agent)) drainAgent(turn, agent, FLEET_DRAIN);
 }
 
 /** The agent of a machine that is not being stopped is connected. */
@@ -39,13 +41,15 @@ export function wake(turn: Turn, machine: FleetMachineRow, parked: AgentRow): vo
   if (isStarting && !isInService(agent) && agent.service.state === "ACTIVE") return;
   if (machine.phase.state !== "ON")
     enter(turn, { ...machine, failure: undefined }, { state: "ON" });
+  else if (machine.failure) state.tables.fleetMachine.put({ ...machine, failure: undefined });
   const fleet = fleetOf(turn, machine);
   const tookMs = nowMs - machine.sinceMs;
   const durationMs = Math.round((tookMs + (fleet.boot?.durationMs ?? tookMs)) / 2);
   const next = { ...fleet, learned: factsOf(agent) };
   if (isStarting)
     state.tables.fleet.put({ ...next, failure: undefined, boot: { joinedMs: nowMs, durationMs } });
-  else if (!isSameJson(fleet, next)) state.tables.fleet.put(next);
+  // An older machine that reconnects may be of an earlier definition.
+  else if (!isTemporary(fleet) && !isSameJson(fleet, next)) state.tables.fleet.put(next);
 }
 
 /** For new machines whose agents have registered already. */

@@ -31,6 +31,7 @@ export interface Placed {
 }
 
 export interface Plan {
+  readonly nowMs: number;
   readonly placed: readonly Placed[];
   /** Of all machines that are starting or could be started, and the agents if any work waits. */
   readonly rooms: readonly Room[];
@@ -59,7 +60,7 @@ export function planFleets(state: MasterState, nowMs: number): Plan {
   const planner = new Planner(state, rooms, { nowMs, bootMs });
   const placed = waiting.map((row) => planner.place(new Work(state, row, nowMs)));
   planner.keepGuarantees(placed);
-  return { placed, rooms };
+  return { nowMs, placed, rooms };
 }
 
 /** The plan needs the machine started. */

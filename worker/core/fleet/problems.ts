@@ -43,11 +43,13 @@ function* runnerProblems(
   const waiting = [...tables.demand.rows(), ...tables.claim.rows()].filter(
     ({ role }) => fleet.mode === "ACTIVE" && admitsRole(fleet.spec, role),
   );
-  const sinceMs = on > 0 ? 0 : least(waiting.map(({ createdMs }) => createdMs));
-  const harm = on > 0 ? `Nothing stops its ${formatCount(on, "machine")}` : "Nothing starts them";
-  if (sinceMs !== undefined) {
-    const message = on > 0 ? `${harm}, or starts more` : `Work waits for machines. ${harm}`;
-    yield { kind: "fleet.silent", message, dueMs: Math.max(sinceMs, fleet.syncedMs) + PATIENCE_MS };
+  const waitingMs = least(waiting.map(({ createdMs }) => createdMs));
+  if (on > 0) {
+    const message = `Nothing stops its ${formatCount(on, "machine")}, or starts more`;
+    yield { kind: "fleet.silent", message, dueMs: fleet.syncedMs + PATIENCE_MS };
+  } else if (waitingMs !== undefined) {
+    const dueMs = Math.max(waitingMs, fleet.syncedMs) + PATIENCE_MS;
+    yield { kind: "fleet.silent", message: "Work waits, and nothing starts its machines", dueMs };
   }
   if (fleet.listFailingMs !== undefined) {
     const message =
@@ -58,7 +60,9 @@ function* runnerProblems(
 
 function startProblem({ cause, machine, atMs: dueMs }: StartFailure): DueProblem {
   if (cause === "NEVER_JOINED") {
-    const message = `Machine ${machine} had no working agent after startSeconds, so it was stopped. Check its console, its hostname, and that it can reach the master`;
+    const message =
+      `Machine ${machine} had no working agent after startSeconds. ` +
+      `Check its console, its hostname, and that it can reach the master`;
     return { kind: "fleet.not_joining", message, dueMs };
   }
   const message =
@@ -81,7 +85,9 @@ function* machineProblems(
     const dueMs = sinceMs + settingsOf(fleet).startMs;
     const stranger = nowMs >= dueMs && strangerOf(state, fleet, machine);
     if (!stranger) return;
-    const message = `Machine ${name} is left on, because the agent ${stranger.hostname} has joined instead and has work. If that is this machine, give both the same name`;
+    const message =
+      `Machine ${name} is left on, because the agent ${stranger.hostname} has joined instead ` +
+      `and has work. If that is this machine, give both the same name`;
     yield { kind: "fleet.not_joining", message, dueMs };
   } else if (phase.state === "STOPPING") {
     const message = `Machine ${name} is still listed. The runner's log has the output of 'stop'`;
@@ -90,7 +96,9 @@ function* machineProblems(
   else if (awayMs !== undefined) {
     // Other agents have an alert of their own, unless they are drained.
     if (!isTemporary(fleet) && phase.state === "ON" && agent) return;
-    const message = `Machine ${name} is on, but its agent is not connected. Output that it has not uploaded may be lost`;
+    const message =
+      `Machine ${name} is on, but its agent is not connected. ` +
+      `Output that it has not uploaded may be lost. To give it up, run 'rimrock agent gone ${name}'`;
     yield { kind: "fleet.unreachable", message, dueMs: awayMs + PATIENCE_MS };
   } else if (phase.state === "DRAINING" && agent && "startedMs" in agent.service) {
     const what = agent.service.state === "DRAINED" ? "upload the output of" : "end";

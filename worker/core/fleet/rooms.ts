@@ -11,7 +11,14 @@ import { holdsResources } from "../facts/task.ts";
 import { type FleetMachineRow, type FleetRow, RUNNER_SILENT_MS } from "../state/fleet-rows.ts";
 import type { AgentRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { agentOf, isInMaintenance, isTemporary, loadOf, machineNamed } from "./machine.ts";
+import {
+  agentOf,
+  isInMaintenance,
+  isTemporary,
+  loadOf,
+  machineNamed,
+  settingsOf,
+} from "./machine.ts";
 import { templateOf } from "./template.ts";
 
 /** Frameworks report their demand every 5 s, so it may still count what has just started here. */
@@ -85,7 +92,9 @@ export class Rooms {
   /** Of the fleet's machines that are starting, and of all that it could start if not halted. */
   of(fleet: FleetRow): { readonly starting: Room[]; readonly off: Room[] } {
     const machines = this.#state.index.machinesOfFleet(fleet.name);
-    const starting = machines.filter(({ phase }) => phase.state === "STARTING");
+    // A machine that is left on beyond its time must not keep work from another.
+    const sinceMs = this.#nowMs - settingsOf(fleet).startMs;
+    const starting = machines.filter((it) => it.phase.state === "STARTING" && it.sinceMs > sinceMs);
     const length = Math.max(0, (fleet.spec.max ?? 0) - machines.length);
     const off = isTemporary(fleet)
       ? Array.from({ length }, () => undefined)
@@ -119,8 +128,8 @@ export class Rooms {
   #mayWake(machine: FleetMachineRow): boolean {
     const state = this.#state;
     const agent = agentOf(state, machine);
-    if (this.#nowMs < (machine.failure?.untilMs ?? 0) || isInMaintenance(state, machine.name))
-      return false;
+    if (this.#nowMs < (machine.failure?.untilMs ?? 0)) return false;
+    if (isInMaintenance(state, machine.name, this.#nowMs)) return false;
     if (agent === undefined) return !state.tables.goneAgent.has(machine.agentId ?? "");
     return agent.service.state === "ACTIVE" || isDrainedByFleet(agent);
   }

@@ -6,16 +6,22 @@
 import { readFleetReports } from "../../protocol/fleet-spec.ts";
 import type { FleetReport } from "../../protocol/fleets.ts";
 import type * as rimrock from "../../protocol/rimrock/operator.ts";
+import { isPersistentVolume } from "../../resources/conversion.ts";
 import { defined } from "../../std/assert.ts";
+import { HOUR_MS } from "../../std/periods.ts";
 import { err, type Result } from "../../std/result.ts";
 import type { MachineStart } from "../state/effect.ts";
 import type { FleetRow } from "../state/fleet-rows.ts";
+import type { MasterState } from "../state/state.ts";
 import { refuse, reply, type Turn } from "../state/turn.ts";
-import { advanceFleet, cancelMove } from "./advance.ts";
+import { advanceFleet, cancelMove, seemsStopped } from "./advance.ts";
 import { checkSpecs, defineFleets } from "./definitions.ts";
+import type { Work } from "./demand.ts";
 import { closeIdle, movingMachines, usesOf } from "./idle.ts";
+import { isTemporary } from "./machine.ts";
 import { updateMembers } from "./members.ts";
 import { isBought, type Plan, planFleets } from "./plan.ts";
+import { type Room, Rooms } from "./rooms.ts";
 import { newMachine, startMachine } from "./transitions.ts";
 
 export function syncFleets(turn: Turn, { sync_fleets: call }: rimrock.Call): void {
@@ -54,6 +60,7 @@ export function syncFleets(turn: Turn, { sync_fleets: call }: rimrock.Call): voi
   const stop = reports
     .flatMap(({ name }) => state.index.machinesOfFleet(name))
     .filter(({ phase }) => phase.state === "STOPPING")
+    .filter((machine) => machine.sinceMs === nowMs || !seemsStopped(machine, nowMs))
     .map(({ fleet, name }) => ({ fleet, name }));
   reply(turn, { type: "FLEET_ORDERS", start, stop });
 }
@@ -68,7 +75,7 @@ function readReports(text: string): Result<readonly FleetReport[], string> {
   }
 }
 
-/** A machine is never replaced by another. Returns whether one has been kept instead. */
+/** Keeps a machine whose services are moving, rather than start another. Returns whether it has. */
 function cancelMoves(turn: Turn, { rooms }: Plan): boolean {
   const moving = rooms.some(isBought) ? movingMachines(turn.state) : [];
   for (const { machine, agent } of moving) cancelMove(turn, machine, agent);
@@ -81,11 +88,35 @@ function startMachines(
   wish: { readonly plan: Plan; readonly missing: number; readonly canSign: boolean },
 ): readonly MachineStart[] {
   const own = wish.plan.rooms.filter((room) => room.fleet?.name === fleet.name);
-  const spare = own.filter((room) => room.stage === "OFF" && !isBought(room));
-  const wanted = [...own.filter(isBought), ...spare.slice(0, wish.missing)];
+  // An instance with a volume states no demand, because it has its reservation.
+  const hasVolumes = ({ agent }: Room): boolean =>
+    fleet.spec.roles?.length !== 0 && agent.total.some(isPersistentVolume);
+  const isNeeded = (room: Room): boolean =>
+    isBought(room) || (room.stage === "OFF" && hasVolumes(room));
+  const spare = own.filter((room) => room.stage === "OFF" && !isNeeded(room));
+  const missing = Math.max(wish.missing, Number(mustRelearn(turn.state, fleet, wish.plan)));
+  const wanted = [...own.filter(isNeeded), ...spare.slice(0, missing)];
   const isProbing = own.some(({ stage }) => stage === "STARTING");
   const most = fleet.failure ? Number(!isProbing) : wanted.length;
   return wanted
     .slice(0, most)
     .map(({ machine }) => startMachine(turn, machine ?? newMachine(turn, fleet), wish));
+}
+
+/** One faulty machine must not rule its fleet out for ever, so another is tried once an hour. */
+function mustRelearn(state: MasterState, fleet: FleetRow, { placed, nowMs }: Plan): boolean {
+  const waiting = placed.filter(({ limit }) => limit === "FLEETS");
+  if (!isTemporary(fleet) || nowMs - (fleet.boot?.joinedMs ?? nowMs) < HOUR_MS) return false;
+  const isStarting = state.index
+    .machinesOfFleet(fleet.name)
+    .some((it) => it.phase.state === "STARTING");
+  if (waiting.length === 0 || isStarting) return false;
+  const rooms = new Rooms(state, nowMs);
+  const [learned, declared] = [
+    rooms.samplesOf(fleet),
+    rooms.samplesOf({ ...fleet, learned: undefined }),
+  ];
+  const fits = (work: Work, samples: readonly Room[]) =>
+    samples.some((it) => work.capacityOf(it) > 0);
+  return waiting.some(({ work }) => fits(work, declared) && !fits(work, learned));
 }

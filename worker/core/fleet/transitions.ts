@@ -21,10 +21,10 @@ import type { AgentRow } from "../state/rows.ts";
 import { newSeq } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
-import { agentOf, awaySinceMs, isTemporary, settingsOf } from "./machine.ts";
+import { agentOf, awaySinceMs, isTemporary, loadOf, settingsOf } from "./machine.ts";
 import { attributesOf } from "./template.ts";
 
-const FLEET_DRAIN: DrainConfig = { markGone: false, byFleet: true };
+export const FLEET_DRAIN: DrainConfig = { markGone: false, byFleet: true };
 /** The pause after a failed start doubles from the first to the second. */
 const PAUSE_MS = { least: MINUTE_MS, most: 30 * MINUTE_MS };
 /** Services stop their instances as a deadline nears, so a move is cancelled long before it. */
@@ -104,7 +104,10 @@ export function stopMachine(turn: Turn, machine: FleetMachineRow, cause: StopCau
   } else if (agent.service.state === "ACTIVE") drainAgent(turn, agent, FLEET_DRAIN);
 }
 
-/** Machines that were started together fail together, and count as one failure. */
+/**
+ * Machines that were started together fail together, and count as one failure. A machine whose
+ * absent agent still has tasks or volumes is left as it is.
+ */
 export function failStart(
   turn: Turn,
   machine: FleetMachineRow,
@@ -118,7 +121,12 @@ export function failStart(
   const untilMs = nowMs + Math.min(PAUSE_MS.least * 2 ** (count - 1), PAUSE_MS.most);
   const failure = isNew ? { cause, machine: machine.name, count, atMs: nowMs, untilMs } : last;
   if (isTemporary(fleet) && isNew) state.tables.fleet.put({ ...fleet, failure });
-  stopMachine(turn, isTemporary(fleet) ? machine : { ...machine, failure }, cause);
+  const failed = isTemporary(fleet) ? machine : { ...machine, failure };
+  const agent = agentOf(state, machine);
+  if (agent === undefined || loadOf(state, agent).type === "NONE") stopMachine(turn, failed, cause);
+  else if (machine.unlistedMs === undefined || isTemporary(fleet))
+    enter(turn, failed, { state: "ON" });
+  else switchedOff(turn, failed);
 }
 
 export function usedMsOf({ usedMs, onSinceMs }: FleetMachineRow, nowMs: number): number {
@@ -146,8 +154,8 @@ export function removeMachine(turn: Turn, machine: FleetMachineRow): void {
   tables.fleetMachine.delete(keyOf.fleetMachine(machine));
   const agent = agentOf(turn.state, machine);
   if (agent === undefined) return;
-  // After a power cut, an agent seems connected for a while, and must not get work.
-  if (machine.phase.state === "OFF" && isDrainedByFleet(agent))
+  // While its machine is switched off, an agent seems connected, but must not get work.
+  if (["OFF", "STOPPING"].includes(machine.phase.state) && isDrainedByFleet(agent))
     tables.agent.put({ ...agent, fleet: undefined });
   else releaseAgent(turn, agent);
 }

@@ -64,7 +64,7 @@ export function checkSchedule(
     }
   }
   for (const { id, hostname, ip, service } of tables.agent.values()) {
-    if (service.state !== "DRAINING" && service.state !== "DRAINED") continue;
+    if (!("config" in service) || service.config.byFleet) continue;
     if (!named.has(machineKey(hostname, ip))) continue;
     return { code: "MACHINE_AGENT_DRAINING", machine: { hostname, ip }, agentId: id };
   }

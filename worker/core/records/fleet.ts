@@ -33,13 +33,15 @@ const STOP_CAUSES: { readonly [C in StopCause]: string } = {
   STRAY: "it has the fleet's prefix, but no agent",
 };
 
-const LOADS: { readonly [T in Exclude<Load["type"], "TASKS" | "MOVABLE">]: string } = {
+const LOADS: { readonly [T in Exclude<Load["type"], "TASKS" | "MOVABLE" | "SPARE">]: string } = {
   VOLUMES: "has volumes",
   RESERVATIONS: "has reservations",
   EXECUTORS: "runs an executor",
   KEPT: "keeps room for a task that restarts",
   NONE: "idle",
 };
+
+const TASK_NOUNS = { TASKS: "task", MOVABLE: "service instance", SPARE: "spare task" } as const;
 
 const REASONS: { readonly [R in Exclude<Use["reason"], "LOAD" | "IDLE">]: string } = {
   AWAY: "its agent is not connected",
@@ -91,10 +93,8 @@ function hoursOf(ms: number): number {
 }
 
 function useText({ reason, load, machine }: Use, fleet: FleetRow, nowMs: number): string {
-  if (load?.type === "TASKS" && reason === "LOAD")
-    return `runs ${formatCount(load.tasks.length, "task")}`;
-  if (load?.type === "MOVABLE" && reason !== "AWAY" && reason !== "OPERATOR")
-    return `runs ${formatCount(load.tasks.length, "service instance")}`;
+  if (load && "tasks" in load && reason !== "AWAY" && reason !== "OPERATOR")
+    return `runs ${formatCount(load.tasks.length, TASK_NOUNS[load.type])}`;
   if (reason !== "LOAD" && reason !== "IDLE") return REASONS[reason];
   if (reason === "LOAD" && load && !("tasks" in load)) return LOADS[load.type];
   const leftMs = (machine.phase.idleSinceMs ?? nowMs) + settingsOf(fleet).idleMs - nowMs;
@@ -109,7 +109,7 @@ function phaseText({ state, nowMs }: Scene, row: FleetMachineRow, isNeeded: bool
       const isOut = agent
         ? agent.service.state !== "ACTIVE" && !isDrainedByFleet(agent)
         : state.tables.goneAgent.has(row.agentId ?? "");
-      if (isOut || isInMaintenance(state, name)) return REASONS.OPERATOR;
+      if (isOut || isInMaintenance(state, name, nowMs)) return REASONS.OPERATOR;
       if (!failure || failure.untilMs <= nowMs) return "not needed";
       return `${STOP_CAUSES[failure.cause]}; skipped for ${formatSpan(failure.untilMs - nowMs)}`;
     }
@@ -118,7 +118,7 @@ function phaseText({ state, nowMs }: Scene, row: FleetMachineRow, isNeeded: bool
     case "ON":
       return REASONS.WORK;
     case "DRAINING":
-      if (agent && movingUntilMs(agent) !== undefined) return "its services are moving";
+      if (agent && movingUntilMs(agent) !== undefined) return "its tasks are moving or finishing";
       return agent?.service.state === "DRAINED" ? "uploading output" : "ending its last tasks";
     case "STOPPING":
       return STOP_CAUSES[phase.cause];

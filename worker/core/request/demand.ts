@@ -2,7 +2,7 @@
 
 import type { FrameworkId } from "../../protocol/ids.ts";
 import type * as sharing from "../../protocol/rimrock/sharing.ts";
-import { type DemandRow, PACE_WINDOW_MS } from "../state/fleet-rows.ts";
+import { DEMAND_REPORT_MS, type DemandRow, PACE_WINDOW_MS } from "../state/fleet-rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
@@ -21,7 +21,7 @@ export function replaceDemand(
 ): void {
   const { demand: table, fleet } = state.tables;
   const kept = new Set<string>();
-  // Filling a new machine says nothing about how fast the queue moves without another one.
+  // Filling a new machine, or the room that was free at first, says nothing about the pace.
   const isFilling = fleet.rows().some(({ boot }) => boot && nowMs - boot.joinedMs < FILLING_MS);
   for (const claim of fleet.size > 0 ? sent.slice(0, DEMANDS_MAX) : []) {
     const { count = 1, launched = 0 } = claim;
@@ -29,7 +29,8 @@ export function replaceDemand(
     if (!read.ok || count === 0) continue;
     const known = table.get(claimKey(frameworkId, claim.id));
     const launches = (known?.launches ?? []).filter(([atMs]) => nowMs - atMs < PACE_WINDOW_MS);
-    if (known && launched > 0 && !isFilling) launches.push([nowMs, launched]);
+    const isSettled = known !== undefined && nowMs - known.createdMs > DEMAND_REPORT_MS + 1_000;
+    if (isSettled && launched > 0 && !isFilling) launches.push([nowMs, launched]);
     const row: DemandRow = {
       seq: known?.seq ?? newSeq(state),
       ...read.value,

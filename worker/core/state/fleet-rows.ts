@@ -113,6 +113,8 @@ export interface FleetMembership {
   readonly roles?: readonly string[] | undefined;
 }
 
+/** How often a framework reports a demand that changes. */
+export const DEMAND_REPORT_MS = 5_000;
 /** How long the launches of a demand count toward its pace. */
 export const PACE_WINDOW_MS = 60_000;
 /** A runner that is at work rewrites `syncedMs` sooner. */

@@ -17,7 +17,7 @@ import { timeOf } from "../../../protocol/records/records.ts";
 import { least } from "../../../std/least.ts";
 import type { FollowedTurn, Follower, FollowerContext } from "../follower.ts";
 import type { Condition } from "./condition.ts";
-import { conditionsOf, endOf, hasFailingParts, type Sources } from "./conditions.ts";
+import { conditionsOf, endOf, mayHaveConditions, type Sources } from "./conditions.ts";
 
 /** Row 0 has the webhooks' progress. */
 const ROW = ["delivery", 1] as const;
@@ -76,7 +76,7 @@ export class Alerts implements Follower {
 
   dueMs(): number | undefined {
     const mayHaveNews =
-      !this.#isReviewed && (this.#conditions.size > 0 || hasFailingParts(this.#sources));
+      !this.#isReviewed && (this.#conditions.size > 0 || mayHaveConditions(this.#sources));
     return least([this.#dueMs, mayHaveNews ? this.#reviewedMs + REVIEW_MS : undefined]);
   }
 

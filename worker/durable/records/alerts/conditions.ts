@@ -44,7 +44,13 @@ export function* conditionsOf(
 }
 
 /** Then a turn that was not reviewed may have begun a condition. */
-export function hasFailingParts({ state, hooks, history, fullDisks, freePlan }: Sources): boolean {
+export function mayHaveConditions({
+  state,
+  hooks,
+  history,
+  fullDisks,
+  freePlan,
+}: Sources): boolean {
   if (state.tables.fleet.size > 0) return true;
   if (fullDisks.objects.length > 0 || freePlan?.warning) return true;
   return history?.trouble !== undefined || hooks.feeds.some(({ progress }) => progress.failure);
