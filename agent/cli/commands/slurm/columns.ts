@@ -5,7 +5,7 @@ import { printable } from "../../toolkit/terminal/print.ts";
 import type { Line } from "./arguments.ts";
 
 /** What takes further requests, and is loaded only for the fields that show it. */
-export type Need = "tasks" | "usage" | "queue" | "dependencies";
+export type Need = "tasks" | "usage" | "queue" | "dependencies" | "fleets";
 
 export interface Field<Row> {
   /** For sacct and `--Format`. The first is sacct's header. */

@@ -52,7 +52,9 @@ export async function withDetails(
     needs.includes("usage") ? usageOf(context, jobs) : undefined,
     needs.includes("queue") && queued[0] ? context.operator.runs.queue(filter) : undefined,
     needs.includes("dependencies") && names[0] ? findRuns(context, { names }) : [],
-    queued.some(({ run }) => run.hasFleets) ? knownFleets(context.operator) : [],
+    needs.includes("fleets") && queued.some(({ run }) => run.hasFleets)
+      ? knownFleets(context.operator)
+      : [],
   ]);
   const starts = new Map(queue?.runs.map(({ id, expectedStart }) => [id, expectedStart]));
   const runs = new Map(awaited.map((run) => [run.id, run]));

@@ -77,7 +77,6 @@ export function queueFields(style: Style): readonly Field<JobRow>[] {
   };
   const ofTasks: Table<JobRow> = {
     "NodeList%N=NODELIST Nodes=NODELIST": nodesOf,
-    "ReasonList%R=NODELIST(REASON)@20": placeText,
     "BatchHost%B=EXEC_HOST": (job) => nodesOf(job).split(",")[0] || "n/a",
     exit_code: exitCodeText,
     // As wait(2) reports it.
@@ -91,6 +90,7 @@ export function queueFields(style: Style): readonly Field<JobRow>[] {
   return [
     ...fieldsOf({ ...ofRun, ...PLACEHOLDERS }, "(null)"),
     ...fieldsOf(ofTasks, "(null)", "tasks"),
+    ...fieldsOf({ "ReasonList%R=NODELIST(REASON)@20": placeText }, "(null)", "tasks", "fleets"),
     ...fieldsOf({ "StartTime|Start%S@19": start }, "", "tasks", "queue"),
     ...fieldsOf(
       { "Dependency%E": (job: JobRow) => job.awaited || undefined },
@@ -174,14 +174,14 @@ function commonFields(style: Style, missing: string): readonly Field<JobRow>[] {
     "Eligible|EligibleTime=ELIGIBLE_TIME@19 AccrueTime": (job) => style.time(eligibleMs(job)),
     "WorkDir%Z@20": ({ labels }) => labels.workdir,
     "Comment%k@14": ({ labels }) => labels.comment,
-    "Reason%r@22": reasonOf,
   };
   const ofTasks: Table<JobRow> = {
     "ExitCode|exit_code@8": exitCodeText,
     "Elapsed|TimeUsed%M=TIME": (job) => style.duration(elapsed(job, style)),
     "ElapsedRaw=TIME": (job) => elapsed(job, style),
   };
-  return [...fieldsOf(ofRun, missing), ...fieldsOf(ofTasks, missing, "tasks")];
+  const reason = fieldsOf({ "Reason%r@22": reasonOf }, missing, "fleets");
+  return [...fieldsOf(ofRun, missing), ...reason, ...fieldsOf(ofTasks, missing, "tasks")];
 }
 
 /** Agents measure all processes of a job on one node together, so a node counts as one task. */

@@ -7,7 +7,7 @@ import { type CommandContext, fail } from "../../toolkit/command.ts";
 import { scalarIn } from "../../toolkit/terminal/print.ts";
 import type { Line } from "./arguments.ts";
 import { ALL_PARTITION, HAS_FEATURE } from "./labels.ts";
-import { isOpenTo, knownNodes, type Node, takesJobs } from "./power.ts";
+import { type Demand, isOpenTo, isPaused, knownNodes, type Node, takesJobs } from "./power.ts";
 import {
   asksForGpus,
   type Machine,
@@ -21,6 +21,8 @@ import { expandHosts, invalid } from "./values.ts";
 export const UNAVAILABLE = "Requested node configuration is not available.";
 /** The control plane compiles no larger expression. */
 const PATTERN_LENGTH_MAX = 1_500;
+/** Of a fleet's memory: what a machine that has no agent yet is counted on to have. */
+const SURE_MEMORY = 0.95;
 
 /** One way to run a job. */
 export interface Choice {
@@ -28,6 +30,8 @@ export interface Choice {
   /** Several only for a job with one node, since all nodes of a job are in one partition. */
   readonly partitions: readonly string[];
   readonly selection: Pick<RunSettings, "attributes" | "constraints">;
+  /** It has only machines that a paused fleet would have to start. */
+  readonly isPaused: boolean;
 }
 
 interface Wish {
@@ -46,8 +50,21 @@ export async function choicesOf(context: CommandContext, line: Line): Promise<re
   const hasList = [partitions, required, ...features].some((it) => it.length > 1);
   const needsAgents = hasList || excluded.length > 0 || least !== most || needsMachine(line);
   const agents = needsAgents ? await matchingAgents(context, line, wish) : undefined;
-  const choices = variantsOf(wish, agents).flatMap((it) => choicesAmong(line, ...it));
+  const role = await roleOf(context, line, agents);
+  const choices = variantsOf(wish, agents).flatMap((it) => choicesAmong(line, role, ...it));
   return choices.length > 0 ? choices : fail(`${UNAVAILABLE} No active agent matches; see sinfo`);
+}
+
+/** The role that the control plane will give the job. Only a fleet with `roles` makes it matter. */
+async function roleOf(
+  { operator }: CommandContext,
+  { given }: Line,
+  nodes: readonly Node[] = [],
+): Promise<string> {
+  const account = given.get("account");
+  if (account || !nodes.some(({ ofFleet }) => ofFleet?.spec.roles)) return account ?? "*";
+  const { roles = [] } = await operator.whoami();
+  return roles.includes("*") ? "*" : (roles.find((role) => !role.endsWith("/%")) ?? "*");
 }
 
 type Variant = readonly [Wish, (readonly Node[])?];
@@ -70,16 +87,22 @@ function variantsOf(wish: Wish, nodes: readonly Node[] | undefined): readonly Va
   return named.length > 0 ? [...narrowed, [wish, named]] : narrowed;
 }
 
-function choicesAmong(line: Line, wish: Wish, agents?: readonly Node[]): readonly Choice[] {
+function choicesAmong(
+  line: Line,
+  role: string,
+  wish: Wish,
+  agents?: readonly Node[],
+): readonly Choice[] {
   const { partitions, required } = wish;
-  const choiceOf = (shape: Shape, partitions: readonly string[]): Choice => {
-    return { shape, partitions, selection: selectionOf({ ...wish, partitions }, agents) };
+  const choiceOf = (shape: Shape, partitions: readonly string[], isPaused: boolean): Choice => {
+    return { shape, partitions, isPaused, selection: selectionOf({ ...wish, partitions }, agents) };
   };
   const distinct = partitions.includes(ALL_PARTITION) ? [ALL_PARTITION] : partitions;
   const choices = distinct.flatMap((partition) => {
     const active = agents?.filter((it) => takesJobs(it) && isIn(it, partition));
-    const shapes = shapesOf(line, required, active && suitedTo(line, active));
-    return shapes.map((shape) => choiceOf(shape, [partition]));
+    const nodes = active && suitedTo({ hasGpus: asksForGpus(line), role }, active);
+    const shapes = shapesOf(line, required, nodes);
+    return shapes.map((shape) => choiceOf(shape, [partition], nodes?.every(isPaused) ?? false));
   });
   const [first] = choices;
   if (first === undefined) return [];
@@ -93,17 +116,18 @@ function choicesAmong(line: Line, wish: Wish, agents?: readonly Node[]): readonl
     ({ shape }) => shape.nodes === 1 && JSON.stringify(shape) === JSON.stringify(first.shape),
   );
   const usable = choices.flatMap((it) => it.partitions);
-  return areAlike ? [choiceOf(first.shape, usable)] : choices;
+  const arePaused = choices.every((it) => it.isPaused);
+  return areAlike ? [choiceOf(first.shape, usable, arePaused)] : choices;
 }
 
 /**
- * Leaves out the fleets that would not take the job, unless no other node is left: --exclusive may
- * yet add GPUs, and the control plane chooses the role of a job without an account.
+ * Leaves out the fleets that would not take the job, and then the paused ones, each unless no other
+ * node is left: --exclusive may yet add GPUs, and a fleet can be resumed.
  */
-function suitedTo(line: Line, nodes: readonly Node[]): readonly Node[] {
-  const job = { hasGpus: asksForGpus(line), role: line.given.get("account") ?? "*" };
-  const suited = nodes.filter(({ ofFleet }) => !ofFleet || isOpenTo(ofFleet, job));
-  return suited.length > 0 ? suited : nodes;
+function suitedTo(job: Demand, nodes: readonly Node[]): readonly Node[] {
+  const open = nodes.filter(({ ofFleet }) => !ofFleet || isOpenTo(ofFleet, job));
+  const suited = open.length > 0 ? open : nodes;
+  return suited.every(isPaused) ? suited : suited.filter((node) => !isPaused(node));
 }
 
 /** The nodes with the job's features, among those that it names. An unknown name is an error. */
@@ -183,7 +207,7 @@ function readHosts(option: string, path: string): string {
 function shapesOf(line: Line, hosts: readonly string[], agents?: readonly Node[]): Shape[] {
   const { given } = line;
   const [largest] = (agents ?? [])
-    .map((agent) => machineOf(agent, {}))
+    .map((node) => machineOf(node, node.lacksAgent ? marginOf(node) : {}))
     .filter(({ gpus }) => gpus > 0 || !asksForGpus(line))
     .sort((a, b) => b.cpus - a.cpus || a.mem - b.mem || a.gpus - b.gpus);
   if (largest === undefined && needsMachine(line)) return [];
@@ -210,6 +234,11 @@ function shapesOf(line: Line, hosts: readonly string[], agents?: readonly Node[]
   const on = agents.filter(({ power }) => !power);
   const free = shapes.findLast(fitting(on.map((it) => machineOf(it, it.allocated))));
   return free && free !== possible && !given.has("use-min-nodes") ? [free, possible] : [possible];
+}
+
+/** Machines of one type differ by a few megabytes, and a job cannot shrink once it waits. */
+function marginOf({ resources }: Node): Node["allocated"] {
+  return { mem: scalarIn(resources, "mem") * (1 - SURE_MEMORY) };
 }
 
 function machineOf({ resources }: Node, used: Node["allocated"]): Machine {

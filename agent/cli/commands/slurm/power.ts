@@ -6,7 +6,8 @@ import type { Operator } from "../../../../worker/sdk/operator.ts";
 import { type KnownAgent, knownAgents } from "../../toolkit/lookup/known-agents.ts";
 import { knownFleets } from "../../toolkit/lookup/known-fleets.ts";
 import { type Job, partitionsOfJob } from "./jobs.ts";
-import { ALL_PARTITION } from "./labels.ts";
+import { ALL_PARTITION, HAS_FEATURE } from "./labels.ts";
+import { expandHosts } from "./values.ts";
 
 /** Slurm's flags, with the suffix that each adds to a state. */
 export const POWER_SUFFIXES = { powered_down: "~", powering_up: "#", powering_down: "%" } as const;
@@ -17,6 +18,13 @@ export interface Node extends KnownAgent {
   readonly power?: keyof typeof POWER_SUFFIXES;
   /** It stands for a machine that its fleet may create, which will have another name. */
   readonly isUnnamed?: true;
+  /** Its size is then that of its fleet. */
+  readonly lacksAgent?: true;
+}
+
+export interface Demand {
+  readonly hasGpus: boolean;
+  readonly role: string;
 }
 
 const POWER: { readonly [S in ListedFleetMachine["state"]]: Node["power"] } = {
@@ -61,14 +69,16 @@ function nodeOf(
   if (agent === undefined) return power && { ...withoutAgent(fleet, name), power };
   // A fleet does not start a machine that a person has drained.
   const isStopping = power === "powering_down" && agent.service === "DRAINED";
-  if (!power || !(agent.off || isStopping)) return { ...agent, ofFleet: fleet };
+  const isAway = agent.service === "ACTIVE" && agent.state !== "ACTIVE";
+  if (!power || !(agent.off || isStopping || isAway)) return { ...agent, ofFleet: fleet };
   return { ...agent, ...stateIn(fleet), power };
 }
 
 function withoutAgent(fleet: ListedFleet, hostname: string): Node {
   const { size: resources, attributes } = fleet;
   const unknown = { ip: undefined, version: "", allocated: {}, offered: {}, registered_at: null };
-  return { id: hostname, hostname, resources, attributes, ...unknown, ...stateIn(fleet) };
+  const known = { id: hostname, hostname, resources, attributes };
+  return { ...known, ...unknown, ...stateIn(fleet), lacksAgent: true };
 }
 
 function stateIn(
@@ -85,23 +95,40 @@ export function takesJobs({ state, power, ofFleet }: Node): boolean {
   return ofFleet?.state !== "DELETING" && (state === "ACTIVE" || power !== undefined);
 }
 
+export function isPaused({ power, ofFleet }: Node): boolean {
+  return power !== undefined && ofFleet?.state === "PAUSED";
+}
+
 /** A fleet with GPUs takes only work with GPUs, and one with `roles` only those. */
-export function isOpenTo(
-  { size, spec: { roles } }: ListedFleet,
-  job: { readonly hasGpus: boolean; readonly role: string },
-): boolean {
+export function isOpenTo({ size, spec: { roles } }: ListedFleet, job: Demand): boolean {
   return (job.hasGpus || !size.gpus) && (roles === undefined || coversRole(roles, job.role));
 }
 
 /** Whether the fleet is starting a machine that suits the job. */
 export function isStartingFor(fleet: ListedFleet, job: Job): boolean {
   const { machines, size, attributes } = fleet;
-  const { gpus, mem } = job.labels;
+  const { gpus, mem, cpus, constraint = "", nodelist, exclude } = job.labels;
+  const hasFeature = (term: string): boolean =>
+    term.split(/[|()[\]]/).some((name) => attributes[name] === HAS_FEATURE);
+  const isAllowed = (name: string): boolean =>
+    (!nodelist || isAmong(name, nodelist)) && !(exclude && isAmong(name, exclude));
   return (
-    machines.some(({ state }) => state === "STARTING") &&
+    machines.some(({ state, name }) => state === "STARTING" && isAllowed(name)) &&
+    constraint.split(/[&,]/).filter(Boolean).every(hasFeature) &&
+    Number(cpus ?? 0) / (job.run.gang ? job.run.instances : 1) <= (size.cpus ?? 0) &&
     isOpenTo(fleet, { hasGpus: gpus !== undefined, role: job.run.role }) &&
     Number(gpus ?? 0) <= (size.gpus ?? 0) &&
     Number(mem ?? 0) <= (size.mem ?? 0) &&
     partitionsOfJob(job).some((it) => it === ALL_PARTITION || it === attributes.partition)
   );
+}
+
+/** A fleet may name a machine by the first label of its hostname. */
+function isAmong(name: string, hosts: string): boolean {
+  try {
+    return expandHosts(hosts).some((host) => `${host}.`.startsWith(`${name}.`));
+  } catch {
+    // Anyone may set a run's labels, and one bad list must not end squeue for everyone.
+    return false;
+  }
 }

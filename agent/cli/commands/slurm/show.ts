@@ -125,7 +125,7 @@ async function jobRecords(context: CommandContext, line: Line, noun: string, wor
   const known = found.filter((job) => !isForgotten(endMs(job), context));
   if (word !== undefined && known.length === 0)
     fail(`Invalid job id specified: ${word} has ended; use: sacct -j ${word}`);
-  const jobs = await withDetails(context, known, ["queue", "dependencies"]);
+  const jobs = await withDetails(context, known, ["queue", "dependencies", "fleets"]);
   const identity = (flag: "-u" | "-g" | "-gn", { run }: JobRow) => identityOf(flag, userOf(run));
   const table = {
     UserWithID: (job: JobRow) => `${userOf(job.run)}(${identity("-u", job) ?? "N/A"})`,

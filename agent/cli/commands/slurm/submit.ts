@@ -102,7 +102,7 @@ export async function prepare(
   // A job that has to wait starts soonest on few nodes.
   const later = plans
     .filter((it) => it.starts === "LATER")
-    .sort((a, b) => a.shape.nodes - b.shape.nodes);
+    .sort((a, b) => Number(a.isPaused) - Number(b.isPaused) || a.shape.nodes - b.shape.nodes);
   const best = plans.find((it) => it.starts === "NOW") ?? later[0];
   if (best === undefined) {
     // This fails first if a misspelled node or partition is the cause.
