@@ -208,7 +208,7 @@ export const serviceErrors = {
 const stoppedMachineErrors = {
   ...withStatus(404, {
     AGENT_DELETED: ({ agentId, fleet }: Agent & { readonly fleet: string }) =>
-      `The machine of agent ${shortId(agentId)} was deleted by its fleet, ${fleet}.`,
+      `The machine of agent ${shortId(agentId)}, in fleet ${fleet}, has been deleted.`,
   }),
   ...withStatus(503, {
     AGENT_OFF: ({ agentId, fleet }: Agent & { readonly fleet: string }) =>

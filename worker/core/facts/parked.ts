@@ -4,8 +4,10 @@ import type { CallError } from "../../api/master-errors.ts";
 import type { AgentRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 
-/** Whether its fleet has drained the agent, and it is no longer connected. */
-export function isOff({ service, connection }: AgentRow): boolean {
+/** Whether the fleet that switches it on again has drained it, and it is no longer connected. */
+export function isOff({ service, connection, fleet }: AgentRow): boolean {
+  // A temporary machine is on for as long as its agent is known.
+  if (fleet === undefined || fleet.isTemporary) return false;
   if (service.state !== "DRAINED" || !service.config.byFleet) return false;
   if (connection.state !== "CONNECTED") return true;
   return connection.disconnectedMs !== undefined || connection.standing?.state === "LEFT";

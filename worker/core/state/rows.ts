@@ -197,7 +197,7 @@ export interface GoneAgentRow extends Row {
   readonly goneMs: number;
   /** The key that its machine had. */
   readonly keyId?: string;
-  /** The fleet that has deleted its machine. */
+  /** The fleet of its machine, if that was temporary. */
   readonly fleet?: string;
 }
 

@@ -215,7 +215,7 @@ async function withoutAgent(
   const { hostname } = task.agent;
   if (code === "AGENT_OFF") return logErrors.LOG_MACHINE_OFF(what, hostname);
   if (failure.status !== 404) return unreachable(source);
-  const fate = code === "AGENT_DELETED" ? "deleted by its fleet" : "removed";
+  const fate = code === "AGENT_DELETED" ? "deleted" : "removed";
   const why = isRemoved
     ? `its machine ${hostname} was ${fate}, and no storage bucket has a copy`
     : "the task never started, or the agent has deleted its old files";

@@ -209,7 +209,7 @@ export const PROBLEMS = {
   "agents.many": {
     severity: "away",
     sentence: "{agents} cannot run new tasks",
-    advice: ["List the agents", "agent list --state faulty,away"],
+    advice: ["List the agents", "agent list --state faulty,stopped"],
     alert: SUMMARY,
   },
   "agent.disk": {

@@ -15,6 +15,7 @@ export interface AgentToUpgrade {
   readonly id: string;
   readonly hostname: string;
   readonly state: string;
+  readonly off?: boolean | undefined;
 }
 
 /** What an upgrade has done with one agent. */
@@ -77,9 +78,10 @@ export async function rollOut(
 
 /** Undefined if the agent is to be upgraded. */
 async function survey(
-  { id, state }: AgentToUpgrade,
+  { id, state, off }: AgentToUpgrade,
   rollout: Rollout,
 ): Promise<Verdict | undefined> {
+  if (off) return { result: "SKIPPED", why: "its fleet has switched the machine off" };
   if (["UNREACHABLE", "LEFT", "STOPPED", "GONE", "REMOVED"].includes(state))
     return {
       result: "SKIPPED",

@@ -34,7 +34,8 @@ export function adviceOn({
   fleet,
 }: Pick<ListedAgent, "state" | "off" | "fleet">): string | undefined {
   if (off) return `This machine is off. Fleet ${fleet} switches it on when work waits for it.`;
-  return fleet && state === "GONE" ? `Fleet ${fleet} has deleted this machine.` : ADVICE[state];
+  if (fleet && state === "GONE") return `This machine of fleet ${fleet} has been deleted.`;
+  return ADVICE[state];
 }
 
 const ADVICE: { readonly [S in AgentState]?: string } = {

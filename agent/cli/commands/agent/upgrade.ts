@@ -32,7 +32,8 @@ export const agentUpgrade = defineCommand({
   summary: "Upgrade agents to the version that the master provides",
   description: `Upgrades one agent first, then --parallel agents at a time, and stops at the first failure.
 Tasks keep running. An agent rolls back automatically if the new version crashes, hangs or does
-not register with the master. Exits with 1 if any agent failed or was skipped.
+not register with the master. Exits with 1 if any agent failed or was skipped, except that --all
+may skip machines that their fleet has switched off.
 
 ${AGENT_HELP}`,
   flags: {
@@ -84,7 +85,10 @@ ${AGENT_HELP}`,
     say(`target agent build: ${shortDigest(sha256)}`);
     const outcomes = (await (isDryRun ? plan.preview() : plan.run())).map(worded);
     if (json) printJson(context, { sha256, agents: outcomes });
-    const isDone = outcomes.every(({ result }) => SUCCESSES.includes(result));
+    const excused = new Set(agents.filter(({ off }) => all && off).map(({ id }) => id));
+    const isDone = outcomes.every(
+      ({ id, result }) => SUCCESSES.includes(result) || excused.has(id),
+    );
     if (isDone) say(summaryOf(outcomes));
     else warn(context, summaryOf(outcomes));
     return isDone ? 0 : EXIT_FAILED;

@@ -93,7 +93,10 @@ and faulty (failed, lost or unhealthy).`,
 async function namesById(operator: Operator): Promise<ReadonlyMap<string, string>> {
   try {
     const [agents, frameworks] = await Promise.all([
-      searchAll(operator, "agents", { fields: ["id", "hostname"] }),
+      searchAll(operator, "agents", {
+        state: ["live", "away", "ended"],
+        fields: ["id", "hostname"],
+      }),
       searchAll(operator, "frameworks", { fields: ["id", "name"] }),
     ]);
     return new Map([

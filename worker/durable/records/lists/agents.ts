@@ -52,8 +52,9 @@ export function* searchAgents(
 ): Querying<FoundList> {
   const { agent, goneAgent } = state.tables;
   const sees = sightOf(principal);
-  const rows =
-    sees?.({ type: "VIEW_AGENT" }) === false ? [] : [...agent.rows(), ...goneAgent.rows()];
+  const wantsDeleted = asksForDeleted(query.filter);
+  const gone = goneAgent.rows().filter(({ fleet }) => wantsDeleted || fleet === undefined);
+  const rows = sees?.({ type: "VIEW_AGENT" }) === false ? [] : [...agent.rows(), ...gone];
   const heldOn = yield* heldBy("agentId", state, sees);
   // Reads a row, so it runs only for the page or the order, and only where there can be a sum.
   const measuredOf = ({ row, held }: AgentEntry) =>
@@ -96,6 +97,12 @@ export function* searchAgents(
   };
   const found = yield* searchList(list, { ...query, fields: withFleet(query.fields) });
   return ok(off > 0 ? { ...found, off } : found);
+}
+
+/** Fleets delete machines all day, and those would crowd out the other agents. */
+function asksForDeleted({ id, id_prefix, name, agent, text, state = [] }: ListFilter): boolean {
+  const isNamed = [id, id_prefix, name, agent, text].some(Boolean);
+  return isNamed || state.includes("GONE") || state.includes("ended");
 }
 
 /** These come with `state`, so that a client need not name fields that earlier releases reject. */
