@@ -13,6 +13,8 @@ export const journeys: Journeys = {
     await visit("fleets");
     await page.getByText("docs/guides/fleets.md").waitFor();
     await inspect("fleets-none");
+    const sidebar = page.getByRole("navigation", { name: "Pages" });
+    expect(await sidebar.evaluate((it) => it.scrollHeight - it.clientHeight)).toBe(0);
 
     const agent = await scene.addAgent("rack-1", "north");
     const common = { resources: "cpus:4;mem:8192", discardOutput: true };
