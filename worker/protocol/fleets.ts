@@ -111,5 +111,7 @@ export const FLEET_SYNC_MS = 10_000;
 export const FLEET_ATTRIBUTE = "fleet";
 /** The number of fleets. Absent without any, so that `status` need not list them. */
 export const FLEETS_METRIC = "rimrock/fleets/count";
-/** The executor ID of the master's message on whether fleets exist. Its data is `OfferTerms`. */
+/** The executor ID of the master's message to built-in frameworks. Its data is `FleetsNotice`. */
 export const FLEETS_NOTICE = "rimrock/fleets";
+/** Whether fleets exist, and if so, whether any agent of the cluster is on. */
+export type FleetsNotice = "NONE" | "ALL_OFF" | "SOME_ON";

@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { app, WITH_VOLUME } from "../api/shell.ts";
 import { CLOUD, openFleets } from "./cluster.ts";
 
@@ -136,4 +136,82 @@ test("services that must run beside a volume wait for a fixed machine", async ()
   const fixed = await cluster.addAgent();
   await serve(10);
   expect(fixed.tasks.size).toBe(1);
+});
+
+test("work on spare CPUs starts no machine, and says so", async () => {
+  const { cluster, planRun, submit, send, serve, start, machines } = await open(CLOUD);
+  const said = "Fleets start no machines for work on spare CPUs";
+  expect(await planRun({ spare: true })).toMatchObject({
+    starts: "LATER",
+    sentence: expect.stringContaining(said),
+  });
+  const { id } = await submit({ spare: true });
+  await send("POST", "/jobs", { name: "work", cmd: "work", spare: true });
+  await send("POST", "/jobs/run?name=work");
+  await serve(620);
+  expect(machines.size).toBe(0);
+  for (const line of [`why run ${id}`, `runs show ${id}`, "why job work", "job show work"]) {
+    const { out } = await start(line).end();
+    expect(out).toContain(said);
+    expect(out).not.toMatch(/can start|is starting/);
+  }
+  vi.useFakeTimers({ toFake: ["Date"], now: cluster.nowMs() });
+  onTestFinished(() => void vi.useRealTimers());
+  const { out } = await start("status").end();
+  expect(out).toContain(`Run ${id} is waiting for spare CPUs`);
+  expect(out).toContain("Job work is behind schedule");
+});
+
+test("the services of one request compete for the machines of a fleet", async () => {
+  const { send } = await open(CLOUD);
+  const apps = [2, 1, 1, 1].map((instances, at) => app(`/web${at}`, { cpus: 8, instances }));
+  const { plan } = await send("POST", "/services?plan=true", apps);
+  expect(plan.services.map(({ misfit }) => Boolean(misfit))).toEqual([false, false, false, true]);
+});
+
+const shared = (name: string) => ({ containerPath: name, mode: "RW", shared: { name } });
+const sharing = (...names: string[]) => ({
+  container: { type: "MESOS", volumes: names.map(shared) },
+});
+
+describe.each(["is deleted", "has other roles"])("on a machine whose fleet %s", (change) => {
+  async function closed(fields: object) {
+    const opened = await open({ ...RACK, min: 1 });
+    const { cluster, send, serve, sync } = opened;
+    await serve(20);
+    await send("POST", "/services", app("/shop/db", { role: "shop", ...fields }));
+    await serve(20);
+    if (change === "is deleted") await send("DELETE", "/fleets/rack");
+    else await sync([{ ...RACK, roles: ["other"] }]);
+    await cluster.advance(5_000);
+    return opened;
+  }
+
+  test.each([
+    ["its own volume", WITH_VOLUME],
+    ["a shared volume", sharing("data")],
+    ["a member's reservation", { rimrock: { set: {} } }],
+  ])("a service with %s starts again", async (_, fields) => {
+    const { cluster } = await closed(fields);
+    cluster.tasks()[0].end("TASK_FAILED");
+    await cluster.advance(20_000);
+    expect(cluster.tasks()).toHaveLength(1);
+  });
+
+  test.each([WITH_VOLUME, sharing("data")])("%j can be scaled to zero and back", async (fields) => {
+    const { cluster, start } = await closed(fields);
+    for (const count of [0, 1]) {
+      const { code, err } = await start(`service scale /shop/db ${count}`).end();
+      await cluster.advance(5_000);
+      expect([code, cluster.tasks().length], err).toEqual([0, count]);
+    }
+  });
+
+  test("a project with a volume can add another, but a new project gets none", async () => {
+    const { cluster, send } = await closed(sharing("data"));
+    const fields = { role: "shop", cmd: "next", ...sharing("data", "more") };
+    await send("POST", "/services?anyway=true", [app("/shop/db", fields), app("/new/db", fields)]);
+    await cluster.advance(30_000);
+    expect(cluster.tasks().map(({ info }) => info.command.value)).toEqual(["next"]);
+  });
 });

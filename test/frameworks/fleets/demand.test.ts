@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { machine } from "../api/project.ts";
 import { app, WITH_VOLUME } from "../api/shell.ts";
 import { CLOUD, openFleets } from "./cluster.ts";
 
@@ -119,4 +120,42 @@ test("a claim asks for the ability to keep volumes only while a fleet exists", a
   await cluster.advance(5_000);
   const { claims, demand } = requests.at(-1);
   for (const [{ abilities }] of [claims, demand]) expect(abilities).toContain("volumes");
+});
+
+test.each(["before", "after"])(
+  "a person's limit holds for all sizes together, if the first fleet appears %s the runs",
+  async (order) => {
+    const { cluster, submit, send, sync, demandOf } = await openFleets([]);
+    await send("PUT", "/person-limit", { role: "lab", limits: { cpus: 6 } });
+    if (order === "before") await sync([CLOUD]);
+    await submit({ role: "lab", instances: 5, spare: true });
+    await submit({ role: "lab", instances: 2 });
+    await submit({ role: "lab", instances: 50, cpus: 2 });
+    await submit({ role: "lab", instances: 50, cpus: 3 });
+    await submit({ role: "lab", instances: 50, cpus: 3, user: "other" });
+    await sync([CLOUD]);
+    await cluster.advance(10_000);
+    expect(sizes(demandOf("runs")).sort()).toEqual(["2 x 1", "2 x 2", "2 x 3"]);
+  },
+);
+
+test("a project's service avoids an agent that is cut off, and accepts a new one", async () => {
+  const networks = [{ name: "rimrock-private", maps_ports: true, tunnels: true }];
+  const agents = [machine("a", 2, { networks }), machine("plain", 0.5)];
+  const { cluster, send, demandOf } = await open({ agents });
+  const fields = { instances: 4, networks: [{ mode: "container", name: "rimrock-private" }] };
+  await send("POST", "/services?anyway=true", app("/shop/web", fields));
+  await cluster.advance(20_000);
+  const [{ count, agents: only, avoided_agents }] = demandOf("services");
+  expect([count, only, avoided_agents]).toEqual([2, undefined, [cluster.agents[1].id]]);
+});
+
+test("the launches of services are not reported, because services do not end", async () => {
+  const { cluster, send, requests } = await open();
+  await send("POST", "/services", app("/web", { instances: 5 }));
+  await cluster.advance(10_000);
+  await cluster.addAgent(ONE_CPU);
+  await cluster.advance(10_000);
+  const entries = requests.flatMap(({ demand = [] }) => demand);
+  expect([entries.at(-1).count, entries.filter((it) => it.launched)]).toEqual([4, []]);
 });

@@ -1,4 +1,6 @@
 import { describe, expect, test } from "vitest";
+import { open as openSite } from "../../fleets/open.ts";
+import { SIZE, CLOUD as SMALL_CLOUD } from "../../fleets/site.ts";
 import { app, WITH_VOLUME } from "../api/shell.ts";
 import { CLOUD, openFleets } from "./cluster.ts";
 
@@ -95,6 +97,19 @@ test.each([
   },
 );
 
+test.each([0, 20])("a take-back uses none of maxRestarts, with %i lost calls", async (lost) => {
+  const { cluster, send, serve, takeBack, started } = await open();
+  const rimrock = { restart: "on-failure", maxRestarts: 1 };
+  await send("POST", "/services", app("/web", { rimrock }));
+  await serve(40);
+  await takeBack(0);
+  if (lost > 0) cluster.loseCalls(lost);
+  await serve(200);
+  started[1].end("TASK_FAILED");
+  await serve(40);
+  expect(started).toHaveLength(3);
+});
+
 test("a job whose time limit passes while its machine is gone is requeued", async () => {
   const { send, serve, takeBack, started, alerts } = await open();
   await send("POST", "/jobs", { name: "work", cmd: "work", timeLimitSeconds: 100 });
@@ -135,7 +150,8 @@ test.each([
   [true, {}],
   [undefined, { role: "db", ...WITH_VOLUME }],
   [undefined, { upgradeStrategy: { minimumHealthCapacity: 0, maximumOverCapacity: 0 } }],
-  [undefined, { constraints: [["hostname", "IS", "agent-1"]] }],
+  [true, { constraints: [["hostname", "UNIQUE"]] }],
+  [undefined, { rimrock: { restart: "on-failure" } }],
   [undefined, { rimrock: { restart: "no" } }],
   [undefined, { rimrock: { everyAgent: true } }],
 ])("movable is %s for a service with %j", async (movable, fields) => {
@@ -144,3 +160,30 @@ test.each([
   await cluster.advance(3_000);
   expect(cluster.tasks().map(({ info }) => info.rimrock_terms.movable)).toEqual([movable]);
 });
+
+test.each([
+  [1, 0],
+  [3, 2],
+])(
+  "of %i instances with UNIQUE, %i stay on machines of the fleet, without a gap",
+  async (instances, left) => {
+    const site = await openSite([SMALL_CLOUD], { agents: { fixed: SIZE } });
+    await site.submit(200, { cpus: 4 });
+    await site.cluster.advance("5s");
+    const constraints = [["hostname", "UNIQUE"]];
+    await site.cluster.apply({
+      id: "/web",
+      cmd: "serve",
+      instances,
+      cpus: 1,
+      mem: 64,
+      constraints,
+    });
+    await site.cluster.advance("80min");
+    const [, ...tasks] = site.cluster.ran();
+    const ended = tasks.filter(({ endedMs }) => endedMs);
+    expect([site.on().length, site.starts(), ended.length]).toEqual([left, instances, 1]);
+    expect(tasks.at(-1).startedMs).toBeLessThanOrEqual(ended[0].endedMs);
+    expect([site.running().length, await site.alerts()]).toEqual([instances, []]);
+  },
+);

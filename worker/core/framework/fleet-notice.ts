@@ -4,11 +4,14 @@
  */
 
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
-import { FLEETS_NOTICE } from "../../protocol/fleets.ts";
-import type { OfferTerms } from "../../protocol/rimrock/sharing.ts";
+import { FLEETS_NOTICE, type FleetsNotice } from "../../protocol/fleets.ts";
 import { encodeUtf8 } from "../../protocol/wire/utf8.ts";
+import { isRegistered } from "../facts/agent.ts";
+import { isDrainedByFleet } from "../facts/fleet.ts";
 import type { FrameworkRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
 import { sendEvent, type Turn } from "../state/turn.ts";
+import { sendPeopleTerms } from "./built-in.ts";
 
 /** Call this after the first fleet was added, and after the last one was removed. */
 export function reportFleets(turn: Turn): void {
@@ -17,9 +20,27 @@ export function reportFleets(turn: Turn): void {
 
 /** Offers cannot carry this: a cluster whose machines are all off makes none. */
 export function reportFleetsTo(turn: Turn, framework: FrameworkRow): void {
-  if (builtInOfPrincipal(framework.principal) === undefined) return;
-  const terms: OfferTerms = { has_fleets: turn.state.tables.fleet.size > 0 };
-  const data = encodeUtf8(JSON.stringify(terms));
+  const builtIn = builtInOfPrincipal(framework.principal);
+  if (builtIn === undefined) return;
+  // The limits must be known before the first demand, which they reduce.
+  if (builtIn === "runs") sendPeopleTerms(turn, framework);
+  const data = encodeUtf8(JSON.stringify(noticeOf(turn.state)));
   const message = { agent_id: { value: "" }, executor_id: { value: FLEETS_NOTICE }, data };
   sendEvent(turn, framework, { type: "MESSAGE", message });
+}
+
+/**
+ * Call this when a framework asks for offers. A service on every agent that gets none must know
+ * whether the agents are full or off.
+ */
+export function refreshFleets(turn: Turn, framework: FrameworkRow): void {
+  if (turn.state.tables.fleet.size > 0 && builtInOfPrincipal(framework.principal) === "services")
+    reportFleetsTo(turn, framework);
+}
+
+function noticeOf({ tables }: MasterState): FleetsNotice {
+  if (tables.fleet.size === 0) return "NONE";
+  for (const agent of tables.agent.values())
+    if (isRegistered(agent) && !isDrainedByFleet(agent)) return "SOME_ON";
+  return "ALL_OFF";
 }

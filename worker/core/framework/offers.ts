@@ -48,6 +48,7 @@ import {
   refuseTask,
   type TaskRefusal,
 } from "../task/launch.ts";
+import { refreshFleets } from "./fleet-notice.ts";
 
 /** An operation of a known type. */
 type Operation = mesos.OfferOperation & {
@@ -249,6 +250,7 @@ export function decline(turn: Turn, framework: FrameworkRow, call: scheduler.Cal
 export function revive(turn: Turn, framework: FrameworkRow, named: readonly string[]): void {
   const roles = affectedRoles(framework, named);
   if (roles === undefined) return;
+  refreshFleets(turn, framework);
   endBackoff(turn, framework.id);
   liftFilters(turn, framework.id, roles);
   // Inverse offer filters have no role, so any REVIVE clears them all, as in Mesos.

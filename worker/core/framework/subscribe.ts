@@ -39,7 +39,7 @@ import type { FrameworkConnection, FrameworkRow } from "../state/rows.ts";
 import { clusterId, newSeq, takeNumber } from "../state/state.ts";
 import { carryOut, refuse, reply, sendCommands, sendEvent, type Turn } from "../state/turn.ts";
 import { builtInOfStream, isImpostor } from "./built-in.ts";
-import { reportFleetsTo } from "./fleet-notice.ts";
+import { refreshFleets, reportFleetsTo } from "./fleet-notice.ts";
 import { auditAdoption, checkClaim, isAdoption, mayUseRoles, withPrincipal } from "./ownership.ts";
 import { validateSubscribe, validateUpdate } from "./validate.ts";
 
@@ -232,7 +232,7 @@ export function updateFramework(
   }
   carryOut(turn, mayUseRoles(turn, call.framework_info) ? ok(call) : err(DENIED), () => {
     countFor(turn, framework.id, "calls", "update_framework");
-    replaceFacts(turn, framework, call);
+    refreshFleets(turn, replaceFacts(turn, framework, call));
   });
 }
 

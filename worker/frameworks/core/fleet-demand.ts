@@ -124,7 +124,8 @@ function groupsByRole({ waiting, avoidedBy }: DemandSource): Map<string, Map<str
     groups.set(id, group);
     group.count += each.count;
     group.items++;
-    for (const agentId of avoidedBy(each.id)) group.avoided.add(agentId);
+    for (const agentId of [...avoidedBy(each.id), ...(each.avoided ?? [])])
+      group.avoided.add(agentId);
   }
   return roles;
 }
@@ -138,10 +139,10 @@ function inTurns(roles: ReadonlyMap<string, ReadonlyMap<string, Group>>): [strin
 }
 
 /** Its limits count only its own instances, so equal work may share an agent with it. */
-function standsAlone({ together, agents, needs }: Pending): boolean {
+function standsAlone({ together, agents, avoided, needs }: Pending): boolean {
   const { perAgent, constraints = [] } = needs;
   return (
-    Boolean(together || agents || perAgent) ||
+    Boolean(together || agents || avoided || perAgent) ||
     constraints.some(({ operator }) => operator === "UNIQUE" || operator === "MAX_PER")
   );
 }

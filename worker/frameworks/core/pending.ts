@@ -53,6 +53,8 @@ export interface Pending {
   readonly retriedMs?: number | undefined;
   /** The ids of the only agents that it can use. */
   readonly agents?: readonly string[] | undefined;
+  /** The ids of agents that it cannot use. Only for demand, which new machines must match. */
+  readonly avoided?: ReadonlySet<string> | undefined;
   /** Where its other instances run. Called only for a constraint that counts them. */
   readonly spread?: (() => Spread) | undefined;
 }

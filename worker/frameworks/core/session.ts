@@ -3,8 +3,7 @@
  * answers offers, asks for declined ones again when its needs change, and claims what it waits for.
  */
 
-import { FLEETS_NOTICE } from "../../protocol/fleets.ts";
-import type { OfferTerms } from "../../protocol/rimrock/sharing.ts";
+import { FLEETS_NOTICE, type FleetsNotice } from "../../protocol/fleets.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { decodeUtf8 } from "../../protocol/wire/utf8.ts";
 import { type Answer, OfferPool } from "../../sdk/placement/offer-pool.ts";
@@ -31,7 +30,7 @@ const KEY = "session";
 interface SessionRow extends Row {
   readonly homeRegion?: string | undefined;
   readonly isReconciling: boolean;
-  readonly hasFleets?: true | undefined;
+  readonly fleets?: Exclude<FleetsNotice, "NONE"> | undefined;
 }
 
 /** The batch of offers that is being answered. */
@@ -60,13 +59,13 @@ export class Session {
   #current: OpenBatch | undefined;
   #frameworkId: string | undefined;
   #homeRegion: string | undefined;
-  #hasFleets: boolean;
+  #fleets: FleetsNotice;
 
   constructor(tables: Tables, principal: string) {
     this.#principal = principal;
     this.#rows = tables.open<SessionRow>(KEY, () => KEY);
     this.#homeRegion = this.#rows.get(KEY)?.homeRegion;
-    this.#hasFleets = this.#rows.get(KEY)?.hasFleets === true;
+    this.#fleets = this.#rows.get(KEY)?.fleets ?? "NONE";
     this.claims = new Claims(tables);
   }
 
@@ -80,8 +79,12 @@ export class Session {
   }
 
   /** As the master last reported it. A framework that has never subscribed has no report. */
+  get fleets(): FleetsNotice {
+    return this.#fleets;
+  }
+
   get hasFleets(): boolean {
-    return this.#hasFleets;
+    return this.#fleets !== "NONE";
   }
 
   /** Only during `answer`. */
@@ -102,10 +105,10 @@ export class Session {
   hear<K extends Kinds>(turn: Turn<K>, heard: Input<K> | MasterEvent): void {
     if (heard.type === "UPDATE") this.ledger.update(heard.status);
     else if (heard.type === "RESCIND") this.#batches.rescind(heard.offer_id.value);
-    else if (heard.type === "MESSAGE") this.#hasFleets = fleetsIn(heard) ?? this.#hasFleets;
+    else if (heard.type === "MESSAGE") this.#fleets = fleetsIn(heard) ?? this.#fleets;
     else if (heard.type === "SUBSCRIBED") {
       // A notice follows if there are any.
-      this.#hasFleets = false;
+      this.#fleets = "NONE";
       this.claims.subscribed();
       this.#frameworkId = heard.framework_id.value;
       this.#homeRegion = heard.master_info?.domain?.fault_domain?.region.name;
@@ -192,22 +195,23 @@ export class Session {
       seq: 0,
       homeRegion: this.#homeRegion,
       isReconciling: !this.ledger.isReconciled,
-      ...(this.#hasFleets && { hasFleets: true }),
+      ...(this.#fleets !== "NONE" && { fleets: this.#fleets }),
     };
     const stored = this.#rows.get(KEY);
     const isStored =
       stored?.isReconciling === row.isReconciling &&
       stored.homeRegion === row.homeRegion &&
-      stored.hasFleets === row.hasFleets;
+      stored.fleets === row.fleets;
     if (!isStored) this.#rows.put(row);
   }
 }
 
 /** Undefined for any other message. No executor can forge one without an agent ID. */
-function fleetsIn(message: Extract<MasterEvent, { readonly type: "MESSAGE" }>) {
+function fleetsIn(
+  message: Extract<MasterEvent, { readonly type: "MESSAGE" }>,
+): FleetsNotice | undefined {
   if (message.agent_id.value || message.executor_id.value !== FLEETS_NOTICE) return undefined;
-  const terms: OfferTerms = JSON.parse(defined(decodeUtf8(message.data), "the master sends UTF-8"));
-  return terms.has_fleets === true;
+  return JSON.parse(defined(decodeUtf8(message.data), "the master sends UTF-8"));
 }
 
 /**

@@ -100,7 +100,7 @@ export class FitCheck {
     this.isPartial = !survey.isComplete && limit < AGENTS_READ.all;
     this.#homeRegion = context.state().session.homeRegion;
     this.fleetRoom = new FleetRoom(fleets, survey.machines);
-    const machines = survey.machines.filter(({ id }) => !this.fleetRoom.isLeaving(id));
+    const { machines } = survey;
     this.#empty = machines.map(emptied);
     for (const machine of machines.filter(({ state }) => state === "ACTIVE")) {
       const conflict = context.timing && maintenanceConflict(windowOf(machine), context.timing);
@@ -224,6 +224,7 @@ export class FitCheck {
   allocate(agentId: string, amounts: Amounts): void {
     const agent = this.#active.get(agentId);
     if (agent !== undefined) agent.free = minus(agent.free, amounts);
+    else this.fleetRoom.allocate(agentId, amounts);
   }
 }
 
@@ -364,7 +365,9 @@ function fitOn(check: FitCheck, needs: Needs, instances: number): Fit {
   const agents = used.slice(0, AGENTS_NAMED).map(({ agentId: id, hostname }) => ({ id, hostname }));
   const fleet = sentence === undefined ? undefined : check.fleetFor(needs);
   if (fleet !== undefined) {
-    const text = `The agents that are on have too little room; the fleet ${fleet} can start machines for it.`;
+    const text = needs.spare
+      ? "Fleets start no machines for work on spare CPUs, so it waits for room on an agent that is on. To start one, omit --spare ('spare: true')."
+      : `The agents that are on have too little room; the fleet ${fleet} can start machines for it.`;
     return { starts: "LATER", sentence: text, line: { cause: "FULL", text }, agents };
   }
   if (sentence !== undefined) {

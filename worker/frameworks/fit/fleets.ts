@@ -10,7 +10,7 @@ import type { Operator } from "../../sdk/operator.ts";
 import type { KnownAgent } from "../../sdk/placement/capacity.ts";
 import type { Needs } from "../../sdk/placement/needs.ts";
 import type { Session } from "../core/session.ts";
-import { emptied, type Machine } from "./survey.ts";
+import { type Build, emptied, type Machine, minus, plus } from "./survey.ts";
 
 /** An agent measures its disk, so a fleet need not declare one. In MB. */
 const UNKNOWN_DISK = 2 ** 30;
@@ -37,9 +37,13 @@ export interface Work {
 
 export class FleetRoom {
   readonly fleets: readonly ListedFleet[];
+  /** The ids of the agents that have the checked work's data, and so take it on any terms. */
+  boundTo: ReadonlySet<string | undefined> = new Set();
   /** By agent id. */
   readonly #fleetOf = new Map<string, ListedFleet>();
   readonly #surveyed: ReadonlyMap<string, Machine>;
+  /** By agent id, what earlier work of this check takes of machines that are not on. */
+  readonly #allocated = new Map<string, Amounts>();
 
   constructor(fleets: readonly ListedFleet[], surveyed: readonly Machine[]) {
     this.fleets = fleets;
@@ -48,15 +52,11 @@ export class FleetRoom {
       for (const { agent_id } of fleet.machines) if (agent_id) this.#fleetOf.set(agent_id, fleet);
   }
 
-  /** Whether the agent's fleet is being deleted, so that it takes no new work again. */
-  isLeaving(agentId: string): boolean {
-    return this.#fleetOf.get(agentId)?.state === "DELETING";
-  }
-
   /** The agent as its offers to the role would show it. */
   offered(agent: KnownAgent, { role }: Needs): KnownAgent {
-    const fleet = this.#fleetOf.get(agent.id?.value ?? "");
-    return fleet ? { ...agent, fleet: termsOf(fleet, role) } : agent;
+    const id = agent.id?.value ?? "";
+    const fleet = this.#fleetOf.get(id);
+    return fleet && !this.boundTo.has(id) ? { ...agent, fleet: termsOf(fleet, role) } : agent;
   }
 
   /** The machines that the survey lacks, but of each fleet no more than the work could use. */
@@ -64,8 +64,14 @@ export class FleetRoom {
     return this.#lasting().flatMap((fleet) => this.#unseenOf(fleet, work));
   }
 
-  /** The empty machines that fleets would start for the work now. */
-  startable(work: Work): readonly KnownAgent[] {
+  allocate(agentId: string, amounts: Amounts): void {
+    if (Object.values(amounts).some((it) => it > 0))
+      this.#allocated.set(agentId, plus(this.#allocated.get(agentId) ?? {}, amounts));
+  }
+
+  /** The machines that fleets would start for the work now, without what is allocated. */
+  startable({ needs, instances }: Work): readonly KnownAgent[] {
+    const work = { needs, instances: instances + this.#allocated.size };
     return this.#lasting()
       .filter(({ state }) => state !== "PAUSED")
       .flatMap((fleet) => {
@@ -75,8 +81,8 @@ export class FleetRoom {
           // A person's drain keeps a machine off.
           .filter(({ state, off }) => off || state !== "DRAINED" || fleet.spec.max !== undefined)
           .filter(({ state }) => state !== "ACTIVE");
-        const agents = known.map((it) => this.offered(emptied(it), work.needs));
-        return [...agents, ...this.#unseenOf(fleet, work)];
+        const agents = known.map((it) => this.offered(rest(it, this.#allocated), needs));
+        return [...agents, ...this.#unseenOf(fleet, work, this.#allocated)];
       });
   }
 
@@ -92,8 +98,15 @@ export class FleetRoom {
     return this.fleets.filter(({ state }) => state !== "DELETING");
   }
 
-  #unseenOf(fleet: ListedFleet, { needs, instances }: Work): readonly KnownAgent[] {
-    return this.#unseenNames(fleet, instances).map((name) => templateOf(fleet, name, needs));
+  #unseenOf(
+    fleet: ListedFleet,
+    work: Work,
+    allocated?: ReadonlyMap<string, Amounts>,
+  ): readonly KnownAgent[] {
+    return this.#unseenNames(fleet, work.instances).map((name) => ({
+      ...rest(templateOf(fleet, name, work.needs), allocated),
+      fleet: termsOf(fleet, work.needs.role),
+    }));
   }
 
   /** `most` limits only machines that are all alike. A constraint may name one of a rack. */
@@ -106,12 +119,12 @@ export class FleetRoom {
   }
 }
 
-function termsOf({ spec, size }: ListedFleet, role: string): KnownAgent["fleet"] {
+function termsOf({ spec, size, state }: ListedFleet, role: string): KnownAgent["fleet"] {
   return {
     name: spec.name,
     temporary: spec.max !== undefined,
     only_gpus: Boolean(size.gpus || size[GPU_SHARE]),
-    only_every_agent: spec.roles !== undefined && !coversRole(spec.roles, role),
+    only_every_agent: state === "DELETING" || (spec.roles && !coversRole(spec.roles, role)),
   };
 }
 
@@ -120,10 +133,10 @@ function sizeOf({ size }: ListedFleet): Amounts {
 }
 
 /** Only a real machine shows what it cannot run, so this one can run everything. */
-function templateOf(fleet: ListedFleet, hostname: string, needs: Needs): KnownAgent {
+function templateOf(fleet: ListedFleet, hostname: string, needs: Needs): Build {
   const { name, max } = fleet.spec;
   const networks = (needs.abilities ?? []).filter(isNetworkAbility).map((it) => it.split(":")[1]);
-  const agent = emptied({
+  return {
     id: `${name}/${hostname}`,
     hostname,
     attributes: { ...fleet.attributes, ...(max !== undefined && { [FLEET_ATTRIBUTE]: name }) },
@@ -131,6 +144,9 @@ function templateOf(fleet: ListedFleet, hostname: string, needs: Needs): KnownAg
     reserved: {},
     networks: networks.map((it = BRIDGE_NETWORK) => ({ name: it, maps_ports: true })),
     details: undefined,
-  });
-  return { ...agent, fleet: termsOf(fleet, needs.role) };
+  };
+}
+
+function rest(machine: Build, allocated?: ReadonlyMap<string, Amounts>): KnownAgent {
+  return emptied({ ...machine, total: minus(machine.total, allocated?.get(machine.id) ?? {}) });
 }

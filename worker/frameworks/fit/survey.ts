@@ -48,7 +48,7 @@ export interface Machine extends Pick<ListedAgent, (typeof FIELDS)[number]> {
 }
 
 /** What decides whether work suits a machine. */
-type Build = Omit<Machine, "state" | "allocated">;
+export type Build = Omit<Machine, "state" | "allocated">;
 
 export interface Survey {
   /** The emptiest first. */

@@ -61,7 +61,6 @@ export interface OfferTerms {
   readonly kept?: boolean;
   readonly half_life_seconds?: number;
   readonly person_limit?: Readonly<Record<string, number>>;
-  readonly has_fleets?: boolean;
   readonly fleet?: FleetTerms;
 }
 

@@ -118,7 +118,7 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
     ...taskConcerns(ofOtherFrameworks(faulty, frameworks)),
     ...METRIC_CHECKS.flatMap((of) => of(metrics ?? {})),
     ...access,
-    ...(await Promise.all(frameworkConcerns(watched(frameworks, metrics), nowMs).map(explained))),
+    ...(await Promise.all(liveFrameworkConcerns(frameworks, metrics, nowMs).map(explained))),
     ...roleConcerns(roles.roles),
   ];
   const used = new Set(services?.agentIds);
@@ -163,11 +163,16 @@ function codeOf(error: Error): string | undefined {
 }
 
 /** Machines that are off make no offers, and claims show what a built-in framework waits for. */
-function watched(
+function liveFrameworkConcerns(
   { frameworks }: ListPage<"frameworks">,
   metrics: Readonly<Record<string, number>> | undefined,
-): ListPage<"frameworks">["frameworks"] {
-  return metrics?.[FLEETS_METRIC] ? frameworks.filter((it) => !isBuiltIn(it)) : frameworks;
+  nowMs: number,
+): readonly Concern[] {
+  return frameworks.flatMap((it) =>
+    frameworkConcerns([it], nowMs).filter(
+      ({ kind }) => !(kind === "framework.starved" && metrics?.[FLEETS_METRIC] && isBuiltIn(it)),
+    ),
+  );
 }
 
 function ofOtherFrameworks(

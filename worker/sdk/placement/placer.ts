@@ -90,6 +90,8 @@ export interface Wish extends Peers {
 export interface Claim {
   /** Restricts the instance to this agent. */
   readonly agentId?: string | undefined;
+  /** That agent has its data or reservation, so a fleet that is closed to it still takes it. */
+  readonly isBound?: boolean | undefined;
   /** Identifies the instance's reserved resources. Required if the instance has volumes. */
   readonly reservation?:
     | {
@@ -258,12 +260,13 @@ export class Placer {
     return wantsTwoHosts && instances > 1 && needs.placement !== "pack";
   }
 
-  #bondOf({ agentId, reservation }: Claim): Bond {
-    if (this.#wish.servesAgent || reservation?.volumes === "EXISTING") return "RESIDENT";
+  #bondOf({ agentId, isBound, reservation }: Claim): Bond {
+    if (this.#wish.servesAgent || isBound || reservation?.volumes === "EXISTING") return "RESIDENT";
     return agentId === undefined ? "FREE" : "PINNED";
   }
 
-  #placeOn(lot: Lot, { agentId, reservation }: Claim): Placement | undefined {
+  #placeOn(lot: Lot, claim: Claim): Placement | undefined {
+    const { agentId, reservation } = claim;
     const { needs, spread, rejections, failures } = this.#wish;
     const { nowMs, random, principal } = this.#circumstances;
     const { site, resources, offerIds } = lot;
@@ -274,7 +277,7 @@ export class Placer {
         ? volumeMisfit(lot, needs, holder)
         : (roleMisfit(lot, needs, holder) ?? this.#constraintMisfit(site))) ??
       abilityMisfit(lot, needs) ??
-      fleetMisfit(lot.fleet, needs, this.#bondOf({ agentId, reservation })) ??
+      fleetMisfit(lot.fleet, needs, this.#bondOf(claim)) ??
       this.#maintenanceMisfit(lot);
     const busyPorts = busyPortsOn(failures?.launches ?? [], site.agentId);
     const take = this.#wish.onSpareCpus ? takeSpareShare : takeShare;

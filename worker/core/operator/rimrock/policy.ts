@@ -3,8 +3,6 @@
 import { builtInOfPrincipal } from "../../../api/built-ins.ts";
 import type { CallError } from "../../../api/master-errors.ts";
 import type * as rimrock from "../../../protocol/rimrock/operator.ts";
-import type { OfferTerms } from "../../../protocol/rimrock/sharing.ts";
-import { encodeUtf8 } from "../../../protocol/wire/utf8.ts";
 import type { Quantities } from "../../../resources/resource.ts";
 import { checkRole } from "../../../resources/roles.ts";
 import { defined } from "../../../std/assert.ts";
@@ -12,11 +10,12 @@ import { nearest } from "../../../std/nearest.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
 import { err, ok, type Result } from "../../../std/result.ts";
 import { isPolicyName, policies } from "../../allocator/policies/index.ts";
+import { sendPeopleTerms } from "../../framework/built-in.ts";
 import { rescindOffer } from "../../offer/offer.ts";
 import { liftFilters } from "../../offer/refuse.ts";
 import { readResources } from "../../request/validate.ts";
-import type { ClusterRow, FrameworkRow } from "../../state/rows.ts";
-import { authorized, carryOut, sendEvent, type Turn } from "../../state/turn.ts";
+import type { ClusterRow } from "../../state/rows.ts";
+import { authorized, carryOut, type Turn } from "../../state/turn.ts";
 import { putRole } from "../weights.ts";
 
 const YEAR_SECONDS = 365 * 86_400;
@@ -103,23 +102,4 @@ function reportToRuns(turn: Turn): void {
     sendPeopleTerms(turn, framework);
     liftFilters(turn, framework.id, framework.roles);
   }
-}
-
-/**
- * Offers carry these settings too, but a full cluster makes none. The data lists `[role, terms]`
- * for "*" and for each role with a limit. No executor can forge a message without an agent ID.
- */
-function sendPeopleTerms(turn: Turn, framework: FrameworkRow): void {
-  const { cluster, role } = turn.state.tables;
-  const halfLifeMs = cluster.get("cluster")?.sharing?.halfLifeMs;
-  const common: OfferTerms = halfLifeMs ? { half_life_seconds: halfLifeMs / 1_000 } : {};
-  const terms = new Map([["*", common]]);
-  for (const { name, personLimit } of role.values()) {
-    if (personLimit === undefined) continue;
-    const amounts = Object.entries(personLimit).map(([resource, it]) => [resource, it / 1_000]);
-    terms.set(name, { ...common, person_limit: Object.fromEntries(amounts) });
-  }
-  const data = encodeUtf8(JSON.stringify([...terms]));
-  const message = { agent_id: { value: "" }, executor_id: { value: "" }, data };
-  sendEvent(turn, framework, { type: "MESSAGE", message });
 }

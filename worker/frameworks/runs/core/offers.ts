@@ -19,7 +19,7 @@ import { Members } from "../gang.ts";
 import { launchOf } from "../launch.ts";
 import { earlierAttempts, launchableCount, takePending } from "./instances.ts";
 import type { RunsTurn } from "./kinds.ts";
-import { personKey } from "./people.ts";
+import { amountsOf, personKey } from "./people.ts";
 import type { OverLimit } from "./person-limits.ts";
 import type { RunRow, TaskEntry } from "./rows.ts";
 import type { State } from "./state.ts";
@@ -115,13 +115,24 @@ export function wishesOf(state: State, nowMs: number): Wishes {
       counts.set(run, count);
     }
   }
-  function* waiting(): Iterable<Pending> {
-    for (const [run, count] of counts) {
-      const spread = run.gang ? undefined : () => spreadOf(state, run);
-      yield { ...pendingOf(state, run), count, spread };
+  return { pending, waiting: () => demandOf(state, counts), work: work - pending.length };
+}
+
+/** Each size may claim up to a person's limit, but machines are bought for all sizes together. */
+function* demandOf(state: State, counts: ReadonlyMap<RunRow, number>): Iterable<Pending> {
+  const plannedOfPerson = new Map<string, Map<string, number>>();
+  for (const [run, most] of counts) {
+    let count = most;
+    if (state.personLimits.of(run.role) && !run.needs.spare) {
+      const planned = plannedOfPerson.get(personKey(run)) ?? new Map<string, number>();
+      plannedOfPerson.set(personKey(run), planned);
+      count = withinLimit(state, run, { count, taken: 0 }, planned);
+      for (const [name, each] of amountsOf(run))
+        planned.set(name, (planned.get(name) ?? 0) + count * each);
     }
+    const spread = run.gang ? undefined : () => spreadOf(state, run);
+    if (count > 0) yield { ...pendingOf(state, run), count, spread };
   }
-  return { pending, waiting, work: work - pending.length };
 }
 
 function spreadOf(state: State, run: RunRow): Spread {
@@ -149,13 +160,14 @@ function waitingIn(state: State, role: string): RunRow[] {
   return Array.from(state.roles.get(role)?.waiting ?? [], (id) => state.run(id));
 }
 
-/** How many of `count` instances the limit allows, after `taken` others of that size. */
+/** How many of `count` instances the limit allows, after `taken` of that size, or `planned`. */
 function withinLimit(
   state: State,
   run: RunRow,
   { count, taken }: { readonly count: number; readonly taken: number },
+  planned?: ReadonlyMap<string, number>,
 ): number {
-  const room = Math.max(0, state.personLimits.roomFor(run) - taken);
+  const room = Math.max(0, state.personLimits.roomFor(run, planned) - taken);
   // An unreachable instance still counts as used, so its replacement needs no room.
   if (run.gang) return count <= room || state.overdue.has(run.id) ? count : 0;
   return Math.min(count, room + state.overdue.get(run.id).size);

@@ -57,9 +57,12 @@ export class PersonLimits {
     this.#people.freedRoles.clear();
   }
 
-  /** How many more instances of this size the run's person may start. */
-  roomFor(run: RunRow): number {
-    const rooms = this.#limited(run).map(({ limit, used, each }) => (limit - used) / each);
+  /** How many more instances of this size the run's person may start, after `planned` amounts. */
+  roomFor(run: RunRow, planned?: ReadonlyMap<string, number>): number {
+    const rooms = this.#limited(run).map(
+      ({ name, limit, used, each }) =>
+        (limit - used - (planned ? countedOf(planned, name) : 0)) / each,
+    );
     return Math.max(0, Math.floor(Math.min(...rooms)));
   }
 

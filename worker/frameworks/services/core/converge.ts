@@ -37,7 +37,7 @@ import { announceStuck } from "./instances/stuck.ts";
 import { needsTending, tendAll, timesOf } from "./instances/tend.ts";
 import { awaitedOf, type Fleet, fleetOf } from "./lifecycle/fleet.ts";
 import { retire } from "./lifecycle/instances.ts";
-import { awaitsFleetsFromMs, keepOnePerAgent } from "./placing/every-agent.ts";
+import { awaitsFleetsFromMs, fleetSiteOf, keepOnePerAgent } from "./placing/every-agent.ts";
 import { keptOf } from "./placing/kept.ts";
 import { gatheringEndMs, wantOf } from "./placing/want.ts";
 import { problemTimesOf, reviewProblem } from "./problems.ts";
@@ -249,6 +249,7 @@ function rest(turn: Turn, fleet: Fleet): void {
     ...reviewed,
     queuedMs,
     kept,
+    fleetSite: fleetSiteOf(state, fleet),
     home: isInProject(definition.spec)
       ? (fleet.home?.agentId ?? [...fleet.cutOff].filter((it) => state.peers.has(it)).join())
       : undefined,

@@ -98,6 +98,7 @@ export const servicesCore = scheduler<ServicesKinds, Turn>({
     reviving: new Set(),
     hasRescind: input.type === "EVENTS" && input.events.some(({ type }) => type === "RESCIND"),
     wasInformed: isInformed(turn.state),
+    fleetsBefore: turn.state.session.fleets,
   }),
   onCommand: executeAudited,
   onTimer: takeTimers,
@@ -120,6 +121,9 @@ export const servicesCore = scheduler<ServicesKinds, Turn>({
   onOffers: handleOffers,
   afterEvents: hearMaster,
   finish(turn, reply) {
+    const { session, index } = turn.state;
+    if (session.fleets !== turn.fleetsBefore)
+      for (const id of [...index.everyAgent].sort()) turn.dirty.add(id);
     followSchedule(turn);
     answerForVacated(turn);
     endHold(turn);

@@ -13,6 +13,7 @@ import { formatSpan } from "../../../std/readable.ts";
 import { hasClients } from "../model/lifecycle.ts";
 import { isRequiredTo } from "./deploying/conditions.ts";
 import { diagnose, problemText } from "./diagnosis.ts";
+import { followsFleets } from "./facts/every-agent.ts";
 import { linkFaults, requestFaults } from "./facts/signals.ts";
 import { hasJustFailed, hasSurvivor, relapsingUntilMs, withRelapse } from "./instances/relapses.ts";
 import { whyStuck } from "./instances/stuck.ts";
@@ -166,8 +167,8 @@ function outageOf(state: State, fleet: Fleet): ProblemCode | undefined {
   if (pending.some(failsChecks)) return "unhealthy";
   if (wanted.length > 0 && wanted.every(({ exit }) => exit))
     return isServer(state, fleet) ? "down" : undefined;
-  const followsFleets = fleet.definition.spec.rimrock.everyAgent && state.session.hasFleets;
-  if (followsFleets && wanted.every((it) => agentOf(state, it)?.fleetKind)) return undefined;
+  const isOff = (it: InstanceRow) => it.lostSinceMs !== undefined && agentOf(state, it)?.fleetKind;
+  if (followsFleets(state, target, fleet.definition.spec) && wanted.every(isOff)) return undefined;
   const isStarting =
     (target.rollout && !hasServed(state, target)) || nowMs < poolStartEndMs(target);
   return isStarting && !target.problem?.announced ? undefined : "interrupted";

@@ -117,6 +117,8 @@ export interface TargetRow extends Row {
   readonly provedExit?: Exit | undefined;
   /** In a project: its agent when the service was last looked at, or "" for none. */
   readonly home?: string | undefined;
+  /** With `everyAgent`: one of its last agents, if those all belonged to fleets. */
+  readonly fleetSite?: Site | undefined;
   readonly want?: Want | undefined;
   readonly kept?: Kept | undefined;
   /** Since when it has had instances left to launch. */

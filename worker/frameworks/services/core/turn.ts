@@ -1,5 +1,6 @@
 /** One step of the services framework, and its ways of reporting. */
 
+import type { FleetsNotice } from "../../../protocol/fleets.ts";
 import type { Announcement } from "../../core/contract.ts";
 import type { Owned } from "../../core/rights.ts";
 import type { Turn as CoreTurn } from "../../core/turn.ts";
@@ -19,6 +20,7 @@ export interface Turn extends CoreTurn<ServicesKinds> {
   readonly hasRescind: boolean;
   /** `isInformed`, before this step's events. */
   readonly wasInformed: boolean;
+  readonly fleetsBefore: FleetsNotice;
 }
 
 /** A project's agent or volumes have changed. */

@@ -5,6 +5,7 @@ import { isAway, isTerminal } from "../../../protocol/task-state.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
 import { neverRan } from "../../../sdk/never-ran.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
+import { withRemovalCause } from "../../core/launches.ts";
 import { parseTaskId } from "../model/ids.ts";
 import { handleBackupUpdate } from "./backups/tasks.ts";
 import { backOff, countUnhealthy, recordFailure } from "./instances/backoff.ts";
@@ -23,12 +24,14 @@ import { isBeingDrained } from "./placing/maintenance.ts";
 import { staysInPlace } from "./rows/bounds.ts";
 import { hasVolumes, shownState, taskHealth } from "./rows/instance-facts.ts";
 import type { InstanceRow, Launch, Task } from "./rows.ts";
-import { definitionOf } from "./selectors.ts";
+import { agentOf, definitionOf } from "./selectors.ts";
 import { notifyOfTask, type Turn } from "./turn.ts";
 import { unknownTask } from "./volume-store/orphaned-tasks.ts";
 
-export function handleUpdate(turn: Turn, status: mesos.TaskStatus): void {
-  const before = instanceOf(turn, status);
+export function handleUpdate(turn: Turn, reported: mesos.TaskStatus): void {
+  const before = instanceOf(turn, reported);
+  const agent = before && agentOf(turn.state, before);
+  const status = agent ? withRemovalCause(reported, agent) : reported;
   const old = before?.launch?.tasks.find(({ id }) => id === status.task_id.value);
   if (before?.launch === undefined || old === undefined) {
     if (!handleBackupUpdate(turn, status)) unknownTask(turn, status);

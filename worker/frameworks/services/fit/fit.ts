@@ -22,7 +22,7 @@ import { needsFor, nextAuthor } from "../../core/tenants.ts";
 import { FitCheck } from "../../fit/fit.ts";
 import { KnownSecrets } from "../../fit/secrets.ts";
 import { keptOn, times } from "../../fit/survey.ts";
-import { jointNeeds, type Member } from "../core/facts/home.ts";
+import { homeOf, jointNeeds, type Member } from "../core/facts/home.ts";
 import { rollingBounds } from "../core/rows/bounds.ts";
 import { definitionOf, instancesOfService } from "../core/selectors.ts";
 import type { ServicesKinds, State } from "../core/state.ts";
@@ -123,6 +123,7 @@ function checkInOrder(visit: Visit<ServicesKinds>, check: FitCheck, wishes: read
     steps += check.survey.machines.length + instancesOf(spec);
     const author = nextAuthor(visit.caller, state.services.get(spec.id)?.author);
     const needs = needsFor(author, checkedNeeds(check, spec));
+    if (check.fleetRoom.fleets.length > 0) check.fleetRoom.boundTo = boundAgents(state, spec);
     const ofSeeding = seedingWarnings(state, check, spec);
     warnings.set(spec.id, [...runtimeWarnings(check, spec, needs), ...ofSeeding]);
     const never =
@@ -141,6 +142,12 @@ function checkInOrder(visit: Visit<ServicesKinds>, check: FitCheck, wishes: read
     misfits.set(spec.id, lacksOnlyRoom ? withPreemption(state, check, spec, misfit) : misfit);
   }
   return { misfits, warnings };
+}
+
+function boundAgents(state: State, spec: RunSpec): ReadonlySet<string | undefined> {
+  const home = homeOf(state, spec);
+  const own = instancesOfService(state, spec.id).map((it) => it.reservation && it.site?.agentId);
+  return new Set(home?.isPinned ? [home.agentId, ...own] : own);
 }
 
 /** Adds that the service may take back a guarantee that its role has lent. */

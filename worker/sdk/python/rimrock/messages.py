@@ -1411,7 +1411,6 @@ class OfferTerms(TypedDict, total=False):
     kept: bool
     half_life_seconds: float
     person_limit: dict[str, float]
-    has_fleets: bool
     fleet: FleetTerms
 
 

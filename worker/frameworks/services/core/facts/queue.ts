@@ -12,6 +12,7 @@ import { isWaiting } from "../rows/instance-facts.ts";
 import type { ServiceRow, TargetRow } from "../rows.ts";
 import { definitionAt, instancesOfService, listServices } from "../selectors.ts";
 import type { State } from "../state.ts";
+import { followsFleets } from "./every-agent.ts";
 
 export interface QueueEntry {
   readonly service: ServiceRow;
@@ -40,13 +41,14 @@ export function delayedUntilMs({ backoff }: TargetRow): number {
 }
 
 /** How many instances should run. With `everyAgent`, that depends on the agents. */
-export function wantedCount(state: State, { id, version, count }: TargetRow): number {
-  if (count === 0 || !definitionAt(state, id, version).spec.rimrock.everyAgent) return count;
+export function wantedCount(state: State, target: TargetRow): number {
+  const { id, version, count } = target;
+  const { spec } = definitionAt(state, id, version);
+  if (count === 0 || !spec.rimrock.everyAgent) return count;
   const present = instancesOfService(state, id).filter(
     ({ goal, lostSinceMs }) => goal === "RUNNING" && lostSinceMs === undefined,
   );
-  // While all machines of the fleets are off, nothing is missing.
-  return Math.max(state.session.hasFleets ? 0 : 1, present.length);
+  return Math.max(followsFleets(state, target, spec) ? 0 : 1, present.length);
 }
 
 export interface OfferStatistics {

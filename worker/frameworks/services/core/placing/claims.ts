@@ -53,7 +53,7 @@ export function* waitingServices(state: State, nowMs: number): Iterable<Pending>
   for (const role of [...wantingOfRole.headings()].sort()) {
     for (const id of longestWaiting(state, role, nowMs)) {
       if (everyAgent.has(id) || covered.has(id)) continue;
-      const pending = pendingOf(state, { id, role, isKept: false }, nowMs);
+      const pending = pendingOf(state, { id, role, isDemand: true }, nowMs);
       if (pending === undefined) continue;
       const spec = state.services.get(id)?.spec;
       if (spec && !pending.agents && isTied(state, spec))
@@ -122,9 +122,16 @@ function oneInstanceOf(definition: Definition): Omit<Pending, "count" | "sinceMs
   return { id: serviceClaimId(id), name: `service ${id}`, user, needs, author };
 }
 
+interface Wanting {
+  readonly id: string;
+  readonly role: string;
+  readonly isKept?: boolean;
+  readonly isDemand?: boolean;
+}
+
 function pendingOf(
   state: State,
-  { id, role, isKept }: { readonly id: string; readonly role: string; readonly isKept: boolean },
+  { id, role, isKept = false, isDemand }: Wanting,
   nowMs: number,
 ): Pending | undefined {
   const fleet = fleetOf(state, id, nowMs);
@@ -147,6 +154,8 @@ function pendingOf(
     (ms, it) => Math.min(ms, Math.max(it.sinceMs, launchMsOf(fleet, it))),
     nowMs,
   );
+  const reachable = () =>
+    state.agents.rows().flatMap(({ agentId }) => (fleet.cutOff.has(agentId) ? [] : agentId));
   const homeId = fleet.home?.agentId ?? (isKept ? keptHomeOf(state, fleet)?.agentId : undefined);
   return {
     ...oneInstanceOf(definition),
@@ -159,11 +168,8 @@ function pendingOf(
       ? { agents, perAgent: 1 }
       : { spread: () => new Spread(peers().flatMap((it) => agentOf(state, it) ?? [])) }),
     ...(!agents &&
-      fleet.cutOff.size > 0 && {
-        agents: state.agents
-          .rows()
-          .flatMap(({ agentId }) => (fleet.cutOff.has(agentId) ? [] : agentId)),
-      }),
+      fleet.cutOff.size > 0 &&
+      (isDemand ? { avoided: fleet.cutOff } : { agents: reachable() })),
     ...(!agents &&
       isTied(state, spec) &&
       (homeId ? { agents: [homeId] } : { needs: projectNeeds(state, definition), count: 1 })),

@@ -3,9 +3,8 @@
  * an agent that joins makes itself known with its first offer.
  */
 
-import { admits } from "../../../../sdk/placement/constraints.ts";
-import { fieldOf, type Site } from "../../../../sdk/placement/site.ts";
-import { needsOf } from "../../model/needs.ts";
+import type { Site } from "../../../../sdk/placement/site.ts";
+import { admission, followsFleets } from "../facts/every-agent.ts";
 import { resume } from "../instances/scale.ts";
 import type { Fleet } from "../lifecycle/fleet.ts";
 import { createInstance, retire, stopInstance } from "../lifecycle/instances.ts";
@@ -19,7 +18,7 @@ export function coverAgents(turn: Turn, fleet: Fleet, sites: readonly Site[]): v
   const { target, definition, all } = fleet;
   if (target.count === 0) return;
   const byAgent = new Map(all.map((instance) => [instance.site?.agentId, instance]));
-  for (const { agentId, hostname } of sites.filter(admission(turn.state, fleet))) {
+  for (const { agentId, hostname } of sites.filter(admission(turn.state, definition.spec))) {
     const known = byAgent.get(agentId);
     if (known?.goal === "STOPPED") resume(turn, known);
     if (!known) createInstance(turn, definition, { site: { agentId, hostname, hostPorts: [] } });
@@ -29,7 +28,7 @@ export function coverAgents(turn: Turn, fleet: Fleet, sites: readonly Site[]): v
 /** Agents that no longer fit keep their instances until one runs on an agent that does. */
 export function keepOnePerAgent(turn: Turn, fleet: Fleet): void {
   const { target, definition, all, old, isUpdating } = fleet;
-  const isAdmitted = admission(turn.state, fleet);
+  const isAdmitted = admission(turn.state, definition.spec);
   const hasMoved = all
     .filter(isDone)
     .flatMap((it) => agentOf(turn.state, it) ?? [])
@@ -55,20 +54,17 @@ export function keepOnePerAgent(turn: Turn, fleet: Fleet): void {
  * not hold up its deployment. By then, the agents that are on have made their offers.
  */
 export function awaitsFleetsFromMs(
-  { session }: State,
-  { definition, all }: Fleet,
+  state: State,
+  { target, definition, all }: Fleet,
   queuedMs: number | undefined,
 ): number {
-  const isIdle = definition.spec.rimrock.everyAgent && session.hasFleets && all.length === 0;
+  const isIdle = all.length === 0 && followsFleets(state, target, definition.spec);
   return isIdle && queuedMs !== undefined ? queuedMs + OFFERS_SEEN_MS : Infinity;
 }
 
-function admission({ session }: State, { definition }: Fleet): (site: Site) => boolean {
-  const { constraints = [] } = needsOf(definition.spec);
-  const home = constraints.some(({ field }) => field === "@region")
-    ? undefined
-    : session.homeRegion;
-  return (site) =>
-    (home === undefined || (site.region ?? home) === home) &&
-    constraints.every((constraint) => admits(constraint, fieldOf(site, constraint.field)));
+/** The target's next `fleetSite`. */
+export function fleetSiteOf(state: State, { target, definition, all }: Fleet): Site | undefined {
+  if (!definition.spec.rimrock.everyAgent) return undefined;
+  const sites = all.flatMap((it) => agentOf(state, it) ?? []);
+  return sites.every(({ fleetKind }) => fleetKind) ? (sites[0] ?? target.fleetSite) : undefined;
 }

@@ -318,7 +318,7 @@ function peersOf({ state, nowMs }: Turn, { fleet, definition }: Placing) {
   };
 }
 
-function claimOf({ definition: { spec }, homeId }: Placing, instance: InstanceRow): Claim {
+function claimOf({ definition: { spec }, fleet, homeId }: Placing, instance: InstanceRow): Claim {
   const { id: key, site, reservation } = instance;
   const volumes = reservation?.isConfirmed && isResident(spec) ? "EXISTING" : "NEW";
   const held = {
@@ -327,7 +327,10 @@ function claimOf({ definition: { spec }, homeId }: Placing, instance: InstanceRo
     resizes: volumes === "EXISTING",
     volumeIds: reservation?.volumeIds,
   } as const;
-  return { agentId: site?.agentId ?? homeId, reservation: reserves(spec) ? held : undefined };
+  const agentId = site?.agentId ?? homeId;
+  const isAtHome = fleet.home?.isPinned && fleet.home.agentId === agentId;
+  const isBound = reservation?.isConfirmed || isAtHome;
+  return { agentId, isBound, reservation: reserves(spec) ? held : undefined };
 }
 
 function withPlacement(
@@ -381,10 +384,6 @@ function launch(
           },
   });
   pool.launch(placement, operation, inTrace(author, lockOf(state, spec.id)?.traceparent));
-  if (state.session.hasFleets) {
-    const needs = needsFor(author, needsOf(spec));
-    state.session.claims.demand.countLaunch({ id: serviceClaimId(spec.id), needs, author });
-  }
   const staged = stagedLaunch(turn, spec, { id, incarnation });
   const launched = putInstance(turn, {
     ...instance,

@@ -10,6 +10,7 @@ import {
 } from "../../../../protocol/services/run-spec.ts";
 import { IMAGE_LABEL } from "../../../../protocol/services/volumes.ts";
 import { isWithin } from "../../../../std/paths.ts";
+import { mayExit } from "../../model/lifecycle.ts";
 import { type Mount, mountsOf } from "../../model/mounts.ts";
 import { needsOf } from "../../model/needs.ts";
 import { mostInstancesOf } from "../../model/pool.ts";
@@ -64,16 +65,14 @@ export function rollingBounds(
 
 /**
  * Whether a drain replaces an instance without a gap, and loses nothing. The master decides by size
- * alone that another machine has room, so constraints and fixed ports rule a move out.
+ * alone that another machine has room, and cancels a move that a constraint then prevents.
  */
 export function isMovable(spec: RunSpec, count: number): boolean {
-  if (runsOnce(spec) || isInProject(spec) || isAtMostOne(spec)) return false;
-  const { constraints = [], parts } = needsOf(spec);
+  if (mayExit(spec) || runsOnce(spec) || isInProject(spec) || isAtMostOne(spec)) return false;
   return (
     rollingBounds(spec, { count }).maxCapacity > count &&
     !mountsOf(spec).some(({ isWritable }) => isWritable) &&
-    constraints.length === 0 &&
-    !parts.some(({ ports = [] }) => ports.some(Boolean))
+    !needsOf(spec).parts.some(({ ports = [] }) => ports.some(Boolean))
   );
 }
 

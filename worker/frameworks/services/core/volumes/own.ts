@@ -181,9 +181,14 @@ export function createRequestedVolumes(turn: Turn, pool: OfferPool<Author>): voi
     if (pending.room && !pool.placer({ ...wish, needs: pending.room, obstacle }).peek()) continue;
     if (stray.kind === "VOLUME" && stageOf(stray) === "FILLING" && pending.needs.parts.length > 0)
       unreserveOldCopy(state, pool, stray, pending.author);
+    const isBound =
+      stray.kind === "SHARED" &&
+      state.sharedVolumes
+        .rows()
+        .some((it) => !it.pending && it.groupId === stray.groupId && it.agentId === agentId);
     const placement = pool
       .placer({ ...wish, needs: pending.needs })
-      .next({ agentId, reservation: { key, volumes: "NEW" } });
+      .next({ agentId, isBound, reservation: { key, volumes: "NEW" } });
     if (placement !== undefined) pool.prepare(placement, pending.author);
   }
 }
