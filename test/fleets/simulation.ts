@@ -1,11 +1,11 @@
 /**
- * One seed gives fleets, an hour of work, and faults of the runner, the master, the commands and
+ * One seed gives fleets, half an hour of work, and faults of the runner, the master, the commands and
  * the provider. The judge reads only what happened on the machines.
  */
 import { prng } from "../../worker/std/prng.ts";
 import { CLOUD, openSite, RACK, SIZE } from "./site.ts";
 
-const BUSY_MINUTES = 40;
+const BUSY_MINUTES = 30;
 /** The longest pause after failed starts is 30 minutes. */
 const CALM_MINUTES = 120;
 const DAEMON = { id: "/logs", cmd: "ship", cpus: 0.1, mem: 32, rimrock: { everyAgent: true } };
@@ -15,12 +15,12 @@ export async function simulateFleets(seed: number): Promise<string[]> {
   const random = prng(Math.imul(seed, 0x9e3779b1));
   const pick = <T>(...choices: T[]) => choices[random.below(choices.length)];
   const chance = (part: number) => random.next() < part;
-  const idleSeconds = pick(0, 30, 300);
+  const idleSeconds = pick(0, 0, 30, 300);
   const spare = pick({}, {}, { ready: 1 }, { min: 1 });
   const cloud = {
     ...CLOUD,
     ...spare,
-    max: pick(2, 3, 5),
+    max: pick(2, 2, 4),
     idleSeconds,
     startSeconds: pick(200, 600),
   };
@@ -31,15 +31,24 @@ export async function simulateFleets(seed: number): Promise<string[]> {
   );
   const hasFixed = chance(0.5);
   let isCalm = false;
+  /** The commands that always fail at the moment. */
+  let broken: string[] = [];
+  let hasTakenBack = false;
   const [failing, lagMs] = [pick(0, 0.1, 0.3), pick(0, 20_000, 45_000)];
   await using site = openSite(specs, {
     seed,
     agents: hasFixed ? { fixed: SIZE } : {},
     bootMs: () => (!isCalm && chance(failing / 2) ? Infinity : 20_000 + random.below(130_000)),
-    outcome: () =>
-      isCalm || !chance(failing)
-        ? { takesMs: pick(0, 0, 3_000) }
-        : pick({ fails: true, acts: false }, { fails: true }, { acts: false }, { takesMs: 50_000 }),
+    outcome: (verb) => {
+      if (!isCalm && broken.includes(verb)) return { fails: true, acts: false };
+      if (isCalm || !chance(failing)) return { takesMs: pick(0, 0, 3_000) };
+      return pick(
+        { fails: true, acts: false },
+        { fails: true },
+        { acts: false },
+        { takesMs: 50_000 },
+      );
+    },
     lagMs: () => (isCalm ? 0 : lagMs),
   });
   const { cluster } = site;
@@ -49,10 +58,16 @@ export async function simulateFleets(seed: number): Promise<string[]> {
   if (hasService) await cluster.apply({ id: "/web", cmd: "serve", cpus: 1, mem: 64 });
   const runs = [];
   for (let minute = 0; minute < BUSY_MINUTES; minute++) {
-    if (chance(0.2)) {
+    if (chance(0.3)) broken = pick([], [], [], ["stop"], ["stop", "list"], ["list"], ["start"]);
+    if (chance(0.25)) {
       const size = pick({ instances: 1 + random.below(12) }, { instances: 2, cpus: 2, gang: {} });
-      const fields = { ...size, role: pick("a", "b"), retries: 0 };
-      runs.push(await site.submit(pick(5, 100, 400), fields));
+      const fields = {
+        ...size,
+        name: size.gang ? "gang" : "array",
+        role: pick("a", "b"),
+        retries: 0,
+      };
+      runs.push(await site.submit(pick(5, 30, 300), fields));
     }
     await cluster.advance(`${random.below(30_000)}ms`);
     if (chance(0.15)) site.runner.restart(pick("1s", "25s", "4min"));
@@ -60,7 +75,10 @@ export async function simulateFleets(seed: number): Promise<string[]> {
     const victim = pick(...site.on().filter((name) => !RACK.machines.includes(name)));
     const cut = pick(...new Set(site.running().map(({ agent }) => agent)));
     if (cut && chance(0.05)) cluster.agent(cut).cut(pick("10s", "50s"));
-    if (victim && chance(0.05)) site.switchOff(victim);
+    if (victim && chance(0.04)) {
+      site.switchOff(victim);
+      hasTakenBack = true;
+    }
     await cluster.advance("45s");
   }
   isCalm = true;
@@ -73,9 +91,9 @@ export async function simulateFleets(seed: number): Promise<string[]> {
     await cluster.advance("5min");
     if (site.on().length <= allowed && (await cluster.wait(isOver()))) break;
   }
-  await cluster.advance("15min");
+  await cluster.advance("5min");
   const starts = site.starts();
-  await cluster.advance("20min");
+  await cluster.advance("10min");
   const problems = [...site.violations];
   if (site.starts() > starts) problems.push("machines start without work");
   for (const run of runs) {
@@ -86,8 +104,8 @@ export async function simulateFleets(seed: number): Promise<string[]> {
   if (hasService && !site.running().some(({ command }) => command === "serve"))
     problems.push("the service is down");
   // The other members of a gang are killed when one loses its machine.
-  const killed = cluster.ran().filter((it) => it.state === "killed" && /^work/.test(it.command));
-  const hasLost = cluster.ran().some(({ state }) => state === "lost");
-  if (killed.length > 0 && !hasLost) problems.push(`${killed[0].id} was interrupted`);
+  const batch = hasTakenBack ? /^array/ : /^(?:array|gang)/;
+  for (const { id, state } of cluster.ran())
+    if (state === "killed" && batch.test(id)) problems.push(`${id} was interrupted`);
   return problems;
 }
