@@ -1,6 +1,6 @@
 /**
- * One seed gives fleets, half an hour of work, and faults of the runner, the master, the commands and
- * the provider. The judge reads only what happened on the machines.
+ * One seed gives fleets, half an hour of work, and faults of the runner, the master, the commands
+ * and the provider. The judge reads only what happened on the machines.
  */
 import { prng } from "../../worker/std/prng.ts";
 import { CLOUD, openSite, RACK, SIZE } from "./site.ts";
