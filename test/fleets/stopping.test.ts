@@ -313,3 +313,57 @@ test("an endless queue of spare work keeps no machine on, and is not interrupted
   expect([site.starts(), site.on(), there.length > 1]).toEqual([1, [], true]);
   expect(there.filter(({ state }) => state !== "exited")).toEqual([]);
 });
+
+test("other work reopens a machine that is only finishing spare work", async () => {
+  const site = await open([{ ...CLOUD, max: 1, idleSeconds: 30 }]);
+  await site.submit(30);
+  await site.submit(7_200, { role: "lab", spare: true, instances: 4 });
+  await site.cluster.advance("5min");
+  expect(await site.whys()).toEqual(["its tasks are moving or finishing"]);
+  const run = await site.submit(10, { cpus: 4 });
+  await site.cluster.advance("2min");
+  expect(await site.stateOf(run)).toBe("FINISHED");
+});
+
+test.each([
+  ["spare work", (site) => site.submit(100, { spare: true, instances: 1_000 }), 1],
+  [
+    "a constrained service",
+    (site) =>
+      site.cluster.apply({
+        id: "/web",
+        cmd: "serve",
+        cpus: 1,
+        mem: 64,
+        constraints: [["fleet", "IS", "cloud"]],
+      }),
+    2,
+  ],
+])("'ready' starts no machine after another for %s", async (_, submit, starts) => {
+  const site = await open([{ ...CLOUD, ready: 1, idleSeconds: 60 }], FIXED);
+  await submit(site);
+  await site.cluster.advance("15min");
+  expect(site.starts()).toBe(starts);
+});
+
+test("a stop is repeated while 'list' fails", async () => {
+  const outcome = (verb) => (verb === "start" ? {} : { acts: false, fails: true });
+  const site = await open([{ ...CLOUD, idleSeconds: 0 }], { outcome });
+  await site.submit(100);
+  await site.cluster.advance("5min");
+  site.behavior.outcome = (verb) => (verb === "list" ? { fails: true } : {});
+  await site.cluster.advance("1min");
+  expect([site.starts(), site.on()]).toEqual([1, []]);
+});
+
+test("a daemon that starts slowly on the first machine sends an alert only after 5 minutes", async () => {
+  const site = await open([CLOUD]);
+  site.cluster.tasks(({ command }) => (command === "collect" ? { starts: "8min" } : {}));
+  await site.cluster.apply(DAEMON);
+  await site.cluster.advance("1min");
+  await site.submit(3_600);
+  await site.cluster.advance("5min");
+  expect(await site.alerts()).toEqual([]);
+  await site.cluster.advance("6min");
+  expect(await site.alerts()).toEqual(["service.down", "service.up"]);
+});

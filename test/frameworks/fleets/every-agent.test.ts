@@ -84,7 +84,7 @@ test("it is down if it never starts on a machine that is on", async () => {
   await serve(20);
   cluster.onLaunch = () => {};
   await submit({});
-  await serve(120);
+  await serve(420);
   expect(announced).toContain("service.down");
 });
 

@@ -74,7 +74,10 @@ export function advanceFleet(turn: Turn, fleet: FleetRow, report: FleetReport): 
     const isListed = listed?.has(row.name.toLowerCase());
     const machine = noted(turn, row, isListed);
     advance(turn, {
-      ...{ fleet, machine, isListed, agent: agentOf(state, machine) },
+      fleet,
+      machine,
+      isListed,
+      agent: agentOf(state, machine),
       unlistedForMs: isListed === false ? nowMs - (machine.unlistedMs ?? nowMs) : 0,
       hasFailed: failed.has(machine.name),
     });

@@ -71,7 +71,8 @@ export function usesOf(
   });
   let lacksReady = ready - coming.filter(({ taken }) => !taken).length;
   const readied = uses.map((use): Use => {
-    const isSpare = isUsable(use) && use.load?.type === "NONE";
+    // Spare work counts as no use, or it would fill each new machine and so start the next.
+    const isSpare = isUsable(use) && use.load?.type !== "MOVABLE";
     return isSpare && lacksReady-- > 0 ? { ...use, reason: "READY" } : use;
   });
   // A machine that is still starting cannot stand in for one that is on.
@@ -113,6 +114,8 @@ export function closeIdle(turn: Turn, uses: readonly Use[], plan: Plan): void {
   const due: Use[] = [];
   for (const use of uses) {
     const { machine, agent, load, reason } = use;
+    // Most machines are busy, and were so before.
+    if (reason === "LOAD" && Object.keys(machine.phase).length === 1) continue;
     const key = load?.type === "NONE" ? awaited.get(machine.name) : undefined;
     const { awaited: before, staysUntilMs, idleSinceMs = nowMs } = machine.phase;
     const phase: On = {
@@ -175,7 +178,8 @@ function moveServices(turn: Turn, due: readonly Use[], uses: readonly Use[]): vo
     .filter(({ machine }) => fleetOf(turn, machine).syncedMs === nowMs)
     .sort((a, b) => tasksOf(a).length - tasksOf(b).length)
     .slice(0, MOVE_CANDIDATES_MAX);
-  if (candidates.length === 0 || movingMachines(state).length > 0) return;
+  const isMoving = movingMachines(state).some(({ agent }) => loadOf(state, agent).type !== "SPARE");
+  if (candidates.length === 0 || isMoving) return;
   const rooms = new Rooms(state, nowMs).on({ untilMs: nowMs });
   // Filling the machine that 'ready' keeps empty would only start another.
   const forMin = new Set(
@@ -183,7 +187,10 @@ function moveServices(turn: Turn, due: readonly Use[], uses: readonly Use[]): vo
   );
   const staying = rooms.filter(({ isEmpty, agent }) => !isEmpty || forMin.has(agent.id));
   const hosts = hostsOfServices(state);
-  const found = candidates.find((use) => fitElsewhere(tasksOf(use), staying, hosts));
+  // A service that spreads would prefer an empty machine to one with another of its instances.
+  const hasEmpty = uses.some(({ reason }) => reason === "READY");
+  const mayShare = (count: number): boolean => !hasEmpty && count > 2;
+  const found = candidates.find((use) => fitElsewhere(tasksOf(use), staying, { hosts, mayShare }));
   if (found?.agent) drainMachine(turn, { machine: found.machine, agent: found.agent }, "MOVING");
 }
 
@@ -217,7 +224,14 @@ function hostsOfServices({ tables }: MasterState): ReadonlyMap<string, ReadonlyS
 function fitElsewhere(
   tasks: readonly TaskRow[],
   rooms: readonly Room[],
-  hosts: ReadonlyMap<string, ReadonlySet<string>>,
+  {
+    hosts,
+    mayShare,
+  }: {
+    readonly hosts: ReturnType<typeof hostsOfServices>;
+    /** Whether a service on so many machines may have two instances on one. */
+    mayShare(count: number): boolean;
+  },
 ): boolean {
   const left = new Map<Room, Quantities>();
   return tasks.every((task) => {
@@ -228,7 +242,7 @@ function fitElsewhere(
         containsQuantities(left.get(it) ?? it.left, work.resources) &&
         it.agent.id !== task.agentId &&
         takesWork(it.agent.fleet, work) &&
-        !(siblings?.size === 2 && siblings.has(it.agent.id)),
+        (!siblings?.has(it.agent.id) || mayShare(siblings.size)),
     );
     if (room) left.set(room, subtractQuantities(left.get(room) ?? room.left, work.resources));
     return room !== undefined;

@@ -4,6 +4,7 @@ import { serviceClaimId } from "../../protocol/claim-limits.ts";
 import { FLEET_DEFAULTS } from "../../protocol/fleets.ts";
 import { isDynamicallyReserved, isPersistentVolume } from "../../resources/conversion.ts";
 import { HOUR_MS } from "../../std/periods.ts";
+import { runsBatchWork } from "../facts/framework.ts";
 import { isStale } from "../facts/stale.ts";
 import type { FleetMachineRow, FleetRow } from "../state/fleet-rows.ts";
 import type { AgentRow, TaskRow } from "../state/rows.ts";
@@ -83,7 +84,10 @@ export function loadOf(state: MasterState, { id, total }: AgentRow): Load {
   if (total.some(isPersistentVolume)) return { type: "VOLUMES" };
   const all = index.tasksOfAgent(id);
   const tasks = all.filter((task) => !runsOnEveryAgent(state, task));
-  const isSpare = tasks.length > 0 && tasks.every(isSpareWork);
+  // A drain would not wait for the tasks of other frameworks.
+  const isBatch = ({ frameworkId }: TaskRow) =>
+    runsBatchWork(state.tables.framework.get(frameworkId));
+  const isSpare = tasks.length > 0 && tasks.every((it) => isSpareWork(it) && isBatch(it));
   if (!isSpare && tasks.some(({ terms }) => !terms?.movable)) return { type: "TASKS", tasks };
   if (total.some(isDynamicallyReserved) || index.operationsOfAgent(id).length > 0)
     return { type: "RESERVATIONS" };

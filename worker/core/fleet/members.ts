@@ -85,7 +85,9 @@ function bind(turn: Turn, machine: FleetMachineRow, agent: AgentRow): FleetMachi
 /** Closes the machines beyond a lowered `max`, the newest first. */
 export function updateMembers(turn: Turn, fleet: FleetRow): void {
   const { state } = turn;
-  const [open, closed] = [membershipOf(fleet), membershipOf(fleet, { isClosed: true })];
+  // Agents share the same value, which then compares at once.
+  const open = state.shared.json(membershipOf(fleet));
+  const closed = membershipOf(fleet, { isClosed: true });
   let left = isTemporary(fleet) ? (fleet.spec.max ?? 0) : Infinity;
   for (const machine of state.index.machinesOfFleet(fleet.name)) {
     const agent = agentOf(state, machine);

@@ -96,9 +96,8 @@ function* machineProblems(
   else if (awayMs !== undefined) {
     // Other agents have an alert of their own, unless they are drained.
     if (!isTemporary(fleet) && phase.state === "ON" && agent) return;
-    const message =
-      `Machine ${name} is on, but its agent is not connected. ` +
-      `Output that it has not uploaded may be lost. To give it up, run 'rimrock agent gone ${name}'`;
+    const advice = isTemporary(fleet) ? `. To give it up, run 'rimrock agent gone ${name}'` : "";
+    const message = `Machine ${name} is on, but its agent is not connected. Output that it has not uploaded may be lost${advice}`;
     yield { kind: "fleet.unreachable", message, dueMs: awayMs + PATIENCE_MS };
   } else if (phase.state === "DRAINING" && agent && "startedMs" in agent.service) {
     const what = agent.service.state === "DRAINED" ? "upload the output of" : "end";

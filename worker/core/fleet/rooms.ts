@@ -77,7 +77,7 @@ export class Rooms {
       const fleet = machine && tables.fleet.get(machine.fleet);
       const place = { stage: "ON", agent, fleet, machine } as const;
       if (machine && this.#countsAsEmpty(machine, agent)) {
-        rooms.push(this.#empty(place));
+        rooms.push(this.emptied(place));
         continue;
       }
       let resources = add(allocation.free(agent) ?? NO_RESOURCES, ending.get(agent.id) ?? []);
@@ -121,7 +121,7 @@ export class Rooms {
     const known = machine && agentOf(this.#state, machine);
     const named = machine &&
       !template.fleet?.isTemporary && { ...template, hostname: machine.name };
-    return this.#empty({ stage, fleet, machine, agent: known || named || template });
+    return this.emptied({ stage, fleet, machine, agent: known || named || template });
   }
 
   /** Never a machine that a person has taken out of service. */
@@ -142,7 +142,8 @@ export class Rooms {
     return isNew || loadOf(state, agent).type === "NONE";
   }
 
-  #empty(place: Place): Room {
+  /** With nothing on it but what runs on every agent. */
+  emptied(place: Place): Room {
     const { agent } = place;
     let resources = this.#blanks.get(agent);
     if (resources === undefined) {

@@ -22,7 +22,7 @@ import { isTemporary } from "./machine.ts";
 import { updateMembers } from "./members.ts";
 import { isBought, type Plan, planFleets } from "./plan.ts";
 import { type Room, Rooms } from "./rooms.ts";
-import { newMachine, startMachine } from "./transitions.ts";
+import { fleetOf, startMachines } from "./transitions.ts";
 
 export function syncFleets(turn: Turn, { sync_fleets: call }: rimrock.Call): void {
   const { state, nowMs } = turn;
@@ -50,18 +50,20 @@ export function syncFleets(turn: Turn, { sync_fleets: call }: rimrock.Call): voi
   const mayStart = !cancelMoves(turn, plan);
   const used = reports.map((report) => ({ report, ...usesOf(state, rowOf(report), plan) }));
   const start = (mayStart ? used : []).flatMap(({ report, missing }) =>
-    startMachines(turn, rowOf(report), { plan, missing, canSign: call?.can_sign === true }),
+    startNeeded(turn, rowOf(report), { plan, missing, canSign: call?.can_sign === true }),
   );
   closeIdle(
     turn,
     used.flatMap(({ uses }) => uses),
     plan,
   );
-  const stop = reports
-    .flatMap(({ name }) => state.index.machinesOfFleet(name))
-    .filter(({ phase }) => phase.state === "STOPPING")
-    .filter((machine) => machine.sinceMs === nowMs || !seemsStopped(machine, nowMs))
-    .map(({ fleet, name }) => ({ fleet, name }));
+  const stop = reports.flatMap(({ name: fleet, listed }) =>
+    state.index
+      .machinesOfFleet(fleet)
+      .filter(({ phase }) => phase.state === "STOPPING")
+      .filter((it) => !listed || it.sinceMs === nowMs || !seemsStopped(it, nowMs))
+      .map(({ name }) => ({ fleet, name })),
+  );
   reply(turn, { type: "FLEET_ORDERS", start, stop });
 }
 
@@ -75,14 +77,19 @@ function readReports(text: string): Result<readonly FleetReport[], string> {
   }
 }
 
-/** Keeps a machine whose services are moving, rather than start another. Returns whether it has. */
-function cancelMoves(turn: Turn, { rooms }: Plan): boolean {
-  const moving = rooms.some(isBought) ? movingMachines(turn.state) : [];
+/** Reopens the machines that are being emptied, if work needs them. Returns whether it has. */
+function cancelMoves(turn: Turn, { placed, nowMs }: Plan): boolean {
+  const wanting = placed.filter(({ limit, rooms }) => limit === "FLEETS" || rooms.some(isBought));
+  const rooms = new Rooms(turn.state, nowMs);
+  const moving = movingMachines(turn.state).filter(({ machine, agent }) => {
+    const room = rooms.emptied({ stage: "ON", fleet: fleetOf(turn, machine), machine, agent });
+    return wanting.some(({ work }) => work.capacityOf(room) > 0);
+  });
   for (const { machine, agent } of moving) cancelMove(turn, machine, agent);
   return moving.length > 0;
 }
 
-function startMachines(
+function startNeeded(
   turn: Turn,
   fleet: FleetRow,
   wish: { readonly plan: Plan; readonly missing: number; readonly canSign: boolean },
@@ -98,9 +105,8 @@ function startMachines(
   const wanted = [...own.filter(isNeeded), ...spare.slice(0, missing)];
   const isProbing = own.some(({ stage }) => stage === "STARTING");
   const most = fleet.failure ? Number(!isProbing) : wanted.length;
-  return wanted
-    .slice(0, most)
-    .map(({ machine }) => startMachine(turn, machine ?? newMachine(turn, fleet), wish));
+  const machines = wanted.slice(0, most).map(({ machine }) => machine);
+  return startMachines(turn, fleet, { machines, canSign: wish.canSign });
 }
 
 /** One faulty machine must not rule its fleet out for ever, so another is tried once an hour. */

@@ -8,6 +8,7 @@ import { markGone } from "../agent/remove.ts";
 import { drainAgent, drainSafely, reactivateAgent } from "../agent/service.ts";
 import { isDrainedByFleet } from "../facts/fleet.ts";
 import { rescindOffersOfAgent } from "../offer/offer.ts";
+import type { CredentialRow } from "../state/access-rows.ts";
 import type { DrainConfig } from "../state/agent-service.ts";
 import type { MachineStart } from "../state/effect.ts";
 import type {
@@ -48,38 +49,48 @@ export function newMachine({ state, nowMs }: Turn, fleet: FleetRow): FleetMachin
   return { seq, fleet: fleet.name, name, phase: { state: "OFF" }, sinceMs: nowMs, usedMs: 0 };
 }
 
-export function startMachine(
-  turn: Turn,
-  machine: FleetMachineRow,
-  { canSign }: { readonly canSign: boolean },
-): MachineStart {
-  const fleet = fleetOf(turn, machine);
-  const order = { fleet: fleet.name, name: machine.name };
-  const attributes = isTemporary(fleet) ? attributesOf(fleet) : undefined;
-  const join = attributes && canSign ? addJoinToken(turn, fleet, machine) : undefined;
-  enter(turn, { ...machine, unlistedMs: turn.nowMs }, { state: "STARTING", tokenId: join?.id });
-  return { ...order, attributes, join };
-}
-
-function addJoinToken(
+/** `machines`: undefined for each one that is to be created. */
+export function startMachines(
   turn: Turn,
   fleet: FleetRow,
-  { name }: FleetMachineRow,
-): MachineStart["join"] {
-  const { state, nowMs, principal } = turn;
+  wish: { readonly machines: readonly (FleetMachineRow | undefined)[]; readonly canSign: boolean },
+): readonly MachineStart[] {
+  const { state, nowMs } = turn;
+  if (wish.machines.length === 0) return [];
+  const attributes = isTemporary(fleet) ? attributesOf(fleet) : undefined;
+  const terms = attributes && wish.canSign ? joinTermsOf(turn, fleet) : undefined;
+  return wish.machines.map((known): MachineStart => {
+    const machine = known ?? newMachine(turn, fleet);
+    const { name } = machine;
+    // The ID need not be secret, because the edge signs it.
+    const token =
+      terms &&
+      state.tables.credential.put({
+        ...terms,
+        seq: newSeq(state),
+        id: `fleet-${name}`,
+        join: { usesLeft: 1, attributes, namePattern: name },
+      });
+    enter(turn, { ...machine, unlistedMs: nowMs }, { state: "STARTING", tokenId: token?.id });
+    const join = token && { id: token.id, principal: token.principal, expiresMs: token.expiresMs };
+    return { fleet: fleet.name, name, attributes, join };
+  });
+}
+
+function joinTermsOf(
+  { nowMs, principal }: Turn,
+  fleet: FleetRow,
+): Omit<CredentialRow, "seq" | "id"> {
   const lifetime_seconds = settingsOf(fleet).startMs / 1_000;
   const description = `For a machine of fleet ${fleet.name}`;
-  const asked = { kind: "join", name_pattern: name, attributes: attributesOf(fleet) };
-  const terms = parseTokenTerms({ ...asked, lifetime_seconds, description }, nowMs);
+  const terms = parseTokenTerms({ kind: "join", lifetime_seconds, description }, nowMs);
   assert(terms.ok, "a fleet's definition makes a valid join token");
-  const { id, expiresMs } = state.tables.credential.put({
+  return {
     ...terms.value,
-    // The ID need not be secret, because the edge signs it.
-    ...{ seq: newSeq(state), id: `fleet-${name}`, createdMs: nowMs },
+    createdMs: nowMs,
     ...(principal.value && { createdBy: principal.value }),
     ...(principal.proof && { createdWith: principal.proof.id }),
-  });
-  return { id, principal: terms.value.principal, expiresMs };
+  };
 }
 
 /** Closes the agent in this turn, so that no launch comes between the decision and the drain. */

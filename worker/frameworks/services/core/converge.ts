@@ -237,7 +237,7 @@ function rest(turn: Turn, fleet: Fleet): void {
   times.push(gatheredMs, expiryMsOf(definition), recoveryMsOf(fleet));
   if (target.rollout) times.push(awaitsFleetsFromMs(state, fleet, queuedMs));
   const kept = keptOf(state, fleet);
-  times.push(...problemTimesOf(reviewed, fleet), kept?.untilMs ?? Infinity);
+  times.push(...problemTimesOf(state, reviewed, fleet), kept?.untilMs ?? Infinity);
   for (const ms of [...poolTimesOf(fleet), ...gaugeTimesOf(fleet), ...policyTimesOf(fleet)])
     times.push(ms);
   for (const ms of backupTimesOf(state, id)) times.push(ms);

@@ -9,6 +9,7 @@
 import type { ProblemCode } from "../../../protocol/services/problems.ts";
 import { instancesOf, tasksOf } from "../../../protocol/services/run-spec.ts";
 import { isPartial } from "../../../sdk/views/service.ts";
+import { least } from "../../../std/least.ts";
 import { formatSpan } from "../../../std/readable.ts";
 import { hasClients } from "../model/lifecycle.ts";
 import { isRequiredTo } from "./deploying/conditions.ts";
@@ -117,9 +118,12 @@ function announceEnd(turn: Turn, { definition }: Fleet, phrase: string, afterMs:
 }
 
 /** When to review the problem again. Some are past, or infinite. */
-export function problemTimesOf(target: TargetRow, { all }: Fleet): readonly number[] {
-  if (target.problem === undefined)
-    return target.pool && target.count > 0 && !all.some(isServing) ? [poolStartEndMs(target)] : [];
+export function problemTimesOf(state: State, target: TargetRow, fleet: Fleet): readonly number[] {
+  if (target.problem === undefined) {
+    const endMs =
+      target.count > 0 || fleet.all.length > 0 ? startEndMs(state, target, fleet) : -Infinity;
+    return endMs > -Infinity && !fleet.all.some(isServing) ? [endMs] : [];
+  }
   const { alertMs = Infinity, clearedMs = Infinity } = target.problem;
   return [alertMs, clearedMs + CALM_MS, crashingUntilMs(target)];
 }
@@ -170,12 +174,18 @@ function outageOf(state: State, fleet: Fleet): ProblemCode | undefined {
   const isOff = (it: InstanceRow) => it.lostSinceMs !== undefined && agentOf(state, it)?.fleetKind;
   if (followsFleets(state, target, fleet.definition.spec) && wanted.every(isOff)) return undefined;
   const isStarting =
-    (target.rollout && !hasServed(state, target)) || nowMs < poolStartEndMs(target);
+    (target.rollout && !hasServed(state, target)) || nowMs < startEndMs(state, target, fleet);
   return isStarting && !target.problem?.announced ? undefined : "interrupted";
 }
 
-function poolStartEndMs({ pool }: TargetRow): number {
-  return (pool?.wokeMs ?? -Infinity) + POOL_START_MS;
+/** A pool that wakes, and a daemon on machines that have just started, begin from nothing. */
+function startEndMs(state: State, { pool }: TargetRow, { definition, all }: Fleet): number {
+  const wanted = definition.spec.rimrock.everyAgent
+    ? all.filter((it) => it.goal === "RUNNING")
+    : [];
+  const isOnFleets = wanted.every((it) => agentOf(state, it)?.fleetKind);
+  const sinceMs = isOnFleets ? least(wanted.map((it) => it.sinceMs)) : undefined;
+  return (sinceMs ?? pool?.wokeMs ?? -Infinity) + POOL_START_MS;
 }
 
 /** Its process has ended or is frozen, or nothing reaches it. */

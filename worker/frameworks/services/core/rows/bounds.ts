@@ -9,6 +9,7 @@ import {
   schedulingOf,
 } from "../../../../protocol/services/run-spec.ts";
 import { IMAGE_LABEL } from "../../../../protocol/services/volumes.ts";
+import { isHostname } from "../../../../sdk/placement/site.ts";
 import { isWithin } from "../../../../std/paths.ts";
 import { mayExit } from "../../model/lifecycle.ts";
 import { type Mount, mountsOf } from "../../model/mounts.ts";
@@ -63,13 +64,17 @@ export function rollingBounds(
   return { minHealthy: Math.max(0, Math.min(wanted, maxCapacity - 1)), maxCapacity };
 }
 
+const SPREADING: ReadonlySet<string> = new Set(["UNIQUE", "MAX_PER", "GROUP_BY"]);
+
 /**
  * Whether a drain replaces an instance without a gap, and loses nothing. The master decides by size
- * alone that another machine has room, and cancels a move that a constraint then prevents.
+ * alone that another machine has room, so it may have no constraints but those that spread it.
  */
 export function isMovable(spec: RunSpec, count: number): boolean {
   if (mayExit(spec) || runsOnce(spec) || isInProject(spec) || isAtMostOne(spec)) return false;
+  const { constraints = [] } = needsOf(spec);
   return (
+    constraints.every(({ field, operator }) => isHostname(field) && SPREADING.has(operator)) &&
     rollingBounds(spec, { count }).maxCapacity > count &&
     !mountsOf(spec).some(({ isWritable }) => isWritable) &&
     !needsOf(spec).parts.some(({ ports = [] }) => ports.some(Boolean))
