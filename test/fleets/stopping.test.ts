@@ -367,3 +367,27 @@ test("a daemon that starts slowly on the first machine sends an alert only after
   await site.cluster.advance("6min");
   expect(await site.alerts()).toEqual(["service.down", "service.up"]);
 });
+
+test("a gang that can never start keeps no machine on for spare work", async () => {
+  const site = await open([{ ...CLOUD, max: 1, idleSeconds: 30 }]);
+  await site.submit(30);
+  await site.submit(100, { role: "lab", spare: true, instances: 1_000 });
+  await site.submit(30, { cpus: 4, instances: 10, gang: {} });
+  await site.cluster.advance("10min");
+  expect([site.starts(), site.on()]).toEqual([1, []]);
+});
+
+test("a slow move is not cancelled for work that waits for its whole machine", async () => {
+  const site = await open([{ ...CLOUD, max: 2, idleSeconds: 30 }]);
+  site.cluster.tasks(({ command }) =>
+    command === "serve" ? { starts: "40s" } : { after: "200s" },
+  );
+  for (const id of ["/a", "/b"]) {
+    await site.submit(200, { cpus: 3, mem: 128 });
+    await site.cluster.apply({ id, cmd: "serve", cpus: 1, mem: 64 });
+    await site.cluster.advance("90s");
+  }
+  const run = await site.submit(200, { cpus: 4 });
+  await site.cluster.advance("15min");
+  expect(await site.stateOf(run)).toBe("FINISHED");
+});

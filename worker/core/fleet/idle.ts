@@ -182,10 +182,10 @@ function moveServices(turn: Turn, due: readonly Use[], uses: readonly Use[]): vo
   if (candidates.length === 0 || isMoving) return;
   const rooms = new Rooms(state, nowMs).on({ untilMs: nowMs });
   // Filling the machine that 'ready' keeps empty would only start another.
-  const forMin = new Set(
-    uses.filter(({ reason }) => reason === "MIN").map(({ agent }) => agent?.id),
+  const reasons = new Map(uses.map(({ agent, reason }) => [agent?.id, reason]));
+  const staying = rooms.filter(({ isEmpty, agent: { id } }) =>
+    isEmpty ? reasons.get(id) === "MIN" : reasons.get(id) !== "READY",
   );
-  const staying = rooms.filter(({ isEmpty, agent }) => !isEmpty || forMin.has(agent.id));
   const hosts = hostsOfServices(state);
   // A service that spreads would prefer an empty machine to one with another of its instances.
   const hasEmpty = uses.some(({ reason }) => reason === "READY");

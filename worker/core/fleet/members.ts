@@ -91,7 +91,8 @@ export function updateMembers(turn: Turn, fleet: FleetRow): void {
   let left = isTemporary(fleet) ? (fleet.spec.max ?? 0) : Infinity;
   for (const machine of state.index.machinesOfFleet(fleet.name)) {
     const agent = agentOf(state, machine);
-    const isOver = machine.phase.state === "ON" && --left < 0;
+    const isOver = left <= 0;
+    if (machine.phase.state === "ON") left--;
     if (agent !== undefined) setMembership(turn, agent, isOver ? closed : open);
   }
 }

@@ -18,9 +18,9 @@ import { advanceFleet, cancelMove, seemsStopped } from "./advance.ts";
 import { checkSpecs, defineFleets } from "./definitions.ts";
 import type { Work } from "./demand.ts";
 import { closeIdle, movingMachines, usesOf } from "./idle.ts";
-import { isTemporary } from "./machine.ts";
+import { isTemporary, loadOf } from "./machine.ts";
 import { updateMembers } from "./members.ts";
-import { isBought, type Plan, planFleets } from "./plan.ts";
+import { isBought, type Placed, type Plan, planFleets } from "./plan.ts";
 import { type Room, Rooms } from "./rooms.ts";
 import { fleetOf, startMachines } from "./transitions.ts";
 
@@ -78,15 +78,25 @@ function readReports(text: string): Result<readonly FleetReport[], string> {
 }
 
 /** Reopens the machines that are being emptied, if work needs them. Returns whether it has. */
-function cancelMoves(turn: Turn, { placed, nowMs }: Plan): boolean {
-  const wanting = placed.filter(({ limit, rooms }) => limit === "FLEETS" || rooms.some(isBought));
-  const rooms = new Rooms(turn.state, nowMs);
-  const moving = movingMachines(turn.state).filter(({ machine, agent }) => {
+function cancelMoves(turn: Turn, plan: Plan): boolean {
+  const { state } = turn;
+  const rooms = new Rooms(state, plan.nowMs);
+  const moving = movingMachines(state).map(({ machine, agent }) => {
     const room = rooms.emptied({ stage: "ON", fleet: fleetOf(turn, machine), machine, agent });
-    return wanting.some(({ work }) => work.capacityOf(room) > 0);
+    return { machine, agent, room, isSpare: loadOf(state, agent).type === "SPARE" };
   });
-  for (const { machine, agent } of moving) cancelMove(turn, machine, agent);
-  return moving.length > 0;
+  if (moving.length === 0) return false;
+  const all = [...plan.rooms, ...moving.map(({ room }) => room)];
+  const mayStart = ({ work }: Placed): boolean =>
+    !work.row.together || all.reduce((sum, it) => sum + work.capacityOf(it), 0) >= work.row.count;
+  const buying = plan.placed.filter((it) => it.rooms.some(isBought));
+  // Work that can get no machine can preempt spare tasks, but must wait for services to move.
+  const wanting = [...buying, ...plan.placed.filter((it) => it.limit === "FLEETS" && mayStart(it))];
+  const needed = moving.filter(({ room, isSpare }) =>
+    (isSpare ? wanting : buying).some(({ work }) => work.capacityOf(room) > 0),
+  );
+  for (const { machine, agent } of needed) cancelMove(turn, machine, agent);
+  return needed.length > 0;
 }
 
 function startNeeded(
