@@ -73,6 +73,7 @@ test(
       const step = defined(stepsOf(lab)[at], "every lab has the same steps");
       if (step.kind === "NOT_SERVED") continue;
       if (step.isBuiltIn) await lab.addDefinitions();
+      if (step.name.includes(" /fleets")) await lab.addFleet();
       const outcome = await take(lab, step, rightful(lab, step));
       outcomes.push(outcome);
       if (outcome.hasChanged) lab = await Lab.start();

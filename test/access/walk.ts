@@ -106,6 +106,7 @@ export async function walk(): Promise<Readonly<Record<string, Walked>>> {
 export async function walkAs(caller: Caller): Promise<Walked> {
   const lab = await Lab.start();
   await lab.addDefinitions();
+  await lab.addFleet();
   const as = await caller.credential(lab);
   const outcomes: Outcome[] = [];
   for (const step of stepsOf(lab)) outcomes.push(await take(lab, inOwnName(step, as), as));

@@ -163,6 +163,12 @@ export class Lab {
     });
   }
 
+  /** The fleet that the walk's paths name. It is for the owner's role, and has no machine. */
+  async addFleet(): Promise<void> {
+    const fleets = [{ name: "1", resources: "cpus:1;mem:1", max: 1, roles: [ROLE] }];
+    await this.json("/fleets/sync", { body: { fleets } });
+  }
+
   async token(kind: string, principal: string, roles?: string[]): Promise<string> {
     return (await this.site.token({ kind, principal, roles }, this.prefix)).token;
   }
