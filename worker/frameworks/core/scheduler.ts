@@ -72,7 +72,7 @@ export function scheduler<K extends SchedulerKinds, T extends Turn<K> = Turn<K>>
 
   function handleEvents(turn: T, events: readonly MasterEvent[]): void {
     const held: (readonly mesos.Offer[])[] = [];
-    for (const event of events) {
+    for (const event of withoutRescindedOffers(events)) {
       turn.state.session.hear(turn, event);
       if (event.type === "UPDATE") hooks.onUpdate(turn, event.status);
       else if (event.type !== "OFFERS") hooks.onEvent?.(turn, event);
@@ -103,4 +103,17 @@ export function scheduler<K extends SchedulerKinds, T extends Turn<K> = Turn<K>>
       return { changes: state.tables.takeChanges(), effects: turn.effects, reply };
     },
   };
+}
+
+/** A launch on a rescinded offer is dropped, and in a gang it stops the members that did start. */
+function withoutRescindedOffers(events: readonly MasterEvent[]): readonly MasterEvent[] {
+  const rescinded = new Set(
+    events.flatMap((it) => (it.type === "RESCIND" ? it.offer_id.value : [])),
+  );
+  if (rescinded.size === 0) return events;
+  return events.flatMap((event): MasterEvent[] => {
+    if (event.type !== "OFFERS") return [event];
+    const offers = event.offers.filter(({ id }) => !rescinded.has(id.value));
+    return offers.length > 0 ? [{ ...event, offers }] : [];
+  });
 }
