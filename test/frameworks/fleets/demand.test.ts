@@ -139,6 +139,17 @@ test.each(["before", "after"])(
   },
 );
 
+test("a run that gets no machine does not use up its person's limit for ever", async () => {
+  const { cluster, submit, send, demandOf } = await openFleets([CLOUD]);
+  await send("PUT", "/person-limit", { role: "lab", limits: { cpus: 6 } });
+  await submit({ role: "lab", instances: 2, cpus: 3 });
+  await submit({ role: "lab", instances: 50 });
+  await cluster.advance(14 * 60_000);
+  expect(sizes(demandOf("runs"))).toEqual(["2 x 3"]);
+  await cluster.advance(70_000);
+  expect(sizes(demandOf("runs")).sort()).toEqual(["2 x 3", "6 x 1"]);
+});
+
 test("a project's service avoids an agent that is cut off, and accepts a new one", async () => {
   const networks = [{ name: "rimrock-private", maps_ports: true, tunnels: true }];
   const agents = [machine("a", 2, { networks }), machine("plain", 0.5)];

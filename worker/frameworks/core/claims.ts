@@ -41,6 +41,8 @@ export interface Wishes {
   readonly pending: Iterable<Pending>;
   /** All of it, each instance counted once in a `count`. Called only while a fleet exists. */
   readonly waiting?: (() => Iterable<Pending>) | undefined;
+  /** When `waiting` next changes although nothing happens. */
+  readonly waitingChangesMs?: number | undefined;
   readonly budgets?: readonly sharing.Budget[] | undefined;
   /** The claims for which the master should go on keeping what their tasks have left. */
   readonly keep?: readonly sharing.Keep[] | undefined;
@@ -179,7 +181,8 @@ export class Claims {
     this.#standing.clear();
     for (const each of standing) this.#standing.set(each.id, each);
     const ends = standing.map(({ avoided }) => (avoided?.agents[0] ? avoided.untilMs : undefined));
-    this.#dueMs = least([dueMs, ...ends]);
+    const changesMs = cluster.hasFleets ? wishes.waitingChangesMs : undefined;
+    this.#dueMs = least([dueMs, changesMs, ...ends]);
     const isCheap =
       items + budgets.length + keep.length + everyAgent.length + work <= CHEAP_REVIEW_ITEMS;
     this.#pausedUntilMs = isCheap ? 0 : nowMs + REVIEW_PAUSE_MS;

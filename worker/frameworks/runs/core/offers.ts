@@ -10,6 +10,8 @@ import type { OfferPool } from "../../../sdk/placement/offer-pool.ts";
 import { Spread } from "../../../sdk/placement/spread.ts";
 import { tasksOf } from "../../../sdk/run-task.ts";
 import { defined } from "../../../std/assert.ts";
+import { least } from "../../../std/least.ts";
+import { MINUTE_MS } from "../../../std/periods.ts";
 import type { Wishes } from "../../core/claims.ts";
 import type { Author } from "../../core/contract.ts";
 import { type Pending, shapeOf } from "../../core/pending.ts";
@@ -25,6 +27,9 @@ import type { RunRow, TaskEntry } from "./rows.ts";
 import type { State } from "./state.ts";
 import { byPriorityAndAge, groupBy, inOrder, Turns } from "./turns.ts";
 import { takeOverdue } from "./unreachable.ts";
+
+/** Longer than a fleet's machine may take to join by default. */
+const STUCK_AFTER_MS = 15 * MINUTE_MS;
 
 export interface TermsTurn extends RunsTurn {
   /** The master has sent all settings in this step, so those in its offers may be older. */
@@ -98,6 +103,7 @@ export function wishesOf(state: State, nowMs: number): Wishes {
   const pending: Pending[] = [];
   const counts = new Map<RunRow, number>();
   let work = 0;
+  let changesMs: number | undefined;
   for (const [role, { waiting }] of state.roles) {
     work += waiting.size;
     /** By person and size. The master would make room for more than the limit lets them start. */
@@ -109,17 +115,28 @@ export function wishesOf(state: State, nowMs: number): Wishes {
         const key = `${personKey(run)}\n${shapeOf(run.needs)}`;
         count = withinLimit(state, run, { count, taken: wished.get(key) ?? 0 });
         wished.set(key, (wished.get(key) ?? 0) + count);
+        if (count > 0 && stuckMs(run) > nowMs) changesMs = least([changesMs, stuckMs(run)]);
       }
       if (count === 0) continue;
       pending.push({ ...pendingOf(state, run), backlog: run.gang ? 0 : count - 1 });
       counts.set(run, count);
     }
   }
-  return { pending, waiting: () => demandOf(state, counts), work: work - pending.length };
+  const waiting = () => demandOf(state, counts, nowMs);
+  return { pending, waiting, waitingChangesMs: changesMs, work: work - pending.length };
+}
+
+/** A run that still waits then may never get a machine, and must not hide its person's others. */
+function stuckMs({ createdMs }: RunRow): number {
+  return createdMs + STUCK_AFTER_MS;
 }
 
 /** Each size may claim up to a person's limit, but machines are bought for all sizes together. */
-function* demandOf(state: State, counts: ReadonlyMap<RunRow, number>): Iterable<Pending> {
+function* demandOf(
+  state: State,
+  counts: ReadonlyMap<RunRow, number>,
+  nowMs: number,
+): Iterable<Pending> {
   const plannedOfPerson = new Map<string, Map<string, number>>();
   for (const [run, most] of counts) {
     let count = most;
@@ -127,8 +144,9 @@ function* demandOf(state: State, counts: ReadonlyMap<RunRow, number>): Iterable<
       const planned = plannedOfPerson.get(personKey(run)) ?? new Map<string, number>();
       plannedOfPerson.set(personKey(run), planned);
       count = withinLimit(state, run, { count, taken: 0 }, planned);
-      for (const [name, each] of amountsOf(run))
-        planned.set(name, (planned.get(name) ?? 0) + count * each);
+      if (stuckMs(run) > nowMs)
+        for (const [name, each] of amountsOf(run))
+          planned.set(name, (planned.get(name) ?? 0) + count * each);
     }
     const spread = run.gang ? undefined : () => spreadOf(state, run);
     if (count > 0) yield { ...pendingOf(state, run), count, spread };
