@@ -47,7 +47,8 @@ export interface SchedulerOptions<Metadata = unknown> extends AccessOptions, Clo
   readonly acknowledge?: "AUTOMATIC" | "EXPLICIT";
   /**
    * If true, a task's TASK_STARTING is not delivered when the master already has its TASK_RUNNING,
-   * which then arrives one round trip sooner. Mesos and older masters deliver both.
+   * which then arrives one round trip sooner. Mesos and older masters deliver both. It is off by
+   * default, because an existing scheduler may wait for TASK_STARTING.
    */
   readonly skipsStarting?: boolean;
   /** The delays between attempts to reconnect or to repeat a call. */
