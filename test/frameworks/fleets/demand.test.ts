@@ -139,15 +139,23 @@ test.each(["before", "after"])(
   },
 );
 
-test("a run that gets no machine does not use up its person's limit for ever", async () => {
+test.each([
+  [{ instances: 2, cpus: 3 }, "2 x 3"],
+  [{ instances: 5, gang: {} }, "5 x 1"],
+])("a person's sizes take turns, in case the first can get no machine: %j", async (first, size) => {
   const { cluster, submit, send, demandOf } = await openFleets([CLOUD]);
   await send("PUT", "/person-limit", { role: "lab", limits: { cpus: 6 } });
-  await submit({ role: "lab", instances: 2, cpus: 3 });
+  await submit({ role: "lab", ...first });
   await submit({ role: "lab", instances: 50 });
-  await cluster.advance(14 * 60_000);
-  expect(sizes(demandOf("runs"))).toEqual(["2 x 3"]);
-  await cluster.advance(70_000);
-  expect(sizes(demandOf("runs")).sort()).toEqual(["2 x 3", "6 x 1"]);
+  const seen: string[][] = [];
+  for (let minute = 0; minute < 60; minute++) {
+    await cluster.advance(60_000);
+    seen.push(sizes(demandOf("runs")));
+  }
+  expect(seen.slice(0, 9).map(([it]) => it)).toEqual(Array(9).fill(size));
+  expect(seen.slice(0, 21)).toContainEqual(["6 x 1"]);
+  const cpusOf = (all) => all.map((it) => it.split(" x ")).reduce((sum, [a, b]) => sum + a * b, 0);
+  expect(new Set(seen.map(cpusOf))).toEqual(new Set([6]));
 });
 
 test("a project's service avoids an agent that is cut off, and accepts a new one", async () => {

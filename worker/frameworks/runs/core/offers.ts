@@ -10,7 +10,6 @@ import type { OfferPool } from "../../../sdk/placement/offer-pool.ts";
 import { Spread } from "../../../sdk/placement/spread.ts";
 import { tasksOf } from "../../../sdk/run-task.ts";
 import { defined } from "../../../std/assert.ts";
-import { least } from "../../../std/least.ts";
 import { MINUTE_MS } from "../../../std/periods.ts";
 import type { Wishes } from "../../core/claims.ts";
 import type { Author } from "../../core/contract.ts";
@@ -28,8 +27,8 @@ import type { State } from "./state.ts";
 import { byPriorityAndAge, groupBy, inOrder, Turns } from "./turns.ts";
 import { takeOverdue } from "./unreachable.ts";
 
-/** Longer than a fleet's machine may take to join by default. */
-const STUCK_AFTER_MS = 15 * MINUTE_MS;
+/** As long as a fleet's machine may take to join by default. */
+const SIZE_TURN_MS = 10 * MINUTE_MS;
 
 export interface TermsTurn extends RunsTurn {
   /** The master has sent all settings in this step, so those in its offers may be older. */
@@ -101,56 +100,70 @@ export function launchWaiting(turn: RunsTurn, pool: OfferPool<Author>): void {
 
 export function wishesOf(state: State, nowMs: number): Wishes {
   const pending: Pending[] = [];
-  const counts = new Map<RunRow, number>();
+  const queues = new Map<string, readonly RunRow[]>();
   let work = 0;
-  let changesMs: number | undefined;
+  let waitingChangesMs: number | undefined;
   for (const [role, { waiting }] of state.roles) {
     work += waiting.size;
     /** By person and size. The master would make room for more than the limit lets them start. */
     const wished = new Map<string, number>();
     const isLimited = state.personLimits.of(role) !== undefined;
-    for (const run of inOrder(state, eligibleIn(state, role), nowMs)) {
+    const queue = inOrder(state, eligibleIn(state, role), nowMs);
+    queues.set(role, queue);
+    if (isLimited && queue.length > 1)
+      waitingChangesMs = (Math.floor(nowMs / SIZE_TURN_MS) + 1) * SIZE_TURN_MS;
+    for (const run of queue) {
       let count = state.wantedCount(run);
       if (isLimited) {
         const key = `${personKey(run)}\n${shapeOf(run.needs)}`;
         count = withinLimit(state, run, { count, taken: wished.get(key) ?? 0 });
         wished.set(key, (wished.get(key) ?? 0) + count);
-        if (count > 0 && stuckMs(run) > nowMs) changesMs = least([changesMs, stuckMs(run)]);
       }
-      if (count === 0) continue;
-      pending.push({ ...pendingOf(state, run), backlog: run.gang ? 0 : count - 1 });
-      counts.set(run, count);
+      if (count > 0) pending.push({ ...pendingOf(state, run), backlog: run.gang ? 0 : count - 1 });
     }
   }
-  const waiting = () => demandOf(state, counts, nowMs);
-  return { pending, waiting, waitingChangesMs: changesMs, work: work - pending.length };
+  const waiting = () => demandOf(state, queues, nowMs);
+  return { pending, waiting, waitingChangesMs, work: work - pending.length };
 }
 
-/** A run that still waits then may never get a machine, and must not hide its person's others. */
-function stuckMs({ createdMs }: RunRow): number {
-  return createdMs + STUCK_AFTER_MS;
-}
-
-/** Each size may claim up to a person's limit, but machines are bought for all sizes together. */
 function* demandOf(
   state: State,
-  counts: ReadonlyMap<RunRow, number>,
+  queues: ReadonlyMap<string, readonly RunRow[]>,
   nowMs: number,
 ): Iterable<Pending> {
-  const plannedOfPerson = new Map<string, Map<string, number>>();
-  for (const [run, most] of counts) {
-    let count = most;
-    if (state.personLimits.of(run.role) && !run.needs.spare) {
-      const planned = plannedOfPerson.get(personKey(run)) ?? new Map<string, number>();
-      plannedOfPerson.set(personKey(run), planned);
-      count = withinLimit(state, run, { count, taken: 0 }, planned);
-      if (stuckMs(run) > nowMs)
-        for (const [name, each] of amountsOf(run))
-          planned.set(name, (planned.get(name) ?? 0) + count * each);
+  for (const [role, queue] of queues) {
+    const runs = queue.filter(({ needs }) => !needs.spare);
+    const counts = state.personLimits.of(role)
+      ? [...groupBy(runs, personKey).values()].flatMap((own) => countsOfPerson(state, own, nowMs))
+      : runs.map((run) => ({ run, count: state.wantedCount(run) }));
+    for (const { run, count } of counts) {
+      const spread = run.gang ? undefined : () => spreadOf(state, run);
+      if (count > 0) yield { ...pendingOf(state, run), count, spread };
     }
-    const spread = run.gang ? undefined : () => spreadOf(state, run);
-    if (count > 0) yield { ...pendingOf(state, run), count, spread };
   }
+}
+
+/**
+ * Each size may claim up to a person's limit, but machines are bought for all sizes together. The
+ * sizes take turns at being first, because no fleet may be able to serve the first in the queue.
+ */
+function countsOfPerson(
+  state: State,
+  runs: readonly RunRow[],
+  nowMs: number,
+): readonly { readonly run: RunRow; readonly count: number }[] {
+  const sizeOf = ({ gang, instances, needs }: RunRow) => `${gang && instances} ${shapeOf(needs)}`;
+  const sizes = [...groupBy(runs, sizeOf).values()];
+  const { createdMs } = defined(runs[0], "a group has a run");
+  const turn = Math.floor(nowMs / SIZE_TURN_MS) - Math.ceil(createdMs / SIZE_TURN_MS);
+  const first = Math.max(0, turn) % sizes.length;
+  const planned = new Map<string, number>();
+  return [...sizes.slice(first), ...sizes.slice(0, first)].flat().map((run) => {
+    const count = withinLimit(state, run, { count: state.wantedCount(run), taken: 0 }, planned);
+    for (const [name, each] of amountsOf(run))
+      planned.set(name, (planned.get(name) ?? 0) + count * each);
+    return { run, count };
+  });
 }
 
 function spreadOf(state: State, run: RunRow): Spread {
