@@ -6,10 +6,10 @@ import { startRuns } from "./cluster.ts";
 const scalar = (name: string, value: number) => ({ name, type: "SCALAR", scalar: { value } });
 const ports = { name: "ports", type: "RANGES", ranges: { range: [{ begin: 100n, end: 200n }] } };
 
-/** Gives a waiting gang of two an offer for each member. Returns the offers that it accepts. */
-async function acceptedWith(rescinded: string[], isDelivery: boolean) {
+/** Gives a waiting run of two an offer for each instance. Returns the offers that it accepts. */
+async function acceptedWith(rescinded: string[], isDelivery: boolean, kind: object = { gang: {} }) {
   const { cluster, api } = await startRuns();
-  const run = await api.create({ command: "work", instances: 2, cpus: 100, role: "a", gang: {} });
+  const run = await api.create({ command: "work", instances: 2, cpus: 100, role: "a", ...kind });
   const texts = cluster.plane.texts("runs").survivor();
   const state = runsCore.load(new Store(texts));
   const step = (input) =>
@@ -33,3 +33,7 @@ test.each([false, true])(
     expect(await acceptedWith(["two"], isDelivery)).toEqual([]);
   },
 );
+
+test("an array uses the rest of its claim's offers at once", async () => {
+  expect(await acceptedWith(["two"], true, {})).toEqual(["one"]);
+});

@@ -85,3 +85,18 @@ export class Batches {
     this.#partial.clear();
   }
 }
+
+/** The rest of one event's offers. Their deliveries are complete without the removed ones. */
+export function withoutOffers(
+  offers: readonly mesos.Offer[],
+  ids: ReadonlySet<string>,
+): readonly mesos.Offer[] {
+  const removed = offers.filter(({ id }) => ids.has(id.value));
+  return offers.flatMap((offer) => {
+    if (ids.has(offer.id.value)) return [];
+    const terms = offer.rimrock_terms;
+    if (terms?.claim_offers === undefined) return offer;
+    const lost = removed.filter((it) => it.rimrock_terms?.claim_id === terms.claim_id).length;
+    return { ...offer, rimrock_terms: { ...terms, claim_offers: terms.claim_offers - lost } };
+  });
+}

@@ -7,6 +7,7 @@ import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { OfferPool } from "../../sdk/placement/offer-pool.ts";
 import { unreachable } from "../../std/assert.ts";
 import { least } from "../../std/least.ts";
+import { withoutOffers } from "./batches.ts";
 import type { Wishes } from "./claims.ts";
 import type { Author, Caller, Core, Input, Kinds, MasterEvent } from "./contract.ts";
 import type { Session } from "./session.ts";
@@ -113,7 +114,7 @@ function withoutRescindedOffers(events: readonly MasterEvent[]): readonly Master
   if (rescinded.size === 0) return events;
   return events.flatMap((event): MasterEvent[] => {
     if (event.type !== "OFFERS") return [event];
-    const offers = event.offers.filter(({ id }) => !rescinded.has(id.value));
+    const offers = withoutOffers(event.offers, rescinded);
     return offers.length > 0 ? [{ ...event, offers }] : [];
   });
 }
