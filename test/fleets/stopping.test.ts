@@ -391,3 +391,24 @@ test("a slow move is not cancelled for work that waits for its whole machine", a
   await site.cluster.advance("15min");
   expect(await site.stateOf(run)).toBe("FINISHED");
 });
+
+test("a move is cancelled for work that fits beside the services, and can get no machine", async () => {
+  const site = await open([{ ...CLOUD, max: 2, idleSeconds: 30 }]);
+  site.cluster.tasks(({ command }) =>
+    command === "serve" ? { starts: "100s" } : { after: "200s" },
+  );
+  for (const id of ["/a", "/b"]) {
+    await site.submit(200, { cpus: 3, mem: 128 });
+    await site.cluster.apply({ id, cmd: "serve", cpus: 1, mem: 64 });
+    await site.cluster.advance("90s");
+  }
+  await site.cluster.until(async () =>
+    (await site.operator.fleets.list()).fleets[0].machines.some(
+      ({ state }) => state === "DRAINING",
+    ),
+  );
+  await site.cluster.wait(site.operator.fleets.pause("cloud"));
+  const run = await site.submit(200, { cpus: 3 });
+  await site.cluster.advance("30s");
+  expect(await site.stateOf(run)).toBe("RUNNING");
+});

@@ -90,11 +90,15 @@ function cancelMoves(turn: Turn, plan: Plan): boolean {
   const mayStart = ({ work }: Placed): boolean =>
     !work.row.together || all.reduce((sum, it) => sum + work.capacityOf(it), 0) >= work.row.count;
   const buying = plan.placed.filter((it) => it.rooms.some(isBought));
-  // Work that can get no machine can preempt spare tasks, but must wait for services to move.
-  const wanting = [...buying, ...plan.placed.filter((it) => it.limit === "FLEETS" && mayStart(it))];
-  const needed = moving.filter(({ room, isSpare }) =>
-    (isSpare ? wanting : buying).some(({ work }) => work.capacityOf(room) > 0),
-  );
+  const unserved = plan.placed.filter((it) => it.limit === "FLEETS" && mayStart(it));
+  const needed = moving.filter(({ room, isSpare }) => {
+    // Unserved work can preempt spare tasks. If services are in its way, they must go on moving.
+    const reopened = { ...room, isEmpty: isSpare };
+    return (
+      buying.some(({ work }) => work.capacityOf(room) > 0) ||
+      unserved.some(({ work }) => work.capacityOf(reopened) > 0)
+    );
+  });
   for (const { machine, agent } of needed) cancelMove(turn, machine, agent);
   return needed.length > 0;
 }
