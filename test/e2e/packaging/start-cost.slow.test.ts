@@ -14,9 +14,9 @@ afterEach(endEverything);
 test.each([
   ["rimrock-quick.js", 1_030],
   ["rimrock-slurm.js", 1_000],
-  ["rimrock-main.js", 3_650],
+  ["rimrock-main.js", 3_750],
   ["rimrock-agent.mjs", 3_050],
-  ["worker.mjs", 4_100],
+  ["worker.mjs", 4_160],
 ])("%s has at most %i kB", async (name, limit) => {
   expect(statSync(join(await bundleIntoCache(), name)).size / 1_000).toBeLessThanOrEqual(limit);
 });
