@@ -7,7 +7,12 @@ const scalar = (name: string, value: number) => ({ name, type: "SCALAR", scalar:
 const ports = { name: "ports", type: "RANGES", ranges: { range: [{ begin: 100n, end: 200n }] } };
 
 /** Gives a waiting run of two an offer for each instance. Returns the offers that it accepts. */
-async function acceptedWith(rescinded: string[], isDelivery: boolean, kind: object = { gang: {} }) {
+async function acceptedWith(
+  rescinded: string[],
+  isDelivery: boolean,
+  kind: object = { gang: {} },
+  isSplit = false,
+) {
   const { cluster, api } = await startRuns();
   const run = await api.create({ command: "work", instances: 2, cpus: 100, role: "a", ...kind });
   const texts = cluster.plane.texts("runs").survivor();
@@ -22,7 +27,9 @@ async function acceptedWith(rescinded: string[], isDelivery: boolean, kind: obje
     ...(isDelivery && { rimrock_terms: { claim_id: `run:${run.id}`, claim_offers: 2 } }),
   }));
   const rescinds = rescinded.map((value) => ({ type: "RESCIND", offer_id: { value } }));
-  const { effects } = step({ type: "EVENTS", events: [{ type: "OFFERS", offers }, ...rescinds] });
+  const parts = isSplit ? offers.map((it) => [it]) : [offers];
+  const events = [...parts.map((it) => ({ type: "OFFERS", offers: it })), ...rescinds];
+  const { effects } = step({ type: "EVENTS", events });
   return effects.flatMap(({ call }) => call?.accept?.offer_ids.map(({ value }) => value) ?? []);
 }
 
@@ -34,6 +41,9 @@ test.each([false, true])(
   },
 );
 
-test("an array uses the rest of its claim's offers at once", async () => {
-  expect(await acceptedWith(["two"], true, {})).toEqual(["one"]);
-});
+test.each([false, true])(
+  "an array uses the rest of its claim's offers at once (split: %s)",
+  async (isSplit) => {
+    expect(await acceptedWith(["two"], true, {}, isSplit)).toEqual(["one"]);
+  },
+);

@@ -86,14 +86,13 @@ export class Batches {
   }
 }
 
-/** The rest of one event's offers. Their deliveries are complete without the removed ones. */
+/** The other offers. Their deliveries are complete without the removed ones. */
 export function withoutOffers(
   offers: readonly mesos.Offer[],
-  ids: ReadonlySet<string>,
+  removed: readonly mesos.Offer[],
 ): readonly mesos.Offer[] {
-  const removed = offers.filter(({ id }) => ids.has(id.value));
   return offers.flatMap((offer) => {
-    if (ids.has(offer.id.value)) return [];
+    if (removed.includes(offer)) return [];
     const terms = offer.rimrock_terms;
     if (terms?.claim_offers === undefined) return offer;
     const lost = removed.filter((it) => it.rimrock_terms?.claim_id === terms.claim_id).length;

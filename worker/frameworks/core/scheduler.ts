@@ -112,9 +112,12 @@ function withoutRescindedOffers(events: readonly MasterEvent[]): readonly Master
     events.flatMap((it) => (it.type === "RESCIND" ? it.offer_id.value : [])),
   );
   if (rescinded.size === 0) return events;
+  const removed = events
+    .flatMap((it) => (it.type === "OFFERS" ? it.offers : []))
+    .filter(({ id }) => rescinded.has(id.value));
   return events.flatMap((event): MasterEvent[] => {
     if (event.type !== "OFFERS") return [event];
-    const offers = withoutOffers(event.offers, rescinded);
+    const offers = withoutOffers(event.offers, removed);
     return offers.length > 0 ? [{ ...event, offers }] : [];
   });
 }
