@@ -1,5 +1,7 @@
 /** When machines stop, and what happens when their commands or their provider fail. */
 import { expect, test } from "vitest";
+import { Scheduler } from "../../worker/sdk/scheduler/scheduler.ts";
+import { queueFramework } from "../support/endless-queue.ts";
 import { open } from "./open.ts";
 import { CLOUD, RACK, SIZE } from "./site.ts";
 
@@ -393,7 +395,17 @@ test("a slow move is not cancelled for work that waits for its whole machine", a
 });
 
 test("a move is cancelled for work that fits beside the services, and can get no machine", async () => {
+  const site = await openMoving();
+  await site.cluster.wait(site.operator.fleets.pause("cloud"));
+  const run = await site.submit(200, { cpus: 3 });
+  await site.cluster.advance("30s");
+  expect(await site.stateOf(run)).toBe("RUNNING");
+});
+
+/** Two machines with a service each, one of which has begun a slow move. */
+async function openMoving(prepare = async (_site) => {}) {
   const site = await open([{ ...CLOUD, max: 2, idleSeconds: 30 }]);
+  await prepare(site);
   site.cluster.tasks(({ command }) =>
     command === "serve" ? { starts: "100s" } : { after: "200s" },
   );
@@ -407,8 +419,32 @@ test("a move is cancelled for work that fits beside the services, and can get no
       ({ state }) => state === "DRAINING",
     ),
   );
-  await site.cluster.wait(site.operator.fleets.pause("cloud"));
-  const run = await site.submit(200, { cpus: 3 });
-  await site.cluster.advance("30s");
-  expect(await site.stateOf(run)).toBe("RUNNING");
+  return site;
+}
+
+test("a move is not cancelled for a gang that fits only after it", async () => {
+  const site = await openMoving();
+  const gang = await site.submit(200, { cpus: 2, instances: 3, gang: {} });
+  await site.cluster.advance("15min");
+  expect(await site.stateOf(gang)).toBe("FINISHED");
+});
+
+test("a move is not cancelled for work that has ignored the fleet's machines", async () => {
+  const claims = [{ id: "picky", role: "lab", resources: { cpus: 3 } }];
+  let scheduler: Scheduler;
+  const site = await openMoving(async ({ cluster }) => {
+    const framework = queueFramework({ role: "lab" });
+    scheduler = new Scheduler({ ...cluster.connection, framework });
+    void scheduler
+      .run({
+        SUBSCRIBED: () => scheduler.claim(claims),
+        OFFERS: ({ offers }) => scheduler.decline({ offer_ids: offers.map(({ id }) => id) }),
+      })
+      .catch(() => {});
+    await cluster.advance("10min");
+    await cluster.wait(scheduler.claim([]));
+  });
+  await site.cluster.wait(scheduler.claim(claims));
+  await site.cluster.advance("10min");
+  expect(site.on()).toHaveLength(1);
 });

@@ -83,22 +83,21 @@ function cancelMoves(turn: Turn, plan: Plan): boolean {
   const rooms = new Rooms(state, plan.nowMs);
   const moving = movingMachines(state).map(({ machine, agent }) => {
     const room = rooms.emptied({ stage: "ON", fleet: fleetOf(turn, machine), machine, agent });
-    return { machine, agent, room, isSpare: loadOf(state, agent).type === "SPARE" };
+    // Work can preempt spare tasks, but services stay. They count only in a room that is not empty.
+    const reopened = { ...room, isEmpty: loadOf(state, agent).type === "SPARE" };
+    return { machine, agent, room, reopened };
   });
   if (moving.length === 0) return false;
-  const all = [...plan.rooms, ...moving.map(({ room }) => room)];
+  const all = [...plan.rooms, ...moving.map(({ reopened }) => reopened)];
   const mayStart = ({ work }: Placed): boolean =>
     !work.row.together || all.reduce((sum, it) => sum + work.capacityOf(it), 0) >= work.row.count;
   const buying = plan.placed.filter((it) => it.rooms.some(isBought));
   const unserved = plan.placed.filter((it) => it.limit === "FLEETS" && mayStart(it));
-  const needed = moving.filter(({ room, isSpare }) => {
-    // Unserved work can preempt spare tasks. If services are in its way, they must go on moving.
-    const reopened = { ...room, isEmpty: isSpare };
-    return (
+  const needed = moving.filter(
+    ({ room, reopened }) =>
       buying.some(({ work }) => work.capacityOf(room) > 0) ||
-      unserved.some(({ work }) => work.capacityOf(reopened) > 0)
-    );
-  });
+      unserved.some(({ work }) => !work.ignores(room.fleet) && work.capacityOf(reopened) > 0),
+  );
   for (const { machine, agent } of needed) cancelMove(turn, machine, agent);
   return needed.length > 0;
 }
