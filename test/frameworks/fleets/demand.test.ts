@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { Store } from "../../../worker/frameworks/host/store.ts";
 import { machine } from "../api/project.ts";
 import { app, WITH_VOLUME } from "../api/shell.ts";
 import { CLOUD, openFleets } from "./cluster.ts";
@@ -156,6 +157,57 @@ test.each([
   expect(seen.slice(0, 21)).toContainEqual(["6 x 1"]);
   const cpusOf = (all) => all.map((it) => it.split(" x ")).reduce((sum, [a, b]) => sum + a * b, 0);
   expect(new Set(seen.map(cpusOf))).toEqual(new Set([6]));
+});
+
+async function openLimited() {
+  const site = await open();
+  await site.send("PUT", "/person-limit", { role: "lab", limits: { cpus: 6 } });
+  async function watch(minutes: number) {
+    const seen: string[] = [];
+    for (let minute = 0; minute < minutes; minute++) {
+      await site.cluster.advance(60_000);
+      seen.push(sizes(site.demandOf("runs")).join());
+    }
+    return [...new Set(seen)];
+  }
+  return { ...site, watch, submit: (fields) => site.submit({ role: "lab", ...fields }) };
+}
+
+test("a run that comes to the front of its person's queue has the next turn", async () => {
+  const { cluster, submit, watch } = await openLimited();
+  const startAt = new Date(cluster.nowMs() + 15 * 60_000 + 1_000).toISOString();
+  await submit({ instances: 2, cpus: 3, priority: 10, startAt });
+  await submit({ instances: 50 });
+  expect([await watch(15), await watch(10), await watch(10)]).toEqual([
+    ["6 x 1"],
+    ["2 x 3"],
+    ["6 x 1"],
+  ]);
+});
+
+test("a size keeps its whole turn while the person's queue changes", async () => {
+  const { cluster, submit, send, watch } = await openLimited();
+  const urgent = () => submit({ instances: 2, cpus: 3, priority: 10 });
+  const first = await urgent();
+  await submit({ instances: 50 });
+  await cluster.advance(330_000);
+  await urgent();
+  await send("POST", `/runs/${first.id}/kill`, {});
+  expect([await watch(4), await watch(2)]).toEqual([["2 x 3"], ["6 x 1"]]);
+  await submit({ instances: 50, cpus: 2 });
+  expect([await watch(8), await watch(10)]).toEqual([["6 x 1"], ["3 x 2"]]);
+});
+
+test("a turn outlasts a restart of the framework, and its row goes with the runs", async () => {
+  const { cluster, submit, send, watch } = await openLimited();
+  const stored = () => [...new Store(cluster.plane.texts("runs").survivor()).rows("size_turn")];
+  const runs = [await submit({ instances: 2, cpus: 3 }), await submit({ instances: 50 })];
+  await cluster.advance(330_000);
+  cluster.restartFramework("runs");
+  expect([await watch(4), await watch(2), stored().length]).toEqual([["2 x 3"], ["6 x 1"], 1]);
+  for (const { id } of runs) await send("POST", `/runs/${id}/kill`, {});
+  await watch(1);
+  expect(stored()).toEqual([]);
 });
 
 test("a project's service avoids an agent that is cut off, and accepts a new one", async () => {

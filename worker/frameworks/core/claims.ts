@@ -181,8 +181,7 @@ export class Claims {
     this.#standing.clear();
     for (const each of standing) this.#standing.set(each.id, each);
     const ends = standing.map(({ avoided }) => (avoided?.agents[0] ? avoided.untilMs : undefined));
-    const changesMs = cluster.hasFleets ? wishes.waitingChangesMs : undefined;
-    this.#dueMs = least([dueMs, changesMs, ...ends]);
+    this.#dueMs = least([dueMs, wishes.waitingChangesMs, ...ends]);
     const isCheap =
       items + budgets.length + keep.length + everyAgent.length + work <= CHEAP_REVIEW_ITEMS;
     this.#pausedUntilMs = isCheap ? 0 : nowMs + REVIEW_PAUSE_MS;

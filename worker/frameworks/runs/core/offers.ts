@@ -10,7 +10,6 @@ import type { OfferPool } from "../../../sdk/placement/offer-pool.ts";
 import { Spread } from "../../../sdk/placement/spread.ts";
 import { tasksOf } from "../../../sdk/run-task.ts";
 import { defined } from "../../../std/assert.ts";
-import { MINUTE_MS } from "../../../std/periods.ts";
 import type { Wishes } from "../../core/claims.ts";
 import type { Author } from "../../core/contract.ts";
 import { type Pending, shapeOf } from "../../core/pending.ts";
@@ -26,9 +25,6 @@ import type { RunRow, TaskEntry } from "./rows.ts";
 import type { State } from "./state.ts";
 import { byPriorityAndAge, groupBy, inOrder, Turns } from "./turns.ts";
 import { takeOverdue } from "./unreachable.ts";
-
-/** As long as a fleet's machine may take to join by default. */
-const SIZE_TURN_MS = 10 * MINUTE_MS;
 
 export interface TermsTurn extends RunsTurn {
   /** The master has sent all settings in this step, so those in its offers may be older. */
@@ -100,19 +96,17 @@ export function launchWaiting(turn: RunsTurn, pool: OfferPool<Author>): void {
 
 export function wishesOf(state: State, nowMs: number): Wishes {
   const pending: Pending[] = [];
-  const queues = new Map<string, readonly RunRow[]>();
+  /** The runs that may start machines, in roles with and without a limit for each person. */
+  const limited: RunRow[] = [];
+  const unlimited: RunRow[] = [];
   let work = 0;
-  let waitingChangesMs: number | undefined;
   for (const [role, { waiting }] of state.roles) {
     work += waiting.size;
     /** By person and size. The master would make room for more than the limit lets them start. */
     const wished = new Map<string, number>();
     const isLimited = state.personLimits.of(role) !== undefined;
-    const queue = inOrder(state, eligibleIn(state, role), nowMs);
-    queues.set(role, queue);
-    if (isLimited && queue.length > 1)
-      waitingChangesMs = (Math.floor(nowMs / SIZE_TURN_MS) + 1) * SIZE_TURN_MS;
-    for (const run of queue) {
+    for (const run of inOrder(state, eligibleIn(state, role), nowMs)) {
+      if (state.session.hasFleets && !run.needs.spare) (isLimited ? limited : unlimited).push(run);
       let count = state.wantedCount(run);
       if (isLimited) {
         const key = `${personKey(run)}\n${shapeOf(run.needs)}`;
@@ -122,43 +116,35 @@ export function wishesOf(state: State, nowMs: number): Wishes {
       if (count > 0) pending.push({ ...pendingOf(state, run), backlog: run.gang ? 0 : count - 1 });
     }
   }
-  const waiting = () => demandOf(state, queues, nowMs);
+  const people = state.sizeTurns.advance(limited, nowMs);
+  const waiting = () => demandOf(state, unlimited, people);
+  const waitingChangesMs = state.sizeTurns.nextDueMs();
   return { pending, waiting, waitingChangesMs, work: work - pending.length };
 }
 
+/** `people`: the runs of each person who has a limit. */
 function* demandOf(
   state: State,
-  queues: ReadonlyMap<string, readonly RunRow[]>,
-  nowMs: number,
+  unlimited: readonly RunRow[],
+  people: readonly (readonly RunRow[])[],
 ): Iterable<Pending> {
-  for (const [role, queue] of queues) {
-    const runs = queue.filter(({ needs }) => !needs.spare);
-    const counts = state.personLimits.of(role)
-      ? [...groupBy(runs, personKey).values()].flatMap((own) => countsOfPerson(state, own, nowMs))
-      : runs.map((run) => ({ run, count: state.wantedCount(run) }));
-    for (const { run, count } of counts) {
-      const spread = run.gang ? undefined : () => spreadOf(state, run);
-      if (count > 0) yield { ...pendingOf(state, run), count, spread };
-    }
+  const counts = [
+    ...unlimited.map((run) => ({ run, count: state.wantedCount(run) })),
+    ...people.flatMap((own) => countsOfPerson(state, own)),
+  ];
+  for (const { run, count } of counts) {
+    const spread = run.gang ? undefined : () => spreadOf(state, run);
+    if (count > 0) yield { ...pendingOf(state, run), count, spread };
   }
 }
 
-/**
- * Each size may claim up to a person's limit, but machines are bought for all sizes together. The
- * sizes take turns at being first, because no fleet may be able to serve the first in the queue.
- */
+/** Each size may claim up to a person's limit, but machines are bought for all sizes together. */
 function countsOfPerson(
   state: State,
   runs: readonly RunRow[],
-  nowMs: number,
 ): readonly { readonly run: RunRow; readonly count: number }[] {
-  const sizeOf = ({ gang, instances, needs }: RunRow) => `${gang && instances} ${shapeOf(needs)}`;
-  const sizes = [...groupBy(runs, sizeOf).values()];
-  const { createdMs } = defined(runs[0], "a group has a run");
-  const turn = Math.floor(nowMs / SIZE_TURN_MS) - Math.ceil(createdMs / SIZE_TURN_MS);
-  const first = Math.max(0, turn) % sizes.length;
   const planned = new Map<string, number>();
-  return [...sizes.slice(first), ...sizes.slice(0, first)].flat().map((run) => {
+  return runs.map((run) => {
     const count = withinLimit(state, run, { count: state.wantedCount(run), taken: 0 }, planned);
     for (const [name, each] of amountsOf(run))
       planned.set(name, (planned.get(name) ?? 0) + count * each);

@@ -30,6 +30,7 @@ import {
   waitsFor,
   watchedBy,
 } from "./rows.ts";
+import { SizeTurns } from "./size-turns.ts";
 
 type Counts = Record<InstanceState, number>;
 
@@ -77,6 +78,7 @@ export class State {
   readonly people = new People();
   readonly pastUse: PastUse;
   readonly personLimits: PersonLimits;
+  readonly sizeTurns: SizeTurns;
   readonly live = new Holdings();
   readonly liveRoles = new RoleTally("runRoles");
   readonly ended = new Holdings();
@@ -102,6 +104,7 @@ export class State {
     this.orphans = new Orphans(this.tables, this.session);
     this.pastUse = new PastUse(this.tables, this.people);
     this.personLimits = new PersonLimits(this.tables, this.people);
+    this.sizeTurns = new SizeTurns(this.tables);
     this.#numbers = this.tables.open<NumberRow>("number", () => "number");
     this.#lastNumber = this.#numbers.get("number")?.last ?? 0;
     this.arrays = this.tables.open<ArrayRow>("array", ({ runId }) => runId, [
