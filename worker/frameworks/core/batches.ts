@@ -91,8 +91,9 @@ export function withoutOffers(
   offers: readonly mesos.Offer[],
   removed: readonly mesos.Offer[],
 ): readonly mesos.Offer[] {
+  const isRemoved = new Set(removed);
   return offers.flatMap((offer) => {
-    if (removed.includes(offer)) return [];
+    if (isRemoved.has(offer)) return [];
     const terms = offer.rimrock_terms;
     if (terms?.claim_offers === undefined) return offer;
     const lost = removed.filter((it) => it.rimrock_terms?.claim_id === terms.claim_id).length;

@@ -25,7 +25,7 @@ export interface Hooks<K extends SchedulerKinds, T extends Turn<K>>
   extends Pick<Core<K>, "load" | "demand"> {
   /** When the framework's own timers are due next. */
   dueTimes(state: K["state"]): readonly (number | undefined)[];
-  /** What to claim, and the disruption budgets. Asked after most steps; it changes nothing. */
+  /** What to claim, and the disruption budgets. Asked within most steps, and never outside one. */
   wishes(state: K["state"], nowMs: number): Wishes;
   /** May add to the turn what the other hooks share. */
   begin(turn: Turn<K>, input: Input<K>): T;
@@ -108,15 +108,15 @@ export function scheduler<K extends SchedulerKinds, T extends Turn<K> = Turn<K>>
 
 /** A launch on a rescinded offer is dropped, and in a gang it stops the members that did start. */
 function withoutRescindedOffers(events: readonly MasterEvent[]): readonly MasterEvent[] {
-  const rescinded = new Set(
-    events.flatMap((it) => (it.type === "RESCIND" ? it.offer_id.value : [])),
-  );
-  if (rescinded.size === 0) return events;
-  const removed = events
-    .flatMap((it) => (it.type === "OFFERS" ? it.offers : []))
-    .filter(({ id }) => rescinded.has(id.value));
-  return events.flatMap((event): MasterEvent[] => {
+  const rescindedAt = new Map<string, number>();
+  for (const [at, event] of events.entries())
+    if (event.type === "RESCIND") rescindedAt.set(event.offer_id.value, at);
+  if (rescindedAt.size === 0) return events;
+  const all = events.flatMap((it) => (it.type === "OFFERS" ? it.offers : []));
+  return events.flatMap((event, at): MasterEvent[] => {
     if (event.type !== "OFFERS") return [event];
+    // Offers that were rescinded before this event belong to an earlier delivery.
+    const removed = all.filter(({ id }) => (rescindedAt.get(id.value) ?? -1) > at);
     const offers = withoutOffers(event.offers, removed);
     return offers.length > 0 ? [{ ...event, offers }] : [];
   });
