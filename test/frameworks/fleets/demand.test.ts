@@ -195,7 +195,22 @@ test("a size keeps its whole turn while the person's queue changes", async () =>
   await send("POST", `/runs/${first.id}/kill`, {});
   expect([await watch(4), await watch(2)]).toEqual([["2 x 3"], ["6 x 1"]]);
   await submit({ instances: 50, cpus: 2 });
-  expect([await watch(8), await watch(10)]).toEqual([["6 x 1"], ["3 x 2"]]);
+  expect([await watch(8), await watch(20)]).toEqual([["6 x 1"], ["2 x 3", "3 x 2"]]);
+});
+
+test("an urgent run that comes and goes only interrupts the turns", async () => {
+  const { cluster, submit, send, watch } = await openLimited();
+  await submit({ instances: 2, cpus: 3 });
+  await submit({ instances: 50 });
+  await cluster.advance(30_000);
+  const seen: string[] = [];
+  for (let round = 0; round < 5; round++) {
+    const { id } = await submit({ cpus: 6, priority: 10 });
+    expect(await watch(1)).toEqual(["1 x 6"]);
+    await send("POST", `/runs/${id}/kill`, {});
+    seen.push((await watch(4)).join(" then "));
+  }
+  expect(seen).toEqual(["2 x 3", "2 x 3", "2 x 3 then 6 x 1", "6 x 1", "6 x 1 then 2 x 3"]);
 });
 
 test("a turn outlasts a restart of the framework, and its row goes with the runs", async () => {

@@ -94,6 +94,7 @@ export function launchWaiting(turn: RunsTurn, pool: OfferPool<Author>): void {
   });
 }
 
+/** Also advances the stored turns of `size-turns.ts`. */
 export function wishesOf(state: State, nowMs: number): Wishes {
   const pending: Pending[] = [];
   /** The runs that may start machines, in roles with and without a limit for each person. */

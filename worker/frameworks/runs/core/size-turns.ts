@@ -3,9 +3,9 @@
  * their runs together, and the first run in the queue may fit no fleet, so the sizes take turns.
  */
 
-import { defined } from "../../../std/assert.ts";
 import { least } from "../../../std/least.ts";
 import { MINUTE_MS } from "../../../std/periods.ts";
+import { isSameJson } from "../../../std/plain-json.ts";
 import type { Row, Table } from "../../../std/table.ts";
 import { shapeOf } from "../../core/pending.ts";
 import type { Tables } from "../../core/tables.ts";
@@ -15,59 +15,85 @@ import { groupBy } from "./turns.ts";
 
 /** As long as a fleet's machine may take to join by default. */
 const TURN_MS = 10 * MINUTE_MS;
+/** Keeps a row small. Further sizes follow in the order of the queue. */
+const SIZES_MAX = 16;
+
+interface SizeTurn {
+  readonly size: string;
+  readonly leftMs: number;
+}
 
 /** Stored, because the framework may sleep for a whole turn. */
-interface TurnRow extends Row {
+interface TurnsRow extends Row {
   readonly person: string;
-  /** The first size in the queue. When another takes its place, the turns begin again. */
-  readonly first: string;
-  readonly current: string;
-  readonly untilMs: number;
+  /** The first has been running since `sinceMs`. */
+  readonly turns: readonly SizeTurn[];
+  readonly sinceMs: number;
 }
 
 export class SizeTurns {
   readonly #tables: Tables;
-  readonly #rows: Table<TurnRow>;
+  readonly #rows: Table<TurnsRow>;
 
   constructor(tables: Tables) {
     this.#tables = tables;
-    this.#rows = tables.open<TurnRow>("size_turn", ({ person }) => person);
+    this.#rows = tables.open<TurnsRow>("size_turn", ({ person }) => person);
   }
 
-  /** Takes all runs that share turns, in launch order. Returns each person's in the turn's order. */
+  /**
+   * Returns each person's runs, with the current size first. `runs`: all that take turns, in launch
+   * order. The turns of other people end.
+   */
   advance(runs: readonly RunRow[], nowMs: number): readonly (readonly RunRow[])[] {
     const people = groupBy(runs, personKey);
     for (const { person } of this.#rows.rows()) if (!people.has(person)) this.#rows.delete(person);
     return Array.from(people, ([person, own]) => {
-      const bySize = groupBy(own, sizeOf);
-      const groups = [...bySize.values()];
-      const at = this.#advancePerson(person, [...bySize.keys()], nowMs);
-      return [...groups.slice(at), ...groups.slice(0, at)].flat();
+      const bySize = groupBy(own, sizeKeyOf);
+      const sizes = [...bySize.keys()];
+      const inTurn = this.#advancePerson(person, sizes.slice(0, SIZES_MAX), nowMs);
+      return [...inTurn, ...sizes.slice(SIZES_MAX)].flatMap((size) => bySize.get(size) ?? []);
     });
   }
 
   nextDueMs(): number | undefined {
-    return least(this.#rows.rows().map(({ untilMs }) => untilMs));
+    return least(this.#rows.rows().map(({ turns: [it], sinceMs }) => it && sinceMs + it.leftMs));
   }
 
-  /** Returns the index of the size whose turn it is. */
-  #advancePerson(person: string, sizes: readonly string[], nowMs: number): number {
+  #advancePerson(person: string, sizes: readonly string[], nowMs: number): readonly string[] {
     if (sizes.length === 1) {
       this.#rows.delete(person);
-      return 0;
+      return sizes;
     }
-    const first = defined(sizes[0], "a person has a run");
     const row = this.#rows.get(person);
-    const last = row?.first === first ? sizes.indexOf(row.current) : -1;
-    if (row && last >= 0 && nowMs < row.untilMs) return last;
-    const next = (last + 1) % sizes.length;
-    const current = defined(sizes[next], "the index is within the sizes");
-    const seq = row?.seq ?? this.#tables.newSeq();
-    this.#rows.put({ seq, person, first, current, untilMs: nowMs + TURN_MS });
-    return next;
+    const turns = nextTurns(row?.turns ?? [], sizes, nowMs - (row?.sinceMs ?? nowMs));
+    const order = turns.map(({ size }) => size);
+    const isDue = row === undefined || nowMs - row.sinceMs >= (row.turns[0]?.leftMs ?? 0);
+    const before = row?.turns.map(({ size }) => size);
+    if (isDue || !isSameJson(order, before))
+      this.#rows.put({ seq: row?.seq ?? this.#tables.newSeq(), person, turns, sinceMs: nowMs });
+    return order;
   }
 }
 
-function sizeOf({ gang, instances, needs }: RunRow): string {
+/** A new size waits for its turn, but interrupts the current one if it is first in the queue. */
+function nextTurns(
+  turns: readonly SizeTurn[],
+  sizes: readonly string[],
+  passedMs: number,
+): readonly SizeTurn[] {
+  const whole = (size: string): SizeTurn => ({ size, leftMs: TURN_MS });
+  const old = turns
+    .map((turn, at) => (at === 0 ? { ...turn, leftMs: turn.leftMs - passedMs } : turn))
+    .filter(({ size }) => sizes.includes(size));
+  const added = sizes.filter((size) => !old.some((it) => it.size === size)).map(whole);
+  return [
+    ...added.filter(({ size }) => size === sizes[0]),
+    ...old.filter(({ leftMs }) => leftMs > 0),
+    ...added.filter(({ size }) => size !== sizes[0]),
+    ...old.filter(({ leftMs }) => leftMs <= 0).map(({ size }) => whole(size)),
+  ];
+}
+
+function sizeKeyOf({ gang, instances, needs }: RunRow): string {
   return `${gang && instances} ${shapeOf(needs)}`;
 }
