@@ -213,6 +213,15 @@ test("an urgent run that comes and goes only interrupts the turns", async () => 
   expect(seen).toEqual(["2 x 3", "2 x 3", "2 x 3 then 6 x 1", "6 x 1", "6 x 1 then 2 x 3"]);
 });
 
+test("an urgent run interrupts the turns although its size waits already", async () => {
+  const { cluster, submit, watch } = await openLimited();
+  await submit({ instances: 2, cpus: 3 });
+  await submit({ instances: 50 });
+  await cluster.advance(30_000);
+  await submit({ instances: 50, priority: 10 });
+  expect([await watch(9), await watch(2)]).toEqual([["6 x 1"], ["2 x 3"]]);
+});
+
 test("a turn outlasts a restart of the framework, and its row goes with the runs", async () => {
   const { cluster, submit, send, watch } = await openLimited();
   const stored = () => [...new Store(cluster.plane.texts("runs").survivor()).rows("size_turn")];

@@ -29,6 +29,8 @@ interface TurnsRow extends Row {
   /** The first has been running since `sinceMs`. */
   readonly turns: readonly SizeTurn[];
   readonly sinceMs: number;
+  /** That of the person's first run. */
+  readonly priority: number;
 }
 
 export class SizeTurns {
@@ -50,7 +52,8 @@ export class SizeTurns {
     return Array.from(people, ([person, own]) => {
       const bySize = groupBy(own, sizeKeyOf);
       const sizes = [...bySize.keys()];
-      const inTurn = this.#advancePerson(person, sizes.slice(0, SIZES_MAX), nowMs);
+      const queue = { sizes: sizes.slice(0, SIZES_MAX), priority: own[0]?.priority ?? 0 };
+      const inTurn = this.#advancePerson(person, queue, nowMs);
       return [...inTurn, ...sizes.slice(SIZES_MAX)].flatMap((size) => bySize.get(size) ?? []);
     });
   }
@@ -59,32 +62,43 @@ export class SizeTurns {
     return least(this.#rows.rows().map(({ turns: [it], sinceMs }) => it && sinceMs + it.leftMs));
   }
 
-  #advancePerson(person: string, sizes: readonly string[], nowMs: number): readonly string[] {
+  #advancePerson(
+    person: string,
+    { sizes, priority }: { readonly sizes: readonly string[]; readonly priority: number },
+    nowMs: number,
+  ): readonly string[] {
     if (sizes.length === 1) {
       this.#rows.delete(person);
       return sizes;
     }
     const row = this.#rows.get(person);
-    const turns = nextTurns(row?.turns ?? [], sizes, nowMs - (row?.sinceMs ?? nowMs));
+    const urgent = row && priority > row.priority ? sizes[0] : undefined;
+    const turns = nextTurns(row?.turns ?? [], { sizes, urgent }, nowMs - (row?.sinceMs ?? nowMs));
     const order = turns.map(({ size }) => size);
     const isDue = row === undefined || nowMs - row.sinceMs >= (row.turns[0]?.leftMs ?? 0);
     const before = row?.turns.map(({ size }) => size);
-    if (isDue || !isSameJson(order, before))
-      this.#rows.put({ seq: row?.seq ?? this.#tables.newSeq(), person, turns, sinceMs: nowMs });
+    if (isDue || priority !== row.priority || !isSameJson(order, before)) {
+      const seq = row?.seq ?? this.#tables.newSeq();
+      this.#rows.put({ seq, person, turns, sinceMs: nowMs, priority });
+    }
     return order;
   }
 }
 
-/** A new size waits for its turn, but interrupts the current one if it is first in the queue. */
+/**
+ * A new size waits for its turn, but interrupts the current one if it is first in the queue. So
+ * does the `urgent` size, which has got a run with a higher priority.
+ */
 function nextTurns(
   turns: readonly SizeTurn[],
-  sizes: readonly string[],
+  { sizes, urgent }: { readonly sizes: readonly string[]; readonly urgent: string | undefined },
   passedMs: number,
 ): readonly SizeTurn[] {
   const whole = (size: string): SizeTurn => ({ size, leftMs: TURN_MS });
   const old = turns
     .map((turn, at) => (at === 0 ? { ...turn, leftMs: turn.leftMs - passedMs } : turn))
-    .filter(({ size }) => sizes.includes(size));
+    .filter(({ size }) => sizes.includes(size))
+    .sort((a, b) => Number(b.size === urgent) - Number(a.size === urgent));
   const added = sizes.filter((size) => !old.some((it) => it.size === size)).map(whole);
   return [
     ...added.filter(({ size }) => size === sizes[0]),
