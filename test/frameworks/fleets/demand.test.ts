@@ -198,28 +198,28 @@ test("a size keeps its whole turn while the person's queue changes", async () =>
   expect([await watch(8), await watch(20)]).toEqual([["6 x 1"], ["2 x 3", "3 x 2"]]);
 });
 
-test("an urgent run that comes and goes only interrupts the turns", async () => {
+test.each([6, 3])("urgent runs of %i CPUs only interrupt the turns", async (cpus) => {
   const { cluster, submit, send, watch } = await openLimited();
   await submit({ instances: 2, cpus: 3 });
   await submit({ instances: 50 });
   await cluster.advance(30_000);
   const seen: string[] = [];
   for (let round = 0; round < 5; round++) {
-    const { id } = await submit({ cpus: 6, priority: 10 });
-    expect(await watch(1)).toEqual(["1 x 6"]);
+    const { id } = await submit({ cpus, priority: 10 });
+    expect(await watch(1)).toEqual([`${6 / cpus} x ${cpus}`]);
     await send("POST", `/runs/${id}/kill`, {});
     seen.push((await watch(4)).join(" then "));
   }
-  expect(seen).toEqual(["2 x 3", "2 x 3", "2 x 3 then 6 x 1", "6 x 1", "6 x 1 then 2 x 3"]);
+  expect(seen).toEqual(["2 x 3", "2 x 3 then 6 x 1", "6 x 1", "6 x 1 then 2 x 3", "2 x 3"]);
 });
 
-test("an urgent run interrupts the turns although its size waits already", async () => {
+test("an urgent run gets a whole turn, although that of its size is nearly over", async () => {
   const { cluster, submit, watch } = await openLimited();
   await submit({ instances: 2, cpus: 3 });
   await submit({ instances: 50 });
-  await cluster.advance(30_000);
-  await submit({ instances: 50, priority: 10 });
-  expect([await watch(9), await watch(2)]).toEqual([["6 x 1"], ["2 x 3"]]);
+  await cluster.advance(510_000);
+  await submit({ instances: 2, cpus: 3, priority: 10 });
+  expect([await watch(9), await watch(2)]).toEqual([["2 x 3"], ["6 x 1"]]);
 });
 
 test("a turn outlasts a restart of the framework, and its row goes with the runs", async () => {

@@ -18,19 +18,25 @@ const TURN_MS = 10 * MINUTE_MS;
 /** Keeps a row small. Further sizes follow in the order of the queue. */
 const SIZES_MAX = 16;
 
-interface SizeTurn {
-  readonly size: string;
-  readonly leftMs: number;
+interface Rotation {
+  /** The first has the turn. */
+  readonly order: readonly string[];
+  readonly untilMs: number;
+}
+
+/** A rise of the person's highest priority puts the first run ahead of the rotation for a turn. */
+interface Interruption {
+  readonly priority: number;
+  readonly untilMs: number;
 }
 
 /** Stored, because the framework may sleep for a whole turn. */
 interface TurnsRow extends Row {
   readonly person: string;
-  /** The first has been running since `sinceMs`. */
-  readonly turns: readonly SizeTurn[];
-  readonly sinceMs: number;
-  /** That of the person's first run. */
+  /** The highest among the person's waiting runs. */
   readonly priority: number;
+  readonly rotation: Rotation;
+  readonly interruption?: Interruption;
 }
 
 export class SizeTurns {
@@ -59,7 +65,9 @@ export class SizeTurns {
   }
 
   nextDueMs(): number | undefined {
-    return least(this.#rows.rows().map(({ turns: [it], sinceMs }) => it && sinceMs + it.leftMs));
+    return least(
+      this.#rows.rows().flatMap((it) => [it.rotation.untilMs, it.interruption?.untilMs]),
+    );
   }
 
   #advancePerson(
@@ -72,40 +80,27 @@ export class SizeTurns {
       return sizes;
     }
     const row = this.#rows.get(person);
-    const urgent = row && priority > row.priority ? sizes[0] : undefined;
-    const turns = nextTurns(row?.turns ?? [], { sizes, urgent }, nowMs - (row?.sinceMs ?? nowMs));
-    const order = turns.map(({ size }) => size);
-    const isDue = row === undefined || nowMs - row.sinceMs >= (row.turns[0]?.leftMs ?? 0);
-    const before = row?.turns.map(({ size }) => size);
-    if (isDue || priority !== row.priority || !isSameJson(order, before)) {
-      const seq = row?.seq ?? this.#tables.newSeq();
-      this.#rows.put({ seq, person, turns, sinceMs: nowMs, priority });
-    }
-    return order;
+    const rotation = rotate(row?.rotation, sizes, nowMs);
+    const interruption = row && interruptionOf(row, priority, nowMs);
+    const seq = row?.seq ?? this.#tables.newSeq();
+    const next = { seq, person, priority, rotation, ...(interruption && { interruption }) };
+    if (!isSameJson(next, row)) this.#rows.put(next);
+    return interruption ? [...new Set([...sizes.slice(0, 1), ...rotation.order])] : rotation.order;
   }
 }
 
-/**
- * A new size waits for its turn, but interrupts the current one if it is first in the queue. So
- * does the `urgent` size, which has got a run with a higher priority.
- */
-function nextTurns(
-  turns: readonly SizeTurn[],
-  { sizes, urgent }: { readonly sizes: readonly string[]; readonly urgent: string | undefined },
-  passedMs: number,
-): readonly SizeTurn[] {
-  const whole = (size: string): SizeTurn => ({ size, leftMs: TURN_MS });
-  const old = turns
-    .map((turn, at) => (at === 0 ? { ...turn, leftMs: turn.leftMs - passedMs } : turn))
-    .filter(({ size }) => sizes.includes(size))
-    .sort((a, b) => Number(b.size === urgent) - Number(a.size === urgent));
-  const added = sizes.filter((size) => !old.some((it) => it.size === size)).map(whole);
-  return [
-    ...added.filter(({ size }) => size === sizes[0]),
-    ...old.filter(({ leftMs }) => leftMs > 0),
-    ...added.filter(({ size }) => size !== sizes[0]),
-    ...old.filter(({ leftMs }) => leftMs <= 0).map(({ size }) => whole(size)),
-  ];
+/** New sizes go to the back, and so does the one whose turn is over. */
+function rotate(last: Rotation | undefined, sizes: readonly string[], nowMs: number): Rotation {
+  const order = [...new Set([...(last?.order ?? []), ...sizes])].filter((it) => sizes.includes(it));
+  if (last === undefined || order[0] !== last.order[0]) return { order, untilMs: nowMs + TURN_MS };
+  if (nowMs < last.untilMs) return { order, untilMs: last.untilMs };
+  return { order: [...order.slice(1), ...order.slice(0, 1)], untilMs: nowMs + TURN_MS };
+}
+
+function interruptionOf(row: TurnsRow, priority: number, nowMs: number): Interruption | undefined {
+  if (priority > row.priority) return { priority, untilMs: nowMs + TURN_MS };
+  const last = row.interruption;
+  return last && priority >= last.priority && nowMs < last.untilMs ? last : undefined;
 }
 
 function sizeKeyOf({ gang, instances, needs }: RunRow): string {
