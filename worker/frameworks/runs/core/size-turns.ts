@@ -24,7 +24,7 @@ interface Rotation {
   readonly untilMs: number;
 }
 
-/** A rise of the person's highest priority puts the first run ahead of the rotation for a turn. */
+/** A rise of the person's highest priority puts the first run's size ahead for a turn. */
 interface Interruption {
   readonly priority: number;
   readonly untilMs: number;
@@ -33,7 +33,7 @@ interface Interruption {
 /** Stored, because the framework may sleep for a whole turn. */
 interface TurnsRow extends Row {
   readonly person: string;
-  /** The highest among the person's waiting runs. */
+  /** The highest among the person's runs that take turns. */
   readonly priority: number;
   readonly rotation: Rotation;
   readonly interruption?: Interruption;
