@@ -87,9 +87,16 @@ export async function simulateFleets(seed: number): Promise<string[]> {
     return states.every(({ state }) => state === "FINISHED" || state === "FAILED");
   };
   const allowed = Number(hasService && !hasFixed) + Object.keys(spare).length;
+  // After failed starts, the machine for `min` or `ready` may still be due.
+  const hasSpare = async () => {
+    const { fleets } = await site.operator.fleets.list();
+    const { machines } = fleets.find(({ spec }) => spec.name === cloud.name);
+    return Object.keys(spare).length === 0 || machines.some(({ state }) => state === "ON");
+  };
   for (let minute = 0; minute < CALM_MINUTES; minute += 5) {
     await cluster.advance("5min");
-    if (site.on().length <= allowed && (await cluster.wait(isOver()))) break;
+    if (site.on().length > allowed) continue;
+    if ((await cluster.wait(isOver())) && (await cluster.wait(hasSpare()))) break;
   }
   await cluster.advance("5min");
   const starts = site.starts();

@@ -28,6 +28,9 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
   "test/core/what-if-history.slow.test.ts": [
     { seed: 163262452, bug: "a what-if changed the next offer of the random policy" },
   ],
+  "test/fleets/simulation.test.ts": [
+    { seed: 758849018, bug: "the checker did not wait for the machine that 'min' keeps on" },
+  ],
   "test/fuzz/fuzz.slow.test.ts": [{ seed: 505203792, bug: "GET /cost sent a Map between objects" }],
   "test/simulator/built-ins.slow.test.ts": [
     { seed: 600009, bug: "an instance waited forever for an agent whose FAILURE was lost" },
