@@ -25,6 +25,9 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 624494324, bug: "a restart ended a gang's turn, and with it its expected start" },
     { seed: 7023, bug: "a client's second claim kept displacing what blocked its first" },
   ],
+  "test/core/fair-shares/fair-shares.slow.test.ts": [
+    { seed: 758869789, bug: "a claim lost the room that its last victims had freed" },
+  ],
   "test/core/what-if-history.slow.test.ts": [
     { seed: 163262452, bug: "a what-if changed the next offer of the random policy" },
   ],

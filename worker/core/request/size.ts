@@ -6,10 +6,11 @@
 
 import { quantityOf } from "../../resources/quantities.ts";
 import { topRole } from "../../resources/roles.ts";
+import { Fitter } from "../claim/openings.ts";
 import { reclaimOf } from "../share/reclaim.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { keyOf } from "../state/tables.ts";
+import { claimKey, keyOf } from "../state/tables.ts";
 
 type Sizable = Pick<ClaimRow, "role" | "resources" | "together" | "count" | "asked" | "similar"> &
   Partial<Pick<ClaimRow, "frameworkId" | "id">>;
@@ -35,8 +36,9 @@ export function stillNarrowed<Claim extends Sizable>(
 export function sized<Claim extends Sizable>(state: MasterState, claim: Claim): Claim {
   const top = topRole(claim.role);
   const role = state.tables.role.get(top);
-  const reclaim = claim.together ? undefined : reclaimOf(state, claim);
-  if (claim.together || (!role?.lends && !reclaim && claim.asked === undefined)) return claim;
+  if (claim.together) return claim;
+  const reclaimed = reclaimOf(state, claim)?.instances ?? grownCountOf(state, claim);
+  if (!role?.lends && reclaimed === undefined && claim.asked === undefined) return claim;
   const asked = claim.asked ?? { count: claim.count, most: claim.count };
   let part = Number.POSITIVE_INFINITY;
   const isLent = role?.lends && state.tables.role.rows().some((it) => it.noticeMs !== undefined);
@@ -45,8 +47,26 @@ export function sized<Claim extends Sizable>(state: MasterState, claim: Claim): 
     const unused = guarantee - state.allocation.roleUse().usedBy(top, kind);
     if (each > 0) part = Math.min(part, Math.floor(unused / each));
   }
-  const due = reclaim && Math.min(reclaim.instances, asked.most + (claim.similar ?? 0));
+  const due = reclaimed && Math.min(reclaimed, asked.most + (claim.similar ?? 0));
   const count =
     part > 0 && Number.isFinite(part) ? Math.min(part, asked.most) : (due ?? asked.count);
   return count === claim.count && asked === claim.asked ? claim : { ...claim, count, asked };
+}
+
+/**
+ * The count of a claim that has grown to its due, while it holds room that has yet to be offered.
+ * Its rivals are within their dues once its last victim has ended, but the room is still its own.
+ */
+function grownCountOf(
+  state: MasterState,
+  { frameworkId = "", id = "" }: Sizable,
+): number | undefined {
+  const { tables, index } = state;
+  if (tables.cluster.get("cluster")?.sharing?.reclaimAfterMs === undefined) return undefined;
+  const key = claimKey(frameworkId, id);
+  const known = tables.claim.get(key);
+  if (known?.asked === undefined || known.count <= known.asked.count) return undefined;
+  const fitter = new Fitter(state, known);
+  const hasRoom = index.holdsOfClaim(key).some((hold) => fitter.instancesHeld(hold) > 0);
+  return hasRoom ? known.count : undefined;
 }

@@ -36,6 +36,21 @@ export const STORIES: Readonly<Record<string, Story>> = {
     fromSeconds: 0,
     toSeconds: 2_700,
   },
+  "two-claims-on-one-agent": {
+    agents: machines(2, 16),
+    queues: [
+      queue("org/a", 4, { kind: "runs", mem: 2_048 }),
+      queue("org/b", 1, { mem: 8_192, startSeconds: 30 }),
+      queue("c", 1, { startSeconds: 30 }),
+    ],
+    preemptible: ["org"],
+    noticeSeconds: 30,
+    reclaimAfterSeconds: 120,
+    minRunTimeSeconds: 60,
+    checks: ["reclaim"],
+    fromSeconds: 0,
+    toSeconds: 330,
+  },
   "whole-cluster-gangs": {
     agents: machines(2, 8),
     queues: [
