@@ -5,12 +5,12 @@ import type { Identity } from "../../api/identity.ts";
 import { isRoleSeen } from "../../api/rights/seen-roles.ts";
 import type { PeopleFilter, RunPeople, RunPerson } from "../../protocol/runs.ts";
 import { unreachable } from "../../std/assert.ts";
+import { groupBy } from "../../std/groups.ts";
 import { formatResource } from "../../std/readable.ts";
 import { maySee } from "../core/rights.ts";
 import { newPerson, type Person, personKey } from "./core/people.ts";
 import type { OverLimit } from "./core/person-limits.ts";
 import type { State } from "./core/state.ts";
-import { groupBy } from "./core/turns.ts";
 
 export function listPeople(
   state: State,

@@ -5,6 +5,7 @@ import { endText, failuresFirst } from "../../protocol/run-text.ts";
 import type { QueuedRun, QueueFilter, RunQueue } from "../../protocol/runs.ts";
 import { SchedulerError } from "../../sdk/error.ts";
 import { withFirstLine } from "../../std/first-line.ts";
+import { groupBy } from "../../std/groups.ts";
 import { least } from "../../std/least.ts";
 import { formatCount } from "../../std/readable.ts";
 import type { Visit } from "../built-in.ts";
@@ -20,7 +21,7 @@ import { unreachableOf, whyHeld } from "./core/outlook.ts";
 import { type RunRow, tasksPerInstance } from "./core/rows.ts";
 import { earlierTasksOf, listedRun } from "./core/selectors.ts";
 import type { State } from "./core/state.ts";
-import { groupBy, inOrder } from "./core/turns.ts";
+import { inOrder } from "./core/turns.ts";
 import { overLimitText } from "./people.ts";
 
 const PAGE_LENGTH = 100;

@@ -10,6 +10,7 @@ import type { OfferPool } from "../../../sdk/placement/offer-pool.ts";
 import { Spread } from "../../../sdk/placement/spread.ts";
 import { tasksOf } from "../../../sdk/run-task.ts";
 import { defined } from "../../../std/assert.ts";
+import { groupBy } from "../../../std/groups.ts";
 import type { Wishes } from "../../core/claims.ts";
 import type { Author } from "../../core/contract.ts";
 import { type Pending, shapeOf } from "../../core/pending.ts";
@@ -23,7 +24,7 @@ import { amountsOf, personKey } from "./people.ts";
 import type { OverLimit } from "./person-limits.ts";
 import type { RunRow, TaskEntry } from "./rows.ts";
 import type { State } from "./state.ts";
-import { byPriorityAndAge, groupBy, inOrder, Turns } from "./turns.ts";
+import { byPriorityAndAge, inOrder, Turns } from "./turns.ts";
 import { takeOverdue } from "./unreachable.ts";
 
 export interface TermsTurn extends RunsTurn {

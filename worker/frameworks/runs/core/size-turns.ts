@@ -3,6 +3,7 @@
  * their runs together, and the first run in the queue may fit no fleet, so the sizes take turns.
  */
 
+import { groupBy } from "../../../std/groups.ts";
 import { least } from "../../../std/least.ts";
 import { MINUTE_MS } from "../../../std/periods.ts";
 import { isSameJson } from "../../../std/plain-json.ts";
@@ -11,7 +12,6 @@ import { shapeOf } from "../../core/pending.ts";
 import type { Tables } from "../../core/tables.ts";
 import { personKey } from "./people.ts";
 import type { RunRow } from "./rows.ts";
-import { groupBy } from "./turns.ts";
 
 /** As long as a fleet's machine may take to join by default. */
 const TURN_MS = 10 * MINUTE_MS;

@@ -5,6 +5,7 @@
 
 import { runClaimId } from "../../../protocol/run-tasks.ts";
 import { defined } from "../../../std/assert.ts";
+import { groupBy } from "../../../std/groups.ts";
 import { type Person, personKey, sizeOf, unitOf } from "./people.ts";
 import type { RunRow } from "./rows.ts";
 import type { State } from "./state.ts";
@@ -98,16 +99,6 @@ function lanesOf({ people }: State, runs: readonly RunRow[]): Lane[] {
     large: new Map(),
     past: { average: 0, ratio: 0 },
   }));
-}
-
-export function groupBy<T>(items: Iterable<T>, keyOf: (item: T) => string): Map<string, T[]> {
-  const groups = new Map<string, T[]>();
-  for (const item of items) {
-    const key = keyOf(item);
-    const group = groups.get(key) ?? [];
-    if (group.push(item) === 1) groups.set(key, group);
-  }
-  return groups;
 }
 
 function weighPast({ pastUse }: State, lanes: readonly Lane[], nowMs: number): void {
