@@ -4,11 +4,11 @@
  * with a backlog grows.
  */
 
-import { quantityOf } from "../../resources/quantities.ts";
+import { contains } from "../../resources/algebra.ts";
+import { containsQuantities, quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import { topRole } from "../../resources/roles.ts";
-import { Fitter } from "../claim/openings.ts";
 import { reclaimOf } from "../share/reclaim.ts";
-import type { ClaimRow } from "../state/claim-rows.ts";
+import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 
@@ -37,7 +37,7 @@ export function sized<Claim extends Sizable>(state: MasterState, claim: Claim): 
   const top = topRole(claim.role);
   const role = state.tables.role.get(top);
   if (claim.together) return claim;
-  const reclaimed = reclaimOf(state, claim)?.instances ?? grownCountOf(state, claim);
+  const reclaimed = reclaimOf(state, claim)?.instances ?? heldCountOf(state, claim);
   if (!role?.lends && reclaimed === undefined && claim.asked === undefined) return claim;
   const asked = claim.asked ?? { count: claim.count, most: claim.count };
   let part = Number.POSITIVE_INFINITY;
@@ -54,19 +54,20 @@ export function sized<Claim extends Sizable>(state: MasterState, claim: Claim): 
 }
 
 /**
- * The count of a claim that has grown to its due, while it holds room that has yet to be offered.
- * Its rivals are within their dues once its last victim has ended, but the room is still its own.
+ * What is left of a claim that was sized, while it holds room that has yet to be offered. Its
+ * rivals are within their dues once its last victim has ended, but the room is still its own.
  */
-function grownCountOf(
-  state: MasterState,
-  { frameworkId = "", id = "" }: Sizable,
-): number | undefined {
-  const { tables, index } = state;
+function heldCountOf({ tables, index }: MasterState, claim: Sizable): number | undefined {
   if (tables.cluster.get("cluster")?.sharing?.reclaimAfterMs === undefined) return undefined;
-  const key = claimKey(frameworkId, id);
+  const key = claimKey(claim.frameworkId ?? "", claim.id ?? "");
   const known = tables.claim.get(key);
-  if (known?.asked === undefined || known.count <= known.asked.count) return undefined;
-  const fitter = new Fitter(state, known);
-  const hasRoom = index.holdsOfClaim(key).some((hold) => fitter.instancesHeld(hold) > 0);
-  return hasRoom ? known.count : undefined;
+  if (known?.asked === undefined || known.count === known.asked.count) return undefined;
+  const fitsOne = ({ resources, wanted }: HoldRow): boolean =>
+    containsQuantities(quantitiesOf(resources), known.resources) &&
+    contains(
+      resources,
+      wanted.filter(({ kind }) => kind !== "SCALAR"),
+    );
+  const left = known.count - (tables.plan.get(key)?.served ?? 0);
+  return left > 0 && index.holdsOfClaim(key).some(fitsOne) ? left : undefined;
 }
