@@ -23,6 +23,7 @@ import { parseAttributesText, parseResourcesText } from "../../../worker/resourc
 import { assert } from "../../../worker/std/assert.ts";
 import { prng } from "../../../worker/std/prng.ts";
 import { TestDeployment } from "../../control-plane/deployment.ts";
+import { fileEnded } from "../../support/current-file.ts";
 import { TestAgent } from "./agent.ts";
 import type { TestTask } from "./task.ts";
 
@@ -148,6 +149,7 @@ export class ScriptedCluster {
 
   /** Settles the cluster until the promise has settled too. */
   async until<T>(promise: T | Promise<T>): Promise<T> {
+    const ended = fileEnded();
     let isSettled = false;
     void Promise.allSettled([promise]).then(() => {
       isSettled = true;
@@ -155,7 +157,7 @@ export class ScriptedCluster {
     do {
       await new Promise(setImmediate);
       await this.settle();
-    } while (!isSettled);
+    } while (!isSettled && !ended.aborted);
     return promise;
   }
 
