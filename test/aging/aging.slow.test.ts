@@ -10,7 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { SPARE_SUPERVISORS } from "../../agent/containerizer/supervisor/supervisors.ts";
 import { installCompose } from "../compose/laptop.ts";
-import { says } from "../e2e/harness.ts";
+import { says, until } from "../e2e/harness.ts";
 import { pidOnHost, TestBed } from "../network/bed.ts";
 import { deploy, portForward, ROUTER_PORT, routerFlags } from "../network/services.ts";
 import { requirement } from "../support/require.ts";
@@ -214,6 +214,15 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, () => {
     await bed.eventually("the spare supervisors of the last burst have gone", async () => {
       await sleep(1_000);
       return Number(await node.sh(spares)) <= SPARE_SUPERVISORS;
+    });
+    // A tunnel outlives its killed client by 75 s, so faster rounds would leave more of them.
+    const dialers = async () => {
+      await sleep(1_000);
+      return node.sh("pgrep -cf '[-]-dial-in-network' || :");
+    };
+    await until(async () => (await dialers()) === "0", {
+      what: () => "the helpers of port forwarding have gone",
+      withinMs: 180_000,
     });
     let lowest: Census | undefined;
     // Longer than the interval of the agent's repairs.
