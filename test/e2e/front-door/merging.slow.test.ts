@@ -1,4 +1,7 @@
 /** A client without batches, under so much load that its calls are merged. */
+import { once } from "node:events";
+import { request } from "node:http";
+import { text } from "node:stream/consumers";
 import { afterEach, expect, test } from "vitest";
 import { REQUEST_ID_HEADER } from "../../../worker/protocol/trace.ts";
 import { endEverything, killAndAwaitRestart, startCluster, until } from "../harness.ts";
@@ -30,23 +33,31 @@ test.each([
     }),
   );
   const requestIds = [];
+  const errors = [];
+  const waiting = new Set();
   // Each framework counts upwards in its name, until the crash ends its stream.
   const counting = clients.map(async (client, at) => {
     for (;;) {
       const info = { ...framework_info, id: client.id, name: `${client.answered + 1}` };
-      const response = await post(
-        "/api/v1/scheduler",
-        {
-          framework_id: client.id,
-          type: "UPDATE_FRAMEWORK",
-          update_framework: { framework_info: info },
-        },
-        { "Mesos-Stream-Id": client.streamId, "User-Agent": isAlike ? "client" : `client/${at}` },
-      );
-      await response.text();
-      if (!response.ok) return;
+      const headers = {
+        "Content-Type": "application/json",
+        "Mesos-Stream-Id": client.streamId,
+        "User-Agent": isAlike ? "client" : `client/${at}`,
+      };
+      const body = JSON.stringify({
+        framework_id: client.id,
+        type: "UPDATE_FRAMEWORK",
+        update_framework: { framework_info: info },
+      });
+      // Unlike `fetch`, this reports when the call has been sent.
+      const call = request(`${cluster.url}/api/v1/scheduler`, { method: "POST", headers });
+      call.end(body, () => waiting.add(client));
+      const [response] = await once(call, "response");
+      const message = await text(response);
+      waiting.delete(client);
+      if (response.statusCode >= 300) return errors.push(`${response.statusCode} ${message}`);
       client.answered++;
-      requestIds.push(response.headers.get(REQUEST_ID_HEADER));
+      requestIds.push(response.headers[REQUEST_ID_HEADER.toLowerCase()]);
     }
   });
   // Only a merger's batches cost object requests without a Worker request.
@@ -57,8 +68,19 @@ test.each([
       .reduce((sum, { counted }) => sum + counted.object_requests - counted.worker_requests, 0);
   };
   const sharedIds = () => requestIds.length - new Set(requestIds).size;
-  await until(async () => (isAlike ? sharedIds() / clients.length : await batches()) > 20, {
-    what: () => "calls are merged",
+  // On a busy machine, the clients may be too slow to overlap, and then nothing is merged. So pause
+  // the control plane until every client has sent a call.
+  const gatherCalls = async () => {
+    const pid = cluster.pidOf("control-plane");
+    process.kill(pid, "SIGSTOP");
+    await until(() => waiting.size === clients.length, {
+      what: () => `every client waits for a response; errors: ${errors}`,
+      unless: () => errors.length > 0,
+    }).finally(() => process.kill(pid, "SIGCONT"));
+  };
+  const isMerging = async () => (isAlike ? sharedIds() / clients.length : await batches()) > 20;
+  await until(async () => (await isMerging()) || (await gatherCalls()), {
+    what: () => `calls are merged; ${requestIds.length} were answered`,
   });
   await killAndAwaitRestart(cluster, "control-plane");
   await Promise.all(counting);
