@@ -16,11 +16,15 @@ const PAUSE_TIMEOUT_MS = 2_000;
 /**
  * Runs `work` while no logger writes to the file; the command blocks once its pipe is full. A log
  * has no logger if Docker runs its task, or if an agent of an earlier release started it.
+ * If the logger does not stop in time, `work` runs anyway, with `isTimedOut`.
  */
-export async function withLoggerPaused(log: Stats, work: () => Promise<void>): Promise<void> {
+export async function withLoggerPaused(
+  log: Stats,
+  work: (pause: { readonly isTimedOut: boolean }) => Promise<void>,
+): Promise<void> {
   const table = new ProcessTable();
   const copier = (await table.snapshot()).find(({ pid }) => isLogger(pid) && writesTo(pid, log));
-  if (copier === undefined) return await work();
+  if (copier === undefined) return await work({ isTimedOut: false });
   const pause = spawn("/bin/sh", ["-c", PAUSE_SCRIPT, "rimrock-pause"], {
     detached: true,
     stdio: ["pipe", "ignore", "ignore"],
@@ -31,17 +35,19 @@ export async function withLoggerPaused(log: Stats, work: () => Promise<void>): P
   const resumed = once(pause, "exit");
   try {
     const deadlineMs = performance.now() + PAUSE_TIMEOUT_MS;
+    let isPaused = false;
     while (performance.now() < deadlineMs) {
       // The supervisor is in the same process group, and must keep running.
       const running = (await table.snapshot()).filter(
         ({ pid, groupId, state }) =>
           groupId === copier.groupId && state !== "T" && writesTo(pid, log),
       );
-      if (running.length === 0) break;
+      isPaused = running.length === 0;
+      if (isPaused) break;
       for (const { pid } of running) pause.stdin.write(`${pid}\n`);
       await sleep(1);
     }
-    await work();
+    await work({ isTimedOut: !isPaused });
   } finally {
     pause.stdin.destroy();
     await resumed;

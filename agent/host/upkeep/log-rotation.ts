@@ -3,9 +3,9 @@
  * and so on. The newest `filesMax` times `bytesMax` bytes are always kept.
  *
  * The logger holds the file open for appending, so we copy and truncate it, and pause the logger
- * for the end of the copy. A task that an earlier release started holds the file itself, and loses
- * what it writes in the microseconds before the truncation. Once the task has ended, `stdout` keeps
- * the tail.
+ * for the end of the copy. A task that opens the file itself, or that an earlier release started,
+ * is not paused, and loses what it writes between the last read and the truncation. Once the task
+ * has ended, `stdout` keeps the tail.
  *
  * The task controls its sandbox, so symlinks, FIFOs and hard-linked files are left alone.
  */
@@ -131,7 +131,9 @@ async function rotate(log: OpenLog, options: LogRotationOptions): Promise<void> 
   // On a full disk, this frees the space for the copy.
   if (from > 0) await release(log, from, options);
   const most = await copyMost(log, { from, bytesMax: keptBytesMax(options) });
-  await withLoggerPaused(await file.stat(), async () => {
+  await withLoggerPaused(await file.stat(), async ({ isTimedOut }) => {
+    if (isTimedOut)
+      options.log(`cannot pause the logger of ${path} for its rotation; some output may be lost`);
     const { size: end } = await file.stat();
     // A task that outpaces the copy must not make it grow without limit.
     const isOutpaced = end - most > keptBytesMax(options);

@@ -1,9 +1,11 @@
-import { execFileSync, spawn, spawnSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import {
   appendFileSync,
+  closeSync,
   existsSync,
   linkSync,
   mkdtempSync,
+  openSync,
   readdirSync,
   readFileSync,
   renameSync,
@@ -14,7 +16,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, describe, expect, test } from "vitest";
+import { afterEach, describe, expect, test, vi } from "vitest";
 import { cutEndedLogs, rotateLogs } from "../../../../agent/host/upkeep/log-rotation.ts";
 import { requirement } from "../../../support/require.ts";
 import { fill, smallDisk, unmountSmallDisks } from "../../../support/small-disk.ts";
@@ -90,30 +92,36 @@ test("a log at its limit is unchanged; stderr is checked too", async () => {
   expect(statSync(join(folder, "stderr")).size).toBe(0);
 });
 
-test("a task that goes on writing writes to the new file", async () => {
+test("a rotation warns if the logger does not pause in time", () =>
+  inLab("process", async (lab) => {
+    const { sandboxDirectory: folder } = await start(lab, "seq 100; sleep 600");
+    await until("it writes", () => read(folder, "stdout").endsWith("100\n"));
+    const log = vi.fn();
+    let nowMs = performance.now();
+    const clock = vi.spyOn(performance, "now").mockImplementation(() => (nowMs += 60_000));
+    await rotateLogs(folder, { ...options, log }).finally(() => clock.mockRestore());
+    expect(read(folder, "stdout")).toBe("");
+    expect(log.mock.calls).toEqual([[expect.stringContaining("some output may be lost")]]);
+  }));
+
+// The agent writes a Docker task's log in this way: synchronously, and without a logger.
+test("a log that the agent appends to at every step of a rotation loses nothing", async () => {
   const folder = sandbox();
-  const path = join(folder, "stdout");
-  writeFileSync(path, "");
-  const script = `i=0; while [ $i -lt 60 ]; do i=$((i+1)); echo line $i; sleep 0.01; done`;
-  const task = spawn("sh", ["-c", `exec >>${path}; ${script}`]);
-  const ended = new Promise((resolve) => task.once("close", resolve));
-  const lines: string[] = [];
-  let isOver = false;
-  void ended.then(() => {
-    isOver = true;
+  const file = openSync(join(folder, "stdout"), "a");
+  let written = "x".repeat(1_000_001);
+  appendFileSync(file, written);
+  let isRotated = false;
+  void rotateLogs(folder, { ...options, bytesMax: 1_000_000, filesMax: 100 }).then(() => {
+    isRotated = true;
   });
-  let last = "";
-  while (!isOver) {
-    await rotateLogs(folder, options);
-    const older = existsSync(`${path}.1`) ? read(folder, "stdout.1") : "";
-    if (older !== last) lines.push(...older.trimEnd().split("\n"));
-    last = older;
+  for (let line = 0; !isRotated; line++) {
     await new Promise((resolve) => setImmediate(resolve));
+    appendFileSync(file, `${line}\n`);
+    written += `${line}\n`;
   }
-  lines.push(...read(folder, "stdout").trimEnd().split("\n"));
-  const seen = lines.filter((line) => line.startsWith("line"));
-  expect(seen.at(-1)).toBe("line 60");
-  expect(new Set(seen).size).toBe(60);
+  closeSync(file);
+  expect(read(folder, "stdout")).not.toBe("");
+  expect(read(folder, "stdout.1") + read(folder, "stdout") === written).toBe(true);
 });
 
 describe("the log of a task that has ended", () => {
