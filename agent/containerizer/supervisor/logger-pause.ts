@@ -12,19 +12,28 @@ const PAUSE_SCRIPT = `while read -r pid; do kill -s STOP "$pid" && stopped="$sto
 kill -s CONT $stopped`;
 
 const PAUSE_TIMEOUT_MS = 2_000;
+const STDOUT = 1;
+const STDERR = 2;
 
 /**
  * Runs `work` while no logger writes to the file; the command blocks once its pipe is full. A log
  * has no logger if Docker runs its task, or if an agent of an earlier release started it.
- * If the logger does not stop in time, `work` runs anyway, with `isTimedOut`.
+ *
+ * `hasWriter` tells `work` that a process may still write: the logger did not stop in time, or the
+ * task has redirected its own output to the file. Stopping that task would be visible to it.
  */
 export async function withLoggerPaused(
   log: Stats,
-  work: (pause: { readonly isTimedOut: boolean }) => Promise<void>,
+  work: (pause: { readonly hasWriter: boolean }) => Promise<void>,
 ): Promise<void> {
   const table = new ProcessTable();
-  const copier = (await table.snapshot()).find(({ pid }) => isLogger(pid) && writesTo(pid, log));
-  if (copier === undefined) return await work({ isTimedOut: false });
+  const processes = await table.snapshot();
+  const copier = processes.find(({ pid }) => isLogger(pid) && writesTo(pid, log));
+  const isRedirected = processes.some(
+    ({ pid, groupId }) =>
+      groupId !== copier?.groupId && (writesTo(pid, log) || writesTo(pid, log, STDERR)),
+  );
+  if (copier === undefined) return await work({ hasWriter: isRedirected });
   const pause = spawn("/bin/sh", ["-c", PAUSE_SCRIPT, "rimrock-pause"], {
     detached: true,
     stdio: ["pipe", "ignore", "ignore"],
@@ -47,7 +56,7 @@ export async function withLoggerPaused(
       for (const { pid } of running) pause.stdin.write(`${pid}\n`);
       await sleep(1);
     }
-    await work({ isTimedOut: !isPaused });
+    await work({ hasWriter: isRedirected || !isPaused });
   } finally {
     pause.stdin.destroy();
     await resumed;
@@ -58,7 +67,7 @@ function isLogger(pid: number): boolean {
   return readIfReadable(`/proc/${pid}/cmdline`)?.endsWith(`\0${LOGGER_NAME}\0`) === true;
 }
 
-function writesTo(pid: number, { dev, ino }: Stats): boolean {
-  const file = ignoreErrors(() => statSync(`/proc/${pid}/fd/1`));
+function writesTo(pid: number, { dev, ino }: Stats, descriptor: number = STDOUT): boolean {
+  const file = ignoreErrors(() => statSync(`/proc/${pid}/fd/${descriptor}`));
   return file?.dev === dev && file.ino === ino;
 }

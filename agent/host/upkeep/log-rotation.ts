@@ -131,9 +131,9 @@ async function rotate(log: OpenLog, options: LogRotationOptions): Promise<void> 
   // On a full disk, this frees the space for the copy.
   if (from > 0) await release(log, from, options);
   const most = await copyMost(log, { from, bytesMax: keptBytesMax(options) });
-  await withLoggerPaused(await file.stat(), async ({ isTimedOut }) => {
-    if (isTimedOut)
-      options.log(`cannot pause the logger of ${path} for its rotation; some output may be lost`);
+  await withLoggerPaused(await file.stat(), async ({ hasWriter }) => {
+    if (hasWriter)
+      options.log(`cannot pause all writers of ${path} for its rotation; some output may be lost`);
     const { size: end } = await file.stat();
     // A task that outpaces the copy must not make it grow without limit.
     const isOutpaced = end - most > keptBytesMax(options);

@@ -104,6 +104,29 @@ test("a rotation warns if the logger does not pause in time", () =>
     expect(log.mock.calls).toEqual([[expect.stringContaining("some output may be lost")]]);
   }));
 
+test.each([
+  ["stdout", "exec >>stdout", 1],
+  ["stderr", "exec 2>>stderr", 1],
+  ["stdout", "true", 0],
+  ["stderr", "true", 0],
+])(
+  "a task goes on writing to %s after '%s' and a rotation with %i warnings",
+  (name, redirect, warnings) =>
+    inLab("process", async (lab) => {
+      const to = name === "stderr" ? ">&2" : "";
+      const script = `${redirect}; seq 100 ${to}; until [ -e go ]; do sleep 0.1; done; echo later ${to}`;
+      const { sandboxDirectory: folder } = await start(lab, script);
+      await until("it writes", () => read(folder, name).endsWith("100\n"));
+      const log = vi.fn();
+      await rotateLogs(folder, { ...options, log });
+      writeFileSync(join(folder, "go"), "");
+      await until("it writes again", () => read(folder, name) === "later\n");
+      expect(log.mock.calls).toEqual(
+        Array(warnings).fill([expect.stringContaining("may be lost")]),
+      );
+    }),
+);
+
 // The agent writes a Docker task's log in this way: synchronously, and without a logger.
 test("a log that the agent appends to at every step of a rotation loses nothing", async () => {
   const folder = sandbox();
