@@ -1,9 +1,10 @@
 /**
  * A private Docker daemon. Its data, socket and containers are in one folder that is removed with
  * it, so no other images or containers are touched. It needs no registry: its one image is built
- * from busybox.
+ * from busybox. It has its own bridge and subnet, because daemons that share docker0 can assign the
+ * same addresses, and a daemon with `--bridge=none` deletes docker0.
  */
-import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import {
   closeSync,
@@ -20,6 +21,7 @@ import { request } from "node:http";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
+import { keepLog } from "./evidence.ts";
 import { killProcesses } from "./processes.ts";
 
 export const TEST_IMAGE = "rimrock-test:1";
@@ -43,28 +45,26 @@ export interface DockerDaemon {
 }
 
 /**
- * Starts a daemon with the image loaded. `flags`: extra dockerd flags; `through`: its prefix;
- * `config`: its daemon.json.
+ * Starts a daemon with the image loaded. `flags`: extra dockerd flags; `through`: its prefix,
+ * which must stay in this network namespace; `config`: its daemon.json.
  */
 export async function startDockerDaemon(
   flags: readonly string[] = [],
   through: readonly string[] = [],
   config: object = {},
 ): Promise<DockerDaemon> {
+  const bridge = addBridge();
   const folder = mkdtempSync("/tmp/rimrock-docker-");
+  let lastLog: string | undefined;
+  keepLog(`dockerd in ${folder}`, () => lastLog ?? logOf(folder));
   const socketPath = join(folder, "sock");
   writeFileSync(join(folder, "daemon.json"), JSON.stringify(config));
   let daemon: ChildProcess | undefined;
   const call = callOf(socketPath);
   const start = async (): Promise<void> => {
-    daemon = spawnDaemon(folder, flags, through);
+    daemon = spawnDaemon(folder, [...flags, `--bridge=${bridge}`], through);
     const deadlineMs = performance.now() + START_MS;
-    for (;;) {
-      const answers = await call("GET", "/_ping").then(
-        () => true,
-        () => false,
-      );
-      if (answers) return;
+    while ((await call("GET", "/_ping").catch(() => undefined)) === undefined) {
       if (daemon.exitCode !== null || performance.now() > deadlineMs) {
         throw new Error(`dockerd did not start:\n${logOf(folder).slice(-3_000)}`);
       }
@@ -86,23 +86,50 @@ export async function startDockerDaemon(
     endContainerd(folder);
     for (const file of ["pid", CONTAINERD_PID]) rmSync(join(folder, file), { force: true });
   };
-  await start();
-  const files = makeImage(folder);
-  await call("POST", "/images/create?fromSrc=-&repo=rimrock-test&tag=1", files);
   const remove = async (): Promise<void> => {
+    // After the first call, the bridge's name may belong to another daemon.
+    if (lastLog !== undefined) return;
     await removeContainers(call).catch(() => {});
     await stop("SIGTERM");
     // A daemon that was killed leaves containerd, its shims and their containers.
     killProcesses([join(folder, "exec")]);
+    lastLog = logOf(folder);
+    execFileSync("ip", ["link", "delete", bridge]);
     unmountBelow(folder);
     rmSync(folder, { recursive: true, force: true });
   };
-  const save = async (image: string, path: string): Promise<void> => {
+  try {
+    await start();
+    const files = makeImage(folder);
+    await call("POST", "/images/create?fromSrc=-&repo=rimrock-test&tag=1", files);
+    return { socketPath, files, call, save: saveOf(socketPath), start, stop, remove };
+  } catch (error) {
+    await remove();
+    throw error;
+  }
+}
+
+/** Only one process can create a name, so the name also reserves the subnet. */
+function addBridge(): string {
+  for (let number = 100; number < 256; number++) {
+    const name = `test-docker${number}`;
+    // Without a fixed MAC address, a bridge changes its own as containers start and exit.
+    const address = `02:42:ac:1d:${number.toString(16)}:01`;
+    const added = spawnSync("ip", ["link", "add", name, "address", address, "type", "bridge"]);
+    if (added.stderr?.includes("File exists")) continue;
+    if (added.status !== 0) throw new Error(`cannot add ${name}: ${added.error ?? added.stderr}`);
+    execFileSync("ip", ["address", "add", `172.29.${number}.1/24`, "dev", name]);
+    return name;
+  }
+  throw new Error("all bridges test-docker* exist; remove unused ones with `ip link delete`");
+}
+
+function saveOf(socketPath: string): DockerDaemon["save"] {
+  return async (image, path) => {
     const asked = request({ socketPath, path: `/images/${encodeURIComponent(image)}/get` }).end();
     const [answer] = await once(asked, "response");
     await pipeline(answer, createWriteStream(path));
   };
-  return { socketPath, files, call, save, start, stop, remove };
 }
 
 function spawnDaemon(
@@ -114,8 +141,6 @@ function spawnDaemon(
   const own = [
     ...["--data-root", join(folder, "data"), "--exec-root", join(folder, "exec")],
     ...["--pidfile", join(folder, "pid"), "-H", `unix://${join(folder, "sock")}`],
-    // Daemons that run at the same time share docker0: each gives out addresses of its own.
-    `--fixed-cidr=172.17.${1 + (process.pid % 250)}.0/24`,
     // Tests must not touch the machine's firewall or settings.
     ...["--config-file", join(folder, "daemon.json"), "--iptables=false", "--ip-masq=false"],
   ];

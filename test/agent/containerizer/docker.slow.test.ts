@@ -279,6 +279,18 @@ describe.skipIf(docker.missing)(docker.title("on a Docker daemon"), () => {
   );
 
   test(
+    "another test's daemon neither shares nor deletes this daemon's bridge",
+    inDocker(async (lab) => {
+      const other = await startDockerDaemon(["--bridge=none"]);
+      const theirs = await other.call("GET", "/networks/bridge").finally(other.remove);
+      const ours = await daemon.call("GET", "/networks/bridge");
+      assert.notEqual(ours.IPAM.Config[0].Subnet, theirs.IPAM.Config[0].Subnet);
+      const ran = await run(lab, "true", dockerOf({ network: { mode: "bridge" } }));
+      assert.deepEqual(ran.termination, exits(0));
+    }),
+  );
+
+  test(
     "parameters act like the flags of docker run",
     inDocker(async (lab) => {
       const config = { User: "nobody", WorkingDir: "/tmp", Env: ["MORE=1"] };

@@ -34,7 +34,7 @@ describe.skipIf(docker.missing)(docker.title("tasks on a machine with an install
   beforeAll(async () => {
     machine = await plantMachine();
     machine.shell("mkdir -m 1777 /srv/team");
-    daemon = await startDockerDaemon(["--bridge=none"], machine.through);
+    daemon = await startDockerDaemon([], machine.through);
     registry = await startImageRegistry();
     registry.push("public/shell:1", { layers: [daemon.files], config: { Env: ["PATH=/bin"] } });
     master = await newMaster();

@@ -56,7 +56,7 @@ test.for(["attached", "queued"])("a run gets the current folder (%s)", async (mo
 test.skipIf(docker.missing)(
   docker.title("an image gets a folder, and a file at an absolute path, in cgroups and Docker"),
   async () => {
-    const daemon = await startDockerDaemon([], ["unshare", "--net"]);
+    const daemon = await startDockerDaemon();
     const registry = await startImageRegistry();
     onTestFinished(() => registry.close().then(() => daemon.remove()));
     registry.push("public/shell:1", { layers: [daemon.files], config: { Env: ["PATH=/bin"] } });
