@@ -231,10 +231,13 @@ describe.skipIf(docker.missing)(docker.title("a task of type DOCKER"), () => {
   });
 
   test("a kill ends it by signal, and also works during the pull", async () => {
-    const { master } = await joined(...flags);
+    const { master, workDirectory } = await joined(...flags);
     const command = "trap 'echo bye; exit 0' TERM; echo up; while :; do sleep 0.05; done";
     const first = master.run("t1", "", inContainer({ value: command }));
     await master.state("t1", "TASK_RUNNING");
+    // A container's first process does not receive a signal that arrives before its trap is set.
+    const run = join(workDirectory, "slaves/test-S0/frameworks/f1/executors/t1/runs/latest");
+    await expect.poll(() => readFileSync(join(run, "stdout"), "utf8")).toBe("up\n");
     const kill = (taskId: string, run_number: bigint): void => {
       const ids = { framework_id: { value: "f1" }, task_id: { value: taskId } };
       master.send({ type: "KILL_TASK", kill_task: { ...ids, run_number } });
