@@ -4,6 +4,7 @@
  * never, and in both cases leaves `OOMKilled` false.
  */
 import { closeSync, constants, openSync, readSync } from "node:fs";
+import { basename } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { errnoOf, ignoreErrors } from "../host/files.ts";
 import type { DockerContainer } from "./docker-launch.ts";
@@ -20,9 +21,13 @@ export async function ranOutOfMemory(
   found: Inspected,
 ): Promise<boolean> {
   if (found.isOutOfMemory || container.isOutOfMemory) return true;
-  const isUnexplained = found.exitCode === EXIT_CODE_KILLED && !container.isDestroyed;
-  if (!isUnexplained || found.memoryLimitBytes <= 0) return false;
-  if (isInKernelLog(found.dockerId)) return true;
+  if (container.isDestroyed || found.memoryLimitBytes <= 0) return false;
+  if (found.exitCode !== EXIT_CODE_KILLED) {
+    // A shell can exit with any code after its child was killed. Ordinary exits must not wait for
+    // an event, and a kill in a cgroup that the container created does not count.
+    return isInKernelLog((cgroup) => basename(cgroup).includes(found.dockerId));
+  }
+  if (isInKernelLog((cgroup) => cgroup.includes(found.dockerId))) return true;
   for (let waitedMs = 0; waitedMs < LATE_EVENT_MS; waitedMs += POLL_MS) {
     await sleep(POLL_MS);
     if (container.isOutOfMemory) return true;
@@ -34,12 +39,12 @@ export async function ranOutOfMemory(
  * The kernel names the cgroup whose limit caused a kill, and Docker puts the id into that name.
  * It logs only ten kills in five seconds, and most distributions let only root read the log.
  */
-function isInKernelLog(dockerId: string): boolean {
+function isInKernelLog(matches: (cgroup: string) => boolean): boolean {
   const log = ignoreErrors(() => openSync("/dev/kmsg", constants.O_RDONLY | constants.O_NONBLOCK));
   if (log === undefined) return false;
   try {
     for (const record of recordsOf(log)) {
-      if (/oom_memcg=([^,]*)/.exec(record)?.[1]?.includes(dockerId)) return true;
+      if (matches(/oom_memcg=([^,]*)/.exec(record)?.[1] ?? "")) return true;
     }
     return false;
   } finally {

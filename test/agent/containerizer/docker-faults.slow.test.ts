@@ -76,7 +76,7 @@ describe.skipIf(docker.missing)(docker.title("on a daemon with live-restore"), (
     assert.equal(await endBehindProxy("exit 137", pass), "LIMITED");
   });
 
-  test("an OOM kill counts that only the kernel's log knows of", async () => {
+  test.each([137, 0])("an OOM kill that only the kernel logs counts: exit %i", async (code) => {
     let dockerId = "";
     const pass = (asked, answer) => {
       dockerId ||= /containers\/(\w+)\/start/.exec(asked)?.[1] ?? "";
@@ -84,7 +84,7 @@ describe.skipIf(docker.missing)(docker.title("on a daemon with live-restore"), (
         .replaceAll('"Action":"oom"', '"Action":"top"')
         .replace('"OOMKilled":true', '"OOMKilled":null');
     };
-    const kind = await endBehindProxy(GROW, pass);
+    const kind = await endBehindProxy(`${GROW}; exit ${code}`, pass);
     // The kernel's log leaves this kill out if other tests have just caused ten.
     const log = spawnSync("dd", ["if=/dev/kmsg", "iflag=nonblock", "bs=8k"], { maxBuffer: 1e8 });
     const isLogged = new RegExp(`oom_memcg=[^,]*${dockerId}`).test(log.stdout.toString());
