@@ -1,92 +1,125 @@
-/**
- * `npm run search`: runs every test that looks at worlds made from seeds, again and again with new
- * seeds, until the time is over or something fails.
- */
-import { spawnSync } from "node:child_process";
+/** `npm run search`: runs the seeded test files in turn, with new seeds, until the time is over. */
 import { readdirSync, readFileSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
+import { prng } from "../../worker/std/prng.ts";
 import { searchRealJobs } from "./real-jobs.ts";
+import { type Outcome, runRound, SEEDS_PER_FACTOR_MAX } from "./round.ts";
 
-const USAGE = `npm run search -- [--minutes N] [--seed S] [--real-jobs | TEXT ...]
-  --minutes N  how long to search (default 5; 20 with --real-jobs)
-  --seed S     the first seed (default: the time)
-  --real-jobs  instead, check jobs on a real cluster while its processes are killed
-  TEXT         only test files whose path contains it
-`;
-const KEEP_SEED = `With the fix, add the failed test's seed under FILE in test/support/found-seeds.ts.
-For a property of fast-check, add the counterexample to its \`examples\` instead.
-`;
-/** Of one round, in seconds: long enough that starting the tests costs little beside it. */
-const ROUND = 60;
-const CONFIG = "test/vitest.config.ts";
-/** Some seeds cost many times the average, so the timeout only catches hangs. */
-const FLAGS = ["--maxWorkers=100%", "--reporter=dot", "--testTimeout=600000"];
+const USAGE = `npm run search -- [--minutes N] [--hang-minutes N] [--seed S] [--real-jobs | TEXT ...]
+  --minutes N       when to stop (default 5; 20 with --real-jobs)
+  --hang-minutes N  fail a test that spends this long on one seed (default 4)
+  --seed S          the first seed, which also orders the files (default: the time)
+  --real-jobs       instead, check jobs on a real cluster while its processes are killed;
+                    it stops at a failure, and needs extra time for the last jobs to end
+  TEXT              only test files whose path contains it`;
+const KEEP_SEED = `With the fix, add the failed test's seed to test/support/found-seeds.ts.
+For a property of fast-check, add the counterexample to its \`examples\` instead.`;
+/** A file gets more seeds until a round takes this long, so that starting it costs little. */
+const ROUND_MS = 30_000;
+const FACTOR_MAX = 1_000;
+/** A timer overflows after 24 days. */
+const MINUTES_MAX = 30_000;
 
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: {
-    minutes: { type: "string" },
-    "real-jobs": { type: "boolean", default: false },
-    seed: { type: "string", default: String(Date.now() % 1_000_000_000) },
-    help: { type: "boolean", default: false },
-  },
-});
-const isReal = values["real-jobs"];
-const [minutes, firstSeed] = [Number(values.minutes ?? (isReal ? 20 : 5)), Number(values.seed)];
-if (
-  values.help ||
-  !(minutes > 0) ||
-  !Number.isInteger(firstSeed) ||
-  (isReal && positionals.length > 0)
-) {
-  process.stderr.write(USAGE);
-  process.exitCode = values.help ? 0 : 2;
-} else if (isReal) {
-  process.exitCode = await searchRealJobs(minutes * 60_000, firstSeed);
-} else {
-  process.exitCode = search(minutes * 60, firstSeed);
+const { values, positionals } = parseOptions();
+if (values.help) {
+  console.log(USAGE);
+  process.exit(0);
 }
+const isReal = values["real-jobs"];
+const totalMs = durationMsOf("minutes", isReal ? 20 : 5);
+const hangMs = durationMsOf("hang-minutes", 4);
+if (!/^\d{1,9}$/.test(values.seed)) reject(`--seed needs 1 to 9 digits, not '${values.seed}'`);
+if (isReal && positionals.length > 0) reject("--real-jobs takes no TEXT");
+const firstSeed = Number(values.seed);
+process.exitCode = await (isReal ? searchRealJobs(totalMs, firstSeed) : search(seededFiles()));
 
-function search(seconds: number, from: number): number {
-  const files = searches();
-  if (files.length === 0) {
-    process.stderr.write(`no search has ${positionals.join(" or ")} in its path\n`);
-    return 2;
-  }
-  const endMs = performance.now() + seconds * 1_000;
-  let seed = from;
-  let factor = 1;
-  for (let round = 1; ; round++) {
-    const startMs = performance.now();
-    const env = { RIMROCK_SEED: String(seed), RIMROCK_SEARCH: String(factor) };
-    const argv = ["run", "--config", CONFIG, ...FLAGS, ...files];
-    const { status } = spawnSync("node_modules/.bin/vitest", argv, {
-      env: { ...process.env, ...env },
-      stdio: "inherit",
-    });
-    if (status !== 0) {
-      const set = `RIMROCK_SEED=${seed} RIMROCK_SEARCH=${factor}`;
-      process.stdout.write(`again: ${set} npx vitest run --config ${CONFIG} FILE\n`);
-      process.stdout.write(KEEP_SEED);
-      return 1;
+async function search(files: readonly string[]): Promise<number> {
+  const stop = new AbortController();
+  setTimeout(() => stop.abort(), totalMs).unref();
+  for (const name of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(name, () => stop.abort("signal"));
+  process.stdout.on("error", () => stop.abort("signal"));
+  console.log(`Searching with --seed ${firstSeed}`);
+  const queue = prng(firstSeed).shuffle(
+    files.map((file) => ({ file, seed: firstSeed, factor: 1 })),
+  );
+  const outcomes: (Outcome & { file: string })[] = [];
+  const work = async (): Promise<void> => {
+    while (queue.length > 0 && !stop.signal.aborted) {
+      const { file, seed, factor } = queue.shift();
+      const startMs = performance.now();
+      const outcome = await runRound({ file, seed, factor }, hangMs, stop.signal);
+      outcomes.push({ ...outcome, file });
+      const hasFailed = outcome.failures.length > 0;
+      console.log(
+        `${file}, seeds from ${seed}, x${factor}: ${hasFailed ? "FAILED" : outcome.state}`,
+      );
+      if (outcome.state === "skipped") continue;
+      // A failure can end a round early, so its duration says nothing.
+      const growth = hasFailed ? 1 : ROUND_MS / (performance.now() - startMs);
+      const next = Math.min(Math.max(Math.floor(factor * growth), 1), FACTOR_MAX);
+      queue.push({ file, seed: seed + SEEDS_PER_FACTOR_MAX * factor, factor: next });
     }
-    const took = (performance.now() - startMs) / 1_000;
-    const left = (endMs - performance.now()) / 1_000;
-    process.stdout.write(`round ${round}: seeds from ${seed}, ${factor} times as many as usual\n`);
-    // A round takes about as long as there are seeds in it.
-    const secondsPerFactor = took / factor;
-    if (left < secondsPerFactor) return 0;
-    const next = Math.max(Math.floor(Math.min(ROUND, left) / secondsPerFactor), 1);
-    seed += 1_000 * factor;
-    factor = next;
-  }
+  };
+  await Promise.all(Array.from({ length: availableParallelism() }, work));
+
+  // A file counts by its first round, because the deadline always interrupts some last rounds.
+  const stateOf = (file: string) => outcomes.find((it) => it.file === file)?.state ?? "not reached";
+  const counts = ["finished", "interrupted", "skipped", "not reached"].map((state) => {
+    const found = files.filter((file) => stateOf(file) === state);
+    if (state !== "finished" && found.length > 0)
+      console.log([`\n${state}:`, ...found].join("\n  "));
+    return `${found.length} ${state}`;
+  });
+  const failures = outcomes.flatMap((it) => it.failures);
+  for (const text of outcomes.flatMap((it) => it.cutOff)) console.log(`\nCUT OFF ${text}`);
+  for (const text of failures) console.log(`\nFAILED ${text}`);
+  console.log(`\nFiles: ${counts.join(", ")}. Failures: ${failures.length}.`);
+  if (failures.length > 0) console.log(KEEP_SEED);
+  const hasFinished = outcomes.some(({ state }) => state === "finished");
+  if (!hasFinished) console.log("No file finished. Raise --minutes, or choose other files.");
+  if (failures.length > 0 || !hasFinished) return 1;
+  return stop.signal.reason === "signal" ? 130 : 0;
 }
 
 /** Test files that take their seeds from `support/search.ts`. */
-function searches(): readonly string[] {
-  return readdirSync("test", { recursive: true, encoding: "utf8" })
-    .filter((path) => path.endsWith(".test.ts") && !path.startsWith("worker/"))
+function seededFiles(): readonly string[] {
+  const files = readdirSync("test", { recursive: true, encoding: "utf8" })
+    .filter((path) => path.endsWith(".test.ts") && !/^(?:worker|search)\//.test(path))
     .map((path) => `test/${path}`)
     .filter((path) => /support\/search\.ts"/.test(readFileSync(path, "utf8")))
     .filter((path) => positionals.length === 0 || positionals.some((text) => path.includes(text)));
+  for (const text of positionals)
+    if (!files.some((path) => path.includes(text))) reject(`no search has '${text}' in its path`);
+  return files.sort();
+}
+
+function parseOptions() {
+  try {
+    return parseArgs({
+      allowPositionals: true,
+      options: {
+        minutes: { type: "string" },
+        "hang-minutes": { type: "string" },
+        "real-jobs": { type: "boolean", default: false },
+        seed: { type: "string", default: String(Date.now() % 1_000_000_000) },
+        help: { type: "boolean", default: false },
+      },
+    });
+  } catch (error) {
+    return reject(error.message);
+  }
+}
+
+function durationMsOf(option: "minutes" | "hang-minutes", defaultMinutes: number): number {
+  const minutes = Number(values[option] ?? defaultMinutes);
+  if (minutes > 0 && minutes <= MINUTES_MAX) return minutes * 60_000;
+  return reject(
+    `--${option} needs a number above 0, up to ${MINUTES_MAX}, not '${values[option]}'`,
+  );
+}
+
+function reject(message: string): never {
+  console.error(`${message}\n${USAGE}`);
+  process.exit(2);
 }

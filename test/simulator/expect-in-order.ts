@@ -1,4 +1,5 @@
 import { expect } from "vitest";
+import { shrinks } from "../support/search.ts";
 import { optionsOf, type Size } from "./options.ts";
 import { failureText } from "./report.ts";
 import { shrink } from "./shrink.ts";
@@ -13,6 +14,7 @@ export async function expectInOrder(
   for (const seed of seeds) {
     const simulated = await run(optionsOf(seed, size));
     if (simulated.ok) continue;
+    if (!shrinks) expect.fail(failureText(simulated.failure, { ...size, without: [] }));
     const { failure, without } = await shrink(simulated.failure, { ...size, without: [] });
     expect.fail(failureText(failure, { ...size, without }));
   }

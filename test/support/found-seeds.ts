@@ -27,6 +27,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
   ],
   "test/core/fair-shares/fair-shares.slow.test.ts": [
     { seed: 758869789, bug: "a claim lost the room that its last victims had freed" },
+    { seed: 758869787, bug: "the judge measured spare CPUs too briefly for ties to even out" },
   ],
   "test/core/what-if-history.slow.test.ts": [
     { seed: 163262452, bug: "a what-if changed the next offer of the random policy" },
@@ -76,5 +77,33 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 2, bug: "repeated updates erased an instance's health" },
     { seed: 384198390, bug: "reconciliation reported a task that had ended as running" },
     { seed: 901628479, bug: "the checker misjudged a stop in the step of a rollback" },
+  ],
+};
+
+export interface OpenSeed extends FoundSeed {
+  /** All that its judge reports. */
+  readonly failures: readonly string[];
+}
+
+const bug = "waiting work preempts for only one task or gang per notice";
+
+/** Seeds whose bugs are not fixed yet. Their tests fail once they pass, or fail differently. */
+export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {
+  "test/core/fair-shares/fair-shares.slow.test.ts": [
+    { seed: 52, bug, failures: ["rule 3: b, waiting from 300 s, has its share 120 s late"] },
+    { seed: 82, bug, failures: ["rule 3: c, waiting from 300 s, has its share 90 s late"] },
+    { seed: 146, bug, failures: ["rule 5: 2 of 3 urgent tasks run"] },
+    { seed: 169, bug, failures: ["rule 3: c, waiting from 300 s, has its share 90 s late"] },
+    { seed: 189, bug, failures: ["rule 3: b, waiting from 300 s, has its share 90 s late"] },
+    {
+      seed: 758869792,
+      bug,
+      failures: ["rule 3: org/b, waiting from 30 s, has its share 60 s late"],
+    },
+    {
+      seed: 200,
+      bug: "in a team that is alone, a user with large tasks never catches up",
+      failures: ["rule 1: user1 has 2.2 of 7.6 CPUs", "rule 1: user2 has 3.4 of 7.6 CPUs"],
+    },
   ],
 };

@@ -87,7 +87,7 @@ function play(seed: number): { readonly backfilled: number; readonly restarts: n
 }
 
 test("every gang starts whole, and the first claim's start never gets later", () => {
-  const results = seeds(5).map(play);
+  const results = Array.from(seeds(5), play);
   if (!demandsCoverage) return;
   expect(results.some(({ backfilled }) => backfilled > 0)).toBe(true);
   expect(results.some(({ restarts }) => restarts > 0)).toBe(true);

@@ -1,6 +1,6 @@
 /** On a full cluster, every team gets the share that progressive filling gives it. */
 import { expect, test } from "vitest";
-import { seeds } from "../../support/search.ts";
+import { expectStillOpen, openSeeds, seeds } from "../../support/search.ts";
 import { EXAMPLES } from "./examples.ts";
 import { judge } from "./judge.ts";
 import { play } from "./play.ts";
@@ -27,12 +27,14 @@ test.each(seeds(2))("the cluster of seed %i is shared fairly", (seed) =>
   expectFair(generate(seed)),
 );
 
-test.each([
+const SPARE_PAIRS = [
   ["offers", "offers"],
   ["array", "offers"],
   ["array", "job"],
-] as const)("%s and %s share spare CPUs that come and go by their weights", async (a, b) => {
-  const [seed] = seeds(1);
+] as const;
+const spareCases = seeds(1).flatMap((seed) => SPARE_PAIRS.map(([a, b]) => [a, b, seed] as const));
+
+test.each(spareCases)("%s and %s share spare CPUs by weight (seed %i)", async (a, b, seed) => {
   const size = { cpus: 1, mem: 512, seconds: 20 };
   const scenario = {
     agents: Array(3).fill({ cpus: 8, mem: 32_768 }),
@@ -45,13 +47,22 @@ test.each([
     restarts: 1,
     seed,
   };
-  const used = await play(scenario);
-  // The teams share what there was on average.
-  const cpus = used[0] + used[1];
-  const { verdicts } = judge({ ...scenario, agents: [{ cpus, mem: 3 * 32_768 }] }, used);
+  const measure = async (windowSeconds: number) => {
+    const used = await play({ ...scenario, windowSeconds });
+    // The teams share what there was on average.
+    const cpus = used[0] + used[1];
+    const { verdicts } = judge({ ...scenario, agents: [{ cpus, mem: 3 * 32_768 }] }, used);
+    return { cpus, verdicts, windowSeconds };
+  };
+  // When spare CPUs return, a tie can give one team all those of an agent. That evens out only
+  // in a long window, which costs too much to use for every seed.
+  const short = await measure(160);
+  const { cpus, verdicts, windowSeconds } = short.verdicts.every(({ isFair }) => isFair)
+    ? short
+    : await measure(2_000);
   expect(
     verdicts.filter(({ isFair }) => !isFair),
-    scenarioText(scenario, verdicts),
+    scenarioText({ ...scenario, windowSeconds }, verdicts),
   ).toEqual([]);
   expect(cpus).toBeGreaterThan(4);
   expect(cpus).toBeLessThanOrEqual(24);
@@ -69,3 +80,8 @@ test.each(Object.keys(STORIES))("the story %s keeps the rules of sharing", (name
 test.each(seeds(10))("the story of seed %i keeps the rules of sharing", (seed) =>
   expectToPass(generateStory(seed)),
 );
+
+test.each(openSeeds())("the story of open seed $seed still fails", async (open) => {
+  const story = generateStory(open.seed);
+  expectStillOpen(open, judgeStory(story, await playStory(story)).failures);
+});

@@ -34,15 +34,20 @@ export interface Scenario {
   readonly restarts?: number;
   /** A service holds all CPUs. Each agent's spare part changes among these, about once a minute. */
   readonly spareParts?: readonly number[];
+  /** How long use is measured. Default: eight times the longest task. */
+  readonly windowSeconds?: number;
   /** Decides the lengths of tasks, the times of restarts and the master's random choices. */
   readonly seed?: number;
 }
 
 /** When use is measured. Nothing is preempted, so shares converge only as the longest tasks end. */
-export function windowOf({ teams }: Scenario): { fromSeconds: number; toSeconds: number } {
+export function windowOf({ teams, windowSeconds }: Scenario): {
+  fromSeconds: number;
+  toSeconds: number;
+} {
   const longest = Math.max(20, ...teams.map(({ seconds }) => seconds).filter(Number.isFinite));
   const fromSeconds = Math.max(...teams.map((team) => team.startSeconds ?? 0)) + 3 * longest;
-  return { fromSeconds, toSeconds: fromSeconds + 8 * longest };
+  return { fromSeconds, toSeconds: fromSeconds + (windowSeconds ?? 8 * longest) };
 }
 
 export const KINDS: readonly Kind[] = [
