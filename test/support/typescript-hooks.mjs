@@ -1,12 +1,14 @@
 /** Node's module hooks for what esbuild understands in the sources. See `load-typescript.mjs`. */
-import { readFileSync } from "node:fs";
+import { createHash, randomUUID } from "node:crypto";
+import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { transform } from "esbuild";
+import { transform, version } from "esbuild";
 
 const root = new URL("../../", import.meta.url);
 const optionsOf = (path) => JSON.parse(readFileSync(new URL(path, root), "utf8")).compilerOptions;
 const compilerOptions = { ...optionsOf("tsconfig.json"), ...optionsOf("worker/ui/tsconfig.json") };
 const LOADERS = { ts: "ts", tsx: "tsx", json: "json", sql: "text", sh: "text", pl: "text" };
+const CACHE = fileURLToPath(new URL("node_modules/.cache/rimrock-tests/", root));
 
 export function resolve(specifier, context, next) {
   // The examples import the package by its name.
@@ -21,7 +23,7 @@ export async function load(url, context, next) {
   const loader = LOADERS[/^file:[^?]*\.(\w+)(?:\?|$)/.exec(url)?.[1]];
   if (loader === undefined || context.importAttributes?.type) return next(url, context);
   const sourcefile = fileURLToPath(url);
-  const { code } = await transform(readFileSync(sourcefile), {
+  const source = await translate(readFileSync(sourcefile), {
     loader,
     sourcefile,
     format: "esm",
@@ -30,5 +32,34 @@ export async function load(url, context, next) {
     sourcesContent: false,
     tsconfigRaw: { compilerOptions },
   });
-  return { format: "module", source: code, shortCircuit: true };
+  return { format: "module", source, shortCircuit: true };
+}
+
+/** The cache has one entry for each source file, so edits do not make it grow. */
+async function translate(text, options) {
+  const path = CACHE + createHash("sha1").update(options.sourcefile).digest("hex");
+  const key = createHash("sha1")
+    .update(JSON.stringify([version, options]))
+    .update(text)
+    .digest("hex");
+  const entry = useCache(() => readFileSync(path, "utf8"));
+  // The key comes last, so that an entry which a crash has cut short does not match.
+  if (entry?.endsWith(key)) return entry.slice(0, -key.length);
+  const { code } = await transform(text, options);
+  useCache(() => {
+    const temporary = `${path}.${randomUUID()}`;
+    mkdirSync(CACHE, { recursive: true });
+    writeFileSync(temporary, code + key);
+    renameSync(temporary, path);
+  });
+  return code;
+}
+
+/** The cache only saves time. An entry may be missing, and after sudo the folder may be root's. */
+function useCache(access) {
+  try {
+    return access();
+  } catch (error) {
+    if (!["ENOENT", "EACCES", "EROFS"].includes(error.code)) throw error;
+  }
 }
