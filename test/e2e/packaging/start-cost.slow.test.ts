@@ -1,57 +1,64 @@
 /**
- * Counts that decide how fast programs start. If one fails, load the new code only where it is
- * used. Raise a limit only after `npm run bench -- cli distant --beside COMMIT` shows no slowdown.
+ * What users feel of the programs' sizes. If a command has become too slow, load the new code only
+ * where it is used. `.ci/run` reports the sizes themselves.
  */
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { bundleIntoCache } from "../../../agent/dev/bundle.mjs";
-import { endEverything, newFolder, rimrock, succeed } from "../harness.ts";
+import { endEverything, newFolder, rimrock, startProcess, succeed } from "../harness.ts";
 import { createClusterWithAgent } from "../shared-cluster.ts";
 
 afterEach(endEverything);
 
-test.each([
-  ["rimrock-quick.js", 1_030],
-  ["rimrock-slurm.js", 1_000],
-  ["rimrock-main.js", 3_750],
-  ["rimrock-agent.mjs", 3_050],
-  ["worker.mjs", 4_160],
-])("%s has at most %i kB", async (name, limit) => {
-  expect(statSync(join(await bundleIntoCache(), name)).size / 1_000).toBeLessThanOrEqual(limit);
+test("the Worker is within Cloudflare's limit of 64 MiB", async () => {
+  expect(statSync(join(await bundleIntoCache(), "worker.mjs")).size).toBeLessThan(64 * 2 ** 20);
 });
 
-const COUNTER = `const fs = require("fs"), vm = require("vm");
-const counts = { modules: 0, requests: 0, intl: 0 };
-vm.Script = class extends vm.Script {
-  constructor(source, options) {
-    super(source, options);
-    counts.modules += new Set(source.match(/^\\/\\/ \\S+\\.\\w+$/gm)).size;
-  }
-};
+const COUNTER = `const fs = require("fs");
+const counts = { requests: 0, intl: 0 };
 for (const name of ["Collator", "DateTimeFormat", "NumberFormat", "Segmenter"])
   Intl[name] = new Proxy(Intl[name], { construct: (it, given) => (counts.intl++, new it(...given)) });
 require("diagnostics_channel").subscribe("http.client.request.start", () => counts.requests++);
 process.on("exit", () => {
   const heavy = process.moduleLoadList.filter((it) => /Module (tls|child_process|.*undici)$/.test(it));
-  fs.writeFileSync(__filename + ".json", JSON.stringify({ ...counts, heavy }));
+  const { user, system } = process.cpuUsage();
+  fs.writeFileSync(__filename + ".json", JSON.stringify({ ...counts, heavy, cpu: user + system }));
 });`;
 
-test("common commands load few modules, and make few requests", async () => {
+/** `cpuMax` is a multiple of `node -e 0`. The commands cover each of the CLI's three scripts. */
+const COMMANDS = [
+  { line: "--help", cpuMax: 2, counts: { requests: 0, intl: 0, heavy: [] } },
+  { line: "agent list", cpuMax: 3.5, counts: { requests: 1, intl: 0, heavy: [] } },
+  { line: "run -d --json -- true", cpuMax: 3.5, counts: { requests: 1, intl: 0, heavy: [] } },
+  { line: "secret list", cpuMax: 4, counts: { requests: 1 } },
+  { line: "slurm exec -- squeue", cpuMax: 3.5, counts: { requests: 1 } },
+];
+const ROUNDS = 7;
+
+test("common commands take little CPU time, and make few requests", async () => {
   const { url } = await createClusterWithAgent();
   const counter = join(newFolder(), "counter.cjs");
   writeFileSync(counter, COUNTER);
   const env = { RIMROCK_MASTER: url, NODE_OPTIONS: `--require ${counter}` };
-  for (const [line, modules, requests] of [
-    ["--help", 0, 0],
-    ["agent list", 300, 1],
-    ["run -d --json -- true", 300, 1],
-  ]) {
-    await succeed(rimrock(line.split(" "), { env }));
-    const counts = JSON.parse(readFileSync(`${counter}.json`, "utf8"));
-    expect.soft(counts, line).toMatchObject({ requests, intl: 0, heavy: [] });
-    expect.soft(counts.modules, line).toBeLessThanOrEqual(modules);
-    expect.soft(counts.modules, line).toBeGreaterThanOrEqual(modules / 2);
+  const measure = async (...args) => {
+    await succeed(startProcess(process.execPath, args, { env }));
+    return JSON.parse(readFileSync(`${counter}.json`, "utf8"));
+  };
+  // As in an installed copy, which does not check whether the sources have changed.
+  const program = join(await bundleIntoCache(), "rimrock.mjs");
+  for (const { line, cpuMax, counts } of COMMANDS) {
+    const command = [program, ...line.split(" ")];
+    // This run also writes the code cache.
+    expect.soft(await measure(...command), line).toMatchObject(counts);
+    // The machine's speed and load affect both runs of a pair, and the median ignores outliers.
+    const ratios = [];
+    while (ratios.length < ROUNDS)
+      ratios.push((await measure(...command)).cpu / (await measure("-e", "0")).cpu);
+    const median = ratios.sort((a, b) => a - b)[(ROUNDS - 1) / 2];
+    expect
+      .soft(median, `CPU time of '${line}', relative to Node's start`)
+      .toBeLessThanOrEqual(cpuMax);
   }
 });
 
