@@ -2,6 +2,7 @@
 
 import { commands } from "../../../agent/cli/commands/index.ts";
 import { runCli } from "../../../agent/cli/toolkit/command-line/cli.ts";
+import { type Clock, systemClock } from "../../../worker/sdk/clock.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
 import { inProcessTransport } from "../../../worker/sdk/transport.ts";
 import { FakeKeyboard } from "../../sdk/cli/fake-cli.ts";
@@ -28,6 +29,12 @@ export const WITH_VOLUME = {
   },
 };
 
+/** This cluster responds at once, so polls need not wait. Longer timers are deadlines, and stay. */
+const clock: Clock = {
+  now: systemClock.now,
+  after: (ms, callback) => systemClock.after(ms <= 1_000 ? ms / 10 : ms, callback),
+};
+
 interface RunOptions {
   /** Sent to standard input as JSON. */
   readonly input?: unknown;
@@ -43,6 +50,7 @@ export async function openShell(options: ClusterOptions = {}) {
   const operator = new Operator({
     master: cluster.url,
     transport: inProcessTransport(cluster.fetch),
+    clock,
   });
 
   function start(line: string, { input, answer, environment, elsewhere }: RunOptions = {}) {
@@ -71,6 +79,7 @@ export async function openShell(options: ClusterOptions = {}) {
         ...environment,
       },
       transport: () => inProcessTransport(send),
+      timing: { clock },
       onReaderGone: () => {},
       onInterrupt: () => () => {},
     });

@@ -7,6 +7,7 @@
  * the test scripts the agents, which can therefore report any status or act as an earlier release.
  */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import type {
   ControlPlane,
   ControlPlaneOptions,
@@ -26,6 +27,8 @@ import { TestDeployment } from "../../control-plane/deployment.ts";
 import { fileEnded } from "../../support/current-file.ts";
 import { TestAgent } from "./agent.ts";
 import type { TestTask } from "./task.ts";
+
+const IDLE_TURNS_MAX = 20;
 
 export interface AgentSpec {
   readonly hostname?: string;
@@ -154,8 +157,11 @@ export class ScriptedCluster {
     void Promise.allSettled([promise]).then(() => {
       isSettled = true;
     });
+    let idleTurns = 0;
     do {
-      await new Promise(setImmediate);
+      // A command that waits for a real timer must not keep a core busy.
+      await (idleTurns < IDLE_TURNS_MAX ? new Promise(setImmediate) : sleep(1));
+      idleTurns = this.site.clock.nextMs <= this.nowMs() ? 0 : idleTurns + 1;
       await this.settle();
     } while (!isSettled && !ended.aborted);
     return promise;
