@@ -1,12 +1,12 @@
-import { mkdirSync } from "node:fs";
+import { mkdirSync, readdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
-import { BaseSequencer, type TestSpecification } from "vitest/node";
+import { BaseSequencer, parseCLI, type TestSpecification } from "vitest/node";
 // For the global setup, which runs in this process.
 import "./support/load-typescript.mjs";
-import durations from "./ci/durations.json" with { type: "json" };
+import { longestFirst } from "./ci/durations.ts";
 import { resultsReporter } from "./ci/results.ts";
 import { inWorkerd } from "./worker/project.ts";
 
@@ -14,7 +14,7 @@ import { inWorkerd } from "./worker/project.ts";
 mkdirSync(fileURLToPath(new URL("../dist/public", import.meta.url)), { recursive: true });
 
 // A search may try many times as many seeds as usual (support/search.ts).
-const patience = Number(process.env.RIMROCK_SEARCH ?? 1);
+const patience = Math.max(Number(process.env.RIMROCK_SEARCH ?? 1), 1);
 
 // CI reads the results from this file (ci/run-tests.ts).
 const results = process.env.RIMROCK_RESULTS;
@@ -30,10 +30,11 @@ const sharedModules = {
     "--min-semi-space-size=64",
     "--max-semi-space-size=64",
     "--single-threaded-gc",
+    "--heap-growing-percent=300",
     // Optimizes fewer functions. Later versions of Node do not have this flag.
     ...(process.version.startsWith("v20.") ? ["--interrupt-budget=1000000"] : []),
   ],
-  setupFiles: ["test/support/restore-environment.ts"],
+  setupFiles: ["test/ci/observe-file.ts", "test/support/restore-environment.ts"],
 };
 /** Faster, but `vi.spyOn` cannot replace a module's export. */
 const nativeModules = {
@@ -67,16 +68,31 @@ const emulated = [
   "test/agent/installed/unstable.slow.test.ts",
 ];
 
+/** False only if vitest's command line excludes the project `slow-worker`, or all of its files. */
+function mayRunInWorkerd(): boolean {
+  if (!/\/vitest(?:\.mjs)?$/.test(process.argv[1] ?? "")) return true;
+  const { filter, options } = parseCLI(["vitest", ...process.argv.slice(2)]);
+  const projects = [options.project ?? "*"].flat();
+  if (projects.includes("slow-worker")) return true;
+  const folder = fileURLToPath(new URL("worker/", import.meta.url));
+  const paths = readdirSync(folder).map((name) => (folder + name).toLowerCase());
+  const matches = (text: string): boolean =>
+    paths.some((path) => path.includes(relative(".", text).replace(/:\d+$/, "").toLowerCase()));
+  return (
+    projects.some((name) => /[*!]/.test(name)) && (filter.length === 0 || filter.some(matches))
+  );
+}
+
 /**
  * A run that starts a long file last ends waiting for it. A project's files stay together, because
  * a worker loads all modules again when it changes projects.
  */
 class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const seconds = ({ moduleId }: TestSpecification): number =>
-      durations[relative(this.ctx.config.root, moduleId)] ?? 0;
+    const pathOf = ({ moduleId }: TestSpecification): string =>
+      relative(this.ctx.config.root, moduleId);
     return (await super.sort(files)).sort(
-      (a, b) => b.project.name.localeCompare(a.project.name) || seconds(b) - seconds(a),
+      (a, b) => b.project.name.localeCompare(a.project.name) || longestFirst(pathOf(a), pathOf(b)),
     );
   }
 }
@@ -87,8 +103,8 @@ export default defineConfig({
     // Many tests wait for processes and timers; one file a core would leave the cores idle.
     maxWorkers: availableParallelism() + 2,
     sequence: { sequencer: LongFirst, setupFiles: "list" },
-    // Only failures and the totals.
-    reporters: ["minimal", ...(results ? [resultsReporter(results)] : [])],
+    // Only failures, the slow files' durations, and the totals.
+    reporters: ["minimal", resultsReporter(results)],
     projects: [
       {
         // In one process, without workerd.
@@ -98,12 +114,14 @@ export default defineConfig({
           testTimeout: 60_000 * patience,
           include: [
             "test/*.test.ts",
-            "test/{access,compose,core,cost,docs,fleets,frameworks,fuzz,http,operation,records,relay,resources,scenarios,sdk,simulator,std,testing,ui,wire}/**/*.test.ts",
+            "test/{access,ci,compose,core,cost,docs,fleets,frameworks,fuzz,http,operation,records,relay,resources,scenarios,sdk,simulator,std,testing,ui,wire}/**/*.test.ts",
           ],
           exclude: slow,
         },
       },
-      inWorkerd({ name: "slow-worker", expect, include: ["test/worker/*.slow.test.ts"] }),
+      ...(mayRunInWorkerd()
+        ? [inWorkerd({ name: "slow-worker", expect, include: ["test/worker/*.slow.test.ts"] })]
+        : []),
       {
         // The agent's parts on this machine's kernel: processes, cgroups, images.
         plugins: [scriptsAsText],
@@ -122,7 +140,7 @@ export default defineConfig({
         test: {
           ...nativeModules,
           name: "e2e",
-          include: ["test/{e2e,compat,ci}/**/*.test.ts"],
+          include: ["test/{e2e,compat}/**/*.test.ts"],
           exclude: slow,
           ...realPrograms,
           testTimeout: 120_000,
@@ -144,7 +162,12 @@ export default defineConfig({
       {
         // An emulated machine keeps two cores busy, so it runs last and alone.
         plugins: [scriptsAsText],
-        test: { name: "slow-qemu", include: emulated, sequence: { groupOrder: 1 } },
+        test: {
+          name: "slow-qemu",
+          include: emulated,
+          setupFiles: ["test/ci/observe-file.ts"],
+          sequence: { groupOrder: 1 },
+        },
       },
     ],
   },

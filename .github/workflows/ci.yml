@@ -55,6 +55,8 @@ jobs:
         if: ${{ !cancelled() }}
         with:
           name: flaky-tests
-          path: .ci/flaky.log
+          path: |
+            .ci/flaky.log
+            .ci/evidence
           include-hidden-files: true
           if-no-files-found: ignore

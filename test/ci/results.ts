@@ -18,10 +18,12 @@ export interface FileResult {
   readonly tests: readonly TestResult[];
   /** For loading the file and running its hooks and tests, while other files ran too. */
   readonly seconds: number;
-  /** For the whole invocation of vitest that included the file. */
-  readonly runSeconds: number;
+  /** Includes the processes that the file started, but not the shared control plane. */
+  readonly cpuSeconds: number;
   /** Outside the tests: at load, in a hook of a suite, or unhandled. */
   readonly errors: readonly string[];
+  /** The whole errors, and the logs at the first failure. Empty if nothing failed. */
+  readonly evidence: string;
 }
 
 /** One invocation of vitest. */
@@ -31,15 +33,15 @@ export interface RunResult {
   readonly errors: readonly string[];
 }
 
-/** Appends one line at the end of a run. A vitest that crashes leaves none. */
-export function resultsReporter(path: string): Reporter {
+/** Appends one line to `path` at the end of a run. A vitest that crashes leaves none. */
+export function resultsReporter(path: string | undefined): Reporter {
   return {
     // If CI hangs, its log shows how far it came.
     onTestModuleEnd(module) {
-      const { file, project, seconds } = fileResult(module, []);
-      if (project.startsWith("slow")) console.log(`${String(seconds).padStart(5)} s  ${file}`);
+      if (module.project.name.startsWith("slow")) console.log(durationLine(fileResult(module, [])));
     },
     onTestRunEnd(modules, unhandled) {
+      if (path === undefined) return;
       const files = modules.map((module) => {
         const own = unhandled.filter((error) => error.VITEST_TEST_PATH === module.moduleId);
         return fileResult(module, own);
@@ -50,6 +52,10 @@ export function resultsReporter(path: string): Reporter {
       appendFileSync(path, `${JSON.stringify({ files, errors } satisfies RunResult)}\n`);
     },
   };
+}
+
+export function durationLine({ file, seconds, cpuSeconds }: FileResult): string {
+  return `${String(seconds).padStart(5)} s ${String(cpuSeconds).padStart(4)} s of CPU  ${file}`;
 }
 
 export function readResults(path: string): RunResult {
@@ -64,13 +70,39 @@ function fileResult(module: TestModule, unhandled: readonly SerializedError[]): 
     return { id: test.id, name: test.fullName, state, error: errors?.map(firstLine)[0] };
   });
   const suites = [module, ...module.children.allSuites()];
-  const errors = [...suites.flatMap((suite) => suite.errors()), ...unhandled].map(firstLine);
+  const outsideTests = [...suites.flatMap((suite) => suite.errors()), ...unhandled];
+  const errors = outsideTests.map(firstLine);
   if (["queued", "pending"].includes(module.state())) errors.push("the file did not finish");
   const file = relative(process.cwd(), module.moduleId);
   const { collectDuration, duration } = module.diagnostic();
   const seconds = Math.round((collectDuration + duration) / 1_000);
-  const runSeconds = Math.round(process.uptime());
-  return { file, project: module.project.name, tests, seconds, runSeconds, errors };
+  // From `observe-file.ts`, which cannot run in workerd. A busy file gets about half a core.
+  const { cpuSeconds = seconds / 2, logs = "" } = module.meta();
+  const failures = [...module.children.allTests("failed")].flatMap((test) => [
+    `FAILED ${test.fullName}`,
+    ...(test.result().errors ?? []).map(wholeError),
+  ]);
+  const evidence = [...failures, ...outsideTests.map(wholeError), logs].join("\n");
+  return {
+    file,
+    project: module.project.name,
+    tests,
+    seconds,
+    cpuSeconds: Math.round(cpuSeconds),
+    errors,
+    evidence,
+  };
+}
+
+function wholeError({ message = "", stack = "", diff, cause }: SerializedError): string {
+  // The stack of a timeout does not have its message.
+  const parts = [
+    !stack.includes(message) && message,
+    stack,
+    diff,
+    cause && `Cause: ${wholeError(cause)}`,
+  ];
+  return parts.filter(Boolean).join("\n");
 }
 
 function firstLine({ message }: SerializedError): string {

@@ -1,5 +1,5 @@
 /** Each test plants files in a folder, and runs a real vitest on them. */
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { endEverything, newFolder, ROOT } from "../e2e/harness.ts";
@@ -10,7 +10,8 @@ afterEach(endEverything);
 const VITEST = join(ROOT, "node_modules/.bin/vitest");
 const CONFIG = `
   import { resultsReporter } from ${JSON.stringify(join(ROOT, "test/ci/results.ts"))};
-  const project = (name) => ({ test: { name, globals: true, include: [name + "/*.test.js"] } });
+  const setupFiles = [${JSON.stringify(join(ROOT, "test/ci/observe-file.ts"))}];
+  const project = (name) => ({ test: { name, globals: true, setupFiles, include: [name + "/*.test.js"] } });
   const reporters = [resultsReporter(process.env.RIMROCK_RESULTS)];
   export default { test: { reporters, projects: ["fast", "e2e"].map(project) } };`;
 const PRELUDE = `
@@ -21,7 +22,7 @@ const PRELUDE = `
 const PASSES = `test("passes", () => {});`;
 const FLAKY = `test("flaky", () => isFirst && fail("once"));`;
 
-function run(planted: Record<string, string>, commands = [[VITEST, "run"]]) {
+function run(planted: Record<string, string>, commands = [[VITEST, "run"]], leftovers = []) {
   const cwd = newFolder();
   writeFileSync(join(cwd, "vitest.config.mjs"), CONFIG);
   const pathOf = (name: string) => `${name}.test.js`;
@@ -30,16 +31,34 @@ function run(planted: Record<string, string>, commands = [[VITEST, "run"]]) {
     writeFileSync(join(cwd, pathOf(name)), PRELUDE + text);
   }
   const files = Object.keys(planted).map(pathOf);
-  const stages = commands.map((command) =>
-    Array.isArray(command) ? { name: command.join(" "), command } : command,
-  );
-  const summary = runTests({ stages, vitest: [VITEST, "run"], files, cwd, stdio: "ignore" });
+  const recorded = [];
+  const stages = commands.map((command, at) => ({
+    ...(Array.isArray(command) ? { name: command.join(" "), command } : command),
+    files: at === 0 ? files : [],
+    onEnd: (passed) => recorded.push([...passed].sort()),
+  }));
+  const evidenceFolder = join(cwd, "evidence");
+  const summary = runTests({
+    stages,
+    vitest: [VITEST, "run"],
+    leftovers: () => leftovers,
+    evidenceFolder,
+    cwd,
+    stdio: "ignore",
+  });
   const runsOf = (name: string) => readFileSync(join(cwd, `${pathOf(name)}.runs`), "utf8").length;
-  return { ...summary, failed: summary.failed.sort(), flaky: summary.flaky.sort(), runsOf };
+  return {
+    ...summary,
+    failed: summary.failed.sort(),
+    flaky: summary.flaky.sort(),
+    runsOf,
+    recorded,
+    evidenceFolder,
+  };
 }
 
 test("only a failed file with real processes runs again, and only once", () => {
-  const { passed, failed, flaky, runsOf } = run({
+  const { passed, failed, flaky, runsOf, recorded } = run({
     "e2e/good": PASSES,
     "e2e/mixed": `
       let isPrepared = false;
@@ -59,11 +78,12 @@ test("only a failed file with real processes runs again, and only once", () => {
     "fast/flaky.test.js > flaky: once",
   ]);
   expect(passed).toBe(5);
+  expect(recorded).toEqual([["e2e/good.test.js"]]);
   expect(["e2e/good", "e2e/mixed", "e2e/skips", "fast/flaky"].map(runsOf)).toEqual([1, 2, 1, 1]);
 });
 
 test("an error at load, in a hook or unhandled is flaky if the second run has none", () => {
-  const { passed, failed, flaky } = run({
+  const { passed, failed, flaky, recorded } = run({
     "e2e/load": `isFirst && fail("load"); ${PASSES}`,
     "e2e/before": `describe("s", () => { beforeAll(() => { isFirst && fail("before"); }); ${PASSES} });`,
     "e2e/after": `afterAll(() => fail("always")); ${PASSES}`,
@@ -78,6 +98,42 @@ test("an error at load, in a hook or unhandled is flaky if the second run has no
     "e2e/unhandled.test.js: leak",
   ]);
   expect([passed, failed]).toEqual([4, ["e2e/after.test.js: always"]]);
+  expect(recorded).toEqual([[]]);
+});
+
+test("a flaky file leaves its whole first error, and the logs of its processes and cluster", () => {
+  const harness = `
+    import { endEverything, startCluster, startProcess } from ${JSON.stringify(join(ROOT, "test/e2e/harness.ts"))};
+    afterEach(endEverything);`;
+  const { flaky, evidenceFolder } = run({
+    "e2e/good": PASSES,
+    "e2e/cluster": `${harness} test("t", { timeout: 120_000 }, async () => {
+      if (!isFirst) return;
+      await startCluster();
+      throw new Error("first line\\nsecond line", { cause: new Error("the cause") });
+    });`,
+    "e2e/hook": `${harness} ${PASSES} beforeAll(async () => {
+      await startProcess("expr", ["600", "+", "66"]).ended;
+      if (isFirst) expect({ color: "red" }).toEqual({ color: "blue" });
+    });`,
+  });
+  expect(flaky).toHaveLength(2);
+  const logs = readdirSync(evidenceFolder)
+    .sort()
+    .map((name) => readFileSync(join(evidenceFolder, name), "utf8"));
+  expect(logs).toEqual([
+    expect.stringMatching(
+      /second line.*cluster\.test\.js:\d+.*the cause.*agent-1\.log.*registered as/s,
+    ),
+    expect.stringMatching(/"color": "blue".*--- expr 600 \+ 66\n666/s),
+  ]);
+});
+
+test("a file is not recorded if its tests were filtered, or if a process was left running", () => {
+  const planted = { "e2e/a": `${PASSES} test("other", () => {});` };
+  expect(run(planted, [[VITEST, "run", "-t", "passes"]]).recorded).toEqual([[]]);
+  const { failed, recorded } = run(planted, undefined, ["left sleep running"]);
+  expect([failed, recorded]).toEqual([[expect.stringContaining("left sleep running")], [[]]]);
 });
 
 test("if too many files fail, none runs again", () => {
@@ -105,6 +161,12 @@ test("a failed check or fast test ends the run, and a flaky file does not", () =
   expect(flaky.files.map(({ seconds }) => Number.isInteger(seconds))).toEqual([true, true]);
 });
 
+test("a failed cheap check ends the run, and does not run again", () => {
+  const cheap = { name: "cheap", command: only("e2e"), failsFast: true };
+  const { failed, steps } = run({ "e2e/a": FLAKY }, [cheap, ["true"]]);
+  expect([failed, steps.length]).toEqual([["e2e/a.test.js > flaky: once"], 1]);
+});
+
 const OTHER = {
   name: "other",
   command: [VITEST, "run"],
@@ -126,8 +188,10 @@ test("a later stage runs exactly the tests whose requirement was missing", () =>
       test.skipIf(true)("never", () => {});
     });`;
   const rest = { name: "rest", command: [VITEST, "run"], takesSkipped: true };
-  const { passed, failed, runsOf } = run({ "e2e/a": mixed, "e2e/b": PASSES }, [OTHER, rest]);
-  expect([passed, failed]).toEqual([3, ["e2e/a.test.js > s > never: skipped"]]);
+  const planted = { "e2e/a": mixed, "e2e/b": PASSES, "e2e/c": mixed.replace(/.*never.*/, "") };
+  const { passed, failed, runsOf, recorded } = run(planted, [OTHER, rest]);
+  expect(recorded).toEqual([["e2e/b.test.js"], ["e2e/b.test.js", "e2e/c.test.js"]]);
+  expect([passed, failed]).toEqual([5, ["e2e/a.test.js > s > never: skipped"]]);
   expect(["e2e/a", "e2e/b"].map(runsOf)).toEqual([2, 1]);
 });
 

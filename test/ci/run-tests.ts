@@ -6,9 +6,19 @@
  * 3. Whatever did not run has failed: a test that no stage ran, or a file that no command reported.
  * 4. A failure that no second run could clear, such as a type error, ends the run after its stage.
  * 5. The second run has the user and runtime of the first, which may be the cause of the failure.
+ * 6. A file counts for `--resume` only if all its tests passed at once, in a stage that had no
+ *    error of its own and left no process running.
  */
 import { type SpawnSyncOptions, spawnSync } from "node:child_process";
-import { chmodSync, chownSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  chmodSync,
+  chownSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type FileResult, type RunResult, readResults, type TestResult } from "./results.ts";
@@ -36,6 +46,12 @@ export interface Stage {
   readonly runtime?: Runtime;
   /** The command is vitest, and gets arguments that select what earlier stages skipped. */
   readonly takesSkipped?: boolean;
+  /** The files that the command must run, relative to its working directory. */
+  readonly files?: readonly string[];
+  /** Any failure ends the run, without a second run. */
+  readonly failsFast?: boolean;
+  /** Gets the files that meet rule 6; with `takesSkipped`, also those of the earlier stages. */
+  readonly onEnd?: (passed: ReadonlySet<string>) => void;
 }
 
 interface FileRun {
@@ -49,8 +65,10 @@ export interface TestPlan {
   readonly stages: readonly Stage[];
   /** Runs a file if its project and path are appended. */
   readonly vitest: Command;
-  /** The files that the commands must run, relative to `cwd`, once for each runtime. */
-  readonly files: readonly string[];
+  /** Describes the processes that the last command left running. */
+  readonly leftovers: () => readonly string[];
+  /** Gets a log for each file that fails, in either run. */
+  readonly evidenceFolder: string;
   readonly cwd: string;
   readonly stdio: "inherit" | "ignore";
 }
@@ -72,18 +90,22 @@ export function runTests(plan: TestPlan): Summary {
     if (plan.stdio === "inherit") console.log(`\n== ${name}`);
     const { files, errors } = runCommand(plan, stage, timeoutMs);
     summary.steps.push({ name, seconds: Math.round((performance.now() - startMs) / 1_000) });
-    summary.failed.push(...errors.map((error) => `${name}: ${error}`));
+    summary.failed.push(...[...errors, ...plan.leftovers()].map((error) => `${name}: ${error}`));
+    for (const result of files.filter(hasFailed)) saveEvidence(plan, stage, result);
     return files;
   };
   const runs: FileRun[] = [];
   const failedRuns = (): FileRun[] => runs.filter(({ first }) => hasFailed(first));
-  const isRetried = ({ first }: FileRun): boolean => RETRIED_PROJECTS.includes(first.project);
+  const isRetried = ({ stage, first }: FileRun): boolean =>
+    !stage.failsFast && RETRIED_PROJECTS.includes(first.project);
   for (const stage of plan.stages) {
     if (stage.takesSkipped) runs.push(...runSkipped(stage, runs, run));
     else runs.push(...run(stage).map((first) => ({ stage, first, elsewhere: new Set<string>() })));
+    const judged = runs.filter((it) => stage.takesSkipped || it.stage === stage);
+    stage.onEnd?.(passedFiles(summary.failed.length > 0 ? [] : judged));
     if (summary.failed.length > 0 || !failedRuns().every(isRetried)) break;
   }
-  const missing = [...plan.files];
+  const missing = plan.stages.flatMap(({ files = [] }) => files);
   for (const { first } of runs.filter(({ stage }) => !stage.takesSkipped)) {
     if (missing.includes(first.file)) missing.splice(missing.indexOf(first.file), 1);
     if (!summary.files.some(({ file }) => file === first.file)) summary.files.push(first);
@@ -102,6 +124,23 @@ export function runTests(plan: TestPlan): Summary {
     count(summary, fileRun, second);
   }
   return summary;
+}
+
+function passedFiles(runs: readonly FileRun[]): Set<string> {
+  const passed = new Set(runs.map(({ first }) => first.file));
+  for (const { first, elsewhere } of runs) {
+    const isComplete = first.tests.every(
+      ({ id, state }) => state === "passed" || elsewhere.has(id),
+    );
+    if (!isComplete || hasFailed(first)) passed.delete(first.file);
+  }
+  return passed;
+}
+
+function saveEvidence({ evidenceFolder }: TestPlan, stage: Stage, result: FileResult): void {
+  mkdirSync(evidenceFolder, { recursive: true });
+  const path = join(evidenceFolder, `${result.file.replaceAll("/", "-")}.log`);
+  appendFileSync(path, `== ${stage.name}\n${result.evidence}\n`);
 }
 
 /** A test that this stage does not report still counts as skipped in its earlier stage. */

@@ -13,6 +13,11 @@ export function ordinaryUser(folder: string): Runtime {
   return { name: "ordinary user, newest Node", options: { cwd, uid, gid, env } };
 }
 
+/** See `support/repetitions.ts`. */
+export function allCases(): Runtime {
+  return { name: "all cases", options: { env: { ...process.env, RIMROCK_CASES: "all" } } };
+}
+
 export function installerNode(folder: string): Runtime {
   const PATH = `${folder}/installer-node/node_modules/.bin:${process.env.PATH}`;
   return { name: "installer's Node", options: { env: { ...process.env, PATH } } };

@@ -1,3 +1,22 @@
+import { readFileSync } from "node:fs";
+
+/** The budget for the first tier's slow files, as `durations.json` lists them. */
+export const FIRST_TIER_CPU_SECONDS = 1_600;
+
+/** These often fail for a forgotten entry or an exceeded limit, and need only npm's packages. */
+export const CHEAP_CHECKS = [
+  "test/access/walk.slow.test.ts",
+  "test/ci/tiers.test.ts",
+  "test/e2e/packaging/start-cost.slow.test.ts",
+  "test/http/openapi.slow.test.ts",
+  "test/testing/examples.slow.test.ts",
+];
+
+/** The files directly in `test/` check the layout of the sources and the links of the docs. */
+export function isCheapCheck(file: string): boolean {
+  return CHEAP_CHECKS.includes(file) || /^test\/[^/]+$/.test(file);
+}
+
 /** What a client of the Mesos API depends on. */
 const MESOS_API = [
   "worker/api/",
@@ -25,13 +44,14 @@ const FLEETS = [
  * CI's second tier: slow files that repeat a feature of the first tier at a larger scale, for a
  * longer time or with another program. Each names the paths that it covers, for `--since`.
  *
- * The files that need another toolchain are here too: Java, Go, C++, Python 2, wrangler and npm's
- * package.
+ * The files that need another toolchain are here too: Java, Go, C++, Python 2, Python's tools for
+ * Slurm, wrangler and npm's package.
  *
  * Otherwise, tests of stored formats, earlier releases, access control and unmodified clients never
  * go here, and neither does the only real test of a feature.
  */
 const COVERED: Readonly<Record<string, readonly string[]>> = {
+  "agent/gang-launcher/launcher": ["agent/gang-launcher/"],
   "agent/api/containers": ["agent/api/", "agent/containerizer/"],
   "agent/api/executor": ["agent/api/", "agent/core/"],
   "agent/api/fuzz": ["agent/api/"],
@@ -49,10 +69,16 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "test/agent/containerizer/",
   ],
   "agent/containerizer/runtime-contract": ["agent/containerizer/", "test/agent/containerizer/"],
+  "agent/containerizer/images/umoci": ["agent/containerizer/images/"],
+  "agent/host/groups-and-volumes": ["agent/core/", "agent/host/", "agent/containerizer/"],
+  "agent/host/images": ["agent/host/", "agent/containerizer/"],
+  "agent/host/offline": ["agent/core/", "agent/host/", "agent/containerizer/"],
+  "agent/host/custom-executors": ["agent/api/", "agent/core/", "agent/host/"],
   "agent/host/clock": ["agent/host/"],
   "agent/host/crash-points": ["agent/core/", "agent/host/", "agent/containerizer/"],
   "agent/host/full-disk": ["agent/host/"],
   "agent/host/networks": ["agent/containerizer/network/"],
+  "aging/old-machine": ["agent/host/", "agent/containerizer/"],
   "aging/aging": [
     "agent/containerizer/",
     "agent/host/",
@@ -79,6 +105,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "worker/sdk/volume-operations/",
   ],
   "bench/peers/peers": ["test/bench/peers/"],
+  "ci/run-tests": ["package-lock.json", "test/ci/", "test/e2e/harness.ts", "test/support/"],
   "compat/contract/contract": [
     ...MESOS_API,
     "worker/sdk/",
@@ -96,6 +123,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "worker/sdk/python-mesos/",
     "test/compat/python-mesos/",
   ],
+  "compose/same-project": ["agent/compose/", "worker/frameworks/services/"],
   "compose/apps": [
     "agent/compose/",
     "agent/publish/build/",
@@ -134,10 +162,28 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "worker/http/install.sh",
     "test/compose/",
   ],
+  "compose/taken-over": [
+    "agent/compose/",
+    "agent/containerizer/images/",
+    "worker/frameworks/services/",
+    "worker/sdk/volume-operations/",
+  ],
+  "core/what-if-history": ["worker/core/"],
+  "core/task/redelivery": ["worker/core/"],
+  "core/operator/why-history": ["worker/core/"],
+  "core/operator/snapshot": ["worker/core/"],
+  "core/agent/crash": ["worker/core/"],
   "core/allocator/properties/many-agents": ["worker/core/allocator/"],
   "core/claim/fairness": ["worker/core/claim/"],
   "core/fair-shares/fair-shares": ["worker/core/", "worker/frameworks/", "test/core/fair-shares/"],
   "core/framework/slow-reader": ["worker/core/framework/", "worker/durable/"],
+  "e2e/packaging/without-linux": [
+    "agent/bin/",
+    "agent/cli/",
+    "agent/deploy/",
+    "agent/dev/",
+    "agent/testing/",
+  ],
   "e2e/packaging/checkout": ["agent/bin/", "agent/dev/"],
   "e2e/cloudflare/cost": ["worker/durable/", "worker/objects/", "worker/relay/"],
   "e2e/cloudflare/free-plan": [
@@ -158,6 +204,8 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "worker/objects/",
     "test/e2e/cloudflare/",
   ],
+  "e2e/examples/teams-guide": ["agent/cli/", "docs/guides/teams.md"],
+  "e2e/examples/guides": ["agent/cli/", "docs/guides/"],
   "e2e/examples/demo-sharing": ["agent/cli/", "worker/core/claim/", "worker/frameworks/runs/"],
   "e2e/fleets/ec2": [...FLEETS, "worker/http/install.sh"],
   "e2e/fleets/ipmi": FLEETS,
@@ -189,6 +237,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "test/e2e/packaging/",
   ],
   "e2e/packaging/package-from-git": ["package.json", "agent/dev/"],
+  "e2e/agents/install-node": ["worker/http/install-node.ts", "worker/http/install.sh"],
   "e2e/agents/paper-agents": ["test/bench/paper-agents/", "worker/protocol/link/"],
   "e2e/networking/port-forward-networks": ["agent/port-forward/", "agent/containerizer/network/"],
   "e2e/slurm/as-in-slurm": [
@@ -198,6 +247,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "test/bench/slurm/",
     "test/e2e/slurm/",
   ],
+  "e2e/slurm/tools": ["agent/cli/commands/slurm/", "docs/examples/", "worker/frameworks/runs/"],
   "e2e/front-door/stalled": ["agent/dev/front-door/", "worker/durable/"],
   "e2e/local-cluster/start": ["agent/dev/"],
   "e2e/cloudflare/strict-workload": [
@@ -214,6 +264,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   ],
   "e2e/examples/work-queue": ["docs/examples/", "worker/sdk/"],
   "e2e/examples/workloads": ["docs/examples/", "test/workloads/", "worker/frameworks/runs/"],
+  "frameworks/engine/redis": ["worker/frameworks/services/"],
   "frameworks/api/good-backups": ["agent/host/backups/", "worker/sdk/volume-operations/"],
   "frameworks/api/volume-move": [
     "worker/sdk/volume-operations/",
@@ -224,7 +275,12 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "frameworks/api/volume-guide": ["docs/examples/move-postgresql/", "agent/api/", "agent/cli/"],
   "frameworks/limits/jobs": ["worker/frameworks/jobs/"],
   "frameworks/limits/services": ["worker/frameworks/services/"],
+  "frameworks/model/real-services": ["worker/frameworks/services/"],
   "frameworks/marathon/many-apps": ["worker/frameworks/services/"],
+  "frameworks/reach/rolling-update": [
+    "agent/cli/commands/service/proxy/",
+    "worker/frameworks/services/",
+  ],
   "network/backup-recipes": ["docs/examples/database-backups/", "agent/host/backups/"],
   "network/backups": [
     "agent/host/backups/",
@@ -242,6 +298,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   ],
   "network/segments": ["agent/private-network/", "agent/gateway/", "agent/compose/network.ts"],
   "network/names": ["agent/dns/", "agent/endpoints/", "agent/containerizer/"],
+  "search/search": ["package-lock.json", "test/search/", "test/support/"],
   "simulator/built-ins": ["worker/frameworks/", "agent/core/", "test/simulator/"],
   "network/offline": ["agent/core/", "agent/host/", "agent/endpoints/"],
   "network/private-network": [
@@ -265,6 +322,21 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "testing/workloads": ["agent/testing/"],
   "ui/compose-journey": ["worker/ui/pages/", "test/ui/"],
   "ui/page-journeys": ["worker/ui/", "worker/sdk/", "test/ui/"],
+  "wire/protobuf-round-trip": ["worker/protocol/"],
+  "worker/time": [
+    "worker/durable/",
+    "worker/http/",
+    "worker/objects/",
+    "worker/relay/",
+    "test/worker/",
+  ],
+  "worker/clients": [
+    "worker/durable/",
+    "worker/http/",
+    "worker/objects/",
+    "worker/relay/",
+    "test/worker/",
+  ],
   "worker/long-values": ["worker/durable/", "worker/protocol/"],
 };
 
@@ -289,4 +361,10 @@ export interface Repeat {
 export const ON_INSTALLER_NODE: Repeat = {
   includes: (file) => file.startsWith("test/agent/") && !SECOND_TIER.has(file),
   covered: [".ci/", "agent/", "test/agent/", "worker/http/install-node.ts"],
+};
+
+/** Files that run only some of their cases in the first tier. */
+export const WITH_ALL_CASES: Repeat = {
+  includes: (file) => /support\/repetitions\.ts";/.test(readFileSync(file, "utf8")),
+  covered: ["agent/", "migrations/", "package-lock.json", "test/", "worker/"],
 };

@@ -21,12 +21,13 @@ import {
 } from "../e2e/harness.ts";
 import { installCommands, play } from "../e2e/slurm/sessions.ts";
 import { digestOf } from "../support/image-registry.ts";
+import { sample } from "../support/repetitions.ts";
 import { unusedPort } from "../support/unused-port.ts";
 import { unpackArchive, unpackBundle } from "./release-files.ts";
 
 afterEach(endEverything);
 
-const RELEASES = ["570e928", "ab29c742", "88ec2754", "4753b7ef", "e7e98ed1"];
+const RELEASES = sample(2, ["570e928", "ab29c742", "88ec2754", "4753b7ef", "e7e98ed1"]);
 
 async function exitOf(master: string, ...command: readonly string[]): Promise<unknown> {
   return await rimrock(["run", "--master", master, ...command]).ended;

@@ -19,6 +19,7 @@ import {
   until,
 } from "../e2e/harness.ts";
 import { blocksOf } from "../e2e/page.ts";
+import { runsAllCases } from "../support/repetitions.ts";
 import { requirement } from "../support/require.ts";
 import { PACKAGE } from "./python/programs.ts";
 
@@ -161,20 +162,21 @@ print(run.logs(tail=250000).split()[0])`);
     expect(statuses).toEqual([403, 403]);
   });
 
-  test("readers that leave do not use up an agent's calls", async () => {
-    const [id] = await run(`
+  if (runsAllCases)
+    test("readers that leave do not use up an agent's calls", async () => {
+      const [id] = await run(`
 run = client.submit("echo up; sleep 600"); next(run.follow()); print(run.id)`);
-    for (let reader = 0; reader < 70; reader++) {
-      const leave = new AbortController();
-      const response = await log(id, "follow=true", tokens.ann, leave.signal);
-      expect(response.status).toBe(200);
-      await response.body?.getReader().read();
-      leave.abort();
-    }
-    const following = await log(id, "follow=true");
-    await operator.runs.kill(id);
-    expect(await following.text()).toBe("up\n");
-  });
+      for (let reader = 0; reader < 70; reader++) {
+        const leave = new AbortController();
+        const response = await log(id, "follow=true", tokens.ann, leave.signal);
+        expect(response.status).toBe(200);
+        await response.body?.getReader().read();
+        leave.abort();
+      }
+      const following = await log(id, "follow=true");
+      await operator.runs.kill(id);
+      expect(await following.text()).toBe("up\n");
+    });
 
   test("on a full cluster, a timeout leaves the run, and waiting sends no requests", async () => {
     const out = await run(`
@@ -191,40 +193,42 @@ print(blocker.kill().wait(check=False).state, run.wait().logs(), end="")`);
     expect(out).toEqual(["LOG_NOT_STARTED", "WAITING 2", "KILLED done"]);
   });
 
-  test("Ctrl-C kills the caller's own run, and a second one stops waiting", async () => {
-    const waiting = async (command: string, handle = "run") => {
-      const started = start(`
+  if (runsAllCases)
+    test("Ctrl-C kills the caller's own run, and a second one stops waiting", async () => {
+      const waiting = async (command: string, handle = "run") => {
+        const started = start(`
 run = client.submit(${JSON.stringify(command)}, task_kill_grace_period_seconds=60)
 next(run.follow()); run = ${handle}
 import threading; threading.Timer(0.5, print, [run.id]).start(); run.wait()`);
-      const [id] = await says(started, /^\S+-[0-9a-f]{8}$/m);
-      started.child.kill("SIGINT");
-      return { ...started, id };
-    };
-    const [own, stubborn, other] = await Promise.all([
-      waiting("echo up; sleep 600"),
-      waiting("trap '' TERM; echo up; sleep 600"),
-      waiting("echo up; sleep 600", "client.get(run.id)"),
-    ]);
-    await until(async () => (await stateOf(stubborn.id)) === "KILLING", { what: () => "a kill" });
-    stubborn.child.kill("SIGINT");
-    await Promise.all([own.ended, stubborn.ended, other.ended]);
-    const states = await Promise.all([own, stubborn, other].map(({ id }) => stateOf(id)));
-    expect(states).toEqual(["KILLED", "KILLING", "RUNNING"]);
-    expect(textOf(own)).toMatch(/press Ctrl-C again.*KeyboardInterrupt$/s);
-    expect(stubborn.err.filter((line) => line === "KeyboardInterrupt")).toHaveLength(2);
-  });
+        const [id] = await says(started, /^\S+-[0-9a-f]{8}$/m);
+        started.child.kill("SIGINT");
+        return { ...started, id };
+      };
+      const [own, stubborn, other] = await Promise.all([
+        waiting("echo up; sleep 600"),
+        waiting("trap '' TERM; echo up; sleep 600"),
+        waiting("echo up; sleep 600", "client.get(run.id)"),
+      ]);
+      await until(async () => (await stateOf(stubborn.id)) === "KILLING", { what: () => "a kill" });
+      stubborn.child.kill("SIGINT");
+      await Promise.all([own.ended, stubborn.ended, other.ended]);
+      const states = await Promise.all([own, stubborn, other].map(({ id }) => stateOf(id)));
+      expect(states).toEqual(["KILLED", "KILLING", "RUNNING"]);
+      expect(textOf(own)).toMatch(/press Ctrl-C again.*KeyboardInterrupt$/s);
+      expect(stubborn.err.filter((line) => line === "KeyboardInterrupt")).toHaveLength(2);
+    });
 
-  test("waiting and following continue through a restart of the control plane", async () => {
-    const flag = join(home, "restarted");
-    const started = start(`
+  if (runsAllCases)
+    test("waiting and following continue through a restart of the control plane", async () => {
+      const flag = join(home, "restarted");
+      const started = start(`
 import threading
 run = client.submit("echo one; until [ -e ${flag} ]; do sleep 0.1; done; echo two")
 threading.Thread(target=lambda: [print(line, end="") for line in run.follow()]).start()
 assert run.wait().exit_code == 0`);
-    await says(started, /one/);
-    await killAndAwaitRestart(cluster, "control-plane");
-    writeFileSync(flag, "");
-    expect((await succeed(started)).out).toEqual(["one", "two"]);
-  });
+      await says(started, /one/);
+      await killAndAwaitRestart(cluster, "control-plane");
+      writeFileSync(flag, "");
+      expect((await succeed(started)).out).toEqual(["one", "two"]);
+    });
 });

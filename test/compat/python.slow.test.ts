@@ -15,6 +15,7 @@ import {
   type TestProcess,
   textOf,
 } from "../e2e/harness.ts";
+import { sample } from "../support/repetitions.ts";
 import { requirement } from "../support/require.ts";
 import { GUIDE, PACKAGE, startPuppet } from "./python/programs.ts";
 
@@ -125,7 +126,7 @@ describe.skipIf(needs.missing)(needs.title("the Python package"), () => {
     expect((await puppet.state("TASK_KILLED")).task_id.value).toBe("waits");
   });
 
-  test.each(["AUTOMATIC", "EXPLICIT"])(
+  test.each(sample(1, ["AUTOMATIC", "EXPLICIT"]))(
     "an operation's update is acknowledged: %s",
     async (mode) => {
       const framework = { role: "web", principal: "old" };

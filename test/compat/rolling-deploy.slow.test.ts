@@ -10,6 +10,7 @@ import { bundleIntoCache } from "../../agent/dev/bundle.mjs";
 import { workerSettings } from "../../agent/dev/control-plane.ts";
 import { startBatch } from "../e2e/batch.ts";
 import { endEverything, newFolder, startAgent } from "../e2e/harness.ts";
+import { sample } from "../support/repetitions.ts";
 import { stored } from "./release-files.ts";
 
 let miniflare: Miniflare | undefined;
@@ -71,18 +72,9 @@ async function serve(scripts: { edge: string; object: string }): Promise<string>
   return (await miniflare.unsafeGetDirectURL("edge")).href.replace(/\/$/, "");
 }
 
-test.each([
-  ["edge", "570e928"],
-  ["object", "570e928"],
-  ["edge", "ab29c742"],
-  ["object", "ab29c742"],
-  ["edge", "88ec2754"],
-  ["object", "88ec2754"],
-  ["edge", "4753b7ef"],
-  ["object", "4753b7ef"],
-  ["edge", "e7e98ed1"],
-  ["object", "e7e98ed1"],
-] as const)(
+const RELEASES = sample(2, Object.keys(BUNDLES));
+
+test.each(RELEASES.flatMap((release) => ["edge", "object"].map((newer) => [newer, release])))(
   "while only the %s is newer than %s, frameworks, agents and operators are served",
   async (newer, release) => {
     const released = stored(BUNDLES[release]).toString();

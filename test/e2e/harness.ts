@@ -13,6 +13,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import type { ProcessList } from "../../agent/dev/data-folder.ts";
+import { keepClusterLogs, keepLog } from "../support/evidence.ts";
 import { findProcesses, killProcesses, type RunningProcess } from "../support/processes.ts";
 
 export const ROOT = fileURLToPath(new URL("../..", import.meta.url));
@@ -21,6 +22,7 @@ const [MARK_NAME = "", MARK_VALUE = ""] = MARK.split("=");
 /** Keeps commands away from the logins of the user who runs the tests. */
 const XDG_CONFIG_HOME = join(tmpdir(), `rimrock-test-${MARK_VALUE}`);
 const folders: string[] = [];
+const logCopiers: (() => void)[] = [];
 const cleanups: (() => Promise<unknown>)[] = [];
 
 export interface TestProcess {
@@ -58,6 +60,7 @@ export function startProcess(
   // After `close` every line has been read.
   const ended = once(child, "close").then(([code, signal]) => signal ?? code);
   if (child.pid === undefined) throw new Error(`${command} cannot be started`);
+  keepLog([command, ...args].join(" ").slice(0, 500), () => [...out, ...err].join("\n"));
   return { child, pid: child.pid, out, err, ended };
 }
 
@@ -111,6 +114,7 @@ export interface ClusterSettings {
 /** `rimrock start`; resolves when its agents have joined. */
 export async function startCluster(settings: ClusterSettings = {}): Promise<TestCluster> {
   const { agents = 1, dataDir = newFolder(), port = 0, args = [], env, root } = settings;
+  logCopiers.push(keepClusterLogs(dataDir));
   const started = rimrock(
     ["start", ...["--data", dataDir, "--port", String(port), "--agents", String(agents)], ...args],
     { env, root },
@@ -228,6 +232,7 @@ export function atEnd(cleanup: () => Promise<unknown>): void {
 export async function endEverything(): Promise<void> {
   const end = (): boolean => killProcesses([MARK, ...folders]) === 0;
   await until(end, { what: () => `all have ended: ${JSON.stringify(runningProcesses())}` });
+  for (const copyLogs of logCopiers.splice(0)) copyLogs();
   for (const folder of [...folders.splice(0), XDG_CONFIG_HOME])
     rmSync(folder, { recursive: true, force: true });
   await Promise.all(cleanups.splice(0).map((cleanup) => cleanup()));

@@ -10,6 +10,7 @@ import { inject } from "vitest";
 import { adminTokenPath } from "../../agent/dev/root-secret.ts";
 import type { ClusterAddress } from "../../agent/testing/cluster-process.ts";
 import { Operator } from "../../worker/sdk/operator.ts";
+import { keepClusterLogs } from "../support/evidence.ts";
 import { atEnd, newFolder, says, startAgent, type TestProcess } from "./harness.ts";
 
 export interface ClusterWithAgent {
@@ -24,6 +25,7 @@ export async function createCluster(): Promise<{ readonly url: string }> {
   const text = await response.text();
   if (!response.ok) throw new Error(`the shared control plane is not available: ${text}`);
   const { url, data }: ClusterAddress = JSON.parse(text);
+  keepClusterLogs(data);
   const token = readFileSync(adminTokenPath(data), "utf8").trim();
   const { clusters } = new Operator({ master: url, credentials: { token } });
   const name = `test-${randomUUID().slice(0, 8)}`;

@@ -1,9 +1,10 @@
 import { expect, test } from "vitest";
+import { sample } from "../support/repetitions.ts";
 import { demandsCoverage, firstSeed, sequences } from "../support/search.ts";
 import { report } from "./report.ts";
 import { fuzz } from "./run.ts";
 
-test.each(sequences(1_000))(
+test.each(sample(1, sequences(1_000)))(
   "whatever is sent, nothing breaks and nothing refused changes anything (seed $seed)",
   async ({ seed, count }) => {
     const fuzzed = await fuzz({ seed, count });

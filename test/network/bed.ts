@@ -23,6 +23,7 @@ import {
   textOf,
   until,
 } from "../e2e/harness.ts";
+import { keepClusterLogs } from "../support/evidence.ts";
 import { createSwitch, Machine, PATH } from "../workloads/machine.ts";
 
 /** The only name that the machines' resolver knows. */
@@ -61,6 +62,7 @@ export class TestBed {
   readonly #agents = new Map<Machine, TestProcess>();
   readonly #disks = new Map<Machine, string>();
   #controlPlane: TestProcess | undefined;
+  #copyLogs: (() => void) | undefined;
 
   constructor(options: BedOptions = {}) {
     this.#options = options;
@@ -100,6 +102,7 @@ export class TestBed {
   }
 
   async close(): Promise<void> {
+    this.#copyLogs?.();
     await Promise.all([this.control, ...this.nodes].map((machine) => machine.dismantle()));
     await endEverything();
   }
@@ -118,6 +121,7 @@ export class TestBed {
   async startControlPlane(): Promise<void> {
     const argv = ["rimrock", "start", "--agents", "0", "--host", "0.0.0.0", "--data", DATA];
     const env = { PATH, RIMROCK_OPEN: "no", ...this.#options.variables };
+    this.#copyLogs ??= keepClusterLogs(this.control.pathOf(DATA));
     this.#controlPlane = this.control.start(argv, env);
     await says(this.#controlPlane, /Ctrl-C/);
   }

@@ -3,6 +3,7 @@ import { copyFileSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { newFolder, textOf } from "../e2e/harness.ts";
 import { makeAuthority } from "../support/authority.ts";
+import { runsAllCases } from "../support/repetitions.ts";
 import { newerCaddy, requirement } from "../support/require.ts";
 import { TestBed } from "./bed.ts";
 import { ACME_FLAGS, askSecurely, installCaddys, startPebble } from "./pebble.ts";
@@ -78,45 +79,46 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, () => {
     );
   });
 
-  test("Caddys renew without the control plane, wherever the challenge goes, and use each other's renewal", async () => {
-    installCaddys(bed, { newerOn: newer });
-    await enable('--certificate "" --agent "" --program /run/caddy');
-    const [atOther, atNewer] = await Promise.all(
-      [other, newer].map(async ({ address }) => {
-        const exposed = await bed.control.expose(443, address);
-        return () => askSecurely(exposed, HOST, { ca: pebble.ca });
-      }),
-    );
-    const renew = async (ask) => {
-      const first = await ask();
-      return await bed.eventually("the certificate is renewed", async () => {
-        const { answer, serial } = await ask();
-        return answer === SERVED && serial !== first.serial && serial;
-      });
-    };
-    const untilCopied = (serial) =>
-      bed.eventually("the certificate is copied", async () =>
-        (
-          await other.sh(
-            `find ${AGENT}/volumes -name '*.crt' -exec openssl x509 -noout -serial -in {} ';'`,
-          )
-        ).includes(serial),
+  if (runsAllCases)
+    test("Caddys renew without the control plane, wherever the challenge goes, and use each other's renewal", async () => {
+      installCaddys(bed, { newerOn: newer });
+      await enable('--certificate "" --agent "" --program /run/caddy');
+      const [atOther, atNewer] = await Promise.all(
+        [other, newer].map(async ({ address }) => {
+          const exposed = await bed.control.expose(443, address);
+          return () => askSecurely(exposed, HOST, { ca: pebble.ca });
+        }),
       );
-    await pebble.validateAt(newer);
-    // The other machine now has a certificate in memory, which the next one must replace.
-    await untilCopied(await renew(get));
-    await atOther();
-    await bed.setUplink("down");
-    const serial = await renew(get);
-    const issued = pebble.issued();
-    await untilCopied(serial);
-    await bed.eventually("the copy is served", async () => (await atOther()).serial === serial);
-    expect(pebble.issued()).toBe(issued);
-    // It renews such a short certificate at every request, so its orders cannot be counted.
-    await pebble.validateAt(node);
-    await renew(atNewer);
-    await bed.setUplink("up");
-  });
+      const renew = async (ask) => {
+        const first = await ask();
+        return await bed.eventually("the certificate is renewed", async () => {
+          const { answer, serial } = await ask();
+          return answer === SERVED && serial !== first.serial && serial;
+        });
+      };
+      const untilCopied = (serial) =>
+        bed.eventually("the certificate is copied", async () =>
+          (
+            await other.sh(
+              `find ${AGENT}/volumes -name '*.crt' -exec openssl x509 -noout -serial -in {} ';'`,
+            )
+          ).includes(serial),
+        );
+      await pebble.validateAt(newer);
+      // The other machine now has a certificate in memory, which the next one must replace.
+      await untilCopied(await renew(get));
+      await atOther();
+      await bed.setUplink("down");
+      const serial = await renew(get);
+      const issued = pebble.issued();
+      await untilCopied(serial);
+      await bed.eventually("the copy is served", async () => (await atOther()).serial === serial);
+      expect(pebble.issued()).toBe(issued);
+      // It renews such a short certificate at every request, so its orders cannot be counted.
+      await pebble.validateAt(node);
+      await renew(atNewer);
+      await bed.setUplink("up");
+    });
 
   test("the generated Caddyfile serves HTTPS by itself", async () => {
     await bed.sh("rimrock ingress disable");

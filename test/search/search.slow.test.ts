@@ -101,7 +101,7 @@ test("the deadline ends the search, and the seed decides which files it reaches"
 });
 
 test("a search that only skips is not a success", async () => {
-  const run = search({ a: `test.skip("a", () => {}); test("b", ({ skip }) => skip());` });
+  const run = search({ a: `test.skipIf(true)("a", () => {}); test("b", ({ skip }) => skip());` });
   expect(await run.ended).toBe(1);
   expect(textOf(run)).toContain("skipped:\n  test/a.test.ts");
 });

@@ -1,5 +1,4 @@
 /** A vitest project whose tests run in workerd. This file itself runs in Node. */
-import { cloudflareTest } from "@cloudflare/vitest-pool-workers";
 import type { ViteUserConfig } from "vitest/config";
 import { dropExpectedOutput } from "./expected-output.ts";
 
@@ -8,9 +7,10 @@ dropExpectedOutput();
 // wrangler.toml makes the cluster look hosted; these tests check the timing that Mesos has.
 const bindings = { RIMROCK_MIN_FAILOVER_TIMEOUT: "none", RIMROCK_MAX_OFFER_BACKOFF: "none" };
 
-export const inWorkerd = (options: ViteUserConfig["test"]): ViteUserConfig => ({
+/** Importing the pool takes seconds, so call this only if the project can run. */
+export const inWorkerd = async (options: ViteUserConfig["test"]): Promise<ViteUserConfig> => ({
   plugins: [
-    cloudflareTest({
+    (await import("@cloudflare/vitest-pool-workers")).cloudflareTest({
       main: "./worker/index.ts",
       wrangler: { configPath: "./wrangler.toml" },
       miniflare: { cf: false, bindings },

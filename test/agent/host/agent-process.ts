@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { bundleIntoCache } from "../../../agent/dev/bundle.mjs";
+import { keepLog } from "../../support/evidence.ts";
 import { killProcesses } from "../../support/processes.ts";
 
 const made: string[] = [];
@@ -45,6 +46,8 @@ export async function startAgent(
   const node = [process.execPath, ...nodeArguments, await agentBundle(), ...args];
   const [program = "", ...words] = [...through, ...node];
   const child = spawn(program, words, {
+    // Linux shares the CPUs between sessions, and all of vitest's workers are in one.
+    detached: true,
     stdio: ["pipe", "pipe", "pipe"],
     env: { ...process.env, ...env },
   });
@@ -56,6 +59,7 @@ export async function startAgent(
     child.once("close", (code, signal) => resolve([code, signal])),
   );
   const agent: AgentProcess = { child, log: () => text, ended };
+  keepLog(`rimrock-agent ${args.join(" ")}`, agent.log);
   started.push(agent);
   return agent;
 }

@@ -7,6 +7,7 @@ import { REMOVED_BY_MASTER } from "../../../agent/host/exit-codes.ts";
 import { UNROTATED_TYPE } from "../../../worker/protocol/task-output.ts";
 import { decodeJson } from "../../../worker/protocol/wire/json.ts";
 import { decodeProtobuf } from "../../../worker/protocol/wire/protobuf.ts";
+import { runsAllCases } from "../../support/repetitions.ts";
 import {
   beforeStart,
   endMasters,
@@ -322,35 +323,36 @@ describe("the end of the process", () => {
     },
   );
 
-  test("an agent killed again and again while 20 tasks come and go loses none and runs none twice", async () => {
-    const { master, agent, workDirectory, args } = await joined();
-    const file = join(workDirectory, "ran");
-    let current = agent;
-    for (let at = 0; at < 20; at++) {
-      master.run(`t${at}`, `echo t${at} >> ${file}; sleep 0.${at % 5}; exit ${at}`);
-      if (at % 4 !== 3) continue;
-      await sleep(15 * at);
-      current.child.kill("SIGKILL");
-      await current.ended;
-      current = await startAgent(args);
-    }
-    for (let at = 0; at < 20; at++) {
-      const status = await master.until(`t${at} ends`, () =>
-        master.updates
-          .map((update) => update.status)
-          .find(
-            ({ task_id, state }) =>
-              task_id.value === `t${at}` && /FINISHED|FAILED|LOST/.test(state),
-          ),
-      );
-      // A launch that the crash prevented is reported as never launched; every other task has its
-      // own exit code.
-      if (status.reason === "REASON_AGENT_RESTARTED") continue;
-      expect(status.message).toBe(`Command exited with status ${at}`);
-    }
-    const ran = readFileSync(file, "utf8").trim().split("\n");
-    expect(new Set(ran).size).toBe(ran.length);
-  });
+  if (runsAllCases)
+    test("an agent killed again and again while 20 tasks come and go loses none and runs none twice", async () => {
+      const { master, agent, workDirectory, args } = await joined();
+      const file = join(workDirectory, "ran");
+      let current = agent;
+      for (let at = 0; at < 20; at++) {
+        master.run(`t${at}`, `echo t${at} >> ${file}; sleep 0.${at % 5}; exit ${at}`);
+        if (at % 4 !== 3) continue;
+        await sleep(15 * at);
+        current.child.kill("SIGKILL");
+        await current.ended;
+        current = await startAgent(args);
+      }
+      for (let at = 0; at < 20; at++) {
+        const status = await master.until(`t${at} ends`, () =>
+          master.updates
+            .map((update) => update.status)
+            .find(
+              ({ task_id, state }) =>
+                task_id.value === `t${at}` && /FINISHED|FAILED|LOST/.test(state),
+            ),
+        );
+        // A launch that the crash prevented is reported as never launched; every other task has its
+        // own exit code.
+        if (status.reason === "REASON_AGENT_RESTARTED") continue;
+        expect(status.message).toBe(`Command exited with status ${at}`);
+      }
+      const ran = readFileSync(file, "utf8").trim().split("\n");
+      expect(new Set(ran).size).toBe(ran.length);
+    });
 
   test("with --die-with-parent nothing outlives a parent that is killed, not even by its broken log", async () => {
     const { master, args, bundle, workDirectory } = await beforeStart();
@@ -368,18 +370,19 @@ describe("the end of the process", () => {
     await master.state("t1", "TASK_FAILED");
   });
 
-  test("with --die-with-parent an agent that stalls still kills its tasks", async () => {
-    const { master, args, workDirectory } = await beforeStart("--die-with-parent");
-    const stall = "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1500)";
-    const preload = `data:text/javascript,process.stdin.once("end", () => setImmediate(() => ${stall}))`;
-    const agent = await startAgent(args, { nodeArguments: ["--import", preload] });
-    const file = join(workDirectory, "pid");
-    master.run("t1", waiting(file));
-    const pid = await pidIn(master, file);
-    agent.child.stdin?.end();
-    expect(await agent.ended).toEqual([0, null]);
-    expect(isAlive(pid)).toBe(false);
-  });
+  if (runsAllCases)
+    test("with --die-with-parent an agent that stalls still kills its tasks", async () => {
+      const { master, args, workDirectory } = await beforeStart("--die-with-parent");
+      const stall = "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1500)";
+      const preload = `data:text/javascript,process.stdin.once("end", () => setImmediate(() => ${stall}))`;
+      const agent = await startAgent(args, { nodeArguments: ["--import", preload] });
+      const file = join(workDirectory, "pid");
+      master.run("t1", waiting(file));
+      const pid = await pidIn(master, file);
+      agent.child.stdin?.end();
+      expect(await agent.ended).toEqual([0, null]);
+      expect(isAlive(pid)).toBe(false);
+    });
 
   test("with --die-with-parent everything ends with the parent, and the next start reports it", async () => {
     const { master, agent, workDirectory, args } = await joined("--die-with-parent");

@@ -5,6 +5,7 @@ import { consumptionOf } from "../../../worker/core/facts/role.ts";
 import { keptFor } from "../../../worker/core/facts/task.ts";
 import { movesLevels } from "../../../worker/durable/records/usage/levels.ts";
 import { builtInPrincipal } from "../../../worker/protocol/built-in-principal.ts";
+import { sample } from "../../support/repetitions.ts";
 import { cpusIn, Market } from "./market.ts";
 
 const claims = [{ id: "c", role: "web", resources: { cpus: 2 } }];
@@ -70,10 +71,12 @@ test("no more is kept than is asked for, nor more than the tasks had", () => {
   expect([keptCpus(market), offeredCpus(market, "batch")]).toEqual([0.5, 1.5]);
 });
 
-test.each([
-  ["a connected framework", "24h", () => {}],
-  ["a disconnected framework", "15min", (market: Market) => market.say("close web")],
-])("%s keeps resources for %s at most", (_, bound, act) => {
+test.each(
+  sample(1, [
+    ["a disconnected framework", "15min", (market: Market) => market.say("close web")],
+    ["a connected framework", "24h", () => {}],
+  ]),
+)("%s keeps resources for %s at most", (_, bound, act) => {
   const market = full();
   crash(market);
   market.request("web", { keep });

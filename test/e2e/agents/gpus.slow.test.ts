@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { busyboxLayer } from "../../agent/containerizer/images/image-lab.ts";
 import { type Driver, type FakeGpu, GpuMachine } from "../../support/gpu-machine.ts";
 import { startImageRegistry } from "../../support/image-registry.ts";
+import { runsAllCases, sample } from "../../support/repetitions.ts";
 import { requirement } from "../../support/require.ts";
 import { unfolded } from "../../support/status.ts";
 import {
@@ -213,38 +214,41 @@ describe.skipIf(cgroups.missing).concurrent(cgroups.title("machines with GPUs"),
     },
   );
 
-  test.for(["socket", "poll"])("logs and exec outlast a GPU's failure, by %s", async (link) => {
-    const it = await machineOf(link, 2, "--containerizer", "process", "--link", link);
-    it.start();
-    await it.offers(2);
-    const news = join(it.machine.folder, "news");
-    writeFileSync(news, "start\n");
-    await post("/runs", { ...SMALL, command: `exec tail -f ${news}`, gpus: 1, gpuModel: link });
-    await it.holders(1);
-    const [{ id }] = await it.tasks("TASK_RUNNING");
-    const program = [join(ROOT, "agent/bin/rimrock.mjs"), "exec", "-i", id, "--", "cat"];
-    const env = { RIMROCK_MASTER: cluster.url };
-    const exec = startProcess(process.execPath, program, { env, stdio: "pipe" });
-    const logs = rimrock(["logs", "--follow", id], { env });
-    const passes = async (line: string) => {
-      appendFileSync(news, `${line}\n`);
-      exec.child.stdin?.write(`${line}\n`);
-      await until(async () => [exec, logs].every(({ out }) => out.includes(line)), {
-        what: () => `both print ${line}:\n${textOf(exec)}\n${textOf(logs)}`,
-        withinMs: 60_000,
-        unless: () => exec.child.exitCode !== null,
-      });
-    };
-    await passes("healthy");
-    it.set({ [`GPU-${link}-1`]: "reset" });
-    await it.offers(1);
-    await passes("withdrawn");
-    it.set({});
-    await it.offers(2);
-    await passes("returned");
-    exec.child.stdin?.end();
-    expect([await exec.ended, exec.err, logs.err]).toEqual([0, [], []]);
-  });
+  test.for(sample(1, ["socket", "poll"]))(
+    "logs and exec outlast a GPU's failure, by %s",
+    async (link) => {
+      const it = await machineOf(link, 2, "--containerizer", "process", "--link", link);
+      it.start();
+      await it.offers(2);
+      const news = join(it.machine.folder, "news");
+      writeFileSync(news, "start\n");
+      await post("/runs", { ...SMALL, command: `exec tail -f ${news}`, gpus: 1, gpuModel: link });
+      await it.holders(1);
+      const [{ id }] = await it.tasks("TASK_RUNNING");
+      const program = [join(ROOT, "agent/bin/rimrock.mjs"), "exec", "-i", id, "--", "cat"];
+      const env = { RIMROCK_MASTER: cluster.url };
+      const exec = startProcess(process.execPath, program, { env, stdio: "pipe" });
+      const logs = rimrock(["logs", "--follow", id], { env });
+      const passes = async (line: string) => {
+        appendFileSync(news, `${line}\n`);
+        exec.child.stdin?.write(`${line}\n`);
+        await until(async () => [exec, logs].every(({ out }) => out.includes(line)), {
+          what: () => `both print ${line}:\n${textOf(exec)}\n${textOf(logs)}`,
+          withinMs: 60_000,
+          unless: () => exec.child.exitCode !== null,
+        });
+      };
+      await passes("healthy");
+      it.set({ [`GPU-${link}-1`]: "reset" });
+      await it.offers(1);
+      await passes("withdrawn");
+      it.set({});
+      await it.offers(2);
+      await passes("returned");
+      exec.child.stdin?.end();
+      expect([await exec.ended, exec.err, logs.err]).toEqual([0, [], []]);
+    },
+  );
 
   test("an image waits for the spec after a boot, and never lacks the driver silently", async (t) => {
     const registry = await startImageRegistry();
@@ -322,21 +326,22 @@ describe.skipIf(cgroups.missing).concurrent(cgroups.title("machines with GPUs"),
     expect((await get("/v2/apps/beta")).app.lastTaskFailure).toBeUndefined();
   });
 
-  test("a service with a volume waits for its GPU, and starts again when that returns", async () => {
-    const it = await machineOf("sigma", 1, "--containerizer", "process");
-    it.start();
-    await it.offers(1);
-    const volumes = [{ containerPath: "data", mode: "RW", persistent: { size: 1 } }];
-    const cmd = "echo start >>data/log; wc -l <data/log; exec sleep 1000";
-    const service = { ...SMALL, id: "/sigma", cmd, gpus: 1, gpuModel: "sigma" };
-    await post("/v2/apps", { ...service, container: { type: "MESOS", volumes } });
-    expect(await it.holders(1)).toHaveProperty("1");
-    it.set({ "GPU-sigma-0": "reset" });
-    await it.offers(0);
-    it.set({});
-    await it.offers(1);
-    expect(await it.holders(1, "1")).toHaveProperty("2");
-  });
+  if (runsAllCases)
+    test("a service with a volume waits for its GPU, and starts again when that returns", async () => {
+      const it = await machineOf("sigma", 1, "--containerizer", "process");
+      it.start();
+      await it.offers(1);
+      const volumes = [{ containerPath: "data", mode: "RW", persistent: { size: 1 } }];
+      const cmd = "echo start >>data/log; wc -l <data/log; exec sleep 1000";
+      const service = { ...SMALL, id: "/sigma", cmd, gpus: 1, gpuModel: "sigma" };
+      await post("/v2/apps", { ...service, container: { type: "MESOS", volumes } });
+      expect(await it.holders(1)).toHaveProperty("1");
+      it.set({ "GPU-sigma-0": "reset" });
+      await it.offers(0);
+      it.set({});
+      await it.offers(1);
+      expect(await it.holders(1, "1")).toHaveProperty("2");
+    });
 
   test("a job without retries starts again on another GPU", async () => {
     const it = await machineOf("kappa", 2, "--containerizer", "cgroups");
@@ -351,34 +356,35 @@ describe.skipIf(cgroups.missing).concurrent(cgroups.title("machines with GPUs"),
     expect(await it.holders(1, "GPU-kappa-0")).toHaveProperty("GPU-kappa-1");
   });
 
-  test("a driver that fails at the start or later stops no task; use is measured", async () => {
-    const it = await machineOf("gamma", 1, "--containerizer", "cgroups");
-    it.set({}, "unloaded");
-    it.start();
-    await eventually(async () =>
-      expect(await status()).toMatch(/gamma has withdrawn GPUs: nvidia-smi/),
-    );
-    it.set({});
-    await it.offers(1);
-    await post("/runs", { ...SMALL, command: HOLD, gpus: 1, gpuModel: "gamma", role: "gamma" });
-    const held = await it.holders(1);
-    await eventually(async () => {
-      // While someone looks at its tasks, an agent sends its samples without a delay of minutes.
-      expect((await get(`/series/tasks?agent=${(await it.record()).id}`)).count).toBe(1);
-      expect((await it.record()).measured?.gpus).toBeCloseTo(0.5, 1);
-      expect((await get("/history/usage?role=gamma")).total.used.gpus).toBeGreaterThan(0);
-    });
-    expect(await (await fetch(`http://127.0.0.1:${it.port}/metrics`)).text()).toMatch(
-      /^rimrock_gpu_utilization_ratio\{.*uuid="GPU-gamma-0",model="gamma"\} 0.5$/m,
-    );
+  if (runsAllCases)
+    test("a driver that fails at the start or later stops no task; use is measured", async () => {
+      const it = await machineOf("gamma", 1, "--containerizer", "cgroups");
+      it.set({}, "unloaded");
+      it.start();
+      await eventually(async () =>
+        expect(await status()).toMatch(/gamma has withdrawn GPUs: nvidia-smi/),
+      );
+      it.set({});
+      await it.offers(1);
+      await post("/runs", { ...SMALL, command: HOLD, gpus: 1, gpuModel: "gamma", role: "gamma" });
+      const held = await it.holders(1);
+      await eventually(async () => {
+        // While someone looks at its tasks, an agent sends its samples without a delay of minutes.
+        expect((await get(`/series/tasks?agent=${(await it.record()).id}`)).count).toBe(1);
+        expect((await it.record()).measured?.gpus).toBeCloseTo(0.5, 1);
+        expect((await get("/history/usage?role=gamma")).total.used.gpus).toBeGreaterThan(0);
+      });
+      expect(await (await fetch(`http://127.0.0.1:${it.port}/metrics`)).text()).toMatch(
+        /^rimrock_gpu_utilization_ratio\{.*uuid="GPU-gamma-0",model="gamma"\} 0.5$/m,
+      );
 
-    it.set({}, "unloaded");
-    await it.offers(0);
-    expect(await status()).toContain("GPU-gamma-0: nvidia-smi failed");
-    it.set({});
-    await it.offers(1);
-    expect(await it.holders(1)).toEqual(held);
-  });
+      it.set({}, "unloaded");
+      await it.offers(0);
+      expect(await status()).toContain("GPU-gamma-0: nvidia-smi failed");
+      it.set({});
+      await it.offers(1);
+      expect(await it.holders(1)).toEqual(held);
+    });
 
   test("tasks get their devices through CDI specs, and `check` tries them", async () => {
     const devices = ["--devices", "example.com/fuse:2"];

@@ -13,6 +13,7 @@ import { checkDeployment } from "../../../agent/deploy/check.ts";
 import { openTransport } from "../../../agent/http-client/transport.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
 import { PASSWORD, Postgres } from "../../support/postgres.ts";
+import { runsAllCases } from "../../support/repetitions.ts";
 import { requirement } from "../../support/require.ts";
 import { PASS, says, startDeployment } from "../closed-deployment.ts";
 import {
@@ -105,70 +106,73 @@ test("a local cluster passes at two addresses, with two checks at once", async (
   expect(await clusterNames(plain.url)).toEqual(["default"]);
 });
 
-test("each fault of a proxy shows in its own line", async () => {
-  const behind = async (faults: Faults, checks: Partial<Table>, waits?: Partial<Waits>) =>
-    othersIn(await run(await startFaultyProxy(plain.url, faults), checks, waits));
-  const zone = { bans: /^Python/, hasFirewall: true, refusesSockets: true } as const;
-  const atEachAddress = table.quick
-    .flatMap((stage) => stage.atEachAddress ?? [])
-    .filter(({ name }) => name !== "own address");
-  const quick = [{ atEachAddress }, { once: [platform.frameResetCheck] }];
-  expect(await behind({ ...zone, changes: /\/ui\/$/ }, { quick })).toEqual({
-    "Python client": like(/^warning: .*HTTP 403: .*error 1010/),
-    firewall: like(/^failed: .*firewall blocked/),
-    assets: "warning: changed on the way: /ui/",
-    WebSocket: like(/^warning: it did not open: .*400/),
-    "depth after frame": "skipped: no WebSocket could be opened",
+if (runsAllCases)
+  test("each fault of a proxy shows in its own line", async () => {
+    const behind = async (faults: Faults, checks: Partial<Table>, waits?: Partial<Waits>) =>
+      othersIn(await run(await startFaultyProxy(plain.url, faults), checks, waits));
+    const zone = { bans: /^Python/, hasFirewall: true, refusesSockets: true } as const;
+    const atEachAddress = table.quick
+      .flatMap((stage) => stage.atEachAddress ?? [])
+      .filter(({ name }) => name !== "own address");
+    const quick = [{ atEachAddress }, { once: [platform.frameResetCheck] }];
+    expect(await behind({ ...zone, changes: /\/ui\/$/ }, { quick })).toEqual({
+      "Python client": like(/^warning: .*HTTP 403: .*error 1010/),
+      firewall: like(/^failed: .*firewall blocked/),
+      assets: "warning: changed on the way: /ui/",
+      WebSocket: like(/^warning: it did not open: .*400/),
+      "depth after frame": "skipped: no WebSocket could be opened",
+    });
+    const broken = { bans: /^Java/, changes: /\.mjs$/, echoes: /\/version$|\/runs\?/ };
+    expect(await behind(broken, { quick: [{ atEachAddress }] })).toEqual({
+      version: "failed: HTTP 502 from something in front of Rimrock",
+      "Java client": like(/^warning: .*error 1010/),
+      assets: "failed: changed on the way: /agent/rimrock-agent.mjs",
+      launch: like(/^failed: .*HTTP 502/),
+    });
+    expect(await behind({ bans: /^rimrock/ }, { quick })).toEqual({
+      "scratch cluster": like(/^failed: .*error 1010/),
+    });
+    const streams = { quick: [{ once: [address.firstEventCheck, address.streamedBodyCheck] }] };
+    const buffering = { buffersBodies: true, buffersResponses: true } as const;
+    expect(await behind(buffering, streams, { heldMs: 500 })).toEqual({
+      "event stream": "failed: no event arrived within 500 ms",
+      "streamed body": like(/^warning: the first byte did not reach the agent/),
+    });
+    expect(await clusterNames(plain.url)).toEqual(["default"]);
   });
-  const broken = { bans: /^Java/, changes: /\.mjs$/, echoes: /\/version$|\/runs\?/ };
-  expect(await behind(broken, { quick: [{ atEachAddress }] })).toEqual({
-    version: "failed: HTTP 502 from something in front of Rimrock",
-    "Java client": like(/^warning: .*error 1010/),
-    assets: "failed: changed on the way: /agent/rimrock-agent.mjs",
-    launch: like(/^failed: .*HTTP 502/),
-  });
-  expect(await behind({ bans: /^rimrock/ }, { quick })).toEqual({
-    "scratch cluster": like(/^failed: .*error 1010/),
-  });
-  const streams = { quick: [{ once: [address.firstEventCheck, address.streamedBodyCheck] }] };
-  const buffering = { buffersBodies: true, buffersResponses: true } as const;
-  expect(await behind(buffering, streams, { heldMs: 500 })).toEqual({
-    "event stream": "failed: no event arrived within 500 ms",
-    "streamed body": like(/^warning: the first byte did not reach the agent/),
-  });
-  expect(await clusterNames(plain.url)).toEqual(["default"]);
-});
 
-test("the depth limit is measured, and so is whether events reset it", async () => {
-  const depths = inTurn(platform.depthCheck, platform.alarmResetCheck, platform.frameResetCheck);
-  onTestFinished(async () => {
-    await strictControl(strict.url, { depthLimit: 16, eventsResetDepth: true });
+if (runsAllCases)
+  test("the depth limit is measured, and so is whether events reset it", async () => {
+    const depths = inTurn(platform.depthCheck, platform.alarmResetCheck, platform.frameResetCheck);
+    onTestFinished(async () => {
+      await strictControl(strict.url, { depthLimit: 16, eventsResetDepth: true });
+    });
+    expect((await run(strict.url, depths)).map(({ measurement }) => measurement)).toEqual([
+      "a chain ends after 15 calls, and Rimrock needs 7",
+      "15 calls can follow an alarm, and 15 a request",
+      "15 calls can follow a WebSocket frame, and 15 a request",
+      "removed 1 scratch cluster",
+    ]);
+    await strictControl(strict.url, { eventsResetDepth: false });
+    expect(othersIn(await run(strict.url, depths))).toEqual({
+      "depth after alarm": like(/^failed: only \d+ calls/),
+      "depth after frame": like(/^failed: only \d+ calls/),
+    });
+    await strictControl(strict.url, { depthLimit: 7, eventsResetDepth: true });
+    expect(othersIn(await run(strict.url, inTurn(platform.depthCheck)))).toEqual({
+      "call depth": like(/^failed: a chain ends after 6 calls/),
+    });
   });
-  expect((await run(strict.url, depths)).map(({ measurement }) => measurement)).toEqual([
-    "a chain ends after 15 calls, and Rimrock needs 7",
-    "15 calls can follow an alarm, and 15 a request",
-    "15 calls can follow a WebSocket frame, and 15 a request",
-    "removed 1 scratch cluster",
-  ]);
-  await strictControl(strict.url, { eventsResetDepth: false });
-  expect(othersIn(await run(strict.url, depths))).toEqual({
-    "depth after alarm": like(/^failed: only \d+ calls/),
-    "depth after frame": like(/^failed: only \d+ calls/),
-  });
-  await strictControl(strict.url, { depthLimit: 7, eventsResetDepth: true });
-  expect(othersIn(await run(strict.url, inTurn(platform.depthCheck)))).toEqual({
-    "call depth": like(/^failed: a chain ends after 6 calls/),
-  });
-});
 
-test("an event that may make too few calls fails the check", async () => {
-  onTestFinished(async () => void (await strictControl(strict.url, { subrequestLimit: 10_000 })));
-  await strictControl(strict.url, { subrequestLimit: 120 });
-  expect(othersIn(await run(strict.url, inTurn(planCheck, callsCheck)))).toEqual({
-    plan: like(/^failed: RIMROCK_PLAN is paid, but/),
-    "calls per event": like(/^failed: an event may make 1\d\d calls, and Rimrock needs 5000$/),
+if (runsAllCases)
+  test("an event that may make too few calls fails the check", async () => {
+    onTestFinished(async () => void (await strictControl(strict.url, { subrequestLimit: 10_000 })));
+    await strictControl(strict.url, { subrequestLimit: 120 });
+    expect(othersIn(await run(strict.url, inTurn(planCheck, callsCheck)))).toEqual({
+      plan: like(/^failed: RIMROCK_PLAN is paid, but/),
+      "calls per event": like(/^failed: an event may make 1\d\d calls, and Rimrock needs 5000$/),
+    });
   });
-});
 
 test("the quick checks pass on the Free plan with strict isolation", async () => {
   const env = { RIMROCK_PLAN: "free", RIMROCK_ISOLATION: "strict" };
@@ -187,48 +191,52 @@ test("the quick checks pass on the Free plan with strict isolation", async () =>
     expect(after[limit] - before[limit]).toBeLessThan(3_000);
 });
 
-test("the long checks pass, and fail where their assumption is broken", async () => {
-  const cutting = await startFaultyProxy(plain.url, { cutsAfterMs: 1_000 });
-  const hiding = await startFaultyProxy(plain.url, { hidesHangUps: true });
-  // Creating a run takes a chain of four. Removing the cluster needs the real limit again.
-  const shallowBurst: typeof long.burstCheck = {
-    ...long.burstCheck,
-    async run(scene) {
-      await strictControl(strict.url, { depthLimit: 3 });
-      return await long.burstCheck
-        .run(scene)
-        .finally(() => strictControl(strict.url, { depthLimit: 16 }));
-    },
-  };
-  const short = { sleepMs: 20_000, alarmMs: 3_000, idleMs: 1_000, restoreGapMs: 10 };
-  const results = await Promise.all([
-    run(plain.url, { long: table.long }, short),
-    run(cutting, { long: [long.hibernationCheck, long.idleStreamCheck] }, { sleepMs: 6_000 }),
-    run(hiding, { long: [long.hangUpCheck] }, { lateMs: 1_000 }),
-    run(plain.url, { long: [long.hibernationCheck] }, { sleepMs: 0 }),
-    run(strict.url, { long: [shallowBurst] }),
-  ]);
-  expect(results.map(othersIn)).toEqual([
-    { restore: "skipped: point-in-time restore exists only on Cloudflare" },
-    {
-      hibernation: like(/^failed: the agent's idle socket closed/),
-      "idle stream": like(/^failed: a framework's stream ended/),
-    },
-    { "hang-up": like(/^failed: a framework still counts as connected/) },
-    { hibernation: like(/^warning: the relay was still in memory/) },
-    { "200 tasks": like(/^failed: 200 finished .* the platform refused \d+ call/) },
-  ]);
-  expect(await clusterNames(plain.url)).toEqual(["default"]);
-});
+if (runsAllCases)
+  test("the long checks pass, and fail where their assumption is broken", async () => {
+    const cutting = await startFaultyProxy(plain.url, { cutsAfterMs: 1_000 });
+    const hiding = await startFaultyProxy(plain.url, { hidesHangUps: true });
+    // Creating a run takes a chain of four. Removing the cluster needs the real limit again.
+    const shallowBurst: typeof long.burstCheck = {
+      ...long.burstCheck,
+      async run(scene) {
+        await strictControl(strict.url, { depthLimit: 3 });
+        return await long.burstCheck
+          .run(scene)
+          .finally(() => strictControl(strict.url, { depthLimit: 16 }));
+      },
+    };
+    const short = { sleepMs: 20_000, alarmMs: 3_000, idleMs: 1_000, restoreGapMs: 10 };
+    const results = await Promise.all([
+      run(plain.url, { long: table.long }, short),
+      run(cutting, { long: [long.hibernationCheck, long.idleStreamCheck] }, { sleepMs: 6_000 }),
+      run(hiding, { long: [long.hangUpCheck] }, { lateMs: 1_000 }),
+      run(plain.url, { long: [long.hibernationCheck] }, { sleepMs: 0 }),
+      run(strict.url, { long: [shallowBurst] }),
+    ]);
+    expect(results.map(othersIn)).toEqual([
+      { restore: "skipped: point-in-time restore exists only on Cloudflare" },
+      {
+        hibernation: like(/^failed: the agent's idle socket closed/),
+        "idle stream": like(/^failed: a framework's stream ended/),
+      },
+      { "hang-up": like(/^failed: a framework still counts as connected/) },
+      { hibernation: like(/^warning: the relay was still in memory/) },
+      { "200 tasks": like(/^failed: 200 finished .* the platform refused \d+ call/) },
+    ]);
+    expect(await clusterNames(plain.url)).toEqual(["default"]);
+  });
 
-test("checks at the same time start and delete their objects in strict mode", async () => {
-  const checks = { long: [long.hangUpCheck] };
-  const results = await Promise.all([1, 2, 3, 4].map(() => run(strict.url, checks, { lateMs: 0 })));
-  for (const lines of results)
-    expect(lines.at(-1)).toMatchObject({ check: "cleanup", result: "ok" });
-  expect(results.flatMap((lines) => othersIn(lines)["scratch cluster"] ?? [])).toEqual([]);
-  expect(await clusterNames(strict.url)).toEqual(["default"]);
-});
+if (runsAllCases)
+  test("checks at the same time start and delete their objects in strict mode", async () => {
+    const checks = { long: [long.hangUpCheck] };
+    const results = await Promise.all(
+      [1, 2, 3, 4].map(() => run(strict.url, checks, { lateMs: 0 })),
+    );
+    for (const lines of results)
+      expect(lines.at(-1)).toMatchObject({ check: "cleanup", result: "ok" });
+    expect(results.flatMap((lines) => othersIn(lines)["scratch cluster"] ?? [])).toEqual([]);
+    expect(await clusterNames(strict.url)).toEqual(["default"]);
+  });
 
 test("Ctrl-C removes the scratch cluster", async () => {
   const master = await startFaultyProxy(plain.url, { buffersResponses: true });

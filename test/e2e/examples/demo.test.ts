@@ -1,4 +1,5 @@
 import { afterEach, expect, test } from "vitest";
+import { runsAllCases } from "../../support/repetitions.ts";
 import { endEverything, rimrock, startCluster, succeed } from "../harness.ts";
 
 afterEach(endEverything);
@@ -13,10 +14,13 @@ test("the demo of tasks spreads its tasks evenly, follows one, and reports how e
   expect(out).toMatch(/^task-13-killed +TASK_KILLED /m);
 });
 
-test("on a named cluster, the plain demo runs those tasks, and --json lists their results", async () => {
-  const { url } = await startCluster();
-  const { out } = await succeed(rimrock(["demo", "--master", url, "--json"]));
-  const results = JSON.parse(out.join("\n"));
-  expect(results).toHaveLength(20);
-  expect(results).toContainEqual(expect.objectContaining({ task: "task-07-fails", exit_code: 3 }));
-});
+if (runsAllCases)
+  test("on a named cluster, the plain demo runs those tasks, and --json lists their results", async () => {
+    const { url } = await startCluster();
+    const { out } = await succeed(rimrock(["demo", "--master", url, "--json"]));
+    const results = JSON.parse(out.join("\n"));
+    expect(results).toHaveLength(20);
+    expect(results).toContainEqual(
+      expect.objectContaining({ task: "task-07-fails", exit_code: 3 }),
+    );
+  });

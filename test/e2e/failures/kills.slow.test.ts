@@ -1,6 +1,7 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
+import { runsAllCases, sample } from "../../support/repetitions.ts";
 import { requirement } from "../../support/require.ts";
 import { type Batch, startBatch } from "../batch.ts";
 import {
@@ -63,7 +64,7 @@ async function expectAllWell(batch: Batch, { begun }: Tally): Promise<void> {
   expect(begun()).toEqual(Array.from({ length: TASKS }, () => 1));
 }
 
-test.each(["control-plane", "front-door"])(
+test.each(sample(1, ["control-plane", "front-door"]))(
   "20 tasks on an agent started by hand survive kill -9 of the %s",
   async (name) => {
     const cluster = await startCluster({ agents: 0 });
@@ -106,32 +107,34 @@ test("20 tasks survive kill -9 of their agent, which finds them when it is start
   await batch.end();
 });
 
-test("20 tasks that end while their agent is dead keep their exit codes", async () => {
-  const cluster = await createCluster();
-  const workDir = newFolder();
-  const agent = startAgent(cluster.url, workDir, ["--resources", "cpus:4;mem:1024"]);
-  const tasks = tally();
-  const batch = startBatch(cluster.url, tasks.commands);
-  await batch.untilAllRun();
-  process.kill(agent.pid, "SIGKILL");
-  await agent.ended;
-  tasks.release();
-  await new Promise((resolve) => setTimeout(resolve, 500));
-  startAgent(cluster.url, workDir, ["--resources", "cpus:4;mem:1024"]);
-  await expectAllWell(batch, tasks);
-  await batch.end();
-});
+if (runsAllCases)
+  test("20 tasks that end while their agent is dead keep their exit codes", async () => {
+    const cluster = await createCluster();
+    const workDir = newFolder();
+    const agent = startAgent(cluster.url, workDir, ["--resources", "cpus:4;mem:1024"]);
+    const tasks = tally();
+    const batch = startBatch(cluster.url, tasks.commands);
+    await batch.untilAllRun();
+    process.kill(agent.pid, "SIGKILL");
+    await agent.ended;
+    tasks.release();
+    await new Promise((resolve) => setTimeout(resolve, 500));
+    startAgent(cluster.url, workDir, ["--resources", "cpus:4;mem:1024"]);
+    await expectAllWell(batch, tasks);
+    await batch.end();
+  });
 
-test("20 tasks survive kill -9 of a local agent, which the supervisor starts again", async () => {
-  const cluster = await startCluster({ agents: 1, args: ["--cpus", "4", "--mem", "1024"] });
-  const tasks = tally();
-  const batch = startBatch(cluster.url, tasks.commands);
-  await batch.untilAllRun();
-  await killAndAwaitRestart(cluster, "agent-1");
-  tasks.release();
-  await expectAllWell(batch, tasks);
-  await batch.end();
-});
+if (runsAllCases)
+  test("20 tasks survive kill -9 of a local agent, which the supervisor starts again", async () => {
+    const cluster = await startCluster({ agents: 1, args: ["--cpus", "4", "--mem", "1024"] });
+    const tasks = tally();
+    const batch = startBatch(cluster.url, tasks.commands);
+    await batch.untilAllRun();
+    await killAndAwaitRestart(cluster, "agent-1");
+    tasks.release();
+    await expectAllWell(batch, tasks);
+    await batch.end();
+  });
 
 /**
  * A running cluster with tasks; then its supervisor is killed, and started again on the same state.
@@ -171,9 +174,10 @@ test("kill -9 of the supervisor ends all tasks; the next start reports why", asy
   await expectTasksEndWithSupervisor({});
 });
 
-test("nor is anything left when an agent and then the supervisor are killed at the same moment", async () => {
-  await expectTasksEndWithSupervisor({ alsoKill: ["agent-1"] });
-});
+if (runsAllCases)
+  test("nor is anything left when an agent and then the supervisor are killed at the same moment", async () => {
+    await expectTasksEndWithSupervisor({ alsoKill: ["agent-1"] });
+  });
 
 const cgroups = requirement("cgroups");
 

@@ -16,6 +16,7 @@ import { join } from "node:path";
 import { parseEnv } from "node:util";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import { makeAuthority } from "../../support/authority.ts";
+import { runsAllCases, sample } from "../../support/repetitions.ts";
 import { requirement } from "../../support/require.ts";
 import { says } from "../closed-deployment.ts";
 import {
@@ -136,102 +137,109 @@ async function startIssuer(): Promise<string> {
 }
 
 describe.skipIf(tools.missing)(tools.title("the self-hosting guide"), () => {
-  test.each(["caddy", "nginx"] as const)("serves agents and users behind %s", async (name) => {
-    const server = await newServer(name);
-    const { url, curl, cli, asAdmin } = server;
-    await server.start();
-    const proxy = await server.startProxy();
-    expect(await output(curl("/state", "-i"))).toMatch(/^HTTP\S+ 401/);
-    expect(await output(curl("/agent/install"))).toContain(`control_plane='${url}'`);
-    const agent = await server.join();
-    expect(await cli("run -- echo through the proxy")).toContain("through the proxy");
-    expect(textOf(agent)).not.toContain("cannot open a WebSocket");
+  test.each(sample(1, ["caddy", "nginx"] as const))(
+    "serves agents and users behind %s",
+    async (name) => {
+      const server = await newServer(name);
+      const { url, curl, cli, asAdmin } = server;
+      await server.start();
+      const proxy = await server.startProxy();
+      expect(await output(curl("/state", "-i"))).toMatch(/^HTTP\S+ 401/);
+      expect(await output(curl("/agent/install"))).toContain(`control_plane='${url}'`);
+      const agent = await server.join();
+      expect(await cli("run -- echo through the proxy")).toContain("through the proxy");
+      expect(textOf(agent)).not.toContain("cannot open a WebSocket");
 
-    // Larger than nginx's default limit.
-    const weights = '[{"role":"a","weight":2}]'.padEnd(2_000_000);
-    const forged = "-H 'X-Forwarded-For: 192.0.2.1' -H 'CF-Connecting-IP: 192.0.2.1'";
-    const body = `-X PUT --json @${server.write("weights", weights)}`;
-    await succeed(curl("/weights", `-f ${asAdmin()} ${forged} ${body}`));
-    const [entry] = JSON.parse(await cli("audit --limit 1 --json"));
-    expect(entry).toMatchObject({ source: CLIENT });
+      // Larger than nginx's default limit.
+      const weights = '[{"role":"a","weight":2}]'.padEnd(2_000_000);
+      const forged = "-H 'X-Forwarded-For: 192.0.2.1' -H 'CF-Connecting-IP: 192.0.2.1'";
+      const body = `-X PUT --json @${server.write("weights", weights)}`;
+      await succeed(curl("/weights", `-f ${asAdmin()} ${forged} ${body}`));
+      const [entry] = JSON.parse(await cli("audit --limit 1 --json"));
+      expect(entry).toMatchObject({ source: CLIENT });
 
-    const page = `-A Mozilla/5.0 -H 'Origin: ${url}' -H 'Sec-Fetch-Site: same-origin'`;
-    const jar = join(server.root, "cookies");
-    const session = curl("/session", `-fi -X POST -c ${jar} ${page} ${asAdmin()}`);
-    expect(await output(session)).toMatch(/set-cookie: __Host-.*Secure/i);
-    expect(await output(curl("/whoami", `-f -b ${jar} ${page}`))).toContain('"admin"');
-    const byName = "curl -fsS -A Mozilla/5.0 -H 'Host: rimrock.example.com'";
-    await succeed(server.run(`${byName} http://127.0.0.1:${server.port}/ui/`));
-    const rule = "--claim sub=a --kind viewer --principal a";
-    await cli(`issuer set idp --issuer ${await startIssuer()} --audience ui --browser ${rule}`);
-    expect(await output(curl("/session/begin?issuer=idp", `-i ${page}`))).toContain(
-      `redirect_uri=${encodeURIComponent(`${url}/session/callback`)}`,
-    );
+      const page = `-A Mozilla/5.0 -H 'Origin: ${url}' -H 'Sec-Fetch-Site: same-origin'`;
+      const jar = join(server.root, "cookies");
+      const session = curl("/session", `-fi -X POST -c ${jar} ${page} ${asAdmin()}`);
+      expect(await output(session)).toMatch(/set-cookie: __Host-.*Secure/i);
+      expect(await output(curl("/whoami", `-f -b ${jar} ${page}`))).toContain('"admin"');
+      const byName = "curl -fsS -A Mozilla/5.0 -H 'Host: rimrock.example.com'";
+      await succeed(server.run(`${byName} http://127.0.0.1:${server.port}/ui/`));
+      const rule = "--claim sub=a --kind viewer --principal a";
+      await cli(`issuer set idp --issuer ${await startIssuer()} --audience ui --browser ${rule}`);
+      expect(await output(curl("/session/begin?issuer=idp", `-i ${page}`))).toContain(
+        `redirect_uri=${encodeURIComponent(`${url}/session/callback`)}`,
+      );
 
-    const subscribe = { framework_info: { user: "", name: "streamed" } };
-    const call = `--json '${JSON.stringify({ type: "SUBSCRIBE", subscribe })}'`;
-    const stream = curl("/api/v1/scheduler", `-N ${asAdmin()} ${call}`);
-    await says(stream, /SUBSCRIBED/);
-    await kill(proxy);
-    await server.startProxy();
-    const frameworks = async () => JSON.parse(await output(curl("/frameworks", asAdmin())));
-    await expect
-      .poll(async () => (await frameworks()).frameworks, { timeout: 45_000 })
-      .toContainEqual(expect.objectContaining({ name: "streamed", connected: false }));
-  });
+      const subscribe = { framework_info: { user: "", name: "streamed" } };
+      const call = `--json '${JSON.stringify({ type: "SUBSCRIBE", subscribe })}'`;
+      const stream = curl("/api/v1/scheduler", `-N ${asAdmin()} ${call}`);
+      await says(stream, /SUBSCRIBED/);
+      await kill(proxy);
+      await server.startProxy();
+      const frameworks = async () => JSON.parse(await output(curl("/frameworks", asAdmin())));
+      await expect
+        .poll(async () => (await frameworks()).frameworks, { timeout: 45_000 })
+        .toContainEqual(expect.objectContaining({ name: "streamed", connected: false }));
+    },
+  );
 
-  test("an export on a new server brings back secrets, services and the agent", async () => {
-    const server = await newServer("nginx");
-    const { cli, local, runUnit } = server;
-    const first = await server.start();
-    const proxy = await server.startProxy();
-    await server.join();
-    await cli("cluster create blue");
-    await cli(`secret set db <${server.write("secret", "hunter2")}`);
-    const service = server.write("web.json", '{"id":"/web","cmd":"sleep 600","cpus":0.1,"mem":32}');
-    await cli(`apply ${service}`);
-    const tasks = () => cli("task list -o '{{.id}} {{.state}}'");
-    await expect.poll(tasks, { timeout: 45_000 }).toMatch(/running/i);
-    const running = await tasks();
+  if (runsAllCases)
+    test("an export on a new server brings back secrets, services and the agent", async () => {
+      const server = await newServer("nginx");
+      const { cli, local, runUnit } = server;
+      const first = await server.start();
+      const proxy = await server.startProxy();
+      await server.join();
+      await cli("cluster create blue");
+      await cli(`secret set db <${server.write("secret", "hunter2")}`);
+      const service = server.write(
+        "web.json",
+        '{"id":"/web","cmd":"sleep 600","cpus":0.1,"mem":32}',
+      );
+      await cli(`apply ${service}`);
+      const tasks = () => cli("task list -o '{{.id}} {{.state}}'");
+      await expect.poll(tasks, { timeout: 45_000 }).toMatch(/running/i);
+      const running = await tasks();
 
-    const folder = local("/var/backups/rimrock/default");
-    const old = Array.from({ length: 28 }, (_, at) => `200001${at + 10}T000000Z.backup`);
-    for (const name of old) server.write(`var/backups/rimrock/default/${name}`, "");
-    server.write(`var/backups/rimrock/default/${old[0]}.blobs/layer`, "");
-    server.write("model.bin", randomBytes(1_500_000).toString("base64"));
-    const job = { name: "score", command: "wc -c model.bin", cpus: 0.1, files: ["model.bin"] };
-    await cli(`job create ${server.write("job.json", JSON.stringify(job))}`);
-    await succeed(runUnit("rimrock-export.service"));
-    const kept = readdirSync(folder).sort();
-    expect(kept).toEqual([
-      ...old.slice(1),
-      expect.stringMatching(/^2\d+T\d+Z\.backup$/),
-      `${kept.at(-2)}.blobs`,
-    ]);
-    expect(readdirSync(local("/var/backups/rimrock/blue"))).toHaveLength(1);
-    const failing = server.run(`rimrock-export ${join(folder, "..")} /missing 1`, {
-      RIMROCK_MASTER: `http://127.0.0.1:${server.port}`,
-      RIMROCK_TOKEN_FILE: local("/var/lib/rimrock-server/admin-token"),
+      const folder = local("/var/backups/rimrock/default");
+      const old = Array.from({ length: 28 }, (_, at) => `200001${at + 10}T000000Z.backup`);
+      for (const name of old) server.write(`var/backups/rimrock/default/${name}`, "");
+      server.write(`var/backups/rimrock/default/${old[0]}.blobs/layer`, "");
+      server.write("model.bin", randomBytes(1_500_000).toString("base64"));
+      const job = { name: "score", command: "wc -c model.bin", cpus: 0.1, files: ["model.bin"] };
+      await cli(`job create ${server.write("job.json", JSON.stringify(job))}`);
+      await succeed(runUnit("rimrock-export.service"));
+      const kept = readdirSync(folder).sort();
+      expect(kept).toEqual([
+        ...old.slice(1),
+        expect.stringMatching(/^2\d+T\d+Z\.backup$/),
+        `${kept.at(-2)}.blobs`,
+      ]);
+      expect(readdirSync(local("/var/backups/rimrock/blue"))).toHaveLength(1);
+      const failing = server.run(`rimrock-export ${join(folder, "..")} /missing 1`, {
+        RIMROCK_MASTER: `http://127.0.0.1:${server.port}`,
+        RIMROCK_TOKEN_FILE: local("/var/lib/rimrock-server/admin-token"),
+      });
+      expect([await failing.ended, readdirSync(folder).sort()]).toEqual([1, kept]);
+      expect(await server.run(`rimrock-export ${folder} /missing 0`).ended).toBe(2);
+
+      await kill(proxy);
+      first.child.kill("SIGTERM");
+      await succeed(first);
+      await succeed(server.run(local("rm -r /var/lib/rimrock-server")));
+      await server.start();
+      const guide = readFileSync(join(ROOT, "docs/guides/self-hosting.md"), "utf8");
+      const restore = local(/^ +export RIMROCK_MASTER.*\n.*/m.exec(guide)?.[0] ?? "false")
+        .replace("PASSPHRASE_FILE", local("/etc/rimrock-server/passphrase"))
+        .replace("EXPORT_FILE", `${folder}/${kept.at(-2)}`);
+      await succeed(server.run(`sh -e ${server.write("restore", restore)}`));
+      await server.startProxy();
+      expect(await cli("run --secret DB=db -- printenv DB")).toContain("hunter2");
+      await cli("job run score --wait");
+      expect(await tasks()).toContain(running);
+      expect(await cli("service list -o name")).toBe("/web");
     });
-    expect([await failing.ended, readdirSync(folder).sort()]).toEqual([1, kept]);
-    expect(await server.run(`rimrock-export ${folder} /missing 0`).ended).toBe(2);
-
-    await kill(proxy);
-    first.child.kill("SIGTERM");
-    await succeed(first);
-    await succeed(server.run(local("rm -r /var/lib/rimrock-server")));
-    await server.start();
-    const guide = readFileSync(join(ROOT, "docs/guides/self-hosting.md"), "utf8");
-    const restore = local(/^ +export RIMROCK_MASTER.*\n.*/m.exec(guide)?.[0] ?? "false")
-      .replace("PASSPHRASE_FILE", local("/etc/rimrock-server/passphrase"))
-      .replace("EXPORT_FILE", `${folder}/${kept.at(-2)}`);
-    await succeed(server.run(`sh -e ${server.write("restore", restore)}`));
-    await server.startProxy();
-    expect(await cli("run --secret DB=db -- printenv DB")).toContain("hunter2");
-    await cli("job run score --wait");
-    expect(await tasks()).toContain(running);
-    expect(await cli("service list -o name")).toBe("/web");
-  });
 
   test("systemd accepts the units, and logrotate rotates the logs", async () => {
     const { read, write, run } = await newServer("nginx");

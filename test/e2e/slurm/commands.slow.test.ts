@@ -1,8 +1,12 @@
 /** Slurm's commands, used from a shell, on a cluster with two real agents. */
-import { afterAll, beforeAll, test } from "vitest";
+import { afterAll, beforeAll, test, vi } from "vitest";
+import { sample } from "../../support/repetitions.ts";
 import { endEverything } from "../harness.ts";
 import { createCluster } from "../shared-cluster.ts";
 import { joinSlurmNodes, play, sessionsOf, type Variables } from "./sessions.ts";
+
+// Each session starts many commands and tasks. More at once leave other files without CPU time.
+vi.setConfig({ maxConcurrency: 2 });
 
 let variables: Variables = {};
 
@@ -15,7 +19,10 @@ beforeAll(async () => {
 afterAll(endEverything);
 
 test.concurrent.for(
-  [...sessionsOf("shared"), ...sessionsOf("own")].map((it) => [it.title, it] as const),
+  sample(
+    16,
+    [...sessionsOf("shared"), ...sessionsOf("own")].map((it) => [it.title, it] as const),
+  ),
 )("%s", async ([, session], { expect }) => {
   expect(await play(session, variables)).toBe(session.output);
 });

@@ -1,6 +1,7 @@
 /** When a client notices a failure, `status` names its cause and an alert is sent. Both clear. */
 import { expect, test } from "vitest";
 import { CLEAR_WITHIN_MS, judgeFault, openAlerts } from "../../support/operator-judge.ts";
+import { sample } from "../../support/repetitions.ts";
 import { app } from "../api/shell.ts";
 import { db, host, on, openShop, web } from "./shop.ts";
 
@@ -339,7 +340,7 @@ const FAULTS = {
   },
 };
 
-test.each(Object.entries(FAULTS))("the operator is told of %s", async (_, fault) => {
+test.each(sample(6, Object.entries(FAULTS)))("the operator is told of %s", async (_, fault) => {
   const { apps, cause, down, seconds = 120, statusMs = 60_000, inflict, repair } = fault;
   const shop = await openShop(apps);
   expect([await shop.status(), await shop.alerts()]).toEqual([[], []]);

@@ -1,6 +1,7 @@
 /** Routine work sends no alert, and the alerts cost an idle cluster nothing. */
 import { expect, test } from "vitest";
 import { judgeHarmless } from "../../support/operator-judge.ts";
+import { sample } from "../../support/repetitions.ts";
 import { app } from "../api/shell.ts";
 import { db, on, openShop, web } from "./shop.ts";
 
@@ -86,7 +87,7 @@ const ROUTINES = {
   },
 };
 
-test.each(Object.entries(ROUTINES))("no alert is sent for %s", async (_, routine) => {
+test.each(sample(4, Object.entries(ROUTINES)))("no alert is sent for %s", async (_, routine) => {
   const shop = await openShop(ANYWHERE);
   await routine(shop);
   await shop.watch(120);

@@ -7,6 +7,7 @@ import { describeEvent } from "../../../worker/protocol/records/event-text.ts";
 import { PROBLEMS } from "../../../worker/protocol/records/problems.ts";
 import { err, ok } from "../../../worker/std/result.ts";
 import { MemoryBucket } from "../../support/memory-bucket.ts";
+import { sample } from "../../support/repetitions.ts";
 import { openShell } from "../api/shell.ts";
 import { SCENARIOS } from "./scenarios.ts";
 import { startScheduler } from "./scheduler.ts";
@@ -53,7 +54,7 @@ test("each kind has a scenario", () => {
   expect(Object.keys(SCENARIOS).sort()).toEqual(Object.keys(PROBLEMS).sort());
 });
 
-test.each(Object.entries(SCENARIOS))("%s", async (kind, scenario) => {
+test.each(sample(12, Object.entries(SCENARIOS)))("%s", async (kind, scenario) => {
   const { inflict, repair, seconds = 0, alertSeconds = 0, viewer } = scenario;
   const it = await open(scenario);
   const { cluster } = it;

@@ -10,6 +10,7 @@ import {
   planRetirement,
   planUpgrade,
 } from "../../../worker/sdk/index.ts";
+import { sample } from "../../support/repetitions.ts";
 import { machine, openProject } from "./project.ts";
 import { app } from "./shell.ts";
 
@@ -45,54 +46,59 @@ async function open(apps, b = machine("b")) {
 
 const STEPS = ["volumes/create", "volumes/pause", "upload=", "volumes/attach", "drain-agent"];
 
-test.each([OWN, SHARED].flatMap((data) => STEPS.map((step) => [step, data])))(
-  "a retirement whose client dies after %s can be repeated at once: %j",
-  async (step, data) => {
-    const { cluster, connect, retire, hosts, volumes, stateOfA, get } = await open(
-      [app("db", data), app("web")],
-      // The abandoned copy must not take the room that the next one needs.
-      machine("b", 2),
-    );
-    const died = new Promise<void>((resolve) => {
-      let isDead = false;
-      const operator = connect(async (request, send) => {
-        const response = isDead ? undefined : await send();
-        isDead ||= request.url.includes(step);
-        if (!isDead) return response;
-        resolve();
-        return new Promise(() => {});
-      });
-      planRetirement(operator, { agent: "a" })
-        .then((plan) => plan.run())
-        .catch(() => {});
+test.each(
+  sample(
+    4,
+    [OWN, SHARED].flatMap((data) => STEPS.map((step) => [step, data])),
+  ),
+)("a retirement whose client dies after %s can be repeated at once: %j", async (step, data) => {
+  const { cluster, connect, retire, hosts, volumes, stateOfA, get } = await open(
+    [app("db", data), app("web")],
+    // The abandoned copy must not take the room that the next one needs.
+    machine("b", 2),
+  );
+  const died = new Promise<void>((resolve) => {
+    let isDead = false;
+    const operator = connect(async (request, send) => {
+      const response = isDead ? undefined : await send();
+      isDead ||= request.url.includes(step);
+      if (!isDead) return response;
+      resolve();
+      return new Promise(() => {});
     });
-    await cluster.until(died);
-    await retire();
+    planRetirement(operator, { agent: "a" })
+      .then((plan) => plan.run())
+      .catch(() => {});
+  });
+  await cluster.until(died);
+  await retire();
+  await cluster.advance(120_000);
+  expect([await stateOfA(), hosts(), cluster.agents[1].archive]).toEqual(["GONE", ["b"], ROWS]);
+  const onB = (await volumes()).filter(({ hostname }) => hostname === "b");
+  expect([onB, await get("db")]).toMatchObject([[{ state: "in-use" }], { state: "running" }]);
+  expect((await cluster.until(planRetirement(connect(), { agent: "a" }))).steps).toEqual([]);
+});
+
+test.each(sample(2, STEPS))(
+  "closing the dialog after %s does not remove the agent",
+  async (step) => {
+    const { cluster, connect, retire, stateOfA, get } = await open([app("db", OWN), app("web")]);
+    const abort = new AbortController();
+    const operator = connect(async (request, send) => {
+      const response = await send();
+      if (request.url.includes(step)) abort.abort();
+      return response;
+    });
+    await expect(retire(operator, {}, { signal: abort.signal })).rejects.toMatchObject({
+      code: "ABORTED",
+    });
     await cluster.advance(120_000);
-    expect([await stateOfA(), hosts(), cluster.agents[1].archive]).toEqual(["GONE", ["b"], ROWS]);
-    const onB = (await volumes()).filter(({ hostname }) => hostname === "b");
-    expect([onB, await get("db")]).toMatchObject([[{ state: "in-use" }], { state: "running" }]);
-    expect((await cluster.until(planRetirement(connect(), { agent: "a" }))).steps).toEqual([]);
+    expect(await stateOfA()).toBe(step === "drain-agent" ? "DRAINED" : "ACTIVE");
+    expect((await get("db")).state).toBe("running");
+    await retire();
+    expect([await stateOfA(), cluster.agents[1].archive]).toEqual(["GONE", ROWS]);
   },
 );
-
-test.each(STEPS)("closing the dialog after %s does not remove the agent", async (step) => {
-  const { cluster, connect, retire, stateOfA, get } = await open([app("db", OWN), app("web")]);
-  const abort = new AbortController();
-  const operator = connect(async (request, send) => {
-    const response = await send();
-    if (request.url.includes(step)) abort.abort();
-    return response;
-  });
-  await expect(retire(operator, {}, { signal: abort.signal })).rejects.toMatchObject({
-    code: "ABORTED",
-  });
-  await cluster.advance(120_000);
-  expect(await stateOfA()).toBe(step === "drain-agent" ? "DRAINED" : "ACTIVE");
-  expect((await get("db")).state).toBe("running");
-  await retire();
-  expect([await stateOfA(), cluster.agents[1].archive]).toEqual(["GONE", ROWS]);
-});
 
 test("only discardData gives up data: neither confirm nor its absence does", async () => {
   const { cli, retire, stateOfA, cluster, operator } = await open([app("web")]);

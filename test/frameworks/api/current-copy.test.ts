@@ -1,5 +1,6 @@
 /** The server is lost, and its export is older than the volumes. */
 import { describe, expect, test } from "vitest";
+import { sample } from "../../support/repetitions.ts";
 import { exported, importInto } from "../support/backup.ts";
 import { openProject } from "./project.ts";
 import { app } from "./shell.ts";
@@ -62,11 +63,13 @@ async function setUp(db, { isOld = false } = {}) {
   };
 }
 
-describe.each([
-  ["an instance's volume", { volumes: [own] }],
-  ["a member's volume", { volumes: [own], rimrock: { set: {} } }],
-  ["a shared volume", { volumes: [shared] }],
-])("%s", (_, fields) => {
+describe.each(
+  sample(1, [
+    ["an instance's volume", { volumes: [own] }],
+    ["a member's volume", { volumes: [own], rimrock: { set: {} } }],
+    ["a shared volume", { volumes: [shared] }],
+  ]),
+)("%s", (_, fields) => {
   const db = app("db", { cmd: "db", ...single, ...fields });
 
   test.each(["to", "from"])("stays on the copy that was made on agent '%s'", async (agent) => {

@@ -1,6 +1,7 @@
 /** Every message about a lost volume leads to its backup. The tests play restic's part. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
+import { sample } from "../../support/repetitions.ts";
 import { unfolded } from "../../support/status.ts";
 import { exported, importInto } from "../support/backup.ts";
 import { machine, openProject } from "./project.ts";
@@ -51,12 +52,14 @@ async function loseMachine(apps, backedUp?: string) {
   return { ...project, texts };
 }
 
-test.each([
-  ["/shop/db", [app("db", { ...OWN, rimrock: { backup } })]],
-  ["/shop/db", [app("db", { ...SHARED, ...ONE, rimrock: { backup } })]],
-  ["/shop/db --member 0", [app("db", { ...OWN, rimrock: { backup, set: {} } })]],
-  ["/shop/saver", [app("db", SHARED), app("saver", { ...SHARED, rimrock: { backup } })]],
-])("all advice names the restore of %s first, and it works (%#)", async (target, apps) => {
+test.each(
+  sample(2, [
+    ["/shop/db", [app("db", { ...OWN, rimrock: { backup } })]],
+    ["/shop/db", [app("db", { ...SHARED, ...ONE, rimrock: { backup } })]],
+    ["/shop/db --member 0", [app("db", { ...OWN, rimrock: { backup, set: {} } })]],
+    ["/shop/saver", [app("db", SHARED), app("saver", { ...SHARED, rimrock: { backup } })]],
+  ]),
+)("all advice names the restore of %s first, and it works (%#)", async (target, apps) => {
   const { texts, cli, get, cluster } = await loseMachine(apps, target);
   const command = `volume restore ${target} --agent auto`;
   for (const [where, text] of Object.entries(texts))

@@ -1,5 +1,6 @@
 /** Steps run once, before the services that await them. */
 import { describe, expect, test } from "vitest";
+import { sample } from "../../support/repetitions.ts";
 import { machine, openProject } from "./project.ts";
 import { app, WITH_VOLUME } from "./shell.ts";
 
@@ -27,10 +28,12 @@ async function deployed(file) {
   return it;
 }
 
-describe.each([
-  ["migrate", withStep],
-  ["web.before", withBefore],
-])("the step %s", (name, file) => {
+describe.each(
+  sample(1, [
+    ["migrate", withStep],
+    ["web.before", withBefore],
+  ]),
+)("the step %s", (name, file) => {
   test("runs for a new version, but not for the same file, scaling, restarts or rollbacks", async () => {
     const it = await deployed(file);
     expect(await it.get(name)).toMatchObject({

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { sample } from "../../support/repetitions.ts";
 import { KINDS, type Kind, numberOf, startWork, type Work } from "./work.ts";
 
 const FULL_DISK = "Failed to create /var/lib/rimrock/sandbox: ENOSPC";
@@ -49,7 +50,7 @@ async function outcomeOf(kind: Kind, ending: Ending, requeue: boolean): Promise<
   return (await isRepeated(kind, ending, { requeue, retries: 1 })) ? "retry" : "end";
 }
 
-describe.each(KINDS)("%s", (kind) => {
+describe.each(sample(1, KINDS))("%s", (kind) => {
   test.each([
     ["failure", "retry", "retry"],
     ["time limit", "retry", "retry"],

@@ -1,7 +1,8 @@
 import { describe, expect, test } from "vitest";
+import { sample } from "../../support/repetitions.ts";
 import { KINDS, numberOf, startWork } from "./work.ts";
 
-describe.each(KINDS)("%s", (kind) => {
+describe.each(sample(2, KINDS))("%s", (kind) => {
   test.each([
     [undefined, "never", 13],
     [20, "never", 30],

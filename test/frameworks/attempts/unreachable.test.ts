@@ -1,7 +1,8 @@
 import { describe, expect, test } from "vitest";
+import { sample } from "../../support/repetitions.ts";
 import { AGENTS, KINDS, startWork } from "./work.ts";
 
-describe.each(KINDS)("%s", (kind) => {
+describe.each(sample(2, KINDS))("%s", (kind) => {
   const fields = kind.startsWith("job") ? { unreachableSeconds: 120 } : { retries: 2 };
 
   test("an unreachable attempt is replaced when it says, and killed on its return", async () => {

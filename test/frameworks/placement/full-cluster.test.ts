@@ -1,12 +1,13 @@
 import { describe, expect, test } from "vitest";
 import { sleep } from "../../../worker/sdk/clock.ts";
 import { replaceVolumes } from "../../../worker/sdk/volume-operations/replace.ts";
+import { runsAllCases, sample } from "../../support/repetitions.ts";
 import { fullCluster, MACHINE, QUEUES, STOP_FIRST } from "./full-cluster.ts";
 
 const checked = { ports: ["http"], healthChecks: [{ path: "/", intervalSeconds: 1 }] };
 const everyAgent = { name: "logs", command: "logs", cpus: 0.5, rimrock: { everyAgent: true } };
 
-describe.each(Object.keys(QUEUES))("beside %s, a service", (queue) => {
+describe.each(sample(1, Object.keys(QUEUES)))("beside %s, a service", (queue) => {
   const start = (fields = {}) => fullCluster([{ instances: 5, ...fields }], { queue });
 
   test("returns after each of many crashes, and the queue gains nothing", async () => {
@@ -158,14 +159,15 @@ describe("a service on a full cluster", () => {
     expect([count("v1"), count("api")]).toEqual([5, 0]);
   });
 
-  test("returns with 200 others that crash together", async () => {
-    const names = Array.from({ length: 200 }, (_, at) => `s${at}`);
-    const services = names.map((name) => ({ name, cpus: 0.05, mem: 32, portDefinitions: [] }));
-    const { cluster, count, running } = await fullCluster(services);
-    for (const { id } of running("v1")) cluster.task(id).exit(1);
-    await cluster.advance("10s");
-    expect(count("v1")).toBe(200);
-  });
+  if (runsAllCases)
+    test("returns with 200 others that crash together", async () => {
+      const names = Array.from({ length: 200 }, (_, at) => `s${at}`);
+      const services = names.map((name) => ({ name, cpus: 0.05, mem: 32, portDefinitions: [] }));
+      const { cluster, count, running } = await fullCluster(services);
+      for (const { id } of running("v1")) cluster.task(id).exit(1);
+      await cluster.advance("10s");
+      expect(count("v1")).toBe(200);
+    });
 
   test("returns as a pod, with its executor", async () => {
     const { cluster, count, crash } = await fullCluster([], { agents: ["a"], queue: "none" });
@@ -380,10 +382,12 @@ describe("people see", () => {
   });
 });
 
-describe.each([
-  ["its own volume", { persistent: { size: 10 } }],
-  ["a shared volume", { shared: { name: "data" } }],
-])("a database with %s", (_, kind) => {
+describe.each(
+  sample(1, [
+    ["its own volume", { persistent: { size: 10 } }],
+    ["a shared volume", { shared: { name: "data" } }],
+  ]),
+)("a database with %s", (_, kind) => {
   async function start(queue) {
     const volumes = [{ containerPath: "data", mode: "RW", ...kind }];
     const database = { name: "shop/db", container: { type: "MESOS", volumes }, ...STOP_FIRST };

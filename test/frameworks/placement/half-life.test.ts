@@ -1,5 +1,6 @@
 /** With a half-life, shares remember past use. */
 import { expect, test } from "vitest";
+import { runsAllCases } from "../../support/repetitions.ts";
 import { openShell } from "../api/shell.ts";
 import { machines, teams } from "./teams.ts";
 
@@ -17,20 +18,21 @@ test("two teams whose gangs fill the cluster get about equal time", async () => 
   expect(secondsOf("long") / (secondsOf("long") + secondsOf("short"))).toBeGreaterThan(0.45);
 });
 
-test("a team that was alone gets less for a while, also after a restart, but never nothing", async () => {
-  const setUp = "policy set drf --half-life 6min";
-  const { cluster, queue, means } = await teams(machines(1, "cpus:12"), setUp);
-  await queue("early", 97);
-  await cluster.advance("12min");
-  cluster.master.restart();
-  await queue("late", 89);
-  await cluster.advance("2min");
-  const [first] = await means(120, "early");
-  expect(first).toBeGreaterThan(2.5);
-  expect(first).toBeLessThan(5.25);
-  await cluster.advance("18min");
-  expect((await means(200, "early"))[0]).toBeGreaterThan(5.25);
-});
+if (runsAllCases)
+  test("a team that was alone gets less for a while, also after a restart, but never nothing", async () => {
+    const setUp = "policy set drf --half-life 6min";
+    const { cluster, queue, means } = await teams(machines(1, "cpus:12"), setUp);
+    await queue("early", 97);
+    await cluster.advance("12min");
+    cluster.master.restart();
+    await queue("late", 89);
+    await cluster.advance("2min");
+    const [first] = await means(120, "early");
+    expect(first).toBeGreaterThan(2.5);
+    expect(first).toBeLessThan(5.25);
+    await cluster.advance("18min");
+    expect((await means(200, "early"))[0]).toBeGreaterThan(5.25);
+  });
 
 test("policy set replaces all settings, and refuses wrong ones", async () => {
   const { start } = await openShell();

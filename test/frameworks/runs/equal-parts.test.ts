@@ -2,6 +2,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../../../agent/testing/test-cluster.ts";
 import { GPU_SHARE } from "../../../worker/protocol/gpu-attributes.ts";
+import { runsAllCases } from "../../support/repetitions.ts";
 import { openShell } from "../api/shell.ts";
 
 /** A command is its duration: "60" seconds, about that with "~60", or "forever". */
@@ -212,18 +213,19 @@ test("with a half-life, gangs that fill the cluster share it by time, not by tur
   expect(Math.abs(ann / (ann + bo) - 0.5)).toBeLessThan(0.15);
 });
 
-test("a person who was alone yields to a newcomer, but is not locked out", async () => {
-  const { cluster, submit, meanUse, restart, halfLife } = await startLab(16);
-  await halfLife(36_000);
-  await submit("ann", "~600", QUEUE);
-  await cluster.advance("7200s");
-  await restart();
-  await submit("bo", "~600", QUEUE);
-  await cluster.advance("900s");
-  const { ann } = await meanUse(600, { ann: 1, bo: 1 });
-  expect(ann).toBeGreaterThan(16 / 5);
-  expect(ann).toBeLessThan(6.5);
-});
+if (runsAllCases)
+  test("a person who was alone yields to a newcomer, but is not locked out", async () => {
+    const { cluster, submit, meanUse, restart, halfLife } = await startLab(16);
+    await halfLife(36_000);
+    await submit("ann", "~600", QUEUE);
+    await cluster.advance("7200s");
+    await restart();
+    await submit("bo", "~600", QUEUE);
+    await cluster.advance("900s");
+    const { ann } = await meanUse(600, { ann: 1, bo: 1 });
+    expect(ann).toBeGreaterThan(16 / 5);
+    expect(ann).toBeLessThan(6.5);
+  });
 
 test("past use halves with each half-life, also across a restart, until it is turned off", async () => {
   const { cluster, submit, people, restart, halfLife } = await startLab(8);

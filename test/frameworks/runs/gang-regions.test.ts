@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../../../agent/testing/test-cluster.ts";
 import { prng } from "../../../worker/std/prng.ts";
+import { sample } from "../../support/repetitions.ts";
 
 const FOUR = "east-a1 east-a2 west-a1 west-a2";
 const ZONES = "east-a1 east-b1 east-a2 east-b2";
@@ -218,31 +219,37 @@ test("free room in another region does not put off the review of a stalled gang"
   expect(await cluster.cli("runs queue --json")).toMatch(/It waited an hour/);
 });
 
-test.each([1, 2, 3])("all gangs of a busy cluster start, and none is split: %i", async (seed) => {
-  const random = prng(seed);
-  const upTo = (most: number) => 1 + Math.floor(random.next() * most);
-  const { cluster, agentsOf } = await clusterOf(`${ZONES} west-a1 west-a2 west-b1 north-a1`, seed);
-  cluster.tasks(({ command }) => ({ after: `${command.split(" ")[1]}s` }));
-  await cluster.cli("role preemptible r1=5s");
-  await cluster.cli("role priority r2=1");
-  const gangs = new Map<string, number>();
-  for (let at = 0; at < 24; at++) {
-    const [command, instances, isGang] = [`w${at} ${upTo(40)}`, upTo(6), upTo(2) === 1];
-    await cluster.operator.runs.create({
-      command,
-      instances,
-      role: `r${isGang ? 1 + upTo(2) : upTo(3)}`,
-      ...(isGang ? { cpus: 2, gang: {} } : { cpus: upTo(2) }),
-      ...(upTo(2) === 1 && { timeLimitSeconds: 40 + upTo(100) }),
-    });
-    if (isGang) gangs.set(command, instances);
-    if (upTo(10) === 1) cluster.master.restart();
-    await cluster.advance(`${upTo(10)}s`);
-  }
-  await cluster.advance("15m");
-  for (const [command, instances] of gangs) {
-    const regions = agentsOf(command).match(/east|west|north/g) ?? [];
-    expect(regions, command).toHaveLength(instances);
-    if (instances <= 4) expect(new Set(regions).size).toBe(1);
-  }
-});
+test.each(sample(1, [1, 2, 3]))(
+  "all gangs of a busy cluster start, and none is split: %i",
+  async (seed) => {
+    const random = prng(seed);
+    const upTo = (most: number) => 1 + Math.floor(random.next() * most);
+    const { cluster, agentsOf } = await clusterOf(
+      `${ZONES} west-a1 west-a2 west-b1 north-a1`,
+      seed,
+    );
+    cluster.tasks(({ command }) => ({ after: `${command.split(" ")[1]}s` }));
+    await cluster.cli("role preemptible r1=5s");
+    await cluster.cli("role priority r2=1");
+    const gangs = new Map<string, number>();
+    for (let at = 0; at < 24; at++) {
+      const [command, instances, isGang] = [`w${at} ${upTo(40)}`, upTo(6), upTo(2) === 1];
+      await cluster.operator.runs.create({
+        command,
+        instances,
+        role: `r${isGang ? 1 + upTo(2) : upTo(3)}`,
+        ...(isGang ? { cpus: 2, gang: {} } : { cpus: upTo(2) }),
+        ...(upTo(2) === 1 && { timeLimitSeconds: 40 + upTo(100) }),
+      });
+      if (isGang) gangs.set(command, instances);
+      if (upTo(10) === 1) cluster.master.restart();
+      await cluster.advance(`${upTo(10)}s`);
+    }
+    await cluster.advance("15m");
+    for (const [command, instances] of gangs) {
+      const regions = agentsOf(command).match(/east|west|north/g) ?? [];
+      expect(regions, command).toHaveLength(instances);
+      if (instances <= 4) expect(new Set(regions).size).toBe(1);
+    }
+  },
+);

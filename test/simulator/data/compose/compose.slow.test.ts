@@ -1,9 +1,10 @@
 import { expect, test } from "vitest";
+import { sample } from "../../../support/repetitions.ts";
 import { seeds } from "../../../support/search.ts";
 import { runComposeModel } from "./user.ts";
 
 // The last two rename a folder that has another volume mounted inside it.
-test.each([...seeds(10), 5068, 5124])(
+test.each(sample(3, [...seeds(10), 5068, 5124]))(
   "a Compose project keeps its data (seed %i)",
   async (seed) => {
     expect((await runComposeModel(seed)).join()).toMatch(/starts with \d+ records/);
@@ -11,7 +12,7 @@ test.each([...seeds(10), 5068, 5124])(
 );
 
 // These found their bugs without the shapes.
-test.each(seeds(0))("so does one of the usual shape (seed %i)", async (seed) => {
+test.each(sample(1, seeds(0)))("so does one of the usual shape (seed %i)", async (seed) => {
   const trace = await runComposeModel(seed, (user) => user.work({ hasShapes: false }));
   expect(trace.join()).toMatch(/starts with \d+ records/);
 });

@@ -1,5 +1,6 @@
 /** The bugs that the model has found, as fixed sequences. Its oracle checks each of them. */
 import { expect, test } from "vitest";
+import { runsAllCases } from "../../../support/repetitions.ts";
 import { runComposeModel } from "./user.ts";
 
 /** Starts from an applied project with `app` on ./data and `db` on a named volume. */
@@ -40,17 +41,19 @@ test("a renamed project keeps its database's image, although it takes the data o
     await user.renameProject("store");
   }));
 
-test("a project takes its data back to a name that has a detached volume", () =>
-  expectHealthy(async (user) => {
-    user.renamesFirst = false;
-    await user.renameProject("store");
-    await user.renameProject("shop");
-    await user.renameProject("store");
-  }));
+if (runsAllCases)
+  test("a project takes its data back to a name that has a detached volume", () =>
+    expectHealthy(async (user) => {
+      user.renamesFirst = false;
+      await user.renameProject("store");
+      await user.renameProject("shop");
+      await user.renameProject("store");
+    }));
 
-test("a database does not start between the renames of its folder and of its file", async () => {
-  expect((await runComposeModel(5870)).join("\n")).toContain("$ service stop /shop/ledger");
-});
+if (runsAllCases)
+  test("a database does not start between the renames of its folder and of its file", async () => {
+    expect((await runComposeModel(5870)).join("\n")).toContain("$ service stop /shop/ledger");
+  });
 
 test("a checkout's .gitkeep restarts nothing after an apply without git", async () => {
   expect((await runComposeModel(6401)).join("\n")).not.toContain("add 1 file: data/.gitkeep");
