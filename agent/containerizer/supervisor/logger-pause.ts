@@ -1,7 +1,7 @@
 /** Pauses a container's logger, so that its log can be rotated without losing a line. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { type Stats, statSync } from "node:fs";
+import { readlinkSync, type Stats, statSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ignoreErrors, readIfReadable } from "../host/files.ts";
 import { LOGGER_NAME } from "./logger.ts";
@@ -31,7 +31,8 @@ export async function withLoggerPaused(
   const copier = processes.find(({ pid }) => isLogger(pid) && writesTo(pid, log));
   const isRedirected = processes.some(
     ({ pid, groupId }) =>
-      groupId !== copier?.groupId && (writesTo(pid, log) || writesTo(pid, log, STDERR)),
+      groupId !== copier?.groupId &&
+      [STDOUT, STDERR].some((it) => hasLogName(pid, it) && writesTo(pid, log, it)),
   );
   if (copier === undefined) return await work({ hasWriter: isRedirected });
   const pause = spawn("/bin/sh", ["-c", PAUSE_SCRIPT, "rimrock-pause"], {
@@ -65,6 +66,12 @@ export async function withLoggerPaused(
 
 function isLogger(pid: number): boolean {
   return readIfReadable(`/proc/${pid}/cmdline`)?.endsWith(`\0${LOGGER_NAME}\0`) === true;
+}
+
+/** Rules out other programs' files without a `stat`, which would block on a hung network mount. */
+function hasLogName(pid: number, descriptor: number): boolean {
+  const path = ignoreErrors(() => readlinkSync(`/proc/${pid}/fd/${descriptor}`));
+  return path !== undefined && /\/std(?:out|err)$/.test(path);
 }
 
 function writesTo(pid: number, { dev, ino }: Stats, descriptor: number = STDOUT): boolean {
