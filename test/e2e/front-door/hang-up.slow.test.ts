@@ -6,7 +6,10 @@ import { createCluster } from "../shared-cluster.ts";
 
 afterEach(endEverything);
 
-/** A stream that was opened, and its first bytes read. */
+/**
+ * A stream that was opened, and read up to its first heartbeat. The master also notices a lost
+ * connection when it writes, so no write may be under way when a test ends one.
+ */
 function subscribe(url: string, name: string, failover_timeout: number): Promise<IncomingMessage> {
   const framework_info = { user: "root", name, failover_timeout };
   const body = JSON.stringify({ type: "SUBSCRIBE", subscribe: { framework_info } });
@@ -14,7 +17,7 @@ function subscribe(url: string, name: string, failover_timeout: number): Promise
   const path = `${url}/api/v1/scheduler`;
   return new Promise((resolve, reject) => {
     const asked = request(path, { method: "POST", headers, agent: false }, (answer) => {
-      answer.once("data", () => resolve(answer));
+      answer.on("data", (record) => record.includes("HEARTBEAT") && resolve(answer));
       answer.on("error", () => {});
     });
     asked.on("error", reject).end(body);
