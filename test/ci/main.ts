@@ -44,6 +44,7 @@ const { values, positionals } = parseArgs({
 });
 const folder = defined(positionals[0], "the first argument is the folder of the summary");
 const recordsFolder = defined(positionals[1], "the second argument is the folder of the records");
+const records = new Records(recordsFolder, readCheckout);
 const evidenceFolder = `.ci/evidence/${new Date().toISOString().replace(/:|\.\d+/g, "")}`;
 const allFiles = readdirSync("test", { recursive: true, encoding: "utf8" })
   .filter((path) => path.endsWith(".test.ts"))
@@ -67,7 +68,7 @@ chmodSync(temporary, 0o1777);
 process.env.TMPDIR = temporary;
 
 const setting: Setting = {
-  records: new Records(recordsFolder, readCheckout),
+  records,
   resume: values.resume,
   ordinaryUser: ordinaryUser(folder),
   allCases: allCases(),

@@ -1,6 +1,7 @@
 /** What each test file did, written by a reporter of vitest and read after vitest has exited. */
 import { appendFileSync, readFileSync } from "node:fs";
 import { relative } from "node:path";
+import { inspect } from "node:util";
 import type { Reporter, SerializedError, TestModule } from "vitest/node";
 
 export interface TestResult {
@@ -94,15 +95,12 @@ function fileResult(module: TestModule, unhandled: readonly SerializedError[]): 
   };
 }
 
-function wholeError({ message = "", stack = "", diff, cause }: SerializedError): string {
+function wholeError(error: SerializedError): string {
+  if (typeof error?.stack !== "string") return inspect(error);
+  const { message, stack, diff, cause, errors } = error;
+  const causes = [cause ?? [], errors ?? []].flat().map((it) => `Cause: ${wholeError(it)}`);
   // The stack of a timeout does not have its message.
-  const parts = [
-    !stack.includes(message) && message,
-    stack,
-    diff,
-    cause && `Cause: ${wholeError(cause)}`,
-  ];
-  return parts.filter(Boolean).join("\n");
+  return [!stack.includes(message) && message, stack, diff, ...causes].filter(Boolean).join("\n");
 }
 
 function firstLine({ message }: SerializedError): string {

@@ -42,7 +42,10 @@ const filesOf = (stages) => stages.flatMap(({ files = [] }) => files);
 
 function finish(stages, failed = []) {
   const passed = new Set(filesOf(stages).filter((file) => !failed.includes(file)));
-  for (const stage of stages) stage.onEnd?.(passed);
+  for (const stage of stages) {
+    stage.onStart?.();
+    stage.onEnd?.(passed);
+  }
 }
 
 test.each([
@@ -75,6 +78,13 @@ test("a plain run uses no record, and its failures overrule earlier passes", () 
   expect(filesOf(plain)).toEqual([FAST, A, B, C]);
   finish(plain, [FAST, B]);
   expect(filesOf(plan())).toEqual([FAST, B]);
+});
+
+test("an interrupted stage keeps no earlier pass, because its files may have failed since", () => {
+  const { plan } = newCi();
+  finish(plan());
+  plan({ resume: false }).at(-1).onStart();
+  expect(filesOf(plan())).toEqual([C]);
 });
 
 test("a file whose inputs are edited during the run is recorded for neither version", () => {

@@ -35,7 +35,8 @@ function run(planted: Record<string, string>, commands = [[VITEST, "run"]], left
   const stages = commands.map((command, at) => ({
     ...(Array.isArray(command) ? { name: command.join(" "), command } : command),
     files: at === 0 ? files : [],
-    onEnd: (passed) => recorded.push([...passed].sort()),
+    onStart: () => recorded.push([]),
+    onEnd: (passed) => recorded[at].push(...[...passed].sort()),
   }));
   const evidenceFolder = join(cwd, "evidence");
   const summary = runTests({
@@ -110,7 +111,7 @@ test("a flaky file leaves its whole first error, and the logs of its processes a
     "e2e/cluster": `${harness} test("t", { timeout: 120_000 }, async () => {
       if (!isFirst) return;
       await startCluster();
-      throw new Error("first line\\nsecond line", { cause: new Error("the cause") });
+      throw new Error("first line\\nsecond line", { cause: new AggregateError(["the cause"]) });
     });`,
     "e2e/hook": `${harness} ${PASSES} beforeAll(async () => {
       await startProcess("expr", ["600", "+", "66"]).ended;

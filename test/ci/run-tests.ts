@@ -50,6 +50,7 @@ export interface Stage {
   readonly files?: readonly string[];
   /** Any failure ends the run, without a second run. */
   readonly failsFast?: boolean;
+  readonly onStart?: () => void;
   /** Gets the files that meet rule 6; with `takesSkipped`, also those of the earlier stages. */
   readonly onEnd?: (passed: ReadonlySet<string>) => void;
 }
@@ -99,6 +100,7 @@ export function runTests(plan: TestPlan): Summary {
   const isRetried = ({ stage, first }: FileRun): boolean =>
     !stage.failsFast && RETRIED_PROJECTS.includes(first.project);
   for (const stage of plan.stages) {
+    stage.onStart?.();
     if (stage.takesSkipped) runs.push(...runSkipped(stage, runs, run));
     else runs.push(...run(stage).map((first) => ({ stage, first, elsewhere: new Set<string>() })));
     const judged = runs.filter((it) => stage.takesSkipped || it.stage === stage);

@@ -71,17 +71,14 @@ function filesStage(
   runtime?: Runtime,
 ): Stage {
   const checksOf = (paths: readonly string[]): Check[] => paths.map((it) => checkOf(it, runtime));
-  const onEnd = (passed: ReadonlySet<string>): void => {
-    // A failure overrules an earlier pass with the same inputs.
-    records.remove(checksOf(files));
-    records.add(checksOf(files.filter((file) => passed.has(file))));
-  };
   return {
     name,
     command: ["npm", "run", "--silent", "test:file", "--", ...files],
     files,
     runtime,
-    onEnd,
+    // A failure overrules an earlier pass with the same inputs, also if the stage is interrupted.
+    onStart: () => records.remove(checksOf(files)),
+    onEnd: (passed) => records.add(checksOf(files.filter((file) => passed.has(file)))),
   };
 }
 
@@ -99,7 +96,7 @@ function npmTestStages(files: readonly string[], setting: Setting): Stage[] {
       command: ["npm", "test"],
       files,
       runtime,
-      onEnd: () => records.remove([check]),
+      onStart: () => records.remove([check]),
     },
     installation,
     { name: "tests that need root", command: VITEST, takesSkipped: true, onEnd: record },

@@ -48,7 +48,8 @@ const FLEETS = [
  * Slurm, wrangler and npm's package.
  *
  * Otherwise, tests of stored formats, earlier releases, access control and unmodified clients never
- * go here, and neither does the only real test of a feature.
+ * go here, and neither does the only real test of a feature. Such a file can still leave some of
+ * its cases to the second tier (`WITH_ALL_CASES`).
  */
 const COVERED: Readonly<Record<string, readonly string[]>> = {
   "agent/gang-launcher/launcher": ["agent/gang-launcher/"],
@@ -123,7 +124,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "worker/sdk/python-mesos/",
     "test/compat/python-mesos/",
   ],
-  "compose/same-project": ["agent/compose/", "worker/frameworks/services/"],
+  "compose/kept-data": ["agent/compose/", "agent/publish/", "worker/frameworks/services/"],
   "compose/apps": [
     "agent/compose/",
     "agent/publish/build/",
@@ -174,16 +175,10 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "core/operator/snapshot": ["worker/core/"],
   "core/agent/crash": ["worker/core/"],
   "core/allocator/properties/many-agents": ["worker/core/allocator/"],
+  "core/claim/at-random": ["worker/core/"],
   "core/claim/fairness": ["worker/core/claim/"],
   "core/fair-shares/fair-shares": ["worker/core/", "worker/frameworks/", "test/core/fair-shares/"],
   "core/framework/slow-reader": ["worker/core/framework/", "worker/durable/"],
-  "e2e/packaging/without-linux": [
-    "agent/bin/",
-    "agent/cli/",
-    "agent/deploy/",
-    "agent/dev/",
-    "agent/testing/",
-  ],
   "e2e/packaging/checkout": ["agent/bin/", "agent/dev/"],
   "e2e/cloudflare/cost": ["worker/durable/", "worker/objects/", "worker/relay/"],
   "e2e/cloudflare/free-plan": [
@@ -204,14 +199,15 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "worker/objects/",
     "test/e2e/cloudflare/",
   ],
-  "e2e/examples/teams-guide": ["agent/cli/", "docs/guides/teams.md"],
-  "e2e/examples/guides": ["agent/cli/", "docs/guides/"],
+  "e2e/examples/teams-guide": ["agent/cli/", "docs/guides/teams.md", "worker/api/", "worker/auth/"],
+  "e2e/examples/guides": ["agent/cli/", "docs/guides/", "worker/frameworks/", "worker/sdk/"],
   "e2e/examples/demo-sharing": ["agent/cli/", "worker/core/claim/", "worker/frameworks/runs/"],
   "e2e/fleets/ec2": [...FLEETS, "worker/http/install.sh"],
   "e2e/fleets/ipmi": FLEETS,
   "e2e/fleets/programs": ["agent/fleet/", "docs/examples/fleets/", "test/e2e/fleets/"],
   "e2e/front-door/hang-ups": ["agent/dev/front-door/", "worker/http/", "worker/durable/"],
   "e2e/front-door/hostile-bytes": ["agent/dev/front-door/"],
+  "e2e/failures/agent-on-full-disk": ["agent/host/"],
   "e2e/failures/hostile-cluster": ["worker/http/", "worker/protocol/wire/"],
   "e2e/local-cluster/idle-supervisor": ["agent/dev/"],
   "e2e/tasks/containerd-store": [
@@ -237,7 +233,6 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
     "test/e2e/packaging/",
   ],
   "e2e/packaging/package-from-git": ["package.json", "agent/dev/"],
-  "e2e/agents/install-node": ["worker/http/install-node.ts", "worker/http/install.sh"],
   "e2e/agents/paper-agents": ["test/bench/paper-agents/", "worker/protocol/link/"],
   "e2e/networking/port-forward-networks": ["agent/port-forward/", "agent/containerizer/network/"],
   "e2e/slurm/as-in-slurm": [
@@ -265,6 +260,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "e2e/examples/work-queue": ["docs/examples/", "worker/sdk/"],
   "e2e/examples/workloads": ["docs/examples/", "test/workloads/", "worker/frameworks/runs/"],
   "frameworks/engine/redis": ["worker/frameworks/services/"],
+  "frameworks/api/step-crashes": ["worker/frameworks/services/"],
   "frameworks/api/good-backups": ["agent/host/backups/", "worker/sdk/volume-operations/"],
   "frameworks/api/volume-move": [
     "worker/sdk/volume-operations/",
@@ -277,6 +273,8 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "frameworks/limits/services": ["worker/frameworks/services/"],
   "frameworks/model/real-services": ["worker/frameworks/services/"],
   "frameworks/marathon/many-apps": ["worker/frameworks/services/"],
+  "frameworks/runs/gang-search": ["worker/core/claim/", "worker/frameworks/runs/"],
+  "frameworks/reach/offline": ["agent/core/", "worker/frameworks/services/"],
   "frameworks/reach/rolling-update": [
     "agent/cli/commands/service/proxy/",
     "worker/frameworks/services/",
@@ -298,6 +296,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   ],
   "network/segments": ["agent/private-network/", "agent/gateway/", "agent/compose/network.ts"],
   "network/names": ["agent/dns/", "agent/endpoints/", "agent/containerizer/"],
+  "sdk/cli/files/git": ["agent/cli/", "agent/publish/"],
   "search/search": ["package-lock.json", "test/search/", "test/support/"],
   "simulator/built-ins": ["worker/frameworks/", "agent/core/", "test/simulator/"],
   "network/offline": ["agent/core/", "agent/host/", "agent/endpoints/"],
@@ -323,14 +322,10 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "ui/compose-journey": ["worker/ui/pages/", "test/ui/"],
   "ui/page-journeys": ["worker/ui/", "worker/sdk/", "test/ui/"],
   "wire/protobuf-round-trip": ["worker/protocol/"],
+  "worker/storage": ["migrations/", "worker/", "test/worker/"],
+  "worker/clients": ["worker/", "test/worker/"],
   "worker/time": [
-    "worker/durable/",
-    "worker/http/",
-    "worker/objects/",
-    "worker/relay/",
-    "test/worker/",
-  ],
-  "worker/clients": [
+    "worker/core/",
     "worker/durable/",
     "worker/http/",
     "worker/objects/",
@@ -358,8 +353,12 @@ export interface Repeat {
   readonly covered: readonly string[];
 }
 
+const ALSO_ON_INSTALLER_NODE =
+  /\/(?:launcher|umoci|host\/(?:custom-executors|groups-and-volumes|images|offline))\.slow/;
+
 export const ON_INSTALLER_NODE: Repeat = {
-  includes: (file) => file.startsWith("test/agent/") && !SECOND_TIER.has(file),
+  includes: (file) =>
+    file.startsWith("test/agent/") && (!SECOND_TIER.has(file) || ALSO_ON_INSTALLER_NODE.test(file)),
   covered: [".ci/", "agent/", "test/agent/", "worker/http/install-node.ts"],
 };
 

@@ -4,6 +4,7 @@ import { Operator } from "../../worker/sdk/index.ts";
 import { endEverything, rimrock, startProcess, succeed, textOf } from "../e2e/harness.ts";
 import { blocksOf } from "../e2e/page.ts";
 import { createClusterWithAgent } from "../e2e/shared-cluster.ts";
+import { runsAllCases } from "../support/repetitions.ts";
 import { requirement } from "../support/require.ts";
 import { installWithExecutor, POOL_PROGRAMS } from "./python/pool-venv.ts";
 
@@ -32,9 +33,10 @@ describe.skipIf(needs.missing)(needs.title("a Python executor"), () => {
     expect(get_frameworks?.frameworks ?? []).toEqual([]);
   });
 
-  test("cancels at a shutdown also the calls that a worker has got in advance", async () => {
-    await run("canceled");
-  });
+  if (runsAllCases)
+    test("cancels at a shutdown also the calls that a worker has got in advance", async () => {
+      await run("canceled");
+    });
 
   test("runs the guide's example", async () => {
     const [example] = blocksOf("docs/guides/python-client.md", "python").filter((it) =>
@@ -53,7 +55,8 @@ describe.skipIf(needs.missing)(needs.title("a Python executor"), () => {
     expect(err.join("\n")).toMatch(/2 calls are waiting for a worker: It is too large/);
   });
 
-  test("delivers each record once, although messages are lost, repeated and reordered", async () => {
-    await run("lossy_channel");
-  });
+  if (runsAllCases)
+    test("delivers each record once, although messages are lost, repeated and reordered", async () => {
+      await run("lossy_channel");
+    });
 });

@@ -3,6 +3,7 @@ import { cpSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { volumeNameOf } from "../../agent/compose/project-tree.ts";
+import { sample } from "../support/repetitions.ts";
 import { requirement } from "../support/require.ts";
 import { open, web } from "./in-memory.ts";
 
@@ -133,15 +134,17 @@ describe.skipIf(compose.missing)(compose.title("a volume's name"), () => {
 describe.skipIf(compose.missing)(compose.title("a plan that leaves data behind"), () => {
   const FILE = web("volumes: [data:/data]", "volumes: {data: }");
 
-  test.for([
-    ["a renamed volume", FILE.replace(/data(?=:)/g, "rows"), /rename \w+\/data rows/],
-    ["another kind of mount", web("volumes: [./data:/data]"), /rename .* --to-folder data/],
-    [
-      "a renamed project",
-      `name: store\n${FILE}`,
-      /'name: shop'.*\n.*rename \w+\/data data --group \/store/,
-    ],
-  ])("asks at a terminal about %s", async ([_, text, command]) => {
+  test.for(
+    sample(2, [
+      ["a renamed volume", FILE.replace(/data(?=:)/g, "rows"), /rename \w+\/data rows/],
+      ["another kind of mount", web("volumes: [./data:/data]"), /rename .* --to-folder data/],
+      [
+        "a renamed project",
+        `name: store\n${FILE}`,
+        /'name: shop'.*\n.*rename \w+\/data data --group \/store/,
+      ],
+    ]),
+  )("asks at a terminal about %s", async ([_, text, command]) => {
     const { apply, write, start, folder, launched, cluster } = await open(FILE);
     await apply();
     write("compose.yaml", text);
@@ -178,7 +181,7 @@ describe.skipIf(compose.missing)(compose.title("a plan that leaves data behind")
 describe.skipIf(compose.missing)(compose.title("a volume's last image"), () => {
   const digestOf = ({ container }) => container.docker.image.replace(/.*@/, "");
 
-  test.for(["data:/data", "./data:/data", "/data"])(
+  test.for(sample(1, ["data:/data", "./data:/data", "/data"]))(
     "runs again on %s until it is pulled",
     async (mount) => {
       const { apply, run, push, stored } = await open(
@@ -200,16 +203,18 @@ describe.skipIf(compose.missing)(compose.title("a volume's last image"), () => {
   );
 
   const file = web("volumes: [data:/data]", "volumes: {data: }");
-  test.for([
-    ["a renamed project", `name: store\n${file}`, "/store/web", false],
-    ["a project that was deleted and renamed", `name: store\n${file}`, "/store/web", true],
-    [
-      "a service that is renamed with its volume",
-      file.replace("web:", "db:").replace(/data(?=:)/g, "rows"),
-      "/shop/db",
-      false,
-    ],
-  ])("goes to %s, which may take the volume over later", async ([_, text, id, isDeleted]) => {
+  test.for(
+    sample(2, [
+      ["a renamed project", `name: store\n${file}`, "/store/web", false],
+      ["a project that was deleted and renamed", `name: store\n${file}`, "/store/web", true],
+      [
+        "a service that is renamed with its volume",
+        file.replace("web:", "db:").replace(/data(?=:)/g, "rows"),
+        "/shop/db",
+        false,
+      ],
+    ]),
+  )("goes to %s, which may take the volume over later", async ([_, text, id, isDeleted]) => {
     const { apply, run, push, write, services } = await open(file);
     const first = push("web", { Env: ["V=1"] });
     await apply();

@@ -6,6 +6,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { ROOT } from "../e2e/harness.ts";
+import { runsAllCases } from "../support/repetitions.ts";
 import { requirement } from "../support/require.ts";
 import { shellImage } from "../support/shell-image.ts";
 import type { Machine } from "../workloads/machine.ts";
@@ -149,18 +150,19 @@ describe.skipIf(needs.missing)(title, { concurrent: true, timeout: 300_000 }, ()
     expect(await get(outsider, named?.addresses[0])).toBe(named?.ip);
   });
 
-  test("a file for Mesos' port mapper maps a host port", async () => {
-    await bed.nodes[0].sh(
-      "iptables -I FORWARD -o mesos-cni0 -j ACCEPT; iptables -I FORWARD -i mesos-cni0 -j ACCEPT",
-    );
-    const fields = {
-      ports: [{ port: 80, hostPort: 0 }],
-      networks: [{ name: MESOS_FILE.name }],
-    };
-    const [instance] = await deploy({ id: "mapped", ...web, ...fields }, 1);
-    expect(instance?.addresses[0]?.ip).toBe(bed.nodes[0].address);
-    expect(await get(outsider, instance?.addresses[0])).toMatch(/^192\.168\./);
-  });
+  if (runsAllCases)
+    test("a file for Mesos' port mapper maps a host port", async () => {
+      await bed.nodes[0].sh(
+        "iptables -I FORWARD -o mesos-cni0 -j ACCEPT; iptables -I FORWARD -i mesos-cni0 -j ACCEPT",
+      );
+      const fields = {
+        ports: [{ port: 80, hostPort: 0 }],
+        networks: [{ name: MESOS_FILE.name }],
+      };
+      const [instance] = await deploy({ id: "mapped", ...web, ...fields }, 1);
+      expect(instance?.addresses[0]?.ip).toBe(bed.nodes[0].address);
+      expect(await get(outsider, instance?.addresses[0])).toMatch(/^192\.168\./);
+    });
 
   test("the plan and the agent's check name the missing plugins and their package", async () => {
     const missing =

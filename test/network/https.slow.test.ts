@@ -51,15 +51,16 @@ describe.skipIf(needs.some(({ missing }) => missing))(title, () => {
     }
   });
 
-  test("a certificate is renewed without the control plane", async () => {
-    await bed.setUplink("down");
-    const first = await get();
-    await bed.eventually("the certificate is renewed", async () => {
-      const { answer, serial } = await get();
-      return answer === SERVED && serial !== first.serial;
+  if (runsAllCases)
+    test("a certificate is renewed without the control plane", async () => {
+      await bed.setUplink("down");
+      const first = await get();
+      await bed.eventually("the certificate is renewed", async () => {
+        const { answer, serial } = await get();
+        return answer === SERVED && serial !== first.serial;
+      });
+      await bed.setUplink("up");
     });
-    await bed.setUplink("up");
-  });
 
   test("a secret's certificate is served and replaced, also by a newer Caddy, and a broken one is rolled back", async () => {
     copyFileSync(newerCaddy(), node.pathOf("/run/newer-caddy"));

@@ -1,6 +1,7 @@
 /** The agent repairs what it has set up. All damage is done on machines made of namespaces. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { says } from "../e2e/harness.ts";
+import { runsAllCases } from "../support/repetitions.ts";
 import { requirement } from "../support/require.ts";
 import { type Machine, PATH } from "../workloads/machine.ts";
 import { TestBed } from "./bed.ts";
@@ -152,26 +153,29 @@ describe.skipIf(needs.missing)(needs.title("repairs"), () => {
   }, 300_000);
   afterAll(() => bed.close(), 120_000);
 
-  test("an instance is not ready while its published address is unreachable, and `service show` says why", async () => {
-    const without = (machine: Machine, text: string) =>
-      machine.sh(`iptables-save | grep -vFe '${text}' | iptables-restore`);
-    const ids = ["/blocked", "/unforwarded", "/unmapped"];
-    const before = await Promise.all(ids.map(endpointsOf));
-    // The agent judges a blocked port only once it has connected to it.
-    await soon(() => blockedNode.sh("conntrack -L -p tcp --reply-port-src 80")).toMatch(/ASSURED/);
-    const saved = await dockerNode.sh("iptables -P FORWARD DROP; iptables-save");
-    await blockedNode.sh("iptables -A OUTPUT -d 10.237.0.0/20 -p tcp --dport 80 -j DROP");
-    await without(dockerNode, "-A DOCKER -d ");
-    await without(dockerNode, `--dport ${before[2]?.[0]?.addresses[0]?.port} `);
-    await soon(() => Promise.all(ids.map(endpointsOf))).toEqual([[], [], []]);
-    const shown = await bed.sh(ids.map((id) => `rimrock service show ${id}`).join("\n"));
-    expect(shown.replace(/\s+/g, " ")).toMatch(
-      /is not serving: .*timed out.*other machines cannot connect.*unmapped.*restart Docker/,
-    );
-    await blockedNode.sh("iptables -F OUTPUT");
-    await dockerNode.sh('echo "$saved" | iptables-restore', { saved });
-    await soon(() => Promise.all(ids.map(endpointsOf))).toEqual(before);
-  }, 300_000);
+  if (runsAllCases)
+    test("an instance is not ready while its published address is unreachable, and `service show` says why", async () => {
+      const without = (machine: Machine, text: string) =>
+        machine.sh(`iptables-save | grep -vFe '${text}' | iptables-restore`);
+      const ids = ["/blocked", "/unforwarded", "/unmapped"];
+      const before = await Promise.all(ids.map(endpointsOf));
+      // The agent judges a blocked port only once it has connected to it.
+      await soon(() => blockedNode.sh("conntrack -L -p tcp --reply-port-src 80")).toMatch(
+        /ASSURED/,
+      );
+      const saved = await dockerNode.sh("iptables -P FORWARD DROP; iptables-save");
+      await blockedNode.sh("iptables -A OUTPUT -d 10.237.0.0/20 -p tcp --dport 80 -j DROP");
+      await without(dockerNode, "-A DOCKER -d ");
+      await without(dockerNode, `--dport ${before[2]?.[0]?.addresses[0]?.port} `);
+      await soon(() => Promise.all(ids.map(endpointsOf))).toEqual([[], [], []]);
+      const shown = await bed.sh(ids.map((id) => `rimrock service show ${id}`).join("\n"));
+      expect(shown.replace(/\s+/g, " ")).toMatch(
+        /is not serving: .*timed out.*other machines cannot connect.*unmapped.*restart Docker/,
+      );
+      await blockedNode.sh("iptables -F OUTPUT");
+      await dockerNode.sh('echo "$saved" | iptables-restore', { saved });
+      await soon(() => Promise.all(ids.map(endpointsOf))).toEqual(before);
+    }, 300_000);
 
   test("everything is restored without the control plane, also damage from while the agent was down", async () => {
     const port = (await endpointsOf("/web"))[0]?.addresses[0]?.port;

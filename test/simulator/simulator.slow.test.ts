@@ -1,6 +1,6 @@
 /** Each seed is run twice and once more with restarts. */
 import { expect, test } from "vitest";
-import { sample } from "../support/repetitions.ts";
+import { runsAllCases, sample } from "../support/repetitions.ts";
 import { seeds } from "../support/search.ts";
 import { expectInOrder } from "./expect-in-order.ts";
 import { optionsOf } from "./options.ts";
@@ -11,7 +11,7 @@ test("whatever fails, every task ends as its container did", () =>
 
 // These seeds run once, and most without the costly checks of each step.
 test("whatever fails, each due time of a job has one true line", () =>
-  expectInOrder(sample(1, seeds(3)), { long: false, builtIns: ["jobs"] }, (options) =>
+  expectInOrder(runsAllCases ? seeds(3) : [2], { long: false, builtIns: ["jobs"] }, (options) =>
     simulate(options, { checked: options.seed % 4 === 2 }),
   ));
 

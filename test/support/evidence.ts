@@ -21,26 +21,31 @@ export function keepClusterLogs(dataDir: string): () => void {
   const folder = join(dataDir, "logs");
   const sectionOf = (name: string): string =>
     section(name, () => readFileSync(join(folder, name), "utf8"));
-  const read = (): string[] => (existsSync(folder) ? readdirSync(folder).map(sectionOf) : []);
-  let last: string[] | undefined;
-  keepLog(folder, () => (last ?? read()).join(""));
+  const read = (): string =>
+    existsSync(folder) ? readdirSync(folder).map(sectionOf).join("") : "";
+  let copy: string | undefined;
+  keepLog(folder, () => copy ?? read());
   return () => {
-    if (logs !== undefined) last = read();
+    if (logs !== undefined) copy = textOrError(read);
   };
 }
 
 export function readLogs(): string {
-  return (logs ?? [])
-    .map(({ name, read }) => section(name, read, 10 * LOG_CHARACTERS_MAX))
-    .join("");
+  const sections = logs?.map(({ name, read }) => section(name, read, 10 * LOG_CHARACTERS_MAX));
+  // Each test registers the shared control plane again, and polled commands repeat their output.
+  return [...new Set(sections)].join("");
 }
 
 function section(name: string, read: () => string, length = LOG_CHARACTERS_MAX): string {
+  const text = textOrError(read).slice(-length);
+  return text && `--- ${name}\n${text}\n`;
+}
+
+/** An unreadable log must neither replace the test's own error nor stop its cleanup. */
+function textOrError(read: () => string): string {
   try {
-    const text = read().slice(-length);
-    return text && `--- ${name}\n${text}\n`;
+    return read();
   } catch (error) {
-    // Another error must not replace the one that the logs are to explain.
-    return `--- ${name} cannot be read: ${error}\n`;
+    return `(cannot be read: ${error})`;
   }
 }

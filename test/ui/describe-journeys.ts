@@ -11,20 +11,23 @@ import { DESKTOP, flawsOf, launchBrowser, watchFaults } from "./browser.ts";
 import type { Journeys } from "./journey.ts";
 import { Scene } from "./scene.ts";
 
-export const FIRST_TIER = ["shell.ts", "sign-in.ts"];
+const FIRST_TIER = [
+  "every page opens by its shortcut, has its name as title, and logs no error",
+  "a code, a token and an issuer sign in, and a viewer is refused a change",
+];
 
-/** `isChosen` gets the name of each file in `journeys/`. */
-export async function describeJourneys(isChosen: (file: string) => boolean): Promise<void> {
-  const names = readdirSync(new URL("journeys", import.meta.url))
-    .filter(isChosen)
-    .sort();
+export async function describeJourneys(tier: "first" | "second"): Promise<void> {
+  const names = readdirSync(new URL("journeys", import.meta.url)).sort();
   const files: Journeys[] = [];
   for (const name of names) files.push((await import(`./journeys/${name}`)).journeys);
+  const all = files.flatMap(Object.entries);
+  expect(all.map(([rule]) => rule)).toEqual(expect.arrayContaining(FIRST_TIER));
+  const chosen = all.filter(([rule]) => FIRST_TIER.includes(rule) === (tier === "first"));
   const chromium = requirement("chromium");
-  describe.skipIf(chromium.missing)(chromium.title("the web UI"), () => testJourneys(files));
+  describe.skipIf(chromium.missing)(chromium.title("the web UI"), () => testJourneys(chosen));
 }
 
-function testJourneys(files: readonly Journeys[]): void {
+function testJourneys(journeys: readonly [string, Journeys[string]][]): void {
   let browser: Browser;
   let scene: Scene;
 
@@ -38,7 +41,7 @@ function testJourneys(files: readonly Journeys[]): void {
     await endEverything();
   });
 
-  for (const [rule, journey] of files.flatMap(Object.entries)) {
+  for (const [rule, journey] of journeys) {
     test(rule, async () => {
       const context = await browser.newContext({ viewport: DESKTOP });
       onTestFinished(() => context.close());

@@ -1,4 +1,4 @@
 /** Signing in, and opening every page. CI's second tier has the other journeys. */
-import { describeJourneys, FIRST_TIER } from "./describe-journeys.ts";
+import { describeJourneys } from "./describe-journeys.ts";
 
-await describeJourneys((file) => FIRST_TIER.includes(file));
+await describeJourneys("first");

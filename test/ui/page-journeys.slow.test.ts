@@ -1,4 +1,4 @@
 /** What users do on each page. */
-import { describeJourneys, FIRST_TIER } from "./describe-journeys.ts";
+import { describeJourneys } from "./describe-journeys.ts";
 
-await describeJourneys((file) => !FIRST_TIER.includes(file));
+await describeJourneys("second");

@@ -46,7 +46,8 @@ export async function startAgent(
   const node = [process.execPath, ...nodeArguments, await agentBundle(), ...args];
   const [program = "", ...words] = [...through, ...node];
   const child = spawn(program, words, {
-    // Linux shares the CPUs between sessions, and all of vitest's workers are in one.
+    // With autogroup scheduling, each session gets an equal share of the CPUs. In vitest's
+    // session, the agent would starve beside the detached processes of other tests.
     detached: true,
     stdio: ["pipe", "pipe", "pipe"],
     env: { ...process.env, ...env },

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { afterAll, afterEach, expect, test } from "vitest";
 import { busyPortsOf } from "../../../worker/protocol/busy-ports.ts";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
+import { runsAllCases } from "../../support/repetitions.ts";
 import { requirement } from "../../support/require.ts";
 import { beforeStart, endMasters, isAlive, joined, pidIn, waiting } from "./agent-lab.ts";
 import { cleanUp, startAgent } from "./agent-process.ts";
@@ -103,25 +104,26 @@ test("a command that takes too long is ended, whole, and has no outcome", async 
   expect(isAlive(pid)).toBe(false);
 });
 
-test("a restarted agent ends a leftover check command, and checks again", async () => {
-  const { master, workDirectory, args, agent } = await joined();
-  const file = join(workDirectory, "pid");
-  const first = `test -f ${file} || { ${waiting(file)}; }`;
-  const check = { type: "COMMAND", command: { command: { value: first } }, ...fast } as const;
-  master.run("t1", "sleep 1000", { check });
-  const pid = await pidIn(master, file);
-  agent.child.kill("SIGKILL");
-  await agent.ended;
-  expect(isAlive(pid)).toBe(true);
-  await startAgent(args);
-  await told(master, "the next outcome", ({ check_status }) => {
-    return check_status?.command?.exit_code === 0;
+if (runsAllCases)
+  test("a restarted agent ends a leftover check command, and checks again", async () => {
+    const { master, workDirectory, args, agent } = await joined();
+    const file = join(workDirectory, "pid");
+    const first = `test -f ${file} || { ${waiting(file)}; }`;
+    const check = { type: "COMMAND", command: { command: { value: first } }, ...fast } as const;
+    master.run("t1", "sleep 1000", { check });
+    const pid = await pidIn(master, file);
+    agent.child.kill("SIGKILL");
+    await agent.ended;
+    expect(isAlive(pid)).toBe(true);
+    await startAgent(args);
+    await told(master, "the next outcome", ({ check_status }) => {
+      return check_status?.command?.exit_code === 0;
+    });
+    expect(isAlive(pid)).toBe(false);
+    expect(master.statesOf("t1").filter((state) => state !== "TASK_RUNNING")).toEqual([
+      "TASK_STARTING",
+    ]);
   });
-  expect(isAlive(pid)).toBe(false);
-  expect(master.statesOf("t1").filter((state) => state !== "TASK_RUNNING")).toEqual([
-    "TASK_STARTING",
-  ]);
-});
 
 test("a task whose health check fails is killed, and nothing of it is left", async () => {
   const { master, workDirectory } = await joined();
@@ -201,22 +203,23 @@ test.skipIf(cgroups.missing)(
   },
 );
 
-test("a TCP health check reports changes, and continues after an agent restart", async () => {
-  const server = createServer().listen(0, "127.0.0.1");
-  await new Promise((resolve) => server.once("listening", resolve));
-  // A server that listens on TCP has an address with a port.
-  const { port } = server.address() as AddressInfo;
-  const { master, args, agent } = await joined();
-  master.run("t1", "sleep 1000", {
-    health_check: { type: "TCP", tcp: { port }, ...fast, consecutive_failures: 1_000 },
+if (runsAllCases)
+  test("a TCP health check reports changes, and continues after an agent restart", async () => {
+    const server = createServer().listen(0, "127.0.0.1");
+    await new Promise((resolve) => server.once("listening", resolve));
+    // A server that listens on TCP has an address with a port.
+    const { port } = server.address() as AddressInfo;
+    const { master, args, agent } = await joined();
+    master.run("t1", "sleep 1000", {
+      health_check: { type: "TCP", tcp: { port }, ...fast, consecutive_failures: 1_000 },
+    });
+    await told(master, "it is healthy", ({ healthy }) => healthy === true);
+    agent.child.kill("SIGKILL");
+    await agent.ended;
+    await new Promise((resolve) => server.close(resolve));
+    await startAgent(args);
+    await told(master, "it is sick", ({ healthy }) => healthy === false);
   });
-  await told(master, "it is healthy", ({ healthy }) => healthy === true);
-  agent.child.kill("SIGKILL");
-  await agent.ended;
-  await new Promise((resolve) => server.close(resolve));
-  await startAgent(args);
-  await told(master, "it is sick", ({ healthy }) => healthy === false);
-});
 
 test("a secret is in the task's environment, and nowhere that others can read", async () => {
   const { master, workDirectory, agent } = await joined("--insecure-local");

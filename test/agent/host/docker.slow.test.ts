@@ -6,6 +6,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import type * as mesos from "../../../worker/protocol/v1/mesos.ts";
 import { type DockerDaemon, startDockerDaemon } from "../../support/docker-daemon.ts";
 import { type ImageRegistry, startImageRegistry } from "../../support/image-registry.ts";
+import { runsAllCases } from "../../support/repetitions.ts";
 import { requirement } from "../../support/require.ts";
 import { tarOf } from "../../support/tar.ts";
 import { pullInto } from "../containerizer/images/pull-into.ts";
@@ -138,31 +139,32 @@ describe.skipIf(docker.missing)(docker.title("a task of type DOCKER"), () => {
     expect(readFileSync(volume, "utf8")).toBe("kept\n");
   });
 
-  test("whose user is the image's writes to its sandbox and volumes, and reads what it fetched", async () => {
-    const { master, workDirectory } = await joined(...flags);
-    const change = encodeURIComponent("USER nobody");
-    await daemon.call(
-      "POST",
-      `/images/create?fromSrc=-&repo=owned&tag=1&changes=${change}`,
-      daemon.files,
-    );
-    const volume = volumeOf(master);
-    const command = { value: WRITES_EVERYWHERE, uris: [{ value: archiveFor(workDirectory) }] };
-    const task = { ...inContainer(command, { image: "owned:1" }), resources: [volume] };
-    master.run("t1", "", task);
-    await master.state("t1", "TASK_FINISHED");
-    const sandbox = join(workDirectory, "slaves/test-S0/frameworks/f1/executors/t1/runs/latest");
-    expect(readFileSync(join(sandbox, "stdout"), "utf8")).toBe("65534\nstored\n");
-    const owners = [join(workDirectory, "volumes/roles/r/v"), sandbox].map(ownerOf);
-    expect(owners).toEqual([65534, 65534]);
-    // A later root task does not take the data from its owner.
-    master.run("t2", "", {
-      ...inContainer({ value: "cat $MESOS_SANDBOX/data/rows" }),
-      resources: [volume],
+  if (runsAllCases)
+    test("whose user is the image's writes to its sandbox and volumes, and reads what it fetched", async () => {
+      const { master, workDirectory } = await joined(...flags);
+      const change = encodeURIComponent("USER nobody");
+      await daemon.call(
+        "POST",
+        `/images/create?fromSrc=-&repo=owned&tag=1&changes=${change}`,
+        daemon.files,
+      );
+      const volume = volumeOf(master);
+      const command = { value: WRITES_EVERYWHERE, uris: [{ value: archiveFor(workDirectory) }] };
+      const task = { ...inContainer(command, { image: "owned:1" }), resources: [volume] };
+      master.run("t1", "", task);
+      await master.state("t1", "TASK_FINISHED");
+      const sandbox = join(workDirectory, "slaves/test-S0/frameworks/f1/executors/t1/runs/latest");
+      expect(readFileSync(join(sandbox, "stdout"), "utf8")).toBe("65534\nstored\n");
+      const owners = [join(workDirectory, "volumes/roles/r/v"), sandbox].map(ownerOf);
+      expect(owners).toEqual([65534, 65534]);
+      // A later root task does not take the data from its owner.
+      master.run("t2", "", {
+        ...inContainer({ value: "cat $MESOS_SANDBOX/data/rows" }),
+        resources: [volume],
+      });
+      await master.state("t2", "TASK_FINISHED");
+      expect(ownerOf(join(workDirectory, "volumes/roles/r/v"))).toBe(65534);
     });
-    await master.state("t2", "TASK_FINISHED");
-    expect(ownerOf(join(workDirectory, "volumes/roles/r/v"))).toBe(65534);
-  });
 
   test("an image saved by Docker works without Docker, even with a repeated layer", async () => {
     const [twice, other] = ["twice", "other"].map((name) => tarOf([{ name, content: name }]));
@@ -272,68 +274,71 @@ describe.skipIf(docker.missing)(docker.title("a task of type DOCKER"), () => {
     expect(checked.status.state).toBe("TASK_RUNNING");
   });
 
-  test("the pull time is measured if its image had to be pulled", async () => {
-    const { master, agent } = await joined(...flags, "--insecure-local");
-    const pulls = async (): Promise<Record<string, number>> => {
-      const port = /API at http:\/\/127\.0\.0\.1:(\d+)/.exec(agent.log())?.[1];
-      const answer = await fetch(`http://127.0.0.1:${port}/metrics/snapshot`);
-      const all = Object.entries((await answer.json()) as Record<string, number>);
-      return Object.fromEntries(all.filter(([name]) => name.includes("image_pull_ms")));
-    };
-    master.run("t1", "", inContainer({ value: "true" }));
-    await master.state("t1", "TASK_FINISHED");
-    expect(await pulls()).toEqual({});
-    const image = `${registry.host}/public/measured:1`;
-    master.run("t2", "", inContainer({ value: "true" }, { image }));
-    await master.state("t2", "TASK_FINISHED");
-    const forced = { image, force_pull_image: true };
-    master.run("t3", "", inContainer({ value: "true" }, forced));
-    await master.state("t3", "TASK_FINISHED");
-    const measured = await pulls();
-    const name = "containerizer/docker/image_pull_ms";
-    expect(measured[`${name}/count`]).toBe(2);
-    expect(measured[name]).toBeGreaterThan(0);
-    expect(measured[`${name}/max`]).toBeGreaterThanOrEqual(measured[`${name}/p50`] ?? Infinity);
-  });
-
-  test("it is killed for exceeding its disk limit, in its sandbox or on top of its image", async () => {
-    const quota = ["--enforce-container-disk-quota", "--container-disk-watch-interval", "100ms"];
-    const { master, agent, args } = await joined(...flags, ...quota);
-    const resources: mesos.Resource[] = [
-      { name: "cpus", type: "SCALAR", scalar: { value: 0.1 } },
-      { name: "disk", type: "SCALAR", scalar: { value: 4 } },
-    ];
-    const writing = (path: string): Partial<mesos.TaskInfo> => ({
-      ...inContainer({ value: `head -c 6000000 /dev/zero > ${path}; exec sleep 1000` }),
-      resources,
+  if (runsAllCases)
+    test("the pull time is measured if its image had to be pulled", async () => {
+      const { master, agent } = await joined(...flags, "--insecure-local");
+      const pulls = async (): Promise<Record<string, number>> => {
+        const port = /API at http:\/\/127\.0\.0\.1:(\d+)/.exec(agent.log())?.[1];
+        const answer = await fetch(`http://127.0.0.1:${port}/metrics/snapshot`);
+        const all = Object.entries((await answer.json()) as Record<string, number>);
+        return Object.fromEntries(all.filter(([name]) => name.includes("image_pull_ms")));
+      };
+      master.run("t1", "", inContainer({ value: "true" }));
+      await master.state("t1", "TASK_FINISHED");
+      expect(await pulls()).toEqual({});
+      const image = `${registry.host}/public/measured:1`;
+      master.run("t2", "", inContainer({ value: "true" }, { image }));
+      await master.state("t2", "TASK_FINISHED");
+      const forced = { image, force_pull_image: true };
+      master.run("t3", "", inContainer({ value: "true" }, forced));
+      await master.state("t3", "TASK_FINISHED");
+      const measured = await pulls();
+      const name = "containerizer/docker/image_pull_ms";
+      expect(measured[`${name}/count`]).toBe(2);
+      expect(measured[name]).toBeGreaterThan(0);
+      expect(measured[`${name}/max`]).toBeGreaterThanOrEqual(measured[`${name}/p50`] ?? Infinity);
     });
-    const modest = inContainer({ value: "head -c 3000000 /dev/zero > /big; exec sleep 1000" });
-    master.run("modest", "", { ...modest, resources });
-    for (const [at, path] of ["/big", "$MESOS_SANDBOX/big"].entries()) {
-      master.run(`t${at}`, "", writing(path));
-      const { reason, message } = await master.state(`t${at}`, "TASK_FAILED");
-      expect(reason).toBe("REASON_CONTAINER_LIMITATION_DISK");
-      expect(message).toMatch(/^Disk limit exceeded: limit 4 MB, used \d+(\.\d)? MB$/);
-    }
-    agent.child.kill("SIGKILL");
-    await agent.ended;
-    await startAgent(args);
-    master.run("late", "", writing("/big"));
-    await master.state("late", "TASK_FAILED");
-    expect(master.statesOf("modest")).toEqual(["TASK_STARTING", "TASK_RUNNING"]);
-  });
 
-  test("its pull survives a daemon restart", async () => {
-    const { master } = await joined(...flags);
-    const image = `${registry.host}/late/app:1`;
-    master.run("t1", "", inContainer({ value: "exit 3" }, { image }));
-    const isAsked = () => registry.asked.some((path) => path.includes("/late/"));
-    await expect.poll(isAsked).toBe(true);
-    await daemon.stop("SIGTERM");
-    await daemon.start();
-    const { message } = await master.state("t1", "TASK_FAILED");
-    expect(message).toBe("Container exited with status 3");
-  }, 60_000);
+  if (runsAllCases)
+    test("it is killed for exceeding its disk limit, in its sandbox or on top of its image", async () => {
+      const quota = ["--enforce-container-disk-quota", "--container-disk-watch-interval", "100ms"];
+      const { master, agent, args } = await joined(...flags, ...quota);
+      const resources: mesos.Resource[] = [
+        { name: "cpus", type: "SCALAR", scalar: { value: 0.1 } },
+        { name: "disk", type: "SCALAR", scalar: { value: 4 } },
+      ];
+      const writing = (path: string): Partial<mesos.TaskInfo> => ({
+        ...inContainer({ value: `head -c 6000000 /dev/zero > ${path}; exec sleep 1000` }),
+        resources,
+      });
+      const modest = inContainer({ value: "head -c 3000000 /dev/zero > /big; exec sleep 1000" });
+      master.run("modest", "", { ...modest, resources });
+      for (const [at, path] of ["/big", "$MESOS_SANDBOX/big"].entries()) {
+        master.run(`t${at}`, "", writing(path));
+        const { reason, message } = await master.state(`t${at}`, "TASK_FAILED");
+        expect(reason).toBe("REASON_CONTAINER_LIMITATION_DISK");
+        expect(message).toMatch(/^Disk limit exceeded: limit 4 MB, used \d+(\.\d)? MB$/);
+      }
+      agent.child.kill("SIGKILL");
+      await agent.ended;
+      await startAgent(args);
+      master.run("late", "", writing("/big"));
+      await master.state("late", "TASK_FAILED");
+      expect(master.statesOf("modest")).toEqual(["TASK_STARTING", "TASK_RUNNING"]);
+    });
+
+  if (runsAllCases)
+    test("its pull survives a daemon restart", async () => {
+      const { master } = await joined(...flags);
+      const image = `${registry.host}/late/app:1`;
+      master.run("t1", "", inContainer({ value: "exit 3" }, { image }));
+      const isAsked = () => registry.asked.some((path) => path.includes("/late/"));
+      await expect.poll(isAsked).toBe(true);
+      await daemon.stop("SIGTERM");
+      await daemon.start();
+      const { message } = await master.state("t1", "TASK_FAILED");
+      expect(message).toBe("Container exited with status 3");
+    }, 60_000);
 
   test("network checks run in its own network", async () => {
     const { master } = await joined(...flags);
@@ -355,20 +360,21 @@ describe.skipIf(docker.missing)(docker.title("a task of type DOCKER"), () => {
     expect(told.status.state).toBe("TASK_RUNNING");
   });
 
-  test("a custom executor runs in one, and is identified by its token", async () => {
-    const { master, workDirectory } = await joined(...flags);
-    const script = join(import.meta.dirname, "../../support/executor.sh");
-    const executor: mesos.ExecutorInfo = {
-      executor_id: { value: "e" },
-      framework_id: { value: "f1" },
-      command: { value: "sh $MESOS_SANDBOX/executor.sh", uris: [{ value: script }] },
-      container: { type: "DOCKER", docker: { image: "rimrock-test:1" } },
-    };
-    master.run("t1", "", { command: undefined, executor });
-    await master.state("t1", "TASK_FINISHED");
-    const run = join(workDirectory, "slaves/test-S0/frameworks/f1/executors/e/runs/latest");
-    expect(readFileSync(join(run, "events"), "utf8")).toMatch(/"SUBSCRIBED".*"LAUNCH"/s);
-  });
+  if (runsAllCases)
+    test("a custom executor runs in one, and is identified by its token", async () => {
+      const { master, workDirectory } = await joined(...flags);
+      const script = join(import.meta.dirname, "../../support/executor.sh");
+      const executor: mesos.ExecutorInfo = {
+        executor_id: { value: "e" },
+        framework_id: { value: "f1" },
+        command: { value: "sh $MESOS_SANDBOX/executor.sh", uris: [{ value: script }] },
+        container: { type: "DOCKER", docker: { image: "rimrock-test:1" } },
+      };
+      master.run("t1", "", { command: undefined, executor });
+      await master.state("t1", "TASK_FINISHED");
+      const run = join(workDirectory, "slaves/test-S0/frameworks/f1/executors/e/runs/latest");
+      expect(readFileSync(join(run, "events"), "utf8")).toMatch(/"SUBSCRIBED".*"LAUNCH"/s);
+    });
 
   test("it survives an agent crash, its end is reported once, and its pull continues", async () => {
     const { master, agent, args } = await joined(...flags);

@@ -250,33 +250,36 @@ describe.skipIf(cgroups.missing).concurrent(cgroups.title("machines with GPUs"),
     },
   );
 
-  test("an image waits for the spec after a boot, and never lacks the driver silently", async (t) => {
-    const registry = await startImageRegistry();
-    t.onTestFinished(() => registry.close());
-    registry.push("public/shell:1", { layers: [busyboxLayer()], config: { Env: ["PATH=/bin"] } });
-    const it = await machineOf(
-      "iota",
-      1,
-      "--containerizer",
-      "cgroups",
-      "--containerizers",
-      "mesos",
-    );
-    it.machine.boot();
-    const agent = it.start();
-    await eventually(async () => expect(textOf(agent)).toContain("for nvidia-cdi-refresh.service"));
-    expect(await it.record()).toBeUndefined();
-    const spec = join(it.machine.cdiDirectory, "nvidia.yaml");
-    writeFileSync(spec, NVIDIA_SPEC);
-    await it.offers(1);
-    const flags = ["--gpu-model", "iota", "--image", `${registry.host}/public/shell:1`];
-    const run = (...more: string[]) =>
-      cli("run", ...flags, ...more, "--", "sh", "-c", "echo /dev/nvidia0* $FROM_SPEC");
-    expect(await run()).toBe("/dev/nvidia0 yes");
-    rmSync(spec);
-    await expect(run()).rejects.toThrow("the NVIDIA driver: the machine has no CDI spec");
-    expect(await run("--env", "RIMROCK_GPU_DRIVER_IN_IMAGE=1")).toBe("/dev/nvidia0");
-  });
+  if (runsAllCases)
+    test("an image waits for the spec after a boot, and never lacks the driver silently", async (t) => {
+      const registry = await startImageRegistry();
+      t.onTestFinished(() => registry.close());
+      registry.push("public/shell:1", { layers: [busyboxLayer()], config: { Env: ["PATH=/bin"] } });
+      const it = await machineOf(
+        "iota",
+        1,
+        "--containerizer",
+        "cgroups",
+        "--containerizers",
+        "mesos",
+      );
+      it.machine.boot();
+      const agent = it.start();
+      await eventually(async () =>
+        expect(textOf(agent)).toContain("for nvidia-cdi-refresh.service"),
+      );
+      expect(await it.record()).toBeUndefined();
+      const spec = join(it.machine.cdiDirectory, "nvidia.yaml");
+      writeFileSync(spec, NVIDIA_SPEC);
+      await it.offers(1);
+      const flags = ["--gpu-model", "iota", "--image", `${registry.host}/public/shell:1`];
+      const run = (...more: string[]) =>
+        cli("run", ...flags, ...more, "--", "sh", "-c", "echo /dev/nvidia0* $FROM_SPEC");
+      expect(await run()).toBe("/dev/nvidia0 yes");
+      rmSync(spec);
+      await expect(run()).rejects.toThrow("the NVIDIA driver: the machine has no CDI spec");
+      expect(await run("--env", "RIMROCK_GPU_DRIVER_IN_IMAGE=1")).toBe("/dev/nvidia0");
+    });
 
   test("`check` reports MIG, and what is out of date in a spec", async () => {
     const it = await machineOf("theta", 3, "--containerizer", "cgroups");
@@ -300,31 +303,32 @@ describe.skipIf(cgroups.missing).concurrent(cgroups.title("machines with GPUs"),
     expect(other).not.toContain("out of date");
   });
 
-  test("a gang, and then a service, start again on the GPUs that work", async () => {
-    const it = await machineOf("beta", 3, "--containerizer", "process");
-    it.start();
-    await it.offers(3);
-    // Like a real program, a member crashes before the agent's next poll.
-    const crash = join(it.machine.folder, "crash");
-    const command = `echo "$RIMROCK_GPUS"; until [ -e ${crash}-$RIMROCK_GPUS ]; do sleep 0.1; done; exit 1`;
-    await post("/runs", { ...SMALL, command, gpus: 1, gpuModel: "beta", instances: 2, gang: {} });
-    const first = await it.holders(2);
-    it.set({ "GPU-beta-0": "reset" });
-    writeFileSync(`${crash}-GPU-beta-0`, "");
-    await it.offers(2);
-    const second = await it.holders(2, "GPU-beta-0");
-    expect(second["GPU-beta-1"]).not.toBe(first["GPU-beta-1"]);
+  if (runsAllCases)
+    test("a gang, and then a service, start again on the GPUs that work", async () => {
+      const it = await machineOf("beta", 3, "--containerizer", "process");
+      it.start();
+      await it.offers(3);
+      // Like a real program, a member crashes before the agent's next poll.
+      const crash = join(it.machine.folder, "crash");
+      const command = `echo "$RIMROCK_GPUS"; until [ -e ${crash}-$RIMROCK_GPUS ]; do sleep 0.1; done; exit 1`;
+      await post("/runs", { ...SMALL, command, gpus: 1, gpuModel: "beta", instances: 2, gang: {} });
+      const first = await it.holders(2);
+      it.set({ "GPU-beta-0": "reset" });
+      writeFileSync(`${crash}-GPU-beta-0`, "");
+      await it.offers(2);
+      const second = await it.holders(2, "GPU-beta-0");
+      expect(second["GPU-beta-1"]).not.toBe(first["GPU-beta-1"]);
 
-    // A crash on a healthy GPU is the program's own, and this gang has no retries.
-    writeFileSync(`${crash}-GPU-beta-1`, "");
-    await eventually(async () => expect((await it.record()).tasks).toBe(0));
-    await post("/v2/apps", { ...SMALL, id: "/beta", cmd: HOLD, gpus: 1, gpuModel: "beta" });
-    expect(await it.holders(1)).toHaveProperty("GPU-beta-1");
-    it.set({ "GPU-beta-0": "reset", "GPU-beta-1": "reset" });
-    await it.offers(1);
-    expect(await it.holders(1, "GPU-beta-1")).toHaveProperty("GPU-beta-2");
-    expect((await get("/v2/apps/beta")).app.lastTaskFailure).toBeUndefined();
-  });
+      // A crash on a healthy GPU is the program's own, and this gang has no retries.
+      writeFileSync(`${crash}-GPU-beta-1`, "");
+      await eventually(async () => expect((await it.record()).tasks).toBe(0));
+      await post("/v2/apps", { ...SMALL, id: "/beta", cmd: HOLD, gpus: 1, gpuModel: "beta" });
+      expect(await it.holders(1)).toHaveProperty("GPU-beta-1");
+      it.set({ "GPU-beta-0": "reset", "GPU-beta-1": "reset" });
+      await it.offers(1);
+      expect(await it.holders(1, "GPU-beta-1")).toHaveProperty("GPU-beta-2");
+      expect((await get("/v2/apps/beta")).app.lastTaskFailure).toBeUndefined();
+    });
 
   if (runsAllCases)
     test("a service with a volume waits for its GPU, and starts again when that returns", async () => {
@@ -343,18 +347,19 @@ describe.skipIf(cgroups.missing).concurrent(cgroups.title("machines with GPUs"),
       expect(await it.holders(1, "1")).toHaveProperty("2");
     });
 
-  test("a job without retries starts again on another GPU", async () => {
-    const it = await machineOf("kappa", 2, "--containerizer", "cgroups");
-    it.start();
-    await it.offers(2);
-    const size = ["--cpus", "0.1", "--mem", "32", "--retries", "0"];
-    await cli("job", "create", "kappa", ...size, "--gpu-model", "kappa", "--", "sh", "-c", HOLD);
-    await cli("job", "run", "kappa");
-    expect(await it.holders(1)).toHaveProperty("GPU-kappa-0");
-    it.set({ "GPU-kappa-0": "reset" });
-    await it.offers(1);
-    expect(await it.holders(1, "GPU-kappa-0")).toHaveProperty("GPU-kappa-1");
-  });
+  if (runsAllCases)
+    test("a job without retries starts again on another GPU", async () => {
+      const it = await machineOf("kappa", 2, "--containerizer", "cgroups");
+      it.start();
+      await it.offers(2);
+      const size = ["--cpus", "0.1", "--mem", "32", "--retries", "0"];
+      await cli("job", "create", "kappa", ...size, "--gpu-model", "kappa", "--", "sh", "-c", HOLD);
+      await cli("job", "run", "kappa");
+      expect(await it.holders(1)).toHaveProperty("GPU-kappa-0");
+      it.set({ "GPU-kappa-0": "reset" });
+      await it.offers(1);
+      expect(await it.holders(1, "GPU-kappa-0")).toHaveProperty("GPU-kappa-1");
+    });
 
   if (runsAllCases)
     test("a driver that fails at the start or later stops no task; use is measured", async () => {

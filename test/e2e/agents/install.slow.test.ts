@@ -2,6 +2,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
+import { runsAllCases, sample } from "../../support/repetitions.ts";
 import { requirement } from "../../support/require.ts";
 import {
   endEverything,
@@ -100,11 +101,13 @@ test("an upgrade keeps the configuration, and --uninstall removes all but the wo
   expect(execFileSync("find", [root, "-type", "f"], { encoding: "utf8" })).toBe("");
 });
 
-test.each([
-  ["/var/lib/rimrock-agent", {}],
-  ["/srv/my work", { "work-dir": "/srv/my work" }],
-  ["/srv/work", { work_dir: "/srv/work" }],
-])("--uninstall lists the volumes in %s, and never calls them deletable", async (work, config) => {
+test.each(
+  sample(1, [
+    ["/var/lib/rimrock-agent", {}],
+    ["/srv/my work", { "work-dir": "/srv/my work" }],
+    ["/srv/work", { work_dir: "/srv/work" }],
+  ]),
+)("--uninstall lists the volumes in %s, and never calls them deletable", async (work, config) => {
   const { url } = await createCluster();
   const root = newFolder();
   const uninstall = async () => {
@@ -124,25 +127,31 @@ test.each([
   expect(readFileSync(join(volume, "rows"), "utf8")).toBe("1\n");
 });
 
-test("a later option is added to the earlier ones, and to those written by hand", async () => {
-  const { url } = await createCluster();
-  const [root, work] = [newFolder(), newFolder()];
-  const config = join(root, "etc/rimrock/agent.json");
-  mkdirSync(join(root, "etc/rimrock"), { recursive: true });
-  const kept = { master: url, hostname: "a", containerizer: "process", resources: "cpus:1;mem:64" };
-  writeFileSync(config, JSON.stringify({ ...kept, work_dir: work }));
-  const read = () => JSON.parse(readFileSync(config, "utf8"));
-  const router = "127.0.0.1:0";
-  await succeed(install(url, `--root ${root} --router ${router}`));
-  expect(read()).toEqual({ ...kept, work_dir: work, router });
-  await succeed(install(url, `--root ${root} --work-dir ${work}/b`));
-  expect(read()).toEqual({ ...kept, "work-dir": `${work}/b`, router });
+if (runsAllCases)
+  test("a later option is added to the earlier ones, and to those written by hand", async () => {
+    const { url } = await createCluster();
+    const [root, work] = [newFolder(), newFolder()];
+    const config = join(root, "etc/rimrock/agent.json");
+    mkdirSync(join(root, "etc/rimrock"), { recursive: true });
+    const kept = {
+      master: url,
+      hostname: "a",
+      containerizer: "process",
+      resources: "cpus:1;mem:64",
+    };
+    writeFileSync(config, JSON.stringify({ ...kept, work_dir: work }));
+    const read = () => JSON.parse(readFileSync(config, "utf8"));
+    const router = "127.0.0.1:0";
+    await succeed(install(url, `--root ${root} --router ${router}`));
+    expect(read()).toEqual({ ...kept, work_dir: work, router });
+    await succeed(install(url, `--root ${root} --work-dir ${work}/b`));
+    expect(read()).toEqual({ ...kept, "work-dir": `${work}/b`, router });
 
-  writeFileSync(config, "{");
-  const broken = install(url, `--root ${root} --name b`);
-  expect([await broken.ended, readFileSync(config, "utf8")]).toEqual([1, "{"]);
-  expect(textOf(broken)).toContain(`${config} is not valid JSON`);
-});
+    writeFileSync(config, "{");
+    const broken = install(url, `--root ${root} --name b`);
+    expect([await broken.ended, readFileSync(config, "utf8")]).toEqual([1, "{"]);
+    expect(textOf(broken)).toContain(`${config} is not valid JSON`);
+  });
 
 test.skipIf(containerizer !== "cgroups")(
   "a missing OCI runtime is shown, and stops nothing",

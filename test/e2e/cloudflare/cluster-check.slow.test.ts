@@ -174,22 +174,23 @@ if (runsAllCases)
     });
   });
 
-test("the quick checks pass on the Free plan with strict isolation", async () => {
-  const env = { RIMROCK_PLAN: "free", RIMROCK_ISOLATION: "strict" };
-  const { url } = await startCluster({ agents: 0, args: ["--strict"], env });
-  await strictControl(url, { heldBodyBytes: 0 });
-  const today = async () => (await strictControl(url)).meter.today;
-  await fetch(`${url}/state`);
-  const before = await today();
-  const lines = await run(url, { quick: table.quick });
-  expect(lines.filter(({ result }) => result === "failed")).toEqual([]);
-  for (const check of ["plan", "isolation mode", "launch", "assets", "CPU time", "own address"])
-    expect(lines.find((line) => line.check === check)).toMatchObject({ result: "ok" });
-  const after = await today();
-  // The plan allows 100,000 of each.
-  for (const limit of ["object_requests", "rows_written"] as const)
-    expect(after[limit] - before[limit]).toBeLessThan(3_000);
-});
+if (runsAllCases)
+  test("the quick checks pass on the Free plan with strict isolation", async () => {
+    const env = { RIMROCK_PLAN: "free", RIMROCK_ISOLATION: "strict" };
+    const { url } = await startCluster({ agents: 0, args: ["--strict"], env });
+    await strictControl(url, { heldBodyBytes: 0 });
+    const today = async () => (await strictControl(url)).meter.today;
+    await fetch(`${url}/state`);
+    const before = await today();
+    const lines = await run(url, { quick: table.quick });
+    expect(lines.filter(({ result }) => result === "failed")).toEqual([]);
+    for (const check of ["plan", "isolation mode", "launch", "assets", "CPU time", "own address"])
+      expect(lines.find((line) => line.check === check)).toMatchObject({ result: "ok" });
+    const after = await today();
+    // The plan allows 100,000 of each.
+    for (const limit of ["object_requests", "rows_written"] as const)
+      expect(after[limit] - before[limit]).toBeLessThan(3_000);
+  });
 
 if (runsAllCases)
   test("the long checks pass, and fail where their assumption is broken", async () => {
@@ -238,19 +239,20 @@ if (runsAllCases)
     expect(await clusterNames(strict.url)).toEqual(["default"]);
   });
 
-test("Ctrl-C removes the scratch cluster", async () => {
-  const master = await startFaultyProxy(plain.url, { buffersResponses: true });
-  const check = rimrock([...COMMAND, "--master", master]);
-  await says(check, /isolates/);
-  expect(await clusterNames(plain.url)).toHaveLength(2);
-  process.kill(check.pid, "SIGINT");
-  await says(check, /removing the scratch cluster/);
-  // As under npx, which forwards the terminal's signal.
-  check.child.kill("SIGINT");
-  expect(await check.ended).toBe(130);
-  expect(textOf(check)).toMatch(/removed 1 scratch cluster\n\nInterrupted: /);
-  expect(await clusterNames(plain.url)).toEqual(["default"]);
-});
+if (runsAllCases)
+  test("Ctrl-C removes the scratch cluster", async () => {
+    const master = await startFaultyProxy(plain.url, { buffersResponses: true });
+    const check = rimrock([...COMMAND, "--master", master]);
+    await says(check, /isolates/);
+    expect(await clusterNames(plain.url)).toHaveLength(2);
+    process.kill(check.pid, "SIGINT");
+    await says(check, /removing the scratch cluster/);
+    // As under npx, which forwards the terminal's signal.
+    check.child.kill("SIGINT");
+    expect(await check.ended).toBe(130);
+    expect(textOf(check)).toMatch(/removed 1 scratch cluster\n\nInterrupted: /);
+    expect(await clusterNames(plain.url)).toEqual(["default"]);
+  });
 
 test("with authentication, the agent joins, and a failure's report has no secret", async () => {
   const { origin, admin } = await startDeployment();

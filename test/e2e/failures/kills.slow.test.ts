@@ -79,18 +79,19 @@ test.each(sample(1, ["control-plane", "front-door"]))(
   },
 );
 
-test("20 tasks end while the control plane is dead, and every exit code arrives later", async () => {
-  const cluster = await startCluster({ agents: 0 });
-  startAgent(cluster.url, newFolder(), ["--resources", "cpus:4;mem:1024"]);
-  const tasks = tally();
-  const batch = startBatch(cluster.url, tasks.commands);
-  await batch.untilAllRun();
-  const restarted = killAndAwaitRestart(cluster, "control-plane");
-  tasks.release();
-  await restarted;
-  await expectAllWell(batch, tasks);
-  await batch.end();
-});
+if (runsAllCases)
+  test("20 tasks end while the control plane is dead, and every exit code arrives later", async () => {
+    const cluster = await startCluster({ agents: 0 });
+    startAgent(cluster.url, newFolder(), ["--resources", "cpus:4;mem:1024"]);
+    const tasks = tally();
+    const batch = startBatch(cluster.url, tasks.commands);
+    await batch.untilAllRun();
+    const restarted = killAndAwaitRestart(cluster, "control-plane");
+    tasks.release();
+    await restarted;
+    await expectAllWell(batch, tasks);
+    await batch.end();
+  });
 
 test("20 tasks survive kill -9 of their agent, which finds them when it is started again", async () => {
   const cluster = await createCluster();

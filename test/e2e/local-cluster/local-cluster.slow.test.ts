@@ -4,6 +4,7 @@ import { build } from "esbuild";
 import { afterEach, expect, onTestFinished, test } from "vitest";
 import { TEXT_LOADERS } from "../../../agent/dev/text-loaders.mjs";
 import { LocalCluster } from "../../../agent/testing/local-cluster.ts";
+import { runsAllCases } from "../../support/repetitions.ts";
 import { requirement } from "../../support/require.ts";
 import {
   endEverything,
@@ -57,9 +58,10 @@ test("a LocalCluster that cannot start says why, and leaves nothing", async () =
   expect([readdirSync(TMPDIR), runningProcesses([TMPDIR])]).toEqual([[], []]);
 });
 
-test("a LocalCluster that nobody closes ends with its process or its worker thread", async () => {
-  const [TMPDIR, cwd] = [newFolder(), newFolder(join(ROOT, "node_modules"))];
-  const contents = `import { Worker, isMainThread, parentPort } from "node:worker_threads";
+if (runsAllCases)
+  test("a LocalCluster that nobody closes ends with its process or its worker thread", async () => {
+    const [TMPDIR, cwd] = [newFolder(), newFolder(join(ROOT, "node_modules"))];
+    const contents = `import { Worker, isMainThread, parentPort } from "node:worker_threads";
     import { LocalCluster } from "./agent/testing/local-cluster.ts";
     const [ending] = isMainThread ? process.argv.slice(2) : [];
     if (ending !== "exits") setInterval(() => {}, 1_000);
@@ -70,24 +72,24 @@ test("a LocalCluster that nobody closes ends with its process or its worker thre
       await LocalCluster.start({ agents: 0 });
       if (parentPort) parentPort.postMessage(""); else console.log("ready");
     }`;
-  const options = {
-    bundle: true,
-    loader: TEXT_LOADERS,
-    platform: "node",
-    format: "esm",
-    write: false,
-  } as const;
-  const stdin = { contents, resolveDir: ROOT };
-  const { outputFiles } = await build({ ...options, stdin, external: ["esbuild", "yaml"] });
-  writeFileSync(join(cwd, "user.mjs"), outputFiles[0]?.text ?? "");
-  const user = (ending: string) =>
-    startProcess(process.execPath, ["user.mjs", ending], { cwd, env: { TMPDIR } });
-  const [exits, killed, thread] = [user("exits"), user("killed"), user("thread")];
-  await Promise.all([succeed(exits), says(killed, /ready/), says(thread, /ready/)]);
-  killed.child.kill("SIGKILL");
-  const left = () => [...readdirSync(TMPDIR), ...runningProcesses().map(({ pid }) => pid)];
-  await until(() => left().join() === `${thread.pid}`, { what: () => left().join() });
-});
+    const options = {
+      bundle: true,
+      loader: TEXT_LOADERS,
+      platform: "node",
+      format: "esm",
+      write: false,
+    } as const;
+    const stdin = { contents, resolveDir: ROOT };
+    const { outputFiles } = await build({ ...options, stdin, external: ["esbuild", "yaml"] });
+    writeFileSync(join(cwd, "user.mjs"), outputFiles[0]?.text ?? "");
+    const user = (ending: string) =>
+      startProcess(process.execPath, ["user.mjs", ending], { cwd, env: { TMPDIR } });
+    const [exits, killed, thread] = [user("exits"), user("killed"), user("thread")];
+    await Promise.all([succeed(exits), says(killed, /ready/), says(thread, /ready/)]);
+    killed.child.kill("SIGKILL");
+    const left = () => [...readdirSync(TMPDIR), ...runningProcesses().map(({ pid }) => pid)];
+    await until(() => left().join() === `${thread.pid}`, { what: () => left().join() });
+  });
 
 test.skipIf(python.missing)(python.title("the guide's Python program gets a cluster"), async () => {
   const TMPDIR = newFolder();

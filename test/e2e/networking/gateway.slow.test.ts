@@ -12,6 +12,7 @@ import { Operator } from "../../../worker/sdk/operator.ts";
 import { stored } from "../../compat/release-files.ts";
 import { finished, ownResources } from "../../frameworks/reach/balanced.ts";
 import { ask } from "../../frameworks/reach/clients.ts";
+import { runsAllCases } from "../../support/repetitions.ts";
 import { unusedPort } from "../../support/unused-port.ts";
 import {
   endEverything,
@@ -183,42 +184,47 @@ test("a release without the gateway process gets its ports back after a rollback
   }
 });
 
-test("the gateway process starts from stored endpoints, and exits when no agent will return", async () => {
-  const machine = await install(current);
-  const first = await machine.start();
-  await machine.deploy();
-  const endpoints = join(machine.workDirectory, "meta/endpoints.json");
-  await expect.poll(() => readFileSync(endpoints, "utf8")).toContain("addresses");
-  await stop(first, "SIGKILL");
-  await machine.run("--shutdown").ended;
-  expect(machine.gateways()).toEqual([]);
+if (runsAllCases)
+  test("the gateway process starts from stored endpoints, and exits when no agent will return", async () => {
+    const machine = await install(current);
+    const first = await machine.start();
+    await machine.deploy();
+    const endpoints = join(machine.workDirectory, "meta/endpoints.json");
+    await expect.poll(() => readFileSync(endpoints, "utf8")).toContain("addresses");
+    await stop(first, "SIGKILL");
+    await machine.run("--shutdown").ended;
+    expect(machine.gateways()).toEqual([]);
 
-  const offline = machine.argv.with(2, `http://127.0.0.1:${await unusedPort()}`);
-  for (const end of [
-    (parent: TestProcess) => parent.child.kill(),
-    () => rmSync(machine.file),
-    () => rmSync(machine.workDirectory, { recursive: true }),
-  ]) {
-    writeFileSync(machine.file, current);
-    const script = '"$@" --die-with-parent; echo agent ended; exec sleep 999';
-    const parent = startProcess("sh", ["-c", script, "sh", process.execPath, ...offline], {
-      stdio: "pipe",
-    });
-    await says(parent, /recovered 1 tasks/);
-    process.kill(Number(readFileSync(join(machine.workDirectory, "meta/pid"), "utf8")), "SIGKILL");
-    await says(parent, /agent ended/);
-    expect(await machine.post()).toBe("200 hi");
-    expect(await lookups(`127.0.0.1:${machine.dnsPort}`)()).toBe("127.0.0.1");
-    end(parent);
-    await expect.poll(machine.gateways).toEqual([]);
-  }
-});
+    const offline = machine.argv.with(2, `http://127.0.0.1:${await unusedPort()}`);
+    for (const end of [
+      (parent: TestProcess) => parent.child.kill(),
+      () => rmSync(machine.file),
+      () => rmSync(machine.workDirectory, { recursive: true }),
+    ]) {
+      writeFileSync(machine.file, current);
+      const script = '"$@" --die-with-parent; echo agent ended; exec sleep 999';
+      const parent = startProcess("sh", ["-c", script, "sh", process.execPath, ...offline], {
+        stdio: "pipe",
+      });
+      await says(parent, /recovered 1 tasks/);
+      process.kill(
+        Number(readFileSync(join(machine.workDirectory, "meta/pid"), "utf8")),
+        "SIGKILL",
+      );
+      await says(parent, /agent ended/);
+      expect(await machine.post()).toBe("200 hi");
+      expect(await lookups(`127.0.0.1:${machine.dnsPort}`)()).toBe("127.0.0.1");
+      end(parent);
+      await expect.poll(machine.gateways).toEqual([]);
+    }
+  });
 
-test("an agent that cannot start the gateway process says so, and serves URLs itself", async () => {
-  const machine = await install(current);
-  const agent = await machine.start();
-  mkdirSync(join(machine.workDirectory, "meta/gateway/process.json.new"), { recursive: true });
-  await machine.deploy();
-  await says(agent, /cannot start the gateway process .*the agent itself serves/);
-  expect([await machine.post(), machine.gateways()]).toEqual(["200 hi", []]);
-});
+if (runsAllCases)
+  test("an agent that cannot start the gateway process says so, and serves URLs itself", async () => {
+    const machine = await install(current);
+    const agent = await machine.start();
+    mkdirSync(join(machine.workDirectory, "meta/gateway/process.json.new"), { recursive: true });
+    await machine.deploy();
+    await says(agent, /cannot start the gateway process .*the agent itself serves/);
+    expect([await machine.post(), machine.gateways()]).toEqual(["200 hi", []]);
+  });

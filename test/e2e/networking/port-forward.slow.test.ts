@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { buffer, text } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
+import { runsAllCases, sample } from "../../support/repetitions.ts";
 import { strictControl } from "../cloudflare/strict.ts";
 import {
   endEverything,
@@ -98,7 +99,7 @@ async function echoes(socket: Socket, word: string): Promise<void> {
 
 const hash = (bytes: Uint8Array): string => createHash("sha256").update(bytes).digest("hex");
 
-describe.each(LINKS)("over a %s", (link) => {
+describe.each(sample(1, LINKS))("over a %s", (link) => {
   test("passes megabytes both ways, a half-close, a reset and a WebSocket", async () => {
     const { port, others } = await forward(link, ":main", "0:ws");
     const sent = randomBytes(5_000_000);
@@ -166,24 +167,26 @@ test("says what is wrong with a port", async () => {
   await expect.poll(() => running.err.join(), { timeout: 30_000 }).toMatch(/nothing is listening/);
 });
 
-test("a connection outlasts a crash of the control plane", async () => {
-  const { port } = await forward("socket", "main");
-  const { socket } = await dial(port, "e");
-  await killAndAwaitRestart(cluster, "control-plane");
-  await echoes(socket, "still here");
-});
+if (runsAllCases)
+  test("a connection outlasts a crash of the control plane", async () => {
+    const { port } = await forward("socket", "main");
+    const { socket } = await dial(port, "e");
+    await killAndAwaitRestart(cluster, "control-plane");
+    await echoes(socket, "still here");
+  });
 
-test("a restart of the agent resets connections, and new ones work", async () => {
-  const { port } = await forward("poll", "main");
-  const { socket } = await dial(port, "e");
-  const broken = expect(text(socket)).rejects.toThrow("ECONNRESET");
-  const agent = agents.get("poll");
-  agent?.process.child.kill("SIGKILL");
-  await agent?.process.ended;
-  agent?.start();
-  await broken;
-  await echoes((await dial(port, "e")).socket, "again");
-});
+if (runsAllCases)
+  test("a restart of the agent resets connections, and new ones work", async () => {
+    const { port } = await forward("poll", "main");
+    const { socket } = await dial(port, "e");
+    const broken = expect(text(socket)).rejects.toThrow("ECONNRESET");
+    const agent = agents.get("poll");
+    agent?.process.child.kill("SIGKILL");
+    await agent?.process.ended;
+    agent?.start();
+    await broken;
+    await echoes((await dial(port, "e")).socket, "again");
+  });
 
 test("a service's forward moves to the new instance, and an instance's ends", async () => {
   const service = await forward("/socket", "main");

@@ -8,6 +8,7 @@ import type { AppFile } from "../../../worker/protocol/services/app.ts";
 import { Operator } from "../../../worker/sdk/operator.ts";
 import { finished, ownResources } from "../../frameworks/reach/balanced.ts";
 import { ask } from "../../frameworks/reach/clients.ts";
+import { runsAllCases } from "../../support/repetitions.ts";
 import { requirement } from "../../support/require.ts";
 import { unusedPort } from "../../support/unused-port.ts";
 import { launchBrowser } from "../../ui/browser.ts";
@@ -103,60 +104,61 @@ test("a local URL loses no POST in an update, a drain and an outage, and keeps i
   expect(routerPortOf(again)).toBe(port);
 });
 
-test("an agent gains, restarts and loses a router that serves only named hosts", async () => {
-  const cluster = await createCluster();
-  const operator = new Operator({ master: cluster.url });
-  const [folder, port, apiPort] = [newFolder(), await unusedPort(), await unusedPort()];
-  const options = ["--resources", `${await ownResources()};disk:100`, "--port", String(apiPort)];
-  options.push("--insecure-local", "--reconfiguration-policy", "equal");
-  const start = async (env = {}) => {
-    const agent = startAgent(cluster.url, folder, options, env);
-    await expect.poll(() => textOf(agent)).toContain("registered as");
-    const { get_agents } = await operator.ask({ type: "GET_AGENTS" });
-    const listed = get_agents?.agents?.map(({ agent_info: it }) => [
-      it.id,
-      routerOf(it.attributes),
-    ]);
-    const stop = () => process.kill(agent.pid, "SIGTERM") && agent.ended;
-    return { agent, listed, stop };
-  };
-  const plain = await start();
-  await plain.stop();
-  const [preload, trigger] = [join(newFolder(), "crash.cjs"), join(newFolder(), "crash")];
-  writeFileSync(preload, crashesGatewayAt(trigger));
-  const routing = await start({
-    RIMROCK_AGENT_ROUTER: `127.0.0.1:${port}`,
-    NODE_OPTIONS: `--require=${preload}`,
+if (runsAllCases)
+  test("an agent gains, restarts and loses a router that serves only named hosts", async () => {
+    const cluster = await createCluster();
+    const operator = new Operator({ master: cluster.url });
+    const [folder, port, apiPort] = [newFolder(), await unusedPort(), await unusedPort()];
+    const options = ["--resources", `${await ownResources()};disk:100`, "--port", String(apiPort)];
+    options.push("--insecure-local", "--reconfiguration-policy", "equal");
+    const start = async (env = {}) => {
+      const agent = startAgent(cluster.url, folder, options, env);
+      await expect.poll(() => textOf(agent)).toContain("registered as");
+      const { get_agents } = await operator.ask({ type: "GET_AGENTS" });
+      const listed = get_agents?.agents?.map(({ agent_info: it }) => [
+        it.id,
+        routerOf(it.attributes),
+      ]);
+      const stop = () => process.kill(agent.pid, "SIGTERM") && agent.ended;
+      return { agent, listed, stop };
+    };
+    const plain = await start();
+    await plain.stop();
+    const [preload, trigger] = [join(newFolder(), "crash.cjs"), join(newFolder(), "crash")];
+    writeFileSync(preload, crashesGatewayAt(trigger));
+    const routing = await start({
+      RIMROCK_AGENT_ROUTER: `127.0.0.1:${port}`,
+      NODE_OPTIONS: `--require=${preload}`,
+    });
+    const id = plain.listed?.[0]?.[0];
+    expect(routing.listed).toEqual([[id, { ip: "127.0.0.1", port, hasLocalNames: false }]]);
+
+    const host = "shop.example.com";
+    const constraints = [["rimrock_router", "LIKE", ".+"]];
+    await operator.services.deploy(web("hi", { constraints, rimrock: { hosts: [host] } }));
+    const get = (path: string, name = host) => ask(port, { path, headers: { host: name } });
+    await expect.poll(() => get("/")).toBe("200 hi");
+    expect(await get("/", "web.shop.localhost")).toMatch(/^404/);
+    expect(await ask(apiPort, { path: "/metrics" })).toMatch(
+      /rimrock_agent_router_responses_total\{.*code="2xx".*\} 1\n/,
+    );
+
+    writeFileSync(trigger, "");
+    await expect
+      .poll(() => textOf(routing.agent))
+      .toContain("gateway process failed: Error: planted");
+    await expect.poll(() => get("/")).toBe("200 hi");
+
+    const held = get("/hold");
+    await expect.poll(() => get("/held")).toBe("200 true");
+    const [instance] = (await operator.services.instances("/shop/web")).instances;
+    expect([await routing.stop(), await get("/")]).toEqual([0, "200 hi"]);
+    const restarted = start();
+    await expect.poll(() => get("/")).toMatch(/ECONNREFUSED/);
+    await ask(Number(instance?.ports[0]), { path: "/release" });
+    expect(await held).toBe("200 released");
+    expect((await restarted).listed).toEqual([[id, undefined]]);
   });
-  const id = plain.listed?.[0]?.[0];
-  expect(routing.listed).toEqual([[id, { ip: "127.0.0.1", port, hasLocalNames: false }]]);
-
-  const host = "shop.example.com";
-  const constraints = [["rimrock_router", "LIKE", ".+"]];
-  await operator.services.deploy(web("hi", { constraints, rimrock: { hosts: [host] } }));
-  const get = (path: string, name = host) => ask(port, { path, headers: { host: name } });
-  await expect.poll(() => get("/")).toBe("200 hi");
-  expect(await get("/", "web.shop.localhost")).toMatch(/^404/);
-  expect(await ask(apiPort, { path: "/metrics" })).toMatch(
-    /rimrock_agent_router_responses_total\{.*code="2xx".*\} 1\n/,
-  );
-
-  writeFileSync(trigger, "");
-  await expect
-    .poll(() => textOf(routing.agent))
-    .toContain("gateway process failed: Error: planted");
-  await expect.poll(() => get("/")).toBe("200 hi");
-
-  const held = get("/hold");
-  await expect.poll(() => get("/held")).toBe("200 true");
-  const [instance] = (await operator.services.instances("/shop/web")).instances;
-  expect([await routing.stop(), await get("/")]).toEqual([0, "200 hi"]);
-  const restarted = start();
-  await expect.poll(() => get("/")).toMatch(/ECONNREFUSED/);
-  await ask(Number(instance?.ports[0]), { path: "/release" });
-  expect(await held).toBe("200 released");
-  expect((await restarted).listed).toEqual([[id, undefined]]);
-});
 
 test("a router that cannot be had is an error that names the option", async () => {
   const port = await unusedPort();

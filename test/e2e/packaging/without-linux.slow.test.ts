@@ -9,6 +9,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { chooseWrangler } from "../../../agent/deploy/choose-wrangler.ts";
 import { API_TOKEN, Platform } from "../../access/deploy/platform.ts";
 import { startDockerDaemon } from "../../support/docker-daemon.ts";
+import { runsAllCases } from "../../support/repetitions.ts";
 import { requirement } from "../../support/require.ts";
 import { serveWorker } from "../cloudflare/deploy-button.ts";
 import {
@@ -87,30 +88,35 @@ describe.skipIf(needs.missing)(needs.title("without Linux"), () => {
     await cluster.ended;
   });
 
-  test("a checkout deploys, and the TestCluster that it builds runs a service", async () => {
-    const platform = new Platform();
-    const api = await platform.listen();
-    atEnd(async () => api.close());
-    const node = newMac({
-      ...(await serveWorker("rimrock.acme.workers.dev", () => platform.environment())),
-      ...{ CLOUDFLARE_API_BASE_URL: api.url, CLOUDFLARE_API_TOKEN: API_TOKEN },
-      ...{ CLOUDFLARE_API_KEY: "", CLOUDFLARE_ACCOUNT_ID: "", npm_config_update_notifier: "false" },
-      ...{ WRANGLER_SEND_METRICS: "false", WRANGLER_SEND_ERROR_REPORTS: "false" },
-      WRANGLER_CACHE_DIR: newFolder(),
-      WRANGLER: chooseWrangler(() => {}, { root: ROOT }).path,
-    });
-    await succeed(node("agent/dev/prepare.mjs"));
-    await succeed(node("agent/deploy/run.mjs", "--location", "weur"));
-    expect(platform.environment()).toHaveProperty("RIMROCK_SECRET");
-    const program = `import { TestCluster } from "rimrock/testing";
+  if (runsAllCases)
+    test("a checkout deploys, and the TestCluster that it builds runs a service", async () => {
+      const platform = new Platform();
+      const api = await platform.listen();
+      atEnd(async () => api.close());
+      const node = newMac({
+        ...(await serveWorker("rimrock.acme.workers.dev", () => platform.environment())),
+        ...{ CLOUDFLARE_API_BASE_URL: api.url, CLOUDFLARE_API_TOKEN: API_TOKEN },
+        ...{
+          CLOUDFLARE_API_KEY: "",
+          CLOUDFLARE_ACCOUNT_ID: "",
+          npm_config_update_notifier: "false",
+        },
+        ...{ WRANGLER_SEND_METRICS: "false", WRANGLER_SEND_ERROR_REPORTS: "false" },
+        WRANGLER_CACHE_DIR: newFolder(),
+        WRANGLER: chooseWrangler(() => {}, { root: ROOT }).path,
+      });
+      await succeed(node("agent/dev/prepare.mjs"));
+      await succeed(node("agent/deploy/run.mjs", "--location", "weur"));
+      expect(platform.environment()).toHaveProperty("RIMROCK_SECRET");
+      const program = `import { TestCluster } from "rimrock/testing";
       const cluster = new TestCluster({ agents: { a1: "cpus:2;mem:4096" } });
       await cluster.apply({ kind: "service", name: "web", command: "./serve" });
       await cluster.cli("service wait web");
       console.log(process.platform, cluster.ran()[0].state);
       await cluster.close();`;
-    const { out } = await succeed(node("--input-type=module", "--eval", program));
-    expect(out).toEqual(["darwin running"]);
-  });
+      const { out } = await succeed(node("--input-type=module", "--eval", program));
+      expect(out).toEqual(["darwin running"]);
+    });
 
   test.each([
     `${CLI} start --port 0 --data dist/data`,

@@ -20,7 +20,7 @@ afterAll(endEverything);
 
 test.concurrent.for(
   sample(
-    16,
+    10,
     [...sessionsOf("shared"), ...sessionsOf("own")].map((it) => [it.title, it] as const),
   ),
 )("%s", async ([, session], { expect }) => {

@@ -6,6 +6,7 @@ import { execFileSync } from "node:child_process";
 import { chmodSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { runsAllCases } from "../../support/repetitions.ts";
 import { requirement } from "../../support/require.ts";
 import {
   endEverything,
@@ -29,7 +30,7 @@ const RESULTS = [0, 1, 2, 3].map(
 
 const namespaces = requirement("network-namespaces");
 const mpi = requirement("mpi");
-const recent = requirement("recent-mpi");
+const recent = runsAllCases ? requirement("recent-mpi") : undefined;
 const RECENT = process.env.RIMROCK_RECENT_MPI;
 
 describe.skipIf(namespaces.missing || mpi.missing)(mpi.title(namespaces.title("mpirun")), () => {
@@ -78,7 +79,7 @@ describe.skipIf(namespaces.missing || mpi.missing)(mpi.title(namespaces.title("m
         join(folder, name),
         join(ROOT, "test/e2e/tasks/allreduce.c"),
       ]);
-    for (const name of recent.missing ? [] : ["openmpi", "mpich"]) {
+    for (const name of !recent || recent.missing ? [] : ["openmpi", "mpich"]) {
       const paths = [`-I${RECENT}/${name}/include`, `-L${RECENT}/${name}/lib`];
       const library = ["-lmpi", `-Wl,-rpath,${RECENT}/${name}/lib`];
       const source = join(ROOT, "test/e2e/tasks/allreduce.c");
@@ -119,13 +120,14 @@ describe.skipIf(namespaces.missing || mpi.missing)(mpi.title(namespaces.title("m
     expect(await run.ended, textOf(run)).toBe(0);
   });
 
-  test.skipIf(recent.missing)(recent.title("of Open MPI 5 computes the right sum"), async () => {
-    const task = ["--gang", "2", "--launcher", "--cpus", "2", "--file", `${folder}/openmpi5:sum`];
-    const command = ["--", `${RECENT}/openmpi/bin/mpirun`, "./sum"];
-    const run = on(0, ...RIMROCK, "run", "--master", MASTER, ...task, ...command);
-    expect(await run.ended, textOf(run)).toBe(0);
-    for (const result of RESULTS) expect(textOf(run)).toContain(result);
-  });
+  if (recent)
+    test.skipIf(recent.missing)(recent.title("of Open MPI 5 computes the right sum"), async () => {
+      const task = ["--gang", "2", "--launcher", "--cpus", "2", "--file", `${folder}/openmpi5:sum`];
+      const command = ["--", `${RECENT}/openmpi/bin/mpirun`, "./sum"];
+      const run = on(0, ...RIMROCK, "run", "--master", MASTER, ...task, ...command);
+      expect(await run.ended, textOf(run)).toBe(0);
+      for (const result of RESULTS) expect(textOf(run)).toContain(result);
+    });
 
   describe("in a Slurm job", () => {
     /** Returns the exit code and the output. `sum` waits until all four ranks have their result. */
@@ -169,12 +171,18 @@ describe.skipIf(namespaces.missing || mpi.missing)(mpi.title(namespaces.title("m
       );
     });
 
-    test.skipIf(recent.missing)(recent.title("Open MPI 5 and MPICH 5 do the same"), async () => {
-      expectWorld(await job("-N2 -n4", `srun ${folder}/mpich5 finish`));
-      expectWorld(await job("-N2 --exclusive", `${RECENT}/openmpi/bin/mpirun ${folder}/openmpi5`));
-      const [code, output] = await job("-N2 -n4", `srun ${folder}/openmpi5`);
-      expect([code, output]).toEqual([1, expect.stringContaining(`: mpirun ${folder}/openmpi5\n`)]);
-    });
+    if (recent)
+      test.skipIf(recent.missing)(recent.title("Open MPI 5 and MPICH 5 do the same"), async () => {
+        expectWorld(await job("-N2 -n4", `srun ${folder}/mpich5 finish`));
+        expectWorld(
+          await job("-N2 --exclusive", `${RECENT}/openmpi/bin/mpirun ${folder}/openmpi5`),
+        );
+        const [code, output] = await job("-N2 -n4", `srun ${folder}/openmpi5`);
+        expect([code, output]).toEqual([
+          1,
+          expect.stringContaining(`: mpirun ${folder}/openmpi5\n`),
+        ]);
+      });
   });
 
   test("ends on every machine when one member is killed", async () => {

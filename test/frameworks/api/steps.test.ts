@@ -28,12 +28,10 @@ async function deployed(file) {
   return it;
 }
 
-describe.each(
-  sample(1, [
-    ["migrate", withStep],
-    ["web.before", withBefore],
-  ]),
-)("the step %s", (name, file) => {
+describe.each([
+  ["migrate", withStep],
+  ["web.before", withBefore],
+])("the step %s", (name, file) => {
   test("runs for a new version, but not for the same file, scaling, restarts or rollbacks", async () => {
     const it = await deployed(file);
     expect(await it.get(name)).toMatchObject({
@@ -58,7 +56,7 @@ describe.each(
     expect(runs(it)).toBe(3);
   });
 
-  test.each([true, false])(
+  test.each(sample(1, [true, false]))(
     "that fails leaves the old version serving (rollBack: %s)",
     async (rollBack) => {
       const it = await deployed(file);

@@ -13,6 +13,7 @@ import {
   succeed,
 } from "../../e2e/harness.ts";
 import { createCluster } from "../../e2e/shared-cluster.ts";
+import { runsAllCases, sample } from "../../support/repetitions.ts";
 
 let [operator, url, agent, flags] = [undefined, "", undefined, []];
 const work = newFolder();
@@ -56,7 +57,7 @@ const cases = ["own", "shared"].flatMap((from) =>
   ["own", "shared"].flatMap((to) => ["before", "after"].map((when) => [from, to, when])),
 );
 
-test.each(cases)(
+test.each(sample(2, cases))(
   "%s data reaches another project's %s volume %s the apply, as the same files",
   async (from, to, when) => {
     const name = `${from}-${to}-${when}`;
@@ -134,22 +135,27 @@ function linking(before) {
   return other;
 }
 
-test("a repeat only finishes the cleanup, and the replaced copy shares no file", async () => {
-  await deploy(db("/again/db", own("one"), own("two")));
-  await succeed(cli("service", "delete", "/again/db", "--keep-volumes", "--wait"));
-  const [one, two] = await list("/again/db");
-  await deploy(db("/again/pg", own("one"), own("two")));
-  const asked = { id: one.name, name: "one", service: "/again/pg" };
-  const dying = linking(({ from }) => from ?? Promise.reject(new Error("killed")));
-  await expect(renameVolume(dying, asked)).rejects.toThrow("killed");
-  for (const _ of [1, 2]) expect((await renameVolume(operator, asked)).replaced).toEqual([]);
-  expect(existsSync(file(one, "log"))).toBe(false);
-  const { volume, replaced } = await renameVolume(operator, { ...asked, id: two.id, name: "two" });
-  expect(await list("/again/db")).toEqual([]);
-  expect(replaced.map((it) => existsSync(file(it, "log")))).toEqual([false, true]);
-  const [first] = (await list("/again/pg")).filter((it) => it.instance_id === volume.instance_id);
-  await logOf(first).toMatch(/^\/again\/db\n/);
-}, 90_000);
+if (runsAllCases)
+  test("a repeat only finishes the cleanup, and the replaced copy shares no file", async () => {
+    await deploy(db("/again/db", own("one"), own("two")));
+    await succeed(cli("service", "delete", "/again/db", "--keep-volumes", "--wait"));
+    const [one, two] = await list("/again/db");
+    await deploy(db("/again/pg", own("one"), own("two")));
+    const asked = { id: one.name, name: "one", service: "/again/pg" };
+    const dying = linking(({ from }) => from ?? Promise.reject(new Error("killed")));
+    await expect(renameVolume(dying, asked)).rejects.toThrow("killed");
+    for (const _ of [1, 2]) expect((await renameVolume(operator, asked)).replaced).toEqual([]);
+    expect(existsSync(file(one, "log"))).toBe(false);
+    const { volume, replaced } = await renameVolume(operator, {
+      ...asked,
+      id: two.id,
+      name: "two",
+    });
+    expect(await list("/again/db")).toEqual([]);
+    expect(replaced.map((it) => existsSync(file(it, "log")))).toEqual([false, true]);
+    const [first] = (await list("/again/pg")).filter((it) => it.instance_id === volume.instance_id);
+    await logOf(first).toMatch(/^\/again\/db\n/);
+  }, 90_000);
 
 test("a folder takes its record of project files along, and the replaced copy keeps only its own", async () => {
   await deploy(db("/sent/db", shared("old"), shared("new")));
@@ -183,22 +189,23 @@ test("a mistyped folder stops nothing, and a failed link starts the service agai
   await logOf((await list("/fail"))[0]).toBe("/fail/db\n/fail/db\n");
 }, 90_000);
 
-test("a rename during which the agent restarts loses nothing, and can be repeated", async () => {
-  await deploy(db("/crash/db", shared("data")));
-  const asked = { id: (await list("/crash"))[0].id, name: "rows" };
-  const crashing = linking(async ({ probe }) => {
-    if (probe) return;
-    agent.child.kill("SIGKILL");
-    await agent.ended;
-    agent = startAgent(url, work, flags);
-  });
-  // Whether the call waits for the new process depends on when the relay notices the crash.
-  await renameVolume(crashing, asked).catch(async () => {
-    await succeed(cli("service", "wait", "/crash/db"));
-    await renameVolume(operator, asked);
-  });
-  await deploy(db("/crash/db", shared("rows")));
-  const volumes = await list("/crash");
-  expect(volumes).toMatchObject([{ path: "rows", state: "in-use" }]);
-  await logOf(volumes[0]).toMatch(/^(\/crash\/db\n){2,3}$/);
-}, 150_000);
+if (runsAllCases)
+  test("a rename during which the agent restarts loses nothing, and can be repeated", async () => {
+    await deploy(db("/crash/db", shared("data")));
+    const asked = { id: (await list("/crash"))[0].id, name: "rows" };
+    const crashing = linking(async ({ probe }) => {
+      if (probe) return;
+      agent.child.kill("SIGKILL");
+      await agent.ended;
+      agent = startAgent(url, work, flags);
+    });
+    // Whether the call waits for the new process depends on when the relay notices the crash.
+    await renameVolume(crashing, asked).catch(async () => {
+      await succeed(cli("service", "wait", "/crash/db"));
+      await renameVolume(operator, asked);
+    });
+    await deploy(db("/crash/db", shared("rows")));
+    const volumes = await list("/crash");
+    expect(volumes).toMatchObject([{ path: "rows", state: "in-use" }]);
+    await logOf(volumes[0]).toMatch(/^(\/crash\/db\n){2,3}$/);
+  }, 150_000);

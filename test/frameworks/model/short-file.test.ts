@@ -11,6 +11,7 @@ import { shorten } from "../../../worker/frameworks/task/shorten.ts";
 import { kindOfDefinition } from "../../../worker/protocol/definition-kind.ts";
 import { parseYaml } from "../../../worker/sdk/definition-yaml.ts";
 import { yamlOf } from "../../../worker/sdk/write-yaml.ts";
+import { runsAllCases } from "../../support/repetitions.ts";
 import { demandsCoverage, fc, searched } from "../../support/search.ts";
 import { accepted, marathon, read, rimrock, treeOf } from "./definitions.ts";
 import { mutants } from "./mutants.ts";
@@ -81,34 +82,40 @@ test("each sample is unchanged by applying what is shown", async () => {
     await expectRoundTrip(accepted(changeFile(SAMPLES, reading)).specs);
 });
 
-test("a random service is unchanged by applying what is shown", async () => {
-  let valid = 0;
-  const files = fc.oneof(
-    fc.tuple(mutants, fc.constantFrom(marathon(), rimrock())),
-    fc.tuple(shortServices, fc.constant(rimrock())),
-  );
-  const property = fc.asyncProperty(files, async ([file, reading]) => {
-    const changed = changeFile(file, reading);
-    valid += Number(changed.ok);
-    if (changed.ok) await expectRoundTrip(changed.value.specs);
+if (runsAllCases)
+  test("a random service is unchanged by applying what is shown", async () => {
+    let valid = 0;
+    const files = fc.oneof(
+      fc.tuple(mutants, fc.constantFrom(marathon(), rimrock())),
+      fc.tuple(shortServices, fc.constant(rimrock())),
+    );
+    const property = fc.asyncProperty(files, async ([file, reading]) => {
+      const changed = changeFile(file, reading);
+      valid += Number(changed.ok);
+      if (changed.ok) await expectRoundTrip(changed.value.specs);
+    });
+    await fc.assert(property, { numRuns: searched(200) });
+    if (demandsCoverage) expect(valid).toBeGreaterThan(30);
   });
-  await fc.assert(property, { numRuns: searched(200) });
-  if (demandsCoverage) expect(valid).toBeGreaterThan(30);
-});
 
-test("a random job is unchanged by saving what is shown, whoever saves it", async () => {
-  let valid = 0;
-  const property = fc.asyncProperty(shortJobs, fc.constantFrom("*", "web"), async (given, role) => {
-    const job = parseJob({ role: "*", ...given }, NOW_MS);
-    valid += Number(job.ok);
-    if (!job.ok) return;
-    const file = await throughYaml(shortJob(job.value, NOW_MS, role), "job");
-    for (const saver of ["*", role])
-      expect(parseJob({ role: saver, ...file }, NOW_MS + 60_000, job.value)).toEqual(job);
+if (runsAllCases)
+  test("a random job is unchanged by saving what is shown, whoever saves it", async () => {
+    let valid = 0;
+    const property = fc.asyncProperty(
+      shortJobs,
+      fc.constantFrom("*", "web"),
+      async (given, role) => {
+        const job = parseJob({ role: "*", ...given }, NOW_MS);
+        valid += Number(job.ok);
+        if (!job.ok) return;
+        const file = await throughYaml(shortJob(job.value, NOW_MS, role), "job");
+        for (const saver of ["*", role])
+          expect(parseJob({ role: saver, ...file }, NOW_MS + 60_000, job.value)).toEqual(job);
+      },
+    );
+    await fc.assert(property, { numRuns: searched(100) });
+    if (demandsCoverage) expect(valid).toBeGreaterThan(20);
   });
-  await fc.assert(property, { numRuns: searched(100) });
-  if (demandsCoverage) expect(valid).toBeGreaterThan(20);
-});
 
 test.for([
   { kind: "service", name: "worker", command: "./work" },

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { sample } from "../../support/repetitions.ts";
+import { runsAllCases, sample } from "../../support/repetitions.ts";
 import { seeds } from "../../support/search.ts";
 import { runDataModel } from "./user.ts";
 
-test.each(sample(4, seeds(10)))("no record vanishes without a warning (seed %i)", async (seed) => {
+test.each(sample(2, seeds(10)))("no record vanishes without a warning (seed %i)", async (seed) => {
   expect((await runDataModel(seed)).join()).toContain("starts with");
 });
 
@@ -13,6 +13,7 @@ test.each(sample(1, seeds(0)))("nor does one on an empty cluster (seed %i)", asy
   expect(trace.join()).toContain("starts with");
 });
 
-test("a seed always gives the same trace", async () => {
-  expect(await runDataModel(1)).toEqual(await runDataModel(1));
-});
+if (runsAllCases)
+  test("a seed always gives the same trace", async () => {
+    expect(await runDataModel(1)).toEqual(await runDataModel(1));
+  });
