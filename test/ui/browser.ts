@@ -2,13 +2,14 @@
 import { join } from "node:path";
 import axe from "axe-core";
 import { type Browser, chromium, type Page } from "playwright-core";
+import { ROOT } from "../e2e/harness.ts";
 
 const args = ["gpu", "background-networking", "component-update", "sync", "quic"].map(
   (feature) => `--disable-${feature}`,
 );
 
 export function launchBrowser(): Promise<Browser> {
-  return chromium.launch({ executablePath: "/usr/bin/chromium", args });
+  return chromium.launch({ executablePath: join(ROOT, "test/ui/chromium.pl"), args });
 }
 
 export const DESKTOP = { width: 1280, height: 800 };

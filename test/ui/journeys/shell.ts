@@ -10,7 +10,11 @@ export const journeys: Journeys = {
     visit,
   }) => {
     const errors = [];
-    page.on("console", (message) => message.type() === "error" && errors.push(message.location()));
+    page.on(
+      "console",
+      (message) =>
+        message.type() === "error" && errors.push([message.text(), message.location().url]),
+    );
     const sidebar = page.getByRole("navigation", { name: "Pages" });
     expect(new Set(pages.map(({ key }) => key)).size).toBe(pages.length);
     await visit("tasks");
