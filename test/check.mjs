@@ -1,17 +1,8 @@
 /** `npm run check`: types and lint beside the fast tests. They print nothing unless they fail. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { availableParallelism } from "node:os";
 
-// Some tests wait for a command's real timers, so one worker a core would leave cores idle.
-const fast = [
-  "run",
-  "--config",
-  "test/vitest.config.ts",
-  "--project",
-  "fast",
-  `--maxWorkers=${availableParallelism() + 1}`,
-];
+const fast = ["run", "--config", "test/vitest.config.ts", "--project", "fast", "--maxWorkers=100%"];
 const tests = spawn("vitest", fast, { stdio: "inherit" });
 
 async function check(script) {

@@ -30,7 +30,6 @@ const sharedModules = {
     "--min-semi-space-size=64",
     "--max-semi-space-size=64",
     "--single-threaded-gc",
-    "--heap-growing-percent=300",
     // Optimizes fewer functions. Later versions of Node do not have this flag.
     ...(process.version.startsWith("v20.") ? ["--interrupt-budget=1000000"] : []),
   ],
