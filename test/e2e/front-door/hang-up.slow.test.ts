@@ -64,7 +64,7 @@ test("a front door that shuts down does not report its clients as hung up", asyn
   const cluster = await startCluster({ agents: 0 });
   await subscribe(cluster.url, "stays", 0);
   const before = await until(() => cluster.pidOf("front-door"), { what: () => "it runs" });
-  // It closes every connection on its way out.
+  // The proxy's exit closes all its connections.
   process.kill(before, "SIGTERM");
   const seen = await until(() => frameworks(cluster.url).catch(() => undefined), {
     what: () => "there is a front door again",
