@@ -10,7 +10,7 @@ import { wasLastSeenBusy } from "../core/autoscaling/pool-readings.ts";
 import { homeText } from "../core/facts/home.ts";
 import { keepAdvice } from "../core/facts/restore-advice.ts";
 import { canMove } from "../core/instances/moves.ts";
-import { type Fleet, fleetOf } from "../core/lifecycle/fleet.ts";
+import { type Replicas, replicasOf } from "../core/lifecycle/replicas.ts";
 import { forbidsOverlap, staysInPlace } from "../core/rows/bounds.ts";
 import { isServing } from "../core/rows/instance-facts.ts";
 import type { InstanceRow } from "../core/rows.ts";
@@ -45,12 +45,12 @@ export async function drainPlan(asking: Asking<"GET /services/drain-plan">): Pro
   const services = [...ids]
     .filter((id) => findService(state, visit.caller, id))
     .sort()
-    .flatMap((id) => planOf({ state, nowMs, check, drained }, fleetOf(state, id, nowMs)) ?? []);
+    .flatMap((id) => planOf({ state, nowMs, check, drained }, replicasOf(state, id, nowMs)) ?? []);
   return { services };
 }
 
-function planOf(planning: Planning, fleet: Fleet): DrainedService | undefined {
-  const { target, definition, active } = fleet;
+function planOf(planning: Planning, replicas: Replicas): DrainedService | undefined {
+  const { target, definition, active } = replicas;
   const { spec } = definition;
   const launched = active.filter(({ launch }) => launch);
   const here = launched.filter(({ site }) => planning.drained.has(site?.agentId));
@@ -65,7 +65,7 @@ function planOf(planning: Planning, fleet: Fleet): DrainedService | undefined {
     here.flatMap((it) => keepAdvice(planning.state, it, planning.nowMs) ?? []),
   );
   const advised = (message: string): string => [message, ...advice].join(" ");
-  if (fleet.home?.isPinned) {
+  if (replicas.home?.isPinned) {
     const message = `${homeText(planning.state, spec)}They are stopped until the agent is reactivated.`;
     return { ...subject, action: "stop", disrupted: true, message: advised(message) };
   }
@@ -109,7 +109,7 @@ function planOf(planning: Planning, fleet: Fleet): DrainedService | undefined {
     : "Replacements start on other agents before these instances stop.";
   const message = shortage
     ? `${shortage} Instances that have not moved are stopped at the drain deadline.`
-    : `${fleet.isUpdating ? "The service moves after its current update has finished. " : ""}${how}`;
+    : `${replicas.isUpdating ? "The service moves after its current update has finished. " : ""}${how}`;
   const disrupted = shortage !== undefined || target.rollout?.isPaused === true;
   return { ...subject, action: "move", disrupted, message: message + wait };
 }

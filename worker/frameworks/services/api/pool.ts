@@ -7,7 +7,7 @@ import { formatCount } from "../../../std/readable.ts";
 import { parametersOf, required } from "../../route.ts";
 import { cpuUseOf, demandFailureText } from "../core/autoscaling/pool.ts";
 import { idleSinceMs, measuringProblem } from "../core/autoscaling/pool-readings.ts";
-import { type Fleet, fleetOf } from "../core/lifecycle/fleet.ts";
+import { type Replicas, replicasOf } from "../core/lifecycle/replicas.ts";
 import { isRunning, isServing } from "../core/rows/instance-facts.ts";
 import type { State } from "../core/state.ts";
 import { busyGauge, sourceIdOf } from "../model/pool.ts";
@@ -31,12 +31,12 @@ export function pushDemand(asking: Asking<"POST /services/demand">): PoolStatus 
 export function poolStatus(state: State, id: string, nowMs: number): PoolStatus | undefined {
   const { pool, count = 0 } = state.targets.get(id) ?? {};
   if (pool === undefined) return undefined;
-  const fleet = fleetOf(state, id, nowMs);
-  const { spec } = fleet.definition;
+  const replicas = replicasOf(state, id, nowMs);
+  const { spec } = replicas.definition;
   const options = defined(spec.rimrock.pool, "a pool's target has a pool's definition");
-  const { percent, instances } = cpuUseOf(state, fleet);
+  const { percent, instances } = cpuUseOf(state, replicas);
   const gauge = busyGauge(spec);
-  const running = fleet.active.filter(isRunning);
+  const running = replicas.active.filter(isRunning);
   const { scaled } = pool;
   return {
     min: options.min,
@@ -62,10 +62,10 @@ export function poolStatus(state: State, id: string, nowMs: number): PoolStatus 
 export function poolWarnings(state: State, id: string, nowMs: number): readonly string[] {
   const target = state.targets.get(id);
   if (!target?.pool?.isOn) return [];
-  const fleet = fleetOf(state, id, nowMs);
-  const { cpu, demand } = fleet.definition.spec.rimrock.pool ?? {};
+  const replicas = replicasOf(state, id, nowMs);
+  const { cpu, demand } = replicas.definition.spec.rimrock.pool ?? {};
   const warnings = target.pool.measured?.problem ? [demandFailureText(target.pool)] : [];
-  warnings.push(...measuringWarnings(fleet));
+  warnings.push(...measuringWarnings(replicas));
   if (cpu && !demand && target.count === 0) {
     warnings.push(
       `CPU use cannot scale a service up from 0 instances. To start one, run: rimrock service demand ${id} 1`,
@@ -75,8 +75,8 @@ export function poolWarnings(state: State, id: string, nowMs: number): readonly 
 }
 
 /** A busy command often fails until its instance is ready, which matters only for scaling down. */
-function measuringWarnings(fleet: Fleet): readonly string[] {
-  const { target, definition, active, displaced, isUpdating } = fleet;
+function measuringWarnings(replicas: Replicas): readonly string[] {
+  const { target, definition, active, displaced, isUpdating } = replicas;
   // Updates and moves start extra instances on purpose.
   const surplus = isUpdating ? 0 : active.length - displaced.size - target.count;
   const measured = surplus > 0 ? active : active.filter(isServing);

@@ -33,7 +33,7 @@ import { findVersion, versionsOf } from "../core/deploying/versions.ts";
 import { diagnose, problemText } from "../core/diagnosis.ts";
 import { brokenUrlText } from "../core/facts/signals.ts";
 import { unprotectedServices } from "../core/instances/preemption.ts";
-import { fleetOf } from "../core/lifecycle/fleet.ts";
+import { replicasOf } from "../core/lifecycle/replicas.ts";
 import { shownProblemOf } from "../core/problems.ts";
 import { isServing } from "../core/rows/instance-facts.ts";
 import type { Definition, ServiceRow } from "../core/rows.ts";
@@ -169,7 +169,7 @@ function problemsOf(
   const problems = all
     .sort((a, b) => Number(shared.has(a.id)) - Number(shared.has(b.id)))
     .slice(0, DEFAULT_PAGE_SIZE)
-    .map(({ id, problem }) => diagnose(state, fleetOf(state, id, nowMs), problem));
+    .map(({ id, problem }) => diagnose(state, replicasOf(state, id, nowMs), problem));
   return {
     problems: problems.length > 0 ? problems : undefined,
     shared_causes: causes.length > 0 ? causes : undefined,

@@ -35,8 +35,8 @@ import { keepMembers } from "./instances/sets.ts";
 import { failedRunText, runStateOf, runStep } from "./instances/steps.ts";
 import { announceStuck } from "./instances/stuck.ts";
 import { needsTending, tendAll, timesOf } from "./instances/tend.ts";
-import { awaitedOf, type Fleet, fleetOf } from "./lifecycle/fleet.ts";
 import { retire } from "./lifecycle/instances.ts";
+import { awaitedOf, type Replicas, replicasOf } from "./lifecycle/replicas.ts";
 import { awaitsFleetsFromMs, fleetSiteOf, keepOnePerAgent } from "./placing/every-agent.ts";
 import { keptOf } from "./placing/kept.ts";
 import { gatheringEndMs, wantOf } from "./placing/want.ts";
@@ -56,7 +56,7 @@ import { whyUnfinished } from "./why.ts";
 /** A stage that changes a row marks the service dirty, and the next call starts over. */
 export function converge(turn: Turn, serviceId: string): void {
   if (!turn.state.targets.has(serviceId)) return;
-  const fleet = fleetOf(turn.state, serviceId, turn.nowMs);
+  const replicas = replicasOf(turn.state, serviceId, turn.nowMs);
   for (const stage of [
     recordSeeds,
     awaitDependencies,
@@ -77,12 +77,12 @@ export function converge(turn: Turn, serviceId: string): void {
     scheduleBackups,
     rest,
   ]) {
-    stage(turn, fleet);
+    stage(turn, replicas);
     if (turn.dirty.has(serviceId)) return;
   }
 }
 
-function awaitDependencies(turn: Turn, { target }: Fleet): void {
+function awaitDependencies(turn: Turn, { target }: Replicas): void {
   const { state } = turn;
   const service = target.awaits && state.services.get(target.id);
   const lock = service ? lockOf(state, target.id) : undefined;
@@ -95,31 +95,31 @@ function awaitDependencies(turn: Turn, { target }: Fleet): void {
   turn.dirty.add(target.id);
 }
 
-function keepCount(turn: Turn, fleet: Fleet): void {
-  const { spec } = fleet.definition;
-  if (spec.rimrock.step) runStep(turn, fleet);
-  else if (spec.rimrock.everyAgent) keepOnePerAgent(turn, fleet);
-  else if (spec.rimrock.set !== undefined) keepMembers(turn, fleet);
-  else if (!fleet.isUpdating && fleet.displaced.size > 0) move(turn, fleet);
-  else if (!fleet.isUpdating || staysInPlace(spec)) scale(turn, fleet);
+function keepCount(turn: Turn, replicas: Replicas): void {
+  const { spec } = replicas.definition;
+  if (spec.rimrock.step) runStep(turn, replicas);
+  else if (spec.rimrock.everyAgent) keepOnePerAgent(turn, replicas);
+  else if (spec.rimrock.set !== undefined) keepMembers(turn, replicas);
+  else if (!replicas.isUpdating && replicas.displaced.size > 0) move(turn, replicas);
+  else if (!replicas.isUpdating || staysInPlace(spec)) scale(turn, replicas);
 }
 
-function updateOld(turn: Turn, fleet: Fleet): void {
-  if (!fleet.isUpdating || fleet.definition.spec.rimrock.step) return;
-  if (staysInPlace(fleet.definition.spec)) updateInPlace(turn, fleet);
-  else replace(turn, fleet);
+function updateOld(turn: Turn, replicas: Replicas): void {
+  if (!replicas.isUpdating || replicas.definition.spec.rimrock.step) return;
+  if (staysInPlace(replicas.definition.spec)) updateInPlace(turn, replicas);
+  else replace(turn, replicas);
 }
 
-function judgeRollout(turn: Turn, fleet: Fleet): void {
+function judgeRollout(turn: Turn, replicas: Replicas): void {
   const { state, nowMs } = turn;
-  const { target, definition } = fleet;
+  const { target, definition } = replicas;
   const { id, rollout } = target;
   if (rollout === undefined) return;
   const deployment = defined(state.deployments.get(rollout.deploymentId), "a rollout is deployed");
-  const failure = whyHopeless(state, fleet);
-  if (isReached(state, fleet) && rollout.canaries === undefined) {
+  const failure = whyHopeless(state, replicas);
+  if (isReached(state, replicas) && rollout.canaries === undefined) {
     // The update is over, so an old instance must not return from a lost agent.
-    if (fleet.isUpdating) dropLostOld(turn, fleet);
+    if (replicas.isUpdating) dropLostOld(turn, replicas);
     state.targets.put({ ...target, rollout: undefined });
     advanceDeployment(turn, deployment);
   } else if (target.count > 0 && !target.awaits && runStateOf(definition, target) === "FAILED") {
@@ -130,19 +130,19 @@ function judgeRollout(turn: Turn, fleet: Fleet): void {
       culprit: definition,
       reason: `${id}: ${crashLoopText(target)}`,
     });
-  } else if (failure && replacesWorking(state, fleet)) {
+  } else if (failure && replacesWorking(state, replicas)) {
     failDeployment(turn, deployment, { culprit: definition, reason: `${id}: ${failure}` });
   } else if (failure !== rollout.failure) {
     // There is nothing to return to, so the other services finish their updates, as with Compose.
     state.targets.put({ ...target, rollout: { ...rollout, failure } });
     advanceDeployment(turn, deployment);
-  } else if (!rollout.isPaused && haveCanariesProved(state, fleet, rollout)) {
+  } else if (!rollout.isPaused && haveCanariesProved(state, replicas, rollout)) {
     state.targets.put({
       ...target,
       rollout: { ...rollout, isPaused: true, deadlineMs: undefined },
     });
     notify(turn, deployment.scopes, { type: "DEPLOYMENT_PAUSED", deployment });
-    const canaries = formatCount(fleet.fresh.filter(isDone).length, "canary", "canaries");
+    const canaries = formatCount(replicas.fresh.filter(isDone).length, "canary", "canaries");
     announce(
       turn,
       definition,
@@ -161,25 +161,25 @@ function judgeRollout(turn: Turn, fleet: Fleet): void {
   turn.dirty.add(id);
 }
 
-function judgeRecovery(turn: Turn, fleet: Fleet): void {
+function judgeRecovery(turn: Turn, replicas: Replicas): void {
   // A one-off task that was given up has no instance, and never reaches its target.
-  if (fleet.target.isAlerting && (fleet.all.length === 0 || isReached(turn.state, fleet)))
-    announceRecovery(turn, fleet);
+  if (replicas.target.isAlerting && (replicas.all.length === 0 || isReached(turn.state, replicas)))
+    announceRecovery(turn, replicas);
 }
 
-function replacesWorking(state: State, { target, definition }: Fleet): boolean {
+function replacesWorking(state: State, { target, definition }: Replicas): boolean {
   const { id, provedVersion, provedExit, awaits } = target;
   if (provedVersion === undefined || provedExit || awaits) return false;
   const { revision, spec } = definitionAt(state, id, provedVersion);
   return revision !== definition.revision && instancesOf(spec) > 0;
 }
 
-function isReached(state: State, fleet: Fleet): boolean {
-  const { target, definition, old, leaving, isUpdating } = fleet;
+function isReached(state: State, replicas: Replicas): boolean {
+  const { target, definition, old, leaving, isUpdating } = replicas;
   if (target.awaits || leaving.length > 0 || (isUpdating && old.length > 0)) return false;
   if (definition.spec.rimrock.step)
     return target.count === 0 || runStateOf(definition, target) === "DONE";
-  const counted = [...awaitedOf(fleet), ...old];
+  const counted = [...awaitedOf(replicas), ...old];
   // A pool's deployment waits neither for busy surplus instances, nor for room to grow.
   if (target.pool?.isOn) {
     const needed = Math.min(target.count, definition.spec.rimrock.pool?.min || 1);
@@ -189,33 +189,33 @@ function isReached(state: State, fleet: Fleet): boolean {
   const mustComplete = mayExit(definition.spec) && isRequiredTo(state, target.id, "completed");
   const isOver = (it: InstanceRow): boolean => isCompleted(it) || (!mustComplete && isDone(it));
   // The successors of displaced instances may never find room.
-  if (fleet.displaced.size > 0) return counted.filter(isOver).length === target.count;
-  if (fleet.nowMs >= awaitsFleetsFromMs(state, fleet, target.queuedMs)) return true;
+  if (replicas.displaced.size > 0) return counted.filter(isOver).length === target.count;
+  if (replicas.nowMs >= awaitsFleetsFromMs(state, replicas, target.queuedMs)) return true;
   const isOpenEnded = definition.spec.rimrock.everyAgent && target.count > 0;
   return (
     (isOpenEnded ? counted.length > 0 : counted.length === target.count) && counted.every(isOver)
   );
 }
 
-function haveCanariesProved(state: State, fleet: Fleet, { canaries }: Rollout): boolean {
+function haveCanariesProved(state: State, replicas: Replicas, { canaries }: Rollout): boolean {
   if (canaries === undefined) return false;
-  const { target, definition, fresh } = fleet;
+  const { target, definition, fresh } = replicas;
   const wanted = definition.spec.rimrock.everyAgent ? canaries : Math.min(canaries, target.count);
-  return fresh.filter(isDone).length >= wanted || isReached(state, fleet);
+  return fresh.filter(isDone).length >= wanted || isReached(state, replicas);
 }
 
-function dropLostOld(turn: Turn, { all, definition }: Fleet): void {
+function dropLostOld(turn: Turn, { all, definition }: Replicas): void {
   if (staysInPlace(definition.spec)) return;
   for (const instance of all) if (instance.revision !== definition.revision) retire(turn, instance);
 }
 
 /** Nothing is left to do now: stores what the service waits for. */
-function rest(turn: Turn, fleet: Fleet): void {
+function rest(turn: Turn, replicas: Replicas): void {
   const { state, nowMs } = turn;
-  const { target, definition, all, active, old } = fleet;
+  const { target, definition, all, active, old } = replicas;
   const { id } = target;
   const scopes = [ownedOf(definition)];
-  const reviewed = { ...target, ...reviewProblem(turn, fleet) };
+  const reviewed = { ...target, ...reviewProblem(turn, replicas) };
   if (all.length === 0 && !state.services.has(id)) {
     state.targets.delete(id);
     if (definition.oneOffOf) forgetOneOff(state, definition);
@@ -228,20 +228,25 @@ function rest(turn: Turn, fleet: Fleet): void {
     return;
   }
   const isEmpty = active.length === 0 && target.count > 0 && !definition.spec.rimrock.step;
-  const isQueued = fleet.pending.some(isWaiting) || isEmpty;
+  const isQueued = replicas.pending.some(isWaiting) || isEmpty;
   const queuedMs = isQueued ? (target.queuedMs ?? nowMs) : undefined;
-  const gatheredMs = gatheringEndMs(fleet, queuedMs);
-  const times = fleet.unsettled
+  const gatheredMs = gatheringEndMs(replicas, queuedMs);
+  const times = replicas.unsettled
     .filter(needsTending)
-    .flatMap((instance) => timesOf(state, fleet, instance));
-  times.push(gatheredMs, expiryMsOf(definition), recoveryMsOf(fleet));
-  if (target.rollout) times.push(awaitsFleetsFromMs(state, fleet, queuedMs));
-  const kept = keptOf(state, fleet);
-  times.push(...problemTimesOf(state, reviewed, fleet), kept?.untilMs ?? Infinity);
-  for (const ms of [...poolTimesOf(fleet), ...gaugeTimesOf(fleet), ...policyTimesOf(fleet)])
+    .flatMap((instance) => timesOf(state, replicas, instance));
+  times.push(gatheredMs, expiryMsOf(definition), recoveryMsOf(replicas));
+  if (target.rollout) times.push(awaitsFleetsFromMs(state, replicas, queuedMs));
+  const kept = keptOf(state, replicas);
+  times.push(...problemTimesOf(state, reviewed, replicas), kept?.untilMs ?? Infinity);
+  for (const ms of [
+    ...poolTimesOf(replicas),
+    ...gaugeTimesOf(replicas),
+    ...policyTimesOf(replicas),
+  ])
     times.push(ms);
   for (const ms of backupTimesOf(state, id)) times.push(ms);
-  const isProved = old.length === 0 && lockOf(state, id) === undefined && isReached(state, fleet);
+  const isProved =
+    old.length === 0 && lockOf(state, id) === undefined && isReached(state, replicas);
   if (isProved && target.provedVersion !== target.version) wakeWaiters(turn, id);
   for (const { id: waiter } of rowsOf(state.targets, state.index.waitersOfService.get(id)))
     if (state.services.get(waiter)?.spec.rimrock.dependsOn) turn.dirty.add(waiter);
@@ -249,13 +254,13 @@ function rest(turn: Turn, fleet: Fleet): void {
     ...reviewed,
     queuedMs,
     kept,
-    fleetSite: fleetSiteOf(state, fleet),
+    fleetSite: fleetSiteOf(state, replicas),
     home: isInProject(definition.spec)
-      ? (fleet.home?.agentId ?? [...fleet.cutOff].filter((it) => state.peers.has(it)).join())
+      ? (replicas.home?.agentId ?? [...replicas.cutOff].filter((it) => state.peers.has(it)).join())
       : undefined,
     isUninformed: isInformed(state) ? undefined : true,
     provedVersion: isProved ? target.version : target.provedVersion,
-    want: wantOf(turn, fleet, { isGathering: nowMs < gatheredMs }),
+    want: wantOf(turn, replicas, { isGathering: nowMs < gatheredMs }),
     dueMs: least(times.filter((ms) => nowMs < ms && ms < Infinity)),
   };
   if (isSameJson(target, rested)) return;

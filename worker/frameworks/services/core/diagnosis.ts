@@ -19,7 +19,7 @@ import { hasAnyVolume } from "./facts/writers.ts";
 import { crashLoopText, failureClause } from "./instances/backoff.ts";
 import { relapsingUntilMs } from "./instances/relapses.ts";
 import { whyStuck } from "./instances/stuck.ts";
-import { type Fleet, fleetOf } from "./lifecycle/fleet.ts";
+import { type Replicas, replicasOf } from "./lifecycle/replicas.ts";
 import type { Problem } from "./rows/problems.ts";
 import type { Definition, TargetRow } from "./rows.ts";
 import { servicesBelow } from "./selectors.ts";
@@ -42,14 +42,14 @@ interface Suspect {
   readonly problem: Problem;
 }
 
-export function diagnose(state: State, fleet: Fleet, problem: Problem): ServiceProblem {
-  const { target, definition, unsettled, all, nowMs } = fleet;
+export function diagnose(state: State, replicas: Replicas, problem: Problem): ServiceProblem {
+  const { target, definition, unsettled, all, nowMs } = replicas;
   const { spec } = definition;
   const links = linkFaults(state, spec);
   const first = firstCause(state, { service: definition, problem });
   const other = first
     ? `The likely cause is ${first.service.id}, which ${phraseOf(first.problem.code)}. ` +
-      ownText(state, fleetOf(state, first.service.id, nowMs), first.problem.code)
+      ownText(state, replicasOf(state, first.service.id, nowMs), first.problem.code)
     : (stoppedText(state, definition, problem) ?? updateText(definition, problem));
   const agentIds = new Set([
     ...links.flatMap((it) => it.agentIds),
@@ -66,8 +66,8 @@ export function diagnose(state: State, fleet: Fleet, problem: Problem): ServiceP
     summary: sentenceOf(`service.${problem.code}`, { id: target.id }),
     cause: [...links.map(({ text }) => text), other].filter(Boolean).join(" ") || undefined,
     cause_id: first?.service.id,
-    why: ownText(state, fleet, problem.code),
-    agent_ids: stuckText(state, fleet) ? [] : [...agentIds].slice(0, AGENTS_MAX),
+    why: ownText(state, replicas, problem.code),
+    agent_ids: stuckText(state, replicas) ? [] : [...agentIds].slice(0, AGENTS_MAX),
   };
 }
 
@@ -86,9 +86,9 @@ export function problemText(
   return [`${summary}.`, why, cause, shared].filter(Boolean).join(" ");
 }
 
-function ownText(state: State, fleet: Fleet, code: ProblemCode): string {
-  const { target, unsettled, nowMs } = fleet;
-  const cause = causeOf(state, fleet, code);
+function ownText(state: State, replicas: Replicas, code: ProblemCode): string {
+  const { target, unsettled, nowMs } = replicas;
+  const cause = causeOf(state, replicas, code);
   if (cause?.type === "LAUNCH" && !target.backoff?.isCrashLoop)
     return `It cannot start on ${target.lastFailure?.hostname}: ${cause.text}.`;
   switch (code) {
@@ -96,20 +96,20 @@ function ownText(state: State, fleet: Fleet, code: ProblemCode): string {
     case "stuck": {
       const host = unsettled.find((it) => it.lostSinceMs !== undefined)?.site?.hostname;
       return (
-        stuckText(state, fleet) ??
+        stuckText(state, replicas) ??
         `Agent ${host} is unreachable. ${whyUnfinished(state, target.id, nowMs)}`
       );
     }
     case "down":
     case "unhealthy":
     case "interrupted":
-      return whyWaiting(state, target.id, nowMs) ?? unplacedText(state, fleet);
+      return whyWaiting(state, target.id, nowMs) ?? unplacedText(state, replicas);
     case "degraded":
       return nowMs < relapsingUntilMs(target)
-        ? ownText(state, fleet, "crashing")
+        ? ownText(state, replicas, "crashing")
         : whyUnfinished(state, target.id, nowMs);
     case "crashing":
-      return target.backoff?.isCrashLoop ? crashLoopText(target) : relapseText(fleet);
+      return target.backoff?.isCrashLoop ? crashLoopText(target) : relapseText(replicas);
     case "network":
       return "";
     case "requests_fail":
@@ -124,7 +124,7 @@ function ownText(state: State, fleet: Fleet, code: ProblemCode): string {
 }
 
 /** What stopped the instance, such as a dead Docker daemon, may also keep its agent from offers. */
-function unplacedText(state: State, { target, nowMs }: Fleet): string {
+function unplacedText(state: State, { target, nowMs }: Replicas): string {
   const { lastFailure, problem } = target;
   const why = whyUnfinished(state, target.id, nowMs);
   if (!lastFailure || lastFailure.atMs < (problem?.sinceMs ?? nowMs)) return why;
@@ -132,13 +132,13 @@ function unplacedText(state: State, { target, nowMs }: Fleet): string {
 }
 
 /** It names the agent, and ends with the command that frees the instance. */
-function stuckText(state: State, fleet: Fleet): string | undefined {
-  const { unsettled, nowMs } = fleet;
-  const stuck = unsettled.find((it) => whyStuck({ state, nowMs }, fleet, it));
-  return stuck && whyStuck({ state, nowMs }, fleet, stuck);
+function stuckText(state: State, replicas: Replicas): string | undefined {
+  const { unsettled, nowMs } = replicas;
+  const stuck = unsettled.find((it) => whyStuck({ state, nowMs }, replicas, it));
+  return stuck && whyStuck({ state, nowMs }, replicas, stuck);
 }
 
-function relapseText({ target: { id, relapses, lastFailure }, all }: Fleet): string {
+function relapseText({ target: { id, relapses, lastFailure }, all }: Replicas): string {
   const count = `It has failed ${relapses?.count} times in quick succession`;
   if (lastFailure && lastFailure.atMs >= (relapses?.lastMs ?? 0))
     return `${count}${failureClause(lastFailure)}. See: rimrock service logs ${id} --failed`;

@@ -19,7 +19,7 @@ import { linkFaults, requestFaults } from "./facts/signals.ts";
 import { hasJustFailed, hasSurvivor, relapsingUntilMs, withRelapse } from "./instances/relapses.ts";
 import { whyStuck } from "./instances/stuck.ts";
 import { routineUntilMs } from "./instances/tend.ts";
-import type { Fleet } from "./lifecycle/fleet.ts";
+import type { Replicas } from "./lifecycle/replicas.ts";
 import { healthOf, isRunning, isServing } from "./rows/instance-facts.ts";
 import type { Problem } from "./rows/problems.ts";
 import type { InstanceRow, TargetRow } from "./rows.ts";
@@ -58,23 +58,23 @@ const ALERT_AFTER_MS: Readonly<Record<ProblemCode, number>> = {
 type Reviewed = Pick<TargetRow, "problem" | "relapses">;
 
 /** Sends the events that are due, and returns what the caller must store in the target. */
-export function reviewProblem(turn: Turn, fleet: Fleet): Reviewed {
-  const { id, problem: old } = fleet.target;
-  const reviewed = nextProblem(turn, fleet);
+export function reviewProblem(turn: Turn, replicas: Replicas): Reviewed {
+  const { id, problem: old } = replicas.target;
+  const reviewed = nextProblem(turn, replicas);
   if (old?.coversUntilMs && old.coversUntilMs !== reviewed.problem?.coversUntilMs)
     uncover(turn, id);
   return reviewed;
 }
 
-function nextProblem(turn: Turn, fleet: Fleet): Reviewed {
+function nextProblem(turn: Turn, replicas: Replicas): Reviewed {
   const { state, nowMs } = turn;
-  const { target, definition } = fleet;
+  const { target, definition } = replicas;
   const { problem: old } = target;
   let { relapses } = target;
   // Otherwise a restart of the control plane could send alerts, or end them.
   if (!isInformed(state) && target.count > 0) return { problem: old, relapses };
-  const code = symptomOf(state, fleet);
-  if (code === undefined) return { problem: old && cleared(turn, fleet, old), relapses };
+  const code = symptomOf(state, replicas);
+  if (code === undefined) return { problem: old && cleared(turn, replicas, old), relapses };
   // A check that fails and passes in turn ends no task, so nothing else counts it.
   if (code === "unhealthy" && (old?.code !== code || old.clearedMs !== undefined))
     relapses = withRelapse(target, nowMs);
@@ -82,7 +82,7 @@ function nextProblem(turn: Turn, fleet: Fleet): Reviewed {
   // The outage must end, or it would hide the next one.
   const endsOutage = old?.announced === "service.down" && isPartial(code);
   const waitMs = Math.max(ALERT_AFTER_MS[code], endsOutage ? CALM_MS : 0);
-  const cause = causeOf(state, fleet, code);
+  const cause = causeOf(state, replicas, code);
   const { sinceMs = nowMs, announced, coveredBy } = old ?? {};
   const coversUntilMs = cause?.text === old?.cause?.text ? old?.coversUntilMs : undefined;
   const problem = { code, sinceMs, announced, cause, coversUntilMs };
@@ -93,36 +93,40 @@ function nextProblem(turn: Turn, fleet: Fleet): Reviewed {
   const first = mayBeCovered && coverOf(state, definition, { ...problem, coveredBy }, type);
   if (first) return { problem: { ...problem, coveredBy: first }, relapses };
   if (nowMs < alertMs) return { problem: { ...problem, alertMs }, relapses };
-  if (endsOutage) announceEnd(turn, fleet, "is partly up again", nowMs - sinceMs);
+  if (endsOutage) announceEnd(turn, replicas, "is partly up again", nowMs - sinceMs);
   const others = cause ? othersWith(state, definition, cause) : [];
-  announce(turn, definition, type, problemText(diagnose(state, fleet, problem), others));
+  announce(turn, definition, type, problemText(diagnose(state, replicas, problem), others));
   const untilMs = others.length > 0 ? nowMs + COVER_MS : undefined;
   return { problem: { ...problem, announced: type, coversUntilMs: untilMs }, relapses };
 }
 
-function cleared(turn: Turn, fleet: Fleet, old: Problem): Problem | undefined {
-  const { target, all } = fleet;
+function cleared(turn: Turn, replicas: Replicas, old: Problem): Problem | undefined {
+  const { target, all } = replicas;
   const { announced, sinceMs, clearedMs = turn.nowMs } = old;
   if (announced === undefined) return undefined;
   if (target.count > 0 && turn.nowMs < clearedMs + CALM_MS)
     return { ...old, alertMs: undefined, cause: undefined, coversUntilMs: undefined, clearedMs };
   const ifWanted = all.some(isServing) ? "is up again" : "has completed";
   const ifUnwanted = target.pool?.isOn ? "was scaled to zero" : "was stopped or deleted";
-  announceEnd(turn, fleet, target.count > 0 ? ifWanted : ifUnwanted, clearedMs - sinceMs);
+  announceEnd(turn, replicas, target.count > 0 ? ifWanted : ifUnwanted, clearedMs - sinceMs);
   return undefined;
 }
 
-function announceEnd(turn: Turn, { definition }: Fleet, phrase: string, afterMs: number): void {
+function announceEnd(turn: Turn, { definition }: Replicas, phrase: string, afterMs: number): void {
   const text = `Service ${definition.id} ${phrase}, after ${formatSpan(afterMs)}.`;
   announce(turn, definition, "service.up", text);
 }
 
 /** When to review the problem again. Some are past, or infinite. */
-export function problemTimesOf(state: State, target: TargetRow, fleet: Fleet): readonly number[] {
+export function problemTimesOf(
+  state: State,
+  target: TargetRow,
+  replicas: Replicas,
+): readonly number[] {
   if (target.problem === undefined) {
     const endMs =
-      target.count > 0 || fleet.all.length > 0 ? startEndMs(state, target, fleet) : -Infinity;
-    return endMs > -Infinity && !fleet.all.some(isServing) ? [endMs] : [];
+      target.count > 0 || replicas.all.length > 0 ? startEndMs(state, target, replicas) : -Infinity;
+    return endMs > -Infinity && !replicas.all.some(isServing) ? [endMs] : [];
   }
   const { alertMs = Infinity, clearedMs = Infinity } = target.problem;
   return [alertMs, clearedMs + CALM_MS, crashingUntilMs(target)];
@@ -137,11 +141,11 @@ export function shownProblemOf(state: State, id: string, nowMs: number): Problem
 }
 
 /** A failed step or one-off task is reported by its deployment or its command. */
-function symptomOf(state: State, fleet: Fleet): ProblemCode | undefined {
-  const { target, definition, all, pending, unsettled, nowMs } = fleet;
+function symptomOf(state: State, replicas: Replicas): ProblemCode | undefined {
+  const { target, definition, all, pending, unsettled, nowMs } = replicas;
   const { spec } = definition;
   if (target.count === 0 || spec.rimrock.step || definition.oneOffOf) return undefined;
-  const outage = all.some(isServing) ? undefined : outageOf(state, fleet);
+  const outage = all.some(isServing) ? undefined : outageOf(state, replicas);
   if (outage === "lost") return outage;
   const isRelapsing = outage !== "unhealthy" && nowMs < crashingUntilMs(target);
   const isCrashing = target.backoff?.isCrashLoop || isRelapsing;
@@ -151,7 +155,7 @@ function symptomOf(state: State, fleet: Fleet): ProblemCode | undefined {
   if (outage) return outage;
   const [requests] = requestFaults(state, target.id);
   if (requests) return requests.code === "REQUESTS_HANG" ? "requests_hang" : "requests_fail";
-  if (unsettled.some((it) => whyStuck({ state, nowMs }, fleet, it))) return "stuck";
+  if (unsettled.some((it) => whyStuck({ state, nowMs }, replicas, it))) return "stuck";
   // A new version that fails beside the old one fails its deployment instead.
   const judged = pending.filter((it) => !target.rollout || it.revision !== definition.revision);
   const fails = (it: InstanceRow) => isBroken(target, it) || failsChecks(it);
@@ -160,8 +164,8 @@ function symptomOf(state: State, fleet: Fleet): ProblemCode | undefined {
 }
 
 /** For a service without a ready instance. Undefined if nobody can expect one yet, or anymore. */
-function outageOf(state: State, fleet: Fleet): ProblemCode | undefined {
-  const { target, all, pending, nowMs } = fleet;
+function outageOf(state: State, replicas: Replicas): ProblemCode | undefined {
+  const { target, all, pending, nowMs } = replicas;
   const wanted = all.filter(({ goal }) => goal === "RUNNING");
   // The loss of a temporary machine is routine, so it counts as an interruption at first.
   const isLost = (it: InstanceRow) =>
@@ -170,16 +174,17 @@ function outageOf(state: State, fleet: Fleet): ProblemCode | undefined {
   if (pending.some((it) => isBroken(target, it) || it.exit)) return "down";
   if (pending.some(failsChecks)) return "unhealthy";
   if (wanted.length > 0 && wanted.every(({ exit }) => exit))
-    return isServer(state, fleet) ? "down" : undefined;
+    return isServer(state, replicas) ? "down" : undefined;
   const isOff = (it: InstanceRow) => it.lostSinceMs !== undefined && agentOf(state, it)?.fleetKind;
-  if (followsFleets(state, target, fleet.definition.spec) && wanted.every(isOff)) return undefined;
+  if (followsFleets(state, target, replicas.definition.spec) && wanted.every(isOff))
+    return undefined;
   const isStarting =
-    (target.rollout && !hasServed(state, target)) || nowMs < startEndMs(state, target, fleet);
+    (target.rollout && !hasServed(state, target)) || nowMs < startEndMs(state, target, replicas);
   return isStarting && !target.problem?.announced ? undefined : "interrupted";
 }
 
 /** A pool that wakes, and a daemon on machines that have just started, begin from nothing. */
-function startEndMs(state: State, { pool }: TargetRow, { definition, all }: Fleet): number {
+function startEndMs(state: State, { pool }: TargetRow, { definition, all }: Replicas): number {
   const wanted = definition.spec.rimrock.everyAgent
     ? all.filter((it) => it.goal === "RUNNING")
     : [];
@@ -200,7 +205,7 @@ function failsChecks(instance: InstanceRow): boolean {
 }
 
 /** Then even an exit with code 0 leaves clients without it. */
-function isServer(state: State, { definition: { id, spec }, all }: Fleet): boolean {
+function isServer(state: State, { definition: { id, spec }, all }: Replicas): boolean {
   if (isRequiredTo(state, id, "completed")) return false;
   if (hasClients(spec) || tasksOf(spec).some(({ healthChecks }) => healthChecks > 0)) return true;
   const ranLong = all.some(({ exit }) => (exit?.ranMs ?? 0) >= ONE_SHOT_MAX_MS);

@@ -5,7 +5,7 @@
 
 import type { ProblemCode, SharedCause } from "../../../protocol/services/problems.ts";
 import { whyStuck } from "./instances/stuck.ts";
-import type { Fleet } from "./lifecycle/fleet.ts";
+import type { Replicas } from "./lifecycle/replicas.ts";
 import { isServing } from "./rows/instance-facts.ts";
 import type { Cause, Problem } from "./rows/problems.ts";
 import type { Definition, Failure, TargetRow } from "./rows.ts";
@@ -20,21 +20,21 @@ const SERVICES_MIN = { LAUNCH: 2, AGENT: 4 };
 export const COVER_MS = 300_000;
 
 /** The failure that keeps the service's tasks from starting, before its program has a say. */
-function launchFailureOf({ target, pending }: Fleet): Failure | undefined {
+function launchFailureOf({ target, pending }: Replicas): Failure | undefined {
   const { lastFailure } = target;
   const isCurrent = pending.some((it) => it.id === lastFailure?.instanceId && !isServing(it));
   return isCurrent && lastFailure?.isAtLaunch && lastFailure.message ? lastFailure : undefined;
 }
 
 /** Undefined if the cause is the service's own, or if the service needs advice of its own. */
-export function causeOf(state: State, fleet: Fleet, code: ProblemCode): Cause | undefined {
-  const { unsettled, nowMs } = fleet;
+export function causeOf(state: State, replicas: Replicas, code: ProblemCode): Cause | undefined {
+  const { unsettled, nowMs } = replicas;
   if (code === "lost") {
-    if (unsettled.some((it) => whyStuck({ state, nowMs }, fleet, it))) return undefined;
+    if (unsettled.some((it) => whyStuck({ state, nowMs }, replicas, it))) return undefined;
     const host = unsettled.find((it) => it.lostSinceMs !== undefined)?.site?.hostname;
     return { type: "AGENT", text: `Agent ${host} is unreachable` };
   }
-  const failure = ["down", "crashing", "degraded"].includes(code) && launchFailureOf(fleet);
+  const failure = ["down", "crashing", "degraded"].includes(code) && launchFailureOf(replicas);
   return failure ? { type: "LAUNCH", text: failure.message.replace(/\.$/, "") } : undefined;
 }
 

@@ -15,7 +15,7 @@ import { hasJustFailed } from "./instances/relapses.ts";
 import { failedRunText, hasFailed } from "./instances/steps.ts";
 import { instanceLabel, whyStuck } from "./instances/stuck.ts";
 import { expungeMsOf } from "./instances/tend.ts";
-import { type Fleet, fleetOf, launchMsOf, memberAhead } from "./lifecycle/fleet.ts";
+import { launchMsOf, memberAhead, type Replicas, replicasOf } from "./lifecycle/replicas.ts";
 import { hasVolumes, isDone, isRunning, isWaiting } from "./rows/instance-facts.ts";
 import type { InstanceRow, Launch } from "./rows.ts";
 import { agentOperand, isInformed, lockOf, pendingTargets } from "./selectors.ts";
@@ -42,35 +42,35 @@ export function whyWaiting(state: State, serviceId: string, nowMs: number): stri
   if (target.backoff?.isCrashLoop) return crashLoopText(target);
   if (target.rollout?.isPaused)
     return `The canaries are ready. Run "rimrock service promote ${serviceId}" to continue, or "rimrock service cancel ${serviceId}" to roll back.`;
-  const fleet = fleetOf(state, serviceId, nowMs);
-  if (target.count > 0 && hasFailed(fleet.definition, target)) return failedRunText(target);
-  const step = fleet.definition.spec.rimrock.step && fleet.fresh.find(isRunning);
+  const replicas = replicasOf(state, serviceId, nowMs);
+  if (target.count > 0 && hasFailed(replicas.definition, target)) return failedRunText(target);
+  const step = replicas.definition.spec.rimrock.step && replicas.fresh.find(isRunning);
   if (step) return `The step is running on ${step.site?.hostname}.`;
-  const [unready] = fleet.pending.filter(({ exit }) => !exit);
-  if (unready && fleet.pausedUntilMs(unready) > nowMs)
+  const [unready] = replicas.pending.filter(({ exit }) => !exit);
+  if (unready && replicas.pausedUntilMs(unready) > nowMs)
     return "Paused while its volumes are moved or restored.";
-  if (unready && isWaiting(unready) && fleet.whyBlocked(unready) === HOLD_TEXT) return HOLD_TEXT;
-  const ofVolumes = unready && whyNoVolumes(state, fleet.definition.spec, unready, nowMs);
+  if (unready && isWaiting(unready) && replicas.whyBlocked(unready) === HOLD_TEXT) return HOLD_TEXT;
+  const ofVolumes = unready && whyNoVolumes(state, replicas.definition.spec, unready, nowMs);
   if (ofVolumes) return ofVolumes;
-  const home = state.agents.get(fleet.home?.agentId ?? "");
+  const home = state.agents.get(replicas.home?.agentId ?? "");
   if (home?.isLost && unready && !unready.site)
     return (
-      `It must run on agent ${home.hostname}, which is unreachable. ${homeText(state, fleet.definition.spec)}` +
+      `It must run on agent ${home.hostname}, which is unreachable. ${homeText(state, replicas.definition.spec)}` +
       `If the machine is permanently down and powered off, run: rimrock agent gone ${agentOperand(state, home.agentId)}`
     );
-  const stranded = fleet.keepsUnreachable ? fleet.stranded : [];
-  const behind = [...fleet.fresh, ...fleet.leaving, ...stranded, ...fleet.old].filter(
+  const stranded = replicas.keepsUnreachable ? replicas.stranded : [];
+  const behind = [...replicas.fresh, ...replicas.leaving, ...stranded, ...replicas.old].filter(
     (it) => !isDone(it) && !it.exit,
   );
   if (behind.length === 0) {
-    const exits = exitsOf(state, fleet.definition);
+    const exits = exitsOf(state, replicas.definition);
     const exit = exits.find(isFailure) ?? exits[0];
     if (exit) return exitText(serviceId, exit);
     if (target.rollout && isRequiredTo(state, serviceId, "completed"))
       return "Other services are waiting for it to exit.";
   }
-  const first = behind.find((it) => !it.site || !memberAhead(fleet, it));
-  const why = first && whyInFleet(state, fleet, first, nowMs);
+  const first = behind.find((it) => !it.site || !memberAhead(replicas, it));
+  const why = first && whyAmongReplicas(state, replicas, first, nowMs);
   if (why !== undefined || isInformed(state) || (!first && !lock)) return why;
   return "The service scheduler is synchronizing task states with the master.";
 }
@@ -80,7 +80,7 @@ export function crashLine(state: State, serviceId: string, nowMs: number): strin
   const target = state.targets.get(serviceId);
   if (target?.lastFailure === undefined || target.awaits || target.count === 0) return undefined;
   const { lastFailure, backoff, relapses, problem } = target;
-  const { pending, unsettled, definition } = fleetOf(state, serviceId, nowMs);
+  const { pending, unsettled, definition } = replicasOf(state, serviceId, nowMs);
   if (definition.spec.rimrock.step || unsettled.some((it) => it.lostSinceMs !== undefined))
     return undefined;
   const isSeries = lastFailure.atMs >= (relapses?.lastMs ?? 0);
@@ -106,15 +106,15 @@ export function crashLine(state: State, serviceId: string, nowMs: number): strin
 /** Whether an instance waits for a decision about its machine or its data. */
 export function needsOperator(state: State, serviceId: string, nowMs: number): boolean {
   if (!state.targets.has(serviceId)) return false;
-  const fleet = fleetOf(state, serviceId, nowMs);
-  const isHomeLost = state.agents.get(fleet.home?.agentId ?? "")?.isLost;
-  return fleet.unsettled.some(
+  const replicas = replicasOf(state, serviceId, nowMs);
+  const isHomeLost = state.agents.get(replicas.home?.agentId ?? "")?.isLost;
+  return replicas.unsettled.some(
     (it) =>
       it.lostSinceMs !== undefined ||
       (isWaiting(it) &&
         (isHomeLost ||
-          fleet.whyBlocked(it) ||
-          whyNoVolumes(state, fleet.definition.spec, it, nowMs))),
+          replicas.whyBlocked(it) ||
+          whyNoVolumes(state, replicas.definition.spec, it, nowMs))),
   );
 }
 
@@ -144,9 +144,9 @@ export function whyInstancesWait(
   instances: readonly InstanceRow[],
   nowMs: number,
 ): readonly (string | undefined)[] {
-  const fleet = instances[0] && fleetOf(state, instances[0].serviceId, nowMs);
+  const replicas = instances[0] && replicasOf(state, instances[0].serviceId, nowMs);
   return instances.map((it) =>
-    fleet && !isDone(it) ? whyInFleet(state, fleet, it, nowMs) : undefined,
+    replicas && !isDone(it) ? whyAmongReplicas(state, replicas, it, nowMs) : undefined,
   );
 }
 
@@ -170,25 +170,25 @@ export function unpinText(
   return `${run}: rimrock agent reactivate ${shortId(agentId)}`;
 }
 
-function whyInFleet(
+function whyAmongReplicas(
   state: State,
-  fleet: Fleet,
+  replicas: Replicas,
   instance: InstanceRow,
   nowMs: number,
 ): string | undefined {
   const { site, launch, goal, exit } = instance;
   if (exit) return exitText(instance.serviceId, exit);
   const name = instanceLabel(instance);
-  const stuck = whyStuck({ state, nowMs }, fleet, instance);
+  const stuck = whyStuck({ state, nowMs }, replicas, instance);
   if (stuck !== undefined) return stuck;
   if (instance.lostSinceMs !== undefined && goal === "RUNNING") {
-    const leftMs = expungeMsOf(fleet, instance) - nowMs;
+    const leftMs = expungeMsOf(replicas, instance) - nowMs;
     if (leftMs <= 0)
       return `${name} on ${site?.hostname} is unreachable. The instance is removed once its replacement is running.`;
     const host = site?.hostname;
     if (instance.isDrained) return pinnedText(state, instance, "drained");
     const waits = `${name} is assigned to agent ${host}, which is unreachable`;
-    const advice = instanceAdvice(state, fleet.definition.spec, instance, nowMs);
+    const advice = instanceAdvice(state, replicas.definition.spec, instance, nowMs);
     return (
       `${waits}. ${advice ? `${advice} ` : ""}` +
       `The instance is replaced${hasVolumes(instance) ? ", with empty volumes," : ""} in ${formatSpan(leftMs)} unless the agent returns.`
@@ -197,21 +197,21 @@ function whyInFleet(
   if (launch?.isPresumedLost && goal === "RUNNING")
     return `${name} on ${site?.hostname} is being replaced: its agent does not respond, and other machines cannot reach it.`;
   if (launch !== undefined) {
-    const isRetry = !launch.stop && hasJustFailed(fleet.target, instance);
-    const failure = isRetry ? failureClause(fleet.target.lastFailure) : "";
+    const isRetry = !launch.stop && hasJustFailed(replicas.target, instance);
+    const failure = isRetry ? failureClause(replicas.target.lastFailure) : "";
     return `${name} on ${site?.hostname} ${launchClause(instance, launch)}${failure}.`;
   }
   if (!isWaiting(instance)) return `${name} is stopped; its volumes are kept on ${site?.hostname}.`;
-  const blocked = fleet.whyBlocked(instance);
+  const blocked = replicas.whyBlocked(instance);
   if (blocked) return blocked;
-  const delayMs = launchMsOf(fleet, instance) - nowMs;
-  if (delayMs === Infinity) return crashLoopText(fleet.target);
+  const delayMs = launchMsOf(replicas, instance) - nowMs;
+  if (delayMs === Infinity) return crashLoopText(replicas.target);
   if (delayMs > 0 && nowMs + delayMs === instance.deferredUntilMs)
     return `An agent has just connected. Waiting ${formatSpan(delayMs)} for the unreachable ones before replacing their instances.`;
   if (delayMs > 0) {
-    return `Restarting in ${formatSpan(delayMs)} (backoff)${failureClause(fleet.target.lastFailure)}.`;
+    return `Restarting in ${formatSpan(delayMs)} (backoff)${failureClause(replicas.target.lastFailure)}.`;
   }
-  const ahead = site && memberAhead(fleet, instance);
+  const ahead = site && memberAhead(replicas, instance);
   return (
     ahead &&
     `${name} starts once member ${ahead.member} ${ahead.site ? "is ready" : "has been assigned to an agent"}.`

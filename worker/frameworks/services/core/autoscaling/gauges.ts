@@ -9,8 +9,8 @@ import { encodeUtf8 } from "../../../../protocol/wire/utf8.ts";
 import { isSameJson } from "../../../../std/plain-json.ts";
 import { textHash } from "../../../../std/text-hash.ts";
 import { busyGauge, cpuGauge } from "../../model/pool.ts";
-import type { Fleet } from "../lifecycle/fleet.ts";
 import { putInstance } from "../lifecycle/instances.ts";
+import type { Replicas } from "../lifecycle/replicas.ts";
 import { hasGauges } from "../rows/instance-facts.ts";
 import type { DemandSource, InstanceRow, Task } from "../rows.ts";
 import { isInformed } from "../selectors.ts";
@@ -22,13 +22,13 @@ const REPEAT_MS = 5_000;
 /** An agent of an earlier release never answers, and may be upgraded at any time. */
 const REPEAT_MAX_MS = 600_000;
 
-export function setGauges(turn: Turn, fleet: Fleet): void {
+export function setGauges(turn: Turn, replicas: Replicas): void {
   const { state } = turn;
-  const { target, definition, all } = fleet;
+  const { target, definition, all } = replicas;
   const isConcerned =
     target.pool !== undefined ||
     state.index.poolsOfSource.has(target.id) ||
-    fleet.unsettled.some(hasGauges);
+    replicas.unsettled.some(hasGauges);
   if (!isConcerned) return;
   const measuring = measuringInstance(all);
   const demands: DemandSource[] = [];
@@ -57,7 +57,7 @@ export function setGauges(turn: Turn, fleet: Fleet): void {
 }
 
 /** When the unconfirmed requests are repeated, and rights are checked again. */
-export function gaugeTimesOf({ unsettled }: Fleet): readonly number[] {
+export function gaugeTimesOf({ unsettled }: Replicas): readonly number[] {
   return unsettled
     .filter(hasGauges)
     .flatMap(({ launch }) => launch?.tasks ?? [])

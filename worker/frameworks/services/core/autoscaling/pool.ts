@@ -8,7 +8,7 @@ import { instancesOf, type RunSpec, sizesOf } from "../../../../protocol/service
 import { isSameJson } from "../../../../std/plain-json.ts";
 import { formatCount, formatNumber, formatSpan } from "../../../../std/readable.ts";
 import { busyGauge, cpuGauge, demandGauge, sourceIdOf } from "../../model/pool.ts";
-import type { Fleet } from "../lifecycle/fleet.ts";
+import type { Replicas } from "../lifecycle/replicas.ts";
 import { isDone, isRunning } from "../rows/instance-facts.ts";
 import type { Definition, DemandSource, InstanceRow, Pool, TargetRow } from "../rows.ts";
 import { definitionAt, definitionOf } from "../selectors.ts";
@@ -59,9 +59,9 @@ export function releaseSource({ dirty }: Turn, target: TargetRow | undefined): v
 }
 
 /** Sets the count from what is measured or pushed. */
-export function steerPool(turn: Turn, fleet: Fleet): void {
+export function steerPool(turn: Turn, replicas: Replicas): void {
   const { state, nowMs } = turn;
-  const { target, definition } = fleet;
+  const { target, definition } = replicas;
   const { pool: options } = definition.spec.rimrock;
   if (options === undefined || !target.pool?.isOn) return;
   const source = sourceOf(definition);
@@ -73,9 +73,9 @@ export function steerPool(turn: Turn, fleet: Fleet): void {
     return;
   }
   const measured = source && measuredDemand(state, target.id, source);
-  const need = needOf(state, fleet, options, source ? measured?.value : target.pool.pushed);
-  const peaks = peaksOf(fleet, options, need.count);
-  const floor = updateFloorOf(state, fleet);
+  const need = needOf(state, replicas, options, source ? measured?.value : target.pool.pushed);
+  const peaks = peaksOf(replicas, options, need.count);
+  const floor = updateFloorOf(state, replicas);
   const count = within(options, Math.max(need.count, peaks[0]?.count ?? 0, floor));
   const held =
     count > target.count
@@ -83,7 +83,7 @@ export function steerPool(turn: Turn, fleet: Fleet): void {
       : `at most ${count} were needed in the last ${formatSpan(idleMsOf(options))}`;
   const reason = count > need.count ? held : need.reason;
   const scaled = { atMs: nowMs, from: target.count, to: count, reason };
-  const pool = withEvents(turn, fleet, {
+  const pool = withEvents(turn, replicas, {
     ...target.pool,
     measured,
     hasMeasured: target.pool.hasMeasured || measured?.value !== undefined || undefined,
@@ -101,8 +101,8 @@ export function steerPool(turn: Turn, fleet: Fleet): void {
  * The version that follows demand while an update's own version has yet to work or be promoted.
  * Undefined unless the service is a pool in that phase.
  */
-export function provenOf(state: State, fleet: Fleet): Definition | undefined {
-  const { target, definition, isUpdating, fresh, old } = fleet;
+export function provenOf(state: State, replicas: Replicas): Definition | undefined {
+  const { target, definition, isUpdating, fresh, old } = replicas;
   const { id, pool, provedVersion, rollout, count } = target;
   // A failed update without a rollback leaves old instances behind.
   const isMixed = isUpdating || (old.length > 0 && rollout === undefined);
@@ -117,7 +117,7 @@ export function provenOf(state: State, fleet: Fleet): Definition | undefined {
 }
 
 /** Tells when each instance may be stopped in order to shrink. */
-export function releaseTimes({ target, definition }: Fleet): (instance: InstanceRow) => number {
+export function releaseTimes({ target, definition }: Replicas): (instance: InstanceRow) => number {
   const gauge = target.pool?.isOn ? busyGauge(definition.spec) : undefined;
   return (instance) => {
     const hasStarted = instance.launch?.tasks.some(({ startedMs }) => startedMs !== undefined);
@@ -127,13 +127,13 @@ export function releaseTimes({ target, definition }: Fleet): (instance: Instance
 }
 
 /** The times at which something changes for the pool. Some are past, or infinite. */
-export function poolTimesOf(fleet: Fleet): readonly number[] {
-  const { target, definition, active } = fleet;
+export function poolTimesOf(replicas: Replicas): readonly number[] {
+  const { target, definition, active } = replicas;
   const { pool } = target;
   if (!pool?.isOn) return [];
   const idleMs = idleMsOf(definition.spec.rimrock.pool);
   return [
-    ...(active.length > target.count ? active.map(releaseTimes(fleet)) : []),
+    ...(active.length > target.count ? active.map(releaseTimes(replicas)) : []),
     (pool.peaks?.[0]?.untilMs ?? Infinity) + idleMs,
     scaledEventMs(pool),
     failedEventMs(pool),
@@ -143,7 +143,7 @@ export function poolTimesOf(fleet: Fleet): readonly number[] {
 /** The measured instances, and the sum of their CPU use, each in percent of its own `cpus`. */
 export function cpuUseOf(
   state: State,
-  { definition, active }: Fleet,
+  { definition, active }: Replicas,
 ): { percent: number; instances: number } {
   const gauge = cpuGauge(definition.spec);
   const used = active.flatMap((it) => {
@@ -167,18 +167,18 @@ function sourceOf({ spec, author, demandGrant: grant }: Definition): DemandSourc
 /** The larger of what demand and CPU use ask for. An unknown demand asks for the present count. */
 function needOf(
   state: State,
-  fleet: Fleet,
+  replicas: Replicas,
   options: PoolOptions,
   demand: number | undefined,
 ): Need {
-  const kept = { count: fleet.target.count, reason: "nothing has been measured" };
+  const kept = { count: replicas.target.count, reason: "nothing has been measured" };
   const { cpu, perInstance, min, max } = options;
   const needs: Need[] = [];
   if (demand !== undefined) {
     const reason = `demand is ${formatNumber(demand)}, at ${formatNumber(perInstance)} per instance`;
     needs.push({ count: roundUp(demand / perInstance), reason });
   } else if (options.demand || !cpu) needs.push(kept);
-  if (cpu) needs.push(cpuNeedOf(state, fleet, cpu.targetPercent) ?? kept);
+  if (cpu) needs.push(cpuNeedOf(state, replicas, cpu.targetPercent) ?? kept);
   const need = needs.reduce((most, each) => (each.count > most.count ? each : most));
   const count = within(options, need.count);
   if (count === need.count) return need;
@@ -187,9 +187,9 @@ function needOf(
 }
 
 /** An instance without a reading counts as idle for growing, and as needed for shrinking. */
-function cpuNeedOf(state: State, fleet: Fleet, targetPercent: number): Need | undefined {
-  const { target, active } = fleet;
-  const { percent: sum, instances } = cpuUseOf(state, fleet);
+function cpuNeedOf(state: State, replicas: Replicas, targetPercent: number): Need | undefined {
+  const { target, active } = replicas;
+  const { percent: sum, instances } = cpuUseOf(state, replicas);
   if (instances === 0) return undefined;
   const filled = sum / targetPercent;
   const percent = Math.round(sum / instances);
@@ -204,7 +204,7 @@ function cpuNeedOf(state: State, fleet: Fleet, targetPercent: number): Need | un
  * a `busy` command each instance waits on its own instead, unless CPU use sets the count.
  */
 function peaksOf(
-  { target, nowMs }: Fleet,
+  { target, nowMs }: Replicas,
   options: PoolOptions,
   needed: number,
 ): NonNullable<Pool["peaks"]> {
@@ -221,17 +221,17 @@ function peaksOf(
 }
 
 /** An update also stops old instances that are busy, so each of those gets a successor. */
-function updateFloorOf(state: State, fleet: Fleet): number {
-  const { isUpdating, old, target, nowMs } = fleet;
+function updateFloorOf(state: State, replicas: Replicas): number {
+  const { isUpdating, old, target, nowMs } = replicas;
   if (!isUpdating || old.length === 0) return 0;
-  const releaseMsOf = releaseTimes(fleet);
+  const releaseMsOf = releaseTimes(replicas);
   // Until the replacement is under way, the pool only needs an instance to try the new version.
-  const kept = provenOf(state, fleet) ? 1 : target.count;
+  const kept = provenOf(state, replicas) ? 1 : target.count;
   return Math.max(kept, old.filter((it) => nowMs < releaseMsOf(it)).length);
 }
 
 /** Announces what is due. Changes within one period become one event. */
-function withEvents(turn: Turn, { definition, target }: Fleet, given: Pool): Pool {
+function withEvents(turn: Turn, { definition, target }: Replicas, given: Pool): Pool {
   const { nowMs } = turn;
   let pool = given;
   if (pool.scaled && pool.scaled !== target.pool?.scaled)

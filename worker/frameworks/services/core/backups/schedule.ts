@@ -9,7 +9,7 @@ import { nextDueMs } from "../../../jobs/model/schedule.ts";
 import { backupScheduleOf } from "../../model/backup.ts";
 import { parentOf } from "../../model/ids.ts";
 import { sharedOfGroup } from "../facts/shared-volumes.ts";
-import type { Fleet } from "../lifecycle/fleet.ts";
+import type { Replicas } from "../lifecycle/replicas.ts";
 import { type BackupTaskRow, isActive, type SeriesRow, seriesName } from "../rows/backups.ts";
 import { stageOf } from "../rows/volumes.ts";
 import type { Definition } from "../rows.ts";
@@ -42,7 +42,7 @@ export function hasNewRepository(state: State, { id, spec }: Definition): boolea
 
 export function scheduleBackups(
   turn: Turn,
-  { target: { id: serviceId }, definition }: Fleet,
+  { target: { id: serviceId }, definition }: Replicas,
 ): void {
   const { state } = turn;
   const service = state.services.get(serviceId);

@@ -9,7 +9,7 @@ import { parentOf } from "../../model/ids.ts";
 import { conditionsOf } from "../../model/lifecycle.ts";
 import { exitText, isFailure } from "../instances/exits.ts";
 import { hasFailed, runStateOf } from "../instances/steps.ts";
-import type { Fleet } from "../lifecycle/fleet.ts";
+import type { Replicas } from "../lifecycle/replicas.ts";
 import { healthOf, isDone } from "../rows/instance-facts.ts";
 import type { InstanceRow } from "../rows.ts";
 import { instancesOfService, lockOf } from "../selectors.ts";
@@ -78,7 +78,7 @@ export function isRequiredTo({ services, index }: State, id: string, wanted: Con
 /** Why the service's action cannot succeed without a change, in sentences. */
 export function whyHopeless(
   state: State,
-  { target, pending, definition }: Fleet,
+  { target, pending, definition }: Replicas,
 ): string | undefined {
   const { id } = target;
   if (target.awaits) {

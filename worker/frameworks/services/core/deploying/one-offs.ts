@@ -11,7 +11,7 @@ import { authorOf } from "../../../core/rights.ts";
 import { nextAuthor } from "../../../core/tenants.ts";
 import { NO_CHANGE } from "../../model/tree.ts";
 import type { Reply } from "../commands.ts";
-import type { Fleet } from "../lifecycle/fleet.ts";
+import type { Replicas } from "../lifecycle/replicas.ts";
 import { isWaiting } from "../rows/instance-facts.ts";
 import type { Definition } from "../rows.ts";
 import { definitionAt } from "../selectors.ts";
@@ -59,8 +59,8 @@ export function expiryMsOf({ oneOffOf, createdAt }: Definition): number {
 }
 
 /** Its client may have died, which only an agent would notice. */
-export function expireOneOff({ state, nowMs, dirty }: Turn, fleet: Fleet): void {
-  const { target, definition, all } = fleet;
+export function expireOneOff({ state, nowMs, dirty }: Turn, replicas: Replicas): void {
+  const { target, definition, all } = replicas;
   if (definition.oneOffOf === undefined || target.count === 0 || !all.some(isWaiting)) return;
   if (nowMs < expiryMsOf(definition) && state.services.has(definition.oneOffOf)) return;
   state.targets.put({ ...target, count: 0 });

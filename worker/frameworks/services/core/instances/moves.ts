@@ -3,8 +3,8 @@
 import type { RunSpec } from "../../../../protocol/services/run-spec.ts";
 import { wasLastSeenBusy } from "../autoscaling/pool-readings.ts";
 import { tiedServices } from "../facts/home.ts";
-import type { Fleet } from "../lifecycle/fleet.ts";
 import { stopInstance } from "../lifecycle/instances.ts";
+import type { Replicas } from "../lifecycle/replicas.ts";
 import { rollingBounds, staysInPlace } from "../rows/bounds.ts";
 import { isDone } from "../rows/instance-facts.ts";
 import type { InstanceRow } from "../rows.ts";
@@ -19,40 +19,40 @@ export function canMove(spec: RunSpec, count: number): boolean {
 }
 
 /** Takes the place of `scale` while some instances are displaced. Busy ones stay until idle. */
-export function move(turn: Turn, fleet: Fleet): void {
-  const { target, definition, active, leaving, displaced } = fleet;
+export function move(turn: Turn, replicas: Replicas): void {
+  const { target, definition, active, leaving, displaced } = replicas;
   const { count } = target;
   const { maxCapacity } = rollingBounds(definition.spec, { count });
   if (maxCapacity <= count) {
-    moveWithoutSpare(turn, fleet);
+    moveWithoutSpare(turn, replicas);
     return;
   }
   const staying = active.filter((it) => !displaced.has(it));
   const room = Math.max(count, maxCapacity - leaving.length) - active.length;
-  addInstances(turn, fleet, Math.min(count - staying.length, room));
-  shrink(turn, fleet, staying);
+  addInstances(turn, replicas, Math.min(count - staying.length, room));
+  shrink(turn, replicas, staying);
   const free = [...displaced].filter((it) => !wasLastSeenBusy(it));
   const busy = [...displaced].filter(wasLastSeenBusy);
   const kept = count - [...staying, ...busy].filter(isDoneOrExited).length;
-  retireSurplus(turn, fleet, free, Math.max(0, kept));
+  retireSurplus(turn, replicas, free, Math.max(0, kept));
 }
 
 /** One at a time stops, and then starts elsewhere. */
-function moveWithoutSpare(turn: Turn, fleet: Fleet): void {
-  const { target, definition, active, displaced } = fleet;
-  scale(turn, fleet);
+function moveWithoutSpare(turn: Turn, replicas: Replicas): void {
+  const { target, definition, active, displaced } = replicas;
+  scale(turn, replicas);
   // The rest of its project has moved, cannot reach it, and may need it to become healthy.
   const hasMoved =
-    fleet.home &&
+    replicas.home &&
     tiedServices(turn.state, definition.spec)
       .flatMap(({ id }) => instancesOfService(turn.state, id))
-      .some((it) => it.launch && it.site?.agentId === fleet.home?.agentId);
+      .some((it) => it.launch && it.site?.agentId === replicas.home?.agentId);
   for (const it of [...displaced].filter(
-    ({ site }) => hasMoved || fleet.cutOff.has(site?.agentId ?? ""),
+    ({ site }) => hasMoved || replicas.cutOff.has(site?.agentId ?? ""),
   ))
     if (!turn.dirty.has(target.id) && it.launch && !it.launch.stop && !it.lostSinceMs)
       stopInstance(turn, it);
-  if (fleet.home) return;
+  if (replicas.home) return;
   if (active.length !== target.count || !canMove(definition.spec, target.count)) return;
   const first = [...displaced].find((it) => !wasLastSeenBusy(it));
   const isSafe = isInformed(turn.state) && active.every(isDoneOrExited);

@@ -7,8 +7,8 @@ import { encodeJson } from "../../../../protocol/wire/json.ts";
 import { encodeUtf8 } from "../../../../protocol/wire/utf8.ts";
 import { hasCustomExecutor } from "../../model/pool.ts";
 import { offlineModeOf, restartPolicyOf } from "../facts/offline-mode.ts";
-import type { Fleet } from "../lifecycle/fleet.ts";
 import { putInstance } from "../lifecycle/instances.ts";
+import type { Replicas } from "../lifecycle/replicas.ts";
 import type { Task } from "../rows.ts";
 import { definitionOf, isInformed } from "../selectors.ts";
 import type { Turn } from "../turn.ts";
@@ -18,7 +18,10 @@ const REPEAT_MAX_MS = 3_600_000;
 /** An agent of an earlier release never answers. Once upgraded, it sends a status by itself. */
 const UNANSWERED_MAX = 10;
 
-export function setRestartPolicies(turn: Turn, { definition: { spec }, unsettled }: Fleet): void {
+export function setRestartPolicies(
+  turn: Turn,
+  { definition: { spec }, unsettled }: Replicas,
+): void {
   const { state, nowMs } = turn;
   if (!isInformed(state)) return;
   const offline = offlineModeOf(spec);
@@ -50,7 +53,7 @@ export function setRestartPolicies(turn: Turn, { definition: { spec }, unsettled
   }
 }
 
-export function* policyTimesOf({ unsettled }: Fleet): Iterable<number> {
+export function* policyTimesOf({ unsettled }: Replicas): Iterable<number> {
   for (const { launch } of unsettled)
     for (const { policyRequest } of launch?.tasks ?? [])
       if (policyRequest?.dueMs !== undefined) yield policyRequest.dueMs;

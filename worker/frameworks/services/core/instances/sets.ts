@@ -2,17 +2,17 @@
 
 import { isSameJson } from "../../../../std/plain-json.ts";
 import type { MemberStart } from "../../model/launch-facts.ts";
-import type { Fleet } from "../lifecycle/fleet.ts";
 import { createInstance, retire } from "../lifecycle/instances.ts";
+import type { Replicas } from "../lifecycle/replicas.ts";
 import { isDone } from "../rows/instance-facts.ts";
 import type { InstanceRow } from "../rows.ts";
 import { hostOf } from "../selectors.ts";
 import type { Turn } from "../turn.ts";
 import { resume } from "./scale.ts";
 
-export function keepMembers(turn: Turn, fleet: Fleet): void {
-  const { target, definition, all, active, leaving } = fleet;
-  recordRuns(turn, fleet);
+export function keepMembers(turn: Turn, replicas: Replicas): void {
+  const { target, definition, all, active, leaving } = replicas;
+  recordRuns(turn, replicas);
   // A wiped member holds its number until its task has ended.
   const byNumber = new Map(all.map((instance) => [instance.member, instance]));
   for (let member = 0; member < target.count; member++) {
@@ -30,7 +30,7 @@ export function keepMembers(turn: Turn, fleet: Fleet): void {
 }
 
 /** A number that the set has given up is forgotten, so its next member counts as the first. */
-function recordRuns({ state, dirty }: Turn, { target, all }: Fleet): void {
+function recordRuns({ state, dirty }: Turn, { target, all }: Replicas): void {
   const held = new Set(all.map(({ member }) => String(member)));
   const remembered = <T>(byNumber: Readonly<Record<number, T>> = {}): Record<string, T> =>
     Object.fromEntries(
@@ -52,7 +52,7 @@ function recordRuns({ state, dirty }: Turn, { target, all }: Fleet): void {
 
 /** Tells a member whether it has run before, or takes the place of one that has. */
 export function memberStart(
-  { target }: Fleet,
+  { target }: Replicas,
   { member = -1, seq, firstRunMs }: InstanceRow,
 ): MemberStart {
   const last = target.ranAs?.[member];
@@ -65,7 +65,7 @@ export function memberStart(
  * fails or is lost before it is ready has not taken that place yet, so the address stays.
  */
 export function replacedIp(
-  { target }: Fleet,
+  { target }: Replicas,
   { member = -1, seq }: InstanceRow,
 ): string | undefined {
   const last = target.readyAs?.[member];
@@ -73,7 +73,7 @@ export function replacedIp(
 }
 
 /** Each member's address, by its number. */
-export function memberSites({ target, active }: Fleet) {
+export function memberSites({ target, active }: Replicas) {
   const sites = new Map(active.map(({ member, site }) => [member, site]));
   return Array.from({ length: target.count }, (_, member) => sites.get(member) ?? {});
 }

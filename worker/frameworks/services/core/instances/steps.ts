@@ -6,8 +6,8 @@
 import { instancesOf } from "../../../../protocol/services/run-spec.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
 import { neverRan } from "../../../../sdk/never-ran.ts";
-import type { Fleet } from "../lifecycle/fleet.ts";
 import { createInstance, decommission, removeInstance } from "../lifecycle/instances.ts";
+import type { Replicas } from "../lifecycle/replicas.ts";
 import type { Definition, InstanceRow, StepRun, TargetRow, Task } from "../rows.ts";
 import { definitionAt, targetOf } from "../selectors.ts";
 import type { Turn } from "../turn.ts";
@@ -36,7 +36,7 @@ export function recordRun({ state, dirty }: Turn, id: string, lastRun: StepRun):
 }
 
 /** Takes the place of scaling and updating. A new run waits until the one before it has ended. */
-export function runStep(turn: Turn, { target, definition, all }: Fleet): void {
+export function runStep(turn: Turn, { target, definition, all }: Replicas): void {
   const isDue = target.count > 0 && runStateOf(definition, target) === "DUE";
   for (const instance of all.filter(({ goal }) => goal === "RUNNING")) {
     const { run } = definitionAt(turn.state, target.id, instance.version);

@@ -2,8 +2,8 @@
 
 import { instanceName } from "../../../../protocol/services/instance-name.ts";
 import { instanceAdvice } from "../facts/restore-advice.ts";
-import type { Fleet } from "../lifecycle/fleet.ts";
 import { putInstance } from "../lifecycle/instances.ts";
+import type { Replicas } from "../lifecycle/replicas.ts";
 import { hasVolumes } from "../rows/instance-facts.ts";
 import type { Definition, InstanceRow } from "../rows.ts";
 import { agentOperand, definitionOf, targetOf } from "../selectors.ts";
@@ -12,12 +12,12 @@ import { whyNoVolumes } from "../volumes/scheduling.ts";
 import { expungeMsOf, routineUntilMs } from "./tend.ts";
 
 /** Once for each loss. */
-export function announceStuck(turn: Turn, fleet: Fleet): void {
-  for (const instance of fleet.unsettled) {
+export function announceStuck(turn: Turn, replicas: Replicas): void {
+  for (const instance of replicas.unsettled) {
     if (instance.lostSinceMs === instance.announcedLossMs) continue;
-    const text = whyStuck(turn, fleet, instance);
+    const text = whyStuck(turn, replicas, instance);
     if (text === undefined) continue;
-    alert(turn, fleet.definition, text);
+    alert(turn, replicas.definition, text);
     putInstance(turn, { ...instance, announcedLossMs: instance.lostSinceMs });
   }
 }
@@ -37,14 +37,14 @@ function alert(turn: Turn, definition: Definition, text: string): void {
 /** Ends with the command that frees the instance. Undefined unless it is stuck. */
 export function whyStuck(
   { state, nowMs }: Pick<Turn, "state" | "nowMs">,
-  fleet: Fleet,
+  replicas: Replicas,
   instance: InstanceRow,
 ): string | undefined {
   const { lostSinceMs, isDrained, launch, goal, site, serviceId } = instance;
   if (lostSinceMs === undefined || isDrained) return undefined;
   if (nowMs < routineUntilMs(state, instance)) return undefined;
   const name = instanceLabel(instance);
-  const advice = instanceAdvice(state, fleet.definition.spec, instance, nowMs);
+  const advice = instanceAdvice(state, replicas.definition.spec, instance, nowMs);
   const loss = advice ? " with empty volumes" : "";
   // After a crash, its agent may have started a stand-in.
   const hasCrashed = state.targets.get(serviceId)?.lastFailure?.instanceId === instance.id;
@@ -52,7 +52,7 @@ export function whyStuck(
   const ifDown = `${advice ? `${advice} ` : ""}If the machine is permanently down${mayRun ? " and powered off" : ""}`;
   // `agent gone` alone may leave an instance waiting for its volumes.
   const isPinned = goal === "RUNNING" && hasVolumes(instance);
-  if (fleet.keepsUnreachable && launch !== undefined && !isPinned) {
+  if (replicas.keepsUnreachable && launch !== undefined && !isPinned) {
     return (
       `${name} may still be running on ${site?.hostname}, which is unreachable. ` +
       `${ifDown}, ${advice ? "give it up without its data" : "run"}: rimrock agent gone ${agentOperand(state, site?.agentId ?? "")}`
@@ -60,8 +60,8 @@ export function whyStuck(
   }
   if (goal !== "RUNNING") return undefined;
   // Its replacement cannot start without the shared volumes.
-  if (expungeMsOf(fleet, instance) < Infinity)
-    return whyNoVolumes(state, fleet.definition.spec, instance, nowMs);
+  if (expungeMsOf(replicas, instance) < Infinity)
+    return whyNoVolumes(state, replicas.definition.spec, instance, nowMs);
   const data = hasVolumes(instance) ? " and has the instance's volumes" : "";
   return (
     `${name} is assigned to agent ${site?.hostname}, which is unreachable${data}. ` +

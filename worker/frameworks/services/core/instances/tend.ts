@@ -4,8 +4,8 @@ import { schedulingOf, tasksOf } from "../../../../protocol/services/run-spec.ts
 import { formatSpan } from "../../../../std/readable.ts";
 import { FLEET_NEWS_MS } from "../../../core/unreachable.ts";
 import { provenOf } from "../autoscaling/pool.ts";
-import { type Fleet, inactiveMsOf, launchMsOf, patienceEndMs } from "../lifecycle/fleet.ts";
 import { putInstance, removeInstance } from "../lifecycle/instances.ts";
+import { inactiveMsOf, launchMsOf, patienceEndMs, type Replicas } from "../lifecycle/replicas.ts";
 import { staysInPlace } from "../rows/bounds.ts";
 import {
   hasVolumes,
@@ -23,13 +23,13 @@ import { detach } from "../volumes/scheduling.ts";
 /** An instance of `everyAgent` has no successor, so there is no hurry to forget it. */
 const EVERY_AGENT_KEPT_MS = 86_400_000;
 
-export function tendAll(turn: Turn, fleet: Fleet): void {
-  const tended = fleet.unsettled.filter(needsTending);
-  const kept = awaitingReplacement(fleet, tended);
+export function tendAll(turn: Turn, replicas: Replicas): void {
+  const tended = replicas.unsettled.filter(needsTending);
+  const kept = awaitingReplacement(replicas, tended);
   for (const instance of tended) {
-    const isExpired = expungeMsOf(fleet, instance) <= turn.nowMs && !kept.has(instance);
-    if (isExpired) expunge(turn, fleet, instance);
-    else tend(turn, fleet, instance);
+    const isExpired = expungeMsOf(replicas, instance) <= turn.nowMs && !kept.has(instance);
+    if (isExpired) expunge(turn, replicas, instance);
+    else tend(turn, replicas, instance);
   }
 }
 
@@ -38,7 +38,7 @@ export function tendAll(turn: Turn, fleet: Fleet): void {
  * instances. A service that stays short keeps only the newest `count` of them.
  */
 function awaitingReplacement(
-  { definition, target, active }: Fleet,
+  { definition, target, active }: Replicas,
   instances: readonly InstanceRow[],
 ): ReadonlySet<InstanceRow> {
   const lost = instances.filter(
@@ -51,10 +51,10 @@ function awaitingReplacement(
   return new Set(active.filter(isServing).length < target.count ? lost.slice(-target.count) : []);
 }
 
-function tend(turn: Turn, fleet: Fleet, instance: InstanceRow): void {
+function tend(turn: Turn, replicas: Replicas, instance: InstanceRow): void {
   const { state, nowMs } = turn;
   const { launch } = instance;
-  if (launch === undefined) followTarget(turn, fleet, instance);
+  if (launch === undefined) followTarget(turn, replicas, instance);
   else if (killMsOf(state, instance) <= nowMs) {
     putInstance(turn, { ...instance, launch: { ...launch, stop: { state: "KILLING" } } });
   } else if (proofMsOf(state, instance) <= nowMs) {
@@ -70,16 +70,20 @@ export function needsTending(instance: InstanceRow): boolean {
 }
 
 /** The times at which something changes for the instance. Some are past, or infinite. */
-export function timesOf(state: State, fleet: Fleet, instance: InstanceRow): readonly number[] {
-  const { spec } = fleet.definition;
+export function timesOf(
+  state: State,
+  replicas: Replicas,
+  instance: InstanceRow,
+): readonly number[] {
+  const { spec } = replicas.definition;
   return [
     inactiveMsOf(spec, instance),
-    expungeMsOf(fleet, instance),
+    expungeMsOf(replicas, instance),
     patienceEndMs(spec, instance),
     routineUntilMs(state, instance),
     killMsOf(state, instance),
     proofMsOf(state, instance),
-    isWaiting(instance) ? launchMsOf(fleet, instance) : Infinity,
+    isWaiting(instance) ? launchMsOf(replicas, instance) : Infinity,
   ];
 }
 
@@ -92,11 +96,11 @@ export function routineUntilMs(state: State, instance: InstanceRow): number {
 }
 
 /** When an instance on a lost agent is given up. */
-export function expungeMsOf(fleet: Fleet, instance: InstanceRow): number {
-  const { spec } = fleet.definition;
+export function expungeMsOf(replicas: Replicas, instance: InstanceRow): number {
+  const { spec } = replicas.definition;
   const { lostSinceMs, goal, launch } = instance;
   if (lostSinceMs === undefined || goal === "STOPPED") return Infinity;
-  if (fleet.keepsUnreachable && launch !== undefined) return Infinity;
+  if (replicas.keepsUnreachable && launch !== undefined) return Infinity;
   if (goal === "DECOMMISSIONED") return lostSinceMs;
   const { set, everyAgent } = spec.rimrock;
   const after = (seconds = Infinity) => lostSinceMs + Math.ceil(seconds * 1_000);
@@ -123,7 +127,7 @@ function proofMsOf(state: State, instance: InstanceRow): number {
   return startedMsOf(instance) + Math.ceil(spec.rimrock.proofSeconds * 1_000);
 }
 
-function expunge(turn: Turn, { definition }: Fleet, instance: InstanceRow): void {
+function expunge(turn: Turn, { definition }: Replicas, instance: InstanceRow): void {
   const { member, goal, site, reservation, lostSinceMs = 0 } = instance;
   // If the launch still waits for the agent, it then arrives with its kill, and never starts.
   for (const { id, startedMs } of instance.launch?.tasks ?? [])
@@ -142,13 +146,13 @@ function expunge(turn: Turn, { definition }: Fleet, instance: InstanceRow): void
 }
 
 /** During an update, an old instance that died returns as it was until its turn comes. */
-function followTarget(turn: Turn, fleet: Fleet, instance: InstanceRow): void {
-  const { spec, version, revision } = fleet.definition;
+function followTarget(turn: Turn, replicas: Replicas, instance: InstanceRow): void {
+  const { spec, version, revision } = replicas.definition;
   const { goal, incarnation, isUpdating, reservation, site } = instance;
   if (goal !== "RUNNING" || (instance.version === version && !isUpdating)) return;
   const isOld = instance.revision !== revision;
-  const awaitsTurn = fleet.isUpdating && (incarnation > 0 || !staysInPlace(spec));
-  if (isOld && !isUpdating && (awaitsTurn || provenOf(turn.state, fleet))) return;
+  const awaitsTurn = replicas.isUpdating && (incarnation > 0 || !staysInPlace(spec));
+  if (isOld && !isUpdating && (awaitsTurn || provenOf(turn.state, replicas))) return;
   const keepsPlace = reservation
     ? reservation.role === spec.role
     : site === undefined || staysInPlace(spec);

@@ -9,8 +9,8 @@ import type { Site } from "../../../../sdk/placement/site.ts";
 import { isSameJson } from "../../../../std/plain-json.ts";
 import { isInProject } from "../../model/project.ts";
 import { strayTasksOn } from "../facts/copies.ts";
-import { fleetOf } from "../lifecycle/fleet.ts";
 import { forgetLostAgent, putInstance } from "../lifecycle/instances.ts";
+import { replicasOf } from "../lifecycle/replicas.ts";
 import { hasVolumes, isWaiting } from "../rows/instance-facts.ts";
 import type { AgentRow } from "../rows.ts";
 import { definitionOf, rowsOf } from "../selectors.ts";
@@ -40,7 +40,7 @@ export function deferReplacements(turn: Turn, offered: readonly Site[]): void {
     rowsOf(state.instances, lostOfHost.get(host)),
   );
   for (const id of new Set(lost.map(({ serviceId }) => serviceId))) {
-    const { active, unreachable } = fleetOf(state, id, nowMs);
+    const { active, unreachable } = replicasOf(state, id, nowMs);
     const pending = active.filter((it) => isWaiting(it) && !it.site);
     for (const instance of pending.slice(0, unreachable)) {
       const isFailover = !hasReturned && nowMs - instance.sinceMs < OFFERS_SEEN_MS;

@@ -11,7 +11,7 @@ import { provenOf } from "../autoscaling/pool.ts";
 import { findStandalone } from "../facts/copies.ts";
 import { isTied, projectNeeds, tiedServices } from "../facts/home.ts";
 import { delayedUntilMs } from "../facts/queue.ts";
-import { fleetOf, launchMsOf, placeableOf } from "../lifecycle/fleet.ts";
+import { launchMsOf, placeableOf, replicasOf } from "../lifecycle/replicas.ts";
 import type { Definition } from "../rows.ts";
 import { agentOf, definitionAt, ownedOf, rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
@@ -134,13 +134,13 @@ function pendingOf(
   { id, role, isKept = false, isDemand }: Wanting,
   nowMs: number,
 ): Pending | undefined {
-  const fleet = fleetOf(state, id, nowMs);
+  const replicas = replicasOf(state, id, nowMs);
   // An instance with a reservation has its resources already.
-  const waiting = placeableOf(fleet, nowMs).filter((it) => !it.isUpdating && !it.reservation);
+  const waiting = placeableOf(replicas, nowMs).filter((it) => !it.isUpdating && !it.reservation);
   // A new version that fits nowhere must not keep the proven one from its claim.
-  const proven = provenOf(state, fleet);
+  const proven = provenOf(state, replicas);
   // Nor must a larger one keep an old instance that has crashed from what is kept for it.
-  const old = isKept && waiting.find(({ revision }) => revision !== fleet.definition.revision);
+  const old = isKept && waiting.find(({ revision }) => revision !== replicas.definition.revision);
   const first =
     waiting.find(({ revision }) => revision === proven?.revision) ?? (old || waiting[0]);
   if (first === undefined) return undefined;
@@ -149,27 +149,30 @@ function pendingOf(
   if (spec.role !== role) return undefined;
   const alike = waiting.filter((it) => it.version === first.version && !it.site === !first.site);
   const agents = first.site && [...new Set(alike.flatMap(({ site }) => site?.agentId ?? []))];
-  const peers = () => fleet.active.filter(({ revision }) => revision === first.revision);
+  const peers = () => replicas.active.filter(({ revision }) => revision === first.revision);
   const sinceMs = alike.reduce(
-    (ms, it) => Math.min(ms, Math.max(it.sinceMs, launchMsOf(fleet, it))),
+    (ms, it) => Math.min(ms, Math.max(it.sinceMs, launchMsOf(replicas, it))),
     nowMs,
   );
   const reachable = () =>
-    state.agents.rows().flatMap(({ agentId }) => (fleet.cutOff.has(agentId) ? [] : agentId));
-  const homeId = fleet.home?.agentId ?? (isKept ? keptHomeOf(state, fleet)?.agentId : undefined);
+    state.agents.rows().flatMap(({ agentId }) => (replicas.cutOff.has(agentId) ? [] : agentId));
+  const homeId =
+    replicas.home?.agentId ?? (isKept ? keptHomeOf(state, replicas)?.agentId : undefined);
   return {
     ...oneInstanceOf(definition),
     count: agents?.length ?? alike.length,
     isKept,
     claimAfterMs: isKept ? CLAIM_KEPT_AFTER_MS : CLAIM_AFTER_MS,
     // It would decline what is kept for it while it waits for other agents' offers.
-    sinceMs: isKept ? Math.max(sinceMs, gatheringEndMs(fleet, fleet.target.queuedMs)) : sinceMs,
+    sinceMs: isKept
+      ? Math.max(sinceMs, gatheringEndMs(replicas, replicas.target.queuedMs))
+      : sinceMs,
     ...(agents
       ? { agents, perAgent: 1 }
       : { spread: () => new Spread(peers().flatMap((it) => agentOf(state, it) ?? [])) }),
     ...(!agents &&
-      fleet.cutOff.size > 0 &&
-      (isDemand ? { avoided: fleet.cutOff } : { agents: reachable() })),
+      replicas.cutOff.size > 0 &&
+      (isDemand ? { avoided: replicas.cutOff } : { agents: reachable() })),
     ...(!agents &&
       isTied(state, spec) &&
       (homeId ? { agents: [homeId] } : { needs: projectNeeds(state, definition), count: 1 })),

@@ -6,16 +6,16 @@
 import type { Site } from "../../../../sdk/placement/site.ts";
 import { admission, followsFleets } from "../facts/every-agent.ts";
 import { resume } from "../instances/scale.ts";
-import type { Fleet } from "../lifecycle/fleet.ts";
 import { createInstance, retire, stopInstance } from "../lifecycle/instances.ts";
+import type { Replicas } from "../lifecycle/replicas.ts";
 import { isDone } from "../rows/instance-facts.ts";
 import { agentOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import { OFFERS_SEEN_MS } from "./agents.ts";
 
-export function coverAgents(turn: Turn, fleet: Fleet, sites: readonly Site[]): void {
-  const { target, definition, all } = fleet;
+export function coverAgents(turn: Turn, replicas: Replicas, sites: readonly Site[]): void {
+  const { target, definition, all } = replicas;
   if (target.count === 0) return;
   const byAgent = new Map(all.map((instance) => [instance.site?.agentId, instance]));
   for (const { agentId, hostname } of sites.filter(admission(turn.state, definition.spec))) {
@@ -26,8 +26,8 @@ export function coverAgents(turn: Turn, fleet: Fleet, sites: readonly Site[]): v
 }
 
 /** Agents that no longer fit keep their instances until one runs on an agent that does. */
-export function keepOnePerAgent(turn: Turn, fleet: Fleet): void {
-  const { target, definition, all, old, isUpdating } = fleet;
+export function keepOnePerAgent(turn: Turn, replicas: Replicas): void {
+  const { target, definition, all, old, isUpdating } = replicas;
   const isAdmitted = admission(turn.state, definition.spec);
   const hasMoved = all
     .filter(isDone)
@@ -55,7 +55,7 @@ export function keepOnePerAgent(turn: Turn, fleet: Fleet): void {
  */
 export function awaitsFleetsFromMs(
   state: State,
-  { target, definition, all }: Fleet,
+  { target, definition, all }: Replicas,
   queuedMs: number | undefined,
 ): number {
   const isIdle = all.length === 0 && followsFleets(state, target, definition.spec);
@@ -63,7 +63,7 @@ export function awaitsFleetsFromMs(
 }
 
 /** The target's next `fleetSite`. */
-export function fleetSiteOf(state: State, { target, definition, all }: Fleet): Site | undefined {
+export function fleetSiteOf(state: State, { target, definition, all }: Replicas): Site | undefined {
   if (!definition.spec.rimrock.everyAgent) return undefined;
   const sites = all.flatMap((it) => agentOf(state, it) ?? []);
   return sites.every(({ fleetKind }) => fleetKind) ? (sites[0] ?? target.fleetSite) : undefined;

@@ -14,7 +14,7 @@ import { secretNamesOf } from "../../../task/secrets.ts";
 import { parseTaskId } from "../../model/ids.ts";
 import { needsOf } from "../../model/needs.ts";
 import { isTied, possibleAgents } from "../facts/home.ts";
-import type { Fleet } from "../lifecycle/fleet.ts";
+import type { Replicas } from "../lifecycle/replicas.ts";
 import { reserves } from "../rows/bounds.ts";
 import { isWaiting } from "../rows/instance-facts.ts";
 import type { InstanceRow, Kept, TargetRow, Version } from "../rows.ts";
@@ -74,10 +74,10 @@ export function keepsOf({ index, targets }: State): readonly sharing.Keep[] {
 }
 
 /** The target's `kept`, with what the service can use now. Undefined if that is nothing. */
-export function keptOf(state: State, fleet: Fleet): Kept | undefined {
-  const { target, definition, all, pending, nowMs } = fleet;
+export function keptOf(state: State, replicas: Replicas): Kept | undefined {
+  const { target, definition, all, pending, nowMs } = replicas;
   const { kept, id, version, provedVersion = version } = target;
-  const untilMs = kept ? keptUntilMs(fleet, kept) : 0;
+  const untilMs = kept ? keptUntilMs(replicas, kept) : 0;
   if (kept === undefined || nowMs >= untilMs) return undefined;
   const { spec } = definition;
   const sizeOf = sizesOf(state, id);
@@ -151,11 +151,11 @@ function isOccupying({ launch, lostSinceMs }: InstanceRow): boolean {
 }
 
 /** The service keeps resources through its own backoff, its deployment, and a restore's pause. */
-function keptUntilMs(fleet: Fleet, { endedMs, untilMs }: Kept): number {
-  const { target, definition, pending } = fleet;
+function keptUntilMs(replicas: Replicas, { endedMs, untilMs }: Kept): number {
+  const { target, definition, pending } = replicas;
   const { maxLaunchDelay } = schedulingOf(definition.spec).backoff;
   const backoffMs = Math.min(maxLaunchDelay * 1_000, target.backoff?.delayMs ?? 0);
-  const pausedMs = pending.reduce((ms, it) => Math.max(ms, fleet.pausedUntilMs(it)), 0);
+  const pausedMs = pending.reduce((ms, it) => Math.max(ms, replicas.pausedUntilMs(it)), 0);
   const ownMs = Math.max(endedMs + backoffMs, target.rollout?.deadlineMs ?? 0, pausedMs);
   return Math.ceil(Math.max(untilMs, ownMs + MARGIN_MS));
 }
@@ -164,7 +164,7 @@ function keptUntilMs(fleet: Fleet, { endedMs, untilMs }: Kept): number {
  * A project that must stay on one agent has none once all its tasks have ended. Its services then
  * return one by one to where their resources are kept.
  */
-export function keptHomeOf(state: State, { target, definition }: Fleet): Site | undefined {
+export function keptHomeOf(state: State, { target, definition }: Replicas): Site | undefined {
   const agentId = target.kept?.agentId ?? "";
   if (!isTied(state, definition.spec) || state.index.closuresOfAgent.has(agentId)) return undefined;
   // A larger version may need another agent.

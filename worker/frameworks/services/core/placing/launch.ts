@@ -25,8 +25,14 @@ import { agentsOf, obstacleOf, spreads, unroutedObstacle } from "../facts/reach.
 import { siblingsOf } from "../facts/shared-volumes.ts";
 import { failedLaunches } from "../instances/backoff.ts";
 import { memberSites, memberStart, replacedIp } from "../instances/sets.ts";
-import { type Fleet, fleetOf, launchMsOf, memberAhead, placeableOf } from "../lifecycle/fleet.ts";
 import { dropUnreserved, putInstance, stagedLaunch } from "../lifecycle/instances.ts";
+import {
+  launchMsOf,
+  memberAhead,
+  placeableOf,
+  type Replicas,
+  replicasOf,
+} from "../lifecycle/replicas.ts";
 import { isMovable, reserves, staysInPlace } from "../rows/bounds.ts";
 import { withVerdicts } from "../rows/offer-record.ts";
 import type { Definition, InstanceRow } from "../rows.ts";
@@ -55,7 +61,7 @@ interface Budget {
 /** The instances of one version, and where their verdicts go. */
 interface Placing {
   readonly pool: OfferPool<Author>;
-  readonly fleet: Fleet;
+  readonly replicas: Replicas;
   readonly definition: Definition;
   readonly verdicts: Verdict[];
   readonly budget: Budget;
@@ -71,31 +77,31 @@ export function placeService(
   { id, role, budget }: { readonly id: string; readonly role: string; readonly budget: Budget },
 ): number {
   const { state, nowMs } = turn;
-  let fleet = fleetOf(state, id, nowMs);
-  const { spec, author } = fleet.definition;
+  let replicas = replicasOf(state, id, nowMs);
+  const { spec, author } = replicas.definition;
   if (spec.rimrock.everyAgent && spec.role === role) {
     const { abilities = [] } = needsFor(author, needsOf(spec));
     coverAgents(
       turn,
-      fleet,
+      replicas,
       pool.sites(role, isResident(spec) ? [...abilities, "volumes"] : abilities),
     );
-    fleet = fleetOf(state, id, nowMs);
+    replicas = replicasOf(state, id, nowMs);
   }
   const verdicts: Verdict[] = [];
-  const placeable = placeableOf(fleet, nowMs).filter(({ isUpdating }) => !isUpdating);
+  const placeable = placeableOf(replicas, nowMs).filter(({ isUpdating }) => !isUpdating);
   for (const version of new Set(placeable.map((it) => it.version))) {
     const definition = definitionAt(state, id, version);
     const instances = placeable.filter((it) => it.version === version);
     const place = isInProject(definition.spec) ? placeInProject : placeAll;
     if (definition.spec.role === role)
-      place(turn, { pool, fleet, definition, verdicts, budget }, instances);
+      place(turn, { pool, replicas, definition, verdicts, budget }, instances);
   }
   for (const { misfit, site } of verdicts)
     if (misfit?.isMomentary) state.index.line.used(role, site.agentId);
-  if (verdicts.length > 0 && fleet.pending.some((it) => !state.instances.get(it.id)?.launch)) {
+  if (verdicts.length > 0 && replicas.pending.some((it) => !state.instances.get(it.id)?.launch)) {
     state.cold.offers.put(id, withVerdicts(state.cold.offers.get(id), verdicts));
-    notify(turn, [ownedOf(fleet.definition)], { type: "WAIT_CHANGED", id });
+    notify(turn, [ownedOf(replicas.definition)], { type: "WAIT_CHANGED", id });
   }
   return verdicts.reduce((work, { misfit }) => work + (misfit ? 1 : WORK_PER_LAUNCH), 0);
 }
@@ -103,7 +109,7 @@ export function placeService(
 function placeInProject(turn: Turn, placing: Placing, instances: readonly InstanceRow[]): void {
   const { state } = turn;
   const { definition } = placing;
-  const kept = hasHeldRoom(state, definition.id) ? keptHomeOf(state, placing.fleet) : undefined;
+  const kept = hasHeldRoom(state, definition.id) ? keptHomeOf(state, placing.replicas) : undefined;
   const home = homeOf(state, definition.spec) ?? kept ?? chooseHome(turn, placing);
   if (home === undefined && !isTied(state, definition.spec))
     placeAll(turn, { ...placing, obstacle: obstacleOf(state, definition.spec) }, instances);
@@ -162,7 +168,7 @@ function chooseHome(turn: Turn, placing: Placing): Site | undefined {
 }
 
 function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[]): void {
-  const { pool, fleet, definition, verdicts, budget } = placing;
+  const { pool, replicas, definition, verdicts, budget } = placing;
   const { spec } = definition;
   const { line } = turn.state.index;
   const rejections = { record: (verdict: Verdict) => verdicts.push(verdict) };
@@ -206,7 +212,7 @@ function placeAll(turn: Turn, placing: Placing, instances: readonly InstanceRow[
     turn.state.session.batch.unused.delete(serviceClaimId(spec.id));
     const placed = withPlacement(instance, definition, placement);
     putInstance(turn, placed);
-    if (placement.isResizing || memberAhead(fleet, instance))
+    if (placement.isResizing || memberAhead(replicas, instance))
       pool.prepare(placement, definition.author);
     else {
       launch(turn, placing, placed, placement);
@@ -271,8 +277,8 @@ function hasHeldRoom({ session }: Turn["state"], serviceId: string): boolean {
  * If another agent would spread them better, the update waits once, for the answer to its REVIVE.
  */
 function awaitsBetterAgent(turn: Turn, placing: Placing): boolean {
-  const { pool, fleet, definition } = placing;
-  if (placing.homeId || !fleet.isUpdating || !turn.reviving.has(definition.id)) return false;
+  const { pool, replicas, definition } = placing;
+  if (placing.homeId || !replicas.isUpdating || !turn.reviving.has(definition.id)) return false;
   if (hasHeldRoom(turn.state, definition.id)) return false;
   // Any agent that this batch lacks may be fuller.
   if (definition.spec.rimrock.placement === "pack") return true;
@@ -284,8 +290,8 @@ function awaitsBetterAgent(turn: Turn, placing: Placing): boolean {
 }
 
 function failuresOf({ state, nowMs }: Turn, placing: Placing): Failures | undefined {
-  const { fleet, definition } = placing;
-  const { target } = fleet;
+  const { replicas, definition } = placing;
+  const { target } = replicas;
   const launches = failedLaunches(target, definition.revision, nowMs);
   if (launches.length === 0) return undefined;
   const agents = state.agents.rows().filter(({ isLost }) => !isLost);
@@ -293,22 +299,24 @@ function failuresOf({ state, nowMs }: Turn, placing: Placing): Failures | undefi
   return { launches, sinceMs, agents };
 }
 
-function waitingSinceMs({ fleet }: Placing, nowMs: number): number {
-  const times = placeableOf(fleet, nowMs).map((it) => Math.max(it.sinceMs, launchMsOf(fleet, it)));
+function waitingSinceMs({ replicas }: Placing, nowMs: number): number {
+  const times = placeableOf(replicas, nowMs).map((it) =>
+    Math.max(it.sinceMs, launchMsOf(replicas, it)),
+  );
   return Math.min(...times);
 }
 
 /** During an update, constraints always hold among the instances of each revision. */
-function peersOf({ state, nowMs }: Turn, { fleet, definition }: Placing) {
-  const { target, active, leaving, displaced } = fleet;
-  const isReplacing = fleet.isUpdating && !staysInPlace(definition.spec);
+function peersOf({ state, nowMs }: Turn, { replicas, definition }: Placing) {
+  const { target, active, leaving, displaced } = replicas;
+  const isReplacing = replicas.isUpdating && !staysInPlace(definition.spec);
   const isPeer = (it: InstanceRow): boolean =>
     !displaced.has(it) && (!isReplacing || it.revision === definition.revision);
   const spreadOf = (instances: readonly InstanceRow[]): Spread =>
     new Spread(instances.flatMap((it) => agentOf(state, it) ?? []));
   const placed = [...active, ...leaving];
   const others = limitsNeighbors(definition.spec) ? placed.filter((it) => !isPeer(it)) : [];
-  const isGathering = nowMs < gatheringEndMs(fleet, target.queuedMs);
+  const isGathering = nowMs < gatheringEndMs(replicas, target.queuedMs);
   return {
     spread: spreadOf(placed.filter(isPeer)),
     replaced: others.length > 0 ? spreadOf(others) : undefined,
@@ -318,7 +326,10 @@ function peersOf({ state, nowMs }: Turn, { fleet, definition }: Placing) {
   };
 }
 
-function claimOf({ definition: { spec }, fleet, homeId }: Placing, instance: InstanceRow): Claim {
+function claimOf(
+  { definition: { spec }, replicas, homeId }: Placing,
+  instance: InstanceRow,
+): Claim {
   const { id: key, site, reservation } = instance;
   const volumes = reservation?.isConfirmed && isResident(spec) ? "EXISTING" : "NEW";
   const held = {
@@ -328,7 +339,7 @@ function claimOf({ definition: { spec }, fleet, homeId }: Placing, instance: Ins
     volumeIds: reservation?.volumeIds,
   } as const;
   const agentId = site?.agentId ?? homeId;
-  const isAtHome = fleet.home?.isPinned && fleet.home.agentId === agentId;
+  const isAtHome = replicas.home?.isPinned && replicas.home.agentId === agentId;
   const isBound = reservation?.isConfirmed || isAtHome;
   return { agentId, isBound, reservation: reserves(spec) ? held : undefined };
 }
@@ -349,7 +360,7 @@ function withPlacement(
 
 function launch(
   turn: Turn,
-  { pool, definition, fleet }: Placing,
+  { pool, definition, replicas }: Placing,
   instance: InstanceRow,
   placement: Placement,
 ): void {
@@ -364,8 +375,8 @@ function launch(
     incarnation,
     frameworkId: defined(state.session.frameworkId, "offers come with a subscription"),
     placement,
-    isUpdating: fleet.isUpdating,
-    isMovable: !definition.oneOffOf && isMovable(spec, fleet.target.count),
+    isUpdating: replicas.isUpdating,
+    isMovable: !definition.oneOffOf && isMovable(spec, replicas.target.count),
     restart: restartPolicyOf(spec, instance),
     sharedVolumes: sharedMountsOf(state, definition),
     volumeRecords: recordCopiesOf(turn, instance),
@@ -378,9 +389,9 @@ function launch(
         ? undefined
         : {
             index,
-            start: memberStart(fleet, instance),
-            replacedIp: replacedIp(fleet, instance),
-            members: memberSites(fleetOf(state, spec.id, nowMs)),
+            start: memberStart(replicas, instance),
+            replacedIp: replacedIp(replicas, instance),
+            members: memberSites(replicasOf(state, spec.id, nowMs)),
           },
   });
   pool.launch(placement, operation, inTrace(author, lockOf(state, spec.id)?.traceparent));

@@ -5,7 +5,7 @@ import { textHash } from "../../../../std/text-hash.ts";
 import { parentOf } from "../../model/ids.ts";
 import { isInProject } from "../../model/project.ts";
 import { projectVolumes } from "../facts/shared-volumes.ts";
-import { type Fleet, placeableOf } from "../lifecycle/fleet.ts";
+import { placeableOf, type Replicas } from "../lifecycle/replicas.ts";
 import { isWaiting } from "../rows/instance-facts.ts";
 import type { Want } from "../rows.ts";
 import { definitionOf } from "../selectors.ts";
@@ -16,16 +16,16 @@ const GATHERING_MS = 1_500;
 
 export function wantOf(
   { state, nowMs }: Turn,
-  fleet: Fleet,
+  replicas: Replicas,
   { isGathering }: { readonly isGathering: boolean },
 ): Want | undefined {
-  const { target, definition, all, active } = fleet;
-  const placeable = placeableOf(fleet, nowMs);
+  const { target, definition, all, active } = replicas;
+  const placeable = placeableOf(replicas, nowMs);
   // An offer is the only sign that an agent has returned without our task.
-  const lost = fleet.unsettled.filter(
+  const lost = replicas.unsettled.filter(
     ({ lostSinceMs, goal }) => lostSinceMs !== undefined && goal !== "STOPPED",
   );
-  const blocked = fleet.pending.filter((it) => isWaiting(it) && fleet.whyBlocked(it));
+  const blocked = replicas.pending.filter((it) => isWaiting(it) && replicas.whyBlocked(it));
   const roles = new Set(
     [...placeable, ...lost, ...blocked].map((it) => definitionOf(state, it).spec.role),
   );
@@ -38,12 +38,12 @@ export function wantOf(
     site?.agentId,
   ]);
   // An instance that goes may free a value of a constraint.
-  const counts = [all.length, active.length, fleet.displaced.size, target.count];
+  const counts = [all.length, active.length, replicas.displaced.size, target.count];
   // What a project needs of an agent changes with any service of its group.
   const project = isInProject(definition.spec)
     ? [
-        fleet.home?.agentId,
-        ...fleet.cutOff,
+        replicas.home?.agentId,
+        ...replicas.cutOff,
         state.groups.get(parentOf(target.id))?.version,
         projectVolumes(state, definition.spec).map((it) => (it.pending ? "" : it.id)),
       ]
@@ -56,11 +56,11 @@ export function wantOf(
  * Until then, placement waits for agents whose offers may still come: GROUP_BY without a number
  * keeps a share for them, and UNIQUE and MAX_PER also count the instances that are being replaced.
  */
-export function gatheringEndMs(fleet: Fleet, queuedMs: number | undefined): number {
-  const { spec } = fleet.definition;
+export function gatheringEndMs(replicas: Replicas, queuedMs: number | undefined): number {
+  const { spec } = replicas.definition;
   const waits =
     constraintsOf(spec).some(([, operator, value]) => operator === "GROUP_BY" && !value) ||
-    ((fleet.isUpdating || fleet.displaced.size > 0) && limitsNeighbors(spec));
+    ((replicas.isUpdating || replicas.displaced.size > 0) && limitsNeighbors(spec));
   return waits && queuedMs !== undefined ? queuedMs + GATHERING_MS : 0;
 }
 

@@ -21,7 +21,6 @@ import { parseTaskId } from "../../model/ids.ts";
 import { needsOf } from "../../model/needs.ts";
 import { findStandalone, isAbandoned, standaloneOf, strayTasksOn } from "../facts/copies.ts";
 import { holdUntilMs } from "../facts/writers.ts";
-import type { Fleet } from "../lifecycle/fleet.ts";
 import {
   abandonInstance,
   createInstance,
@@ -29,6 +28,7 @@ import {
   newInstanceId,
   putInstance,
 } from "../lifecycle/instances.ts";
+import type { Replicas } from "../lifecycle/replicas.ts";
 import { hasVolumes, isWaiting, mayHaveData, memberInId } from "../rows/instance-facts.ts";
 import {
   historyOf,
@@ -73,7 +73,7 @@ export function takesVolumesOf(after: RunSpec, before: RunSpec): boolean {
 }
 
 /** A removed service may come back with other volumes, or in another role. */
-export function detachUnusable(turn: Turn, { definition, unsettled }: Fleet): void {
+export function detachUnusable(turn: Turn, { definition, unsettled }: Replicas): void {
   for (const instance of unsettled) {
     const { goal, serviceId, version } = instance;
     if (!hasVolumes(instance)) continue;
@@ -292,7 +292,7 @@ export function adoptableVolumesOf(state: State, spec: RunSpec): readonly OwnVol
 }
 
 /** Gives a service back the volumes that it lost through a rollback or an import. */
-export function reuseKeptVolumes(turn: Turn, { definition, pending }: Fleet): void {
+export function reuseKeptVolumes(turn: Turn, { definition, pending }: Replicas): void {
   const { state } = turn;
   const { spec, id, version } = definition;
   if (!state.index.straysOfService.has(id) || holdUntilMs(state) !== undefined) return;

@@ -14,7 +14,7 @@ import { isSameJson } from "../../../../std/plain-json.ts";
 import { standaloneOf } from "../facts/copies.ts";
 import { findShared, keyPathOf } from "../facts/shared-volumes.ts";
 import { hasAnyVolume, holdUntilMs } from "../facts/writers.ts";
-import type { Fleet } from "../lifecycle/fleet.ts";
+import type { Replicas } from "../lifecycle/replicas.ts";
 import { hasVolumes, isRunning, mayHaveData } from "../rows/instance-facts.ts";
 import { type SharedVolumeRow, stageOf } from "../rows/volumes.ts";
 import type { InstanceRow } from "../rows.ts";
@@ -56,7 +56,7 @@ export function recordEarlierCopies(state: State, { isImported = false }): void 
 }
 
 /** Once a task has run on a copy, a record that arrives late must not switch to another. */
-export function verifyRecords({ state }: Turn, { definition, all }: Fleet): void {
+export function verifyRecords({ state }: Turn, { definition, all }: Replicas): void {
   if (!hasAnyVolume(definition.spec) || holdUntilMs(state) !== undefined || !isInformed(state))
     return;
   const { spec } = definition;

@@ -13,8 +13,8 @@ import { parseTaskId, ROOT } from "../../model/ids.ts";
 import { findStandalone, isAbandoned, isTask, nextIncarnation, sizesOf } from "../facts/copies.ts";
 import { groupInKey, hasStoppingUsers } from "../facts/shared-volumes.ts";
 import { holdUntilMs, orphansInTheWay, orphansOf } from "../facts/writers.ts";
-import type { Fleet } from "../lifecycle/fleet.ts";
 import { createInstance, putInstance, removeInstance } from "../lifecycle/instances.ts";
+import type { Replicas } from "../lifecycle/replicas.ts";
 import { isWaiting, memberInId } from "../rows/instance-facts.ts";
 import {
   type OwnVolumeRow,
@@ -148,7 +148,7 @@ export function noteVolumes(
 }
 
 /** A stray task gives way, so that a waiting instance can start on its volumes. */
-export function adoptFromStrayTasks(turn: Turn, { definition, active }: Fleet): void {
+export function adoptFromStrayTasks(turn: Turn, { definition, active }: Replicas): void {
   const { state } = turn;
   const waiting = state.index.straysOfService.has(definition.id) && active.find(isWaiting);
   if (!waiting || holdUntilMs(state) !== undefined) return;

@@ -34,8 +34,8 @@ import {
   siblingsOf,
   usersOf,
 } from "../facts/shared-volumes.ts";
-import type { Fleet } from "../lifecycle/fleet.ts";
 import { newInstanceId, stopInstance } from "../lifecycle/instances.ts";
+import type { Replicas } from "../lifecycle/replicas.ts";
 import { hasVolumes, memberInId } from "../rows/instance-facts.ts";
 import {
   historyOf,
@@ -134,7 +134,7 @@ const FORMER_SEEDS_MAX = 50;
  * A definition's seed is for the first start. The service remembers that start, because a volume
  * that was restored, deleted or replaced does not. A rollback may mount a former volume again.
  */
-export function recordSeeds({ state, dirty }: Turn, { target, definition, all }: Fleet): void {
+export function recordSeeds({ state, dirty }: Turn, { target, definition, all }: Replicas): void {
   const known = target.seeded ?? [];
   const mounted = sharedVolumesOf(definition.spec).flatMap(({ name, archive }) => {
     const hasRun = (it: InstanceRow): boolean =>

@@ -16,7 +16,7 @@ import { keepsUnreachable } from "./instances.ts";
 
 const MEMBER_WAIT_SECONDS = 10;
 
-export interface Fleet {
+export interface Replicas {
   readonly nowMs: number;
   readonly target: TargetRow;
   /** The target's. */
@@ -51,7 +51,7 @@ export interface Fleet {
   whyBlocked(instance: InstanceRow): string | undefined;
 }
 
-export function fleetOf(state: State, serviceId: string, nowMs: number): Fleet {
+export function replicasOf(state: State, serviceId: string, nowMs: number): Replicas {
   const target = targetOf(state, serviceId);
   const definition = definitionAt(state, serviceId, target.version);
   const kinds = kindsOf(state, definition, nowMs);
@@ -118,34 +118,35 @@ export function inactiveMsOf(spec: RunSpec, { lostSinceMs, launch }: InstanceRow
 }
 
 /** How many instances count towards the upgrade strategy's capacity limit. */
-export function usedCapacity({ active, leaving, stranded, keepsUnreachable }: Fleet): number {
+export function usedCapacity({ active, leaving, stranded, keepsUnreachable }: Replicas): number {
   return active.length + leaving.length + (keepsUnreachable ? stranded.length : 0);
 }
 
 /** With `everyAgent`, an agent that has never had room does not hold a deployment up. */
-export function awaitedOf({ fresh, definition }: Fleet): readonly InstanceRow[] {
+export function awaitedOf({ fresh, definition }: Replicas): readonly InstanceRow[] {
   return definition.spec.rimrock.everyAgent ? fresh.filter((it) => it.incarnation > 0) : fresh;
 }
 
 /** When a waiting instance may be launched. */
-export function launchMsOf(fleet: Fleet, instance: InstanceRow): number {
+export function launchMsOf(replicas: Replicas, instance: InstanceRow): number {
   const { revision, retryMs = 0, deferredUntilMs = 0 } = instance;
-  const backoffMs = revision === fleet.definition.revision ? delayedUntilMs(fleet.target) : retryMs;
-  const deferredMs = fleet.unreachable > 0 ? deferredUntilMs : 0;
-  return Math.max(backoffMs, deferredMs, fleet.pausedUntilMs(instance));
+  const backoffMs =
+    revision === replicas.definition.revision ? delayedUntilMs(replicas.target) : retryMs;
+  const deferredMs = replicas.unreachable > 0 ? deferredUntilMs : 0;
+  return Math.max(backoffMs, deferredMs, replicas.pausedUntilMs(instance));
 }
 
 /** The instances that can use an offer now, those of the target's revision first. */
-export function placeableOf(fleet: Fleet, nowMs: number): readonly InstanceRow[] {
-  const isOld = (it: InstanceRow): number => Number(it.revision !== fleet.definition.revision);
-  return fleet.pending
+export function placeableOf(replicas: Replicas, nowMs: number): readonly InstanceRow[] {
+  const isOld = (it: InstanceRow): number => Number(it.revision !== replicas.definition.revision);
+  return replicas.pending
     .toSorted((a, b) => isOld(a) - isOld(b))
     .filter(
       (it) =>
         isWaiting(it) &&
-        launchMsOf(fleet, it) <= nowMs &&
-        !(it.site && memberAhead(fleet, it)) &&
-        !fleet.whyBlocked(it),
+        launchMsOf(replicas, it) <= nowMs &&
+        !(it.site && memberAhead(replicas, it)) &&
+        !replicas.whyBlocked(it),
     );
 }
 
@@ -154,7 +155,7 @@ export function placeableOf(fleet: Fleet, nowMs: number): readonly InstanceRow[]
  * that return wait for nobody, as the others may need them to become healthy.
  */
 export function memberAhead(
-  { target, definition, active, nowMs }: Fleet,
+  { target, definition, active, nowMs }: Replicas,
   instance: InstanceRow,
 ): InstanceRow | undefined {
   const { member, incarnation } = instance;
