@@ -1,4 +1,4 @@
-/** The work that waits, and how much of it fits into a room. */
+/** The work that waits, and how much of it fits into a machine. */
 
 import type { AgentId } from "../../protocol/ids.ts";
 import { isNetworkAbility } from "../../protocol/networks.ts";
@@ -19,7 +19,7 @@ import {
 import type { AgentRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
-import type { Room } from "./rooms.ts";
+import type { PlannedMachine } from "./planned-machines.ts";
 
 /** Largest first. The claims of a framework that reports no demand stand for it. */
 export function waitingWork(state: MasterState): DemandRow[] {
@@ -108,7 +108,7 @@ export class Work {
     return fleet?.ignoredBy?.some((it) => it.key === this.key && it.untilMs > this.#nowMs) ?? false;
   }
 
-  accepts({ agent, fleet, isEmpty }: Room): boolean {
+  accepts({ agent, fleet, isEmpty }: PlannedMachine): boolean {
     let verdict = this.#accepted.get(agent);
     if (verdict === undefined) {
       const fitter = isEmpty ? this.#avoidingNone : this.#fitter;
@@ -121,23 +121,23 @@ export class Work {
     return verdict;
   }
 
-  /** How many more instances the plan can put into the room. */
-  fitsInto(room: Room): number {
-    const { agent, left, taken, isEmpty, fleet } = room;
+  /** How many more instances the plan can put into the machine. */
+  fitsInto(planned: PlannedMachine): number {
+    const { agent, left, taken, isEmpty, fleet } = planned;
     const own = this.#own.size > 0 && !isEmpty ? this.#own.get(agent.id) : undefined;
-    // Most rooms of a full cluster end here.
+    // Most machines of a full cluster end here.
     if (!own && (left.cpus < this.#cpus || left.mem < this.#mem)) return 0;
     if (!own) for (const [kind, each] of this.#size) if ((left[kind] ?? 0) < each) return 0;
-    if (!this.accepts(room) || (isEmpty && this.ignores(fleet))) return 0;
-    return this.#instancesIn(agent, own ? add(room.resources, own) : room.resources, taken);
+    if (!this.accepts(planned) || (isEmpty && this.ignores(fleet))) return 0;
+    return this.#instancesIn(agent, own ? add(planned.resources, own) : planned.resources, taken);
   }
 
   /** How many instances the machine could run once all tasks that end have ended. */
-  capacityOf(room: Room): number {
+  capacityOf(planned: PlannedMachine): number {
     const { tables, index } = this.#state;
-    const { agent, resources, isEmpty } = room;
-    if (!this.accepts(room)) return 0;
-    if (isEmpty) return this.ignores(room.fleet) ? 0 : this.#instancesIn(agent, resources);
+    const { agent, resources, isEmpty } = planned;
+    if (!this.accepts(planned)) return 0;
+    if (isEmpty) return this.ignores(planned.fleet) ? 0 : this.#instancesIn(agent, resources);
     if (this.#fitter.capacityOf(agent) === 0) return 0;
     const endless = index.tasksOfAgent(agent.id).filter((it) => isEndless(tables, it));
     const amounts: Record<string, number> = {};
@@ -147,11 +147,11 @@ export class Work {
     return this.#instancesIn(agent, agent.total, amounts);
   }
 
-  take(room: Room, instances: number): void {
-    room.taken ??= {};
+  take(planned: PlannedMachine, instances: number): void {
+    planned.taken ??= {};
     for (const [kind, each] of this.#shape) {
-      room.taken[kind] = (room.taken[kind] ?? 0) + each * instances;
-      room.left[kind] = Math.max(0, (room.left[kind] ?? 0) - each * instances);
+      planned.taken[kind] = (planned.taken[kind] ?? 0) + each * instances;
+      planned.left[kind] = Math.max(0, (planned.left[kind] ?? 0) - each * instances);
     }
   }
 

@@ -27,7 +27,7 @@ import {
   settingsOf,
 } from "./machine.ts";
 import type { Plan } from "./plan.ts";
-import { type Room, Rooms } from "./rooms.ts";
+import { type PlannedMachine, PlannedMachines } from "./planned-machines.ts";
 import { drainMachine, fleetOf } from "./transitions.ts";
 
 /** Work that leaves a suitable machine empty for so long cannot use the fleet after all. */
@@ -53,9 +53,9 @@ export function usesOf(
   plan: Plan,
 ): { readonly uses: readonly Use[]; readonly missing: number } {
   const { min, ready } = settingsOf(fleet);
-  const rooms = plan.rooms.filter((room) => room.fleet?.name === fleet.name);
-  const needed = new Set(rooms.filter(({ taken }) => taken).map(({ machine }) => machine?.name));
-  const coming = rooms.filter(
+  const machines = plan.machines.filter((planned) => planned.fleet?.name === fleet.name);
+  const needed = new Set(machines.filter(({ taken }) => taken).map(({ machine }) => machine?.name));
+  const coming = machines.filter(
     ({ stage, taken }) => stage === "STARTING" || (stage === "OFF" && taken),
   );
   const uses = state.index.machinesOfFleet(fleet.name).flatMap((machine): Use[] => {
@@ -139,7 +139,7 @@ export function closeIdle(turn: Turn, uses: readonly Use[], plan: Plan): void {
     if (agent && load?.type === "NONE") drainMachine(turn, { machine, agent }, "AT_ONCE");
     else if (agent && load?.type === "SPARE" && !machine.phase.staysUntilMs)
       drainMachine(turn, { machine, agent }, "MOVING");
-  if (plan.placed.every(({ rooms }) => rooms.length === 0)) moveServices(turn, free, uses);
+  if (plan.placed.every(({ machines }) => machines.length === 0)) moveServices(turn, free, uses);
 }
 
 /** By name, the empty machines on which a demand could start at once, with that demand's key. */
@@ -180,10 +180,10 @@ function moveServices(turn: Turn, due: readonly Use[], uses: readonly Use[]): vo
     .slice(0, MOVE_CANDIDATES_MAX);
   const isMoving = movingMachines(state).some(({ agent }) => loadOf(state, agent).type !== "SPARE");
   if (candidates.length === 0 || isMoving) return;
-  const rooms = new Rooms(state, nowMs).on({ untilMs: nowMs });
+  const machines = new PlannedMachines(state, nowMs).on({ untilMs: nowMs });
   // Filling the machine that 'ready' keeps empty would only start another.
   const reasons = new Map(uses.map(({ agent, reason }) => [agent?.id, reason]));
-  const staying = rooms.filter(({ isEmpty, agent: { id } }) =>
+  const staying = machines.filter(({ isEmpty, agent: { id } }) =>
     isEmpty ? reasons.get(id) === "MIN" : reasons.get(id) !== "READY",
   );
   const hosts = hostsOfServices(state);
@@ -223,7 +223,7 @@ function hostsOfServices({ tables }: MasterState): ReadonlyMap<string, ReadonlyS
 /** A service that runs on two machines must not end up on one. */
 function fitElsewhere(
   tasks: readonly TaskRow[],
-  rooms: readonly Room[],
+  machines: readonly PlannedMachine[],
   {
     hosts,
     mayShare,
@@ -233,18 +233,19 @@ function fitElsewhere(
     mayShare(count: number): boolean;
   },
 ): boolean {
-  const left = new Map<Room, Quantities>();
+  const left = new Map<PlannedMachine, Quantities>();
   return tasks.every((task) => {
     const work = { role: task.role, resources: quantitiesOf(task.resources) };
     const siblings = hosts.get(serviceOf(task));
-    const room = rooms.find(
+    const planned = machines.find(
       (it) =>
         containsQuantities(left.get(it) ?? it.left, work.resources) &&
         it.agent.id !== task.agentId &&
         takesWork(it.agent.fleet, work) &&
         (!siblings?.has(it.agent.id) || mayShare(siblings.size)),
     );
-    if (room) left.set(room, subtractQuantities(left.get(room) ?? room.left, work.resources));
-    return room !== undefined;
+    if (planned)
+      left.set(planned, subtractQuantities(left.get(planned) ?? planned.left, work.resources));
+    return planned !== undefined;
   });
 }

@@ -12,8 +12,8 @@ import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { Work, waitingWork } from "./demand.ts";
 import { agentOf, fleetsOf, isTemporary } from "./machine.ts";
+import { halt, type PlannedMachine, PlannedMachines } from "./planned-machines.ts";
 import { PlannedQuota } from "./quota.ts";
-import { halt, type Room, Rooms } from "./rooms.ts";
 
 /** How long a queue is watched before its pace is known. */
 export const WATCH_MS = 15_000;
@@ -22,10 +22,10 @@ const ASSUMED_BOOT_MS = 120_000;
 
 export interface Placed {
   readonly work: Work;
-  /** The rooms that it uses, or that must stay free so that it may start. */
-  readonly rooms: Room[];
+  /** The machines that it uses, or that must stay free so that it may start. */
+  readonly machines: PlannedMachine[];
   /** Those of them on which nothing keeps it from starting now. */
-  startable: readonly Room[];
+  startable: readonly PlannedMachine[];
   /** Why it gets no more machines. SERVED: it needs no more. */
   readonly limit: "SERVED" | "WATCHING" | "QUOTA" | "GUARANTEES" | "FLEETS";
 }
@@ -34,14 +34,14 @@ export interface Plan {
   readonly nowMs: number;
   readonly placed: readonly Placed[];
   /** Of all machines that are starting or could be started, and the agents if any work waits. */
-  readonly rooms: readonly Room[];
+  readonly machines: readonly PlannedMachine[];
 }
 
-type Fit = readonly (readonly [room: Room, instances: number])[];
+type Fit = readonly (readonly [planned: PlannedMachine, instances: number])[];
 
 export function planFleets(state: MasterState, nowMs: number): Plan {
   const fleets = fleetsOf(state);
-  const maker = new Rooms(state, nowMs);
+  const maker = new PlannedMachines(state, nowMs);
   const own = fleets.map((fleet) => ({ fleet, ...maker.of(fleet) }));
   const able = own.filter(({ fleet }) => halt(fleet, nowMs) === undefined);
   // After a failure, a fleet starts one machine at a time, so later fleets get the rest.
@@ -51,20 +51,20 @@ export function planFleets(state: MasterState, nowMs: number): Plan {
   const doubted = able.map(({ off }, at) => off.slice(trusted[at]?.length));
   const bootMs = least(able.map(({ fleet }) => fleet.boot?.durationMs ?? ASSUMED_BOOT_MS)) ?? 0;
   const waiting = waitingWork(state);
-  const rooms = [
+  const machines = [
     ...(waiting.length > 0 ? maker.on({ untilMs: nowMs + bootMs }) : []),
     ...own.flatMap(({ starting }) => starting),
     ...trusted.flat(),
     ...doubted.flat(),
   ];
-  const planner = new Planner(state, rooms, { nowMs, bootMs });
+  const planner = new Planner(state, machines, { nowMs, bootMs });
   const placed = waiting.map((row) => planner.place(new Work(state, row, nowMs)));
   planner.keepGuarantees(placed);
-  return { nowMs, placed, rooms };
+  return { nowMs, placed, machines };
 }
 
 /** The plan needs the machine started. */
-export function isBought({ stage, taken }: Room): boolean {
+export function isBought({ stage, taken }: PlannedMachine): boolean {
   return stage === "OFF" && taken !== undefined;
 }
 
@@ -72,20 +72,20 @@ class Planner {
   readonly #nowMs: number;
   readonly #bootMs: number;
   readonly #quota: PlannedQuota;
-  /** The rooms that cost nothing more, and the others, each in the order of their use. */
-  readonly #open: Room[];
-  #closed: Room[];
+  /** The machines that cost nothing more, and the others, each in the order of their use. */
+  readonly #open: PlannedMachine[];
+  #closed: PlannedMachine[];
 
   constructor(
     state: MasterState,
-    rooms: readonly Room[],
+    machines: readonly PlannedMachine[],
     { nowMs, bootMs }: Readonly<Record<"nowMs" | "bootMs", number>>,
   ) {
     this.#nowMs = nowMs;
     this.#bootMs = bootMs;
-    this.#quota = new PlannedQuota(state, rooms);
-    this.#open = rooms.filter(({ stage }) => stage !== "OFF");
-    this.#closed = rooms.filter(({ stage }) => stage === "OFF");
+    this.#quota = new PlannedQuota(state, machines);
+    this.#open = machines.filter(({ stage }) => stage !== "OFF");
+    this.#closed = machines.filter(({ stage }) => stage === "OFF");
   }
 
   place(work: Work): Placed {
@@ -97,32 +97,32 @@ class Planner {
     // Without a machine that could run the work, there is no pace to watch.
     const isWatched =
       this.#nowMs - row.createdMs < WATCH_MS &&
-      this.#open.some((room) => room.stage === "ON" && work.capacityOf(room) > 0);
-    const rooms = isWatched ? this.#open : this.#open.concat(this.#closed);
+      this.#open.some((planned) => planned.stage === "ON" && work.capacityOf(planned) > 0);
+    const machines = isWatched ? this.#open : this.#open.concat(this.#closed);
     const fit = row.together
-      ? this.#fitGang(work, rooms, count)
-      : fill(rooms, count, (room) => work.fitsInto(room));
+      ? this.#fitGang(work, machines, count)
+      : fill(machines, count, (planned) => work.fitsInto(planned));
     // A gang may also be planned on room that other tasks still use.
     const free = row.together
       ? fit.map(([it, most]): Fit[number] => [it, Math.min(most, work.fitsInto(it))])
       : fit;
-    const now = free.filter(([room]) => room.stage === "ON");
-    const startable = row.together && countOf(now) < count ? [] : now.map(([room]) => room);
-    for (const [room, instances] of free) work.take(room, instances);
+    const now = free.filter(([planned]) => planned.stage === "ON");
+    const startable = row.together && countOf(now) < count ? [] : now.map(([planned]) => planned);
+    for (const [planned, instances] of free) work.take(planned, instances);
     if (fit.length > 0) this.#openBought();
     const fitted = countOf(fit);
     this.#quota.note(row, fitted);
     const byQuota = allowed === byLimit ? "QUOTA" : "GUARANTEES";
     const limit =
       fitted < count ? (isWatched ? "WATCHING" : "FLEETS") : allowed < wanted ? byQuota : "SERVED";
-    return { work, rooms: fit.map(([room]) => room), startable, limit };
+    return { work, machines: fit.map(([planned]) => planned), startable, limit };
   }
 
   /** Room that looks free is of no use to work if the allocator keeps it for a guarantee. */
   keepGuarantees(placed: readonly Placed[]): void {
     const kept = new Map<string, number>();
-    for (const each of placed.filter((it) => it.rooms.length > 0)) {
-      const { work, rooms } = each;
+    for (const each of placed.filter((it) => it.machines.length > 0)) {
+      const { work, machines } = each;
       const { role, resources, createdMs } = work.row;
       for (const kind of Object.keys(resources)) {
         if (!this.#quota.exceedsGuarantee(role, kind)) continue;
@@ -130,13 +130,14 @@ class Planner {
         if (wanted > 0 && wanted > this.#freeNow(kind)) each.startable = [];
         let missing = wanted - (kept.get(kind) ?? 0);
         if (missing <= 0) continue;
-        const mayBuy = this.#nowMs - createdMs >= WATCH_MS || rooms.some(isBought);
-        for (const room of [...this.#open, ...(mayBuy ? this.#closed : [])]) {
-          const amount = Math.min(missing, room.left[kind] ?? 0);
-          if (amount <= 0 || (room.stage === "OFF" && !room.taken && !work.accepts(room))) continue;
-          room.left[kind] = (room.left[kind] ?? 0) - amount;
-          room.taken ??= {};
-          rooms.push(room);
+        const mayBuy = this.#nowMs - createdMs >= WATCH_MS || machines.some(isBought);
+        for (const planned of [...this.#open, ...(mayBuy ? this.#closed : [])]) {
+          const amount = Math.min(missing, planned.left[kind] ?? 0);
+          if (amount <= 0 || (planned.stage === "OFF" && !planned.taken && !work.accepts(planned)))
+            continue;
+          planned.left[kind] = (planned.left[kind] ?? 0) - amount;
+          planned.taken ??= {};
+          machines.push(planned);
           missing -= amount;
         }
         kept.set(kind, wanted - missing);
@@ -149,12 +150,15 @@ class Planner {
    * All or nothing. If free room and new machines are not enough, the gang gets just the machines
    * without which it could never start, and its claim waits for the tasks on the others.
    */
-  #fitGang(work: Work, rooms: readonly Room[], count: number): Fit {
-    const isSplit = isLocal(work.row) && rooms.some(({ region }) => region !== rooms[0]?.region);
-    const cost = (fit: Fit): number => fit.filter(([room]) => room.stage === "OFF").length;
-    for (const groups of isSplit ? [groupsOf(rooms, ({ region }) => region), [rooms]] : [[rooms]]) {
+  #fitGang(work: Work, machines: readonly PlannedMachine[], count: number): Fit {
+    const isSplit =
+      isLocal(work.row) && machines.some(({ region }) => region !== machines[0]?.region);
+    const cost = (fit: Fit): number => fit.filter(([planned]) => planned.stage === "OFF").length;
+    for (const groups of isSplit
+      ? [groupsOf(machines, ({ region }) => region), [machines]]
+      : [[machines]]) {
       for (const measure of ["fitsInto", "capacityOf"] as const) {
-        const fits = groups.map((group) => fill(group, count, (room) => work[measure](room)));
+        const fits = groups.map((group) => fill(group, count, (planned) => work[measure](planned)));
         const [best] = fits.filter((it) => countOf(it) === count).sort((a, b) => cost(a) - cost(b));
         if (best) return best;
       }
@@ -172,18 +176,22 @@ class Planner {
   #openBought(): void {
     const bought = this.#closed.filter(isBought);
     if (bought.length === 0) return;
-    for (const room of bought) this.#open.push(room);
-    this.#closed = this.#closed.filter((room) => !isBought(room));
+    for (const planned of bought) this.#open.push(planned);
+    this.#closed = this.#closed.filter((planned) => !isBought(planned));
   }
 }
 
-function fill(rooms: readonly Room[], count: number, measure: (room: Room) => number): Fit {
-  const fit: [Room, number][] = [];
+function fill(
+  machines: readonly PlannedMachine[],
+  count: number,
+  measure: (planned: PlannedMachine) => number,
+): Fit {
+  const fit: [PlannedMachine, number][] = [];
   let left = count;
-  for (const room of rooms) {
+  for (const planned of machines) {
     if (left <= 0) break;
-    const instances = Math.min(left, measure(room));
-    if (instances > 0) fit.push([room, instances]);
+    const instances = Math.min(left, measure(planned));
+    if (instances > 0) fit.push([planned, instances]);
     left -= instances;
   }
   return fit;
@@ -200,8 +208,8 @@ export function couldGrowFor(
   { fitting = 0, nowMs }: { readonly fitting: number | undefined; readonly nowMs: number },
 ): boolean {
   if (state.tables.fleet.size === 0) return false;
-  const [maker, work] = [new Rooms(state, nowMs), new Work(state, claim, nowMs)];
-  const rooms = fleetsOf(state).flatMap((fleet) => {
+  const [maker, work] = [new PlannedMachines(state, nowMs), new Work(state, claim, nowMs)];
+  const machines = fleetsOf(state).flatMap((fleet) => {
     const samples = maker.samplesOf(fleet);
     const all = isTemporary(fleet)
       ? Array.from({ length: fleet.spec.max ?? 0 }, () => samples)
@@ -213,5 +221,5 @@ export function couldGrowFor(
     return all.flat().slice(claim.together ? counted.length : 0);
   });
   const missing = claim.together ? claim.count - fitting : 1;
-  return countOf(fill(rooms, missing, (room) => work.capacityOf(room))) === missing;
+  return countOf(fill(machines, missing, (planned) => work.capacityOf(planned))) === missing;
 }

@@ -7,18 +7,18 @@ import { allocationOf } from "../allocator/allocation.ts";
 import { countedSizeOf } from "../facts/gpus.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
-import type { Room } from "./rooms.ts";
+import type { PlannedMachine } from "./planned-machines.ts";
 
 export class PlannedQuota {
   readonly #state: MasterState;
-  readonly #rooms: readonly Room[];
+  readonly #machines: readonly PlannedMachine[];
   /** By top-level role. */
   readonly #planned = new Map<string, Quantities>();
 
-  /** `rooms`: all that the plan may use. */
-  constructor(state: MasterState, rooms: readonly Room[]) {
+  /** `machines`: all that the plan may use. */
+  constructor(state: MasterState, machines: readonly PlannedMachine[]) {
     this.#state = state;
-    this.#rooms = rooms;
+    this.#machines = machines;
   }
 
   /** How many instances the role's limit still allows. */
@@ -37,7 +37,7 @@ export class PlannedQuota {
     const counts = Object.entries(work.resources).map(([kind, each]) => {
       const kept = this.keptFrom(work.role, kind);
       if (kept === 0) return Infinity;
-      const free = this.#rooms.reduce((sum, { left }) => sum + (left[kind] ?? 0), 0);
+      const free = this.#machines.reduce((sum, { left }) => sum + (left[kind] ?? 0), 0);
       return Math.max(free - kept, this.#unusedBy(topRole(work.role), kind)) / each;
     });
     return Math.max(0, Math.floor(Math.min(...counts)));

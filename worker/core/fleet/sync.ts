@@ -21,7 +21,7 @@ import { closeIdle, movingMachines, usesOf } from "./idle.ts";
 import { isTemporary, loadOf } from "./machine.ts";
 import { updateMembers } from "./members.ts";
 import { isBought, type Placed, type Plan, planFleets } from "./plan.ts";
-import { type Room, Rooms } from "./rooms.ts";
+import { type PlannedMachine, PlannedMachines } from "./planned-machines.ts";
 import { fleetOf, startMachines } from "./transitions.ts";
 
 export function syncFleets(turn: Turn, { sync_fleets: call }: rimrock.Call): void {
@@ -80,23 +80,24 @@ function readReports(text: string): Result<readonly FleetReport[], string> {
 /** Reopens the machines that are being emptied, if work needs them. Returns whether it has. */
 function cancelMoves(turn: Turn, plan: Plan): boolean {
   const { state } = turn;
-  const rooms = new Rooms(state, plan.nowMs);
+  const maker = new PlannedMachines(state, plan.nowMs);
   const moving = movingMachines(state).map(({ machine, agent }) => {
-    const room = rooms.emptied({ stage: "ON", fleet: fleetOf(turn, machine), machine, agent });
-    // Work can preempt spare tasks, but services stay. They count only in a room that is not empty.
-    const reopened = { ...room, isEmpty: loadOf(state, agent).type === "SPARE" };
-    return { machine, agent, room, reopened };
+    const planned = maker.emptied({ stage: "ON", fleet: fleetOf(turn, machine), machine, agent });
+    // Work can preempt spare tasks, but services stay. They count only in a machine that is not
+    // empty.
+    const reopened = { ...planned, isEmpty: loadOf(state, agent).type === "SPARE" };
+    return { machine, agent, planned, reopened };
   });
   if (moving.length === 0) return false;
-  const all = [...plan.rooms, ...moving.map(({ reopened }) => reopened)];
+  const all = [...plan.machines, ...moving.map(({ reopened }) => reopened)];
   const mayStart = ({ work }: Placed): boolean =>
     !work.row.together || all.reduce((sum, it) => sum + work.capacityOf(it), 0) >= work.row.count;
-  const buying = plan.placed.filter((it) => it.rooms.some(isBought));
+  const buying = plan.placed.filter((it) => it.machines.some(isBought));
   const unserved = plan.placed.filter((it) => it.limit === "FLEETS" && mayStart(it));
   const needed = moving.filter(
-    ({ room, reopened }) =>
-      buying.some(({ work }) => work.capacityOf(room) > 0) ||
-      unserved.some(({ work }) => !work.ignores(room.fleet) && work.capacityOf(reopened) > 0),
+    ({ planned, reopened }) =>
+      buying.some(({ work }) => work.capacityOf(planned) > 0) ||
+      unserved.some(({ work }) => !work.ignores(planned.fleet) && work.capacityOf(reopened) > 0),
   );
   for (const { machine, agent } of needed) cancelMove(turn, machine, agent);
   return needed.length > 0;
@@ -107,13 +108,13 @@ function startNeeded(
   fleet: FleetRow,
   wish: { readonly plan: Plan; readonly missing: number; readonly canSign: boolean },
 ): readonly MachineStart[] {
-  const own = wish.plan.rooms.filter((room) => room.fleet?.name === fleet.name);
+  const own = wish.plan.machines.filter((planned) => planned.fleet?.name === fleet.name);
   // An instance with a volume states no demand, because it has its reservation.
-  const hasVolumes = ({ agent }: Room): boolean =>
+  const hasVolumes = ({ agent }: PlannedMachine): boolean =>
     fleet.spec.roles?.length !== 0 && agent.total.some(isPersistentVolume);
-  const isNeeded = (room: Room): boolean =>
-    isBought(room) || (room.stage === "OFF" && hasVolumes(room));
-  const spare = own.filter((room) => room.stage === "OFF" && !isNeeded(room));
+  const isNeeded = (planned: PlannedMachine): boolean =>
+    isBought(planned) || (planned.stage === "OFF" && hasVolumes(planned));
+  const spare = own.filter((planned) => planned.stage === "OFF" && !isNeeded(planned));
   const missing = Math.max(wish.missing, Number(mustRelearn(turn.state, fleet, wish.plan)));
   const wanted = [...own.filter(isNeeded), ...spare.slice(0, missing)];
   const isProbing = own.some(({ stage }) => stage === "STARTING");
@@ -130,12 +131,12 @@ function mustRelearn(state: MasterState, fleet: FleetRow, { placed, nowMs }: Pla
     .machinesOfFleet(fleet.name)
     .some((it) => it.phase.state === "STARTING");
   if (waiting.length === 0 || isStarting) return false;
-  const rooms = new Rooms(state, nowMs);
+  const maker = new PlannedMachines(state, nowMs);
   const [learned, declared] = [
-    rooms.samplesOf(fleet),
-    rooms.samplesOf({ ...fleet, learned: undefined }),
+    maker.samplesOf(fleet),
+    maker.samplesOf({ ...fleet, learned: undefined }),
   ];
-  const fits = (work: Work, samples: readonly Room[]) =>
+  const fits = (work: Work, samples: readonly PlannedMachine[]) =>
     samples.some((it) => work.capacityOf(it) > 0);
   return waiting.some(({ work }) => fits(work, declared) && !fits(work, learned));
 }

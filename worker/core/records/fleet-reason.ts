@@ -8,7 +8,7 @@ import { wantsGpus } from "../facts/gpus.ts";
 import { standsFor, type Work } from "../fleet/demand.ts";
 import { fleetsOf, isTemporary } from "../fleet/machine.ts";
 import { type Placed, type Plan, planFleets, WATCH_MS } from "../fleet/plan.ts";
-import { halt, Rooms } from "../fleet/rooms.ts";
+import { halt, PlannedMachines } from "../fleet/planned-machines.ts";
 import { membershipOf } from "../fleet/template.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { FleetRow } from "../state/fleet-rows.ts";
@@ -38,7 +38,7 @@ export class FleetReasons {
     if (placed === undefined) return mayGrow ? "It waits for a machine of a fleet." : ofAgents;
     const own = this.#sentences(placed);
     if (mayGrow) return own;
-    return placed.rooms.some(({ stage }) => stage !== "ON")
+    return placed.machines.some(({ stage }) => stage !== "ON")
       ? `${own} ${ofAgents}`
       : `${ofAgents} ${own}`;
   }
@@ -56,8 +56,8 @@ export class FleetReasons {
     return this.#plan.placed;
   }
 
-  #sentences({ work, rooms, limit }: Placed): string {
-    const coming = [...new Set(rooms)].filter(({ stage }) => stage !== "ON");
+  #sentences({ work, machines, limit }: Placed): string {
+    const coming = [...new Set(machines)].filter(({ stage }) => stage !== "ON");
     const starts = groupsOf(coming, ({ fleet }) => fleet?.name).map((group) => {
       const verb = group.some(({ stage }) => stage === "STARTING") ? "is starting" : "will start";
       return `Fleet ${group[0]?.fleet?.name} ${verb} ${formatCount(group.length, "machine")} for it.`;
@@ -96,10 +96,10 @@ export class FleetReasons {
     if (membershipOf(fleet).isForGpus && !wantsGpus(row)) return "takes only work with GPUs";
     if (work.ignores(fleet))
       return "starts nothing for it for an hour, because it left an empty machine unused";
-    const samples = new Rooms(this.#state, this.#nowMs).samplesOf(fleet);
-    if (!samples.some((room) => work.accepts(room)))
+    const samples = new PlannedMachines(this.#state, this.#nowMs).samplesOf(fleet);
+    if (!samples.some((machine) => work.accepts(machine)))
       return "has machines that do not meet its requirements";
-    if (!samples.some((room) => work.capacityOf(room) > 0))
+    if (!samples.some((machine) => work.capacityOf(machine) > 0))
       return "has machines that are too small";
     if (state === "PAUSED") return "is paused";
     if (state === "SILENT") return "has a runner that is silent";

@@ -11,8 +11,8 @@ import { isDrainedByFleet } from "../facts/fleet.ts";
 import { sharedMachines, type Use, usesOf } from "../fleet/idle.ts";
 import { agentOf, isInMaintenance, type Load, settingsOf } from "../fleet/machine.ts";
 import type { Plan } from "../fleet/plan.ts";
+import { halt } from "../fleet/planned-machines.ts";
 import { problemsOf } from "../fleet/problems.ts";
-import { halt } from "../fleet/rooms.ts";
 import { declaredResources, templateOf } from "../fleet/template.ts";
 import { usedMsOf } from "../fleet/transitions.ts";
 import type { FleetMachineRow, FleetRow, StopCause } from "../state/fleet-rows.ts";
@@ -61,7 +61,7 @@ export function listedFleet(scene: Scene, fleet: FleetRow): ListedFleet {
   const { state, nowMs, plan } = scene;
   const rows = state.index.machinesOfFleet(fleet.name);
   const uses = new Map(usesOf(state, fleet, plan).uses.map((use) => [use.machine.name, use]));
-  const needed = new Set(plan.rooms.filter(({ taken }) => taken).map((it) => it.machine?.name));
+  const needed = new Set(plan.machines.filter(({ taken }) => taken).map((it) => it.machine?.name));
   const shared = sharedMachines(state);
   const whyOf = (row: FleetMachineRow): string => {
     const use = uses.get(row.name);

@@ -24,7 +24,7 @@ import { templateOf } from "./template.ts";
 /** Frameworks report their demand every 5 s, so it may still count what has just started here. */
 const JUST_JOINED_MS = 7_000;
 
-export interface Room {
+export interface PlannedMachine {
   readonly stage: "ON" | "STARTING" | "OFF";
   /** A template for a machine whose agent is not known. */
   readonly agent: AgentRow;
@@ -41,7 +41,7 @@ export interface Room {
   taken: Record<string, number> | undefined;
 }
 
-type Place = Pick<Room, "stage" | "agent" | "fleet" | "machine">;
+type Place = Pick<PlannedMachine, "stage" | "agent" | "fleet" | "machine">;
 
 /** Why a fleet starts nothing at the moment. */
 export function halt(
@@ -53,8 +53,10 @@ export function halt(
   return fleet.failure && nowMs < fleet.failure.untilMs ? "BACKING_OFF" : undefined;
 }
 
-/** Makes the rooms of one plan. Equal machines share their resources, which `Fitter` caches by. */
-export class Rooms {
+/**
+ * Makes the machines of one plan. Equal machines share their resources, which `Fitter` caches by.
+ */
+export class PlannedMachines {
   readonly #state: MasterState;
   readonly #nowMs: number;
   readonly #daemons: readonly Fitter[];
@@ -67,30 +69,31 @@ export class Rooms {
   }
 
   /** Of the agents in service, with what time limits will have freed by `untilMs`. */
-  on({ untilMs }: { readonly untilMs: number }): Room[] {
+  on({ untilMs }: { readonly untilMs: number }): PlannedMachine[] {
     const { tables, index, allocation } = this.#state;
     const ending = this.#endingBy(untilMs);
-    const rooms: Room[] = [];
+    const machines: PlannedMachine[] = [];
     for (const agent of tables.agent.values()) {
       if (!isInService(agent)) continue;
       const machine = agent.fleet && machineNamed(this.#state, agent.hostname);
       const fleet = machine && tables.fleet.get(machine.fleet);
       const place = { stage: "ON", agent, fleet, machine } as const;
       if (machine && this.#countsAsEmpty(machine, agent)) {
-        rooms.push(this.emptied(place));
+        machines.push(this.emptied(place));
         continue;
       }
       let resources = add(allocation.free(agent) ?? NO_RESOURCES, ending.get(agent.id) ?? []);
       for (const offer of index.offersOfAgent(agent.id))
         if (offer.untilMs === undefined) resources = add(resources, offer.resources);
-      rooms.push(this.#room(place, resources, { isEmpty: false }));
+      machines.push(this.#machine(place, resources, { isEmpty: false }));
     }
-    const rank = ({ fleet, isEmpty }: Room): number => Number(Boolean(fleet)) + Number(isEmpty);
-    return rooms.sort((a, b) => rank(a) - rank(b));
+    const rank = ({ fleet, isEmpty }: PlannedMachine): number =>
+      Number(Boolean(fleet)) + Number(isEmpty);
+    return machines.sort((a, b) => rank(a) - rank(b));
   }
 
   /** Of the fleet's machines that are starting, and of all that it could start if not halted. */
-  of(fleet: FleetRow): { readonly starting: Room[]; readonly off: Room[] } {
+  of(fleet: FleetRow): { readonly starting: PlannedMachine[]; readonly off: PlannedMachine[] } {
     const machines = this.#state.index.machinesOfFleet(fleet.name);
     // A machine that is left on beyond its time must not keep work from another.
     const sinceMs = this.#nowMs - settingsOf(fleet).startMs;
@@ -108,8 +111,8 @@ export class Rooms {
     };
   }
 
-  /** One empty room for each kind of machine that the fleet has. */
-  samplesOf(fleet: FleetRow): Room[] {
+  /** One empty machine for each kind of machine that the fleet has. */
+  samplesOf(fleet: FleetRow): PlannedMachine[] {
     const machines = isTemporary(fleet)
       ? [undefined]
       : this.#state.index.machinesOfFleet(fleet.name);
@@ -117,7 +120,7 @@ export class Rooms {
     return machines.map((machine) => this.#new({ stage: "OFF", fleet, machine }, template));
   }
 
-  #new({ stage, fleet, machine }: Omit<Place, "agent">, template: AgentRow): Room {
+  #new({ stage, fleet, machine }: Omit<Place, "agent">, template: AgentRow): PlannedMachine {
     const known = machine && agentOf(this.#state, machine);
     const named = machine &&
       !template.fleet?.isTemporary && { ...template, hostname: machine.name };
@@ -143,7 +146,7 @@ export class Rooms {
   }
 
   /** With nothing on it but what runs on every agent. */
-  emptied(place: Place): Room {
+  emptied(place: Place): PlannedMachine {
     const { agent } = place;
     let resources = this.#blanks.get(agent);
     if (resources === undefined) {
@@ -152,14 +155,20 @@ export class Rooms {
         resources = without(resources, daemon.take(common(resources, daemon.usableOf(agent)), 1));
       this.#blanks.set(agent, resources);
     }
-    return this.#room(place, resources, { isEmpty: true });
+    return this.#machine(place, resources, { isEmpty: true });
   }
 
-  /** A plan reads every room for every demand, which is fast only if all have the same fields. */
-  #room(place: Place, resources: Resources, { isEmpty }: Pick<Room, "isEmpty">): Room {
+  /**
+   * A plan reads every machine for every demand, which is fast only if all have the same fields.
+   */
+  #machine(
+    place: Place,
+    resources: Resources,
+    { isEmpty }: Pick<PlannedMachine, "isEmpty">,
+  ): PlannedMachine {
     const { stage, agent, fleet, machine } = place;
     const domain = agentDomain(agent)?.fault_domain ?? this.#state.settings.domain?.fault_domain;
-    const left: Room["left"] = { cpus: 0, mem: 0 };
+    const left: PlannedMachine["left"] = { cpus: 0, mem: 0 };
     for (const it of resources)
       if (it.kind === "SCALAR") left[it.name] = quantityOf(left, it.name) + it.thousandths;
     const region = domain?.region.name;
