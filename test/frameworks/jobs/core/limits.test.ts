@@ -43,9 +43,9 @@ test("while memory is full of runs, a due time waits on disk and is then skipped
   const run = { name: "0", dueMs: at(3_600) };
   const lastMs = run.dueMs + CROWDED_WAIT_MS;
   step(lastMs - 1, { type: "TIMER_DUE" });
-  expect([state.line(run), jobsCore.nextDueMs(state)]).toEqual([undefined, lastMs]);
+  expect([state.entry(run), jobsCore.nextDueMs(state)]).toEqual([undefined, lastMs]);
   const { effects } = step(lastMs, { type: "TIMER_DUE" });
-  expect(state.line(run)).toMatchObject({
+  expect(state.entry(run)).toMatchObject({
     reason: "MISSED",
     message: expect.stringContaining("active runs"),
   });

@@ -81,7 +81,8 @@ export function retry(asking: Asking<"POST /jobs/retry">): AffectedRuns {
 /** Passes over the due times that a failed run itself may have made the job skip. */
 function newestDueMs(state: State, job: JobRow): number | undefined {
   return historyOf(state, job, { limit: HISTORY_MAX }).find(
-    (line) => line.state !== "SKIPPED" || (line.reason !== "PAUSED" && line.reason !== "OVERLAP"),
+    (entry) =>
+      entry.state !== "SKIPPED" || (entry.reason !== "PAUSED" && entry.reason !== "OVERLAP"),
   )?.dueMs;
 }
 
@@ -91,15 +92,15 @@ function originsOf(state: State, start: Run): readonly string[] {
   const isDownward = start.state === "SUCCEEDED";
   const names = new Set([start.name]);
   for (const name of names) {
-    const line = state.line({ name, dueMs: start.dueMs });
-    if (line?.state === "SUCCEEDED" && isDownward) {
+    const entry = state.entry({ name, dueMs: start.dueMs });
+    if (entry?.state === "SUCCEEDED" && isDownward) {
       for (const child of state.childrenOf(name)) names.add(child);
-    } else if (line?.state === "SKIPPED" && line.reason.startsWith("PARENT_")) {
+    } else if (entry?.state === "SKIPPED" && entry.reason.startsWith("PARENT_")) {
       for (const parent of state.parentsOf(name)) names.add(parent);
-    } else if (line?.state === "SKIPPED") {
+    } else if (entry?.state === "SKIPPED") {
       // A paused job runs only if it is named.
       if (!state.job(name).paused) origins.push(name);
-    } else if (line?.state === "FAILED" || line?.state === "KILLED") origins.push(name);
+    } else if (entry?.state === "FAILED" || entry?.state === "KILLED") origins.push(name);
   }
   return origins;
 }

@@ -101,8 +101,8 @@ export async function graph(asking: Asking<"GET /jobs/graph">): Promise<JobGraph
   const explainer = new Explainer(visit);
   const nodes = await Promise.all(
     jobs.map(async ({ name, rules: { parents = [], when }, paused }) => {
-      const line = dueMs === undefined ? undefined : state.line({ name, dueMs });
-      const run = line && (await explainRun(explainer, line));
+      const entry = dueMs === undefined ? undefined : state.entry({ name, dueMs });
+      const run = entry && (await explainRun(explainer, entry));
       return { name, parents, when, paused: paused !== undefined, depth: depthOf(name), run };
     }),
   );

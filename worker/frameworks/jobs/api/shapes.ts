@@ -8,7 +8,7 @@ import type {
   ListedJob,
 } from "../../../protocol/jobs/answers.ts";
 import { formatCount } from "../../../std/readable.ts";
-import { isAway } from "../core/lines.ts";
+import { isAway } from "../core/entries.ts";
 import { unreachableOf, unreachableOfJob } from "../core/outlook.ts";
 import { attemptsOf } from "../core/progress.ts";
 import {
@@ -48,7 +48,7 @@ const ALARMS: Readonly<Record<Exclude<Alarm, "failing" | "stuck">, string>> = {
   silent: "No run has succeeded within alarms.silentSeconds.",
 };
 
-/** The lines in which a failure's message is looked for. */
+/** The entries in which a failure's message is looked for. */
 const LOOKED_BACK = 100;
 
 export function timeOf(ms: number): string;
@@ -122,9 +122,10 @@ function troubleOf(state: State, job: JobRow, last: Run | undefined): string | u
   if (count > 0) {
     const isCounted = (run: Run): run is EndedRun =>
       run.state === "FAILED" && run.endedMs === counters.lastErrorMs;
-    // Due times that were skipped while it ran have later lines.
-    const lines = last && isCounted(last) ? [last] : historyOf(state, job, { limit: LOOKED_BACK });
-    const failed = lines.find(isCounted);
+    // Due times that were skipped while it ran have later entries.
+    const entries =
+      last && isCounted(last) ? [last] : historyOf(state, job, { limit: LOOKED_BACK });
+    const failed = entries.find(isCounted);
     const ending = failed ? `: ${failed.message}` : ".";
     sentences.push(
       `${count > 1 ? `${formatCount(count, "run")} in a row` : "The last run"} failed${ending}`,

@@ -12,8 +12,8 @@ import { jobInPath } from "./asking.ts";
 import { JSON_TYPE, joined, scan, streamed } from "./scan.ts";
 
 const TASKS_SHOWN = 5;
-/** Skipped due times have lines but no tasks. */
-const LINES_SEARCHED = 100;
+/** Skipped due times have entries but no tasks. */
+const ENTRIES_SEARCHED = 100;
 
 const MEASURES = new Map<string, (sorted: readonly number[]) => number>([
   ["75thPercentile", (sorted) => quantile(sorted, 0.75)],
@@ -42,7 +42,7 @@ export function jobStatistics(asking: JobsContext): Response {
   const measured = [...MEASURES].map(([name, measure]) => [name, measure(sorted)]);
   return Response.json({
     histogram: { ...Object.fromEntries(measured), count: sorted.length },
-    taskStatHistory: historyOf(state, row, { limit: LINES_SEARCHED })
+    taskStatHistory: historyOf(state, row, { limit: ENTRIES_SEARCHED })
       .flatMap(({ attempts }) => [...attempts].reverse())
       .slice(0, TASKS_SHOWN)
       .map((attempt) => shownTask(row, attempt)),

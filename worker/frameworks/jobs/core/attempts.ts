@@ -11,8 +11,8 @@ import {
   retryDelayMs,
 } from "../../core/attempts.ts";
 import { endRun } from "./endings.ts";
+import { putRun, putWaiting } from "./entries.ts";
 import type { JobsTurn } from "./kinds.ts";
-import { putRun, putWaiting } from "./lines.ts";
 import { enqueue } from "./queue.ts";
 import { type Attempt, lastAttemptOf, type RunningRun } from "./rows.ts";
 

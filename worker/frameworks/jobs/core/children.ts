@@ -1,9 +1,9 @@
-/** Passes news on to children. It only marks their lines; `parents.ts` decides about them. */
+/** Passes news on to children. It only marks their entries; `parents.ts` decides about them. */
 
 import type { RunInput } from "../../../protocol/jobs/job.ts";
+import { inventDueMs, newRun, putWaiting, reopen } from "./entries.ts";
 import { followersOf, mayHaveFollowed } from "./graph.ts";
 import type { JobsTurn } from "./kinds.ts";
-import { inventDueMs, newRun, putWaiting, reopen } from "./lines.ts";
 import type { EndedRun, JobRow, LiveFacts, Run, RunName } from "./rows.ts";
 
 export function passes({ rules }: JobRow, { state }: Run): boolean {
@@ -28,30 +28,30 @@ export function informChildren(turn: JobsTurn, ended: EndedRun): void {
   const passed = passes(parent, ended) ? [parent.name] : [];
   const news = { passed, input: inheritedFrom(ended) };
   for (const child of followersOf(state, parent)) {
-    const line = state.line({ name: child.name, dueMs });
-    if (line?.state === "WAITING" && line.wait.for === "PARENTS")
-      mark(turn, { ...line, input: line.input ?? news.input }, [...line.wait.passed, ...passed]);
+    const entry = state.entry({ name: child.name, dueMs });
+    if (entry?.state === "WAITING" && entry.wait.for === "PARENTS")
+      mark(turn, { ...entry, input: entry.input ?? news.input }, [...entry.wait.passed, ...passed]);
     else if (child.rules.when === "each") countSuccess(turn, child, news);
-    else if (!line && mayHaveFollowed(child, dueMs)) recheckFrom(turn, [child.name]);
-    else if (!line) open(turn, child, dueMs, news);
+    else if (!entry && mayHaveFollowed(child, dueMs)) recheckFrom(turn, [child.name]);
+    else if (!entry) open(turn, child, dueMs, news);
   }
 }
 
-/** The descendants that were skipped because of this line wait for their parents again. */
+/** The descendants that were skipped because of this entry wait for their parents again. */
 export function reopenDescendants(turn: JobsTurn, { name: first, dueMs }: RunName): void {
   const { state } = turn;
   const reopened = [state.job(first)];
   for (const parent of reopened) {
     for (const child of followersOf(state, parent)) {
-      const line = state.line({ name: child.name, dueMs });
-      if (line?.state !== "SKIPPED" || !line.reason.startsWith("PARENT_")) continue;
-      mark(turn, reopen(turn, line), []);
+      const entry = state.entry({ name: child.name, dueMs });
+      if (entry?.state !== "SKIPPED" || !entry.reason.startsWith("PARENT_")) continue;
+      mark(turn, reopen(turn, entry), []);
       reopened.push(child);
     }
   }
 }
 
-/** A line that these jobs or their descendants wait for may no longer come. */
+/** An entry that these jobs or their descendants wait for may no longer come. */
 export function recheckFrom(turn: JobsTurn, names: readonly string[]): void {
   const { state } = turn;
   if (state.runs.size === 0) return;

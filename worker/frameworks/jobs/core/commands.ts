@@ -11,8 +11,8 @@ import { concludeAttempt, withAttempt } from "./attempts.ts";
 import { reopenDescendants } from "./children.ts";
 import { catchUp } from "./due-times.ts";
 import { endRun, stopRun } from "./endings.ts";
+import { inventDueMs, newRun, putRun, reopen } from "./entries.ts";
 import type { JobCommand, JobRefusal, JobsKinds, JobsTurn, TaskCommand } from "./kinds.ts";
-import { inventDueMs, newRun, putRun, reopen } from "./lines.ts";
 import { enqueue, whyFull } from "./queue.ts";
 import { isLive, type JobRow, lastAttemptOf, type Run, type WaitingRun } from "./rows.ts";
 import { deleteJob, nameOf, saveJobs, setPaused } from "./save.ts";
@@ -84,7 +84,7 @@ function runNow(
   if (forbidden) return err({ status: 403, message: forbidden });
   const request = key === undefined ? undefined : JSON.stringify([name, caller.value, key]);
   const earlierMs = request === undefined ? undefined : state.requests.get(request);
-  const earlier = earlierMs === undefined ? undefined : state.line({ name, dueMs: earlierMs });
+  const earlier = earlierMs === undefined ? undefined : state.entry({ name, dueMs: earlierMs });
   if (earlier) {
     if (isSameJson(earlier.input ?? {}, input ?? {})) return ok([earlier]);
     return conflict(
@@ -125,9 +125,9 @@ function restart(
   job: JobRow,
   { dueMs, onlyFailed }: Extract<JobCommand, { readonly type: "RESTART" }>,
 ): Touched {
-  const line = turn.state.line({ name: job.name, dueMs });
-  const { input } = line ?? {};
-  const unknown = onlyFailed && line && whyFailuresUnknown(turn, line);
+  const entry = turn.state.entry({ name: job.name, dueMs });
+  const { input } = entry ?? {};
+  const unknown = onlyFailed && entry && whyFailuresUnknown(turn, entry);
   if (unknown)
     return conflict(
       `Cannot retry only the failed instances of '${job.name}': ${unknown}. Retry all of them, without --failed`,
@@ -141,7 +141,7 @@ function restart(
     trigger: "RESTART",
     by,
     traceparent,
-    successes: onlyFailed ? line?.successes : undefined,
+    successes: onlyFailed ? entry?.successes : undefined,
   });
   return ok([run.value]);
 }
@@ -180,18 +180,18 @@ function markSuccess(
 function reopenFailed(turn: JobsTurn, job: JobRow, dueMs: number): Result<WaitingRun, JobRefusal> {
   const found = findRun(turn.state, job, dueMs);
   if (!found.ok) return found;
-  const line = found.value;
-  if (isLive(line)) return conflict("Cannot retry a run that has not finished");
-  if (line.state === "SUCCEEDED")
+  const entry = found.value;
+  if (isLive(entry)) return conflict("Cannot retry a run that has not finished");
+  if (entry.state === "SUCCEEDED")
     return conflict(
       `Cannot retry a run that succeeded; start a new run with 'rimrock job run ${job.name}'`,
     );
-  if (line.stretch)
+  if (entry.stretch)
     return conflict(
       `Cannot retry a history entry that covers several scheduled times; start a new run with 'rimrock job run ${job.name}'`,
     );
-  reopenDescendants(turn, line);
-  return ok(reopen(turn, line));
+  reopenDescendants(turn, entry);
+  return ok(reopen(turn, entry));
 }
 
 function hearTask(turn: JobsTurn, { name }: JobRow, command: TaskCommand): Touched {

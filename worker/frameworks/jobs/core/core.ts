@@ -75,6 +75,6 @@ function settle(turn: JobsTurn): void {
 function refreshed(state: State, { job, runs }: Done): Done {
   return {
     job: state.jobs.get(job.name) ?? job,
-    runs: runs.flatMap((run) => state.line(run) ?? []),
+    runs: runs.flatMap((run) => state.entry(run) ?? []),
   };
 }

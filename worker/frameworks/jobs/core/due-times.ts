@@ -1,4 +1,4 @@
-/** Gives each due time its line, in the transaction that moves the job's `nextDueMs` past it. */
+/** Gives each due time its entry, in the transaction that moves the job's `nextDueMs` past it. */
 
 import type { Schedule } from "../../../protocol/jobs/job.ts";
 import { least } from "../../../std/least.ts";
@@ -6,17 +6,17 @@ import { countDue, lastDueMs, nextDueMs } from "../model/schedule.ts";
 import { checkSilence, raise } from "./alarms.ts";
 import { recheckFrom } from "./children.ts";
 import { skip } from "./endings.ts";
+import { factsOf, newRun, putEnded } from "./entries.ts";
 import { BEFORE_IMPORT } from "./import.ts";
 import type { JobsTurn } from "./kinds.ts";
 import {
   CATCH_UP_MAX,
-  CHILD_LINES_MAX,
+  CHILD_ENTRIES_MAX,
   CROWDED_WAIT_MS,
   JOB_LIVE_MAX,
   LIVE_MAX,
-  STEP_LINES,
+  STEP_ENTRIES,
 } from "./limits.ts";
-import { factsOf, newRun, putEnded } from "./lines.ts";
 import { admit, NOTHING_COULD_RUN } from "./queue.ts";
 import { type JobRow, runKey } from "./rows.ts";
 import type { State } from "./state.ts";
@@ -36,17 +36,17 @@ export function wakeJobs(turn: JobsTurn): void {
   const { state, nowMs } = turn;
   if (!isCrowded(state)) state.passedOver = undefined;
   if ((state.jobs.nextWakeMs ?? Infinity) > nowMs) return;
-  let left = STEP_LINES;
+  let left = STEP_ENTRIES;
   const wake = (name: string): void => {
     left -= catchUp(turn, name);
     checkSilence(turn, name);
   };
-  for (const { atMs, name } of state.jobs.agenda(STEP_LINES)) {
+  for (const { atMs, name } of state.jobs.agenda(STEP_ENTRIES)) {
     if (left <= 0 || atMs + (isCrowded(state) ? CROWDED_WAIT_MS : 0) > nowMs) break;
     wake(name);
   }
   if (!isCrowded(state) || !hasTeams(state)) return;
-  for (const entry of state.jobs.agenda(STEP_LINES, state.passedOver)) {
+  for (const entry of state.jobs.agenda(STEP_ENTRIES, state.passedOver)) {
     if (left <= 0 || entry.atMs > nowMs) return;
     const runs = state.usage.holdings.tally("jobRuns");
     if (runs.refusal(state.job(entry.name).owner, 1, "scheduledRuns")) state.passedOver = entry;
@@ -76,8 +76,8 @@ export function catchUp(turn: JobsTurn, name: string): number {
   const isOutage = times.length > 1 || nowMs > firstMs + ON_TIME_MS || !state.session.frameworkId;
   const importedMs = state.imported?.atMs ?? -Infinity;
   for (const dueMs of times) {
-    // A line from before the job had this schedule may have the same name.
-    if (state.line({ name, dueMs }) || extendPause(turn, job, schedule, dueMs)) continue;
+    // An entry from before the job had this schedule may have the same name.
+    if (state.entry({ name, dueMs }) || extendPause(turn, job, schedule, dueMs)) continue;
     const run = newRun(state, { name, dueMs, trigger: "SCHEDULE", readyMs: dueMs });
     if (paused) skip(turn, run, "PAUSED", paused.message);
     else if (dueMs <= importedMs && job.savedMs < importedMs)
@@ -92,7 +92,7 @@ export function catchUp(turn: JobsTurn, name: string): number {
 
 function catchUpLimit(state: State, { name, rules, paused }: JobRow): number {
   if (rules.missed === "all" && !paused) return JOB_LIVE_MAX;
-  return Math.min(CATCH_UP_MAX, CHILD_LINES_MAX / state.childrenOf(name).length);
+  return Math.min(CATCH_UP_MAX, CHILD_ENTRIES_MAX / state.childrenOf(name).length);
 }
 
 /** Oldest first. `firstMs` counts even if new rules of its time zone have moved it. */
@@ -116,7 +116,7 @@ function skipStretch(
   { firstMs, untilMs }: Record<"firstMs" | "untilMs", number>,
 ): void {
   const { state, nowMs } = turn;
-  const dueMs = state.line({ name, dueMs: firstMs }) ? nextDueMs(schedule, firstMs) : firstMs;
+  const dueMs = state.entry({ name, dueMs: firstMs }) ? nextDueMs(schedule, firstMs) : firstMs;
   if (dueMs === undefined || dueMs > untilMs) return;
   const count = 1 + countDue(schedule, dueMs, untilMs);
   const message =
@@ -134,7 +134,7 @@ function skipStretch(
   recheckFrom(turn, [name]);
 }
 
-/** The due times of a long pause share a line, or they would push all runs out of the history. */
+/** The due times of a long pause share an entry, or they would push all runs out of the history. */
 function extendPause(
   turn: JobsTurn,
   { name, paused, savedMs }: JobRow,

@@ -3,8 +3,8 @@
 import { formatCount } from "../../../std/readable.ts";
 import { pause, raise, recover, runText } from "./alarms.ts";
 import { informChildren } from "./children.ts";
+import { factsOf, putEnded, putRun } from "./entries.ts";
 import type { JobsTurn } from "./kinds.ts";
-import { factsOf, putEnded, putRun } from "./lines.ts";
 import { closeInstances, endInstance, endingOf, wholeOf } from "./progress.ts";
 import type { EndedRun, Ending, LiveRun, RunFacts, SkipReason, Stop } from "./rows.ts";
 import { liveTaskOf } from "./state.ts";
@@ -41,36 +41,46 @@ export function endRun(turn: JobsTurn, run: RunFacts, ending: Ending): void {
     return;
   }
   if (run.progress) closeInstances(state, run);
-  const line: EndedRun = { endedMs: nowMs, ...factsOf(run), ...ending };
-  putEnded(state, line);
+  const entry: EndedRun = { endedMs: nowMs, ...factsOf(run), ...ending };
+  putEnded(state, entry);
   const { name, rules } = state.job(run.name);
-  if (line.state === "SUCCEEDED") countSuccess(turn, line);
-  if (line.state === "FAILED") countFailure(turn, line);
-  if (line.state === "SKIPPED" && ALARMING.includes(line.reason) && rules.alarms.lateSeconds > 0)
-    raise(turn, name, "missed", `${runText(line)} was skipped: ${line.message}`);
+  if (entry.state === "SUCCEEDED") countSuccess(turn, entry);
+  if (entry.state === "FAILED") countFailure(turn, entry);
+  if (entry.state === "SKIPPED" && ALARMING.includes(entry.reason) && rules.alarms.lateSeconds > 0)
+    raise(turn, name, "missed", `${runText(entry)} was skipped: ${entry.message}`);
   state.untended.add(name);
-  informChildren(turn, line);
+  informChildren(turn, entry);
 }
 
-function countSuccess(turn: JobsTurn, line: EndedRun): void {
-  const { name, counters } = turn.state.job(line.name);
+function countSuccess(turn: JobsTurn, entry: EndedRun): void {
+  const { name, counters } = turn.state.job(entry.name);
   const successCount = counters.successCount + 1;
   turn.state.changeJob(name, {
-    counters: { ...counters, successCount, errorsSinceLastSuccess: 0, lastSuccessMs: line.endedMs },
+    counters: {
+      ...counters,
+      successCount,
+      errorsSinceLastSuccess: 0,
+      lastSuccessMs: entry.endedMs,
+    },
   });
-  recover(turn, line);
+  recover(turn, entry);
 }
 
-function countFailure(turn: JobsTurn, line: EndedRun): void {
-  const { name, counters, rules, paused } = turn.state.job(line.name);
+function countFailure(turn: JobsTurn, entry: EndedRun): void {
+  const { name, counters, rules, paused } = turn.state.job(entry.name);
   const errorCount = counters.errorCount + 1;
   const inRow = counters.errorsSinceLastSuccess + 1;
   turn.state.changeJob(name, {
-    counters: { ...counters, errorCount, errorsSinceLastSuccess: inRow, lastErrorMs: line.endedMs },
+    counters: {
+      ...counters,
+      errorCount,
+      errorsSinceLastSuccess: inRow,
+      lastErrorMs: entry.endedMs,
+    },
   });
   if (inRow >= (rules.alarms.failures || Infinity)) {
     const count = inRow > 1 ? ` (${inRow} in a row)` : "";
-    raise(turn, name, "failing", `${runText(line)} failed${count}: ${line.message}`);
+    raise(turn, name, "failing", `${runText(entry)} failed${count}: ${entry.message}`);
   }
   if (paused || inRow < (rules.pauseAfterFailures ?? Infinity)) return;
   pause(turn, name, {

@@ -47,13 +47,15 @@ export function followersOf(state: State, parent: JobRow): readonly JobRow[] {
     .filter(({ author }) => maySee(author, parent));
 }
 
-/** Whether the job's line of that due time is live, or will come from a schedule or an ancestor. */
+/**
+ * Whether the job's entry of that due time is live, or will come from a schedule or an ancestor.
+ */
 export function isExpected(state: State, first: JobRow, dueMs: number): boolean {
   const jobs = new Map([[first.name, first]]);
   for (const [name, job] of jobs) {
-    const line = state.line({ name, dueMs });
-    if (line ? isLive(line) : willBeDue(job, dueMs)) return true;
-    if (line || job.rules.when === "each") continue;
+    const entry = state.entry({ name, dueMs });
+    if (entry ? isLive(entry) : willBeDue(job, dueMs)) return true;
+    if (entry || job.rules.when === "each") continue;
     for (const next of job.rules.parents ?? []) {
       const parent = jobs.get(next) ?? parentOf(state, job, next);
       if (parent) jobs.set(next, parent);
@@ -62,7 +64,7 @@ export function isExpected(state: State, first: JobRow, dueMs: number): boolean 
   return false;
 }
 
-/** Another parent may have started it for that due time, on a line that is forgotten by now. */
+/** Another parent may have started it for that due time, on an entry that is forgotten by now. */
 export function mayHaveFollowed({ rules, forgottenMs = -1 }: JobRow, dueMs: number): boolean {
   return rules.when === "any" && rules.parents?.length !== 1 && dueMs <= forgottenMs;
 }

@@ -72,7 +72,7 @@ function checkJob(
 
 function checkRun(state: State, run: LiveRun): void {
   const [key, job, task] = [runKey(run), state.job(run.name), liveTaskOf(run)];
-  assert(state.history.get(key) === undefined, `${key} has one line`);
+  assert(state.history.get(key) === undefined, `${key} has one entry`);
   assert(
     run.attempts.every((each) => each === task || isFinal(each.state)),
     `${key} has one task at a time`,

@@ -32,9 +32,9 @@ export type JobCommand = { readonly name: string } & (
     }
   /** Without `dueMs`: all that waits or runs. */
   | { readonly type: "KILL"; readonly dueMs?: number | undefined }
-  /** Runs a failed, killed or skipped line again, and then the descendants that it held up. */
+  /** Runs a failed, killed or skipped entry again, and then the descendants that it held up. */
   | { readonly type: "RESTART"; readonly dueMs: number; readonly onlyFailed?: boolean | undefined }
-  /** Without `dueMs` it adds a line. */
+  /** Without `dueMs` it adds an entry. */
   | { readonly type: "MARK_SUCCESS"; readonly dueMs?: number | undefined }
 );
 

@@ -11,10 +11,10 @@ import { launchQueue, type PreparedLaunch } from "../../core/queue.ts";
 import { inTrace } from "../../core/rights.ts";
 import { parseTaskId, taskOf } from "../model/launch.ts";
 import { after } from "./alarms.ts";
+import { liveFactsOf, offerWait, putRun } from "./entries.ts";
 import { unopenedCount } from "./instances.ts";
 import type { JobsTurn } from "./kinds.ts";
 import { ATTEMPTS_MAX } from "./limits.ts";
-import { liveFactsOf, offerWait, putRun } from "./lines.ts";
 import { countLaunch } from "./progress.ts";
 import { clearForLaunch } from "./queue.ts";
 import {

@@ -4,8 +4,8 @@ import type { UnreachableAttempt } from "../../../protocol/batch.ts";
 import { actionAfter } from "../../core/attempts.ts";
 import { type Outlook, shownAbsence, waitEndMs } from "../../core/unreachable.ts";
 import { announce, raise } from "./alarms.ts";
+import { timesOf } from "./entries.ts";
 import type { JobsTurn } from "./kinds.ts";
-import { timesOf } from "./lines.ts";
 import { type LiveRun, lastAttemptOf, type RunningRun } from "./rows.ts";
 import type { State } from "./state.ts";
 

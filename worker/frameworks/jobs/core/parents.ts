@@ -3,10 +3,10 @@
 import { assert } from "../../../std/assert.ts";
 import { passes } from "./children.ts";
 import { skip } from "./endings.ts";
+import { putWaiting } from "./entries.ts";
 import { isExpected, parentOf } from "./graph.ts";
 import type { JobsTurn } from "./kinds.ts";
-import { STEP_LINES } from "./limits.ts";
-import { putWaiting } from "./lines.ts";
+import { STEP_ENTRIES } from "./limits.ts";
 import { admit } from "./queue.ts";
 import { isLive, type JobRow, type LiveRun, type SkipReason } from "./rows.ts";
 import type { State } from "./state.ts";
@@ -15,7 +15,7 @@ type Verdict = "PASSED" | "OPEN" | { readonly reason: SkipReason; readonly messa
 
 export function checkChildren(turn: JobsTurn): void {
   const { runs, unchecked } = turn.state;
-  for (let left = STEP_LINES; left > 0; left--) {
+  for (let left = STEP_ENTRIES; left > 0; left--) {
     const run = runs.get(unchecked.takeDue(Infinity) ?? "");
     if (run === undefined) return;
     checkParents(turn, run);
@@ -54,13 +54,13 @@ function verdictOf(state: State, child: JobRow, name: string, dueMs: number): Ve
   });
   const parent = parentOf(state, child, name);
   if (parent === undefined) return because("PARENT_NOT_DUE", "does not exist");
-  const line = state.line({ name, dueMs });
-  if (line === undefined)
+  const entry = state.entry({ name, dueMs });
+  if (entry === undefined)
     return isExpected(state, parent, dueMs)
       ? "OPEN"
       : because("PARENT_NOT_DUE", "has no run for this scheduled time");
-  if (isLive(line)) return "OPEN";
-  if (passes(parent, line)) return "PASSED";
-  if (line.state === "SKIPPED") return because("PARENT_SKIPPED", "was skipped");
-  return because("PARENT_FAILED", line.state === "FAILED" ? "failed" : "was killed");
+  if (isLive(entry)) return "OPEN";
+  if (passes(parent, entry)) return "PASSED";
+  if (entry.state === "SKIPPED") return because("PARENT_SKIPPED", "was skipped");
+  return because("PARENT_FAILED", entry.state === "FAILED" ? "failed" : "was killed");
 }

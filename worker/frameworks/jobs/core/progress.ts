@@ -2,9 +2,9 @@
 
 import { defined } from "../../../std/assert.ts";
 import { formatCount, formatNumber } from "../../../std/readable.ts";
+import { putRun } from "./entries.ts";
 import type { JobsTurn } from "./kinds.ts";
 import { ATTEMPTS_MAX } from "./limits.ts";
-import { putRun } from "./lines.ts";
 import {
   type Attempt,
   type Ending,

@@ -7,10 +7,10 @@ import { formatCount, formatSpan } from "../../../std/readable.ts";
 import { nextAllowedMs } from "../model/allowed-hours.ts";
 import { runText } from "./alarms.ts";
 import { skip, stopRun } from "./endings.ts";
+import { askForOffer, putWaiting, timesOf } from "./entries.ts";
 import { openInstances, tendInstances } from "./instances.ts";
 import type { JobsTurn } from "./kinds.ts";
 import { BACKLOG_RUNS, JOB_LIVE_MAX, MISSED_AFTER_MS } from "./limits.ts";
-import { askForOffer, putWaiting, timesOf } from "./lines.ts";
 import {
   awaitsParents,
   hasBegun,

@@ -1,4 +1,4 @@
-/** What the core of jobs stores. A run is a line of its job's history, named by its due time. */
+/** What the core of jobs stores. A run is an entry of its job's history, named by its due time. */
 
 import type { Job, RunInput } from "../../../protocol/jobs/job.ts";
 import type * as mesos from "../../../protocol/v1/mesos.ts";
@@ -65,16 +65,16 @@ export interface JobRow extends Owned {
   readonly createdMs: number;
   readonly savedMs: number;
   readonly paused?: Pause | undefined;
-  /** The first due time without a line. Absent without a schedule, and after its end. */
+  /** The first due time without an entry. Absent without a schedule, and after its end. */
   readonly nextDueMs?: number | undefined;
-  /** The latest due time of a schedule with a line. A new schedule begins after it. */
+  /** The latest due time of a schedule with an entry. A new schedule begins after it. */
   readonly lastDueMs?: number | undefined;
   /** When the alarm for silence goes off. */
   readonly silentAtMs?: number | undefined;
   readonly counters: Counters;
-  /** Ended lines in the history. */
+  /** Ended entries in the history. */
   readonly lines: number;
-  /** The latest due time whose line the history has dropped. */
+  /** The latest due time whose entry the history has dropped. */
   readonly forgottenMs?: number | undefined;
   /** For `when: each`, the parents that have succeeded since the last start. */
   readonly passed?: readonly string[] | undefined;
@@ -125,7 +125,9 @@ export interface Attempt {
 export interface RunName {
   readonly name: string;
   readonly dueMs: number;
-  /** From 1. Set in the row of one of a run's instances (`instances.ts`), which is never a line. */
+  /**
+   * From 1. Set in the row of one of a run's instances (`instances.ts`), which is never an entry.
+   */
   readonly instance?: number | undefined;
 }
 
@@ -171,7 +173,7 @@ export type Ending =
 export type EndedRun = RunFacts &
   Ending & {
     readonly endedMs: number;
-    /** After a long outage, one line stands for `count` due times from `dueMs` to `lastDueMs`. */
+    /** After a long outage, one entry stands for `count` due times from `dueMs` to `lastDueMs`. */
     readonly stretch?: { readonly count: number; readonly lastDueMs: number } | undefined;
   };
 

@@ -13,7 +13,7 @@ import { progressText } from "./progress.ts";
 import { durationMsOf, type JobRow, type Run, runKey, type WaitingRun } from "./rows.ts";
 import type { State } from "./state.ts";
 
-const STATISTICS_LINES = 100;
+const STATISTICS_ENTRIES = 100;
 
 export function findJob(state: State, caller: Identity, name: string): Result<JobRow, JobRefusal> {
   const job = state.jobs.get(name);
@@ -22,7 +22,7 @@ export function findJob(state: State, caller: Identity, name: string): Result<Jo
 }
 
 export function findRun(state: State, { name }: JobRow, dueMs: number): Result<Run, JobRefusal> {
-  const run = state.line({ name, dueMs });
+  const run = state.entry({ name, dueMs });
   return run
     ? ok(run)
     : err({
@@ -62,9 +62,9 @@ export function graphOf(state: State, caller: Identity, { name }: JobRow): reado
     .filter((job) => maySee(caller, job));
 }
 
-/** Of the successes among the latest lines, shortest first. */
+/** Of the successes among the latest entries, shortest first. */
 export function durationsMsOf(state: State, job: JobRow): readonly number[] {
-  return historyOf(state, job, { limit: STATISTICS_LINES })
+  return historyOf(state, job, { limit: STATISTICS_ENTRIES })
     .flatMap((run) => (run.state === "SUCCEEDED" ? (durationMsOf(run) ?? []) : []))
     .sort((a, b) => a - b);
 }

@@ -140,7 +140,7 @@ export class State {
     return isCurrent ? needs : needsOf(this.definitionOf(name));
   }
 
-  line(named: RunName): Run | undefined {
+  entry(named: RunName): Run | undefined {
     return this.runs.get(runKey(named)) ?? this.history.get(runKey(named));
   }
 

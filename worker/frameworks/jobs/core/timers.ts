@@ -3,9 +3,9 @@
 import { formatSpan } from "../../../std/readable.ts";
 import { raise, runText } from "./alarms.ts";
 import { concludeAttempt, endAttempt, timeLimitText } from "./attempts.ts";
+import { isAway, putRun, timesOf } from "./entries.ts";
 import type { JobsTurn } from "./kinds.ts";
-import { STEP_LINES } from "./limits.ts";
-import { isAway, putRun, timesOf } from "./lines.ts";
+import { STEP_ENTRIES } from "./limits.ts";
 import { enqueue, skipIfOverdue } from "./queue.ts";
 import {
   awaitsReason,
@@ -20,7 +20,7 @@ import { abandonAttempt } from "./unreachable.ts";
 
 export function tendRuns(turn: JobsTurn): void {
   const { runs, timers } = turn.state;
-  for (let left = STEP_LINES; left > 0; left--) {
+  for (let left = STEP_ENTRIES; left > 0; left--) {
     const run = runs.get(timers.takeDue(turn.nowMs) ?? "");
     if (run === undefined) return;
     if (run.state === "RUNNING" && awaitsReason(run)) concludeAttempt(turn, run);

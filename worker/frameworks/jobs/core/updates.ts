@@ -12,8 +12,8 @@ import {
 import { parseTaskId } from "../model/launch.ts";
 import { concludeAttempt, withAttempt } from "./attempts.ts";
 import { stopRun } from "./endings.ts";
+import { putRun } from "./entries.ts";
 import type { JobsTurn } from "./kinds.ts";
-import { putRun } from "./lines.ts";
 import { enqueue } from "./queue.ts";
 import {
   type Attempt,
@@ -34,13 +34,13 @@ export function applyUpdate(turn: JobsTurn, status: mesos.TaskStatus): void {
   const { state } = turn;
   const taskId = status.task_id.value;
   const named = parseTaskId(taskId);
-  const line = named && (state.line(named) ?? state.line({ ...named, instance: undefined }));
-  if (line?.state === "RUNNING" && isAwaited(line, status)) {
-    follow(turn, line, withRemovalCause(status, lastAttemptOf(line).site));
+  const entry = named && (state.entry(named) ?? state.entry({ ...named, instance: undefined }));
+  if (entry?.state === "RUNNING" && isAwaited(entry, status)) {
+    follow(turn, entry, withRemovalCause(status, lastAttemptOf(entry).site));
     return;
   }
-  const attempt = line?.attempts.find((each) => each.taskId === taskId);
-  if (line && attempt) amend(state, line, attempt, status);
+  const attempt = entry?.attempts.find((each) => each.taskId === taskId);
+  if (entry && attempt) amend(state, entry, attempt, status);
   const isOver = isFinal(status.state) || CERTAIN_ENDS.some((end) => end === attempt?.state);
   const known = state.strays.get(taskId);
   if (named === undefined || isOver) {
@@ -51,7 +51,7 @@ export function applyUpdate(turn: JobsTurn, status: mesos.TaskStatus): void {
     return;
   }
   // An attempt that was given up must not run beside its successor. Others are somebody's work.
-  const launches = state.line({ ...named, instance: undefined })?.launches ?? 0;
+  const launches = state.entry({ ...named, instance: undefined })?.launches ?? 0;
   const isKilled = known?.isKilled === true || named.attempt < launches;
   if (known?.isForgotten) state.strays.delete(taskId);
   addStray(state, {
@@ -101,16 +101,16 @@ function follow(turn: JobsTurn, before: RunningRun, status: mesos.TaskStatus): v
   else putRun(turn, run);
 }
 
-function amend(state: State, line: Run, attempt: Attempt, status: mesos.TaskStatus): void {
+function amend(state: State, entry: Run, attempt: Attempt, status: mesos.TaskStatus): void {
   if (!wasOvertaken(status, attempt.state)) return;
   const result = resultOf(status);
-  const attempts = line.attempts.map((each) => (each === attempt ? { ...each, ...result } : each));
-  if (isLive(line)) {
-    state.runs.put({ ...line, attempts });
+  const attempts = entry.attempts.map((each) => (each === attempt ? { ...each, ...result } : each));
+  if (isLive(entry)) {
+    state.runs.put({ ...entry, attempts });
     return;
   }
-  const message = line.message === attempt.message ? result.message : undefined;
-  state.history.put(runKey(line), { ...line, attempts, ...(message && { message }) });
+  const message = entry.message === attempt.message ? result.message : undefined;
+  state.history.put(runKey(entry), { ...entry, attempts, ...(message && { message }) });
 }
 
 function resultOf(status: mesos.TaskStatus): Pick<Attempt, "exitCode" | "message"> {

@@ -1,4 +1,6 @@
-/** Writes the lines of a history. A line is in `runs` while it is live, and then in `history`. */
+/**
+ * Writes the entries of a history. An entry is in `runs` while it is live, and then in `history`.
+ */
 
 import { least } from "../../../std/least.ts";
 import { askAgainAtMs } from "../../core/launches.ts";
@@ -48,12 +50,12 @@ export function newRun(state: State, seed: Seed): WaitingRun {
   };
 }
 
-/** Takes the line out of the history. The caller stores the result. */
-export function reopen({ state, nowMs }: JobsTurn, line: EndedRun): WaitingRun {
-  state.history.delete(runKey(line));
-  state.changeJob(line.name, { lines: state.job(line.name).lines - 1 });
+/** Takes the entry out of the history. The caller stores the result. */
+export function reopen({ state, nowMs }: JobsTurn, entry: EndedRun): WaitingRun {
+  state.history.delete(runKey(entry));
+  state.changeJob(entry.name, { lines: state.job(entry.name).lines - 1 });
   const seed = {
-    ...line,
+    ...entry,
     readyMs: nowMs,
     isLate: undefined,
     progress: undefined,
@@ -68,7 +70,7 @@ export function inventDueMs({ state, nowMs }: JobsTurn, job: JobRow): number {
   // Whole seconds are left to the schedules of its relatives.
   while (
     dueMs % 1_000 === 0 ||
-    state.line({ name: job.name, dueMs }) ||
+    state.entry({ name: job.name, dueMs }) ||
     isExpected(state, job, dueMs)
   )
     dueMs++;
@@ -162,13 +164,13 @@ export function timesOf(rules: Rules, run: LiveRun): Partial<Record<Moment, numb
   return { late, resume, missed, deadline: after(run.readyMs, rules.startDeadlineSeconds) };
 }
 
-export function putEnded(state: State, line: EndedRun): void {
-  const { name, owner, lines, forgottenMs = 0 } = state.job(line.name);
+export function putEnded(state: State, entry: EndedRun): void {
+  const { name, owner, lines, forgottenMs = 0 } = state.job(entry.name);
   if (lines < state.usage.historyLimit(owner)) state.changeJob(name, { lines: lines + 1 });
   else
     state.changeJob(name, { forgottenMs: Math.max(forgottenMs, ...forgetOldest(state, name, 1)) });
-  state.runs.delete(runKey(line));
-  state.history.put(runKey(line), line);
+  state.runs.delete(runKey(entry));
+  state.history.put(runKey(entry), entry);
 }
 
 /** Returns their due times. */
