@@ -1,6 +1,7 @@
 /**
- * Rules of the house that no compiler checks: who may import whom, what pure rooms may not use, how
- * long a file may grow. (Functions of at most 60 lines and named exports are rules of the linter.)
+ * Rules of the house that no compiler checks: who may import whom, what pure modules may not use,
+ * how long a file may grow. (Functions of at most 60 lines and named exports are rules of the
+ * linter.)
  */
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
@@ -9,13 +10,13 @@ import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import {
   layers,
+  type Module,
   mayImport,
+  modules,
   pureFiles,
   pureFolders,
-  pureRooms,
-  type Room,
-  rooms,
-} from "./support/rooms.ts";
+  pureModules,
+} from "./support/modules.ts";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 const LINES_MAX = 500;
@@ -38,7 +39,7 @@ interface Source {
   readonly text: string;
   /** The text without comments and string contents, lines kept. */
   readonly code: string;
-  readonly room: Room | undefined;
+  readonly module: Module | undefined;
 }
 
 function sources(): Source[] {
@@ -56,12 +57,12 @@ function sources(): Source[] {
 
 function source(path: string): Source {
   const text = readFileSync(join(root, path), "utf8");
-  return { path, text, code: codeOf(text), room: roomOf(path) };
+  return { path, text, code: codeOf(text), module: moduleOf(path) };
 }
 
-function roomOf(path: string): Room | undefined {
-  const matches = rooms.filter((room) =>
-    room.endsWith("/") ? `${dirname(path)}/` === room : path.startsWith(`${room}/`),
+function moduleOf(path: string): Module | undefined {
+  const matches = modules.filter((module) =>
+    module.endsWith("/") ? `${dirname(path)}/` === module : path.startsWith(`${module}/`),
   );
   return matches.sort((a, b) => b.length - a.length)[0];
 }
@@ -109,35 +110,37 @@ const product = all.filter(({ path }) => !path.startsWith("test/"));
 test("every source file is in a module, and imports only from modules it may", () => {
   const offences: string[] = [];
   for (const file of product) {
-    if (file.room === undefined) offences.push(`${file.path} is in no module`);
+    if (file.module === undefined) offences.push(`${file.path} is in no module`);
     for (const target of importsOf(file)) {
-      const room = roomOf(target);
-      if (room === undefined || room === file.room || file.room === undefined) continue;
-      if (!mayImport[file.room].some((allowed) => allowed === room))
+      const module = moduleOf(target);
+      if (module === undefined || module === file.module || file.module === undefined) continue;
+      if (!mayImport[file.module].some((allowed) => allowed === module))
         offences.push(`${file.path} imports ${target}`);
     }
   }
   expect(offences).toEqual([]);
 });
 
-const allowances = rooms.flatMap((from) => mayImport[from].map((to) => ({ from, to })));
+const allowances = modules.flatMap((from) => mayImport[from].map((to) => ({ from, to })));
 
 test("a module may import only modules listed before it, so they form no cycle", () => {
   const outwards = allowances.filter(
-    ({ from, to }) => !rooms.slice(0, rooms.indexOf(from)).includes(to),
+    ({ from, to }) => !modules.slice(0, modules.indexOf(from)).includes(to),
   );
   expect(outwards).toEqual([]);
 });
 
 test("every allowed import between modules is used", () => {
   const used = new Set(
-    product.flatMap((file) => importsOf(file).map((target) => `${file.room} ${roomOf(target)}`)),
+    product.flatMap((file) =>
+      importsOf(file).map((target) => `${file.module} ${moduleOf(target)}`),
+    ),
   );
   expect(allowances.filter(({ from, to }) => !used.has(`${from} ${to}`))).toEqual([]);
 });
 
 test("the only source file directly in worker/ is its entry point", () => {
-  const loose = product.filter(({ room }) => room === "worker/");
+  const loose = product.filter(({ module }) => module === "worker/");
   expect(loose.map(({ path }) => path)).toEqual(["worker/index.ts"]);
 });
 
@@ -285,13 +288,13 @@ test("no import leads out of the repository or to a test", () => {
   expect(offences).toEqual([]);
 });
 
-test("pure rooms know no clock, no randomness, no waiting and no console", () => {
+test("pure modules know no clock, no randomness, no waiting and no console", () => {
   const offences: string[] = [];
   for (const file of all) {
     const isPure =
       pureFiles.includes(file.path) ||
       pureFolders.test(file.path) ||
-      pureRooms.some((room) => room === file.room);
+      pureModules.some((module) => module === file.module);
     if (!isPure || file.path.endsWith(".mjs")) continue;
     for (const [pattern, why] of impure) {
       if (pattern.test(file.code)) offences.push(`${file.path} uses ${why}`);

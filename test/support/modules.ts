@@ -371,8 +371,8 @@ export const mayImport = {
     "agent/testing/hosts",
   ],
 } as const;
-export type Room = keyof typeof mayImport;
-export const rooms = Object.keys(mayImport) as Room[];
+export type Module = keyof typeof mayImport;
+export const modules = Object.keys(mayImport) as Module[];
 
 /**
  * The layers of some modules, lowest first, as folder or file names. A file may import from its
@@ -422,7 +422,7 @@ export const layers: Readonly<Record<string, readonly (readonly string[])[]>> = 
   ],
 };
 
-export const pureRooms: readonly Room[] = [
+export const pureModules: readonly Module[] = [
   "worker/std",
   "worker/protocol",
   "worker/resources",
@@ -431,7 +431,7 @@ export const pureRooms: readonly Room[] = [
   "agent/core",
 ];
 
-/** Pure beyond their room, such as the relay's decisions, which the simulator drives too. */
+/** Pure beyond their module, such as the relay's decisions, which the simulator drives too. */
 export const pureFiles = [
   "relay-core",
   "state",
