@@ -37,7 +37,7 @@ export function loadState(rows: RowStreams, options: StateOptions): MasterState 
   const filters = new Filters((client, agent) => {
     allocation.filtersChanged(client, agent);
     const id = tables.hold.size > 0 ? allocation.agents.idAt(agent) : undefined;
-    if (id !== undefined && state.index.holdsOfAgent(id).length > 0) state.claims.lendable.add(id);
+    if (id !== undefined && state.index.holdsOfAgent(id).length > 0) state.claims.toLend.add(id);
   });
   const allocation: Allocation = new Allocation(tables, filters, settings);
   const state: MasterState = {

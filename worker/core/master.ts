@@ -24,7 +24,7 @@ import { watchAgent } from "./agent/watch.ts";
 import { allocate, prepareAllocation } from "./allocator/allocate.ts";
 import { rescindHeldOffers, watchHeldOffers } from "./allocator/held-offers.ts";
 import { settlePastUse } from "./allocator/past-use.ts";
-import { belowDueDue } from "./claim/below-due.ts";
+import { belowShareDue } from "./claim/below-share.ts";
 import { planDue } from "./claim/deliver.ts";
 import { keptDue, settleKept } from "./claim/kept.ts";
 import { settleClaims } from "./claim/settle.ts";
@@ -242,7 +242,7 @@ const whenDue: { readonly [T in TableName]?: (turn: Turn, row: Rows[T]) => void 
   offer: offerTimedOut,
   plan: planDue,
   kept: keptDue,
-  belowDue: belowDueDue,
+  belowDue: belowShareDue,
   task: endNotice,
   executor: endExecutorNotice,
   operation: resendStatus,

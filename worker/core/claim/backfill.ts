@@ -53,7 +53,7 @@ export function backfill(turn: Turn, agentId: AgentId, outbox: Outbox): void {
   const { state, nowMs } = turn;
   const { tables, index, claims } = state;
   const agent = tables.agent.get(agentId);
-  if (agent === undefined || claims.urgent.has(agentId) || claims.unfilled.has(agentId)) return;
+  if (agent === undefined || claims.toFillNow.has(agentId) || claims.toFill.has(agentId)) return;
   if (claims.contests.has(agentId) || !index.offersOfAgent(agentId).every(isOrdinary)) return;
   const times = index
     .holdsOfAgent(agentId)

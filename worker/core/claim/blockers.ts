@@ -50,7 +50,7 @@ export function forgetFinished({ claims, tables }: MasterState, nowMs: number): 
   const known = claims.finishing.size;
   for (const [kin, untilMs] of claims.finishing) {
     if (untilMs <= nowMs) claims.finishing.delete(kin);
-    else claims.lineChanged(untilMs);
+    else claims.queueChanged(untilMs);
   }
   if (claims.finishing.size < known)
     for (const { agentId } of tables.hold.values()) claims.roomChanged(agentId);

@@ -18,8 +18,8 @@ import type { AgentRow, ExecutorRow, TaskRow } from "../state/rows.ts";
 import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
-import { isReclaiming, isWithinGuarantee, outranks } from "./line.ts";
 import type { Fitter } from "./openings.ts";
+import { isReclaiming, isWithinGuarantee, outranks } from "./queue.ts";
 
 /** What is preempted together. An executor without tasks has no members. */
 export interface Members {
@@ -39,7 +39,7 @@ const WEIGHED_WORK = 60;
 /** Decides by role what one claim may take. */
 export class Entitlement {
   readonly isGuaranteed: boolean;
-  /** Set if the claim may take back its role's due. */
+  /** Set if the claim may take back its role's fair share. */
   readonly reclaim: Reclaim | undefined;
   readonly #state: MasterState;
   readonly #role: string;

@@ -17,10 +17,10 @@ import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import { Entitlement } from "./candidates.ts";
 import { isGpuFirst } from "./gpus.ts";
-import { isFinal, isReclaiming } from "./line.ts";
 import { instancesOf, promisedBefore } from "./place.ts";
 import { updatePlan } from "./plans.ts";
 import { ORDER_WORK, timesOf } from "./precedence.ts";
+import { isFinal, isReclaiming } from "./queue.ts";
 import { quotaObstacle } from "./quota.ts";
 import { mostOf } from "./standing.ts";
 
@@ -41,19 +41,20 @@ export function reviewCatchUps(state: MasterState): void {
     if (!claims.starts.has(key) && left-- <= 0) continue;
     claims.work -= ORDER_WORK * tables.framework.size;
     // A claim for GPUs must hold before the next one is freed, or other work takes its CPUs.
-    const isDue =
+    const isBehind =
       cause !== undefined && (isGpuFirst(state, claim) || state.allocation.isBelowShare(claim));
     // Without its cause it would lose its holds although it has precedence.
-    if (!isDue && cause !== undefined && cause !== "MORE" && claims.precedences.has(key)) continue;
-    const catchUp = isDue ? { cause, instances: instancesFor(state, claim, cause) } : undefined;
+    if (!isBehind && cause !== undefined && cause !== "MORE" && claims.precedences.has(key))
+      continue;
+    const catchUp = isBehind ? { cause, instances: instancesFor(state, claim, cause) } : undefined;
     if (JSON.stringify(catchUp) === JSON.stringify(plan.catchUp)) continue;
     updatePlan(state, claim, {
       catchUp,
       ...(hasSomeRoom(plan.obstacle) && { obstacle: undefined }),
     });
-    claims.changed.add(key);
+    claims.toRecount.add(key);
     claims.mayFindPlan(key);
-    if (catchUp === undefined && cause !== "MORE") claims.unsure.add(key);
+    if (catchUp === undefined && cause !== "MORE") claims.toSurvey.add(key);
   }
 }
 
@@ -69,7 +70,7 @@ export function goesOnCatchingUp(
   const cause = obstacle ? "TOO_LARGE" : "NO_ROOM";
   if (cause !== catchUp.cause) {
     updatePlan(state, claim, { catchUp: { ...catchUp, cause } });
-    state.claims.lineChanged();
+    state.claims.queueChanged();
   }
   return true;
 }
@@ -81,7 +82,7 @@ export function hasSomeRoom(obstacle: ClaimObstacle | undefined): boolean {
 function causeOf(state: MasterState, claim: ClaimRow, plan: PlanRow): CatchUp["cause"] | undefined {
   const { catchUp, obstacle } = plan;
   if (claim.together || claim.count === 1) {
-    // It has the size of its role's due, and more would be room that was freed for others.
+    // It has the size of its role's fair share, and more would be room that was freed for others.
     if (isReclaiming(state, claim)) return undefined;
     const isPlannable = obstacle === undefined || catchUp !== undefined;
     return isPlannable && mostOf(claim) >= 2 * claim.count ? "MORE" : undefined;
@@ -111,10 +112,10 @@ function instancesFor(state: MasterState, claim: ClaimRow, cause: CatchUp["cause
       Object.entries(metered).every(
         ([kind, amount]) => amount <= quota.leftOf(topRole(claim.role), quota.kinds.numberOf(kind)),
       ));
-  const isDue = (count: number): boolean =>
+  const isDeserved = (count: number): boolean =>
     isAllowed(timesOf(claim, count)) &&
     (isGpuFirst(state, claim) || allocation.useOrder().leads(claim, timesOf(claim, 2 * count - 1)));
   let count = 1;
-  while (count < Math.min(INSTANCES_MAX, mostOf(claim)) && isDue(2 * count)) count *= 2;
+  while (count < Math.min(INSTANCES_MAX, mostOf(claim)) && isDeserved(2 * count)) count *= 2;
   return count;
 }

@@ -50,7 +50,7 @@ const noters: { readonly [T in TableName]?: Noter<Rows[T]> } = {
       reorderSoon(turn);
   },
   belowDue({ state }) {
-    state.claims.lineChanged();
+    state.claims.queueChanged();
     state.claims.preemptDueMs = 0;
   },
   role: settingsChanged,
@@ -74,12 +74,12 @@ function touch(
   if (claims.starts.size === 0) return;
   if (index.holdsOfAgent(agentId).length > 0) claims.roomChanged(agentId);
   if (!isFreed) return;
-  claims.freed.add(agentId);
+  claims.toMoveTo.add(agentId);
   claims.isQuotaFreed = true;
 }
 
 function settingsChanged({ state }: Turn): void {
-  state.claims.lineChanged();
+  state.claims.queueChanged();
   state.claims.shapeDueMs = 0;
   state.claims.preemptDueMs = 0;
 }
@@ -89,7 +89,7 @@ function claimChanged({ state }: Turn, before?: ClaimRow, after?: ClaimRow): voi
   const row = after ?? before;
   if (row === undefined) return;
   const key = keyOf.claim(row);
-  claims.lineChanged();
+  claims.queueChanged();
   const isSame = before && after && before.seq === after.seq && shapeOf(before) === shapeOf(after);
   if (isSame && before.count === after.count) return;
   if (!isSame) release(state, key);
@@ -100,8 +100,8 @@ function claimChanged({ state }: Turn, before?: ClaimRow, after?: ClaimRow): voi
   claims.openings.delete(key);
   if (before?.seq !== after?.seq) claims.paused.delete(key);
   if (after === undefined) return;
-  claims.changed.add(key);
-  claims.unsure.add(key);
+  claims.toRecount.add(key);
+  claims.toSurvey.add(key);
 }
 
 function shapeOf(claim: ClaimRow): string {
@@ -133,7 +133,7 @@ function taskChanged(turn: Turn, before?: TaskRow, after?: TaskRow): void {
   // A notice frees nothing yet, and one claim may give thousands, so their holds can wait.
   const isNotice = before?.preemption === undefined && after?.preemption && old !== 0 && now !== 0;
   if (!isNotice || isLent(state, row.agentId)) touch(state, row.agentId, { isFreed: now === 0 });
-  else if (state.index.holdsOfAgent(row.agentId).length > 0) state.claims.unfilled.add(row.agentId);
+  else if (state.index.holdsOfAgent(row.agentId).length > 0) state.claims.toFill.add(row.agentId);
   if (after?.state === "TASK_FINISHED") noteFinished(state, after, turn.nowMs);
   if (now === 0) openContest(turn, row.agentId, { isFreed: true });
   if (old === 0) {
@@ -151,7 +151,7 @@ function offerChanged(turn: Turn, before?: OfferRow, after?: OfferRow): void {
   const { state } = turn;
   state.claims.isQuotaFreed = true;
   touch(state, before.agentId, { isFreed: Boolean(before.delivery ?? before.contest) });
-  if (before.contest) state.claims.contestable.add(before.agentId);
+  if (before.contest) state.claims.toContest.add(before.agentId);
   if (before.delivery === undefined) return;
   deliveryEnded(turn, before);
   retryPaused(turn);
@@ -163,17 +163,17 @@ function frameworkChanged(turn: Turn, before?: FrameworkRow, after?: FrameworkRo
   reorderSoon(turn);
   if (after === undefined) return;
   if (after.backfillRoles)
-    for (const { agentId } of tables.hold.values()) claims.lendable.add(agentId);
+    for (const { agentId } of tables.hold.values()) claims.toLend.add(agentId);
   const isSame =
     before?.offerConstraints === after.offerConstraints &&
     before?.info === after.info &&
     before.isTenant === after.isTenant;
   for (const claim of index.claimsOfFramework(after.id)) {
     const key = keyOf.claim(claim);
-    claims.lineChanged();
+    claims.queueChanged();
     if (claims.starts.has(key)) claims.holdsChanged(key);
     if (isSame) continue;
-    claims.unsure.add(key);
+    claims.toSurvey.add(key);
     claims.mayFindPlan(key);
     for (const { agentId } of index.holdsOfClaim(key)) claims.roomChanged(agentId);
   }

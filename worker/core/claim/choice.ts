@@ -38,7 +38,7 @@ const BUDGET_PATIENCE_MS = 600_000;
 const SPARE_AGENTS = 100;
 
 /** A claim that catches up may hold for more than its count, but preempts for no more. */
-export function dueTo(state: MasterState, claim: ClaimRow): number {
+export function countToFree(state: MasterState, claim: ClaimRow): number {
   const plan = state.tables.plan.get(keyOf.claim(claim));
   return Math.min(neededBy(state, claim), waitingOf(claim, plan));
 }
@@ -51,7 +51,7 @@ export function choose(
 ): Choice<Candidate> | undefined {
   const { state, nowMs } = turn;
   const { claim, key } = fitter;
-  const count = dueTo(state, claim);
+  const count = countToFree(state, claim);
   const byAgent = preemptibleNow(turn, claim, entitlement);
   const holds = state.index.holdsOfClaim(key).map(({ agentId }) => agentId);
   const planned = [...holds, ...(state.claims.openings.get(key) ?? [])];
@@ -79,7 +79,7 @@ export function choose(
   const bounds = { excess: excessOf(state, claim), spare: new Map(budgets), count };
   const candidates = weighed
     .filter(({ frees }) => frees.size > 0)
-    .map((it) => withinDue(state, entitlement, it, bounds));
+    .map((it) => withinFairShare(state, entitlement, it, bounds));
   const { spare, excess } = bounds;
   const shortage = {
     shape: fitter.shape,
@@ -133,7 +133,10 @@ function preemptibleNow(
   return byAgent;
 }
 
-/** From a claim for its due: what has just started, and GPU work, unless the claim is that too. */
+/**
+ * From a claim for its fair share: what has just started, and GPU work, unless the claim is that
+ * too.
+ */
 function isSafe({ state, nowMs }: Turn, claim: ClaimRow, unit: Members): boolean {
   if (!wantsGpus(claim) && rowsOf(unit).some(({ resources }) => resources.some(isGpu))) return true;
   const minRunMs = state.tables.cluster.get("cluster")?.sharing?.minRunMs ?? 0;
@@ -142,8 +145,10 @@ function isSafe({ state, nowMs }: Turn, claim: ClaimRow, unit: Members): boolean
   return fromMs > nowMs;
 }
 
-/** Adds the bounds of the due to a candidate that the claim has no stronger ground against. */
-function withinDue(
+/**
+ * Adds the bounds of the fair share to a candidate that the claim has no stronger ground against.
+ */
+function withinFairShare(
   { tables, allocation }: MasterState,
   entitlement: Entitlement,
   candidate: Candidate,
@@ -197,7 +202,7 @@ function likelyAgents(
   fitter: Fitter,
   byAgent: ReturnType<typeof unitsByAgent>,
 ): readonly AgentId[] {
-  const most = dueTo(state, fitter.claim) + SPARE_AGENTS;
+  const most = countToFree(state, fitter.claim) + SPARE_AGENTS;
   if (byAgent.size <= most) return [...byAgent.keys()];
   const ranks = new Map<string, number>();
   const rankOf = (role: string): number =>

@@ -38,12 +38,12 @@ export function openContest(
   { isFreed }: { readonly isFreed: boolean },
 ): void {
   const { state } = turn;
-  const { contests, contestable } = state.claims;
+  const { contests, toContest } = state.claims;
   const known = contests.get(agentId);
   const mayLose = (hold: HoldRow): boolean => mayBePassed(state, hold) && !isFull(hold);
   if (known ? !isFreed : !state.index.holdsOfAgent(agentId).some(mayLose)) return;
   contests.set(agentId, { ...contestOf(turn, agentId), asked: [], isFreed });
-  contestable.add(agentId);
+  toContest.add(agentId);
 }
 
 function mayBePassed({ claims }: MasterState, { frameworkId, claimId }: HoldRow): boolean {
@@ -80,7 +80,7 @@ export function advanceContest(turn: Turn, agentId: AgentId, outbox: Outbox): vo
   });
   if (agent && askNext(turn, agent, entrants, outbox)) return;
   claims.contests.delete(agentId);
-  claims.lendable.add(agentId);
+  claims.toLend.add(agentId);
   // Later claims have only what the first one does not want, which they have not won.
   if (contest.isFreed && entrants[0]) winPrecedence(turn, entrants[0].claim, agentId);
   for (const hold of index.holdsOfAgent(agentId))
@@ -121,7 +121,7 @@ export function sparesOffer(turn: Turn, hold: HoldRow, offer: OfferRow): boolean
   return true;
 }
 
-/** The line alone decides between GPU claims, because an offer might start work without GPUs. */
+/** The queue alone decides between GPU claims, because an offer might start work without GPUs. */
 function contestantsOf(
   { state, random }: Turn,
   claim: ClaimRow,

@@ -14,10 +14,10 @@ import type { Turn } from "../state/turn.ts";
 import { isDistant } from "./blockers.ts";
 import { isAtStake } from "./contest.ts";
 import { gpuClaimants, isGpuFirst } from "./gpus.ts";
-import { drawTicket } from "./line.ts";
 import { Fitter } from "./openings.ts";
 import type { Outbox } from "./outbox.ts";
 import { reorderSoon, STALL_MS, updatePlan } from "./plans.ts";
+import { drawTicket } from "./queue.ts";
 import { hasVictims, waitingOf } from "./standing.ts";
 
 /** How long launched instances are not claimed again, while the framework lowers its count. */
@@ -50,7 +50,7 @@ export function deliver(turn: Turn, claim: ClaimRow, outbox: Outbox): void {
     : full
         .slice(0, isOneByOne ? 1 : DELIVERED_MAX)
         .map((it) => (isOneByOne ? { ...it, instances: 1 } : it));
-  if (ready.length < full.length) claims.ripe.add(fitter.key);
+  if (ready.length < full.length) claims.toDeliver.add(fitter.key);
   let offered = tables.plan.get(fitter.key)?.offered ?? 0;
   for (const { hold, instances } of ready) {
     const agent = defined(tables.agent.get(hold.agentId), "a hold has its agent");
@@ -64,7 +64,7 @@ export function deliver(turn: Turn, claim: ClaimRow, outbox: Outbox): void {
   }
   outbox.send();
   updatePlan(state, claim, { offered, waitsSinceMs: turn.nowMs });
-  claims.changed.add(fitter.key);
+  claims.toRecount.add(fitter.key);
   reorderSoon(turn);
 }
 
@@ -113,20 +113,20 @@ export function deliveryEnded(turn: Turn, offer: OfferRow): void {
   if (claim === undefined || plan === undefined || offer.seq < claim.seq || instances === 0) return;
   const offered = plan.offered - instances;
   const answer = claims.answers.get(offer.id);
-  claims.changed.add(key);
+  claims.toRecount.add(key);
   if (answer === "USED") {
     const served = plan.served + instances;
     const fresh = { declines: 0, stalls: 0, pauses: 0, resumesMs: undefined };
     tables.plan.put({ ...plan, ...fresh, offered, served, servedMs: nowMs + SERVED_MS });
     claims.paused.delete(key);
     // What is left of the claim has to win precedence again.
-    if (!hasVictims(state, claim) && claims.precedences.delete(key)) claims.lineChanged();
+    if (!hasVictims(state, claim) && claims.precedences.delete(key)) claims.queueChanged();
   } else if (answer === "DECLINED" && plan.pausedMs === undefined) {
     const pausedMs = pauseEndMs(offer, { declines: plan.declines, nowMs });
     tables.plan.put({ ...plan, offered, declines: plan.declines + 1, pausedMs });
     drawTicket(state, claim);
   } else tables.plan.put({ ...plan, offered });
-  if (answer === undefined && claim.together) claims.broken.add(key);
+  if (answer === undefined && claim.together) claims.toRescind.add(key);
 }
 
 /** A gang that has lost one offer cannot use the others. */
@@ -152,13 +152,13 @@ export function planDue({ state, nowMs }: Turn, plan: PlanRow): void {
   });
   if (isDue(plan.resumesMs)) claims.paused.delete(key);
   if (isDue(plan.zoneWaitEndsMs))
-    for (const agentId of claims.openings.get(key) ?? []) claims.freed.add(agentId);
+    for (const agentId of claims.openings.get(key) ?? []) claims.toMoveTo.add(agentId);
   // It has been served, and asks for more.
   if (isDue(plan.servedMs) && plan.served >= claim.count) drawTicket(state, claim);
   const startMs = claims.starts.get(key) ?? 0;
   if (isStalled && (startMs < nowMs || isDistant(startMs, nowMs))) claims.stalled.add(key);
-  claims.changed.add(key);
+  claims.toRecount.add(key);
   claims.holdsChanged(key);
   claims.mayFindPlan(key);
-  claims.lineChanged();
+  claims.queueChanged();
 }

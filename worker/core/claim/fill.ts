@@ -1,5 +1,5 @@
 /**
- * Brings the holds on an agent up to date: in the order of the line, each takes what is free of
+ * Brings the holds on an agent up to date: in the order of the queue, each takes what is free of
  * what it wants. The allocator offers that room to nobody, but a contest may (`contest.ts`).
  */
 
@@ -32,7 +32,7 @@ const CONTEST_WORK = 30;
 export function fill(turn: Turn, agentId: AgentId, exhausted: Set<string>): void {
   const { state } = turn;
   const { claims, index, tables } = state;
-  for (const set of [claims.urgent, claims.unfilled, claims.capped]) set.delete(agentId);
+  for (const set of [claims.toFillNow, claims.toFill, claims.capped]) set.delete(agentId);
   const agent = tables.agent.get(agentId);
   if (index.holdsOfAgent(agentId).length === 0) {
     claims.work -= EMPTY_WORK;
@@ -59,9 +59,9 @@ export function fill(turn: Turn, agentId: AgentId, exhausted: Set<string>): void
     const hold = state.tables.hold.get(keyOf.hold(planned)) ?? planned;
     if (isOverCommitted) setRoom(state, hold, []);
     // An offer that has been spared changes what every hold can have.
-    else if (!claims.urgent.has(agentId)) grow(turn, agent, { hold, target }, exhausted);
+    else if (!claims.toFillNow.has(agentId)) grow(turn, agent, { hold, target }, exhausted);
   }
-  claims.lendable.add(agentId);
+  claims.toLend.add(agentId);
 }
 
 /** Notes when the hold will be full. If never, the plan is incomplete and all its holds end. */
@@ -81,7 +81,7 @@ function review(
   if (atMs === NEVER) {
     release(state, key);
     // Agents may be gone for good.
-    state.claims.unsure.add(key);
+    state.claims.toSurvey.add(key);
     return;
   }
   const readyMs = atMs === UNKNOWN ? undefined : atMs;

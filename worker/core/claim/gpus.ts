@@ -33,12 +33,12 @@ export function orderFor(state: MasterState, claim: ClaimRow): UseOrder {
   return allocationOf(state).useOrder(isGpuFirst(state, claim) ? "gpus" : "all");
 }
 
-/** The keys of the clients that have a claim for GPUs in the line. */
+/** The keys of the clients that have a claim for GPUs in the queue. */
 export function gpuClaimants({ tables, claims }: MasterState): ReadonlySet<string> {
-  const inLine = tables.claim
+  const inQueue = tables.claim
     .rows()
     .filter((it) => wantsGpus(it) && claims.ranks.has(keyOf.claim(it)));
-  return new Set(inLine.map(clientKey));
+  return new Set(inQueue.map(clientKey));
 }
 
 /** A framework that makes no claims may want GPUs if it can use them, unless it runs other work. */

@@ -83,7 +83,7 @@ function* checkPlan(state: MasterState, claim: ClaimRow, holds: readonly HoldRow
   const isCatchingUp = plan?.catchUp !== undefined && (!claim.together || held === claim.count);
   if (held !== waiting && !isPart && !isCatchingUp)
     yield { invariant: 8, fact: `${key} holds for ${held} of ${waiting} instances` };
-  if (!state.claims.ranks.has(key)) yield { invariant: 8, fact: `${key} holds outside the line` };
+  if (!state.claims.ranks.has(key)) yield { invariant: 8, fact: `${key} holds outside the queue` };
   const startMs = readyMsOf(holds) ?? 0;
   for (const { agentId, instances, wanted, resources } of holds) {
     const sums = quantitiesOf(wanted);
@@ -96,7 +96,7 @@ function* checkPlan(state: MasterState, claim: ClaimRow, holds: readonly HoldRow
     }
     for (const { id, untilMs, resources: lent } of state.index.offersOfAgent(agentId)) {
       const isNeeded = !isEmpty(common(subtract(wanted, resources), lent));
-      const isFilled = !state.claims.unfilled.has(agentId);
+      const isFilled = !state.claims.toFill.has(agentId);
       if (claim.together && isNeeded && isFilled && untilMs !== undefined && untilMs > startMs)
         yield { invariant: 10, fact: `backfill offer ${id} could delay ${key}` };
     }
@@ -104,11 +104,11 @@ function* checkPlan(state: MasterState, claim: ClaimRow, holds: readonly HoldRow
 }
 
 /** A hold for GPUs wants its other resources only for the GPUs that it has. */
-function dueOf(hold: HoldRow): Resources {
+function wantedNow(hold: HoldRow): Resources {
   const others = hold.wanted.filter((it) => !isGpu(it));
-  const due = inProportion(hold, add(others, hold.resources.filter(isGpu)));
+  const wanted = inProportion(hold, add(others, hold.resources.filter(isGpu)));
   return add(
-    due.filter((it) => !isGpu(it)),
+    wanted.filter((it) => !isGpu(it)),
     hold.wanted.filter(isGpu),
   );
 }
@@ -125,7 +125,7 @@ function* checkAgent(state: MasterState, agentId: HoldRow["agentId"]): Faults {
     .filter((it) => holdsResources(it) && endMsOf(state, it) === NEVER);
   let paper = endless.reduce((rest, { resources }) => without(rest, resources), agent.total);
   let lacking: Resources = [];
-  const isFilled = !claims.unfilled.has(agentId) && !claims.capped.has(agentId);
+  const isFilled = !claims.toFill.has(agentId) && !claims.capped.has(agentId);
   for (const hold of index
     .holdsOfAgent(agentId)
     .sort((a, b) => rankOf(state, a) - rankOf(state, b))) {
@@ -134,7 +134,7 @@ function* checkAgent(state: MasterState, agentId: HoldRow["agentId"]): Faults {
     if (isFilled && !isEmpty(common(lacking, hold.resources)))
       yield { invariant: 9, fact: `an earlier claim waits for ${hold.claimId} on ${agentId}` };
     paper = without(paper, hold.wanted);
-    lacking = add(lacking, without(dueOf(hold), hold.resources));
+    lacking = add(lacking, without(wantedNow(hold), hold.resources));
   }
   const open = index
     .offersOfAgent(agentId)

@@ -1,4 +1,4 @@
-/** Offers a claim what is kept for it, without a place in the line and without a contest. */
+/** Offers a claim what is kept for it, without a place in the queue and without a contest. */
 
 import type { AgentId } from "../../protocol/ids.ts";
 import { add, common, equals, isEmpty, NO_RESOURCES, subtract } from "../../resources/algebra.ts";
@@ -36,7 +36,7 @@ export function keptTouchedBy({ index }: MasterState, change: Change): readonly 
 
 /** Has the claim look at what is kept for it. Nothing is delivered that is not requested. */
 export function noteKept({ claims, tables }: MasterState, key: string): void {
-  if (tables.keep.has(key) && tables.claim.has(key)) claims.kept.add(key);
+  if (tables.keep.has(key) && tables.claim.has(key)) claims.toDeliverKept.add(key);
 }
 
 export function noteKeptChange(state: MasterState, change: Change): void {
@@ -78,7 +78,7 @@ export function deliverKept(turn: Turn, claim: ClaimRow, outbox: Outbox): void {
   }
   for (const fit of fits) offerFit(turn, fitter, fit, { outbox, offers: fits.length });
   updatePlan(state, claim, { offered: (plan?.offered ?? 0) + waiting - left });
-  claims.changed.add(key);
+  claims.toRecount.add(key);
 }
 
 /** A larger instance adds what its claim holds on the agent, and what nobody else has taken. */

@@ -98,12 +98,12 @@ function withoutOfferedPorts(it: Occupant): Occupant {
   return it.isOffer ? { ...it, resources: it.resources.filter((each) => !isPorts(each)) } : it;
 }
 
-/** Claims outside the line come last. */
+/** Claims outside the queue come last. */
 export function rankOf({ claims }: MasterState, { frameworkId, claimId }: HoldRow): number {
   return claims.ranks.get(claimKey(frameworkId, claimId)) ?? claims.ranks.size;
 }
 
-/** The holds on the agent, in the order of the line. */
+/** The holds on the agent, in the order of the queue. */
 export function holdsInOrder(state: MasterState, agentId: string): HoldRow[] {
   return state.index.holdsOfAgent(agentId).sort((a, b) => rankOf(state, a) - rankOf(state, b));
 }
@@ -155,7 +155,7 @@ function remembering<A, B, R>(compute: (a: A, b: B) => R): (a: A, b: B) => R {
   };
 }
 
-/** Answers questions about one claim, within a turn, while its row and the line stay the same. */
+/** Answers questions about one claim, within a turn, while its row and the queue stay the same. */
 export class Fitter {
   readonly claim: ClaimRow;
   readonly key: string;

@@ -152,7 +152,7 @@ export function placeClaim(
     if (obstacle !== undefined) return obstacle;
   }
   // The claim may get precedence, and later plans may no longer fit into quota.
-  if (holds.length === 0) state.claims.lineChanged();
+  if (holds.length === 0) state.claims.queueChanged();
   if (isLocal(claim)) {
     // A gang changes its zone or region only as a whole, so it collects the free room there.
     const free = openings.filter(({ agentId, readyMs }) => readyMs === 0 && !counts.has(agentId));
@@ -200,5 +200,5 @@ function putHold(
   const seq = known?.seq ?? newSeq(state);
   tables.hold.put({ seq, frameworkId, claimId, role, ...place, resources, readyMs: undefined });
   if (all.length > 0) claims.roomChanged(place.agentId);
-  else claims.unfilled.add(place.agentId);
+  else claims.toFill.add(place.agentId);
 }

@@ -44,7 +44,7 @@ export function updatePlan(state: MasterState, claim: ClaimRow, changes: Partial
   state.tables.plan.put({ ...known, ...changes });
 }
 
-/** Pauses a claim in the line for as long as its framework is paused in its role. */
+/** Pauses a claim in the queue for as long as its framework is paused in its role. */
 export function applyBackoff(turn: Turn, claim: ClaimRow): void {
   const { state, nowMs } = turn;
   const pausedMs = backoffOf(turn, claim)?.pausedMs ?? 0;
@@ -69,7 +69,7 @@ export function sharesDueMs({ claims, tables }: MasterState): number {
 
 /** Call it when shares, or the clients that want more, may have changed. */
 export function reorderSoon({ state }: Turn): void {
-  state.claims.lineChanged(sharesDueMs(state));
+  state.claims.queueChanged(sharesDueMs(state));
 }
 
 /** Ends all holds of the claim. It keeps its place, and looks for a new plan if it may. */

@@ -27,8 +27,8 @@ import { clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { endMsOf, NEVER } from "./blockers.ts";
 import { gpuClaimants, isGpuFirst, mayWantGpus, orderFor } from "./gpus.ts";
-import { isWithinGuarantee, outranks } from "./line.ts";
 import { STALL_MS, updatePlan } from "./plans.ts";
+import { isWithinGuarantee, outranks } from "./queue.ts";
 import { contendersOf, HOLDING_MAX } from "./slots.ts";
 
 /** What reading a client in the policy's order costs, in the allocator's steps. */
@@ -37,7 +37,7 @@ export const ORDER_WORK = 3;
 const SAME_SIZE = 0.75;
 /** What a larger gang takes from others is estimated from so many of its holds. */
 const SAMPLED_HOLDS = 16;
-/** Each precedence costs a pass over the line, so only so many claims without a plan get it. */
+/** Each precedence costs a pass over the queue, so only so many claims without a plan get it. */
 const PRECEDENCES_MAX = 2 * HOLDING_MAX;
 
 /**

@@ -27,7 +27,7 @@ import type { ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
-import { reviewBelowDue } from "./below-due.ts";
+import { reviewBelowShare } from "./below-share.ts";
 import {
   type Candidate,
   candidateOf,
@@ -37,12 +37,12 @@ import {
   membersOf,
   roomBy,
 } from "./candidates.ts";
-import { choose, dueTo, lastEndOf } from "./choice.ts";
-import { isFinal } from "./line.ts";
+import { choose, countToFree, lastEndOf } from "./choice.ts";
 import { Fitter } from "./openings.ts";
 import { beyondQuota, quotaShort } from "./own-quota.ts";
 import { placeClaim } from "./place.ts";
 import { keepPrecedence } from "./precedence.ts";
+import { isFinal } from "./queue.ts";
 import { contendersOf, HOLDING_MAX, RoleCounts } from "./slots.ts";
 
 /** A claim whose framework keeps declining what was freed for it preempts no more. */
@@ -54,7 +54,7 @@ const REVIEWED_TASKS_PER_MS = 20;
 /** Schedules a review if the Change may allow a preemption, or make one needless. */
 export function notePreemption({ state }: Turn, { table, key, before, after }: Change): void {
   const { claims, tables } = state;
-  if (table === "claim" && before === undefined) claims.preempting.add(key);
+  if (table === "claim" && before === undefined) claims.toPreemptFor.add(key);
   // The table name determines the row type.
   const differs = <R>(field: (row: R) => unknown): boolean =>
     !before || !after || field(before as R) !== field(after as R);
@@ -77,8 +77,8 @@ export function beginReview(turn: Turn): void {
   claims.preemptedMs = nowMs;
   claims.mayPreempt = isPreemptible;
   claims.work -= tables.claim.size;
-  reviewBelowDue(turn);
-  // Dues follow past use, even while no task ends.
+  reviewBelowShare(turn);
+  // Fair shares follow past use, even while no task ends.
   const { reclaimAfterMs, halfLifeMs } = tables.cluster.get("cluster")?.sharing ?? {};
   if (isPreemptible && reclaimAfterMs !== undefined && halfLifeMs !== undefined)
     claims.reviewPreemptionAt(nowMs + Math.ceil(halfLifeMs / 32));
@@ -94,7 +94,7 @@ export function beginReview(turn: Turn): void {
     counts.add(claim) <= HOLDING_MAX ? [key] : [],
   );
   // A review that takes several turns goes on, so that no claim is left out.
-  for (const key of [...first, ...victims]) claims.preempting.add(key);
+  for (const key of [...first, ...victims]) claims.toPreemptFor.add(key);
 }
 
 function claimOf({ preemption }: TaskRow): string {
@@ -126,18 +126,18 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
   const key = keyOf.claim(claim);
   const fitter = new Fitter(state, claim);
   const entitlement = new Entitlement(state, claim);
-  const isInLine = state.claims.ranks.has(key);
+  const isInQueue = state.claims.ranks.has(key);
   const isReclaimOn = state.tables.cluster.get("cluster")?.sharing?.reclaimAfterMs !== undefined;
   const victims = () => state.index.victims().filter((task) => claimOf(task) === key);
   for (const members of unitsIn(victims())) {
     // Its victims' notices are what has ended a role's right to reclaim.
     const isJustified = ({ role, preemption }: TaskRow): boolean =>
       entitlement.noticeOf(role) !== undefined || (preemption?.ground === "SHARE" && isReclaimOn);
-    if (isInLine && members.every(isJustified)) continue;
+    if (isInQueue && members.every(isJustified)) continue;
     for (const task of members) withdrawNotice(turn, task);
   }
   const fresh =
-    isInLine && mayPreempt(turn, claim, entitlement)
+    isInQueue && mayPreempt(turn, claim, entitlement)
       ? mark(turn, fitter, entitlement, victims())
       : [];
   const isFresh = new Set(fresh.map(({ seq }) => seq));
@@ -159,7 +159,7 @@ function mayPreempt(turn: Turn, claim: ClaimRow, entitlement: Entitlement): bool
   if (keepsDeclining(turn, claim)) return false;
   const key = keyOf.claim(claim);
   const { obstacle } = state.tables.plan.get(key) ?? {};
-  const count = dueTo(state, claim);
+  const count = countToFree(state, claim);
   const lacksQuota = () => quotaShort(state, claim, count) !== undefined;
   return (
     count > 0 &&
@@ -194,7 +194,7 @@ function mark(
   if (choice === undefined) return [];
   const victims = choice.victims.flatMap(({ members }) => members);
   const count = [...choice.places.values()].reduce((sum, each) => sum + each, 0);
-  if (count < dueTo(state, claim) && !state.claims.starts.has(fitter.key)) {
+  if (count < countToFree(state, claim) && !state.claims.starts.has(fitter.key)) {
     narrow(state, claim, count);
     return [];
   }
@@ -227,7 +227,10 @@ function mark(
   return victims;
 }
 
-/** The claim cannot have all of its guarantee or due now, so it asks for the part that it can. */
+/**
+ * The claim cannot have all of its guarantee or fair share now, so it asks for the part that it
+ * can.
+ */
 function narrow({ tables }: MasterState, claim: ClaimRow, freeable: number): void {
   const { obstacle, offered = 0, served = 0 } = tables.plan.get(keyOf.claim(claim)) ?? {};
   const count = Math.max(freeable, obstacle?.type === "NO_ROOM" ? obstacle.instances : 0);

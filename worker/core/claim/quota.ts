@@ -12,7 +12,7 @@ import { isOrdinary, rescindOffer } from "../offer/offer.ts";
 import type { ClaimObstacle, ClaimRow, HoldRow, KeptBack } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
-import { isWithinGuarantee, outranks } from "./line.ts";
+import { isWithinGuarantee, outranks } from "./queue.ts";
 
 const GUARANTEES_NAMED = 3;
 

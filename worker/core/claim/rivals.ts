@@ -13,9 +13,9 @@ import type { ClaimRow } from "../state/claim-rows.ts";
 import type { Client } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
-import { isWithinGuarantee, outranks } from "./line.ts";
 import { Fitter } from "./openings.ts";
 import { areRelated, clientsAhead, isPrecedenceIdle } from "./precedence.ts";
+import { isWithinGuarantee, outranks } from "./queue.ts";
 import { holdersOf } from "./slots.ts";
 
 /** The most pairs of a client and an agent that are examined for one claim. */
@@ -38,7 +38,7 @@ export class Rivals {
     this.#nowMs = nowMs;
   }
 
-  /** By client: its claim in the line, unless an obstacle keeps that from being served. */
+  /** By client: its claim in the queue, unless an obstacle keeps that from being served. */
   claimants(): ReadonlyMap<string, ClaimRow> {
     const { claims, tables } = this.#state;
     this.#claimants ??= new Map(
@@ -65,7 +65,7 @@ export class Rivals {
     return this.#firstWanting([...this.aheadOf(claim).values()], claim);
   }
 
-  /** The claims before this one in the line that hold resources on agents that it could use. */
+  /** The claims before this one in the queue that hold resources on agents that it could use. */
   holdersBefore(claim: ClaimRow): readonly ClaimRow[] {
     const { claims, index, tables } = this.#state;
     const rankOf = (it: ClaimRow): number => claims.ranks.get(keyOf.claim(it)) ?? -1;

@@ -6,11 +6,11 @@ import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
 import { goesOnCatchingUp, hasSomeRoom } from "./catch-up.ts";
-import { isFinal } from "./line.ts";
 import { domainOf, fitsOneRegion, isLocal, select, shortlist, spans } from "./locality.ts";
 import { countOf, Fitter } from "./openings.ts";
 import { instancesOf, neededBy, placeClaim, scoredOpenings, takesFewer } from "./place.ts";
 import { release, reorderSoon, setObstacle } from "./plans.ts";
+import { isFinal } from "./queue.ts";
 import { overLimit } from "./quota.ts";
 import { contendersOf } from "./slots.ts";
 import { pauseIfStuck } from "./stall.ts";
@@ -21,12 +21,12 @@ const AGENT_WORK = 6;
 /** Writing so many holds uses up a turn's budget. */
 const LARGE_PLAN = 200;
 
-/** Finds out whether the next unsure claim could fit into the empty cluster. */
+/** Finds out whether the next claim of `toSurvey` could fit into the empty cluster. */
 export function survey(turn: Turn, { spare }: { readonly spare: number }): void {
   const { state } = turn;
   const { claims, tables } = state;
-  const [next = ""] = claims.unsure;
-  if (claims.survey === undefined) claims.unsure.delete(next);
+  const [next = ""] = claims.toSurvey;
+  if (claims.survey === undefined) claims.toSurvey.delete(next);
   const start = {
     key: next,
     agents: tables.agent.rows(),
@@ -69,7 +69,7 @@ export function survey(turn: Turn, { spare }: { readonly spare: number }): void 
   if (wasUnfit && obstacle !== undefined) return;
   release(state, walk.key);
   claims.mayFindPlan(walk.key);
-  claims.lineChanged();
+  claims.queueChanged();
 }
 
 function isUnfit({ tables }: MasterState, key: string): boolean {
@@ -77,7 +77,7 @@ function isUnfit({ tables }: MasterState, key: string): boolean {
   return obstacle !== undefined && isFinal(obstacle);
 }
 
-/** The first claim in the line that should look for a plan. */
+/** The first claim in the queue that should look for a plan. */
 export function nextToScan(state: MasterState): ClaimRow | undefined {
   const { starts, stalled, tried } = state.claims;
   for (const [key, claim] of contendersOf(state)) {
@@ -143,7 +143,7 @@ export function scan(turn: Turn, first: ClaimRow): void {
   if (isOutdated && walk !== start) return;
   claims.foundNoPlan(key);
   if (obstacle.type === "NO_ROOM") claims.openings.set(key, [...new Set(agentIds)]);
-  if (isFinal(obstacle)) claims.lineChanged();
+  if (isFinal(obstacle)) claims.queueChanged();
   // It may catch up, and the next claim of its client may pass it.
   else if (obstacle.type !== tables.plan.get(key)?.obstacle?.type || hasSomeRoom(obstacle))
     reorderSoon(turn);

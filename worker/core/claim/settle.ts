@@ -18,7 +18,7 @@ import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { backfill } from "./backfill.ts";
-import { reviewBelowDue } from "./below-due.ts";
+import { reviewBelowShare } from "./below-share.ts";
 import { forgetFinished } from "./blockers.ts";
 import { reviewCatchUps } from "./catch-up.ts";
 import { noteChange } from "./changes.ts";
@@ -27,7 +27,6 @@ import { deliver, rescindDelivery } from "./deliver.ts";
 import { evictFor } from "./evict.ts";
 import { fill } from "./fill.ts";
 import { deliverKept, noteKept } from "./kept-offers.ts";
-import { drawTicket, lineOf, readPositions } from "./line.ts";
 import { Fitter } from "./openings.ts";
 import { Outbox } from "./outbox.ts";
 import { instancesOf, neededBy, placeClaim, takesFewer } from "./place.ts";
@@ -41,6 +40,7 @@ import {
 } from "./plans.ts";
 import { promoteOverdue, reviewPrecedence } from "./precedence.ts";
 import { beginReview, preemptFor, settleNotices } from "./preempt.ts";
+import { drawTicket, queueOf, readPositions } from "./queue.ts";
 import { meteredOf, type Promised, promise, quotaObstacle } from "./quota.ts";
 import { nextToScan, scan, survey } from "./search.ts";
 import { HOLDING_MAX, holdersOf, surplusOf } from "./slots.ts";
@@ -51,7 +51,7 @@ const PLANNING_WORK_PER_TURN = ALLOCATION_WORK_PER_TURN / 2;
 /** While maintenance is scheduled, its windows come nearer and end without any Change. */
 const MAINTENANCE_REVIEW_MS = 60_000;
 /** What ordering one claim costs, in the allocator's steps. */
-const LINE_WORK = 8;
+const QUEUE_WORK = 8;
 
 /** Returns the part of the turn's budget that it has used, from 0 to 1/2. */
 export function settleClaims(turn: Turn, { mayPlan }: { readonly mayPlan: boolean }): number {
@@ -74,7 +74,7 @@ export function settleClaims(turn: Turn, { mayPlan }: { readonly mayPlan: boolea
   claims.answers.clear();
   claims.hasWork = claims.work <= 0 && planner.hasWork();
   if (state.tables.claim.size === 0) {
-    reviewBelowDue(turn);
+    reviewBelowShare(turn);
     state.claims = new ClaimAgenda(claims);
   }
   return Math.min(budget, budget - claims.work) / ALLOCATION_WORK_PER_TURN;
@@ -110,22 +110,40 @@ class Planner {
         const change = state.changes[this.#read];
         if (change) noteChange(turn, change);
       }
-      if (claims.broken.size > 0) this.#each(claims.broken, (it) => rescindDelivery(turn, it));
+      // 1. Rescind the other offers of each gang that has lost one.
+      if (claims.toRescind.size > 0)
+        this.#each(claims.toRescind, (it) => rescindDelivery(turn, it));
+      // 2. After a change of agents or settings, have every claim and hold checked again.
       else if (isDue(claims.shapeDueMs)) this.#reshape();
-      else if (isDue(claims.lineDueMs)) this.#order();
-      else if (claims.changed.size > 0) this.#each(claims.changed, (it) => this.#recount(it));
-      else if (claims.urgent.size > 0) {
-        for (const agentId of [...claims.urgent]) fill(turn, agentId, this.#exhausted);
-      } else if (claims.advanced.size > 0) this.#each(claims.advanced, (it) => this.#restart(it));
+      // 3. Order the queue.
+      else if (isDue(claims.queueDueMs)) this.#order();
+      // 4. Fit each plan to the number of instances that its claim now waits for.
+      else if (claims.toRecount.size > 0) this.#each(claims.toRecount, (it) => this.#recount(it));
+      // 5. Give the holds what has become free, before the allocator can offer it.
+      else if (claims.toFillNow.size > 0)
+        for (const agentId of [...claims.toFillNow]) fill(turn, agentId, this.#exhausted);
+      // 6. Update the expected start of each claim whose holds have changed.
+      else if (claims.toRetime.size > 0) this.#each(claims.toRetime, (it) => this.#retime(it));
+      // 7. End one plan if too many claims hold resources.
       else if (claims.starts.size > HOLDING_MAX) release(state, surplusOf(state) ?? "");
       else return;
     }
   }
 
   hasWork(): boolean {
-    const { unsure, survey, unfilled, freed, ripe, lendable, capped, isQuotaFreed } = this.#claims;
-    const { preempting, contestable, kept } = this.#claims;
-    const sets = [unsure, unfilled, freed, ripe, lendable, preempting, contestable, kept];
+    const { toSurvey, survey, toFill, toMoveTo, toDeliver, toLend, capped, isQuotaFreed } =
+      this.#claims;
+    const { toPreemptFor, toContest, toDeliverKept } = this.#claims;
+    const sets = [
+      toSurvey,
+      toFill,
+      toMoveTo,
+      toDeliver,
+      toLend,
+      toPreemptFor,
+      toContest,
+      toDeliverKept,
+    ];
     if (survey || sets.some(({ size }) => size > 0) || (isQuotaFreed && capped.size > 0))
       return true;
     return nextToScan(this.#state) !== undefined;
@@ -135,27 +153,38 @@ class Planner {
   advance(): boolean {
     const [turn, state, claims] = [this.#turn, this.#state, this.#claims];
     const spare = PLANNING_WORK_PER_TURN / 2;
-    const isUnsure = (): boolean => claims.survey !== undefined || claims.unsure.size > 0;
+    const hasSurveys = (): boolean => claims.survey !== undefined || claims.toSurvey.size > 0;
     const refill = (id: Parameters<typeof fill>[1]): void => fill(turn, id, this.#exhausted);
     const next = nextToScan(state);
     claims.work -= 10 + Math.floor(claims.ranks.size / 4);
-    if (claims.isQuotaFreed) for (const agentId of claims.capped) claims.unfilled.add(agentId);
+    if (claims.isQuotaFreed) for (const agentId of claims.capped) claims.toFill.add(agentId);
     claims.isQuotaFreed = false;
-    // What is kept for a claim comes first, or the claim would hold and preempt for it again.
-    if (claims.kept.size > 0) this.#deliverKept();
-    else if (claims.unfilled.size > 0) this.#some(claims.unfilled, refill);
-    // A long scan must not keep other claims from their room.
+    // 1. Offer what is kept for a claim, or the claim would hold and preempt for it again.
+    if (claims.toDeliverKept.size > 0) this.#deliverKept();
+    // 2. Fill the holds that could wait, such as new ones.
+    else if (claims.toFill.size > 0) this.#some(claims.toFill, refill);
+    // 3. Begin to look for a plan for the first claim that has none.
     else if (next !== undefined && claims.scan?.key !== keyOf.claim(next)) scan(turn, next);
-    else if (claims.freed.size > 0) this.#move();
-    else if (claims.contestable.size > 0) this.#contest();
-    else if (claims.ripe.size > 0) this.#deliverFirst();
-    else if (isUnsure() && claims.work > spare) {
-      while (isUnsure() && claims.work > spare) survey(turn, { spare });
-    } else if (next !== undefined) scan(turn, next);
+    // 4. Move holds to agents that have room now.
+    else if (claims.toMoveTo.size > 0) this.#move();
+    // 5. Offer what the holds have gained to the clients that are ahead of their claims.
+    else if (claims.toContest.size > 0) this.#contest();
+    // 6. Offer full holds to their claims, and evict the spare work that blocks the others.
+    else if (claims.toDeliver.size > 0) this.#deliverFirst();
+    // 7. With up to half of the budget, find the claims that can never fit.
+    else if (hasSurveys() && claims.work > spare)
+      while (hasSurveys() && claims.work > spare) survey(turn, { spare });
+    // 8. Go on with a long scan, which must not keep other claims from their room.
+    else if (next !== undefined) scan(turn, next);
+    // 9. Resize the claims, and list those that may preempt.
     else if ((claims.preemptDueMs ?? Infinity) <= turn.nowMs) beginReview(turn);
-    else if (claims.preempting.size > 0) this.#preemptFirst();
-    else if (claims.lendable.size > 0) this.#lend();
-    else if (isUnsure()) while (isUnsure() && claims.work > 0) survey(turn, { spare: 0 });
+    // 10. Choose victims for the first of these claims.
+    else if (claims.toPreemptFor.size > 0) this.#preemptFirst();
+    // 11. Lend held room to backfill.
+    else if (claims.toLend.size > 0) this.#lend();
+    // 12. Spend the rest of the budget on step 7.
+    else if (hasSurveys()) while (hasSurveys() && claims.work > 0) survey(turn, { spare: 0 });
+    // 13. Let the claims that have found no plan look again.
     else if ((claims.retryDueMs ?? Infinity) <= turn.nowMs) {
       claims.retryDueMs = undefined;
       claims.scan = undefined;
@@ -186,24 +215,24 @@ class Planner {
   #reshape(): void {
     const { tables } = this.#state;
     const [claims, { nowMs }] = [this.#claims, this.#turn];
-    for (const claim of tables.claim.values()) claims.unsure.add(keyOf.claim(claim));
-    for (const { agentId } of tables.hold.values()) claims.unfilled.add(agentId);
+    for (const claim of tables.claim.values()) claims.toSurvey.add(keyOf.claim(claim));
+    for (const { agentId } of tables.hold.values()) claims.toFill.add(agentId);
     claims.work -= tables.claim.size;
     mayHaveRoom(this.#turn);
     claims.shapedMs = nowMs;
     claims.shapeDueMs = tables.machine.size > 0 ? nowMs + MAINTENANCE_REVIEW_MS : undefined;
   }
 
-  /** Orders the line, and ends the holds of claims that have left it or exceed a quota. */
+  /** Orders the queue, and ends the holds of claims that have left it or exceed a quota. */
   #order(): void {
     const [state, claims, { nowMs }] = [this.#state, this.#claims, this.#turn];
-    claims.lineDueMs = undefined;
+    claims.queueDueMs = undefined;
     forgetFinished(state, nowMs);
     this.#compareShares();
     const before = holdersOf(this.#state);
     const ranks = new Map<string, number>();
-    claims.work -= LINE_WORK * state.tables.claim.size;
-    for (const claim of lineOf(state)) {
+    claims.work -= QUEUE_WORK * state.tables.claim.size;
+    for (const claim of queueOf(state)) {
       if (claim.ticket === undefined) drawTicket(state, claim);
       applyBackoff(this.#turn, claim);
       if (pauseOf(state, claim, nowMs) !== undefined) continue;
@@ -211,7 +240,7 @@ class Planner {
       const connection = state.tables.framework.get(claim.frameworkId)?.connection;
       if (connection === undefined || connection.state === "CONNECTED") continue;
       const endMs = connection.sinceMs + DISCONNECTED_HOLD_MS;
-      claims.lineChanged(endMs);
+      claims.queueChanged(endMs);
     }
     for (const key of claims.tried) {
       const rank = ranks.get(key);
@@ -238,7 +267,7 @@ class Planner {
     const isDue = sharesDueMs(state) <= turn.nowMs;
     if (isDue) {
       claims.positionedMs = turn.nowMs;
-      claims.work -= LINE_WORK * state.tables.framework.size;
+      claims.work -= QUEUE_WORK * state.tables.framework.size;
       reviewCatchUps(state);
       promoteOverdue(turn);
       readPositions(state);
@@ -262,7 +291,7 @@ class Planner {
       else {
         release(state, key);
         setObstacle(state, claim, obstacle);
-        this.#claims.lineChanged();
+        this.#claims.queueChanged();
       }
     }
   }
@@ -282,7 +311,7 @@ class Planner {
   }
 
   /** Notes the claim's expected start. Backfill offers must not reach beyond it. */
-  #restart(claim: ClaimRow): void {
+  #retime(claim: ClaimRow): void {
     const { index } = this.#state;
     const claims = this.#claims;
     const key = keyOf.claim(claim);
@@ -290,19 +319,19 @@ class Planner {
     const holds = index.holdsOfClaim(key);
     const startMs = readyMsOf(holds);
     claims.work -= 2 * holds.length;
-    claims.ripe.add(key);
+    claims.toDeliver.add(key);
     noteKept(this.#state, key);
     if (startMs === claims.starts.get(key)) return;
     claims.starts.set(key, startMs);
     for (const { agentId } of holds) {
       const isLent = index.offersOfAgent(agentId).some(({ untilMs }) => untilMs !== undefined);
       if (isLent) claims.roomChanged(agentId);
-      else claims.lendable.add(agentId);
+      else claims.toLend.add(agentId);
     }
   }
 
   #deliverKept(): void {
-    this.#some(this.#claims.kept, (key) => {
+    this.#some(this.#claims.toDeliverKept, (key) => {
       const claim = this.#state.tables.claim.get(key);
       if (claim !== undefined) deliverKept(this.#turn, claim, this.#outbox);
     });
@@ -311,9 +340,9 @@ class Planner {
 
   #deliverFirst(): void {
     const claims = this.#claims;
-    const key = holdersOf(this.#state).find((each) => claims.ripe.has(each));
-    if (key === undefined) claims.ripe.clear();
-    claims.ripe.delete(key ?? "");
+    const key = holdersOf(this.#state).find((each) => claims.toDeliver.has(each));
+    if (key === undefined) claims.toDeliver.clear();
+    claims.toDeliver.delete(key ?? "");
     const claim = this.#state.tables.claim.get(key ?? "");
     if (claim === undefined) return;
     deliver(this.#turn, claim, this.#outbox);
@@ -321,8 +350,8 @@ class Planner {
   }
 
   #preemptFirst(): void {
-    const [key = ""] = this.#claims.preempting;
-    this.#claims.preempting.delete(key);
+    const [key = ""] = this.#claims.toPreemptFor;
+    this.#claims.toPreemptFor.delete(key);
     const claim = this.#state.tables.claim.get(key);
     if (claim !== undefined) preemptFor(this.#turn, claim);
   }
@@ -334,8 +363,8 @@ class Planner {
       const claim = state.tables.claim.get(key);
       return claim && claims.starts.get(key) !== 0 ? [new Fitter(state, claim)] : [];
     });
-    for (const agentId of claims.freed) {
-      claims.freed.delete(agentId);
+    for (const agentId of claims.toMoveTo) {
+      claims.toMoveTo.delete(agentId);
       const agent = state.tables.agent.get(agentId);
       if (agent === undefined) continue;
       const holds = state.index.holdsOfAgent(agentId);
@@ -355,7 +384,7 @@ class Planner {
         placeClaim(turn, claim, { agentIds: [agentId], aim: "NOW" });
         if (!state.changes.slice(before).some(({ table }) => table === "hold")) continue;
         // Later claims may use the rest.
-        claims.freed.add(agentId);
+        claims.toMoveTo.add(agentId);
         return;
       }
       if (claims.work <= 0) return;
@@ -363,16 +392,16 @@ class Planner {
   }
 
   #contest(): void {
-    const { contestable } = this.#claims;
-    this.#some(contestable, (agentId) => advanceContest(this.#turn, agentId, this.#outbox));
+    const { toContest } = this.#claims;
+    this.#some(toContest, (agentId) => advanceContest(this.#turn, agentId, this.#outbox));
     this.#outbox.send();
   }
 
   #lend(): void {
-    const { lendable } = this.#claims;
+    const { toLend } = this.#claims;
     const { framework } = this.#state.tables;
-    if (!framework.rows().some(({ backfillRoles }) => backfillRoles)) lendable.clear();
-    this.#some(lendable, (agentId) => backfill(this.#turn, agentId, this.#outbox));
+    if (!framework.rows().some(({ backfillRoles }) => backfillRoles)) toLend.clear();
+    this.#some(toLend, (agentId) => backfill(this.#turn, agentId, this.#outbox));
     this.#outbox.send();
   }
 }

@@ -30,7 +30,7 @@ export class RoleCounts {
   }
 }
 
-/** The claims that have holds, in the order of the line. */
+/** The claims that have holds, in the order of the queue. */
 export function holdersOf({ claims: { ranks, starts } }: MasterState): string[] {
   const rankOf = (key: string): number => ranks.get(key) ?? ranks.size;
   return [...starts.keys()].sort((a, b) => rankOf(a) - rankOf(b));
@@ -50,7 +50,7 @@ function lastBeyondShare(state: MasterState): string | undefined {
   return holdersOf(state).filter(isBeyond).at(-1);
 }
 
-/** In the order of the line: the claims that hold, and those that could keep a new plan. */
+/** In the order of the queue: the claims that hold, and those that could keep a new plan. */
 export function* contendersOf(state: MasterState): Generator<readonly [string, ClaimRow]> {
   const { ranks, starts, tried } = state.claims;
   const [holding, passed] = [new RoleCounts(), new RoleCounts()];

@@ -1,6 +1,6 @@
 /**
  * Pauses a claim that keeps resources idle while its blockers may not end within a day. A paused
- * claim stays in the line, but is planned only on room that is free, or will be within a day.
+ * claim stays in the queue, but is planned only on room that is free, or will be within a day.
  */
 
 import { isEmpty } from "../../resources/algebra.ts";
@@ -10,8 +10,8 @@ import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { isDistant } from "./blockers.ts";
-import { drawTicket } from "./line.ts";
 import { release, STALL_MS, updatePlan } from "./plans.ts";
+import { drawTicket } from "./queue.ts";
 
 const LONGEST_PAUSE_MS = 24 * 3_600_000;
 

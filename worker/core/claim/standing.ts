@@ -15,8 +15,8 @@ import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import { blockersOf, UNKNOWN } from "./blockers.ts";
-import { isFinal, lineOf } from "./line.ts";
 import { Fitter } from "./openings.ts";
+import { isFinal, queueOf } from "./queue.ts";
 import { Rivals } from "./rivals.ts";
 
 export { isFinal };
@@ -28,7 +28,7 @@ export type ClaimStatus =
   | { readonly state: "HOLDING" }
   /** All its instances are offered or launched. */
   | { readonly state: "DELIVERED" }
-  /** Not with these agents and quotas. It holds nothing, and is not in the line. */
+  /** Not with these agents and quotas. It holds nothing, and is not in the queue. */
   | { readonly state: "NEVER_FITS"; readonly obstacle: ClaimObstacle }
   /** It holds nothing until its framework subscribes, revives the role, or has waited a while. */
   | { readonly state: "PAUSED"; readonly cause: "DISCONNECTED" | "SUPPRESSED" | "DECLINED" }
@@ -55,9 +55,9 @@ export interface ClaimStanding extends Outlook {
 /** How long the holds of a disconnected framework last. */
 export const DISCONNECTED_HOLD_MS = 30_000;
 
-/** Every claim: the line in order, then the others from the oldest. */
+/** Every claim: the queue in order, then the others from the oldest. */
 export function claimStandings(state: MasterState, nowMs: number): readonly ClaimStanding[] {
-  const places = new Map(lineOf(state).map((claim, at) => [claim, at + 1]));
+  const places = new Map(queueOf(state).map((claim, at) => [claim, at + 1]));
   const others = state.tables.claim.rows().filter((claim) => !places.has(claim));
   const rivals = new Rivals(state, nowMs);
   return [...places.keys(), ...others].map((claim) => ({
@@ -113,7 +113,7 @@ function leavesRoomOpen({ index }: MasterState, hold: HoldRow): boolean {
   return !containsQuantities(quantitiesOf(coming), quantitiesOf(hold.wanted));
 }
 
-/** Otherwise a claim that is earlier in the line may move to the room of a later one. */
+/** Otherwise a claim that is earlier in the queue may move to the room of a later one. */
 function isDoneBy({ index }: MasterState, claim: ClaimRow, atMs: number): boolean {
   const holds = index.holdsOfClaim(keyOf.claim(claim));
   const held = holds.reduce((sum, { instances }) => sum + instances, 0);

@@ -78,5 +78,5 @@ export function countAnswer(turn: Turn, offer: OfferRow, answer: "USED" | "DECLI
     pausedMs: pauseEndMs(offer, { declines, nowMs }),
     expiresMs: nowMs + MEMORY_MS,
   });
-  state.claims.lineChanged();
+  state.claims.queueChanged();
 }

@@ -52,7 +52,7 @@ export interface RoleOverview {
   /** Its quota; a limit may be 0. */
   readonly guarantees: Amounts;
   readonly limits: Amounts;
-  /** Its due, its past use, and the limit for each of its people. */
+  /** Its fair share, its past use, and the limit for each of its people. */
   readonly sharing: Partial<rimrock.RoleStanding>;
 }
 
@@ -118,10 +118,10 @@ function fairStanding(
 ): Partial<rimrock.RoleStanding> {
   const share = fair?.shares.get(role);
   if (!fair || !share) return {};
-  const { due, past, reclaimsMs } = share;
+  const { fairShare, past, reclaimsMs } = share;
   return {
-    due: unitsOf(due),
-    due_share: Math.min(1, dominantShare(due, total).share),
+    due: unitsOf(fairShare),
+    due_share: Math.min(1, dominantShare(fairShare, total).share),
     ...(past && {
       past_share: past.share,
       past_gpu_share: past.gpuShare,

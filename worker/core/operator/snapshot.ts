@@ -13,7 +13,7 @@ import { isRegistered } from "../facts/agent.ts";
 import type { DominantShare } from "../facts/role.ts";
 import { holdingSeen } from "../facts/seen.ts";
 import { holdsResources } from "../facts/task.ts";
-import { type FairShare, fairSharesOf } from "../share/fair-share.ts";
+import { type ShareReport, shareReportsOf } from "../share/report.ts";
 import type { ColdView } from "../state/cold.ts";
 import type {
   AgentRow,
@@ -47,7 +47,7 @@ export interface Snapshot extends SnapshotRows {
   readonly sees?: Sight;
   /** Only the reads that list roles have these. */
   readonly fair?: {
-    readonly shares: ReadonlyMap<string, FairShare & { readonly share: DominantShare }>;
+    readonly shares: ReadonlyMap<string, ShareReport & { readonly share: DominantShare }>;
     readonly nowMs: number;
   };
 }
@@ -60,9 +60,9 @@ export function takeSnapshot({ tables, cold, sees, whole }: MasterState): Snapsh
 
 /** Adds what a list of roles needs. */
 export function withFairShares(snapshot: Snapshot, state: MasterState, nowMs: number): Snapshot {
-  const dues = fairSharesOf({ ...state, tables: state.whole ?? state.tables }, nowMs);
+  const fairShares = shareReportsOf({ ...state, tables: state.whole ?? state.tables }, nowMs);
   const shares = new Map(
-    Array.from(dues, ([role, it]) => [role, { ...it, share: shareOf(state, role) }]),
+    Array.from(fairShares, ([role, it]) => [role, { ...it, share: shareOf(state, role) }]),
   );
   return { ...snapshot, fair: { shares, nowMs } };
 }

@@ -41,7 +41,9 @@ export interface Shortage<U extends Unit> {
   readonly units: readonly U[];
   /** By budget: how many more healthy members may go. Absent: any number. */
   readonly spare: ReadonlyMap<string, number>;
-  /** By guarantee or due, and by kind: how far the use is above it, which may be negative. */
+  /**
+   * By guarantee or fair share, and by kind: how far the use is above it, which may be negative.
+   */
   readonly excess: ReadonlyMap<string, Quantities>;
 }
 
@@ -69,22 +71,22 @@ export function chooseVictims<U extends Unit>(shortage: Shortage<U>): Choice<U> 
       unitsOn.set(agent, units);
     }
   }
-  const line = new Line<U>();
+  const queue = new AgentQueue<U>();
   const optionOn = (agent: string) => bestOption(draft, agent, unitsOn.get(agent) ?? []);
-  for (const agent of unitsOn.keys()) line.set(agent, optionOn(agent));
+  for (const agent of unitsOn.keys()) queue.set(agent, optionOn(agent));
   while (draft.missing() > 0) {
-    const first = line.take();
+    const first = queue.take();
     if (first === undefined && !shortage.acceptsFewer) return undefined;
     if (first === undefined) break;
     // Victims on other agents may have used up a budget since.
     const option = optionOn(first.agent);
     if (option === undefined || compareCosts(option, first.option) > 0) {
-      line.set(first.agent, option);
+      queue.set(first.agent, option);
       continue;
     }
     for (const unit of option.units) draft.add(unit);
     const touched = new Set(option.units.flatMap(({ frees }) => [...frees.keys()]));
-    for (const agent of touched) line.set(agent, optionOn(agent));
+    for (const agent of touched) queue.set(agent, optionOn(agent));
   }
   const missing = Math.max(0, draft.missing());
   putBack(draft, [...draft.victims], () => draft.missing() <= missing);
@@ -308,7 +310,7 @@ class Loss {
 }
 
 /** The agents by the cost of their options, the cheapest last. */
-class Line<U extends Unit> {
+class AgentQueue<U extends Unit> {
   readonly #entries: { readonly agent: string; readonly option: Option<U> }[] = [];
   /** Other entries of an agent are outdated. */
   readonly #current = new Map<string, Option<U> | undefined>();

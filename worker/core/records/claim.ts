@@ -209,8 +209,8 @@ export class ClaimView {
     { claim, status, expectedStartMs }: ClaimStanding,
     nowMs: number,
   ): WaitsFor | undefined {
-    const isInLine = status.state === "HOLDING" || status.state === "QUEUED";
-    if (!isInLine || expectedStartMs !== undefined) return undefined;
+    const isInQueue = status.state === "HOLDING" || status.state === "QUEUED";
+    if (!isInQueue || expectedStartMs !== undefined) return undefined;
     this.#rivals ??= new Rivals(this.#state, nowMs);
     const offered = status.state === "HOLDING" ? this.#rivals.firstAhead(claim) : undefined;
     const earlier = this.#rivals

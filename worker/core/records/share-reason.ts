@@ -1,10 +1,10 @@
-/** Tells a claim whose role is below its due whether, and when, it can reclaim that. */
+/** Tells a claim whose role is below its fair share whether, and when, it can reclaim that. */
 
 import { quantityOf } from "../../resources/quantities.ts";
 import { formatDuration } from "../../std/duration.ts";
 import { formatAmount, formatResource, formatSpan, percentOf } from "../../std/readable.ts";
 import { wantsGpus } from "../facts/gpus.ts";
-import { fairShareOf } from "../share/fair-share.ts";
+import { shareReportOf } from "../share/report.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 
@@ -12,7 +12,7 @@ import type { MasterState } from "../state/state.ts";
 const PATIENCE_MS = 120_000;
 const PREEMPTIBLE = "rimrock role preemptible ROLE=30s";
 
-/** For a claim whose start time is unknown. Undefined unless it fits into its role's due. */
+/** For a claim whose start time is unknown. Undefined unless it fits into its role's fair share. */
 export function shareReason(
   state: MasterState,
   claim: ClaimRow,
@@ -21,16 +21,16 @@ export function shareReason(
   const { policy, sharing } = state.tables.cluster.get("cluster") ?? {};
   const isOn = sharing?.reclaimAfterMs !== undefined;
   if (!isOn && nowMs < claim.createdMs + PATIENCE_MS) return undefined;
-  const { due, use, past, reclaimsMs } = fairShareOf(state, claim.role, nowMs);
+  const { fairShare, use, past, reclaimsMs } = shareReportOf(state, claim.role, nowMs);
   const kinds = wantsGpus(claim) ? ["gpus"] : ["cpus", "mem"];
   const fits = kinds.every((kind) => {
     const size = quantityOf(claim.resources, kind) * (claim.together ? claim.count : 1);
-    return quantityOf(use, kind) + size <= quantityOf(due, kind);
+    return quantityOf(use, kind) + size <= quantityOf(fairShare, kind);
   });
   const [kind = "cpus"] = kinds;
-  if (!fits || quantityOf(use, kind) >= quantityOf(due, kind)) return undefined;
+  if (!fits || quantityOf(use, kind) >= quantityOf(fairShare, kind)) return undefined;
   const used = formatAmount(kind, quantityOf(use, kind) / 1_000);
-  const share = formatResource(kind, quantityOf(due, kind) / 1_000);
+  const share = formatResource(kind, quantityOf(fairShare, kind) / 1_000);
   const before = past ? `, and its past use is ${percentOf(past.share)} %` : "";
   const standing = `Its role uses ${used} of a fair share of ${share}${before}.`;
   if (!isOn) {

@@ -11,13 +11,13 @@ import { percentOf } from "../../std/readable.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { isPolicyName, policies } from "../allocator/policies/index.ts";
 import type { Policy } from "../allocator/policy.ts";
-import { isWithinGuarantee, outranks } from "../claim/line.ts";
+import { isWithinGuarantee, outranks } from "../claim/queue.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { Client } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { frameworkRef } from "./framework.ts";
 
-/** A client that goes first: by its claim's place in the line, or because it is offered first. */
+/** A client that goes first: by its claim's place in the queue, or because it is offered first. */
 export type Rival =
   | { readonly type: "CLAIM"; readonly client: ClaimRow }
   | { readonly type: "OFFER"; readonly client: Client };

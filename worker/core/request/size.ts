@@ -1,7 +1,7 @@
 /**
- * Sizes a claim to the guarantee that its role has lent, or else to the due that it reclaims. Only
- * a claim that is wholly within that can take it back, so a larger one is served in parts, and one
- * with a backlog grows.
+ * Sizes a claim to the guarantee that its role has lent, or else to the fair share that it
+ * reclaims. Only a claim that is wholly within that can take it back, so a larger one is served in
+ * parts, and one with a backlog grows.
  */
 
 import { contains } from "../../resources/algebra.ts";
@@ -47,15 +47,16 @@ export function sized<Claim extends Sizable>(state: MasterState, claim: Claim): 
     const unused = guarantee - state.allocation.roleUse().usedBy(top, kind);
     if (each > 0) part = Math.min(part, Math.floor(unused / each));
   }
-  const due = reclaimed && Math.min(reclaimed, asked.most + (claim.similar ?? 0));
+  const fairShare = reclaimed && Math.min(reclaimed, asked.most + (claim.similar ?? 0));
   const count =
-    part > 0 && Number.isFinite(part) ? Math.min(part, asked.most) : (due ?? asked.count);
+    part > 0 && Number.isFinite(part) ? Math.min(part, asked.most) : (fairShare ?? asked.count);
   return count === claim.count && asked === claim.asked ? claim : { ...claim, count, asked };
 }
 
 /**
  * What is left of a claim that was sized, while it holds room that has yet to be offered. Its
- * rivals are within their dues once its last victim has ended, but the room is still its own.
+ * rivals are within their fair shares once its last victim has ended, but the room is still its
+ * own.
  */
 function heldCountOf({ tables, index }: MasterState, claim: Sizable): number | undefined {
   if (tables.cluster.get("cluster")?.sharing?.reclaimAfterMs === undefined) return undefined;

@@ -1,10 +1,11 @@
 /**
- * What a claim may take back because its role is below its due
- * (docs/internals/claims.md#reclaiming). The due works like a lent guarantee.
+ * What a claim may take back because its role is below its fair share
+ * (docs/internals/claims.md#reclaiming). The fair share works like a lent guarantee.
  *
- * 1. The claim's role stays within its due, at every level below the parent that it shares with
- *    its victims.
- * 2. Each victim lies above the due at every such level, and a service only if the services do.
+ * 1. The claim's role stays within its fair share, at every level below the parent that it shares
+ *    with its victims.
+ * 2. Each victim lies above the fair share at every such level, and a service only if the services
+ *    do.
  * 3. No victim's loss puts its role behind the claim's role.
  */
 
@@ -18,7 +19,7 @@ import { type Holder, holdsResources } from "../facts/task.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey } from "../state/tables.ts";
-import { type Branch, Dues, feasibleClaims, partsOf } from "./dues.ts";
+import { type Branch, FairShares, feasibleClaims, partsOf } from "./fair-shares.ts";
 
 type Claiming = Pick<ClaimRow, "role" | "resources" | "together" | "count"> &
   Partial<Pick<ClaimRow, "frameworkId" | "id">>;
@@ -26,26 +27,26 @@ type Claiming = Pick<ClaimRow, "role" | "resources" | "together" | "count"> &
 /** What the changes of these tables can outdate. */
 const INPUTS = new Set(["task", "executor", "kept", "claim", "plan", "agent", "role", "pastUse"]);
 /** A turn has one array of Changes, so an entry lasts for one turn at most. */
-const known = new WeakMap<readonly Change[], { readonly dues: Dues; read: number }>();
+const known = new WeakMap<readonly Change[], { readonly fairShares: FairShares; read: number }>();
 
-export function duesOf({ tables, allocation, changes }: MasterState): Dues {
+export function fairSharesOf({ tables, allocation, changes }: MasterState): FairShares {
   const last = known.get(changes);
   if (last && !changes.slice(last.read).some(({ table }) => INPUTS.has(table))) {
     last.read = changes.length;
-    return last.dues;
+    return last.fairShares;
   }
-  const dues = new Dues({
+  const fairShares = new FairShares({
     total: allocation.total,
     use: allocation.roleUse().byRole(),
     claims: feasibleClaims(tables),
     roles: tables.role,
     pastUse: tables.pastUse,
   });
-  known.set(changes, { dues, read: changes.length });
-  return dues;
+  known.set(changes, { fairShares, read: changes.length });
+  return fairShares;
 }
 
-/** Undefined unless the claim's role has been below its due for long enough. */
+/** Undefined unless the claim's role has been below its fair share for long enough. */
 export function reclaimOf(state: MasterState, claim: Claiming): Reclaim | undefined {
   const { belowDue } = state.tables;
   return belowDue.size > 0 && belowDue.get(claim.role)?.isReclaiming
@@ -53,7 +54,9 @@ export function reclaimOf(state: MasterState, claim: Claiming): Reclaim | undefi
     : undefined;
 }
 
-/** Undefined unless an instance fits into the due, and preemptible work is above another's. */
+/**
+ * Undefined unless an instance fits into the fair share, and preemptible work is above another's.
+ */
 export function gapOf(state: MasterState, claim: Claiming): Reclaim | undefined {
   for (const common of partsOf(claim.role).keys()) {
     const reclaim = new Reclaim(state, claim, common);
@@ -64,15 +67,17 @@ export function gapOf(state: MasterState, claim: Claiming): Reclaim | undefined 
 }
 
 export class Reclaim {
-  /** How many instances fit into the role's due. */
+  /** How many instances fit into the role's fair share. */
   readonly instances: number;
   readonly #state: MasterState;
   readonly #claim: Claiming;
-  readonly #dues: Dues;
+  readonly #fairShares: FairShares;
   readonly #own: readonly Branch[];
   /** How many levels of the role tree the claim shares with its victims. */
   readonly #common: number;
-  /** `#common` for `Dues.of`, or 0 while another team is taking back the excess of this one. */
+  /**
+   * `#common` for `FairShares.of`, or 0 while another team is taking back the excess of this one.
+   */
   readonly #dividedAt: number;
   readonly #size: Quantities;
   /** The claim's role is measured in these kinds. GPU work is measured in GPUs alone. */
@@ -81,8 +86,8 @@ export class Reclaim {
   constructor(state: MasterState, claim: Claiming, common: number) {
     this.#state = state;
     this.#claim = claim;
-    this.#dues = duesOf(state);
-    this.#own = this.#dues.branchesOf(claim.role);
+    this.#fairShares = fairSharesOf(state);
+    this.#own = this.#fairShares.branchesOf(claim.role);
     this.#common = common;
     const parent = this.#own[common - 1];
     const isContested = parent && state.tables.belowDue.rows().some((it) => !isIn(parent, it.role));
@@ -100,7 +105,7 @@ export class Reclaim {
 
   /** Whether the role is a rival at this level, and has the same priority. */
   isRival(role: string): boolean {
-    const theirs = this.#dues.branchesOf(role);
+    const theirs = this.#fairShares.branchesOf(role);
     const at = this.#common;
     const isSibling =
       theirs[at] !== this.#own[at] && (at === 0 || theirs[at - 1] === this.#own[at - 1]);
@@ -109,11 +114,11 @@ export class Reclaim {
 
   /** Victims that are being stopped still count, so that the claim keeps its size meanwhile. */
   hasRival(): boolean {
-    const parent = this.#own[this.#common - 1] ?? this.#dues.root;
+    const parent = this.#own[this.#common - 1] ?? this.#fairShares.root;
     const above = this.#own.slice(0, this.#common);
     const hasVictims = (branches: readonly Branch[], { path, children, use }: Branch): boolean =>
       Object.keys(this.#size).some(
-        (kind) => quantityOf(use, kind) > this.#dues.of(branches, kind, this.#dividedAt).most,
+        (kind) => quantityOf(use, kind) > this.#fairShares.of(branches, kind, this.#dividedAt).most,
       ) &&
       (children.size === 0
         ? noticeOf(this.#state.tables.role, path.slice(0, -2)) !== undefined
@@ -139,7 +144,7 @@ export class Reclaim {
       count,
     }: { excess: Map<string, Quantities>; spare: Map<string, number>; count: number },
   ): { readonly consumes: Map<string, Quantities>; readonly disrupts: Map<string, number> } {
-    const levels = this.#levelsOf(this.#dues.branchesOf(unit.role));
+    const levels = this.#levelsOf(this.#fairShares.branchesOf(unit.role));
     const [top = []] = levels;
     const keyOf = (what: string, branches: readonly Branch[]) => `${what} ${branches.at(-1)?.path}`;
     // While GPUs are what the claim lacks, a role's CPUs are no reason to take its GPUs.
@@ -157,7 +162,8 @@ export class Reclaim {
     const kind = isForGpus ? "gpus" : this.#dominantIn(top);
     const floor = keyOf(`floor of ${kind}`, top);
     if (!spare.has(floor)) {
-      const least = this.#ratioAfter(count, kind) * this.#dues.of(top, kind, this.#dividedAt).most;
+      const least =
+        this.#ratioAfter(count, kind) * this.#fairShares.of(top, kind, this.#dividedAt).most;
       spare.set(floor, quantityOf(this.#stayingIn(top), kind) - Math.floor(least));
     }
     return { consumes, disrupts: new Map([[floor, quantityOf(unit.used, kind)]]) };
@@ -178,7 +184,8 @@ export class Reclaim {
     const { frameworkId = "", id = "" } = this.#claim;
     const branch = branches.at(-1);
     let gap =
-      this.#dues.of(branches, kind, this.#dividedAt).least - quantityOf(branch?.use ?? {}, kind);
+      this.#fairShares.of(branches, kind, this.#dividedAt).least -
+      quantityOf(branch?.use ?? {}, kind);
     for (const key of index.victimKeys) {
       const victim = tables.task.get(key);
       const other =
@@ -212,34 +219,38 @@ export class Reclaim {
     return Object.fromEntries(
       Object.keys(this.#size).map((kind) => [
         kind,
-        quantityOf(use, kind) - this.#dues.of(branches, kind, this.#dividedAt).most,
+        quantityOf(use, kind) - this.#fairShares.of(branches, kind, this.#dividedAt).most,
       ]),
     );
   }
 
-  /** Of the kinds that the claim needs, the one in which the branch is furthest above its due. */
+  /**
+   * Of the kinds that the claim needs, the one in which the branch is furthest above its fair
+   * share.
+   */
   #dominantIn(branches: readonly Branch[]): string {
     const ratioOf = (kind: string): number =>
       quantityOf(branches.at(-1)?.use ?? {}, kind) /
-      Math.max(1, this.#dues.of(branches, kind, this.#dividedAt).most);
+      Math.max(1, this.#fairShares.of(branches, kind, this.#dividedAt).most);
     return Object.keys(this.#size).reduce((a, b) => (ratioOf(b) > ratioOf(a) ? b : a));
   }
 
   #idleGpus(): number {
     let idle = quantityOf(this.#state.allocation.total, "gpus");
-    for (const { use } of this.#dues.root.children.values()) idle -= quantityOf(use, "gpus");
+    for (const { use } of this.#fairShares.root.children.values()) idle -= quantityOf(use, "gpus");
     return idle;
   }
 
   /**
-   * The part of its due that the claim's branch uses once so many instances have started. The kind
-   * that is taken from the victim counts too, or the victim could take it back on the same ground.
+   * The part of its fair share that the claim's branch uses once so many instances have started.
+   * The kind that is taken from the victim counts too, or the victim could take it back on the same
+   * ground.
    */
   #ratioAfter(count: number, taken: string): number {
     const own = this.#own.slice(0, this.#common + 1);
     const ratios = [...this.#kinds, taken].map((kind) => {
       const use = quantityOf(own.at(-1)?.use ?? {}, kind) + count * quantityOf(this.#size, kind);
-      return use / Math.max(1, this.#dues.of(own, kind, this.#dividedAt).least);
+      return use / Math.max(1, this.#fairShares.of(own, kind, this.#dividedAt).least);
     });
     return Math.min(1, Math.max(...ratios));
   }

@@ -68,8 +68,8 @@ export class ClaimAgenda {
   /** By client, and by "gpus CLIENT": its place in the policy's order, and when that was read. */
   positions: ReadonlyMap<string, number> = new Map();
   positionedMs = Number.NEGATIVE_INFINITY;
-  /** When to order the line again, and to look at all claims again because agents changed. */
-  lineDueMs: number | undefined = 0;
+  /** When to order the queue again, and to look at all claims again because agents changed. */
+  queueDueMs: number | undefined = 0;
   shapeDueMs: number | undefined = 0;
   shapedMs = Number.NEGATIVE_INFINITY;
   /** When to review preemption, when that last began, and whether any role is preemptible. */
@@ -91,15 +91,18 @@ export class ClaimAgenda {
   /** What the current turn may still do, in the allocator's steps. */
   work = 0;
 
-  /** Claims to check: can they ever fit, is their plan complete, when will they start? */
-  unsure = new Set<string>();
-  changed = new Set<string>();
-  advanced = new Set<string>();
-  /** Claims that may have something to deliver, and gangs that have lost a delivered offer. */
-  ripe = new Set<string>();
-  broken = new Set<string>();
+  /** Claims that may never fit, or may fit after all. */
+  toSurvey = new Set<string>();
+  /** Claims whose plans may cover too many or too few instances. */
+  toRecount = new Set<string>();
+  /** Claims whose expected start may have changed. */
+  toRetime = new Set<string>();
+  /** Claims that may have a full hold. */
+  toDeliver = new Set<string>();
+  /** Gangs that have lost one of their delivered offers. */
+  toRescind = new Set<string>();
   /** Claims that may be able to use what is kept for them. */
-  kept = new Set<string>();
+  toDeliverKept = new Set<string>();
   /** Claims that found no plan, and need not look again until there may be more room. */
   tried = new Set<string>();
   /** Claims that have held for an hour without progress. */
@@ -107,7 +110,7 @@ export class ClaimAgenda {
   /** Claims whose plans have `resumesMs`. */
   paused = new Set<string>();
   /** Claims whose victims are to be reviewed. */
-  preempting = new Set<string>();
+  toPreemptFor = new Set<string>();
   /** By claim that found too little room, or gang that passed some over: where that room is. */
   openings = new Map<string, readonly AgentId[]>();
   /** By claim with holds: when all are full, if that is known. */
@@ -122,16 +125,16 @@ export class ClaimAgenda {
   finishing = new Map<string, number>();
 
   /** Agents whose holds must be brought up to date in this turn, or may be in a later one. */
-  urgent = new Set<AgentId>();
-  unfilled = new Set<AgentId>();
+  toFillNow = new Set<AgentId>();
+  toFill = new Set<AgentId>();
   /** Agents that a hold might move to, and agents whose held room might be lent. */
-  freed = new Set<AgentId>();
-  lendable = new Set<AgentId>();
+  toMoveTo = new Set<AgentId>();
+  toLend = new Set<AgentId>();
   /** Agents on which quota keeps a hold from growing. */
   capped = new Set<AgentId>();
   contests = new Map<AgentId, Contest>();
   /** Agents whose contests may go on. */
-  contestable = new Set<AgentId>();
+  toContest = new Set<AgentId>();
   /** By offer id: how frameworks answered deliveries in this turn. */
   answers = new Map<string, "USED" | "DECLINED">();
   /** By framework and role, oldest first. They outlast the claims. */
@@ -144,19 +147,19 @@ export class ClaimAgenda {
     this.contestAnswers = previous?.contestAnswers ?? new Map();
   }
 
-  /** The order of the line, or who is in it, has changed or will change at `atMs`. */
-  lineChanged(atMs = 0): void {
-    this.lineDueMs = Math.min(atMs, this.lineDueMs ?? atMs);
+  /** The order of the queue, or who is in it, has changed or will change at `atMs`. */
+  queueChanged(atMs = 0): void {
+    this.queueDueMs = Math.min(atMs, this.queueDueMs ?? atMs);
   }
 
   /** What the agent has free, or what is held there, has changed. */
   roomChanged(agentId: AgentId): void {
-    this.urgent.add(agentId);
+    this.toFillNow.add(agentId);
   }
 
   /** The claim's holds have changed, so it may start at another time, or now. */
   holdsChanged(key: string): void {
-    this.advanced.add(key);
+    this.toRetime.add(key);
   }
 
   reviewPreemptionAt(atMs: number): void {
@@ -179,7 +182,7 @@ export class ClaimAgenda {
   /** When the planner needs a turn, provided that there are claims. */
   wakeAtMs(): number | undefined {
     if (this.hasWork) return 0;
-    return least([this.lineDueMs, this.shapeDueMs, this.preemptDueMs, this.retryDueMs]);
+    return least([this.queueDueMs, this.shapeDueMs, this.preemptDueMs, this.retryDueMs]);
   }
 
   /** For what-if. */

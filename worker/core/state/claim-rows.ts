@@ -18,7 +18,7 @@ export interface ClaimRow extends Row {
   /** Ascends in the order of the framework's list. */
   readonly position: number;
   readonly createdMs: number;
-  /** Lower numbers win ties. Drawn when it enters the line, and when sent to the back. */
+  /** Lower numbers win ties. Drawn when it enters the queue, and when sent to the back. */
   readonly ticket?: number;
   readonly count: number;
   /** What the framework sent, and how far `count` may grow; see `request/size.ts`. */

@@ -45,7 +45,7 @@ import type { KeepRow, KeptRow } from "./kept-rows.ts";
 import type { KeptStatuses } from "./kept-statuses.ts";
 import type { InverseAnswerRow, InverseOfferRow, MachineRow } from "./maintenance-rows.ts";
 import type { RemovedSecrets, SecretRow, SecretUse } from "./secret-rows.ts";
-import type { BelowDueRow, PastUseRow, SharingSettings } from "./share-rows.ts";
+import type { BelowShareRow, PastUseRow, SharingSettings } from "./share-rows.ts";
 import type { SpareLeaseRow, SpareRow } from "./spare-rows.ts";
 
 /** The cluster itself: one row, made at the first start. */
@@ -399,7 +399,7 @@ export interface Rows {
   everyAgent: ClaimRow;
   keep: KeepRow;
   kept: KeptRow;
-  belowDue: BelowDueRow;
+  belowDue: BelowShareRow;
   pastUse: PastUseRow;
   fleet: FleetRow;
   fleetMachine: FleetMachineRow;

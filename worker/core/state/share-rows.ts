@@ -4,7 +4,7 @@ import type { Row } from "../../std/table.ts";
 
 /** What the allocation policy does besides ordering. Each part is off while it is absent. */
 export interface SharingSettings {
-  /** A role that has been below its due for so long may preempt, up to its due. */
+  /** A role that has been below its fair share for so long may preempt, up to its fair share. */
   readonly reclaimAfterMs?: number | undefined;
   /** Younger tasks are not preempted for that. */
   readonly minRunMs?: number | undefined;
@@ -28,8 +28,8 @@ export interface PastUseRow extends Row {
   readonly pastShare: number;
 }
 
-/** A role that is below its due while another is above, if reclaiming is on. */
-export interface BelowDueRow extends Row {
+/** A role that is below its fair share while another is above, if reclaiming is on. */
+export interface BelowShareRow extends Row {
   readonly role: string;
   readonly sinceMs: number;
   /** It has been below for long enough, so its claims may preempt. */

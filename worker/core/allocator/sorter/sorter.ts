@@ -263,18 +263,18 @@ export class Sorter {
    */
   shareOf(node: number): number {
     const { allocated, weight } = this.columns;
-    const due = weight[node] ?? 1;
+    const ownWeight = weight[node] ?? 1;
     const { columns, stride } = allocated;
     let share = 0;
     for (let kind = 0; kind < stride; kind++) {
       const has = columns[node * stride + kind] ?? 0;
       const all = this.#total[kind] ?? 0;
       // One division, so that shares that are equal as fractions are equal as numbers too.
-      if (has > 0 && all > 0) share = Math.max(share, has / (all * due));
+      if (has > 0 && all > 0) share = Math.max(share, has / (all * ownWeight));
     }
     for (const [kind, has] of allocated.others(node) ?? []) {
       const all = this.#total[kind] ?? 0;
-      if (all > 0) share = Math.max(share, has / (all * due));
+      if (all > 0) share = Math.max(share, has / (all * ownWeight));
     }
     return share + (this.columns.pastShare[node] ?? 0);
   }

@@ -23,7 +23,7 @@ export class Contention {
     this.#rivals = new Rivals(state, nowMs);
   }
 
-  /** The claims that have chosen the agent, in the order of the line. */
+  /** The claims that have chosen the agent, in the order of the queue. */
   claimsOn(agentId: string): readonly ClaimRow[] {
     const state = this.#state;
     return holdsInOrder(state, agentId).flatMap(

@@ -16,7 +16,7 @@ import { shareOf } from "../../../allocator/role-share.ts";
 import { unavailabilityOf } from "../../../facts/agent.ts";
 import { FleetReasons } from "../../../records/fleet-reason.ts";
 import { amountsOf } from "../../../records/values.ts";
-import { fairShareOf } from "../../../share/fair-share.ts";
+import { shareReportOf } from "../../../share/report.ts";
 import type { AgentRow, Client } from "../../../state/rows.ts";
 import type { MasterState } from "../../../state/state.ts";
 import type { Steps } from "../names.ts";
@@ -119,7 +119,7 @@ function standingOf(scene: Scene, asker: Asker): StandingFacts {
   const client = idOf(asker);
   const { weight, priority } = standings.settingsOf(role);
   const lastMs = state.lastOffers.lastMs(framework.id, role);
-  const { use, due, past } = fairShareOf(state, role, nowMs);
+  const { use, fairShare, past } = shareReportOf(state, role, nowMs);
   return {
     client: scene.nameOf(client),
     share: allocationOf(state).useOrder().shareOf(client),
@@ -127,7 +127,7 @@ function standingOf(scene: Scene, asker: Asker): StandingFacts {
     role_weight: weight,
     role_priority: priority,
     role_use: amountsOf(use),
-    role_due: amountsOf(due),
+    role_due: amountsOf(fairShare),
     role_past_share: past?.share,
     outstanding_offers: standings.outstandingOffers(client),
     last_offer_seconds: lastMs === undefined ? undefined : Math.max(0, nowMs - lastMs) / 1_000,

@@ -1,8 +1,8 @@
-/** Times how long each role has been below its due (`share/reclaim.ts`). */
+/** Times how long each role has been below its fair share (`share/reclaim.ts`). */
 
 import { groupsOf } from "../../std/groups.ts";
 import { gapOf } from "../share/reclaim.ts";
-import type { BelowDueRow } from "../state/share-rows.ts";
+import type { BelowShareRow } from "../state/share-rows.ts";
 import { newSeq } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
@@ -13,13 +13,13 @@ const LAPSE_MS = 10_000;
 const ROLE_WORK = 100;
 
 /** Call it whenever shares or claims may have changed, and when the last claim has gone. */
-export function reviewBelowDue({ state, nowMs }: Turn): void {
+export function reviewBelowShare({ state, nowMs }: Turn): void {
   const { tables, claims } = state;
   const afterMs = tables.cluster.get("cluster")?.sharing?.reclaimAfterMs;
   if (afterMs === undefined && tables.belowDue.size === 0) return;
-  const inLine = tables.claim.rows().filter((it) => claims.ranks.has(keyOf.claim(it)));
+  const inQueue = tables.claim.rows().filter((it) => claims.ranks.has(keyOf.claim(it)));
   const claiming = new Set<string>();
-  for (const own of groupsOf(inLine, ({ role }) => role)) {
+  for (const own of groupsOf(inQueue, ({ role }) => role)) {
     const role = own[0]?.role ?? "";
     claiming.add(role);
     claims.work -= ROLE_WORK;
@@ -42,7 +42,7 @@ export function reviewBelowDue({ state, nowMs }: Turn): void {
 }
 
 /** The change of the row makes the planner review it. */
-export function belowDueDue({ state }: Turn, row: BelowDueRow): void {
+export function belowShareDue({ state }: Turn, row: BelowShareRow): void {
   if (row.lapsesMs !== undefined) state.tables.belowDue.delete(row.role);
   else state.tables.belowDue.put({ ...row, dueMs: undefined });
 }

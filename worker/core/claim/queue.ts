@@ -1,7 +1,6 @@
 /**
- * The order of the queue, which the code calls the line. `ORDER` has all of it, except that a claim
- * with precedence stays ahead of the claims of its tier that it has passed. So changing shares
- * cannot take its holds away.
+ * The order of the queue. `ORDER` has all of it, except that a claim with precedence stays ahead of
+ * the claims of its tier that it has passed. So changing shares cannot take its holds away.
  */
 
 import { quantityOf } from "../../resources/quantities.ts";
@@ -19,7 +18,7 @@ import { type MasterState, newSeq } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import { isGpuFirst } from "./gpus.ts";
 
-/** So many claims of one client are in the line, if all but the last of them have no room. */
+/** So many claims of one client are in the queue, if all but the last of them have no room. */
 const CLIENT_CLAIMS_MAX = 4;
 
 interface Entry {
@@ -46,7 +45,7 @@ const TIERS: readonly Rule[] = [
   (a, b) => b.isGuaranteed - a.isGuaranteed,
   // 2. The higher priority, under every policy.
   (a, b) => comparePriorities(b.priorities, a.priorities),
-  // 3. Claims that take back their role's due, up to that due.
+  // 3. Claims that take back their role's fair share, up to that fair share.
   (a, b) => b.isReclaiming - a.isReclaiming,
   // 4. Claims for GPUs, while GPU work has less than half of the CPUs and memory.
   (a, b) => b.isGpuFirst - a.isGpuFirst,
@@ -64,11 +63,11 @@ const ORDER: readonly Rule[] = [
   (a, b) => a.ticket - b.ticket || a.claim.seq - b.claim.seq,
 ];
 
-export function lineOf(state: MasterState): readonly ClaimRow[] {
+export function queueOf(state: MasterState): readonly ClaimRow[] {
   const { claims, tables } = state;
   const plans = new Map<ClaimRow | undefined, PlanRow>();
   for (const plan of tables.plan.values()) plans.set(tables.claim.get(keyOf.plan(plan)), plan);
-  const line = firstClaims(state, plans).map((claim): Entry => {
+  const queue = firstClaims(state, plans).map((claim): Entry => {
     const client = clientOf(claim);
     const { declines = 0, resumesMs } = plans.get(claim) ?? {};
     // A claim that has declined or stalled goes to the back, whatever its role's share.
@@ -86,22 +85,24 @@ export function lineOf(state: MasterState): readonly ClaimRow[] {
       ticket: claim.ticket ?? LAST,
     };
   });
-  line.sort((a, b) => compare(ORDER, a, b));
+  queue.sort((a, b) => compare(ORDER, a, b));
   // The earliest precedence moves last, and so ends up first.
   for (const [key, { ahead }] of [...claims.precedences].reverse()) {
     const claim = tables.claim.get(key);
-    const from = line.findIndex((it) => it.claim === claim);
-    const own = line[from];
+    const from = queue.findIndex((it) => it.claim === claim);
+    const own = queue[from];
     if (own === undefined) continue;
     const isPassed = (it: Entry): boolean =>
       !ahead.has(it.client) && it.client !== own.client && compare(TIERS, it, own) === 0;
-    const to = line.findIndex((it) => it === own || isPassed(it));
-    line.splice(to, 0, ...line.splice(from, 1));
+    const to = queue.findIndex((it) => it === own || isPassed(it));
+    queue.splice(to, 0, ...queue.splice(from, 1));
   }
-  return line.map(({ claim }) => claim);
+  return queue.map(({ claim }) => claim);
 }
 
-/** Notes the policy's order for `lineOf`. At equal shares, the client with the older claim wins. */
+/**
+ * Notes the policy's order for `queueOf`. At equal shares, the client with the older claim wins.
+ */
 export function readPositions(state: MasterState): void {
   const order = allocationOf(state).useOrder();
   const tied = state.tables.claim
@@ -140,8 +141,8 @@ function firstClaims(
   const staysBeside = (claim: ClaimRow, earlier: ClaimRow): boolean => {
     const key = keyOf.claim(claim);
     // After a restart there are no ranks yet.
-    const wereInLine = ranks.size === 0 || (ranks.has(key) && ranks.has(keyOf.claim(earlier)));
-    return wereInLine && (starts.has(key) || precedences.has(key));
+    const wereInQueue = ranks.size === 0 || (ranks.has(key) && ranks.has(keyOf.claim(earlier)));
+    return wereInQueue && (starts.has(key) || precedences.has(key));
   };
   const firsts: ClaimRow[] = [];
   for (const claims of groupsOf(tables.claim.rows().filter(canFit), (it) =>
@@ -159,7 +160,7 @@ function firstClaims(
   return firsts;
 }
 
-/** Hashing a new key for every claim would take most of the time that a long line takes. */
+/** Hashing a new key for every claim would take most of the time that a long queue takes. */
 const clientKeys = new WeakMap<ClaimRow, string>();
 
 function clientOf(claim: ClaimRow): string {
@@ -231,7 +232,9 @@ function replacesSibling(state: MasterState, claim: ClaimRow): boolean {
   );
 }
 
-/** Whether its role may take back its due, and all that the claim waits for fits into that. */
+/**
+ * Whether its role may take back its fair share, and all that the claim waits for fits into that.
+ */
 export function isReclaiming(state: MasterState, claim: ClaimRow): boolean {
   const instances = reclaimOf(state, claim)?.instances;
   if (instances === undefined) return false;

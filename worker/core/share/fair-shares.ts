@@ -1,7 +1,7 @@
 /**
- * A role's due is its weighted part of each resource, divided down the role tree. A role that has a
- * claim for a resource wants all of it, since one claim may hide a long queue. Any other role
- * leaves what it does not use to its siblings. Within a top-level role, services come first.
+ * A role's fair share is its weighted part of each resource, divided down the role tree. A role
+ * that has a claim for a resource wants all of it, since one claim may hide a long queue. Any other
+ * role leaves what it does not use to its siblings. Within a top-level role, services come first.
  */
 
 import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
@@ -22,14 +22,17 @@ export interface Branch {
   readonly wanted: Set<string>;
 }
 
-/** Past use makes a due a range: from the smaller to the larger of the plain and the effective. */
-export interface Due {
+/**
+ * Past use makes a fair share a range: from the smaller to the larger of the plain and the
+ * effective.
+ */
+export interface FairShare {
   readonly least: number;
   readonly most: number;
   readonly effective: number;
 }
 
-/** What dues are computed from. */
+/** What fair shares are computed from. */
 export interface Demand {
   readonly total: Quantities;
   /** By role, without its subroles. */
@@ -57,7 +60,7 @@ export function partsOf(role: string): readonly string[] {
 }
 
 /** Lasts while no use, claim or setting changes. */
-export class Dues {
+export class FairShares {
   readonly root = branchAt("");
   readonly #demand: Demand;
   readonly #divisions = new Map<string, ReadonlyMap<Branch, number>>();
@@ -87,21 +90,22 @@ export class Dues {
   }
 
   /**
-   * The due of the last of the branches, which begin at the top. The first `common` of them are
-   * shared with a rival, and the two divide what the last of those uses, if that exceeds its due.
+   * The fair share of the last of the branches, which begin at the top. The first `common` of them
+   * are shared with a rival, and the two divide what the last of those uses, if that exceeds its
+   * fair share.
    */
-  of(branches: readonly Branch[], kind: string, common = 0): Due {
-    const dueBy = (isEffective: boolean): number => {
-      let [parent, due] = [this.root, quantityOf(this.#demand.total, kind)];
+  of(branches: readonly Branch[], kind: string, common = 0): FairShare {
+    const shareBy = (isEffective: boolean): number => {
+      let [parent, fairShare] = [this.root, quantityOf(this.#demand.total, kind)];
       for (const [at, branch] of branches.entries()) {
-        if (at === common && at > 0) due = Math.max(due, quantityOf(parent.use, kind));
-        due = this.#divide(parent, { kind, due, isEffective }).get(branch) ?? 0;
+        if (at === common && at > 0) fairShare = Math.max(fairShare, quantityOf(parent.use, kind));
+        fairShare = this.#divide(parent, { kind, fairShare, isEffective }).get(branch) ?? 0;
         parent = branch;
       }
-      return due;
+      return fairShare;
     };
-    const plain = dueBy(false);
-    const effective = this.#demand.pastUse.size > 0 ? dueBy(true) : plain;
+    const plain = shareBy(false);
+    const effective = this.#demand.pastUse.size > 0 ? shareBy(true) : plain;
     return { least: Math.min(plain, effective), most: Math.max(plain, effective), effective };
   }
 
@@ -118,9 +122,9 @@ export class Dues {
 
   #divide(
     parent: Branch,
-    { kind, due, isEffective }: { kind: string; due: number; isEffective: boolean },
+    { kind, fairShare, isEffective }: { kind: string; fairShare: number; isEffective: boolean },
   ): ReadonlyMap<Branch, number> {
-    const key = `${parent.path} ${kind} ${due} ${isEffective}`;
+    const key = `${parent.path} ${kind} ${fairShare} ${isEffective}`;
     const known = this.#divisions.get(key);
     if (known) return known;
     const { roles, pastUse } = this.#demand;
@@ -129,37 +133,37 @@ export class Dues {
       const past =
         isEffective && pastUse.get(pastUseKey(kind === "gpus" ? kind : "all", branch.path));
       const wanted = branch.wanted.has(kind) ? Infinity : quantityOf(branch.use, kind);
-      const demand = Math.min(wanted, quota?.limits[kind] ?? Infinity, due);
+      const demand = Math.min(wanted, quota?.limits[kind] ?? Infinity, fairShare);
       const floor = parent === this.root ? 0 : Math.min(demand, quantityOf(branch.lasting, kind));
       return { branch, demand, floor, weight: weight * (past ? past.weightFactor : 1) };
     });
-    const parts = divideAboveFloors(children, due);
+    const parts = divideAboveFloors(children, fairShare);
     this.#divisions.set(key, parts);
     return parts;
   }
 }
 
-function divideAboveFloors(children: readonly Child[], due: number): Map<Branch, number> {
-  if (children.reduce((sum, { floor }) => sum + floor, 0) > due)
+function divideAboveFloors(children: readonly Child[], fairShare: number): Map<Branch, number> {
+  if (children.reduce((sum, { floor }) => sum + floor, 0) > fairShare)
     return divide(
       children.map((it) => ({ ...it, demand: it.floor })),
-      due,
+      fairShare,
     );
-  const parts = divide(children, due);
+  const parts = divide(children, fairShare);
   const raised = children.filter(({ branch, floor }) => (parts.get(branch) ?? 0) < floor);
   if (raised.length === 0) return parts;
   const rest = divideAboveFloors(
     children.filter((it) => !raised.includes(it)),
-    raised.reduce((left, { floor }) => left - floor, due),
+    raised.reduce((left, { floor }) => left - floor, fairShare),
   );
   for (const { branch, floor } of raised) rest.set(branch, floor);
   return rest;
 }
 
 /** Serves the children in the order of their weighted demands, so that each leaves the rest. */
-function divide(children: readonly Child[], due: number): Map<Branch, number> {
+function divide(children: readonly Child[], fairShare: number): Map<Branch, number> {
   const parts = new Map<Branch, number>();
-  let [left, weights] = [due, children.reduce((sum, { weight }) => sum + weight, 0)];
+  let [left, weights] = [fairShare, children.reduce((sum, { weight }) => sum + weight, 0)];
   const sorted = children.toSorted((a, b) => a.demand / a.weight - b.demand / b.weight);
   for (const { branch, demand, weight } of sorted) {
     const part = Math.min(demand, (left * weight) / weights);
