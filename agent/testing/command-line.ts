@@ -13,6 +13,7 @@ import { roleCommands } from "../cli/commands/role.ts";
 import { runsCommands } from "../cli/commands/runs/index.ts";
 import { secretCommands } from "../cli/commands/secret.ts";
 import { serviceCommands } from "../cli/commands/service/index.ts";
+import { status } from "../cli/commands/status.ts";
 import { taskCommands } from "../cli/commands/task/task.ts";
 import { volumeCommands } from "../cli/commands/volume.ts";
 import { whyCommands } from "../cli/commands/why.ts";
@@ -37,6 +38,7 @@ const commands = [
   ...taskCommands,
   ...frameworkCommands,
   ...whyCommands,
+  status,
 ].filter(({ name }) => !LEFT_OUT.includes(name));
 
 const NOUNS = [...new Set(commands.map(({ name }) => name.replace(/ .*/, "")))];

@@ -81,6 +81,7 @@ test("a command that fails rejects with its exit code", async () => {
   cluster.tasks(() => ({ exits: 7, after: "2min" }));
   await cluster.apply({ kind: "job", name: "j", command: "./j", retries: 0 });
   await expect(cluster.cli("job run j --wait")).rejects.toMatchObject({ exitCode: 7 });
+  expect(await cluster.cli("status")).toContain("Job j has failed");
   await expect(cluster.cli("job run --nope")).rejects.toMatchObject({ exitCode: 2 });
   for (const line of ["start", "login", "service proxy", ""])
     await expect(cluster.cli(line)).rejects.toThrow("A test can run these commands: apply,");
