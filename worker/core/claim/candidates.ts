@@ -11,7 +11,7 @@ import { type Holder, holdsResources } from "../facts/task.ts";
 import { healthyMembers } from "../preemption/budgets.ts";
 import { executorsOf, leavingIn, unitsIn } from "../preemption/units.ts";
 import type { Unit } from "../preemption/victims.ts";
-import { type Reclaim, reclaimOf } from "../share/reclaim.ts";
+import type { Reclaim } from "../share/reclaim.ts";
 import type { ClaimRow, Preemption } from "../state/claim-rows.ts";
 import type { KeptRow } from "../state/kept-rows.ts";
 import type { AgentRow, ExecutorRow, TaskRow } from "../state/rows.ts";
@@ -19,7 +19,7 @@ import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Fitter } from "./openings.ts";
-import { isReclaiming, isWithinGuarantee, outranks } from "./queue.ts";
+import { isWithinGuarantee, outranks, prioritiesOf, reclaimingOf } from "./queue.ts";
 
 /** What is preempted together. An executor without tasks has no members. */
 export interface Members {
@@ -47,7 +47,7 @@ export class Entitlement {
 
   constructor(state: MasterState, claim: ClaimRow) {
     this.isGuaranteed = isWithinGuarantee(state, claim, promisedAhead(state, claim));
-    this.reclaim = isReclaiming(state, claim) ? reclaimOf(state, claim) : undefined;
+    this.reclaim = reclaimingOf(state, claim);
     this.#state = state;
     this.#role = claim.role;
   }
@@ -71,14 +71,9 @@ export class Entitlement {
     return roles.some(({ priority }) => priority !== undefined);
   }
 
-  /** Priorities count between siblings only, so a team's subroles cannot outrank other teams. */
   #groundOf(role: string): Preemption["ground"] | undefined {
     if (this.isGuaranteed && topRole(role) !== topRole(this.#role)) return "GUARANTEE";
-    const [ours, theirs] = [this.#role.split("/"), role.split("/")];
-    let depth = 0;
-    while (depth < ours.length && ours[depth] === theirs[depth]) depth++;
-    if (priorityAt(this.#state, ours, depth) > priorityAt(this.#state, theirs, depth))
-      return "PRIORITY";
+    if (outranks(this.#state, this.#role, role)) return "PRIORITY";
     return this.reclaim?.isRival(role) ? "SHARE" : undefined;
   }
 }
@@ -105,15 +100,10 @@ function promisedAhead(state: MasterState, claim: ClaimRow): Quantities {
   return sum;
 }
 
-function priorityAt({ tables }: MasterState, parts: readonly string[], depth: number): number {
-  if (depth >= parts.length) return 0;
-  return tables.role.get(parts.slice(0, depth + 1).join("/"))?.priority ?? 0;
-}
-
-/** Orders roles by the top-level priority, and then by that of the first subrole. */
-export function rankOfRole(state: MasterState, role: string): number {
-  const parts = role.split("/");
-  return priorityAt(state, parts, 0) * 2 ** 22 + priorityAt(state, parts, 1);
+/** The priority of the role's team, and that of its subrole within the team. */
+export function ranksOf(state: MasterState, role: string): readonly [team: number, own: number] {
+  const [team = 0, own = 0] = prioritiesOf(state, role);
+  return [team, own];
 }
 
 /** An executor that has a notice of its own counts as room already. */
@@ -205,7 +195,7 @@ export function candidateOf(
     members,
     executors,
     kept: unit.kept,
-    priority: rankOfRole(state, unit.role),
+    priority: ranksOf(state, unit.role)[0],
     tasks,
     lost: members.reduce((sum, task) => sum + lostBy(task, nowMs), 0),
     frees: freedBy(state, fitter, { unit, atMs }),

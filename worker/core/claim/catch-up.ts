@@ -20,7 +20,7 @@ import { isGpuFirst } from "./gpus.ts";
 import { instancesOf, promisedBefore } from "./place.ts";
 import { updatePlan } from "./plans.ts";
 import { ORDER_WORK, timesOf } from "./precedence.ts";
-import { isFinal, isReclaiming } from "./queue.ts";
+import { isFinal, reclaimingOf } from "./queue.ts";
 import { quotaObstacle } from "./quota.ts";
 import { mostOf } from "./standing.ts";
 
@@ -83,7 +83,7 @@ function causeOf(state: MasterState, claim: ClaimRow, plan: PlanRow): CatchUp["c
   const { catchUp, obstacle } = plan;
   if (claim.together || claim.count === 1) {
     // It has the size of its role's fair share, and more would be room that was freed for others.
-    if (isReclaiming(state, claim)) return undefined;
+    if (reclaimingOf(state, claim)) return undefined;
     const isPlannable = obstacle === undefined || catchUp !== undefined;
     return isPlannable && mostOf(claim) >= 2 * claim.count ? "MORE" : undefined;
   }

@@ -8,7 +8,7 @@ import { topRole } from "../../resources/roles.ts";
 import { countedSizeOf, isGpu, wantsGpus } from "../facts/gpus.ts";
 import { isEndless } from "../facts/task.ts";
 import { spareOf } from "../preemption/budgets.ts";
-import { type Choice, chooseVictims, type Shortage } from "../preemption/victims.ts";
+import type { Choice, Shortage } from "../preemption/victims.ts";
 import type { Reclaim } from "../share/reclaim.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { ExecutorRow, TaskRow } from "../state/rows.ts";
@@ -21,7 +21,7 @@ import {
   type Entitlement,
   excessOf,
   type Members,
-  rankOfRole,
+  ranksOf,
   roomBy,
   rowsOf,
   unitsByAgent,
@@ -31,6 +31,7 @@ import type { Fitter } from "./openings.ts";
 import { chooseWithinQuota, quotaShort } from "./own-quota.ts";
 import { neededBy } from "./place.ts";
 import { waitingOf } from "./standing.ts";
+import { chooseByTeam } from "./team-choice.ts";
 
 /** How long disruption budgets keep a claim from its role's guarantee. */
 const BUDGET_PATIENCE_MS = 600_000;
@@ -93,7 +94,7 @@ export function choose(
   const close = (it: Shortage<Candidate>) => chooseClose(turn, fitter, it);
   const size = countedSizeOf(state, claim);
   const whole = left
-    ? chooseWithinQuota(claim, shortage, {
+    ? chooseWithinQuota(state, claim, shortage, {
         left,
         size,
         own: candidates.filter(isOwn),
@@ -110,7 +111,7 @@ export function choose(
   const acceptsFewer = !claim.together && (holds.length > 0 || isSized);
   if (nowMs >= lapsesMs)
     return chooseClose(turn, fitter, { ...shortage, acceptsFewer, spare: new Map() });
-  return acceptsFewer ? chooseVictims({ ...shortage, acceptsFewer }) : undefined;
+  return acceptsFewer ? chooseByTeam(turn.state, { ...shortage, acceptsFewer }) : undefined;
 }
 
 function preemptibleNow(
@@ -177,14 +178,14 @@ function chooseClose(
   fitter: Fitter,
   shortage: Shortage<Candidate>,
 ): Choice<Candidate> | undefined {
-  if (!isLocal(fitter.claim)) return chooseVictims(shortage);
+  if (!isLocal(fitter.claim)) return chooseByTeam(turn.state, shortage);
   const rooms = Array.from(shortage.room, ([agentId, room]) => ({ agentId, room }));
   const zones = byDomain(turn.state, rooms, "ZONE");
   const regions = byDomain(turn.state, rooms, "REGION");
   const choices = (zones.length > regions.length ? [...zones, ...regions] : regions).flatMap(
     (group) => {
       const room = new Map(group.map((it) => [it.agentId, it.room]));
-      const choice = chooseVictims({ ...shortage, room });
+      const choice = chooseByTeam(turn.state, { ...shortage, room });
       if (choice === undefined) return [];
       const { victims } = choice;
       const priority = victims.reduce((most, it) => Math.max(most, it.priority), -Number.MAX_VALUE);
@@ -193,7 +194,9 @@ function chooseClose(
   );
   const [cheapest] = choices.sort((a, b) => a.priority - b.priority || a.tasks - b.tasks);
   if (cheapest !== undefined || regions.length <= 1) return cheapest?.choice;
-  return fitsOneRegion(turn, fitter, shortage.count) ? undefined : chooseVictims(shortage);
+  return fitsOneRegion(turn, fitter, shortage.count)
+    ? undefined
+    : chooseByTeam(turn.state, shortage);
 }
 
 /** Bounds the search: the agents with the lowest priorities, and then the youngest tasks. */
@@ -204,14 +207,15 @@ function likelyAgents(
 ): readonly AgentId[] {
   const most = countToFree(state, fitter.claim) + SPARE_AGENTS;
   if (byAgent.size <= most) return [...byAgent.keys()];
-  const ranks = new Map<string, number>();
-  const rankOf = (role: string): number =>
-    ranks.get(role) ?? ranks.set(role, rankOfRole(state, role)).get(role) ?? 0;
+  const roles = new Set<string>();
+  for (const units of byAgent.values()) for (const { role } of units) roles.add(role);
+  const level = new Set(Array.from(roles, topRole)).size === 1 ? 1 : 0;
+  const ranks = new Map(Array.from(roles, (role) => [role, ranksOf(state, role)[level]]));
   const sorted = Array.from(byAgent, ([id, units]) => {
     let rank = Infinity;
     let seq = 0;
     for (const { role, members } of units) {
-      rank = Math.min(rank, rankOf(role));
+      rank = Math.min(rank, ranks.get(role) ?? 0);
       seq = Math.max(seq, members[0]?.seq ?? 0);
     }
     return { id, units, rank, seq };

@@ -9,12 +9,13 @@ import { topRole } from "../../resources/roles.ts";
 import { countedSizeOf } from "../facts/gpus.ts";
 import type { Holder } from "../facts/task.ts";
 import { leavingIn, unitsIn } from "../preemption/units.ts";
-import { type Choice, chooseVictims, type Shortage } from "../preemption/victims.ts";
+import type { Choice, Shortage } from "../preemption/victims.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Candidate } from "./candidates.ts";
+import { chooseByTeam } from "./team-choice.ts";
 
 /** `chooseVictims` treats the quota as the only agent. */
 const QUOTA = "quota";
@@ -77,6 +78,7 @@ export function beyondQuota(
 
 /** Chooses room and quota together. `own` are the candidates of the claim's top-level role. */
 export function chooseWithinQuota(
+  state: MasterState,
   claim: ClaimRow,
   shortage: Shortage<Candidate>,
   {
@@ -104,7 +106,7 @@ export function chooseWithinQuota(
   const spare = new Map(shortage.spare);
   for (const [key, count] of room.victims.flatMap(({ disrupts }) => [...disrupts]))
     if (spare.has(key)) spare.set(key, (spare.get(key) ?? 0) - count);
-  const more = chooseVictims({
+  const more = chooseByTeam(state, {
     ...shortage,
     shape: Object.fromEntries(Object.keys(left).map((it) => [it, quantityOf(size, it)])),
     perAgent: Infinity,

@@ -35,6 +35,7 @@ import {
   freedBy,
   isCoveredByQuota,
   membersOf,
+  ranksOf,
   roomBy,
 } from "./candidates.ts";
 import { choose, countToFree, lastEndOf } from "./choice.ts";
@@ -277,7 +278,12 @@ function unneeded(turn: Turn, fitter: Fitter, victims: readonly TaskRow[]): read
     .map((members) => membersOf(state, members))
     .filter((unit) => isSpare(freedBy(state, fitter, { unit, atMs })))
     .map((unit) => candidateOf(turn, fitter, { unit, atMs }))
-    .sort((a, b) => b.priority - a.priority || b.lost - a.lost)
+    .sort(
+      (a, b) =>
+        b.priority - a.priority ||
+        ranksOf(state, b.role)[1] - ranksOf(state, a.role)[1] ||
+        b.lost - a.lost,
+    )
     .flatMap(({ members, frees }) => {
       if (!isSpare(frees)) return [];
       for (const [id, freed] of frees) {

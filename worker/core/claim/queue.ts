@@ -12,7 +12,7 @@ import { allocationOf } from "../allocator/allocation.ts";
 import type { UseOrder } from "../allocator/use-order.ts";
 import { wantsGpus } from "../facts/gpus.ts";
 import { noticeOf } from "../facts/role.ts";
-import { reclaimOf } from "../share/reclaim.ts";
+import { type Reclaim, reclaimOf } from "../share/reclaim.ts";
 import type { ClaimObstacle, ClaimRow, PlanRow } from "../state/claim-rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
@@ -25,8 +25,11 @@ interface Entry {
   readonly claim: ClaimRow;
   readonly client: string;
   readonly isGuaranteed: number;
+  /** The parts of its role, and their priorities, from the top-level role down. */
+  readonly path: readonly string[];
   readonly priorities: readonly number[];
-  readonly isReclaiming: number;
+  /** The depth of the siblings from which it takes back its fair share, or Infinity. */
+  readonly reclaimsAt: number;
   readonly isGpuFirst: number;
   /** Of its client in the policy's order. */
   readonly position: number;
@@ -37,16 +40,21 @@ const LAST = Number.MAX_SAFE_INTEGER;
 /** Precedes the key of a client where its claims for GPUs have a place of their own. */
 const GPUS = "gpus ";
 
-/** Negative if `a` goes first. The first rule that tells two claims apart decides. */
-type Rule = (a: Entry, b: Entry) => number;
+/**
+ * Negative if `a` goes first. The first rule that tells two claims apart decides. Their roles part
+ * at `depth`, and what a role does further down is no concern of its siblings.
+ */
+type Rule = (a: Entry, b: Entry, depth: number) => number;
 
 const TIERS: readonly Rule[] = [
   // 1. Claims within their role's guarantee, also if they first preempt a sibling for that.
   (a, b) => b.isGuaranteed - a.isGuaranteed,
+  // Behind a sibling, a claim that reclaims from another team would also be behind its victims.
+  (a, b, depth) => Number(b.reclaimsAt < depth) - Number(a.reclaimsAt < depth),
   // 2. The higher priority, under every policy.
-  (a, b) => comparePriorities(b.priorities, a.priorities),
-  // 3. Claims that take back their role's fair share, up to that fair share.
-  (a, b) => b.isReclaiming - a.isReclaiming,
+  (a, b, depth) => (b.priorities[depth] ?? 0) - (a.priorities[depth] ?? 0),
+  // 3. Claims that take back their role's fair share, up to that share.
+  (a, b, depth) => Number(b.reclaimsAt <= depth) - Number(a.reclaimsAt <= depth),
   // 4. Claims for GPUs, while GPU work has less than half of the CPUs and memory.
   (a, b) => b.isGpuFirst - a.isGpuFirst,
 ];
@@ -67,7 +75,7 @@ export function queueOf(state: MasterState): readonly ClaimRow[] {
   const { claims, tables } = state;
   const plans = new Map<ClaimRow | undefined, PlanRow>();
   for (const plan of tables.plan.values()) plans.set(tables.claim.get(keyOf.plan(plan)), plan);
-  const queue = firstClaims(state, plans).map((claim): Entry => {
+  const entries = firstClaims(state, plans).map((claim): Entry => {
     const client = clientOf(claim);
     const { declines = 0, resumesMs } = plans.get(claim) ?? {};
     // A claim that has declined or stalled goes to the back, whatever its role's share.
@@ -78,26 +86,46 @@ export function queueOf(state: MasterState): readonly ClaimRow[] {
       claim,
       client,
       isGuaranteed: Number(isWithinGuarantee(state, claim) || replacesSibling(state, claim)),
+      path: claim.role.split("/"),
       priorities: prioritiesOf(state, claim.role),
-      isReclaiming: Number(isReclaiming(state, claim)),
+      reclaimsAt: reclaimingOf(state, claim)?.common ?? Infinity,
       isGpuFirst: Number(isFirst),
       position: isAtBack ? LAST : position,
       ticket: claim.ticket ?? LAST,
     };
   });
-  queue.sort((a, b) => compare(ORDER, a, b));
+  const queue = inOrder(entries, 0);
   // The earliest precedence moves last, and so ends up first.
   for (const [key, { ahead }] of [...claims.precedences].reverse()) {
     const claim = tables.claim.get(key);
     const from = queue.findIndex((it) => it.claim === claim);
     const own = queue[from];
     if (own === undefined) continue;
-    const isPassed = (it: Entry): boolean =>
-      !ahead.has(it.client) && it.client !== own.client && compare(TIERS, it, own) === 0;
-    const to = queue.findIndex((it) => it === own || isPassed(it));
+    let to = from;
+    for (let at = from - 1; at >= 0; at--) {
+      const other = queue[at] ?? own;
+      if (compare(TIERS, other, own, partingDepth(other.path, own.path)) < 0) break;
+      if (!ahead.has(other.client) && other.client !== own.client) to = at;
+    }
     queue.splice(to, 0, ...queue.splice(from, 1));
   }
   return queue.map(({ claim }) => claim);
+}
+
+/** Orders each sibling's claims among themselves, and merges these lists without reordering one. */
+function inOrder(entries: Entry[], depth: number): Entry[] {
+  const byRules = (a: Entry, b: Entry): number => compare(ORDER, a, b, depth);
+  const differsBelow = ({ priorities, reclaimsAt }: Entry): boolean =>
+    priorities.findLastIndex(Boolean) > depth || (reclaimsAt > depth && reclaimsAt < Infinity);
+  if (!entries.some(differsBelow)) return entries.sort(byRules);
+  const merged = groupsOf(entries, ({ path }) => path[depth]).flatMap((own) => {
+    let latest: Entry | undefined;
+    return inOrder(own, depth + 1).map((entry) => {
+      if (latest === undefined || byRules(latest, entry) < 0) latest = entry;
+      return { entry, latest };
+    });
+  });
+  return merged.sort((a, b) => byRules(a.latest, b.latest)).map(({ entry }) => entry);
 }
 
 /**
@@ -172,17 +200,19 @@ function clientOf(claim: ClaimRow): string {
   return key;
 }
 
-function compare(rules: readonly Rule[], a: Entry, b: Entry): number {
+function compare(rules: readonly Rule[], a: Entry, b: Entry, depth: number): number {
   for (const rule of rules) {
-    const difference = rule(a, b);
+    const difference = rule(a, b, depth);
     if (difference !== 0) return difference;
   }
   return 0;
 }
 
-/** Whether the role has a higher priority than the other. */
+/** Compares the two siblings at which the roles part, so subroles cannot outrank other teams. */
 export function outranks(state: MasterState, role: string, other: string): boolean {
-  return comparePriorities(prioritiesOf(state, role), prioritiesOf(state, other)) > 0;
+  if (state.tables.role.size === 0) return false;
+  const depth = partingDepth(role.split("/"), other.split("/"));
+  return (prioritiesOf(state, role)[depth] ?? 0) > (prioritiesOf(state, other)[depth] ?? 0);
 }
 
 /** Whether only an operator can remove the obstacle, by adding agents or changing a quota. */
@@ -232,13 +262,12 @@ function replacesSibling(state: MasterState, claim: ClaimRow): boolean {
   );
 }
 
-/**
- * Whether its role may take back its fair share, and all that the claim waits for fits into that.
- */
-export function isReclaiming(state: MasterState, claim: ClaimRow): boolean {
-  const instances = reclaimOf(state, claim)?.instances;
-  if (instances === undefined) return false;
-  return claim.count - (state.tables.plan.get(keyOf.claim(claim))?.served ?? 0) <= instances;
+/** Set if the claim's role may take back its fair share, and the whole claim fits into that. */
+export function reclaimingOf(state: MasterState, claim: ClaimRow): Reclaim | undefined {
+  const reclaim = reclaimOf(state, claim);
+  if (reclaim === undefined) return undefined;
+  const count = claim.count - (state.tables.plan.get(keyOf.claim(claim))?.served ?? 0);
+  return count <= reclaim.instances ? reclaim : undefined;
 }
 
 /** Ends the claim's precedence, and lets it lose every tie. */
@@ -248,16 +277,14 @@ export function drawTicket(state: MasterState, claim: ClaimRow): void {
 }
 
 /** From the top-level role down. */
-function prioritiesOf({ tables }: MasterState, role: string): readonly number[] {
+export function prioritiesOf({ tables }: MasterState, role: string): readonly number[] {
   if (tables.role.size === 0) return [];
   const parts = role.split("/");
   return parts.map((_, at) => tables.role.get(parts.slice(0, at + 1).join("/"))?.priority ?? 0);
 }
 
-function comparePriorities(a: readonly number[], b: readonly number[]): number {
-  for (let at = 0; at < Math.max(a.length, b.length); at++) {
-    const difference = (a[at] ?? 0) - (b[at] ?? 0);
-    if (difference !== 0) return difference;
-  }
-  return 0;
+function partingDepth(a: readonly string[], b: readonly string[]): number {
+  let depth = 0;
+  while (depth < a.length && a[depth] === b[depth]) depth++;
+  return depth;
 }

@@ -69,14 +69,14 @@ export function gapOf(state: MasterState, claim: Claiming): Reclaim | undefined 
 export class Reclaim {
   /** How many instances fit into the role's fair share. */
   readonly instances: number;
+  /** How many levels of the role tree the claim shares with its victims. */
+  readonly common: number;
   readonly #state: MasterState;
   readonly #claim: Claiming;
   readonly #fairShares: FairShares;
   readonly #own: readonly Branch[];
-  /** How many levels of the role tree the claim shares with its victims. */
-  readonly #common: number;
   /**
-   * `#common` for `FairShares.of`, or 0 while another team is taking back the excess of this one.
+   * `common` for `FairShares.of`, or 0 while another team is taking back the excess of this one.
    */
   readonly #dividedAt: number;
   readonly #size: Quantities;
@@ -88,7 +88,7 @@ export class Reclaim {
     this.#claim = claim;
     this.#fairShares = fairSharesOf(state);
     this.#own = this.#fairShares.branchesOf(claim.role);
-    this.#common = common;
+    this.common = common;
     const parent = this.#own[common - 1];
     const isContested = parent && state.tables.belowDue.rows().some((it) => !isIn(parent, it.role));
     this.#dividedAt = isContested ? 0 : common;
@@ -106,7 +106,7 @@ export class Reclaim {
   /** Whether the role is a rival at this level, and has the same priority. */
   isRival(role: string): boolean {
     const theirs = this.#fairShares.branchesOf(role);
-    const at = this.#common;
+    const at = this.common;
     const isSibling =
       theirs[at] !== this.#own[at] && (at === 0 || theirs[at - 1] === this.#own[at - 1]);
     return isSibling && this.#priorityOf(theirs[at]) === this.#priorityOf(this.#own[at]);
@@ -114,8 +114,8 @@ export class Reclaim {
 
   /** Victims that are being stopped still count, so that the claim keeps its size meanwhile. */
   hasRival(): boolean {
-    const parent = this.#own[this.#common - 1] ?? this.#fairShares.root;
-    const above = this.#own.slice(0, this.#common);
+    const parent = this.#own[this.common - 1] ?? this.#fairShares.root;
+    const above = this.#own.slice(0, this.common);
     const hasVictims = (branches: readonly Branch[], { path, children, use }: Branch): boolean =>
       Object.keys(this.#size).some(
         (kind) => quantityOf(use, kind) > this.#fairShares.of(branches, kind, this.#dividedAt).most,
@@ -123,7 +123,7 @@ export class Reclaim {
       (children.size === 0
         ? noticeOf(this.#state.tables.role, path.slice(0, -2)) !== undefined
         : [...children.values()].some((it) => hasVictims([...branches, it], it)));
-    const own = this.#own[this.#common];
+    const own = this.#own[this.common];
     return [...parent.children.values()].some(
       (it) =>
         it !== own &&
@@ -171,7 +171,7 @@ export class Reclaim {
 
   /** For each level below the common parent, the branches from the top down to it. */
   #levelsOf(branches: readonly Branch[]): readonly (readonly Branch[])[] {
-    return branches.map((_, at) => branches.slice(0, at + 1)).slice(this.#common);
+    return branches.map((_, at) => branches.slice(0, at + 1)).slice(this.common);
   }
 
   #priorityOf(branch: Branch | undefined): number {
@@ -247,7 +247,7 @@ export class Reclaim {
    * ground.
    */
   #ratioAfter(count: number, taken: string): number {
-    const own = this.#own.slice(0, this.#common + 1);
+    const own = this.#own.slice(0, this.common + 1);
     const ratios = [...this.#kinds, taken].map((kind) => {
       const use = quantityOf(own.at(-1)?.use ?? {}, kind) + count * quantityOf(this.#size, kind);
       return use / Math.max(1, this.#fairShares.of(own, kind, this.#dividedAt).least);
