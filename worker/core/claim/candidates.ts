@@ -4,6 +4,7 @@ import type { AgentId } from "../../protocol/ids.ts";
 import { addQuantities, meteredIn, quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
+import { groupBy } from "../../std/groups.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { countedSizeOf } from "../facts/gpus.ts";
 import { noticeOf } from "../facts/role.ts";
@@ -282,7 +283,16 @@ export function isCoveredByQuota(
     if (Object.hasOwn(limits, kind) && used - ownGone + wanted > quantityOf(limits, kind))
       return false;
     const number = quota.kinds.numberOf(kind);
-    if (quota.headroomOf(number) === 0 || isWithinGuarantee(state, claim)) return true;
+    if (isWithinGuarantee(state, claim)) return true;
+    // What a team frees of its own guarantee stays reserved for that team.
+    let retained = 0;
+    for (const [team, rows] of groupBy(gone, ({ role }) => topRole(role))) {
+      const guarantee = state.tables.role.get(team)?.quota?.guarantees[kind];
+      if (!guarantee || team === top || quota.lendsTo(team, claim.role)) continue;
+      const above = Math.max(0, allocation.roleUse().usedBy(team, kind) - guarantee);
+      retained += Math.max(0, sum(rows) - above);
+    }
+    if (quota.headroomOf(number) + retained === 0) return true;
     const isOurs = (it: { frameworkId: string; claimId: string }) =>
       it.frameworkId === claim.frameworkId && it.claimId === claim.id;
     const held = sum(state.tables.hold.rows().filter(isOurs));
@@ -292,6 +302,10 @@ export function isCoveredByQuota(
         .filter((it) => !it.delivery && quota.isAboveGuarantee(topRole(it.role), number)),
     );
     const freed = { thousandths: sum(gone) + offered, role: claim.role };
-    return quota.surplusAfter(number, freed) + held >= wanted;
+    const surplus = Math.min(
+      quota.surplusAfter(number, freed),
+      quota.freeOf(number) + freed.thousandths,
+    );
+    return surplus - retained + quota.unmetOf(top, number) + held >= wanted;
   });
 }
