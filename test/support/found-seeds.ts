@@ -85,25 +85,5 @@ export interface OpenSeed extends FoundSeed {
   readonly failures: readonly string[];
 }
 
-const bug = "waiting work preempts for only one task or gang per notice";
-
 /** Seeds whose bugs are not fixed yet. Their tests fail once they pass, or fail differently. */
-export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {
-  "test/core/fair-shares/fair-shares.slow.test.ts": [
-    { seed: 52, bug, failures: ["rule 3: b, waiting from 300 s, has its share 120 s late"] },
-    { seed: 82, bug, failures: ["rule 3: c, waiting from 300 s, has its share 90 s late"] },
-    { seed: 146, bug, failures: ["rule 5: 2 of 3 urgent tasks run"] },
-    { seed: 169, bug, failures: ["rule 3: c, waiting from 300 s, has its share 90 s late"] },
-    { seed: 189, bug, failures: ["rule 3: b, waiting from 300 s, has its share 90 s late"] },
-    {
-      seed: 758869792,
-      bug,
-      failures: ["rule 3: org/b, waiting from 30 s, has its share 60 s late"],
-    },
-    {
-      seed: 200,
-      bug: "in a team that is alone, a user with large tasks never catches up",
-      failures: ["rule 1: user1 has 2.2 of 7.6 CPUs", "rule 1: user2 has 3.4 of 7.6 CPUs"],
-    },
-  ],
-};
+export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {};

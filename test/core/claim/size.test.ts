@@ -21,13 +21,11 @@ test.each([
   const only = (row: object) => ({ get: () => row });
   const state = {
     tables: {
-      cluster: only({ sharing: { reclaimAfterMs: 120_000 } }),
-      claim: only({ ...sent, count: 8 }),
       plan: only({ served }),
       role: only({}),
       belowDue: { size: 0 },
     },
-    index: { holdsOfClaim: () => [{ wanted: cpus(4), resources: cpus(held) }] },
+    index: { victims: () => [], holdsOfClaim: () => [{ wanted: cpus(4), resources: cpus(held) }] },
   };
-  expect(sized(state, sent).count).toBe(expected);
+  expect(sized(state, sent, { ...sent, count: 8 }).count).toBe(expected);
 });

@@ -1,10 +1,11 @@
 /** Times how long each role has been below its fair share (`share/reclaim.ts`). */
 
 import { groupsOf } from "../../std/groups.ts";
+import { feasibleClaims } from "../share/fair-shares.ts";
 import { gapOf } from "../share/reclaim.ts";
 import type { BelowShareRow } from "../state/share-rows.ts";
 import { newSeq } from "../state/state.ts";
-import { keyOf } from "../state/tables.ts";
+import { clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 
 /** Longer than a built-in framework waits before its next claim. */
@@ -18,8 +19,11 @@ export function reviewBelowShare({ state, nowMs }: Turn): void {
   const afterMs = tables.cluster.get("cluster")?.sharing?.reclaimAfterMs;
   if (afterMs === undefined && tables.belowDue.size === 0) return;
   const inQueue = tables.claim.rows().filter((it) => claims.ranks.has(keyOf.claim(it)));
+  // A claim behind its client's first may fit into the fair share, although that one does not.
+  const clients = new Set(inQueue.map(clientKey));
+  const waiting = feasibleClaims(tables).filter((it) => clients.has(clientKey(it)));
   const claiming = new Set<string>();
-  for (const own of groupsOf(inQueue, ({ role }) => role)) {
+  for (const own of groupsOf(waiting, ({ role }) => role)) {
     const role = own[0]?.role ?? "";
     claiming.add(role);
     claims.work -= ROLE_WORK;

@@ -1,12 +1,16 @@
 /** Which tasks a claim may preempt, described for `preemption/victims.ts`. */
 
 import type { AgentId } from "../../protocol/ids.ts";
-import { addQuantities, meteredIn, quantitiesOf, quantityOf } from "../../resources/quantities.ts";
+import {
+  addQuantities,
+  isEmptyQuantities,
+  meteredIn,
+  quantitiesOf,
+  quantityOf,
+} from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
-import { groupBy } from "../../std/groups.ts";
 import { allocationOf } from "../allocator/allocation.ts";
-import { countedSizeOf } from "../facts/gpus.ts";
 import { noticeOf } from "../facts/role.ts";
 import { type Holder, holdsResources } from "../facts/task.ts";
 import { healthyMembers } from "../preemption/budgets.ts";
@@ -72,6 +76,16 @@ export class Entitlement {
     return roles.some(({ priority }) => priority !== undefined);
   }
 
+  /** Whether a role that the claim may preempt uses anything. */
+  hasTargets(): boolean {
+    if (!this.isPossible()) return false;
+    for (const [role, use] of this.#state.allocation.roleUse().byRole()) {
+      this.#state.claims.work -= PASSED_WORK;
+      if (!isEmptyQuantities(use) && this.noticeOf(role) !== undefined) return true;
+    }
+    return false;
+  }
+
   #groundOf(role: string): Preemption["ground"] | undefined {
     if (this.isGuaranteed && topRole(role) !== topRole(this.#role)) return "GUARANTEE";
     if (outranks(this.#state, this.#role, role)) return "PRIORITY";
@@ -80,16 +94,20 @@ export class Entitlement {
 }
 
 /**
- * What the claims of the team's more urgent subroles are about to use. Otherwise the successor of
- * their victim would find the guarantee unused, and preempt another team for it.
+ * What the team's claims are about to use, if they preempt or are more urgent. Otherwise a further
+ * claim would find the guarantee unused, and preempt another team for it.
  */
 function promisedAhead(state: MasterState, claim: ClaimRow): Quantities {
   const top = topRole(claim.role);
   if (!state.tables.role.get(top)?.quota) return {};
   let sum: Quantities = {};
   for (const other of state.tables.claim.values()) {
-    if (topRole(other.role) !== top || !outranks(state, other.role, claim.role)) continue;
+    if (topRole(other.role) !== top || other.seq === claim.seq) continue;
     const key = keyOf.claim(other);
+    const isAhead = state.index.hasVictims(key)
+      ? !outranks(state, claim.role, other.role)
+      : outranks(state, other.role, claim.role);
+    if (!isAhead) continue;
     const holds = state.index.holdsOfClaim(key);
     const count = holds.reduce(
       (all, it) => all + it.instances,
@@ -254,58 +272,4 @@ export function excessOf(state: MasterState, claim: ClaimRow): Map<string, Quant
 function onSpareCpus({ tables }: MasterState): readonly (TaskRow | ExecutorRow)[] {
   const rows = [...tables.task.rows().filter(holdsResources), ...tables.executor.rows()];
   return rows.filter(isSpareWork);
-}
-
-/**
- * Whether quota lets the claim have so many instances once these tasks have gone. If not, their
- * room would go back to their successors, and the claim would preempt those too.
- */
-export function isCoveredByQuota(
-  state: MasterState,
-  claim: ClaimRow,
-  { count, victims }: { readonly count: number; readonly victims: readonly Members[] },
-): boolean {
-  const allocation = allocationOf(state);
-  const quota = allocation.quota();
-  if (quota === undefined) return true;
-  const top = topRole(claim.role);
-  const gone = [...victims.flatMap(rowsOf), ...leavingIn(state)];
-  const limits = state.tables.role.get(top)?.quota?.limits ?? {};
-  return Object.entries(countedSizeOf(state, claim)).every(([kind, each]) => {
-    const sum = (rows: Iterable<Pick<TaskRow, "agentId" | "resources">>): number => {
-      let all = 0;
-      for (const row of rows) all += quantityOf(meteredIn(allocation.counted(row).resources), kind);
-      return all;
-    };
-    const wanted = count * each;
-    const used = allocation.roleUse().usedBy(top, kind);
-    const ownGone = sum(gone.filter(({ role }) => topRole(role) === top));
-    if (Object.hasOwn(limits, kind) && used - ownGone + wanted > quantityOf(limits, kind))
-      return false;
-    const number = quota.kinds.numberOf(kind);
-    if (isWithinGuarantee(state, claim)) return true;
-    // What a team frees of its own guarantee stays reserved for that team.
-    let retained = 0;
-    for (const [team, rows] of groupBy(gone, ({ role }) => topRole(role))) {
-      const guarantee = state.tables.role.get(team)?.quota?.guarantees[kind];
-      if (!guarantee || team === top || quota.lendsTo(team, claim.role)) continue;
-      const above = Math.max(0, allocation.roleUse().usedBy(team, kind) - guarantee);
-      retained += Math.max(0, sum(rows) - above);
-    }
-    if (quota.headroomOf(number) + retained === 0) return true;
-    const isOurs = (it: { frameworkId: string; claimId: string }) =>
-      it.frameworkId === claim.frameworkId && it.claimId === claim.id;
-    const held = sum(state.tables.hold.rows().filter(isOurs));
-    const offered = sum(
-      state.tables.offer
-        .rows()
-        .filter((it) => !it.delivery && quota.isAboveGuarantee(topRole(it.role), number)),
-    );
-    const freed = { thousandths: sum(gone) + offered, role: claim.role };
-    const surplus = Math.min(
-      quota.surplusAfter(number, freed),
-      quota.freeOf(number) + freed.thousandths,
-    );
-    return surplus - retained + quota.unmetOf(top, number) + held >= wanted;
-  });
 }

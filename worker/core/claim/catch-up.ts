@@ -1,6 +1,6 @@
 /**
- * Lets a role that is below its share catch up, even if its tasks are large. Its claim then holds
- * for as many instances as the role lacks, instead of exactly its count:
+ * Lets a role or a person below the fair share catch up, even with large tasks. The claim then
+ * holds for as many instances as the role lacks, instead of exactly its count:
  *
  * - More, if the framework has more. Otherwise the role's own tasks would complete each hold as
  *   they end, and it would never gain one. A gang holds for the next gang while it is delivered.
@@ -11,18 +11,19 @@
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { allocationOf } from "../allocator/allocation.ts";
+import { mostOf, unitOf } from "../facts/claim.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { CatchUp, ClaimObstacle, ClaimRow, PlanRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import { Entitlement } from "./candidates.ts";
+import { Colleagues } from "./colleagues.ts";
 import { isGpuFirst } from "./gpus.ts";
 import { instancesOf, promisedBefore } from "./place.ts";
 import { updatePlan } from "./plans.ts";
 import { ORDER_WORK, timesOf } from "./precedence.ts";
 import { isFinal, reclaimingOf } from "./queue.ts";
 import { quotaObstacle } from "./quota.ts";
-import { mostOf } from "./standing.ts";
 
 /** Each instance keeps some resources idle while it waits for the rest. */
 const INSTANCES_MAX = 64;
@@ -32,6 +33,7 @@ const REVIEWED_MAX = 64;
 /** Call it whenever shares or obstacles have changed. */
 export function reviewCatchUps(state: MasterState): void {
   const { claims, tables } = state;
+  const colleagues = new Colleagues(state);
   let left = REVIEWED_MAX;
   for (const plan of tables.plan.rows()) {
     const key = keyOf.plan(plan);
@@ -40,13 +42,19 @@ export function reviewCatchUps(state: MasterState): void {
     if (claim === undefined || (cause === undefined && plan.catchUp === undefined)) continue;
     if (!claims.starts.has(key) && left-- <= 0) continue;
     claims.work -= ORDER_WORK * tables.framework.size;
+    const lags = colleagues.lagOf(claim);
     // A claim for GPUs must hold before the next one is freed, or other work takes its CPUs.
     const isBehind =
-      cause !== undefined && (isGpuFirst(state, claim) || state.allocation.isBelowShare(claim));
+      cause !== undefined &&
+      (isGpuFirst(state, claim) ||
+        state.allocation.isBelowShare(claim) ||
+        lags(timesOf(claim, unitOf(claim))));
     // Without its cause it would lose its holds although it has precedence.
     if (!isBehind && cause !== undefined && cause !== "MORE" && claims.precedences.has(key))
       continue;
-    const catchUp = isBehind ? { cause, instances: instancesFor(state, claim, cause) } : undefined;
+    const catchUp = isBehind
+      ? { cause, instances: instancesFor(state, claim, cause, lags) }
+      : undefined;
     if (JSON.stringify(catchUp) === JSON.stringify(plan.catchUp)) continue;
     updatePlan(state, claim, {
       catchUp,
@@ -82,8 +90,8 @@ export function hasSomeRoom(obstacle: ClaimObstacle | undefined): boolean {
 function causeOf(state: MasterState, claim: ClaimRow, plan: PlanRow): CatchUp["cause"] | undefined {
   const { catchUp, obstacle } = plan;
   if (claim.together || claim.count === 1) {
-    // It has the size of its role's fair share, and more would be room that was freed for others.
-    if (reclaimingOf(state, claim)) return undefined;
+    // The claim has the size of what it preempts, and more would be room that was freed for others.
+    if (reclaimingOf(state, claim) || claim.count > unitOf(claim)) return undefined;
     const isPlannable = obstacle === undefined || catchUp !== undefined;
     return isPlannable && mostOf(claim) >= 2 * claim.count ? "MORE" : undefined;
   }
@@ -100,7 +108,12 @@ function causeOf(state: MasterState, claim: ClaimRow, plan: PlanRow): CatchUp["c
 }
 
 /** What the role lacks, as a power of two so that it seldom changes. Others lose what it gains. */
-function instancesFor(state: MasterState, claim: ClaimRow, cause: CatchUp["cause"]): number {
+function instancesFor(
+  state: MasterState,
+  claim: ClaimRow,
+  cause: CatchUp["cause"],
+  lags: (extra: Quantities) => boolean,
+): number {
   if (claim.together) return claim.count;
   if (cause === "NO_ROOM") return Math.min(claim.count, CLAIM_AGENTS_MAX);
   const allocation = allocationOf(state);
@@ -114,7 +127,9 @@ function instancesFor(state: MasterState, claim: ClaimRow, cause: CatchUp["cause
       ));
   const isDeserved = (count: number): boolean =>
     isAllowed(timesOf(claim, count)) &&
-    (isGpuFirst(state, claim) || allocation.useOrder().leads(claim, timesOf(claim, 2 * count - 1)));
+    (isGpuFirst(state, claim) ||
+      lags(timesOf(claim, 2 * count - 1)) ||
+      allocation.useOrder().leads(claim, timesOf(claim, 2 * count - 1)));
   let count = 1;
   while (count < Math.min(INSTANCES_MAX, mostOf(claim)) && isDeserved(2 * count)) count *= 2;
   return count;

@@ -5,6 +5,7 @@ import { contains } from "../../resources/algebra.ts";
 import type { Change } from "../../std/table.ts";
 import { holdsResources } from "../facts/task.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
+import { preemptorOf } from "../state/index.ts";
 import type { FrameworkRow, OfferRow, Rows, TableName, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
@@ -93,7 +94,7 @@ function claimChanged({ state }: Turn, before?: ClaimRow, after?: ClaimRow): voi
   const isSame = before && after && before.seq === after.seq && shapeOf(before) === shapeOf(after);
   if (isSame && before.count === after.count) return;
   if (!isSame) release(state, key);
-  if (!isSame) claims.precedences.delete(key);
+  if (!isSame && before) claims.precedences.delete(key);
   if (claims.scan?.key === key && !isSame) claims.scan = undefined;
   if (claims.survey?.key === key) claims.survey = undefined;
   claims.mayFindPlan(key);
@@ -130,6 +131,10 @@ function taskChanged(turn: Turn, before?: TaskRow, after?: TaskRow): void {
     it && holdsResources(it) ? endMsOf(state, it) : 0,
   );
   if (row === undefined || old === now) return;
+  // The claim's holds are filled first, or the hold of the victim's successor would get the quota.
+  if (now === 0 && before?.preemption?.isForQuota)
+    for (const { agentId } of state.index.holdsOfClaim(preemptorOf(before)))
+      if (state.claims.capped.has(agentId)) state.claims.roomChanged(agentId);
   // A notice frees nothing yet, and one claim may give thousands, so their holds can wait.
   const isNotice = before?.preemption === undefined && after?.preemption && old !== 0 && now !== 0;
   if (!isNotice || isLent(state, row.agentId)) touch(state, row.agentId, { isFreed: now === 0 });

@@ -5,6 +5,7 @@ import type { AgentId } from "../../protocol/ids.ts";
 import { quantitiesOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
+import { perAgentOf } from "../facts/claim.ts";
 import { countedSizeOf, isGpu, wantsGpus } from "../facts/gpus.ts";
 import { isEndless } from "../facts/task.ts";
 import { spareOf } from "../preemption/budgets.ts";
@@ -28,8 +29,8 @@ import {
 } from "./candidates.ts";
 import { byDomain, domainOf, fitsOneRegion, isLocal } from "./locality.ts";
 import type { Fitter } from "./openings.ts";
-import { chooseWithinQuota, quotaShort } from "./own-quota.ts";
 import { neededBy } from "./place.ts";
+import { chooseWithinQuota, quotaShort } from "./quota-victims.ts";
 import { waitingOf } from "./standing.ts";
 import { chooseByTeam } from "./team-choice.ts";
 
@@ -44,23 +45,32 @@ export function countToFree(state: MasterState, claim: ClaimRow): number {
   return Math.min(neededBy(state, claim), waitingOf(claim, plan));
 }
 
+export interface Wish {
+  /** How many instances to make room for. */
+  readonly count: number;
+  /** The claim's present victims. */
+  readonly known: readonly TaskRow[];
+  /** Agents beyond the claim's plan that may have room without victims. */
+  readonly open?: readonly AgentId[];
+}
+
 export function choose(
   turn: Turn,
   fitter: Fitter,
   entitlement: Entitlement,
-  known: readonly TaskRow[],
+  { count, known, open = [] }: Wish,
 ): Choice<Candidate> | undefined {
   const { state, nowMs } = turn;
   const { claim, key } = fitter;
-  const count = countToFree(state, claim);
   const byAgent = preemptibleNow(turn, claim, entitlement);
   const holds = state.index.holdsOfClaim(key).map(({ agentId }) => agentId);
-  const planned = [...holds, ...(state.claims.openings.get(key) ?? [])];
-  const agentIds = new Set([...planned, ...likelyAgents(turn, fitter, byAgent)]);
+  const planned = [...holds, ...open, ...(state.claims.openings.get(key) ?? [])];
+  const agentIds = new Set([...planned, ...likelyAgents(turn, fitter, byAgent, count)]);
   const units = new Set([...agentIds].flatMap((id) => byAgent.get(id) ?? []));
-  const left = quotaShort(state, claim, count);
-  const isOwn = ({ role }: Members): boolean => topRole(role) === topRole(claim.role);
-  const own = left ? [...new Set([...byAgent.values()].flat())].filter(isOwn) : [];
+  const short = quotaShort(state, claim, { count });
+  // A limit may be used up anywhere, but any of the likely agents frees headroom.
+  const isOwn = (it: Members): boolean => topRole(it.role) === topRole(claim.role);
+  const own = short.length > 0 ? [...new Set([...byAgent.values()].flat())].filter(isOwn) : [];
   if (units.size + own.length === 0 && claim.asked === undefined) return undefined;
   // Tasks that end by themselves within the shortest notice need none.
   let noticeMs = units.size + own.length === 0 ? 0 : Infinity;
@@ -85,7 +95,7 @@ export function choose(
   const shortage = {
     shape: fitter.shape,
     count,
-    perAgent: claim.perAgent ?? Infinity,
+    perAgent: perAgentOf(claim) ?? Infinity,
     room,
     units: candidates,
     spare,
@@ -93,14 +103,7 @@ export function choose(
   };
   const close = (it: Shortage<Candidate>) => chooseClose(turn, fitter, it);
   const size = countedSizeOf(state, claim);
-  const whole = left
-    ? chooseWithinQuota(state, claim, shortage, {
-        left,
-        size,
-        own: candidates.filter(isOwn),
-        choose: close,
-      })
-    : close(shortage);
+  const whole = chooseWithinQuota(state, shortage, { short, size, choose: close });
   if (whole !== undefined) return whole;
   const lapsesMs = entitlement.isGuaranteed ? claim.createdMs + BUDGET_PATIENCE_MS : Infinity;
   if (budgets.size > 0 && nowMs < lapsesMs && lapsesMs < Infinity)
@@ -204,8 +207,9 @@ function likelyAgents(
   { state, nowMs }: Turn,
   fitter: Fitter,
   byAgent: ReturnType<typeof unitsByAgent>,
+  instances: number,
 ): readonly AgentId[] {
-  const most = countToFree(state, fitter.claim) + SPARE_AGENTS;
+  const most = instances + SPARE_AGENTS;
   if (byAgent.size <= most) return [...byAgent.keys()];
   const roles = new Set<string>();
   for (const units of byAgent.values()) for (const { role } of units) roles.add(role);

@@ -18,7 +18,7 @@ import { Fitter } from "./openings.ts";
 import type { Outbox } from "./outbox.ts";
 import { reorderSoon, STALL_MS, updatePlan } from "./plans.ts";
 import { drawTicket } from "./queue.ts";
-import { hasVictims, waitingOf } from "./standing.ts";
+import { waitingOf } from "./standing.ts";
 
 /** How long launched instances are not claimed again, while the framework lowers its count. */
 const SERVED_MS = 5_000;
@@ -120,7 +120,7 @@ export function deliveryEnded(turn: Turn, offer: OfferRow): void {
     tables.plan.put({ ...plan, ...fresh, offered, served, servedMs: nowMs + SERVED_MS });
     claims.paused.delete(key);
     // What is left of the claim has to win precedence again.
-    if (!hasVictims(state, claim) && claims.precedences.delete(key)) claims.queueChanged();
+    if (!state.index.hasVictims(key) && claims.precedences.delete(key)) claims.queueChanged();
   } else if (answer === "DECLINED" && plan.pausedMs === undefined) {
     const pausedMs = pauseEndMs(offer, { declines: plan.declines, nowMs });
     tables.plan.put({ ...plan, offered, declines: plan.declines + 1, pausedMs });

@@ -19,10 +19,11 @@ import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
-import { isCoveredByQuota, type Members } from "./candidates.ts";
+import type { Members } from "./candidates.ts";
 import { Fitter, isSpareExecutor, without } from "./openings.ts";
 import { keepPrecedence } from "./precedence.ts";
 import { keepsDeclining } from "./preempt.ts";
+import { isCoveredByQuota } from "./quota-victims.ts";
 
 /** Bounds the search for those that use up a quota. */
 const QUOTA_VICTIMS_MAX = 100;

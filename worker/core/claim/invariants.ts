@@ -5,6 +5,7 @@ import { add, common, contains, isEmpty, resourcesFor, subtract } from "../../re
 import { quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { isInService } from "../facts/agent.ts";
+import { perAgentOf } from "../facts/claim.ts";
 import { isGpu } from "../facts/gpus.ts";
 import { noticeOf } from "../facts/role.ts";
 import { holdsResources } from "../facts/task.ts";
@@ -90,7 +91,7 @@ function* checkPlan(state: MasterState, claim: ClaimRow, holds: readonly HoldRow
     const isExact = Object.entries(claim.resources).every(
       ([kind, each]) => quantityOf(sums, kind) === each * instances,
     );
-    if (!isExact || !contains(wanted, resources) || instances > (claim.perAgent ?? instances)) {
+    if (!isExact || !contains(wanted, resources) || instances > (perAgentOf(claim) ?? instances)) {
       yield { invariant: 8, fact: `the hold of ${key} on ${agentId} is not what it claims` };
       continue;
     }

@@ -13,6 +13,7 @@ import { hasSpare } from "../../resources/spare.ts";
 import { defined } from "../../std/assert.ts";
 import { mismatchOf, strip } from "../allocator/capabilities.ts";
 import { isInService, machineOf } from "../facts/agent.ts";
+import { perAgentOf } from "../facts/claim.ts";
 import { takesWork } from "../facts/fleet.ts";
 import { lacksIn, strictIsolation } from "../facts/isolation.ts";
 import { admits, constraintsOf, storedConstraints } from "../facts/offer-constraints.ts";
@@ -247,7 +248,7 @@ export class Fitter {
   }
 
   #scalarFits(resources: Resources): number {
-    let count = this.claim.perAgent ?? this.claim.count;
+    let count = perAgentOf(this.claim) ?? this.claim.count;
     for (const [kind, each] of this.#size) {
       let sum = 0;
       for (const it of resources)
@@ -338,7 +339,7 @@ export class Fitter {
 
   /** When all of `wanted` is free: 0, a time, `UNKNOWN` or `NEVER`. */
   readyMsOf(agent: AgentRow, wanted: Resources, occupants: readonly Occupant[]): number {
-    let room = this.paperOf(agent);
+    let room = this.#leftBy(agent);
     if (!contains(room, wanted)) return NEVER;
     for (const { resources, endMs } of occupants) {
       room = this.#without(room, resources);
@@ -353,13 +354,20 @@ export class Fitter {
     return this.instancesIn(room);
   }
 
-  /** What earlier claims leave of the empty agent. */
+  /** What earlier claims leave of the empty agent, without what is being freed for its own role. */
   paperOf(agent: AgentRow): Resources {
+    return this.#leftBy(agent, ({ role, frameworkId, claimId }) => {
+      const key = claimKey(frameworkId, claimId);
+      return role === this.claim.role && key !== this.key && this.#state.index.hasVictims(key);
+    });
+  }
+
+  #leftBy(agent: AgentRow, isSpared?: (later: HoldRow) => boolean): Resources {
     const state = this.#state;
     const rank = state.claims.ranks.get(this.key) ?? state.claims.ranks.size;
     let room = this.usableOf(agent);
     for (const hold of state.index.holdsOfAgent(agent.id))
-      if (rankOf(state, hold) < rank) room = this.#without(room, hold.wanted);
+      if (rankOf(state, hold) < rank || isSpared?.(hold)) room = this.#without(room, hold.wanted);
     return room;
   }
 

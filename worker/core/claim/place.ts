@@ -4,6 +4,7 @@ import type { AgentId } from "../../protocol/ids.ts";
 import { common, equals, NO_RESOURCES } from "../../resources/algebra.ts";
 import { defined } from "../../std/assert.ts";
 import { allocationOf } from "../allocator/allocation.ts";
+import { mostOf } from "../facts/claim.ts";
 import { isGpu, wantsGpus } from "../facts/gpus.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { Opening } from "../state/claim-agenda.ts";
@@ -18,7 +19,7 @@ import { Fitter, LAST_RESORT, UNKNOWN_SCORE } from "./openings.ts";
 import { STALL_MS, updatePlan } from "./plans.ts";
 import { isSameSizeAs } from "./precedence.ts";
 import { meteredOf, type Promised, promise, quotaObstacle } from "./quota.ts";
-import { mostOf, waitingOf } from "./standing.ts";
+import { waitingOf } from "./standing.ts";
 
 /**
  * SOONEST takes the best openings. NOW leaves a hold only for room that is free already, because

@@ -217,9 +217,14 @@ export function areRelated(a: Client, b: Client): boolean {
 
 /** Whether precedence came with the plan, and no hold has some of all that it wants yet. */
 export function isPrecedenceIdle({ claims, index }: MasterState, key: string): boolean {
-  const hasBegun = ({ resources, wanted }: HoldRow): boolean =>
-    wanted.every((it) => it.kind !== "SCALAR" || resources.some(({ name }) => name === it.name));
   return claims.precedences.get(key)?.isFirm === false && !index.holdsOfClaim(key).some(hasBegun);
+}
+
+/** Whether the hold has some of each amount that it wants. */
+export function hasBegun({ resources, wanted }: HoldRow): boolean {
+  return wanted.every(
+    (it) => it.kind !== "SCALAR" || resources.some(({ name }) => name === it.name),
+  );
 }
 
 /** Nobody goes before a claim that preempts: its victims were stopped for it alone. */

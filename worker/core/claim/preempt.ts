@@ -11,6 +11,7 @@ import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { defined } from "../../std/assert.ts";
 import type { Change } from "../../std/table.ts";
+import { unitOf } from "../facts/claim.ts";
 import { noticeOf } from "../facts/role.ts";
 import { backoffOf } from "../offer/backoff.ts";
 import {
@@ -23,9 +24,10 @@ import {
 import { unitsIn } from "../preemption/units.ts";
 import { sized } from "../request/size.ts";
 import type { ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
+import { preemptorOf } from "../state/index.ts";
 import type { ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { claimKey, keyOf } from "../state/tables.ts";
+import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { reviewBelowShare } from "./below-share.ts";
 import {
@@ -33,18 +35,21 @@ import {
   candidateOf,
   Entitlement,
   freedBy,
-  isCoveredByQuota,
   membersOf,
   ranksOf,
   roomBy,
 } from "./candidates.ts";
 import { choose, countToFree, lastEndOf } from "./choice.ts";
+import { reviewEntitled } from "./entitled.ts";
 import { Fitter } from "./openings.ts";
-import { beyondQuota, quotaShort } from "./own-quota.ts";
 import { placeClaim } from "./place.ts";
+import { updatePlan } from "./plans.ts";
 import { keepPrecedence } from "./precedence.ts";
 import { isFinal } from "./queue.ts";
+import { beyondQuota, isCoveredByQuota, quotaShort } from "./quota-victims.ts";
+import { type Proposal, resize } from "./resize.ts";
 import { contendersOf, HOLDING_MAX, RoleCounts } from "./slots.ts";
+import { countIn } from "./team-choice.ts";
 
 /** A claim whose framework keeps declining what was freed for it preempts no more. */
 const DECLINES_MAX = 3;
@@ -85,21 +90,18 @@ export function beginReview(turn: Turn): void {
     claims.reviewPreemptionAt(nowMs + Math.ceil(halfLifeMs / 32));
   for (const claim of tables.claim.rows()) {
     const { offered = 0, served = 0 } = tables.plan.get(keyOf.claim(claim)) ?? {};
-    const resized = offered + served === 0 ? sized(state, claim) : claim;
+    const resized = offered + served === 0 ? sized(state, claim, claim) : claim;
     if (resized.count !== claim.count) tables.claim.put(resized);
   }
+  reviewEntitled(turn);
   if (!isPreemptible) return;
-  const victims = index.victims().map(claimOf);
+  const victims = index.victims().map(preemptorOf);
   const counts = new RoleCounts();
   const first = [...contendersOf(state)].flatMap(([key, claim]) =>
     counts.add(claim) <= HOLDING_MAX ? [key] : [],
   );
   // A review that takes several turns goes on, so that no claim is left out.
-  for (const key of [...first, ...victims]) claims.toPreemptFor.add(key);
-}
-
-function claimOf({ preemption }: TaskRow): string {
-  return preemption ? claimKey(preemption.frameworkId, preemption.claimId) : "";
+  for (const key of [...first, ...claims.entitled.keys(), ...victims]) claims.toPreemptFor.add(key);
 }
 
 /** What cannot wait for a review. It comes before the planner, which stops with the last claim. */
@@ -117,7 +119,7 @@ export function settleNotices(turn: Turn): void {
   }
   for (const members of hasLostGround ? unitsIn(index.victims()) : []) {
     const isGroundless = (task: TaskRow): boolean =>
-      !tables.claim.has(claimOf(task)) || noticeOf(tables.role, task.role) === undefined;
+      !tables.claim.has(preemptorOf(task)) || noticeOf(tables.role, task.role) === undefined;
     if (members.some(isGroundless)) for (const task of members) withdrawNotice(turn, task);
   }
 }
@@ -125,11 +127,10 @@ export function settleNotices(turn: Turn): void {
 export function preemptFor(turn: Turn, claim: ClaimRow): void {
   const { state } = turn;
   const key = keyOf.claim(claim);
-  const fitter = new Fitter(state, claim);
   const entitlement = new Entitlement(state, claim);
   const isInQueue = state.claims.ranks.has(key);
   const isReclaimOn = state.tables.cluster.get("cluster")?.sharing?.reclaimAfterMs !== undefined;
-  const victims = () => state.index.victims().filter((task) => claimOf(task) === key);
+  const victims = () => state.index.victims(key);
   for (const members of unitsIn(victims())) {
     // Its victims' notices are what has ended a role's right to reclaim.
     const isJustified = ({ role, preemption }: TaskRow): boolean =>
@@ -137,13 +138,14 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
     if (isInQueue && members.every(isJustified)) continue;
     for (const task of members) withdrawNotice(turn, task);
   }
-  const fresh =
-    isInQueue && mayPreempt(turn, claim, entitlement)
-      ? mark(turn, fitter, entitlement, victims())
-      : [];
+  const proposal = isInQueue && mayPreempt(turn, claim) && proposalFor(turn, claim, entitlement);
+  const fresh = proposal ? mark(turn, claim, proposal) : [];
+  const resized = defined(state.tables.claim.get(key), "only a framework removes a claim");
   const isFresh = new Set(fresh.map(({ seq }) => seq));
   const marked = victims();
-  const spared = new Set(unneeded(turn, fitter, beyondQuota(state, claim, marked)));
+  const spared = new Set(
+    unneeded(turn, new Fitter(state, resized), beyondQuota(state, resized, marked)),
+  );
   for (const task of spared) {
     if (isFresh.has(task.seq)) state.tables.task.put({ ...task, preemption: undefined });
     else withdrawNotice(turn, task);
@@ -155,21 +157,33 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
   );
 }
 
-function mayPreempt(turn: Turn, claim: ClaimRow, entitlement: Entitlement): boolean {
+function mayPreempt(turn: Turn, claim: ClaimRow): boolean {
   const { state } = turn;
   if (keepsDeclining(turn, claim)) return false;
   const key = keyOf.claim(claim);
   const { obstacle } = state.tables.plan.get(key) ?? {};
-  const count = countToFree(state, claim);
-  const lacksQuota = () => quotaShort(state, claim, count) !== undefined;
   return (
-    count > 0 &&
-    (state.claims.starts.get(key) !== 0 || lacksQuota()) &&
     state.tables.framework.get(claim.frameworkId)?.connection.state === "CONNECTED" &&
-    (obstacle === undefined || (!isFinal(obstacle) && obstacle.type !== "QUOTA_HEADROOM")) &&
-    entitlement.isPossible() &&
+    (obstacle === undefined || !isFinal(obstacle)) &&
+    new Entitlement(state, { ...claim, count: unitOf(claim) }).isPossible() &&
+    !awaitsOwnTeam(state, claim) &&
     [...contendersOf(state)].some(([other]) => other === key)
   );
+}
+
+/** Whether another claim is about to use up a bound that this claim would count on too. */
+function awaitsOwnTeam({ tables, index }: MasterState, claim: ClaimRow): boolean {
+  // Each of a person's claims may ask for all that the person's limit leaves.
+  const isOfPerson = (it: ClaimRow): boolean =>
+    it.role === claim.role && it.author === claim.author && it.user === claim.user;
+  const isLimited = tables.role.get(claim.role)?.personLimit !== undefined;
+  return tables.plan.rows().some((plan) => {
+    if (plan.offered === 0 && !isLimited) return false;
+    const other = tables.claim.get(keyOf.plan(plan));
+    if (!other || other === claim || topRole(other.role) !== topRole(claim.role)) return false;
+    // An offer counts toward no guarantee, limit or share until its tasks are launched.
+    return plan.offered > 0 || (isOfPerson(other) && index.hasVictims(keyOf.plan(plan)));
+  });
 }
 
 /** Whether the framework has declined too often for any more tasks to end for its sake. */
@@ -182,35 +196,47 @@ export function keepsDeclining(turn: Turn, claim: ClaimRow): boolean {
   return (turn.state.tables.plan.get(keyOf.claim(claim))?.declines ?? 0) >= DECLINES_MAX;
 }
 
-/** Chooses further victims and plans the claim on their room. Nobody is told yet. */
+/** Chooses further victims, and the size at which the claim gains the most from them. */
+function proposalFor(turn: Turn, claim: ClaimRow, entitlement: Entitlement): Proposal | undefined {
+  const { state } = turn;
+  const key = keyOf.claim(claim);
+  const wish = { count: countToFree(state, claim), known: state.index.victims(key) };
+  const hasRoom = state.claims.starts.get(key) === 0 && isCoveredByQuota(state, claim, wish);
+  if (wish.count === 0 || hasRoom)
+    return resize(turn, claim, { freeable: wish.count, preempts: false });
+  const isPossible =
+    entitlement.isPossible() && state.tables.plan.get(key)?.obstacle?.type !== "QUOTA_HEADROOM";
+  const choice = isPossible ? choose(turn, new Fitter(state, claim), entitlement, wish) : undefined;
+  if (choice === undefined) return resize(turn, claim, { freeable: 0, preempts: false });
+  const [count, { victims }] = [countIn(choice), choice];
+  if (count < wish.count && !state.claims.starts.has(key) && narrow(state, claim, count))
+    return undefined;
+  const isUsable =
+    (count === wish.count || state.claims.starts.has(key)) &&
+    isCoveredByQuota(state, claim, { count, victims });
+  const preempts = victims.length + wish.known.length > 0;
+  const resized = resize(turn, claim, { freeable: isUsable ? count : 0, preempts });
+  return resized ?? (isUsable ? { claim, entitlement, choice } : undefined);
+}
+
+/** Marks the victims and plans the claim on their room. Nobody is told yet. */
 function mark(
   turn: Turn,
-  fitter: Fitter,
-  entitlement: Entitlement,
-  known: readonly TaskRow[],
+  stored: ClaimRow,
+  { claim, entitlement, choice }: Proposal,
 ): readonly TaskRow[] {
   const { state, nowMs } = turn;
-  const { claim } = fitter;
-  const choice = choose(turn, fitter, entitlement, known);
-  if (choice === undefined) return [];
-  const victims = choice.victims.flatMap(({ members }) => members);
-  const count = [...choice.places.values()].reduce((sum, each) => sum + each, 0);
-  if (count < countToFree(state, claim) && !state.claims.starts.has(fitter.key)) {
-    narrow(state, claim, count);
-    return [];
-  }
-  const isFree = choice.victims.length === 0;
-  if (!isFree && !isCoveredByQuota(state, claim, { count, victims: choice.victims })) return [];
-  const lacksQuota = quotaShort(state, claim, count) !== undefined;
+  const key = keyOf.claim(claim);
+  const short = quotaShort(state, claim, { count: countIn(choice) });
   const idle: ExecutorRow[] = [];
   for (const { role, members, executors, kept } of choice.victims) {
     if (kept) {
       state.tables.kept.delete(keyOf.kept(kept));
-      keepPrecedence(state, fitter.key);
+      keepPrecedence(state, key);
     }
     const endsMs = nowMs + (entitlement.noticeOf(role) ?? 0);
     const ground = defined(entitlement.groundOf(role), "a victim's role is beaten");
-    const isForQuota = (lacksQuota && topRole(role) === topRole(claim.role)) || undefined;
+    const isForQuota = short.some((it) => it.isFreedBy(role)) || undefined;
     for (const task of members) markVictim(turn, task, { claim, ground, endsMs, isForQuota });
     for (const executor of members.length === 0 ? executors : []) {
       markExecutor(turn, executor, endsMs);
@@ -218,27 +244,34 @@ function mark(
     }
   }
   const places = [...choice.places.keys()].flatMap((id) => state.tables.agent.get(id)?.id ?? []);
-  const held = new Set(state.index.holdsOfClaim(fitter.key).map(({ agentId }) => agentId));
-  const isPlanned = isFree && places.every((id) => held.has(id));
-  if (!isPlanned) placeClaim(turn, claim, { agentIds: places, aim: "SOONEST" });
-  const holding = new Set(state.index.holdsOfClaim(fitter.key).map(({ agentId }) => agentId));
+  const held = new Set(state.index.holdsOfClaim(key).map(({ agentId }) => agentId));
+  const place = () => placeClaim(turn, claim, { agentIds: places, aim: "SOONEST" });
+  if (claim !== stored) {
+    // Catching up would plan for another number of instances than the victims make room for.
+    const { catchUp } = state.tables.plan.get(key) ?? {};
+    updatePlan(state, claim, { catchUp: undefined });
+    if (place() === undefined) state.tables.claim.put(claim);
+    else updatePlan(state, claim, { catchUp });
+  } else if (choice.victims.length > 0 || !places.every((id) => held.has(id))) place();
+  const holding = new Set(state.index.holdsOfClaim(key).map(({ agentId }) => agentId));
   // These rows are from before the notice.
   for (const executor of idle)
     if (!holding.has(executor.agentId)) state.tables.executor.put(executor);
-  return victims;
+  return choice.victims.flatMap(({ members }) => members);
 }
 
 /**
  * The claim cannot have all of its guarantee or fair share now, so it asks for the part that it
  * can.
  */
-function narrow({ tables }: MasterState, claim: ClaimRow, freeable: number): void {
+function narrow({ tables }: MasterState, claim: ClaimRow, freeable: number): boolean {
   const { obstacle, offered = 0, served = 0 } = tables.plan.get(keyOf.claim(claim)) ?? {};
   const count = Math.max(freeable, obstacle?.type === "NO_ROOM" ? obstacle.instances : 0);
   if (claim.asked === undefined || count === 0 || count >= claim.count || offered + served > 0)
-    return;
+    return false;
   const asked = { ...claim.asked, most: count, isNarrowed: true } as const;
   tables.claim.put({ ...claim, count, asked, similar: undefined });
+  return true;
 }
 
 /** The victims that the claim's holds would be full without, by the end of the last notice. */

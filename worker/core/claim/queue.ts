@@ -17,6 +17,7 @@ import type { ClaimObstacle, ClaimRow, PlanRow } from "../state/claim-rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import { isGpuFirst } from "./gpus.ts";
+import { HOLDING_MAX } from "./slots.ts";
 
 /** So many claims of one client are in the queue, if all but the last of them have no room. */
 const CLIENT_CLAIMS_MAX = 4;
@@ -33,6 +34,7 @@ interface Entry {
   readonly isGpuFirst: number;
   /** Of its client in the policy's order. */
   readonly position: number;
+  readonly passesOwn: number;
   readonly ticket: number;
 }
 
@@ -64,9 +66,11 @@ const ORDER: readonly Rule[] = [
   // 5. The allocation policy's order of the clients, by GPU shares in tier 4. Those that decline or
   // stall come last.
   (a, b) => a.position - b.position,
-  // 6. Within a client, its own order.
+  // 6. Within a client, its own order, unless a claim cannot preempt behind an earlier one.
   (a, b) =>
-    a.client === b.client && a.position < LAST - 1 ? a.claim.position - b.claim.position : 0,
+    a.client === b.client && a.position < LAST - 1
+      ? b.passesOwn - a.passesOwn || a.claim.position - b.claim.position
+      : 0,
   // 7. The older claim.
   (a, b) => a.ticket - b.ticket || a.claim.seq - b.claim.seq,
 ];
@@ -91,6 +95,9 @@ export function queueOf(state: MasterState): readonly ClaimRow[] {
       reclaimsAt: reclaimingOf(state, claim)?.common ?? Infinity,
       isGpuFirst: Number(isFirst),
       position: isAtBack ? LAST : position,
+      passesOwn: Number(
+        claims.entitled.size > 0 && claims.entitled.get(keyOf.claim(claim)) === "AHEAD",
+      ),
       ticket: claim.ticket ?? LAST,
     };
   });
@@ -151,10 +158,10 @@ export function readPositions(state: MasterState): void {
 
 /**
  * Of each client's claims with and without GPUs, the first that can ever fit, and the next if that
- * has no room now.
+ * has no room now. The claims that may preempt are all in the queue.
  */
 function firstClaims(
-  { tables, claims: { ranks, starts, precedences } }: MasterState,
+  { tables, claims: { ranks, starts, precedences, entitled } }: MasterState,
   plans: ReadonlyMap<ClaimRow | undefined, PlanRow>,
 ): ClaimRow[] {
   const canFit = (claim: ClaimRow): boolean => {
@@ -179,8 +186,9 @@ function firstClaims(
     if (claims.length > 1)
       claims.sort((a, b) => lateness(a) - lateness(b) || a.position - b.position);
     let fitting: ClaimRow | undefined;
-    for (const claim of claims.slice(0, CLIENT_CLAIMS_MAX)) {
-      if (fitting && !staysBeside(claim, fitting)) continue;
+    for (const [at, claim] of claims.slice(0, HOLDING_MAX).entries()) {
+      const isNext = at < CLIENT_CLAIMS_MAX && (!fitting || staysBeside(claim, fitting));
+      if (!isNext && !(entitled.size > 0 && entitled.has(keyOf.claim(claim)))) continue;
       firsts.push(claim);
       if (plans.get(claim)?.obstacle?.type !== "NO_ROOM") fitting ??= claim;
     }

@@ -8,6 +8,7 @@
 
 import { contains } from "../../resources/algebra.ts";
 import { containsQuantities, quantitiesOf } from "../../resources/quantities.ts";
+import { mostOf } from "../facts/claim.ts";
 import { isGpu } from "../facts/gpus.ts";
 import { holdsResources } from "../facts/task.ts";
 import type { ClaimObstacle, ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
@@ -95,7 +96,7 @@ export function outlookOf(
   );
   if (isLate) return { doubt: "MAINTENANCE" };
   // Each separate instance needs precedence anew, unless tasks are preempted for all at once.
-  const isLastInstance = claim.together || waiting === 1 || hasVictims(state, claim);
+  const isLastInstance = claim.together || waiting === 1 || state.index.hasVictims(key);
   const isContested =
     holds.some((hold) => leavesRoomOpen(state, hold)) ||
     rivals.mayBePassed(claim, { isLastInstance }) ||
@@ -118,10 +119,6 @@ function isDoneBy({ index }: MasterState, claim: ClaimRow, atMs: number): boolea
   const holds = index.holdsOfClaim(keyOf.claim(claim));
   const held = holds.reduce((sum, { instances }) => sum + instances, 0);
   return held >= mostOf(claim) && (readyMsOf(holds) ?? UNKNOWN) <= atMs;
-}
-
-export function hasVictims({ index }: MasterState, claim: ClaimRow): boolean {
-  return index.victims().some((task) => isVictimOf(claim, task));
 }
 
 export function isVictimOf({ frameworkId, id }: ClaimRow, { preemption }: TaskRow): boolean {
@@ -156,11 +153,6 @@ export function isFull({ resources, wanted }: HoldRow): boolean {
 export function waitingOf({ count, together }: ClaimRow, plan: PlanRow | undefined): number {
   const done = plan === undefined ? 0 : plan.offered + plan.served;
   return together && done > 0 ? 0 : Math.max(0, count - done);
-}
-
-/** How many instances of the claim's size its framework waits for in all. */
-export function mostOf({ count, asked, similar = 0 }: ClaimRow): number {
-  return Math.max(count, asked?.most ?? 0) + similar;
 }
 
 export function pauseOf(

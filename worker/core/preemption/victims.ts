@@ -39,6 +39,8 @@ export interface Shortage<U extends Unit> {
   /** The agents that the claim may use, with what it has there without further victims, or owes. */
   readonly room: ReadonlyMap<string, Quantities>;
   readonly units: readonly U[];
+  /** Victims of an earlier choice, which count toward `spare` and `excess`. */
+  readonly chosen?: readonly Unit[];
   /** By budget: how many more healthy members may go. Absent: any number. */
   readonly spare: ReadonlyMap<string, number>;
   /**
@@ -185,6 +187,8 @@ class Draft<U extends Unit> {
       .map(([kind, need], at) => ({ kind, need, at }));
     this.#spare = new Map(shortage.spare);
     for (const [top, excess] of shortage.excess) this.#losses.set(top, new Loss(excess));
+    // Their room is part of `room` already, so they are counted before that is known.
+    for (const unit of shortage.chosen ?? []) this.#count(unit, 1);
     for (const [agent, quantities] of shortage.room) {
       const room = { amounts: this.#needs.map(() => 0), fits: 0 };
       this.#room.set(agent, room);
@@ -247,7 +251,7 @@ class Draft<U extends Unit> {
     return places;
   }
 
-  #count({ frees, disrupts, consumes }: U, sign: 1 | -1): void {
+  #count({ frees, disrupts, consumes }: Unit, sign: 1 | -1): void {
     for (const [agent, freed] of frees) {
       const room = this.#room.get(agent);
       if (room !== undefined) this.#change(room, freed, sign);

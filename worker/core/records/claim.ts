@@ -23,6 +23,7 @@ import { hasPort } from "../claim/ports.ts";
 import { Rivals } from "../claim/rivals.ts";
 import { holdShortage } from "../claim/shortage.ts";
 import { blockingTasks, type ClaimStanding, isVictimOf } from "../claim/standing.ts";
+import { unitOf } from "../facts/claim.ts";
 import { holdsResources } from "../facts/task.ts";
 import { couldGrowFor } from "../fleet/plan.ts";
 import type { ClaimObstacle, ClaimRow } from "../state/claim-rows.ts";
@@ -60,7 +61,8 @@ const QUOTA_CAUSES: { readonly [T in ClaimObstacle["type"]]?: ListedClaim["block
 };
 
 export function claimRecord(row: ClaimRow, framework: FrameworkRef): ClaimRecord {
-  const { id, name = id, role, author, user, count } = row;
+  const { id, name = id, role, author, user } = row;
+  const count = row.together ? unitOf(row) : row.count;
   return {
     ...{ id, name, framework, role, author, user, count },
     resources: amountsOf(row.resources),
@@ -248,7 +250,7 @@ export class ClaimView {
   #victimsOf(claim: ClaimRow): readonly TaskRow[] {
     const { index } = this.#state;
     if (index.holdsOfClaim(keyOf.claim(claim)).length === 0) return [];
-    return index.victims().filter((task) => isVictimOf(claim, task));
+    return index.victims(keyOf.claim(claim));
   }
 
   #tasks(rows: readonly TaskRow[]): readonly ClaimTask[] {

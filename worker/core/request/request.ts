@@ -14,6 +14,7 @@ import { refuse, reply, type Turn } from "../state/turn.ts";
 import { dropDemand, replaceDemand } from "./demand.ts";
 import { dropKeeping, isSameRow, replaceKeeping } from "./keeping.ts";
 import { sized, stillNarrowed } from "./size.ts";
+import { succeed, successorOf } from "./succession.ts";
 import { type AskedClaim, validateRequests } from "./validate.ts";
 
 /** Without `sent`, the call is ignored, as in Mesos. */
@@ -101,8 +102,18 @@ function dropClaim({ tables, index }: MasterState, claim: ClaimRow): void {
 function replaceClaims(turn: Turn, frameworkId: FrameworkId, asked: readonly AskedClaim[]): void {
   const { state, nowMs } = turn;
   const roleOf = new Map(asked.map(({ id, role }) => [id, role]));
+  const predecessors = new Map<AskedClaim, ClaimRow>();
+  let added = asked.filter(
+    ({ id }) => turn.authors && !state.tables.claim.has(claimKey(frameworkId, id)),
+  );
   for (const claim of state.index.claimsOfFramework(frameworkId)) {
-    if (roleOf.get(claim.id) !== claim.role) dropClaim(state, claim);
+    if (roleOf.get(claim.id) === claim.role) continue;
+    const successor = roleOf.has(claim.id) ? undefined : successorOf(state, claim, added);
+    if (successor === undefined) dropClaim(state, claim);
+    else {
+      predecessors.set(successor, claim);
+      added = added.filter((it) => it !== successor);
+    }
   }
   const lastPositions = new Map<string, number>();
   for (const claim of asked) {
@@ -110,14 +121,17 @@ function replaceClaims(turn: Turn, frameworkId: FrameworkId, asked: readonly Ask
     const last = lastPositions.get(claim.role);
     const position = Math.max(known?.position ?? 0, (last ?? -1) + 1);
     lastPositions.set(claim.role, position);
-    const row: ClaimRow = {
+    const sent: ClaimRow = {
       seq: known?.seq ?? newSeq(state),
-      ...sized(state, stillNarrowed(state, { ...claim, frameworkId }, known)),
+      ...stillNarrowed(state, { ...claim, frameworkId }, known),
       position,
       createdMs: known?.createdMs ?? nowMs,
       ticket: known?.ticket ?? (last === undefined ? newSeq(state) : undefined),
       ...(known?.turn && { turn: known.turn }),
     };
+    const predecessor = predecessors.get(claim);
+    const row = predecessor ? succeed(turn, predecessor, sent) : sized(state, sent, known);
+    if (predecessor) dropClaim(state, predecessor);
     if (known === undefined || !isSameRow(known, row)) state.tables.claim.put(row);
     if (known !== undefined) countLaunched(state, row, known.count - row.count);
   }

@@ -1,19 +1,22 @@
 /**
  * Sizes a claim to the guarantee that its role has lent, or else to the fair share that it
  * reclaims. Only a claim that is wholly within that can take it back, so a larger one is served in
- * parts, and one with a backlog grows.
+ * parts, and one with a backlog grows. A claim that preempts keeps the size that `claim/resize.ts`
+ * gave it.
  */
 
 import { contains } from "../../resources/algebra.ts";
 import { containsQuantities, quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import { topRole } from "../../resources/roles.ts";
+import { least } from "../../std/least.ts";
+import { askedOf, mostOf, unitOf } from "../facts/claim.ts";
 import { reclaimOf } from "../share/reclaim.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
+import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 
-type Sizable = Pick<ClaimRow, "role" | "resources" | "together" | "count" | "asked" | "similar"> &
-  Partial<Pick<ClaimRow, "frameworkId" | "id">>;
+type Sizable = Omit<ClaimRow, "seq" | "position" | "createdMs">;
 
 /**
  * A claim that the planner has narrowed stays so while it holds resources. If the framework's next
@@ -25,7 +28,7 @@ export function stillNarrowed<Claim extends Sizable>(
   known: ClaimRow | undefined,
 ): Claim {
   if (!known?.asked?.isNarrowed || index.holdsOfClaim(keyOf.claim(known)).length === 0) return sent;
-  const { count, most: wanted } = sent.asked ?? { count: sent.count, most: sent.count };
+  const { count, most: wanted } = askedOf(sent);
   const left = known.asked.most - (tables.plan.get(keyOf.claim(known))?.served ?? 0);
   const most = Math.min(left, wanted + (sent.similar ?? 0));
   if (most <= 0) return sent;
@@ -33,42 +36,73 @@ export function stillNarrowed<Claim extends Sizable>(
   return { ...sent, asked, similar: undefined };
 }
 
-export function sized<Claim extends Sizable>(state: MasterState, claim: Claim): Claim {
-  const top = topRole(claim.role);
-  const role = state.tables.role.get(top);
-  if (claim.together) return claim;
-  const reclaimed = reclaimOf(state, claim)?.instances ?? heldCountOf(state, claim);
-  if (!role?.lends && reclaimed === undefined && claim.asked === undefined) return claim;
-  const asked = claim.asked ?? { count: claim.count, most: claim.count };
-  let part = Number.POSITIVE_INFINITY;
-  const isLent = role?.lends && state.tables.role.rows().some((it) => it.noticeMs !== undefined);
-  for (const [kind, guarantee] of Object.entries((isLent && role.quota?.guarantees) || {})) {
-    const each = quantityOf(claim.resources, kind);
-    const unused = guarantee - state.allocation.roleUse().usedBy(top, kind);
-    if (each > 0) part = Math.min(part, Math.floor(unused / each));
-  }
-  const fairShare = reclaimed && Math.min(reclaimed, asked.most + (claim.similar ?? 0));
-  const count =
-    part > 0 && Number.isFinite(part) ? Math.min(part, asked.most) : (fairShare ?? asked.count);
+/** `known` is the stored claim, or the one that this one succeeds. */
+export function sized<Claim extends Sizable>(
+  state: MasterState,
+  claim: Claim,
+  known: ClaimRow | undefined,
+): Claim {
+  const victims = known ? state.index.victims(claimKey(known.frameworkId, claim.id)) : [];
+  const held = known && heldCountOf(state, known, { hasVictims: victims.length > 0 });
+  // A gang grows only with its victims, or it would wait for the room of several.
+  const bound = claim.together && !held ? undefined : boundOf(state, claim, victims);
+  const lends = !claim.together && state.tables.role.get(topRole(claim.role))?.lends;
+  if (!lends && (bound ?? held ?? claim.asked) === undefined) return claim;
+  const [asked, unit] = [askedOf(claim), unitOf(claim)];
+  const most = Math.min(least([bound, held]) ?? asked.count, mostOf(claim));
+  const count = Math.max(unit, most - (most % unit));
   return count === claim.count && asked === claim.asked ? claim : { ...claim, count, asked };
 }
 
+/** How many instances the claim may take back, on the widest ground that it is using. */
+function boundOf(
+  state: MasterState,
+  claim: Sizable,
+  victims: readonly TaskRow[],
+): number | undefined {
+  const grounds = new Set(victims.map(({ preemption }) => preemption?.ground));
+  if (grounds.has("PRIORITY")) return undefined;
+  const lent = grounds.has("SHARE") ? undefined : lentCountOf(state, claim);
+  return lent ?? reclaimOf(state, { ...claim, count: unitOf(claim) })?.instances;
+}
+
+function lentCountOf({ tables, allocation }: MasterState, claim: Sizable): number | undefined {
+  const top = topRole(claim.role);
+  const { lends, quota } = tables.role.get(top) ?? {};
+  if (!lends || !tables.role.rows().some((it) => it.noticeMs !== undefined)) return undefined;
+  let part = Number.POSITIVE_INFINITY;
+  for (const [kind, guarantee] of Object.entries(quota?.guarantees ?? {})) {
+    const each = quantityOf(claim.resources, kind);
+    const unused = guarantee - allocation.roleUse().usedBy(top, kind);
+    if (each > 0) part = Math.min(part, Math.floor(unused / each));
+  }
+  return part > 0 && Number.isFinite(part) ? part : undefined;
+}
+
 /**
- * What is left of a claim that was sized, while it holds room that has yet to be offered. Its
- * rivals are within their fair shares once its last victim has ended, but the room is still its
- * own.
+ * What is left of a claim that was sized, while it has victims or holds room that has yet to be
+ * offered. Its ground may end with its last victim, but the room is still its own.
  */
-function heldCountOf({ tables, index }: MasterState, claim: Sizable): number | undefined {
-  if (tables.cluster.get("cluster")?.sharing?.reclaimAfterMs === undefined) return undefined;
-  const key = claimKey(claim.frameworkId ?? "", claim.id ?? "");
-  const known = tables.claim.get(key);
-  if (known?.asked === undefined || known.count === known.asked.count) return undefined;
+export function heldCountOf(
+  { tables, index }: MasterState,
+  known: ClaimRow,
+  { hasVictims }: { readonly hasVictims: boolean },
+): number | undefined {
+  if (known.asked === undefined || (known.count === known.asked.count && !hasVictims))
+    return undefined;
+  const key = keyOf.claim(known);
   const fitsOne = ({ resources, wanted }: HoldRow): boolean =>
     containsQuantities(quantitiesOf(resources), known.resources) &&
     contains(
       resources,
-      wanted.filter(({ kind }) => kind !== "SCALAR"),
+      wanted.filter(({ kind }) => known.together || kind !== "SCALAR"),
     );
+  // Claims on one agent get its room in the order of the queue, whoever's victims have freed it.
+  const isComing = (hold: HoldRow): boolean =>
+    fitsOne(hold) ||
+    (hold.readyMs !== undefined && index.tasksOfAgent(hold.agentId).some((it) => it.preemption));
+  const holds = hasVictims ? [] : index.holdsOfClaim(key);
+  const isReady = holds.some(isComing) && (!known.together || holds.every(isComing));
   const left = known.count - (tables.plan.get(key)?.served ?? 0);
-  return left > 0 && index.holdsOfClaim(key).some(fitsOne) ? left : undefined;
+  return left > 0 && (hasVictims || isReady) ? left : undefined;
 }

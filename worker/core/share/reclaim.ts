@@ -13,12 +13,12 @@ import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
 import { quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import type { Change } from "../../std/table.ts";
+import { awaitedBeside } from "../facts/claim.ts";
 import { countedSizeOf, wantsGpus } from "../facts/gpus.ts";
 import { noticeOf } from "../facts/role.ts";
 import { type Holder, holdsResources } from "../facts/task.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { claimKey } from "../state/tables.ts";
 import { type Branch, FairShares, feasibleClaims, partsOf } from "./fair-shares.ts";
 
 type Claiming = Pick<ClaimRow, "role" | "resources" | "together" | "count"> &
@@ -180,20 +180,10 @@ export class Reclaim {
 
   /** What is being freed for the role's other claims counts as used. */
   #gapOf(branches: readonly Branch[], kind: string): number {
-    const { index, tables } = this.#state;
-    const { frameworkId = "", id = "" } = this.#claim;
     const branch = branches.at(-1);
-    let gap =
-      this.#fairShares.of(branches, kind, this.#dividedAt).least -
-      quantityOf(branch?.use ?? {}, kind);
-    for (const key of index.victimKeys) {
-      const victim = tables.task.get(key);
-      const other =
-        victim?.preemption && claimKey(victim.preemption.frameworkId, victim.preemption.claimId);
-      const role = other !== claimKey(frameworkId, id) && tables.claim.get(other ?? "")?.role;
-      if (victim && role && isIn(branch, role)) gap -= quantityOf(this.#usedBy(victim), kind);
-    }
-    return gap;
+    const awaited = awaitedBeside(this.#state, this.#claim, (role) => isIn(branch, role));
+    const { least } = this.#fairShares.of(branches, kind, this.#dividedAt);
+    return least - quantityOf(branch?.use ?? {}, kind) - quantityOf(awaited, kind);
   }
 
   /** Without victims, and without the work that yields to every claim anyway. */

@@ -111,6 +111,8 @@ export class ClaimAgenda {
   paused = new Set<string>();
   /** Claims whose victims are to be reviewed. */
   toPreemptFor = new Set<string>();
+  /** The claims that may preempt, with their place beside their client's first (`entitled.ts`). */
+  entitled = new Map<string, "BEHIND" | "AHEAD">();
   /** By claim that found too little room, or gang that passed some over: where that room is. */
   openings = new Map<string, readonly AgentId[]>();
   /** By claim with holds: when all are full, if that is known. */

@@ -62,6 +62,11 @@ function noticeDueMs({ preemption }: TaskRow): number | undefined {
   return preemption.endsMs + (preemption.stage === "NOTIFIED" ? 0 : EXECUTOR_PATIENCE_MS);
 }
 
+/** The key of the claim for which the task is preempted, or "". */
+export function preemptorOf({ preemption }: TaskRow): string {
+  return preemption ? claimKey(preemption.frameworkId, preemption.claimId) : "";
+}
+
 /** The deadline of a safe drain, while it waits for services to leave the agent. */
 export function movingUntilMs({ service }: AgentRow): number | undefined {
   return service.state === "DRAINING" ? service.movingUntilMs : undefined;
@@ -80,6 +85,7 @@ export class Index {
   readonly #tables: Tables;
   readonly #lookUps = new Map<TableName, readonly LookUp[]>();
   readonly #agentsByRelay = new Map<string, RowKeys>();
+  readonly #victimsByClaim = new Map<string, RowKeys>();
   readonly due = new TimerQueue<string>();
   readonly usage = new MasterUsage();
   /** The ids of the agents that have a `movingUntilMs`. */
@@ -151,9 +157,20 @@ export class Index {
       this.due.delete(`${table}|${change.key}`);
   }
 
-  victims(): TaskRow[] {
+  /** All of them, or those of the claim with this key. */
+  victims(claim?: string): TaskRow[] {
+    const keys = claim === undefined ? this.victimKeys : (this.#victimsByClaim.get(claim) ?? []);
     const rowOf = (key: string) => defined(this.#tables.task.get(key), "a victim exists");
-    return [...this.victimKeys].map(rowOf).sort((a, b) => a.seq - b.seq);
+    return (typeof keys === "string" ? [keys] : [...keys]).map(rowOf).sort((a, b) => a.seq - b.seq);
+  }
+
+  /** The claims that have victims, in no particular order. */
+  preemptingClaims(): Rows["claim"][] {
+    return [...this.#victimsByClaim.keys()].flatMap((key) => this.#tables.claim.get(key) ?? []);
+  }
+
+  hasVictims(claim: string): boolean {
+    return this.#victimsByClaim.has(claim);
   }
 
   /** Not part of `dueMs`, which would cost every change of every task a look-up. */
@@ -165,6 +182,8 @@ export class Index {
     const isVictim = task?.preemption !== undefined && !isTerminal(task.state);
     if (isVictim) this.victimKeys.add(key);
     else this.victimKeys.delete(key);
+    if (old?.preemption) removeKey(this.#victimsByClaim, preemptorOf(old), key);
+    if (isVictim) addKey(this.#victimsByClaim, preemptorOf(task), key);
     const at = isVictim ? noticeDueMs(task) : undefined;
     if (at === undefined) this.due.delete(`task|${key}`);
     else this.due.set(`task|${key}`, at);

@@ -3,7 +3,8 @@
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import { type Exposition, gauge } from "../../api/metrics/exposition.ts";
 import { resourceUnit, USUAL_RESOURCES } from "../../api/metrics/translation.ts";
-import { claimStandings, mostOf, waitingOf } from "../../core/claim/standing.ts";
+import { claimStandings, waitingOf } from "../../core/claim/standing.ts";
+import { mostOf } from "../../core/facts/claim.ts";
 import { CLAIM_STATUSES, heldBy } from "../../core/records/claim.ts";
 import type { MasterState } from "../../core/state/state.ts";
 import { keyOf } from "../../core/state/tables.ts";

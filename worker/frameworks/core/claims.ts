@@ -23,6 +23,8 @@ import type { Turn } from "./turn.ts";
 export const CLAIM_AFTER_MS = 5_000;
 /** One for each size. The later ones count if the earlier ones can never fit. */
 const CLAIMS_PER_ROLE = 8;
+/** Beyond so many instances of a size, further arrivals are reported once in `CLAIM_AFTER_MS`. */
+const EXACT_ARRIVALS = 4;
 const CLAIMS_MAX = 256;
 /** Well within the share of one principal in the master's memory. */
 const CLAIMS_LENGTH_MAX = 256 * 1024;
@@ -203,6 +205,7 @@ export class Claims {
     const firsts = new Map<string, Map<string, Size>>();
     /** By role, how many of those have a claim of their own. */
     const kept = new Map<string, number>();
+    const counted = new Set<string>();
     const backfillRoles = new Set<string>();
     let dueMs: number | undefined;
     let items = 0;
@@ -234,9 +237,17 @@ export class Claims {
         isDue: together || needsGpus(needs) || this.has(id) || isDue(stalledMs, each.claimAfterMs),
         others: 0,
       };
-      // Work that leaves again at once must not cost a REQUEST.
-      const hasWaited = () => (entry.isDue ? isDue(sinceMs) : sinceMs + CLAIM_AFTER_MS <= nowMs);
-      if (entry.first !== each && hasWaited()) entry.others += each.count;
+      // Work that leaves again at once must not cost a REQUEST, nor each run of a long series.
+      const fromMs =
+        entry.others < EXACT_ARRIVALS
+          ? sinceMs
+          : Math.ceil(sinceMs / CLAIM_AFTER_MS) * CLAIM_AFTER_MS;
+      const hasWaited = () => (entry.isDue ? isDue(fromMs) : fromMs + CLAIM_AFTER_MS <= nowMs);
+      // The runs of a job share an ID, and each has the others as its backlog.
+      if (entry.first.id !== id && !counted.has(id) && hasWaited()) {
+        entry.others += each.count + (each.backlog ?? 0);
+        if (each.backlog) counted.add(id);
+      }
       // Work that overtakes a claim of its own size takes it over, so nothing is released.
       entry.isDue ||= this.has(id);
       sizes.set(size, entry);
@@ -248,8 +259,7 @@ export class Claims {
     const chosen = ranked
       .sort((a, b) => a.rank - b.rank)
       .filter(({ first }) => first.isKept || left-- > 0)
-      // The other instances of a job are also its backlog.
-      .map(({ first, others }) => ({ ...first, similar: others - (first.backlog ?? 0) }));
+      .map(({ first, others }) => ({ ...first, similar: others }));
     return { chosen, backfillRoles: [...backfillRoles].sort(), items, dueMs };
   }
 

@@ -29,7 +29,7 @@ export interface Pending {
   readonly needs: Needs;
   /** How many instances to hold resources for. */
   readonly count: number;
-  /** Further instances, which are claimed only to take back a lent guarantee. */
+  /** Further instances, for which the master may preempt or catch up. */
   readonly backlog?: number | undefined;
   /** The instances of other work of the same size, which has no claim of its own. */
   readonly similar?: number | undefined;
@@ -140,7 +140,7 @@ export function claimOf(
     limit_seconds:
       limitSeconds > 0 && limitSeconds <= CLAIM_LIMIT_SECONDS_MAX ? limitSeconds : undefined,
     backlog: Math.min(pending.backlog ?? 0, BACKLOG_MAX) || undefined,
-    similar: roughly(Math.min(pending.similar ?? 0, BACKLOG_MAX)) || undefined,
+    similar: Math.min(pending.similar ?? 0, BACKLOG_MAX) || undefined,
   });
 }
 
@@ -149,11 +149,6 @@ function abilitiesOf(needs: Needs, hasFleets: boolean): Needs["abilities"] {
   if (!keepsData(needs)) return needs.abilities;
   const others = needs.abilities?.filter((it) => it !== "volumes");
   return hasFleets ? [...(others ?? []), "volumes"] : others;
-}
-
-/** Rounds down to a power of two, or each new run would cost a REQUEST. */
-function roughly(count: number): number {
-  return count < 1 ? 0 : 2 ** Math.floor(Math.log2(count));
 }
 
 /** A new volume on the root disk takes its size from the same amount as the sandbox. */

@@ -1,0 +1,52 @@
+/**
+ * Lets a client's later claims into the queue while they may preempt. Otherwise each size of work
+ * would need a notice of its own, and a first claim without that right would block them all.
+ */
+
+import { groupsOf } from "../../std/groups.ts";
+import { unitOf } from "../facts/claim.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
+import { clientKey, keyOf } from "../state/tables.ts";
+import type { Turn } from "../state/turn.ts";
+import { Entitlement } from "./candidates.ts";
+import { release, STALL_MS } from "./plans.ts";
+import { hasBegun } from "./precedence.ts";
+import { HOLDING_MAX } from "./slots.ts";
+
+export function reviewEntitled(turn: Turn): void {
+  const { state } = turn;
+  const { claims, index, tables } = state;
+  const before = claims.entitled;
+  claims.entitled = new Map();
+  for (const own of claims.mayPreempt ? groupsOf(tables.claim.values(), clientKey) : []) {
+    own.sort((a, b) => a.position - b.position);
+    for (const [at, claim] of own.slice(1, HOLDING_MAX).entries()) {
+      const [key, earlier] = [keyOf.claim(claim), own.slice(0, at + 1)];
+      if (index.hasVictims(key)) claims.entitled.set(key, before.get(key) ?? "BEHIND");
+      else if (earlier.some((it) => isOverdue(turn, it))) {
+        if (!before.has(key)) continue;
+        release(state, key);
+        claims.precedences.delete(key);
+      } else if (new Entitlement(state, { ...claim, count: unitOf(claim) }).hasTargets()) {
+        const isBlocked =
+          tables.plan.get(key)?.obstacle?.type === "NO_ROOM" &&
+          earlier.some((it) => isStuck(turn, it));
+        claims.entitled.set(key, isBlocked ? "AHEAD" : (before.get(key) ?? "BEHIND"));
+      }
+    }
+  }
+  if ([...before].join() !== [...claims.entitled].join()) claims.queueChanged();
+}
+
+/** Whether the claim holds room that it cannot free, and has no time at which it will get that. */
+function isStuck({ state: { claims, index } }: Turn, claim: ClaimRow): boolean {
+  const key = keyOf.claim(claim);
+  return claims.starts.has(key) && claims.starts.get(key) === undefined && !index.hasVictims(key);
+}
+
+/** Later claims take what a large one collects, so they must not pass it forever. */
+function isOverdue({ state: { tables, index }, nowMs }: Turn, claim: ClaimRow): boolean {
+  const key = keyOf.claim(claim);
+  const { waitsSinceMs = claim.createdMs } = tables.plan.get(key) ?? {};
+  return nowMs >= waitsSinceMs + STALL_MS && index.holdsOfClaim(key).some(hasBegun);
+}

@@ -1,0 +1,209 @@
+/**
+ * Preemption for quota, which a claim may lack even where there is room. At its team's limit, it
+ * may preempt the team's other work, because a limit does not protect a team from its own
+ * priorities. If the room is kept free for another team's guarantee, any victim will do.
+ */
+
+import { meteredIn, quantityOf } from "../../resources/quantities.ts";
+import type { Quantities } from "../../resources/resource.ts";
+import { topRole } from "../../resources/roles.ts";
+import { groupBy } from "../../std/groups.ts";
+import { allocationOf } from "../allocator/allocation.ts";
+import type { QuotaLedger } from "../allocator/quota.ts";
+import { awaitedBeside } from "../facts/claim.ts";
+import { countedSizeOf } from "../facts/gpus.ts";
+import type { Holder } from "../facts/task.ts";
+import { leavingIn, unitsIn } from "../preemption/units.ts";
+import type { Choice, Shortage } from "../preemption/victims.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
+import type { TaskRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { keyOf } from "../state/tables.ts";
+import { type Candidate, type Members, rowsOf } from "./candidates.ts";
+import { isWithinGuarantee } from "./queue.ts";
+import { chooseByTeam } from "./team-choice.ts";
+
+/** `chooseVictims` treats the quota as the only agent. */
+const QUOTA = "quota";
+
+/** What a claim may still use under one bound, by kind. */
+export interface Allowance {
+  readonly left: Quantities;
+  /** Whether the end of the role's tasks adds to it. */
+  readonly isFreedBy: (role: string) => boolean;
+}
+
+/** Once all victims and `more` have gone, and the other claims have used what they preempt for. */
+function allowancesOf(
+  state: MasterState,
+  claim: ClaimRow,
+  more: readonly Holder[] = [],
+): readonly Allowance[] {
+  const quota = allocationOf(state).quota();
+  if (quota === undefined) return [];
+  const top = topRole(claim.role);
+  const isOwn = (role: string): boolean => topRole(role) === top;
+  const gone = [...more, ...leavingIn(state)];
+  const freed = countedIn(
+    state,
+    gone.filter(({ role }) => isOwn(role)),
+  );
+  const awaited = awaitedBeside(state, claim, isOwn);
+  const limits = state.tables.role.get(top)?.quota?.limits ?? {};
+  const byLimit: Record<string, number> = {};
+  for (const kind of Object.keys(countedSizeOf(state, claim))) {
+    const used = state.allocation.roleUse().usedBy(top, kind) + quantityOf(awaited, kind);
+    if (Object.hasOwn(limits, kind))
+      byLimit[kind] = quantityOf(limits, kind) - used + quantityOf(freed, kind);
+  }
+  const byHeadroom = isWithinGuarantee(state, claim) ? {} : surplusOf(state, quota, claim, gone);
+  return [
+    { left: byLimit, isFreedBy: isOwn },
+    { left: byHeadroom, isFreedBy: () => true },
+  ];
+}
+
+/** What other teams' guarantees leave for the claim, of the kinds of which they keep any. */
+function surplusOf(
+  state: MasterState,
+  quota: QuotaLedger,
+  claim: ClaimRow,
+  gone: readonly Holder[],
+): Quantities {
+  const { tables, index, allocation } = state;
+  const top = topRole(claim.role);
+  const surplus: Record<string, number> = {};
+  for (const kind of Object.keys(countedSizeOf(state, claim))) {
+    const sum = (rows: readonly Holder[]): number => quantityOf(countedIn(state, rows), kind);
+    const number = quota.kinds.numberOf(kind);
+    // What a team frees of its own guarantee stays reserved for that team.
+    let retained = 0;
+    for (const [team, rows] of groupBy(gone, ({ role }) => topRole(role))) {
+      const guarantee = tables.role.get(team)?.quota?.guarantees[kind];
+      if (!guarantee || team === top || quota.lendsTo(team, claim.role)) continue;
+      const above = Math.max(0, allocation.roleUse().usedBy(team, kind) - guarantee);
+      retained += Math.max(0, sum(rows) - above);
+    }
+    const own = quota.unmetOf(top, number);
+    if (quota.headroomOf(number) - own + retained === 0) continue;
+    const holders = new Set([claim, ...index.preemptingClaims()].map(keyOf.claim));
+    const held = sum([...holders].flatMap((key) => index.holdsOfClaim(key)));
+    const awaited = quantityOf(
+      awaitedBeside(state, claim, () => true),
+      kind,
+    );
+    const offers = tables.offer
+      .rows()
+      .filter((it) => !it.delivery && quota.isAboveGuarantee(topRole(it.role), number));
+    const freed = { thousandths: sum(gone) + sum(offers), role: claim.role };
+    const beyond = quota.surplusAfter(number, freed);
+    if (beyond === Infinity && retained === 0) continue;
+    const free = quota.freeOf(number) + freed.thousandths;
+    surplus[kind] = Math.min(beyond + own, free) - retained + held - awaited;
+  }
+  return surplus;
+}
+
+function countedIn({ allocation }: MasterState, rows: readonly Holder[]): Quantities {
+  return meteredIn(rows.flatMap((row) => allocation.counted(row).resources));
+}
+
+/** The allowances that are too small for so many instances, once these victims have gone too. */
+export function quotaShort(
+  state: MasterState,
+  claim: ClaimRow,
+  { count, victims = [] }: { readonly count: number; readonly victims?: readonly Members[] },
+): readonly Allowance[] {
+  const size = countedSizeOf(state, claim);
+  return allowancesOf(state, claim, victims.flatMap(rowsOf)).filter(({ left }) =>
+    Object.entries(left).some(([kind, it]) => it < count * quantityOf(size, kind)),
+  );
+}
+
+/** If not, the victims' room would go back to their successors, which would be preempted too. */
+export function isCoveredByQuota(...question: Parameters<typeof quotaShort>): boolean {
+  return quotaShort(...question).length === 0;
+}
+
+/** The victims that quota does not need: only the claim's room can justify them. */
+export function beyondQuota(
+  state: MasterState,
+  claim: ClaimRow,
+  victims: readonly TaskRow[],
+): readonly TaskRow[] {
+  const others = victims.filter(({ preemption }) => !preemption?.isForQuota);
+  if (others.length === victims.length) return victims;
+  const size = countedSizeOf(state, claim);
+  const count = claim.count - (state.tables.plan.get(keyOf.claim(claim))?.served ?? 0);
+  let slack = allowancesOf(state, claim).map((it) => changed(it, size, -count));
+  // The oldest have the most work to lose.
+  const forQuota = victims.filter((it) => it.preemption?.isForQuota).sort((a, b) => a.seq - b.seq);
+  for (const members of unitsIn(forQuota)) {
+    const after = slack.map((it) =>
+      changed(
+        it,
+        countedIn(
+          state,
+          members.filter(({ role }) => it.isFreedBy(role)),
+        ),
+        -1,
+      ),
+    );
+    if (after.some(({ left }) => Object.values(left).some((it) => it < 0))) continue;
+    slack = after;
+    others.push(...members);
+  }
+  return others;
+}
+
+function changed({ left, isFreedBy }: Allowance, by: Quantities, times: number): Allowance {
+  const amounts = Object.entries(left).map(([kind, it]) => [
+    kind,
+    it + times * quantityOf(by, kind),
+  ]);
+  return { left: Object.fromEntries(amounts), isFreedBy };
+}
+
+/** Chooses room and quota together. */
+export function chooseWithinQuota(
+  state: MasterState,
+  shortage: Shortage<Candidate>,
+  {
+    short,
+    size,
+    choose,
+  }: {
+    readonly short: readonly Allowance[];
+    readonly size: Quantities;
+    readonly choose: (shortage: Shortage<Candidate>) => Choice<Candidate> | undefined;
+  },
+): Choice<Candidate> | undefined {
+  const usedBy = (unit: Candidate): Quantities => unit.consumes.get(topRole(unit.role)) ?? {};
+  const idOf = ({ members, executors, kept }: Candidate) => kept ?? members[0] ?? executors[0];
+  const freeingAll = shortage.units.filter(({ role }) => short.every((it) => it.isFreedBy(role)));
+  const room =
+    (freeingAll.length < shortage.units.length && choose({ ...shortage, units: freeingAll })) ||
+    choose(shortage);
+  if (room === undefined) return undefined;
+  const victims = [...room.victims];
+  for (const allowance of short) {
+    const helps = ({ role }: Candidate): boolean => allowance.isFreedBy(role);
+    const { left } = victims
+      .filter(helps)
+      .reduce((sum, it) => changed(sum, usedBy(it), 1), allowance);
+    const taken = new Set(victims.map(idOf));
+    const more = chooseByTeam(state, {
+      ...shortage,
+      shape: Object.fromEntries(Object.keys(left).map((it) => [it, quantityOf(size, it)])),
+      perAgent: Infinity,
+      room: new Map([[QUOTA, left]]),
+      units: shortage.units
+        .filter((unit) => helps(unit) && !taken.has(idOf(unit)))
+        .map((unit) => ({ ...unit, frees: new Map([[QUOTA, usedBy(unit)]]) })),
+      chosen: victims,
+    });
+    if (more === undefined) return undefined;
+    victims.push(...more.victims);
+  }
+  return { places: room.places, victims };
+}

@@ -1,0 +1,101 @@
+/**
+ * Finds for how many instances a claim preempts: all that its framework waits for, as far as one
+ * notice can free them. Every bound is left to `choose` and to quota, by trying sizes. No row
+ * changes.
+ */
+
+import type { AgentId } from "../../protocol/ids.ts";
+import { askedOf, mostOf, unitOf } from "../facts/claim.ts";
+import { noticeOf } from "../facts/role.ts";
+import type { Choice } from "../preemption/victims.ts";
+import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
+import type { TaskRow } from "../state/rows.ts";
+import { keyOf } from "../state/tables.ts";
+import type { Turn } from "../state/turn.ts";
+import { UNKNOWN } from "./blockers.ts";
+import { type Candidate, Entitlement } from "./candidates.ts";
+import { choose, type Wish } from "./choice.ts";
+import { isLocal, spans } from "./locality.ts";
+import { bestOf, Fitter } from "./openings.ts";
+import { isCoveredByQuota } from "./quota-victims.ts";
+import { countIn } from "./team-choice.ts";
+
+/** Gangs that share a claim start together, so one that joins later delays the others. */
+const GANGS_JOIN_MS = 30_000;
+
+/** A claim at some size, with the further victims that make room for it. */
+export interface Proposal {
+  readonly claim: ClaimRow;
+  readonly entitlement: Entitlement;
+  readonly choice: Choice<Candidate>;
+}
+
+/**
+ * Undefined unless the claim should preempt at another size. `freeable` of its waiting instances
+ * get room at its present size, and `preempts` says whether that takes any victim.
+ */
+export function resize(
+  turn: Turn,
+  claim: ClaimRow,
+  { freeable, preempts }: { readonly freeable: number; readonly preempts: boolean },
+): Proposal | undefined {
+  const { state } = turn;
+  const [key, unit] = [keyOf.claim(claim), unitOf(claim)];
+  const { offered = 0, served = 0 } = state.tables.plan.get(key) ?? {};
+  // Offers count toward no bound until their tasks are launched, which causes the next review.
+  if (offered > 0) return undefined;
+  const known = state.index.victims(key);
+  const isWhole = served + freeable >= claim.count;
+  if (claim.together && isWhole && (served > 0 || !preempts || isTooLateToJoin(turn, known)))
+    return undefined;
+  const most = Math.min(isWhole ? mostOf(claim) : claim.count - 1, CLAIM_AGENTS_MAX);
+  let [low, high] = [Math.floor(freeable / unit) + 1, Math.floor((most - served) / unit)];
+  const withUnits = (units: number) => ({
+    ...claim,
+    count: served + units * unit,
+    asked: askedOf(claim),
+  });
+  if (low > high || !new Entitlement(state, withUnits(low)).hasTargets()) return undefined;
+  // Most reviews end here, before the walk over all agents.
+  if (!propose(turn, withUnits(low), { count: low * unit, known })) return undefined;
+  const open = openAgents(turn, withUnits(high));
+  let best: Proposal | undefined;
+  for (let units = high; low <= high; units = (low + high) >> 1) {
+    const found = propose(turn, withUnits(units), { count: units * unit, known, open });
+    if (found) [best, low] = [found, units + 1];
+    else high = units - 1;
+  }
+  return best && best.choice.victims.length + known.length > 0 ? best : undefined;
+}
+
+function isTooLateToJoin({ state, nowMs }: Turn, known: readonly TaskRow[]): boolean {
+  const beganMs = ({ role, preemption }: TaskRow): number =>
+    (preemption?.endsMs ?? 0) - (noticeOf(state.tables.role, role) ?? 0);
+  return known.some((task) => nowMs > beganMs(task) + GANGS_JOIN_MS);
+}
+
+/** Undefined unless all instances get room and quota. */
+function propose(turn: Turn, claim: ClaimRow, wish: Wish): Proposal | undefined {
+  const { state } = turn;
+  const entitlement = new Entitlement(state, claim);
+  if (!wish.known.every(({ role }) => entitlement.groundOf(role))) return undefined;
+  const choice = choose(turn, new Fitter(state, claim), entitlement, wish);
+  if (choice === undefined || countIn(choice) < wish.count) return undefined;
+  // Gangs that are too large for a region only together must not be split between regions.
+  const places = Array.from(choice.places.keys(), (agentId) => ({ agentId }));
+  if (isLocal(claim) && claim.count > unitOf(claim) && spans(state, places, "REGION"))
+    return undefined;
+  const isCovered = isCoveredByQuota(state, claim, { count: wish.count, victims: choice.victims });
+  return isCovered ? { claim, entitlement, choice } : undefined;
+}
+
+/** The claim's plan has only the best room for its present size. */
+function openAgents({ state, nowMs }: Turn, claim: ClaimRow): readonly AgentId[] {
+  const fitter = new Fitter(state, claim);
+  const openings = state.tables.agent
+    .rows()
+    .flatMap((agent) => (fitter.mayHold(agent, nowMs) ? fitter.openingsOf(agent) : []))
+    .filter(({ readyMs }) => readyMs < UNKNOWN);
+  return bestOf(openings, claim.count).map(({ agentId }) => agentId);
+}

@@ -1,0 +1,47 @@
+/** The sizes of a claim, whose `count` the master may have changed (`request/size.ts`). */
+
+import { addQuantities, scaleQuantities } from "../../resources/quantities.ts";
+import type { Quantities } from "../../resources/resource.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { keyOf } from "../state/tables.ts";
+import { countedSizeOf } from "./gpus.ts";
+
+type Counts = Pick<ClaimRow, "count" | "asked" | "similar" | "together">;
+
+/** What the framework sent. */
+export function askedOf({ asked, count }: Counts): NonNullable<ClaimRow["asked"]> {
+  return asked ?? { count, most: count };
+}
+
+/** How many instances of the claim's size its framework waits for in all. */
+export function mostOf(claim: Counts): number {
+  return askedOf(claim).most + (claim.similar ?? 0);
+}
+
+/** How many instances must start at once. A claim that preempts may stand for several gangs. */
+export function unitOf(claim: Counts): number {
+  return claim.together ? askedOf(claim).count : 1;
+}
+
+/** The most instances on one agent. Several gangs may share it, unless they have a fixed port. */
+export function perAgentOf(claim: ClaimRow): number | undefined {
+  const { perAgent, together, ports, count } = claim;
+  if (perAgent === undefined || !together || ports?.some(Boolean)) return perAgent;
+  return (perAgent * count) / unitOf(claim);
+}
+
+/** What the other claims of these roles will use once their victims have ended. */
+export function awaitedBeside(
+  state: MasterState,
+  { frameworkId, id }: Partial<Pick<ClaimRow, "frameworkId" | "id">>,
+  isMeant: (role: string) => boolean,
+): Quantities {
+  let sum: Quantities = {};
+  for (const other of state.index.preemptingClaims()) {
+    if ((other.frameworkId === frameworkId && other.id === id) || !isMeant(other.role)) continue;
+    const count = other.count - (state.tables.plan.get(keyOf.claim(other))?.served ?? 0);
+    if (count > 0) sum = addQuantities(sum, scaleQuantities(countedSizeOf(state, other), count));
+  }
+  return sum;
+}

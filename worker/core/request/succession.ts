@@ -1,0 +1,41 @@
+/**
+ * A built-in framework makes one claim for all work of a size, under the ID of the first. When that
+ * starts or is overtaken, the next claim takes over what is being freed. Otherwise the room would
+ * go back to the victims' queue, and cost another notice.
+ */
+
+import { isSameJson } from "../../std/plain-json.ts";
+import { markVictim } from "../preemption/notices.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { keyOf } from "../state/tables.ts";
+import type { Turn } from "../state/turn.ts";
+import { heldCountOf, sized } from "./size.ts";
+import type { AskedClaim } from "./validate.ts";
+
+/** `added`: the new claims that succeed no other. */
+export function successorOf(
+  state: MasterState,
+  dropped: ClaimRow,
+  added: readonly AskedClaim[],
+): AskedClaim | undefined {
+  const hasVictims = state.index.hasVictims(keyOf.claim(dropped));
+  if (!hasVictims && heldCountOf(state, dropped, { hasVictims }) === undefined) return undefined;
+  const sizeOf = ({ role, resources, together }: AskedClaim) => [role, resources, !together];
+  return added.find((it) => isSameJson(sizeOf(it), sizeOf(dropped)));
+}
+
+/** Moves the victims and the place in the queue to the new claim, and returns it with its size. */
+export function succeed(turn: Turn, dropped: ClaimRow, claim: ClaimRow): ClaimRow {
+  const { state } = turn;
+  const { claims, index, tables } = state;
+  const [from, to] = [keyOf.claim(dropped), keyOf.claim(claim)];
+  for (const task of index.victims(from))
+    if (task.preemption) markVictim(turn, task, { ...task.preemption, claim });
+  const [precedence, place] = [claims.precedences.get(from), claims.entitled.get(from)];
+  if (precedence)
+    claims.precedences.set(to, { ...precedence, number: ++claims.lastPrecedenceNumber });
+  if (place) claims.entitled.set(to, place);
+  const count = dropped.count - (tables.plan.get(from)?.offered ?? 0);
+  return sized(state, claim, { ...dropped, count });
+}
