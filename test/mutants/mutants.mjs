@@ -63,7 +63,7 @@ export const mutants = [
   {
     name: "weights do not count",
     file: sorter("sorter.ts"),
-    from: "if (has > 0 && all > 0) share = Math.max(share, has / (all * due));",
+    from: "if (has > 0 && all > 0) share = Math.max(share, has / (all * ownWeight));",
     to: "if (has > 0 && all > 0) share = Math.max(share, has / all);",
   },
   {
