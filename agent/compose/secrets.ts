@@ -5,6 +5,7 @@ import { SECRET_BYTES } from "../../worker/protocol/secrets.ts";
 import { secretVersionsIn } from "../../worker/protocol/services/secret-uses.ts";
 import { SchedulerError } from "../../worker/sdk/error.ts";
 import { fail } from "../../worker/sdk/operation.ts";
+import { backupPasswordText, backupsEncryptedWith } from "../../worker/sdk/service-settings.ts";
 import { errnoOf } from "../containerizer/host/files.ts";
 import type { LocalContext } from "../publish/context.ts";
 import type { ComposeFiles, Facts, Report } from "./model.ts";
@@ -76,6 +77,11 @@ export async function planSecrets(
       (app) => (secretVersionsIn(app).get(name) ?? version) < version,
     );
     if (compared?.same === false) {
+      const ids = await backupsEncryptedWith(context.operator, name);
+      if (ids.length > 0)
+        fail(
+          `${key} has changed. ${backupPasswordText(ids)} To replace it, first run: rimrock secret set ${name}`,
+        );
       versions.set(name, version + 1);
       warn(key, `this replaces the secret ${name} with a different value; ${undo}`);
     } else if (behind.length > 0) {

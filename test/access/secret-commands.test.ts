@@ -5,6 +5,7 @@ import { Keys } from "../../worker/auth/keys.ts";
 import { openSecret } from "../../worker/auth/sealing.ts";
 import { SECRET_BYTES } from "../../worker/protocol/secrets.ts";
 import { commandInfo, containerInfo } from "../../worker/sdk/run-task.ts";
+import { app, openShell } from "../frameworks/api/shell.ts";
 import { FakeKeyboard } from "../sdk/cli/fake-cli.ts";
 import { User } from "./user.ts";
 
@@ -32,6 +33,25 @@ test("a value from a file, a pipe or the prompt is stored exactly, and never sho
     err: "Value of db (one line): \n",
   });
   expect(String(await stored(user, "db"))).toBe("swordfish");
+});
+
+test("the password of backups is replaced or deleted only after an explicit answer", async () => {
+  const { start, deploy, operator } = await openShell();
+  const run = (line: string, how = {}) => start(`secret ${line}`, how).end();
+  const versions = async () => (await operator.secrets.list()).secrets?.map((it) => it.version);
+  await run("set key", { input: "first" });
+  const backup = { schedule: "0 0 29 2 *", repository: "/a", secrets: { RESTIC_PASSWORD: "key" } };
+  await deploy(app("db", { volumes: [{ name: "data", size: 10 }], rimrock: { backup } }));
+  const err = expect.stringContaining("password of the backups of /db");
+  expect(await run("set key", { input: "second" })).toMatchObject({ code: 1, err });
+  expect(await run("delete key")).toMatchObject({ code: 1, err });
+  expect(await run("delete key", { answer: "n\n" })).toMatchObject({ code: 1, err });
+  expect(await versions()).toEqual([1]);
+  const out = expect.not.stringContaining("restart");
+  expect(await run("set key", { input: "first" })).toMatchObject({ code: 0, err: "" });
+  expect(await run("set key -y", { input: "second" })).toMatchObject({ code: 0, err, out });
+  expect(await run("delete key", { answer: "y\n" })).toMatchObject({ code: 0, err });
+  expect(await run("set key", { input: "first" })).toMatchObject({ code: 0, err: "" });
 });
 
 test("grants are added and taken back one by one", async () => {

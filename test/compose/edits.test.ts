@@ -76,6 +76,16 @@ test("apply returns to deploy.replicas or to 1, and undoes a rollback", async ()
   expect((await stored("plain")).env).toEqual({ NEW: "x" });
 });
 
+test("apply does not replace the password of backups", async () => {
+  const { apply, services, settled, write } = await openShop();
+  const secrets = { RESTIC_PASSWORD: "shop/key" };
+  const rimrock = { backup: { schedule: "0 0 29 2 *", repository: "/a", secrets } };
+  const volumes = [{ name: "data", size: 10 }];
+  await settled(services.deploy({ id: "/db", cmd: "db", cpus: 0.1, volumes, rimrock }));
+  write("key", "another");
+  await expect(apply()).rejects.toThrow("password of the backups of /db");
+});
+
 test("apply replaces a secret of the file again, and keeps an external one", async () => {
   const { operator, cluster, apply, settled } = await openShop();
   const web = () => cluster.tasks().find(({ id }) => id.startsWith("shop_web"));

@@ -97,6 +97,25 @@ export async function backupsEncryptedWith(operator: Operator, name: string): Pr
   );
 }
 
+export function backupPasswordText(ids: readonly string[]): string {
+  return `This is the password of the backups of ${ids.join(", ")}. Without a copy of its value, they can never be restored.`;
+}
+
+/** What is lost if the secret gets this value, or without one, is deleted. Undefined if nothing. */
+export async function secretLoss(
+  operator: Operator,
+  name: string,
+  value?: Uint8Array,
+): Promise<string | undefined> {
+  const { secrets = [] } = await operator.secrets.list();
+  const ids = secrets.some((it) => it.name === name)
+    ? await backupsEncryptedWith(operator, name)
+    : [];
+  if (ids.length === 0) return undefined;
+  const isSame = value && (await operator.secrets.compare({ name, value })).same;
+  return isSame ? undefined : backupPasswordText(ids);
+}
+
 async function definitionsWith(
   { services }: Operator,
   filter: { readonly secret: string; readonly group?: string },

@@ -8,8 +8,9 @@ import { SECRET_BYTES, SECRET_NAME, SECRET_NAME_RULE } from "../../../worker/pro
 import type { ListedService } from "../../../worker/protocol/services/answers.ts";
 import { SchedulerError } from "../../../worker/sdk/error.ts";
 import { allPages } from "../../../worker/sdk/pages.ts";
+import { secretLoss, secretUsers } from "../../../worker/sdk/service-settings.ts";
 import { errnoOf } from "../../containerizer/host/files.ts";
-import { confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
+import { canAsk, confirmOrFail, printDone, yesFlag } from "../toolkit/change.ts";
 import {
   type CommandContext,
   defineCommand,
@@ -44,13 +45,15 @@ const set = defineCommand({
   summary: "Store a secret for tasks, or replace its value",
   description: `Reads the value from a hidden prompt, standard input or --from-file. The value is stored byte
 for byte, including any trailing newline. Running tasks keep the old value until they restart,
-so the command lists the services and jobs that use the secret.
+so the command lists the services and jobs that use the secret. Replacing the password of
+backups needs a confirmation, or --yes in a script.
 
 Tasks launched by operators can use every secret. Use --role or --principal to let other tasks
 use this one.`,
   flags: {
     "from-file": { kind: "text", placeholder: "FILE", help: "read the value from this file" },
     ...userFlags,
+    ...yesFlag,
   },
   operands,
   examples: [
@@ -63,9 +66,27 @@ use this one.`,
       "specify one secret name; the value is read from a prompt, standard input or --from-file",
     );
     const value = await readValue(context, name, values["from-file"]);
+    const isLoss = await warnOfLoss(context, { name, value, yes: values.yes });
+    if (isLoss && !values.yes) await confirmOrFail(context, `Replace secret ${name}?`);
     return await change(context, name, { value, allow: usersIn(values) });
   },
 });
+
+/** Returns whether backups may need the old value. Then a script fails unless it has `--yes`. */
+async function warnOfLoss(
+  context: CommandContext,
+  { name, value, yes }: { name: string; value?: Uint8Array; yes: boolean },
+): Promise<boolean> {
+  const loss = await secretLoss(context.operator, name, value).catch((error: unknown) => {
+    if (!SchedulerError.is(error) || [undefined, 401, 403].includes(error.status)) throw error;
+    return `Could not check whether backups need its value (${errorText(error)}).`;
+  });
+  if (loss === undefined) return false;
+  if (!yes && !canAsk(context))
+    fail(`secret ${name} was not changed. ${loss} To continue, add --yes`);
+  warn(context, loss);
+  return true;
+}
 
 async function readValue(context: CommandContext, name: string, file = "-"): Promise<Uint8Array> {
   const prompt = `Value of ${name} (one line): `;
@@ -145,6 +166,7 @@ const remove = defineCommand({
     const used_by = await dependentsOf(context, name);
     const named = dependentsText(used_by);
     const whose = named ? `Tasks of ${named}` : "Tasks that need it";
+    await warnOfLoss(context, { name, yes });
     if (!yes) await confirmOrFail(context, `Remove secret ${name}? ${whose} will no longer start.`);
     await context.operator.secrets.remove(name);
     const result =
@@ -218,9 +240,12 @@ async function change(
   const lines = [`secret ${name}: version ${secret.version}, usable by ${usersText(secret)}`];
   const named = dependentsText(used_by);
   if (named) lines.push(`used by ${named}`);
-  const [first] = used_by.services;
-  if (first !== undefined && message.value !== undefined && secret.version > 1) {
-    const id = used_by.services.length === 1 ? first : "SERVICE";
+  const isReplaced = used_by.services.length > 0 && message.value && secret.version > 1;
+  const [first, second] = isReplaced
+    ? await secretUsers(context.operator, { name, group: "/" })
+    : [];
+  if (first !== undefined) {
+    const id = second ? "SERVICE" : first.id;
     lines.push(`running instances keep the old value until you run: rimrock service restart ${id}`);
   }
   return printDone(context, lines.join("\n"), { ...secret, used_by });

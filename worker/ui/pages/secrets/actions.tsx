@@ -3,7 +3,7 @@ import "./secrets.css";
 import { useState } from "hono/jsx/dom";
 import type { SecretInfo, SecretUsers } from "../../../protocol/rimrock/operator.ts";
 import { SECRET_BYTES, SECRET_NAME, SECRET_NAME_RULE } from "../../../protocol/secrets.ts";
-import { backupsEncryptedWith } from "../../../sdk/service-settings.ts";
+import { backupPasswordText, backupsEncryptedWith } from "../../../sdk/service-settings.ts";
 import { formatBytes } from "../../../std/readable.ts";
 import { get, send } from "../../client/api.ts";
 import { operator } from "../../client/operator.ts";
@@ -105,8 +105,6 @@ function Delete({ name }: SecretInfo) {
 
 export function UsedBy({ name }: { readonly name: string }) {
   const encrypted = useRead(() => backupsEncryptedWith(operator, name));
-  const warning = (ids: readonly string[]): string =>
-    `This is the password of the backups of ${ids.join(", ")}. Without a copy of its value, they can never be restored.`;
   return (
     <div>
       <Loaded
@@ -121,7 +119,7 @@ export function UsedBy({ name }: { readonly name: string }) {
       <Loaded
         read={encrypted}
         what="the backups that need it"
-        show={(ids) => <Warnings texts={ids.length > 0 ? [warning(ids)] : []} />}
+        show={(ids) => <Warnings texts={ids.length > 0 ? [backupPasswordText(ids)] : []} />}
       />
     </div>
   );
