@@ -17,6 +17,39 @@ test("alarms about timing stand until a run has no trouble", async () => {
   expect(s.history()[0]?.isLate).toBe(true);
 });
 
+test.each([{}, { schedule: "0 3 1 * *" }, { instances: 2 }])(
+  "without another run soon, alarms about timing end with their cause: %j",
+  async (fields) => {
+    const alarms = { lateSeconds: 2, longSeconds: 5 };
+    const s = await startScene([{ ...fields, alarms }], { agents: 0 });
+    await s.command({ type: "RUN", name: "a" });
+    await s.to(10);
+    await s.cluster.addAgent();
+    await s.to(20);
+    for (const task of s.cluster.tasks()) task.end("TASK_FINISHED");
+    await s.to(30);
+    expect(s.alarms).toEqual(["2 job.late", "10 job.recovered", "15 job.long", "20 job.recovered"]);
+  },
+);
+
+test("a missed run's alarm ends with the next success, also of the run in its way", async () => {
+  const s = await startScene([{ schedule: "10,20 0 0 * * *" }]);
+  await s.to(30);
+  await s.end();
+  expect(s.alarms).toEqual(["20 job.missed", "30 job.recovered"]);
+});
+
+test("an alarm ends when it is turned off, and the alert with the last alarm", async () => {
+  const s = await startScene([{ alarms: { silentSeconds: 60 } }]);
+  await s.command({ type: "RUN", name: "a" });
+  await s.end("a", "TASK_FAILED");
+  await s.to(70);
+  await s.save([{}]);
+  await s.to(80);
+  await s.save([{ alarms: { failures: 0 } }]);
+  expect(s.alarms).toEqual(["0 job.failing", "60 job.silent", "80 job.recovered"]);
+});
+
 test("failing is announced at its threshold, and again after a recovery", async () => {
   const s = await startScene([{ alarms: { failures: 2 } }]);
   for (const result of "---+--") {
@@ -33,7 +66,12 @@ test("silence counts from the last success, and is repeated hourly until a perso
   await s.to(4_000);
   await s.command({ type: "PAUSE", name: "a", paused: true });
   await s.to(8_000);
-  expect(s.alarms).toEqual(["100 job.silent", "3700 job.silent", "4000 job.paused"]);
+  expect(s.alarms).toEqual([
+    "100 job.silent",
+    "3700 job.silent",
+    "4000 job.paused",
+    "4000 job.recovered",
+  ]);
 });
 
 test("an alarm reaches a webhook", async () => {

@@ -1,10 +1,17 @@
-/** The events of jobs. An alarm stands from its first event until a run succeeds. */
+/** The events of jobs. A job has one alert, which lasts until its last alarm has ended. */
 
 import { formatSpan } from "../../../std/readable.ts";
 import type { Announcement } from "../../core/contract.ts";
 import type { JobsTurn } from "./kinds.ts";
 import { ALARM_PAUSE_MS } from "./limits.ts";
-import type { Alarm, JobRow, Pause, RunFacts, RunName } from "./rows.ts";
+import {
+  type Alarm,
+  hasStarted,
+  type JobRow,
+  type Pause,
+  type RunFacts,
+  type RunName,
+} from "./rows.ts";
 
 /** A success that was itself late or long, or made another run miss, does not end these. */
 const ABOUT_TIMING: readonly Alarm[] = ["late", "long", "missed"];
@@ -38,14 +45,44 @@ export function recover(turn: JobsTurn, run: RunFacts): void {
     (alarm) => alarm !== "stuck" && (wasSmooth || !ABOUT_TIMING.includes(alarm)),
   );
   restartSilence(turn, job.name);
+  endAlarms(turn, job, ended, `${runText(run)} succeeded. Cleared alerts: ${ended.join(", ")}`);
+}
+
+/** Ends the alarms that are turned off, and those about timing whose cause is over. */
+export function reviewAlarms(turn: JobsTurn, name: string): void {
+  const { state, nowMs } = turn;
+  const job = state.jobs.get(name);
+  if (job === undefined || job.alarms.length === 0) return;
+  const { rules, paused, nextDueMs = Infinity, troubledMs = 0, counters } = job;
+  const { lateSeconds, longSeconds, failures, silentSeconds } = rules.alarms;
+  // A frequent job keeps them until a run has no trouble, or each run would send two events.
+  const runsSoon = !paused && nextDueMs <= nowMs + ALARM_PAUSE_MS;
+  const runs = runsSoon ? [] : state.liveRunsOf(name);
+  const holds: Readonly<Record<Alarm, boolean>> = {
+    late: lateSeconds > 0 && (runsSoon || runs.some((run) => run.isLate && !hasStarted(run))),
+    long:
+      longSeconds > 0 &&
+      (runsSoon ||
+        runs.some((run) => state.partsOf(run).some((it) => "isLong" in it && it.isLong))),
+    missed: lateSeconds > 0 && (runsSoon || (counters.lastSuccessMs ?? 0) <= troubledMs),
+    failing: failures > 0,
+    silent: silentSeconds > 0,
+    stuck: true,
+  };
+  const ended = job.alarms.filter((alarm) => !holds[alarm]);
+  endAlarms(turn, job, ended, `Cleared alerts: ${ended.join(", ")}`);
+}
+
+export function endAlarms(
+  turn: JobsTurn,
+  job: JobRow,
+  ended: readonly Alarm[],
+  message: string,
+): void {
   if (ended.length === 0) return;
-  turn.state.changeJob(job.name, { alarms: job.alarms.filter((it) => !ended.includes(it)) });
-  announce(
-    turn,
-    job,
-    "job.recovered",
-    `${runText(run)} succeeded. Cleared alerts: ${ended.join(", ")}`,
-  );
+  const alarms = job.alarms.filter((alarm) => !ended.includes(alarm));
+  turn.state.changeJob(job.name, { alarms });
+  if (alarms.length === 0) announce(turn, job, "job.recovered", message);
 }
 
 export function restartSilence({ state, nowMs }: JobsTurn, name: string): void {
@@ -71,7 +108,11 @@ export function pause(turn: JobsTurn, name: string, why: Omit<Pause, "sinceMs">)
   state.changeJob(name, { paused: { ...why, sinceMs: nowMs } });
   if (!why.isAfterFailures) restartSilence(turn, name);
   state.untended.add(name);
-  announce(turn, state.job(name), "job.paused", why.message);
+  const job = state.job(name);
+  announce(turn, job, "job.paused", why.message);
+  // `status` leaves out a job that a person has paused, and no run would end its alarms.
+  const ended = why.isAfterFailures ? [] : job.alarms.filter((alarm) => alarm !== "stuck");
+  endAlarms(turn, job, ended, `${why.message}. Cleared alerts: ${ended.join(", ")}`);
 }
 
 /** Undefined for a span that is turned off. */

@@ -6,6 +6,7 @@
 
 import { ok } from "../../../std/result.ts";
 import { scheduler } from "../../core/scheduler.ts";
+import { reviewAlarms } from "./alarms.ts";
 import { obeyAudited } from "./audit.ts";
 import { nextWakeMs, wakeJobs } from "./due-times.ts";
 import { askAfterImport, distrustImported } from "./import.ts";
@@ -68,6 +69,7 @@ function settle(turn: JobsTurn): void {
   for (const name of untended) {
     tendJob(turn, name);
     checkStuck(turn, name);
+    reviewAlarms(turn, name);
     untended.delete(name);
   }
 }

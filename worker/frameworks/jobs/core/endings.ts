@@ -9,7 +9,7 @@ import { closeInstances, endInstance, endingOf, wholeOf } from "./progress.ts";
 import type { EndedRun, Ending, LiveRun, RunFacts, SkipReason, Stop } from "./rows.ts";
 import { liveTaskOf } from "./state.ts";
 
-const ALARMING: readonly SkipReason[] = ["MISSED", "OVERLAP", "DEADLINE", "PARENT_FAILED"];
+export const ALARMING: readonly SkipReason[] = ["MISSED", "OVERLAP", "DEADLINE", "PARENT_FAILED"];
 
 export function skip(turn: JobsTurn, run: RunFacts, reason: SkipReason, message: string): void {
   endRun(turn, run, { state: "SKIPPED", reason, message });

@@ -14,7 +14,7 @@ import {
   awaitsParents,
   awaitsReason,
   type EndedRun,
-  hasTried,
+  hasStarted,
   isSkippable,
   type JobRow,
   type LiveFacts,
@@ -135,10 +135,8 @@ type Moment = "late" | "long" | "limit" | "abandon" | "replace" | "deadline" | "
 /** When each thing happens to the run unless something else happens first. */
 export function timesOf(rules: Rules, run: LiveRun): Partial<Record<Moment, number | undefined>> {
   if (awaitsParents(run)) return {};
-  const task = run.state === "RUNNING" ? lastAttemptOf(run) : undefined;
-  const hasStarted = hasTried(run) || (task?.startedMs ?? task?.endedMs) !== undefined;
   const late =
-    run.isLate || hasStarted ? undefined : after(run.expectedMs, rules.alarms.lateSeconds);
+    run.isLate || hasStarted(run) ? undefined : after(run.expectedMs, rules.alarms.lateSeconds);
   if (run.state === "RUNNING") {
     const { launchedMs, startedMs = launchedMs, endedMs = 0 } = lastAttemptOf(run);
     if (awaitsReason(run)) return { resume: endedMs + REASON_WAIT_MS };

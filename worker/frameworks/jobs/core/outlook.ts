@@ -3,7 +3,7 @@
 import type { UnreachableAttempt } from "../../../protocol/batch.ts";
 import { actionAfter } from "../../core/attempts.ts";
 import { type Outlook, shownAbsence, waitEndMs } from "../../core/unreachable.ts";
-import { announce, raise } from "./alarms.ts";
+import { endAlarms, raise } from "./alarms.ts";
 import { timesOf } from "./entries.ts";
 import type { JobsTurn } from "./kinds.ts";
 import { type LiveRun, lastAttemptOf, type RunningRun } from "./rows.ts";
@@ -52,8 +52,6 @@ export function checkStuck(turn: JobsTurn, name: string): void {
   const unreachable = unreachableOfJob(state, name);
   const stands = job.alarms.includes("stuck");
   if (unreachable?.command && !stands) raise(turn, name, "stuck", unreachable.message);
-  if (unreachable?.command || !stands) return;
-  const alarms = job.alarms.filter((alarm) => alarm !== "stuck");
-  state.changeJob(name, { alarms });
-  if (alarms.length === 0) announce(turn, job, "job.recovered", "The job is no longer stuck");
+  if (!unreachable?.command && stands)
+    endAlarms(turn, job, ["stuck"], "The job is no longer stuck");
 }

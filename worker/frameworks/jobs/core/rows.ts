@@ -78,7 +78,7 @@ export interface JobRow extends Owned {
   readonly forgottenMs?: number | undefined;
   /** For `when: each`, the parents that have succeeded since the last start. */
   readonly passed?: readonly string[] | undefined;
-  /** Announced, and not yet ended by a run without trouble. */
+  /** Announced, and not yet ended. */
   readonly alarms: readonly Alarm[];
   readonly announcedMs: Readonly<Partial<Record<Alarm, number>>>;
   /** When a run was last late, long or missed. */
@@ -294,6 +294,12 @@ export function hasBegun(run: LiveRun): boolean {
 /** It is past its first attempt. An instance counts as such: policies apply to its whole run. */
 export function hasTried({ failures, losses, wasPreempted, instance, progress }: LiveRun): boolean {
   return failures + losses > 0 || (wasPreempted ?? instance ?? progress?.startedMs) !== undefined;
+}
+
+/** Unlike `hasBegun`, this leaves out a first task that its agent is still preparing. */
+export function hasStarted(run: LiveRun): boolean {
+  const task = run.state === "RUNNING" ? lastAttemptOf(run) : undefined;
+  return hasTried(run) || (task?.startedMs ?? task?.endedMs) !== undefined;
 }
 
 /** Unlike `state`, this also covers a run whose instances have begun. */

@@ -129,6 +129,7 @@ function putJob(turn: JobsTurn, caller: Identity, job: Job): JobRow {
   if (before?.rules.alarms.silentSeconds !== job.alarms.silentSeconds) restartSilence(turn, name);
   for (const run of state.liveRunsOf(name)) followSave(turn, run);
   announce(turn, row, "job.saved", `${before ? "Changed" : "Created"} by ${nameOf(caller)}`);
+  if (row.alarms.length > 0) state.untended.add(name);
   return row;
 }
 

@@ -90,6 +90,7 @@ function follow(turn: JobsTurn, before: RunningRun, status: mesos.TaskStatus): v
     enqueue(turn, { ...before, attempts: before.attempts.slice(0, -1) });
     return;
   }
+  if (before.isLate) turn.state.untended.add(before.name);
   const isRunning = state === "TASK_RUNNING";
   const run = withAttempt(
     { ...before, mayHaveRun: true, isImported: isRunning ? undefined : before.isImported },
