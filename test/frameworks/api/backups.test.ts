@@ -120,6 +120,14 @@ test.each([
   expect(await events("backup_disabled")).toBe(count);
 });
 
+test("the alert for an overdue backup ends when the backup is no longer due", async () => {
+  const { apply, cluster, events } = await open();
+  await apply(db(HOURLY));
+  await cluster.advance(121 * MINUTE);
+  await apply(db({ schedule: "0 0 29 2 *" }));
+  expect([await events("backup_overdue"), await events("backup_resolved")]).toEqual([1, 1]);
+});
+
 test("a backup that hangs is overdue, is not started twice, and ends with its service", async () => {
   const { apply, cluster, active, status, events, run } = await open();
   await apply(db(HOURLY));

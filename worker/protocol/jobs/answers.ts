@@ -110,6 +110,8 @@ export interface ListedJob {
   readonly secrets?: readonly string[] | undefined;
   /** Set while one of its runs waits for an unreachable agent. */
   readonly unreachable?: UnreachableAttempt | undefined;
+  /** It has an alert, has missed its last run, or has a run or instance that waits or fails. */
+  readonly impaired?: true | undefined;
   /** Why it waits, fails or cannot run. */
   readonly why?: string | undefined;
 }

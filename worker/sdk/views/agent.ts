@@ -1,8 +1,11 @@
 /** How people see an agent. */
 
+import { GPU_FAILURES_ATTRIBUTE } from "../../protocol/gpu-attributes.ts";
 import { agentLabel, shortId } from "../../protocol/ids.ts";
-import { agentStateWord } from "../../protocol/records/agent-state.ts";
+import { agentStateWord, DISK_PRESSURE_ATTRIBUTE } from "../../protocol/records/agent-state.ts";
 import type { Counts, ListedAgent } from "../../protocol/records/lists.ts";
+import { faultOf, MACHINE_FAULTS } from "../../protocol/records/machine-faults.ts";
+import { sentenceOf } from "../../protocol/records/problems.ts";
 import { stateWord } from "./states.ts";
 
 /** In lowercase. Unlike `stateWord`, it tells an unready agent from a disconnected one. */
@@ -31,6 +34,18 @@ export function agentTrouble({
   return state === "STOPPED"
     ? "The agent process was stopped; any remaining tasks keep running"
     : obstacle;
+}
+
+/** The first problem with an alert that an agent reports while it still accepts tasks. */
+export function agentFault(
+  name: string,
+  attributes: Readonly<Record<string, string>>,
+): string | undefined {
+  const fault = MACHINE_FAULTS.find((it) => faultOf(attributes, it));
+  if (fault) return `${sentenceOf(`agent.${fault}`, { name })}. ${faultOf(attributes, fault)}`;
+  const { [GPU_FAILURES_ATTRIBUTE]: gpus, [DISK_PRESSURE_ATTRIBUTE]: disk } = attributes;
+  if (gpus) return `${sentenceOf("agent.gpus_failed", { name })}. ${gpus}`;
+  return Number(disk) > 0 ? sentenceOf("agent.disk", { name }) : undefined;
 }
 
 export function stuckDrainAdvice(agent: Pick<ListedAgent, "id" | "hostname">): string {

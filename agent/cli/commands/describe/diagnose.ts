@@ -3,9 +3,12 @@
 import type { UnreachableAttempt } from "../../../../worker/protocol/batch.ts";
 import { shortId } from "../../../../worker/protocol/ids.ts";
 import { reasonText } from "../../../../worker/protocol/records/status-text.ts";
+import type { Run } from "../../../../worker/protocol/runs.ts";
 import { actionText } from "../../../../worker/protocol/services/action-text.ts";
-import type { Service } from "../../../../worker/protocol/services/answers.ts";
+import type { ListedService, Service } from "../../../../worker/protocol/services/answers.ts";
+import { serviceOf } from "../../../../worker/protocol/services/framework.ts";
 import { instanceName } from "../../../../worker/protocol/services/instance-name.ts";
+import type { Operator } from "../../../../worker/sdk/operator.ts";
 import { hostLabels } from "../../../../worker/sdk/placement/failure-text.ts";
 import { shownState } from "../../../../worker/sdk/views/run.ts";
 import { failureLine, serviceSteps, surplusText } from "../../../../worker/sdk/views/service.ts";
@@ -48,7 +51,8 @@ type Diagnoser = (context: CommandContext, id: string) => Promise<Diagnosis>;
 export async function diagnose(context: CommandContext, found: Found): Promise<number> {
   const { kind, id } = found;
   if (kind === "agent" || kind === "framework" || kind === "role") {
-    const note = found.state === "ACTIVE" ? ": healthy, and accepts new tasks" : "";
+    const note =
+      found.state === "ACTIVE" ? `: ${found.fault ?? "healthy, and accepts new tasks"}` : "";
     const title = `${kind} ${found.names?.[1]?.[0] ?? id} is ${found.word ?? found.state}${note}`;
     if (found.state && !context.json) context.terminal.out(`${printable(title)}\n\n`);
     return await runOn(context, `why ${kind}`, { words: [id] });
@@ -99,18 +103,19 @@ const DIAGNOSERS: {
   },
   group: async ({ operator }, id) => {
     const services = (await servicesOf(operator, id)).filter((it) => it.id.startsWith(`${id}/`));
-    const troubled = services.filter(
-      ({ state }) => !["running", "suspended", "completed"].includes(state),
-    );
+    const shown = services.filter((it) => !isHealthy(it));
+    const troubled = shown.filter(hasProblem);
+    const isSuspended = services.every(({ state }) => state === "suspended");
+    const reasonOf = ({ why, warnings }: ListedService): string => why ?? warnings?.[0] ?? "";
     return {
-      state: troubled.length === 0 ? "running" : "degraded",
-      healthy: troubled.length === 0,
+      state: isSuspended ? "suspended" : troubled.length === 0 ? "running" : "degraded",
+      healthy: shown.length === 0,
       reason: `Services with problems: ${troubled.length} of ${services.length}.`,
       rows: {
         title: "services",
-        rows: troubled.map((it) => [it.id, stateWord(it.state), it.why ?? ""]),
+        rows: shown.map((it) => [it.id, stateWord(it.state), reasonOf(it)]),
       },
-      codeRows: troubled.map((it) => [it.id, it.state, it.why ?? ""]),
+      codeRows: shown.map((it) => [it.id, it.state, reasonOf(it)]),
       next: applicable([
         [troubled[0], `why service ${troubled[0]?.id}`, "explain this service"],
         [true, `service list --group ${id}`, "list the group's services"],
@@ -121,14 +126,17 @@ const DIAGNOSERS: {
     const [found] = await instancesNamed(operator, id);
     const { service, instance } = found ?? fail(`instance ${id} no longer exists`);
     const { state, why, hostname, tasks } = instance;
+    // An instance that keeps crashing looks healthy between its crashes.
+    const trouble = state === "running" ? (await operator.services.get(service)).why : undefined;
     return {
       state: stateWord(state),
-      healthy: state === "running",
+      healthy: state === "running" && !trouble,
+      facts: { service: trouble },
       reason: why ?? (hostname && `The instance is ${state} on ${hostname}.`),
       rows: { title: "tasks", rows: tasks.map((task) => [task.id, task.state]) },
       next: applicable([
         [tasks[0], `service logs ${service} ${instanceName(instance)}`, "show its output"],
-        [state !== "running", `why service ${service}`, "explain its service"],
+        [state !== "running" || trouble, `why service ${service}`, "explain its service"],
       ]),
     };
   },
@@ -158,13 +166,16 @@ const DIAGNOSERS: {
       next_due,
       counts,
       unreachable,
+      impaired,
     } = await operator.jobs.get(id);
     const isFailing = counts.failed_in_a_row > 0;
+    // The reason of a job that runs may only report its progress.
+    const isBlocked = state === "waiting" || (state !== "running" && why !== undefined);
     const idle = next_due ? `The next run is scheduled for ${next_due}.` : "No run is scheduled.";
     const usual = state === "running" ? `${counted(counts.running, "run")} in progress.` : idle;
     return {
       state: stateWord(state),
-      healthy: !isFailing && !paused && !unreachable && state !== "waiting",
+      healthy: !isFailing && !paused && !unreachable && !impaired && !isBlocked,
       reason: why ?? (paused ? "Scheduled runs are skipped until the job is resumed." : usual),
       facts: { "last run": last && `${stateWord(last.state)}, scheduled for ${last.due}` },
       codes: { "last run": last && `${last.state}, scheduled for ${last.due}` },
@@ -183,11 +194,13 @@ const DIAGNOSERS: {
     const { state, why, message, tasks, counts, instances, unreachable } = run;
     const task = tasks.find((it) => it.state === "TASK_FAILED") ?? tasks[0];
     const done = `Instances running: ${counts.RUNNING} of ${instances}.`;
+    const trouble = state === "RUNNING" ? taskTrouble(run) : undefined;
     return {
       state: stateWord(state),
       word: stateWord(shownState(run)),
-      healthy: state === "FINISHED" || (state === "RUNNING" && !why && !message),
-      reason: why ?? message ?? (state === "FINISHED" ? "All its tasks succeeded." : done),
+      healthy: state === "FINISHED" || (state === "RUNNING" && !why && !message && !trouble),
+      reason:
+        why ?? message ?? trouble ?? (state === "FINISHED" ? "All its tasks succeeded." : done),
       next: applicable([
         [task, `logs ${task?.id}`, "show the output"],
         freeingStep(unreachable),
@@ -202,7 +215,9 @@ const DIAGNOSERS: {
     const { message, reason, healthy } = statuses.at(-1) ?? {};
     const shown = taskState({ state, status: { healthy } });
     const isUnhealthy = shown === "UNHEALTHY";
-    const isGood = shown === "FINISHED" || shown === "RUNNING";
+    const trouble =
+      shown === "RUNNING" ? await ownerTrouble(context.operator, task_id.value) : undefined;
+    const isGood = shown === "FINISHED" || (shown === "RUNNING" && !trouble);
     return {
       name: task_id.value,
       state: stateWord(shown),
@@ -210,6 +225,7 @@ const DIAGNOSERS: {
       reason: isUnhealthy ? "The task is failing its health check." : taskReasons[state] || message,
       facts: {
         message: isUnhealthy || taskReasons[state] ? message : undefined,
+        service: trouble,
         cause: reason && reasonText(reason),
       },
       codes: { cause: reason },
@@ -239,6 +255,39 @@ const DIAGNOSERS: {
   },
 };
 
+/** Only its service knows that a running task is frozen, is not ready, or follows many crashes. */
+async function ownerTrouble(
+  { records, services }: Operator,
+  id: string,
+): Promise<string | undefined> {
+  const { tasks } = await records.search("tasks", { id, fields: ["id", "framework"] });
+  const group = tasks[0] && serviceOf(tasks[0]);
+  // The list, unlike the service's own route, has no error for a deleted service.
+  return group && (await services.list({ group, limit: 1 })).services[0]?.why;
+}
+
+/** A run counts an instance as running from its launch, and between its failures. */
+function taskTrouble({ tasks, earlierTasks = [] }: Run): string | undefined {
+  const live = tasks.filter(({ ended }) => ended === undefined);
+  const unready = live.find(({ state }) => state !== "TASK_RUNNING");
+  if (unready) return taskReasons[unready.state];
+  const failed = earlierTasks.filter(
+    (it) => it.state === "TASK_FAILED" && live.some(({ instance }) => instance === it.instance),
+  );
+  return failed.length > 1 ? `It is retrying after ${failed.length} failed attempts.` : undefined;
+}
+
+/** All its instances may be ready while it keeps crashing, or while its requests fail. */
+function hasProblem({ state, why, warnings = [] }: ListedService): boolean {
+  if (state === "suspended") return false;
+  return warnings.length > 0 || (state === "running" ? why !== undefined : state !== "completed");
+}
+
+function isHealthy(service: ListedService): boolean {
+  const { state, counts } = service;
+  return !hasProblem(service) && (state === "running" ? counts.ready > 0 : state === "completed");
+}
+
 function freeingStep(unreachable: UnreachableAttempt | undefined): [unknown, ...Next] {
   const command = unreachable?.command?.join(" ") ?? "";
   return [command, command, "stop waiting, if the machine is gone for good"];
@@ -264,7 +313,7 @@ function ofService(service: Service, setback: string | undefined): Diagnosis {
       : `Instances ready: ${counts.ready} of ${counts.wanted}.`;
   return {
     state: stateWord(state),
-    healthy: (state === "running" || state === "completed") && warnings.length === 0,
+    healthy: isHealthy(service),
     reason: why ?? (state === "suspended" ? "The service is scaled to 0 instances." : ready),
     facts: {
       ready: why && `${counts.ready} of ${formatCount(counts.wanted, "instance")}`,

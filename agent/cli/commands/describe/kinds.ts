@@ -12,7 +12,7 @@ import type { Volume } from "../../../../worker/protocol/services/volumes.ts";
 import { isTerminal } from "../../../../worker/protocol/task-state.ts";
 import type { Operator } from "../../../../worker/sdk/operator.ts";
 import { allPages } from "../../../../worker/sdk/pages.ts";
-import { agentWord } from "../../../../worker/sdk/views/agent.ts";
+import { agentFault, agentWord } from "../../../../worker/sdk/views/agent.ts";
 import { runStateText } from "../../../../worker/sdk/views/run.ts";
 import { stateWord } from "../../../../worker/sdk/views/states.ts";
 import { knownAgents } from "../../toolkit/lookup/known-agents.ts";
@@ -30,6 +30,8 @@ export interface Candidate {
   readonly state?: string | undefined;
   /** If people see another word than the `state` of `--json`. */
   readonly word?: string;
+  /** What is wrong with an agent that still accepts tasks. */
+  readonly fault?: string | undefined;
   /** It has finished or is gone, so a live object of the same name takes precedence. */
   readonly isPast?: boolean;
 }
@@ -82,9 +84,17 @@ export const KINDS = {
     });
   },
   agent: async (operator) =>
-    (await knownAgents(operator)).map(({ id, hostname, state, why, off }) => {
+    (await knownAgents(operator)).map(({ id, hostname, state, why, off, attributes }) => {
+      const fault = agentFault(hostname, attributes);
       const word = agentWord({ state, obstacle: why, off }).toUpperCase();
-      return { id, names: [[shortId(id)], [hostname]], state, word, isPast: state === "GONE" };
+      return {
+        id,
+        names: [[shortId(id)], [hostname]],
+        state,
+        word,
+        fault,
+        isPast: state === "GONE",
+      };
     }),
   framework: async (operator) => {
     const { get_frameworks: found = {} } = await operator.ask({ type: "GET_FRAMEWORKS" });

@@ -8,6 +8,7 @@ import type {
   ListedJob,
 } from "../../../protocol/jobs/answers.ts";
 import { formatCount } from "../../../std/readable.ts";
+import { ALARMING } from "../core/endings.ts";
 import { isAway } from "../core/entries.ts";
 import { unreachableOf, unreachableOfJob } from "../core/outlook.ts";
 import { attemptsOf } from "../core/progress.ts";
@@ -18,6 +19,8 @@ import {
   isLive,
   isRunning,
   type JobRow,
+  type LiveRun,
+  lastAttemptOf,
   type Progress,
   type Rules,
   type Run,
@@ -63,7 +66,8 @@ export function stateOfRun(run: Run): JobRunState {
 
 export function stateOf(state: State, job: JobRow): JobState {
   const live = state.liveRunsOf(job.name);
-  if (live.length > 0) return live.some(isRunning) ? "running" : "waiting";
+  const hasTask = live.some((run) => state.partsOf(run).some(isRunning));
+  if (live.length > 0) return hasTask ? "running" : "waiting";
   if (job.paused) return "paused";
   if (job.counters.errorsSinceLastSuccess > 0) return "failing";
   if (job.nextDueMs !== undefined) return "scheduled";
@@ -84,6 +88,10 @@ export function listedJob(state: State, job: JobRow): ListedJob {
   const waiting = live.filter((run) => !isRunning(run));
   const unreachable = unreachableOfJob(state, name);
   const [last] = historyOf(state, job, { limit: 1 });
+  const isImpaired =
+    job.alarms.length > 0 ||
+    (last?.state === "SKIPPED" && ALARMING.includes(last.reason)) ||
+    live.some((run) => run.progress?.failed || !state.partsOf(run).every(runsWell));
   return {
     name,
     state: stateOf(state, job),
@@ -104,6 +112,7 @@ export function listedJob(state: State, job: JobRow): ListedJob {
       failed_in_a_row: counters.errorsSinceLastSuccess,
     },
     unreachable,
+    impaired: isImpaired || undefined,
     why:
       (live[0] && whyOf(state, live[0])) ??
       unreachable?.message ??
@@ -111,6 +120,10 @@ export function listedJob(state: State, job: JobRow): ListedJob {
       whyAsleep(state, job) ??
       troubleOf(state, job, last),
   };
+}
+
+function runsWell(run: LiveRun): boolean {
+  return run.state === "RUNNING" && lastAttemptOf(run).startedMs !== undefined && run.failures < 2;
 }
 
 function troubleOf(state: State, job: JobRow, last: Run | undefined): string | undefined {

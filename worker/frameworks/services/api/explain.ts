@@ -8,7 +8,9 @@ import { withFirstLine } from "../../../std/first-line.ts";
 import type { Explainer, Explanation } from "../../fit/explainer.ts";
 import { homeOf, homeText } from "../core/facts/home.ts";
 import { offerStatisticsOf } from "../core/facts/queue.ts";
+import { memberAhead, replicasOf } from "../core/lifecycle/replicas.ts";
 import { hasVolumes, isWaiting } from "../core/rows/instance-facts.ts";
+import type { InstanceRow } from "../core/rows.ts";
 import { instancesOfService } from "../core/selectors.ts";
 import { crashLine, pinnedText, unpinText, whyWaiting } from "../core/why.ts";
 import type { ServicesVisit } from "./asking.ts";
@@ -23,20 +25,25 @@ export function engineWhy(visit: ServicesVisit, id: string): string | undefined 
   return offerStatisticsOf(state, id).sentence ?? NO_OFFER;
 }
 
-/** Reads the state before it first awaits. */
+/** Explains the service, or one pending instance. Reads the state before it first awaits. */
 export async function explain(
   explainer: Explainer<ServicesVisit>,
   id: string,
+  instance?: InstanceRow,
 ): Promise<Explanation> {
   const state = explainer.context.state();
   const mayHaveKept = state.targets.get(id)?.kept !== undefined;
   const crash = crashLine(state, id, explainer.context.nowMs());
-  const { why, obstacles } = await explainWait(explainer, id);
+  const { why, obstacles } = await explainWait(explainer, id, instance);
   const kept = why && mayHaveKept ? await explainer.keptFor(serviceClaimId(id)) : undefined;
   return { why: withFirstLine(crash, kept ? `${why} ${kept}` : why) || undefined, obstacles };
 }
 
-async function explainWait(explainer: Explainer<ServicesVisit>, id: string): Promise<Explanation> {
+async function explainWait(
+  explainer: Explainer<ServicesVisit>,
+  id: string,
+  instance: InstanceRow | undefined,
+): Promise<Explanation> {
   const visit = explainer.context;
   const state = visit.state();
   const spec = state.services.get(id)?.spec;
@@ -44,7 +51,11 @@ async function explainWait(explainer: Explainer<ServicesVisit>, id: string): Pro
   if (own !== undefined || !spec || !waitsForOffers(visit, id)) return { why: own, obstacles: [] };
   const { latest, sentence = NO_OFFER } = offerStatisticsOf(state, id);
   const [home, together] = [homeOf(state, spec), homeText(state, spec)];
-  const pinned = instancesOfService(state, id).find((it) => isWaiting(it) && it.site);
+  const replicas = replicasOf(state, id, visit.nowMs());
+  // A member that waits for another one does not wait for its own agent.
+  const pinned = (instance ? [instance] : instancesOfService(state, id)).find(
+    (it) => isWaiting(it) && it.site && !memberAhead(replicas, it),
+  );
   const agentState = pinned?.site && (await explainer.inactiveState(pinned.site.agentId));
   if (pinned?.site && agentState) {
     const tie = hasVolumes(pinned) ? "with its volume" : "as before";

@@ -8,6 +8,7 @@ import {
   pageSize,
   wholeNumber,
 } from "../../../api/parameters.ts";
+import { sentenceOf } from "../../../protocol/records/problems.ts";
 import {
   type LaunchedVersion,
   type Page,
@@ -35,7 +36,7 @@ import { brokenUrlText } from "../core/facts/signals.ts";
 import { unprotectedServices } from "../core/instances/preemption.ts";
 import { replicasOf } from "../core/lifecycle/replicas.ts";
 import { shownProblemOf } from "../core/problems.ts";
-import { isServing } from "../core/rows/instance-facts.ts";
+import { isServing, isWaiting } from "../core/rows/instance-facts.ts";
 import type { Definition, ServiceRow } from "../core/rows.ts";
 import {
   instancesOfService,
@@ -128,7 +129,7 @@ export async function list(asking: Asking<"GET /services">): Promise<ServicePage
       return {
         ...listed,
         ...(filter.secret && { secrets: allSecretsOf(service.spec) }),
-        why: explanation?.why ?? crashLine(visit.state(), service.id, visit.nowMs()),
+        why: explanation?.why ?? troubleLine(visit, service.id),
         ...withUrls(visit.state(), urls, service.spec, warnings),
       };
     }),
@@ -151,6 +152,15 @@ export async function list(asking: Asking<"GET /services">): Promise<ServicePage
     detached_volumes: detachedCount(visit) || undefined,
   };
   return { services, count: matches.length, states, strays, unprotected, ...problems, next };
+}
+
+/** For a service that waits for nothing. */
+function troubleLine(visit: ServicesVisit, id: string): string | undefined {
+  const [state, nowMs] = [visit.state(), visit.nowMs()];
+  const problem = shownProblemOf(state, id, nowMs);
+  return (
+    crashLine(state, id, nowMs) ?? (problem && `${sentenceOf(`service.${problem.code}`, { id })}.`)
+  );
 }
 
 /** Without those that were deleted while the request waited. */
@@ -254,7 +264,7 @@ export async function oneService(asking: Asking<"GET /services/service">): Promi
   // All its instances may be ready while it keeps crashing, or its requests fail.
   const [problem] = problemsOf(visit, [service]).problems ?? [];
   const reason = isSettled(known.state)
-    ? problem && problemText(problem)
+    ? ((problem && problemText(problem)) ?? troubleLine(visit, service.id))
     : [problem?.cause, why].filter(Boolean).join(" ") || undefined;
   return { ...known, why: reason, ...page, next_instances: next };
 }
@@ -306,11 +316,21 @@ async function explainedInstances(
       ...(old.length > 0 && { old_secrets: old }),
     };
   });
-  const explanation = await explain(new Explainer(visit), id);
+  const explainer = new Explainer(visit);
+  // Instances that are tied to different agents wait for different reasons.
+  const pending = page.filter((it, at) => isWaiting(it) && whys[at] === undefined);
+  const tied = pending.some(({ site }) => site) ? pending : [];
+  const [explanation, own] = await Promise.all([
+    explain(explainer, id),
+    Promise.all(tied.map(async (it) => [it.id, await explain(explainer, id, it)] as const)),
+  ]);
+  const reasons = new Map(own);
   return {
     ...explanation,
     instances: shown.map((it) =>
-      it.state === "waiting" ? { ...it, why: it.why ?? explanation.why } : it,
+      it.state === "waiting"
+        ? { ...it, why: it.why ?? (reasons.get(it.id) ?? explanation).why }
+        : it,
     ),
     next: rest.length > limit ? String(rest[limit - 1]?.seq) : undefined,
   };

@@ -27,7 +27,7 @@ import { failDeployment } from "./deploying/roll-back.ts";
 import { schedulePurge } from "./deploying/save.ts";
 import { crashLoopText } from "./instances/backoff.ts";
 import { move } from "./instances/moves.ts";
-import { announceRecovery, recoveryMsOf } from "./instances/recovery.ts";
+import { announceRecovery, recoveryMsOf, resolveFailure } from "./instances/recovery.ts";
 import { policyTimesOf, setRestartPolicies } from "./instances/restart-policies.ts";
 import { replace, updateInPlace } from "./instances/rolling.ts";
 import { scale } from "./instances/scale.ts";
@@ -74,6 +74,7 @@ export function converge(turn: Turn, serviceId: string): void {
     setRestartPolicies,
     judgeRollout,
     judgeRecovery,
+    judgeFailure,
     scheduleBackups,
     rest,
   ]) {
@@ -165,6 +166,14 @@ function judgeRecovery(turn: Turn, replicas: Replicas): void {
   // A one-off task that was given up has no instance, and never reaches its target.
   if (replicas.target.isAlerting && (replicas.all.length === 0 || isReached(turn.state, replicas)))
     announceRecovery(turn, replicas);
+}
+
+function judgeFailure(turn: Turn, replicas: Replicas): void {
+  const { state } = turn;
+  const { id, isFailureOpen } = replicas.target;
+  // The master ends the alert after a deletion, or after a deployment that succeeds.
+  if (!isFailureOpen || !state.services.has(id) || lockOf(state, id)) return;
+  if (replicas.old.length === 0 && isReached(state, replicas)) resolveFailure(turn, replicas);
 }
 
 function replacesWorking(state: State, { target, definition }: Replicas): boolean {

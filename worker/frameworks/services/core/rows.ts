@@ -108,6 +108,8 @@ export interface TargetRow extends Row {
   readonly backoff?: Backoff | undefined;
   /** `service.crash_loop` or `service.stuck` was announced, and `service.recovered` not yet. */
   readonly isAlerting?: boolean | undefined;
+  /** Its deployment failed without a rollback, so the alert ends if the version runs after all. */
+  readonly isFailureOpen?: true | undefined;
   readonly problem?: Problem | undefined;
   readonly relapses?: Relapses | undefined;
   readonly lastFailure?: Failure | undefined;

@@ -11,7 +11,7 @@ import { instanceAdvice, instanceMove } from "./facts/restore-advice.ts";
 import { HOLD_TEXT } from "./facts/writers.ts";
 import { crashLoopText, failureClause } from "./instances/backoff.ts";
 import { exitsOf, exitText, isFailure } from "./instances/exits.ts";
-import { hasJustFailed } from "./instances/relapses.ts";
+import { hasJustFailed, relapsingUntilMs } from "./instances/relapses.ts";
 import { failedRunText, hasFailed } from "./instances/steps.ts";
 import { instanceLabel, whyStuck } from "./instances/stuck.ts";
 import { expungeMsOf } from "./instances/tend.ts";
@@ -94,7 +94,8 @@ export function crashLine(state: State, serviceId: string, nowMs: number): strin
     return `It cannot start on ${lastFailure.hostname}: ${cutText(message, LAUNCH_MESSAGE_MAX)}.`;
   if (backoff?.isCrashLoop)
     return `It kept crashing (last ${cause}); it is no longer restarted, so deploy a fix.`;
-  if (isCrashing || (crashed && count > 1))
+  const hasRelapsed = isSeries && nowMs < relapsingUntilMs(target, 2) && !problem?.clearedMs;
+  if (isCrashing || (crashed && count > 1) || (hasRelapsed && pending.length === 0))
     return `It keeps crashing (${formatNumber(count)} times, last ${cause}); see its logs.`;
   if (crashed?.launch && !isRunning(crashed))
     return `It is starting again after a crash (${cause}).`;

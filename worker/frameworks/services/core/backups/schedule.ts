@@ -106,6 +106,9 @@ function reviewSeries(turn: Turn, service: Definition, member: number | undefine
   if (!isSameJson(known, { ...row, isOverdue })) state.backups.put({ ...row, isOverdue });
   if (isOverdue && !row.isOverdue)
     announce(turn, service, "service.backup_overdue", overdueText(row));
+  // As after a stop or a new schedule, when the next backup may be months away.
+  if (known && isFailing(known) && !seriesOf(state, serviceId).some(isFailing))
+    announce(turn, service, "service.backup_resolved", "No backup is failing or overdue anymore.");
   if (isReplaced && active?.state === "pending")
     failTask(turn, active, "its volumes were replaced");
   if (startMs <= nowMs && !active)

@@ -7,6 +7,7 @@ import { mayExit } from "../../model/lifecycle.ts";
 import { aimPool, releaseSource } from "../autoscaling/pool.ts";
 import { standaloneOf } from "../facts/copies.ts";
 import { clearExits } from "../instances/exits.ts";
+import { hasOldRelapses } from "../instances/relapses.ts";
 import { recordRun, runStateOf } from "../instances/steps.ts";
 import { createInstance, decommission, putInstance, retire } from "../lifecycle/instances.ts";
 import { isWaiting, mayHaveData } from "../rows/instance-facts.ts";
@@ -115,6 +116,8 @@ export function endDeployment(
     // A new step must not run for services that have returned to their old versions.
     if (ending.rolledBackBy && !takenOver.has(id) && runStateOf(service, target) === "DUE")
       recordRun(turn, id, { run: service.run, problem: "was canceled by a rollback" });
+    if (ending.outcome === "FAILED" && state.targets.has(id))
+      state.targets.put({ ...targetOf(state, id), isFailureOpen: !takenOver.has(id) || undefined });
     const type = ending.outcome === "FAILED" ? "service.failed" : "service.cancelled";
     announce(turn, service, type, ending.reason ?? "");
   }
@@ -231,6 +234,12 @@ function markDeployed(turn: Turn, service: Definition, { id, isRollBack }: Deplo
   const target = defined(state.targets.get(service.id), "a deployed service has a target");
   if (!hasOutdated(state, service))
     state.targets.put({ ...target, provedVersion: service.version });
+  if (target.isFailureOpen && !isRollBack)
+    state.targets.put({ ...targetOf(state, service.id), isFailureOpen: undefined });
+  if (hasOldRelapses(target, service)) {
+    state.targets.put({ ...targetOf(state, service.id), relapses: undefined });
+    turn.dirty.add(service.id);
+  }
   wakeWaiters(turn, service.id);
   // All that was asked for runs now, so tasks from before a restore are surplus.
   killOrphanedTasks(turn, service.id);

@@ -1,4 +1,4 @@
-/** Reports the end of what `service.crash_loop` or `service.stuck` has announced. */
+/** Ends what `service.crash_loop`, `service.stuck` or `service.failed` has announced. */
 
 import type { Replicas } from "../lifecycle/replicas.ts";
 import { startedMsOf } from "../rows/instance-facts.ts";
@@ -16,8 +16,22 @@ export function announceRecovery(turn: Turn, replicas: Replicas): void {
   announce(turn, definition, "service.recovered", "No instance is crashing or stuck anymore.");
 }
 
+/** Call it when the service has `isFailureOpen`, and all the instances that it should have. */
+export function resolveFailure(turn: Turn, replicas: Replicas): void {
+  const { target, definition } = replicas;
+  if (turn.nowMs < recoveryMsOf(replicas)) return;
+  turn.state.targets.put({ ...target, isFailureOpen: undefined });
+  turn.dirty.add(target.id);
+  announce(
+    turn,
+    definition,
+    "service.failure_resolved",
+    "All its instances are now up to date and healthy.",
+  );
+}
+
 /** An instance in a crash loop may look healthy for a while after each start. */
 export function recoveryMsOf({ target, active }: Replicas): number {
-  if (!target.isAlerting) return Infinity;
+  if (!target.isAlerting && !target.isFailureOpen) return Infinity;
   return active.reduce((ms, it) => (it.launch ? Math.max(ms, startedMsOf(it) + STABLE_MS) : ms), 0);
 }

@@ -3,7 +3,7 @@
 import { delayedUntilMs } from "../facts/queue.ts";
 import { isServing, startedMsOf } from "../rows/instance-facts.ts";
 import type { Relapses } from "../rows/problems.ts";
-import type { InstanceRow, TargetRow } from "../rows.ts";
+import type { Definition, InstanceRow, TargetRow } from "../rows.ts";
 
 const RELAPSES_MIN = 3;
 /** A failure after so long in service begins a new series. */
@@ -36,9 +36,9 @@ export function relapsesAfterCrash(
 }
 
 /** A series ends once the service has been up for a minute, and half as long again as before. */
-export function relapsingUntilMs(target: TargetRow): number {
+export function relapsingUntilMs(target: TargetRow, countMin = RELAPSES_MIN): number {
   const { relapses } = target;
-  if (relapses === undefined || relapses.count < RELAPSES_MIN) return 0;
+  if (relapses === undefined || relapses.count < countMin) return 0;
   return restartMsOf(target) + Math.max(QUIET_MIN_MS, Math.ceil(1.5 * relapses.upMs));
 }
 
@@ -47,6 +47,17 @@ function restartMsOf(target: TargetRow): number {
   const { lastMs = 0 } = target.relapses ?? {};
   const isOfSeries = (target.backoff?.failedMs ?? 0) < lastMs + QUIET_MIN_MS;
   return Math.max(lastMs, isOfSeries ? delayedUntilMs(target) : 0);
+}
+
+/** Whether the last failure was of an earlier revision than this one. */
+export function hasOldRelapses(
+  { relapses, lastFailure }: TargetRow,
+  { revision }: Definition,
+): boolean {
+  if (relapses === undefined) return false;
+  if (!lastFailure || lastFailure.atMs < relapses.lastMs)
+    return relapses.lastMs < Date.parse(revision);
+  return lastFailure.version < revision;
 }
 
 /** Whether an instance serves, and has outlasted the whole launch that crashed last. */
