@@ -46,7 +46,7 @@ const SEVERITIES = [
   ],
   ["error", /\.backup_(failed|overdue)$/],
   ["warning", /\.(disconnected|stopped|starved|late|long|missed|impossible|rolled_back|gap)$/],
-  ["warning", /\.(member_held|stray_found|demand_failed|expiring|disk_filling)$/],
+  ["warning", /\.(member_held|stray_found|demand_failed|expiring|disk_filling|below_share)$/],
 ] as const;
 
 /** The API's limits in characters. A whole event may have 512 kB. */
@@ -113,6 +113,7 @@ function subjectOf(message: HookMessage, kind = message.type.split(".")[0]): str
   if ("hook" in message) return `hook:${message.hook.name}`;
   if ("token" in message) return `token:${message.token.id}`;
   if ("fleet" in message) return `${message.problem ?? kind}:${message.fleet.name}`;
+  if ("role" in message && kind === "role") return `role:${message.role}`;
   if ("problem" in message) return message.problem;
   if ("machine" in message) return `machine:${message.machine.hostname}/${message.machine.ip}`;
   return undefined;

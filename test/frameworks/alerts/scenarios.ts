@@ -90,9 +90,7 @@ const queued = (count, prepare, more) => ({
   repair: killRuns,
 });
 const crashed = {
-  async inflict(it) {
-    await (await it.startScheduler({ tasks: 1 })).crash();
-  },
+  inflict: async (it) => (await it.startScheduler({ tasks: 1 })).crash(),
   repair: (it) => it.startScheduler({ failsOver: true }),
 };
 const hook = async (it, token) => {
@@ -420,6 +418,7 @@ export const SCENARIOS = {
     repair: (it) => it.cluster.advance(600_000),
   },
   "role.limit": queued(1, command("quota set team0 --limit cpus=1")),
+  "role.below_share": { ...queued(1, fill), seconds: 600 },
   "role.uploads": {
     inflict: (it) => upload(it, 9_000),
     async repair(it) {

@@ -108,6 +108,8 @@ function isSeen(
     case "weight.changed":
     case "priority.changed":
     case "preemptible.changed":
+    case "role.below_share":
+    case "role.resolved":
       return isRoleSeen(sees, event.role);
     case "policy.changed":
     case "master.started":

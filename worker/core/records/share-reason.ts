@@ -3,6 +3,7 @@
 import { quantityOf } from "../../resources/quantities.ts";
 import { formatDuration } from "../../std/duration.ts";
 import { formatAmount, formatResource, formatSpan, percentOf } from "../../std/readable.ts";
+import { unitOf } from "../facts/claim.ts";
 import { wantsGpus } from "../facts/gpus.ts";
 import { shareReportOf } from "../share/report.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
@@ -18,13 +19,13 @@ export function shareReason(
   claim: ClaimRow,
   nowMs: number,
 ): string | undefined {
-  const { policy, sharing } = state.tables.cluster.get("cluster") ?? {};
+  const { sharing } = state.tables.cluster.get("cluster") ?? {};
   const isOn = sharing?.reclaimAfterMs !== undefined;
   if (!isOn && nowMs < claim.createdMs + PATIENCE_MS) return undefined;
   const { fairShare, use, past, reclaimsMs } = shareReportOf(state, claim.role, nowMs);
   const kinds = wantsGpus(claim) ? ["gpus"] : ["cpus", "mem"];
   const fits = kinds.every((kind) => {
-    const size = quantityOf(claim.resources, kind) * (claim.together ? claim.count : 1);
+    const size = quantityOf(claim.resources, kind) * unitOf(claim);
     return quantityOf(use, kind) + size <= quantityOf(fairShare, kind);
   });
   const [kind = "cpus"] = kinds;
@@ -33,17 +34,21 @@ export function shareReason(
   const share = formatResource(kind, quantityOf(fairShare, kind) / 1_000);
   const before = past ? `, and its past use is ${percentOf(past.share)} %` : "";
   const standing = `Its role uses ${used} of a fair share of ${share}${before}.`;
-  if (!isOn) {
-    const halfLife = sharing?.halfLifeMs && ` --half-life ${formatDuration(sharing.halfLifeMs)}`;
-    const command = `rimrock policy set ${policy} --reclaim-after 2min${halfLife || ""}`;
-    return (
-      `${standing} If the other tasks do not end, an operator can let roles reclaim their ` +
-      `shares: \`${command}\`, and \`${PREEMPTIBLE}\`.`
-    );
-  }
-  if (reclaimsMs === undefined)
-    return `${standing} It can reclaim that only from preemptible roles: \`${PREEMPTIBLE}\`.`;
+  if (!isOn || reclaimsMs === undefined) return `${standing} ${reclaimAdvice(state)}`;
   return reclaimsMs > nowMs
     ? `${standing} It may reclaim that in ${formatSpan(Math.max(1_000, reclaimsMs - nowMs))}.`
     : `${standing} It is reclaiming that, but no task in its way may be preempted yet.`;
+}
+
+/** Follows a sentence about a role's fair share. */
+export function reclaimAdvice({ tables }: MasterState): string {
+  const { policy, sharing } = tables.cluster.get("cluster") ?? {};
+  if (sharing?.reclaimAfterMs !== undefined)
+    return `It can reclaim that only from preemptible roles: \`${PREEMPTIBLE}\`.`;
+  const halfLife = sharing?.halfLifeMs && ` --half-life ${formatDuration(sharing.halfLifeMs)}`;
+  const command = `rimrock policy set ${policy} --reclaim-after 2min${halfLife || ""}`;
+  return (
+    "If the other tasks do not end, an operator can let roles reclaim their " +
+    `shares: \`${command}\`, and \`${PREEMPTIBLE}\`.`
+  );
 }

@@ -1,6 +1,7 @@
 /** The query behind `GET /claims`. Places count the claims that the caller may not see, too. */
 
 import { sightOf } from "../../api/authorizer.ts";
+import { isRoleSeen } from "../../api/rights/seen-roles.ts";
 import { claimStandings } from "../../core/claim/standing.ts";
 import { ClaimView } from "../../core/records/claim.ts";
 import type {
@@ -15,10 +16,11 @@ import type { QueryContext, Querying } from "./query.ts";
 const DEFAULT_LIMIT = 1_000;
 
 export function* listClaims(
-  { state, nowMs, principal }: QueryContext,
+  { state, nowMs, principal, followers }: QueryContext,
   filter: ClaimFilter,
 ): Querying<ClaimList> {
-  const view = new ClaimView(state, sightOf(principal));
+  const sees = sightOf(principal);
+  const view = new ClaimView(state, sees);
   const claims: ListedClaim[] = [];
   let count = 0;
   for (const standing of claimStandings(state, nowMs)) {
@@ -27,7 +29,8 @@ export function* listClaims(
       claims.push({ ...record, ...view.details(standing, nowMs) });
     yield;
   }
-  return ok({ claims, count });
+  const roles = followers.alerts.shares.listed().filter(({ role }) => isRoleSeen(sees, role));
+  return ok({ claims, count, ...(roles.length > 0 && { below_share: roles }) });
 }
 
 function matches({ id, role, framework }: ClaimFilter, claim: ClaimRecord): boolean {

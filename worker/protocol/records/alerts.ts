@@ -49,6 +49,7 @@ export const ALERT_EVENTS = {
   run: { begins: ["run.stuck"], ends: "run.resolved" },
   framework: { scope: "scheduler", begins: ["framework.down"], ends: "framework.up" },
   offers: { scope: "offers", begins: ["framework.starved"], ends: "framework.served" },
+  share: { begins: ["role.below_share"], ends: "role.resolved" },
   master: { begins: ["master.degraded"], ends: "master.recovered" },
   hook: {
     begins: ["hook.disabled", "hook.failing", "hook.expiring"],

@@ -138,6 +138,15 @@ export interface ClaimList {
   readonly claims: readonly ListedClaim[];
   /** The number of matching claims, including those beyond `limit`. */
   readonly count: number;
+  /** The roles with an open alert `role.below_share`, whatever the filter. Absent if none. */
+  readonly below_share?: readonly RoleBelowShare[] | undefined;
+}
+
+/** A role whose work waits while a sibling uses its part of the cluster. */
+export interface RoleBelowShare {
+  readonly role: string;
+  readonly since: Time;
+  readonly message: string;
 }
 
 /** Names one claim in a command: "0003/job-7". */

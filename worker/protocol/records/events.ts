@@ -80,6 +80,7 @@ const verbs = {
   weight: ["changed"],
   priority: ["changed"],
   preemptible: ["changed"],
+  role: ["below_share", "resolved"],
   policy: ["changed"],
   hook: ["added", "disabled", "enabled", "removed", "expiring", "failing", "resolved"],
   token: ["expiring", "resolved"],
@@ -258,6 +259,7 @@ interface Bodies {
   weight: { readonly role: string } & Changed<number>;
   priority: { readonly role: string } & Changed<number>;
   preemptible: { readonly role: string } & Changed<Preemptible>;
+  role: { readonly role: string; readonly message: string };
   policy: Changed<string>;
   hook: {
     readonly hook: HookRecord;

@@ -371,6 +371,12 @@ export const PROBLEMS = {
     advice: ["Review the quota", "quota list"],
     alert: { none: "The limit works as it was set." },
   },
+  "role.below_share": {
+    severity: "waiting",
+    sentence: "Role {id} is below its fair share",
+    advice: ["Compare the roles", "role list"],
+    alert: ["share", "10 min"],
+  },
   "role.uploads": {
     severity: "waiting",
     sentence: "Role {id} has used {percent} % of its upload limit",

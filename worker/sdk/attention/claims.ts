@@ -1,6 +1,11 @@
 /** The claims that need attention: they can never fit, quota blocks them, or they wait long. */
 
-import { claimRef, claimSubject, type ListedClaim } from "../../protocol/records/claims.ts";
+import {
+  type ClaimList,
+  claimRef,
+  claimSubject,
+  type ListedClaim,
+} from "../../protocol/records/claims.ts";
 import { firstLine } from "../../std/first-line.ts";
 import { formatCount, formatSpan } from "../../std/readable.ts";
 import type { Get } from "../get.ts";
@@ -11,14 +16,20 @@ export const LONG_WAIT_MS = 600_000;
 /** Of each kind; the rest share one line. */
 const NAMED_MAX = 3;
 
-export async function surveyClaims(get: Get): Promise<readonly ListedClaim[]> {
+export async function surveyClaims(get: Get): Promise<ClaimList | undefined> {
   try {
-    return (await get("GET /claims", {})).claims;
+    return await get("GET /claims", {});
   } catch (error) {
     // An earlier release has no claims.
-    if (error instanceof Error && "status" in error && error.status === 404) return [];
+    if (error instanceof Error && "status" in error && error.status === 404) return undefined;
     throw error;
   }
+}
+
+export function shareConcerns(queue: ClaimList | undefined): Concern[] {
+  return (queue?.below_share ?? []).map(({ role: id, since, message: why }) =>
+    concern("role.below_share", { id }, { why, since, about: { kind: "role", id } }),
+  );
 }
 
 export interface IdleCpus {

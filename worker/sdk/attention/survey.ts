@@ -15,7 +15,13 @@ import { type Clock, systemClock } from "../clock.ts";
 import { SchedulerError } from "../error.ts";
 import { type Get, searchList } from "../get.ts";
 import { surveyAccess } from "./access.ts";
-import { claimConcerns, type IdleCpus, surveyClaims, surveyIdleCpus } from "./claims.ts";
+import {
+  claimConcerns,
+  type IdleCpus,
+  shareConcerns,
+  surveyClaims,
+  surveyIdleCpus,
+} from "./claims.ts";
 import {
   agentConcerns,
   type Concern,
@@ -83,7 +89,7 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
     isDiskFull ||= codeOf(error) === "DISK_FULL";
     return void unchecked.push(`Could not check ${what}: ${error.message}`);
   };
-  const [tasks, agents, frameworks, roles, metrics, claims = [], faults = []] = await Promise.all([
+  const [tasks, agents, frameworks, roles, metrics, queue, faults = []] = await Promise.all([
     searchList(get, "tasks", { state: ["faulty"], sort: "-since", limit: 300, fields: FIELDS }),
     troubledAgents(get),
     searchList(get, "frameworks", { state: ["live"], sort: "last_offer", limit: 300 }),
@@ -92,7 +98,7 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
     surveyClaims(get).catch(note("the queue of claims")),
     surveyMachineFaults(get).catch(note("the machines' faults")),
   ]);
-  const nowMs = clock.now();
+  const [nowMs, claims] = [clock.now(), queue?.claims ?? []];
   const faulty = await currentFaults(get, tasks, nowMs);
   const [services, jobs, access = [], stuckRuns = [], machines = [], idle, lost = []] =
     await Promise.all([
@@ -114,7 +120,7 @@ export async function survey(get: Get, clock: Clock = systemClock): Promise<Surv
     ...frameworkConcerns(lost, nowMs),
     ...stuckRuns,
     ...runConcerns(ended, nowMs),
-    ...claimConcerns(claims, { known, nowMs }),
+    ...shareConcerns(queue).concat(claimConcerns(claims, { known, nowMs })),
     ...taskConcerns(ofOtherFrameworks(faulty, frameworks)),
     ...METRIC_CHECKS.flatMap((of) => of(metrics ?? {})),
     ...access,

@@ -18,6 +18,7 @@ import { least } from "../../../std/least.ts";
 import type { FollowedTurn, Follower, FollowerContext } from "../follower.ts";
 import type { Condition } from "./condition.ts";
 import { conditionsOf, endOf, mayHaveConditions, type Sources } from "./conditions.ts";
+import { ShareWatch, type Shortfall } from "./shares.ts";
 
 /** Row 0 has the webhooks' progress. */
 const ROW = ["delivery", 1] as const;
@@ -37,9 +38,11 @@ const ROUTINE_TYPES: ReadonlySet<string> = new Set(
 interface Stored {
   readonly routine?: readonly string[];
   readonly conditions?: readonly Condition[];
+  readonly shortfalls?: readonly Shortfall[];
 }
 
 export class Alerts implements Follower {
+  readonly shares: ShareWatch;
   readonly #sources: Sources;
   /** The type that ends each, and its subject. */
   readonly #routine: Set<string>;
@@ -50,7 +53,12 @@ export class Alerts implements Follower {
   #dueMs: number | undefined;
 
   constructor({ ports, state }: FollowerContext, followers: Omit<Sources, "state">) {
-    const { routine, conditions = [] }: Stored = JSON.parse(ports.store.cold.get(...ROW) ?? "{}");
+    const {
+      routine,
+      conditions = [],
+      shortfalls = [],
+    }: Stored = JSON.parse(ports.store.cold.get(...ROW) ?? "{}");
+    this.shares = new ShareWatch(state, shortfalls);
     this.#sources = { state, ...followers };
     this.#routine = new Set(routine);
     this.#conditions = new Map(conditions.map((it) => [it.key, it]));
@@ -68,16 +76,27 @@ export class Alerts implements Follower {
       ) ||
       events.some(({ type }) => REVIEWED_AFTER.test(type));
     if (this.#isReviewed) this.#review(turn);
-    if (!this.#hasChanged) return;
+    const before = this.shares.shortfalls;
+    this.shares.follow(turn);
+    const { shortfalls } = this.shares;
+    if (!this.#hasChanged && shortfalls === before) return;
     this.#hasChanged = false;
-    const stored = { routine: [...this.#routine], conditions: [...this.#conditions.values()] };
+    const stored = {
+      routine: [...this.#routine],
+      conditions: [...this.#conditions.values()],
+      shortfalls,
+    };
     write(...ROW, JSON.stringify(stored satisfies Stored));
   }
 
   dueMs(): number | undefined {
     const mayHaveNews =
       !this.#isReviewed && (this.#conditions.size > 0 || mayHaveConditions(this.#sources));
-    return least([this.#dueMs, mayHaveNews ? this.#reviewedMs + REVIEW_MS : undefined]);
+    return least([
+      this.#dueMs,
+      this.shares.dueMs(),
+      mayHaveNews ? this.#reviewedMs + REVIEW_MS : undefined,
+    ]);
   }
 
   metrics(): Readonly<Record<string, number>> {
