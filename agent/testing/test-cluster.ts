@@ -137,6 +137,8 @@ export class TestCluster extends FaultInjector {
     });
     const edge = new TestEdge(world, this.#plane, directory);
     time.isEdgeBusy = () => edge.isBusy;
+    time.countItems = () => this.#agents.size + world.taskCount;
+    time.lastMessages = () => lastLines("Trace", world.lines);
     // Reaches the master without faults.
     const direct = edgeTransport(edge, time);
     const base = { master: MASTER_URL, clock: time.clientClock };

@@ -9,11 +9,18 @@ import { Environment } from "./hosts/environment.ts";
 export class TestWorld extends Environment {
   readonly lines: string[] = [];
   readonly startMs: number;
+  /** When each task was launched. A task that is killed at that instant is left out. */
+  readonly #launchedMs = new Map<string, number>();
 
   constructor(seed: number, startMs: number) {
     super(seed);
     this.startMs = startMs;
     this.clock.nowMs = startMs;
+  }
+
+  /** A loop of launches and kills does not raise this count. */
+  get taskCount(): number {
+    return this.#launchedMs.size;
   }
 
   /** Faults happen only where the test asks for them. */
@@ -48,6 +55,13 @@ export class TestWorld extends Environment {
         lines.push(`sends ERROR: ${effect.event.error.message}`);
     }
     for (const line of lines) this.trace("master", () => line);
+    for (const { table, before, after } of changes) {
+      if (table !== "task" || after === undefined) continue;
+      const { id, state } = after as TaskRow;
+      if (before === undefined) this.#launchedMs.set(id, this.clock.nowMs);
+      if (state === "TASK_KILLED" && this.#launchedMs.get(id) === this.clock.nowMs)
+        this.#launchedMs.delete(id);
+    }
   }
 }
 

@@ -15,8 +15,8 @@ import { afterIo, afterPromises, RealWork, realMs, realPause } from "./real-work
 
 export const DEFAULT_LIMIT_MS = 15 * 60_000;
 
-/** More than this at one virtual instant is a loop. */
-const AT_ONE_INSTANT = { actions: 250_000, requests: 5_000 } as const;
+/** More than this at one virtual instant is a loop. Each agent, task and request allows more. */
+const AT_ONE_INSTANT = { actions: 5_000, perItem: 100, actionsMax: 250_000, requests: 5_000 };
 /** An async condition makes requests, so a long wait checks it less often. */
 const CHECK_GAP = { shareOfElapsed: 0.05, shareOfLimit: 0.005, maxMs: 5_000 } as const;
 /** In real time: for the edge or an async condition, and for real work at the end of a wait. */
@@ -53,6 +53,10 @@ export class VirtualTime {
   };
   /** Whether the edge is in the middle of real work, such as WebCrypto. */
   isEdgeBusy = (): boolean => false;
+  /** How many agents and tasks can explain a busy instant. */
+  countItems = (): number => 0;
+  /** For the error that ends a loop. */
+  lastMessages = (): string => "";
   readonly #clock: Clock;
   readonly #realWork = new RealWork();
   readonly #waits = new Set<Wait>();
@@ -220,13 +224,23 @@ export class VirtualTime {
     }
     this.#realWork.progressed();
     for (const wait of this.#waits) wait.isStale = true;
-    if (++counts.actions > AT_ONE_INSTANT.actions || counts.requests > AT_ONE_INSTANT.requests)
+    counts.actions++;
+    if (this.#isLooping())
       this.#halt(
         `Busy loop: ${counts.requests} requests and ${counts.actions - counts.requests} timers ` +
           "ran while no virtual time passed. Wait with cluster.until() instead of polling, and " +
-          "put a delay between retries with connection.clock.after().",
+          `put a delay between retries with connection.clock.after().\n${this.lastMessages()}`,
       );
     return true;
+  }
+
+  #isLooping(): boolean {
+    const { actions, requests } = this.#counts;
+    if (requests > AT_ONE_INSTANT.requests || actions > AT_ONE_INSTANT.actionsMax) return true;
+    // Counting visits every task, which is too slow for each action.
+    if (actions % 1_000 > 0) return false;
+    const items = this.countItems() + requests;
+    return actions > AT_ONE_INSTANT.actions + AT_ONE_INSTANT.perItem * items;
   }
 
   #halt(message: string): void {

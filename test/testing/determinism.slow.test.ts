@@ -62,7 +62,15 @@ test("a loop that lets no virtual time pass is reported", async () => {
   const cluster = new TestCluster({ agents: 0 });
   const again = (): unknown => cluster.connection.clock.after(0, again);
   again();
-  await expect(cluster.advance("1s")).rejects.toThrow("Busy loop");
+  await expect(cluster.advance("1s")).rejects.toThrow(/Busy loop: .* 6000 timers.*\nTrace: /);
+});
+
+test("a cluster with more tasks may do more at one instant", async () => {
+  await using cluster = new TestCluster();
+  await cluster.operator.runs.create({ command: "./work", cpus: 0.1, instances: 20 });
+  await cluster.advance("10s");
+  for (let left = 7_000; left > 0; left--) cluster.connection.clock.after(1, () => {});
+  await cluster.advance("1s");
 });
 
 test("so is polling outside any wait", async () => {
