@@ -312,6 +312,7 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   ],
   "simulator/jobs": ["worker/frameworks/jobs/", "worker/frameworks/core/", "test/simulator/"],
   "simulator/large-teardown": ["worker/core/framework/", "test/simulator/"],
+  "simulator/mixed/mixed": ["worker/", "agent/testing/", "test/fleets/", "test/simulator/mixed/"],
   "simulator/services": ["worker/frameworks/services/", "agent/core/", "test/simulator/"],
   "simulator/sharing": ["worker/core/", "worker/frameworks/", "test/simulator/"],
   "testing/determinism": ["agent/testing/"],

@@ -1,0 +1,342 @@
+/**
+ * Each seed turns on a random subset of the features. A feature brings the work that makes it
+ * matter, and aims at the work of other features, since independent choices would seldom meet.
+ */
+import { type Prng, prng } from "../../../worker/std/prng.ts";
+import { sum } from "../../core/fair-shares/stories/story.ts";
+import { CLOUD, RACK } from "../../fleets/site.ts";
+import { isFullSeed } from "../../support/endless-queue.ts";
+import {
+  type Action,
+  ENDLESS,
+  isService,
+  type Machine,
+  type Scenario,
+  TIMES,
+  teamOf,
+  type Work,
+} from "./scenario.ts";
+
+/** Team `a` fills the cluster at this time. Work that comes earlier has room. */
+const CROWD_AT = 40;
+
+/** They apply in this order. Those without code change what the others add. */
+const FEATURES = {
+  subroles() {},
+  constraints() {},
+  timeLimits() {},
+  fleets(it) {
+    const idleSeconds = it.pick(0, 0, 30, 300);
+    const spare = it.pick({}, {}, { ready: 1 }, { min: 1 });
+    const cloud = {
+      ...CLOUD,
+      ...spare,
+      max: it.pick(2, 2, 4),
+      idleSeconds,
+      startSeconds: it.pick(200, 600),
+    };
+    it.fleets = it.pick(
+      [cloud],
+      [{ ...RACK, idleSeconds }, cloud],
+      [cloud, { ...CLOUD, name: "b", max: 2 }],
+    );
+    it.machines.length = it.pick(0, 1, 1, 2);
+    const during = () => ({ at: it.between(60, TIMES.release - 240) });
+    it.repeat(2, 6, () =>
+      it.batch({
+        ...during(),
+        ...it.pick({}, { kind: "gang", instances: 2 }),
+        seconds: it.pick(5, 30, 300),
+      }),
+    );
+    if (it.oneIn(3)) return;
+    it.add({
+      at: 0,
+      type: "badProvider",
+      chance: it.pick(0, 0.1, 0.3),
+      lag: it.pick(0, 20, 45),
+      lasts: TIMES.release,
+    });
+    it.repeat(1, 4, () => {
+      const verbs = it.pick(["stop"], ["stop", "list"], ["list"], ["start"]);
+      it.add({ ...during(), type: "brokenCommands", verbs, lasts: it.pick(60, 240) });
+      it.add({ ...during(), type: "runnerRestart", lasts: it.pick(1, 25, 240) });
+      if (it.oneIn(3)) it.add({ ...during(), type: "takeBack", lasts: 300 });
+    });
+  },
+  gpus(it) {
+    it.machines.push({ name: "gpu", cpus: 8, gpus: 4 });
+    const task = { cpus: 1, gpus: 1, host: undefined };
+    it.submit({ ...task, at: CROWD_AT - 5, role: it.role("a"), instances: it.pick(2, 4, 6) });
+    const role = it.role("b", "c");
+    for (const gpus of [1, it.pick(2, 4, 4)]) it.batch({ ...task, role, gpus, instances: 1 });
+  },
+  sharedGpus(it) {
+    it.machines.push({ name: "shared", cpus: 4, shares: 4 });
+    const task = { cpus: 0.5, shares: 1, host: undefined };
+    it.repeat(1, 2, () =>
+      it.batch({ ...task, kind: it.pick("run", "job"), spare: it.has("spare") }),
+    );
+  },
+  services: (it) => it.repeat(1, 2, () => it.service({ at: it.pick(10, it.time()) })),
+  volumes(it) {
+    const { role } = it.service({ volume: true, instances: 1 });
+    it.batch({
+      role,
+      kind: it.pick("run", "job"),
+      cpus: it.pick(2, 3, 4),
+      at: it.between(50, 150),
+    });
+    it.add({ type: "crash", name: it.target().name });
+  },
+  sets(it) {
+    const instances = it.pick(2, Math.max(2, it.machines.length));
+    it.batch({ at: 5, cpus: 4, instances: 1, seconds: it.pick(30, 600) });
+    it.service({
+      kind: "set",
+      volume: true,
+      onePerHost: true,
+      host: undefined,
+      instances,
+      at: it.pick(10, 10, it.time()),
+    });
+  },
+  pools(it) {
+    const { name } = it.service({ kind: "pool", cpus: 1 });
+    it.repeat(1, 2, () => it.add({ type: "scale", name, instances: it.between(0, 4) }));
+  },
+  daemons: (it) =>
+    it.service({ kind: "daemon", at: 2, role: "ops", cpus: 0.25, instances: 1, host: undefined }),
+  crashLoops: (it) => it.service({ seconds: it.pick(20, 45), instances: 1, cpus: 1 }),
+  arrays: (it) => it.repeat(1, 3, () => it.batch({ fields: { priority: it.pick(0, 0, 5) } })),
+  gangs: (it) =>
+    it.repeat(1, 3, () =>
+      it.batch({ kind: "gang", instances: 2, host: undefined, onePerHost: it.oneIn(2) }),
+    ),
+  jobs(it) {
+    it.batch({ kind: "job", at: 20, role: it.role("a"), instances: it.pick(1, 2), seconds: 900 });
+    it.repeat(1, 2, () => it.batch({ kind: "job", seconds: 60 }));
+  },
+  spare: (it) =>
+    it.batch({
+      kind: it.pick("run", "job"),
+      spare: true,
+      cpus: 1,
+      at: it.pick(20, 20, it.time()),
+      seconds: 600,
+    }),
+  people(it) {
+    const role = it.role("a");
+    for (const [index, cpus] of it.pick([1, 4, 3], [1, 4], [1, 3], [2, 3, 1]).entries())
+      it.queue({ role, cpus, user: `user${index}`, seconds: 150, at: CROWD_AT + 15 * index });
+  },
+  rivals(it) {
+    for (const team of it.has("people") ? ["b"] : ["a", "b"])
+      it.queue({ role: it.role(team), cpus: it.pick(2, 2, 3), seconds: 150 });
+  },
+  full(it) {
+    if (it.has("people") || it.has("rivals")) return;
+    it.queue({
+      role: it.role("a"),
+      ...it.pick({}, {}, {}, {}, { spare: true }, { kind: "framework" }),
+    });
+  },
+  priorities(it) {
+    const role = it.has("subroles") ? it.pick("a/urgent", "b") : "b";
+    it.set({ type: "priority", role, value: 20 });
+    it.preemptFor(role);
+  },
+  reclaiming(it) {
+    it.set({
+      type: "policy",
+      policy: "drf",
+      reclaimAfter: it.pick(30, 120),
+      minRun: it.pick(0, 0, 120),
+    });
+    if (it.oneIn(2)) it.set({ type: "notice", role: "c", value: 30 });
+    it.preemptFor(it.role("c"));
+  },
+  guarantees(it) {
+    const role = teamOf(it.works().find(({ spare }) => spare) ?? { role: it.pick("b", "c") });
+    it.set({ type: "quota", role, guarantee: it.pick(2, 4), lends: it.oneIn(2) });
+    it.preemptFor(it.pick(role, "b"));
+  },
+  limits(it) {
+    const service = it.target();
+    const limit = Math.max(4, service.cpus * service.instances + it.pick(1, 2));
+    it.set({ type: "quota", role: teamOf(service), limit });
+    it.queue({ role: service.role, cpus: 1, at: CROWD_AT - 10 });
+    if (it.oneIn(2)) it.fault(it.pick("reboot", "cut"), 180);
+  },
+  personLimits: (it) =>
+    it.set({ type: "personLimit", role: it.batch({}).role, value: it.pick(4, 6) }),
+  weights: (it) => it.set({ type: "weight", role: it.pick("a", "b", "c"), value: it.pick(2, 3) }),
+  pastUse: (it) => it.set({ type: "policy", policy: "drf", halfLife: it.pick(300, 3_600) }),
+  policies: (it) => it.set({ type: "policy", policy: it.pick("priority", "random") }),
+  updates(it) {
+    const { name, volume } = it.target();
+    it.add({ type: "update", name });
+    if (!volume) it.add({ type: "scale", name, instances: it.between(0, 3) });
+  },
+  cancels: (it) => it.add({ type: "cancel", name: it.pick(it.batch({}), ...it.works()).name }),
+  crashes: (it) =>
+    it.repeat(1, 3, () =>
+      it.add({ type: "crash", name: it.pick(it.target(), ...it.works()).name }),
+    ),
+  refusals: (it) =>
+    it.add({ type: it.pick("refuseUser", "refuseRole"), name: it.target().name, lasts: 60 }),
+  reboots: (it) => it.fault("reboot", it.pick(20, 180)),
+  cuts: (it) => it.fault(it.pick("cut", "cut", "agentCrash"), it.pick(10, 50, 180)),
+  removals: (it) => it.fault(it.pick("drain", "drain", "death"), 120),
+  masterRestarts: (it) =>
+    it.repeat(1, 3, () => it.add({ type: "masterRestart", lasts: it.pick(0, 0, 20) })),
+} satisfies Record<string, (draft: Draft) => unknown>;
+
+export type Feature = keyof typeof FEATURES;
+export const FEATURE_NAMES = Object.keys(FEATURES) as Feature[];
+
+/** Fixed subsets, for work on one part of the product. */
+export const THEMES: Readonly<Record<string, readonly Feature[]>> = {
+  sharing: ["full", "arrays", "gangs", "timeLimits", "priorities", "guarantees", "cancels", "cuts"],
+  room: ["full", "services", "volumes", "pools", "updates", "crashes", "refusals", "reboots"],
+  machines: ["fleets", "daemons", "cuts", "masterRestarts"],
+  shares: ["people", "rivals", "subroles", "weights", "reclaiming", "masterRestarts"],
+};
+
+/** These decide who gets room, so they are on more often. */
+const CENTRAL = [
+  "subroles",
+  "priorities",
+  "reclaiming",
+  "guarantees",
+  "limits",
+  "spare",
+  "volumes",
+  "jobs",
+  "refusals",
+];
+/** These take the most CPU time, and keep making room, which hides stalls. */
+const COSTLY = ["fleets", "people", "rivals"];
+
+export function featuresOf(seed: number): Feature[] {
+  const random = prng(seed).fork("features");
+  // With few features, the judges have few excuses. With many, more pairs meet.
+  const chance = [0.05, 0.15, 0.3][random.below(3)];
+  const chanceOf = (name: Feature) =>
+    COSTLY.includes(name) ? 0.1 : chance + (CENTRAL.includes(name) ? 0.15 : 0);
+  return FEATURE_NAMES.filter((name) =>
+    name === "full" ? isFullSeed(seed) : random.next() < chanceOf(name),
+  );
+}
+
+export function generate(seed: number, features: readonly Feature[] = featuresOf(seed)): Scenario {
+  const draft = new Draft(prng(seed).fork("scenario"), features);
+  for (const name of FEATURE_NAMES) if (draft.has(name)) FEATURES[name](draft);
+  const { machines, fleets, actions } = draft;
+  return { seed, machines, fleets, actions: actions.toSorted((a, b) => a.at - b.at) };
+}
+
+type Wish = Partial<Work> & { at?: number };
+
+class Draft {
+  readonly machines: Machine[] = [];
+  readonly actions: Action[] = [];
+  fleets: Scenario["fleets"] = [];
+  readonly #random: Prng;
+  readonly #features: readonly Feature[];
+
+  constructor(random: Prng, features: readonly Feature[]) {
+    [this.#random, this.#features] = [random, features];
+    this.repeat(2, 3, () =>
+      this.machines.push({ name: `m${this.machines.length}`, cpus: this.pick(4, 4, 8) }),
+    );
+  }
+
+  has = (feature: Feature) => this.#features.includes(feature);
+  pick = <T>(...choices: T[]): T => choices[this.#random.below(choices.length)];
+  oneIn = (count: number) => this.#random.below(count) === 0;
+  between = (least: number, most: number) => least + this.#random.below(most - least + 1);
+  time = () => this.between(60, TIMES.storm);
+  works = () => this.actions.filter((it) => it.type === "submit");
+  add = (action: Partial<Action>) => this.actions.push({ at: this.time(), ...action } as Action);
+
+  repeat(least: number, most: number, add: () => unknown): void {
+    for (let left = this.between(least, most); left > 0; left--) add();
+  }
+
+  /** A command replaces a whole quota or policy, so features share one action. */
+  set(setting: Partial<Action>): void {
+    const same = this.actions.find((it) => it.type === setting.type && it.role === setting.role);
+    if (same) Object.assign(same, setting);
+    else this.add({ at: 0, ...setting });
+  }
+
+  role(...teams: string[]): string {
+    const team = this.pick(...teams);
+    if (!this.has("subroles")) return team;
+    const role = team + this.pick("/x", "/x", "/y", "");
+    if (role.endsWith("x")) this.set({ type: "priority", role, value: 10 });
+    return role;
+  }
+
+  submit({ kind = "run", ...wish }: Wish): Work {
+    const name = `${kind}${this.works().length}`;
+    const role = wish.role ?? this.role("a", "b", "b", "c");
+    this.add({ type: "submit", name, kind, role, usesNotice: this.oneIn(2), ...wish });
+    return this.works().at(-1);
+  }
+
+  batch(wish: Wish): Work {
+    const { seconds = this.pick(30, 120, 400) } = wish;
+    const limit = this.has("timeLimits") && { timeLimitSeconds: 2 * seconds };
+    const size = { cpus: this.pick(1, 1, 2, 3, 4), instances: this.pick(1, 2, 3, 6) };
+    return this.submit({
+      ...size,
+      seconds,
+      host: this.#host(),
+      ...wish,
+      fields: { ...limit, ...wish.fields },
+    });
+  }
+
+  queue(wish: Wish): Work {
+    return this.submit({ at: CROWD_AT, cpus: this.pick(1, 1, 2), instances: ENDLESS, ...wish });
+  }
+
+  service(wish: Wish): Work {
+    const size = { cpus: this.pick(1, 2, 2, 3), instances: this.pick(1, 1, 2) };
+    return this.submit({ kind: "service", at: 10, ...size, host: this.#host(), ...wish });
+  }
+
+  /** A service for a fault or a setting to aim at. */
+  target(): Work {
+    const services = this.works().filter((it) => isService(it) && it.role !== "ops" && !it.seconds);
+    return this.pick(...services) ?? this.service({});
+  }
+
+  fault(type: Action["type"], lasts: number): void {
+    const { name } = this.pick(this.target(), this.target(), this.pick(...this.works()));
+    this.add({ type, name, lasts });
+  }
+
+  /** The role asks for up to half of the cluster at once, sometimes behind a large gang. */
+  preemptFor(role: string): void {
+    this.set({ type: "notice", role: "a", value: this.pick(30, 120, 120) });
+    const [at, cpus] = [this.time(), this.pick(1, 1, 2, 3)];
+    const total = Math.max(
+      8,
+      sum(this.machines, (it) => it.cpus),
+    );
+    const count = Math.min(8, Math.floor(total / 2 / cpus));
+    const kind = this.pick("run", "run", "gang", "gang", "job", "service");
+    const instances = { run: this.pick(1, count), gang: 2 }[kind] ?? count;
+    if (this.oneIn(4))
+      this.batch({ at: at - 15, role, kind: "gang", cpus: 4, instances: total / 4 });
+    for (let left = count; left > 0; left -= instances)
+      this.submit({ at, role, kind, cpus, instances });
+  }
+
+  #host(): string | undefined {
+    return this.has("constraints") && this.oneIn(2) ? this.pick(...this.machines)?.name : undefined;
+  }
+}

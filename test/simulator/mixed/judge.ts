@@ -1,0 +1,179 @@
+/** All judges, by the word with which they report. Those of limits and reports are in this file. */
+import { sum, unique } from "../../core/fair-shares/stories/story.ts";
+import { amountOf, Moment, unitOf } from "./moment.ts";
+import {
+  judgeRights,
+  judgeServices,
+  judgeShares,
+  judgeVictims,
+  judgeWaits,
+  type Moments,
+  STEP_SECONDS,
+  throughout,
+} from "./progress.ts";
+import {
+  type History,
+  isCrashing,
+  isService,
+  makesClaims,
+  RESOURCES,
+  teamOf,
+  type Work,
+} from "./scenario.ts";
+
+/** By then, every report has noticed a change. */
+const REPORT_SECONDS = 180;
+/** `status` shows these for some time after the failures. */
+const RECENT = ["run.failing", "task.failing", "service.crashed"];
+/** Without a new start, nothing shows that the cause has ended, so these last for over an hour. */
+const FAILED_STARTS = ["fleet.start_failing", "fleet.not_joining"];
+
+const JUDGES: Record<string, (moments: Moments) => Iterable<string>> = {
+  WAITS: judgeWaits,
+  DISPLACED: judgeServices,
+  UNSERVED: judgeRights,
+  STOPPED: judgeVictims,
+  UNFAIR: judgeShares,
+  EXCEEDED: judgeLimits,
+  WHY: judgeWhy,
+  STATUS: judgeStatus,
+  ALERT: judgeAlerts,
+  UNREPORTED: judgeStarved,
+  LEFT: judgeEnd,
+  PROVIDER: ([{ history }]) => history.violations,
+};
+
+/** Returns the first objection of each judge. */
+export function judge(history: History): string[] {
+  if (history.error)
+    return [`${history.error.includes("Busy loop") ? "LOOP" : "ERROR"}: ${history.error}`];
+  const length = Math.ceil(history.end / STEP_SECONDS) + 1;
+  const moments = Array.from(
+    { length },
+    (_, step) => new Moment(history, Math.min(step * STEP_SECONDS, history.end)),
+  );
+  return Object.entries(JUDGES).flatMap(([word, objections]) => {
+    const [first] = objections(moments);
+    return first ? `${word}: ${first}` : [];
+  });
+}
+
+function* judgeLimits(moments: Moments) {
+  for (const now of moments) {
+    // The master does not count the tasks of an unreachable agent, and stops none at its return.
+    const gaps = [...now.all("cut"), ...now.all("agentCrash")];
+    const known = now.running.filter(
+      (it) => !gaps.some(({ machine, at }) => machine === it.machine && it.start <= at),
+    );
+    for (const machine of now.machines) {
+      const here = known.filter((it) => it.machine === machine.name);
+      if (RESOURCES.some((it) => amountOf(here, it) > (machine[it] ?? 0)))
+        yield `${machine.name} is overfull at ${now.at} s`;
+    }
+    for (const work of now.isCalm() ? now.works : [])
+      if (now.allowance(work, known) < 0) yield `${work.role} is above a limit at ${now.at} s`;
+  }
+}
+
+/** Each report with each work of its time, and what the machines say about that work. */
+function* reported(moments: Moments) {
+  const { history } = moments[0];
+  for (const report of history.reports) {
+    const now = new Moment(history, report.at);
+    for (const work of now.works) {
+      const lately = (holds: (it: Moment) => boolean) =>
+        throughout(moments, now, REPORT_SECONDS, holds);
+      const crashes = now
+        .started(work)
+        .filter(({ state, end }) => state === "failed" && now.at - 300 < end && end < now.at);
+      let truth: "failing" | "down" | "well" | undefined;
+      if (isCrashing(work) && crashes.length > 3 && now.isCalm()) truth = "failing";
+      else if (lately((it) => it.waiting.includes(work) && it.tasksOf(work).length === 0))
+        truth = "down";
+      else if (crashes.length === 0 && lately((it) => it.lacking(work) === 0)) truth = "well";
+      const isBad = truth === "failing" || truth === "down";
+      yield { ...report, now, work, truth, isBad, text: `${work.name} is ${truth} at ${now.at} s` };
+    }
+  }
+}
+
+function* judgeWhy(moments: Moments) {
+  for (const { whys, now, work, isBad, text } of reported(moments)) {
+    const { healthy, reason = "" } = whys[work.name] ?? {};
+    if (healthy && isBad) yield `${text}, but has "no problems"`;
+    if (
+      isBad &&
+      now.started(work).length === 0 &&
+      /with its volume/.test(reason) &&
+      !now.actions.some((it) => it.machine)
+    )
+      yield `${text} and has never run, but: ${reason}`;
+  }
+}
+
+function* judgeStatus(moments: Moments) {
+  for (const { concerns, work, truth, isBad, text } of reported(moments)) {
+    const own = concerns.filter(({ what }) => new RegExp(`/${work.name}\\b`).test(what));
+    if (isService(work) && isBad && own.length === 0) yield `${text}, but is not listed`;
+    if (truth === "well" && own.some(({ outage }) => outage)) yield `${text}, but: ${own[0].what}`;
+  }
+  for (const { kind, what } of moments[0].history.reports.at(-1).concerns)
+    if (![...RECENT, ...FAILED_STARTS].includes(kind)) yield `after all work has ended: ${what}`;
+}
+
+/** A team that gets nothing for over ten minutes, while an equal one has its part, is reported. */
+function* judgeStarved(moments: Moments) {
+  for (const { now, work, concerns, openAlerts } of reported(moments)) {
+    const team = teamOf(work);
+    const isStarved = (it: Moment) => {
+      const teams = unique([...it.waiting, ...it.occupying].map(teamOf));
+      const part = (name: string) =>
+        (amountOf(it.machines) * it.weight(name)) / sum(teams, it.weight);
+      const isPlain = (own: Work) =>
+        makesClaims(own) &&
+        !own.gpus &&
+        !own.shares &&
+        !own.host &&
+        it.isPossible(own) &&
+        unitOf(own) * own.cpus < part(team);
+      const hasItsPart = (other: Work) =>
+        it.rank(work, other) === 0 &&
+        !it.setting("quota", teamOf(other)).guarantee &&
+        it.useOf(teamOf(other)) >= part(teamOf(other)) + part(team);
+      const own = it.waiting.filter((other) => teamOf(other) === team);
+      return (
+        own.includes(work) &&
+        own.every(isPlain) &&
+        it.useOf(team) === 0 &&
+        it.running.some(hasItsPart)
+      );
+    };
+    if (
+      now.allowance(work) < Infinity ||
+      !throughout(moments, now, 600 + REPORT_SECONDS, isStarved)
+    )
+      continue;
+    const listed = concerns
+      .filter(({ kind }) => kind === "role.below_share")
+      .map(({ about }) => about.id);
+    const lists = [listed, openAlerts.map(({ subject }) => subject)];
+    if (!lists.every((roles) => roles.some((role) => role && teamOf({ role }) === team)))
+      yield `team ${team} is far below its fair share at ${now.at} s`;
+  }
+}
+
+function* judgeAlerts(moments: Moments) {
+  for (const { openAlerts, work, truth, text } of reported(moments)) {
+    const open = openAlerts.find(({ subject }) => subject === `/${work.name}`);
+    if (open && truth === "well") yield `${text}, but ${open.type} has not ended`;
+    if (!open && truth === "failing") yield `${text}, but has no alert`;
+  }
+  for (const { type, subject, problem } of moments[0].history.reports.at(-1).openAlerts)
+    if (!FAILED_STARTS.includes(problem)) yield `${type} of ${subject} never ends`;
+}
+
+function* judgeEnd(moments: Moments) {
+  const { powered, end } = moments[0].history;
+  yield* moments.at(-1).leftovers();
+  for (const { name, start } of powered) if (start > end - 600) yield `${name} starts without work`;
+}

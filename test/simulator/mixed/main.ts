@@ -1,0 +1,56 @@
+/** `npm run mixed`: plays and judges scenarios, and continues after a failure. */
+import { readFileSync } from "node:fs";
+import { parseArgs } from "node:util";
+import { scenarioText, shrunk, timelineText } from "./explain.ts";
+import { FEATURE_NAMES, featuresOf, generate, THEMES } from "./generate.ts";
+import { judge } from "./judge.ts";
+import { play } from "./play.ts";
+
+const USAGE = `npm run mixed -- [--features A,B] [--shrink] [--timeline] SEED | FROM-TO | FILE.json ...
+  --features A,B  these features or themes, instead of a random subset
+  --shrink        drop the actions that a failure does not need, and print the rest as JSON
+  --timeline      print the scenario, and every action, task and report
+Themes: ${Object.keys(THEMES).join(", ")}
+Features: ${FEATURE_NAMES.join(", ")}`;
+
+const flag = { type: "boolean" } as const;
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: { features: { type: "string" }, shrink: flag, timeline: flag, help: flag },
+});
+const chosen = values.features?.split(",").flatMap((it) => THEMES[it] ?? it);
+const lists = positionals.map((word): (string | number)[] => {
+  if (word.endsWith(".json")) return [word];
+  const [, from, to = from] = /^(\d+)(?:-(\d+))?$/.exec(word) ?? [];
+  return Array.from({ length: Number(to) - Number(from) + 1 }, (_, at) => Number(from) + at);
+});
+const isUnknown = chosen?.some((it) => !FEATURE_NAMES.includes(it));
+if (values.help || isUnknown || [lists, ...lists].some((it) => it.length === 0)) {
+  console.log(USAGE);
+  process.exit(values.help ? 0 : 2);
+}
+
+const failed = [];
+for (const name of lists.flat()) {
+  const features = typeof name === "number" ? (chosen ?? featuresOf(name)) : undefined;
+  let scenario = features ? generate(name, features) : JSON.parse(readFileSync(name, "utf8"));
+  const before = process.cpuUsage();
+  let history = await play(scenario);
+  const failures = judge(history);
+  const seconds = (process.cpuUsage(before).user / 1e6).toFixed(1);
+  const verdict = failures.length > 0 ? "FAILED" : "ok";
+  console.log(
+    [`${name} ${verdict}, ${seconds} s of CPU  ${features ?? ""}`, ...failures].join("\n  "),
+  );
+  if (failures.length > 0) failed.push(name);
+  const shrinks = values.shrink && failures.length > 0;
+  if (shrinks) {
+    scenario = await shrunk(scenario, failures[0]);
+    history = await play(scenario);
+    console.log(["Shrunk:", ...judge(history)].join("\n  "));
+  }
+  if (shrinks || values.timeline) console.log(scenarioText(scenario));
+  if (values.timeline) console.log(timelineText(history));
+}
+console.log(`\n${failed.length} of ${lists.flat().length} failed: ${failed.join(" ") || "none"}`);
+process.exitCode = failed.length > 0 ? 1 : 0;

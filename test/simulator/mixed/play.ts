@@ -1,0 +1,401 @@
+/** Plays a scenario through `rimrock/testing`, as its users and operators would. */
+import { type RanTask, TestCluster } from "../../../agent/testing/index.ts";
+import { ALERT_EVENTS } from "../../../worker/protocol/records/alerts.ts";
+import { Scheduler } from "../../../worker/sdk/index.ts";
+import { unreachable } from "../../../worker/std/assert.ts";
+import { prng } from "../../../worker/std/prng.ts";
+import { type Behavior, openSite, RACK } from "../../fleets/site.ts";
+import { QUEUE_FILTERS, queueFramework, queueTasks } from "../../support/endless-queue.ts";
+import { Moment } from "./moment.ts";
+import {
+  type Action,
+  ENDLESS,
+  type History,
+  isCrashing,
+  isService,
+  type Machine,
+  type Report,
+  type Scenario,
+  type Task,
+  TIMES,
+  type Work,
+} from "./scenario.ts";
+
+const START_MS = Date.UTC(2026, 0, 1);
+const GPU_SHARE = "nvidia.com/gpu.shared";
+const REPORT_TIMES = [300, TIMES.settled, TIMES.release - 1, TIMES.deletion - 1];
+/** The longest pause after a fleet's failed starts is 30 minutes. */
+const END_MAX = TIMES.deletion + 7_200;
+const FORCED = { force: true, anyway: true };
+
+export async function play(scenario: Scenario): Promise<History> {
+  const player = new Player(scenario);
+  const error = await player.play().catch((thrown) => String(thrown));
+  return { ...player.history(), error };
+}
+
+class Player {
+  readonly #scenario: Scenario;
+  readonly #site: ReturnType<typeof openSite> | undefined;
+  readonly #cluster: TestCluster;
+  readonly #done: Action[] = [];
+  readonly #reports: Report[] = [];
+  readonly #agenda: { at: number; run(): Promise<unknown> }[] = [];
+  /** The work that has not been canceled, by name. */
+  readonly #live = new Map<string, { work: Work; id: string; cancel(): Promise<unknown> }>();
+
+  constructor(scenario: Scenario) {
+    const { seed, machines, fleets, actions } = scenario;
+    const options = {
+      seed,
+      agents: Object.fromEntries(machines.map((it) => [it.name, agentOf(it)])),
+    };
+    this.#scenario = scenario;
+    if (fleets.length > 0) this.#site = openSite(fleets, { ...options, ...this.#provider() });
+    this.#cluster = this.#site?.cluster ?? new TestCluster(options);
+    this.#cluster.tasks(({ command, environment }) => {
+      const work = actions.find((it) => it.type === "submit" && command.startsWith(`${it.name} `));
+      const stops = work.usesNotice ? "never" : "0s";
+      if (work.seconds === undefined) return { stops };
+      // A length does not depend on other work, so that shrinking changes little.
+      const key = work.kind === "gang" ? "" : environment.RIMROCK_RUN_INSTANCE;
+      const ms = work.seconds * (700 + prng(seed).fork(`${command} ${key}`).below(600));
+      return { stops, after: `${ms}ms`, exits: isService(work) ? 1 : 0 };
+    });
+  }
+
+  async play(): Promise<undefined> {
+    await using cluster = this.#cluster;
+    await cluster.advance("1s");
+    const agenda = this.#agenda;
+    const neverEnds = (it: Work) =>
+      isService(it) ? isCrashing(it) : !it.seconds || it.instances === ENDLESS;
+    agenda.push(
+      ...this.#scenario.actions.map((it) => ({ at: it.at, run: () => this.#act(it) })),
+      ...REPORT_TIMES.map((at) => ({ at, run: () => this.#report() })),
+      { at: TIMES.release, run: () => this.#cancel(neverEnds) },
+      {
+        at: TIMES.deletion,
+        run: () => this.#cancel((it) => isService(it) && it.kind !== "daemon"),
+      },
+    );
+    while (agenda.length > 0) {
+      const { at, run } = agenda.sort((a, b) => a.at - b.at).shift();
+      await cluster.advance(`${Math.max(0, Math.round((at - this.#now) * 1_000))}ms`);
+      await run();
+    }
+    const start = this.#moment();
+    await this.#cancel((it) => !isService(it) && !start.isPossible(it));
+    while (this.#now < END_MAX && this.#moment().leftovers().length > 0)
+      await cluster.advance("2min");
+    await cluster.advance(this.#site ? "15min" : "2min");
+    await this.#report();
+  }
+
+  history(): History {
+    const powered = (this.#site?.periods ?? []).map(({ name, fromMs, untilMs }) => ({
+      name,
+      start: secondsOf(fromMs),
+      end: secondsOf(untilMs),
+    }));
+    const tasks = this.#cluster.ran().map(taskOf);
+    const violations = this.#site?.violations ?? [];
+    return {
+      ...this.#scenario,
+      actions: this.#done,
+      reports: this.#reports,
+      end: this.#now,
+      tasks,
+      powered,
+      violations,
+    };
+  }
+
+  get #now(): number {
+    return secondsOf(this.#cluster.connection.clock.now());
+  }
+
+  #moment(): Moment {
+    return new Moment(this.history(), this.#now);
+  }
+
+  async #cancel(matches: (work: Work) => boolean): Promise<void> {
+    for (const [name, { work }] of this.#live)
+      if (matches(work)) await this.#act({ at: this.#now, type: "cancel", name });
+  }
+
+  /** An action whose target does not exist is left out. Users wait for their rights. */
+  async #act(action: Action): Promise<void> {
+    if (action.type !== "submit" && action.name && !this.#live.has(action.name)) return;
+    const isRefused = this.#faults().some(({ type }) => type.startsWith("refuse"));
+    if (isRefused && ["submit", "scale", "update", "cancel"].includes(action.type)) {
+      this.#agenda.push({ at: this.#now + 10, run: () => this.#act(action) });
+      return;
+    }
+    const task = this.#cluster
+      .ran()
+      .find((it) => it.state === "running" && taskOf(it).name === action.name);
+    const hitsMachine = ["reboot", "cut", "drain", "death", "agentCrash"].includes(action.type);
+    const machine = hitsMachine ? task?.agent : undefined;
+    if (hitsMachine && !this.#canSuffer(machine, action)) return;
+    this.#done.push({ ...action, at: this.#now, machine });
+    await this.#perform(action, task);
+  }
+
+  /** Only the provider controls the power of a fleet's machine. */
+  #canSuffer(machine: string | undefined, { type, lasts }: Action): boolean {
+    if (!machine || this.#faults().some((it) => it.machine === machine)) return false;
+    return (
+      this.#scenario.machines.some(({ name }) => name === machine) || (type === "cut" && lasts < 60)
+    );
+  }
+
+  #faults(): Action[] {
+    return this.#done.filter(({ at, lasts }) => this.#now < at + lasts);
+  }
+
+  #perform(action: Action, task: RanTask | undefined): unknown {
+    const cluster = this.#cluster;
+    const { role, value, name } = action;
+    const { work, cancel } = this.#live.get(name) ?? {};
+    const agent = task && cluster.agent(task.agent);
+    const lasts = `${action.lasts}s` as const;
+    const cli = (...words: unknown[]) => cluster.cli(words.filter(Boolean).join(" "));
+    const afterward = (run: () => Promise<unknown>) =>
+      this.#agenda.push({ at: this.#now + action.lasts, run });
+    const crash = () => task && cluster.task(task.id).exit(1);
+    const refuse = (list: string, objects: object) => {
+      const set = (acls: object) => cluster.wait(cluster.operator.acls.set(acls));
+      afterward(() => set({}));
+      return set({ [list]: [{ principals: { type: "NONE" }, ...objects }] }).then(crash);
+    };
+    switch (action.type) {
+      case "priority":
+        return cli(`role priority ${role}=${value}`);
+      case "weight":
+        return cli(`weight set ${role}=${value}`);
+      case "notice":
+        return cli(`role preemptible ${role}=${value}s`);
+      case "personLimit":
+        return cli(`quota per-person ${role} cpus=${value}`);
+      case "quota": {
+        const { guarantee, limit, lends } = action;
+        return cli(
+          `quota set ${role} --force`,
+          guarantee && `--guarantee cpus=${guarantee}`,
+          limit && `--limit cpus=${limit}`,
+          lends && "--lend",
+        );
+      }
+      case "policy": {
+        const { policy, reclaimAfter, minRun, halfLife } = action;
+        return cli(
+          `policy set ${policy}`,
+          reclaimAfter && `--reclaim-after ${reclaimAfter}s`,
+          minRun && `--min-run-time ${minRun}s`,
+          halfLife && `--half-life ${halfLife}s`,
+        );
+      }
+      case "submit":
+        return this.#submit(action);
+      case "scale":
+      case "update":
+        return this.#deploy(work);
+      case "cancel":
+        this.#live.delete(name);
+        return cancel();
+      case "crash":
+        return crash();
+      case "refuseUser":
+        return refuse("run_tasks", { users: { values: [name] } });
+      case "refuseRole":
+        return refuse("register_frameworks", { roles: { values: [work.role] } });
+      case "reboot":
+        return agent.kill(lasts);
+      case "cut":
+        return agent.cut(lasts);
+      case "agentCrash":
+        return agent.crash(lasts);
+      case "drain":
+        return cluster.wait(agent.drain({ deadline: "1min", duration: lasts }));
+      case "death":
+        afterward(() => cli(`agent gone ${agent.id} --yes`));
+        return agent.kill();
+      case "masterRestart":
+        cluster.master.restart(lasts);
+        return cluster.advance(`${action.lasts + 1}s`);
+      case "runnerRestart":
+        return this.#site.runner.restart(lasts);
+      case "takeBack":
+        return this.#site.switchOff(this.#site.on().find((it) => !RACK.machines.includes(it)));
+      case "brokenCommands":
+      case "badProvider":
+        // The provider reads them from the faults.
+        return;
+      default:
+        return unreachable(action);
+    }
+  }
+
+  async #submit(work: Work): Promise<void> {
+    const cluster = this.#cluster;
+    const { name, kind } = work;
+    const add = (id: string, cancel: () => Promise<unknown>) =>
+      this.#live.set(name, { work, id, cancel });
+    if (isService(work)) {
+      await this.#deploy(work);
+      add(name, () => cluster.cli(`service delete /${name} --volumes --force --yes`));
+    } else if (kind === "job") {
+      await cluster.apply({ kind, ...batchOf(work) });
+      await cluster.cli(`job run ${name}`);
+      add(name, () => cluster.cli(`job delete ${name} --yes`));
+    } else if (kind === "framework") {
+      const shape = { ...work, command: `${name} 0` };
+      const scheduler = new Scheduler({ ...cluster.connection, framework: queueFramework(shape) });
+      const OFFERS = async ({ offers }) => {
+        for (const offer of offers) {
+          const tasks = queueTasks(shape, offer);
+          if (tasks.length > 0) await scheduler.launch(offer, tasks);
+          else await scheduler.decline({ offer_ids: [offer.id], filters: QUEUE_FILTERS });
+        }
+      };
+      cluster.program(name, () => scheduler.run({ OFFERS }));
+      add(name, () => cluster.wait(scheduler.teardown()));
+    } else {
+      const { id } = await cluster.wait(cluster.operator.runs.create(batchOf(work)));
+      add(id, () => cluster.wait(cluster.operator.runs.kill(id)));
+    }
+  }
+
+  async #deploy(work: Work): Promise<void> {
+    const { services } = this.#cluster.operator;
+    const now = this.#moment();
+    await this.#cluster.wait(services.deploy(serviceOf(work, now), FORCED));
+    if (work.kind === "pool")
+      await this.#cluster.wait(services.demand(`/${work.name}`, now.wanted(work)));
+  }
+
+  async #report(): Promise<void> {
+    const cluster = this.#cluster;
+    const read = async (line: string) => JSON.parse(await cluster.cli(`${line} --json`));
+    const now = this.#moment();
+    const whys = {};
+    for (const [name, { work, id }] of this.#live) {
+      if (work.kind === "framework" || !(now.lacking(work) > 0 || isCrashing(work))) continue;
+      const noun = isService(work) ? "service" : work.kind === "job" ? "job" : "run";
+      whys[name] = await read(`why ${noun} ${id}`);
+    }
+    const { concerns } = await read("status");
+    const { events } = await cluster.wait(
+      cluster.operator.records.searchEvents({ types: ["alerts"], limit: 1_000 }),
+    );
+    const open = new Map();
+    for (const {
+      type,
+      definition,
+      agent,
+      fleet,
+      framework,
+      role,
+      problem,
+    } of events.toReversed()) {
+      const subject = definition?.id ?? agent?.hostname ?? (fleet ?? framework)?.name ?? role;
+      const { ends } = Object.values(ALERT_EVENTS).find((it) =>
+        [...it.begins, it.ends].includes(type),
+      );
+      const key = `${ends} ${subject} ${problem}`;
+      if (type === ends) open.delete(key);
+      else open.set(key, { type, subject, problem });
+    }
+    this.#reports.push({ at: now.at, concerns, whys, openAlerts: [...open.values()] });
+  }
+
+  #provider(): Partial<Behavior> {
+    const random = prng(this.#scenario.seed).fork("provider");
+    const bad = () =>
+      this.#faults().find(({ type }) => type === "badProvider") ?? { chance: 0, lag: 0 };
+    const failures = [
+      { fails: true, acts: false },
+      { fails: true },
+      { acts: false },
+      { takesMs: 50_000 },
+    ];
+    return {
+      bootMs: () => (random.next() < bad().chance / 2 ? Infinity : 20_000 + random.below(130_000)),
+      lagMs: () => bad().lag * 1_000,
+      outcome: (verb) => {
+        if (this.#faults().some(({ verbs }) => verbs?.includes(verb))) return failures[0];
+        if (random.next() < bad().chance) return failures[random.below(failures.length)];
+        return { takesMs: random.below(3) === 0 ? 3_000 : 0 };
+      },
+    };
+  }
+}
+
+function secondsOf(ms = Infinity): number {
+  return (ms - START_MS) / 1_000;
+}
+
+function taskOf({
+  command,
+  environment,
+  agent,
+  startedMs,
+  endedMs,
+  state,
+  exitCode,
+}: RanTask): Task {
+  const [name, version] = command.split(" ");
+  return {
+    ...{ name, version: Number(version), instance: environment.RIMROCK_RUN_INSTANCE },
+    ...{ machine: agent, start: secondsOf(startedMs), end: secondsOf(endedMs) },
+    state: state === "exited" ? (exitCode === 0 ? "finished" : "failed") : state,
+  };
+}
+
+function agentOf({ cpus, gpus = 0, shares }: Machine) {
+  const resources = `cpus:${cpus};mem:${cpus * 2_048};gpus:${gpus}`;
+  if (!shares) return { resources };
+  return { resources: `${resources};${GPU_SHARE}:${shares}`, attributes: "gpu.shared:1" };
+}
+
+function commonFields({
+  name,
+  role,
+  user = "staff",
+  cpus,
+  gpus,
+  shares,
+  host,
+  instances,
+  fields,
+}: Work) {
+  const devices = shares && { [GPU_SHARE]: shares };
+  const constraints = host && [["hostname", "IS", host]];
+  return { name, role, user, cpus, mem: 64, gpus, devices, constraints, instances, ...fields };
+}
+
+/** No fault makes it fail for good. */
+function batchOf(work: Work) {
+  const { name, kind, spare, onePerHost } = work;
+  const gang = kind === "gang" ? { perAgent: onePerHost ? 1 : undefined } : undefined;
+  const retrying = { retries: 100, backoff: { seconds: 10, factor: 1 }, unreachableSeconds: 30 };
+  return { ...commonFields(work), ...retrying, command: `${name} 0`, spare, gang };
+}
+
+function serviceOf(work: Work, now: Moment) {
+  const { name, kind, volume, onePerHost } = work;
+  const ofKind = {
+    set: { set: {} },
+    pool: { pool: { max: 4, idleSeconds: 10 } },
+    daemon: { everyAgent: true },
+  };
+  return {
+    ...commonFields(work),
+    ...{ command: `${name} ${now.version(work)}`, user: name, ports: ["http"] },
+    ...(volume && { volumes: [{ name: "data", size: "100M" }] }),
+    ...(onePerHost && { constraints: [["hostname", "UNIQUE"]] }),
+    instances: kind === "pool" ? 1 : now.wanted(work),
+    rimrock: { deadlineSeconds: 0, ...ofKind[kind] },
+  };
+}

@@ -1,0 +1,251 @@
+/**
+ * The judges of who runs when, after `docs/reference/sharing.md`. They cannot see holds, so in
+ * doubt they excuse a wait.
+ */
+import { sum, unique } from "../../core/fair-shares/stories/story.ts";
+import { amountOf, Moment, type Placed, RECOVERY_SECONDS, slotsFor, unitOf } from "./moment.ts";
+import {
+  ENDLESS,
+  isCrashing,
+  isService,
+  makesClaims,
+  RESOURCES,
+  TIMES,
+  teamOf,
+  type Work,
+} from "./scenario.ts";
+
+export const STEP_SECONDS = 15;
+/** For claims, contests, backoffs and filters. */
+const SLACK_SECONDS = 75;
+
+/** A moment for each step of a history, and one for its end. */
+export type Moments = readonly Moment[];
+
+/** Nothing waits while it fits, within every quota, and no other work needs the room. */
+export function* judgeWaits(moments: Moments) {
+  for (const now of moments)
+    for (const work of now.waiting)
+      if (throughout(moments, now, 2 * SLACK_SECONDS, (it) => hasRoom(it, work)))
+        yield `${work.name} has had room for ${2 * SLACK_SECONDS} s at ${now.at} s`;
+}
+
+function hasRoom(now: Moment, work: Work): boolean {
+  if (!seeksRoom(now, work) || !now.fits(work)) return false;
+  // If other work fits too, one of the two should start.
+  const holders = now.waiting.filter(
+    (it) => makesClaims(it) && !(seeksRoom(now, it) && now.fits(it)),
+  );
+  if (sharesLimit(now, work, holders)) return false;
+  const mayHold = (it: Work) => isService(it) || now.allowance(it) > 0;
+  const unheld = now.machines.filter(
+    (machine) => !holders.some((it) => mayHold(it) && slotsFor(it, [machine], []) > 0),
+  );
+  return now.fits(work, unheld);
+}
+
+/** Whether it waits, and neither for a backoff nor for one particular machine. */
+function seeksRoom(now: Moment, work: Work): boolean {
+  const isTied = work.kind === "daemon" || (work.volume && now.started(work).length > 0);
+  return now.waiting.includes(work) && !isTied && !isCrashing(work);
+}
+
+/** Holds count toward a limit, and a person's later runs wait behind one that is at the limit. */
+function sharesLimit(now: Moment, work: Work, others: readonly Work[]): boolean {
+  return (
+    now.allowance(work) < Infinity &&
+    others.some((it) => it !== work && teamOf(it) === teamOf(work))
+  );
+}
+
+/** A service gets its room back after a fault, unless it must move or may be preempted. */
+export function* judgeServices(moments: Moments) {
+  const { history } = moments[0];
+  for (const { type, at, lasts = 0 } of history.actions.filter(
+    (it) => "lasts" in it || it.type === "crash",
+  )) {
+    const before = new Moment(history, at - 0.001);
+    const after = moments.find(
+      (it) => it.at > at + lasts + RECOVERY_SECONDS && it.isCalm(SLACK_SECONDS),
+    );
+    const moves = (it) => ["drain", "death", "takeBack"].includes(it.type) && it.at + it.lasts > at;
+    if (!after || after.actions.some(moves)) continue;
+    for (const work of after.works.filter((it) => isService(it) && !isCrashing(it))) {
+      if (work.kind === "daemon" || (after.notice(work) && !work.volume)) continue;
+      const scales = after.all("scale", work).filter((it) => it.at >= at);
+      const had = Math.min(
+        before.tasksOf(work).length,
+        before.wanted(work),
+        ...scales.map((it) => it.instances),
+      );
+      if (throughout(moments, after, SLACK_SECONDS, (it) => it.tasksOf(work).length < had))
+        yield `${work.name} had ${had} instances before the ${type} at ${at} s, but not at ${after.at} s`;
+    }
+  }
+}
+
+/** Each says whether the work may preempt all of these tasks of one role. */
+const RIGHTS: Record<string, (now: Moment, work: Work, victims: readonly Placed[]) => boolean> = {
+  "spare work": (_now, _work, victims) => victims.every((it) => it.spare),
+  priority: (now, work, [victim]) => now.notice(victim) && now.rank(work, victim) > 0,
+  guarantee(now, work, [victim]) {
+    const team = teamOf(work);
+    const { guarantee = 0 } = now.setting("quota", team);
+    const isWithin = now.useOf(team) + unitOf(work) * work.cpus <= guarantee;
+    return isWithin && now.notice(victim) && teamOf(victim) !== team && !work.gpus && !work.shares;
+  },
+  reclaiming: mayReclaim,
+};
+
+/** One notice frees all that waiting work may preempt. */
+export function* judgeRights(moments: Moments) {
+  for (const now of moments)
+    for (const work of now.waiting.filter(makesClaims))
+      for (const [right, allows] of Object.entries(RIGHTS))
+        for (const other of now.works.filter(
+          (it) => !isService(it) && (it.spare || now.notice(it)),
+        )) {
+          const { reclaimAfter = 0, minRun = 0 } =
+            right === "reclaiming" ? now.setting("policy") : {};
+          const seconds = (now.notice(other) ?? 0) + reclaimAfter + SLACK_SECONDS;
+          const old = now.tasksOf(other).filter((it) => it.start < now.at - seconds - minRun);
+          const victims =
+            old.length > 0 && allows(now, work, [old[0]]) && victimsFor(now, work, old);
+          const holds = (it: Moment) => allows(it, work, victims) && wouldStart(it, work, victims);
+          if (victims && throughout(moments, now, seconds, holds))
+            yield `${work.name} has not preempted ${other.name} (${right}) in the ${seconds} s before ${now.at} s`;
+        }
+}
+
+/** Tasks whose own resources are enough, because free ones may be held for other work. */
+function victimsFor(now: Moment, work: Work, tasks: readonly Placed[]): Placed[] | undefined {
+  const isEnough = (victims: readonly Placed[]) => {
+    const freed = now.machines.map(({ name }) => {
+      const here = victims.filter((it) => it.machine === name);
+      return { name, ...Object.fromEntries(RESOURCES.map((it) => [it, amountOf(here, it)])) };
+    });
+    return slotsFor(work, freed, []) >= unitOf(work);
+  };
+  if (!isEnough(tasks)) return undefined;
+  if (tasks[0].kind === "gang") return [...tasks];
+  return tasks.reduce((victims, task) => {
+    const fewer = victims.filter((it) => it !== task);
+    return isEnough(fewer) ? fewer : victims;
+  }, tasks);
+}
+
+function wouldStart(now: Moment, work: Work, victims: readonly Placed[]): boolean {
+  const rest = [...now.occupying, ...victims.map((it) => ({ ...it, cpus: -it.cpus }))];
+  const [team, loser] = [teamOf(work), teamOf(victims[0])];
+  if (loser !== team && now.useOf(loser, rest) < now.setting("quota", loser).guarantee)
+    return false;
+  const equals = now.waiting.filter((it) => now.rank(it, work) >= 0);
+  if (!seeksRoom(now, work) || sharesLimit(now, work, equals)) return false;
+  return now.keptFrom(work, rest) === 0 && now.allowance(work, rest) >= unitOf(work) * work.cpus;
+}
+
+/** Between teams. It underestimates the claimant's fair share, and overestimates the victim's. */
+function mayReclaim(now: Moment, work: Work, victims: readonly Placed[]): boolean {
+  const { reclaimAfter, halfLife } = now.setting("policy");
+  const [victim] = victims;
+  const [team, loser] = [teamOf(work), teamOf(victim)];
+  if (!reclaimAfter || halfLife || !now.notice(victim) || team === loser) return false;
+  const active = [...now.occupying, ...now.waiting];
+  if (now.rank(work, victim) !== 0 || now.waiting.some((it) => now.rank(it, work) > 0))
+    return false;
+  const own = active.filter((it) => teamOf(it) === team);
+  if (!work.gpus && [victim, ...own].some((it) => it.gpus || it.shares)) return false;
+  const resource = work.gpus ? "gpus" : "cpus";
+  const teams = unique(active.map(teamOf));
+  const total = amountOf(now.machines, resource);
+  const part = (it: string) => (total * now.weight(it)) / sum(teams, now.weight);
+  const use = (it: string) => now.useOf(it, now.occupying, resource);
+  const wanted = use(team) + unitOf(work) * work[resource];
+  const others = sum(
+    teams.filter((it) => it !== loser),
+    (it) =>
+      Math.min(part(it), it === team ? (now.setting("quota", it).limit ?? Infinity) : use(it)),
+  );
+  const left =
+    amountOf(
+      now.running.filter((it) => it.role === victim.role),
+      resource,
+    ) - amountOf(victims, resource);
+  return wanted <= part(team) / unique(own.map((it) => it.role)).length && left >= total - others;
+}
+
+/** Only preemptible work is stopped unasked, and only so that other work starts. */
+export function* judgeVictims(moments: Moments) {
+  const last = moments.at(-1);
+  const tasks = last.history.tasks.map(last.placed);
+  for (const victim of tasks.filter(({ state }) => state === "killed")) {
+    // The instances of services move so that a fleet can shrink.
+    if (isService(victim) && !last.fixed.some(({ name }) => name === victim.machine)) continue;
+    const span = Math.max(0, ...last.all("notice").map((it) => it.value)) + SLACK_SECONDS;
+    const near = last.actions.filter(
+      ({ at, lasts = 0 }) =>
+        at - span < victim.end && victim.end < at + lasts + RECOVERY_SECONDS + span,
+    );
+    const movesTasks = (it) =>
+      it.type === "takeBack" || it.type === "reboot" || (it.machine && it.lasts >= 50);
+    const mayEndClaim = (it) => "lasts" in it || (it.name && it.type !== "submit");
+    const isAsked = (it) => it.name === victim.name && it.type !== "submit";
+    if (near.some((it) => movesTasks(it) || isAsked(it)) || victim.version < last.version(victim))
+      continue;
+    const text = `${victim.name} was stopped on ${victim.machine} at ${victim.end} s`;
+    const gains = (it: Placed) =>
+      Math.abs(it.start - victim.end) < span &&
+      makesClaims(it) &&
+      (victim.spare || it.role !== victim.role);
+    if (!victim.spare && !last.notice(victim)) yield `${text}, but is not preemptible`;
+    else if (!tasks.some(gains) && !near.some(mayEndClaim))
+      yield `${text}, and no other work started`;
+  }
+}
+
+/** Two queues of short tasks, of equal teams or of two people, are within a task of their parts. */
+export function* judgeShares(moments: Moments) {
+  const window = moments.filter(({ at }) => TIMES.settled <= at && at < TIMES.release);
+  const [first] = window;
+  if (!first || !window.every((it) => it.isCalm())) return;
+  const { policy, halfLife } = first.setting("policy");
+  if (policy === "random" || halfLife) return;
+  const mean = (amount: (it: Moment) => number) => sum(window, amount) / window.length;
+  const queues = first.works.filter((it) => it.instances === ENDLESS && it.seconds);
+  for (const poor of queues)
+    for (const rich of queues.filter((it) => it !== poor && first.rank(it, poor) === 0)) {
+      const arePeople = poor.role === rich.role;
+      const isWith = (queue: Work) => (it: Work) =>
+        arePeople ? it.name === queue.name : teamOf(it) === teamOf(queue);
+      const isOdd = (it: Work) => it.gpus || it.shares;
+      if (first.allowance(poor) < Infinity || first.running.filter(isWith(poor)).some(isOdd))
+        continue;
+      if (first.waiting.some((it) => isWith(poor)(it) && !queues.includes(it))) continue;
+      const isRich = (it: Work) => isWith(rich)(it) && queues.some(({ name }) => name === it.name);
+      const has = mean((it) => amountOf(it.occupying.filter(isWith(poor))));
+      const other = mean((it) => amountOf(it.running.filter(isRich)));
+      const reach = mean((now) => {
+        const rest = now.occupying.filter((it) => !isRich(it) && it.name !== poor.name);
+        return poor.cpus * slotsFor(poor, now.machines, rest);
+      });
+      const [own, others] = [poor, rich].map((it) => first.weight(teamOf(it)));
+      const { guarantee = 0 } = arePeople ? {} : first.setting("quota", teamOf(rich));
+      const part = Math.min(reach, has + other - guarantee, ((has + other) * own) / (own + others));
+      const largest = Math.max(
+        ...queues.filter((it) => isWith(poor)(it) || isRich(it)).map((it) => it.cpus),
+      );
+      if (has < Math.min(0.9 * part, part - largest))
+        yield `the ${arePeople ? "person" : "team"} of ${poor.name} has ${has.toFixed(1)} CPUs, and that of ${rich.name} ${other.toFixed(1)}`;
+    }
+}
+
+/** Whether the condition has held, without faults, for the last `seconds`. */
+export function throughout(
+  moments: Moments,
+  now: Moment,
+  seconds: number,
+  holds: (moment: Moment) => unknown,
+): boolean {
+  if (now.at < seconds || !now.isCalm(seconds) || !holds(now)) return false;
+  return moments.every((it) => it.at < now.at - seconds || it.at > now.at || holds(it));
+}

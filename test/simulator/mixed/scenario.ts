@@ -1,0 +1,114 @@
+/** A scenario, and the history that playing it gives, as plain data. All times are in seconds. */
+import type { Concern } from "../../../worker/sdk/attention/concerns.ts";
+
+/** Users and faults act until `storm`. Endless work is canceled at `release`. */
+export const TIMES = { storm: 480, settled: 900, release: 1_500, deletion: 1_860 };
+
+/** Memory is never scarce. `shares` are those of a shared GPU. */
+export const RESOURCES = ["cpus", "gpus", "shares"] as const;
+export type Resource = (typeof RESOURCES)[number];
+export type Size = { readonly cpus: number; readonly gpus?: number; readonly shares?: number };
+export type Machine = Size & { readonly name: string };
+
+export const FLEET_CPUS = 4;
+/** The instances of a queue, which never becomes empty. */
+export const ENDLESS = 500;
+
+export interface Work extends Size {
+  readonly name: string;
+  /** A `framework` uses only offers. A `daemon` runs on every agent. */
+  readonly kind: "run" | "gang" | "job" | "framework" | "service" | "set" | "pool" | "daemon";
+  readonly role: string;
+  readonly instances: number;
+  /** The average length of a task. Absent: endless. A service crashes after this time. */
+  readonly seconds?: number;
+  /** Its tasks ignore SIGTERM. */
+  readonly usesNotice?: boolean;
+  readonly user?: string;
+  readonly spare?: boolean;
+  readonly volume?: boolean;
+  readonly host?: string;
+  readonly onePerHost?: boolean;
+  /** More fields of its definition, which no judge reads. */
+  readonly fields?: object;
+}
+
+/** Quotas are in CPUs. */
+type Setting =
+  | { type: "priority" | "weight" | "notice" | "personLimit"; role: string; value: number }
+  | { type: "quota"; role: string; guarantee?: number; limit?: number; lends?: boolean }
+  | { type: "policy"; policy: string; reclaimAfter?: number; minRun?: number; halfLife?: number };
+
+type Command =
+  | ({ type: "submit" } & Work)
+  | { type: "scale"; name: string; instances: number }
+  | { type: "update" | "cancel" | "crash"; name: string };
+
+/** A fault hits the work `name`, or its machine, which the player records as `machine`. */
+type Fault = { lasts: number } & (
+  | { type: "reboot" | "cut" | "drain" | "death" | "agentCrash"; name: string; machine?: string }
+  | { type: "refuseUser" | "refuseRole"; name: string }
+  | { type: "masterRestart" | "runnerRestart" | "takeBack" }
+  | { type: "brokenCommands"; verbs: readonly string[] }
+  | { type: "badProvider"; chance: number; lag: number }
+);
+
+export type Action = Readonly<{ at: number } & (Setting | Command | Fault)>;
+
+export interface Scenario {
+  readonly seed: number;
+  readonly machines: readonly Machine[];
+  /** As in the runner's file. */
+  readonly fleets: readonly { max?: number; machines?: string[]; min?: number; ready?: number }[];
+  /** In the order of their times. Every sublist is valid too. */
+  readonly actions: readonly Action[];
+}
+
+export interface Task {
+  readonly name: string;
+  readonly instance: string | undefined;
+  /** How often its service had been updated. */
+  readonly version: number;
+  readonly machine: string;
+  readonly start: number;
+  readonly end: number;
+  readonly state: "running" | "finished" | "failed" | "killed" | "lost";
+}
+
+/** What an operator sees at one time. */
+export interface Report {
+  readonly at: number;
+  readonly concerns: readonly Concern[];
+  /** By name, for work that lacks tasks or crashes. */
+  readonly whys: Readonly<Record<string, { healthy: boolean; state: string; reason?: string }>>;
+  readonly openAlerts: readonly { type: string; subject: string; problem?: string }[];
+}
+
+/** All that the judges see. Its actions are those that took place, with their real times. */
+export interface History extends Scenario {
+  readonly tasks: readonly Task[];
+  readonly reports: readonly Report[];
+  /** When the fleets' machines had power. */
+  readonly powered: readonly { name: string; start: number; end: number }[];
+  /** What the provider of those machines objects to. */
+  readonly violations: readonly string[];
+  readonly end: number;
+  /** Why the scenario could not be played to its end. */
+  readonly error?: string;
+}
+
+export function isService({ kind }: Pick<Work, "kind">): boolean {
+  return ["service", "set", "pool", "daemon"].includes(kind);
+}
+
+export function isCrashing(work: Work): boolean {
+  return isService(work) && work.seconds !== undefined;
+}
+
+export function makesClaims({ kind, spare }: Work): boolean {
+  return kind !== "framework" && !spare;
+}
+
+export function teamOf({ role }: { readonly role: string }): string {
+  return role.split("/")[0];
+}
