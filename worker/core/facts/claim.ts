@@ -1,8 +1,9 @@
-/** The sizes of a claim, whose `count` the master may have changed (`request/size.ts`). */
+/** Facts about a claim, whose `count` the master may have changed (`request/size.ts`). */
 
 import { addQuantities, scaleQuantities } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
-import type { ClaimRow } from "../state/claim-rows.ts";
+import type { ClaimRow, Preemption } from "../state/claim-rows.ts";
+import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import { countedSizeOf } from "./gpus.ts";
@@ -44,4 +45,22 @@ export function awaitedBeside(
     if (count > 0) sum = addQuantities(sum, scaleQuantities(countedSizeOf(state, other), count));
   }
   return sum;
+}
+
+/**
+ * How the task's notice names the claim. The ID may name a tenant's work, so others get an alias.
+ */
+export function claimantOf(
+  { tables }: MasterState,
+  claim: ClaimRow,
+  task: TaskRow,
+): Pick<Preemption, "frameworkId" | "claimId" | "alias"> {
+  const [ours, theirs] = [claim, task].map(({ frameworkId }) => tables.framework.get(frameworkId));
+  const isOwn = (claim.author ?? ours?.principal) === (task.author ?? theirs?.principal);
+  const isHidden = !isOwn && (theirs?.isTenant === true || task.author !== undefined);
+  return {
+    frameworkId: claim.frameworkId,
+    claimId: claim.id,
+    ...(isHidden && { alias: `claim-${claim.seq}` }),
+  };
 }

@@ -11,6 +11,7 @@ import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { renderResources } from "../../resources/render.ts";
 import { defined } from "../../std/assert.ts";
+import { claimantOf } from "../facts/claim.ts";
 import { wantsNotice } from "../facts/framework.ts";
 import { executorOf, holdsResources } from "../facts/task.ts";
 import { enqueueCommand } from "../relay/commands.ts";
@@ -38,12 +39,8 @@ export function markVictim(
   task: TaskRow,
   { claim, ground, endsMs, isForQuota, stage = "NOTIFIED" }: VictimTerms,
 ): TaskRow {
-  const { frameworkId, id: claimId, seq } = claim;
-  const alias = isHidden(state, claim, task) && { alias: `claim-${seq}` };
   const preemption = {
-    frameworkId,
-    claimId,
-    ...alias,
+    ...claimantOf(state, claim, task),
     ground,
     endsMs,
     stage,
@@ -75,13 +72,6 @@ export function evictTask(turn: Turn, task: TaskRow, claim: ClaimRow): void {
   const stage = killingStage(turn, task);
   const endsMs = turn.nowMs + LAST_GRACE_MS;
   kill(turn, markVictim(turn, task, { claim, ground: "SPARE", endsMs, stage }), LAST_GRACE_MS);
-}
-
-/** A claim's id may name a tenant's work. */
-function isHidden({ tables }: MasterState, claim: ClaimRow, task: TaskRow): boolean {
-  const [ours, theirs] = [claim, task].map(({ frameworkId }) => tables.framework.get(frameworkId));
-  if ((claim.author ?? ours?.principal) === (task.author ?? theirs?.principal)) return false;
-  return theirs?.isTenant === true || task.author !== undefined;
 }
 
 /** The task stays. Possible only while its kill is unsent. */

@@ -4,8 +4,9 @@
  * go back to the victims' queue, and cost another notice.
  */
 
+import { defined } from "../../std/assert.ts";
 import { isSameJson } from "../../std/plain-json.ts";
-import { markVictim } from "../preemption/notices.ts";
+import { claimantOf } from "../facts/claim.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
@@ -26,12 +27,13 @@ export function successorOf(
 }
 
 /** Moves the victims and the place in the queue to the new claim, and returns it with its size. */
-export function succeed(turn: Turn, dropped: ClaimRow, claim: ClaimRow): ClaimRow {
-  const { state } = turn;
+export function succeed({ state }: Turn, dropped: ClaimRow, claim: ClaimRow): ClaimRow {
   const { claims, index, tables } = state;
   const [from, to] = [keyOf.claim(dropped), keyOf.claim(claim)];
-  for (const task of index.victims(from))
-    if (task.preemption) markVictim(turn, task, { ...task.preemption, claim });
+  for (const task of index.victims(from)) {
+    const { alias: _, ...notice } = defined(task.preemption, "a victim is marked");
+    tables.task.put({ ...task, preemption: { ...notice, ...claimantOf(state, claim, task) } });
+  }
   const [precedence, place] = [claims.precedences.get(from), claims.entitled.get(from)];
   if (precedence)
     claims.precedences.set(to, { ...precedence, number: ++claims.lastPrecedenceNumber });
