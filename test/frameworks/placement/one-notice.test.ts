@@ -155,3 +155,16 @@ test.each([
   await cluster.advance("30s");
   expect(tasksOf("first").map(({ state }) => state)).toEqual(Array(count).fill("running"));
 });
+
+test("a claim moves to an agent on which only spare work is left in its way", async () => {
+  const { cluster, queue, running } = await teams(machines(2, "cpus:3"));
+  const on = (name: string) => ({ constraints: [["hostname", "IS", name]] });
+  await queue("first", 0, { ...on("m0"), instances: 1, cpus: 3 });
+  await queue("first", 30, { ...on("m1"), instances: 2 });
+  await cluster.advance("2s");
+  await queue("filler", 0, { ...on("m1"), instances: 1, spare: true });
+  await cluster.advance("2s");
+  await queue("late", 0, { instances: 1, cpus: 3 });
+  await cluster.advance("40s");
+  expect(running("late")).toBe(1);
+});

@@ -374,14 +374,22 @@ class Planner {
         const own = holds.find(
           (it) => it.claimId === claim.id && it.frameworkId === claim.frameworkId,
         );
-        const free = fitter.openingsOf(agent).find(({ readyMs }) => readyMs === 0)?.count ?? 0;
-        if (free < (own?.instances ?? 0) + (own && own.readyMs !== 0 ? 0 : 1)) continue;
+        const [soonest] = fitter.openingsOf(agent);
+        const free = soonest?.readyMs === 0 ? soonest.count : 0;
+        // Room that only spare work takes is as good as free, because `evictFor` ends that work.
+        const isSpare =
+          own === undefined &&
+          free === 0 &&
+          (soonest?.readyMs ?? Infinity) <= turn.nowMs &&
+          (claims.starts.get(fitter.key) ?? Infinity) > turn.nowMs &&
+          fitter.occupantsOf(agent).some(({ yields }) => yields);
+        if (free < (own?.instances ?? 0) + (own && own.readyMs !== 0 ? 0 : 1) && !isSpare) continue;
         if (contestsMove(turn, agent, claim, this.#outbox)) {
           this.#outbox.send();
           return;
         }
         const before = state.changes.length;
-        placeClaim(turn, claim, { agentIds: [agentId], aim: "NOW" });
+        placeClaim(turn, claim, { agentIds: [agentId], aim: isSpare ? "SOONEST" : "NOW" });
         if (!state.changes.slice(before).some(({ table }) => table === "hold")) continue;
         // Later claims may use the rest.
         claims.toMoveTo.add(agentId);
