@@ -41,7 +41,7 @@ async function printStatus(
     operator: { records },
   } = context;
   const [found, series] = await Promise.all([
-    survey((route, parameters) => records.read(route, parameters)),
+    survey((route, parameters) => records.read(route, parameters), context.operator.clock),
     records.resourceSeries({ since: "1m" }),
   ]);
   const resources = Object.entries(series.resources).map(
