@@ -85,11 +85,13 @@ test.for([
   expect(new Set([...Object.keys(named[name].properties), ...unsupported])).toEqual(new Set(all));
 });
 
+// The compiler's time depends on the machine's load, so it runs outside a test's deadline.
+const declared = contractSchemas("worker/frameworks/task/common-fields.ts", "DeclaredFields");
+const generated = contractSchemas("worker/protocol/common-fields.ts", "CommonFields");
+
 test("the common fields' type is current: run `npm run generate` after changing their schemas", () => {
-  const declared = contractSchemas("worker/frameworks/task/common-fields.ts", "DeclaredFields");
-  const generated = contractSchemas("worker/protocol/common-fields.ts", "CommonFields");
   expect(generated.routes).toEqual(declared.routes);
-}, 60_000);
+});
 
 test.for(["ShortService", "ShortJob", "ShortRun"])("%s describes every common field", (name) => {
   const listed = rowsOf(named[name]).map(([field]) => field);
