@@ -138,8 +138,8 @@ function preemptibleNow(
 }
 
 /**
- * From a claim for its fair share: what has just started, and GPU work, unless the claim is that
- * too.
+ * Reclaiming spares what has just started. It also spares GPU work, unless the claim needs
+ * GPUs too.
  */
 function isSafe({ state, nowMs }: Turn, claim: ClaimRow, unit: Members): boolean {
   if (!wantsGpus(claim) && rowsOf(unit).some(({ resources }) => resources.some(isGpu))) return true;

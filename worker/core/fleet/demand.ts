@@ -125,7 +125,7 @@ export class Work {
   fitsInto(planned: PlannedMachine): number {
     const { agent, left, taken, isEmpty, fleet } = planned;
     const own = this.#own.size > 0 && !isEmpty ? this.#own.get(agent.id) : undefined;
-    // Most machines of a full cluster end here.
+    // On a full cluster, this check rules out most machines.
     if (!own && (left.cpus < this.#cpus || left.mem < this.#mem)) return 0;
     if (!own) for (const [kind, each] of this.#size) if ((left[kind] ?? 0) < each) return 0;
     if (!this.accepts(planned) || (isEmpty && this.ignores(fleet))) return 0;

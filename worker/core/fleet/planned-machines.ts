@@ -111,7 +111,7 @@ export class PlannedMachines {
     };
   }
 
-  /** One empty machine for each kind of machine that the fleet has. */
+  /** One empty machine of each kind that the fleet has. */
   samplesOf(fleet: FleetRow): PlannedMachine[] {
     const machines = isTemporary(fleet)
       ? [undefined]

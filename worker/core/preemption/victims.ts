@@ -73,7 +73,7 @@ export function chooseVictims<U extends Unit>(shortage: Shortage<U>): Choice<U> 
       unitsOn.set(agent, units);
     }
   }
-  const queue = new AgentQueue<U>();
+  const queue = new OptionQueue<U>();
   const optionOn = (agent: string) => bestOption(draft, agent, unitsOn.get(agent) ?? []);
   for (const agent of unitsOn.keys()) queue.set(agent, optionOn(agent));
   while (draft.missing() > 0) {
@@ -314,7 +314,7 @@ class Loss {
 }
 
 /** The agents by the cost of their options, the cheapest last. */
-class AgentQueue<U extends Unit> {
+class OptionQueue<U extends Unit> {
   readonly #entries: { readonly agent: string; readonly option: Option<U> }[] = [];
   /** Other entries of an agent are outdated. */
   readonly #current = new Map<string, Option<U> | undefined>();
