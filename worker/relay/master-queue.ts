@@ -6,11 +6,20 @@
  * 2. A waiting message is replaced by a newer one with the same key.
  * 3. A batch with the reports of several agents keeps the next one at a distance.
  * 4. While many agents are about to report, a batch waits for them: each batch costs a billed row.
+ * 5. A message that fails the master's turn is sent again later, by the relay or by its agent.
  */
 import type { RelayMessage } from "../core/state/input.ts";
+import { unreachable } from "../std/assert.ts";
 import { distanceMs } from "../std/batcher.ts";
 import type { BatchFailure } from "./input.ts";
-import type { Batch, MasterQueue, QueuedMessage, RelayTurn } from "./state.ts";
+import {
+  type Batch,
+  liveAgent,
+  type MasterQueue,
+  type QueuedMessage,
+  type RelayTurn,
+  sessionKey,
+} from "./state.ts";
 
 /** A relay with agents contacts the master this often. After 75 s of silence it is woken. */
 export const ALIVE_INTERVAL_MS = 50_000;
@@ -42,6 +51,7 @@ export function enqueue(
   { bytes = SMALL_BYTES, requestId }: Options = {},
 ): void {
   const { queue, timers } = turn.state;
+  queue.postponed.delete(key);
   queue.waiting.set(key, { key, message, bytes, requestId });
   if (message.type !== "ACKNOWLEDGED") queue.urgent = true;
   else if (queue.waiting.size === 1) timers.set("lazy", turn.nowMs + ACKNOWLEDGE_DELAY_MS);
@@ -96,7 +106,7 @@ export function takeAnswered(turn: RelayTurn, batch: number): readonly QueuedMes
 
 /**
  * Schedules a retry. If the batch made the master's turn fail, bisects it, so that one bad message
- * cannot block all agents of the relay. Drops and returns that message once it is isolated.
+ * cannot block all agents of the relay. Removes and returns that message once it is isolated.
  */
 export function batchFailed(
   turn: RelayTurn,
@@ -122,6 +132,43 @@ export function batchFailed(
   return undefined;
 }
 
+/** The message may be innocent: a failed write fails any turn. */
+export function postpone({ state, nowMs }: RelayTurn, { key, message }: QueuedMessage): void {
+  if (state.queue.waiting.has(key)) return;
+  state.queue.postponed.set(key, message);
+  state.timers.set(`postponed|${key}`, nowMs + RETRY_LAST_MS);
+}
+
+export function retryPostponed(turn: RelayTurn, key: string): void {
+  const { postponed } = turn.state.queue;
+  const message = postponed.get(key);
+  postponed.delete(key);
+  if (message !== undefined && isStillOwed(turn, message)) enqueue(turn, key, message);
+}
+
+function isStillOwed(turn: RelayTurn, message: RelayMessage): boolean {
+  const { rosterAsked, strangers, calls } = turn.state;
+  switch (message.type) {
+    case "STARTED":
+      return rosterAsked;
+    case "WHO_IS":
+      return strangers.has(sessionKey(message));
+    case "ACKNOWLEDGED":
+      return liveAgent(turn, message) !== undefined;
+    case "SILENT":
+      return liveAgent(turn, message) === undefined;
+    case "CHECK_CALLER":
+      return calls.size > 0;
+    case "ALIVE":
+      // The timers "alive" and "rest" repeat the others.
+      return message.link !== undefined && liveAgent(turn, message.link) !== undefined;
+    case "REPORT":
+      return false;
+    default:
+      return unreachable(message);
+  }
+}
+
 /** Requeues at the front. A waiting message with the same key is newer and wins. */
 function putBack(queue: MasterQueue, messages: readonly QueuedMessage[]): void {
   const newer = [...queue.waiting];
@@ -139,9 +186,10 @@ export function retryBatch(turn: RelayTurn): void {
   if (inFlight !== undefined) pushBatch(turn, inFlight);
 }
 
-/** Whether a matching message is waiting or in flight. */
+/** Whether a matching message is waiting, postponed or in flight. */
 export function isAsked(turn: RelayTurn, matches: (message: RelayMessage) => boolean): boolean {
-  const { waiting, inFlight } = turn.state.queue;
+  const { waiting, postponed, inFlight } = turn.state.queue;
+  for (const message of postponed.values()) if (matches(message)) return true;
   for (const { message } of waiting.values()) if (matches(message)) return true;
   return inFlight?.messages.some(({ message }) => matches(message)) ?? false;
 }

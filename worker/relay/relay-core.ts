@@ -26,7 +26,15 @@ import { closeChannel, dropCommands, noteSignOfLife } from "./delivery.ts";
 import type { RefusalCode, RelayEffect } from "./effect.ts";
 import { doubtEndpoints, endpointsRead, readEndpoints } from "./endpoints.ts";
 import type { RelayInput } from "./input.ts";
-import { batchFailed, enqueue, retryBatch, sendBatch, takeAnswered } from "./master-queue.ts";
+import {
+  batchFailed,
+  enqueue,
+  postpone,
+  retryBatch,
+  retryPostponed,
+  sendBatch,
+  takeAnswered,
+} from "./master-queue.ts";
 import { Poll } from "./poll.ts";
 import { planRest, rest, resume } from "./rest.ts";
 import { askAboutCaller, endCallsWith, watchCaller } from "./revocation.ts";
@@ -117,6 +125,7 @@ function handle(turn: RelayTurn, input: RelayInput): void {
     case "MASTER_FAILED": {
       const culprit = batchFailed(turn, input);
       if (culprit?.requestId !== undefined) answerReport(turn, culprit.requestId, "TRY_AGAIN");
+      else if (culprit !== undefined) postpone(turn, culprit);
       return;
     }
     case "ENDPOINTS_CHANGED":
@@ -229,6 +238,7 @@ function runKeyedTimer(turn: RelayTurn, kind: string, key: string): void {
   const { state } = turn;
   if (kind === "life") agentSilent(turn, key as AgentId);
   else if (kind === "wait") takeStranger(turn, key)?.close(turn, "TRY_AGAIN");
+  else if (kind === "postponed") retryPostponed(turn, key);
   else if (kind === "call") failCall(turn, key, "TIMED_OUT");
   else if (kind === "caller") askAboutCaller(turn, key);
   else if (kind === "expiry") failCall(turn, key, "CALLER_REFUSED");

@@ -45,7 +45,8 @@ export function resume(turn: RelayTurn, { note, polls }: RelayInput & { type: "R
 }
 
 function isAtRest({ agents, standing, queue }: RelayState): boolean {
-  const owesNothing = queue.inFlight === undefined && queue.waiting.size === 0;
+  const owesNothing =
+    queue.inFlight === undefined && queue.waiting.size + queue.postponed.size === 0;
   return owesNothing && agents.size > 0 && standing.size === agents.size;
 }
 

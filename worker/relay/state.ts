@@ -87,6 +87,8 @@ export interface Batch {
 
 export interface MasterQueue {
   readonly waiting: Map<string, QueuedMessage>;
+  /** Messages that have failed the master's turn by themselves, until their next attempt. */
+  readonly postponed: Map<string, RelayMessage>;
   inFlight: Batch | undefined;
   /** A waiting message must not be delayed. */
   urgent: boolean;
@@ -171,6 +173,7 @@ export function createRelay(settings: MasterSettings = defaultSettings): RelaySt
     reports: new Set(),
     queue: {
       waiting: new Map(),
+      postponed: new Map(),
       inFlight: undefined,
       urgent: false,
       nextBatch: 1,
