@@ -43,6 +43,7 @@ import { operatorHeartbeat, publishEvents, subscribeOperator } from "./operator/
 import { operatorCall } from "./operator/index.ts";
 import { rimrockChange } from "./operator/rimrock/changes.ts";
 import { endExecutorNotice, endNotice } from "./preemption/notices.ts";
+import { reportChangedRights } from "./request/request.ts";
 import {
   auditAgentCall,
   auditCommands,
@@ -96,6 +97,7 @@ export function step(state: MasterState, stamped: StampedInput, probe?: Probe): 
   settleSpare(turn);
   settleBackoffs(turn);
   liftBrakesOfEndedTasks(turn);
+  reportChangedRights(turn);
   sendBacklogs(turn);
   publishEvents(turn);
   settleKept(turn);

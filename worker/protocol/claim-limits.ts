@@ -16,6 +16,11 @@ export const KEPT_MAX_MS = 86_400_000;
 /** The same for a framework that does not respond, and by default for a service. */
 export const KEPT_MS = 900_000;
 
+/** The executor ID of the MESSAGE that asks a built-in framework to repeat its REQUEST. */
+export const RIGHTS_NOTICE = "rimrock/rights";
+
+/** Begins the ID of a claim for the room of a service whose volume is moved or restored. */
+export const VOLUME_CLAIM_PREFIX = "volume:";
 const SERVICE_PREFIX = "service:";
 
 export function serviceClaimId(serviceId: string): string {

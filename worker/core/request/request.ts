@@ -1,6 +1,8 @@
 /** REQUEST replaces a framework's claims, its other lists and its settings, or changes nothing. */
 
+import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import { type Identity, isTenant } from "../../api/identity.ts";
+import { RIGHTS_NOTICE } from "../../protocol/claim-limits.ts";
 import type { FrameworkId } from "../../protocol/ids.ts";
 import type * as sharing from "../../protocol/rimrock/sharing.ts";
 import { authorInRole } from "../facts/authors.ts";
@@ -10,7 +12,7 @@ import { countFor } from "../state/counters.ts";
 import type { FrameworkRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
-import { refuse, reply, type Turn } from "../state/turn.ts";
+import { refuse, reply, sendEvent, type Turn } from "../state/turn.ts";
 import { dropDemand, replaceDemand } from "./demand.ts";
 import { dropKeeping, isSameRow, replaceKeeping } from "./keeping.ts";
 import { sized, stillNarrowed } from "./size.ts";
@@ -69,6 +71,17 @@ function permitted(
   const keep = requests.keep?.filter(({ role }) => roles.includes(role));
   const backfill_roles = requests.backfill_roles?.filter((role) => roles.includes(role));
   return { ...requests, claims, every_agent, demand, keep, backfill_roles };
+}
+
+/** The master stores neither authors nor what `permitted` drops, so it needs the lists again. */
+export function reportChangedRights(turn: Turn): void {
+  const { changes, tables } = turn.state;
+  if (!changes.some(({ table }) => table === "acl" || table === "authorLimit")) return;
+  const data = new Uint8Array();
+  const message = { agent_id: { value: "" }, executor_id: { value: RIGHTS_NOTICE }, data };
+  for (const framework of tables.framework.values())
+    if (builtInOfPrincipal(framework.principal))
+      sendEvent(turn, framework, { type: "MESSAGE", message });
 }
 
 /** Without authentication everyone is an operator, unless isolation is strict. */

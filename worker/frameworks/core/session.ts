@@ -3,6 +3,7 @@
  * answers offers, asks for declined ones again when its needs change, and claims what it waits for.
  */
 
+import { RIGHTS_NOTICE } from "../../protocol/claim-limits.ts";
 import { FLEETS_NOTICE, type FleetsNotice } from "../../protocol/fleets.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { decodeUtf8 } from "../../protocol/wire/utf8.ts";
@@ -105,6 +106,7 @@ export class Session {
   hear<K extends Kinds>(turn: Turn<K>, heard: Input<K> | MasterEvent): void {
     if (heard.type === "UPDATE") this.ledger.update(heard.status);
     else if (heard.type === "RESCIND") this.#batches.rescind(heard.offer_id.value);
+    else if (heard.type === "MESSAGE" && isNotice(heard, RIGHTS_NOTICE)) this.claims.repeat();
     else if (heard.type === "MESSAGE") this.#fleets = fleetsIn(heard) ?? this.#fleets;
     else if (heard.type === "SUBSCRIBED") {
       // A notice follows if there are any.
@@ -206,11 +208,16 @@ export class Session {
   }
 }
 
-/** Undefined for any other message. No executor can forge one without an agent ID. */
-function fleetsIn(
-  message: Extract<MasterEvent, { readonly type: "MESSAGE" }>,
-): FleetsNotice | undefined {
-  if (message.agent_id.value || message.executor_id.value !== FLEETS_NOTICE) return undefined;
+type Message = Extract<MasterEvent, { readonly type: "MESSAGE" }>;
+
+/** No executor can forge a message without an agent ID. */
+function isNotice({ agent_id, executor_id }: Message, name: string): boolean {
+  return !agent_id.value && executor_id.value === name;
+}
+
+/** Undefined for any other message. */
+function fleetsIn(message: Message): FleetsNotice | undefined {
+  if (!isNotice(message, FLEETS_NOTICE)) return undefined;
   return JSON.parse(defined(decodeUtf8(message.data), "the master sends UTF-8"));
 }
 
