@@ -14,6 +14,13 @@ export function isDynamicallyReserved(resource: Resource): boolean {
   return resource.reservations.at(-1)?.type === "DYNAMIC";
 }
 
+/** Labels a reservation with the key of the only instance that may use it. */
+export const INSTANCE_LABEL = "rimrock_instance";
+
+export function isReservedForInstance({ reservations }: Resource): boolean {
+  return reservations.at(-1)?.labels?.labels?.some(({ key }) => key === INSTANCE_LABEL) === true;
+}
+
 export function isPersistentVolume(resource: Resource): boolean {
   return resource.disk?.persistence !== undefined;
 }

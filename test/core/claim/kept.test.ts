@@ -160,6 +160,30 @@ test("nothing is set aside on an unreachable agent", () => {
   expect([market.host.state.tables.kept.size, keptCpus(market)]).toEqual([2, 0]);
 });
 
+test.each(["limits", "guarantees"] as const)(
+  "%s are kept for the tasks of a gone agent",
+  (part) => {
+    const market = full();
+    market.quota("web", part, 4);
+    market.say("silent a1");
+    market.request("web", { keep });
+    const mark_agent_gone = { agent_id: { value: market.idOf("a1") } };
+    market.say(`operator ${JSON.stringify({ type: "MARK_AGENT_GONE", mark_agent_gone })}`);
+    market.say("evict");
+    market.subscribe("web");
+    market.say("agent a2 cpus=4");
+    expect(offeredCpus(market, "web")).toBe(0);
+    market.request("web", { keep, claims });
+    expect(market.offers("web").map(cpusIn)).toEqual([2]);
+    market.launch(market.delivered("web")[0], [{ cpus: 2, terms: { keep_for: "c" } }]);
+    expect([market.host.state.tables.kept.size, offeredCpus(market, "web")]).toEqual([1, 0]);
+    market.request("web", {});
+    market.say("tick 6s");
+    market.say("tick 1s");
+    expect(offeredCpus(market, "web")).toBe(2);
+  },
+);
+
 test("a new agent offers room to every_agent first, and only the rest to others", () => {
   const market = full();
   market.request("web", everyAgent);

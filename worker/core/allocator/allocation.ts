@@ -27,6 +27,7 @@ import { constraintsOf } from "../facts/offer-constraints.ts";
 import { type Holder, holderOf, holdersIn, holdsResources, isEndless } from "../facts/task.ts";
 import type { HoldRow } from "../state/claim-rows.ts";
 import type { Filters } from "../state/filters.ts";
+import type { KeptRow } from "../state/kept-rows.ts";
 import type { AgentRow, Client, FrameworkRow, RoleRow } from "../state/rows.ts";
 import type { MasterSettings } from "../state/settings.ts";
 import type { Measure } from "../state/share-rows.ts";
@@ -37,6 +38,7 @@ import { AgentQueue } from "./agent-queue.ts";
 import { AgentTable } from "./agent-table.ts";
 import { mismatchBits, takesSpare } from "./capabilities.ts";
 import { Engine } from "./engine/engine.ts";
+import { KeptQuota } from "./kept-quota.ts";
 import { DEFAULT_MINIMUM, minimumOf } from "./minimum.ts";
 import { isPolicyName, policies } from "./policies/index.ts";
 import { type Policy, settingsAfter } from "./policy.ts";
@@ -59,6 +61,8 @@ export class Allocation implements Allocator {
   #total: Quantities = {};
   #engine: Engine | undefined;
   #quota: QuotaLedger | undefined;
+  /** Belongs to `#quota`, and exists once a row has kept quota. */
+  #keptQuota: KeptQuota | undefined;
   #roleUse: RoleUse | undefined;
   readonly #useOrders = new Map<Measure, UseOrder>();
   /** An entry outlasts its agent, whose holders may be taken back later in the turn. */
@@ -125,7 +129,28 @@ export class Allocation implements Allocator {
     for (const holder of allHolders(this.#tables))
       quota.countHeld(holder.role, this.counted(holder).resources, 1);
     this.#quota = quota;
+    this.#keptQuota = undefined;
+    if (this.#tables.kept.rows().some((it) => it.quota)) this.#buildKeptQuota(quota);
     return quota;
+  }
+
+  keptQuota(): KeptQuota | undefined {
+    return this.quota() && this.#keptQuota;
+  }
+
+  #buildKeptQuota(quota: QuotaLedger): void {
+    this.#keptQuota = new KeptQuota(quota, (holder) => this.counted(holder));
+    for (const table of ["kept", "hold", "offer"] as const)
+      for (const row of this.#tables[table].values()) this.#keptQuota.count(table, row, 1);
+  }
+
+  #followKeptQuota({ table, before, after }: Change): void {
+    this.#keptQuota?.count(table, before, -1);
+    this.#keptQuota?.count(table, after, 1);
+    if (table !== "kept") return;
+    // The table name determines the row type.
+    if ((before as KeptRow | undefined)?.quota) this.queue.noteFreed();
+    if ((after as KeptRow | undefined)?.quota && !this.#keptQuota) this.#quota = undefined;
   }
 
   isBelowShare(client: Client): boolean {
@@ -233,6 +258,7 @@ export class Allocation implements Allocator {
 
   follow(change: Change): void {
     const { table, before, after } = change;
+    if (this.#quota !== undefined) this.#followKeptQuota(change);
     if (table === "cluster") this.#useOrders.clear();
     if (this.#useOrders.size > 0)
       for (const order of this.#useOrders.values()) order.follow(change);

@@ -34,6 +34,10 @@ interface Account {
   readonly limits: ReadonlyMap<number, number>;
   /** Reservations, tasks, executors and outstanding offers. */
   readonly consumed: number[];
+  /** Kept for the successors of lost tasks (`kept-quota.ts`), and so not for other work. */
+  readonly withheld: number[];
+  /** The part of that which the claim being served may use. */
+  readonly credit: number[];
   readonly lends: boolean;
   bits: QuotaBits;
 }
@@ -69,7 +73,15 @@ export class QuotaLedger {
       if (quota === undefined) continue;
       const guarantees = numbered(quota.guarantees);
       const limits = new Map(numbered(quota.limits));
-      const account = { guarantees, limits, consumed: [], lends, bits: NO_QUOTA };
+      const account = {
+        guarantees,
+        limits,
+        consumed: [],
+        withheld: [],
+        credit: [],
+        lends,
+        bits: NO_QUOTA,
+      };
       this.#accounts.set(name, account);
       for (const [kind, amount] of guarantees) this.#addHeadroom(account, kind, amount);
       this.#updateBits(name, account);
@@ -112,13 +124,33 @@ export class QuotaLedger {
     this.#updateBits(top, account);
   }
 
+  withhold(top: string, name: string, thousandths: number): void {
+    const account = this.#accounts.get(top);
+    if (account === undefined || thousandths === 0) return;
+    const kind = this.kinds.numberOf(name);
+    account.withheld[kind] = (account.withheld[kind] ?? 0) + thousandths;
+    this.#updateBits(top, account);
+  }
+
+  /** During `act`, the role may also have so much of what is withheld. */
+  withCredit<T>(top: string, credit: Quantities, act: () => T): T {
+    const account = this.#accounts.get(top);
+    if (account === undefined) return act();
+    for (const [name, thousandths] of Object.entries(credit))
+      account.credit[this.kinds.numberOf(name)] = thousandths;
+    const result = act();
+    account.credit.length = 0;
+    this.#updateBits(top, account);
+    return result;
+  }
+
   /**
    * How much of `free` the role may be offered: in the first stage its unmet guarantee, and in both
    * stages whatever its limit and the headroom allow beyond that.
    */
   allowance(top: string, kind: number, free: number, stage: QuotaStage, role = top): number {
     const account = this.#accounts.get(top);
-    const needed = stage === "REST" ? 0 : Math.min(free, unmetOf(account, kind));
+    const needed = stage === "REST" ? 0 : Math.min(free, neededOf(account, kind));
     const more = Math.min(leftOf(account, kind) - needed, this.surplusOf(kind, role));
     return Math.min(free, needed + Math.max(0, more));
   }
@@ -130,7 +162,7 @@ export class QuotaLedger {
     let isNeeded = stage === "REST";
     for (const [name, free] of Object.entries(meteredIn(resources))) {
       const kind = this.kinds.numberOf(name);
-      isNeeded ||= this.unmetOf(top, kind) > 0;
+      isNeeded ||= neededOf(this.#accounts.get(top), kind) > 0;
       left.set(name, this.allowance(top, kind, free, stage, role));
     }
     if (!isNeeded) return [];
@@ -150,8 +182,11 @@ export class QuotaLedger {
     return this.#accounts.get(top)?.bits ?? NO_QUOTA;
   }
 
+  /** With what is withheld of the limit. */
   consumedBy(top: string, kind: number): number {
-    return this.#accounts.get(top)?.consumed[kind] ?? 0;
+    const account = this.#accounts.get(top);
+    const limit = account?.limits.get(kind);
+    return limit === undefined ? (account?.consumed[kind] ?? 0) : limit - leftOf(account, kind);
   }
 
   /** What the limit leaves; negative if the role is over it. */
@@ -217,7 +252,7 @@ export class QuotaLedger {
 
   isAboveGuarantee(top: string, kind: number): boolean {
     const account = this.#accounts.get(top);
-    return account === undefined || this.consumedBy(top, kind) > guaranteeOf(account, kind);
+    return account === undefined || (account.consumed[kind] ?? 0) > guaranteeOf(account, kind);
   }
 
   isAnyOverLimit(): boolean {
@@ -248,7 +283,7 @@ export class QuotaLedger {
     const held = this.#borrowers.size === 0 ? undefined : this.#preemptible.get(top)?.[kind];
     if (!held) return;
     const account = this.#accounts.get(top);
-    const above = account ? this.consumedBy(top, kind) - guaranteeOf(account, kind) : held;
+    const above = account ? (account.consumed[kind] ?? 0) - guaranteeOf(account, kind) : held;
     const part = Math.max(0, Math.min(held, above));
     this.#reclaimable[kind] = (this.#reclaimable[kind] ?? 0) + sign * part;
   }
@@ -261,7 +296,7 @@ export class QuotaLedger {
   #updateBits(top: string, account: Account): void {
     let lacking = 0;
     for (const [kind] of account.guarantees) {
-      if (unmetOf(account, kind) > 0) lacking |= 1 << Math.min(kind, COLUMNS_MAX);
+      if (neededOf(account, kind) > 0) lacking |= 1 << Math.min(kind, COLUMNS_MAX);
     }
     const room = minimumBits(leftOf(account, CPUS), leftOf(account, MEM));
     const { bits } = account;
@@ -273,7 +308,20 @@ export class QuotaLedger {
 }
 
 function leftOf(account: Account | undefined, kind: number): number {
-  return (account?.limits.get(kind) ?? UNLIMITED) - (account?.consumed[kind] ?? 0);
+  const left = (account?.limits.get(kind) ?? UNLIMITED) - (account?.consumed[kind] ?? 0);
+  return lessWithheld(account, kind, left);
+}
+
+/** The part of the unmet guarantee that the role may be offered. */
+function neededOf(account: Account | undefined, kind: number): number {
+  return lessWithheld(account, kind, unmetOf(account, kind));
+}
+
+/** What is withheld never puts a role over its limit, which would rescind its offers. */
+function lessWithheld(account: Account | undefined, kind: number, left: number): number {
+  const withheld = account?.withheld[kind];
+  if (!withheld) return left;
+  return left - Math.max(0, Math.min(withheld, left) - (account?.credit[kind] ?? 0));
 }
 
 function unmetOf(account: Account | undefined, kind: number): number {

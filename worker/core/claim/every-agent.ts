@@ -21,6 +21,7 @@ import type { Client } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
 import { offerRows } from "./kept-offers.ts";
+import { awaitsQuota, graceFrom } from "./kept-review.ts";
 import { Fitter, without } from "./openings.ts";
 import { Outbox } from "./outbox.ts";
 import { allowedGrowth } from "./quota.ts";
@@ -43,9 +44,13 @@ export function setAsideOn(turn: Turn, agentId: AgentId): readonly KeptRow[] {
     const isOwn = (it: Client, id: string | undefined): boolean =>
       it.frameworkId === frameworkId && id === claimId;
     const fitter = new Fitter(state, entry);
-    if (!wantsOffers(state, entry) || !fitter.accepts(agent)) return [];
     const sum = addQuantities(taken, entry.resources);
     const own = index.keptOfAgent(agentId).filter((it) => isOwn(it, it.claimId));
+    // The rows may have outlasted their request; see `awaitsAgent`.
+    if (!wantsOffers(state, entry) || !fitter.accepts(agent))
+      return own.map((row) =>
+        tables.kept.put({ ...row, stage: graceFrom(nowMs, { isKnown: false }) }),
+      );
     if (own.length > 0 || tasks.some((it) => isOwn(it, keptFor(tables, it)))) {
       taken = sum;
       return own.map((row) =>
@@ -78,7 +83,9 @@ function wantsOffers({ tables }: MasterState, { frameworkId, role }: ClaimRow): 
 export function invite(turn: Turn, rows: readonly KeptRow[]): void {
   const { state } = turn;
   const outbox = new Outbox(turn);
-  const ready = rows.filter(({ offerId, resources }) => !offerId && resources.length > 0);
+  const ready = rows.filter(
+    (it) => !it.offerId && it.resources.length > 0 && !awaitsQuota(turn, it),
+  );
   for (const group of groupsOf(ready, (it) => `${it.agentId}/${it.frameworkId}/${it.claimId}`)) {
     const [first] = group;
     const agent = first && state.tables.agent.get(first.agentId);

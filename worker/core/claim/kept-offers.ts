@@ -1,11 +1,27 @@
 /** Offers a claim what is kept for it, without a place in the queue and without a contest. */
 
 import type { AgentId } from "../../protocol/ids.ts";
-import { add, common, equals, isEmpty, NO_RESOURCES, subtract } from "../../resources/algebra.ts";
+import {
+  add,
+  common,
+  contains,
+  equals,
+  isEmpty,
+  NO_RESOURCES,
+  resourcesFor,
+  subtract,
+} from "../../resources/algebra.ts";
+import { isReservedForInstance } from "../../resources/conversion.ts";
+import { containsQuantities } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { groupsOf } from "../../std/groups.ts";
 import type { Change } from "../../std/table.ts";
+import { allocationOf } from "../allocator/allocation.ts";
 import { isInService } from "../facts/agent.ts";
+import { runsServices } from "../facts/framework.ts";
+import { countedSizeOf } from "../facts/gpus.ts";
+import { type Holder, holderOf } from "../facts/task.ts";
+import { isOrdinary, rescindOffer } from "../offer/offer.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { KeptRow } from "../state/kept-rows.ts";
 import type { AgentRow, OfferRow } from "../state/rows.ts";
@@ -14,6 +30,8 @@ import { claimKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { isAtStake } from "./contest.ts";
 import { DELIVERED_MAX, extrasOf } from "./deliver.ts";
+import { creditOf, withKeptQuota } from "./kept-quota.ts";
+import { awaitsQuota } from "./kept-review.ts";
 import { Fitter, without } from "./openings.ts";
 import type { Outbox } from "./outbox.ts";
 import { updatePlan } from "./plans.ts";
@@ -23,10 +41,18 @@ import { pauseOf, waitingOf } from "./standing.ts";
 
 /** What looking at the kept resources on one agent costs, in the allocator's steps. */
 const AGENT_WORK = 50;
+/** The same for a look at its free resources. */
+const LOOK_WORK = 10;
 
 /** The rows that the Change may concern. */
-export function keptTouchedBy({ index }: MasterState, change: Change): readonly KeptRow[] {
+export function keptTouchedBy(
+  { index, allocation }: MasterState,
+  change: Change,
+): readonly KeptRow[] {
   const { table, key, before, after } = change;
+  // The quota that a neighbor frees may end `awaitsQuota`.
+  const freed = allocation.hasQuota() && table !== "offer" && freedBy(change);
+  if (freed) return index.keptOfAgent(freed.agentId);
   // The table name determines the row type.
   if (table === "kept") return after ? [after as KeptRow] : [];
   if (table === "offer") return after ? [] : index.keptOfAgent((before as OfferRow).agentId);
@@ -34,15 +60,45 @@ export function keptTouchedBy({ index }: MasterState, change: Change): readonly 
   return table === "framework" ? index.keptOfFramework(key) : [];
 }
 
+function freedBy({ table, before, after }: Change): Holder | undefined {
+  const old = holderOf(table, before);
+  return old?.resources === holderOf(table, after)?.resources ? undefined : old;
+}
+
 /** Has the claim look at what is kept for it. Nothing is delivered that is not requested. */
-export function noteKept({ claims, tables }: MasterState, key: string): void {
-  if (tables.keep.has(key) && tables.claim.has(key)) claims.toDeliverKept.add(key);
+export function noteKept(state: MasterState, key: string): void {
+  const { claims, tables } = state;
+  const claim = tables.claim.get(key);
+  if (claim && (tables.keep.has(key) || creditOf(state, claim))) claims.toDeliverKept.add(key);
 }
 
 export function noteKeptChange(state: MasterState, change: Change): void {
   if (["keep", "claim", "plan"].includes(change.table)) noteKept(state, change.key);
   for (const { frameworkId, claimId } of keptTouchedBy(state, change))
     noteKept(state, claimKey(frameworkId, claimId));
+  noteRoom(state, change);
+}
+
+/** Wakes the claims with kept quota that fit into what has become free. */
+function noteRoom(state: MasterState, change: Change): void {
+  const { tables, claims } = state;
+  const keptQuota = allocationOf(state).keptQuota();
+  // An ordinary offer has counted as free already. The table name determines the row type.
+  if (
+    !keptQuota ||
+    (change.table === "offer" && (!change.before || isOrdinary(change.before as OfferRow)))
+  )
+    return;
+  const agent = tables.agent.get(
+    change.table === "agent" ? change.key : (freedBy(change)?.agentId ?? ""),
+  );
+  if (agent === undefined) return;
+  for (const { frameworkId, claimId } of keptQuota.claims()) {
+    const claim = tables.claim.get(claimKey(frameworkId, claimId));
+    const fitter = claim && new Fitter(state, claim);
+    if (fitter?.accepts(agent) && freeRoomOn(state, fitter, agent))
+      claims.toDeliverKept.add(fitter.key);
+  }
 }
 
 /** Instances of a claim that fit on one agent, and where their resources come from. */
@@ -58,11 +114,13 @@ export function deliverKept(turn: Turn, claim: ClaimRow, outbox: Outbox): void {
   const { tables, index, claims } = state;
   const key = keyOf.claim(claim);
   const isConnected = tables.framework.get(claim.frameworkId)?.connection.state === "CONNECTED";
-  if (!isConnected || pauseOf(state, claim, nowMs) !== undefined || !tables.keep.has(key)) return;
+  if (!isConnected || pauseOf(state, claim, nowMs) !== undefined) return;
   const fitter = new Fitter(state, claim);
   const plan = tables.plan.get(key);
   const waiting = waitingOf(claim, plan);
-  const rows = index.keptOfClaim(key).filter(({ role }) => role === claim.role);
+  const rows = index
+    .keptOfClaim(key)
+    .filter(({ role }) => role === claim.role && tables.keep.has(key));
   const fits: Fit[] = [];
   let left = waiting;
   for (const group of groupsOf(rows, ({ agentId }) => agentId)) {
@@ -72,13 +130,59 @@ export function deliverKept(turn: Turn, claim: ClaimRow, outbox: Outbox): void {
     if (fit) fits.push(fit);
     left -= fit?.instances ?? 0;
   }
-  if (fits.length === 0 || (claim.together && left > 0)) {
+  if (fits.length === 0 && !claim.together)
+    left -= offerElsewhere(turn, fitter, { outbox, most: left });
+  if (left === waiting || (claim.together && left > 0)) {
     freeQuota(state, key);
     return;
   }
   for (const fit of fits) offerFit(turn, fitter, fit, { outbox, offers: fits.length });
   updatePlan(state, claim, { offered: (plan?.offered ?? 0) + waiting - left });
   claims.toRecount.add(key);
+}
+
+/**
+ * Offers free room against kept quota, and returns for how many instances. Ordinary offers lack
+ * that quota, and holds need a plan for all instances.
+ */
+function offerElsewhere(
+  turn: Turn,
+  fitter: Fitter,
+  { outbox, most }: { readonly outbox: Outbox; readonly most: number },
+): number {
+  const { state, nowMs } = turn;
+  const { claim } = fitter;
+  const hasCredit = (): boolean =>
+    containsQuantities(creditOf(state, claim) ?? {}, countedSizeOf(state, claim));
+  if (most === 0 || !hasCredit()) return 0;
+  const exhausted = new Set<string>();
+  let offered = 0;
+  for (const agent of state.tables.agent.values()) {
+    state.claims.work -= LOOK_WORK;
+    const room = fitter.mayHold(agent, nowMs) && freeRoomOn(state, fitter, agent);
+    if (!room) continue;
+    const allowed = withKeptQuota(state, claim, () => {
+      const resources = allowedGrowth(turn, { role: claim.role, growth: room }, exhausted);
+      return allocationOf(state).withinGpuLimit({ role: claim.role, agentId: agent.id, resources });
+    });
+    if (!equals(allowed, room)) continue;
+    for (const offer of state.index.offersOfAgent(agent.id).filter(isOrdinary))
+      if (!contains(state.allocation.free(agent) ?? NO_RESOURCES, room)) rescindOffer(turn, offer);
+    const extras = extrasOf(turn, claim, { agent, withPorts: true });
+    const delivery = { claimId: claim.id, instances: 1, offers: 1 };
+    outbox.offer(claim, agent, add(room, extras), { delivery });
+    state.claims.roomChanged(agent.id);
+    if (++offered === Math.min(most, DELIVERED_MAX) || !hasCredit()) break;
+  }
+  return offered;
+}
+
+/** The scalars of one instance, if it fits now. An agent has one delivery at a time. */
+function freeRoomOn(state: MasterState, fitter: Fitter, agent: AgentRow): Resources | undefined {
+  const [free, offers] = [state.allocation.free(agent), state.index.offersOfAgent(agent.id)];
+  if (free === undefined || offers.some(({ delivery }) => delivery)) return undefined;
+  const room = common(add(free, sumOf(offers.filter(isOrdinary))), fitter.usableOf(agent));
+  return fitter.instancesIn(room) > 0 ? fitter.take(room, 1).filter(isScalar) : undefined;
 }
 
 /** A larger instance adds what its claim holds on the agent, and what nobody else has taken. */
@@ -92,6 +196,7 @@ function fitOn(
   const { claim } = fitter;
   const agent = state.tables.agent.get(rows[0]?.agentId ?? "");
   if (!agent || !isInService(agent) || !fitter.accepts(agent)) return undefined;
+  if (rows.some((row) => awaitsQuota(turn, row))) return undefined;
   const offers = state.index.offersOfAgent(agent.id);
   if (offers.some(({ id }) => rows.some(({ offerId }) => offerId === id))) return undefined;
   const usable = (resources: Resources): Resources => common(resources, fitter.usableOf(agent));
@@ -126,13 +231,26 @@ function offerFit(
     const added = add(without(scalars, sumOf(rows)), hold.resources.filter(isPorts));
     tables.hold.put({ ...hold, resources: without(hold.resources, added) });
   }
-  const extras = extrasOf(turn, claim, { agent, withPorts });
+  const reserved = reservedOn(turn, claim, agent);
+  const extras = add(reserved, without(extrasOf(turn, claim, { agent, withPorts }), reserved));
   const delivery = { claimId: claim.id, instances, offers, isKept: true } as const;
   const room = add(scalars, keptPorts);
   offerRows(turn.state, rows, room, () =>
     outbox.offer(claim, agent, add(room, extras), { delivery }),
   );
   claims.roomChanged(agent.id);
+}
+
+/** An instance that could reserve only some of its resources needs both parts in one offer. */
+function reservedOn(turn: Turn, claim: ClaimRow, agent: AgentRow): Resources {
+  const { tables, index, allocation } = turn.state;
+  const framework = tables.framework.get(claim.frameworkId);
+  if (!claim.agents || !framework || !runsServices(framework)) return NO_RESOURCES;
+  const reservedIn = (resources: Resources): Resources =>
+    resourcesFor(resources, claim.role).filter((it) => isReservedForInstance(it) && !it.shared);
+  for (const offer of index.offersOfAgent(agent.id))
+    if (!offer.delivery && !isEmpty(reservedIn(offer.resources))) rescindOffer(turn, offer);
+  return reservedIn(allocation.free(agent) ?? NO_RESOURCES);
 }
 
 /** Moves `room` from the rows into the offer that `make` makes. */

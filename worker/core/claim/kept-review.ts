@@ -2,6 +2,8 @@
 
 import { KEPT_MAX_MS, KEPT_MS } from "../../protocol/claim-limits.ts";
 import { add, common, contains, equals, isEmpty, NO_RESOURCES } from "../../resources/algebra.ts";
+import { isIndivisible } from "../../resources/compare.ts";
+import { isReservedForInstance } from "../../resources/conversion.ts";
 import {
   addQuantities,
   isEmptyQuantities,
@@ -13,8 +15,10 @@ import {
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { defined } from "../../std/assert.ts";
+import { isSameJson } from "../../std/plain-json.ts";
 import type { Change } from "../../std/table.ts";
-import { isInService } from "../facts/agent.ts";
+import { isInService, isRegistered } from "../facts/agent.ts";
+import type { Holder } from "../facts/task.ts";
 import { rescindOffer } from "../offer/offer.ts";
 import type { KeptRow, KeptStage } from "../state/kept-rows.ts";
 import type { AgentRow } from "../state/rows.ts";
@@ -25,6 +29,8 @@ import { without } from "./openings.ts";
 
 /** How long a framework that has heard of an end has to ask for the resources. */
 const GRACE_MS = 5_000;
+/** How long after its return an agent may still have instances that were replaced elsewhere. */
+const RETURN_MS = 60_000;
 
 export function graceFrom(nowMs: number, { isKnown }: { readonly isKnown: boolean }): KeptStage {
   return { state: "GRACE", endsMs: nowMs + GRACE_MS, isKnown };
@@ -40,13 +46,19 @@ export function reviewKept(turn: Turn, rows: readonly KeptRow[]): void {
     }
   };
   each(advance);
-  for (const key of new Set(state.changes.flatMap(claimToTrim))) trim(state, key);
+  for (const key of new Set(state.changes.flatMap((it) => claimToTrim(state, it))))
+    trim(state, key);
   each(setAside);
 }
 
 /** Trimming reads all rows of a claim, so it happens only if they may now exceed the request. */
-function claimToTrim({ table, key, before, after }: Change): readonly string[] {
-  if (table === "keep") return [key];
+function claimToTrim(
+  { index }: MasterState,
+  { table, key, before, after }: Change,
+): readonly string[] {
+  if (table === "agent" && !after)
+    return index.keptOfAgent(key).map((it) => claimKey(it.frameworkId, it.claimId));
+  if (table === "keep" || table === "everyAgent") return [key];
   // The table name determines the row type.
   const [old, row] =
     table === "kept" ? [before as KeptRow | undefined, after as KeptRow | undefined] : [];
@@ -56,10 +68,42 @@ function claimToTrim({ table, key, before, after }: Change): readonly string[] {
 }
 
 /** Lowers what the row wants. Ports alone are not worth keeping. */
-export function shrink({ tables }: MasterState, row: KeptRow, wanted: Resources): void {
+export function shrink(state: MasterState, row: KeptRow, wanted: Resources): void {
+  const { tables } = state;
+  const quota = row.quota && quotaOf(state, { ...row, wanted });
   if (!wanted.some(({ kind }) => kind === "SCALAR")) tables.kept.delete(keyOf.kept(row));
   else if (!equals(wanted, row.wanted))
-    tables.kept.put({ ...row, wanted, resources: common(row.resources, wanted) });
+    tables.kept.put({ ...row, wanted, quota, resources: common(row.resources, wanted) });
+}
+
+/**
+ * Nobody else can take an instance's reservation or a volume. But both stop counting toward the
+ * quota when their agent is lost. Spare CPUs are not the task's.
+ */
+export function keepableIn(state: MasterState, { role, agentId, resources }: Holder): Resources {
+  const keepsAll = hasQuota(state, role) && isLost(state, agentId);
+  return resources.filter(
+    (it) =>
+      !it.revocable &&
+      !it.shared &&
+      (keepsAll || !(isReservedForInstance(it) || isIndivisible(it))),
+  );
+}
+
+/** For a row whose agent is out of service. */
+function quotaOf(state: MasterState, { role, agentId, wanted }: KeptRow): Quantities | undefined {
+  if (!hasQuota(state, role)) return undefined;
+  const { resources } = state.allocation.counted({ agentId, resources: wanted });
+  return isLost(state, agentId) ? quantitiesOf(resources) : meteredIn(resources);
+}
+
+function hasQuota({ tables }: MasterState, role: string): boolean {
+  return tables.role.get(topRole(role))?.quota !== undefined;
+}
+
+function isLost({ tables }: MasterState, agentId: string): boolean {
+  const agent = tables.agent.get(agentId);
+  return agent === undefined || !isRegistered(agent);
 }
 
 /** Ends the row or its stage if the time has come, and sets its timer. */
@@ -82,11 +126,14 @@ function advance({ state, nowMs }: Turn, row: KeptRow): void {
     row.createdMs + (stage.state === "REQUESTED" ? KEPT_MAX_MS : KEPT_MS),
     isConnected ? Infinity : connection.sinceMs + KEPT_MS,
   );
-  if (endsMs <= nowMs || !tables.agent.has(row.agentId)) {
+  if (endsMs <= nowMs || !(tables.agent.has(row.agentId) || hasQuota(state, row.role))) {
     tables.kept.delete(keyOf.kept(row));
     return;
   }
-  const dueMs = Math.min(endsMs, graceEndsMs > nowMs ? graceEndsMs : Infinity);
+  const dueMs = Math.min(
+    endsMs,
+    ...[graceEndsMs, settledMsOf(state, row)].filter((ms) => ms > nowMs),
+  );
   if (stage !== row.stage || dueMs !== row.dueMs || offer?.id !== row.offerId)
     tables.kept.put({ ...row, stage, dueMs, offerId: offer?.id });
 }
@@ -94,15 +141,17 @@ function advance({ state, nowMs }: Turn, row: KeptRow): void {
 /** Cuts the rows down to what the framework asks for. What is most likely to be of use stays. */
 function trim(state: MasterState, key: string): void {
   const keep = state.tables.keep.get(key);
-  const rows = state.index.keptOfClaim(key).filter(({ stage }) => stage.state === "REQUESTED");
+  const rows = state.index
+    .keptOfClaim(key)
+    .filter((it) => it.stage.state === "REQUESTED" && !awaitsAgent(state, it));
   const sums = new Map<string, Quantities>();
   for (const { agentId, wanted } of rows)
     sums.set(agentId, addQuantities(sums.get(agentId) ?? {}, quantitiesOf(wanted)));
   const ranks = (row: KeptRow): readonly number[] => [
     Number(row.offerId !== undefined),
-    Number(isInService(agentOf(state, row))),
+    Number(agentInService(state, row) !== undefined),
     ...["gpus", "cpus", "mem"].map((kind) => quantityOf(sums.get(row.agentId) ?? {}, kind)),
-    -agentOf(state, row).seq,
+    -(state.tables.agent.get(row.agentId)?.seq ?? 0),
   ];
   const ranked = rows.map((row) => ({ row, ranks: ranks(row) }));
   ranked.sort((a, b) => b.ranks.reduce((sign, it, at) => sign || it - (a.ranks[at] ?? 0), 0));
@@ -111,6 +160,17 @@ function trim(state: MasterState, key: string): void {
     if (keep?.role !== row.role) shrink(state, row, NO_RESOURCES);
     else if (!isEmptyQuantities(keep.resources)) shrink(state, row, takeUpTo(row.wanted, left, 0));
   }
+}
+
+/** A service on every agent has no instance for a lost one, but will need its quota again. */
+function awaitsAgent(
+  state: MasterState,
+  { frameworkId, claimId, role, agentId }: KeptRow,
+): boolean {
+  const { everyAgent, agent: agents } = state.tables;
+  const agent = agents.get(agentId);
+  if (agent === undefined || agent.fleet || isInService(agent)) return false;
+  return hasQuota(state, role) && everyAgent.get(claimKey(frameworkId, claimId))?.role === role;
 }
 
 /** Cuts the scalars down to `left`, and lowers that. A kind that it lacks has `otherwise`. */
@@ -128,13 +188,16 @@ function takeUpTo(resources: Resources, left: Map<string, number>, otherwise: nu
 function setAside(turn: Turn, row: KeptRow): void {
   const { state } = turn;
   const { tables, index, allocation } = state;
-  const agent = agentOf(state, row);
-  if (!isInService(agent)) {
-    if (!isEmpty(row.resources)) tables.kept.put({ ...row, resources: NO_RESOURCES });
+  const agent = agentInService(state, row);
+  if (agent === undefined) {
+    const quota = quotaOf(state, row);
+    if (!isEmpty(row.resources) || !isSameJson(quota, row.quota))
+      tables.kept.put({ ...row, resources: NO_RESOURCES, quota });
     return;
   }
   if (row.offerId !== undefined) return;
-  const wanted = withinLimit(state, row);
+  const allowed = turn.nowMs < settledMsOf(state, row) ? row.wanted : withinLimit(state, row);
+  const wanted = keepableIn(state, { ...row, resources: allowed });
   const roomOf = (): Resources | undefined => {
     const free = allocation.free(agent);
     return free && add(free, row.resources);
@@ -148,7 +211,18 @@ function setAside(turn: Turn, row: KeptRow): void {
     if (isShort()) tables.hold.put({ ...hold, resources: NO_RESOURCES });
   const resources = common(wanted, roomOf() ?? NO_RESOURCES);
   if (equals(resources, row.resources) && equals(resources, row.wanted)) return;
-  shrink(state, tables.kept.put({ ...row, resources }), resources);
+  shrink(state, tables.kept.put({ ...row, resources, quota: undefined }), resources);
+}
+
+/** Until then, a limit does not cut the row, because the role's excess is about to end. */
+function settledMsOf(state: MasterState, { agentId, role }: KeptRow): number {
+  const returnedMs = state.tables.agent.get(agentId)?.returnedMs;
+  return returnedMs !== undefined && hasQuota(state, role) ? returnedMs + RETURN_MS : 0;
+}
+
+/** Whether the row cannot be offered yet, because its role is over its limit. */
+export function awaitsQuota({ state, nowMs }: Turn, row: KeptRow): boolean {
+  return nowMs < settledMsOf(state, row) && !equals(withinLimit(state, row), row.wanted);
 }
 
 /** `room` is undefined on an agent that is overcommitted. */
@@ -172,6 +246,7 @@ function withinLimit({ tables, allocation }: MasterState, row: KeptRow): Resourc
   return add(exempt, takeUpTo(row.wanted.filter(isMetered), left, Infinity));
 }
 
-function agentOf({ tables }: MasterState, { agentId }: KeptRow): AgentRow {
-  return defined(tables.agent.get(agentId), "a kept row ends with its agent");
+function agentInService({ tables }: MasterState, { agentId }: KeptRow): AgentRow | undefined {
+  const agent = tables.agent.get(agentId);
+  return agent && isInService(agent) ? agent : undefined;
 }

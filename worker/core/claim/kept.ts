@@ -3,7 +3,8 @@
  * allocator can give them away (docs/internals/claims.md#kept-resources).
  *
  * 1. A row begins with what one task had, and with its executor. It never grows otherwise.
- * 2. A launch for the same claim on the same agent uses it up.
+ * 2. A launch for the same claim on the same agent uses it up, or on any agent if the row keeps
+ *    only quota.
  * 3. It ends when its framework does not ask for it, and after `KEPT_MAX_MS` at the latest.
  */
 
@@ -11,7 +12,7 @@ import type { AgentId } from "../../protocol/ids.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import { add, common, NO_RESOURCES } from "../../resources/algebra.ts";
 import { isIndivisible } from "../../resources/compare.ts";
-import { isDynamicallyReserved } from "../../resources/conversion.ts";
+import { isMetered } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
 import type { Change } from "../../std/table.ts";
 import { isInService } from "../facts/agent.ts";
@@ -19,15 +20,29 @@ import { executorOf, type Holder, holdsResources, keptFor } from "../facts/task.
 import type { KeptRow, KeptStage } from "../state/kept-rows.ts";
 import type { AgentRow, ExecutorRow, OfferRow, OperationRow, TaskRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
-import { taskKey } from "../state/tables.ts";
+import { claimKey, taskKey } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { KEPT_BYTES } from "../state/usage.ts";
 import { invite, setAsideOn } from "./every-agent.ts";
 import { keptTouchedBy } from "./kept-offers.ts";
-import { graceFrom, reviewKept, shrink } from "./kept-review.ts";
+import { graceFrom, keepableIn, reviewKept, shrink } from "./kept-review.ts";
 import { without } from "./openings.ts";
+import { mayHaveRoom } from "./plans.ts";
 
 export function settleKept(turn: Turn): void {
+  settleRows(turn);
+  const { allocation, changes, claims } = turn.state;
+  if (!allocation.hasQuota() || claims.isNew || !changes.some(freesQuota)) return;
+  claims.isQuotaFreed = true;
+  mayHaveRoom(turn);
+}
+
+function freesQuota({ table, before }: Change): boolean {
+  // The table name determines the row type.
+  return table === "kept" && (before as KeptRow | undefined)?.quota !== undefined;
+}
+
+function settleRows(turn: Turn): void {
   const { state } = turn;
   const { tables, index } = state;
   const changes = state.changes.filter(({ table }) => table === "task" || table === "agent");
@@ -40,6 +55,7 @@ export function settleKept(turn: Turn): void {
   }
   if (tables.kept.size + entering.size === 0) return;
   const launches = launchesIn(state.changes);
+  if (state.allocation.hasQuota()) spendQuota(state, launches);
   for (const change of [...state.changes]) noteOther(turn, change, launches);
   const isRestart = state.startedMs === turn.nowMs;
   const touched = isRestart ? tables.kept.rows() : state.changes.flatMap(touchedBy(state));
@@ -66,7 +82,7 @@ function touchedBy(state: MasterState): (change: Change) => readonly KeptRow[] {
     // The table name determines the row type.
     const agent = after && state.tables.agent.get((after as TaskRow | ExecutorRow).agentId);
     const isOverCommitted = agent && state.allocation.free(agent) === undefined;
-    return isOverCommitted ? state.index.keptOfAgent(agent.id) : [];
+    return isOverCommitted ? state.index.keptOfAgent(agent.id) : keptTouchedBy(state, change);
   };
 }
 
@@ -87,11 +103,12 @@ function noteTask(turn: Turn, before: TaskRow | undefined, after: TaskRow | unde
     return;
   }
   // An unreachable task has returned, or is known to have ended. In that case it is kept anew.
-  if (own && !holdsResources(before)) shrink(state, own, NO_RESOURCES);
-  if (after === undefined || !holdsResources(after)) keep(turn, after ?? before);
+  const earlier = holdsResources(before) ? undefined : own;
+  if (earlier) shrink(state, earlier, NO_RESOURCES);
+  if (after === undefined || !holdsResources(after)) keep(turn, after ?? before, earlier);
 }
 
-function keep({ state, nowMs }: Turn, task: TaskRow): void {
+function keep({ state, nowMs }: Turn, task: TaskRow, earlier: KeptRow | undefined): void {
   const { tables, index } = state;
   const { frameworkId, role, agentId, author, user, id: taskId } = task;
   const claimId = keptFor(tables, task);
@@ -99,7 +116,12 @@ function keep({ state, nowMs }: Turn, task: TaskRow): void {
   if (claimId === undefined || !framework?.roles.includes(role) || framework.isBeingRemoved) return;
   const holdings = index.usage.claimHoldingsOf(framework.principal);
   if (holdings.refusal(framework.principal, { claimBytes: KEPT_BYTES }) !== undefined) return;
-  const wanted = keepableIn(task.resources);
+  // Only the earlier row still knows of the executor that was lost with the agent.
+  const resources = add(
+    task.resources,
+    without(earlier?.wanted.filter((it) => !isIndivisible(it)) ?? NO_RESOURCES, task.resources),
+  );
+  const wanted = keepableIn(state, { ...task, resources });
   if (!wanted.some(({ kind }) => kind === "SCALAR")) return;
   const isPending = isTerminal(task.state) && tables.task.has(taskKey(frameworkId, taskId));
   const stage: KeptStage = isPending
@@ -116,16 +138,11 @@ function keep({ state, nowMs }: Turn, task: TaskRow): void {
   });
 }
 
-/** Nobody else can take a dynamic reservation or a volume, and spare CPUs are not the task's. */
-function keepableIn(resources: Resources): Resources {
-  return resources.filter(
-    (it) => !it.revocable && !isDynamicallyReserved(it) && !isIndivisible(it),
-  );
-}
-
 /** The tasks, executors and offer operations that have begun in this turn. */
 interface Launches {
-  readonly rows: readonly (Holder & Partial<Pick<TaskRow, "terms">>)[];
+  readonly rows: readonly (Holder & { readonly id: string } & Partial<
+      Pick<TaskRow, "terms" | "executorId">
+    >)[];
   readonly operations: readonly OperationRow[];
 }
 
@@ -138,6 +155,23 @@ function launchesIn(changes: readonly Change[]): Launches {
   return { rows: newIn("task", "executor"), operations: newIn("operation") };
 }
 
+/** A successor that starts where nothing is kept for it uses up the quota of a lost task. */
+function spendQuota(state: MasterState, launches: Launches): void {
+  const executors = new Set(launches.rows.filter(({ terms }) => !terms));
+  for (const { frameworkId, agentId, terms, resources, executorId } of launches.rows) {
+    if (!terms?.keepFor || terms.everyAgent) continue;
+    const rows = state.index.keptOfClaim(claimKey(frameworkId, terms.keepFor));
+    if (rows.some((it) => it.agentId === agentId)) continue;
+    const executor = [...executors].find(({ id }) => id === executorId);
+    if (executor) executors.delete(executor);
+    let left: Resources = add(resources, executor?.resources ?? NO_RESOURCES).filter(isMetered);
+    for (const row of rows.filter(({ quota }) => quota)) {
+      shrink(state, row, without(row.wanted, left));
+      left = without(left, row.wanted);
+    }
+  }
+}
+
 function noteOther(turn: Turn, { table, before, after }: Change, launches: Launches): void {
   const { state } = turn;
   // The table name determines the row type.
@@ -145,13 +179,14 @@ function noteOther(turn: Turn, { table, before, after }: Change, launches: Launc
   else if (table === "offer" && !after) offerEnded(state, before as OfferRow, launches);
 }
 
-function addExecutor({ tables, index }: MasterState, executor: ExecutorRow): void {
-  const { frameworkId, id, agentId, role, resources, preemption } = executor;
+function addExecutor(state: MasterState, executor: ExecutorRow): void {
+  const { tables, index } = state;
+  const { frameworkId, id, agentId, role, preemption } = executor;
   const isOwn = (it: KeptRow): boolean =>
     it.executorId === id && it.frameworkId === frameworkId && it.role === role;
   const rows = index.keptOfAgent(agentId).filter(isOwn);
   for (const [at, row] of rows.entries()) {
-    const added = at === 0 && !preemption ? keepableIn(resources) : NO_RESOURCES;
+    const added = at === 0 && !preemption ? keepableIn(state, executor) : NO_RESOURCES;
     tables.kept.put({ ...row, executorId: undefined, wanted: add(row.wanted, added) });
   }
 }

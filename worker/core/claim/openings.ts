@@ -3,10 +3,12 @@
  * holds of earlier claims leave. Later holds, and offers that can be rescinded, count as free.
  */
 
+import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import { lackOf, limitsLacking } from "../../protocol/abilities.ts";
 import type { AgentId } from "../../protocol/ids.ts";
 import { add, common, contains, resourcesFor, subtract } from "../../resources/algebra.ts";
 import { isIndivisible } from "../../resources/compare.ts";
+import { isReservedForInstance } from "../../resources/conversion.ts";
 import { quantitiesOf } from "../../resources/quantities.ts";
 import type { Quantities, Resource, Resources } from "../../resources/resource.ts";
 import { hasSpare } from "../../resources/spare.ts";
@@ -385,10 +387,18 @@ export class Fitter {
           (it.kind === "SCALAR" || isPorts(it)) &&
           Object.hasOwn(this.shape, it.name) &&
           !it.revocable &&
-          !isIndivisible(it),
+          !isIndivisible(it) &&
+          !this.#isForAnotherInstance(it),
       );
       this.#usable.set(total, usable);
     }
     return usable;
+  }
+
+  /** A built-in framework never claims what its instances have reserved. Another one might. */
+  #isForAnotherInstance(resource: Resource): boolean {
+    if (!isReservedForInstance(resource)) return false;
+    const owner = resource.reservations.at(-1)?.principal;
+    return owner !== this.#framework.principal || builtInOfPrincipal(owner) !== undefined;
   }
 }

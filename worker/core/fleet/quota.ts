@@ -26,9 +26,16 @@ export class PlannedQuota {
     const top = topRole(work.role);
     const size = countedSizeOf(this.#state, work);
     const limits = Object.entries(this.#state.tables.role.get(top)?.quota?.limits ?? {});
+    // No machine is started for other work on the quota that is kept for lost instances.
+    const kept = (allocationOf(this.#state).keptQuota()?.claims() ?? [])
+      .filter((it) => topRole(it.role) === top && it.frameworkId !== work.frameworkId)
+      .reduce((sum, it) => addQuantities(sum, it.kept), {});
     const counts = limits
       .filter(([kind]) => quantityOf(size, kind) > 0)
-      .map(([kind, limit]) => (limit - this.#usedBy(top, kind)) / quantityOf(size, kind));
+      .map(
+        ([kind, limit]) =>
+          (limit - this.#usedBy(top, kind) - quantityOf(kept, kind)) / quantityOf(size, kind),
+      );
     return Math.max(0, Math.floor(Math.min(...counts)));
   }
 

@@ -33,6 +33,8 @@ export interface KeptRow extends Row {
    * of it, unless it is offered or the agent is out of service.
    */
   readonly resources: Resources;
+  /** What it keeps of its role's quota instead, while its agent is out of service or gone. */
+  readonly quota?: Quantities | undefined;
   readonly offerId?: OfferId | undefined;
   readonly stage: KeptStage;
   readonly dueMs?: number | undefined;

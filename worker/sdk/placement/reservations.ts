@@ -4,9 +4,8 @@
  */
 
 import type * as mesos from "../../protocol/v1/mesos.ts";
+import { INSTANCE_LABEL } from "../../resources/conversion.ts";
 import { ANY_ROLE } from "../../resources/roles.ts";
-
-const KEY_LABEL = "rimrock_instance";
 
 export interface Holder {
   readonly key: string;
@@ -27,7 +26,8 @@ export function reservedRoleOf(resource: mesos.Resource): string {
 
 /** The key of the instance that a resource is reserved for, by whichever framework. */
 export function labelOf(resource: mesos.Resource): string | undefined {
-  return lastReservation(resource)?.labels?.labels?.find(({ key }) => key === KEY_LABEL)?.value;
+  return lastReservation(resource)?.labels?.labels?.find(({ key }) => key === INSTANCE_LABEL)
+    ?.value;
 }
 
 /** The key of the instance that holds the resource, if `principal` made it so. */
@@ -41,7 +41,7 @@ export function keyOf(resource: mesos.Resource, principal: string | undefined): 
 export function reservedFor(resource: mesos.Resource, holder: Holder): mesos.Resource {
   const { key, role, principal } = holder;
   if (reservedRoleOf(resource) === role) return resource;
-  const reservation = { principal, labels: { labels: [{ key: KEY_LABEL, value: key }] } };
+  const reservation = { principal, labels: { labels: [{ key: INSTANCE_LABEL, value: key }] } };
   if (resource.role === ANY_ROLE) return { ...resource, role, reservation };
   if (resource.role !== undefined) return resource;
   const last = { type: "DYNAMIC", role, ...reservation } as const;

@@ -320,6 +320,10 @@ export interface Reservation {
   readonly volumes?: readonly VolumeSize[] | undefined;
   /** An offer or a task has shown that the agent has it. */
   readonly isConfirmed: boolean;
+  /** What other work could take, since it was reserved for the whole role already. */
+  readonly unprotected?:
+    | { readonly revision: Version; readonly scalars: Readonly<Record<string, number>> }
+    | undefined;
 }
 
 /** The tasks of one incarnation, until all of them have ended. */

@@ -1,7 +1,11 @@
 /** What pending services claim from the master. */
 
 import { isTenant } from "../../../../api/identity.ts";
-import { EVERY_AGENT_MAX, serviceClaimId } from "../../../../protocol/claim-limits.ts";
+import {
+  EVERY_AGENT_MAX,
+  serviceClaimId,
+  VOLUME_CLAIM_PREFIX,
+} from "../../../../protocol/claim-limits.ts";
 import { Spread } from "../../../../sdk/placement/spread.ts";
 import type { Wishes } from "../../../core/claims.ts";
 import type { Pending } from "../../../core/pending.ts";
@@ -15,7 +19,7 @@ import { launchMsOf, placeableOf, replicasOf } from "../lifecycle/replicas.ts";
 import type { Definition } from "../rows.ts";
 import { agentOf, definitionAt, ownedOf, rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
-import { keptHomeOf } from "./kept.ts";
+import { keptHomeOf, unprotectedOf } from "./kept.ts";
 import { gatheringEndMs } from "./want.ts";
 
 /** In each role. Looking at a service costs as much as its instances. */
@@ -79,7 +83,7 @@ function pendingVolumes(state: State): readonly Pending[] {
     const parts = pending?.room?.parts ?? pending?.needs.parts ?? [];
     if (pending === undefined || parts.length === 0) return [];
     return {
-      id: `volume:${id}`,
+      id: VOLUME_CLAIM_PREFIX + id,
       name: `volume ${id}`,
       needs: { ...pending.needs, parts },
       count: 1,
@@ -135,8 +139,10 @@ function pendingOf(
   nowMs: number,
 ): Pending | undefined {
   const replicas = replicasOf(state, id, nowMs);
-  // An instance with a reservation has its resources already.
-  const waiting = placeableOf(replicas, nowMs).filter((it) => !it.isUpdating && !it.reservation);
+  // An instance with a reservation has its resources already, or the rest is kept for it.
+  const waiting = placeableOf(replicas, nowMs).filter(
+    (it) => !it.isUpdating && (!it.reservation || (isKept && unprotectedOf(it))),
+  );
   // A new version that fits nowhere must not keep the proven one from its claim.
   const proven = provenOf(state, replicas);
   // Nor must a larger one keep an old instance that has crashed from what is kept for it.
@@ -158,8 +164,10 @@ function pendingOf(
     state.agents.rows().flatMap(({ agentId }) => (replicas.cutOff.has(agentId) ? [] : agentId));
   const homeId =
     replicas.home?.agentId ?? (isKept ? keptHomeOf(state, replicas)?.agentId : undefined);
+  const [one, scalars] = [oneInstanceOf(definition), unprotectedOf(first)];
   return {
-    ...oneInstanceOf(definition),
+    ...one,
+    ...(scalars && { needs: { ...one.needs, parts: [{ scalars }], volumes: [] } }),
     count: agents?.length ?? alike.length,
     isKept,
     claimAfterMs: isKept ? CLAIM_KEPT_AFTER_MS : CLAIM_AFTER_MS,

@@ -3,21 +3,27 @@
  * (docs/internals/claims.md#kept-resources). Only the master knows what it has actually kept.
  */
 
-import { CLAIM_AMOUNT_MAX, KEPT_MS, serviceClaimId } from "../../../../protocol/claim-limits.ts";
+import {
+  CLAIM_AMOUNT_MAX,
+  KEPT_MAX_MS,
+  KEPT_MS,
+  serviceClaimId,
+} from "../../../../protocol/claim-limits.ts";
 import type * as sharing from "../../../../protocol/rimrock/sharing.ts";
 import { instancesOf, schedulingOf } from "../../../../protocol/services/run-spec.ts";
 import { isAway, isTerminal } from "../../../../protocol/task-state.ts";
 import type * as mesos from "../../../../protocol/v1/mesos.ts";
-import { totalScalars } from "../../../../sdk/placement/needs.ts";
+import { type Needs, totalScalars } from "../../../../sdk/placement/needs.ts";
+import { labelOf } from "../../../../sdk/placement/reservations.ts";
+import type { PartShare } from "../../../../sdk/placement/share.ts";
 import type { Site } from "../../../../sdk/placement/site.ts";
-import { secretNamesOf } from "../../../task/secrets.ts";
 import { parseTaskId } from "../../model/ids.ts";
 import { needsOf } from "../../model/needs.ts";
 import { isTied, possibleAgents } from "../facts/home.ts";
 import type { Replicas } from "../lifecycle/replicas.ts";
 import { reserves } from "../rows/bounds.ts";
 import { isWaiting } from "../rows/instance-facts.ts";
-import type { InstanceRow, Kept, TargetRow, Version } from "../rows.ts";
+import type { InstanceRow, Kept, Reservation, TargetRow, Version } from "../rows.ts";
 import { definitionAt, instancesOfService, lockOf, rowsOf } from "../selectors.ts";
 import type { State } from "../state.ts";
 import type { Turn } from "../turn.ts";
@@ -37,10 +43,39 @@ export function noteEnd(turn: Turn, status: mesos.TaskStatus): void {
   const instance = state.instances.get(instanceId);
   if (target === undefined || agent_id === undefined || rimrock_preempted_by) return;
   const { spec } = definitionAt(state, serviceId, instance?.version ?? target.version);
-  if (instance?.reservation) return;
+  const isLost = isAway(status.state) || status.state === "TASK_GONE_BY_OPERATOR";
+  if (instance && isProtected(instance) && !isLost) return;
   // If the service needs nothing more, the REQUEST ends the master's wait at once.
   state.session.claims.repeat();
-  if (!spec.rimrock.step) keepFrom(turn, serviceId, { role: spec.role, agentId: agent_id.value });
+  // Only quota is kept on a lost agent, which leaves no machine idle.
+  const forMs = isLost ? KEPT_MAX_MS : KEPT_MS;
+  if (!spec.rimrock.step)
+    keepFrom(turn, serviceId, { role: spec.role, agentId: agent_id.value }, forMs);
+}
+
+export function withUnprotected(
+  { unprotected: _, ...reservation }: Reservation,
+  revision: Version,
+  parts: readonly PartShare[],
+): Reservation {
+  const open = parts
+    .flatMap(({ resources }) => resources)
+    .flatMap((it) =>
+      it.scalar && !labelOf(it) ? { scalars: { [it.name]: it.scalar.value } } : [],
+    );
+  const scalars = Object.fromEntries(totalScalars({ parts: open }));
+  return open.length > 0 ? { ...reservation, unprotected: { revision, scalars } } : reservation;
+}
+
+/** Another revision may have to resize its reservation, which takes an ordinary offer. */
+export function unprotectedOf({ reservation, revision }: InstanceRow): Kept["resources"] {
+  const { unprotected } = reservation ?? {};
+  return unprotected?.revision === revision ? unprotected.scalars : undefined;
+}
+
+/** Whether its reservation gives the instance its resources and quota, running or not. */
+function isProtected(it: InstanceRow): boolean {
+  return it.reservation !== undefined && it.lostSinceMs === undefined && !unprotectedOf(it);
 }
 
 /** An `everyAgent` service that could not use an agent's first offer yet asks to keep it. */
@@ -52,14 +87,19 @@ export function noteInvitation(
   const { index, targets } = turn.state;
   if (!index.everyAgent.has(id) || targets.get(id)?.kept) return;
   const isPending = (it: InstanceRow) => isWaiting(it) && it.site?.agentId === where.agentId;
-  if (instancesOfService(turn.state, id).some(isPending)) keepFrom(turn, id, where);
+  if (instancesOfService(turn.state, id).some(isPending)) keepFrom(turn, id, where, KEPT_MS);
 }
 
-function keepFrom(turn: Turn, id: string, where: Pick<Kept, "role" | "agentId">): void {
+function keepFrom(
+  turn: Turn,
+  id: string,
+  where: Pick<Kept, "role" | "agentId">,
+  forMs: number,
+): void {
   const { state, nowMs, dirty } = turn;
   const target = state.targets.get(id);
   if (target)
-    state.targets.put({ ...target, kept: { endedMs: nowMs, untilMs: nowMs + KEPT_MS, ...where } });
+    state.targets.put({ ...target, kept: { endedMs: nowMs, untilMs: nowMs + forMs, ...where } });
   dirty.add(id);
 }
 
@@ -79,18 +119,19 @@ export function keptOf(state: State, replicas: Replicas): Kept | undefined {
   const { kept, id, version, provedVersion = version } = target;
   const untilMs = kept ? keptUntilMs(replicas, kept) : 0;
   if (kept === undefined || nowMs >= untilMs) return undefined;
+  // Such an instance makes no claim, so what is kept might be in its way.
+  if (pending.some((it) => isWaiting(it) && isProtected(it))) return undefined;
   const { spec } = definition;
   const sizeOf = sizesOf(state, id);
   const wanted = spec.rimrock.everyAgent
     ? all.filter(({ goal }) => goal === "RUNNING").length
     : target.count;
-  // An instance with a reservation has its resources whether it runs or not.
-  const settled = all.filter((it) => it.exit || (it.reservation && it.goal === "RUNNING"));
-  // The master refuses a launch whose secret is missing, and then has no task's resources to keep.
+  const settled = all.filter((it) => it.exit || (isProtected(it) && it.goal === "RUNNING"));
+  // The master may yet refuse a launch, or never get it, and then has no task to keep from.
   const mayBeRefused = ({ launch }: InstanceRow): boolean =>
-    secretNamesOf(spec).length > 0 && launch?.tasks[0]?.state === "TASK_STAGING";
-  const running = all.filter((it) => !it.reservation && isOccupying(it) && !mayBeRefused(it));
-  const waiting = pending.filter((it) => !it.reservation && isWaiting(it));
+    launch?.tasks[0]?.state === "TASK_STAGING";
+  const running = all.filter((it) => !isProtected(it) && isOccupying(it) && !mayBeRefused(it));
+  const waiting = pending.filter(isWaiting);
   const sumOf = (instances: readonly InstanceRow[], kind: string): number =>
     instances.reduce((sum, it) => sum + (sizeOf(it.version).get(kind) ?? 0), 0);
   const sizes = [sizeOf(version)];
@@ -139,10 +180,15 @@ function grows(state: State, id: string): boolean {
 function sizesOf(state: State, id: string): (version: Version) => ReadonlyMap<string, number> {
   const known = new Map<Version, ReadonlyMap<string, number>>();
   return (version) => {
-    const size = known.get(version) ?? totalScalars(needsOf(definitionAt(state, id, version).spec));
+    const size = known.get(version) ?? withVolumes(needsOf(definitionAt(state, id, version).spec));
     known.set(version, size);
     return size;
   };
+}
+
+function withVolumes({ parts, volumes = [] }: Needs): ReadonlyMap<string, number> {
+  const disks = volumes.map(({ sizeMb }) => ({ scalars: { disk: sizeMb } }));
+  return totalScalars({ parts: [...parts, ...disks] });
 }
 
 function isOccupying({ launch, lostSinceMs }: InstanceRow): boolean {

@@ -48,7 +48,7 @@ import {
 } from "../volumes/scheduling.ts";
 import { addressVariables } from "./address-variables.ts";
 import { coverAgents } from "./every-agent.ts";
-import { keptHomeOf } from "./kept.ts";
+import { keptHomeOf, withUnprotected } from "./kept.ts";
 import { gatheringEndMs, limitsNeighbors } from "./want.ts";
 
 const WORK_PER_LAUNCH = 10;
@@ -350,11 +350,12 @@ function withPlacement(
   { site, parts }: Placement,
 ): InstanceRow {
   const { agentId, hostname } = site;
+  const reservation =
+    instance.reservation ?? (reserves(spec) ? newReservation(spec, instance.id) : undefined);
   return {
     ...instance,
     site: { agentId, hostname, hostPorts: parts.flatMap(({ ports }) => ports) },
-    reservation:
-      instance.reservation ?? (reserves(spec) ? newReservation(spec, instance.id) : undefined),
+    reservation: reservation && withUnprotected(reservation, instance.revision, parts),
   };
 }
 

@@ -1,0 +1,83 @@
+/**
+ * Sums up the quota that is kept for each claim whose agents are out of service. The ledger
+ * withholds it from the role's other work, except for what the claim's holds and offers consume.
+ */
+
+import {
+  addQuantities,
+  isEmptyQuantities,
+  meteredIn,
+  quantityOf,
+  subtractQuantities,
+} from "../../resources/quantities.ts";
+import type { Quantities } from "../../resources/resource.ts";
+import { topRole } from "../../resources/roles.ts";
+import type { Row } from "../../std/table.ts";
+import type { Holder } from "../facts/task.ts";
+import type { HoldRow } from "../state/claim-rows.ts";
+import type { KeptRow } from "../state/kept-rows.ts";
+import type { OfferRow } from "../state/rows.ts";
+import { claimKey } from "../state/tables.ts";
+import type { QuotaLedger } from "./quota.ts";
+
+type Claimant = Pick<KeptRow, "frameworkId" | "claimId" | "role">;
+
+interface ClaimQuota extends Claimant {
+  readonly kept: Quantities;
+  /** By its holds and their deliveries. */
+  readonly consumed: Quantities;
+}
+
+export class KeptQuota {
+  readonly #claims = new Map<string, ClaimQuota>();
+  readonly #ledger: QuotaLedger;
+  readonly #counted: (holder: Holder) => Holder;
+
+  constructor(ledger: QuotaLedger, counted: (holder: Holder) => Holder) {
+    this.#ledger = ledger;
+    this.#counted = counted;
+  }
+
+  claims(): readonly ClaimQuota[] {
+    return [...this.#claims.values()].filter(({ kept }) => !isEmptyQuantities(kept));
+  }
+
+  of({ frameworkId, claimId, role }: Claimant): ClaimQuota {
+    const claimant = { frameworkId, claimId, role };
+    return this.#claims.get(keyOf(claimant)) ?? { ...claimant, kept: {}, consumed: {} };
+  }
+
+  count(table: string, row: Row | undefined, sign: 1 | -1): void {
+    if (row === undefined) return;
+    // The table name determines the row type.
+    if (table === "kept") this.#add(row as KeptRow, "kept", (row as KeptRow).quota ?? {}, sign);
+    else if (table === "hold") this.#consume(row as HoldRow, sign);
+    else if (table === "offer") {
+      const { delivery, ...offer } = row as OfferRow;
+      if (delivery && !delivery.isKept) this.#consume({ ...offer, ...delivery }, sign);
+    }
+  }
+
+  #consume(holder: Holder & Claimant, sign: 1 | -1): void {
+    this.#add(holder, "consumed", meteredIn(this.#counted(holder).resources), sign);
+  }
+
+  #add(claimant: Claimant, part: "kept" | "consumed", amounts: Quantities, sign: 1 | -1): void {
+    const old = this.of(claimant);
+    const sum = (sign > 0 ? addQuantities : subtractQuantities)(old[part], amounts);
+    const now = { ...old, [part]: sum };
+    if ([now.kept, now.consumed].every(isEmptyQuantities)) this.#claims.delete(keyOf(now));
+    else this.#claims.set(keyOf(now), now);
+    for (const kind of Object.keys(amounts))
+      this.#ledger.withhold(topRole(now.role), kind, unusedOf(now, kind) - unusedOf(old, kind));
+  }
+}
+
+function unusedOf({ kept, consumed }: ClaimQuota, kind: string): number {
+  return Math.max(0, quantityOf(kept, kind) - quantityOf(consumed, kind));
+}
+
+/** A claim's ID may pass to another role while rows of the earlier one remain. */
+function keyOf({ frameworkId, claimId, role }: Claimant): string {
+  return `${role} ${claimKey(frameworkId, claimId)}`;
+}

@@ -1,0 +1,48 @@
+/** Lets a claim use, on any agent, the quota that is kept for it while its own agent is away. */
+
+import { VOLUME_CLAIM_PREFIX } from "../../protocol/claim-limits.ts";
+import { addQuantities, quantityOf } from "../../resources/quantities.ts";
+import type { Quantities } from "../../resources/resource.ts";
+import { topRole } from "../../resources/roles.ts";
+import { allocationOf } from "../allocator/allocation.ts";
+import { countedSizeOf } from "../facts/gpus.ts";
+import { noticeOf } from "../facts/role.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { outranks } from "./queue.ts";
+
+/** What is kept for the claim, and for the subroles of its team that it may preempt. */
+function keptQuotaOf(state: MasterState, claim: ClaimRow): Quantities {
+  let sum: Quantities = {};
+  const claims = allocationOf(state).keptQuota()?.claims() ?? [];
+  for (const { frameworkId, claimId, role, kept } of claims) {
+    if (topRole(role) !== topRole(claim.role)) continue;
+    // A restore claims the room of its service under the name of the new volume.
+    const isNamed = claimId === claim.id || claim.id.startsWith(VOLUME_CLAIM_PREFIX);
+    const isOwn = isNamed && frameworkId === claim.frameworkId && role === claim.role;
+    const isPreemptible = noticeOf(state.tables.role, role) !== undefined;
+    if (isOwn || (isPreemptible && outranks(state, claim.role, role)))
+      sum = addQuantities(sum, kept);
+  }
+  return sum;
+}
+
+/** What the claim may still take of the withheld quota. Undefined if none is kept for it. */
+export function creditOf(state: MasterState, claim: ClaimRow): Quantities | undefined {
+  const own = keptQuotaOf(state, claim);
+  const sums = allocationOf(state).keptQuota();
+  if (sums === undefined || Object.keys(own).length === 0) return undefined;
+  const { consumed } = sums.of({ ...claim, claimId: claim.id });
+  // At least one instance, because the first service of a project claims for all of them.
+  const amounts = Object.entries(countedSizeOf(state, claim)).map(([kind, each]) => [
+    kind,
+    Math.max(0, Math.max(each, quantityOf(own, kind)) - quantityOf(consumed, kind)),
+  ]);
+  return Object.fromEntries(amounts);
+}
+
+/** During `act`, the ledger also allows what is kept for the claim. */
+export function withKeptQuota<T>(state: MasterState, claim: ClaimRow, act: () => T): T {
+  const [quota, credit] = [allocationOf(state).quota(), creditOf(state, claim)];
+  return quota && credit ? quota.withCredit(topRole(claim.role), credit, act) : act();
+}
