@@ -64,3 +64,22 @@ test("a team's priorities choose among its own tasks, and send no preemption to 
   await cluster.advance("10s");
   expect(counts("urgent", "a/x", "a/y", "b")).toEqual([1, 2, 0, 2]);
 });
+
+test.each([
+  ["small tasks", { cpus: 1 }],
+  ["the whole cluster", { cpus: 4, instances: 2, gang: {} }],
+])(
+  "a subrole replaces just its sibling's tasks while another team waits for %s",
+  async (_, size) => {
+    const setUp = ["role priority a/x=10", "role preemptible a/y=30s"];
+    const { cluster, queue, counts, killed } = await teams(machines(2, "cpus:4"), ...setUp);
+    cluster.tasks(() => ({ stops: "never" }));
+    await queue("a/y", 0);
+    await cluster.advance("10s");
+    await queue("b", 0, size);
+    await cluster.advance("10s");
+    for (let at = 0; at < 3; at++) await queue("a/x", 0, { instances: 1 });
+    await cluster.advance("45s");
+    expect([...counts("a/x", "a/y", "b"), killed()]).toEqual([3, 5, 0, 3]);
+  },
+);

@@ -76,11 +76,12 @@ export class Entitlement {
     return roles.some(({ priority }) => priority !== undefined);
   }
 
-  /** Whether a role that the claim may preempt uses anything. */
-  hasTargets(): boolean {
+  /** Whether a role that the claim may preempt uses anything, in this team or in any. */
+  hasTargets(team?: string): boolean {
     if (!this.isPossible()) return false;
     for (const [role, use] of this.#state.allocation.roleUse().byRole()) {
       this.#state.claims.work -= PASSED_WORK;
+      if (team !== undefined && topRole(role) !== team) continue;
       if (!isEmptyQuantities(use) && this.noticeOf(role) !== undefined) return true;
     }
     return false;

@@ -368,8 +368,12 @@ export class Fitter {
     const state = this.#state;
     const rank = state.claims.ranks.get(this.key) ?? state.claims.ranks.size;
     let room = this.usableOf(agent);
-    for (const hold of state.index.holdsOfAgent(agent.id))
-      if (rankOf(state, hold) < rank || isSpared?.(hold)) room = this.#without(room, hold.wanted);
+    for (const hold of state.index.holdsOfAgent(agent.id)) {
+      if (rankOf(state, hold) >= rank && !isSpared?.(hold)) continue;
+      const { passed } = state.claims;
+      const isPassed = passed.size > 0 && passed.has(claimKey(hold.frameworkId, hold.claimId));
+      room = this.#without(room, isPassed ? hold.resources : hold.wanted);
+    }
     return room;
   }
 

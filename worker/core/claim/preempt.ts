@@ -49,6 +49,7 @@ import { isFinal } from "./queue.ts";
 import { beyondQuota, isCoveredByQuota, quotaShort } from "./quota-victims.ts";
 import { type Proposal, resize } from "./resize.ts";
 import { contendersOf, HOLDING_MAX, RoleCounts } from "./slots.ts";
+import { pass, passedBySwap } from "./swap.ts";
 import { countIn } from "./team-choice.ts";
 
 /** A claim whose framework keeps declining what was freed for it preempts no more. */
@@ -138,7 +139,10 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
     if (isInQueue && members.every(isJustified)) continue;
     for (const task of members) withdrawNotice(turn, task);
   }
-  const proposal = isInQueue && mayPreempt(turn, claim) && proposalFor(turn, claim, entitlement);
+  const proposal =
+    isInQueue &&
+    mayPreempt(turn, claim) &&
+    (swapFor(turn, claim, entitlement) ?? proposalFor(turn, claim, entitlement));
   const fresh = proposal ? mark(turn, claim, proposal) : [];
   const resized = defined(state.tables.claim.get(key), "only a framework removes a claim");
   const isFresh = new Set(fresh.map(({ seq }) => seq));
@@ -151,6 +155,11 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
     else withdrawNotice(turn, task);
   }
   if (spared.size < marked.length) keepPrecedence(state, key);
+  if (state.claims.passed.size > 0) {
+    if (spared.size < marked.length || fresh.length === 0) pass(state, key);
+    state.claims.passed = new Set();
+    state.claims.queueChanged();
+  }
   announce(
     turn,
     marked.filter((task) => isFresh.has(task.seq) && !spared.has(task)),
@@ -194,6 +203,19 @@ export function keepsDeclining(turn: Turn, claim: ClaimRow): boolean {
     return true;
   }
   return (turn.state.tables.plan.get(keyOf.claim(claim))?.declines ?? 0) >= DECLINES_MAX;
+}
+
+/**
+ * If there is a proposal, `claims.passed` stays set for planning the claim on its victims' room.
+ */
+function swapFor(turn: Turn, claim: ClaimRow, entitlement: Entitlement): Proposal | undefined {
+  const { claims } = turn.state;
+  claims.passed = passedBySwap(turn.state, claim);
+  if (claims.passed.size === 0) return undefined;
+  const proposal = proposalFor(turn, claim, entitlement);
+  if (proposal?.choice.victims.length) return proposal;
+  claims.passed = new Set();
+  return undefined;
 }
 
 /** Chooses further victims, and the size at which the claim gains the most from them. */

@@ -34,9 +34,10 @@ export function succeed({ state }: Turn, dropped: ClaimRow, claim: ClaimRow): Cl
     const { alias: _, ...notice } = defined(task.preemption, "a victim is marked");
     tables.task.put({ ...task, preemption: { ...notice, ...claimantOf(state, claim, task) } });
   }
-  const [precedence, place] = [claims.precedences.get(from), claims.entitled.get(from)];
-  if (precedence)
-    claims.precedences.set(to, { ...precedence, number: ++claims.lastPrecedenceNumber });
+  claims.precedences = new Map(
+    Array.from(claims.precedences, ([key, it]) => [key === from ? to : key, it]),
+  );
+  const place = claims.entitled.get(from);
   if (place) claims.entitled.set(to, place);
   const count = dropped.count - (tables.plan.get(from)?.offered ?? 0);
   return sized(state, claim, { ...dropped, count });

@@ -113,6 +113,8 @@ export class ClaimAgenda {
   toPreemptFor = new Set<string>();
   /** The claims that may preempt, with their place beside their client's first (`entitled.ts`). */
   entitled = new Map<string, "BEHIND" | "AHEAD">();
+  /** While victims are chosen for a swap: the claims that it will pass (`claim/swap.ts`). */
+  passed: ReadonlySet<string> = new Set();
   /** By claim that found too little room, or gang that passed some over: where that room is. */
   openings = new Map<string, readonly AgentId[]>();
   /** By claim with holds: when all are full, if that is known. */

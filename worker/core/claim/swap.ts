@@ -1,0 +1,44 @@
+/**
+ * Lets a claim replace tasks of its own team although other teams' claims wait for those tasks. The
+ * swap changes no team's share, so the claim passes them, and leaves them what they have collected.
+ * Behind them, it would have to preempt for them too.
+ */
+
+import { topRole } from "../../resources/roles.ts";
+import { unitOf } from "../facts/claim.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
+import type { MasterState } from "../state/state.ts";
+import { keyOf } from "../state/tables.ts";
+import { Entitlement } from "./candidates.ts";
+import { keepPrecedence } from "./precedence.ts";
+import { queueOf } from "./queue.ts";
+import { holdersOf } from "./slots.ts";
+
+/** The keys of the holders that `pass` would put behind the claim. */
+export function passedBySwap(state: MasterState, claim: ClaimRow): ReadonlySet<string> {
+  const { claims } = state;
+  const key = keyOf.claim(claim);
+  const earlier = holdersOf(state).filter(
+    (it) => (claims.ranks.get(it) ?? 0) < (claims.ranks.get(key) ?? 0),
+  );
+  const smallest = { ...claim, count: unitOf(claim) };
+  if (earlier.length === 0 || !new Entitlement(state, smallest).hasTargets(topRole(claim.role)))
+    return new Set();
+  const precedences = new Map(claims.precedences);
+  pass(state, key);
+  const queue = queueOf(state).map(keyOf.claim);
+  claims.precedences = precedences;
+  claims.work -= state.tables.claim.size;
+  return new Set(earlier.filter((it) => queue.indexOf(it) > queue.indexOf(key)));
+}
+
+/** Gives the claim an earlier precedence than all claims that preempt nothing. */
+export function pass(state: MasterState, key: string): void {
+  const { claims, index } = state;
+  keepPrecedence(state, key);
+  for (const [other, precedence] of [...claims.precedences]) {
+    if (other === key || index.hasVictims(other)) continue;
+    claims.precedences.delete(other);
+    claims.precedences.set(other, { ...precedence, number: ++claims.lastPrecedenceNumber });
+  }
+}
