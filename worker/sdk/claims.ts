@@ -41,8 +41,8 @@ export interface ResourceClaim {
   /** The time limit that the tasks will have. */
   readonly limitSeconds?: number;
   /**
-   * How many further instances of this size are pending. The claim grows by as many of them as fit
-   * into a guarantee that its role has lent, or as its role lacks of its fair share. Ignored with
+   * How many further instances of this size are pending. The claim grows by as many of them as it
+   * may preempt for, or as its role lacks of a lent guarantee or of its fair share. Ignored with
    * `together`.
    */
   readonly backlog?: number;

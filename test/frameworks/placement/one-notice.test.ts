@@ -168,3 +168,27 @@ test("a claim moves to an agent on which only spare work is left in its way", as
   await cluster.advance("40s");
   expect(running("late")).toBe(1);
 });
+
+test("a person's limit counts their work under a colleague's claim", async () => {
+  const { cluster, queue, running, killed } = await fullCluster([
+    PRIORITY,
+    "quota per-person late cpus=6",
+  ]);
+  await queue("late", 0, { user: "one", mem: 100, instances: 1 });
+  for (const mem of [100, 200]) await queue("late", 0, { user: "two", mem });
+  await cluster.advance("300s");
+  expect([running("late"), killed()]).toEqual([7, 7]);
+});
+
+test("a gang does not wait for the longer notice of the next gang's victims", async () => {
+  const setUp = [PRIORITY, "role preemptible slow=1h quick=30s"];
+  const { cluster, queue, running } = await teams(machines(1, "cpus:4"), ...setUp);
+  cluster.tasks(() => ({ stops: "never" }));
+  for (const role of ["slow", "quick"]) {
+    await queue(role, 0, { instances: 2 });
+    await cluster.advance("5s");
+  }
+  for (const fields of WORK.gangs) await queue("late", 0, fields);
+  await cluster.advance("45s");
+  expect(running("late")).toBe(2);
+});

@@ -102,9 +102,10 @@ function promisedAhead(state: MasterState, claim: ClaimRow): Quantities {
   const top = topRole(claim.role);
   if (!state.tables.role.get(top)?.quota) return {};
   let sum: Quantities = {};
-  for (const other of state.tables.claim.values()) {
-    if (topRole(other.role) !== top || other.seq === claim.seq) continue;
-    const key = keyOf.claim(other);
+  const offered = state.tables.plan.rows().filter((it) => it.offered > 0);
+  for (const key of new Set([...state.claims.starts.keys(), ...offered.map(keyOf.plan)])) {
+    const other = state.tables.claim.get(key);
+    if (!other || topRole(other.role) !== top || other.seq === claim.seq) continue;
     const isAhead = state.index.hasVictims(key)
       ? !outranks(state, claim.role, other.role)
       : outranks(state, other.role, claim.role);

@@ -22,12 +22,15 @@ export function reviewEntitled(turn: Turn): void {
     own.sort((a, b) => a.position - b.position);
     for (const [at, claim] of own.slice(1, HOLDING_MAX).entries()) {
       const [key, earlier] = [keyOf.claim(claim), own.slice(0, at + 1)];
-      if (index.hasVictims(key)) claims.entitled.set(key, before.get(key) ?? "BEHIND");
-      else if (earlier.some((it) => isOverdue(turn, it))) {
+      const isUnderWay = index.hasVictims(key) || (before.has(key) && claims.starts.get(key) === 0);
+      if (!isUnderWay && earlier.some((it) => isOverdue(turn, it))) {
         if (!before.has(key)) continue;
         release(state, key);
         claims.precedences.delete(key);
-      } else if (new Entitlement(state, { ...claim, count: unitOf(claim) }).hasTargets()) {
+      } else if (
+        isUnderWay ||
+        new Entitlement(state, { ...claim, count: unitOf(claim) }).hasTargets()
+      ) {
         const isBlocked =
           tables.plan.get(key)?.obstacle?.type === "NO_ROOM" &&
           earlier.some((it) => isStuck(turn, it));

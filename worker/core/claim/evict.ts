@@ -62,6 +62,20 @@ export function evictFor(turn: Turn, claim: ClaimRow): void {
   }
 }
 
+/** Whether the claim should move to an agent on which it need not wait for ordinary tasks. */
+export function gainsByEvicting(turn: Turn, claim: ClaimRow, agentId: AgentId): boolean {
+  const { state, nowMs } = turn;
+  const key = keyOf.claim(claim);
+  if ((state.claims.starts.get(key) ?? Infinity) <= nowMs || state.index.hasVictims(key))
+    return false;
+  const victims = stayingUnits(state, agentId);
+  return (
+    victims.length > 0 &&
+    !keepsDeclining(turn, claim) &&
+    isCoveredByQuota(state, claim, { count: 1, victims })
+  );
+}
+
 /**
  * Adds the youngest units, on any agent, whose memory uses up the quota that the claim needs.
  * Undefined if that is not enough: what they free would only go to the next task on spare CPUs.

@@ -181,11 +181,14 @@ function mayPreempt(turn: Turn, claim: ClaimRow): boolean {
 }
 
 /** Whether another claim is about to use up a bound that this claim would count on too. */
-function awaitsOwnTeam({ tables, index }: MasterState, claim: ClaimRow): boolean {
-  // Each of a person's claims may ask for all that the person's limit leaves.
+function awaitsOwnTeam({ tables, index, allocation }: MasterState, claim: ClaimRow): boolean {
+  // Each claim may ask for all that a person's limit leaves, and `similar` includes colleagues.
   const isOfPerson = (it: ClaimRow): boolean =>
-    it.role === claim.role && it.author === claim.author && it.user === claim.user;
+    it.role === claim.role &&
+    (Boolean(it.similar || claim.similar) ||
+      (it.author === claim.author && it.user === claim.user));
   const isLimited = tables.role.get(claim.role)?.personLimit !== undefined;
+  if (!isLimited && !allocation.hasQuota() && tables.belowDue.size === 0) return false;
   return tables.plan.rows().some((plan) => {
     if (plan.offered === 0 && !isLimited) return false;
     const other = tables.claim.get(keyOf.plan(plan));
@@ -225,19 +228,18 @@ function proposalFor(turn: Turn, claim: ClaimRow, entitlement: Entitlement): Pro
   const wish = { count: countToFree(state, claim), known: state.index.victims(key) };
   const hasRoom = state.claims.starts.get(key) === 0 && isCoveredByQuota(state, claim, wish);
   if (wish.count === 0 || hasRoom)
-    return resize(turn, claim, { freeable: wish.count, preempts: false });
+    return resize(turn, claim, { freeable: wish.count, victims: [] });
   const isPossible =
     entitlement.isPossible() && state.tables.plan.get(key)?.obstacle?.type !== "QUOTA_HEADROOM";
   const choice = isPossible ? choose(turn, new Fitter(state, claim), entitlement, wish) : undefined;
-  if (choice === undefined) return resize(turn, claim, { freeable: 0, preempts: false });
+  if (choice === undefined) return resize(turn, claim, { freeable: 0, victims: [] });
   const [count, { victims }] = [countIn(choice), choice];
   if (count < wish.count && !state.claims.starts.has(key) && narrow(state, claim, count))
     return undefined;
   const isUsable =
     (count === wish.count || state.claims.starts.has(key)) &&
     isCoveredByQuota(state, claim, { count, victims });
-  const preempts = victims.length + wish.known.length > 0;
-  const resized = resize(turn, claim, { freeable: isUsable ? count : 0, preempts });
+  const resized = resize(turn, claim, { freeable: isUsable ? count : 0, victims });
   return resized ?? (isUsable ? { claim, entitlement, choice } : undefined);
 }
 

@@ -5,12 +5,16 @@
  */
 
 import type { AgentId } from "../../protocol/ids.ts";
+import { subtractQuantities } from "../../resources/quantities.ts";
+import { topRole } from "../../resources/roles.ts";
 import { askedOf, mostOf, unitOf } from "../facts/claim.ts";
 import { noticeOf } from "../facts/role.ts";
+import { isEndless } from "../facts/task.ts";
 import type { Choice } from "../preemption/victims.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { UNKNOWN } from "./blockers.ts";
@@ -18,6 +22,9 @@ import { type Candidate, Entitlement } from "./candidates.ts";
 import { choose, type Wish } from "./choice.ts";
 import { isLocal, spans } from "./locality.ts";
 import { bestOf, Fitter } from "./openings.ts";
+import { promisedBefore } from "./place.ts";
+import { timesOf } from "./precedence.ts";
+import { quotaObstacle } from "./quota.ts";
 import { isCoveredByQuota } from "./quota-victims.ts";
 import { countIn } from "./team-choice.ts";
 
@@ -33,12 +40,12 @@ export interface Proposal {
 
 /**
  * Undefined unless the claim should preempt at another size. `freeable` of its waiting instances
- * get room at its present size, and `preempts` says whether that takes any victim.
+ * get room at its present size, with these further victims.
  */
 export function resize(
   turn: Turn,
   claim: ClaimRow,
-  { freeable, preempts }: { readonly freeable: number; readonly preempts: boolean },
+  { freeable, victims }: { readonly freeable: number; readonly victims: readonly Candidate[] },
 ): Proposal | undefined {
   const { state } = turn;
   const [key, unit] = [keyOf.claim(claim), unitOf(claim)];
@@ -47,8 +54,12 @@ export function resize(
   if (offered > 0) return undefined;
   const known = state.index.victims(key);
   const isWhole = served + freeable >= claim.count;
-  if (claim.together && isWhole && (served > 0 || !preempts || isTooLateToJoin(turn, known)))
-    return undefined;
+  const endOf = ({ role }: Candidate): number =>
+    turn.nowMs + (noticeOf(state.tables.role, role) ?? 0);
+  const ends = [...victims.map(endOf), ...known.map(({ preemption }) => preemption?.endsMs ?? 0)];
+  const joins = claim.together && isWhole;
+  if (joins && (served > 0 || ends.length === 0 || isTooLateToJoin(turn, known))) return undefined;
+  const latestMs = joins ? ends.reduce((a, b) => Math.max(a, b)) + GANGS_JOIN_MS : Infinity;
   const most = Math.min(isWhole ? mostOf(claim) : claim.count - 1, CLAIM_AGENTS_MAX);
   let [low, high] = [Math.floor(freeable / unit) + 1, Math.floor((most - served) / unit)];
   const withUnits = (units: number) => ({
@@ -63,7 +74,8 @@ export function resize(
   let best: Proposal | undefined;
   for (let units = high; low <= high; units = (low + high) >> 1) {
     const found = propose(turn, withUnits(units), { count: units * unit, known, open });
-    if (found) [best, low] = [found, units + 1];
+    if (found?.choice.victims.every((it) => endOf(it) <= latestMs))
+      [best, low] = [found, units + 1];
     else high = units - 1;
   }
   return best && best.choice.victims.length + known.length > 0 ? best : undefined;
@@ -87,7 +99,19 @@ function propose(turn: Turn, claim: ClaimRow, wish: Wish): Proposal | undefined 
   if (isLocal(claim) && claim.count > unitOf(claim) && spans(state, places, "REGION"))
     return undefined;
   const isCovered = isCoveredByQuota(state, claim, { count: wish.count, victims: choice.victims });
-  return isCovered ? { claim, entitlement, choice } : undefined;
+  return isCovered && isAdmitted(state, claim, choice) ? { claim, entitlement, choice } : undefined;
+}
+
+/** `placeClaim` also leaves earlier claims their quota. It sees endless victims end only later. */
+function isAdmitted(state: MasterState, claim: ClaimRow, choice: Choice<Candidate>): boolean {
+  if (!state.allocation.hasQuota()) return true;
+  const lasting = choice.victims.filter(
+    ({ kept, members }) => kept || members.some((it) => isEndless(state.tables, it)),
+  );
+  const freed = lasting.flatMap(({ consumes }) => consumes.get(topRole(claim.role)) ?? []);
+  const metered = freed.reduce(subtractQuantities, timesOf(claim, countIn(choice)));
+  const promised = promisedBefore(state, keyOf.claim(claim));
+  return quotaObstacle(state, claim, { metered, promised })?.type !== "QUOTA_LIMIT";
 }
 
 /** The claim's plan has only the best room for its present size. */

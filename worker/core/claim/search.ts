@@ -1,5 +1,6 @@
 /** The walks over all agents, which stop when the turn's budget is spent and go on in the next. */
 
+import { unitOf } from "../facts/claim.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { Opening } from "../state/claim-agenda.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
@@ -40,7 +41,7 @@ export function survey(turn: Turn, { spare }: { readonly spare: number }): void 
   if (claim === undefined) return;
   const fitter = new Fitter(state, claim);
   const count = claim.together
-    ? claim.count
+    ? unitOf(claim)
     : Math.min(claim.count, claim.asked?.count ?? claim.count, CLAIM_AGENTS_MAX);
   const found = { ...walk.found };
   for (let { at } = walk; at < walk.agents.length && found.instances < count; at++) {

@@ -24,7 +24,7 @@ import { reviewCatchUps } from "./catch-up.ts";
 import { noteChange } from "./changes.ts";
 import { advanceContest, contestsMove } from "./contest.ts";
 import { deliver, rescindDelivery } from "./deliver.ts";
-import { evictFor } from "./evict.ts";
+import { evictFor, gainsByEvicting } from "./evict.ts";
 import { fill } from "./fill.ts";
 import { deliverKept, noteKept } from "./kept-offers.ts";
 import { Fitter } from "./openings.ts";
@@ -376,13 +376,11 @@ class Planner {
         );
         const [soonest] = fitter.openingsOf(agent);
         const free = soonest?.readyMs === 0 ? soonest.count : 0;
-        // Room that only spare work takes is as good as free, because `evictFor` ends that work.
         const isSpare =
-          own === undefined &&
+          !own &&
           free === 0 &&
           (soonest?.readyMs ?? Infinity) <= turn.nowMs &&
-          (claims.starts.get(fitter.key) ?? Infinity) > turn.nowMs &&
-          fitter.occupantsOf(agent).some(({ yields }) => yields);
+          gainsByEvicting(turn, claim, agentId);
         if (free < (own?.instances ?? 0) + (own && own.readyMs !== 0 ? 0 : 1) && !isSpare) continue;
         if (contestsMove(turn, agent, claim, this.#outbox)) {
           this.#outbox.send();

@@ -45,7 +45,10 @@ export function sized<Claim extends Sizable>(
   const victims = known ? state.index.victims(claimKey(known.frameworkId, claim.id)) : [];
   const held = known && heldCountOf(state, known, { hasVictims: victims.length > 0 });
   // A gang grows only with its victims, or it would wait for the room of several.
-  const bound = claim.together && !held ? undefined : boundOf(state, claim, victims);
+  const bound =
+    claim.together || held
+      ? held && boundOf(state, claim, victims)
+      : (lentCountOf(state, claim) ?? reclaimOf(state, claim)?.instances);
   const lends = !claim.together && state.tables.role.get(topRole(claim.role))?.lends;
   if (!lends && (bound ?? held ?? claim.asked) === undefined) return claim;
   const [asked, unit] = [askedOf(claim), unitOf(claim)];
@@ -62,8 +65,8 @@ function boundOf(
 ): number | undefined {
   const grounds = new Set(victims.map(({ preemption }) => preemption?.ground));
   if (grounds.has("PRIORITY")) return undefined;
-  const lent = grounds.has("SHARE") ? undefined : lentCountOf(state, claim);
-  return lent ?? reclaimOf(state, { ...claim, count: unitOf(claim) })?.instances;
+  if (grounds.has("SHARE")) return reclaimOf(state, { ...claim, count: unitOf(claim) })?.instances;
+  return grounds.has("GUARANTEE") ? lentCountOf(state, claim) : undefined;
 }
 
 function lentCountOf({ tables, allocation }: MasterState, claim: Sizable): number | undefined {
@@ -100,7 +103,10 @@ export function heldCountOf(
   // Claims on one agent get its room in the order of the queue, whoever's victims have freed it.
   const isComing = (hold: HoldRow): boolean =>
     fitsOne(hold) ||
-    (hold.readyMs !== undefined && index.tasksOfAgent(hold.agentId).some((it) => it.preemption));
+    (hold.readyMs !== undefined &&
+      [...index.tasksOfAgent(hold.agentId), ...index.executorsOfAgent(hold.agentId)].some(
+        (it) => it.preemption,
+      ));
   const holds = hasVictims ? [] : index.holdsOfClaim(key);
   const isReady = holds.some(isComing) && (!known.together || holds.every(isComing));
   const left = known.count - (tables.plan.get(key)?.served ?? 0);

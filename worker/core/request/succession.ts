@@ -5,8 +5,7 @@
  */
 
 import { defined } from "../../std/assert.ts";
-import { isSameJson } from "../../std/plain-json.ts";
-import { claimantOf } from "../facts/claim.ts";
+import { claimantOf, unitOf } from "../facts/claim.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
@@ -22,8 +21,22 @@ export function successorOf(
 ): AskedClaim | undefined {
   const hasVictims = state.index.hasVictims(keyOf.claim(dropped));
   if (!hasVictims && heldCountOf(state, dropped, { hasVictims }) === undefined) return undefined;
-  const sizeOf = ({ role, resources, together }: AskedClaim) => [role, resources, !together];
-  return added.find((it) => isSameJson(sizeOf(it), sizeOf(dropped)));
+  const size = sizeOf(dropped);
+  return added.find((it) => sizeOf(it) === size);
+}
+
+function sizeOf(claim: AskedClaim): string {
+  const { role, resources, ports, together, perAgent, constraints, agents } = claim;
+  return JSON.stringify([
+    role,
+    resources,
+    ports,
+    together,
+    unitOf(claim),
+    perAgent,
+    constraints,
+    agents,
+  ]);
 }
 
 /** Moves the victims and the place in the queue to the new claim, and returns it with its size. */
