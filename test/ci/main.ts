@@ -37,6 +37,7 @@ const NEW_DURATIONS = "node_modules/.rimrock/durations.json";
 const { values, positionals } = parseArgs({
   options: {
     full: { type: "boolean" },
+    part: { type: "string" },
     since: { type: "string" },
     resume: { type: "boolean", default: false },
   },
@@ -49,12 +50,13 @@ const evidenceFolder = `.ci/evidence/${new Date().toISOString().replace(/:|\.\d+
 const allFiles = readdirSync("test", { recursive: true, encoding: "utf8" })
   .filter((path) => path.endsWith(".test.ts"))
   .map((path) => `test/${path}`);
+const isFull = values.full || values.part !== undefined;
 const changed = values.since === undefined ? [] : changedSince(values.since);
 const selection = {
   firstTier: allFiles.filter((file) => !SECOND_TIER.has(file)),
   secondTier: [
     ...new Set([
-      ...(values.full ? SECOND_TIER.keys() : affectedBy(changed)),
+      ...(isFull ? SECOND_TIER.keys() : affectedBy(changed)),
       ...filesOf(WITH_ALL_CASES),
     ]),
   ],
@@ -70,6 +72,7 @@ process.env.TMPDIR = temporary;
 const setting: Setting = {
   records,
   resume: values.resume,
+  part: values.part === undefined ? undefined : Number(values.part),
   ordinaryUser: ordinaryUser(folder),
   allCases: allCases(),
   installerNode: installerNode(folder),
@@ -129,7 +132,7 @@ writeFileSync(NEW_DURATIONS, formatDurations(allFiles, measured));
 
 function filesOf({ includes, covered }: Repeat): string[] {
   const isAffected = changed.some((path) => covered.some((prefix) => path.startsWith(prefix)));
-  return values.full || isAffected ? allFiles.filter(includes) : [];
+  return isFull || isAffected ? allFiles.filter(includes) : [];
 }
 
 function leftovers(): string[] {

@@ -30,10 +30,10 @@ function newCi(selection = {}) {
   const [folder, checkout] = [newFolder(), new Map(Object.entries(FILES))];
   const names = ["deployment", "installation", "ordinaryUser", "allCases", "installerNode"];
   const setting = Object.fromEntries(names.map((name) => [name, { name }]));
-  const plan = ({ resume = true } = {}) =>
+  const plan = ({ resume = true, part = undefined } = {}) =>
     planStages(
       { firstTier: [FAST, A, B], secondTier: [C], onInstallerNode: [], ...selection },
-      { ...setting, resume, records: new Records(folder, () => checkout) },
+      { ...setting, resume, part, records: new Records(folder, () => checkout) },
     );
   return { folder, checkout, plan };
 }
@@ -130,4 +130,19 @@ test("old records expire, and other files in their folder stay", () => {
 test("the cheap checks come first", () => {
   const { plan } = newCi({ firstTier: [FAST, A, ...CHEAP_CHECKS] });
   expect(plan()[0]).toMatchObject({ files: CHEAP_CHECKS, failsFast: true });
+});
+
+test("the parts cover the second tier once, whichever of them this machine has passed", () => {
+  const secondTier = [...SECOND_TIER.keys()];
+  const { checkout, plan } = newCi({ secondTier, onInstallerNode: [A] });
+  for (const file of secondTier) checkout.set(file, "");
+  const { length } = plan().filter(({ name }) => name.startsWith("second tier"));
+  const files = Array.from({ length }, (_, at) => {
+    const stages = plan({ part: at + 1 });
+    finish(stages);
+    return filesOf(stages);
+  });
+  expect(files.flat().sort()).toEqual([...secondTier, A].sort());
+  expect(plan({ part: 1 })).toEqual([]);
+  expect(() => plan({ part: length + 1 })).toThrow(`parts 1 to ${length}`);
 });

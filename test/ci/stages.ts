@@ -23,6 +23,8 @@ export interface Selection {
 export interface Setting {
   readonly records: Records;
   readonly resume: boolean;
+  /** From 1: the only part of the second tier to run. The last is that on the installer's Node. */
+  readonly part?: number | undefined;
   readonly ordinaryUser: Runtime;
   /** For the second tier. */
   readonly allCases: Runtime;
@@ -41,21 +43,29 @@ export function planStages(selection: Selection, setting: Setting): Stage[] {
   const [slow, others] = [firstTier.filter(isSlow), firstTier.filter((file) => !isSlow(file))];
   // The cheap checks that are not slow read every file, so their records would prove nothing.
   const cheap = [...others, ...pending(slow)].filter(isCheapCheck).sort();
-  const parts = inParts(pending(secondTier, allCases));
+  // Records must not change the parts, which different machines may run.
+  const parts = [
+    ...inParts(secondTier).map((files) => ({ files, runtime: allCases })),
+    { files: onInstallerNode, runtime: installerNode },
+  ].map(({ files, runtime }, at, { length }) =>
+    filesStage(
+      records,
+      `second tier, part ${at + 1} of ${length}`,
+      pending(files, runtime),
+      runtime,
+    ),
+  );
+  if (setting.part !== undefined) {
+    const stage = parts[setting.part - 1];
+    if (!stage) throw new Error(`The second tier has the parts 1 to ${parts.length}.`);
+    return stage.files?.length ? [setting.deployment, setting.installation, stage] : [];
+  }
   const stages: Stage[] = [
     { ...filesStage(records, "cheap checks", cheap), failsFast: true },
     setting.deployment,
     ...npmTestStages(others, setting),
     filesStage(records, "first tier", pending(slow.filter((file) => !isCheapCheck(file)))),
-    ...parts.map((files, at) =>
-      filesStage(records, `second tier, part ${at + 1} of ${parts.length}`, files, allCases),
-    ),
-    filesStage(
-      records,
-      `second tier, ${installerNode.name}`,
-      pending(onInstallerNode, installerNode),
-      installerNode,
-    ),
+    ...parts,
   ];
   return stages.filter(({ files }) => files?.length !== 0);
 }
