@@ -115,6 +115,30 @@ describe("the quota of a lost instance", () => {
     expect([count("urgent"), count("crunch")]).toEqual([1, 2]);
   });
 
+  test.each([
+    ["its priority", ["role priority prod=1"]],
+    ["its guarantee", ["quota set prod --guarantee cpus=4 --lend"]],
+  ])("lets only the service preempt by %s", async (_, commands) => {
+    const { cluster, counts } = await atLimit([{ cpus: 4 }], { cpus: 8 });
+    await cluster.operator.runs.create({ role: "lab", command: "lab", cpus: 1, instances: 30 });
+    await cluster.advance("20s");
+    for (const command of [...commands, "role preemptible lab=5s"]) await cluster.cli(command);
+    lose(cluster);
+    await cluster.advance("3min");
+    const launches = cluster.ran().filter(({ command }) => command === "lab");
+    expect([...counts(), launches.length]).toEqual([1, 0, 8]);
+  });
+
+  test("lets the queue preempt nothing while it is kept", async () => {
+    const { cluster } = await atLimit([{ cpus: 4, ...on("a") }], { limit: 5, cpus: 4 });
+    for (const it of ["priority prod=1", "preemptible lab=5s"]) await cluster.cli(`role ${it}`);
+    await cluster.operator.runs.create({ role: "lab", command: "lab", cpus: 1, instances: 30 });
+    lose(cluster);
+    await cluster.advance("2min");
+    const states = cluster.ran().flatMap((it) => (it.command === "lab" ? it.state : []));
+    expect(states).toEqual(["running", "running", "running"]);
+  });
+
   test("includes its GPU", async () => {
     const setUp = ["quota set prod --limit gpus=2"];
     const { cluster, count, update } = await fullCluster([], { agents: [], setUp, queue: "none" });

@@ -16,7 +16,7 @@ import type { Row } from "../../std/table.ts";
 import type { Holder } from "../facts/task.ts";
 import type { HoldRow } from "../state/claim-rows.ts";
 import type { KeptRow } from "../state/kept-rows.ts";
-import type { OfferRow } from "../state/rows.ts";
+import type { Client, OfferRow } from "../state/rows.ts";
 import { claimKey } from "../state/tables.ts";
 import type { QuotaLedger } from "./quota.ts";
 
@@ -45,6 +45,13 @@ export class KeptQuota {
   of({ frameworkId, claimId, role }: Claimant): ClaimQuota {
     const claimant = { frameworkId, claimId, role };
     return this.#claims.get(keyOf(claimant)) ?? { ...claimant, kept: {}, consumed: {} };
+  }
+
+  /** What is kept of the team's quota, unless some of that is for this claim. */
+  keptFrom({ frameworkId, id, role }: Client & { readonly id: string }, kind: string): number {
+    if (!isEmptyQuantities(this.of({ frameworkId, claimId: id, role }).kept)) return 0;
+    const ofTeam = this.claims().filter((it) => topRole(it.role) === topRole(role));
+    return ofTeam.reduce((sum, { kept }) => sum + quantityOf(kept, kind), 0);
   }
 
   count(table: string, row: Row | undefined, sign: 1 | -1): void {

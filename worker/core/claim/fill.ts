@@ -18,6 +18,7 @@ import { rescindLateBackfill } from "./backfill.ts";
 import { NEVER, UNKNOWN } from "./blockers.ts";
 import { openContest, sparesOffer } from "./contest.ts";
 import { inProportion } from "./gpus.ts";
+import { withKeptQuota } from "./kept-quota.ts";
 import { Fitter, holdsInOrder, type Occupant, occupantsOf, without } from "./openings.ts";
 import { HOLD_WORK } from "./place.ts";
 import { release, STALL_MS, updatePlan } from "./plans.ts";
@@ -98,8 +99,12 @@ function grow(
   const { state, nowMs } = turn;
   const lacking = subtract(target, hold.resources);
   if (isEmpty(lacking)) return;
-  const metered = allowedGrowth(turn, { role: hold.role, growth: lacking }, exhausted);
-  const allowed = allocationOf(state).withinGpuLimit({ ...hold, resources: metered });
+  const key = claimKey(hold.frameworkId, hold.claimId);
+  const claim = defined(state.tables.claim.get(key), "a hold has its claim");
+  const allowed = withKeptQuota(state, claim, () => {
+    const metered = allowedGrowth(turn, { role: hold.role, growth: lacking }, exhausted);
+    return allocationOf(state).withinGpuLimit({ ...hold, resources: metered });
+  });
   if (!equals(allowed, lacking)) state.claims.capped.add(agent.id);
   const growth = without(inProportion(hold, add(hold.resources, allowed)), hold.resources);
   if (isEmpty(growth)) return;
@@ -116,9 +121,7 @@ function grow(
   state.claims.work -= CONTEST_WORK;
   openContest(turn, agent.id, { isFreed: false });
   setRoom(state, hold, add(hold.resources, growth));
-  const key = claimKey(hold.frameworkId, hold.claimId);
-  const claim = state.tables.claim.get(key);
-  if (claim && state.tables.plan.get(key)?.stalledMs !== nowMs + STALL_MS)
+  if (state.tables.plan.get(key)?.stalledMs !== nowMs + STALL_MS)
     updatePlan(state, claim, { stalledMs: nowMs + STALL_MS });
 }
 

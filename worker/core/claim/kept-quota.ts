@@ -46,3 +46,9 @@ export function withKeptQuota<T>(state: MasterState, claim: ClaimRow, act: () =>
   const [quota, credit] = [allocationOf(state).quota(), creditOf(state, claim)];
   return quota && credit ? quota.withCredit(topRole(claim.role), credit, act) : act();
 }
+
+/** Thousandths of its team's limit that the claim must leave to the successors of lost tasks. */
+export function keptFrom(state: MasterState, claim: ClaimRow, kind: string): number {
+  const sums = allocationOf(state).keptQuota();
+  return sums && !creditOf(state, claim) ? sums.keptFrom(claim, kind) : 0;
+}

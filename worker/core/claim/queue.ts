@@ -243,9 +243,10 @@ export function isWithinGuarantee(
     ([kind]) => quantityOf(guarantees, kind) > 0,
   );
   const use = allocationOf(state).roleUse();
+  const keptQuota = allocationOf(state).keptQuota();
   const fits = ([kind, each]: [string, number]): boolean =>
     use.usedBy(top, kind) + quantityOf(promised, kind) + count * each <=
-    quantityOf(guarantees, kind);
+    quantityOf(guarantees, kind) - (keptQuota?.keptFrom(claim, kind) ?? 0);
   return named.length > 0 && named.every(fits);
 }
 

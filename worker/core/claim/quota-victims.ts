@@ -20,6 +20,7 @@ import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import { type Candidate, type Members, rowsOf } from "./candidates.ts";
+import { keptFrom } from "./kept-quota.ts";
 import { isWithinGuarantee } from "./queue.ts";
 import { chooseByTeam } from "./team-choice.ts";
 
@@ -53,8 +54,9 @@ function allowancesOf(
   const byLimit: Record<string, number> = {};
   for (const kind of Object.keys(countedSizeOf(state, claim))) {
     const used = state.allocation.roleUse().usedBy(top, kind) + quantityOf(awaited, kind);
+    const kept = keptFrom(state, claim, kind);
     if (Object.hasOwn(limits, kind))
-      byLimit[kind] = quantityOf(limits, kind) - used + quantityOf(freed, kind);
+      byLimit[kind] = quantityOf(limits, kind) - used - kept + quantityOf(freed, kind);
   }
   const byHeadroom = isWithinGuarantee(state, claim) ? {} : surplusOf(state, quota, claim, gone);
   return [
@@ -84,7 +86,7 @@ function surplusOf(
       const above = Math.max(0, allocation.roleUse().usedBy(team, kind) - guarantee);
       retained += Math.max(0, sum(rows) - above);
     }
-    const own = quota.unmetOf(top, number);
+    const own = Math.max(0, quota.unmetOf(top, number) - keptFrom(state, claim, kind));
     if (quota.headroomOf(number) - own + retained === 0) continue;
     const holders = new Set([claim, ...index.preemptingClaims()].map(keyOf.claim));
     const held = sum([...holders].flatMap((key) => index.holdsOfClaim(key)));

@@ -12,6 +12,7 @@ import { isOrdinary, rescindOffer } from "../offer/offer.ts";
 import type { ClaimObstacle, ClaimRow, HoldRow, KeptBack } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
+import { keptFrom } from "./kept-quota.ts";
 import { isWithinGuarantee, outranks } from "./queue.ts";
 
 const GUARANTEES_NAMED = 3;
@@ -69,8 +70,9 @@ export function quotaObstacle(
       quantityOf(ending.get(top) ?? {}, kind) +
       quantityOf(promised.get(top) ?? {}, kind);
     const limit = Object.hasOwn(limits, kind) ? quantityOf(limits, kind) : undefined;
-    if (limit !== undefined && takenBy(role) + wanted > limit)
-      return { type: "QUOTA_LIMIT", role, kind, wanted, taken: takenBy(role), limit };
+    const own = takenBy(role) + keptFrom(state, claim, kind);
+    if (limit !== undefined && own + wanted > limit)
+      return { type: "QUOTA_LIMIT", role, kind, wanted, taken: own, limit };
     if (isGuaranteed) continue;
     const guarantees = guaranteesAgainst(state, claim.role, kind);
     if (guarantees.size === 0) continue;
