@@ -108,7 +108,7 @@ function isAdmitted(state: MasterState, claim: ClaimRow, choice: Choice<Candidat
   const lasting = choice.victims.filter(
     ({ kept, members }) => kept || members.some((it) => isEndless(state.tables, it)),
   );
-  const freed = lasting.flatMap(({ consumes }) => consumes.get(topRole(claim.role)) ?? []);
+  const freed = lasting.map(({ consumes }) => consumes.get(topRole(claim.role)) ?? {});
   const metered = freed.reduce(subtractQuantities, timesOf(claim, countIn(choice)));
   const promised = promisedBefore(state, keyOf.claim(claim));
   return quotaObstacle(state, claim, { metered, promised })?.type !== "QUOTA_LIMIT";
