@@ -1,9 +1,10 @@
 /**
  * A containerizer with a folder of its own, and containers described by what matters to a check.
  */
+
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -188,4 +189,11 @@ let durations = 0;
 export function uniqueSleep(): string {
   durations += 1;
   return `${1_000_000 + (process.pid % 100_000) * 100 + durations}`;
+}
+
+/**
+ * Ends a wait for the file `go`. A nested command would end its container during its own launch.
+ */
+export function letGo(sandboxDirectory: string): void {
+  writeFileSync(join(sandboxDirectory, "go"), "");
 }

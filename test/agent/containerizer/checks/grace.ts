@@ -1,4 +1,5 @@
 /** Graceful termination: every process in the container gets time to exit. */
+
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import type { ContainerSpec } from "../../../../agent/containerizer/containerizer.ts";
@@ -6,9 +7,9 @@ import { containerizers } from "../../../../agent/containerizer/index.ts";
 import {
   inLab,
   type Lab,
+  letGo,
   output,
   processesWith,
-  run,
   specOf,
   start,
   uniqueSleep,
@@ -92,7 +93,7 @@ export const graceChecks: Checks = {
       assert.equal(await containerizer.hasEnded(spec.containerId), false);
       const { containerId: inside, sandboxDirectory } = spec;
       const inner = await start(lab, "sleep 60", { inside, sandboxDirectory });
-      await run(lab, "touch go", { inside, sandboxDirectory });
+      letGo(sandboxDirectory);
       await within(10_000, containerizer.wait(inner.containerId));
       assert.equal(await containerizer.hasEnded(inside), true);
     }),

@@ -1,4 +1,5 @@
 /** Pid namespaces shared by the containers of a group. */
+
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -7,6 +8,7 @@ import { containerizers } from "../../../../agent/containerizer/index.ts";
 import {
   inLab,
   type Lab,
+  letGo,
   newContainerId,
   output,
   processesWith,
@@ -65,10 +67,7 @@ export const groupChecks: Checks = {
         const first = await start(lab, "while [ ! -e go ]; do sleep 0.02; done", sharing());
         const second = await start(lab, `sleep ${seconds}`, sharing());
         await until("it is up", () => processesWith(seconds).length === 1);
-        await run(lab, "touch go", {
-          inside: first.containerId,
-          sandboxDirectory: first.sandboxDirectory,
-        });
+        letGo(first.sandboxDirectory);
         const end = await within(20_000, lab.containerizer.wait(first.containerId));
         assert.deepEqual(end, { kind: "EXITED", code: 0, waitStatus: 0 });
         const next = { ...lab, containerizer: containerizers[kind].create(lab.options) };

@@ -1,10 +1,12 @@
 /** Containers that run inside another: sessions, checks and nested containers. */
+
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { describeTermination } from "../../../../agent/containerizer/containerizer.ts";
 import { containerizers } from "../../../../agent/containerizer/index.ts";
 import {
   inLab,
+  letGo,
   newContainerId,
   output,
   processesWith,
@@ -67,7 +69,7 @@ export const insideChecks: Checks = {
       });
       await until("both are up", () => processesWith(seconds).length === 2);
       assert.ok(existsSync(sandboxDirectory));
-      await run(lab, "touch go", { inside, sandboxDirectory });
+      letGo(sandboxDirectory);
       const ends = [outer, inner].map((spec) => lab.containerizer.wait(spec.containerId));
       const [first, second] = await within(20_000, Promise.all(ends));
       assert.ok(first && second);
@@ -87,7 +89,7 @@ export const insideChecks: Checks = {
       await until("both are up", says("up"));
       assert.ok((await lab.containerizer.kill(inside, "SIGTERM")).ok);
       await until("it was told", says("told"));
-      await run(lab, "touch go", { inside, sandboxDirectory });
+      letGo(sandboxDirectory);
       assert.equal((await within(20_000, lab.containerizer.wait(inside))).kind, "EXITED");
       await within(20_000, lab.containerizer.wait(inner.containerId));
       assert.ok(!says("also")());
@@ -102,7 +104,8 @@ export const insideChecks: Checks = {
       await until("it is up", () => processesWith(seconds).length > 0);
       await within(5_000, lab.containerizer.remove(inner.containerId));
       assert.deepEqual(processesWith(seconds), []);
-      await run(lab, "touch go", { inside, sandboxDirectory });
+      await run(lab, "true", { inside, sandboxDirectory });
+      letGo(sandboxDirectory);
       const end = await within(5_000, lab.containerizer.wait(inside));
       assert.deepEqual(end, { kind: "EXITED", code: 4, waitStatus: 4 << 8 });
     }),
