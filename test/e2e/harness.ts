@@ -74,10 +74,14 @@ export async function succeed(started: TestProcess): Promise<TestProcess> {
 }
 
 /** Waits until the output matches. Throws with the output if the process ends first. */
-export function says(started: TestProcess, pattern: RegExp): Promise<RegExpExecArray> {
+export function says(
+  started: TestProcess,
+  pattern: RegExp,
+  { withinMs = 120_000 } = {},
+): Promise<RegExpExecArray> {
   return until(() => pattern.exec(textOf(started)) ?? undefined, {
     what: () => `it says ${pattern}:\n${textOf(started)}`,
-    withinMs: 120_000,
+    withinMs,
     unless: () => started.child.exitCode !== null,
   });
 }

@@ -21,6 +21,7 @@ import {
   newFolder,
   ROOT,
   rimrock,
+  says,
   startAgent,
   startProcess,
   succeed,
@@ -68,6 +69,8 @@ test("a framework runs its tasks on `wrangler dev`, which serves the agent too",
     { env: { WRANGLER_SEND_METRICS: "false", CI: "true" } },
   );
   const url = `http://127.0.0.1:${port}`;
+  // Wrangler builds the whole package first, which is no part of the server's time to start.
+  await says(wrangler, /Starting local server/, { withinMs: Infinity });
   await until(
     () =>
       fetch(`${url}/health`).then(

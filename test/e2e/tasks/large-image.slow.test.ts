@@ -40,7 +40,8 @@ test.skipIf(needs.missing || requirement("cgroups").missing)(
     write("job.json", { name: "sum", build: { tags: ["large"] }, command: "md5sum /data" });
 
     const killed = start("job create job.json");
-    await says(killed, /Uploading layer 2/);
+    // Docker builds and exports the image first, which only the test's own timeout should bound.
+    await says(killed, /Uploading layer 2/, { withinMs: Infinity });
     killed.child.kill("SIGKILL");
     await killed.ended;
     const { jobs, blobs } = new Operator({ master: cluster.url });
@@ -52,7 +53,7 @@ test.skipIf(needs.missing || requirement("cgroups").missing)(
     expect(readdirSync(scratch).filter((name) => /^rimrock-(image|build)/.test(name))).toEqual([]);
 
     const resumed = start("job create job.json");
-    await says(resumed, /Resuming the upload of layer 2/);
+    await says(resumed, /Resuming the upload of layer 2/, { withinMs: Infinity });
     await until(async () => (await storedParts()) > parts + 3, { what: () => textOf(resumed) });
     await killAndAwaitRestart(cluster, "control-plane");
     const pid = cluster.pidOf("control-plane");
