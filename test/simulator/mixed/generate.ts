@@ -80,18 +80,23 @@ const FEATURES = {
   },
   services: (it) => it.repeat(1, 2, () => it.service({ at: it.pick(10, it.time()) })),
   volumes(it) {
-    const { role } = it.service({ volume: true, instances: 1 });
+    // On a full cluster, its team's work waits for the machine that has the reservation.
+    const place = it.has("full") && { host: it.machines[0]?.name };
+    const { role } = it.service({ volume: true, instances: 1, ...place });
     it.batch({
+      ...place,
       role,
       kind: it.pick("run", "job"),
       cpus: it.pick(2, 3, 4),
       at: it.between(50, 150),
     });
-    it.add({ type: "crash", name: it.target().name });
+    const { name } = it.target();
+    it.add(it.oneIn(3) ? { type: "crash", name } : { type: "reboot", name, lasts: 20 });
   },
   sets(it) {
     const instances = it.pick(2, Math.max(2, it.machines.length));
-    it.batch({ at: 5, cpus: 4, instances: 1, seconds: it.pick(30, 600) });
+    const { name: host, cpus = 4 } = it.machines[0] ?? {};
+    it.batch({ at: 5, host, cpus, instances: 1, seconds: it.pick(30, 600, 600, 600) });
     it.service({
       kind: "set",
       volume: true,
@@ -126,6 +131,8 @@ const FEATURES = {
       seconds: 600,
     }),
   people(it) {
+    // On a small cluster, everyone is within one task of an equal part.
+    it.machines.push({ name: "large", cpus: 8 });
     const role = it.role("a");
     for (const [index, cpus] of it.pick([1, 4, 3], [1, 4], [1, 3], [2, 3, 1]).entries())
       it.queue({ role, cpus, user: `user${index}`, seconds: 150, at: CROWD_AT + 15 * index });
