@@ -26,6 +26,8 @@ const GPU_SHARE = "nvidia.com/gpu.shared";
 const REPORT_TIMES = [300, TIMES.settled, TIMES.release - 1, TIMES.deletion - 1];
 /** The longest pause after a fleet's failed starts is 30 minutes. */
 const END_MAX = TIMES.deletion + 7_200;
+/** A loop in which time passes would otherwise take minutes to play. */
+const LAUNCHES_MAX = 40;
 const FORCED = { force: true, anyway: true };
 
 export async function play(scenario: Scenario): Promise<History> {
@@ -53,8 +55,13 @@ class Player {
     this.#scenario = scenario;
     if (fleets.length > 0) this.#site = openSite(fleets, { ...options, ...this.#provider() });
     this.#cluster = this.#site?.cluster ?? new TestCluster(options);
+    const launches = new Map<string, number>();
     this.#cluster.tasks(({ command, environment }) => {
       const work = actions.find((it) => it.type === "submit" && command.startsWith(`${it.name} `));
+      const instance = `instance ${environment.RIMROCK_RUN_INSTANCE} of ${work.name}`;
+      launches.set(instance, (launches.get(instance) ?? 0) + 1);
+      if (environment.RIMROCK_RUN_INSTANCE && launches.get(instance) > LAUNCHES_MAX)
+        throw new Error(`Busy loop: ${instance} was launched over ${LAUNCHES_MAX} times`);
       const stops = work.usesNotice ? "never" : "0s";
       if (work.seconds === undefined) return { stops };
       // A length does not depend on other work, so that shrinking changes little.
