@@ -85,5 +85,20 @@ export interface OpenSeed extends FoundSeed {
   readonly failures: readonly string[];
 }
 
+const bug = "spare work wins room that a large claim holds, and smaller work cannot evict it there";
+
 /** Seeds whose bugs are not fixed yet. Their tests fail once they pass, or fail differently. */
-export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {};
+export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {
+  "test/simulator/mixed/mixed.slow.test.ts": [
+    {
+      seed: 53,
+      bug,
+      failures: ["UNSERVED: run3 has not preempted run2 (spare work) in the 75 s before 1080 s"],
+    },
+    {
+      seed: 61,
+      bug,
+      failures: ["UNSERVED: run3 has not preempted job2 (spare work) in the 195 s before 525 s"],
+    },
+  ],
+};

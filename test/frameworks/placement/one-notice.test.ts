@@ -1,6 +1,6 @@
 /** One notice frees all that waiting work may preempt, and no task is stopped in vain. */
 import { expect, test } from "vitest";
-import { sample } from "../../support/repetitions.ts";
+import { runsAllCases, sample } from "../../support/repetitions.ts";
 import { machines, teams } from "./teams.ts";
 
 const PRIORITY = "role priority late=10";
@@ -127,19 +127,20 @@ test.each(grounds)("a gang that cannot preempt leaves %s to the work behind it",
   expect([running("late"), killed()]).toEqual([1, 1]);
 });
 
-test("smaller work with a guarantee does not pass its team's large run forever", async () => {
-  const setUp = ["role preemptible first=30s", "quota set late --guarantee cpus=2 --lend"];
-  const agents = { ...machines(1, "cpus:4"), ...machines(1, "cpus:1", "small") };
-  const { cluster, queue, tasksOf } = await teams(agents, ...setUp);
-  await queue("first", 0, { instances: 1, constraints: [["hostname", "IS", "small0"]] });
-  await queue("safe", 1_300, { cpus: 2, instances: 2 });
-  await queue("safe", 1_300, { cpus: 2 });
-  await cluster.advance("10s");
-  await queue("late", 60, { instances: 1, cpus: 4 });
-  await queue("late", 700, { cpus: 2 });
-  await cluster.advance("100min");
-  expect(tasksOf("late").map(({ command }) => command)).toContain("work late 60");
-});
+if (runsAllCases)
+  test("smaller work with a guarantee does not pass its team's large run forever", async () => {
+    const setUp = ["role preemptible first=30s", "quota set late --guarantee cpus=2 --lend"];
+    const agents = { ...machines(1, "cpus:4"), ...machines(1, "cpus:1", "small") };
+    const { cluster, queue, tasksOf } = await teams(agents, ...setUp);
+    await queue("first", 0, { instances: 1, constraints: [["hostname", "IS", "small0"]] });
+    await queue("safe", 1_300, { cpus: 2, instances: 2 });
+    await queue("safe", 1_300, { cpus: 2 });
+    await cluster.advance("10s");
+    await queue("late", 60, { instances: 1, cpus: 4 });
+    await queue("late", 700, { cpus: 2 });
+    await cluster.advance("100min");
+    expect(tasksOf("late").map(({ command }) => command)).toContain("work late 60");
+  });
 
 test.each([
   ["spare work", { spare: true, cpus: 1, instances: 2 }, 2],
@@ -191,4 +192,31 @@ test("a gang does not wait for the longer notice of the next gang's victims", as
   for (const fields of WORK.gangs) await queue("late", 0, fields);
   await cluster.advance("45s");
   expect(running("late")).toBe(2);
+});
+
+test("gangs stop waiting for each other when an agent is lost with their victims", async () => {
+  const setUp = [PRIORITY, "role preemptible first=5min"];
+  const { cluster, queue, running } = await teams(machines(2, "cpus:2"), ...setUp);
+  cluster.tasks(() => ({ stops: "never" }));
+  await queue("first", 0);
+  await cluster.advance("5s");
+  for (const fields of WORK.gangs) await queue("late", 0, fields);
+  await cluster.advance("20s");
+  cluster.agent("m0").kill();
+  await cluster.advance("5min");
+  expect(running("late")).toBe(2);
+});
+
+test("a small run evicts spare work while its team's large run waits for another agent", async () => {
+  const { cluster, queue, running } = await teams({
+    ...machines(1, "cpus:4"),
+    ...machines(1, "cpus:1", "small"),
+  });
+  await queue("first", 0, { instances: 1, cpus: 4 });
+  await cluster.advance("2s");
+  await queue("filler", 0, { instances: 1, spare: true });
+  await cluster.advance("2s");
+  for (const cpus of [4, 1]) await queue("late", 0, { instances: 1, cpus });
+  await cluster.advance("20s");
+  expect(running("late")).toBe(1);
 });

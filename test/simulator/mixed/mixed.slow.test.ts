@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { seeds } from "../../support/search.ts";
+import { expectStillOpen, openSeeds, seeds } from "../../support/search.ts";
 import { generate, THEMES } from "./generate.ts";
 import { judge } from "./judge.ts";
 import { play } from "./play.ts";
@@ -14,3 +14,11 @@ for (const [theme, features] of Object.entries(THEMES))
     const failures = judge(await play(generate(seed, features)));
     expect(failures, `npm run mixed -- --features ${theme} --shrink ${seed}`).toEqual([]);
   });
+
+test("no claim keeps preempting for quota that another claim's hold has", async () => {
+  expect(judge(await play(generate(38)))).toEqual([]);
+});
+
+test.each(openSeeds())("open seed $seed still fails", async (open) => {
+  expectStillOpen(open, judge(await play(generate(open.seed))));
+});

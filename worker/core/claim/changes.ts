@@ -135,6 +135,9 @@ function taskChanged(turn: Turn, before?: TaskRow, after?: TaskRow): void {
   if (now === 0 && before?.preemption?.isForQuota)
     for (const { agentId } of state.index.holdsOfClaim(preemptorOf(before)))
       if (state.claims.capped.has(agentId)) state.claims.roomChanged(agentId);
+  // `evictFor` may have waited for this victim.
+  if (now === 0 && before?.preemption && state.index.spareKeys.size > 0)
+    for (const key of state.claims.starts.keys()) state.claims.toDeliver.add(key);
   // A notice frees nothing yet, and one claim may give thousands, so their holds can wait.
   const isNotice = before?.preemption === undefined && after?.preemption && old !== 0 && now !== 0;
   if (!isNotice || isLent(state, row.agentId)) touch(state, row.agentId, { isFreed: now === 0 });

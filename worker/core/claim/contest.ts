@@ -16,7 +16,8 @@ import { applyRules } from "../allocator/rules.ts";
 import { CONTEST_ANSWER_MS, isUnresponsive } from "../offer/backoff.ts";
 import type { Contest } from "../state/claim-agenda.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
-import type { AgentRow, Client, OfferRow } from "../state/rows.ts";
+import { preemptorOf } from "../state/index.ts";
+import type { AgentRow, Client, OfferRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, clientKey } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
@@ -42,6 +43,11 @@ export function openContest(
   const known = contests.get(agentId);
   const mayLose = (hold: HoldRow): boolean => mayBePassed(state, hold) && !isFull(hold);
   if (known ? !isFreed : !state.index.holdsOfAgent(agentId).some(mayLose)) return;
+  // A victim's room may fill an earlier claim's hold first, which must not pass it back to its
+  // queue.
+  const isVictim = (task: TaskRow): boolean =>
+    task.preemption !== undefined && state.tables.claim.has(preemptorOf(task));
+  if (state.index.tasksOfAgent(agentId).some(isVictim)) return;
   contests.set(agentId, { ...contestOf(turn, agentId), asked: [], isFreed });
   toContest.add(agentId);
 }

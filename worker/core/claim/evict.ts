@@ -14,6 +14,7 @@ import { holdsResources } from "../facts/task.ts";
 import { evictTask, markExecutor } from "../preemption/notices.ts";
 import { executorsOf, unitsIn } from "../preemption/units.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
+import { preemptorOf } from "../state/index.ts";
 import type { TaskRow } from "../state/rows.ts";
 import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -42,6 +43,14 @@ export function evictFor(turn: Turn, claim: ClaimRow): void {
   if (blocked.length === 0 || keepsDeclining(turn, claim)) return;
   if (tables.framework.get(claim.frameworkId)?.connection.state !== "CONNECTED") return;
   if (claim.together && (claims.starts.get(key) ?? Infinity) > nowMs) return;
+  // A hold needs room and quota at once. Freed before the other, either would go back to spare
+  // work.
+  const isAwaited = (other: string): boolean => other === key || !tables.claim.has(other);
+  if (
+    allocation.hasQuota() &&
+    index.victims().filter(holdsResources).map(preemptorOf).some(isAwaited)
+  )
+    return;
   const fitter = new Fitter(state, claim);
   // The claim may yet lose what it holds on an agent with a contest.
   const choices = blocked

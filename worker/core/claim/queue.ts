@@ -161,9 +161,15 @@ export function readPositions(state: MasterState): void {
  * has no room now. The claims that may preempt are all in the queue.
  */
 function firstClaims(
-  { tables, claims: { ranks, starts, precedences, entitled } }: MasterState,
+  state: MasterState,
   plans: ReadonlyMap<ClaimRow | undefined, PlanRow>,
 ): ClaimRow[] {
+  const { tables, index } = state;
+  const { ranks, starts, precedences, entitled } = state.claims;
+  // Spare work yields to every claim. One that would pass the first for its guarantee stays out.
+  const mayEvict = (claim: ClaimRow, first: ClaimRow): boolean =>
+    index.spareKeys.size > 0 &&
+    (!isWithinGuarantee(state, claim) || isWithinGuarantee(state, first));
   const canFit = (claim: ClaimRow): boolean => {
     const obstacle = plans.get(claim)?.obstacle;
     return obstacle === undefined || !isFinal(obstacle);
@@ -187,7 +193,9 @@ function firstClaims(
       claims.sort((a, b) => lateness(a) - lateness(b) || a.position - b.position);
     let fitting: ClaimRow | undefined;
     for (const [at, claim] of claims.slice(0, HOLDING_MAX).entries()) {
-      const isNext = at < CLIENT_CLAIMS_MAX && (!fitting || staysBeside(claim, fitting));
+      const isNext =
+        at < CLIENT_CLAIMS_MAX &&
+        (!fitting || staysBeside(claim, fitting) || mayEvict(claim, fitting));
       if (!isNext && !(entitled.size > 0 && entitled.has(keyOf.claim(claim)))) continue;
       firsts.push(claim);
       if (plans.get(claim)?.obstacle?.type !== "NO_ROOM") fitting ??= claim;

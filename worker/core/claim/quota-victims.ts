@@ -4,7 +4,7 @@
  * priorities. If the room is kept free for another team's guarantee, any victim will do.
  */
 
-import { meteredIn, quantityOf } from "../../resources/quantities.ts";
+import { addQuantities, meteredIn, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { groupBy } from "../../std/groups.ts";
@@ -18,10 +18,10 @@ import type { Choice, Shortage } from "../preemption/victims.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { keyOf } from "../state/tables.ts";
+import { claimKey, keyOf } from "../state/tables.ts";
 import { type Candidate, type Members, rowsOf } from "./candidates.ts";
 import { keptFrom } from "./kept-quota.ts";
-import { isWithinGuarantee } from "./queue.ts";
+import { isWithinGuarantee, outranks } from "./queue.ts";
 import { chooseByTeam } from "./team-choice.ts";
 
 /** `chooseVictims` treats the quota as the only agent. */
@@ -49,7 +49,17 @@ function allowancesOf(
     state,
     gone.filter(({ role }) => isOwn(role)),
   );
-  const awaited = awaitedBeside(state, claim, isOwn);
+  // Other claims keep what they have collected, unless they are less urgent (`allowedGrowth`).
+  const collected = state.tables.hold.rows().filter(({ role, frameworkId, claimId }) => {
+    const key = isOwn(role) && claimKey(frameworkId, claimId);
+    return (
+      key &&
+      key !== keyOf.claim(claim) &&
+      !state.index.hasVictims(key) &&
+      !outranks(state, claim.role, role)
+    );
+  });
+  const awaited = addQuantities(awaitedBeside(state, claim, isOwn), countedIn(state, collected));
   const limits = state.tables.role.get(top)?.quota?.limits ?? {};
   const byLimit: Record<string, number> = {};
   for (const kind of Object.keys(countedSizeOf(state, claim))) {

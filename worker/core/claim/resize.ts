@@ -9,7 +9,7 @@ import { subtractQuantities } from "../../resources/quantities.ts";
 import { topRole } from "../../resources/roles.ts";
 import { askedOf, mostOf, unitOf } from "../facts/claim.ts";
 import { noticeOf } from "../facts/role.ts";
-import { isEndless } from "../facts/task.ts";
+import { holdsResources, isEndless } from "../facts/task.ts";
 import type { Choice } from "../preemption/victims.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
@@ -52,7 +52,7 @@ export function resize(
   const { offered = 0, served = 0 } = state.tables.plan.get(key) ?? {};
   // Offers count toward no bound until their tasks are launched, which causes the next review.
   if (offered > 0) return undefined;
-  const known = state.index.victims(key);
+  const known = state.index.victims(key).filter(holdsResources);
   const isWhole = served + freeable >= claim.count;
   const endOf = ({ role }: Candidate): number =>
     turn.nowMs + (noticeOf(state.tables.role, role) ?? 0);

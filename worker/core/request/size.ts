@@ -10,6 +10,7 @@ import { containsQuantities, quantitiesOf, quantityOf } from "../../resources/qu
 import { topRole } from "../../resources/roles.ts";
 import { least } from "../../std/least.ts";
 import { askedOf, mostOf, unitOf } from "../facts/claim.ts";
+import { holdsResources } from "../facts/task.ts";
 import { reclaimOf } from "../share/reclaim.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
@@ -42,7 +43,9 @@ export function sized<Claim extends Sizable>(
   claim: Claim,
   known: ClaimRow | undefined,
 ): Claim {
-  const victims = known ? state.index.victims(claimKey(known.frameworkId, claim.id)) : [];
+  const victims = known
+    ? state.index.victims(claimKey(known.frameworkId, claim.id)).filter(holdsResources)
+    : [];
   const held = known && heldCountOf(state, known, { hasVictims: victims.length > 0 });
   // A gang grows only with its victims, or it would wait for the room of several.
   const bound =

@@ -1,7 +1,7 @@
 /** Look-ups by owner and by due time, derived from the tables and updated by their Changes. */
 
 import { tokenWarningMs } from "../../protocol/records/expiry.ts";
-import { isTerminal } from "../../protocol/task-state.ts";
+import { isAway, isTerminal } from "../../protocol/task-state.ts";
 import { isPersistentVolume } from "../../resources/conversion.ts";
 import { defined } from "../../std/assert.ts";
 import { least } from "../../std/least.ts";
@@ -166,11 +166,17 @@ export class Index {
 
   /** The claims that have victims, in no particular order. */
   preemptingClaims(): Rows["claim"][] {
-    return [...this.#victimsByClaim.keys()].flatMap((key) => this.#tables.claim.get(key) ?? []);
+    return [...this.#victimsByClaim.keys()]
+      .filter((key) => this.hasVictims(key))
+      .flatMap((key) => this.#tables.claim.get(key) ?? []);
   }
 
+  /** A victim on a lost agent frees nothing, and may never be heard of again. */
   hasVictims(claim: string): boolean {
-    return this.#victimsByClaim.has(claim);
+    const keys = this.#victimsByClaim.get(claim) ?? [];
+    for (const key of typeof keys === "string" ? [keys] : keys)
+      if (!isAway(defined(this.#tables.task.get(key), "a victim exists").state)) return true;
+    return false;
   }
 
   /** Not part of `dueMs`, which would cost every change of every task a look-up. */
