@@ -81,7 +81,9 @@ test.each(seeds(10))("the story of seed %i keeps the rules of sharing", (seed) =
   expectToPass(generateStory(seed)),
 );
 
-// The first had one person starve in a team that was alone. The others took several notices.
-test.each([200, 52, 82, 146, 169, 189, 758869792])("the story of seed %i keeps them too", (seed) =>
-  expectToPass(generateStory(seed)),
+// The first had one person starve in a team that was alone. In the others, preemption took several
+// notices or too many victims.
+test.each([200, 52, 82, 146, 169, 189, 26, 102, 172, 758869792])(
+  "the story of seed %i keeps them too",
+  (seed) => expectToPass(generateStory(seed)),
 );

@@ -220,3 +220,14 @@ test("a small run evicts spare work while its team's large run waits for another
   await cluster.advance("20s");
   expect(running("late")).toBe(1);
 });
+
+test("a large gang does not take the last of the fair share that a later run has reclaimed", async () => {
+  const setUp = ["role preemptible first=30s", RECLAIMING];
+  const { cluster, queue, counts } = await teams(machines(1, "cpus:4"), ...setUp);
+  await queue("first", 0);
+  await cluster.advance("10s");
+  await queue("late", 0, { instances: 2, cpus: 2, gang: {} });
+  await queue("late", 0, { instances: 1, cpus: 2 });
+  await cluster.advance("80s");
+  expect(counts("first", "late")).toEqual([2, 1]);
+});

@@ -120,7 +120,8 @@ export function deliveryEnded(turn: Turn, offer: OfferRow): void {
     tables.plan.put({ ...plan, ...fresh, offered, served, servedMs: nowMs + SERVED_MS });
     claims.paused.delete(key);
     // What is left of the claim has to win precedence again.
-    if (!state.index.hasVictims(key) && claims.precedences.delete(key)) claims.queueChanged();
+    const isOwedMore = served < claim.count && state.index.hasVictims(key);
+    if (!isOwedMore && claims.precedences.delete(key)) claims.queueChanged();
   } else if (answer === "DECLINED" && plan.pausedMs === undefined) {
     const pausedMs = pauseEndMs(offer, { declines: plan.declines, nowMs });
     tables.plan.put({ ...plan, offered, declines: plan.declines + 1, pausedMs });

@@ -191,7 +191,7 @@ function setPrecedence(
   { claims }: MasterState,
   key: string,
   clients: readonly Client[],
-  terms: Pick<Precedence, "isFirstOfSize" | "isFirm">,
+  terms: Pick<Precedence, "isFirstOfSize" | "isFirm" | "reclaimsAt">,
 ): void {
   claims.work -= ORDER_WORK * clients.length;
   const number = claims.precedences.get(key)?.number ?? ++claims.lastPrecedenceNumber;
@@ -228,8 +228,16 @@ export function hasBegun({ resources, wanted }: HoldRow): boolean {
 }
 
 /** Nobody goes before a claim that preempts: its victims were stopped for it alone. */
-export function keepPrecedence(state: MasterState, key: string): void {
-  setPrecedence(state, key, [], { isFirstOfSize: false, isFirm: true });
+export function keepPrecedence(
+  state: MasterState,
+  key: string,
+  reclaimsAt = state.claims.precedences.get(key)?.reclaimsAt,
+): void {
+  setPrecedence(state, key, [], {
+    isFirstOfSize: false,
+    isFirm: true,
+    ...(reclaimsAt !== undefined && { reclaimsAt }),
+  });
 }
 
 /** Whether the client already runs work that is as large as what must start at once. */

@@ -45,7 +45,7 @@ import { Fitter } from "./openings.ts";
 import { placeClaim } from "./place.ts";
 import { updatePlan } from "./plans.ts";
 import { keepPrecedence } from "./precedence.ts";
-import { isFinal } from "./queue.ts";
+import { isFinal, reclaimingOf } from "./queue.ts";
 import { beyondQuota, isCoveredByQuota, quotaShort } from "./quota-victims.ts";
 import { type Proposal, resize } from "./resize.ts";
 import { contendersOf, HOLDING_MAX, RoleCounts } from "./slots.ts";
@@ -154,7 +154,7 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
     if (isFresh.has(task.seq)) state.tables.task.put({ ...task, preemption: undefined });
     else withdrawNotice(turn, task);
   }
-  if (spared.size < marked.length) keepPrecedence(state, key);
+  if (spared.size < marked.length) keepPrecedence(state, key, reclaimingOf(state, resized)?.common);
   if (state.claims.passed.size > 0) {
     if (spared.size < marked.length || fresh.length === 0) pass(state, key);
     state.claims.passed = new Set();

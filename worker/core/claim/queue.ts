@@ -79,6 +79,9 @@ export function queueOf(state: MasterState): readonly ClaimRow[] {
   const { claims, tables } = state;
   const plans = new Map<ClaimRow | undefined, PlanRow>();
   for (const plan of tables.plan.values()) plans.set(tables.claim.get(keyOf.plan(plan)), plan);
+  const reclaimed = new Map(
+    Array.from(claims.precedences, ([key, it]) => [tables.claim.get(key), it.reclaimsAt]),
+  );
   const entries = firstClaims(state, plans).map((claim): Entry => {
     const client = clientOf(claim);
     const { declines = 0, resumesMs } = plans.get(claim) ?? {};
@@ -92,7 +95,7 @@ export function queueOf(state: MasterState): readonly ClaimRow[] {
       isGuaranteed: Number(isWithinGuarantee(state, claim) || replacesSibling(state, claim)),
       path: claim.role.split("/"),
       priorities: prioritiesOf(state, claim.role),
-      reclaimsAt: reclaimingOf(state, claim)?.common ?? Infinity,
+      reclaimsAt: reclaimingOf(state, claim)?.common ?? reclaimed.get(claim) ?? Infinity,
       isGpuFirst: Number(isFirst),
       position: isAtBack ? LAST : position,
       passesOwn: Number(

@@ -12,10 +12,10 @@ import { prepareAllocation } from "../allocator/allocate.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import { ClaimAgenda } from "../state/claim-agenda.ts";
-import type { ClaimRow } from "../state/claim-rows.ts";
+import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import { ALLOCATION_WORK_PER_TURN } from "../state/constants.ts";
 import type { MasterState } from "../state/state.ts";
-import { keyOf } from "../state/tables.ts";
+import { claimKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { backfill } from "./backfill.ts";
 import { reviewBelowShare } from "./below-share.ts";
@@ -374,6 +374,11 @@ class Planner {
         const own = holds.find(
           (it) => it.claimId === claim.id && it.frameworkId === claim.frameworkId,
         );
+        // If claims that preempt took each other's room, what is left might fit neither.
+        const isOthers = (it: HoldRow): boolean =>
+          it !== own &&
+          claims.precedences.get(claimKey(it.frameworkId, it.claimId))?.reclaimsAt !== undefined;
+        if (state.index.hasVictims(fitter.key) && holds.some(isOthers)) continue;
         const [soonest] = fitter.openingsOf(agent);
         const free = soonest?.readyMs === 0 ? soonest.count : 0;
         const isSpare =

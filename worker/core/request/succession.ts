@@ -19,6 +19,9 @@ export function successorOf(
   dropped: ClaimRow,
   added: readonly AskedClaim[],
 ): AskedClaim | undefined {
+  const { offered = 0, served = 0 } = state.tables.plan.get(keyOf.claim(dropped)) ?? {};
+  // Its rights end with its last instance, even if that has found other room than its victims'.
+  if (offered + served >= dropped.count) return undefined;
   const hasVictims = state.index.hasVictims(keyOf.claim(dropped));
   if (!hasVictims && heldCountOf(state, dropped, { hasVictims }) === undefined) return undefined;
   const size = sizeOf(dropped);

@@ -40,6 +40,8 @@ export interface Precedence {
   readonly isFirstOfSize: boolean;
   /** It has won freed resources, preempts or is overdue, so no other client's launch ends it. */
   readonly isFirm: boolean;
+  /** The claim stays in this tier of reclaiming, although its last victim's end ends that right. */
+  readonly reclaimsAt?: number | undefined;
   /** Ascends in the order in which claims got it. */
   readonly number: number;
 }

@@ -52,6 +52,7 @@ export interface StoredPrecedence {
   readonly ahead: readonly string[];
   readonly isFirstOfSize: boolean;
   readonly isFirm: boolean;
+  readonly reclaimsAt?: number | undefined;
   readonly number: number;
 }
 
