@@ -89,16 +89,23 @@ const bug = "spare work wins room that a large claim holds, and smaller work can
 
 /** Seeds whose bugs are not fixed yet. Their tests fail once they pass, or fail differently. */
 export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {
+  "test/core/fair-shares/fair-shares.slow.test.ts": [
+    {
+      seed: 270,
+      bug: "one of three people stays below an equal part",
+      failures: ["rule 1: user0 has 3.2 of 5.2 CPUs"],
+    },
+  ],
   "test/simulator/mixed/mixed.slow.test.ts": [
     {
       seed: 53,
       bug,
-      failures: ["UNSERVED: run3 has not preempted run2 (spare work) in the 75 s before 1080 s"],
+      failures: ["UNSERVED: run3 has not preempted run2 (spare work) in the 75 s before 885 s"],
     },
     {
       seed: 61,
       bug,
-      failures: ["UNSERVED: run3 has not preempted job2 (spare work) in the 195 s before 525 s"],
+      failures: ["UNSERVED: run3 has not preempted job2 (spare work) in the 195 s before 390 s"],
     },
   ],
 };

@@ -1,6 +1,6 @@
 /** On a full cluster, every team gets the share that progressive filling gives it. */
 import { expect, test } from "vitest";
-import { seeds } from "../../support/search.ts";
+import { expectStillOpen, openSeeds, seeds } from "../../support/search.ts";
 import { EXAMPLES } from "./examples.ts";
 import { judge } from "./judge.ts";
 import { play } from "./play.ts";
@@ -87,3 +87,8 @@ test.each([200, 52, 82, 146, 169, 189, 26, 102, 172, 758869792])(
   "the story of seed %i keeps them too",
   (seed) => expectToPass(generateStory(seed)),
 );
+
+test.each(openSeeds())("the story of open seed $seed still fails", async (open) => {
+  const story = generateStory(open.seed);
+  expectStillOpen(open, judgeStory(story, await playStory(story)).failures);
+});

@@ -42,13 +42,14 @@ export function reviewCatchUps(state: MasterState): void {
     if (claim === undefined || (cause === undefined && plan.catchUp === undefined)) continue;
     if (!claims.starts.has(key) && left-- <= 0) continue;
     claims.work -= ORDER_WORK * tables.framework.size;
+    // The colleague loses what the person gains, so a lag must exceed two instances.
     const lags = colleagues.lagOf(claim);
     // A claim for GPUs must hold before the next one is freed, or other work takes its CPUs.
     const isBehind =
       cause !== undefined &&
       (isGpuFirst(state, claim) ||
         state.allocation.isBelowShare(claim) ||
-        lags(timesOf(claim, unitOf(claim))));
+        lags(timesOf(claim, 2 * unitOf(claim))));
     // Without its cause it would lose its holds although it has precedence.
     if (!isBehind && cause !== undefined && cause !== "MORE" && claims.precedences.has(key))
       continue;
