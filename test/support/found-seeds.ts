@@ -100,7 +100,7 @@ export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {
     {
       seed: 53,
       bug,
-      failures: ["UNSERVED: run3 has not preempted run2 (spare work) in the 75 s before 885 s"],
+      failures: ["UNSERVED: run3 has not preempted run2 (spare work) in the 75 s before 855 s"],
     },
     {
       seed: 61,

@@ -83,3 +83,35 @@ test.each([
     expect([...counts("a/x", "a/y", "b"), killed()]).toEqual([3, 5, 0, 3]);
   },
 );
+
+test("small urgent runs preempt a sibling's larger service under a quota", async () => {
+  const setUp = ["role priority a/x=10", "role preemptible a/y=30s", "quota set a --limit cpus=4"];
+  const { cluster, queue, counts } = await teams(machines(1, "cpus:4"), ...setUp);
+  await cluster.apply({
+    kind: "service",
+    name: "web",
+    role: "a/y",
+    command: "work a/y 0",
+    cpus: 4,
+  });
+  await cluster.advance("10s");
+  await queue("a/x", 0, { instances: 3 });
+  await cluster.advance("60s");
+  expect(counts("a/x", "a/y")).toEqual([3, 0]);
+});
+
+test("another team's canceled preemption delays no eviction of spare work", async () => {
+  const setUp = ["role priority a/x=10", "role preemptible a/y=1h", "quota set a --limit cpus=2"];
+  const agents = { ...machines(1, "cpus:2"), ...machines(1, "cpus:1", "small") };
+  const { cluster, queue, running } = await teams(agents, ...setUp);
+  cluster.tasks(() => ({ stops: "never" }));
+  await queue("a/y", 0, { cpus: 2, instances: 1 });
+  await cluster.advance("2s");
+  await queue("filler", 0, { instances: 1, spare: true });
+  const { id } = await queue("a/x", 0, { cpus: 2, instances: 1 });
+  await cluster.advance("10s");
+  await cluster.operator.runs.kill(id);
+  await queue("b", 0, { instances: 1 });
+  await cluster.advance("20s");
+  expect(running("b")).toBe(1);
+});

@@ -46,11 +46,8 @@ export function evictFor(turn: Turn, claim: ClaimRow): void {
   // A hold needs room and quota at once. Freed before the other, either would go back to spare
   // work.
   const isAwaited = (other: string): boolean => other === key || !tables.claim.has(other);
-  if (
-    allocation.hasQuota() &&
-    index.victims().filter(holdsResources).map(preemptorOf).some(isAwaited)
-  )
-    return;
+  const isBounded = !isCoveredByQuota(state, claim, { count: Infinity });
+  if (isBounded && index.victims().filter(holdsResources).map(preemptorOf).some(isAwaited)) return;
   const fitter = new Fitter(state, claim);
   // The claim may yet lose what it holds on an agent with a contest.
   const choices = blocked

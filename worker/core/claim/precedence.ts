@@ -128,10 +128,11 @@ function aheadOf(
 /** The claim has won what was freed on the agent. It gets precedence, or passes more clients. */
 export function winPrecedence({ state, random }: Turn, claim: ClaimRow, agentId: AgentId): void {
   const key = keyOf.claim(claim);
-  const { isFirstOfSize = false } = state.claims.precedences.get(key) ?? {};
+  const { isFirstOfSize = false, reclaimsAt } = state.claims.precedences.get(key) ?? {};
   setPrecedence(state, key, clientsAhead(state, claim, random, agentId), {
     isFirstOfSize,
     isFirm: true,
+    ...(reclaimsAt !== undefined && { reclaimsAt }),
   });
 }
 

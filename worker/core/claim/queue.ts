@@ -169,9 +169,10 @@ function firstClaims(
 ): ClaimRow[] {
   const { tables, index } = state;
   const { ranks, starts, precedences, entitled } = state.claims;
-  // Spare work yields to every claim. One that would pass the first for its guarantee stays out.
+  // Spare work yields to every claim. Only `entitled.ts` admits one that could pass the first.
   const mayEvict = (claim: ClaimRow, first: ClaimRow): boolean =>
     index.spareKeys.size > 0 &&
+    reclaimingOf(state, claim) === undefined &&
     (!isWithinGuarantee(state, claim) || isWithinGuarantee(state, first));
   const canFit = (claim: ClaimRow): boolean => {
     const obstacle = plans.get(claim)?.obstacle;

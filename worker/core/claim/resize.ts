@@ -5,7 +5,7 @@
  */
 
 import type { AgentId } from "../../protocol/ids.ts";
-import { subtractQuantities } from "../../resources/quantities.ts";
+import { addQuantities, quantityOf } from "../../resources/quantities.ts";
 import { topRole } from "../../resources/roles.ts";
 import { askedOf, mostOf, unitOf } from "../facts/claim.ts";
 import { noticeOf } from "../facts/role.ts";
@@ -109,7 +109,13 @@ function isAdmitted(state: MasterState, claim: ClaimRow, choice: Choice<Candidat
     ({ kept, members }) => kept || members.some((it) => isEndless(state.tables, it)),
   );
   const freed = lasting.map(({ consumes }) => consumes.get(topRole(claim.role)) ?? {});
-  const metered = freed.reduce(subtractQuantities, timesOf(claim, countIn(choice)));
+  const sum = freed.reduce(addQuantities, {});
+  const metered = Object.fromEntries(
+    Object.entries(timesOf(claim, countIn(choice))).map(([kind, it]) => [
+      kind,
+      it - quantityOf(sum, kind),
+    ]),
+  );
   const promised = promisedBefore(state, keyOf.claim(claim));
   return quotaObstacle(state, claim, { metered, promised })?.type !== "QUOTA_LIMIT";
 }

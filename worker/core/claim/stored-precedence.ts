@@ -52,6 +52,7 @@ function isSame(stored: StoredPrecedence, precedence: Precedence): boolean {
   return (
     stored.ahead.length === precedence.ahead.size &&
     stored.ahead.every((client) => precedence.ahead.has(client)) &&
+    stored.reclaimsAt === precedence.reclaimsAt &&
     stored.isFirm === precedence.isFirm &&
     stored.isFirstOfSize === precedence.isFirstOfSize
   );

@@ -56,5 +56,6 @@ export function succeed({ state }: Turn, dropped: ClaimRow, claim: ClaimRow): Cl
   const place = claims.entitled.get(from);
   if (place) claims.entitled.set(to, place);
   const count = dropped.count - (tables.plan.get(from)?.offered ?? 0);
-  return sized(state, claim, { ...dropped, count });
+  // Drawing a ticket in the queue would end the precedence.
+  return sized(state, { ...claim, ticket: claim.ticket ?? dropped.ticket }, { ...dropped, count });
 }
