@@ -238,10 +238,9 @@ export class Claims {
         others: 0,
       };
       // Work that leaves again at once must not cost a REQUEST, nor each run of a long series.
+      const periods = Math.ceil((sinceMs - entry.first.sinceMs) / CLAIM_AFTER_MS);
       const fromMs =
-        entry.others < EXACT_ARRIVALS
-          ? sinceMs
-          : Math.ceil(sinceMs / CLAIM_AFTER_MS) * CLAIM_AFTER_MS;
+        entry.others < EXACT_ARRIVALS ? sinceMs : entry.first.sinceMs + periods * CLAIM_AFTER_MS;
       const hasWaited = () => (entry.isDue ? isDue(fromMs) : fromMs + CLAIM_AFTER_MS <= nowMs);
       // The runs of a job share an ID, and each has the others as its backlog.
       if (entry.first.id !== id && !counted.has(id) && hasWaited()) {
