@@ -1,11 +1,14 @@
 /** The docker containerizer's extra guarantees, and where it follows Docker's behaviour instead. */
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { buffer, text } from "node:stream/consumers";
 import { describeTermination } from "../../../../agent/containerizer/containerizer.ts";
 import { containerizers } from "../../../../agent/containerizer/index.ts";
 import { openPipes } from "../../../../agent/host/containers/input.ts";
 import {
   inLab,
+  type Lab,
+  letGo,
   MEGABYTE,
   newContainerId,
   output,
@@ -71,6 +74,12 @@ export function dockerSuite(common: Checks): Checks {
 }
 
 const exits = (code: number) => ({ kind: "EXITED", code, waitStatus: code << 8 });
+
+function runningInDocker(lab: Lab): number {
+  const host = `unix://${lab.options.docker.socketPath}`;
+  const ids = execFileSync("docker", ["--host", host, "ps", "--quiet"], { encoding: "utf8" });
+  return ids.split("\n").filter(Boolean).length;
+}
 
 const dockerChecks: Checks = {
   "the watchdog kills a container at its time limit, but not in a grace period": (kind) =>
@@ -262,13 +271,13 @@ const dockerChecks: Checks = {
     inLab(kind, async (lab) => {
       const count = "i=0; while [ $i -lt 300 ]; do echo line $i; i=$((i+1)); sleep 0.005; done";
       const specs = await launchedByAnAgentThatDied(lab, [
-        `${count}; exit 143`,
+        `${count}; until [ -e "$MESOS_SANDBOX/go" ]; do sleep 0.02; done; exit 143`,
         "echo up; exit 3",
         "trap 'echo got it; exit 0' TERM; echo up; while :; do sleep 0.02; done",
       ]);
       const [counting, ended, waiting] = specs;
       assert.ok(counting && ended && waiting);
-      await new Promise((resolve) => setTimeout(resolve, 300));
+      await until("Docker has seen the exit", () => runningInDocker(lab) === 2);
       const next = containerizers[kind].create(lab.options);
       const known = specs.map(({ containerId }) => ({ containerId }));
       const recovery = await next.recover(known);
@@ -276,6 +285,8 @@ const dockerChecks: Checks = {
         recovery.containers.map(({ state }) => state),
         ["RUNNING", "ENDED", "RUNNING"],
       );
+      letGo(counting.sandboxDirectory);
+      await until("the trap is set", () => output(waiting, "stdout") !== "");
       assert.ok((await next.usage(waiting.containerId)).ok);
       assert.ok((await next.kill(waiting.containerId, "SIGTERM")).ok);
       const ends = await within(

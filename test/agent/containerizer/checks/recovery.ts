@@ -9,7 +9,6 @@ import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
-import { setTimeout as sleep } from "node:timers/promises";
 import {
   type ContainerSpec,
   describeTermination,
@@ -18,6 +17,7 @@ import { containerizers } from "../../../../agent/containerizer/index.ts";
 import {
   inLab,
   type Lab,
+  letGo,
   newContainerId,
   output,
   processesWith,
@@ -65,15 +65,27 @@ export async function launchedByAnAgentThatDied(
 const records = (specs: readonly ContainerSpec[]) =>
   specs.map(({ containerId }) => ({ containerId }));
 
+/** The record of a start begins with the boot ID and the supervisor's line of `/proc/PID/stat`. */
+function hasSupervisor(lab: Lab, { containerId }: ContainerSpec): boolean {
+  const record = readFileSync(join(lab.options.runtimeDirectory, `${containerId}.started`), "utf8");
+  try {
+    // The command line of a zombie is empty.
+    return readFileSync(`/proc/${record.split(" ")[1]}/cmdline`).length > 0;
+  } catch {
+    return false;
+  }
+}
+
 export const recoveryChecks: Checks = {
   "after an agent crash, running containers are re-attached and exits reported": (kind) =>
     inLab(kind, async (lab) => {
-      const pause = `echo up; sleep ${1.5 * SLOWNESS}`;
+      const pause = "echo up; until [ -e go ]; do sleep 0.02; done";
       const running = [`${pause}; exit 143`, `${pause}; kill -TERM $$`];
       const ended = ["echo up; exit 3", "echo up; kill -KILL $$"];
       const specs = await launchedByAnAgentThatDied(lab, [...running, ...ended]);
       for (const spec of specs) await until("it is up", () => output(spec, "stdout") === "up\n");
-      await sleep(100);
+      for (const spec of specs.slice(running.length))
+        await until("its supervisor has exited", () => !hasSupervisor(lab, spec));
 
       const next = containerizers[kind].create(lab.options);
       const recovery = await next.recover(records(specs));
@@ -83,6 +95,7 @@ export const recoveryChecks: Checks = {
       );
       assert.deepEqual(recovery.orphans, []);
       const startMs = performance.now();
+      for (const spec of specs) letGo(spec.sandboxDirectory);
       const ends = await within(
         5_000,
         Promise.all(specs.map((spec) => next.wait(spec.containerId))),
