@@ -42,6 +42,7 @@ async function expectCurrentRuntime(installed: string): Promise<void> {
   expect(String(stdout).replaceAll("-", "")).toContain(dependencies.workerd.split(".")[1]);
 }
 
+// A build, two installations and three clusters take five minutes beside other tests.
 test("the npm package, in an empty folder: start, run, the SDK, the test kit, the strict mode and the docs' links", async () => {
   const folder = newFolder();
   // In a copy: packing rebuilds dist/, which the test of `wrangler dev` may be building too.
@@ -107,7 +108,7 @@ test("the npm package, in an empty folder: start, run, the SDK, the test kit, th
   }
   const javaFiles = (root: string) => readdirSync(`${root}/worker/sdk/java`, { recursive: true });
   expect(javaFiles(installed).sort()).toEqual(javaFiles(ROOT).sort());
-});
+}, 900_000);
 
 test("what npm runs after `npm ci` in a checkout builds nothing, and needs nothing built", async () => {
   const folder = repository();
