@@ -22,6 +22,7 @@ import {
   within,
 } from "../harness.ts";
 import type { Checks } from "../suite.ts";
+import { UNTIL_GO } from "./inside.ts";
 import { launchedByAnAgentThatDied } from "./recovery.ts";
 
 const SIGNALS = "Docker tells a signal as 128 and its number";
@@ -271,7 +272,7 @@ const dockerChecks: Checks = {
     inLab(kind, async (lab) => {
       const count = "i=0; while [ $i -lt 300 ]; do echo line $i; i=$((i+1)); sleep 0.005; done";
       const specs = await launchedByAnAgentThatDied(lab, [
-        `${count}; until [ -e "$MESOS_SANDBOX/go" ]; do sleep 0.02; done; exit 143`,
+        `${count}; ${UNTIL_GO}; exit 143`,
         "echo up; exit 3",
         "trap 'echo got it; exit 0' TERM; echo up; while :; do sleep 0.02; done",
       ]);

@@ -19,6 +19,9 @@ import {
 } from "../harness.ts";
 import type { Checks } from "../suite.ts";
 
+/** Waits for `letGo`. Under Docker, the working directory is the image's, not the sandbox. */
+export const UNTIL_GO = 'until [ -e go ] || [ -e "$MESOS_SANDBOX/go" ]; do sleep 0.02; done';
+
 export const insideChecks: Checks = {
   "a nested command's exit is reported like any other": (kind) =>
     inLab(kind, async (lab) => {
@@ -61,7 +64,7 @@ export const insideChecks: Checks = {
   "nested commands end with their container, daemons included": (kind) =>
     inLab(kind, async (lab) => {
       const seconds = uniqueSleep();
-      const outer = await start(lab, "while [ ! -e go ]; do sleep 0.02; done");
+      const outer = await start(lab, UNTIL_GO);
       const { containerId: inside, sandboxDirectory } = outer;
       const inner = await start(lab, `(setsid sleep ${seconds} &); echo up; sleep ${seconds}`, {
         inside,
@@ -80,8 +83,7 @@ export const insideChecks: Checks = {
 
   "nested commands do not get their container's signal, but end with it": (kind) =>
     inLab(kind, async (lab) => {
-      const waiting = "while [ ! -e go ]; do sleep 0.02; done";
-      const outer = await start(lab, `trap "echo told" TERM; ${waiting}`);
+      const outer = await start(lab, `trap "echo told" TERM; ${UNTIL_GO}`);
       const { containerId: inside, sandboxDirectory } = outer;
       const command = 'trap "echo also" TERM; echo up; while :; do sleep 0.02; done';
       const inner = await start(lab, command, { inside, sandboxDirectory });
@@ -98,7 +100,7 @@ export const insideChecks: Checks = {
   "destroying a nested command does not affect its container": (kind) =>
     inLab(kind, async (lab) => {
       const seconds = uniqueSleep();
-      const outer = await start(lab, "while [ ! -e go ]; do sleep 0.02; done; exit 4");
+      const outer = await start(lab, `${UNTIL_GO}; exit 4`);
       const { containerId: inside, sandboxDirectory } = outer;
       const inner = await start(lab, `sleep ${seconds}`, { inside, sandboxDirectory });
       await until("it is up", () => processesWith(seconds).length > 0);
