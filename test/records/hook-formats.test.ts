@@ -118,6 +118,18 @@ test.each([
   );
 });
 
+test("a good backup does not resolve the alert while another member's backup fails", () => {
+  const log = { first: 1, cursor: { life: "a", number: 0 } };
+  const row = { name: "pd", format: "pagerduty", filter: { types: ["service.backup_failed"] } };
+  const sent = [undefined, true].map((ongoing) => {
+    const definition = { id: "/db", message: "", ongoing };
+    const event = { type: "service.backed_up", number: 1, definition };
+    const read = () => [{ ...event, text: JSON.stringify(event) }];
+    return new HookFeed(log as never, row as never, undefined).next({ kind: "admin" }, 0, read);
+  });
+  expect(sent.map((it) => it?.message.type)).toEqual(["service.backed_up", undefined]);
+});
+
 test("a stored PagerDuty hook gets the resolving types that its filter lacks", () => {
   const event = { type: "service.recovered", number: 1, definition: { id: "/db", message: "" } };
   const line = { ...event, text: JSON.stringify(event) };

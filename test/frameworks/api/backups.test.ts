@@ -165,6 +165,18 @@ test("the members of a set take turns at one repository", async () => {
   expect((await cli("volume backup /shop/db")).err).toContain("--member");
 });
 
+test("the alert of a set lasts until no member's backup fails", async () => {
+  const { apply, cluster, finish, events } = await open();
+  await apply(db(HOURLY, { instances: 2, rimrock: { set: {} } }));
+  await cluster.advance(60 * MINUTE);
+  await finish({ problem: "a disk is full" });
+  await finish(SAVED);
+  expect([await events("backed_up"), await events("backup_resolved")]).toEqual([1, 0]);
+  await cluster.advance(15 * MINUTE);
+  await finish(SAVED);
+  expect([await events("backed_up"), await events("backup_resolved")]).toEqual([2, 1]);
+});
+
 test("a restore from a dead machine fills the volumes that move along from their own backups", async () => {
   const { apply, cluster, task, cli, respond, hosts, volumes } = await open([
     machine("a"),

@@ -183,10 +183,13 @@ export class HookFeed {
         ? withResolvingTypes(filter.types)
         : [...filter.types, "token.expiring"];
     const choose = chooserOf(owner, { ...filter, types });
-    return (line) =>
-      line.type === "hook.expiring" && JSON.parse(line.text).hook.name === name
-        ? line.text
-        : choose(line);
+    return (line) => {
+      const { type, text } = line;
+      if (type === "hook.expiring" && JSON.parse(text).hook.name === name) return text;
+      // In PagerDuty, it would resolve the alert although another member's backup still fails.
+      const mayResolve = format === "pagerduty" && type === "service.backed_up";
+      return mayResolve && JSON.parse(text).definition.ongoing ? undefined : choose(line);
+    };
   }
 
   #parcelOf(event: ClusterEvent): Parcel {

@@ -195,6 +195,8 @@ export interface Announcement {
   readonly message: string;
   /** Only `service.deployed` has it, and not in events of earlier releases. */
   readonly deployed?: Deployed | undefined;
+  /** Set if the event does not end its alert, because another member of the set still fails. */
+  readonly ongoing?: boolean | undefined;
   readonly role: string;
   /** With `user`, decides who may see the event. */
   readonly owner?: string | undefined;

@@ -110,6 +110,7 @@ export class Alerts implements Follower {
   }
 
   #pass(event: EventBody, events: EventBody[]): void {
+    if ("definition" in event && event.definition.ongoing) return;
     const subject =
       "definition" in event ? event.definition.id : "agent" in event && event.agent.id;
     for (const { begins, ends, endedBy } of ROUTINE) {

@@ -57,7 +57,7 @@ export function announce(
   turn: Turn,
   definition: Definition,
   type: Announcement["type"],
-  news: string | Pick<Announcement, "message" | "deployed">,
+  news: string | Pick<Announcement, "message" | "deployed" | "ongoing">,
 ): void {
   const body = typeof news === "string" ? { message: news } : news;
   const announcement = { type, id: definition.id, ...body, ...ownedOf(definition) };

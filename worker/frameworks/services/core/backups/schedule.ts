@@ -10,7 +10,13 @@ import { backupScheduleOf } from "../../model/backup.ts";
 import { parentOf } from "../../model/ids.ts";
 import { sharedOfGroup } from "../facts/shared-volumes.ts";
 import type { Replicas } from "../lifecycle/replicas.ts";
-import { type BackupTaskRow, isActive, type SeriesRow, seriesName } from "../rows/backups.ts";
+import {
+  type BackupTaskRow,
+  isActive,
+  isFailing,
+  type SeriesRow,
+  seriesName,
+} from "../rows/backups.ts";
 import { stageOf } from "../rows/volumes.ts";
 import type { Definition } from "../rows.ts";
 import { rowsOf } from "../selectors.ts";
@@ -181,10 +187,6 @@ export function backupSeriesOf(state: State, serviceId: string): Service["backup
     };
   });
   return all.length > 0 ? all : undefined;
-}
-
-function isFailing({ failure, isOverdue }: SeriesRow): boolean {
-  return failure !== undefined || isOverdue === true;
 }
 
 function overdueText(row: SeriesRow): string {

@@ -32,6 +32,7 @@ import {
   type BackupWork,
   type GoodBackup,
   isActive,
+  isFailing,
   repositoryKey,
   type SeriesRow,
   seriesName,
@@ -251,9 +252,20 @@ function endTask(turn: Turn, task: BackupTaskRow, report: BackupReport): void {
     ...(made && made === good && { last: { id: made.id, atMs, volumeIds, bytes: made.bytes } }),
     failure: why ? { atMs, why, isSuspect: report.good && true } : undefined,
   });
-  if (!why) announce(turn, service, "service.backed_up", `Saved backup ${made?.id} of ${name}.`);
+  if (!why) announceSaved(turn, service, `Saved backup ${made?.id} of ${name}.`);
   else if (!series.failure)
     announce(turn, service, "service.backup_failed", failureText(name, why));
+}
+
+/** The members of a set share one alert, which a good backup of one member must not end. */
+function announceSaved(turn: Turn, service: Definition, text: string): void {
+  const { backups, index } = turn.state;
+  const failing = rowsOf(backups, index.backupsOfService.get(service.id)).find(isFailing);
+  const news = failing && {
+    message: `${text} The backup of ${seriesName(failing)} is still failing or overdue.`,
+    ongoing: true,
+  };
+  announce(turn, service, "service.backed_up", news ?? text);
 }
 
 function foundBackup(series: SeriesRow, backup: VolumeBackup): GoodBackup {

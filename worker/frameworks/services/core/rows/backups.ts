@@ -72,6 +72,10 @@ export function seriesName({ serviceId, member }: Series): string {
   return member === undefined ? serviceId : `${serviceId}#${member}`;
 }
 
+export function isFailing({ failure, isOverdue }: SeriesRow): boolean {
+  return failure !== undefined || isOverdue === true;
+}
+
 export function isActive({ state }: BackupTaskRow): boolean {
   return state === "pending" || state === "running";
 }
