@@ -207,6 +207,24 @@ test("a service that keeps crashing says that first, also while it waits for roo
   expect(await rimrock("service list")).toMatch(/running .* It keeps crashing \(3 times/);
 });
 
+test("a service still keeps crashing just after a long wait for its next start", async () => {
+  const { cluster, rimrock, submit } = await open();
+  await submit("service");
+  const { onLaunch } = cluster;
+  const task = () => cluster.tasks().find(({ info }) => info.name === "it");
+  for (let crashes = 1; crashes <= 3; crashes++) {
+    await cluster.advance(10_000);
+    if (crashes === 3) cluster.onLaunch = () => {};
+    task().end("TASK_FAILED", "Command exited with status 3");
+  }
+  await cluster.advance(90_000);
+  onLaunch(task());
+  await cluster.advance(5_000);
+  expect(await rimrock("why service /it")).toContain("Service /it keeps failing");
+  await cluster.advance(60_000);
+  expect(await rimrock("why service /it")).toContain("no problems found");
+});
+
 test("a service names its dependency, and the agent of its volume", async () => {
   const { cluster, rimrock, post, check } = await open();
   await post("/services", app("/db", WITH_VOLUME));

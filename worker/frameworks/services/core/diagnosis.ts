@@ -105,7 +105,7 @@ function ownText(state: State, replicas: Replicas, code: ProblemCode): string {
     case "interrupted":
       return whyWaiting(state, target.id, nowMs) ?? unplacedText(state, replicas);
     case "degraded":
-      return nowMs < relapsingUntilMs(target)
+      return nowMs < relapsingUntilMs(replicas)
         ? ownText(state, replicas, "crashing")
         : whyUnfinished(state, target.id, nowMs);
     case "crashing":

@@ -129,7 +129,7 @@ export function problemTimesOf(
     return endMs > -Infinity && !replicas.all.some(isServing) ? [endMs] : [];
   }
   const { alertMs = Infinity, clearedMs = Infinity } = target.problem;
-  return [alertMs, clearedMs + CALM_MS, crashingUntilMs(target)];
+  return [alertMs, clearedMs + CALM_MS, crashingUntilMs(target, replicas)];
 }
 
 /** `status` is never later than the alert, and is silent about a short planned interruption. */
@@ -147,7 +147,7 @@ function symptomOf(state: State, replicas: Replicas): ProblemCode | undefined {
   if (target.count === 0 || spec.rimrock.step || definition.oneOffOf) return undefined;
   const outage = all.some(isServing) ? undefined : outageOf(state, replicas);
   if (outage === "lost") return outage;
-  const isRelapsing = outage !== "unhealthy" && nowMs < crashingUntilMs(target);
+  const isRelapsing = outage !== "unhealthy" && nowMs < crashingUntilMs(target, replicas);
   const isCrashing = target.backoff?.isCrashLoop || isRelapsing;
   if (isCrashing && !hasSurvivor(target, all)) return "crashing";
   if (outage === "down") return outage;
@@ -218,6 +218,6 @@ function hasServed(state: State, { id, provedVersion, provedExit }: TargetRow): 
 }
 
 /** The wait before `service.up` is part of the quiet time. */
-function crashingUntilMs(target: TargetRow): number {
-  return relapsingUntilMs(target) - CALM_MS;
+function crashingUntilMs(target: TargetRow, { all }: Replicas): number {
+  return relapsingUntilMs({ target, all }) - CALM_MS;
 }

@@ -80,7 +80,7 @@ export function crashLine(state: State, serviceId: string, nowMs: number): strin
   const target = state.targets.get(serviceId);
   if (target?.lastFailure === undefined || target.awaits || target.count === 0) return undefined;
   const { lastFailure, backoff, relapses, problem } = target;
-  const { pending, unsettled, definition } = replicasOf(state, serviceId, nowMs);
+  const { all, pending, unsettled, definition } = replicasOf(state, serviceId, nowMs);
   if (definition.spec.rimrock.step || unsettled.some((it) => it.lostSinceMs !== undefined))
     return undefined;
   const isSeries = lastFailure.atMs >= (relapses?.lastMs ?? 0);
@@ -94,7 +94,8 @@ export function crashLine(state: State, serviceId: string, nowMs: number): strin
     return `It cannot start on ${lastFailure.hostname}: ${cutText(message, LAUNCH_MESSAGE_MAX)}.`;
   if (backoff?.isCrashLoop)
     return `It kept crashing (last ${cause}); it is no longer restarted, so deploy a fix.`;
-  const hasRelapsed = isSeries && nowMs < relapsingUntilMs(target, 2) && !problem?.clearedMs;
+  const hasRelapsed =
+    isSeries && nowMs < relapsingUntilMs({ target, all }, 2) && !problem?.clearedMs;
   if (isCrashing || (crashed && count > 1) || (hasRelapsed && pending.length === 0))
     return `It keeps crashing (${formatNumber(count)} times, last ${cause}); see its logs.`;
   if (crashed?.launch && !isRunning(crashed))

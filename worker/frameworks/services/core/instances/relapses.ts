@@ -36,10 +36,18 @@ export function relapsesAfterCrash(
 }
 
 /** A series ends once the service has been up for a minute, and half as long again as before. */
-export function relapsingUntilMs(target: TargetRow, countMin = RELAPSES_MIN): number {
-  const { relapses } = target;
+export function relapsingUntilMs(
+  { target, all }: { readonly target: TargetRow; readonly all: readonly InstanceRow[] },
+  countMin = RELAPSES_MIN,
+): number {
+  const { relapses, lastFailure } = target;
   if (relapses === undefined || relapses.count < countMin) return 0;
-  return restartMsOf(target) + Math.max(QUIET_MIN_MS, Math.ceil(1.5 * relapses.upMs));
+  // After its backoff, the instance may have waited for room or for its image.
+  const restarted = all.find(({ id, launch }) => launch && id === lastFailure?.instanceId);
+  const [restartMs, startedMs] = [restartMsOf(target), restarted ? startedMsOf(restarted) : 0];
+  const upSinceMs =
+    startedMs < restartMs + SERIES_GAP_MS ? Math.max(restartMs, startedMs) : restartMs;
+  return upSinceMs + Math.max(QUIET_MIN_MS, Math.ceil(1.5 * relapses.upMs));
 }
 
 /** When the last failure's backoff ends. That of a later, uncounted failure revives no series. */
