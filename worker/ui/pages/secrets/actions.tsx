@@ -55,12 +55,21 @@ function NewSecret() {
 
 function Replace({ name, version }: SecretInfo) {
   const value = useValue();
+  const encrypted = useRead(() => backupsEncryptedWith(operator, name));
+  // After a failed read, the secret may be the password of backups too.
+  const mayBePassword = encrypted.isCurrent && encrypted.data?.length !== 0;
   const act = async (): Promise<string> => {
     await send("PUT /secrets/:name", { name }, { value: await value.base64() });
     return `Replaced secret ${name}`;
   };
   return (
-    <Confirm label="Replace" isReady={value.isGiven} command={["secret", "set", name]} act={act}>
+    <Confirm
+      label="Replace"
+      isReady={value.isGiven && encrypted.isCurrent}
+      typed={mayBePassword ? name : undefined}
+      command={["secret", "set", name]}
+      act={act}
+    >
       <p>
         The value of version {version} cannot be recovered. Running tasks keep it until they
         restart.
