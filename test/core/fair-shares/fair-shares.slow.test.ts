@@ -81,9 +81,9 @@ test.each(seeds(10))("the story of seed %i keeps the rules of sharing", (seed) =
   expectToPass(generateStory(seed)),
 );
 
-// The first had one person starve in a team that was alone. In the others, preemption took several
+// In the first two, a person stayed below an equal part. In the others, preemption took several
 // notices or too many victims.
-test.each([200, 52, 82, 146, 169, 189, 26, 102, 172, 758869792])(
+test.each([200, 270, 52, 82, 146, 169, 189, 26, 102, 172, 758869792])(
   "the story of seed %i keeps them too",
   (seed) => expectToPass(generateStory(seed)),
 );

@@ -56,6 +56,18 @@ test("people get equal parts whatever the sizes of their tasks, also after a res
     expect(Math.abs(use - 32 / 3)).toBeLessThan(2);
 });
 
+test("room that was held for a person goes to the colleague who has fallen behind for it", async () => {
+  const { cluster, submit, people } = await startLab(10);
+  await submit("ann", "forever", { cpus: 4 });
+  await cluster.advance("2s");
+  for (const seconds of ["30", "60", "forever"]) await submit("bo", seconds, { cpus: 2 });
+  await cluster.advance("2s");
+  await submit("ann", "forever", { cpus: 4 });
+  await submit("bo", "forever", { cpus: 2, instances: 2 });
+  await cluster.advance("80s");
+  expect(await people()).toEqual({ ann: 4, bo: 6 });
+});
+
 test("people share one large offer", async () => {
   const { cluster, runs, submit } = await startLab(24);
   await submit("ann", "30", { cpus: 24 });

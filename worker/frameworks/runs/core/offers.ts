@@ -24,7 +24,7 @@ import { amountsOf, personKey } from "./people.ts";
 import type { OverLimit } from "./person-limits.ts";
 import type { RunRow, TaskEntry } from "./rows.ts";
 import type { State } from "./state.ts";
-import { byPriorityAndAge, inOrder, Turns } from "./turns.ts";
+import { byPriorityAndAge, followsColleague, inOrder, Turns } from "./turns.ts";
 import { takeOverdue } from "./unreachable.ts";
 
 export interface TermsTurn extends RunsTurn {
@@ -60,19 +60,27 @@ export function hearTerms(turn: TermsTurn, offers: readonly mesos.Offer[]): void
 
 export function launchWaiting(turn: RunsTurn, pool: OfferPool<Author>): void {
   const { state, nowMs } = turn;
-  const { deliveries } = state.session.batch;
+  const { deliveries, unused } = state.session.batch;
+  const passed: RunRow[] = [];
   let turns: Turns | undefined;
   let delivered: RunRow | undefined;
   function* items(): Generator<RunRow, undefined> {
     for (const role of deliveries.size > 0 ? pool.roles() : []) {
       // A claim is delivered for one instance or gang. What else was held goes by turns.
-      for (delivered of eligibleIn(state, role))
-        if (deliveries.has(claimIdOf(delivered))) yield delivered;
+      const runs = eligibleIn(state, role);
+      for (delivered of runs.filter((it) => deliveries.has(claimIdOf(it)))) {
+        if (followsColleague(state, delivered, runs)) passed.push(delivered);
+        else yield delivered;
+      }
     }
     delivered = undefined;
     for (const role of pool.roles()) {
+      const before = state.people.launches;
       turns = new Turns(state, eligibleIn(state, role), nowMs);
       yield* turns;
+      // Otherwise their claims would avoid these agents as unsuitable.
+      for (const run of state.people.launches > before ? passed : [])
+        if (run.role === role) unused.delete(claimIdOf(run));
     }
   }
   const countFor = (run: RunRow): number =>

@@ -6,7 +6,7 @@
 import { runClaimId } from "../../../protocol/run-tasks.ts";
 import { defined } from "../../../std/assert.ts";
 import { groupBy } from "../../../std/groups.ts";
-import { type Person, personKey, sizeOf, unitOf } from "./people.ts";
+import { newPerson, type Person, personKey, sizeOf, unitOf } from "./people.ts";
 import type { RunRow } from "./rows.ts";
 import type { State } from "./state.ts";
 
@@ -36,6 +36,20 @@ export function inOrder(state: State, runs: readonly RunRow[], nowMs: number): r
 /** A person's own order. */
 export function byPriorityAndAge(a: RunRow, b: RunRow): number {
   return (b.priority ?? 0) - (a.priority ?? 0) || a.seq - b.seq;
+}
+
+/**
+ * Whether room that was held for the run goes by turns. A colleague whose tasks have freed it may
+ * now use less, while it would make the run's person the largest user. A large run keeps the room,
+ * as in `findLarge`.
+ */
+export function followsColleague({ people }: State, run: RunRow, runs: readonly RunRow[]): boolean {
+  // An earlier item of the same batch may have ended some of the runs.
+  const personOf = (it: RunRow): Person => people.get(personKey(it)) ?? newPerson(it);
+  const { use, units } = personOf(run);
+  if (run.gang || unitOf(run) > Math.max(0, ...units.keys())) return false;
+  const rivals = runs.filter((it) => (it.priority ?? 0) >= (run.priority ?? 0)).map(personOf);
+  return rivals.some((it) => it.use < use) && rivals.every((it) => it.use < use + sizeOf(run));
 }
 
 /**
