@@ -231,3 +231,118 @@ test("a large gang does not take the last of the fair share that a later run has
   await cluster.advance("80s");
   expect(counts("first", "late")).toEqual([2, 1]);
 });
+
+test("a large urgent run leaves its team's guarantee to a less urgent subrole", async () => {
+  const setUp = ["quota set late --guarantee cpus=2 --lend", "role priority late/urgent=10"];
+  const site = await teams(machines(2, "cpus:4"), "role preemptible first=30s", ...setUp);
+  const { cluster, queue, running, killed } = site;
+  await queue("first", 0);
+  await cluster.advance("10s");
+  await queue("late/urgent", 0, { instances: 1, cpus: 3 });
+  await cluster.advance("10s");
+  await queue("late/batch", 0, { instances: 2 });
+  await cluster.advance("60s");
+  expect([running("late/batch"), killed()]).toEqual([2, 2]);
+});
+
+/** Spare work has taken all 16 CPUs, which were free. */
+async function fullOfSpareWork(...setUp: string[]) {
+  const site = await teams(machines(4, "cpus:4"), ...setUp);
+  await site.queue("filler", 0, { spare: true });
+  await site.cluster.advance("10s");
+  return site;
+}
+
+test.each([
+  ["its instances", [], { instances: 12 }],
+  ["its team's limit", ["quota set late --limit cpus=12"], {}],
+  ["its person's limit", ["quota per-person late cpus=12"], {}],
+])("an array evicts spare work at once, up to %s", async (_, setUp, fields) => {
+  const { cluster, queue, counts, killed } = await fullOfSpareWork(...setUp);
+  await queue("late", 0, fields);
+  await cluster.advance("9s");
+  expect([...counts("filler", "late"), killed()]).toEqual([4, 12, 12]);
+});
+
+test("two teams' arrays divide the room of spare work", async () => {
+  const { cluster, queue, counts } = await fullOfSpareWork();
+  for (const role of ["one", "two"]) await queue(role, 0);
+  await cluster.advance("9s");
+  expect(counts("one", "two")).toEqual([8, 8]);
+});
+
+test("a team at its limit does not keep another from evicting spare work", async () => {
+  const site = await teams(machines(1, "cpus:4"), "quota set full --limit cpus=2");
+  const { cluster, queue, counts } = site;
+  await cluster.cli("role priority full=1");
+  await queue("full", 0, { cpus: 2 });
+  await queue("filler", 0, { spare: true });
+  await cluster.advance("20s");
+  await queue("late", 0, { instances: 1, cpus: 2 });
+  await cluster.advance("15s");
+  expect(counts("full", "filler", "late")).toEqual([1, 0, 1]);
+});
+
+test("a team at its limit of CPUs holds no memory that another team can use", async () => {
+  const site = await teams(machines(1, "cpus:4"), "quota set full --limit cpus=1");
+  const { cluster, queue, counts } = site;
+  await cluster.cli("role priority full=1");
+  await queue("full", 0, { mem: 30_000 });
+  await cluster.advance("20s");
+  await queue("late", 0, { instances: 1, mem: 30_000 });
+  await cluster.advance("15s");
+  expect(counts("full", "late")).toEqual([1, 1]);
+});
+
+test("the victims of a canceled run do not delay evictions under a quota", async () => {
+  const setUp = ["role preemptible first=5min", "role priority gone=1"];
+  const site = await teams(machines(2, "cpus:2"), "quota set late --limit cpus=8", ...setUp);
+  const { cluster, queue, running } = site;
+  const on = (name: string) => ({ constraints: [["hostname", "IS", name]] });
+  cluster.tasks(() => ({ stops: "never" }));
+  await queue("first", 0, on("m0"));
+  await queue("filler", 0, { ...on("m1"), spare: true });
+  await cluster.advance("10s");
+  const { id } = await queue("gone", 0, { ...on("m0"), instances: 1 });
+  await cluster.advance("10s");
+  await cluster.operator.runs.kill(id);
+  await queue("late", 0, { ...on("m1"), instances: 1 });
+  await cluster.advance("15s");
+  expect(running("late")).toBe(1);
+});
+
+test.each(["", " --limit cpus=2"])(
+  "a team's work takes its guarantee%s from its own spare work",
+  async (limit) => {
+    const setUp = [`quota set own --guarantee cpus=2${limit}`, "role priority urgent=1"];
+    const { cluster, queue, counts } = await teams(machines(1, "cpus:4"), ...setUp);
+    await queue("own", 0, { spare: true });
+    await queue("urgent", 0);
+    await cluster.advance("20s");
+    const { claims } = await cluster.operator.allocation.claims();
+    expect(claims).toMatchObject([{ role: "urgent", status: "HOLDING" }]);
+    expect(claims[0].expected_start).toBeUndefined();
+    await queue("own/large", 0, { instances: 1, cpus: 3 });
+    await cluster.advance("10s");
+    await queue("own/large", 0, { instances: 2, gang: {} });
+    await cluster.advance("20s");
+    expect(counts("own", "own/large", "urgent")).toEqual([0, 2, 2]);
+  },
+);
+
+test("an array evicts the spare work that lies above another team's guarantee", async () => {
+  const { cluster, queue, counts } = await fullOfSpareWork("quota set filler --guarantee cpus=6");
+  await queue("late", 0);
+  await cluster.advance("9s");
+  expect(counts("filler", "late")).toEqual([6, 10]);
+});
+
+test("a team whose reservations fill its limit collects them for a large task", async () => {
+  const agents = machines(1, "cpus(lab):4");
+  const { cluster, queue, tasksOf } = await teams(agents, "quota set lab --limit cpus=4");
+  for (const seconds of [20, 30, 50]) await queue("lab/small", seconds, { parallel: 2 });
+  await cluster.advance("10s");
+  await queue("lab/large", 0, { instances: 1, cpus: 4 });
+  await cluster.advance("2min");
+  expect(tasksOf("lab/large")).toHaveLength(1);
+});

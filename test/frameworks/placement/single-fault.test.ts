@@ -139,6 +139,51 @@ describe("the quota of a lost instance", () => {
     expect(states).toEqual(["running", "running", "running"]);
   });
 
+  test("is not counted twice while the replacement holds room", async () => {
+    const { cluster, count } = await atLimit([], { limit: 3, cpus: 0.5 });
+    const queue = (role, fields) =>
+      cluster.operator.runs.create({ role, command: role, ...fields });
+    await cluster.apply({ kind: "service", name: "web", role: "prod", command: "v1", cpus: 2 });
+    await cluster.advance("70s");
+    cluster.addAgent("c", MACHINE.replace("cpus:4", "cpus:2"));
+    cluster.addAgent("d", MACHINE.replace("cpus:4", "cpus:1"));
+    await queue("safe", { cpus: 1, ...on("c") });
+    await queue("lab", { cpus: 1, ...on("d") });
+    for (const it of ["priority prod=1", "preemptible lab=5s"]) await cluster.cli(`role ${it}`);
+    lose(cluster);
+    await cluster.advance("3min");
+    await queue("prod", { cpus: 1, ...on("d") });
+    await cluster.advance("30s");
+    expect([count("v1"), count("prod"), count("lab")]).toEqual([0, 1, 0]);
+  });
+
+  test("stays with a set's member while another member crashes", async () => {
+    const set = { instances: 2, constraints: [["hostname", "UNIQUE"]], backoffSeconds: 20 };
+    const { cluster, count, running } = await fullCluster([{ ...set, rimrock: { set: {} } }], {
+      agents: ["a", "b"],
+      setUp: ["quota set prod --limit cpus=5"],
+      queue: "none",
+    });
+    cluster.addAgent("c", MACHINE);
+    const queue = { role: "prod", command: "crunch", cpus: 1, instances: 30, ...on("c") };
+    await cluster.operator.runs.create(queue);
+    cluster.agent("a").kill("5min");
+    await cluster.advance("2min");
+    cluster.task(running("v1", "b")[0].id).exit(1);
+    await cluster.advance("4min");
+    expect([count("v1"), count("crunch")]).toEqual([2, 1]);
+  });
+
+  test("is named in the reason of the work that waits for it", async () => {
+    const { cluster } = await atLimit([on("a")]);
+    lose(cluster);
+    await cluster.advance("2min");
+    const { claims } = await cluster.operator.allocation.claims();
+    expect(claims.find(({ name }) => name.startsWith("run")).reason).toContain(
+      "The quota includes 2 cpus kept for service /web, whose agent is out of service.",
+    );
+  });
+
   test("includes its GPU", async () => {
     const setUp = ["quota set prod --limit gpus=2"];
     const { cluster, count, update } = await fullCluster([], { agents: [], setUp, queue: "none" });

@@ -31,7 +31,7 @@ import type { KeptRow } from "../state/kept-rows.ts";
 import type { AgentRow, Client, FrameworkRow, RoleRow } from "../state/rows.ts";
 import type { MasterSettings } from "../state/settings.ts";
 import type { Measure } from "../state/share-rows.ts";
-import type { SpareRow } from "../state/spare-rows.ts";
+import { isSpareWork, type SpareRow } from "../state/spare-rows.ts";
 import type { Allocator, MasterState } from "../state/state.ts";
 import type { Tables } from "../state/tables.ts";
 import { AgentQueue } from "./agent-queue.ts";
@@ -210,9 +210,13 @@ export class Allocation implements Allocator {
     for (const row of agent.values()) use.countReserved(this.#countedAgent(row), 1);
     for (const row of task.values())
       if (holdsResources(row))
-        use.countRunning(this.counted(row), { lasts: isEndless(this.#tables, row) }, 1);
+        use.countRunning(
+          this.counted(row),
+          { lasts: isEndless(this.#tables, row), isSpare: isSpareWork(row) },
+          1,
+        );
     for (const row of [...executor.values(), ...kept.values()])
-      use.countRunning(this.counted(row), { lasts: false }, 1);
+      use.countRunning(this.counted(row), { lasts: false, isSpare: isSpareWork(row) }, 1);
     this.#roleUse = use;
     return use;
   }
@@ -298,7 +302,10 @@ export class Allocation implements Allocator {
     else if (table !== "hold")
       this.#roleUse?.countRunning(
         counted,
-        { lasts: table === "task" && isEndless(this.#tables, holder) },
+        {
+          lasts: table === "task" && isEndless(this.#tables, holder),
+          isSpare: isSpareWork(holder),
+        },
         sign,
       );
     if (sign > 0) return;

@@ -47,11 +47,20 @@ export class KeptQuota {
     return this.#claims.get(keyOf(claimant)) ?? { ...claimant, kept: {}, consumed: {} };
   }
 
-  /** What is kept of the team's quota, unless some of that is for this claim. */
-  keptFrom({ frameworkId, id, role }: Client & { readonly id: string }, kind: string): number {
+  /**
+   * What is kept of the team's quota, unless some of that is for this claim. It leaves out what the
+   * caller has already counted for each claim's key.
+   */
+  keptFrom(
+    { frameworkId, id, role }: Client & { readonly id: string },
+    kind: string,
+    countedFor: (key: string) => Quantities = () => ({}),
+  ): number {
     if (!isEmptyQuantities(this.of({ frameworkId, claimId: id, role }).kept)) return 0;
     const ofTeam = this.claims().filter((it) => topRole(it.role) === topRole(role));
-    return ofTeam.reduce((sum, { kept }) => sum + quantityOf(kept, kind), 0);
+    const beyondCounted = (it: ClaimQuota): number =>
+      unusedOf({ ...it, consumed: countedFor(claimKey(it.frameworkId, it.claimId)) }, kind);
+    return ofTeam.reduce((sum, it) => sum + beyondCounted(it), 0);
   }
 
   count(table: string, row: Row | undefined, sign: 1 | -1): void {

@@ -3,6 +3,7 @@
 import { reservedRole } from "../../resources/algebra.ts";
 import { isMetered, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities, Resource } from "../../resources/resource.ts";
+import { topRole } from "../../resources/roles.ts";
 import { isGpu } from "../facts/gpus.ts";
 import type { Holder } from "../facts/task.ts";
 import type { AgentRow } from "../state/rows.ts";
@@ -16,6 +17,8 @@ export class RoleUse {
   readonly #ownLasting: Sums = new Map();
   readonly #used: Sums = new Map();
   readonly #lasting: Sums = new Map();
+  /** By top-level role. */
+  readonly #ofSpareWork: Sums = new Map();
   readonly #ofGpuWork: Sums = new Map();
 
   /** By tasks, executors, kept resources and reservations. */
@@ -30,6 +33,11 @@ export class RoleUse {
   /** By endless tasks and reservations. */
   lastingIn(top: string, kind: string): number {
     return quantityOf(this.#lasting.get(top) ?? {}, kind);
+  }
+
+  /** The part of `usedBy` that spare work has, which every claim may evict. */
+  bySpareWork(top: string): Quantities {
+    return this.#ofSpareWork.get(top) ?? {};
   }
 
   /** Without subroles. */
@@ -49,12 +57,13 @@ export class RoleUse {
   /** Takes a task, an executor or a kept row. */
   countRunning(
     { role, resources }: Holder,
-    { lasts }: { readonly lasts: boolean },
+    { lasts, isSpare }: { readonly lasts: boolean; readonly isSpare: boolean },
     sign: 1 | -1,
   ): void {
     const isGpuWork = resources.some(isGpu);
     for (const resource of resources) {
       if (isMetered(resource)) this.#count(role, resource, { lasts }, sign);
+      if (isSpare && isMetered(resource)) count(this.#ofSpareWork, topRole(role), resource, sign);
       if (isGpuWork) count(this.#ofGpuWork, "", resource, sign);
     }
   }

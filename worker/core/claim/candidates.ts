@@ -95,8 +95,8 @@ export class Entitlement {
 }
 
 /**
- * What the team's claims are about to use, if they preempt or are more urgent. Otherwise a further
- * claim would find the guarantee unused, and preempt another team for it.
+ * What the team's claims are about to use, if they preempt, or are more urgent and fit into the
+ * guarantee. Otherwise a further claim would find it unused, and preempt another team for it.
  */
 function promisedAhead(state: MasterState, claim: ClaimRow): Quantities {
   const top = topRole(claim.role);
@@ -108,7 +108,7 @@ function promisedAhead(state: MasterState, claim: ClaimRow): Quantities {
     if (!other || topRole(other.role) !== top || other.seq === claim.seq) continue;
     const isAhead = state.index.hasVictims(key)
       ? !outranks(state, claim.role, other.role)
-      : outranks(state, other.role, claim.role);
+      : outranks(state, other.role, claim.role) && isWithinGuarantee(state, other);
     if (!isAhead) continue;
     const holds = state.index.holdsOfClaim(key);
     const count = holds.reduce(

@@ -19,11 +19,11 @@ import { keyOf } from "../state/tables.ts";
 import { Entitlement } from "./candidates.ts";
 import { Colleagues } from "./colleagues.ts";
 import { isGpuFirst } from "./gpus.ts";
-import { instancesOf, promisedBefore } from "./place.ts";
+import { instancesOf } from "./place.ts";
 import { updatePlan } from "./plans.ts";
 import { ORDER_WORK, timesOf } from "./precedence.ts";
 import { isFinal, reclaimingOf } from "./queue.ts";
-import { quotaObstacle } from "./quota.ts";
+import { promisedBefore, quotaObstacle } from "./quota.ts";
 
 /** Each instance keeps some resources idle while it waits for the rest. */
 const INSTANCES_MAX = 64;

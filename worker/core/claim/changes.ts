@@ -10,6 +10,7 @@ import type { FrameworkRow, OfferRow, Rows, TableName, TaskRow } from "../state/
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
+import { noteFreedQuota } from "./at-limit.ts";
 import { endMsOf, NEVER, noteFinished } from "./blockers.ts";
 import { loseContest, openContest } from "./contest.ts";
 import { deliveryEnded } from "./deliver.ts";
@@ -68,15 +69,17 @@ export function noteChange(turn: Turn, change: Change): void {
 }
 
 function touch(
-  { claims, index }: MasterState,
+  state: MasterState,
   agentId: AgentId,
   { isFreed }: { readonly isFreed: boolean },
 ): void {
+  const { claims, index } = state;
   if (claims.starts.size === 0) return;
   if (index.holdsOfAgent(agentId).length > 0) claims.roomChanged(agentId);
   if (!isFreed) return;
   claims.toMoveTo.add(agentId);
   claims.isQuotaFreed = true;
+  noteFreedQuota(state);
 }
 
 function settingsChanged({ state }: Turn): void {

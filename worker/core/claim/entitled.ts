@@ -4,13 +4,12 @@
  */
 
 import { groupsOf } from "../../std/groups.ts";
-import { unitOf } from "../facts/claim.ts";
+import { hasBegun, unitOf } from "../facts/claim.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { Entitlement } from "./candidates.ts";
 import { release, STALL_MS } from "./plans.ts";
-import { hasBegun } from "./precedence.ts";
 import { HOLDING_MAX } from "./slots.ts";
 
 export function reviewEntitled(turn: Turn): void {

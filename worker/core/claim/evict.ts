@@ -10,9 +10,11 @@ import type { Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { hasSpare } from "../../resources/spare.ts";
 import { defined } from "../../std/assert.ts";
+import { askedOf, mostOf } from "../facts/claim.ts";
 import { holdsResources } from "../facts/task.ts";
 import { evictTask, markExecutor } from "../preemption/notices.ts";
 import { executorsOf, unitsIn } from "../preemption/units.ts";
+import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import { preemptorOf } from "../state/index.ts";
 import type { TaskRow } from "../state/rows.ts";
@@ -21,10 +23,13 @@ import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import type { Members } from "./candidates.ts";
-import { Fitter, isSpareExecutor, without } from "./openings.ts";
+import { bestOf, countOf, Fitter, isSpareExecutor, without } from "./openings.ts";
+import { placeResized } from "./place.ts";
 import { keepPrecedence } from "./precedence.ts";
 import { keepsDeclining } from "./preempt.ts";
-import { isCoveredByQuota } from "./quota-victims.ts";
+import { ranksAsGuaranteed, reclaimingOf } from "./queue.ts";
+import { countWithinQuota, isCoveredByQuota } from "./quota-victims.ts";
+import { openingsBy } from "./resize.ts";
 
 /** Bounds the search for those that use up a quota. */
 const QUOTA_VICTIMS_MAX = 100;
@@ -45,20 +50,24 @@ export function evictFor(turn: Turn, claim: ClaimRow): void {
   if (claim.together && (claims.starts.get(key) ?? Infinity) > nowMs) return;
   // A hold needs room and quota at once. Freed before the other, either would go back to spare
   // work.
-  const isAwaited = (other: string): boolean => other === key || !tables.claim.has(other);
   const isBounded = !isCoveredByQuota(state, claim, { count: Infinity });
-  if (isBounded && index.victims().filter(holdsResources).map(preemptorOf).some(isAwaited)) return;
+  const leaving = isBounded ? index.victims().filter(holdsResources) : [];
+  if (leaving.some((it) => preemptorOf(it) === key)) return;
+  const unclaimed = leaving.filter((it) => !tables.claim.has(preemptorOf(it)));
   const fitter = new Fitter(state, claim);
   // The claim may yet lose what it holds on an agent with a contest.
   const choices = blocked
     .filter(({ agentId }) => !claims.contests.has(agentId))
     .map((hold) => chooseOn(state, fitter, hold));
+  const hadVictims = index.hasVictims(key);
   let count = 0;
   for (const { instances, victims } of choices.filter((it) => it.instances > 0)) {
     count += instances;
     const enough = withQuota(state, claim, { count, victims });
     // More instances would need more quota still, and each search reads every task on spare CPUs.
     if (enough === undefined) return;
+    const meanwhile = { count, victims: enough, staying: unclaimed };
+    if (unclaimed.length > 0 && !isCoveredByQuota(state, claim, meanwhile)) return;
     // Otherwise the policy might give the room back to the queue that was stopped for the claim.
     if (enough.length > 0) keepPrecedence(state, key);
     for (const { members, executors } of enough) {
@@ -66,6 +75,35 @@ export function evictFor(turn: Turn, claim: ClaimRow): void {
       if (members.length === 0) for (const idle of executors) markExecutor(turn, idle, nowMs);
     }
   }
+  if (!hadVictims && index.hasVictims(key)) grow(turn, claim);
+}
+
+/**
+ * Plans a claim that has begun to evict for all that its framework waits for, as far as spare work
+ * has the room. The other claims that wait for spare work get equal parts.
+ */
+function grow(turn: Turn, claim: ClaimRow): void {
+  const { state, nowMs } = turn;
+  const { allocation, claims, index, tables } = state;
+  const { offered = 0, served = 0 } = tables.plan.get(keyOf.claim(claim)) ?? {};
+  const most = Math.min(mostOf(claim), CLAIM_AGENTS_MAX);
+  if (claim.together || offered + served > 0 || most <= claim.count) return;
+  const withCount = (count: number): ClaimRow => ({ ...claim, count, asked: askedOf(claim) });
+  const openings = openingsBy(turn, withCount(most), nowMs);
+  const others = [...claims.starts].filter(
+    ([key, startMs = Infinity]) =>
+      startMs > 0 && startMs <= nowMs && !index.hasVictims(key) && !claims.atLimit.has(key),
+  );
+  const agentIds = [...new Set(openings.map(({ agentId }) => agentId))];
+  const victims = allocation.hasQuota() ? agentIds.flatMap((id) => stayingUnits(state, id)) : [];
+  const part = Math.ceil(countOf(openings) / (others.length + 1));
+  let count = Math.min(most, part, countWithinQuota(state, claim, victims));
+  // In a later tier of the queue, the claim could lose the room of its first victims.
+  const tierOf = (it: ClaimRow) => `${ranksAsGuaranteed(state, it)} ${!reclaimingOf(state, it)}`;
+  while (count > claim.count && tierOf(withCount(count)) !== tierOf(claim)) count >>= 1;
+  if (count <= claim.count) return;
+  const best = bestOf(openings, count).map(({ agentId }) => agentId);
+  placeResized(turn, withCount(count), { agentIds: best, aim: "MORE" });
 }
 
 /** Whether the claim should move to an agent on which it need not wait for ordinary tasks. */

@@ -4,7 +4,7 @@
  */
 
 import type { AgentId } from "../../protocol/ids.ts";
-import { add, common, equals, isEmpty, subtract } from "../../resources/algebra.ts";
+import { add, common, equals, isEmpty, NO_RESOURCES, subtract } from "../../resources/algebra.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { defined } from "../../std/assert.ts";
 import { allocationOf } from "../allocator/allocation.ts";
@@ -14,6 +14,7 @@ import type { AgentRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
+import { isAtLimit } from "./at-limit.ts";
 import { rescindLateBackfill } from "./backfill.ts";
 import { NEVER, UNKNOWN } from "./blockers.ts";
 import { openContest, sparesOffer } from "./contest.ts";
@@ -48,7 +49,10 @@ export function fill(turn: Turn, agentId: AgentId, exhausted: Set<string>): void
   for (const { resources, untilMs, contest } of index.offersOfAgent(agentId))
     if (untilMs !== undefined || contest) pool = without(pool, resources);
   const targets = holdsInOrder(state, agentId).map((hold) => {
-    const target = inProportion(hold, common(pool, hold.wanted));
+    const isIdle =
+      claims.atLimit.size > 0 && isAtLimit(state, claimKey(hold.frameworkId, hold.claimId));
+    if (isIdle) claims.capped.add(agentId);
+    const target = isIdle ? NO_RESOURCES : inProportion(hold, common(pool, hold.wanted));
     pool = subtract(pool, target);
     return { hold: setRoom(state, hold, common(withinLimit(state, hold), target)), target };
   });

@@ -47,8 +47,16 @@ export function withKeptQuota<T>(state: MasterState, claim: ClaimRow, act: () =>
   return quota && credit ? quota.withCredit(topRole(claim.role), credit, act) : act();
 }
 
-/** Thousandths of its team's limit that the claim must leave to the successors of lost tasks. */
-export function keptFrom(state: MasterState, claim: ClaimRow, kind: string): number {
+/**
+ * Thousandths of its team's limit that the claim must leave to the successors of lost tasks.
+ * `countedFor`: what the caller has already counted for the successors' claim with this key.
+ */
+export function keptFrom(
+  state: MasterState,
+  claim: ClaimRow,
+  kind: string,
+  countedFor?: (key: string) => Quantities,
+): number {
   const sums = allocationOf(state).keptQuota();
-  return sums && !creditOf(state, claim) ? sums.keptFrom(claim, kind) : 0;
+  return sums && !creditOf(state, claim) ? sums.keptFrom(claim, kind, countedFor) : 0;
 }

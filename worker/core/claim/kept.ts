@@ -23,6 +23,7 @@ import { type MasterState, newSeq } from "../state/state.ts";
 import { claimKey, taskKey } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { KEPT_BYTES } from "../state/usage.ts";
+import { noteFreedQuota } from "./at-limit.ts";
 import { invite, setAsideOn } from "./every-agent.ts";
 import { keptTouchedBy } from "./kept-offers.ts";
 import { graceFrom, keepableIn, reviewKept, shrink } from "./kept-review.ts";
@@ -35,6 +36,7 @@ export function settleKept(turn: Turn): void {
   if (!allocation.hasQuota() || claims.isNew || !changes.some(freesQuota)) return;
   claims.isQuotaFreed = true;
   mayHaveRoom(turn);
+  noteFreedQuota(turn.state);
 }
 
 function freesQuota({ table, before }: Change): boolean {

@@ -18,14 +18,15 @@ import { isLocal, select, shortlist, ZONE_WAIT_MS } from "./locality.ts";
 import { Fitter, LAST_RESORT, UNKNOWN_SCORE } from "./openings.ts";
 import { STALL_MS, updatePlan } from "./plans.ts";
 import { isSameSizeAs } from "./precedence.ts";
-import { meteredOf, type Promised, promise, quotaObstacle } from "./quota.ts";
+import { meteredOf, promisedBefore, quotaObstacle } from "./quota.ts";
 import { waitingOf } from "./standing.ts";
 
 /**
  * SOONEST takes the best openings. NOW leaves a hold only for room that is free already, because
  * nothing else is sure to be sooner. AROUND avoids the holds whose blockers have no known end.
+ * MORE keeps all holds, whose tasks may be stopping already, and adds the best other openings.
  */
-export type Aim = "SOONEST" | "NOW" | "AROUND";
+export type Aim = "SOONEST" | "NOW" | "AROUND" | "MORE";
 
 /** Among equal openings, a claim keeps its own agents and spares those of later claims. */
 const OWN_BONUS = 0.25;
@@ -80,10 +81,12 @@ export function scoredOpenings(turn: Turn, fitter: Fitter, agent: AgentRow, aim:
   return openings.flatMap((opening) => {
     const isLimited = aim === "NOW" && opening.readyMs > 0;
     const count = isLimited ? Math.min(opening.count, left) : opening.count;
+    const held = aim === "MORE" ? Math.min(count, left) : 0;
     left = Math.max(0, left - count);
     const isStalled = aim === "AROUND" && own !== undefined && opening.readyMs === UNKNOWN;
     const score = opening.score + (isStalled ? LAST_RESORT : shift);
-    return count > 0 ? [{ ...opening, count, score }] : [];
+    const rest = count > held ? [{ ...opening, count: count - held, score }] : [];
+    return held > 0 ? [{ ...opening, count: held, score: -1 }, ...rest] : rest;
   });
 }
 
@@ -175,15 +178,19 @@ export function placeClaim(
   return undefined;
 }
 
-export function promisedBefore(state: MasterState, key: string): Promised {
-  const { ranks, starts } = state.claims;
-  const promised: Promised = new Map();
-  for (const other of starts.keys()) {
-    if ((ranks.get(other) ?? ranks.size) >= (ranks.get(key) ?? ranks.size)) continue;
-    const holds = state.index.holdsOfClaim(other);
-    if (holds[0]) promise(promised, holds[0].role, meteredOf(state, holds));
-  }
-  return promised;
+/** Plans the claim at another size. Changes nothing unless that succeeds. */
+export function placeResized(
+  turn: Turn,
+  resized: ClaimRow,
+  where: Parameters<typeof placeClaim>[2],
+): void {
+  const { state } = turn;
+  // Catching up would plan for another number of instances.
+  const { catchUp } = state.tables.plan.get(keyOf.claim(resized)) ?? {};
+  updatePlan(state, resized, { catchUp: undefined });
+  const isPlaced = placeClaim(turn, resized, where) === undefined;
+  if (isPlaced) state.tables.claim.put(resized);
+  else updatePlan(state, resized, { catchUp });
 }
 
 /** A new hold is empty until its agent is filled, which cannot wait if others hold there too. */

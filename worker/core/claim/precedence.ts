@@ -18,9 +18,10 @@ import { topRole } from "../../resources/roles.ts";
 import { type Prng, prng } from "../../std/prng.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import type { OrderTerms, Shift } from "../allocator/use-order.ts";
+import { hasBegun } from "../facts/claim.ts";
 import { holdsResources } from "../facts/task.ts";
 import type { Precedence } from "../state/claim-agenda.ts";
-import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
 import type { Client, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
@@ -219,13 +220,6 @@ export function areRelated(a: Client, b: Client): boolean {
 /** Whether precedence came with the plan, and no hold has some of all that it wants yet. */
 export function isPrecedenceIdle({ claims, index }: MasterState, key: string): boolean {
   return claims.precedences.get(key)?.isFirm === false && !index.holdsOfClaim(key).some(hasBegun);
-}
-
-/** Whether the hold has some of each amount that it wants. */
-export function hasBegun({ resources, wanted }: HoldRow): boolean {
-  return wanted.every(
-    (it) => it.kind !== "SCALAR" || resources.some(({ name }) => name === it.name),
-  );
 }
 
 /** Nobody goes before a claim that preempts: its victims were stopped for it alone. */

@@ -42,8 +42,7 @@ import {
 import { choose, countToFree, lastEndOf } from "./choice.ts";
 import { reviewEntitled } from "./entitled.ts";
 import { Fitter } from "./openings.ts";
-import { placeClaim } from "./place.ts";
-import { updatePlan } from "./plans.ts";
+import { placeClaim, placeResized } from "./place.ts";
 import { keepPrecedence } from "./precedence.ts";
 import { isFinal, reclaimingOf } from "./queue.ts";
 import { beyondQuota, isCoveredByQuota, quotaShort } from "./quota-victims.ts";
@@ -269,14 +268,10 @@ function mark(
   }
   const places = [...choice.places.keys()].flatMap((id) => state.tables.agent.get(id)?.id ?? []);
   const held = new Set(state.index.holdsOfClaim(key).map(({ agentId }) => agentId));
-  const place = () => placeClaim(turn, claim, { agentIds: places, aim: "SOONEST" });
-  if (claim !== stored) {
-    // Catching up would plan for another number of instances than the victims make room for.
-    const { catchUp } = state.tables.plan.get(key) ?? {};
-    updatePlan(state, claim, { catchUp: undefined });
-    if (place() === undefined) state.tables.claim.put(claim);
-    else updatePlan(state, claim, { catchUp });
-  } else if (choice.victims.length > 0 || !places.every((id) => held.has(id))) place();
+  const where = { agentIds: places, aim: "SOONEST" } as const;
+  if (claim !== stored) placeResized(turn, claim, where);
+  else if (choice.victims.length > 0 || !places.every((id) => held.has(id)))
+    placeClaim(turn, claim, where);
   const holding = new Set(state.index.holdsOfClaim(key).map(({ agentId }) => agentId));
   // These rows are from before the notice.
   for (const executor of idle)

@@ -3,13 +3,14 @@
  * the claims of its tier that it has passed. So changing shares cannot take its holds away.
  */
 
-import { quantityOf } from "../../resources/quantities.ts";
+import { quantityOf, scaleQuantities } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { groupsOf } from "../../std/groups.ts";
 import { prng } from "../../std/prng.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import type { UseOrder } from "../allocator/use-order.ts";
+import { hasBegun } from "../facts/claim.ts";
 import { wantsGpus } from "../facts/gpus.ts";
 import { noticeOf } from "../facts/role.ts";
 import { type Reclaim, reclaimOf } from "../share/reclaim.ts";
@@ -25,6 +26,7 @@ const CLIENT_CLAIMS_MAX = 4;
 interface Entry {
   readonly claim: ClaimRow;
   readonly client: string;
+  readonly isAtLimit: number;
   readonly isGuaranteed: number;
   /** The parts of its role, and their priorities, from the top-level role down. */
   readonly path: readonly string[];
@@ -49,6 +51,8 @@ const GPUS = "gpus ";
 type Rule = (a: Entry, b: Entry, depth: number) => number;
 
 const TIERS: readonly Rule[] = [
+  // A claim that waits for its team's limit needs no room yet.
+  (a, b) => a.isAtLimit - b.isAtLimit,
   // 1. Claims within their role's guarantee, also if they first preempt a sibling for that.
   (a, b) => b.isGuaranteed - a.isGuaranteed,
   // Behind a sibling, a claim that reclaims from another team would also be behind its victims.
@@ -92,7 +96,8 @@ export function queueOf(state: MasterState): readonly ClaimRow[] {
     return {
       claim,
       client,
-      isGuaranteed: Number(isWithinGuarantee(state, claim) || replacesSibling(state, claim)),
+      isAtLimit: Number(claims.atLimit.size > 0 && claims.atLimit.has(keyOf.claim(claim))),
+      isGuaranteed: Number(ranksAsGuaranteed(state, claim) || replacesSibling(state, claim)),
       path: claim.role.split("/"),
       priorities: prioritiesOf(state, claim.role),
       reclaimsAt: reclaimingOf(state, claim)?.common ?? reclaimed.get(claim) ?? Infinity,
@@ -169,11 +174,14 @@ function firstClaims(
 ): ClaimRow[] {
   const { tables, index } = state;
   const { ranks, starts, precedences, entitled } = state.claims;
-  // Spare work yields to every claim. Only `entitled.ts` admits one that could pass the first.
+  // Spare work yields to every claim. Only `entitled.ts` admits one that could take the room which
+  // the first has collected.
   const mayEvict = (claim: ClaimRow, first: ClaimRow): boolean =>
     index.spareKeys.size > 0 &&
     reclaimingOf(state, claim) === undefined &&
-    (!isWithinGuarantee(state, claim) || isWithinGuarantee(state, first));
+    (!ranksAsGuaranteed(state, claim) ||
+      ranksAsGuaranteed(state, first) ||
+      !index.holdsOfClaim(keyOf.claim(first)).some(hasBegun));
   const canFit = (claim: ClaimRow): boolean => {
     const obstacle = plans.get(claim)?.obstacle;
     return obstacle === undefined || !isFinal(obstacle);
@@ -260,6 +268,17 @@ export function isWithinGuarantee(
     use.usedBy(top, kind) + quantityOf(promised, kind) + count * each <=
     quantityOf(guarantees, kind) - (keptQuota?.keptFrom(claim, kind) ?? 0);
   return named.length > 0 && named.every(fits);
+}
+
+/**
+ * Like `isWithinGuarantee`, without the team's spare work. The guarantee protects that work from
+ * other teams' claims, so the team's own claims must go before theirs to get its room.
+ */
+export function ranksAsGuaranteed(state: MasterState, claim: ClaimRow): boolean {
+  const team = topRole(claim.role);
+  if (!state.tables.role.get(team)?.quota) return false;
+  const spare = state.allocation.roleUse().bySpareWork(team);
+  return isWithinGuarantee(state, claim, scaleQuantities(spare, -1));
 }
 
 /**

@@ -22,6 +22,7 @@ import { claimKey, keyOf } from "../state/tables.ts";
 import { type Candidate, type Members, rowsOf } from "./candidates.ts";
 import { keptFrom } from "./kept-quota.ts";
 import { isWithinGuarantee, outranks } from "./queue.ts";
+import { meteredOf } from "./quota.ts";
 import { chooseByTeam } from "./team-choice.ts";
 
 /** `chooseVictims` treats the quota as the only agent. */
@@ -34,17 +35,21 @@ export interface Allowance {
   readonly isFreedBy: (role: string) => boolean;
 }
 
-/** Once all victims and `more` have gone, and the other claims have used what they preempt for. */
+/**
+ * Once `more` and all victims but the `staying` have gone, and the other claims have used what they
+ * preempt for.
+ */
 function allowancesOf(
   state: MasterState,
   claim: ClaimRow,
   more: readonly Holder[] = [],
+  staying: readonly Holder[] = [],
 ): readonly Allowance[] {
   const quota = allocationOf(state).quota();
   if (quota === undefined) return [];
   const top = topRole(claim.role);
   const isOwn = (role: string): boolean => topRole(role) === top;
-  const gone = [...more, ...leavingIn(state)];
+  const gone = [...more, ...leavingIn(state).filter((it) => !staying.includes(it))];
   const freed = countedIn(
     state,
     gone.filter(({ role }) => isOwn(role)),
@@ -60,11 +65,19 @@ function allowancesOf(
     );
   });
   const awaited = addQuantities(awaitedBeside(state, claim, isOwn), countedIn(state, collected));
+  const countedFor = (key: string): Quantities => {
+    const holds = state.index.holdsOfClaim(key);
+    if (state.index.hasVictims(key)) return meteredOf(state, holds);
+    return countedIn(
+      state,
+      holds.filter((it) => collected.includes(it)),
+    );
+  };
   const limits = state.tables.role.get(top)?.quota?.limits ?? {};
   const byLimit: Record<string, number> = {};
   for (const kind of Object.keys(countedSizeOf(state, claim))) {
     const used = state.allocation.roleUse().usedBy(top, kind) + quantityOf(awaited, kind);
-    const kept = keptFrom(state, claim, kind);
+    const kept = keptFrom(state, claim, kind, countedFor);
     if (Object.hasOwn(limits, kind))
       byLimit[kind] = quantityOf(limits, kind) - used - kept + quantityOf(freed, kind);
   }
@@ -120,14 +133,21 @@ function countedIn({ allocation }: MasterState, rows: readonly Holder[]): Quanti
   return meteredIn(rows.flatMap((row) => allocation.counted(row).resources));
 }
 
+interface QuotaQuestion {
+  readonly count: number;
+  readonly victims?: readonly Members[];
+  /** Tasks that have a notice, but whose end is not to be counted on. */
+  readonly staying?: readonly TaskRow[];
+}
+
 /** The allowances that are too small for so many instances, once these victims have gone too. */
 export function quotaShort(
   state: MasterState,
   claim: ClaimRow,
-  { count, victims = [] }: { readonly count: number; readonly victims?: readonly Members[] },
+  { count, victims = [], staying }: QuotaQuestion,
 ): readonly Allowance[] {
   const size = countedSizeOf(state, claim);
-  return allowancesOf(state, claim, victims.flatMap(rowsOf)).filter(({ left }) =>
+  return allowancesOf(state, claim, victims.flatMap(rowsOf), staying).filter(({ left }) =>
     Object.entries(left).some(([kind, it]) => it < count * quantityOf(size, kind)),
   );
 }
@@ -135,6 +155,19 @@ export function quotaShort(
 /** If not, the victims' room would go back to their successors, which would be preempted too. */
 export function isCoveredByQuota(...question: Parameters<typeof quotaShort>): boolean {
   return quotaShort(...question).length === 0;
+}
+
+/** How many instances every allowance covers once these victims have gone too. */
+export function countWithinQuota(
+  state: MasterState,
+  claim: ClaimRow,
+  victims: readonly Members[],
+): number {
+  const size = countedSizeOf(state, claim);
+  const counts = allowancesOf(state, claim, victims.flatMap(rowsOf)).flatMap(({ left }) =>
+    Object.entries(left).map(([kind, it]) => Math.floor(it / quantityOf(size, kind))),
+  );
+  return Math.min(...counts);
 }
 
 /** The victims that quota does not need: only the claim's room can justify them. */

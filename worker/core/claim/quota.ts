@@ -11,6 +11,7 @@ import { holdsResources, isEndless } from "../facts/task.ts";
 import { isOrdinary, rescindOffer } from "../offer/offer.ts";
 import type { ClaimObstacle, ClaimRow, HoldRow, KeptBack } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
+import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { keptFrom } from "./kept-quota.ts";
 import { isWithinGuarantee, outranks } from "./queue.ts";
@@ -22,6 +23,21 @@ export type Promised = Map<string, Quantities>;
 
 export function promise(promised: Promised, role: string, wanted: Quantities): void {
   promised.set(topRole(role), addQuantities(promised.get(topRole(role)) ?? {}, wanted));
+}
+
+/** What the plans of the claims before the one with this key want. */
+export function promisedBefore(state: MasterState, key: string): Promised {
+  const promised: Promised = new Map();
+  for (const other of state.claims.starts.keys()) {
+    if (!isBefore(state, other, key)) continue;
+    const holds = state.index.holdsOfClaim(other);
+    if (holds[0]) promise(promised, holds[0].role, meteredOf(state, holds));
+  }
+  return promised;
+}
+
+function isBefore({ claims: { ranks } }: MasterState, key: string, other: string): boolean {
+  return (ranks.get(key) ?? ranks.size) < (ranks.get(other) ?? ranks.size);
 }
 
 export function meteredOf(
@@ -64,13 +80,15 @@ export function quotaObstacle(
   for (const task of state.index.victims())
     if (isEndless(state.tables, task) && holdsResources(task))
       promise(ending, task.role, meteredIn(allocation.counted(task).resources));
+  const promisedTo = (key: string): Quantities =>
+    isBefore(state, key, keyOf.claim(claim)) ? meteredOf(state, state.index.holdsOfClaim(key)) : {};
   for (const [kind, wanted] of Object.entries(metered)) {
     const takenBy = (top: string): number =>
       use.lastingIn(top, kind) -
       quantityOf(ending.get(top) ?? {}, kind) +
       quantityOf(promised.get(top) ?? {}, kind);
     const limit = Object.hasOwn(limits, kind) ? quantityOf(limits, kind) : undefined;
-    const own = takenBy(role) + keptFrom(state, claim, kind);
+    const own = takenBy(role) + keptFrom(state, claim, kind, promisedTo);
     if (limit !== undefined && own + wanted > limit)
       return { type: "QUOTA_LIMIT", role, kind, wanted, taken: own, limit };
     if (isGuaranteed) continue;

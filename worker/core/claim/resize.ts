@@ -4,7 +4,6 @@
  * changes.
  */
 
-import type { AgentId } from "../../protocol/ids.ts";
 import { addQuantities, quantityOf } from "../../resources/quantities.ts";
 import { topRole } from "../../resources/roles.ts";
 import { askedOf, mostOf, unitOf } from "../facts/claim.ts";
@@ -12,6 +11,7 @@ import { noticeOf } from "../facts/role.ts";
 import { holdsResources, isEndless } from "../facts/task.ts";
 import type { Choice } from "../preemption/victims.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
+import type { Opening } from "../state/claim-agenda.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -22,9 +22,8 @@ import { type Candidate, Entitlement } from "./candidates.ts";
 import { choose, type Wish } from "./choice.ts";
 import { isLocal, spans } from "./locality.ts";
 import { bestOf, Fitter } from "./openings.ts";
-import { promisedBefore } from "./place.ts";
 import { timesOf } from "./precedence.ts";
-import { quotaObstacle } from "./quota.ts";
+import { promisedBefore, quotaObstacle } from "./quota.ts";
 import { isCoveredByQuota } from "./quota-victims.ts";
 import { countIn } from "./team-choice.ts";
 
@@ -70,7 +69,10 @@ export function resize(
   if (low > high || !new Entitlement(state, withUnits(low)).hasTargets()) return undefined;
   // Most reviews end here, before the walk over all agents.
   if (!propose(turn, withUnits(low), { count: low * unit, known })) return undefined;
-  const open = openAgents(turn, withUnits(high));
+  const largest = withUnits(high);
+  const open = bestOf(openingsBy(turn, largest, UNKNOWN - 1), largest.count).map(
+    (it) => it.agentId,
+  );
   let best: Proposal | undefined;
   for (let units = high; low <= high; units = (low + high) >> 1) {
     const found = propose(turn, withUnits(units), { count: units * unit, known, open });
@@ -120,12 +122,11 @@ function isAdmitted(state: MasterState, claim: ClaimRow, choice: Choice<Candidat
   return quotaObstacle(state, claim, { metered, promised })?.type !== "QUOTA_LIMIT";
 }
 
-/** The claim's plan has only the best room for its present size. */
-function openAgents({ state, nowMs }: Turn, claim: ClaimRow): readonly AgentId[] {
+/** The room on all agents by `atMs`. The claim's plan has only the best for its present size. */
+export function openingsBy({ state, nowMs }: Turn, claim: ClaimRow, atMs: number): Opening[] {
   const fitter = new Fitter(state, claim);
-  const openings = state.tables.agent
+  return state.tables.agent
     .rows()
     .flatMap((agent) => (fitter.mayHold(agent, nowMs) ? fitter.openingsOf(agent) : []))
-    .filter(({ readyMs }) => readyMs < UNKNOWN);
-  return bestOf(openings, claim.count).map(({ agentId }) => agentId);
+    .filter(({ readyMs }) => readyMs <= atMs);
 }

@@ -17,6 +17,7 @@ import { ALLOCATION_WORK_PER_TURN } from "../state/constants.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
+import { reviewLimits } from "./at-limit.ts";
 import { backfill } from "./backfill.ts";
 import { reviewBelowShare } from "./below-share.ts";
 import { forgetFinished } from "./blockers.ts";
@@ -228,6 +229,7 @@ class Planner {
     const [state, claims, { nowMs }] = [this.#state, this.#claims, this.#turn];
     claims.queueDueMs = undefined;
     forgetFinished(state, nowMs);
+    reviewLimits(state);
     this.#compareShares();
     const before = holdersOf(this.#state);
     const ranks = new Map<string, number>();

@@ -13,8 +13,9 @@ import { isGpu } from "../facts/gpus.ts";
 import { holdsResources } from "../facts/task.ts";
 import type { ClaimObstacle, ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
+import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { keyOf } from "../state/tables.ts";
+import { claimKey, keyOf } from "../state/tables.ts";
 import { blockersOf, UNKNOWN } from "./blockers.ts";
 import { Fitter } from "./openings.ts";
 import { isFinal, queueOf } from "./queue.ts";
@@ -99,9 +100,17 @@ export function outlookOf(
   const isLastInstance = claim.together || waiting === 1 || state.index.hasVictims(key);
   const isContested =
     holds.some((hold) => leavesRoomOpen(state, hold)) ||
+    (readyMs <= nowMs && holds.some((hold) => isBesideSpareWork(state, hold))) ||
     rivals.mayBePassed(claim, { isLastInstance }) ||
     rivals.holdersBefore(claim).some((earlier) => !isDoneBy(state, earlier, startMs));
   return isContested ? { doubt: "CONTESTED" } : { expectedStartMs: startMs };
+}
+
+/** Spare work counts as overdue. If it has not been evicted, a quota keeps it there. */
+function isBesideSpareWork(state: MasterState, hold: HoldRow): boolean {
+  if (isFull(hold) || state.index.hasVictims(claimKey(hold.frameworkId, hold.claimId)))
+    return false;
+  return blockersOf(state, hold).some((task) => isSpareWork(task) && !task.preemption);
 }
 
 /** While it waits for GPUs, other work may take the CPUs that their tasks will not free. */

@@ -2,7 +2,7 @@
 
 import { addQuantities, scaleQuantities } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
-import type { ClaimRow, Preemption } from "../state/claim-rows.ts";
+import type { ClaimRow, HoldRow, Preemption } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
@@ -30,6 +30,13 @@ export function perAgentOf(claim: ClaimRow): number | undefined {
   const { perAgent, together, ports, count } = claim;
   if (perAgent === undefined || !together || ports?.some(Boolean)) return perAgent;
   return (perAgent * count) / unitOf(claim);
+}
+
+/** Whether the hold has some of each amount that it wants. */
+export function hasBegun({ resources, wanted }: HoldRow): boolean {
+  return wanted.every(
+    (it) => it.kind !== "SCALAR" || resources.some(({ name }) => name === it.name),
+  );
 }
 
 /** What the other claims of these roles will use once their victims have ended. */

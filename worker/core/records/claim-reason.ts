@@ -33,7 +33,9 @@ const DOUBTS = {
 export function claimReason(standing: ClaimStanding, waits: Waits): string {
   const { partial, waitsFor } = waits;
   const causes = [partial && PARTS[partial], waitsFor && waitsForText(waitsFor)];
-  const details = [...causes, statusReason(standing, waits), waits.share].filter(Boolean).join(" ");
+  const details = [...causes, statusReason(standing, waits), waits.keptQuota, waits.share]
+    .filter(Boolean)
+    .join(" ");
   return waits.port ? waits.port + details : withFirstLine(claimLine(standing, waits), details);
 }
 

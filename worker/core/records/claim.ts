@@ -15,10 +15,12 @@ import type {
 } from "../../protocol/records/claims.ts";
 import { type FrameworkRef, timeOf } from "../../protocol/records/records.ts";
 import { quantitiesOf } from "../../resources/quantities.ts";
+import { topRole } from "../../resources/roles.ts";
 import { defined } from "../../std/assert.ts";
 import { groupsOf } from "../../std/groups.ts";
-import { formatCount } from "../../std/readable.ts";
+import { formatCount, formatResource } from "../../std/readable.ts";
 import { endMsOf, UNKNOWN } from "../claim/blockers.ts";
+import { keptFrom } from "../claim/kept-quota.ts";
 import { hasPort } from "../claim/ports.ts";
 import { Rivals } from "../claim/rivals.ts";
 import { holdShortage } from "../claim/shortage.ts";
@@ -122,6 +124,7 @@ export class ClaimView {
     const reason = claimReason(standing, {
       nowMs,
       share: isOpenEnded ? shareReason(this.#state, claim, nowMs) : undefined,
+      keptQuota: cause?.type === "QUOTA_LIMIT" ? this.#keptQuota(claim, cause.kind) : undefined,
       waitsFor: waits_for,
       partial,
       blockers: blockers.length,
@@ -205,6 +208,21 @@ export class ClaimView {
     const size = { count: 1, resources: {}, position: 0, createdMs };
     const seen = this.record({ seq, frameworkId, id, name, role, author, user, ...size });
     return seen && { id, name, framework: seen.framework, role };
+  }
+
+  /** Names the work whose quota the claim must leave unused, if the reader may see it. */
+  #keptQuota(claim: ClaimRow, kind: string): string | undefined {
+    if (keptFrom(this.#state, claim, kind) === 0) return undefined;
+    const rows = this.#state.tables.kept
+      .rows()
+      .filter((it) => it.quota?.[kind] && topRole(it.role) === topRole(claim.role));
+    for (const own of groupsOf(rows, (it) => claimKey(it.frameworkId, it.claimId))) {
+      const seen = own[0] && this.keptFor(own[0]);
+      if (seen === undefined) continue;
+      const amount = own.reduce((sum, { quota }) => sum + (quota?.[kind] ?? 0), 0) / 1_000;
+      return `The quota includes ${formatResource(kind, amount)} kept for ${seen.name}, whose agent is out of service.`;
+    }
+    return undefined;
   }
 
   #waitsFor(

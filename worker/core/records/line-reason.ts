@@ -23,6 +23,8 @@ export interface Waits {
   readonly waitsFor: WaitsFor | undefined;
   /** See `shareReason`. */
   readonly share: string | undefined;
+  /** The sentence about quota that is kept for a lost instance. */
+  readonly keptQuota: string | undefined;
   /** Why it waits for only some of its instances. */
   readonly partial: "TOO_LARGE" | "NO_ROOM" | undefined;
   /** The numbers of tasks that must end by themselves, and that are being preempted. */

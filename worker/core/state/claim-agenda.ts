@@ -115,6 +115,8 @@ export class ClaimAgenda {
   toPreemptFor = new Set<string>();
   /** The claims that may preempt, with their place beside their client's first (`entitled.ts`). */
   entitled = new Map<string, "BEHIND" | "AHEAD">();
+  /** The claims that wait for their team's own work to end (`claim/at-limit.ts`). */
+  atLimit: ReadonlySet<string> = new Set();
   /** While victims are chosen for a swap: the claims that it will pass (`claim/swap.ts`). */
   passed: ReadonlySet<string> = new Set();
   /** By claim that found too little room, or gang that passed some over: where that room is. */

@@ -119,10 +119,11 @@ export function keptOf(state: State, replicas: Replicas): Kept | undefined {
   const { kept, id, version, provedVersion = version } = target;
   const untilMs = kept ? keptUntilMs(replicas, kept) : 0;
   if (kept === undefined || nowMs >= untilMs) return undefined;
-  // Such an instance makes no claim, so what is kept might be in its way.
-  if (pending.some((it) => isWaiting(it) && isProtected(it))) return undefined;
   const { spec } = definition;
   const sizeOf = sizesOf(state, id);
+  // Such an instance makes no claim, so kept room might be in its way. A lost one keeps only quota.
+  const isOnlyForLost = pending.some((it) => isWaiting(it) && isProtected(it));
+  const lost = all.filter((it) => it.goal === "RUNNING" && it.lostSinceMs !== undefined);
   const wanted = spec.rimrock.everyAgent
     ? all.filter(({ goal }) => goal === "RUNNING").length
     : target.count;
@@ -139,7 +140,8 @@ export function keptOf(state: State, replicas: Replicas): Kept | undefined {
   const amounts = [...new Set(sizes.flatMap((it) => [...it.keys()]))].flatMap((kind) => {
     const each = Math.max(...sizes.map((it) => it.get(kind) ?? 0));
     const lacking = (wanted - settled.length) * each - sumOf(running, kind);
-    const amount = Math.round(Math.max(lacking, sumOf(waiting, kind)) * 1_000) / 1_000;
+    const needed = isOnlyForLost ? sumOf(lost, kind) : Math.max(lacking, sumOf(waiting, kind));
+    const amount = Math.round(needed * 1_000) / 1_000;
     return amount > 0 ? [[kind, Math.min(amount, CLAIM_AMOUNT_MAX)] as const] : [];
   });
   // What was kept in another role is of no use, and might be in the way.
