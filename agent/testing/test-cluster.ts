@@ -37,7 +37,7 @@ import {
   type TestAgent,
 } from "./test-agent.ts";
 import { MASTER_URL, TestEdge } from "./test-edge.ts";
-import { TestWorld } from "./test-world.ts";
+import { hostOptionsOf, TestWorld } from "./test-world.ts";
 import { DEFAULT_LIMIT_MS, VirtualTime } from "./virtual-time.ts";
 
 /** The options of a `TestCluster`. */
@@ -125,15 +125,20 @@ export class TestCluster extends FaultInjector {
     const directory = memoryDirectory();
     this.#world = world;
     this.#time = time;
+    const hosts = hostOptionsOf(options, world);
     this.#plane = new ControlPlane({
+      ...hosts,
       clock: world.clock,
       random: world.dice("master"),
       settings: settingsOf(options.master),
       listed: { clusterId: DEFAULT_CLUSTER, directory },
-      observeMaster:
-        (_, { input }) =>
-        (outcome) =>
-          world.traceTurn(input, outcome),
+      observeMaster(state, stamped) {
+        const observe = hosts.observeMaster?.(state, stamped);
+        return (outcome) => {
+          world.traceTurn(stamped.input, outcome);
+          observe?.(outcome);
+        };
+      },
     });
     const edge = new TestEdge(world, this.#plane, directory);
     time.isEdgeBusy = () => edge.isBusy;

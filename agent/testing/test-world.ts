@@ -4,9 +4,22 @@ import type { Input } from "../../worker/core/state/input.ts";
 import type { AgentRow, FrameworkRow, TaskRow } from "../../worker/core/state/rows.ts";
 import { shortId } from "../../worker/protocol/ids.ts";
 import type { Change } from "../../worker/std/table.ts";
-import { Environment } from "./hosts/environment.ts";
+import type { ControlPlaneOptions } from "./hosts/control-plane.ts";
+import { Environment, type HostFault } from "./hosts/environment.ts";
+
+/** Under this key, our own simulator gives a `TestCluster` further faults. It is not published. */
+export const HOST_OPTIONS = Symbol("host options");
+
+type HostOptions = (world: TestWorld) => ControlPlaneOptions;
+
+export function hostOptionsOf(options: object, world: TestWorld): ControlPlaneOptions {
+  // Only the simulator has the key.
+  return (options as { [HOST_OPTIONS]?: HostOptions })[HOST_OPTIONS]?.(world) ?? {};
+}
 
 export class TestWorld extends Environment {
+  /** Faults happen only where the test asks for them. */
+  fault: (kind: HostFault) => boolean = () => false;
   readonly lines: string[] = [];
   readonly startMs: number;
   /** When each task was launched. A task that is killed at that instant is left out. */
@@ -21,11 +34,6 @@ export class TestWorld extends Environment {
   /** A loop of launches and kills does not raise this count. */
   get taskCount(): number {
     return this.#launchedMs.size;
-  }
-
-  /** Faults happen only where the test asks for them. */
-  fault(): boolean {
-    return false;
   }
 
   /** A call outside any wait can then end, although no time passes. */

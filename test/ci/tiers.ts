@@ -314,7 +314,6 @@ const COVERED: Readonly<Record<string, readonly string[]>> = {
   "simulator/large-teardown": ["worker/core/framework/", "test/simulator/"],
   "simulator/mixed/mixed": ["worker/", "agent/testing/", "test/fleets/", "test/simulator/mixed/"],
   "simulator/services": ["worker/frameworks/services/", "agent/core/", "test/simulator/"],
-  "simulator/sharing": ["worker/core/", "worker/frameworks/", "test/simulator/"],
   "testing/determinism": ["agent/testing/"],
   "testing/every-seed": ["agent/testing/"],
   "testing/example": ["agent/testing/", "docs/examples/queue-typescript/", "worker/sdk/"],

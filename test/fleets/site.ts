@@ -4,6 +4,7 @@
  */
 import { serveFleets } from "../../agent/fleet/runner.ts";
 import { TestCluster } from "../../agent/testing/index.ts";
+import { HOST_OPTIONS } from "../../agent/testing/test-world.ts";
 import { sleep } from "../../worker/sdk/clock.ts";
 import { Operator } from "../../worker/sdk/operator.ts";
 import { err, ok } from "../../worker/std/result.ts";
@@ -37,8 +38,8 @@ interface Period {
 }
 
 /** A task's command is "work SECONDS"; every other runs until it is killed. */
-export function openSite(specs, { agents = {}, seed = 1, ...given } = {}) {
-  const cluster = new TestCluster({ agents, seed });
+export function openSite(specs, { agents = {}, seed = 1, [HOST_OPTIONS]: hosts, ...given } = {}) {
+  const cluster = new TestCluster({ agents, seed, [HOST_OPTIONS]: hosts });
   const { clock } = cluster.connection;
   const behavior: Behavior = {
     ...{ bootMs: () => 60_000, outcome: () => ({}), lagMs: () => 0, agent: () => ({}) },

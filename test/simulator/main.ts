@@ -10,7 +10,6 @@ const USAGE = `npm run sim -- [--seeds N] [--from S] [--long]       run N seeds 
 npm run sim -- --seed N [--trace] [--long]           run one seed; --trace prints every line of it
                [--without fault,fault] [--restarts]  leave faults out; the run with restarts only
                [--built-ins services,runs,jobs]      any of these in place of scripted frameworks
-               [--sharing]                           or gangs, a queue and preemption among three roles
 Faults: ${faultKinds.join(" ")}
 `;
 
@@ -19,7 +18,6 @@ interface Arguments {
   from: number;
   long: boolean;
   builtIns?: BuiltInName[];
-  sharing?: boolean;
   trace: boolean;
   restarts: boolean;
   without: FaultKind[];
@@ -48,7 +46,6 @@ function parse(words: readonly string[]): Arguments | undefined {
   for (let at = 0; at < words.length; at++) {
     const word = words[at];
     if (word === "--long") args.long = true;
-    else if (word === "--sharing") args.sharing = true;
     else if (word === "--trace") args.trace = true;
     else if (word === "--restarts") args.restarts = true;
     else if (word === "--built-ins") {
@@ -68,7 +65,7 @@ function parse(words: readonly string[]): Arguments | undefined {
       else return undefined;
     }
   }
-  return args.sharing && args.builtIns ? undefined : args;
+  return args;
 }
 
 async function traceOne(args: Arguments): Promise<number> {

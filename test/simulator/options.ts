@@ -122,8 +122,6 @@ export interface Options {
   readonly seed: number;
   /** The built-in frameworks that run in place of scripted ones. */
   readonly builtIns: readonly BuiltInName[] | undefined;
-  /** With only `runs`: teams compete for the cluster with gangs, a queue and preemption. */
-  readonly sharing: boolean;
   /** With `services`: another team's endless queue keeps the cluster full. */
   readonly queue: QueueShape | undefined;
   readonly agents: number;
@@ -155,7 +153,6 @@ export interface Options {
 export interface Size {
   readonly long: boolean;
   readonly builtIns?: Options["builtIns"];
-  readonly sharing?: boolean;
 }
 
 /** With a seed, all that a replay needs. */
@@ -172,7 +169,7 @@ const BEFORE_CLOCK_CHANGES = ["2002-03-31T00:59:40Z", "2002-10-27T00:59:40Z"].ma
 /** Everything that a seed decides. `without`: faults that are left out, everything else equal. */
 export function optionsOf(
   seed: number,
-  { long, sharing = false, builtIns = sharing ? ["runs"] : undefined }: Size,
+  { long, builtIns }: Size,
   without: readonly FaultKind[] = [],
 ): Options {
   const random = prng(Math.imul(seed, 0x9e3779b1) ^ 0x51ed270b);
@@ -184,7 +181,6 @@ export function optionsOf(
   return {
     seed,
     builtIns,
-    sharing,
     queue: isFull ? queueShape(seed, "web", [0.1, 0.1, 0.15, 0.3]) : undefined,
     agents: 1 + random.below(2 * scale),
     frameworks: long ? 2 + random.below(3) : random.below(3) === 0 ? 3 : 2,

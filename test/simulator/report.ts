@@ -11,9 +11,7 @@ export function failureText(
   const again = [
     ...(process.env.RIMROCK_FULL ? [`RIMROCK_FULL=${process.env.RIMROCK_FULL}`] : []),
     `npm run sim -- --seed ${options.seed} --trace`,
-    ...(options.builtIns
-      ? [options.sharing ? "--sharing" : `--built-ins ${options.builtIns}`]
-      : []),
+    ...(options.builtIns ? [`--built-ins ${options.builtIns}`] : []),
     ...(long ? ["--long"] : []),
     ...(options.restartAlways ? ["--restarts"] : []),
     ...(without.length > 0 ? [`--without ${without.join(",")}`] : []),

@@ -32,9 +32,6 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
   "test/core/what-if-history.slow.test.ts": [
     { seed: 163262452, bug: "a what-if changed the next offer of the random policy" },
   ],
-  "test/fleets/simulation.test.ts": [
-    { seed: 758849018, bug: "the checker did not wait for the machine that 'min' keeps on" },
-  ],
   "test/fuzz/fuzz.slow.test.ts": [{ seed: 505203792, bug: "GET /cost sent a Map between objects" }],
   "test/simulator/built-ins.slow.test.ts": [
     { seed: 600009, bug: "an instance waited forever for an agent whose FAILURE was lost" },
@@ -85,27 +82,5 @@ export interface OpenSeed extends FoundSeed {
   readonly failures: readonly string[];
 }
 
-const bug = "spare work wins room that a large claim holds, and smaller work cannot evict it there";
-
 /** Seeds whose bugs are not fixed yet. Their tests fail once they pass, or fail differently. */
-export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {
-  "test/core/fair-shares/fair-shares.slow.test.ts": [
-    {
-      seed: 270,
-      bug: "one of three people stays below an equal part",
-      failures: ["rule 1: user0 has 3.2 of 5.2 CPUs"],
-    },
-  ],
-  "test/simulator/mixed/mixed.slow.test.ts": [
-    {
-      seed: 53,
-      bug,
-      failures: ["UNSERVED: run3 has not preempted run2 (spare work) in the 75 s before 855 s"],
-    },
-    {
-      seed: 61,
-      bug,
-      failures: ["UNSERVED: run3 has not preempted job2 (spare work) in the 195 s before 390 s"],
-    },
-  ],
-};
+export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {};

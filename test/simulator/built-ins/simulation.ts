@@ -18,7 +18,6 @@ import { Observer } from "./observer.ts";
 import { RunsWorkload } from "./runs.ts";
 import { QUIET_MS } from "./services/room.ts";
 import { ServicesWorkload } from "./services/workload.ts";
-import { SharingWorkload } from "./sharing.ts";
 import type { Stage, Workload } from "./workload.ts";
 
 const workloads: Readonly<Record<BuiltInName, new (stage: Stage) => Workload>> = {
@@ -56,8 +55,7 @@ export class BuiltInSimulation {
     });
     for (const name of this.#names) {
       const client = new Client(visits(plane.cluster, name), world);
-      const Users = world.options.sharing ? SharingWorkload : workloads[name];
-      const workload = new Users({ world, client, plane, fleet: this.#fleet });
+      const workload = new workloads[name]({ world, client, plane, fleet: this.#fleet });
       this.#workloads.set(name, workload);
       observers.set(name, new Observer({ name, world, plane, workload }));
     }

@@ -7,8 +7,10 @@ import type { History, Scenario } from "./scenario.ts";
 /** Drops actions for as long as the judge of `failure` objects. */
 export async function shrunk(scenario: Scenario, failure: string): Promise<Scenario> {
   const [word] = failure.split(":");
+  // What follows a failure takes most of the time. With fewer actions, it may come a little later.
+  const until = Number(/.* (?:at|before) ([\d.]+) s/.exec(failure)?.[1] ?? Infinity) + 300;
   const fails = async (actions: Scenario["actions"]) =>
-    judge(await play({ ...scenario, actions })).some((it) => it.startsWith(word));
+    judge(await play({ ...scenario, actions }, until)).some((it) => it.startsWith(word));
   const { items } = await shrink(scenario.actions, fails, () => true);
   return { ...scenario, actions: items };
 }

@@ -197,6 +197,8 @@ const FEATURES = {
   removals: (it) => it.fault(it.pick("drain", "drain", "death"), 120),
   masterRestarts: (it) =>
     it.repeat(1, 3, () => it.add({ type: "masterRestart", lasts: it.pick(0, 0, 20) })),
+  lostCalls: (it) => it.glitch("lostCalls", it.pick(0.05, 0.2)),
+  failedWrites: (it) => it.glitch("failedWrites", it.pick(0.02, 0.1)),
 } satisfies Record<string, (draft: Draft) => unknown>;
 
 export type Feature = keyof typeof FEATURES;
@@ -204,7 +206,18 @@ export const FEATURE_NAMES = Object.keys(FEATURES) as Feature[];
 
 /** Fixed subsets, for work on one part of the product. */
 export const THEMES: Readonly<Record<string, readonly Feature[]>> = {
-  sharing: ["full", "arrays", "gangs", "timeLimits", "priorities", "guarantees", "cancels", "cuts"],
+  sharing: [
+    "full",
+    "arrays",
+    "gangs",
+    "timeLimits",
+    "priorities",
+    "guarantees",
+    "cancels",
+    "cuts",
+    "lostCalls",
+    "failedWrites",
+  ],
   room: ["full", "services", "volumes", "pools", "updates", "crashes", "refusals", "reboots"],
   machines: ["fleets", "daemons", "cuts", "masterRestarts"],
   shares: ["people", "rivals", "subroles", "weights", "reclaiming", "masterRestarts"],
@@ -324,6 +337,12 @@ class Draft {
   fault(type: Action["type"], lasts: number): void {
     const { name } = this.pick(this.target(), this.target(), this.pick(...this.works()));
     this.add({ type, name, lasts });
+  }
+
+  /** It begins just after another action, while the control plane is busy with that. */
+  glitch(type: Action["type"], chance: number): void {
+    const { at = this.time() } = this.pick(...this.actions.filter((it) => it.at > 0)) ?? {};
+    this.add({ at, type, chance, lasts: this.pick(10, 40) });
   }
 
   /** The role asks for up to half of the cluster at once, sometimes behind a large gang. */

@@ -37,6 +37,8 @@ test.each([
   ["STOPPED", [a, notice], [task("a", { end: 9, state: "killed" })]],
   ["UNFAIR", queues, four],
   ["EXCEEDED", [a, set("quota", "a", { limit: 3 })], [task("a")]],
+  ["ATTEMPTS", [b], [task("b"), task("b")]],
+  ["ATTEMPTS", [{ ...b, kind: "gang", instances: 2 }], [task("b")]],
   ["WHY", [b], []],
   ["STATUS", [service], []],
   ["ALERT", [service], [task("b")]],

@@ -35,6 +35,7 @@ const JUDGES: Record<string, (moments: Moments) => Iterable<string>> = {
   STOPPED: judgeVictims,
   UNFAIR: judgeShares,
   EXCEEDED: judgeLimits,
+  ATTEMPTS: judgeAttempts,
   WHY: judgeWhy,
   STATUS: judgeStatus,
   ALERT: judgeAlerts,
@@ -60,11 +61,7 @@ export function judge(history: History): string[] {
 
 function* judgeLimits(moments: Moments) {
   for (const now of moments) {
-    // The master does not count the tasks of an unreachable agent, and stops none at its return.
-    const gaps = [...now.all("cut"), ...now.all("agentCrash")];
-    const known = now.running.filter(
-      (it) => !gaps.some(({ machine, at }) => machine === it.machine && it.start <= at),
-    );
+    const known = knownTo(now);
     for (const machine of now.machines) {
       const here = known.filter((it) => it.machine === machine.name);
       if (RESOURCES.some((it) => amountOf(here, it) > (machine[it] ?? 0)))
@@ -73,6 +70,27 @@ function* judgeLimits(moments: Moments) {
     for (const work of now.isCalm() ? now.works : [])
       if (now.allowance(work, known) < 0) yield `${work.role} is above a limit at ${now.at} s`;
   }
+}
+
+/** An instance runs once at a time, unless its agent is cut off. A gang runs whole or not at all. */
+function* judgeAttempts(moments: Moments) {
+  for (const now of moments)
+    for (const work of now.works.filter(({ kind }) => kind === "run" || kind === "gang")) {
+      const known = knownTo(now).filter(({ name }) => name === work.name);
+      if (unique(known.map(({ instance }) => instance)).length < known.length)
+        yield `an instance of ${work.name} runs twice at ${now.at} s`;
+      const isSplit = (it: Moment) => it.tasksOf(work).length > 0 && it.lacking(work) > 0;
+      if (work.kind === "gang" && throughout(moments, now, REPORT_SECONDS, isSplit))
+        yield `only a part of ${work.name} runs at ${now.at} s`;
+    }
+}
+
+/** The master does not count the tasks of an unreachable agent, and stops none at its return. */
+function knownTo(now: Moment) {
+  const gaps = [...now.all("cut"), ...now.all("agentCrash")];
+  return now.running.filter(
+    (it) => !gaps.some(({ machine, at }) => machine === it.machine && it.start <= at),
+  );
 }
 
 /** Each report with each work of its time, and what the machines say about that work. */
@@ -117,7 +135,7 @@ function* judgeStatus(moments: Moments) {
     if (isService(work) && isBad && own.length === 0) yield `${text}, but is not listed`;
     if (truth === "well" && own.some(({ outage }) => outage)) yield `${text}, but: ${own[0].what}`;
   }
-  for (const { kind, what } of moments[0].history.reports.at(-1).concerns)
+  for (const { kind, what } of lastReport(moments)?.concerns ?? [])
     if (![...RECENT, ...FAILED_STARTS].includes(kind)) yield `after all work has ended: ${what}`;
 }
 
@@ -168,11 +186,17 @@ function* judgeAlerts(moments: Moments) {
     if (open && truth === "well") yield `${text}, but ${open.type} has not ended`;
     if (!open && truth === "failing") yield `${text}, but has no alert`;
   }
-  for (const { type, subject, problem } of moments[0].history.reports.at(-1).openAlerts)
+  for (const { type, subject, problem } of lastReport(moments)?.openAlerts ?? [])
     if (!FAILED_STARTS.includes(problem)) yield `${type} of ${subject} never ends`;
 }
 
+/** Undefined if the scenario was stopped before its work had ended. */
+function lastReport([{ history }]: Moments) {
+  return history.queue === undefined ? history.reports.at(-1) : undefined;
+}
+
 function* judgeEnd(moments: Moments) {
+  if (!lastReport(moments)) return;
   const { powered, end } = moments[0].history;
   yield* moments.at(-1).leftovers();
   for (const { name, start } of powered) if (start > end - 600) yield `${name} starts without work`;

@@ -6,17 +6,19 @@ import { FEATURE_NAMES, featuresOf, generate, THEMES } from "./generate.ts";
 import { judge } from "./judge.ts";
 import { play } from "./play.ts";
 
-const USAGE = `npm run mixed -- [--features A,B] [--shrink] [--timeline] SEED | FROM-TO | FILE.json ...
+const USAGE = `npm run mixed -- [--features A,B] [--shrink] [--timeline] [--until S] SEED | FROM-TO | FILE.json ...
   --features A,B  these features or themes, instead of a random subset
   --shrink        drop the actions that a failure does not need, and print the rest as JSON
   --timeline      print the scenario, and every action, task and report
+  --until S       stop after S seconds of virtual time, and print the master's queue
 Themes: ${Object.keys(THEMES).join(", ")}
 Features: ${FEATURE_NAMES.join(", ")}`;
 
 const flag = { type: "boolean" } as const;
+const text = { type: "string" } as const;
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { features: { type: "string" }, shrink: flag, timeline: flag, help: flag },
+  options: { features: text, until: text, shrink: flag, timeline: flag, help: flag },
 });
 const chosen = values.features?.split(",").flatMap((it) => THEMES[it] ?? it);
 const lists = positionals.map((word): (string | number)[] => {
@@ -24,7 +26,8 @@ const lists = positionals.map((word): (string | number)[] => {
   const [, from, to = from] = /^(\d+)(?:-(\d+))?$/.exec(word) ?? [];
   return Array.from({ length: Number(to) - Number(from) + 1 }, (_, at) => Number(from) + at);
 });
-const isUnknown = chosen?.some((it) => !FEATURE_NAMES.includes(it));
+const until = Number(values.until ?? Infinity);
+const isUnknown = chosen?.some((it) => !FEATURE_NAMES.includes(it)) || !(until > 0);
 if (values.help || isUnknown || [lists, ...lists].some((it) => it.length === 0)) {
   console.log(USAGE);
   process.exit(values.help ? 0 : 2);
@@ -35,7 +38,7 @@ for (const name of lists.flat()) {
   const features = typeof name === "number" ? (chosen ?? featuresOf(name)) : undefined;
   let scenario = features ? generate(name, features) : JSON.parse(readFileSync(name, "utf8"));
   const before = process.cpuUsage();
-  let history = await play(scenario);
+  let history = await play(scenario, until);
   const failures = judge(history);
   const seconds = (process.cpuUsage(before).user / 1e6).toFixed(1);
   const verdict = failures.length > 0 ? "FAILED" : "ok";
@@ -46,11 +49,12 @@ for (const name of lists.flat()) {
   const shrinks = values.shrink && failures.length > 0;
   if (shrinks) {
     scenario = await shrunk(scenario, failures[0]);
-    history = await play(scenario);
+    history = await play(scenario, until);
     console.log(["Shrunk:", ...judge(history)].join("\n  "));
   }
   if (shrinks || values.timeline) console.log(scenarioText(scenario));
   if (values.timeline) console.log(timelineText(history));
+  if (history.queue) console.log(history.queue);
 }
 console.log(`\n${failed.length} of ${lists.flat().length} failed: ${failed.join(" ") || "none"}`);
 process.exitCode = failed.length > 0 ? 1 : 0;

@@ -37,6 +37,8 @@ export function slotsFor(
 ): number {
   return sum(machines, (machine) => {
     if (work.host && work.host !== machine.name) return 0;
+    // As in Mesos, a framework without the capability GPU_RESOURCES is not offered such machines.
+    if (work.kind === "framework" && machine.gpus) return 0;
     const here = tasks.filter((it) => it.machine === machine.name);
     const counts = RESOURCES.filter((it) => work[it]).map((it) =>
       Math.floor(((machine[it] ?? 0) - amountOf(here, it)) / work[it]),

@@ -1,15 +1,18 @@
 /** Plays a scenario through `rimrock/testing`, as its users and operators would. */
 import { type RanTask, TestCluster } from "../../../agent/testing/index.ts";
+import { HOST_OPTIONS } from "../../../agent/testing/test-world.ts";
 import { ALERT_EVENTS } from "../../../worker/protocol/records/alerts.ts";
 import { Scheduler } from "../../../worker/sdk/index.ts";
 import { unreachable } from "../../../worker/std/assert.ts";
 import { prng } from "../../../worker/std/prng.ts";
 import { type Behavior, openSite, RACK } from "../../fleets/site.ts";
 import { QUEUE_FILTERS, queueFramework, queueTasks } from "../../support/endless-queue.ts";
+import { hostsOf } from "./hosts.ts";
 import { Moment } from "./moment.ts";
 import {
   type Action,
   ENDLESS,
+  GLITCHES,
   type History,
   isCrashing,
   isService,
@@ -30,10 +33,15 @@ const END_MAX = TIMES.deletion + 7_200;
 const LAUNCHES_MAX = 40;
 const FORCED = { force: true, anyway: true };
 
-export async function play(scenario: Scenario): Promise<History> {
+/** With `until`, it ends at that time, with a report and the master's queue. */
+export async function play(scenario: Scenario, until = Infinity): Promise<History> {
   const player = new Player(scenario);
-  const error = await player.play().catch((thrown) => String(thrown));
-  return { ...player.history(), error };
+  try {
+    const queue = await player.play(until);
+    return { ...player.history(), queue };
+  } catch (thrown) {
+    return { ...player.history(), error: String(thrown) };
+  }
 }
 
 class Player {
@@ -51,6 +59,7 @@ class Player {
     const options = {
       seed,
       agents: Object.fromEntries(machines.map((it) => [it.name, agentOf(it)])),
+      [HOST_OPTIONS]: (world) => hostsOf(world, () => this.#faults()),
     };
     this.#scenario = scenario;
     if (fleets.length > 0) this.#site = openSite(fleets, { ...options, ...this.#provider() });
@@ -71,7 +80,7 @@ class Player {
     });
   }
 
-  async play(): Promise<undefined> {
+  async play(until: number): Promise<string | undefined> {
     await using cluster = this.#cluster;
     await cluster.advance("1s");
     const agenda = this.#agenda;
@@ -88,8 +97,13 @@ class Player {
     );
     while (agenda.length > 0) {
       const { at, run } = agenda.sort((a, b) => a.at - b.at).shift();
-      await cluster.advance(`${Math.max(0, Math.round((at - this.#now) * 1_000))}ms`);
-      await run();
+      const seconds = Math.max(0, Math.min(at, until) - this.#now);
+      await cluster.advance(`${Math.round(seconds * 1_000)}ms`);
+      if (at < until) await run();
+      else {
+        await this.#report();
+        return await cluster.cli("claim list");
+      }
     }
     const start = this.#moment();
     await this.#cancel((it) => !isService(it) && !start.isPossible(it));
@@ -131,14 +145,21 @@ class Player {
       if (matches(work)) await this.#act({ at: this.#now, type: "cancel", name });
   }
 
-  /** An action whose target does not exist is left out. Users wait for their rights. */
+  /** An action without a target is left out. Users wait while a command could fail. */
   async #act(action: Action): Promise<void> {
     if (action.type !== "submit" && action.name && !this.#live.has(action.name)) return;
     const isRefused = this.#faults().some(({ type }) => type.startsWith("refuse"));
-    if (isRefused && ["submit", "scale", "update", "cancel"].includes(action.type)) {
+    // A fault may end with a command, so no glitch begins during one.
+    const isEarly = GLITCHES.includes(action.type) && this.#faults().some(endsWithCommand);
+    const needsRights = ["submit", "scale", "update", "cancel"].includes(action.type);
+    if ((isRefused && needsRights) || isEarly || this.#isGlitching()) {
       this.#agenda.push({ at: this.#now + 10, run: () => this.#act(action) });
       return;
     }
+    // A framework that loses its role is removed, as in Mesos, and nobody would start it again.
+    const { role } = this.#live.get(action.name)?.work ?? {};
+    const isRemoved = ({ work }) => work.kind === "framework" && work.role === role;
+    if (action.type === "refuseRole" && [...this.#live.values()].some(isRemoved)) return;
     const task = this.#cluster
       .ran()
       .find((it) => it.state === "running" && taskOf(it).name === action.name);
@@ -159,6 +180,11 @@ class Player {
 
   #faults(): Action[] {
     return this.#done.filter(({ at, lasts }) => this.#now < at + lasts);
+  }
+
+  /** The last seconds let the control plane recover from a failed write. */
+  #isGlitching(): boolean {
+    return this.#done.some((it) => GLITCHES.includes(it.type) && this.#now < it.at + it.lasts + 5);
   }
 
   #perform(action: Action, task: RanTask | undefined): unknown {
@@ -237,7 +263,9 @@ class Player {
         return this.#site.switchOff(this.#site.on().find((it) => !RACK.machines.includes(it)));
       case "brokenCommands":
       case "badProvider":
-        // The provider reads them from the faults.
+      case "lostCalls":
+      case "failedWrites":
+        // The provider and the hosts read them from the faults.
         return;
       default:
         return unreachable(action);
@@ -253,7 +281,9 @@ class Player {
       await this.#deploy(work);
       add(name, () => cluster.cli(`service delete /${name} --volumes --force --yes`));
     } else if (kind === "job") {
-      await cluster.apply({ kind, ...batchOf(work) });
+      // A reservation may have left its machine too small.
+      const input = JSON.stringify({ kind, ...batchOf(work) });
+      await cluster.cli("apply --file=- --anyway", { input });
       await cluster.cli(`job run ${name}`);
       add(name, () => cluster.cli(`job delete ${name} --yes`));
     } else if (kind === "framework") {
@@ -284,6 +314,7 @@ class Player {
 
   async #report(): Promise<void> {
     const cluster = this.#cluster;
+    while (this.#isGlitching()) await cluster.advance("5s");
     const read = async (line: string) => JSON.parse(await cluster.cli(`${line} --json`));
     const now = this.#moment();
     const whys = {};
@@ -337,6 +368,10 @@ class Player {
       },
     };
   }
+}
+
+function endsWithCommand({ type }: Action): boolean {
+  return type.startsWith("refuse") || type === "death";
 }
 
 function secondsOf(ms = Infinity): number {

@@ -86,7 +86,8 @@ export function* judgeServices(moments: Moments) {
 
 /** Each says whether the work may preempt all of these tasks of one role. */
 const RIGHTS: Record<string, (now: Moment, work: Work, victims: readonly Placed[]) => boolean> = {
-  "spare work": (_now, _work, victims) => victims.every((it) => it.spare),
+  "spare work": (now, work, victims) =>
+    victims.every((it) => it.spare && !mayBeCollected(now, work, it.machine)),
   priority: (now, work, [victim]) => now.notice(victim) && now.rank(work, victim) > 0,
   guarantee(now, work, [victim]) {
     const team = teamOf(work);
@@ -96,6 +97,20 @@ const RIGHTS: Record<string, (now: Moment, work: Work, victims: readonly Placed[
   },
   reclaiming: mayReclaim,
 };
+
+/** Whether other work may be collecting the machine's room, and still waits for ordinary tasks. */
+function mayBeCollected(now: Moment, work: Work, name: string): boolean {
+  const machine = now.machines.filter((it) => it.name === name);
+  const ordinary = now.occupying.filter((it) => !it.spare);
+  return now.waiting.some(
+    (it) =>
+      it !== work &&
+      makesClaims(it) &&
+      now.allowance(it, ordinary) > 0 &&
+      slotsFor(it, machine, []) > 0 &&
+      slotsFor(it, now.machines, ordinary) < unitOf(it),
+  );
+}
 
 /** One notice frees all that waiting work may preempt. */
 export function* judgeRights(moments: Moments) {

@@ -50,8 +50,12 @@ type Fault = { lasts: number } & (
   | { type: "refuseUser" | "refuseRole"; name: string }
   | { type: "masterRestart" | "runnerRestart" | "takeBack" }
   | { type: "brokenCommands"; verbs: readonly string[] }
+  | { type: "lostCalls" | "failedWrites"; chance: number }
   | { type: "badProvider"; chance: number; lag: number }
 );
+
+/** Faults of the control plane's own calls and writes. */
+export const GLITCHES = ["lostCalls", "failedWrites"];
 
 export type Action = Readonly<{ at: number } & (Setting | Command | Fault)>;
 
@@ -93,6 +97,8 @@ export interface History extends Scenario {
   /** What the provider of those machines objects to. */
   readonly violations: readonly string[];
   readonly end: number;
+  /** The output of `claim list`, if the scenario was stopped early. No judge reads its text. */
+  readonly queue?: string;
   /** Why the scenario could not be played to its end. */
   readonly error?: string;
 }
