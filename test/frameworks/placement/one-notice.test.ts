@@ -346,3 +346,17 @@ test("a team whose reservations fill its limit collects them for a large task", 
   await cluster.advance("2min");
   expect(tasksOf("lab/large")).toHaveLength(1);
 });
+
+test("a service that is larger than its guarantee gets that part ahead of earlier claims", async () => {
+  const setUp = ["role preemptible first=30s", "role priority first=1 safe=1"];
+  const { cluster, queue, serve, counts } = await teams(machines(1, "cpus:8"), ...setUp);
+  await queue("first", 0, { instances: 8 });
+  await cluster.advance("5s");
+  await queue("first", 0, { instances: 1, cpus: 6 });
+  await queue("safe", 0, { instances: 1, cpus: 2 });
+  await cluster.advance("10s");
+  await cluster.cli("quota set late --guarantee cpus=2 --force");
+  await serve("late", 6);
+  await cluster.advance("60s");
+  expect(counts("first", "late")).toEqual([6, 2]);
+});

@@ -1,5 +1,5 @@
 /**
- * Sizes a claim to the guarantee that its role has lent, or else to the fair share that it
+ * Sizes a claim to the unused part of its role's guarantee, or else to the fair share that it
  * reclaims. Only a claim that is wholly within that can take it back, so a larger one is served in
  * parts, and one with a backlog grows. A claim that preempts keeps the size that `claim/resize.ts`
  * gave it.
@@ -51,7 +51,7 @@ export function sized<Claim extends Sizable>(
   const bound =
     claim.together || held
       ? held && boundOf(state, claim, victims)
-      : (lentCountOf(state, claim) ?? reclaimOf(state, claim)?.instances);
+      : (guaranteedCountOf(state, claim) ?? reclaimOf(state, claim)?.instances);
   const lends = !claim.together && state.tables.role.get(topRole(claim.role))?.lends;
   if (!lends && (bound ?? held ?? claim.asked) === undefined) return claim;
   const [asked, unit] = [askedOf(claim), unitOf(claim)];
@@ -69,20 +69,25 @@ function boundOf(
   const grounds = new Set(victims.map(({ preemption }) => preemption?.ground));
   if (grounds.has("PRIORITY")) return undefined;
   if (grounds.has("SHARE")) return reclaimOf(state, { ...claim, count: unitOf(claim) })?.instances;
-  return grounds.has("GUARANTEE") ? lentCountOf(state, claim) : undefined;
+  return grounds.has("GUARANTEE") ? guaranteedCountOf(state, claim) : undefined;
 }
 
-function lentCountOf({ tables, allocation }: MasterState, claim: Sizable): number | undefined {
+function guaranteedCountOf(
+  { tables, allocation }: MasterState,
+  claim: Sizable,
+): number | undefined {
   const top = topRole(claim.role);
   const { lends, quota } = tables.role.get(top) ?? {};
-  if (!lends || !tables.role.rows().some((it) => it.noticeMs !== undefined)) return undefined;
+  if (!quota || !tables.role.rows().some((it) => it.noticeMs !== undefined)) return undefined;
   let part = Number.POSITIVE_INFINITY;
-  for (const [kind, guarantee] of Object.entries(quota?.guarantees ?? {})) {
+  for (const [kind, guarantee] of Object.entries(quota.guarantees)) {
     const each = quantityOf(claim.resources, kind);
     const unused = guarantee - allocation.roleUse().usedBy(top, kind);
     if (each > 0) part = Math.min(part, Math.floor(unused / each));
   }
-  return part > 0 && Number.isFinite(part) ? part : undefined;
+  // A guarantee that is not lent is seldom taken back, so only a larger claim follows its size.
+  const isSized = lends ? Number.isFinite(part) : part < askedOf(claim).count;
+  return part > 0 && isSized ? part : undefined;
 }
 
 /**
