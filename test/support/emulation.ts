@@ -1,10 +1,10 @@
 /** QEMU without hardware acceleration, which on test machines is often present but broken. */
 
-/**
- * With a newer processor Linux copies by `rep movsb`, which QEMU emulates a byte at a time. With a
- * second one, the guest's kernel can crash ("Oops: int3") while it patches its own code.
- */
-export const MACHINE = "-accel tcg -cpu Nehalem -m 1024 -smp 1 -display none -nodefaults";
+/** With a newer processor Linux copies by `rep movsb`, which QEMU emulates a byte at a time. */
+export function machineOptions({ cpus }: { readonly cpus: number }): string[] {
+  const options = "-accel tcg,thread=multi -cpu Nehalem -m 1024 -display none -nodefaults";
+  return [...options.split(" "), "-smp", String(cpus)];
+}
 
 /**
  * QEMU translates code anew for each address that it runs at, so random addresses make every exec

@@ -17,7 +17,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { KERNEL_OPTIONS, MACHINE } from "../../support/emulation.ts";
+import { KERNEL_OPTIONS, machineOptions } from "../../support/emulation.ts";
 import { bundleTo } from "./launcher-command.ts";
 import { placeNewerSetpriv } from "./newer-setpriv.ts";
 
@@ -163,7 +163,8 @@ function install(root: string, from: string, to: string): void {
 
 function boot(kernel: string, initrd: string): Promise<string> {
   const argv = [
-    ...MACHINE.split(" "),
+    // The checks run side by side, and some measure their own CPU time.
+    ...machineOptions({ cpus: 2 }),
     "-no-reboot",
     "-serial",
     "stdio",

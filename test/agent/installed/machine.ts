@@ -18,7 +18,7 @@ import { join } from "node:path";
 import { build } from "esbuild";
 import { TEXT_LOADERS } from "../../../agent/dev/text-loaders.mjs";
 import { textHash } from "../../../worker/std/text-hash.ts";
-import { KERNEL_OPTIONS, MACHINE } from "../../support/emulation.ts";
+import { KERNEL_OPTIONS, machineOptions } from "../../support/emulation.ts";
 import { guestCache, guestKernel } from "../containerizer/virtual-machine.ts";
 
 const PACKAGES = "systemd,systemd-sysv,curl,util-linux,procps";
@@ -88,7 +88,9 @@ export async function prepareMachine(work: string, guest: Guest): Promise<string
   execFileSync("mke2fs", ["-q", "-t", "ext4", "-d", root, disk]);
   rmSync(root, { recursive: true });
   return [
-    ...[...MACHINE.split(" "), "-serial", "stdio", "-kernel", kernel, "-initrd", initrd],
+    // With two CPUs, the guest's kernel can crash ("Oops: int3") while it patches its own code.
+    ...machineOptions({ cpus: 1 }),
+    ...["-serial", "stdio", "-kernel", kernel, "-initrd", initrd],
     ...["-append", `${KERNEL_OPTIONS} systemd.show_status=0`],
     ...["-drive", `file=${disk},if=virtio,format=raw,cache=unsafe`],
   ];
