@@ -21,6 +21,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { DURATIONS } from "./durations.ts";
 import { type FileResult, type RunResult, readResults, type TestResult } from "./results.ts";
 
 /** Not `fast`: nothing but its own code decides the result of a test in one process. */
@@ -121,7 +122,9 @@ export function runTests(plan: TestPlan): Summary {
     const { file, project } = fileRun.first;
     const command: Command = [...plan.vitest, "--project", project, file];
     const stage = { ...fileRun.stage, name: `again: ${file}`, command };
-    const again = retried.includes(fileRun) ? run(stage, RETRY_TIMEOUT_MS) : [];
+    // Some files of the second tier take longer than the usual limit even if they pass.
+    const timeoutMs = Math.max(RETRY_TIMEOUT_MS, 2_000 * (DURATIONS.get(file)?.seconds ?? 0));
+    const again = retried.includes(fileRun) ? run(stage, timeoutMs) : [];
     const second = again.find((result) => result.file === file);
     count(summary, fileRun, second);
   }
