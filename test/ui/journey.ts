@@ -1,4 +1,4 @@
-import type { Page } from "playwright-core";
+import type { Locator, Page } from "playwright-core";
 import type { Scene } from "./scene.ts";
 
 export interface Traveller {
@@ -24,6 +24,11 @@ export function handsOn(page: Page) {
     heading: (name: string) => page.getByRole("heading", { name }).waitFor(),
     badge: (text: string) => page.locator(".badge").getByText(text).waitFor(),
     follow: (name: string) => page.getByRole("link", { name, exact: true }).first().click(),
+    /** `fill` selects the page's text, and the editor drops that selection when it redraws. */
+    write: async (editor: Locator, text: string) => {
+      await editor.press("ControlOrMeta+a");
+      await page.keyboard.insertText(text);
+    },
     confirm: async (name: string) => {
       await button(name).click();
       await dialog.waitFor({ state: "detached" });

@@ -41,6 +41,18 @@ export const journeys: Journeys = {
         command: `cp ${source} data/rows`,
       },
     });
+    await visit("secrets");
+    await page
+      .getByRole("row", { name: /^ledger / })
+      .getByRole("button", { name: "Replace" })
+      .click();
+    await dialog.getByLabel("Value").fill("password");
+    await dialog.getByLabel("to confirm").waitFor();
+    expect(await dialog.getByRole("button", { name: "Replace" }).isDisabled()).toBe(true);
+    await inspect("backups-password");
+    await dialog.getByLabel("to confirm").fill("ledger");
+    await confirm("Replace");
+    await visit("services/ledger");
     await follow("Backups");
     await page.getByText(/no repository/).waitFor();
     await inspect("backups-none");

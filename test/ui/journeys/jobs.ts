@@ -23,18 +23,18 @@ const publish = { ...small, name: "publish", parents: ["extract", "load"], cmd: 
 export const journeys: Journeys = {
   "a job is previewed and run with parameters, and its graph restarts from the job that failed":
     async ({ scene, page, visit, inspect }) => {
-      const { dialog, button, badge, follow, confirm } = handsOn(page);
+      const { dialog, button, badge, follow, confirm, write } = handsOn(page);
       const editor = page.getByLabel("JSON or YAML");
       const logged = (text: string) => page.getByRole("log").getByText(text).waitFor();
       await visit("jobs");
       await button("New job…").click();
       await dialog.getByText("Create job hello").waitFor();
-      await editor.fill("name: extract\ncmd: x\nschedule: {cron: '@daily', zone: Paris}");
+      await write(editor, "name: extract\ncmd: x\nschedule: {cron: '@daily', zone: Paris}");
       await dialog.getByRole("alert").getByText("Europe/Paris").waitFor();
-      await editor.fill("name: extract\ncmd: x\nschedule: '* * * * * *'");
+      await write(editor, "name: extract\ncmd: x\nschedule: '* * * * * *'");
       await page.getByLabel("60 times an hour").waitFor();
       expect(await button("Save").isDisabled()).toBe(true);
-      await editor.fill(JSON.stringify([backup, extract, load, publish], null, 2));
+      await write(editor, JSON.stringify([backup, extract, load, publish], null, 2));
       await dialog.getByText("2099-03-29 03:30:00").waitFor();
       await page.getByLabel("cannot run yet").check();
       await inspect("job-edit");
@@ -62,7 +62,7 @@ export const journeys: Journeys = {
         .click();
       await logged("disk full");
       await button("Edit…").click();
-      await editor.fill((await editor.innerText()).replace(load.cmd, "echo loaded"));
+      await write(editor, (await editor.innerText()).replace(load.cmd, "echo loaded"));
       await dialog.locator("ins").getByText("echo loaded").waitFor();
       await confirm("Save");
       await button("Restart from load").click();

@@ -27,7 +27,7 @@ export const journeys: Journeys = {
     visit,
     inspect,
   }) => {
-    const { dialog, button, heading, follow, confirm } = handsOn(page);
+    const { dialog, button, heading, follow, confirm, write } = handsOn(page);
     const version = (word: string) =>
       JSON.stringify(
         fileOf("/store/cart", `echo '${word} ${MARKUP}'; exec sleep 86400`, { canaries: 1 }),
@@ -38,15 +38,15 @@ export const journeys: Journeys = {
     await visit("services");
     await button("New service…").click();
     await dialog.getByText("Create /hello").waitFor();
-    await editor.fill("id: /store/cart\ncmd: x\ncpus: many");
+    await write(editor, "id: /store/cart\ncmd: x\ncpus: many");
     await dialog.getByRole("alert").getByText("cpus").waitFor();
     expect(await button("Deploy").isDisabled()).toBe(true);
-    await editor.fill('{"id": "/store/cart", "id": "/other"}');
+    await write(editor, '{"id": "/store/cart", "id": "/other"}');
     await dialog.getByRole("alert").getByText('repeats the key "id"').waitFor();
-    await editor.fill("id: /store/cart\ncmd: w\ncpus: 0.01\nlabels: {HAPROXY_0_STICKY: true}");
+    await write(editor, "id: /store/cart\ncmd: w\ncpus: 0.01\nlabels: {HAPROXY_0_STICKY: true}");
     await dialog.getByText("so they have no effect: HAPROXY_0_STICKY").waitFor();
     await inspect("service-warning");
-    await editor.fill(version("first"));
+    await write(editor, version("first"));
     await page.reload();
     await button("New service…").click();
     await confirm("Deploy");
@@ -81,7 +81,7 @@ export const journeys: Journeys = {
     await page.keyboard.press("e");
     await dialog.getByText("No changes").waitFor();
     expect(await editor.innerText()).not.toContain("killSelection");
-    await editor.fill(version("second"));
+    await write(editor, version("second"));
     await dialog.locator("ins").getByText("second").waitFor();
     await inspect("service-edit");
     await confirm("Deploy");
