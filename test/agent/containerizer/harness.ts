@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -50,8 +51,8 @@ export async function inLab(
   } finally {
     lab.containerizer.close?.();
     await containerizers[kind].create(options).recover([]);
-    // Retry: a process that is still exiting may write more files.
-    rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
+    // A process that is still exiting may write more files. The retries of `rmSync` miss those.
+    await rm(directory, { recursive: true, force: true, maxRetries: 3 });
     rmSync(machineDirectoryOf(directory), { recursive: true, force: true });
   }
 }
