@@ -19,6 +19,18 @@ test("no claim keeps preempting for quota that another claim's hold has", async 
   expect(judge(await play(generate(38)))).toEqual([]);
 });
 
+test("a gang moves all its members to spare work on an agent where it holds for one", async () => {
+  const machines = [4, 8].map((cpus, at) => ({ name: `m${at}`, cpus }));
+  const actions = [
+    { at: 189, name: "service4", kind: "service", role: "c/y", cpus: 3, instances: 2 },
+    { at: 218, name: "job1", kind: "job", role: "b/x", cpus: 4, instances: 6, seconds: 60 },
+    { at: 224, name: "run3", kind: "run", role: "b/x", instances: 6, seconds: 600, spare: true },
+    { at: 303, name: "gang5", kind: "gang", role: "b", instances: 2 },
+    { at: 303, name: "gang6", kind: "gang", role: "b", instances: 2 },
+  ].map((it) => ({ type: "submit", cpus: 1, ...it }));
+  expect(judge(await play({ seed: 9123, machines, fleets: [], actions }, 600))).toEqual([]);
+});
+
 test.each(openSeeds())("open seed $seed still fails", async (open) => {
   expectStillOpen(open, judge(await play(generate(open.seed))));
 });

@@ -28,7 +28,7 @@ import { deliver, rescindDelivery } from "./deliver.ts";
 import { evictFor, gainsByEvicting } from "./evict.ts";
 import { fill } from "./fill.ts";
 import { deliverKept, noteKept } from "./kept-offers.ts";
-import { Fitter } from "./openings.ts";
+import { countOf, Fitter } from "./openings.ts";
 import { Outbox } from "./outbox.ts";
 import { instancesOf, neededBy, placeClaim, takesFewer } from "./place.ts";
 import {
@@ -381,13 +381,11 @@ class Planner {
           it !== own &&
           claims.precedences.get(claimKey(it.frameworkId, it.claimId))?.reclaimsAt !== undefined;
         if (state.index.hasVictims(fitter.key) && holds.some(isOthers)) continue;
-        const [soonest] = fitter.openingsOf(agent);
-        const free = soonest?.readyMs === 0 ? soonest.count : 0;
+        const openings = fitter.openingsOf(agent);
+        const free = openings[0]?.readyMs === 0 ? openings[0].count : 0;
+        const soon = countOf(openings.filter(({ readyMs }) => readyMs <= turn.nowMs));
         const isSpare =
-          !own &&
-          free === 0 &&
-          (soonest?.readyMs ?? Infinity) <= turn.nowMs &&
-          gainsByEvicting(turn, claim, agentId);
+          soon > Math.max(free, own?.instances ?? 0) && gainsByEvicting(turn, claim, agentId);
         if (free < (own?.instances ?? 0) + (own && own.readyMs !== 0 ? 0 : 1) && !isSpare) continue;
         if (contestsMove(turn, agent, claim, this.#outbox)) {
           this.#outbox.send();
