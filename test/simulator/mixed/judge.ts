@@ -72,7 +72,7 @@ function* judgeLimits(moments: Moments) {
   }
 }
 
-/** An instance runs once at a time, unless its agent is cut off. A gang runs whole or not at all. */
+/** An instance runs once at a time, unless its agent is cut off. A gang runs only as a whole. */
 function* judgeAttempts(moments: Moments) {
   for (const now of moments)
     for (const work of now.works.filter(({ kind }) => kind === "run" || kind === "gang")) {

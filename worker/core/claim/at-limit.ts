@@ -7,9 +7,9 @@ import { quantityOf } from "../../resources/quantities.ts";
 import { topRole } from "../../resources/roles.ts";
 import { unitOf } from "../facts/claim.ts";
 import { countedSizeOf } from "../facts/gpus.ts";
-import type { ClaimRow } from "../state/claim-rows.ts";
+import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { keyOf } from "../state/tables.ts";
+import { claimKey, keyOf } from "../state/tables.ts";
 import { Entitlement } from "./candidates.ts";
 import { keptFrom } from "./kept-quota.ts";
 import { meteredOf } from "./quota.ts";
@@ -19,16 +19,23 @@ export function reviewLimits(state: MasterState): void {
   const { tables, index, allocation, claims } = state;
   const before = claims.atLimit;
   const preemptsByRole = new Map<string, boolean>();
-  // Such a claim can free the quota itself.
+  // Such a claim can free the quota itself. Only its right to reclaim depends on its size.
   const preemptsOwnTeam = (claim: ClaimRow): boolean => {
+    const known = tables.belowDue.has(claim.role) ? undefined : preemptsByRole.get(claim.role);
     const preempts =
-      preemptsByRole.get(claim.role) ??
+      known ??
       new Entitlement(state, { ...claim, count: unitOf(claim) }).hasTargets(topRole(claim.role));
     preemptsByRole.set(claim.role, preempts);
     return preempts;
   };
-  const all = allocation.hasQuota() ? tables.claim.rows() : [];
-  const found = all.filter((it) => lacksQuota(state, it) && !preemptsOwnTeam(it));
+  const isStuck = (claim: ClaimRow): boolean => {
+    const kinds = usedUpKinds(state, claim);
+    if (kinds.length === 0) return false;
+    const holds = index.holdsOfClaim(keyOf.claim(claim));
+    claims.work -= holds.length;
+    return holds.every((hold) => needsQuota(state, hold, kinds)) && !preemptsOwnTeam(claim);
+  };
+  const found = allocation.hasQuota() ? tables.claim.rows().filter(isStuck) : [];
   claims.atLimit = new Set(found.map(keyOf.claim));
   for (const key of claims.starts.keys())
     if (before.has(key) !== claims.atLimit.has(key))
@@ -36,34 +43,40 @@ export function reviewLimits(state: MasterState): void {
 }
 
 /** Unlike `claims.atLimit`, this also notices quota that was freed since the queue was ordered. */
-export function isAtLimit(state: MasterState, key: string): boolean {
+export function waitsForLimit(state: MasterState, hold: HoldRow): boolean {
+  const key = claimKey(hold.frameworkId, hold.claimId);
   const claim = state.claims.atLimit.has(key) ? state.tables.claim.get(key) : undefined;
-  return claim !== undefined && lacksQuota(state, claim);
+  return claim !== undefined && needsQuota(state, hold, usedUpKinds(state, claim));
 }
 
 /** Claims need their places back before other teams' holds take the room that their team freed. */
 export function noteFreedQuota(state: MasterState): void {
-  const { atLimit, starts } = state.claims;
-  for (const key of atLimit.size > 0 ? starts.keys() : [])
-    if (atLimit.has(key) && !isAtLimit(state, key)) state.claims.queueChanged();
+  const { claims, tables } = state;
+  for (const key of claims.atLimit.size > 0 ? claims.starts.keys() : []) {
+    const claim = claims.atLimit.has(key) ? tables.claim.get(key) : undefined;
+    if (claim && usedUpKinds(state, claim).length === 0) claims.queueChanged();
+  }
 }
 
-/** Reserved and kept resources need no further quota, and the team's spare work gives way. */
-function lacksQuota(state: MasterState, claim: ClaimRow): boolean {
+/** Reserved resources count toward the limit already. */
+function needsQuota(state: MasterState, hold: HoldRow, kinds: readonly string[]): boolean {
+  const metered = meteredOf(state, [hold]);
+  return kinds.some((kind) => quantityOf(metered, kind) > 0);
+}
+
+/** The team's spare work gives way. A claim with victims or kept room brings its own quota. */
+function usedUpKinds(state: MasterState, claim: ClaimRow): readonly string[] {
   const { tables, index, allocation } = state;
   const team = topRole(claim.role);
   const limits = tables.role.get(team)?.quota?.limits;
-  if (limits === undefined) return false;
+  if (limits === undefined) return [];
   const use = allocation.roleUse();
-  const isUsedUp = (kind: string): boolean =>
-    use.usedBy(team, kind) -
-      quantityOf(use.bySpareWork(team), kind) +
-      keptFrom(state, claim, kind) >=
-    (limits[kind] ?? Infinity);
-  const kinds = Object.keys(countedSizeOf(state, claim)).filter(isUsedUp);
+  const takenOf = (kind: string): number =>
+    use.usedBy(team, kind) - quantityOf(use.bySpareWork(team), kind) + keptFrom(state, claim, kind);
+  const kinds = Object.keys(countedSizeOf(state, claim)).filter(
+    (kind) => takenOf(kind) >= (limits[kind] ?? Infinity),
+  );
   const key = keyOf.claim(claim);
-  if (kinds.length === 0 || index.hasVictims(key)) return false;
-  if (index.keptOfClaim(key).some(({ resources }) => resources.length > 0)) return false;
-  const holds = index.holdsOfClaim(key);
-  return holds.every((hold) => kinds.some((it) => quantityOf(meteredOf(state, [hold]), it) > 0));
+  if (kinds.length === 0 || index.hasVictims(key)) return [];
+  return index.keptOfClaim(key).some(({ resources }) => resources.length > 0) ? [] : kinds;
 }

@@ -14,7 +14,7 @@ import type { AgentRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
-import { isAtLimit } from "./at-limit.ts";
+import { waitsForLimit } from "./at-limit.ts";
 import { rescindLateBackfill } from "./backfill.ts";
 import { NEVER, UNKNOWN } from "./blockers.ts";
 import { openContest, sparesOffer } from "./contest.ts";
@@ -49,8 +49,7 @@ export function fill(turn: Turn, agentId: AgentId, exhausted: Set<string>): void
   for (const { resources, untilMs, contest } of index.offersOfAgent(agentId))
     if (untilMs !== undefined || contest) pool = without(pool, resources);
   const targets = holdsInOrder(state, agentId).map((hold) => {
-    const isIdle =
-      claims.atLimit.size > 0 && isAtLimit(state, claimKey(hold.frameworkId, hold.claimId));
+    const isIdle = claims.atLimit.size > 0 && waitsForLimit(state, hold);
     if (isIdle) claims.capped.add(agentId);
     const target = isIdle ? NO_RESOURCES : inProportion(hold, common(pool, hold.wanted));
     pool = subtract(pool, target);

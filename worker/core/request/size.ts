@@ -82,7 +82,8 @@ function guaranteedCountOf(
   let part = Number.POSITIVE_INFINITY;
   for (const [kind, guarantee] of Object.entries(quota.guarantees)) {
     const each = quantityOf(claim.resources, kind);
-    const unused = guarantee - allocation.roleUse().usedBy(top, kind);
+    const kept = allocation.keptQuota()?.keptFrom(claim, kind) ?? 0;
+    const unused = guarantee - allocation.roleUse().usedBy(top, kind) - kept;
     if (each > 0) part = Math.min(part, Math.floor(unused / each));
   }
   // A guarantee that is not lent is seldom taken back, so only a larger claim follows its size.

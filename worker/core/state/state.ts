@@ -45,8 +45,13 @@ export interface Allocator {
   /** Thousandths that tasks, executors and reservations use; see `allocator/role-use.ts`. */
   roleUse(): {
     usedBy(top: string, kind: string): number;
+    bySpareWork(top: string): Quantities;
     byRole(): Iterable<readonly [role: string, use: Quantities, lasting: Quantities]>;
   };
+  /** Undefined without a quota; see `allocator/kept-quota.ts`. */
+  keptQuota():
+    | { keptFrom(claim: Client & { readonly id: string }, kind: string): number }
+    | undefined;
   /** Thousandths that the role can reserve without keeping what another role has lent. */
   reservableBy(role: string, kind: string): number;
   /** Whether the policy puts the client well ahead of another that has tasks and wants more. */

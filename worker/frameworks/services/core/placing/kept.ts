@@ -124,6 +124,9 @@ export function keptOf(state: State, replicas: Replicas): Kept | undefined {
   // Such an instance makes no claim, so kept room might be in its way. A lost one keeps only quota.
   const isOnlyForLost = pending.some((it) => isWaiting(it) && isProtected(it));
   const lost = all.filter((it) => it.goal === "RUNNING" && it.lostSinceMs !== undefined);
+  // The master would spend the amount on another waiting instance's room first.
+  const hasRoomKept = (it: InstanceRow) => isWaiting(it) && !isProtected(it) && !lost.includes(it);
+  if (isOnlyForLost && pending.some(hasRoomKept)) return undefined;
   const wanted = spec.rimrock.everyAgent
     ? all.filter(({ goal }) => goal === "RUNNING").length
     : target.count;
