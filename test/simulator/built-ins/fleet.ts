@@ -7,7 +7,7 @@ import { Queue } from "../queue.ts";
 import type { World } from "../world.ts";
 import { Process } from "./process.ts";
 
-const FEWEST_AGENTS = 3;
+export const FEWEST_AGENTS = 3;
 export const AGENT_CPUS = 16;
 /** Beside the queue, so that a few dozen tasks of the services' size fill the cluster. */
 const FULL_AGENT_CPUS = 2;
