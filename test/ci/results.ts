@@ -4,6 +4,8 @@ import { relative } from "node:path";
 import { inspect } from "node:util";
 import type { Reporter, SerializedError, TestModule } from "vitest/node";
 
+const EARLY_EVIDENCE_CHARACTERS = 8_000;
+
 export interface TestResult {
   /** From the test's position in its file: names can repeat, or contain a port. */
   readonly id: string;
@@ -37,9 +39,13 @@ export interface RunResult {
 /** Appends one line to `path` at the end of a run. A vitest that crashes leaves none. */
 export function resultsReporter(path: string | undefined): Reporter {
   return {
-    // If CI hangs, its log shows how far it came.
+    // If CI hangs or is interrupted, its log shows how far it came, and what had failed by then.
     onTestModuleEnd(module) {
-      if (module.project.name.startsWith("slow")) console.log(durationLine(fileResult(module, [])));
+      if (!module.project.name.startsWith("slow")) return;
+      const result = fileResult(module, []);
+      console.log(durationLine(result));
+      if (path !== undefined && result.evidence !== "")
+        console.log(result.evidence.slice(0, EARLY_EVIDENCE_CHARACTERS));
     },
     onTestRunEnd(modules, unhandled) {
       if (path === undefined) return;
