@@ -156,7 +156,12 @@ export const cgroupChecks: Checks = {
         const spent = seconds(after.value) - seconds(before.value);
         return spent / (after.value.timestamp - before.value.timestamp);
       };
-      await sleep(200);
+      // On a busy machine, the container may get less than its cap for a while.
+      for (let left = 600; left > 0; left--) {
+        await sleep(200);
+        const usage = await lab.containerizer.usage(spec.containerId);
+        if (usage.ok && (usage.value.cpus_nr_throttled ?? 0) > 0) break;
+      }
       const capped = await rate(1_500);
       // Only the upper bound is guaranteed: the machine may be busy.
       assert.ok(capped > 0.02 && capped < 0.3, `rate ${capped}`);
