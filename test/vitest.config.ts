@@ -7,6 +7,7 @@ import { BaseSequencer, parseCLI, type TestSpecification } from "vitest/node";
 // For the global setup, which runs in this process.
 import "./support/load-typescript.mjs";
 import { longestFirst } from "./ci/durations.ts";
+import { EMULATED } from "./ci/emulated.ts";
 import { resultsReporter } from "./ci/results.ts";
 import { inWorkerd } from "./worker/project.ts";
 
@@ -62,10 +63,6 @@ const scriptsAsText = {
 };
 
 const slow = ["test/**/*.slow.test.ts"];
-const emulated = [
-  "test/agent/containerizer/cgroup-v2.slow.test.ts",
-  "test/agent/installed/unstable.slow.test.ts",
-];
 
 /** False only if vitest's command line excludes the project `slow-worker`, or all of its files. */
 function mayRunInWorkerd(): boolean {
@@ -153,17 +150,17 @@ export default defineConfig({
           name: "slow",
           ...realPrograms,
           include: slow,
-          exclude: [...emulated, "test/worker/**"],
+          exclude: [...EMULATED, "test/worker/**"],
           testTimeout: 300_000 * patience,
           hookTimeout: 120_000,
         },
       },
       {
-        // An emulated machine keeps two cores busy, so it runs last and alone.
+        // Each emulated machine needs a core to itself, so these run after all other files.
         plugins: [scriptsAsText],
         test: {
           name: "slow-qemu",
-          include: emulated,
+          include: EMULATED,
           setupFiles: ["test/ci/observe-file.ts"],
           sequence: { groupOrder: 1 },
         },

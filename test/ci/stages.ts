@@ -1,5 +1,6 @@
 /** What a run of CI does, in which order, and what each stage records. */
 import { DURATIONS, isSlow, longestFirst, total } from "./durations.ts";
+import { EMULATED } from "./emulated.ts";
 import type { Check, Records } from "./records.ts";
 import type { Runtime, Stage } from "./run-tests.ts";
 import { isCheapCheck } from "./tiers.ts";
@@ -45,7 +46,12 @@ export function planStages(selection: Selection, setting: Setting): Stage[] {
   const cheap = [...others, ...pending(slow)].filter(isCheapCheck).sort();
   // Records must not change the parts, which different machines may run.
   const parts = [
-    ...inParts(secondTier).map((files) => ({ files, runtime: allCases })),
+    ...inParts(secondTier.filter((file) => !EMULATED.includes(file))).map((files) => ({
+      files,
+      runtime: allCases,
+    })),
+    // No other file may run beside these, so in separate parts each would leave a core idle.
+    { files: secondTier.filter((file) => EMULATED.includes(file)), runtime: allCases },
     { files: onInstallerNode, runtime: installerNode },
   ].map(({ files, runtime }, at, { length }) =>
     filesStage(

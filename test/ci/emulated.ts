@@ -1,0 +1,5 @@
+/** The test files that boot a machine under QEMU. */
+export const EMULATED = [
+  "test/agent/containerizer/cgroup-v2.slow.test.ts",
+  "test/agent/installed/unstable.slow.test.ts",
+];
