@@ -83,12 +83,4 @@ export interface OpenSeed extends FoundSeed {
 }
 
 /** Seeds whose bugs are not fixed yet. Their tests fail once they pass, or fail differently. */
-export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {
-  "test/simulator/mixed/mixed.slow.test.ts": [
-    {
-      seed: 9081,
-      bug: "spare work takes each CPU that another team's queue frees, and is evicted seconds later",
-      failures: ["LOOP: Error: Busy loop: instance 1 of run4 was launched over 40 times"],
-    },
-  ],
-};
+export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {};

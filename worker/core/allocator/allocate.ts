@@ -16,7 +16,7 @@ import { shared } from "../../resources/shared.ts";
 import { defined } from "../../std/assert.ts";
 import { isInService } from "../facts/agent.ts";
 import { makeOffer } from "../offer/offer.ts";
-import { offerToSend } from "../offer/offer-message.ts";
+import { markWanted, offerToSend } from "../offer/offer-message.ts";
 import {
   AGENTS_ALLOCATED_AT_ONCE,
   ALLOCATION_WORK_PER_TURN,
@@ -28,6 +28,7 @@ import { sendEvent, type Turn } from "../state/turn.ts";
 import { type Allocation, allocationOf } from "./allocation.ts";
 import { withSpare } from "./capabilities.ts";
 import type { Budget, Grant, OfferMaker } from "./engine/engine.ts";
+import { isWantedByEvictor } from "./evictors.ts";
 import type { QuotaStage } from "./quota.ts";
 import { rescindOverCommitted, rescindOverLimits } from "./rescind.ts";
 import { applyRules, offerCapRule } from "./rules.ts";
@@ -159,9 +160,11 @@ class TurnOfferMaker implements OfferMaker {
     const { agents } = this.#allocation;
     const framework = this.#framework(frameworkId);
     const row = agents.rowAt(agent);
+    const isWanted = isWantedByEvictor(this.#turn, { framework, role, agent: row, resources });
     const offer = makeOffer(this.#turn, framework, role, row, resources);
     const made = this.#offers.get(frameworkId) ?? [];
-    made.push(offerToSend(this.#turn.state, offer, framework, row));
+    const message = offerToSend(this.#turn.state, offer, framework, row);
+    made.push(isWanted ? markWanted(message) : message);
     this.#offers.set(frameworkId, made);
     this.#lastFree = undefined;
     agents.settle(agent);

@@ -10,6 +10,7 @@ import type { Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { hasSpare } from "../../resources/spare.ts";
 import { defined } from "../../std/assert.ts";
+import { noteEvictor } from "../allocator/evictors.ts";
 import { askedOf, mostOf } from "../facts/claim.ts";
 import { holdsResources } from "../facts/task.ts";
 import { evictTask, markExecutor } from "../preemption/notices.ts";
@@ -69,7 +70,10 @@ export function evictFor(turn: Turn, claim: ClaimRow): void {
     const meanwhile = { count, victims: enough, staying: unclaimed };
     if (unclaimed.length > 0 && !isCoveredByQuota(state, claim, meanwhile)) return;
     // Otherwise the policy might give the room back to the queue that was stopped for the claim.
-    if (enough.length > 0) keepPrecedence(state, key);
+    if (enough.length > 0) {
+      keepPrecedence(state, key);
+      noteEvictor(turn, claim);
+    }
     for (const { members, executors } of enough) {
       for (const task of members) evictTask(turn, task, claim);
       if (members.length === 0) for (const idle of executors) markExecutor(turn, idle, nowMs);

@@ -3,9 +3,10 @@
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { defined } from "../../std/assert.ts";
+import { isWantedByEvictor } from "../allocator/evictors.ts";
 import { ANSWER_MS, CONTEST_ANSWER_MS } from "../offer/backoff.ts";
 import { makeOffer } from "../offer/offer.ts";
-import { offerToSend } from "../offer/offer-message.ts";
+import { markWanted, offerToSend } from "../offer/offer-message.ts";
 import { portionsOf } from "../state/outflow.ts";
 import type { AgentRow, Client, OfferRow } from "../state/rows.ts";
 import { sendEvent, type Turn } from "../state/turn.ts";
@@ -29,12 +30,15 @@ export class Outbox {
   ): OfferRow {
     const { state, nowMs } = this.#turn;
     const framework = defined(state.tables.framework.get(frameworkId), "a client has a framework");
+    const isWanted =
+      terms.contest && isWantedByEvictor(this.#turn, { framework, role, agent, resources });
     const made = makeOffer(this.#turn, framework, role, agent, resources);
     const endMs = terms.untilMs ?? nowMs + (terms.contest ? CONTEST_ANSWER_MS : ANSWER_MS);
     const timeoutAtMs = Math.min(endMs, made.timeoutAtMs ?? endMs);
     const offer = state.tables.offer.put({ ...made, ...terms, timeoutAtMs });
     const offers = this.#offers.get(frameworkId) ?? [];
-    offers.push(offerToSend(state, offer, framework, agent));
+    const message = offerToSend(state, offer, framework, agent);
+    offers.push(isWanted ? markWanted(message) : message);
     this.#offers.set(frameworkId, offers);
     state.claims.work -= OFFER_WORK;
     return offer;

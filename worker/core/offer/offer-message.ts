@@ -64,6 +64,11 @@ export function offerToSend(
   return { ...message, executor_ids, unavailability: unavailabilityOf(state, agent) };
 }
 
+/** Warns that spare work on the offer would probably be evicted (`allocator/evictors.ts`). */
+export function markWanted(message: mesos.Offer): mesos.Offer {
+  return { ...message, rimrock_terms: { ...message.rimrock_terms, wanted_by_others: true } };
+}
+
 function withTerms(
   state: MasterState,
   message: mesos.Offer,

@@ -4,9 +4,10 @@
  */
 
 import type { AgentId } from "../../protocol/ids.ts";
+import type { Quantities } from "../../resources/resource.ts";
 import { least } from "../../std/least.ts";
 import type { HoldRow } from "./claim-rows.ts";
-import type { AgentRow } from "./rows.ts";
+import type { AgentRow, Client } from "./rows.ts";
 
 /** Room for `count` more instances of a claim on an agent. A lower `score` is better. */
 export interface Opening {
@@ -30,6 +31,12 @@ export interface Backoff {
   readonly declines: number;
   readonly pausedMs: number;
   readonly expiresMs: number;
+}
+
+/** A client that has evicted spare work for instances of one size; see `allocator/evictors.ts`. */
+interface Evictor extends Client {
+  readonly size: Quantities;
+  readonly untilMs: number;
 }
 
 /** A claim's right to stay ahead of the clients that it has passed; see `claim/precedence.ts`. */
@@ -148,11 +155,13 @@ export class ClaimAgenda {
   /** By framework and role, oldest first. They outlast the claims. */
   backoffs: Map<string, Backoff>;
   contestAnswers: Map<string, ContestAnswer>;
+  evictors: Map<string, Evictor>;
 
   constructor(previous?: ClaimAgenda) {
     this.weighedMs = previous?.weighedMs ?? Number.NEGATIVE_INFINITY;
     this.backoffs = previous?.backoffs ?? new Map();
     this.contestAnswers = previous?.contestAnswers ?? new Map();
+    this.evictors = previous?.evictors ?? new Map();
   }
 
   /** The order of the queue, or who is in it, has changed or will change at `atMs`. */

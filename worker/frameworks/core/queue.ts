@@ -1,7 +1,7 @@
 /**
  * Launches pending work on a batch of offers, in order and within a budget of bytes. Work that does
  * not fit holds up no other, until the master holds resources for its claim (`claims.ts`).
- * Work that may use spare CPUs gets them last, after all other work has had the offers' memory.
+ * Spare work comes last, because the other work would evict it. It takes ordinary CPUs first.
  */
 
 import { REQUEST_BYTES } from "../../protocol/limits.ts";
@@ -35,7 +35,7 @@ export interface Queue<Item> {
   readonly items: Iterable<Item>;
   /** `items` begins with delivered work and depends on what has launched, so it is not sorted. */
   readonly isLazy?: boolean;
-  /** Orders the items that are left for spare CPUs. Without it, they keep their order. */
+  /** Orders the items of spare work. Without it, they keep their order. */
   orderForSpare?(items: readonly Item[]): Iterable<Item>;
   /** As the hook `wishes` states it. */
   pendingOf(item: Item): Pending;
@@ -138,16 +138,21 @@ export function launchQueue<Item>(
     return true;
   }
 
-  function serveAll(items: Iterable<Item>, cpus: CpuKind): void {
+  /** With `deferred`, spare work is added to that list instead. */
+  function serveAll(items: Iterable<Item>, cpus: CpuKind, deferred?: Item[]): void {
     for (const item of items) {
       const pending = queue.pendingOf(item);
-      if (!endsInTime(pending, batch) || serve(item, pending, cpus)) continue;
-      batch.unused.delete(pending.id);
-      session.revive(pending.needs.role);
+      if (deferred && pending.needs.spare) deferred.push(item);
+      else if (endsInTime(pending, batch) && !serve(item, pending, cpus)) {
+        batch.unused.delete(pending.id);
+        session.revive(pending.needs.role);
+      }
     }
   }
 
-  serveAll(deliveredFirst(queue, batch), "ORDINARY");
+  const spare: Item[] = [];
+  serveAll(deliveredFirst(queue, batch), "ORDINARY", spare);
+  serveAll(queue.orderForSpare?.(spare) ?? spare, "ORDINARY");
   if (unplacedSpare.length > 0 && batch.offers.some((it) => usesSpareCpus(it.resources)))
     serveAll(queue.orderForSpare?.(unplacedSpare) ?? unplacedSpare, "SPARE");
 }

@@ -62,6 +62,7 @@ export interface OfferTerms {
   readonly half_life_seconds?: number;
   readonly person_limit?: Readonly<Record<string, number>>;
   readonly fleet?: FleetTerms;
+  readonly wanted_by_others?: boolean;
 }
 
 /** `rimrock.sharing.FleetTerms` */

@@ -55,7 +55,7 @@ export class OfferPool<Author = void> {
     for (const offer of prng(circumstances.random() * 2 ** 32).shuffle([...offers])) {
       const role = offer.allocation_info?.role ?? "*";
       const lots = this.#lots.get(role) ?? new Map<string, OpenLot<Author>>();
-      const lot = lots.get(offer.agent_id.value) ?? {
+      const lot: OpenLot<Author> = lots.get(offer.agent_id.value) ?? {
         site: siteOf(offer),
         unavailability: offer.unavailability,
         offerIds: [],
@@ -68,6 +68,7 @@ export class OfferPool<Author = void> {
         authors: [],
       };
       lot.offerIds.push(offer.id);
+      lot.isWantedByOthers ||= offer.rimrock_terms?.wanted_by_others;
       lot.resources = [...lot.resources, ...(offer.resources ?? [])];
       this.#lots.set(role, lots.set(offer.agent_id.value, lot));
     }

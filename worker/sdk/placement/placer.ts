@@ -130,6 +130,8 @@ export interface Lot {
   room: number;
   /** It was passed over, and is wanted again at this time. */
   wantedAtMs?: number | undefined;
+  /** Other work may want it, and would evict spare work from it. */
+  isWantedByOthers?: boolean | undefined;
   readonly limits?: mesos.Offer["rimrock"];
   readonly fleet?: FleetTerms | undefined;
 }
@@ -283,7 +285,9 @@ export class Placer {
     const take = this.#wish.onSpareCpus ? takeSpareShare : takeShare;
     const taken = obstacle ? err(obstacle) : take(resources, needs, { holder, random, busyPorts });
     const mayWait = taken.ok && agentId === undefined && this.#undo === undefined;
-    const postponed = mayWait ? (this.#postpone(lot) ?? this.#awaitFuller(lot)) : undefined;
+    const postponed = mayWait
+      ? (this.#leaveToOthers(lot) ?? this.#postpone(lot) ?? this.#awaitFuller(lot))
+      : undefined;
     const misfit = taken.ok ? postponed : taken.error;
     rejections?.record({ site, offerId: offerIds[0]?.value ?? "", atMs: nowMs, misfit });
     if (!taken.ok || postponed) return undefined;
@@ -302,6 +306,15 @@ export class Placer {
     if (conflict === undefined) return undefined;
     lot.wantedAtMs = Math.min(lot.wantedAtMs ?? Infinity, conflict.untilMs);
     return { reason: "AgentMaintenance", phrase: conflict.phrase, isOnlyInOffers: true };
+  }
+
+  /** Spare work passes over an agent that fits, until the work that would evict it has declined. */
+  #leaveToOthers(lot: Lot): Misfit | undefined {
+    if (!lot.isWantedByOthers || !this.#wish.needs.spare) return undefined;
+    const untilMs = patienceEndMs({ sinceMs: this.#circumstances.nowMs });
+    lot.wantedAtMs = Math.min(lot.wantedAtMs ?? Infinity, untilMs);
+    const phrase = "briefly avoided because other work is waiting for its resources";
+    return { reason: "UnfulfilledConstraint", phrase, isMomentary: true };
   }
 
   /** Passes over an agent that fits, if one with fewer failures may be about to make an offer. */

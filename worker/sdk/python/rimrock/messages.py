@@ -1412,6 +1412,7 @@ class OfferTerms(TypedDict, total=False):
     half_life_seconds: float
     person_limit: dict[str, float]
     fleet: FleetTerms
+    wanted_by_others: bool
 
 
 class _Offer(TypedDict):
