@@ -23,6 +23,8 @@ import {
 
 /** By then, every report has noticed a change. */
 const REPORT_SECONDS = 180;
+/** After three failures, a service must stay up for 1.5 times its last uptime of under 5 minutes. */
+const SERIES_SECONDS = 465;
 /** `status` shows these for some time after the failures. */
 const RECENT = ["run.failing", "task.failing", "service.crashed"];
 /** Without a new start, nothing shows that the cause has ended, so these last for over an hour. */
@@ -108,11 +110,20 @@ function* reported(moments: Moments) {
       if (isCrashing(work) && crashes.length > 3 && now.isCalm()) truth = "failing";
       else if (lately((it) => it.waiting.includes(work) && it.tasksOf(work).length === 0))
         truth = "down";
-      else if (crashes.length === 0 && lately((it) => it.lacking(work) === 0)) truth = "well";
+      else if (crashes.length === 0 && hasRecovered(moments, now, work)) truth = "well";
       const isBad = truth === "failing" || truth === "down";
       yield { ...report, now, work, truth, isBad, text: `${work.name} is ${truth} at ${now.at} s` };
     }
   }
+}
+
+function hasRecovered(moments: Moments, now: Moment, work: Work): boolean {
+  const failures = now
+    .started(work)
+    .filter(({ state, end }) => ["failed", "lost"].includes(state) && end < now.at);
+  const isSeries = unique(failures.map(({ end }) => end)).length >= 3;
+  const seconds = isSeries ? SERIES_SECONDS : REPORT_SECONDS;
+  return throughout(moments, now, seconds, (it) => it.lacking(work) === 0);
 }
 
 function* judgeWhy(moments: Moments) {
