@@ -145,7 +145,11 @@ function taskChanged(turn: Turn, before?: TaskRow, after?: TaskRow): void {
   const isNotice = before?.preemption === undefined && after?.preemption && old !== 0 && now !== 0;
   if (!isNotice || isLent(state, row.agentId)) touch(state, row.agentId, { isFreed: now === 0 });
   else if (state.index.holdsOfAgent(row.agentId).length > 0) state.claims.toFill.add(row.agentId);
-  if (after?.state === "TASK_FINISHED") noteFinished(state, after, turn.nowMs);
+  if (after?.state === "TASK_FINISHED") {
+    noteFinished(state, after, turn.nowMs);
+    if (state.claims.toMoveTo.has(row.agentId))
+      state.claims.finishedOn.set(row.agentId, after.launchedMs ?? 0);
+  }
   if (now === 0) openContest(turn, row.agentId, { isFreed: true });
   if (old === 0) {
     loseContest(state, row.agentId);

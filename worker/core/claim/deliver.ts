@@ -116,7 +116,7 @@ export function deliveryEnded(turn: Turn, offer: OfferRow): void {
   claims.toRecount.add(key);
   if (answer === "USED") {
     const served = plan.served + instances;
-    const fresh = { declines: 0, stalls: 0, pauses: 0, resumesMs: undefined };
+    const fresh = { declines: 0, stalls: 0, pauses: 0, moves: 0, resumesMs: undefined };
     tables.plan.put({ ...plan, ...fresh, offered, served, servedMs: nowMs + SERVED_MS });
     claims.paused.delete(key);
     // What is left of the claim has to win precedence again.

@@ -11,12 +11,13 @@ import type { Opening } from "../state/claim-agenda.ts";
 import type { ClaimObstacle, ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
 import type { AgentRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
-import { keyOf } from "../state/tables.ts";
+import { claimKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { isDistant, UNKNOWN } from "./blockers.ts";
 import { isLocal, select, shortlist, ZONE_WAIT_MS } from "./locality.ts";
 import { Fitter, LAST_RESORT, UNKNOWN_SCORE } from "./openings.ts";
 import { STALL_MS, updatePlan } from "./plans.ts";
+import { isPorts } from "./ports.ts";
 import { isSameSizeAs } from "./precedence.ts";
 import { meteredOf, promisedBefore, quotaObstacle } from "./quota.ts";
 import { waitingOf } from "./standing.ts";
@@ -27,6 +28,13 @@ import { waitingOf } from "./standing.ts";
  * MORE keeps all holds, whose tasks may be stopping already, and adds the best other openings.
  */
 export type Aim = "SOONEST" | "NOW" | "AROUND" | "MORE";
+
+interface Where {
+  readonly agentIds: readonly AgentId[];
+  readonly aim: Aim;
+  /** On this agent alone, the aim is AROUND. */
+  readonly leaves?: AgentId;
+}
 
 /** Among equal openings, a claim keeps its own agents and spares those of later claims. */
 const OWN_BONUS = 0.25;
@@ -106,7 +114,14 @@ function idleGpusFirst(fitter: Fitter, agent: AgentRow, openings: readonly Openi
 /** Room that the client's own tasks of this size will leave is no gain, so it comes last. */
 function gainsFirst(state: MasterState, fitter: Fitter, agent: AgentRow): Opening[] {
   const own = state.index.tasksOfAgent(agent.id).filter(isSameSizeAs(fitter.claim));
-  let gains = fitter.instancesBeside(agent, own);
+  // The next hold is placed while the last delivery has yet to become a task.
+  const delivered = state.index
+    .offersOfAgent(agent.id)
+    .filter((it) => it.delivery && claimKey(it.frameworkId, it.delivery.claimId) === fitter.key);
+  const scalars = delivered.map(({ resources }) => ({
+    resources: resources.filter((it) => !isPorts(it)),
+  }));
+  let gains = fitter.instancesBeside(agent, [...own, ...scalars]);
   return fitter.openingsOf(agent).flatMap((opening) => {
     const count = Math.min(opening.count, gains);
     gains -= count;
@@ -122,7 +137,7 @@ function gainsFirst(state: MasterState, fitter: Fitter, agent: AgentRow): Openin
 export function placeClaim(
   turn: Turn,
   claim: ClaimRow,
-  { agentIds, aim }: { readonly agentIds: readonly AgentId[]; readonly aim: Aim },
+  { agentIds, aim, leaves }: Where,
 ): ClaimObstacle | undefined {
   const { state } = turn;
   const fitter = new Fitter(state, claim);
@@ -138,7 +153,7 @@ export function placeClaim(
     ...new Set([...holds.map(({ agentId }) => agentId), ...agentIds, ...spare]),
   ].flatMap((id) => {
     const agent = state.tables.agent.get(id);
-    return agent ? scoredOpenings(turn, fitter, agent, aim) : [];
+    return agent ? scoredOpenings(turn, fitter, agent, id === leaves ? "AROUND" : aim) : [];
   });
   const { best, awaits } = select(turn, fitter, { openings, needed, isMove: aim === "NOW" });
   const counts = new Map<AgentId, number>();
@@ -168,7 +183,7 @@ export function placeClaim(
   const changesBefore = state.changes.length;
   for (const hold of holds)
     if (!counts.has(hold.agentId)) state.tables.hold.delete(keyOf.hold(hold));
-  for (const place of places) putHold(state, claim, place);
+  for (const place of places) putHold(turn, claim, place);
   // Room that a gang has passed over is not progress.
   if (aim === "NOW" && isLocal(claim) && state.changes.length === changesBefore) return undefined;
   if (places.length > 0 && !state.claims.starts.has(fitter.key))
@@ -179,11 +194,7 @@ export function placeClaim(
 }
 
 /** Plans the claim at another size. Changes nothing unless that succeeds. */
-export function placeResized(
-  turn: Turn,
-  resized: ClaimRow,
-  where: Parameters<typeof placeClaim>[2],
-): void {
+export function placeResized(turn: Turn, resized: ClaimRow, where: Where): void {
   const { state } = turn;
   // Catching up would plan for another number of instances.
   const { catchUp } = state.tables.plan.get(keyOf.claim(resized)) ?? {};
@@ -195,7 +206,7 @@ export function placeResized(
 
 /** A new hold is empty until its agent is filled, which cannot wait if others hold there too. */
 function putHold(
-  state: MasterState,
+  { state, nowMs }: Turn,
   { frameworkId, id: claimId, role }: ClaimRow,
   place: Pick<HoldRow, "agentId" | "instances" | "wanted">,
 ): void {
@@ -205,8 +216,17 @@ function putHold(
   if (known?.instances === place.instances && equals(known.wanted, place.wanted)) return;
   claims.work -= HOLD_WORK;
   const resources = known ? common(known.resources, place.wanted) : NO_RESOURCES;
-  const seq = known?.seq ?? newSeq(state);
-  tables.hold.put({ seq, frameworkId, claimId, role, ...place, resources, readyMs: undefined });
+  const { seq = newSeq(state), placedMs = nowMs } = known ?? {};
+  tables.hold.put({
+    seq,
+    frameworkId,
+    claimId,
+    role,
+    ...place,
+    resources,
+    readyMs: undefined,
+    placedMs,
+  });
   if (all.length > 0) claims.roomChanged(place.agentId);
   else claims.toFill.add(place.agentId);
 }

@@ -47,6 +47,7 @@ import { nextToScan, scan, survey } from "./search.ts";
 import { HOLDING_MAX, holdersOf, surplusOf } from "./slots.ts";
 import { DISCONNECTED_HOLD_MS, pauseOf, readyMsOf, waitingOf } from "./standing.ts";
 import { restorePrecedence, storePrecedence } from "./stored-precedence.ts";
+import { followTurnover } from "./turnover.ts";
 
 const PLANNING_WORK_PER_TURN = ALLOCATION_WORK_PER_TURN / 2;
 /** While maintenance is scheduled, its windows come nearer and end without any Change. */
@@ -367,6 +368,8 @@ class Planner {
     });
     for (const agentId of claims.toMoveTo) {
       claims.toMoveTo.delete(agentId);
+      const launchedMs = claims.finishedOn.get(agentId);
+      claims.finishedOn.delete(agentId);
       const agent = state.tables.agent.get(agentId);
       if (agent === undefined) continue;
       const holds = state.index.holdsOfAgent(agentId);
@@ -398,6 +401,11 @@ class Planner {
         claims.toMoveTo.add(agentId);
         return;
       }
+      if (
+        launchedMs !== undefined &&
+        fitters.some((it) => followTurnover(turn, it, { agent, launchedMs }))
+      )
+        return;
       if (claims.work <= 0) return;
     }
   }

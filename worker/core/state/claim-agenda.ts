@@ -152,6 +152,8 @@ export class ClaimAgenda {
   toContest = new Set<AgentId>();
   /** By offer id: how frameworks answered deliveries in this turn. */
   answers = new Map<string, "USED" | "DECLINED">();
+  /** For agents of `toMoveTo`: when the task that has just finished there was launched. */
+  finishedOn = new Map<AgentId, number>();
   /** By framework and role, oldest first. They outlast the claims. */
   backoffs: Map<string, Backoff>;
   contestAnswers: Map<string, ContestAnswer>;

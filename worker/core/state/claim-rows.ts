@@ -178,6 +178,8 @@ export interface PlanRow extends Row {
   readonly pauses?: number;
   /** The end of that pause; see `claim/stall.ts`. */
   readonly resumesMs?: number | undefined;
+  /** Since its last launch: how often `claim/turnover.ts` has moved one of its holds. */
+  readonly moves?: number;
   /** While a gang passes over room to stay in one zone, and after that wait. */
   readonly zoneWaitEndsMs?: number | undefined;
   readonly hasAwaitedZone?: true;
@@ -196,4 +198,6 @@ export interface HoldRow extends Row {
   readonly resources: Resources;
   /** When time limits will have freed all of `wanted`: 0 if nothing blocks, absent if unknown. */
   readonly readyMs?: number | undefined;
+  /** Since when the claim has held on this agent. */
+  readonly placedMs: number;
 }

@@ -1,0 +1,45 @@
+/** Where the hold for a large task waits, beside a queue of small ones. */
+import { expect, test } from "vitest";
+import { fullCluster } from "../placement/full-cluster.ts";
+
+/** A command is about its duration in seconds. No two tasks end together. */
+async function startLab(agents: string[]) {
+  let launches = 0;
+  const behave = ({ command }) =>
+    Number(command) ? { after: `${Number(command) + ((launches++ * 7) % 23)}s` } : undefined;
+  const site = await fullCluster([], { queue: "none", agents, behave });
+  const { cluster } = site;
+  async function submit(user: string, command: string, fields: object) {
+    const run = { role: "lab", user, command, cpus: 1, ...fields };
+    await cluster.wait(cluster.operator.runs.create(run));
+    await cluster.advance("2s");
+  }
+  return { ...site, submit };
+}
+
+test("a hold leaves a task that does not end, for an agent whose tasks do", async () => {
+  const { cluster, submit, count } = await startLab(["a", "b"]);
+  await submit("ann", "forever", { cpus: 4 });
+  await submit("ann", "30", { instances: 500 });
+  await submit("bo", "large", { cpus: 4 });
+  await cluster.advance("4min");
+  expect(count("large")).toBe(1);
+});
+
+test("a hold stays if the other agent also has a task that does not end", async () => {
+  const { cluster, submit, count } = await startLab(["a", "b"]);
+  await submit("ann", "200", { cpus: 3, constraints: [["hostname", "IS", "a"]] });
+  await submit("ann", "forever", { constraints: [["hostname", "IS", "b"]] });
+  await submit("ann", "30", { instances: 500 });
+  await submit("bo", "large", { cpus: 4 });
+  await cluster.advance("220s");
+  expect(count("large")).toBe(1);
+});
+
+test("a person who catches up does not hold for the room of their own new task", async () => {
+  const { cluster, submit, count } = await startLab(["a", "b", "c", "d", "e"]);
+  await submit("ann", "100", { instances: 500 });
+  await submit("bo", "101", { cpus: 4, instances: 500 });
+  await cluster.advance("400s");
+  expect(count("101")).toBeGreaterThanOrEqual(2);
+});
