@@ -54,13 +54,16 @@ async function open(env = {}) {
 
 // The clock jumps from hour to hour, and each hour restarts all objects and connections.
 test("a day stays within every limit", { timeout: 400_000 }, async () => {
-  const { dayMs, lines, control, jumpTo, command, get } = await open();
+  const { operator, dayMs, lines, control, jumpTo, command, get } = await open();
+  const states = async () => (await operator.jobs.list()).jobs.map((it) => it.last_run?.state);
   for (let hour = 1; hour < 24; hour++) {
     await jumpTo(dayMs + hour * HOUR_MS, { evict: OBJECT_KINDS });
     await expect.poll(() => lines("runs"), patience).toBe(hour * JOBS);
     await expect
       .poll(async () => (await get("/tasks?limit=500")).tasks.filter(isLive).length, patience)
       .toBe(3);
+    // A job skips its next run unless it has heard that this one has ended.
+    await expect.poll(states, patience).toEqual(Array(JOBS).fill("succeeded"));
   }
   const { today, refusedCalls } = (await control({})).meter;
   // The jumps skip a relay's alarm and a master's note each minute, and 144 counts of the use.
