@@ -1,6 +1,6 @@
 /** All judges, by the word with which they report. Those of limits and reports are in this file. */
 import { sum, unique } from "../../core/fair-shares/stories/story.ts";
-import { amountOf, Moment, unitOf } from "./moment.ts";
+import { amountOf, Moment, slotsFor, unitOf } from "./moment.ts";
 import {
   judgeRights,
   judgeServices,
@@ -23,7 +23,7 @@ import {
 
 /** By then, every report has noticed a change. */
 const REPORT_SECONDS = 180;
-/** After three failures, a service must stay up for 1.5 times its last uptime of under 5 minutes. */
+/** After three failures, a service must stay up for 1.5 times its last uptime of under 5 min. */
 const SERIES_SECONDS = 465;
 /** `status` shows these for some time after the failures. */
 const RECENT = ["run.failing", "task.failing", "service.crashed"];
@@ -164,6 +164,12 @@ function* judgeStarved(moments: Moments) {
         !own.shares &&
         !own.host &&
         it.isPossible(own) &&
+        // Work that is too large beside the reservations is reported as such.
+        slotsFor(
+          own,
+          it.machines,
+          it.occupying.filter(({ volume }) => volume),
+        ) >= unitOf(own) &&
         unitOf(own) * own.cpus < part(team);
       const hasItsPart = (other: Work) =>
         it.rank(work, other) === 0 &&
