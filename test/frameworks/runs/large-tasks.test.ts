@@ -43,3 +43,20 @@ test("a person who catches up does not hold for the room of their own new task",
   await cluster.advance("400s");
   expect(count("101")).toBeGreaterThanOrEqual(2);
 });
+
+test.each([
+  ["service", {}, []],
+  ["reservation", { volumes: [{ name: "data", size: "100M" }] }, ["role preemptible prod=30s"]],
+])(
+  "nothing is held for a task that a guarantee and a %s leave no room",
+  async (_, fields, more) => {
+    const setUp = ["quota set idle --guarantee cpus=4", "role priority lab=10", ...more];
+    const options = { queue: "none", agents: ["a", "b"], setUp } as const;
+    const { cluster, count } = await fullCluster([{ cpus: 1, ...fields }], options);
+    await cluster.wait(cluster.operator.runs.create({ role: "lab", command: "large", cpus: 4 }));
+    await cluster.advance("20s");
+    await cluster.wait(cluster.operator.runs.create({ role: "other", command: "small", cpus: 1 }));
+    await cluster.advance("20s");
+    expect([count("large"), count("small")]).toEqual([0, 1]);
+  },
+);

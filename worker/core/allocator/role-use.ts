@@ -17,6 +17,8 @@ export class RoleUse {
   readonly #ownLasting: Sums = new Map();
   readonly #used: Sums = new Map();
   readonly #lasting: Sums = new Map();
+  /** By role, without its subroles. */
+  readonly #reserved: Sums = new Map();
   /** By top-level role. */
   readonly #ofSpareWork: Sums = new Map();
   readonly #ofGpuWork: Sums = new Map();
@@ -33,6 +35,11 @@ export class RoleUse {
   /** By endless tasks and reservations. */
   lastingIn(top: string, kind: string): number {
     return quantityOf(this.#lasting.get(top) ?? {}, kind);
+  }
+
+  /** Without subroles. */
+  reservedFor(role: string): Quantities {
+    return this.#reserved.get(role) ?? {};
   }
 
   /** The part of `usedBy` that spare work has, which every claim may evict. */
@@ -72,7 +79,9 @@ export class RoleUse {
     if (connection.state !== "CONNECTED") return;
     for (const resource of total) {
       const role = reservedRole(resource);
-      if (role !== undefined) this.#count(role, resource, { lasts: true }, sign);
+      if (role === undefined) continue;
+      this.#count(role, resource, { lasts: true }, sign);
+      count(this.#reserved, role, resource, sign);
     }
   }
 

@@ -7,6 +7,7 @@ import { addQuantities, isMetered, meteredIn, quantityOf } from "../../resources
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { allocationOf } from "../allocator/allocation.ts";
+import { noticeOf } from "../facts/role.ts";
 import { holdsResources, isEndless } from "../facts/task.ts";
 import { isOrdinary, rescindOffer } from "../offer/offer.ts";
 import type { ClaimObstacle, ClaimRow, HoldRow, KeptBack } from "../state/claim-rows.ts";
@@ -94,9 +95,9 @@ export function quotaObstacle(
     if (isGuaranteed) continue;
     const guarantees = guaranteesAgainst(state, claim.role, kind);
     if (guarantees.size === 0) continue;
-    let taken = 0;
-    for (const top of new Set([role, ...guarantees.keys(), ...promised.keys()]))
-      taken += takenBy(top);
+    const teams = new Set([role, ...guarantees.keys(), ...promised.keys()]);
+    let taken = lastingOutside(state, claim, teams, kind);
+    for (const top of teams) taken += takenBy(top);
     const kept = keptBackOf(
       state,
       Array.from(guarantees, ([top, amount]) => [top, amount - takenBy(top)]),
@@ -106,6 +107,29 @@ export function quotaObstacle(
       return { type: "QUOTA_HEADROOM", role, kind, wanted, taken, total, kept };
   }
   return undefined;
+}
+
+/** What the other teams' reservations and services take, unless those may yet make room. */
+function lastingOutside(
+  state: MasterState,
+  claim: ClaimRow,
+  teams: ReadonlySet<string>,
+  kind: string,
+): number {
+  const { tables, claims } = state;
+  const use = allocationOf(state).roleUse();
+  const isReclaimOn = tables.cluster.get("cluster")?.sharing?.reclaimAfterMs !== undefined;
+  const mayEnd = (role: string): boolean =>
+    claims.finishing.size > 0 ||
+    (noticeOf(tables.role, role) !== undefined &&
+      (isReclaimOn || outranks(state, claim.role, role)));
+  let sum = 0;
+  for (const [role, , lasting] of use.byRole()) {
+    claims.work--;
+    if (quantityOf(lasting, kind) === 0 || teams.has(topRole(role))) continue;
+    sum += quantityOf(mayEnd(role) ? use.reservedFor(role) : lasting, kind);
+  }
+  return sum;
 }
 
 /** Takes the unused part of each guarantee, by top-level role. */

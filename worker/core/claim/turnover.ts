@@ -11,7 +11,7 @@ import type { Fitter } from "./openings.ts";
 import { placeClaim } from "./place.ts";
 import { updatePlan } from "./plans.ts";
 
-/** Doubles with each move, since a claim that keeps giving up what it has collected could starve. */
+/** Doubles with each move, since a claim that keeps giving up its room could starve. */
 const PATIENCE_MS = 120_000;
 
 /**
