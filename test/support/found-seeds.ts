@@ -60,6 +60,12 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 1645, bug: "a plan did not mention the orphaned volumes that it would adopt" },
     { seed: 1708, bug: "after an import, a service started on an incomplete copy" },
   ],
+  "test/simulator/mixed/mixed.slow.test.ts": [
+    { seed: 9081, bug: "spare work took each CPU that a queue freed, and was evicted again" },
+    { seed: 20017, bug: "a person's hold waited for the task that they had just started" },
+    { seed: 20034, bug: "a hold waited for endless tasks, while other agents' tasks ended" },
+    { seed: 20126, bug: "a claim that a guarantee and a reservation left no room held CPUs" },
+  ],
   "test/simulator/simulator.slow.test.ts": [
     {
       seed: 5053,

@@ -56,9 +56,14 @@ export function forgetFinished({ claims, tables }: MasterState, nowMs: number): 
     for (const { agentId } of tables.hold.values()) claims.roomChanged(agentId);
 }
 
-/** The instances of one service have the same name. */
-function kinOf({ frameworkId, name }: TaskRow): string {
-  return `${frameworkId}/${name}`;
+/** Whether the role has a service whose instances exit when they are done. */
+export function hasFinishing({ claims }: MasterState, role: string): boolean {
+  return [...claims.finishing.keys()].some((kin) => kin.startsWith(`${role} `));
+}
+
+/** The instances of one service have the same name. A role contains no space. */
+function kinOf({ role, frameworkId, name }: TaskRow): string {
+  return `${role} ${frameworkId}/${name}`;
 }
 
 /** The tasks that have something that the hold lacks, soonest end first. Not all need to end. */

@@ -15,7 +15,7 @@ import { claimKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { isDistant, UNKNOWN } from "./blockers.ts";
 import { isLocal, select, shortlist, ZONE_WAIT_MS } from "./locality.ts";
-import { Fitter, LAST_RESORT, UNKNOWN_SCORE } from "./openings.ts";
+import { bestOf, Fitter, LAST_RESORT, UNKNOWN_SCORE } from "./openings.ts";
 import { STALL_MS, updatePlan } from "./plans.ts";
 import { isPorts } from "./ports.ts";
 import { isSameSizeAs } from "./precedence.ts";
@@ -32,8 +32,8 @@ export type Aim = "SOONEST" | "NOW" | "AROUND" | "MORE";
 interface Where {
   readonly agentIds: readonly AgentId[];
   readonly aim: Aim;
-  /** On this agent alone, the aim is AROUND. */
-  readonly leaves?: AgentId;
+  /** The most instances on each agent. Agents that it does not list get none. */
+  readonly caps?: ReadonlyMap<AgentId, number>;
 }
 
 /** Among equal openings, a claim keeps its own agents and spares those of later claims. */
@@ -137,7 +137,7 @@ function gainsFirst(state: MasterState, fitter: Fitter, agent: AgentRow): Openin
 export function placeClaim(
   turn: Turn,
   claim: ClaimRow,
-  { agentIds, aim, leaves }: Where,
+  { agentIds, aim, caps }: Where,
 ): ClaimObstacle | undefined {
   const { state } = turn;
   const fitter = new Fitter(state, claim);
@@ -153,7 +153,8 @@ export function placeClaim(
     ...new Set([...holds.map(({ agentId }) => agentId), ...agentIds, ...spare]),
   ].flatMap((id) => {
     const agent = state.tables.agent.get(id);
-    return agent ? scoredOpenings(turn, fitter, agent, id === leaves ? "AROUND" : aim) : [];
+    const found = agent ? scoredOpenings(turn, fitter, agent, aim) : [];
+    return caps ? bestOf(found, caps.get(id) ?? 0) : found;
   });
   const { best, awaits } = select(turn, fitter, { openings, needed, isMove: aim === "NOW" });
   const counts = new Map<AgentId, number>();

@@ -14,6 +14,7 @@ import type { ClaimObstacle, ClaimRow, HoldRow, KeptBack } from "../state/claim-
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
+import { hasFinishing } from "./blockers.ts";
 import { keptFrom } from "./kept-quota.ts";
 import { isWithinGuarantee, outranks } from "./queue.ts";
 
@@ -120,7 +121,7 @@ function lastingOutside(
   const use = allocationOf(state).roleUse();
   const isReclaimOn = tables.cluster.get("cluster")?.sharing?.reclaimAfterMs !== undefined;
   const mayEnd = (role: string): boolean =>
-    claims.finishing.size > 0 ||
+    hasFinishing(state, role) ||
     (noticeOf(tables.role, role) !== undefined &&
       (isReclaimOn || outranks(state, claim.role, role)));
   let sum = 0;

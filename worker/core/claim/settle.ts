@@ -14,6 +14,7 @@ import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import { ClaimAgenda } from "../state/claim-agenda.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import { ALLOCATION_WORK_PER_TURN } from "../state/constants.ts";
+import type { AgentRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
@@ -167,7 +168,7 @@ class Planner {
     else if (claims.toFill.size > 0) this.#some(claims.toFill, refill);
     // 3. Begin to look for a plan for the first claim that has none.
     else if (next !== undefined && claims.scan?.key !== keyOf.claim(next)) scan(turn, next);
-    // 4. Move holds to agents that have room now.
+    // 4. Move holds to agents that have room now, or whose tasks are shorter.
     else if (claims.toMoveTo.size > 0) this.#move();
     // 5. Offer what the holds have gained to the clients that are ahead of their claims.
     else if (claims.toContest.size > 0) this.#contest();
@@ -368,10 +369,11 @@ class Planner {
     });
     for (const agentId of claims.toMoveTo) {
       claims.toMoveTo.delete(agentId);
-      const launchedMs = claims.finishedOn.get(agentId);
-      claims.finishedOn.delete(agentId);
       const agent = state.tables.agent.get(agentId);
-      if (agent === undefined) continue;
+      if (agent === undefined) {
+        claims.finishedOn.delete(agentId);
+        continue;
+      }
       const holds = state.index.holdsOfAgent(agentId);
       for (const fitter of fitters) {
         const { claim } = fitter;
@@ -401,13 +403,16 @@ class Planner {
         claims.toMoveTo.add(agentId);
         return;
       }
-      if (
-        launchedMs !== undefined &&
-        fitters.some((it) => followTurnover(turn, it, { agent, launchedMs }))
-      )
-        return;
-      if (claims.work <= 0) return;
+      if (this.#followTurnover(agent, fitters) || claims.work <= 0) return;
     }
+  }
+
+  #followTurnover(agent: AgentRow, fitters: readonly Fitter[]): boolean {
+    const { finishedOn } = this.#claims;
+    const launchedMs = finishedOn.get(agent.id);
+    if (launchedMs === undefined) return false;
+    finishedOn.delete(agent.id);
+    return fitters.some((it) => followTurnover(this.#turn, it, { agent, launchedMs }));
   }
 
   #contest(): void {

@@ -314,7 +314,7 @@ export class Placer {
     const untilMs = patienceEndMs({ sinceMs: this.#circumstances.nowMs });
     lot.wantedAtMs = Math.min(lot.wantedAtMs ?? Infinity, untilMs);
     const phrase = "briefly avoided because other work is waiting for its resources";
-    return { reason: "UnfulfilledConstraint", phrase, isMomentary: true };
+    return { reason: "UnfulfilledConstraint", phrase };
   }
 
   /** Passes over an agent that fits, if one with fewer failures may be about to make an offer. */
