@@ -41,7 +41,8 @@ services:
     healthcheck:
       test: pg_isready -h 127.0.0.1
       interval: 2s
-      retries: 30
+      # On a busy machine, initdb can take over a minute.
+      retries: 80
   redis_queue:
     build: {context: ., target: redis}
 
