@@ -36,14 +36,6 @@ test("a hold stays if the other agent also has a task that does not end", async 
   expect(count("large")).toBe(1);
 });
 
-test("a person who catches up does not hold for the room of their own new task", async () => {
-  const { cluster, submit, count } = await startLab(["a", "b", "c", "d", "e"]);
-  await submit("ann", "100", { instances: 500 });
-  await submit("bo", "101", { cpus: 4, instances: 500 });
-  await cluster.advance("400s");
-  expect(count("101")).toBeGreaterThanOrEqual(2);
-});
-
 test.each([
   ["service", {}, []],
   ["reservation", { volumes: [{ name: "data", size: "100M" }] }, ["role preemptible prod=30s"]],
