@@ -90,12 +90,7 @@ export function launchQueue<Item>(
   const searches = new Map<string, Search>();
   const { batch } = session;
   let bytesLeft = STEP_BYTES;
-  // A queue that moves must still claim in these roles, or others keep what the role is due.
-  const shortRoles = new Set(
-    batch.offers.flatMap(({ rimrock_terms: terms, allocation_info }) =>
-      terms?.guarantee_lent || terms?.below_share ? allocation_info?.role : [],
-    ),
-  );
+  const shortRoles = shortRolesIn(batch);
   const sizeOf = sizesIn(batch);
   const unplacedSpare: Item[] = [];
 
@@ -155,6 +150,15 @@ export function launchQueue<Item>(
   serveAll(queue.orderForSpare?.(spare) ?? spare, "ORDINARY");
   if (unplacedSpare.length > 0 && batch.offers.some((it) => usesSpareCpus(it.resources)))
     serveAll(queue.orderForSpare?.(unplacedSpare) ?? unplacedSpare, "SPARE");
+}
+
+/** A queue that moves must still claim in these roles, or others keep what the role is due. */
+function shortRolesIn({ offers }: OpenBatch): ReadonlySet<string | undefined> {
+  return new Set(
+    offers.flatMap(({ rimrock_terms: terms, allocation_info }) =>
+      terms?.guarantee_lent || terms?.below_share ? allocation_info?.role : [],
+    ),
+  );
 }
 
 /** Work of one size can use the same offers of the batch. */
