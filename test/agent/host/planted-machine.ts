@@ -16,9 +16,9 @@ for folder in etc opt usr/local; do
   mkdir -p "$1/$folder/upper" "$1/$folder/work"
   mount -t overlay planted -o "lowerdir=/$folder,upperdir=$1/$folder/upper,workdir=$1/$folder/work" "/$folder"
 done
-for folder in /run /srv; do mount -t tmpfs -o mode=755 planted $folder; done
 mkdir -p /etc/rimrock /etc/systemd/system /opt/rimrock /usr/local/bin
 cp "$2" /opt/rimrock/rimrock-agent.mjs
+for folder in /run /srv; do mount -t tmpfs -o mode=755 planted $folder; done
 echo "// ${PLANTED}" >>/opt/rimrock/rimrock-agent.mjs
 echo '{"attributes": "note:${PLANTED}"}' | tee /etc/rimrock/agent.json >/srv/agent.json
 for file in ${UNIT} /usr/local/bin/rimrock-agent /etc/root-only /run/socket; do echo ${PLANTED} >$file; done
