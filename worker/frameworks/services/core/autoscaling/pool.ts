@@ -223,10 +223,13 @@ function peaksOf(
 /** An update also stops old instances that are busy, so each of those gets a successor. */
 function updateFloorOf(state: State, replicas: Replicas): number {
   const { isUpdating, old, target, nowMs } = replicas;
-  if (!isUpdating || old.length === 0) return 0;
+  // An old instance that only waits for room needs no successor.
+  if (!isUpdating || !old.some((it) => it.launch || it.isUpdating)) return 0;
   const releaseMsOf = releaseTimes(replicas);
   // Until the replacement is under way, the pool only needs an instance to try the new version.
-  const kept = provenOf(state, replicas) ? 1 : target.count;
+  // After that, it keeps its count if that depends on the readings of its instances.
+  const { busy, cpu } = replicas.definition.spec.rimrock.pool ?? {};
+  const kept = provenOf(state, replicas) || !(busy || cpu) ? 1 : target.count;
   return Math.max(kept, old.filter((it) => nowMs < releaseMsOf(it)).length);
 }
 
