@@ -8,6 +8,8 @@ import type * as link from "../../protocol/link/messages.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { parseResources } from "../../resources/parse.ts";
+import { topRole } from "../../resources/roles.ts";
+import { allocationOf } from "../allocator/allocation.ts";
 import { failoverTimeoutMs, recoveredConnection } from "../facts/failover.ts";
 import { frameworkFacts } from "../facts/framework.ts";
 import { isStale } from "../facts/stale.ts";
@@ -21,6 +23,7 @@ import { sendEvent, type Turn } from "../state/turn.ts";
 import { decodeStatus, lastStatus, putTaskState, withStatus } from "../task/complete.ts";
 import { extendTimeline } from "../task/timeline.ts";
 import { reconcileExecutors } from "./executors.ts";
+import { dropUndelivered } from "./undelivered.ts";
 
 /** UNKNOWN: the master has a stale row for the agent or none, possibly after losing its disk. */
 type Origin = "KNOWN" | "UNKNOWN";
@@ -190,16 +193,26 @@ function askAboutMissing(turn: Turn, agent: AgentRow, listed: ReadonlySet<string
     if (type === "RUN_TASK" || type === "RUN_TASK_GROUP") waiting.add(row.seq);
   }
   const missing: RunKey[] = [];
+  const resent: TaskRow[] = [];
   for (const task of turn.state.index.tasksOfAgent(agent.id)) {
     const { frameworkId, id: taskId, run } = task;
     if (isTerminal(task.state)) continue;
     if (waiting.has(run)) {
       launchAgain(turn, task);
+      if (task.state === "TASK_UNREACHABLE") resent.push(task);
       continue;
     }
     if (!listed.has(runKey(frameworkId, taskId, run))) missing.push({ frameworkId, taskId, run });
   }
+  // Other work may have taken their quota while the agent was unreachable.
+  for (const { role, run } of resent)
+    if (isOverLimit(turn, topRole(role))) dropUndelivered(turn, agent, [run]);
   if (missing.length > 0) enqueueCommand(turn, agent, { type: "RECONCILE_TASKS", runs: missing });
+}
+
+function isOverLimit({ state }: Turn, team: string): boolean {
+  const limits = Object.entries(state.tables.role.get(team)?.quota?.limits ?? {});
+  return limits.some(([kind, limit]) => allocationOf(state).roleUse().usedBy(team, kind) > limit);
 }
 
 function killRun(turn: Turn, agent: AgentRow, task: mesos.Task, run: number): void {
