@@ -2,7 +2,7 @@
 
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { formatNumber } from "../../std/readable.ts";
-import { failuresText } from "./failure-text.ts";
+import { type FailureGroup, failuresText, type Shortage } from "./failure-text.ts";
 import type { Needs } from "./needs.ts";
 import { type Lot, Placer } from "./placer.ts";
 import { failuresOf, Rejections } from "./reasons.ts";
@@ -85,7 +85,7 @@ export function capacityFor(
       ...it,
       // Nothing is in use on an empty agent.
       phrase: isTotal ? it.phrase.replace("in use, or ", "") : it.phrase,
-      shortage: it.shortage && { ...it.shortage, isTotal },
+      shortage: it.shortage && { ...it.shortage, isTotal, ...reservedIn(agents, it) },
     }));
     return { sites, sentence: failuresText(groups, agents.length) };
   }
@@ -95,4 +95,18 @@ export function capacityFor(
     sites,
     sentence: `${some}${wish.areTotals ? ", even with no other tasks running" : ""}. For the next instance: ${why}`,
   };
+}
+
+/** An agent of the group may be larger than its shortage says. */
+function reservedIn(
+  agents: readonly KnownAgent[],
+  { shortage, hostnames, agents: count }: FailureGroup,
+): Pick<Shortage, "hasReserved"> {
+  const isLarger = ({ hostname, resources = [] }: KnownAgent): boolean => {
+    if (count === hostnames.length && !hostnames.includes(hostname)) return false;
+    const parts = resources.filter(({ name }) => name === shortage?.name);
+    const total = parts.reduce((sum, { scalar }) => sum + (scalar?.value ?? 0), 0);
+    return parts.some((it) => it.reservations?.length) && total > (shortage?.free ?? total);
+  };
+  return agents.some(isLarger) ? { hasReserved: true } : {};
 }

@@ -20,6 +20,8 @@ export interface Shortage {
   readonly free: number;
   /** `free` is all that the agent has, so waiting does not help. */
   readonly isTotal?: true | undefined;
+  /** That total leaves out what other roles have reserved. */
+  readonly hasReserved?: true | undefined;
 }
 
 /** Agents that cannot run a task for the same reason. */
@@ -115,9 +117,10 @@ function agentsText({ agents, hostnames: [first] }: FailureGroup, total = 0): st
   return `${formatNumber(agents)}${total > agents ? ` of ${formatNumber(total)}` : ""} agents`;
 }
 
-function freeText({ name, free, isTotal }: Shortage, agents: number): string {
+function freeText({ name, free, isTotal, hasReserved }: Shortage, agents: number): string {
   const amount = formatAmount(name, free);
-  if (isTotal) return `the ${agents === 1 ? "agent" : "largest agent"} has ${amount} in total`;
+  const scope = hasReserved ? "excluding other roles' reservations" : "in total";
+  if (isTotal) return `the ${agents === 1 ? "agent" : "largest agent"} has ${amount} ${scope}`;
   if (free === 0) return "none is free";
   return `${agents === 1 ? "only" : "at most"} ${amount} is free`;
 }
