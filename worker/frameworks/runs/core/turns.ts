@@ -6,6 +6,7 @@
 import { runClaimId } from "../../../protocol/run-tasks.ts";
 import { defined } from "../../../std/assert.ts";
 import { groupBy } from "../../../std/groups.ts";
+import { needsGpus } from "../../core/pending.ts";
 import { newPerson, type Person, personKey, sizeOf, unitOf } from "./people.ts";
 import type { RunRow } from "./rows.ts";
 import type { State } from "./state.ts";
@@ -48,7 +49,10 @@ export function followsColleague({ people }: State, run: RunRow, runs: readonly 
   const personOf = (it: RunRow): Person => people.get(personKey(it)) ?? newPerson(it);
   const { use, units } = personOf(run);
   if (run.gang || unitOf(run) > Math.max(0, ...units.keys())) return false;
-  const rivals = runs.filter((it) => (it.priority ?? 0) >= (run.priority ?? 0)).map(personOf);
+  // Work without GPUs would take only the CPUs, and leave the GPUs idle.
+  const isRival = ({ priority = 0, needs }: RunRow): boolean =>
+    priority >= (run.priority ?? 0) && (!needsGpus(run.needs) || needsGpus(needs));
+  const rivals = runs.filter(isRival).map(personOf);
   return rivals.some((it) => it.use < use) && rivals.every((it) => it.use < use + sizeOf(run));
 }
 
