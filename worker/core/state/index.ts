@@ -78,7 +78,11 @@ type RowKeys = string | Set<string>;
 interface LookUp {
   readonly groupOf: (row: Row) => string;
   readonly groups: Map<string, RowKeys>;
+  /** The sorted rows of some groups, which the planner reads many times between two changes. */
+  readonly cache: Map<string, readonly Row[]>;
 }
+
+const CACHED_GROUPS_MAX = 256;
 
 /** Every look-up returns its rows in creation order. */
 export class Index {
@@ -135,10 +139,12 @@ export class Index {
   follow(change: Change): void {
     const table = change.table as TableName;
     this.usage.follow(change);
-    for (const { groupOf, groups } of this.#lookUps.get(table) ?? []) {
+    for (const { groupOf, groups, cache } of this.#lookUps.get(table) ?? []) {
       const from = change.before && groupOf(change.before);
       const to = change.after && groupOf(change.after);
+      if (cache.size > 0 && from !== undefined) cache.delete(from);
       if (from === to) continue;
+      if (cache.size > 0 && to !== undefined) cache.delete(to);
       if (from !== undefined) removeKey(groups, from, change.key);
       if (to !== undefined) addKey(groups, to, change.key);
     }
@@ -214,15 +220,21 @@ export class Index {
     groupOf: (row: Rows[T]) => string,
     groups = new Map<string, RowKeys>(),
   ): (group: string) => Rows[T][] {
+    const cache = new Map<string, readonly Rows[T][]>();
     // `follow` passes it only rows of this table.
-    const lookUp = { groupOf: groupOf as (row: Row) => string, groups };
+    const lookUp = { groupOf: groupOf as (row: Row) => string, groups, cache };
     this.#lookUps.set(table, [...(this.#lookUps.get(table) ?? []), lookUp]);
     const rowOf = (key: string) => defined(this.#tables[table].get(key), "an indexed row exists");
     return (group) => {
       const keys = groups.get(group);
       if (keys === undefined) return [];
       if (typeof keys === "string") return [rowOf(keys)];
-      return [...keys].map(rowOf).sort((a, b) => a.seq - b.seq);
+      const known = cache.get(group);
+      if (known) return known.slice();
+      if (cache.size >= CACHED_GROUPS_MAX) cache.clear();
+      const rows = [...keys].map(rowOf).sort((a, b) => a.seq - b.seq);
+      cache.set(group, rows);
+      return rows.slice();
     };
   }
 }
