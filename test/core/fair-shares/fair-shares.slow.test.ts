@@ -82,8 +82,8 @@ test.each(seeds(10))("the story of seed %i keeps the rules of sharing", (seed) =
 );
 
 // In the first two, a person stayed below an equal part. In the others, preemption took several
-// notices or too many victims.
-test.each([200, 270, 52, 82, 146, 169, 189, 26, 102, 172, 758869792])(
+// notices, or too many or too few victims.
+test.each([200, 270, 52, 82, 146, 169, 189, 26, 102, 172, 3139, 3162, 758869792])(
   "the story of seed %i keeps them too",
   (seed) => expectToPass(generateStory(seed)),
 );

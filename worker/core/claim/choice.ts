@@ -87,7 +87,9 @@ export function choose(
     candidateOf(turn, fitter, { unit, atMs }),
   );
   const budgets = spareOf(state, new Set(weighed.flatMap(({ disrupts }) => [...disrupts.keys()])));
-  const bounds = { excess: excessOf(state, claim), spare: new Map(budgets), count };
+  // Instances that are being offered do not count toward the role's use yet.
+  const gained = count + (state.tables.plan.get(key)?.offered ?? 0);
+  const bounds = { excess: excessOf(state, claim), spare: new Map(budgets), count: gained };
   const candidates = weighed
     .filter(({ frees }) => frees.size > 0)
     .map((it) => withinFairShare(state, entitlement, it, bounds));
@@ -134,7 +136,7 @@ function preemptibleNow(
       state.claims.reviewPreemptionAt(fromMs);
     } else if (entitlement.reclaim) byAgent.set(id, units.filter(mayEnd));
   }
-  return byAgent;
+  return [...byAgent.values()].some((units) => units.length > 0) ? byAgent : new Map();
 }
 
 /**

@@ -29,6 +29,7 @@ export interface Branch {
 export interface FairShare {
   readonly least: number;
   readonly most: number;
+  readonly plain: number;
   readonly effective: number;
 }
 
@@ -106,7 +107,12 @@ export class FairShares {
     };
     const plain = shareBy(false);
     const effective = this.#demand.pastUse.size > 0 ? shareBy(true) : plain;
-    return { least: Math.min(plain, effective), most: Math.max(plain, effective), effective };
+    return {
+      least: Math.min(plain, effective),
+      most: Math.max(plain, effective),
+      plain,
+      effective,
+    };
   }
 
   #grow(role: string): readonly Branch[] {

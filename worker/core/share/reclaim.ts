@@ -17,7 +17,7 @@ import { awaitedBeside } from "../facts/claim.ts";
 import { countedSizeOf, wantsGpus } from "../facts/gpus.ts";
 import { noticeOf } from "../facts/role.ts";
 import { type Holder, holdsResources } from "../facts/task.ts";
-import type { ClaimRow } from "../state/claim-rows.ts";
+import type { ClaimRow, PlanRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { type Branch, FairShares, feasibleClaims, partsOf } from "./fair-shares.ts";
 
@@ -25,13 +25,13 @@ type Claiming = Pick<ClaimRow, "role" | "resources" | "together" | "count"> &
   Partial<Pick<ClaimRow, "frameworkId" | "id">>;
 
 /** What the changes of these tables can outdate. */
-const INPUTS = new Set(["task", "executor", "kept", "claim", "plan", "agent", "role", "pastUse"]);
+const INPUTS = new Set(["task", "executor", "kept", "claim", "agent", "role", "pastUse"]);
 /** A turn has one array of Changes, so an entry lasts for one turn at most. */
 const known = new WeakMap<readonly Change[], { readonly fairShares: FairShares; read: number }>();
 
 export function fairSharesOf({ tables, allocation, changes }: MasterState): FairShares {
   const last = known.get(changes);
-  if (last && !changes.slice(last.read).some(({ table }) => INPUTS.has(table))) {
+  if (last && !changes.slice(last.read).some(isInput)) {
     last.read = changes.length;
     return last.fairShares;
   }
@@ -44,6 +44,13 @@ export function fairSharesOf({ tables, allocation, changes }: MasterState): Fair
   });
   known.set(changes, { fairShares, read: changes.length });
   return fairShares;
+}
+
+function isInput({ table, before, after }: Change): boolean {
+  if (table !== "plan") return INPUTS.has(table);
+  // The table name determines the row type.
+  const [old, now] = [before, after].map((it) => (it as PlanRow | undefined)?.obstacle?.type);
+  return old !== now;
 }
 
 /** Undefined unless the claim's role has been below its fair share for long enough. */
@@ -118,7 +125,7 @@ export class Reclaim {
     const above = this.#own.slice(0, this.common);
     const hasVictims = (branches: readonly Branch[], { path, children, use }: Branch): boolean =>
       Object.keys(this.#size).some(
-        (kind) => quantityOf(use, kind) > this.#fairShares.of(branches, kind, this.#dividedAt).most,
+        (kind) => quantityOf(use, kind) > this.#protectedOf(branches, kind),
       ) &&
       (children.size === 0
         ? noticeOf(this.#state.tables.role, path.slice(0, -2)) !== undefined
@@ -174,6 +181,12 @@ export class Reclaim {
     return branches.map((_, at) => branches.slice(0, at + 1)).slice(this.common);
   }
 
+  /** Past use does not protect a rival's subroles, or together they would keep more than it may. */
+  #protectedOf(branches: readonly Branch[], kind: string): number {
+    const { most, plain } = this.#fairShares.of(branches, kind, this.#dividedAt);
+    return branches.length > this.common + 1 ? plain : most;
+  }
+
   #priorityOf(branch: Branch | undefined): number {
     return this.#state.tables.role.get(branch?.path ?? "")?.priority ?? 0;
   }
@@ -209,7 +222,7 @@ export class Reclaim {
     return Object.fromEntries(
       Object.keys(this.#size).map((kind) => [
         kind,
-        quantityOf(use, kind) - this.#fairShares.of(branches, kind, this.#dividedAt).most,
+        quantityOf(use, kind) - this.#protectedOf(branches, kind),
       ]),
     );
   }

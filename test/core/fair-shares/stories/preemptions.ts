@@ -61,7 +61,15 @@ function objectionTo(story: Story, attempts: readonly Attempt[], victim: Attempt
   if (waiting.some(({ role }) => outranks(role.split("/")[0], team))) return;
   if (reclaimAfterSeconds === undefined) return "rule 3: a task was stopped without reclaiming";
   if (time < start + minRunTimeSeconds - 1) return "rule 3: a victim had not run for long enough";
-  const due = dueOf(story, queue.role, time);
+  // Within a team, running services come first.
+  const services = useOf(
+    within(running, team).filter(
+      (it) =>
+        it.queue.kind === "service" && queue.kind !== "service" && it.queue.role !== queue.role,
+    ),
+  );
+  const [ofRole, ofTeam] = [queue.role, team].map((role) => dueOf(story, role, time));
+  const due = amounts((it) => Math.min(ofRole[it], Math.max(0, ofTeam[it] - services[it])));
   const exceeds = (use: Amounts) => RESOURCES.some((it) => use[it] > due[it] + EPSILON);
   if (!exceeds(spared(queue.role))) return "rule 3: a victim was within its role's share";
   if (queue.kind === "service" && !exceeds(amounts((it) => queue[it] * queue.demand)))
