@@ -52,3 +52,34 @@ test.each([
     expect([count("large"), count("small")]).toEqual([0, 1]);
   },
 );
+
+test("a person catches up although a colleague's earlier run is stuck", async () => {
+  const { cluster, submit, count } = await startLab(["a", "b", "c"]);
+  const onA = { cpus: 4, constraints: [["hostname", "IS", "a"]] };
+  await submit("dee", "forever", onA);
+  await submit("ann", "30", { instances: 500 });
+  await submit("bo", "stuck", onA);
+  await submit("cy", "large", { cpus: 3 });
+  await cluster.advance("90s");
+  expect(count("large")).toBe(1);
+});
+
+test("a CPU that was held for an idle GPU does not go to a colleague's CPU work", async () => {
+  const { cluster, submit, count } = await startLab([]);
+  cluster.addAgent("g", "cpus:4;mem:8192;gpus:2");
+  await submit("bo", "train", { gpus: 1 });
+  await submit("ann", "30", { instances: 500 });
+  await submit("bo", "train", { gpus: 1 });
+  await cluster.advance("70s");
+  expect(count("train")).toBe(2);
+});
+
+test("the reason for a run that is too large mentions other roles' reservations", async () => {
+  const service = { cpus: 3, volumes: [{ name: "data", size: "100M" }] };
+  const { cluster } = await fullCluster([service], { queue: "none", agents: ["a"] });
+  const run = { role: "lab", command: "large", cpus: 2 };
+  const { id } = await cluster.wait(cluster.operator.runs.create(run));
+  await cluster.advance("10s");
+  const { reason } = JSON.parse(await cluster.cli(`why run ${id} --json`));
+  expect(reason).toContain("needs 2, the agent has 1 excluding other roles' reservations");
+});

@@ -6,10 +6,11 @@
 
 import { containsQuantities, quantitiesOf } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
+import { topRole } from "../../resources/roles.ts";
 import { hasCapability } from "../facts/framework.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { AgentRow, FrameworkRow } from "../state/rows.ts";
-import { clientKey } from "../state/tables.ts";
+import { claimKey, clientKey } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { applyRules } from "./rules.ts";
 
@@ -17,13 +18,28 @@ import { applyRules } from "./rules.ts";
 const REMEMBERED_MS = 600_000;
 /** Each one costs a pass through the rules for every offer to a framework with spare work. */
 const EVICTORS_MAX = 16;
+/** Evicted tasks have ended by then, unless their agent is in trouble. */
+const STOPPING_MS = 3_000;
 
-export function noteEvictor({ state, nowMs }: Turn, claim: ClaimRow): void {
+/**
+ * `quotaTeams` lose tasks for the claim's quota. Its holds can take neither room nor quota before
+ * both are free, so spare work must leave alone whichever is freed first.
+ */
+export function noteEvictor(
+  { state, nowMs }: Turn,
+  claim: ClaimRow,
+  quotaTeams: readonly string[],
+): void {
   const { evictors } = state.claims;
   const { frameworkId, role, resources: size } = claim;
   const key = `${clientKey(claim)} ${JSON.stringify(size)}`;
+  const known = evictors.get(key)?.pause;
+  const earlier = known && known.endsMs > nowMs ? known.teams : [];
+  const teams = [...new Set([...earlier, ...quotaTeams])];
+  const pause =
+    quotaTeams.length > 0 ? { claimId: claim.id, teams, endsMs: nowMs + STOPPING_MS } : known;
   evictors.delete(key);
-  evictors.set(key, { frameworkId, role, size, untilMs: nowMs + REMEMBERED_MS });
+  evictors.set(key, { frameworkId, role, size, pause, untilMs: nowMs + REMEMBERED_MS });
   for (const oldest of [...evictors.keys()].slice(0, -EVICTORS_MAX)) evictors.delete(oldest);
 }
 
@@ -39,7 +55,12 @@ export function isWantedByEvictor({ state, nowMs }: Turn, offer: PlannedOffer): 
   const { evictors } = state.claims;
   if (evictors.size === 0 || !hasCapability(offer.framework, "REVOCABLE_RESOURCES")) return false;
   const ordinary = offer.resources.filter(({ revocable }) => !revocable);
-  for (const { frameworkId, role, size, untilMs } of evictors.values()) {
+  for (const { frameworkId, role, size, pause, untilMs } of evictors.values()) {
+    if (pause && pause.endsMs > nowMs) {
+      const holds = state.index.holdsOfClaim(claimKey(frameworkId, pause.claimId));
+      const isOfTeam = pause.teams.includes(topRole(offer.role));
+      if (holds.some(({ agentId }) => isOfTeam || agentId === offer.agent.id)) return true;
+    }
     if (untilMs <= nowMs || (frameworkId === offer.framework.id && role === offer.role)) continue;
     const framework = state.tables.framework.get(frameworkId);
     if (framework?.connection.state !== "CONNECTED") continue;

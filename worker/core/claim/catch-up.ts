@@ -19,6 +19,7 @@ import { keyOf } from "../state/tables.ts";
 import { Entitlement } from "./candidates.ts";
 import { Colleagues } from "./colleagues.ts";
 import { isGpuFirst } from "./gpus.ts";
+import { mayPreemptForOne } from "./partial.ts";
 import { instancesOf } from "./place.ts";
 import { updatePlan } from "./plans.ts";
 import { ORDER_WORK, timesOf } from "./precedence.ts";
@@ -34,20 +35,23 @@ const REVIEWED_MAX = 64;
 export function reviewCatchUps(state: MasterState): void {
   const { claims, tables } = state;
   const colleagues = new Colleagues(state);
+  claims.lagging = colleagues.laggingClaims();
   let left = REVIEWED_MAX;
   for (const plan of tables.plan.rows()) {
     const key = keyOf.plan(plan);
     const claim = tables.claim.get(key);
+    if (plan.catchUp?.cause === "VICTIMS") continue;
     const cause = claim && causeOf(state, claim, plan);
     if (claim === undefined || (cause === undefined && plan.catchUp === undefined)) continue;
     if (!claims.starts.has(key) && left-- <= 0) continue;
     claims.work -= ORDER_WORK * tables.framework.size;
-    // The colleague loses what the person gains, so a lag must exceed two instances.
+    // The colleague loses what the person gains, so a lag must reach two instances.
     const lags = colleagues.lagOf(claim);
     // A claim for GPUs must hold before the next one is freed, or other work takes its CPUs.
     const isBehind =
       cause !== undefined &&
       (isGpuFirst(state, claim) ||
+        (cause === "TOO_LARGE" && mayPreemptForOne(state, claim)) ||
         state.allocation.isBelowShare(claim) ||
         lags(timesOf(claim, 2 * unitOf(claim))));
     // Without its cause it would lose its holds although it has precedence.
@@ -74,6 +78,14 @@ export function goesOnCatchingUp(
   obstacle: ClaimObstacle | undefined,
 ): boolean {
   const { catchUp, obstacle: known } = state.tables.plan.get(keyOf.claim(claim)) ?? {};
+  if (catchUp?.cause === "VICTIMS") {
+    const isOversize = obstacle !== undefined;
+    if (isOversize !== catchUp.isOversize) {
+      updatePlan(state, claim, { catchUp: { ...catchUp, isOversize } });
+      state.claims.queueChanged();
+    }
+    return obstacle?.type !== "TOO_LARGE" || hasSomeRoom(obstacle);
+  }
   if (catchUp === undefined || catchUp.cause === "MORE" || (known && isFinal(known))) return false;
   if (obstacle !== undefined && !hasSomeRoom(obstacle)) return false;
   const cause = obstacle ? "TOO_LARGE" : "NO_ROOM";
@@ -120,16 +132,20 @@ function instancesFor(
   const allocation = allocationOf(state);
   const quota = allocation.quota();
   const promised = quota && promisedBefore(state, keyOf.claim(claim));
+  const team = topRole(claim.role);
+  const limits = state.tables.role.get(team)?.quota?.limits ?? {};
+  // Holds must not count toward the limit here, or they would grow and shrink in turn.
   const isAllowed = (metered: Quantities): boolean =>
     !promised ||
     (quotaObstacle(state, claim, { metered, promised }) === undefined &&
       Object.entries(metered).every(
-        ([kind, amount]) => amount <= quota.leftOf(topRole(claim.role), quota.kinds.numberOf(kind)),
+        ([kind, amount]) =>
+          allocation.roleUse().usedBy(team, kind) + amount <= (limits[kind] ?? Infinity),
       ));
   const isDeserved = (count: number): boolean =>
     isAllowed(timesOf(claim, count)) &&
     (isGpuFirst(state, claim) ||
-      lags(timesOf(claim, 2 * count - 1)) ||
+      lags(timesOf(claim, 2 * count)) ||
       allocation.useOrder().leads(claim, timesOf(claim, 2 * count - 1)));
   let count = 1;
   while (count < Math.min(INSTANCES_MAX, mostOf(claim)) && isDeserved(2 * count)) count *= 2;

@@ -19,6 +19,8 @@ import { mayHaveRoom, release, reorderSoon, reshapeSoon, retryPaused } from "./p
 import { endIdlePrecedence } from "./precedence.ts";
 import { notePreemption } from "./preempt.ts";
 
+const AVERAGED_TASKS = 8;
+
 type Noter<R> = (turn: Turn, before: R | undefined, after: R | undefined) => void;
 
 const noters: { readonly [T in TableName]?: Noter<Rows[T]> } = {
@@ -138,8 +140,12 @@ function taskChanged(turn: Turn, before?: TaskRow, after?: TaskRow): void {
   if (now === 0 && before?.preemption?.isForQuota)
     for (const { agentId } of state.index.holdsOfClaim(preemptorOf(before)))
       if (state.claims.capped.has(agentId)) state.claims.roomChanged(agentId);
-  // `evictFor` may have waited for this victim.
-  if (now === 0 && before?.preemption && state.index.spareKeys.size > 0)
+  // `evictFor` may have waited for this victim, or for the task's quota.
+  if (
+    now === 0 &&
+    (before?.preemption || state.allocation.hasQuota()) &&
+    state.index.spareKeys.size > 0
+  )
     for (const key of state.claims.starts.keys()) state.claims.toDeliver.add(key);
   // A notice frees nothing yet, and one claim may give thousands, so their holds can wait.
   const isNotice = before?.preemption === undefined && after?.preemption && old !== 0 && now !== 0;
@@ -147,6 +153,7 @@ function taskChanged(turn: Turn, before?: TaskRow, after?: TaskRow): void {
   else if (state.index.holdsOfAgent(row.agentId).length > 0) state.claims.toFill.add(row.agentId);
   if (after?.state === "TASK_FINISHED") {
     noteFinished(state, after, turn.nowMs);
+    noteLength(turn, after);
     if (state.claims.toMoveTo.has(row.agentId))
       state.claims.finishedOn.set(row.agentId, after.launchedMs ?? 0);
   }
@@ -158,6 +165,12 @@ function taskChanged(turn: Turn, before?: TaskRow, after?: TaskRow): void {
   if (old === 0 || now === 0) reorderSoon(turn);
   if (old === NEVER) mayHaveRoom(turn);
   if (old !== 0) retryPaused(turn);
+}
+
+function noteLength({ state: { claims }, nowMs }: Turn, { launchedMs }: TaskRow): void {
+  if (launchedMs === undefined) return;
+  const { meanLengthMs = nowMs - launchedMs } = claims;
+  claims.meanLengthMs = meanLengthMs + (nowMs - launchedMs - meanLengthMs) / AVERAGED_TASKS;
 }
 
 /** An ordinary offer counts as free already, but its end may free quota or ports. */

@@ -4,14 +4,18 @@
  */
 
 import { builtInOfPrincipal } from "../../api/built-ins.ts";
-import { addQuantities, quantitiesOf } from "../../resources/quantities.ts";
+import { addQuantities, quantitiesOf, scaleQuantities } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { groupBy, groupsOf } from "../../std/groups.ts";
+import { hasBegun, unitOf } from "../facts/claim.ts";
 import { dominantShare } from "../facts/role.ts";
-import { holdsResources } from "../facts/task.ts";
+import { type Holder, holdsResources } from "../facts/task.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
+import { clientKey, keyOf } from "../state/tables.ts";
+import { CLIENT_CLAIMS_MAX } from "./queue.ts";
+import { HOLDING_MAX } from "./slots.ts";
 
 /** Lasts while no task starts or ends. */
 export class Colleagues {
@@ -23,8 +27,25 @@ export class Colleagues {
     this.#state = state;
   }
 
+  /** Behind a colleague's claim that is stuck, these would leave all room to a third person. */
+  laggingClaims(): ReadonlySet<string> {
+    const { tables, index } = this.#state;
+    const ofRuns = tables.framework
+      .rows()
+      .filter(({ principal }) => builtInOfPrincipal(principal) === "runs")
+      .flatMap(({ id }) => index.claimsOfFramework(id));
+    const found = groupsOf(ofRuns, clientKey).flatMap((own) => {
+      own.sort((a, b) => a.position - b.position);
+      const people = groupsOf(own.slice(0, CLIENT_CLAIMS_MAX), personOf);
+      return people.slice(1).flatMap((claims) => claims.slice(0, 1));
+    });
+    const lags = (it: ClaimRow): boolean =>
+      this.lagOf(it)(scaleQuantities(it.resources, 2 * unitOf(it)));
+    return new Set(found.slice(0, HOLDING_MAX).filter(lags).map(keyOf.claim));
+  }
+
   /**
-   * Returns a test of whether the claim's person, even with `extra`, uses less than a colleague.
+   * Returns a test of whether the claim's person, even with `extra`, uses no more than a colleague.
    */
   lagOf(claim: ClaimRow): (extra: Quantities) => boolean {
     const { tables, index, allocation, claims } = this.#state;
@@ -38,15 +59,22 @@ export class Colleagues {
     claims.work -= tasks.length >> 2;
     const isOwn = ({ author, user }: TaskRow): boolean =>
       author === claim.author && user === claim.user;
+    if (tasks.every(isOwn)) return () => false;
     const others = groupsOf(
       tasks.filter((it) => !isOwn(it)),
-      (it) => `${it.author}\n${it.user}`,
+      personOf,
     );
-    if (others.length === 0) return () => false;
-    const useOf = (own: readonly TaskRow[]) =>
+    const useOf = (own: readonly Holder[]) =>
       quantitiesOf(own.flatMap((it) => allocation.counted(it).resources));
     const shareOf = (use: Quantities): number => dominantShare(use, allocation.total).share;
-    const [own, most] = [useOf(tasks.filter(isOwn)), Math.max(...others.map(useOf).map(shareOf))];
-    return (extra) => shareOf(addQuantities(own, extra)) < most;
+    // What the claim holds was the colleague's. Without it, collecting alone would end the lag.
+    const held = index.holdsOfClaim(keyOf.claim(claim)).filter(hasBegun);
+    const own = useOf(tasks.filter(isOwn));
+    const most = Math.max(...others.map((it) => shareOf(useOf([...it, ...held]))));
+    return (extra) => shareOf(addQuantities(own, extra)) <= most;
   }
+}
+
+function personOf({ author, user }: ClaimRow | TaskRow): string {
+  return `${author}\n${user}`;
 }

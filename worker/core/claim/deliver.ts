@@ -117,7 +117,8 @@ export function deliveryEnded(turn: Turn, offer: OfferRow): void {
   if (answer === "USED") {
     const served = plan.served + instances;
     const fresh = { declines: 0, stalls: 0, pauses: 0, moves: 0, resumesMs: undefined };
-    tables.plan.put({ ...plan, ...fresh, offered, served, servedMs: nowMs + SERVED_MS });
+    const isOwed = served < claim.count ? plan.isOwed : undefined;
+    tables.plan.put({ ...plan, ...fresh, isOwed, offered, served, servedMs: nowMs + SERVED_MS });
     claims.paused.delete(key);
     // What is left of the claim has to win precedence again.
     const isOwedMore = served < claim.count && state.index.hasVictims(key);

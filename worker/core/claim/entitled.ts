@@ -3,6 +3,7 @@
  * would need a notice of its own, and a first claim without that right would block them all.
  */
 
+import { topRole } from "../../resources/roles.ts";
 import { groupsOf } from "../../std/groups.ts";
 import { hasBegun, unitOf } from "../facts/claim.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
@@ -10,7 +11,8 @@ import { clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { Entitlement } from "./candidates.ts";
 import { release, STALL_MS } from "./plans.ts";
-import { HOLDING_MAX } from "./slots.ts";
+import { HOLDING_MAX, holdersOf } from "./slots.ts";
+import { passedAmong } from "./swap.ts";
 
 export function reviewEntitled(turn: Turn): void {
   const { state } = turn;
@@ -38,6 +40,26 @@ export function reviewEntitled(turn: Turn): void {
     }
   }
   if ([...before].join() !== [...claims.entitled].join()) claims.queueChanged();
+}
+
+/** The keys of the team's earlier claims that would get the room of this claim's victims. */
+export function stuckBefore(turn: Turn, claim: ClaimRow): ReadonlySet<string> {
+  const { state } = turn;
+  const { claims, index, tables } = state;
+  const key = keyOf.claim(claim);
+  if (index.hasVictims(key) || claims.starts.get(key) === 0) return new Set();
+  const earlier = holdersOf(state)
+    .filter((it) => (claims.ranks.get(it) ?? 0) < (claims.ranks.get(key) ?? 0))
+    .flatMap((it) => tables.claim.get(it) ?? [])
+    .filter((it) => topRole(it.role) === topRole(claim.role))
+    .filter((it) => isStuck(turn, it) && !isOverdue(turn, it));
+  const smallest = { ...claim, count: unitOf(claim) };
+  if (earlier.length === 0 || !new Entitlement(state, smallest).hasTargets()) return new Set();
+  const place = claims.entitled.get(key);
+  if (place) claims.entitled.set(key, "AHEAD");
+  const passed = passedAmong(state, key, earlier.map(keyOf.claim));
+  if (place) claims.entitled.set(key, place);
+  return passed;
 }
 
 /** Whether the claim holds room that it cannot free, and has no time at which it will get that. */

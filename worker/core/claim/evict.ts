@@ -31,6 +31,7 @@ import { keepsDeclining } from "./preempt.ts";
 import { ranksAsGuaranteed, reclaimingOf } from "./queue.ts";
 import { countWithinQuota, isCoveredByQuota } from "./quota-victims.ts";
 import { openingsBy } from "./resize.ts";
+import { waitingOf } from "./standing.ts";
 
 /** Bounds the search for those that use up a quota. */
 const QUOTA_VICTIMS_MAX = 100;
@@ -48,32 +49,46 @@ export function evictFor(turn: Turn, claim: ClaimRow): void {
     .filter(({ agentId, resources, wanted }) => !contains(resources, wanted) && mayHelp(agentId));
   if (blocked.length === 0 || keepsDeclining(turn, claim)) return;
   if (tables.framework.get(claim.frameworkId)?.connection.state !== "CONNECTED") return;
+  // If no instance waits, the holds only catch up, and the victims' end could release them.
+  const waiting = waitingOf(claim, tables.plan.get(key));
+  if (waiting === 0) return;
   if (claim.together && (claims.starts.get(key) ?? Infinity) > nowMs) return;
   // A hold needs room and quota at once. Freed before the other, either would go back to spare
   // work.
   const isBounded = !isCoveredByQuota(state, claim, { count: Infinity });
-  const leaving = isBounded ? index.victims().filter(holdsResources) : [];
-  if (leaving.some((it) => preemptorOf(it) === key)) return;
-  const unclaimed = leaving.filter((it) => !tables.claim.has(preemptorOf(it)));
+  const leaving = allocation.hasQuota() ? index.victims().filter(holdsResources) : [];
+  if (isBounded && leaving.some((it) => preemptorOf(it) === key)) return;
   const fitter = new Fitter(state, claim);
   // The claim may yet lose what it holds on an agent with a contest.
   const choices = blocked
     .filter(({ agentId }) => !claims.contests.has(agentId))
-    .map((hold) => chooseOn(state, fitter, hold));
+    .map((hold) => chooseOn(state, fitter, hold))
+    .filter(({ instances }) => instances > 0);
+  if (choices.length === 0) return;
+  // A gang needs quota for all its members, also for those that have room.
+  const whole = { instances: waiting, victims: choices.flatMap(({ victims }) => victims) };
   const hadVictims = index.hasVictims(key);
+  const evicted: Members[] = [];
   let count = 0;
-  for (const { instances, victims } of choices.filter((it) => it.instances > 0)) {
-    count += instances;
+  for (const choice of claim.together ? [whole] : choices) {
+    count += choice.instances;
+    // Some may have been evicted for the quota of an earlier hold.
+    const victims = choice.victims.filter(({ members }) =>
+      members.every((it) => !tables.task.get(keyOf.task(it))?.preemption),
+    );
     const enough = withQuota(state, claim, { count, victims });
     // More instances would need more quota still, and each search reads every task on spare CPUs.
     if (enough === undefined) return;
-    const meanwhile = { count, victims: enough, staying: unclaimed };
-    if (unclaimed.length > 0 && !isCoveredByQuota(state, claim, meanwhile)) return;
+    // Quota that a notice frees comes too late, since spare work ends at once.
+    const meanwhile = { count, victims: [...evicted, ...enough], horizon: "NOW" } as const;
+    if (leaving.length > 0 && !isCoveredByQuota(state, claim, meanwhile)) return;
     // Otherwise the policy might give the room back to the queue that was stopped for the claim.
     if (enough.length > 0) {
+      const isForQuota = !isCoveredByQuota(state, claim, { count, horizon: "NOW" });
       keepPrecedence(state, key);
-      noteEvictor(turn, claim);
+      noteEvictor(turn, claim, isForQuota ? enough.map(({ role }) => topRole(role)) : []);
     }
+    evicted.push(...enough);
     for (const { members, executors } of enough) {
       for (const task of members) evictTask(turn, task, claim);
       if (members.length === 0) for (const idle of executors) markExecutor(turn, idle, nowMs);
@@ -194,7 +209,7 @@ function stayingUnits(state: MasterState, agentId: AgentId): readonly Members[] 
   ];
 }
 
-function spareUnits(state: MasterState, tasks: readonly TaskRow[]): Members[] {
+export function spareUnits(state: MasterState, tasks: readonly TaskRow[]): Members[] {
   const staying = tasks.filter((it) => holdsResources(it) && isSpareWork(it) && !it.preemption);
   return unitsIn(staying).map((members) => ({
     role: members[0]?.role ?? "",

@@ -19,6 +19,7 @@ import { rescindLateBackfill } from "./backfill.ts";
 import { NEVER, UNKNOWN } from "./blockers.ts";
 import { openContest, sparesOffer } from "./contest.ts";
 import { inProportion } from "./gpus.ts";
+import { donorsOf, reachableOf } from "./hold-quota.ts";
 import { withKeptQuota } from "./kept-quota.ts";
 import { Fitter, holdsInOrder, type Occupant, occupantsOf, without } from "./openings.ts";
 import { HOLD_WORK } from "./place.ts";
@@ -48,10 +49,12 @@ export function fill(turn: Turn, agentId: AgentId, exhausted: Set<string>): void
   let pool = occupants.reduce((rest, { resources }) => without(rest, resources), agent.total);
   for (const { resources, untilMs, contest } of index.offersOfAgent(agentId))
     if (untilMs !== undefined || contest) pool = without(pool, resources);
-  const targets = holdsInOrder(state, agentId).map((hold) => {
+  const targets = holdsInOrder(state, agentId).map((hold, at, holds) => {
     const isIdle = claims.atLimit.size > 0 && waitsForLimit(state, hold);
-    if (isIdle) claims.capped.add(agentId);
-    const target = isIdle ? NO_RESOURCES : inProportion(hold, common(pool, hold.wanted));
+    const room = common(pool, hold.wanted);
+    const reachable = isIdle ? NO_RESOURCES : reachableOf(state, hold, room, holds.slice(at + 1));
+    if (isIdle || !equals(reachable, room)) claims.capped.add(agentId);
+    const target = inProportion(hold, reachable);
     pool = subtract(pool, target);
     return { hold: setRoom(state, hold, common(withinLimit(state, hold), target)), target };
   });
@@ -104,10 +107,19 @@ function grow(
   if (isEmpty(lacking)) return;
   const key = claimKey(hold.frameworkId, hold.claimId);
   const claim = defined(state.tables.claim.get(key), "a hold has its claim");
-  const allowed = withKeptQuota(state, claim, () => {
-    const metered = allowedGrowth(turn, { role: hold.role, growth: lacking }, exhausted);
-    return allocationOf(state).withinGpuLimit({ ...hold, resources: metered });
-  });
+  const withinQuota = (): Resources =>
+    withKeptQuota(state, claim, () => {
+      const metered = allowedGrowth(turn, { role: hold.role, growth: lacking }, exhausted);
+      return allocationOf(state).withinGpuLimit({ ...hold, resources: metered });
+    });
+  let allowed = withinQuota();
+  for (const donor of donorsOf(state, claim, { hold, target, allowed })) {
+    setRoom(state, donor, NO_RESOURCES);
+    state.claims.capped.add(donor.agentId);
+    allowed = withinQuota();
+    const granted = { ...hold, resources: add(hold.resources, allowed) };
+    if (equals(allowed, lacking) || new Fitter(state, claim).instancesHeld(granted) > 0) break;
+  }
   if (!equals(allowed, lacking)) state.claims.capped.add(agent.id);
   const growth = without(inProportion(hold, add(hold.resources, allowed)), hold.resources);
   if (isEmpty(growth)) return;

@@ -6,6 +6,7 @@ import { defined } from "../../std/assert.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { mostOf } from "../facts/claim.ts";
 import { isGpu, wantsGpus } from "../facts/gpus.ts";
+import { holdsResources } from "../facts/task.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { Opening } from "../state/claim-agenda.ts";
 import type { ClaimObstacle, ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
@@ -13,13 +14,13 @@ import type { AgentRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
-import { isDistant, UNKNOWN } from "./blockers.ts";
+import { endMsOf, isDistant, UNKNOWN } from "./blockers.ts";
 import { isLocal, select, shortlist, ZONE_WAIT_MS } from "./locality.ts";
-import { bestOf, Fitter, LAST_RESORT, UNKNOWN_SCORE } from "./openings.ts";
+import { bestOf, countOf, Fitter, LAST_RESORT, UNKNOWN_SCORE } from "./openings.ts";
 import { STALL_MS, updatePlan } from "./plans.ts";
 import { isPorts } from "./ports.ts";
 import { isSameSizeAs } from "./precedence.ts";
-import { meteredOf, promisedBefore, quotaObstacle } from "./quota.ts";
+import { admitsCount, meteredOf, promisedBefore, quotaObstacle } from "./quota.ts";
 import { waitingOf } from "./standing.ts";
 
 /**
@@ -40,7 +41,9 @@ interface Where {
 const OWN_BONUS = 0.25;
 const DISPLACING_PENALTY = 0.5;
 /** More than the tasks of any agent, which an unknown wait is scored by. */
-const BUSY_GPU_PENALTY = 1e6;
+const LONG_WAIT_PENALTY = 1e6;
+/** A task is long once it has run so many times as long as the average finished one. */
+const LONG_TASK_FACTOR = 2;
 /** What writing a hold costs, in the allocator's steps. */
 export const HOLD_WORK = 100;
 
@@ -76,7 +79,9 @@ export function scoredOpenings(turn: Turn, fitter: Fitter, agent: AgentRow, aim:
   const isLate = ({ readyMs }: Opening): boolean =>
     readyMs > nowMs && readyMs !== UNKNOWN && fitter.meetsMaintenance(agent, readyMs);
   const isCatchingUp = aim !== "NOW" && takesFewer(state, fitter.claim);
-  const all = isCatchingUp ? gainsFirst(state, fitter, agent) : fitter.openingsOf(agent);
+  const plain = fitter.openingsOf(agent);
+  if (plain.length === 0) return [];
+  const all = isCatchingUp ? gainsFirst(turn, fitter, agent, plain) : plain;
   const openings = (wantsGpus(fitter.claim) ? idleGpusFirst(fitter, agent, all) : all)
     .filter((it) => !isPaused || !isDistant(it.readyMs, nowMs))
     .map((it) => (isLate(it) ? { ...it, score: UNKNOWN_SCORE + LAST_RESORT } : it));
@@ -101,33 +106,56 @@ export function scoredOpenings(turn: Turn, fitter: Fitter, agent: AgentRow, aim:
 /** Among waits of unknown length, a GPU that only lacks CPUs comes before one that is in use. */
 function idleGpusFirst(fitter: Fitter, agent: AgentRow, openings: readonly Opening[]): Opening[] {
   const busy = fitter.occupantsOf(agent).filter(({ resources }) => resources.some(isGpu));
-  let idle = fitter.instancesBeside(agent, busy);
+  return rescoredBeyond(openings, fitter.instancesBeside(agent, busy), penalized);
+}
+
+/**
+ * Room that the client's own tasks of this size will leave is no gain, so it comes last. Those
+ * tasks also keep renewing the hold, so `turnover.ts` would never move it away from long tasks.
+ */
+function gainsFirst(
+  { state, nowMs }: Turn,
+  fitter: Fitter,
+  agent: AgentRow,
+  plain: readonly Opening[],
+): Opening[] {
+  const tasks = state.index.tasksOfAgent(agent.id).filter(holdsResources);
+  const isOwn = isSameSizeAs(fitter.claim);
+  // The next hold is placed while the last delivery has yet to become a task.
+  const delivered = state.index
+    .offersOfAgent(agent.id)
+    .filter((it) => it.delivery && claimKey(it.frameworkId, it.delivery.claimId) === fitter.key)
+    .map(({ resources }) => ({ resources: resources.filter((it) => !isPorts(it)) }));
+  const own = [...tasks.filter(isOwn), ...delivered];
+  const oldMs = nowMs - LONG_TASK_FACTOR * (state.claims.meanLengthMs ?? Infinity);
+  const long = tasks.filter(
+    (it) => (it.launchedMs ?? 0) < oldMs && endMsOf(state, it) >= UNKNOWN && !isOwn(it),
+  );
+  if (own.length + long.length === 0) return [...plain];
+  const gains = fitter.instancesBeside(agent, own);
+  const soon = long.length > 0 ? fitter.instancesBeside(agent, [...own, ...long]) : gains;
+  const openings = rescoredBeyond(plain, soon, penalized);
+  return rescoredBeyond(openings, gains, () => UNKNOWN_SCORE + LAST_RESORT);
+}
+
+/** Gives another score to the room for all but the first `kept` instances. */
+function rescoredBeyond(
+  openings: readonly Opening[],
+  kept: number,
+  scoreOf: (opening: Opening) => number,
+): Opening[] {
+  if (countOf(openings) <= kept) return [...openings];
+  let left = kept;
   return openings.flatMap((opening) => {
-    const count = Math.min(opening.count, idle);
-    idle -= count;
-    const score = opening.score + (opening.readyMs === UNKNOWN ? BUSY_GPU_PENALTY : 0);
-    const rest = { ...opening, count: opening.count - count, score };
+    const count = Math.min(opening.count, left);
+    left -= count;
+    const rest = { ...opening, count: opening.count - count, score: scoreOf(opening) };
     return [{ ...opening, count }, rest].filter((it) => it.count > 0);
   });
 }
 
-/** Room that the client's own tasks of this size will leave is no gain, so it comes last. */
-function gainsFirst(state: MasterState, fitter: Fitter, agent: AgentRow): Opening[] {
-  const own = state.index.tasksOfAgent(agent.id).filter(isSameSizeAs(fitter.claim));
-  // The next hold is placed while the last delivery has yet to become a task.
-  const delivered = state.index
-    .offersOfAgent(agent.id)
-    .filter((it) => it.delivery && claimKey(it.frameworkId, it.delivery.claimId) === fitter.key);
-  const scalars = delivered.map(({ resources }) => ({
-    resources: resources.filter((it) => !isPorts(it)),
-  }));
-  let gains = fitter.instancesBeside(agent, [...own, ...scalars]);
-  return fitter.openingsOf(agent).flatMap((opening) => {
-    const count = Math.min(opening.count, gains);
-    gains -= count;
-    const rest = { ...opening, count: opening.count - count, score: UNKNOWN_SCORE + LAST_RESORT };
-    return [{ ...opening, count }, rest].filter((it) => it.count > 0);
-  });
+function penalized({ score, readyMs }: Opening): number {
+  return score + (readyMs === UNKNOWN ? LONG_WAIT_PENALTY : 0);
 }
 
 /**
@@ -146,7 +174,9 @@ export function placeClaim(
   const isPart = plan !== undefined && takesFewer(state, claim);
   const [all, held] = [neededBy(state, claim), instancesOf(holds)];
   // A claim that catches up takes free room without giving up what it holds.
-  const most = isPart && agentIds.length > 0 ? Math.min(unservedOf(claim, plan), held + 1) : 0;
+  const grows =
+    isPart && agentIds.length > 0 && aim === "NOW" && admitsCount(state, claim, held + 1);
+  const most = grows ? Math.min(unservedOf(claim, plan), held + 1) : 0;
   const needed = aim === "NOW" ? Math.max(most, Math.min(all, held)) : all;
   const spare = (isLocal(claim) && holds.length > 0 && state.claims.openings.get(fitter.key)) || [];
   const openings = [

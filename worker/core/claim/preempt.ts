@@ -40,9 +40,10 @@ import {
   roomBy,
 } from "./candidates.ts";
 import { choose, countToFree, lastEndOf } from "./choice.ts";
-import { reviewEntitled } from "./entitled.ts";
+import { reviewEntitled, stuckBefore } from "./entitled.ts";
 import { Fitter } from "./openings.ts";
 import { placeClaim, placeResized } from "./place.ts";
+import { updatePlan } from "./plans.ts";
 import { keepPrecedence } from "./precedence.ts";
 import { isFinal, reclaimingOf } from "./queue.ts";
 import { beyondQuota, isCoveredByQuota, quotaShort } from "./quota-victims.ts";
@@ -138,22 +139,23 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
     if (isInQueue && members.every(isJustified)) continue;
     for (const task of members) withdrawNotice(turn, task);
   }
-  const proposal =
-    isInQueue &&
-    mayPreempt(turn, claim) &&
-    (swapFor(turn, claim, entitlement) ?? proposalFor(turn, claim, entitlement));
+  const proposal = isInQueue && mayPreempt(turn, claim) && bestProposal(turn, claim, entitlement);
   const fresh = proposal ? mark(turn, claim, proposal) : [];
   const resized = defined(state.tables.claim.get(key), "only a framework removes a claim");
   const isFresh = new Set(fresh.map(({ seq }) => seq));
   const marked = victims();
-  const spared = new Set(
-    unneeded(turn, new Fitter(state, resized), beyondQuota(state, resized, marked)),
-  );
+  // Without a plan, the claim would get the victims' quota no more than their room.
+  const isPlanned = state.claims.starts.has(key);
+  const unjustified = isPlanned ? beyondQuota(state, resized, marked) : marked;
+  const spared = new Set(unneeded(turn, new Fitter(state, resized), unjustified));
   for (const task of spared) {
     if (isFresh.has(task.seq)) state.tables.task.put({ ...task, preemption: undefined });
     else withdrawNotice(turn, task);
   }
   if (spared.size < marked.length) keepPrecedence(state, key, reclaimingOf(state, resized)?.common);
+  const isOwed = (isPlanned && spared.size < marked.length) || undefined;
+  if (marked.length > 0 && isOwed !== state.tables.plan.get(key)?.isOwed)
+    updatePlan(state, resized, { isOwed });
   if (state.claims.passed.size > 0) {
     if (spared.size < marked.length || fresh.length === 0) pass(state, key);
     state.claims.passed = new Set();
@@ -207,12 +209,30 @@ export function keepsDeclining(turn: Turn, claim: ClaimRow): boolean {
   return (turn.state.tables.plan.get(keyOf.claim(claim))?.declines ?? 0) >= DECLINES_MAX;
 }
 
+/** A claim passes its own team's earlier claims only if it finds no victims behind them. */
+function bestProposal(turn: Turn, claim: ClaimRow, entitlement: Entitlement): Proposal | undefined {
+  const { state } = turn;
+  const proposal =
+    proposalPassing(turn, claim, entitlement, passedBySwap(state, claim)) ??
+    proposalFor(turn, claim, entitlement);
+  if (proposal?.choice.victims.length) return proposal;
+  const passing = proposalPassing(turn, claim, entitlement, stuckBefore(turn, claim));
+  const key = keyOf.claim(claim);
+  if (passing && state.claims.entitled.has(key)) state.claims.entitled.set(key, "AHEAD");
+  return passing ?? proposal;
+}
+
 /**
  * If there is a proposal, `claims.passed` stays set for planning the claim on its victims' room.
  */
-function swapFor(turn: Turn, claim: ClaimRow, entitlement: Entitlement): Proposal | undefined {
+function proposalPassing(
+  turn: Turn,
+  claim: ClaimRow,
+  entitlement: Entitlement,
+  passed: ReadonlySet<string>,
+): Proposal | undefined {
   const { claims } = turn.state;
-  claims.passed = passedBySwap(turn.state, claim);
+  claims.passed = passed;
   if (claims.passed.size === 0) return undefined;
   const proposal = proposalFor(turn, claim, entitlement);
   if (proposal?.choice.victims.length) return proposal;

@@ -3,14 +3,19 @@
  * the claims of its tier that it has passed. So changing shares cannot take its holds away.
  */
 
-import { quantityOf, scaleQuantities } from "../../resources/quantities.ts";
+import {
+  addQuantities,
+  meteredIn,
+  quantityOf,
+  scaleQuantities,
+} from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { groupsOf } from "../../std/groups.ts";
 import { prng } from "../../std/prng.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import type { UseOrder } from "../allocator/use-order.ts";
-import { hasBegun } from "../facts/claim.ts";
+import { hasBegun, isOwed, unitOf } from "../facts/claim.ts";
 import { wantsGpus } from "../facts/gpus.ts";
 import { noticeOf } from "../facts/role.ts";
 import { type Reclaim, reclaimOf } from "../share/reclaim.ts";
@@ -21,7 +26,13 @@ import { isGpuFirst } from "./gpus.ts";
 import { HOLDING_MAX } from "./slots.ts";
 
 /** So many claims of one client are in the queue, if all but the last of them have no room. */
-const CLIENT_CLAIMS_MAX = 4;
+export const CLIENT_CLAIMS_MAX = 4;
+
+/**
+ * An offer that was lost counts as declined, and at the back a claim may never get another. A
+ * framework that is not built in still goes there at once, until its backoff expires.
+ */
+const FORGIVEN_DECLINES = 2;
 
 interface Entry {
   readonly claim: ClaimRow;
@@ -79,8 +90,16 @@ const ORDER: readonly Rule[] = [
   (a, b) => a.ticket - b.ticket || a.claim.seq - b.claim.seq,
 ];
 
-export function queueOf(state: MasterState): readonly ClaimRow[] {
+/** `preemptor` is the key of a claim that is ordered as if it had already chosen victims. */
+export function queueOf(state: MasterState, preemptor?: string): readonly ClaimRow[] {
   const { claims, tables } = state;
+  const owed = [...claims.starts.keys()]
+    .filter((key) => isOwed(state, key) && key !== preemptor)
+    .concat(preemptor ?? [])
+    .flatMap((key) => tables.claim.get(key) ?? []);
+  const wantedBy = (claim: ClaimRow): Quantities =>
+    meteredIn(state.index.holdsOfClaim(keyOf.claim(claim)).flatMap((it) => it.wanted));
+  const wanted = new Map(state.allocation.hasQuota() ? owed.map((it) => [it, wantedBy(it)]) : []);
   const plans = new Map<ClaimRow | undefined, PlanRow>();
   for (const plan of tables.plan.values()) plans.set(tables.claim.get(keyOf.plan(plan)), plan);
   const reclaimed = new Map(
@@ -90,17 +109,28 @@ export function queueOf(state: MasterState): readonly ClaimRow[] {
     const client = clientOf(claim);
     const { declines = 0, resumesMs } = plans.get(claim) ?? {};
     // A claim that has declined or stalled goes to the back, whatever its role's share.
-    const isAtBack = declines > 0 || resumesMs !== undefined || claims.backoffs.has(client);
+    const isAtBack =
+      declines > FORGIVEN_DECLINES || resumesMs !== undefined || claims.backoffs.has(client);
     const isFirst = isGpuFirst(state, claim);
+    // A subrole must not take back what a sibling has preempted it for, although that loss may have
+    // put it within the guarantee, or below its fair share.
+    const siblings = owed.includes(claim)
+      ? []
+      : owed.filter((it) => isRivalSibling(state, it, claim));
+    const promised = siblings.map((it) => wanted.get(it) ?? {}).reduce(addQuantities, {});
+    const yields = siblings.some((it) => outranks(state, it.role, claim.role));
+    const reclaimsAt = reclaimingOf(state, claim)?.common ?? reclaimed.get(claim) ?? Infinity;
     const position = claims.positions.get(isFirst ? GPUS + client : client) ?? LAST - 1;
     return {
       claim,
       client,
       isAtLimit: Number(claims.atLimit.size > 0 && claims.atLimit.has(keyOf.claim(claim))),
-      isGuaranteed: Number(ranksAsGuaranteed(state, claim) || replacesSibling(state, claim)),
+      isGuaranteed: Number(
+        ranksAsGuaranteed(state, claim, promised) || replacesSibling(state, claim),
+      ),
       path: claim.role.split("/"),
       priorities: prioritiesOf(state, claim.role),
-      reclaimsAt: reclaimingOf(state, claim)?.common ?? reclaimed.get(claim) ?? Infinity,
+      reclaimsAt: yields ? Infinity : reclaimsAt,
       isGpuFirst: Number(isFirst),
       position: isAtBack ? LAST : position,
       passesOwn: Number(
@@ -109,7 +139,10 @@ export function queueOf(state: MasterState): readonly ClaimRow[] {
       ticket: claim.ticket ?? LAST,
     };
   });
-  const queue = inOrder(entries, 0);
+  return withPrecedence(state, inOrder(entries, 0));
+}
+
+function withPrecedence({ claims, tables }: MasterState, queue: Entry[]): readonly ClaimRow[] {
   // The earliest precedence moves last, and so ends up first.
   for (const [key, { ahead }] of [...claims.precedences].reverse()) {
     const claim = tables.claim.get(key);
@@ -173,7 +206,7 @@ function firstClaims(
   plans: ReadonlyMap<ClaimRow | undefined, PlanRow>,
 ): ClaimRow[] {
   const { tables, index } = state;
-  const { ranks, starts, precedences, entitled } = state.claims;
+  const { ranks, starts, precedences, entitled, lagging } = state.claims;
   // Spare work yields to every claim. Only `entitled.ts` admits one that could take the room which
   // the first has collected.
   const mayEvict = (claim: ClaimRow, first: ClaimRow): boolean =>
@@ -187,8 +220,10 @@ function firstClaims(
     return obstacle === undefined || !isFinal(obstacle);
   };
   // A claim that can never be complete must not block the later ones of its role.
-  const lateness = (claim: ClaimRow): number =>
-    Number(plans.get(claim)?.catchUp?.cause === "TOO_LARGE");
+  const lateness = (claim: ClaimRow): number => {
+    const { cause, isOversize = cause === "TOO_LARGE" } = plans.get(claim)?.catchUp ?? {};
+    return Number(isOversize);
+  };
   // A claim that has passed an earlier one stays while it holds or has precedence. It may have
   // displaced what blocked that one, so if it left, they would take each other's room without end.
   const staysBeside = (claim: ClaimRow, earlier: ClaimRow): boolean => {
@@ -207,7 +242,10 @@ function firstClaims(
     for (const [at, claim] of claims.slice(0, HOLDING_MAX).entries()) {
       const isNext =
         at < CLIENT_CLAIMS_MAX &&
-        (!fitting || staysBeside(claim, fitting) || mayEvict(claim, fitting));
+        (!fitting ||
+          staysBeside(claim, fitting) ||
+          mayEvict(claim, fitting) ||
+          lagging.has(keyOf.claim(claim)));
       if (!isNext && !(entitled.size > 0 && entitled.has(keyOf.claim(claim)))) continue;
       firsts.push(claim);
       if (plans.get(claim)?.obstacle?.type !== "NO_ROOM") fitting ??= claim;
@@ -258,7 +296,10 @@ export function isWithinGuarantee(
   const top = topRole(claim.role);
   const guarantees = state.tables.role.get(top)?.quota?.guarantees;
   if (guarantees === undefined) return false;
-  const count = Math.max(0, claim.count - (state.tables.plan.get(keyOf.claim(claim))?.served ?? 0));
+  const { served = 0, offered = 0, catchUp } = state.tables.plan.get(keyOf.claim(claim)) ?? {};
+  // A claim that catches up holds for the next instance even when its count has been served.
+  const next = catchUp?.cause === "MORE" ? offered + unitOf(claim) : 0;
+  const count = Math.max(next, claim.count - served);
   const named = Object.entries(claim.resources).filter(
     ([kind]) => quantityOf(guarantees, kind) > 0,
   );
@@ -274,11 +315,22 @@ export function isWithinGuarantee(
  * Like `isWithinGuarantee`, without the team's spare work. The guarantee protects that work from
  * other teams' claims, so the team's own claims must go before theirs to get its room.
  */
-export function ranksAsGuaranteed(state: MasterState, claim: ClaimRow): boolean {
+export function ranksAsGuaranteed(
+  state: MasterState,
+  claim: ClaimRow,
+  promised: Quantities = {},
+): boolean {
   const team = topRole(claim.role);
   if (!state.tables.role.get(team)?.quota) return false;
   const spare = state.allocation.roleUse().bySpareWork(team);
-  return isWithinGuarantee(state, claim, scaleQuantities(spare, -1));
+  return isWithinGuarantee(state, claim, addQuantities(promised, scaleQuantities(spare, -1)));
+}
+
+/** Whether the claims are of different roles of one team, and `b` has no higher priority. */
+function isRivalSibling(state: MasterState, a: ClaimRow, b: ClaimRow): boolean {
+  return (
+    a.role !== b.role && topRole(a.role) === topRole(b.role) && !outranks(state, b.role, a.role)
+  );
 }
 
 /**

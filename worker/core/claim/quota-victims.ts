@@ -36,20 +36,42 @@ export interface Allowance {
 }
 
 /**
- * Once `more` and all victims but the `staying` have gone, and the other claims have used what they
- * preempt for.
+ * NOW: while the tasks that have a notice still run. LATER: when they have ended, and the other
+ * claims have used what they preempt for.
  */
+type Horizon = "NOW" | "LATER";
+
+/** Once `more` have gone. */
 function allowancesOf(
   state: MasterState,
   claim: ClaimRow,
   more: readonly Holder[] = [],
-  staying: readonly Holder[] = [],
+  horizon: Horizon = "LATER",
 ): readonly Allowance[] {
   const quota = allocationOf(state).quota();
   if (quota === undefined) return [];
   const top = topRole(claim.role);
   const isOwn = (role: string): boolean => topRole(role) === top;
-  const gone = [...more, ...leavingIn(state).filter((it) => !staying.includes(it))];
+  const gone = horizon === "NOW" ? more : [...more, ...leavingIn(state)];
+  const byHeadroom = isWithinGuarantee(state, claim)
+    ? {}
+    : surplusOf(state, quota, claim, { gone, horizon });
+  return [
+    { left: leftByLimit(state, claim, gone, horizon), isFreedBy: isOwn },
+    { left: byHeadroom, isFreedBy: () => true },
+  ];
+}
+
+/** What its team's limit leaves for all holds of the claim, of the kinds that it names. */
+export function leftByLimit(
+  state: MasterState,
+  claim: ClaimRow,
+  gone: readonly Holder[],
+  horizon: Horizon,
+): Quantities {
+  const top = topRole(claim.role);
+  const isOwn = (role: string): boolean => topRole(role) === top;
+  const isAwaited = (key: string): boolean => horizon === "LATER" && state.index.hasVictims(key);
   const freed = countedIn(
     state,
     gone.filter(({ role }) => isOwn(role)),
@@ -58,16 +80,16 @@ function allowancesOf(
   const collected = state.tables.hold.rows().filter(({ role, frameworkId, claimId }) => {
     const key = isOwn(role) && claimKey(frameworkId, claimId);
     return (
-      key &&
-      key !== keyOf.claim(claim) &&
-      !state.index.hasVictims(key) &&
-      !outranks(state, claim.role, role)
+      key && key !== keyOf.claim(claim) && !isAwaited(key) && !outranks(state, claim.role, role)
     );
   });
-  const awaited = addQuantities(awaitedBeside(state, claim, isOwn), countedIn(state, collected));
+  const awaited = addQuantities(
+    horizon === "NOW" ? {} : awaitedBeside(state, claim, isOwn),
+    countedIn(state, collected),
+  );
   const countedFor = (key: string): Quantities => {
     const holds = state.index.holdsOfClaim(key);
-    if (state.index.hasVictims(key)) return meteredOf(state, holds);
+    if (isAwaited(key)) return meteredOf(state, holds);
     return countedIn(
       state,
       holds.filter((it) => collected.includes(it)),
@@ -81,11 +103,7 @@ function allowancesOf(
     if (Object.hasOwn(limits, kind))
       byLimit[kind] = quantityOf(limits, kind) - used - kept + quantityOf(freed, kind);
   }
-  const byHeadroom = isWithinGuarantee(state, claim) ? {} : surplusOf(state, quota, claim, gone);
-  return [
-    { left: byLimit, isFreedBy: isOwn },
-    { left: byHeadroom, isFreedBy: () => true },
-  ];
+  return byLimit;
 }
 
 /** What other teams' guarantees leave for the claim, of the kinds of which they keep any. */
@@ -93,7 +111,7 @@ function surplusOf(
   state: MasterState,
   quota: QuotaLedger,
   claim: ClaimRow,
-  gone: readonly Holder[],
+  { gone, horizon }: { readonly gone: readonly Holder[]; readonly horizon: Horizon },
 ): Quantities {
   const { tables, index, allocation } = state;
   const top = topRole(claim.role);
@@ -111,10 +129,11 @@ function surplusOf(
     }
     const own = Math.max(0, quota.unmetOf(top, number) - keptFrom(state, claim, kind));
     if (quota.headroomOf(number) - own + retained === 0) continue;
-    const holders = new Set([claim, ...index.preemptingClaims()].map(keyOf.claim));
+    const others = horizon === "NOW" ? [] : index.preemptingClaims();
+    const holders = new Set([claim, ...others].map(keyOf.claim));
     const held = sum([...holders].flatMap((key) => index.holdsOfClaim(key)));
     const awaited = quantityOf(
-      awaitedBeside(state, claim, () => true),
+      awaitedBeside(state, claim, () => horizon === "LATER"),
       kind,
     );
     const offers = tables.offer
@@ -136,18 +155,17 @@ function countedIn({ allocation }: MasterState, rows: readonly Holder[]): Quanti
 interface QuotaQuestion {
   readonly count: number;
   readonly victims?: readonly Members[];
-  /** Tasks that have a notice, but whose end is not to be counted on. */
-  readonly staying?: readonly TaskRow[];
+  readonly horizon?: Horizon;
 }
 
 /** The allowances that are too small for so many instances, once these victims have gone too. */
 export function quotaShort(
   state: MasterState,
   claim: ClaimRow,
-  { count, victims = [], staying }: QuotaQuestion,
+  { count, victims = [], horizon }: QuotaQuestion,
 ): readonly Allowance[] {
   const size = countedSizeOf(state, claim);
-  return allowancesOf(state, claim, victims.flatMap(rowsOf), staying).filter(({ left }) =>
+  return allowancesOf(state, claim, victims.flatMap(rowsOf), horizon).filter(({ left }) =>
     Object.entries(left).some(([kind, it]) => it < count * quantityOf(size, kind)),
   );
 }

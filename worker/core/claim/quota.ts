@@ -3,10 +3,17 @@
  * that can end have ended. Its holds then grow only as far as quota allows at the moment.
  */
 
-import { addQuantities, isMetered, meteredIn, quantityOf } from "../../resources/quantities.ts";
+import {
+  addQuantities,
+  isMetered,
+  meteredIn,
+  quantityOf,
+  scaleQuantities,
+} from "../../resources/quantities.ts";
 import type { Quantities, Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { allocationOf } from "../allocator/allocation.ts";
+import { isOwed } from "../facts/claim.ts";
 import { noticeOf } from "../facts/role.ts";
 import { holdsResources, isEndless } from "../facts/task.ts";
 import { isOrdinary, rescindOffer } from "../offer/offer.ts";
@@ -38,8 +45,19 @@ export function promisedBefore(state: MasterState, key: string): Promised {
   return promised;
 }
 
-function isBefore({ claims: { ranks } }: MasterState, key: string, other: string): boolean {
+function isBefore(state: MasterState, key: string, other: string): boolean {
+  const { ranks, passed } = state.claims;
+  if (passed.has(key)) return false;
+  if (isOwedFirst(state, key, other)) return true;
+  if (isOwedFirst(state, other, key)) return false;
   return (ranks.get(key) ?? ranks.size) < (ranks.get(other) ?? ranks.size);
+}
+
+/** Within a team, only a higher priority takes the quota for which tasks are being stopped. */
+function isOwedFirst(state: MasterState, key: string, other: string): boolean {
+  if (!isOwed(state, key) || isOwed(state, other)) return false;
+  const [own = "", others = ""] = [key, other].map((it) => state.tables.claim.get(it)?.role);
+  return topRole(own) === topRole(others) && !outranks(state, others, own);
 }
 
 export function meteredOf(
@@ -64,6 +82,14 @@ export function overLimit(
     if (wanted > limit) return { type: "QUOTA_LIMIT", role, kind, wanted, taken: 0, limit };
   }
   return undefined;
+}
+
+/** Whether quota would admit a plan for so many instances, after the earlier plans. */
+export function admitsCount(state: MasterState, claim: ClaimRow, count: number): boolean {
+  if (!state.allocation.hasQuota()) return true;
+  const metered = scaleQuantities(claim.resources, count);
+  const promised = promisedBefore(state, keyOf.claim(claim));
+  return quotaObstacle(state, claim, { metered, promised }) === undefined;
 }
 
 export function quotaObstacle(

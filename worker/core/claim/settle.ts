@@ -10,6 +10,7 @@ import { isEmpty } from "../../resources/algebra.ts";
 import { topRole } from "../../resources/roles.ts";
 import { prepareAllocation } from "../allocator/allocate.ts";
 import { allocationOf } from "../allocator/allocation.ts";
+import { isOwed } from "../facts/claim.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import { ClaimAgenda } from "../state/claim-agenda.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
@@ -31,6 +32,7 @@ import { fill } from "./fill.ts";
 import { deliverKept, noteKept } from "./kept-offers.ts";
 import { countOf, Fitter } from "./openings.ts";
 import { Outbox } from "./outbox.ts";
+import { reviewPartialPlans } from "./partial.ts";
 import { instancesOf, neededBy, placeClaim, takesFewer } from "./place.ts";
 import {
   applyBackoff,
@@ -43,7 +45,7 @@ import {
 import { promoteOverdue, reviewPrecedence } from "./precedence.ts";
 import { beginReview, preemptFor, settleNotices } from "./preempt.ts";
 import { drawTicket, queueOf, readPositions } from "./queue.ts";
-import { meteredOf, type Promised, promise, quotaObstacle } from "./quota.ts";
+import { meteredOf, type Promised, promise, promisedBefore, quotaObstacle } from "./quota.ts";
 import { nextToScan, scan, survey } from "./search.ts";
 import { HOLDING_MAX, holdersOf, surplusOf } from "./slots.ts";
 import { DISCONNECTED_HOLD_MS, pauseOf, readyMsOf, waitingOf } from "./standing.ts";
@@ -272,6 +274,7 @@ class Planner {
     if (isDue) {
       claims.positionedMs = turn.nowMs;
       claims.work -= QUEUE_WORK * state.tables.framework.size;
+      reviewPartialPlans(turn);
       reviewCatchUps(state);
       promoteOverdue(turn);
       readPositions(state);
@@ -286,11 +289,13 @@ class Planner {
   #admit(holders: readonly string[]): void {
     const state = this.#state;
     const promised: Promised = new Map();
+    const isInOrder = !holders.some((key) => isOwed(state, key));
     for (const key of holders) {
       const claim = state.tables.claim.get(key);
       if (claim === undefined) continue;
       const metered = meteredOf(state, state.index.holdsOfClaim(key));
-      const obstacle = quotaObstacle(state, claim, { metered, promised });
+      const before = isInOrder ? promised : promisedBefore(state, key);
+      const obstacle = quotaObstacle(state, claim, { metered, promised: before });
       if (obstacle === undefined) promise(promised, claim.role, metered);
       else {
         release(state, key);

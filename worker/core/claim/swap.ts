@@ -24,9 +24,19 @@ export function passedBySwap(state: MasterState, claim: ClaimRow): ReadonlySet<s
   const smallest = { ...claim, count: unitOf(claim) };
   if (earlier.length === 0 || !new Entitlement(state, smallest).hasTargets(topRole(claim.role)))
     return new Set();
+  return passedAmong(state, key, earlier);
+}
+
+/** Those of the `earlier` claims that `pass` would put behind the claim with this key. */
+export function passedAmong(
+  state: MasterState,
+  key: string,
+  earlier: readonly string[],
+): ReadonlySet<string> {
+  const { claims } = state;
   const precedences = new Map(claims.precedences);
   pass(state, key);
-  const queue = queueOf(state).map(keyOf.claim);
+  const queue = queueOf(state, key).map(keyOf.claim);
   claims.precedences = precedences;
   claims.work -= state.tables.claim.size;
   return new Set(earlier.filter((it) => queue.indexOf(it) > queue.indexOf(key)));

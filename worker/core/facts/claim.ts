@@ -39,6 +39,14 @@ export function hasBegun({ resources, wanted }: HoldRow): boolean {
   );
 }
 
+/**
+ * Whether the claim is about to get what it has preempted. That outlasts its last victim, so it is
+ * false for a claim that may also wait indefinitely for other tasks.
+ */
+export function isOwed({ tables, claims }: MasterState, key: string): boolean {
+  return tables.plan.get(key)?.isOwed === true && claims.starts.get(key) !== undefined;
+}
+
 /** What the other claims of these roles will use once their victims have ended. */
 export function awaitedBeside(
   state: MasterState,

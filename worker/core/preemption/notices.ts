@@ -17,7 +17,7 @@ import { executorOf, holdsResources } from "../facts/task.ts";
 import { enqueueCommand } from "../relay/commands.ts";
 import type { ClaimRow, Preemption } from "../state/claim-rows.ts";
 import { count } from "../state/counters.ts";
-import { EXECUTOR_PATIENCE_MS } from "../state/index.ts";
+import { EXECUTOR_PATIENCE_MS, preemptorOf } from "../state/index.ts";
 import type { ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
 import { clusterId, type MasterState } from "../state/state.ts";
 import { nanoseconds, sendEvent, type Turn } from "../state/turn.ts";
@@ -79,6 +79,9 @@ export function withdrawNotice(turn: Turn, task: TaskRow): void {
   const { tables } = turn.state;
   if (task.preemption?.stage !== "NOTIFIED" || isTerminal(task.state)) return;
   tables.task.put({ ...task, preemption: undefined });
+  const plan = tables.plan.get(preemptorOf(task));
+  if (plan?.isOwed && !turn.state.index.hasVictims(preemptorOf(task)))
+    tables.plan.put({ ...plan, isOwed: undefined });
   const framework = tables.framework.get(task.frameworkId);
   if (framework === undefined) return;
   const rescind_inverse_offer = { inverse_offer_id: idOf(turn.state, task, task.preemption) };

@@ -17,7 +17,7 @@ import type { TableChange, TurnView } from "./turn-view.ts";
 interface Reported {
   readonly holding: Set<number>;
   /** These are too large only between the times when they catch up, which is no news. */
-  readonly oversize: Set<number>;
+  readonly oversize: Map<number, ClaimObstacle["type"]>;
 }
 
 const reported = new WeakMap<Tables, Reported>();
@@ -25,7 +25,7 @@ const reported = new WeakMap<Tables, Reported>();
 export function claimEvents(view: TurnView): readonly EventBody[] {
   const { tables } = view.state;
   if (tables.claim.size === 0 && !view.changes.some(({ table }) => table === "claim")) return [];
-  const { holding, oversize } = reported.get(tables) ?? { holding: new Set(), oversize: new Set() };
+  const { holding, oversize } = reported.get(tables) ?? { holding: new Set(), oversize: new Map() };
   reported.set(tables, { holding, oversize });
   const events: EventBody[] = [];
   const add = (type: TypeOf<"claim">, row: ClaimRow, reason?: string): void => {
@@ -39,7 +39,7 @@ export function claimEvents(view: TurnView): readonly EventBody[] {
     if (table === "plan") {
       const row = before ?? after;
       if (row && !plans.has(keyOf.plan(row))) plans.set(keyOf.plan(row), before);
-      if (after?.catchUp && before?.obstacle?.type === "TOO_LARGE")
+      if (after?.catchUp && before?.obstacle && isFinal(before.obstacle))
         waived.set(keyOf.plan(after), before.obstacle);
     } else if (table === "claim" && after && !before) add("claim.added", after);
     else if (table === "claim" && before && !after) {
@@ -57,8 +57,8 @@ export function claimEvents(view: TurnView): readonly EventBody[] {
   for (const [key, before] of plans) {
     const claim = tables.claim.get(key);
     const obstacle = waived.get(key) ?? tables.plan.get(key)?.obstacle;
-    if (!claim || !obstacle || (obstacle.type === "TOO_LARGE" && oversize.has(claim.seq))) continue;
-    if (waived.has(key)) oversize.add(claim.seq);
+    if (!claim || !obstacle || oversize.get(claim.seq) === obstacle.type) continue;
+    if (waived.has(key)) oversize.set(claim.seq, obstacle.type);
     const isNews = isFinal(obstacle) && !(before?.obstacle && isFinal(before.obstacle));
     const mayGrow = (): boolean =>
       obstacle.type === "TOO_LARGE" &&

@@ -109,7 +109,8 @@ export function partialCause(
   state: MasterState,
   { claim, holds }: ClaimStanding,
 ): "TOO_LARGE" | "NO_ROOM" | undefined {
-  const cause = state.tables.plan.get(keyOf.claim(claim))?.catchUp?.cause;
+  const { catchUp } = state.tables.plan.get(keyOf.claim(claim)) ?? {};
+  const cause = catchUp?.cause;
   if (cause === undefined || cause === "MORE") return undefined;
   if (cause === "TOO_LARGE") return cause;
   if (holds.length === 0) return undefined;
@@ -118,7 +119,7 @@ export function partialCause(
   for (const agent of state.tables.agent.values()) {
     if (agent.connection.state === "CONNECTED" && fitter.accepts(agent))
       left -= fitter.capacityOf(agent);
-    if (left <= 0) return "NO_ROOM";
+    if (left <= 0) return catchUp?.isOversize ? undefined : "NO_ROOM";
   }
   return "TOO_LARGE";
 }

@@ -37,6 +37,10 @@ export interface Backoff {
 interface Evictor extends Client {
   readonly size: Quantities;
   readonly untilMs: number;
+  /** Until it ends, no spare work starts in these teams, or on the agents of the claim's holds. */
+  readonly pause:
+    | { readonly claimId: string; readonly teams: readonly string[]; readonly endsMs: number }
+    | undefined;
 }
 
 /** A claim's right to stay ahead of the clients that it has passed; see `claim/precedence.ts`. */
@@ -154,6 +158,10 @@ export class ClaimAgenda {
   answers = new Map<string, "USED" | "DECLINED">();
   /** For agents of `toMoveTo`: when the task that has just finished there was launched. */
   finishedOn = new Map<AgentId, number>();
+  /** The claims that join a colleague's in the queue, because their person lags behind. */
+  lagging: ReadonlySet<string> = new Set();
+  /** A moving average of how long the tasks ran that have finished. */
+  meanLengthMs: number | undefined;
   /** By framework and role, oldest first. They outlast the claims. */
   backoffs: Map<string, Backoff>;
   contestAnswers: Map<string, ContestAnswer>;

@@ -144,12 +144,17 @@ interface Shortage {
   readonly taken: number;
 }
 
-/** The claim's role is below its share; see `claim/catch-up.ts`. */
+/** The claim holds for another number of instances than its count; see `claim/catch-up.ts`. */
 export interface CatchUp {
-  /** Its framework has more such instances, or this obstacle keeps it from a complete plan. */
-  readonly cause: "MORE" | "TOO_LARGE" | "NO_ROOM";
+  /**
+   * MORE: its framework has more such instances. VICTIMS: it has no complete plan, but may stop
+   * tasks. Otherwise, the obstacle that keeps it from a complete plan.
+   */
+  readonly cause: "MORE" | "VICTIMS" | "TOO_LARGE" | "NO_ROOM";
   /** How many instances to hold for. Except for a gang, fewer will do. */
   readonly instances: number;
+  /** For VICTIMS: the machines or its team's limit are too small for all its instances. */
+  readonly isOversize?: boolean;
 }
 
 /** The planner's notes on a claim (volatile). */
@@ -180,6 +185,8 @@ export interface PlanRow extends Row {
   readonly resumesMs?: number | undefined;
   /** Since its last launch: how often `claim/turnover.ts` has moved one of its holds. */
   readonly moves?: number;
+  /** Tasks were preempted for its holds, and it has yet to launch in their place. */
+  readonly isOwed?: true | undefined;
   /** While a gang passes over room to stay in one zone, and after that wait. */
   readonly zoneWaitEndsMs?: number | undefined;
   readonly hasAwaitedZone?: true;
