@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { expectStillOpen, openSeeds, seeds } from "../../support/search.ts";
+import { expectStillOpen, openSeeds, searched, seeds } from "../../support/search.ts";
+import { EXAMPLES } from "./examples.ts";
 import { generate, THEMES } from "./generate.ts";
 import { judge } from "./judge.ts";
 import { play } from "./play.ts";
@@ -9,11 +10,19 @@ test.each(seeds(2))("a random mix of features keeps its promises (seed %i)", asy
   expect(failures, `npm run mixed -- --shrink ${seed}`).toEqual([]);
 });
 
+// A found seed means nothing with other features.
 for (const [theme, features] of Object.entries(THEMES))
-  test.each(seeds(1))(`the theme '${theme}' keeps its promises (seed %i)`, async (seed) => {
-    const failures = judge(await play(generate(seed, features)));
-    expect(failures, `npm run mixed -- --features ${theme} --shrink ${seed}`).toEqual([]);
-  });
+  test.each(seeds(1).slice(0, searched(1)))(
+    `the theme '${theme}' keeps its promises (seed %i)`,
+    async (seed) => {
+      const failures = judge(await play(generate(seed, features)));
+      expect(failures, `npm run mixed -- --features ${theme} --shrink ${seed}`).toEqual([]);
+    },
+  );
+
+test.each(Object.entries(EXAMPLES))("%s", async (_, scenario) => {
+  expect(judge(await play(scenario, scenario.until))).toEqual([]);
+});
 
 test("no claim keeps preempting for quota that another claim's hold has", async () => {
   expect(judge(await play(generate(38)))).toEqual([]);

@@ -4,6 +4,7 @@ import {
   type Action,
   FLEET_CPUS,
   type History,
+  isCrashing,
   isService,
   type Machine,
   RESOURCES,
@@ -16,6 +17,7 @@ import {
 
 /** For an agent to reconnect, and for the minute in which its tasks are then spared. */
 export const RECOVERY_SECONDS = 120;
+const CRASH_LOOP_SECONDS = 300;
 const BOOT_SECONDS_MAX = 160;
 
 export type Placed = Work & Task;
@@ -37,6 +39,7 @@ export function slotsFor(
 ): number {
   return sum(machines, (machine) => {
     if (work.host && work.host !== machine.name) return 0;
+    if (work.volume && machine.isTemporary) return 0;
     // As in Mesos, a framework without the capability GPU_RESOURCES is not offered such machines.
     if (work.kind === "framework" && machine.gpus) return 0;
     const here = tasks.filter((it) => it.machine === machine.name);
@@ -55,7 +58,7 @@ export class Moment {
   readonly works: readonly Work[];
   readonly waiting: readonly Work[];
   readonly running: readonly Placed[];
-  /** The running tasks, and the last one of each reservation that is idle. */
+  /** The running tasks, and the last one of each idle reservation and of each crash loop. */
   readonly occupying: readonly Placed[];
   readonly fixed: readonly Machine[];
   /** With those of fleets that have had time to boot. */
@@ -70,12 +73,21 @@ export class Moment {
       ({ name }) => !this.all("death").some((it) => it.machine === name),
     );
     const booted = history.powered.filter((it) => it.start + BOOT_SECONDS_MAX <= at && at < it.end);
-    this.machines = [...this.fixed, ...booted.map(({ name }) => ({ name, cpus: FLEET_CPUS }))];
+    const named = history.fleets.flatMap(({ machines = [] }) => machines);
+    this.machines = [
+      ...this.fixed,
+      ...booted.map(({ name }) => ({ name, cpus: FLEET_CPUS, isTemporary: !named.includes(name) })),
+    ];
     this.waiting = this.works.filter((it) => this.lacking(it) > 0);
     const reserved = this.works
       .filter((it) => it.volume)
       .flatMap((work) => [...new Map(this.started(work).map((it) => [it.machine, it])).values()]);
-    this.occupying = [...this.running, ...reserved.filter((it) => it.end <= at).map(this.placed)];
+    const kept = this.works
+      .filter(isCrashing)
+      .flatMap((work) => this.started(work).slice(-1))
+      .filter(({ state }) => state === "failed");
+    const idle = [...reserved, ...kept].filter((it) => it.end <= at);
+    this.occupying = [...this.running, ...idle.map(this.placed)];
   }
 
   placed = (task: Task): Placed => ({ ...this.all("submit", task)[0], ...task });
@@ -97,7 +109,11 @@ export class Moment {
 
   /** Whether no fault has been under way or wearing off in the last `seconds`. */
   isCalm(seconds = 0): boolean {
-    return !this.actions.some(({ at, lasts }) => this.at - seconds < at + lasts + RECOVERY_SECONDS);
+    // If several instances are refused in turn, they reach the limit of a crash loop in a minute.
+    const mayLoop = (it: Action) => it.type === "refuseUser" && this.all("crash", it).length > 0;
+    const endOf = (it: Action) =>
+      it.at + it.lasts + (mayLoop(it) ? CRASH_LOOP_SECONDS : RECOVERY_SECONDS);
+    return !this.actions.some((it) => this.at - seconds < endOf(it));
   }
 
   /** How many more instances should run. */
@@ -157,9 +173,10 @@ export class Moment {
     );
   }
 
-  /** Whether it fits once only daemons run. Spare work starts no machine. */
+  /** Whether it fits once only daemons run. No machine starts for spare work, or only for quota. */
   isPossible(work: Work): boolean {
-    const length = work.spare ? 0 : Math.max(0, ...this.history.fleets.map(({ max = 0 }) => max));
+    const isFixed = work.spare || work.host || work.gpus || work.shares;
+    const length = isFixed ? 0 : Math.max(0, ...this.history.fleets.map(({ max = 0 }) => max));
     const daemons = amountOf(this.works.filter(({ kind }) => kind === "daemon"));
     const machines = [
       ...this.fixed,

@@ -148,7 +148,9 @@ class Player {
   /** An action without a target is left out. Users wait while a command could fail. */
   async #act(action: Action): Promise<void> {
     if (action.type !== "submit" && action.name && !this.#live.has(action.name)) return;
-    const isRefused = this.#faults().some(({ type }) => type.startsWith("refuse"));
+    const isRefused = this.#done.some(
+      ({ type, at, lasts }) => type.startsWith("refuse") && this.#now <= at + lasts,
+    );
     // A fault may end with a command, so no glitch begins during one.
     const isEarly = GLITCHES.includes(action.type) && this.#faults().some(endsWithCommand);
     const needsRights = ["submit", "scale", "update", "cancel"].includes(action.type);
@@ -292,7 +294,7 @@ class Player {
       const OFFERS = async ({ offers }) => {
         for (const offer of offers) {
           const tasks = queueTasks(shape, offer);
-          if (tasks.length > 0) await scheduler.launch(offer, tasks);
+          if (tasks.length > 0) await scheduler.launch(offer, tasks).catch(unlessRetryable);
           else await scheduler.decline({ offer_ids: [offer.id], filters: QUEUE_FILTERS });
         }
       };
@@ -368,6 +370,10 @@ class Player {
       },
     };
   }
+}
+
+function unlessRetryable(error): void {
+  if (!error.retryable) throw error;
 }
 
 function endsWithCommand({ type }: Action): boolean {

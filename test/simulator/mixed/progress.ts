@@ -32,16 +32,23 @@ export function* judgeWaits(moments: Moments) {
 
 function hasRoom(now: Moment, work: Work): boolean {
   if (!seeksRoom(now, work) || !now.fits(work)) return false;
-  // If other work fits too, one of the two should start.
+  // If other work fits too, one of the two should start. But a set reserves before it runs.
+  const isSure = !now.waiting.some(({ kind }) => kind === "set");
+  const unfit = now.waiting.filter((it) => makesClaims(it) && !now.fits(it));
+  const isReady = (it: Work) =>
+    seeksRoom(now, it) && now.fits(it, unheldBy(now, unfit)) && !sharesLimit(now, it, unfit);
   const holders = now.waiting.filter(
-    (it) => makesClaims(it) && !(seeksRoom(now, it) && now.fits(it)),
+    (it) => it !== work && makesClaims(it) && !(isSure && isReady(it)),
   );
   if (sharesLimit(now, work, holders)) return false;
+  return now.fits(work, unheldBy(now, holders));
+}
+
+function unheldBy(now: Moment, holders: readonly Work[]) {
   const mayHold = (it: Work) => isService(it) || now.allowance(it) > 0;
-  const unheld = now.machines.filter(
+  return now.machines.filter(
     (machine) => !holders.some((it) => mayHold(it) && slotsFor(it, [machine], []) > 0),
   );
-  return now.fits(work, unheld);
 }
 
 /** Whether it waits, and neither for a backoff nor for one particular machine. */
@@ -72,6 +79,8 @@ export function* judgeServices(moments: Moments) {
     if (!after || after.actions.some(moves)) continue;
     for (const work of after.works.filter((it) => isService(it) && !isCrashing(it))) {
       if (work.kind === "daemon" || (after.notice(work) && !work.volume)) continue;
+      // A returning agent can put a team above its limit, and then nothing is kept for it.
+      if (before.allowance(work) < 0) continue;
       const scales = after.all("scale", work).filter((it) => it.at >= at);
       const had = Math.min(
         before.tasksOf(work).length,
@@ -126,7 +135,8 @@ export function* judgeRights(moments: Moments) {
           const old = now.tasksOf(other).filter((it) => it.start < now.at - seconds - minRun);
           const victims =
             old.length > 0 && allows(now, work, [old[0]]) && victimsFor(now, work, old);
-          const holds = (it: Moment) => allows(it, work, victims) && wouldStart(it, work, victims);
+          const holds = (it: Moment) =>
+            allows(it, work, victims) && wouldStart(it, work, victims, right);
           if (victims && throughout(moments, now, seconds, holds))
             yield `${work.name} has not preempted ${other.name} (${right}) in the ${seconds} s before ${now.at} s`;
         }
@@ -135,9 +145,13 @@ export function* judgeRights(moments: Moments) {
 /** Tasks whose own resources are enough, because free ones may be held for other work. */
 function victimsFor(now: Moment, work: Work, tasks: readonly Placed[]): Placed[] | undefined {
   const isEnough = (victims: readonly Placed[]) => {
-    const freed = now.machines.map(({ name }) => {
+    const freed = now.machines.map(({ name, isTemporary }) => {
       const here = victims.filter((it) => it.machine === name);
-      return { name, ...Object.fromEntries(RESOURCES.map((it) => [it, amountOf(here, it)])) };
+      return {
+        name,
+        isTemporary,
+        ...Object.fromEntries(RESOURCES.map((it) => [it, amountOf(here, it)])),
+      };
     });
     return slotsFor(work, freed, []) >= unitOf(work);
   };
@@ -149,11 +163,23 @@ function victimsFor(now: Moment, work: Work, tasks: readonly Placed[]): Placed[]
   }, tasks);
 }
 
-function wouldStart(now: Moment, work: Work, victims: readonly Placed[]): boolean {
+function wouldStart(now: Moment, work: Work, victims: readonly Placed[], right: string): boolean {
   const rest = [...now.occupying, ...victims.map((it) => ({ ...it, cpus: -it.cpus }))];
   const [team, loser] = [teamOf(work), teamOf(victims[0])];
   if (loser !== team && now.useOf(loser, rest) < now.setting("quota", loser).guarantee)
     return false;
+  // What the victims free would go to work with a higher priority that is collecting there.
+  const machines = now.machines.filter(({ name }) => victims.some((it) => it.machine === name));
+  const collects = (it: Work) =>
+    makesClaims(it) &&
+    now.rank(it, work) > 0 &&
+    now.isPossible(it) &&
+    now.allowance(it, rest) > 0 &&
+    slotsFor(it, machines, []) > 0;
+  if (right === "priority" && now.waiting.some(collects)) return false;
+  // What a set has reserved before it runs counts toward its team's quota.
+  const hasSet = now.waiting.some((it) => it.kind === "set" && teamOf(it) === team);
+  if (hasSet && (now.allowance(work) < Infinity || right === "guarantee")) return false;
   const equals = now.waiting.filter((it) => now.rank(it, work) >= 0);
   if (!seeksRoom(now, work) || sharesLimit(now, work, equals)) return false;
   return now.keptFrom(work, rest) === 0 && now.allowance(work, rest) >= unitOf(work) * work.cpus;
@@ -207,15 +233,27 @@ export function* judgeVictims(moments: Moments) {
     const isAsked = (it) => it.name === victim.name && it.type !== "submit";
     if (near.some((it) => movesTasks(it) || isAsked(it)) || victim.version < last.version(victim))
       continue;
+    // A gang starts again as a whole if a fault has dropped the launch of a member.
+    const members = tasks.filter(
+      (it) => it.name === victim.name && it.start <= victim.end && victim.start <= it.end,
+    );
+    const isSplit = victim.kind === "gang" && members.length < victim.instances;
+    if (isSplit && near.some((it) => "lasts" in it)) continue;
     const text = `${victim.name} was stopped on ${victim.machine} at ${victim.end} s`;
     const gains = (it: Placed) =>
       Math.abs(it.start - victim.end) < span &&
       makesClaims(it) &&
       (victim.spare || it.role !== victim.role);
     if (!victim.spare && !last.notice(victim)) yield `${text}, but is not preemptible`;
-    else if (!tasks.some(gains) && !near.some(mayEndClaim))
+    else if (!tasks.some(gains) && !near.some(mayEndClaim) && !mayReserve(last, victim))
       yield `${text}, and no other work started`;
   }
+}
+
+/** Whether a set may have reserved the victim's room. No member starts before all have theirs. */
+function mayReserve({ history }: Moment, victim: Placed): boolean {
+  const now = new Moment(history, victim.end);
+  return now.waiting.some((it) => it.kind === "set" && now.started(it).length === 0);
 }
 
 /** Two queues of short tasks, of equal teams or of two people, are within a task of their parts. */

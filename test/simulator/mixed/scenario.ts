@@ -8,7 +8,7 @@ export const TIMES = { storm: 480, settled: 900, release: 1_500, deletion: 1_860
 export const RESOURCES = ["cpus", "gpus", "shares"] as const;
 export type Resource = (typeof RESOURCES)[number];
 export type Size = { readonly cpus: number; readonly gpus?: number; readonly shares?: number };
-export type Machine = Size & { readonly name: string };
+export type Machine = Size & { readonly name: string; readonly isTemporary?: boolean };
 
 export const FLEET_CPUS = 4;
 /** The instances of a queue, which never becomes empty. */

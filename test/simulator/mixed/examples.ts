@@ -1,0 +1,108 @@
+/** Small scenarios of bugs that seeds have found. They outlast changes of the generator. */
+import { ENDLESS, type Scenario } from "./scenario.ts";
+
+const quota = (role, fields) => ({ at: 0, type: "quota", role, ...fields });
+const priority = (role) => ({ at: 0, type: "priority", role, value: 10 });
+const notice = (role) => ({ at: 0, type: "notice", role, value: 30 });
+
+/** The name begins with the kind. */
+function submit(at, name, role, [instances, cpus], fields = {}) {
+  const kind = name.replace(/\d+$/, "");
+  return { at, type: "submit", name, kind, role, instances, cpus, ...fields };
+}
+
+/** The machines are named m0, m1 and so on. A number stands for their CPUs. */
+function example(sizes, until, actions): Scenario & { until: number } {
+  const machines = sizes.map((it, at) => ({ name: `m${at}`, ...(it.cpus ? it : { cpus: it }) }));
+  return { seed: 1, machines, fleets: [], actions, until };
+}
+
+const spare = { spare: true };
+
+export const EXAMPLES = {
+  "a gang evicts nothing while its team's limit covers only some members": example([4, 2], 150, [
+    quota("a", { limit: 5 }),
+    submit(5, "run0", "a", [1, 2], { host: "m0" }),
+    submit(10, "run1", "b", [2, 1], { ...spare, host: "m0" }),
+    submit(20, "gang2", "a", [2, 2]),
+  ]),
+  "a service evicts spare work for those instances that fit": example([4, 4], 150, [
+    submit(5, "service0", "a", [1, 4]),
+    submit(10, "run1", "b", [4, 1], spare),
+    submit(20, "service2", "a", [2, 3]),
+  ]),
+  "a service that exceeds its team's limit evicts up to the limit": example([4, 4], 150, [
+    quota("a", { limit: 4 }),
+    submit(10, "run0", "b", [8, 1], spare),
+    submit(20, "service1", "a", [6, 1]),
+  ]),
+  "a service that exceeds its team's limit preempts up to the limit": example([4, 4], 200, [
+    ...[quota("a", { limit: 4 }), priority("a"), notice("b")],
+    submit(10, "run0", "b", [8, 1], { usesNotice: true }),
+    submit(20, "service1", "a", [6, 1]),
+  ]),
+  "a service that exceeds the cluster preempts for those instances that fit": example([4], 200, [
+    ...[priority("a"), notice("b")],
+    submit(5, "service0", "a", [1, 3]),
+    submit(10, "run1", "b", [1, 1]),
+    submit(20, "service2", "a", [6, 1]),
+  ]),
+  "a run preempts although its team's larger run waits on the same agent": example([4], 200, [
+    ...[priority("a"), notice("b")],
+    submit(5, "run0", "a", [1, 3]),
+    submit(10, "run1", "b", [1, 1]),
+    submit(20, "run2", "a", [1, 2]),
+    submit(30, "run3", "a", [1, 1]),
+  ]),
+  "a claim for GPUs leaves a preempting claim its quota": example([4, { cpus: 4, gpus: 1 }], 200, [
+    ...[quota("a", { limit: 2 }), priority("a/x"), notice("a")],
+    submit(5, "run0", "b", [1, 4], { host: "m1" }),
+    submit(10, "run1", "a", [ENDLESS, 1], { usesNotice: true }),
+    submit(20, "job2", "a/x", [1, 2]),
+    submit(35, "job3", "a/x", [1, 1], { gpus: 1 }),
+  ]),
+  "a hold that lacks quota leaves the room to later holds": example([4, 2], 150, [
+    ...[quota("a", { limit: 3 }), priority("a")],
+    submit(5, "run0", "a", [1, 2], { host: "m1" }),
+    submit(10, "run1", "c", [4, 1], { ...spare, usesNotice: true }),
+    submit(20, "run2", "a", [1, 2], { host: "m0" }),
+    submit(30, "run3", "b", [1, 2], { host: "m0" }),
+  ]),
+  "spare work stays until a notice has freed the quota for its room": example([2, 2], 200, [
+    ...[quota("a", { limit: 2 }), priority("b"), notice("a")],
+    submit(5, "run0", "a", [1, 1], { host: "m0", usesNotice: true }),
+    submit(10, "run1", "c", [2, 1], { ...spare, host: "m1" }),
+    submit(20, "run2", "b", [1, 2], { host: "m0" }),
+    submit(25, "run3", "a", [1, 2], { host: "m1" }),
+  ]),
+  "spare work waits while room and quota are freed on different agents": example([2, 1], 150, [
+    quota("a", { limit: 2 }),
+    submit(5, "job0", "a", [1, 1], { ...spare, host: "m1" }),
+    submit(10, "run1", "c", [4, 0.5], { ...spare, usesNotice: true }),
+    submit(20, "run2", "a", [1, 2]),
+  ]),
+  "a launch that a lost agent never got does not exceed the limit later": example([4, 4], 400, [
+    quota("a", { limit: 1 }),
+    submit(5, "service0", "b", [1, 1], { host: "m0" }),
+    { at: 20, type: "reboot", name: "service0", lasts: 180 },
+    submit(21, "run1", "a", [1, 1], { host: "m0" }),
+    submit(30, "run2", "a", [1, 1], { host: "m1" }),
+    { at: 150, type: "masterRestart", lasts: 0 },
+  ]),
+  "a pool without room scales to zero during an update": example([2], 400, [
+    ...[priority("a"), notice("b")],
+    submit(5, "pool0", "b", [1, 1]),
+    submit(20, "run1", "a", [2, 1]),
+    { at: 90, type: "update", name: "pool0" },
+    { at: 150, type: "scale", name: "pool0", instances: 0 },
+  ]),
+  "a pool follows lower demand while its update waits for room": example([6], 600, [
+    submit(5, "pool0", "b", [1, 1]),
+    submit(10, "run1", "a", [1, 4]),
+    submit(10, "run2", "a", [1, 1], { seconds: 80 }),
+    { at: 20, type: "scale", name: "pool0", instances: 4 },
+    { at: 40, type: "update", name: "pool0" },
+    { at: 150, type: "scale", name: "pool0", instances: 1 },
+    { at: 500, type: "cancel", name: "run1" },
+  ]),
+};
