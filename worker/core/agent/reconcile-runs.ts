@@ -9,7 +9,6 @@ import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { parseResources } from "../../resources/parse.ts";
 import { topRole } from "../../resources/roles.ts";
-import { allocationOf } from "../allocator/allocation.ts";
 import { failoverTimeoutMs, recoveredConnection } from "../facts/failover.ts";
 import { frameworkFacts } from "../facts/framework.ts";
 import { isStale } from "../facts/stale.ts";
@@ -212,7 +211,7 @@ function askAboutMissing(turn: Turn, agent: AgentRow, listed: ReadonlySet<string
 
 function isOverLimit({ state }: Turn, team: string): boolean {
   const limits = Object.entries(state.tables.role.get(team)?.quota?.limits ?? {});
-  return limits.some(([kind, limit]) => allocationOf(state).roleUse().usedBy(team, kind) > limit);
+  return limits.some(([kind, limit]) => state.allocation.roleUse().usedBy(team, kind) > limit);
 }
 
 function killRun(turn: Turn, agent: AgentRow, task: mesos.Task, run: number): void {
