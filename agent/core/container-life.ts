@@ -278,7 +278,9 @@ export function killRun(
     case "KILLING": {
       const cause = strongerCause(stage.cause, kill.cause);
       const endsMs = kill.graceMs === undefined ? Infinity : stage.termMs + kill.graceMs;
-      const graceEndsMs = Math.min(stage.graceEndsMs, endsMs);
+      // The master has already freed the resources of a removed framework, even during a notice.
+      const leftMs = kill.cause === "FRAMEWORK_SHUTDOWN" ? kill.defaultGraceMs : undefined;
+      const graceEndsMs = Math.min(stage.graceEndsMs, endsMs, context.nowMs + (leftMs ?? Infinity));
       if (cause === stage.cause && graceEndsMs === stage.graceEndsMs) return;
       state.run.put({ ...run, stage: { ...stage, cause, graceEndsMs } });
       state.runTimers.set(run.containerId, graceEndsMs);

@@ -78,6 +78,14 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     { seed: 25215, bug: "a person stayed exactly two tasks behind a colleague" },
     { seed: 25395, bug: "one lost offer left a person's claim at the back of the queue for good" },
     { seed: 25615, bug: "a service did not preempt behind its team's larger run" },
+    { seed: 30012, bug: "two claims of a team split the last of its limit, and neither started" },
+    { seed: 40166, bug: "two teams split what a guarantee left, and neither started" },
+    {
+      seed: 40337,
+      bug: "a person's hold waited for another team's tasks instead of a colleague's",
+    },
+    { seed: 40507, bug: "an instance that had been replaced restarted above its team's limit" },
+    { seed: 40725, bug: "a task was preempted for room that a guarantee kept for spare work" },
   ],
   "test/simulator/simulator.slow.test.ts": [
     {

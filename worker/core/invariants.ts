@@ -7,7 +7,8 @@
  * 2. Every offer names a connected framework subscribed to its role, and an agent in service. Every
  *    inverse offer is the only one for a connected framework and a connected agent whose machine is
  *    scheduled for maintenance.
- * 3. A role over its limit for a resource is offered no more of it, nor are its descendants.
+ * 3. A role over its limit for a resource is offered no more of it, nor are its descendants. The
+ *    exception is what has been kept for a service.
  * 4. A task's updates are in order: none is acknowledged, none follows a terminal one. Every
  *    update has its task, and every task its body, framework and agent.
  * 5. A framework has one live stream when it is connected and none otherwise.
@@ -32,6 +33,7 @@ import { covers } from "../resources/shared.ts";
 import { drawnFrom, hasSpare } from "../resources/spare.ts";
 import { checkClaims } from "./claim/invariants.ts";
 import { isInService } from "./facts/agent.ts";
+import { isKeptForService } from "./facts/framework.ts";
 import { consumptionOf } from "./facts/role.ts";
 import { holdsResources } from "./facts/task.ts";
 import { loadState } from "./load.ts";
@@ -158,7 +160,8 @@ function* checkLimits(state: MasterState): Generator<Violation> {
     const isOver = (kind: string): boolean =>
       Object.hasOwn(quota.limits, kind) &&
       quantityOf(consumption, kind) > quantityOf(quota.limits, kind);
-    for (const offer of [...state.tables.offer.values(), ...state.tables.hold.values()]) {
+    const offers = state.tables.offer.rows().filter((it) => !isKeptForService(state.tables, it));
+    for (const offer of [...offers, ...state.tables.hold.values()]) {
       const over =
         topRole(offer.role) === name && Object.keys(meteredIn(offer.resources)).find(isOver);
       if (over) yield { invariant: 3, fact: `${name} is offered ${over} over its limit` };

@@ -105,4 +105,22 @@ export const EXAMPLES = {
     { at: 150, type: "scale", name: "pool0", instances: 1 },
     { at: 500, type: "cancel", name: "run1" },
   ]),
+  "a service restarts although a returning agent has put its team above its limit": example(
+    [4, 4],
+    500,
+    [
+      quota("a", { limit: 3 }),
+      submit(5, "service0", "a", [1, 1], { host: "m0" }),
+      submit(10, "run1", "a", [2, 1], { host: "m1" }),
+      submit(15, "run2", "a", [2, 1], { host: "m0" }),
+      { at: 20, type: "cut", name: "run1", lasts: 75 },
+      { at: 200, type: "crash", name: "service0" },
+    ],
+  ),
+  "a teardown ends the notices of its tasks": example([2], 90, [
+    ...[priority("a"), notice("b")],
+    submit(5, "framework0", "b", [ENDLESS, 2], { usesNotice: true }),
+    submit(10, "run1", "a", [1, 2]),
+    { at: 20, type: "cancel", name: "framework0" },
+  ]),
 };

@@ -1,6 +1,6 @@
 /** All judges, by the word with which they report. Those of limits and reports are in this file. */
 import { sum, unique } from "../../core/fair-shares/stories/story.ts";
-import { amountOf, Moment, slotsFor, unitOf } from "./moment.ts";
+import { amountOf, Moment, type Placed, slotsFor, unitOf } from "./moment.ts";
 import {
   judgeRights,
   judgeServices,
@@ -90,8 +90,20 @@ function* judgeAttempts(moments: Moments) {
 /** The master does not count the tasks of an unreachable agent, and stops none at its return. */
 function knownTo(now: Moment) {
   const gaps = [...now.all("cut"), ...now.all("agentCrash")];
+  // A service's instance has the quota of the crashed one that it succeeds.
+  const startOf = (task: Placed) => {
+    const crashed = (isService(task) ? now.started(task) : []).findLast(
+      (it) => it.state === "failed" && it.machine === task.machine && it.end <= task.start,
+    );
+    return crashed && crashed.start < task.start ? startOf(now.placed(crashed)) : task.start;
+  };
+  // As in Mesos, a teardown frees its resources before the tasks' grace period has ended.
+  const isTornDown = (task: Placed) =>
+    task.kind === "framework" && now.all("cancel", task).some(({ at }) => now.at < at + 5);
   return now.running.filter(
-    (it) => !gaps.some(({ machine, at }) => machine === it.machine && it.start <= at),
+    (it) =>
+      !isTornDown(it) &&
+      !gaps.some(({ machine, at }) => machine === it.machine && startOf(it) <= at),
   );
 }
 

@@ -50,7 +50,7 @@ class Player {
   readonly #cluster: TestCluster;
   readonly #done: Action[] = [];
   readonly #reports: Report[] = [];
-  readonly #agenda: { at: number; run(): Promise<unknown> }[] = [];
+  readonly #agenda: { at: number; ends?: Action["type"]; run(): Promise<unknown> }[] = [];
   /** The work that has not been canceled, by name. */
   readonly #live = new Map<string, { work: Work; id: string; cancel(): Promise<unknown> }>();
 
@@ -148,9 +148,7 @@ class Player {
   /** An action without a target is left out. Users wait while a command could fail. */
   async #act(action: Action): Promise<void> {
     if (action.type !== "submit" && action.name && !this.#live.has(action.name)) return;
-    const isRefused = this.#done.some(
-      ({ type, at, lasts }) => type.startsWith("refuse") && this.#now <= at + lasts,
-    );
+    const isRefused = this.#agenda.some(({ ends }) => ends?.startsWith("refuse"));
     // A fault may end with a command, so no glitch begins during one.
     const isEarly = GLITCHES.includes(action.type) && this.#faults().some(endsWithCommand);
     const needsRights = ["submit", "scale", "update", "cancel"].includes(action.type);
@@ -197,7 +195,7 @@ class Player {
     const lasts = `${action.lasts}s` as const;
     const cli = (...words: unknown[]) => cluster.cli(words.filter(Boolean).join(" "));
     const afterward = (run: () => Promise<unknown>) =>
-      this.#agenda.push({ at: this.#now + action.lasts, run });
+      this.#agenda.push({ at: this.#now + action.lasts, ends: action.type, run });
     const crash = () => task && cluster.task(task.id).exit(1);
     const refuse = (list: string, objects: object) => {
       const set = (acls: object) => cluster.wait(cluster.operator.acls.set(acls));

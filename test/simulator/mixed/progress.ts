@@ -41,7 +41,12 @@ function hasRoom(now: Moment, work: Work): boolean {
     (it) => it !== work && makesClaims(it) && !(isSure && isReady(it)),
   );
   if (sharesLimit(now, work, holders)) return false;
-  return now.fits(work, unheldBy(now, holders));
+  // A fleet's machine that runs only spare work takes no more of it, so that it can be stopped.
+  const isOpen = ({ name }) =>
+    !work.spare ||
+    now.fixed.some((it) => it.name === name) ||
+    now.running.some((it) => it.machine === name && !it.spare && !isService(it));
+  return now.fits(work, unheldBy(now, holders).filter(isOpen));
 }
 
 function unheldBy(now: Moment, holders: readonly Work[]) {
@@ -79,8 +84,6 @@ export function* judgeServices(moments: Moments) {
     if (!after || after.actions.some(moves)) continue;
     for (const work of after.works.filter((it) => isService(it) && !isCrashing(it))) {
       if (work.kind === "daemon" || (after.notice(work) && !work.volume)) continue;
-      // A returning agent can put a team above its limit, and then nothing is kept for it.
-      if (before.allowance(work) < 0) continue;
       const scales = after.all("scale", work).filter((it) => it.at >= at);
       const had = Math.min(
         before.tasksOf(work).length,
@@ -232,6 +235,9 @@ export function* judgeVictims(moments: Moments) {
     const mayEndClaim = (it) => "lasts" in it || (it.name && it.type !== "submit");
     const isAsked = (it) => it.name === victim.name && it.type !== "submit";
     if (near.some((it) => movesTasks(it) || isAsked(it)) || victim.version < last.version(victim))
+      continue;
+    // A pool without demand runs one instance until its update has succeeded.
+    if (victim.kind === "pool" && new Moment(last.history, victim.end).wanted(victim) === 0)
       continue;
     // A gang starts again as a whole if a fault has dropped the launch of a member.
     const members = tasks.filter(

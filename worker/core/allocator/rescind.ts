@@ -8,6 +8,7 @@ import type { AgentId } from "../../protocol/ids.ts";
 import { meteredIn } from "../../resources/quantities.ts";
 import { topRole } from "../../resources/roles.ts";
 import { hasSpare } from "../../resources/spare.ts";
+import { isKeptForService } from "../facts/framework.ts";
 import { rescindOffer, rescindOffersOfAgent } from "../offer/offer.ts";
 import type { AgentRow, ExecutorRow, TaskRow } from "../state/rows.ts";
 import type { Turn } from "../state/turn.ts";
@@ -36,6 +37,7 @@ function rescindWhere(
 ): void {
   const { kinds } = allocationOf(turn.state).agents;
   for (const offer of turn.state.tables.offer.rows().toReversed()) {
+    if (isKeptForService(turn.state.tables, offer)) continue;
     const top = topRole(offer.role);
     const names = Object.keys(meteredIn(turn.state.allocation.counted(offer).resources));
     if (names.some((name) => isExcess(top, kinds.numberOf(name), offer.role)))

@@ -23,7 +23,7 @@ import type { AgentRow, ExecutorRow, TaskRow } from "../state/rows.ts";
 import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
-import type { Fitter } from "./openings.ts";
+import { type Fitter, isSpareExecutor } from "./openings.ts";
 import { isWithinGuarantee, outranks, prioritiesOf, reclaimingOf } from "./queue.ts";
 
 /** What is preempted together. An executor without tasks has no members. */
@@ -274,4 +274,13 @@ export function excessOf(state: MasterState, claim: ClaimRow): Map<string, Quant
 function onSpareCpus({ tables }: MasterState): readonly (TaskRow | ExecutorRow)[] {
   const rows = [...tables.task.rows().filter(holdsResources), ...tables.executor.rows()];
   return rows.filter(isSpareWork);
+}
+
+export function spareUnits(state: MasterState, tasks: readonly TaskRow[]): Members[] {
+  const staying = tasks.filter((it) => holdsResources(it) && isSpareWork(it) && !it.preemption);
+  return unitsIn(staying).map((members) => ({
+    role: members[0]?.role ?? "",
+    members,
+    executors: executorsOf(state, members).filter((it) => isSpareExecutor(it, members)),
+  }));
 }

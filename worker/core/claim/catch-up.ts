@@ -11,7 +11,7 @@
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { allocationOf } from "../allocator/allocation.ts";
-import { mostOf, unitOf } from "../facts/claim.ts";
+import { hasBegun, mostOf, unitOf } from "../facts/claim.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { CatchUp, ClaimObstacle, ClaimRow, PlanRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -21,7 +21,7 @@ import { Colleagues } from "./colleagues.ts";
 import { isGpuFirst } from "./gpus.ts";
 import { mayPreemptForOne } from "./partial.ts";
 import { instancesOf } from "./place.ts";
-import { updatePlan } from "./plans.ts";
+import { release, updatePlan } from "./plans.ts";
 import { ORDER_WORK, timesOf } from "./precedence.ts";
 import { isFinal, reclaimingOf } from "./queue.ts";
 import { promisedBefore, quotaObstacle } from "./quota.ts";
@@ -46,29 +46,41 @@ export function reviewCatchUps(state: MasterState): void {
     if (!claims.starts.has(key) && left-- <= 0) continue;
     claims.work -= ORDER_WORK * tables.framework.size;
     // The colleague loses what the person gains, so a lag must reach two instances.
-    const lags = colleagues.lagOf(claim);
+    const lag = colleagues.lagOf(claim);
+    const lags = (extra: Quantities): boolean => lag.with(extra) >= 0;
+    const leader = lags(timesOf(claim, 2 * unitOf(claim))) ? lag.leader : undefined;
     // A claim for GPUs must hold before the next one is freed, or other work takes its CPUs.
     const isBehind =
       cause !== undefined &&
       (isGpuFirst(state, claim) ||
         (cause === "TOO_LARGE" && mayPreemptForOne(state, claim)) ||
         state.allocation.isBelowShare(claim) ||
-        lags(timesOf(claim, 2 * unitOf(claim))));
+        leader !== undefined);
     // Without its cause it would lose its holds although it has precedence.
     if (!isBehind && cause !== undefined && cause !== "MORE" && claims.precedences.has(key))
       continue;
     const catchUp = isBehind
-      ? { cause, instances: instancesFor(state, claim, cause, lags) }
+      ? { cause, instances: instancesFor(state, claim, cause, lags), leader }
       : undefined;
     if (JSON.stringify(catchUp) === JSON.stringify(plan.catchUp)) continue;
     updatePlan(state, claim, {
       catchUp,
       ...(hasSomeRoom(plan.obstacle) && { obstacle: undefined }),
     });
+    // The holds belong where the leader's tasks are.
+    if (catchUp?.leader && catchUp.leader !== plan.catchUp?.leader && isIdle(state, claim))
+      release(state, key);
     claims.toRecount.add(key);
     claims.mayFindPlan(key);
     if (catchUp === undefined && cause !== "MORE") claims.toSurvey.add(key);
   }
+}
+
+/** Whether the claim would lose nothing by looking for another plan. */
+function isIdle({ claims, index }: MasterState, claim: ClaimRow): boolean {
+  const key = keyOf.claim(claim);
+  if (claim.together || index.hasVictims(key) || claims.starts.get(key) !== undefined) return false;
+  return index.holdsOfClaim(key).every((it) => !hasBegun(it) && !claims.contests.has(it.agentId));
 }
 
 /** Takes the result of a survey. False if the claim must deal with it like any other. */

@@ -10,7 +10,7 @@ import { countedSizeOf, isGpu, wantsGpus } from "../facts/gpus.ts";
 import { isEndless } from "../facts/task.ts";
 import { spareOf } from "../preemption/budgets.ts";
 import type { Choice, Shortage } from "../preemption/victims.ts";
-import type { Reclaim } from "../share/reclaim.ts";
+import type { Bounds } from "../share/reclaim.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { ExecutorRow, TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -89,21 +89,17 @@ export function choose(
   const budgets = spareOf(state, new Set(weighed.flatMap(({ disrupts }) => [...disrupts.keys()])));
   // Instances that are being offered do not count toward the role's use yet.
   const gained = count + (state.tables.plan.get(key)?.offered ?? 0);
-  const bounds = { excess: excessOf(state, claim), spare: new Map(budgets), count: gained };
+  const [excess, spare] = [excessOf(state, claim), new Map(budgets)];
+  const bounds: Bounds = { excess, preferred: new Map(), spare, count: gained };
   const candidates = weighed
     .filter(({ frees }) => frees.size > 0)
     .map((it) => withinFairShare(state, entitlement, it, bounds));
-  const { spare, excess } = bounds;
-  const shortage = {
-    shape: fitter.shape,
-    count,
-    perAgent: perAgentOf(claim) ?? Infinity,
-    room,
-    units: candidates,
-    spare,
-    excess,
-  };
-  const close = (it: Shortage<Candidate>) => chooseClose(turn, fitter, it);
+  const perAgent = perAgentOf(claim) ?? Infinity;
+  const shortage = { shape: fitter.shape, count, perAgent, room, units: candidates, spare, excess };
+  const stricter = bounds.preferred.size > 0 && new Map([...excess, ...bounds.preferred]);
+  const close = (it: Shortage<Candidate>) =>
+    (stricter && chooseClose(turn, fitter, { ...it, excess: stricter })) ||
+    chooseClose(turn, fitter, it);
   const size = countedSizeOf(state, claim);
   const whole = chooseWithinQuota(state, shortage, { short, size, choose: close });
   if (whole !== undefined) return whole;
@@ -158,7 +154,7 @@ function withinFairShare(
   { tables, allocation }: MasterState,
   entitlement: Entitlement,
   candidate: Candidate,
-  bounds: Parameters<Reclaim["bound"]>[1],
+  bounds: Bounds,
 ): Candidate {
   const { role, members, kept } = candidate;
   if (!entitlement.reclaim || entitlement.groundOf(role) !== "SHARE") return candidate;

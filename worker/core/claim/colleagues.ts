@@ -17,6 +17,15 @@ import { clientKey, keyOf } from "../state/tables.ts";
 import { CLIENT_CLAIMS_MAX } from "./queue.ts";
 import { HOLDING_MAX } from "./slots.ts";
 
+interface Lag {
+  /** The colleague who uses the most; see `personOf`. */
+  readonly leader: string | undefined;
+  /** The share by which the claim's person would still be behind with `extra`. */
+  with(extra: Quantities): number;
+}
+
+const NO_LAG: Lag = { leader: undefined, with: () => -Infinity };
+
 /** Lasts while no task starts or ends. */
 export class Colleagues {
   readonly #state: MasterState;
@@ -39,18 +48,17 @@ export class Colleagues {
       const people = groupsOf(own.slice(0, CLIENT_CLAIMS_MAX), personOf);
       return people.slice(1).flatMap((claims) => claims.slice(0, 1));
     });
+    // A lag of exactly two tasks is common between turns, and such a claim would only take what a
+    // colleague's larger one collects.
     const lags = (it: ClaimRow): boolean =>
-      this.lagOf(it)(scaleQuantities(it.resources, 2 * unitOf(it)));
+      this.lagOf(it).with(scaleQuantities(it.resources, 2 * unitOf(it))) > 0;
     return new Set(found.slice(0, HOLDING_MAX).filter(lags).map(keyOf.claim));
   }
 
-  /**
-   * Returns a test of whether the claim's person, even with `extra`, uses no more than a colleague.
-   */
-  lagOf(claim: ClaimRow): (extra: Quantities) => boolean {
+  lagOf(claim: ClaimRow): Lag {
     const { tables, index, allocation, claims } = this.#state;
     const { principal } = tables.framework.get(claim.frameworkId) ?? {};
-    if (builtInOfPrincipal(principal) !== "runs") return () => false;
+    if (builtInOfPrincipal(principal) !== "runs") return NO_LAG;
     this.#tasks ??= groupBy(
       index.tasksOfFramework(claim.frameworkId).filter(holdsResources),
       ({ role }) => role,
@@ -59,8 +67,8 @@ export class Colleagues {
     claims.work -= tasks.length >> 2;
     const isOwn = ({ author, user }: TaskRow): boolean =>
       author === claim.author && user === claim.user;
-    if (tasks.every(isOwn)) return () => false;
-    const others = groupsOf(
+    if (tasks.every(isOwn)) return NO_LAG;
+    const others = groupBy(
       tasks.filter((it) => !isOwn(it)),
       personOf,
     );
@@ -70,11 +78,14 @@ export class Colleagues {
     // What the claim holds was the colleague's. Without it, collecting alone would end the lag.
     const held = index.holdsOfClaim(keyOf.claim(claim)).filter(hasBegun);
     const own = useOf(tasks.filter(isOwn));
-    const most = Math.max(...others.map((it) => shareOf(useOf([...it, ...held]))));
-    return (extra) => shareOf(addQuantities(own, extra)) <= most;
+    const { person, share } = Array.from(others, ([person, theirs]) => ({
+      person,
+      share: shareOf(useOf([...theirs, ...held])),
+    })).reduce((a, b) => (b.share > a.share ? b : a));
+    return { leader: person, with: (extra) => share - shareOf(addQuantities(own, extra)) };
   }
 }
 
-function personOf({ author, user }: ClaimRow | TaskRow): string {
+export function personOf({ author, user }: ClaimRow | TaskRow): string {
   return `${author}\n${user}`;
 }

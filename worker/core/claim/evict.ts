@@ -14,17 +14,16 @@ import { noteEvictor } from "../allocator/evictors.ts";
 import { askedOf, mostOf } from "../facts/claim.ts";
 import { holdsResources } from "../facts/task.ts";
 import { evictTask, markExecutor } from "../preemption/notices.ts";
-import { executorsOf, unitsIn } from "../preemption/units.ts";
+import { executorsOf } from "../preemption/units.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import { preemptorOf } from "../state/index.ts";
-import type { TaskRow } from "../state/rows.ts";
 import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
-import type { Members } from "./candidates.ts";
-import { bestOf, countOf, Fitter, isSpareExecutor, without } from "./openings.ts";
+import { type Members, spareUnits } from "./candidates.ts";
+import { bestOf, countOf, Fitter, without } from "./openings.ts";
 import { placeResized } from "./place.ts";
 import { keepPrecedence } from "./precedence.ts";
 import { keepsDeclining } from "./preempt.ts";
@@ -207,13 +206,4 @@ function stayingUnits(state: MasterState, agentId: AgentId): readonly Members[] 
     ...spareUnits(state, tasks),
     ...idle.map((it) => ({ role: it.role, members: [], executors: [it] })),
   ];
-}
-
-export function spareUnits(state: MasterState, tasks: readonly TaskRow[]): Members[] {
-  const staying = tasks.filter((it) => holdsResources(it) && isSpareWork(it) && !it.preemption);
-  return unitsIn(staying).map((members) => ({
-    role: members[0]?.role ?? "",
-    members,
-    executors: executorsOf(state, members).filter((it) => isSpareExecutor(it, members)),
-  }));
 }

@@ -19,7 +19,7 @@ import { rescindLateBackfill } from "./backfill.ts";
 import { NEVER, UNKNOWN } from "./blockers.ts";
 import { openContest, sparesOffer } from "./contest.ts";
 import { inProportion } from "./gpus.ts";
-import { donorsOf, reachableOf } from "./hold-quota.ts";
+import { donorsOf, isComplete, reachableOf } from "./hold-quota.ts";
 import { withKeptQuota } from "./kept-quota.ts";
 import { Fitter, holdsInOrder, type Occupant, occupantsOf, without } from "./openings.ts";
 import { HOLD_WORK } from "./place.ts";
@@ -118,7 +118,7 @@ function grow(
     state.claims.capped.add(donor.agentId);
     allowed = withinQuota();
     const granted = { ...hold, resources: add(hold.resources, allowed) };
-    if (equals(allowed, lacking) || new Fitter(state, claim).instancesHeld(granted) > 0) break;
+    if (equals(allowed, lacking) || isComplete(new Fitter(state, claim), granted)) break;
   }
   if (!equals(allowed, lacking)) state.claims.capped.add(agent.id);
   const growth = without(inProportion(hold, add(hold.resources, allowed)), hold.resources);

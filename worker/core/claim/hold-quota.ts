@@ -10,12 +10,16 @@ import {
 } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
+import { isOwed } from "../facts/claim.ts";
 import { holdsResources } from "../facts/task.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey } from "../state/tables.ts";
+import { creditOf } from "./kept-quota.ts";
 import { Fitter } from "./openings.ts";
+import { isBefore } from "./quota.ts";
 import { leftByLimit } from "./quota-victims.ts";
+import { holdersOf } from "./slots.ts";
 
 /**
  * The part of `room` that its team's limit may let the hold take. The rest is for the `later` holds
@@ -50,7 +54,7 @@ export function reachableOf(
 }
 
 /**
- * The claim's other holds that give up their quota, so that this one completes an instance. Quota
+ * The other holds that give up their quota, so that this one completes an instance. Quota
  * for one instance could otherwise be split between two holds, and neither would ever start it.
  */
 export function donorsOf(
@@ -60,9 +64,9 @@ export function donorsOf(
 ): readonly HoldRow[] {
   const { hold, target, allowed } = growth;
   const granted = add(hold.resources, allowed);
-  if (claim.together || equals(granted, target)) return [];
+  if (equals(granted, target)) return [];
   const fitter = new Fitter(state, claim);
-  const completes = (resources: Resources) => fitter.instancesHeld({ ...hold, resources }) > 0;
+  const completes = (resources: Resources) => isComplete(fitter, { ...hold, resources });
   const freeing = new Set(
     state.index
       .victims(fitter.key)
@@ -70,18 +74,66 @@ export function donorsOf(
       .map(({ agentId }) => agentId),
   );
   if (completes(granted) || !(completes(target) || freeing.has(hold.agentId))) return [];
-  const holds = state.index.holdsOfClaim(fitter.key);
+  const holds = claim.together ? [] : state.index.holdsOfClaim(fitter.key);
   state.claims.work -= holds.length;
-  const donors = holds.filter(
-    (it) => it.agentId !== hold.agentId && !freeing.has(it.agentId) && !fitter.instancesHeld(it),
+  const own = holds.filter(
+    (it) => it.agentId !== hold.agentId && !freeing.has(it.agentId) && !isComplete(fitter, it),
   );
+  const denied = subtract(target, granted);
+  const donors = [...own, ...incompleteAfter(state, fitter, denied)];
   const pooled = addQuantities(
     quantitiesOf(granted),
     meteredIn(donors.flatMap(({ resources }) => resources)),
   );
-  const denied = subtract(target, granted);
   const isEnough = denied.every(
     ({ name }) => quantityOf(pooled, name) >= quantityOf(claim.resources, name),
   );
   return isEnough ? donors.filter((it) => !isEmpty(common(it.resources, denied))) : [];
+}
+
+/** Whether the hold has room for an instance, or for all of its gang's members on the agent. */
+export function isComplete(fitter: Fitter, hold: HoldRow): boolean {
+  return fitter.instancesHeld(hold) >= (fitter.claim.together ? hold.instances : 1);
+}
+
+/** The holds of later claims, unless their quota was freed or kept for them. */
+function incompleteAfter(
+  state: MasterState,
+  { claim, key }: Fitter,
+  denied: Resources,
+): readonly HoldRow[] {
+  return holdersOf(state)
+    .filter((later) => isBefore(state, key, later) && !isOwed(state, later))
+    .toReversed()
+    .flatMap((later) => state.tables.claim.get(later) ?? [])
+    .filter((later) => canPassQuota(state, later, claim, denied) && !creditOf(state, later))
+    .flatMap((later) => {
+      const fitter = new Fitter(state, later);
+      const holds = state.index.holdsOfClaim(fitter.key);
+      state.claims.work -= holds.length;
+      const incomplete = holds.filter((it) => !isComplete(fitter, it));
+      return later.together && incomplete.length > 0 ? holds : incomplete;
+    });
+}
+
+/** If not, the donor would take its quota back at once, and be asked again. */
+function canPassQuota(
+  state: MasterState,
+  from: ClaimRow,
+  to: ClaimRow,
+  denied: Resources,
+): boolean {
+  const quota = state.allocation.quota();
+  const [donor, team] = [topRole(from.role), topRole(to.role)];
+  if (quota === undefined) return false;
+  return Object.entries(meteredIn(denied)).every(([name, amount]) => {
+    const kind = quota.kinds.numberOf(name);
+    // A role that borrows has quota that others cannot use.
+    if (quota.surplusOf(kind, from.role) > quota.surplusOf(kind, to.role)) return false;
+    if (donor === team) return true;
+    const guarantee = state.tables.role.get(donor)?.quota?.guarantees[name] ?? 0;
+    const isBeyondGuarantee = state.allocation.roleUse().usedBy(donor, name) >= guarantee;
+    const surplus = quota.surplusOf(kind, to.role);
+    return isBeyondGuarantee && surplus >= 0 && quota.leftOf(team, kind) >= surplus + amount;
+  });
 }

@@ -10,11 +10,12 @@ import { holdsResources } from "../facts/task.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { Opening } from "../state/claim-agenda.ts";
 import type { ClaimObstacle, ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
-import type { AgentRow } from "../state/rows.ts";
+import type { AgentRow, TaskRow } from "../state/rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
-import { claimKey, keyOf } from "../state/tables.ts";
+import { claimKey, clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { endMsOf, isDistant, UNKNOWN } from "./blockers.ts";
+import { personOf } from "./colleagues.ts";
 import { isLocal, select, shortlist, ZONE_WAIT_MS } from "./locality.ts";
 import { bestOf, countOf, Fitter, LAST_RESORT, UNKNOWN_SCORE } from "./openings.ts";
 import { STALL_MS, updatePlan } from "./plans.ts";
@@ -44,6 +45,8 @@ const DISPLACING_PENALTY = 0.5;
 const LONG_WAIT_PENALTY = 1e6;
 /** A task is long once it has run so many times as long as the average finished one. */
 const LONG_TASK_FACTOR = 2;
+/** Unknown scores are too large to have fine fractions. */
+const PERCENT = 100;
 /** What writing a hold costs, in the allocator's steps. */
 export const HOLD_WORK = 100;
 
@@ -131,11 +134,38 @@ function gainsFirst(
   const long = tasks.filter(
     (it) => (it.launchedMs ?? 0) < oldMs && endMsOf(state, it) >= UNKNOWN && !isOwn(it),
   );
-  if (own.length + long.length === 0) return [...plain];
+  const ranked = leaderFirst(state, fitter, agent, { plain, staying: [...delivered, ...long] });
+  if (own.length + long.length === 0) return ranked;
   const gains = fitter.instancesBeside(agent, own);
   const soon = long.length > 0 ? fitter.instancesBeside(agent, [...own, ...long]) : gains;
-  const openings = rescoredBeyond(plain, soon, penalized);
+  const openings = rescoredBeyond(ranked, soon, penalized);
   return rescoredBeyond(openings, gains, () => UNKNOWN_SCORE + LAST_RESORT);
+}
+
+/**
+ * A person catches up at the expense of the colleague who uses the most, since others would take
+ * their room back. The more of that colleague's tasks an agent has, the sooner enough of them end.
+ */
+function leaderFirst(
+  { tables, index }: MasterState,
+  fitter: Fitter,
+  agent: AgentRow,
+  { plain, staying }: { plain: readonly Opening[]; staying: readonly Pick<TaskRow, "resources">[] },
+): Opening[] {
+  const leader = tables.plan.get(fitter.key)?.catchUp?.leader;
+  if (leader === undefined) return [...plain];
+  const tasks = index.tasksOfAgent(agent.id).filter(holdsResources);
+  const others = tasks.filter(
+    (it) => clientKey(it) !== clientKey(fitter.claim) || personOf(it) !== leader,
+  );
+  const count = fitter.instancesBeside(agent, [...new Set([...others, ...staying])]);
+  const ofLeader = Math.max(1, tasks.length - others.length);
+  const openings = plain.map((it) =>
+    it.readyMs === UNKNOWN
+      ? { ...it, score: UNKNOWN_SCORE + ((it.score - UNKNOWN_SCORE) * PERCENT) / ofLeader }
+      : it,
+  );
+  return rescoredBeyond(openings, count, (it) => (it.score + penalized(it)) / 2);
 }
 
 /** Gives another score to the room for all but the first `kept` instances. */

@@ -46,10 +46,10 @@ import { placeClaim, placeResized } from "./place.ts";
 import { updatePlan } from "./plans.ts";
 import { keepPrecedence } from "./precedence.ts";
 import { isFinal, reclaimingOf } from "./queue.ts";
-import { beyondQuota, isCoveredByQuota, quotaShort } from "./quota-victims.ts";
+import { beyondQuota, isChoiceCovered, isCoveredByQuota, quotaShort } from "./quota-victims.ts";
 import { type Proposal, resize } from "./resize.ts";
 import { contendersOf, HOLDING_MAX, RoleCounts } from "./slots.ts";
-import { pass, passedBySwap } from "./swap.ts";
+import { pass, passedBySwap, stayAhead } from "./swap.ts";
 import { countIn } from "./team-choice.ts";
 
 /** A claim whose framework keeps declining what was freed for it preempts no more. */
@@ -152,7 +152,10 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
     if (isFresh.has(task.seq)) state.tables.task.put({ ...task, preemption: undefined });
     else withdrawNotice(turn, task);
   }
-  if (spared.size < marked.length) keepPrecedence(state, key, reclaimingOf(state, resized)?.common);
+  if (spared.size < marked.length) {
+    keepPrecedence(state, key, reclaimingOf(state, resized)?.common);
+    if (fresh.length > 0) stayAhead(state, key);
+  }
   const isOwed = (isPlanned && spared.size < marked.length) || undefined;
   if (marked.length > 0 && isOwed !== state.tables.plan.get(key)?.isOwed)
     updatePlan(state, resized, { isOwed });
@@ -256,8 +259,7 @@ function proposalFor(turn: Turn, claim: ClaimRow, entitlement: Entitlement): Pro
   if (count < wish.count && !state.claims.starts.has(key) && narrow(state, claim, count))
     return undefined;
   const isUsable =
-    (count === wish.count || state.claims.starts.has(key)) &&
-    isCoveredByQuota(state, claim, { count, victims });
+    (count === wish.count || state.claims.starts.has(key)) && isChoiceCovered(state, claim, choice);
   const resized = resize(turn, claim, { freeable: isUsable ? count : 0, victims });
   return resized ?? (isUsable ? { claim, entitlement, choice } : undefined);
 }

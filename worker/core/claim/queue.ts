@@ -343,14 +343,17 @@ function replacesSibling(state: MasterState, claim: ClaimRow): boolean {
   if (guarantees === undefined) return false;
   const kinds = Object.keys(claim.resources).filter((kind) => quantityOf(guarantees, kind) > 0);
   const use = allocationOf(state).roleUse();
-  const isAbove = (kind: string): boolean => use.usedBy(top, kind) > quantityOf(guarantees, kind);
-  if (kinds.length === 0 || kinds.some(isAbove)) return false;
+  const unusedOf = (kind: string): number => quantityOf(guarantees, kind) - use.usedBy(top, kind);
+  if (kinds.length === 0 || kinds.some((it) => unusedOf(it) < 0)) return false;
+  // The answer must stay the same while the victims end and the instances start.
+  const served = state.tables.plan.get(keyOf.claim(claim))?.served ?? 0;
+  const wanted = scaleQuantities(claim.resources, Math.max(unitOf(claim), claim.count - served));
   return [...use.byRole()].some(
     ([role, used]) =>
       topRole(role) === top &&
       outranks(state, claim.role, role) &&
       noticeOf(state.tables.role, role) !== undefined &&
-      kinds.every((it) => quantityOf(used, it) >= claim.count * quantityOf(claim.resources, it)),
+      kinds.every((it) => quantityOf(used, it) + unusedOf(it) >= quantityOf(wanted, it)),
   );
 }
 

@@ -10,6 +10,7 @@ import { topRole } from "../../resources/roles.ts";
 import { groupBy } from "../../std/groups.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import type { QuotaLedger } from "../allocator/quota.ts";
+import { isInService } from "../facts/agent.ts";
 import { awaitedBeside } from "../facts/claim.ts";
 import { countedSizeOf } from "../facts/gpus.ts";
 import type { Holder } from "../facts/task.ts";
@@ -19,11 +20,11 @@ import type { ClaimRow } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
-import { type Candidate, type Members, rowsOf } from "./candidates.ts";
+import { type Candidate, type Members, rowsOf, spareUnits } from "./candidates.ts";
 import { keptFrom } from "./kept-quota.ts";
 import { isWithinGuarantee, outranks } from "./queue.ts";
 import { meteredOf } from "./quota.ts";
-import { chooseByTeam } from "./team-choice.ts";
+import { chooseByTeam, countIn } from "./team-choice.ts";
 
 /** `chooseVictims` treats the quota as the only agent. */
 const QUOTA = "quota";
@@ -53,9 +54,13 @@ function allowancesOf(
   const top = topRole(claim.role);
   const isOwn = (role: string): boolean => topRole(role) === top;
   const gone = horizon === "NOW" ? more : [...more, ...leavingIn(state)];
+  const freesHeadroom = ({ agentId }: Holder): boolean => {
+    const agent = state.tables.agent.get(agentId);
+    return agent !== undefined && isInService(agent);
+  };
   const byHeadroom = isWithinGuarantee(state, claim)
     ? {}
-    : surplusOf(state, quota, claim, { gone, horizon });
+    : surplusOf(state, quota, claim, { gone: gone.filter(freesHeadroom), horizon });
   return [
     { left: leftByLimit(state, claim, gone, horizon), isFreedBy: isOwn },
     { left: byHeadroom, isFreedBy: () => true },
@@ -173,6 +178,23 @@ export function quotaShort(
 /** If not, the victims' room would go back to their successors, which would be preempted too. */
 export function isCoveredByQuota(...question: Parameters<typeof quotaShort>): boolean {
   return quotaShort(...question).length === 0;
+}
+
+/** A choice takes the room of spare work for granted, but a guarantee may keep that room. */
+export function isChoiceCovered(
+  state: MasterState,
+  claim: ClaimRow,
+  choice: Choice<Candidate>,
+): boolean {
+  if (!state.allocation.hasQuota()) return true;
+  const [count, { victims, places }] = [countIn(choice), choice];
+  if (!isCoveredByQuota(state, claim, { count, victims })) return false;
+  if (state.index.spareKeys.size === 0) return true;
+  const spare = spareUnits(
+    state,
+    [...places.keys()].flatMap((id) => state.index.tasksOfAgent(id)),
+  );
+  return isCoveredByQuota(state, claim, { count, victims: [...victims, ...spare] });
 }
 
 /** How many instances every allowance covers once these victims have gone too. */

@@ -45,7 +45,8 @@ export function promisedBefore(state: MasterState, key: string): Promised {
   return promised;
 }
 
-function isBefore(state: MasterState, key: string, other: string): boolean {
+/** The order in which claims get quota. */
+export function isBefore(state: MasterState, key: string, other: string): boolean {
   const { ranks, passed } = state.claims;
   if (passed.has(key)) return false;
   if (isOwedFirst(state, key, other)) return true;

@@ -24,7 +24,7 @@ import { isLocal, spans } from "./locality.ts";
 import { bestOf, Fitter } from "./openings.ts";
 import { timesOf } from "./precedence.ts";
 import { promisedBefore, quotaObstacle } from "./quota.ts";
-import { isCoveredByQuota } from "./quota-victims.ts";
+import { isChoiceCovered } from "./quota-victims.ts";
 import { countIn } from "./team-choice.ts";
 
 /** Gangs that share a claim start together, so one that joins later delays the others. */
@@ -100,7 +100,7 @@ function propose(turn: Turn, claim: ClaimRow, wish: Wish): Proposal | undefined 
   const places = Array.from(choice.places.keys(), (agentId) => ({ agentId }));
   if (isLocal(claim) && claim.count > unitOf(claim) && spans(state, places, "REGION"))
     return undefined;
-  const isCovered = isCoveredByQuota(state, claim, { count: wish.count, victims: choice.victims });
+  const isCovered = isChoiceCovered(state, claim, choice);
   return isCovered && isAdmitted(state, claim, choice) ? { claim, entitlement, choice } : undefined;
 }
 

@@ -44,10 +44,23 @@ export function passedAmong(
 
 /** Gives the claim an earlier precedence than all claims that preempt nothing. */
 export function pass(state: MasterState, key: string): void {
-  const { claims, index } = state;
   keepPrecedence(state, key);
+  postpone(state, (other) => other !== key);
+}
+
+/** A later claim with an older precedence must not take the victims' room once its tier rises. */
+export function stayAhead(state: MasterState, key: string): void {
+  const { ranks, precedences } = state.claims;
+  const rank = ranks.get(key) ?? 0;
+  const isLater = (other: string): boolean => (ranks.get(other) ?? Infinity) > rank;
+  const keys = [...precedences.keys()];
+  if (keys.slice(0, keys.indexOf(key)).some(isLater)) postpone(state, isLater);
+}
+
+/** Makes these precedences the latest, except those of claims that preempt. */
+function postpone({ claims, index }: MasterState, isMeant: (key: string) => boolean): void {
   for (const [other, precedence] of [...claims.precedences]) {
-    if (other === key || index.hasVictims(other)) continue;
+    if (!isMeant(other) || index.hasVictims(other)) continue;
     claims.precedences.delete(other);
     claims.precedences.set(other, { ...precedence, number: ++claims.lastPrecedenceNumber });
   }

@@ -93,13 +93,14 @@ export class FairShares {
   /**
    * The fair share of the last of the branches, which begin at the top. The first `common` of them
    * are shared with a rival, and the two divide what the last of those uses, if that exceeds its
-   * fair share.
+   * fair share. `use` replaces that amount.
    */
-  of(branches: readonly Branch[], kind: string, common = 0): FairShare {
+  of(branches: readonly Branch[], kind: string, common = 0, use?: number): FairShare {
     const shareBy = (isEffective: boolean): number => {
       let [parent, fairShare] = [this.root, quantityOf(this.#demand.total, kind)];
       for (const [at, branch] of branches.entries()) {
-        if (at === common && at > 0) fairShare = Math.max(fairShare, quantityOf(parent.use, kind));
+        if (at === common && at > 0)
+          fairShare = Math.max(fairShare, use ?? quantityOf(parent.use, kind));
         fairShare = this.#divide(parent, { kind, fairShare, isEffective }).get(branch) ?? 0;
         parent = branch;
       }

@@ -10,7 +10,7 @@
  */
 
 import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
-import { quantitiesOf, quantityOf } from "../../resources/quantities.ts";
+import { addQuantities, quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import type { Change } from "../../std/table.ts";
 import { awaitedBeside } from "../facts/claim.ts";
@@ -23,6 +23,15 @@ import { type Branch, FairShares, feasibleClaims, partsOf } from "./fair-shares.
 
 type Claiming = Pick<ClaimRow, "role" | "resources" | "together" | "count"> &
   Partial<Pick<ClaimRow, "frameworkId" | "id">>;
+
+export interface Bounds {
+  readonly excess: Map<string, Quantities>;
+  /** Like `excess`, but only if the claim can keep to it. */
+  readonly preferred: Map<string, Quantities>;
+  readonly spare: Map<string, number>;
+  /** How many instances the claim gains. */
+  readonly count: number;
+}
 
 /** What the changes of these tables can outdate. */
 const INPUTS = new Set(["task", "executor", "kept", "claim", "agent", "role", "pastUse"]);
@@ -145,14 +154,10 @@ export class Reclaim {
    */
   bound(
     unit: { readonly role: string; readonly used: Quantities; readonly isEndless: boolean },
-    {
-      excess,
-      spare,
-      count,
-    }: { excess: Map<string, Quantities>; spare: Map<string, number>; count: number },
+    { excess, preferred, spare, count }: Bounds,
   ): { readonly consumes: Map<string, Quantities>; readonly disrupts: Map<string, number> } {
     const levels = this.#levelsOf(this.#fairShares.branchesOf(unit.role));
-    const [top = []] = levels;
+    const [top = [], subrole] = levels;
     const keyOf = (what: string, branches: readonly Branch[]) => `${what} ${branches.at(-1)?.path}`;
     // While GPUs are what the claim lacks, a role's CPUs are no reason to take its GPUs.
     const gpus = quantityOf(unit.used, "gpus");
@@ -166,6 +171,11 @@ export class Reclaim {
     };
     for (const branches of levels) limit("due", branches, () => this.#stayingIn(branches));
     if (unit.isEndless) limit("services", top, () => top.at(-1)?.lasting ?? {});
+    if (subrole && this.#hasEqualSubroles(top.at(-1))) {
+      const key = keyOf("part", subrole);
+      if (!preferred.has(key)) preferred.set(key, this.#excessWithinTeam(subrole, count));
+      consumes.set(key, used);
+    }
     const kind = isForGpus ? "gpus" : this.#dominantIn(top);
     const floor = keyOf(`floor of ${kind}`, top);
     if (!spare.has(floor)) {
@@ -174,6 +184,23 @@ export class Reclaim {
       spare.set(floor, quantityOf(this.#stayingIn(top), kind) - Math.floor(least));
     }
     return { consumes, disrupts: new Map([[floor, quantityOf(unit.used, kind)]]) };
+  }
+
+  #hasEqualSubroles(branch: Branch | undefined): boolean {
+    const priorities = Array.from(branch?.children.values() ?? [], (it) => this.#priorityOf(it));
+    return priorities.length > 1 && new Set(priorities).size === 1;
+  }
+
+  /** A subrole that fell below its part of what its team keeps would reclaim from its sibling. */
+  #excessWithinTeam(branches: readonly Branch[], count: number): Quantities {
+    const [own, team] = [this.#stayingIn(branches), this.#stayingIn(branches.slice(0, -1))];
+    return Object.fromEntries(
+      Object.entries(this.#size).map(([kind, each]) => {
+        const kept = quantityOf(team, kind) - count * each;
+        const { plain } = this.#fairShares.of(branches, kind, this.common + 1, kept);
+        return [kind, quantityOf(own, kind) - plain];
+      }),
+    );
   }
 
   /** For each level below the common parent, the branches from the top down to it. */
@@ -199,11 +226,12 @@ export class Reclaim {
     return least - quantityOf(branch?.use ?? {}, kind) - quantityOf(awaited, kind);
   }
 
-  /** Without victims, and without the work that yields to every claim anyway. */
+  /** Once all preemptions are over, and without the work that yields to every claim anyway. */
   #stayingIn(branches: readonly Branch[]): Quantities {
     const { index, tables } = this.#state;
     const branch = branches.at(-1);
-    const staying: Record<string, number> = { ...branch?.use };
+    const awaited = awaitedBeside(this.#state, this.#claim, (role) => isIn(branch, role));
+    const staying: Record<string, number> = { ...addQuantities(branch?.use ?? {}, awaited) };
     for (const key of new Set([...index.victimKeys, ...index.spareKeys])) {
       const task = tables.task.get(key);
       if (!task || !holdsResources(task) || !isIn(branch, task.role)) continue;

@@ -155,6 +155,8 @@ export interface CatchUp {
   readonly instances: number;
   /** For VICTIMS: the machines or its team's limit are too small for all its instances. */
   readonly isOversize?: boolean;
+  /** The colleague with whom the claim's person catches up. */
+  readonly leader?: string | undefined;
 }
 
 /** The planner's notes on a claim (volatile). */

@@ -51,7 +51,7 @@ export function dueOf(story: Story, role: string, time: number, options: DueOpti
   });
 }
 
-/** A role's decaying average share, divided by its weighted part of its own and its siblings'. */
+/** A role's decaying average share, divided by its weighted part of its parent's, or of 1. */
 export function pastUseRatio(
   story: Story,
   attempts: readonly Attempt[],
@@ -74,7 +74,7 @@ export function pastUseRatio(
       .map((it) => it.role.split("/").slice(0, path.length).join("/")),
   );
   const weightOf = (name: string) => story.weights?.[name] ?? 1;
-  const part = (sum(siblings, pastOf) * weightOf(role)) / sum(siblings, weightOf);
+  const part = ((parent ? pastOf(parent) : 1) * weightOf(role)) / sum(siblings, weightOf);
   return part === 0 ? 0 : pastOf(role) / part;
 }
 

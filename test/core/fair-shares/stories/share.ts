@@ -31,7 +31,7 @@ export function timeOfShare(
   const full =
     times.find((time) => !fits(useOf(runningAt(own, time)), unitOf(queue), least)) ?? Infinity;
   const stuck = [deadline, to - 1].find(
-    (time) => !hasRoom(story, attempts, queue, time) && !hasOvershot(story, attempts, from, time),
+    (time) => !hasRoom(story, withoutOvershoot(story, attempts, from, time), queue, time),
   );
   return stuck === undefined
     ? full
@@ -74,20 +74,29 @@ function hasRoom(story: Story, attempts: readonly Attempt[], queue: Queue, time:
   return placed !== undefined;
 }
 
-/** Whether a role that came at `from` has reclaimed a whole task or gang more than its due. */
-function hasOvershot(story: Story, attempts: readonly Attempt[], from: number, time: number) {
+/** Drops the whole tasks and gangs that the roles which came at `from` have reclaimed too many. */
+function withoutOvershoot(story: Story, attempts: readonly Attempt[], from: number, time: number) {
   const victims = attempts.filter(({ preempted }) => from <= preempted && preempted < time);
   const first = Math.min(...victims.map(({ preempted }) => preempted));
-  return story.queues.some((queue) => {
+  const excess = story.queues.flatMap((queue) => {
     const own = runningAt(attempts, time).filter((it) => it.queue === queue);
-    if (queue.startSeconds !== from || own.every(({ start }) => start < first)) return false;
-    const [use, unit, due] = [useOf(own), unitOf(queue), dueOf(story, queue.role, from)];
-    return RESOURCES.some((it) => unit[it] > 0 && use[it] - unit[it] >= due[it]);
+    if (queue.startSeconds !== from || own.every(({ start }) => start < first)) return [];
+    const [unit, due] = [unitOf(queue), dueOf(story, queue.role, from)];
+    const units = RESOURCES.filter((it) => unit[it] > 0).map((it) => Math.ceil(due[it] / unit[it]));
+    return own.slice(Math.min(...units) * (queue.members ?? 1));
   });
+  return attempts.filter((it) => !excess.includes(it));
 }
 
 /** The least that a role may reclaim, and the most that it may keep, with and without past use. */
-function boundsOf(story: Story, attempts: readonly Attempt[], role: string, time: number) {
+function boundsOf(given: Story, attempts: readonly Attempt[], role: string, time: number) {
+  // A role that has a claim leaves nothing of its due to others.
+  const last = runningAt(attempts, given.toSeconds - 1);
+  const queues = given.queues.map((queue) => {
+    const waits = last.filter((it) => it.queue === queue).length < queue.demand;
+    return waits ? { ...queue, demand: undefined } : queue;
+  });
+  const story = { ...given, queues };
   const plain = dueOf(story, role, time);
   if (story.halfLifeSeconds === undefined) return { least: plain, most: plain };
   const dueWith = (error: number) =>
