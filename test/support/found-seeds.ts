@@ -86,6 +86,11 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
     },
     { seed: 40507, bug: "an instance that had been replaced restarted above its team's limit" },
     { seed: 40725, bug: "a task was preempted for room that a guarantee kept for spare work" },
+    {
+      seed: 40977,
+      bug: "gangs took two notices, because the first waited for another claim's victims",
+    },
+    { seed: 42086, bug: "a run could not pass a gang that had passed another run itself" },
   ],
   "test/simulator/simulator.slow.test.ts": [
     {

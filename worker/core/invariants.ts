@@ -33,7 +33,7 @@ import { covers } from "../resources/shared.ts";
 import { drawnFrom, hasSpare } from "../resources/spare.ts";
 import { checkClaims } from "./claim/invariants.ts";
 import { isInService } from "./facts/agent.ts";
-import { isKeptForService } from "./facts/framework.ts";
+import { isOfferForSuccessors } from "./facts/kept.ts";
 import { consumptionOf } from "./facts/role.ts";
 import { holdsResources } from "./facts/task.ts";
 import { loadState } from "./load.ts";
@@ -160,7 +160,7 @@ function* checkLimits(state: MasterState): Generator<Violation> {
     const isOver = (kind: string): boolean =>
       Object.hasOwn(quota.limits, kind) &&
       quantityOf(consumption, kind) > quantityOf(quota.limits, kind);
-    const offers = state.tables.offer.rows().filter((it) => !isKeptForService(state.tables, it));
+    const offers = state.tables.offer.rows().filter((it) => !isOfferForSuccessors(state, it));
     for (const offer of [...offers, ...state.tables.hold.values()]) {
       const over =
         topRole(offer.role) === name && Object.keys(meteredIn(offer.resources)).find(isOver);

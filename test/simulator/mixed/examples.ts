@@ -123,4 +123,15 @@ export const EXAMPLES = {
     submit(10, "run1", "a", [1, 2]),
     { at: 20, type: "cancel", name: "framework0" },
   ]),
+  "a run preempts elsewhere if a guarantee keeps the room of spare work": example([2, 2], 200, [
+    ...[quota("c", { guarantee: 2 }), priority("a"), notice("b")],
+    submit(5, "run0", "c", [2, 1], { ...spare, host: "m0" }),
+    submit(10, "run1", "b", [2, 1]),
+    submit(20, "run2", "a", [1, 2]),
+  ]),
+  "instances that are refused together count as one failure": example([8], 450, [
+    submit(5, "run0", "b", [1, 8], { seconds: 30 }),
+    submit(10, "service1", "a", [8, 1]),
+    { at: 20, type: "refuseUser", name: "service1", lasts: 60 },
+  ]),
 };

@@ -23,6 +23,8 @@ import {
 
 /** By then, every report has noticed a change. */
 const REPORT_SECONDS = 180;
+/** A task starts this long after its agent has received the launch, at most. */
+const LAUNCH_SECONDS = 0.1;
 /** After three failures, a service must stay up for 1.5 times its last uptime of under 5 min. */
 const SERIES_SECONDS = 465;
 /** `status` shows these for some time after the failures. */
@@ -69,8 +71,15 @@ function* judgeLimits(moments: Moments) {
       if (RESOURCES.some((it) => amountOf(here, it) > (machine[it] ?? 0)))
         yield `${machine.name} is overfull at ${now.at} s`;
     }
+    // A sibling may take the quota that is kept for a lost reservation, which returns all the same.
+    const isTaken = (task: Placed) =>
+      task.volume &&
+      now.notice(task) &&
+      known.some((it) => teamOf(it) === teamOf(task) && now.rank(it, task) > 0) &&
+      now.actions.some(({ machine }) => machine === task.machine);
+    const counted = known.filter((it) => !isTaken(it));
     for (const work of now.isCalm() ? now.works : [])
-      if (now.allowance(work, known) < 0) yield `${work.role} is above a limit at ${now.at} s`;
+      if (now.allowance(work, counted) < 0) yield `${work.role} is above a limit at ${now.at} s`;
   }
 }
 
@@ -103,7 +112,7 @@ function knownTo(now: Moment) {
   return now.running.filter(
     (it) =>
       !isTornDown(it) &&
-      !gaps.some(({ machine, at }) => machine === it.machine && startOf(it) <= at),
+      !gaps.some(({ machine, at }) => machine === it.machine && startOf(it) <= at + LAUNCH_SECONDS),
   );
 }
 
@@ -133,6 +142,10 @@ function hasRecovered(moments: Moments, now: Moment, work: Work): boolean {
   const failures = now
     .started(work)
     .filter(({ state, end }) => ["failed", "lost"].includes(state) && end < now.at);
+  // An instance gets no requests during its notice.
+  const hasNotice = (it: Placed) =>
+    it.state === "killed" && it.end <= now.at + now.notice(work) + 1;
+  if (now.tasksOf(work).some(hasNotice)) return false;
   const isSeries = unique(failures.map(({ end }) => end)).length >= 3;
   const seconds = isSeries ? SERIES_SECONDS : REPORT_SECONDS;
   return throughout(moments, now, seconds, (it) => it.lacking(work) === 0);

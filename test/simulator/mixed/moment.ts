@@ -17,7 +17,6 @@ import {
 
 /** For an agent to reconnect, and for the minute in which its tasks are then spared. */
 export const RECOVERY_SECONDS = 120;
-const CRASH_LOOP_SECONDS = 300;
 const BOOT_SECONDS_MAX = 160;
 
 export type Placed = Work & Task;
@@ -109,11 +108,7 @@ export class Moment {
 
   /** Whether no fault has been under way or wearing off in the last `seconds`. */
   isCalm(seconds = 0): boolean {
-    // If several instances are refused in turn, they reach the limit of a crash loop in a minute.
-    const mayLoop = (it: Action) => it.type === "refuseUser" && this.all("crash", it).length > 0;
-    const endOf = (it: Action) =>
-      it.at + it.lasts + (mayLoop(it) ? CRASH_LOOP_SECONDS : RECOVERY_SECONDS);
-    return !this.actions.some((it) => this.at - seconds < endOf(it));
+    return !this.actions.some((it) => this.at - seconds < it.at + it.lasts + RECOVERY_SECONDS);
   }
 
   /** How many more instances should run. */

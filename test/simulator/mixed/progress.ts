@@ -134,7 +134,15 @@ export function* judgeRights(moments: Moments) {
         )) {
           const { reclaimAfter = 0, minRun = 0 } =
             right === "reclaiming" ? now.setting("policy") : {};
-          const seconds = (now.notice(other) ?? 0) + reclaimAfter + SLACK_SECONDS;
+          // It may have chosen the tasks of another team, which has a longer notice.
+          const chosen = now.works.filter(
+            (it) =>
+              !other.spare &&
+              now.notice(it) > now.notice(other) &&
+              now.tasksOf(it).some((task) => task.state === "killed" && allows(now, work, [task])),
+          );
+          const notice = Math.max(...[other, ...chosen].map((it) => now.notice(it) ?? 0));
+          const seconds = notice + reclaimAfter + SLACK_SECONDS;
           const old = now.tasksOf(other).filter((it) => it.start < now.at - seconds - minRun);
           const victims =
             old.length > 0 && allows(now, work, [old[0]]) && victimsFor(now, work, old);

@@ -8,6 +8,7 @@ import type * as link from "../../protocol/link/messages.ts";
 import { isTerminal } from "../../protocol/task-state.ts";
 import type * as mesos from "../../protocol/v1/mesos.ts";
 import { parseResources } from "../../resources/parse.ts";
+import { meteredIn } from "../../resources/quantities.ts";
 import { topRole } from "../../resources/roles.ts";
 import { failoverTimeoutMs, recoveredConnection } from "../facts/failover.ts";
 import { frameworkFacts } from "../facts/framework.ts";
@@ -204,14 +205,17 @@ function askAboutMissing(turn: Turn, agent: AgentRow, listed: ReadonlySet<string
     if (!listed.has(runKey(frameworkId, taskId, run))) missing.push({ frameworkId, taskId, run });
   }
   // Other work may have taken their quota while the agent was unreachable.
-  for (const { role, run } of resent)
-    if (isOverLimit(turn, topRole(role))) dropUndelivered(turn, agent, [run]);
+  for (const task of resent) if (isOverLimit(turn, task)) dropUndelivered(turn, agent, [task.run]);
   if (missing.length > 0) enqueueCommand(turn, agent, { type: "RECONCILE_TASKS", runs: missing });
 }
 
-function isOverLimit({ state }: Turn, team: string): boolean {
+function isOverLimit({ state }: Turn, task: TaskRow): boolean {
+  const [team, used] = [topRole(task.role), meteredIn(state.allocation.counted(task).resources)];
   const limits = Object.entries(state.tables.role.get(team)?.quota?.limits ?? {});
-  return limits.some(([kind, limit]) => state.allocation.roleUse().usedBy(team, kind) > limit);
+  return limits.some(
+    ([kind, limit]) =>
+      Object.hasOwn(used, kind) && state.allocation.roleUse().usedBy(team, kind) > limit,
+  );
 }
 
 function killRun(turn: Turn, agent: AgentRow, task: mesos.Task, run: number): void {

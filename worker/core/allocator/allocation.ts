@@ -217,6 +217,7 @@ export class Allocation implements Allocator {
         );
     for (const row of [...executor.values(), ...kept.values()])
       use.countRunning(this.counted(row), { lasts: false, isSpare: isSpareWork(row) }, 1);
+    for (const row of kept.values()) use.countKept(this.counted(row), 1);
     this.#roleUse = use;
     return use;
   }
@@ -308,6 +309,7 @@ export class Allocation implements Allocator {
         },
         sign,
       );
+    if (table === "kept") this.#roleUse?.countKept(counted, sign);
     if (sign > 0) return;
     this.queue.noteFreed();
     const slot = this.agents.slotOf(agentId);

@@ -5,19 +5,39 @@
  */
 
 import type { AgentId } from "../../protocol/ids.ts";
-import { meteredIn } from "../../resources/quantities.ts";
+import { meteredIn, quantityOf } from "../../resources/quantities.ts";
 import { topRole } from "../../resources/roles.ts";
 import { hasSpare } from "../../resources/spare.ts";
-import { isKeptForService } from "../facts/framework.ts";
+import { groupBy } from "../../std/groups.ts";
+import { isOfferForSuccessors } from "../facts/kept.ts";
 import { rescindOffer, rescindOffersOfAgent } from "../offer/offer.ts";
-import type { AgentRow, ExecutorRow, TaskRow } from "../state/rows.ts";
+import type { AgentRow, ExecutorRow, OfferRow, TaskRow } from "../state/rows.ts";
+import type { MasterState } from "../state/state.ts";
 import type { Turn } from "../state/turn.ts";
 import { allocationOf } from "./allocation.ts";
 
 /** A role over its limit keeps no offer that adds to the excess. */
 export function rescindOverLimits(turn: Turn): void {
   const quota = allocationOf(turn.state).quota();
-  if (quota?.isAnyOverLimit()) rescindWhere(turn, (top, kind) => quota.leftOf(top, kind) < 0);
+  if (!quota?.isAnyOverLimit()) return;
+  const spared = restartsWithinLimits(turn.state);
+  rescindWhere(turn, (top, kind, offer) => quota.leftOf(top, kind) < 0 && !spared.has(offer));
+}
+
+/** The offers that restart services which would be within their limit without batch work. */
+function restartsWithinLimits(state: MasterState): ReadonlySet<OfferRow> {
+  const { tables, allocation } = state;
+  const offers = tables.offer.rows().filter((it) => isOfferForSuccessors(state, it));
+  const fitting = [...groupBy(offers, ({ role }) => topRole(role))].filter(([top, own]) => {
+    const limits = tables.role.get(top)?.quota?.limits ?? {};
+    const offered = meteredIn(own.flatMap((it) => allocation.counted(it).resources));
+    return Object.entries(offered).every(
+      ([kind, amount]) =>
+        !Object.hasOwn(limits, kind) ||
+        allocation.roleUse().lastingOrKeptIn(top, kind) + amount <= quantityOf(limits, kind),
+    );
+  });
+  return new Set(fitting.flatMap(([, own]) => own));
 }
 
 /** Frees the headroom for unmet guarantees, at the expense of roles above their own guarantee. */
@@ -26,22 +46,20 @@ export function rescindForGuarantees(turn: Turn): void {
   if (!quota?.isShortOfHeadroom()) return;
   rescindWhere(
     turn,
-    (top, kind, role) => quota.surplusOf(kind, role) < 0 && quota.isAboveGuarantee(top, kind),
+    (top, kind, { role }) => quota.surplusOf(kind, role) < 0 && quota.isAboveGuarantee(top, kind),
   );
 }
 
 /** Rescinds, newest first, the offers with a kind of which their top-level role has too much. */
 function rescindWhere(
   turn: Turn,
-  isExcess: (top: string, kind: number, role: string) => boolean,
+  isExcess: (top: string, kind: number, offer: OfferRow) => boolean,
 ): void {
   const { kinds } = allocationOf(turn.state).agents;
   for (const offer of turn.state.tables.offer.rows().toReversed()) {
-    if (isKeptForService(turn.state.tables, offer)) continue;
     const top = topRole(offer.role);
     const names = Object.keys(meteredIn(turn.state.allocation.counted(offer).resources));
-    if (names.some((name) => isExcess(top, kinds.numberOf(name), offer.role)))
-      rescindOffer(turn, offer);
+    if (names.some((name) => isExcess(top, kinds.numberOf(name), offer))) rescindOffer(turn, offer);
   }
 }
 

@@ -21,6 +21,7 @@ export class RoleUse {
   readonly #reserved: Sums = new Map();
   /** By top-level role. */
   readonly #ofSpareWork: Sums = new Map();
+  readonly #kept: Sums = new Map();
   readonly #ofGpuWork: Sums = new Map();
 
   /** By tasks, executors, kept resources and reservations. */
@@ -35,6 +36,10 @@ export class RoleUse {
   /** By endless tasks and reservations. */
   lastingIn(top: string, kind: string): number {
     return quantityOf(this.#lasting.get(top) ?? {}, kind);
+  }
+
+  lastingOrKeptIn(top: string, kind: string): number {
+    return this.lastingIn(top, kind) + quantityOf(this.#kept.get(top) ?? {}, kind);
   }
 
   /** Without subroles. */
@@ -73,6 +78,11 @@ export class RoleUse {
       if (isSpare && isMetered(resource)) count(this.#ofSpareWork, topRole(role), resource, sign);
       if (isGpuWork) count(this.#ofGpuWork, "", resource, sign);
     }
+  }
+
+  /** Call it in addition to `countRunning`. */
+  countKept({ role, resources }: Holder, sign: 1 | -1): void {
+    for (const it of resources.filter(isMetered)) count(this.#kept, topRole(role), it, sign);
   }
 
   countReserved({ connection, total }: AgentRow, sign: 1 | -1): void {

@@ -68,15 +68,14 @@ export function reviewCatchUps(state: MasterState): void {
       ...(hasSomeRoom(plan.obstacle) && { obstacle: undefined }),
     });
     // The holds belong where the leader's tasks are.
-    if (catchUp?.leader && catchUp.leader !== plan.catchUp?.leader && isIdle(state, claim))
-      release(state, key);
+    if (catchUp?.leader && !plan.catchUp?.leader && isIdle(state, claim)) release(state, key);
     claims.toRecount.add(key);
     claims.mayFindPlan(key);
     if (catchUp === undefined && cause !== "MORE") claims.toSurvey.add(key);
   }
 }
 
-/** Whether the claim would lose nothing by looking for another plan. */
+/** Whether the claim has collected too little to stay with its plan. */
 function isIdle({ claims, index }: MasterState, claim: ClaimRow): boolean {
   const key = keyOf.claim(claim);
   if (claim.together || index.hasVictims(key) || claims.starts.get(key) !== undefined) return false;

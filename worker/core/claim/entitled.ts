@@ -7,6 +7,7 @@ import { topRole } from "../../resources/roles.ts";
 import { groupsOf } from "../../std/groups.ts";
 import { hasBegun, unitOf } from "../facts/claim.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
+import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { Entitlement } from "./candidates.ts";
@@ -32,14 +33,24 @@ export function reviewEntitled(turn: Turn): void {
         isUnderWay ||
         new Entitlement(state, { ...claim, count: unitOf(claim) }).hasTargets()
       ) {
-        const isBlocked =
-          tables.plan.get(key)?.obstacle?.type === "NO_ROOM" &&
-          earlier.some((it) => isStuck(turn, it));
-        claims.entitled.set(key, isBlocked ? "AHEAD" : (before.get(key) ?? "BEHIND"));
+        claims.entitled.set(key, before.get(key) ?? 0);
+        if (tables.plan.get(key)?.obstacle?.type === "NO_ROOM")
+          raiseAbove(state, key, earlier.filter((it) => isStuck(turn, it)).map(keyOf.claim));
       }
     }
   }
   if ([...before].join() !== [...claims.entitled].join()) claims.queueChanged();
+}
+
+/** Lets an entitled claim pass these claims of its client, which may have passed others. */
+export function raiseAbove(
+  { claims: { entitled } }: MasterState,
+  key: string,
+  others: Iterable<string>,
+): void {
+  const own = entitled.get(key);
+  const levels = Array.from(others, (it) => (entitled.get(it) ?? 0) + 1);
+  if (own !== undefined) entitled.set(key, Math.max(own, ...levels));
 }
 
 /** The keys of the team's earlier claims that would get the room of this claim's victims. */
@@ -55,10 +66,10 @@ export function stuckBefore(turn: Turn, claim: ClaimRow): ReadonlySet<string> {
     .filter((it) => isStuck(turn, it) && !isOverdue(turn, it));
   const smallest = { ...claim, count: unitOf(claim) };
   if (earlier.length === 0 || !new Entitlement(state, smallest).hasTargets()) return new Set();
-  const place = claims.entitled.get(key);
-  if (place) claims.entitled.set(key, "AHEAD");
+  const level = claims.entitled.get(key);
+  raiseAbove(state, key, earlier.map(keyOf.claim));
   const passed = passedAmong(state, key, earlier.map(keyOf.claim));
-  if (place) claims.entitled.set(key, place);
+  if (level !== undefined) claims.entitled.set(key, level);
   return passed;
 }
 

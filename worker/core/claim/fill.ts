@@ -114,7 +114,7 @@ function grow(
     });
   let allowed = withinQuota();
   for (const donor of donorsOf(state, claim, { hold, target, allowed })) {
-    setRoom(state, donor, NO_RESOURCES);
+    setRoom(state, donor, without(donor.resources, subtract(lacking, allowed)));
     state.claims.capped.add(donor.agentId);
     allowed = withinQuota();
     const granted = { ...hold, resources: add(hold.resources, allowed) };

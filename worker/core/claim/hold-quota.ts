@@ -10,6 +10,7 @@ import {
 } from "../../resources/quantities.ts";
 import type { Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
+import { allocationOf } from "../allocator/allocation.ts";
 import { isOwed } from "../facts/claim.ts";
 import { holdsResources } from "../facts/task.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
@@ -17,6 +18,7 @@ import type { MasterState } from "../state/state.ts";
 import { claimKey } from "../state/tables.ts";
 import { creditOf } from "./kept-quota.ts";
 import { Fitter } from "./openings.ts";
+import { outranks } from "./queue.ts";
 import { isBefore } from "./quota.ts";
 import { leftByLimit } from "./quota-victims.ts";
 import { holdersOf } from "./slots.ts";
@@ -85,8 +87,9 @@ export function donorsOf(
     quantitiesOf(granted),
     meteredIn(donors.flatMap(({ resources }) => resources)),
   );
+  const count = claim.together ? hold.instances : 1;
   const isEnough = denied.every(
-    ({ name }) => quantityOf(pooled, name) >= quantityOf(claim.resources, name),
+    ({ name }) => quantityOf(pooled, name) >= count * quantityOf(claim.resources, name),
   );
   return isEnough ? donors.filter((it) => !isEmpty(common(it.resources, denied))) : [];
 }
@@ -103,7 +106,8 @@ function incompleteAfter(
   denied: Resources,
 ): readonly HoldRow[] {
   return holdersOf(state)
-    .filter((later) => isBefore(state, key, later) && !isOwed(state, later))
+    .filter((later) => isBefore(state, key, later))
+    .filter((later) => !isOwed(state, later) && !state.index.hasVictims(later))
     .toReversed()
     .flatMap((later) => state.tables.claim.get(later) ?? [])
     .filter((later) => canPassQuota(state, later, claim, denied) && !creditOf(state, later))
@@ -111,8 +115,8 @@ function incompleteAfter(
       const fitter = new Fitter(state, later);
       const holds = state.index.holdsOfClaim(fitter.key);
       state.claims.work -= holds.length;
-      const incomplete = holds.filter((it) => !isComplete(fitter, it));
-      return later.together && incomplete.length > 0 ? holds : incomplete;
+      if (later.together) return holds.every((it) => isComplete(fitter, it)) ? [] : holds;
+      return holds.filter((it) => !isEmpty(it.resources) && !isComplete(fitter, it));
     });
 }
 
@@ -123,17 +127,19 @@ function canPassQuota(
   to: ClaimRow,
   denied: Resources,
 ): boolean {
-  const quota = state.allocation.quota();
+  const quota = allocationOf(state).quota();
   const [donor, team] = [topRole(from.role), topRole(to.role)];
   if (quota === undefined) return false;
   return Object.entries(meteredIn(denied)).every(([name, amount]) => {
     const kind = quota.kinds.numberOf(name);
     // A role that borrows has quota that others cannot use.
     if (quota.surplusOf(kind, from.role) > quota.surplusOf(kind, to.role)) return false;
-    if (donor === team) return true;
+    if (donor === team) return !outranks(state, from.role, to.role);
     const guarantee = state.tables.role.get(donor)?.quota?.guarantees[name] ?? 0;
     const isBeyondGuarantee = state.allocation.roleUse().usedBy(donor, name) >= guarantee;
     const surplus = quota.surplusOf(kind, to.role);
+    // Without headroom, only the team's own limit can be in the way, as that of GPUs is for shares.
+    if (quota.headroomOf(kind) === 0) return false;
     return isBeyondGuarantee && surplus >= 0 && quota.leftOf(team, kind) >= surplus + amount;
   });
 }

@@ -18,7 +18,7 @@ import { defined } from "../../std/assert.ts";
 import { isSameJson } from "../../std/plain-json.ts";
 import type { Change } from "../../std/table.ts";
 import { isInService, isRegistered } from "../facts/agent.ts";
-import { runsServices } from "../facts/framework.ts";
+import { isForSuccessor } from "../facts/kept.ts";
 import type { Holder } from "../facts/task.ts";
 import { rescindOffer } from "../offer/offer.ts";
 import type { KeptRow, KeptStage } from "../state/kept-rows.ts";
@@ -237,38 +237,17 @@ function withinLimit(state: MasterState, row: KeptRow): Resources {
   const top = topRole(row.role);
   const limits = tables.role.get(top)?.quota?.limits;
   if (limits === undefined) return row.wanted;
-  const [own, wanted] = [meteredIn(row.resources), meteredIn(row.wanted)];
-  const left = new Map<string, number>();
-  for (const [kind, limit] of Object.entries(limits)) {
-    const used = allocation.roleUse().usedBy(top, kind) - quantityOf(own, kind);
-    const isOver = used + quantityOf(wanted, kind) > limit;
-    left.set(
+  const [own, use] = [meteredIn(row.resources), allocation.roleUse()];
+  const takenOf = (kind: string): number =>
+    isForSuccessor(state, row) ? use.lastingOrKeptIn(top, kind) : use.usedBy(top, kind);
+  const left = new Map(
+    Object.entries(limits).map(([kind, limit]) => [
       kind,
-      limit - (isOver && isSuccessor(state, row) ? lastingBeside(state, row, kind) : used),
-    );
-  }
+      limit - takenOf(kind) + quantityOf(own, kind),
+    ]),
+  );
   const exempt = row.wanted.filter((it) => !isMetered(it));
   return add(exempt, takeUpTo(row.wanted.filter(isMetered), left, Infinity));
-}
-
-/**
- * Batch work can put a team above its limit, as when a lost agent returns. The successor of a
- * service's task adds nothing to that excess, unless its agent has been away meanwhile.
- */
-function isSuccessor({ tables }: MasterState, row: KeptRow): boolean {
-  const { returnedMs = -Infinity } = tables.agent.get(row.agentId) ?? {};
-  // An agent reports what has ended in its absence just after its return.
-  const wasAway = row.quota !== undefined || row.createdMs <= returnedMs + GRACE_MS;
-  if (wasAway || row.stage.state === "INVITING") return false;
-  return runsServices(tables.framework.get(row.frameworkId));
-}
-
-/** What the team's services and reservations use, and what its other rows keep. */
-function lastingBeside({ tables, allocation }: MasterState, row: KeptRow, kind: string): number {
-  const top = topRole(row.role);
-  const others = tables.kept.rows().filter((it) => it.seq !== row.seq && topRole(it.role) === top);
-  const kept = meteredIn(others.flatMap((it) => (it.offerId ? it.wanted : it.resources)));
-  return allocation.roleUse().lastingIn(top, kind) + quantityOf(kept, kind);
 }
 
 function agentInService({ tables }: MasterState, { agentId }: KeptRow): AgentRow | undefined {

@@ -28,6 +28,7 @@ import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import { endMsOf, NEVER, OVERDUE, UNKNOWN } from "./blockers.ts";
+import { guaranteedSpareOn } from "./guaranteed-spare.ts";
 import { isPorts, portAmounts, portFits, portNeeds, takePorts } from "./ports.ts";
 
 /** A task, an executor, a delivered offer, or kept resources. */
@@ -50,12 +51,17 @@ const AGENT_WORK = 40;
 const OCCUPANT_WORK = 15;
 
 /** Latest end first. Kept resources never end, except for the claim with the key `seenBy`. */
-export function occupantsOf(state: MasterState, agentId: AgentId, seenBy?: string): Occupant[] {
+export function occupantsOf(
+  state: MasterState,
+  agentId: AgentId,
+  seenBy?: string,
+  staying?: ReadonlySet<TaskRow>,
+): Occupant[] {
   const { index, claims } = state;
   const tasks = index.tasksOfAgent(agentId).filter(holdsResources);
   const occupants: Occupant[] = tasks.map((task) => ({
     resources: task.resources,
-    endMs: endMsOf(state, task),
+    endMs: staying?.has(task) ? UNKNOWN : endMsOf(state, task),
     yields: isSpareWork(task),
   }));
   for (const executor of index.executorsOfAgent(agentId)) {
@@ -285,8 +291,10 @@ export class Fitter {
     const { changes } = this.#state;
     if (this.#occupantsAt !== changes.length) this.#occupants.clear();
     this.#occupantsAt = changes.length;
-    const occupants =
-      this.#occupants.get(id) ?? occupantsOf(this.#state, id, this.key).map(withoutOfferedPorts);
+    const known = this.#occupants.get(id);
+    if (known) return known;
+    const staying = guaranteedSpareOn(this.#state, this.claim, id);
+    const occupants = occupantsOf(this.#state, id, this.key, staying).map(withoutOfferedPorts);
     this.#occupants.set(id, occupants);
     return occupants;
   }

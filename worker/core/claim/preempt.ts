@@ -40,7 +40,7 @@ import {
   roomBy,
 } from "./candidates.ts";
 import { choose, countToFree, lastEndOf } from "./choice.ts";
-import { reviewEntitled, stuckBefore } from "./entitled.ts";
+import { raiseAbove, reviewEntitled, stuckBefore } from "./entitled.ts";
 import { Fitter } from "./openings.ts";
 import { placeClaim, placeResized } from "./place.ts";
 import { updatePlan } from "./plans.ts";
@@ -220,8 +220,7 @@ function bestProposal(turn: Turn, claim: ClaimRow, entitlement: Entitlement): Pr
     proposalFor(turn, claim, entitlement);
   if (proposal?.choice.victims.length) return proposal;
   const passing = proposalPassing(turn, claim, entitlement, stuckBefore(turn, claim));
-  const key = keyOf.claim(claim);
-  if (passing && state.claims.entitled.has(key)) state.claims.entitled.set(key, "AHEAD");
+  if (passing) raiseAbove(state, keyOf.claim(claim), state.claims.passed);
   return passing ?? proposal;
 }
 

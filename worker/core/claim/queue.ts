@@ -126,16 +126,14 @@ export function queueOf(state: MasterState, preemptor?: string): readonly ClaimR
       client,
       isAtLimit: Number(claims.atLimit.size > 0 && claims.atLimit.has(keyOf.claim(claim))),
       isGuaranteed: Number(
-        ranksAsGuaranteed(state, claim, promised) || replacesSibling(state, claim),
+        ranksAsGuaranteed(state, claim, promised) || replacesSibling(state, claim, promised),
       ),
       path: claim.role.split("/"),
       priorities: prioritiesOf(state, claim.role),
       reclaimsAt: yields ? Infinity : reclaimsAt,
       isGpuFirst: Number(isFirst),
       position: isAtBack ? LAST : position,
-      passesOwn: Number(
-        claims.entitled.size > 0 && claims.entitled.get(keyOf.claim(claim)) === "AHEAD",
-      ),
+      passesOwn: (claims.entitled.size > 0 && claims.entitled.get(keyOf.claim(claim))) || 0,
       ticket: claim.ticket ?? LAST,
     };
   });
@@ -337,7 +335,7 @@ function isRivalSibling(state: MasterState, a: ClaimRow, b: ClaimRow): boolean {
  * Whether the team uses no more than its guarantee, and a less urgent subrole can make room.
  * Behind another team's claim, this one would have to preempt its sibling for that claim too.
  */
-function replacesSibling(state: MasterState, claim: ClaimRow): boolean {
+function replacesSibling(state: MasterState, claim: ClaimRow, promised: Quantities): boolean {
   const top = topRole(claim.role);
   const guarantees = top === claim.role ? undefined : state.tables.role.get(top)?.quota?.guarantees;
   if (guarantees === undefined) return false;
@@ -346,6 +344,7 @@ function replacesSibling(state: MasterState, claim: ClaimRow): boolean {
   const unusedOf = (kind: string): number => quantityOf(guarantees, kind) - use.usedBy(top, kind);
   if (kinds.length === 0 || kinds.some((it) => unusedOf(it) < 0)) return false;
   // The answer must stay the same while the victims end and the instances start.
+  const freeOf = (kind: string): number => Math.max(0, unusedOf(kind) - quantityOf(promised, kind));
   const served = state.tables.plan.get(keyOf.claim(claim))?.served ?? 0;
   const wanted = scaleQuantities(claim.resources, Math.max(unitOf(claim), claim.count - served));
   return [...use.byRole()].some(
@@ -353,7 +352,7 @@ function replacesSibling(state: MasterState, claim: ClaimRow): boolean {
       topRole(role) === top &&
       outranks(state, claim.role, role) &&
       noticeOf(state.tables.role, role) !== undefined &&
-      kinds.every((it) => quantityOf(used, it) + unusedOf(it) >= quantityOf(wanted, it)),
+      kinds.every((it) => quantityOf(used, it) + freeOf(it) >= quantityOf(wanted, it)),
   );
 }
 

@@ -54,13 +54,9 @@ function allowancesOf(
   const top = topRole(claim.role);
   const isOwn = (role: string): boolean => topRole(role) === top;
   const gone = horizon === "NOW" ? more : [...more, ...leavingIn(state)];
-  const freesHeadroom = ({ agentId }: Holder): boolean => {
-    const agent = state.tables.agent.get(agentId);
-    return agent !== undefined && isInService(agent);
-  };
   const byHeadroom = isWithinGuarantee(state, claim)
     ? {}
-    : surplusOf(state, quota, claim, { gone: gone.filter(freesHeadroom), horizon });
+    : surplusOf(state, quota, claim, { gone, horizon });
   return [
     { left: leftByLimit(state, claim, gone, horizon), isFreedBy: isOwn },
     { left: byHeadroom, isFreedBy: () => true },
@@ -120,6 +116,10 @@ function surplusOf(
 ): Quantities {
   const { tables, index, allocation } = state;
   const top = topRole(claim.role);
+  const freesHeadroom = ({ agentId }: Holder): boolean => {
+    const agent = state.tables.agent.get(agentId);
+    return agent !== undefined && isInService(agent);
+  };
   const surplus: Record<string, number> = {};
   for (const kind of Object.keys(countedSizeOf(state, claim))) {
     const sum = (rows: readonly Holder[]): number => quantityOf(countedIn(state, rows), kind);
@@ -144,7 +144,7 @@ function surplusOf(
     const offers = tables.offer
       .rows()
       .filter((it) => !it.delivery && quota.isAboveGuarantee(topRole(it.role), number));
-    const freed = { thousandths: sum(gone) + sum(offers), role: claim.role };
+    const freed = { thousandths: sum(gone.filter(freesHeadroom)) + sum(offers), role: claim.role };
     const beyond = quota.surplusAfter(number, freed);
     if (beyond === Infinity && retained === 0) continue;
     const free = quota.freeOf(number) + freed.thousandths;

@@ -56,6 +56,9 @@ export function resize(
   const endOf = ({ role }: Candidate): number =>
     turn.nowMs + (noticeOf(state.tables.role, role) ?? 0);
   const ends = [...victims.map(endOf), ...known.map(({ preemption }) => preemption?.endsMs ?? 0)];
+  // A gang may be waiting for the victims of other claims.
+  const startMs = state.claims.starts.get(key) ?? 0;
+  if (ends.length === 0 && startMs > turn.nowMs) ends.push(startMs);
   const joins = claim.together && isWhole;
   if (joins && (served > 0 || ends.length === 0 || isTooLateToJoin(turn, known))) return undefined;
   const latestMs = joins ? ends.reduce((a, b) => Math.max(a, b)) + GANGS_JOIN_MS : Infinity;

@@ -51,12 +51,14 @@ export function isOwed({ tables, claims }: MasterState, key: string): boolean {
 export function awaitedBeside(
   state: MasterState,
   { frameworkId, id }: Partial<Pick<ClaimRow, "frameworkId" | "id">>,
-  isMeant: (role: string) => boolean,
+  isMeant: (role: string, key: string) => boolean,
 ): Quantities {
   let sum: Quantities = {};
   for (const other of state.index.preemptingClaims()) {
-    if ((other.frameworkId === frameworkId && other.id === id) || !isMeant(other.role)) continue;
-    const count = other.count - (state.tables.plan.get(keyOf.claim(other))?.served ?? 0);
+    const key = keyOf.claim(other);
+    if ((other.frameworkId === frameworkId && other.id === id) || !isMeant(other.role, key))
+      continue;
+    const count = other.count - (state.tables.plan.get(key)?.served ?? 0);
     if (count > 0) sum = addQuantities(sum, scaleQuantities(countedSizeOf(state, other), count));
   }
   return sum;

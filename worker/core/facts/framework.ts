@@ -9,9 +9,8 @@ import { encodeJson } from "../../protocol/wire/json.ts";
 import { SMALLEST_NORMAL } from "../../resources/parse.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { err, ok, type Result } from "../../std/result.ts";
-import type { AnyFramework, FrameworkRow, OfferMinimum, OfferRow } from "../state/rows.ts";
+import type { AnyFramework, FrameworkRow, OfferMinimum } from "../state/rows.ts";
 import { decodeStored } from "../state/stored.ts";
-import type { Tables } from "../state/tables.ts";
 
 const decoded = new WeakMap<object, mesos.FrameworkInfo>();
 
@@ -142,9 +141,4 @@ export function runsBatchWork(framework: FrameworkRow | undefined): boolean {
   return [JOBS_FRAMEWORK, RUNS_FRAMEWORK].some(
     (it) => framework?.principal === builtInPrincipal(it),
   );
-}
-
-/** Such an offer adds nothing to its role's use, so it stays although the role exceeds a quota. */
-export function isKeptForService(tables: Pick<Tables, "framework">, offer: OfferRow): boolean {
-  return offer.delivery?.isKept === true && runsServices(tables.framework.get(offer.frameworkId));
 }

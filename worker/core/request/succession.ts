@@ -53,8 +53,8 @@ export function succeed({ state }: Turn, dropped: ClaimRow, claim: ClaimRow): Cl
   claims.precedences = new Map(
     Array.from(claims.precedences, ([key, it]) => [key === from ? to : key, it]),
   );
-  const place = claims.entitled.get(from);
-  if (place) claims.entitled.set(to, place);
+  const level = claims.entitled.get(from);
+  if (level !== undefined) claims.entitled.set(to, level);
   const count = dropped.count - (tables.plan.get(from)?.offered ?? 0);
   // Drawing a ticket in the queue would end the precedence.
   return sized(state, { ...claim, ticket: claim.ticket ?? dropped.ticket }, { ...dropped, count });

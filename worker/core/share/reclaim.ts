@@ -13,7 +13,7 @@ import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
 import { addQuantities, quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import type { Change } from "../../std/table.ts";
-import { awaitedBeside } from "../facts/claim.ts";
+import { awaitedBeside, isOwed } from "../facts/claim.ts";
 import { countedSizeOf, wantsGpus } from "../facts/gpus.ts";
 import { noticeOf } from "../facts/role.ts";
 import { type Holder, holdsResources } from "../facts/task.ts";
@@ -171,7 +171,7 @@ export class Reclaim {
     };
     for (const branches of levels) limit("due", branches, () => this.#stayingIn(branches));
     if (unit.isEndless) limit("services", top, () => top.at(-1)?.lasting ?? {});
-    if (subrole && this.#hasEqualSubroles(top.at(-1))) {
+    if (subrole && top.at(-1)?.children.size !== 1) {
       const key = keyOf("part", subrole);
       if (!preferred.has(key)) preferred.set(key, this.#excessWithinTeam(subrole, count));
       consumes.set(key, used);
@@ -186,13 +186,10 @@ export class Reclaim {
     return { consumes, disrupts: new Map([[floor, quantityOf(unit.used, kind)]]) };
   }
 
-  #hasEqualSubroles(branch: Branch | undefined): boolean {
-    const priorities = Array.from(branch?.children.values() ?? [], (it) => this.#priorityOf(it));
-    return priorities.length > 1 && new Set(priorities).size === 1;
-  }
-
   /** A subrole that fell below its part of what its team keeps would reclaim from its sibling. */
   #excessWithinTeam(branches: readonly Branch[], count: number): Quantities {
+    const siblings = [...(branches.at(-2)?.children.values() ?? [])];
+    if (new Set(siblings.map((it) => this.#priorityOf(it))).size > 1) return {};
     const [own, team] = [this.#stayingIn(branches), this.#stayingIn(branches.slice(0, -1))];
     return Object.fromEntries(
       Object.entries(this.#size).map(([kind, each]) => {
@@ -230,7 +227,11 @@ export class Reclaim {
   #stayingIn(branches: readonly Branch[]): Quantities {
     const { index, tables } = this.#state;
     const branch = branches.at(-1);
-    const awaited = awaitedBeside(this.#state, this.#claim, (role) => isIn(branch, role));
+    const awaited = awaitedBeside(
+      this.#state,
+      this.#claim,
+      (role, key) => isIn(branch, role) && isOwed(this.#state, key),
+    );
     const staying: Record<string, number> = { ...addQuantities(branch?.use ?? {}, awaited) };
     for (const key of new Set([...index.victimKeys, ...index.spareKeys])) {
       const task = tables.task.get(key);

@@ -124,8 +124,8 @@ export class ClaimAgenda {
   paused = new Set<string>();
   /** Claims whose victims are to be reviewed. */
   toPreemptFor = new Set<string>();
-  /** The claims that may preempt, with their place beside their client's first (`entitled.ts`). */
-  entitled = new Map<string, "BEHIND" | "AHEAD">();
+  /** The claims that may preempt, with a level. Within a client, a higher one goes first. */
+  entitled = new Map<string, number>();
   /** The claims that wait for their team's own work to end (`claim/at-limit.ts`). */
   atLimit: ReadonlySet<string> = new Set();
   /** While victims are chosen for a swap: the claims that it will pass (`claim/swap.ts`). */

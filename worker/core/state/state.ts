@@ -45,6 +45,7 @@ export interface Allocator {
   /** Thousandths that tasks, executors and reservations use; see `allocator/role-use.ts`. */
   roleUse(): {
     usedBy(top: string, kind: string): number;
+    lastingOrKeptIn(top: string, kind: string): number;
     bySpareWork(top: string): Quantities;
     byRole(): Iterable<readonly [role: string, use: Quantities, lasting: Quantities]>;
   };

@@ -45,8 +45,12 @@ export function timeOfShare(
 function hasRoom(story: Story, attempts: readonly Attempt[], queue: Queue, time: number): boolean {
   const [team] = queue.role.split("/");
   const running = runningAt(attempts, time);
-  const boundsFor = (role: string) => boundsOf(story, attempts, role, queue.startSeconds);
-  const isTeamBelow = fits(useOf(within(running, team)), unitOf(queue), boundsFor(team).least);
+  const boundsFor = (role: string) => boundsOf(story, attempts, role, time);
+  const isBelow = (role: string) =>
+    fits(useOf(within(running, role)), unitOf(queue), boundsFor(role).least);
+  // Past use may have lowered its due since it arrived.
+  if (!isBelow(queue.role)) return false;
+  const isTeamBelow = isBelow(team);
   const mayStop = ({ queue: other, start }: Attempt, staying: readonly Attempt[]): boolean => {
     const [otherTeam] = other.role.split("/");
     if (other.kind === "service" || other.role === queue.role) return false;

@@ -136,13 +136,15 @@ function countFailure(
   const target = targetOf(state, instance.serviceId);
   if (target.backoff?.isCrashLoop) return;
   const { stagedMs } = defined(instance.launch, "a failure ends a launch");
-  const { failures: before = 0, failedMs = 0 } = target.backoff ?? {};
+  const { failures: before = 0, failedMs = 0, delayMs: lastMs = 0 } = target.backoff ?? {};
   const { maxLaunchDelay } = schedulingOf(definition.spec).backoff;
   // The time that a launch takes to fail is not a quiet time.
   const quietMs = stagedMs - delayedUntilMs(target);
   const isInRow =
     quietMs < Math.max(STABLE_MS, maxLaunchDelay * 1_000) && !wasStable(instance, nowMs);
-  const counted = isInRow ? before + Number(stagedMs >= failedMs) : 1;
+  // Instances that were launched together count once, even if they are refused in that instant.
+  const isRetry = lastMs > 0 ? stagedMs > failedMs : stagedMs >= failedMs;
+  const counted = isInRow ? before + Number(isRetry) : 1;
   const failures = mayLackQuorum(turn, instance) ? 0 : counted;
   const { crashLimit } = definition.spec.rimrock;
   const isAtLimit = crashLimit > 0 && failures >= crashLimit;
