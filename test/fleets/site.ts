@@ -34,6 +34,8 @@ interface Period {
   readonly fleet: string;
   readonly name: string;
   readonly fromMs: number;
+  /** It never joins. */
+  hangs?: boolean;
   untilMs?: number;
 }
 
@@ -65,7 +67,8 @@ export function openSite(specs, { agents = {}, seed = 1, [HOST_OPTIONS]: hosts, 
     periods.push(period);
     if (on(fleet).length > (max ?? Infinity)) violations.push(`${fleet} exceeds its max`);
     const bootMs = behavior.bootMs(fleet);
-    if (bootMs === Infinity) return;
+    period.hangs = bootMs === Infinity;
+    if (period.hangs) return;
     clock.after(bootMs, () => {
       if (period.untilMs !== undefined) return;
       const own = [!machines && `fleet:${fleet}`, attributes].filter(Boolean).join(";");

@@ -91,6 +91,16 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       bug: "gangs took two notices, because the first waited for another claim's victims",
     },
     { seed: 42086, bug: "a run could not pass a gang that had passed another run itself" },
+    {
+      seed: 42848,
+      bug: "a backfill offer changed its hold's expected start, and was rescinded in a loop",
+    },
+    { seed: 43514, bug: "a gang did not move to the room of a claim that had reached its limit" },
+    { seed: 43741, bug: "a victim's successor kept taking the quota that was freed for a gang" },
+    {
+      seed: 44161,
+      bug: "a subrole did not evict its sibling's spare work behind another team's claim",
+    },
   ],
   "test/simulator/simulator.slow.test.ts": [
     {

@@ -134,4 +134,16 @@ export const EXAMPLES = {
     submit(10, "service1", "a", [8, 1]),
     { at: 20, type: "refuseUser", name: "service1", lasts: 60 },
   ]),
+  "a run evicts preemptible spare work although its team's larger run waits there": example(
+    [4, 1],
+    200,
+    [
+      ...[priority("a"), notice("b")],
+      submit(5, "run0", "a", [1, 3]),
+      submit(5, "run1", "a", [1, 1], { host: "m1" }),
+      submit(10, "run2", "b", [1, 1], spare),
+      submit(20, "run3", "a", [1, 4]),
+      submit(30, "run4", "a", [1, 1]),
+    ],
+  ),
 };

@@ -71,7 +71,9 @@ export class Moment {
     this.fixed = history.machines.filter(
       ({ name }) => !this.all("death").some((it) => it.machine === name),
     );
-    const booted = history.powered.filter((it) => it.start + BOOT_SECONDS_MAX <= at && at < it.end);
+    const booted = history.powered.filter(
+      (it) => !it.hangs && it.start + BOOT_SECONDS_MAX <= at && at < it.end,
+    );
     const named = history.fleets.flatMap(({ machines = [] }) => machines);
     this.machines = [
       ...this.fixed,

@@ -114,8 +114,9 @@ class Player {
   }
 
   history(): History {
-    const powered = (this.#site?.periods ?? []).map(({ name, fromMs, untilMs }) => ({
+    const powered = (this.#site?.periods ?? []).map(({ name, fromMs, untilMs, hangs }) => ({
       name,
+      hangs,
       start: secondsOf(fromMs),
       end: secondsOf(untilMs),
     }));

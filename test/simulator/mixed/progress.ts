@@ -148,9 +148,19 @@ export function* judgeRights(moments: Moments) {
             old.length > 0 && allows(now, work, [old[0]]) && victimsFor(now, work, old);
           const holds = (it: Moment) =>
             allows(it, work, victims) && wouldStart(it, work, victims, right);
-          if (victims && throughout(moments, now, seconds, holds))
+          const isFirst = victims && (other.spare || !isOvertaken(now, work, seconds));
+          if (isFirst && throughout(moments, now, seconds, holds))
             yield `${work.name} has not preempted ${other.name} (${right}) in the ${seconds} s before ${now.at} s`;
         }
+}
+
+/** A run with a higher priority that arrives during a notice gets the room that it frees. */
+function isOvertaken(now: Moment, work: Work, seconds: number): boolean {
+  const priorityOf = ({ fields }: Work) => fields?.priority ?? 0;
+  return now
+    .all("submit")
+    .filter((it) => it.at > now.at - seconds && now.started(it).length > 0)
+    .some((it) => it.role === work.role && priorityOf(it) > priorityOf(work));
 }
 
 /** Tasks whose own resources are enough, because free ones may be held for other work. */
@@ -179,11 +189,11 @@ function wouldStart(now: Moment, work: Work, victims: readonly Placed[], right: 
   const [team, loser] = [teamOf(work), teamOf(victims[0])];
   if (loser !== team && now.useOf(loser, rest) < now.setting("quota", loser).guarantee)
     return false;
-  // What the victims free would go to work with a higher priority that is collecting there.
+  // What the victims free would go to work of an earlier tier that is collecting there.
   const machines = now.machines.filter(({ name }) => victims.some((it) => it.machine === name));
   const collects = (it: Work) =>
     makesClaims(it) &&
-    now.rank(it, work) > 0 &&
+    (now.rank(it, work) > 0 || (now.rank(it, work) === 0 && it.gpus && !work.gpus)) &&
     now.isPossible(it) &&
     now.allowance(it, rest) > 0 &&
     slotsFor(it, machines, []) > 0;

@@ -29,7 +29,7 @@ export interface Work extends Size {
   readonly volume?: boolean;
   readonly host?: string;
   readonly onePerHost?: boolean;
-  /** More fields of its definition, which no judge reads. */
+  /** More fields of its definition. The judges read only `priority`. */
   readonly fields?: object;
 }
 
@@ -93,7 +93,7 @@ export interface History extends Scenario {
   readonly tasks: readonly Task[];
   readonly reports: readonly Report[];
   /** When the fleets' machines had power. */
-  readonly powered: readonly { name: string; start: number; end: number }[];
+  readonly powered: readonly { name: string; start: number; end: number; hangs?: boolean }[];
   /** What the provider of those machines objects to. */
   readonly violations: readonly string[];
   readonly end: number;

@@ -39,7 +39,11 @@ export function reviewLimits(state: MasterState): void {
   claims.atLimit = new Set(found.map(keyOf.claim));
   for (const key of claims.starts.keys())
     if (before.has(key) !== claims.atLimit.has(key))
-      for (const { agentId } of index.holdsOfClaim(key)) claims.roomChanged(agentId);
+      for (const { agentId } of index.holdsOfClaim(key)) {
+        claims.roomChanged(agentId);
+        // The claims that are now ahead of this one may use its room.
+        if (!before.has(key)) claims.toMoveTo.add(agentId);
+      }
 }
 
 /** Unlike `claims.atLimit`, this also notices quota that was freed since the queue was ordered. */

@@ -138,8 +138,9 @@ function taskChanged(turn: Turn, before?: TaskRow, after?: TaskRow): void {
   if (row === undefined || old === now) return;
   // The claim's holds are filled first, or the hold of the victim's successor would get the quota.
   if (now === 0 && before?.preemption?.isForQuota)
-    for (const { agentId } of state.index.holdsOfClaim(preemptorOf(before)))
-      if (state.claims.capped.has(agentId)) state.claims.roomChanged(agentId);
+    for (const { agentId, resources, wanted } of state.index.holdsOfClaim(preemptorOf(before)))
+      if (state.claims.capped.has(agentId) && !contains(resources, wanted))
+        state.claims.roomChanged(agentId);
   // `evictFor` may have waited for this victim, or for the task's quota.
   if (
     now === 0 &&

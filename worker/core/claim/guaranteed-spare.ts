@@ -1,45 +1,65 @@
 /** Evicting spare work gains a claim nothing if the guarantee of the work's team keeps its room. */
 
-import type { AgentId } from "../../protocol/ids.ts";
-import { meteredIn } from "../../resources/quantities.ts";
+import { meteredIn, quantityOf } from "../../resources/quantities.ts";
 import { topRole } from "../../resources/roles.ts";
 import { groupBy } from "../../std/groups.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { holdsResources } from "../facts/task.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
-import type { TaskRow } from "../state/rows.ts";
+import type { AgentRow, TaskRow } from "../state/rows.ts";
 import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
 
-/** The spare tasks on the agent for which the claim must wait as for ordinary ones. */
+/**
+ * The spare tasks on the agent for which the claim must wait as for ordinary ones. Holds and offers
+ * must not change the result, because they follow from it.
+ */
 export function guaranteedSpareOn(
   state: MasterState,
   claim: ClaimRow,
-  agentId: AgentId,
+  agent: AgentRow,
 ): ReadonlySet<TaskRow> | undefined {
-  const { allocation, index, tables } = state;
-  const quota = index.spareKeys.size > 0 ? allocationOf(state).quota() : undefined;
-  if (quota === undefined) return undefined;
-  const own = topRole(claim.role);
-  const spare = index.tasksOfAgent(agentId).filter((it) => isSpareWork(it) && holdsResources(it));
+  const { allocation, index } = state;
+  if (index.spareKeys.size === 0 || !allocation.hasQuota()) return undefined;
+  const tasks = index.tasksOfAgent(agent.id).filter(holdsResources);
   const found = new Set<TaskRow>();
-  for (const [team, tasks] of groupBy(spare.toReversed(), ({ role }) => topRole(role))) {
-    if (team === own || quota.lendsTo(team, claim.role)) continue;
-    for (const [name, guarantee] of Object.entries(
-      tables.role.get(team)?.quota?.guarantees ?? {},
-    )) {
-      if (!Object.hasOwn(claim.resources, name)) continue;
-      const kind = quota.kinds.numberOf(name);
-      // Free room elsewhere can stand in for the guarantee.
-      const free = quota.freeOf(kind) - quota.headroomOf(kind) + quota.unmetOf(own, kind);
-      let left =
-        Math.max(0, free) + Math.max(0, allocation.roleUse().usedBy(team, name) - guarantee);
-      for (const task of tasks) {
-        const amount = meteredIn(task.resources)[name] ?? 0;
+  for (const [team, spare] of groupBy(tasks.filter(isSpareWork), ({ role }) => topRole(role)))
+    for (const kind of Object.keys(claim.resources)) {
+      const guarantee = guaranteeAgainst(state, claim, team, kind);
+      if (guarantee === 0) continue;
+      const usedBy = (rows: readonly TaskRow[]): number =>
+        quantityOf(meteredIn(rows.flatMap(({ resources }) => resources)), kind);
+      let left = Math.max(0, allocation.roleUse().usedBy(team, kind) - guarantee);
+      if (left >= usedBy(spare)) continue;
+      // Unused room on other agents can stand in for the guarantee.
+      const unusedHere = quantityOf(meteredIn(agent.total), kind) - usedBy(tasks);
+      left += Math.max(0, unusedBeyondGuarantees(state, claim, kind) - unusedHere);
+      for (const task of spare.toReversed()) {
+        const amount = usedBy([task]);
         if (amount > 0 && left <= 0 && !task.preemption) found.add(task);
         left -= amount;
       }
     }
-  }
   return found;
+}
+
+function guaranteeAgainst(
+  state: MasterState,
+  { role }: ClaimRow,
+  team: string,
+  kind: string,
+): number {
+  if (team === topRole(role) || allocationOf(state).quota()?.lendsTo(team, role)) return 0;
+  return quantityOf(state.tables.role.get(team)?.quota?.guarantees ?? {}, kind);
+}
+
+function unusedBeyondGuarantees(state: MasterState, claim: ClaimRow, kind: string): number {
+  const allocation = allocationOf(state);
+  const use = allocation.roleUse();
+  const teams = new Set([...use.roles().map(topRole), ...(allocation.quota()?.names() ?? [])]);
+  state.claims.work -= teams.size;
+  let unused = quantityOf(allocation.total, kind);
+  for (const team of teams)
+    unused -= Math.max(use.usedBy(team, kind), guaranteeAgainst(state, claim, team, kind));
+  return unused;
 }

@@ -82,7 +82,7 @@ export function donorsOf(
     (it) => it.agentId !== hold.agentId && !freeing.has(it.agentId) && !isComplete(fitter, it),
   );
   const denied = subtract(target, granted);
-  const donors = [...own, ...incompleteAfter(state, fitter, denied)];
+  const donors = [...own, ...laterDonors(state, fitter, denied)];
   const pooled = addQuantities(
     quantitiesOf(granted),
     meteredIn(donors.flatMap(({ resources }) => resources)),
@@ -100,11 +100,13 @@ export function isComplete(fitter: Fitter, hold: HoldRow): boolean {
 }
 
 /** The holds of later claims, unless their quota was freed or kept for them. */
-function incompleteAfter(
+function laterDonors(
   state: MasterState,
   { claim, key }: Fitter,
   denied: Resources,
 ): readonly HoldRow[] {
+  // A victim's successor may have got the freed quota first, on the victim's own agent.
+  const takesAll = state.tables.plan.get(key)?.isOwed;
   return holdersOf(state)
     .filter((later) => isBefore(state, key, later))
     .filter((later) => !isOwed(state, later) && !state.index.hasVictims(later))
@@ -115,6 +117,7 @@ function incompleteAfter(
       const fitter = new Fitter(state, later);
       const holds = state.index.holdsOfClaim(fitter.key);
       state.claims.work -= holds.length;
+      if (takesAll) return holds;
       if (later.together) return holds.every((it) => isComplete(fitter, it)) ? [] : holds;
       return holds.filter((it) => !isEmpty(it.resources) && !isComplete(fitter, it));
     });

@@ -287,13 +287,14 @@ export class Fitter {
   }
 
   /** Reads each agent once, for as long as no row changes. */
-  occupantsOf({ id }: AgentRow): readonly Occupant[] {
+  occupantsOf(agent: AgentRow): readonly Occupant[] {
+    const { id } = agent;
     const { changes } = this.#state;
     if (this.#occupantsAt !== changes.length) this.#occupants.clear();
     this.#occupantsAt = changes.length;
     const known = this.#occupants.get(id);
     if (known) return known;
-    const staying = guaranteedSpareOn(this.#state, this.claim, id);
+    const staying = guaranteedSpareOn(this.#state, this.claim, agent);
     const occupants = occupantsOf(this.#state, id, this.key, staying).map(withoutOfferedPorts);
     this.#occupants.set(id, occupants);
     return occupants;

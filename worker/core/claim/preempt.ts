@@ -10,6 +10,7 @@ import { containsQuantities, quantityOf, subtractQuantities } from "../../resour
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { defined } from "../../std/assert.ts";
+import { groupBy } from "../../std/groups.ts";
 import type { Change } from "../../std/table.ts";
 import { unitOf } from "../facts/claim.ts";
 import { noticeOf } from "../facts/role.ts";
@@ -26,6 +27,7 @@ import { sized } from "../request/size.ts";
 import type { ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
 import { preemptorOf } from "../state/index.ts";
 import type { ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
+import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
@@ -38,10 +40,11 @@ import {
   membersOf,
   ranksOf,
   roomBy,
+  spareUnits,
 } from "./candidates.ts";
 import { choose, countToFree, lastEndOf } from "./choice.ts";
 import { raiseAbove, reviewEntitled, stuckBefore } from "./entitled.ts";
-import { Fitter } from "./openings.ts";
+import { bestOf, countOf, Fitter } from "./openings.ts";
 import { placeClaim, placeResized } from "./place.ts";
 import { updatePlan } from "./plans.ts";
 import { keepPrecedence } from "./precedence.ts";
@@ -215,13 +218,16 @@ export function keepsDeclining(turn: Turn, claim: ClaimRow): boolean {
 /** A claim passes its own team's earlier claims only if it finds no victims behind them. */
 function bestProposal(turn: Turn, claim: ClaimRow, entitlement: Entitlement): Proposal | undefined {
   const { state } = turn;
+  const swapped = passedBySwap(state, claim);
   const proposal =
-    proposalPassing(turn, claim, entitlement, passedBySwap(state, claim)) ??
-    proposalFor(turn, claim, entitlement);
+    proposalPassing(turn, claim, entitlement, swapped) ?? proposalFor(turn, claim, entitlement);
   if (proposal?.choice.victims.length) return proposal;
-  const passing = proposalPassing(turn, claim, entitlement, stuckBefore(turn, claim));
+  const stuck = stuckBefore(turn, claim);
+  const passing =
+    proposalPassing(turn, claim, entitlement, stuck) ??
+    evictionPassing(turn, claim, entitlement, stuck);
   if (passing) raiseAbove(state, keyOf.claim(claim), state.claims.passed);
-  return passing ?? proposal;
+  return passing ?? evictionPassing(turn, claim, entitlement, swapped) ?? proposal;
 }
 
 /**
@@ -238,6 +244,35 @@ function proposalPassing(
   if (claims.passed.size === 0) return undefined;
   const proposal = proposalFor(turn, claim, entitlement);
   if (proposal?.choice.victims.length) return proposal;
+  claims.passed = new Set();
+  return undefined;
+}
+
+/** Like `proposalPassing`, for spare work, which is no safer than its team's other work. */
+function evictionPassing(
+  { state, nowMs }: Turn,
+  claim: ClaimRow,
+  entitlement: Entitlement,
+  passed: ReadonlySet<string>,
+): Proposal | undefined {
+  const { claims, index, tables } = state;
+  if (passed.size === 0 || index.spareKeys.size === 0) return undefined;
+  const [fitter, count] = [new Fitter(state, claim), countToFree(state, claim)];
+  if (count === 0 || claims.starts.get(fitter.key) !== undefined) return undefined;
+  const isBeaten = (task: TaskRow): boolean =>
+    isSpareWork(task) && entitlement.noticeOf(task.role) !== undefined;
+  const holds = [...passed].flatMap((key) => index.holdsOfClaim(key));
+  claims.work -= holds.length;
+  claims.passed = passed;
+  const openings = [...new Set(holds.map(({ agentId }) => agentId))]
+    .flatMap((id) => tables.agent.get(id) ?? [])
+    .filter((it) => fitter.mayHold(it, nowMs) && index.tasksOfAgent(it.id).some(isBeaten))
+    .flatMap((it) => fitter.openingsOf(it).filter(({ readyMs }) => readyMs <= nowMs));
+  const byAgent = groupBy(bestOf(openings, count), ({ agentId }) => agentId);
+  const places = new Map(Array.from(byAgent, ([id, own]) => [id, countOf(own)]));
+  const victims = spareUnits(state, [...places.keys()].flatMap(index.tasksOfAgent));
+  if (countOf(openings) >= count && isCoveredByQuota(state, claim, { count, victims }))
+    return { claim, entitlement, choice: { victims: [], places } };
   claims.passed = new Set();
   return undefined;
 }
