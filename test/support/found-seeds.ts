@@ -101,6 +101,23 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 44161,
       bug: "a subrole did not evict its sibling's spare work behind another team's claim",
     },
+    {
+      seed: 45235,
+      bug: "a service did not preempt, because headroom was promised to its team's stuck run",
+    },
+    {
+      seed: 46817,
+      bug: "a subrole passed other teams to replace a sibling that had only a reservation",
+    },
+    { seed: 52008, bug: "a gang could not pass its client's stuck gang, which had precedence" },
+    {
+      seed: 53436,
+      bug: "a team did not evict its own spare work while its guarantee exceeded the cluster",
+    },
+    {
+      seed: 57490,
+      bug: "tasks were preempted for quota in a loop, while the room was still being freed",
+    },
   ],
   "test/simulator/simulator.slow.test.ts": [
     {

@@ -149,14 +149,20 @@ export class Moment {
     return Math.min(limit - this.useOf(teamOf(work), tasks), value - amountOf(tasks.filter(isOwn)));
   }
 
-  /** The CPUs that the guarantees of other teams keep from the work. */
+  /** The CPUs that guarantees keep from the work: for other teams, or for a dead machine's service. */
   keptFrom(work: Work, tasks = this.occupying): number {
     const isLent = ({ lends, role }: Action) =>
       lends && this.notice(work) && !this.waiting.some((it) => teamOf(it) === role);
-    const quotas = this.all("quota").filter((it) => it.role !== teamOf(work) && !isLent(it));
-    return sum(quotas, ({ role, guarantee = 0 }) =>
-      Math.max(0, guarantee - this.useOf(role, tasks)),
+    const quotas = this.all("quota").filter((it) => it.role === teamOf(work) || !isLent(it));
+    const lost = tasks.filter(({ machine }) =>
+      this.all("death").some((it) => it.machine === machine),
     );
+    return sum(quotas, ({ role, guarantee = 0 }) => {
+      const kept = this.useOf(role, lost);
+      const unused = Math.max(0, guarantee - this.useOf(role, tasks) + kept);
+      if (role !== teamOf(work)) return unused;
+      return unused - kept >= unitOf(work) * work.cpus ? 0 : Math.min(unused, kept);
+    });
   }
 
   /** Whether it could start on the machines beside the tasks, within every quota. */

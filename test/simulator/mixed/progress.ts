@@ -147,20 +147,34 @@ export function* judgeRights(moments: Moments) {
           const victims =
             old.length > 0 && allows(now, work, [old[0]]) && victimsFor(now, work, old);
           const holds = (it: Moment) =>
-            allows(it, work, victims) && wouldStart(it, work, victims, right);
-          const isFirst = victims && (other.spare || !isOvertaken(now, work, seconds));
-          if (isFirst && throughout(moments, now, seconds, holds))
+            it.version(work) === now.version(work) &&
+            allows(it, work, victims) &&
+            wouldStart(it, work, victims, right);
+          if (!victims || !throughout(moments, now, seconds, holds)) continue;
+          if (other.spare || !isOvertaken(now, work, seconds))
             yield `${work.name} has not preempted ${other.name} (${right}) in the ${seconds} s before ${now.at} s`;
         }
 }
 
-/** A run with a higher priority that arrives during a notice gets the room that it frees. */
+/** Whether work that moved ahead in the queue during a notice has taken the room of a victim. */
 function isOvertaken(now: Moment, work: Work, seconds: number): boolean {
   const priorityOf = ({ fields }: Work) => fields?.priority ?? 0;
-  return now
-    .all("submit")
-    .filter((it) => it.at > now.at - seconds && now.started(it).length > 0)
-    .some((it) => it.role === work.role && priorityOf(it) > priorityOf(work));
+  const since = now.at - seconds;
+  const hasMovedAhead = (it: Placed) => {
+    if (it.role === work.role) return it.at > since && priorityOf(it) > priorityOf(work);
+    if (now.rank(it, work) > 0) return it.at > since;
+    const isRival = teamOf(it) !== teamOf(work) && now.rank(it, work) === 0;
+    return isRival && it.at + now.setting("policy").reclaimAfter > since;
+  };
+  const follows = (task: Placed) =>
+    now.history.tasks.some(
+      (it) =>
+        it.state === "killed" && it.machine === task.machine && Math.abs(it.end - task.start) < 1,
+    );
+  return now.history.tasks
+    .filter(({ start }) => since < start && start <= now.at)
+    .map(now.placed)
+    .some((it) => hasMovedAhead(it) && follows(it));
 }
 
 /** Tasks whose own resources are enough, because free ones may be held for other work. */
@@ -187,7 +201,9 @@ function victimsFor(now: Moment, work: Work, tasks: readonly Placed[]): Placed[]
 function wouldStart(now: Moment, work: Work, victims: readonly Placed[], right: string): boolean {
   const rest = [...now.occupying, ...victims.map((it) => ({ ...it, cpus: -it.cpus }))];
   const [team, loser] = [teamOf(work), teamOf(victims[0])];
-  if (loser !== team && now.useOf(loser, rest) < now.setting("quota", loser).guarantee)
+  // A guarantee protects its team's ordinary work first.
+  const staying = rest.filter((it) => victims[0].spare || !it.spare);
+  if (loser !== team && now.useOf(loser, staying) < now.setting("quota", loser).guarantee)
     return false;
   // What the victims free would go to work of an earlier tier that is collecting there.
   const machines = now.machines.filter(({ name }) => victims.some((it) => it.machine === name));

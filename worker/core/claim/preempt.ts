@@ -14,6 +14,7 @@ import { groupBy } from "../../std/groups.ts";
 import type { Change } from "../../std/table.ts";
 import { unitOf } from "../facts/claim.ts";
 import { noticeOf } from "../facts/role.ts";
+import { holdsResources } from "../facts/task.ts";
 import { backoffOf } from "../offer/backoff.ts";
 import {
   announce,
@@ -49,7 +50,14 @@ import { placeClaim, placeResized } from "./place.ts";
 import { updatePlan } from "./plans.ts";
 import { keepPrecedence } from "./precedence.ts";
 import { isFinal, reclaimingOf } from "./queue.ts";
-import { beyondQuota, isChoiceCovered, isCoveredByQuota, quotaShort } from "./quota-victims.ts";
+import { admitsCount } from "./quota.ts";
+import {
+  beyondQuota,
+  freesOnlyQuota,
+  isChoiceCovered,
+  isCoveredByQuota,
+  quotaShort,
+} from "./quota-victims.ts";
 import { type Proposal, resize } from "./resize.ts";
 import { contendersOf, HOLDING_MAX, RoleCounts } from "./slots.ts";
 import { pass, passedBySwap, stayAhead } from "./swap.ts";
@@ -285,10 +293,16 @@ function proposalFor(turn: Turn, claim: ClaimRow, entitlement: Entitlement): Pro
   const hasRoom = state.claims.starts.get(key) === 0 && isCoveredByQuota(state, claim, wish);
   if (wish.count === 0 || hasRoom)
     return resize(turn, claim, { freeable: wish.count, victims: [] });
-  const isPossible =
-    entitlement.isPossible() && state.tables.plan.get(key)?.obstacle?.type !== "QUOTA_HEADROOM";
+  // The headroom may only have been promised to the claims that this one is about to pass.
+  const lacksHeadroom =
+    state.tables.plan.get(key)?.obstacle?.type === "QUOTA_HEADROOM" &&
+    !(state.claims.passed.size > 0 && admitsCount(state, claim, wish.count));
+  const isPossible = entitlement.isPossible() && !lacksHeadroom;
   const choice = isPossible ? choose(turn, new Fitter(state, claim), entitlement, wish) : undefined;
   if (choice === undefined) return resize(turn, claim, { freeable: 0, victims: [] });
+  // Only a hold with room keeps quota. Until then, each victim's successor would take it back.
+  const awaitsRoom = state.claims.starts.get(key) !== 0 && wish.known.some(holdsResources);
+  if (awaitsRoom && freesOnlyQuota(choice)) return undefined;
   const [count, { victims }] = [countIn(choice), choice];
   if (count < wish.count && !state.claims.starts.has(key) && narrow(state, claim, count))
     return undefined;

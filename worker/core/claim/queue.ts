@@ -151,7 +151,9 @@ function withPrecedence({ claims, tables }: MasterState, queue: Entry[]): readon
     for (let at = from - 1; at >= 0; at--) {
       const other = queue[at] ?? own;
       if (compare(TIERS, other, own, partingDepth(other.path, own.path)) < 0) break;
-      if (!ahead.has(other.client) && other.client !== own.client) to = at;
+      // A claim of its own client may have passed it on the way past another client's.
+      if (other.client === own.client ? other.passesOwn < own.passesOwn : !ahead.has(other.client))
+        to = at;
     }
     queue.splice(to, 0, ...queue.splice(from, 1));
   }
@@ -352,7 +354,11 @@ function replacesSibling(state: MasterState, claim: ClaimRow, promised: Quantiti
       topRole(role) === top &&
       outranks(state, claim.role, role) &&
       noticeOf(state.tables.role, role) !== undefined &&
-      kinds.every((it) => quantityOf(used, it) + freeOf(it) >= quantityOf(wanted, it)),
+      kinds.every(
+        (it) =>
+          quantityOf(used, it) - quantityOf(use.reservedFor(role), it) + freeOf(it) >=
+          quantityOf(wanted, it),
+      ),
   );
 }
 

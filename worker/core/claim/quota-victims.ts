@@ -148,7 +148,12 @@ function surplusOf(
     const beyond = quota.surplusAfter(number, freed);
     if (beyond === Infinity && retained === 0) continue;
     const free = quota.freeOf(number) + freed.thousandths;
-    surplus[kind] = Math.min(beyond + own, free) - retained + held - awaited;
+    // A team below its guarantee gets back what it frees, even if the headroom is short.
+    const ofTeam = sum(gone.filter(({ role }) => topRole(role) === top));
+    const unmet = quota.unmetOf(top, number);
+    const regained =
+      unmet > 0 && ofTeam > 0 ? unmet + ofTeam - keptFrom(state, claim, kind) : -Infinity;
+    surplus[kind] = Math.min(Math.max(beyond + own, regained), free) - retained + held - awaited;
   }
   return surplus;
 }
@@ -247,6 +252,10 @@ function changed({ left, isFreedBy }: Allowance, by: Quantities, times: number):
     it + times * quantityOf(by, kind),
   ]);
   return { left: Object.fromEntries(amounts), isFreedBy };
+}
+
+export function freesOnlyQuota({ victims }: Choice<Candidate>): boolean {
+  return victims.length > 0 && victims.every(({ frees }) => frees.has(QUOTA));
 }
 
 /** Chooses room and quota together. */

@@ -122,7 +122,8 @@ function isAdmitted(state: MasterState, claim: ClaimRow, choice: Choice<Candidat
     ]),
   );
   const promised = promisedBefore(state, keyOf.claim(claim));
-  return quotaObstacle(state, claim, { metered, promised })?.type !== "QUOTA_LIMIT";
+  const obstacle = quotaObstacle(state, claim, { metered, promised });
+  return obstacle === undefined || (obstacle.type === "QUOTA_HEADROOM" && lasting.length > 0);
 }
 
 /** The room on all agents by `atMs`. The claim's plan has only the best for its present size. */
