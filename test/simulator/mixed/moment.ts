@@ -149,7 +149,7 @@ export class Moment {
     return Math.min(limit - this.useOf(teamOf(work), tasks), value - amountOf(tasks.filter(isOwn)));
   }
 
-  /** The CPUs that guarantees keep from the work: for other teams, or for a dead machine's service. */
+  /** The CPUs that guarantees keep for other teams, or for the service of a dead machine. */
   keptFrom(work: Work, tasks = this.occupying): number {
     const isLent = ({ lends, role }: Action) =>
       lends && this.notice(work) && !this.waiting.some((it) => teamOf(it) === role);

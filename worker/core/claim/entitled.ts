@@ -22,6 +22,11 @@ export function reviewEntitled(turn: Turn): void {
   claims.entitled = new Map();
   for (const own of claims.mayPreempt ? groupsOf(tables.claim.values(), clientKey) : []) {
     own.sort((a, b) => a.position - b.position);
+    // A claim that has become the first stays ahead of those that it has passed for its victims.
+    for (const key of own.slice(0, 1).map(keyOf.claim)) {
+      const level = before.get(key);
+      if (level && index.hasVictims(key)) claims.entitled.set(key, level);
+    }
     for (const [at, claim] of own.slice(1, HOLDING_MAX).entries()) {
       const [key, earlier] = [keyOf.claim(claim), own.slice(0, at + 1)];
       const isUnderWay = index.hasVictims(key) || (before.has(key) && claims.starts.get(key) === 0);
@@ -35,22 +40,26 @@ export function reviewEntitled(turn: Turn): void {
       ) {
         claims.entitled.set(key, before.get(key) ?? 0);
         if (tables.plan.get(key)?.obstacle?.type === "NO_ROOM")
-          raiseAbove(state, key, earlier.filter((it) => isStuck(turn, it)).map(keyOf.claim));
+          raiseAbove(state, claim, earlier.filter((it) => isStuck(turn, it)).map(keyOf.claim));
       }
     }
   }
   if ([...before].join() !== [...claims.entitled].join()) claims.queueChanged();
 }
 
-/** Lets an entitled claim pass these claims of its client, which may have passed others. */
+/** Lets an entitled claim pass its client's claims among these, which may have passed others. */
 export function raiseAbove(
-  { claims: { entitled } }: MasterState,
-  key: string,
-  others: Iterable<string>,
+  { claims, tables }: MasterState,
+  claim: ClaimRow,
+  keys: Iterable<string>,
 ): void {
-  const own = entitled.get(key);
-  const levels = Array.from(others, (it) => (entitled.get(it) ?? 0) + 1);
-  if (own !== undefined) entitled.set(key, Math.max(own, ...levels));
+  const own = claims.entitled.get(keyOf.claim(claim));
+  if (own === undefined) return;
+  const levels = [...keys]
+    .flatMap((key) => tables.claim.get(key) ?? [])
+    .filter((it) => clientKey(it) === clientKey(claim))
+    .map((it) => (claims.entitled.get(keyOf.claim(it)) ?? 0) + 1);
+  claims.entitled.set(keyOf.claim(claim), Math.max(own, ...levels));
 }
 
 /** The keys of the team's earlier claims that would get the room of this claim's victims. */
@@ -67,7 +76,7 @@ export function stuckBefore(turn: Turn, claim: ClaimRow): ReadonlySet<string> {
   const smallest = { ...claim, count: unitOf(claim) };
   if (earlier.length === 0 || !new Entitlement(state, smallest).hasTargets()) return new Set();
   const level = claims.entitled.get(key);
-  raiseAbove(state, key, earlier.map(keyOf.claim));
+  raiseAbove(state, claim, earlier.map(keyOf.claim));
   const passed = passedAmong(state, key, earlier.map(keyOf.claim));
   if (level !== undefined) claims.entitled.set(key, level);
   return passed;

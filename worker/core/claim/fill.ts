@@ -19,6 +19,7 @@ import { rescindLateBackfill } from "./backfill.ts";
 import { NEVER, UNKNOWN } from "./blockers.ts";
 import { openContest, sparesOffer } from "./contest.ts";
 import { inProportion } from "./gpus.ts";
+import { guaranteedSpareOn } from "./guaranteed-spare.ts";
 import { donorsOf, isComplete, reachableOf } from "./hold-quota.ts";
 import { withKeptQuota } from "./kept-quota.ts";
 import { Fitter, holdsInOrder, type Occupant, occupantsOf, without } from "./openings.ts";
@@ -82,7 +83,9 @@ function review(
   const fitter = new Fitter(state, defined(state.tables.claim.get(key), "a hold has its claim"));
   const mayHold = agent !== undefined && fitter.mayHold(agent, nowMs);
   const hasKept = state.index.keptOfAgent(hold.agentId).some((it) => it.claimId === hold.claimId);
-  const seen = hasKept ? occupantsOf(state, hold.agentId, key) : occupants;
+  const staying = agent && guaranteedSpareOn(state, fitter.claim, agent);
+  const seen =
+    hasKept || staying?.size ? occupantsOf(state, hold.agentId, key, staying) : occupants;
   const atMs = mayHold ? fitter.readyMsOf(agent, hold.wanted, seen) : NEVER;
   state.claims.work -= HOLD_WORK;
   if (atMs === NEVER) {
@@ -113,7 +116,7 @@ function grow(
       return allocationOf(state).withinGpuLimit({ ...hold, resources: metered });
     });
   let allowed = withinQuota();
-  for (const donor of donorsOf(state, claim, { hold, target, allowed })) {
+  for (const donor of donorsOf(state, claim, { hold, target, allowed }, exhausted)) {
     setRoom(state, donor, without(donor.resources, subtract(lacking, allowed)));
     state.claims.capped.add(donor.agentId);
     allowed = withinQuota();

@@ -12,12 +12,13 @@ import type { MasterState } from "../state/state.ts";
 
 /**
  * The spare tasks on the agent for which the claim must wait as for ordinary ones. Holds and offers
- * must not change the result, because they follow from it.
+ * must not change the result, because they follow from it. `unused` is a cache for one claim.
  */
 export function guaranteedSpareOn(
   state: MasterState,
   claim: ClaimRow,
   agent: AgentRow,
+  unused = new Map<string, number>(),
 ): ReadonlySet<TaskRow> | undefined {
   const { allocation, index } = state;
   if (index.spareKeys.size === 0 || !allocation.hasQuota()) return undefined;
@@ -33,7 +34,9 @@ export function guaranteedSpareOn(
       if (left >= usedBy(spare)) continue;
       // Unused room on other agents can stand in for the guarantee.
       const unusedHere = quantityOf(meteredIn(agent.total), kind) - usedBy(tasks);
-      left += Math.max(0, unusedBeyondGuarantees(state, claim, kind) - unusedHere);
+      const inAll = unused.get(kind) ?? unusedBeyondGuarantees(state, claim, kind);
+      unused.set(kind, inAll);
+      left += Math.max(0, inAll - unusedHere);
       for (const task of spare.toReversed()) {
         const amount = usedBy([task]);
         if (amount > 0 && left <= 0 && !task.preemption) found.add(task);

@@ -23,6 +23,9 @@ import { isBefore } from "./quota.ts";
 import { leftByLimit } from "./quota-victims.ts";
 import { holdersOf } from "./slots.ts";
 
+/** With more holds, a claim searches them in vain only once in a turn. */
+const FEW_HOLDS = 100;
+
 /**
  * The part of `room` that its team's limit may let the hold take. The rest is for the `later` holds
  * on its agent, or the allocator would offer it to the work that their claims have just stopped.
@@ -63,6 +66,7 @@ export function donorsOf(
   state: MasterState,
   claim: ClaimRow,
   growth: { readonly hold: HoldRow; readonly target: Resources; readonly allowed: Resources },
+  exhausted: Set<string>,
 ): readonly HoldRow[] {
   const { hold, target, allowed } = growth;
   const granted = add(hold.resources, allowed);
@@ -82,7 +86,8 @@ export function donorsOf(
     (it) => it.agentId !== hold.agentId && !freeing.has(it.agentId) && !isComplete(fitter, it),
   );
   const denied = subtract(target, granted);
-  const donors = [...own, ...laterDonors(state, fitter, denied)];
+  const search = `${fitter.key} ${denied.map(({ name }) => name)}`;
+  const donors = [...own, ...(exhausted.has(search) ? [] : laterDonors(state, fitter, denied))];
   const pooled = addQuantities(
     quantitiesOf(granted),
     meteredIn(donors.flatMap(({ resources }) => resources)),
@@ -91,6 +96,7 @@ export function donorsOf(
   const isEnough = denied.every(
     ({ name }) => quantityOf(pooled, name) >= count * quantityOf(claim.resources, name),
   );
+  if (!isEnough && state.tables.hold.size > FEW_HOLDS) exhausted.add(search);
   return isEnough ? donors.filter((it) => !isEmpty(common(it.resources, denied))) : [];
 }
 
@@ -106,7 +112,7 @@ function laterDonors(
   denied: Resources,
 ): readonly HoldRow[] {
   // A victim's successor may have got the freed quota first, on the victim's own agent.
-  const takesAll = state.tables.plan.get(key)?.isOwed;
+  const takesAll = isOwed(state, key);
   return holdersOf(state)
     .filter((later) => isBefore(state, key, later))
     .filter((later) => !isOwed(state, later) && !state.index.hasVictims(later))

@@ -177,7 +177,8 @@ export class Fitter {
   readonly #least: number;
   readonly #usable = new Map<Resources, Resources>();
   readonly #occupants = new Map<AgentId, readonly Occupant[]>();
-  /** How many Changes the turn had made when `#occupants` was read. */
+  readonly #unused = new Map<string, number>();
+  /** How many Changes the turn had made when `#occupants` and `#unused` were read. */
   #occupantsAt = 0;
   readonly #without = remembering(without);
   readonly #wanted = remembering((room: Resources, instances: number) =>
@@ -290,11 +291,14 @@ export class Fitter {
   occupantsOf(agent: AgentRow): readonly Occupant[] {
     const { id } = agent;
     const { changes } = this.#state;
-    if (this.#occupantsAt !== changes.length) this.#occupants.clear();
+    if (this.#occupantsAt !== changes.length) {
+      this.#occupants.clear();
+      this.#unused.clear();
+    }
     this.#occupantsAt = changes.length;
     const known = this.#occupants.get(id);
     if (known) return known;
-    const staying = guaranteedSpareOn(this.#state, this.claim, agent);
+    const staying = guaranteedSpareOn(this.#state, this.claim, agent, this.#unused);
     const occupants = occupantsOf(this.#state, id, this.key, staying).map(withoutOfferedPorts);
     this.#occupants.set(id, occupants);
     return occupants;

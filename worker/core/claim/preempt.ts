@@ -171,7 +171,10 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
   if (marked.length > 0 && isOwed !== state.tables.plan.get(key)?.isOwed)
     updatePlan(state, resized, { isOwed });
   if (state.claims.passed.size > 0) {
-    if (spared.size < marked.length || fresh.length === 0) pass(state, key);
+    if (spared.size < marked.length || (fresh.length === 0 && isPlanned)) {
+      raiseAbove(state, claim, state.claims.passed);
+      pass(state, key);
+    }
     state.claims.passed = new Set();
     state.claims.queueChanged();
   }
@@ -231,11 +234,12 @@ function bestProposal(turn: Turn, claim: ClaimRow, entitlement: Entitlement): Pr
     proposalPassing(turn, claim, entitlement, swapped) ?? proposalFor(turn, claim, entitlement);
   if (proposal?.choice.victims.length) return proposal;
   const stuck = stuckBefore(turn, claim);
-  const passing =
+  return (
     proposalPassing(turn, claim, entitlement, stuck) ??
-    evictionPassing(turn, claim, entitlement, stuck);
-  if (passing) raiseAbove(state, keyOf.claim(claim), state.claims.passed);
-  return passing ?? evictionPassing(turn, claim, entitlement, swapped) ?? proposal;
+    evictionPassing(turn, claim, entitlement, stuck) ??
+    evictionPassing(turn, claim, entitlement, swapped) ??
+    proposal
+  );
 }
 
 /**
@@ -275,11 +279,18 @@ function evictionPassing(
   const openings = [...new Set(holds.map(({ agentId }) => agentId))]
     .flatMap((id) => tables.agent.get(id) ?? [])
     .filter((it) => fitter.mayHold(it, nowMs) && index.tasksOfAgent(it.id).some(isBeaten))
-    .flatMap((it) => fitter.openingsOf(it).filter(({ readyMs }) => readyMs <= nowMs));
+    .flatMap((agent) => {
+      const soon = fitter.openingsOf(agent).filter(({ readyMs }) => readyMs <= nowMs);
+      const others = index
+        .tasksOfAgent(agent.id)
+        .filter((it) => holdsResources(it) && !isBeaten(it));
+      return bestOf(soon, fitter.instancesBeside(agent, others));
+    });
   const byAgent = groupBy(bestOf(openings, count), ({ agentId }) => agentId);
   const places = new Map(Array.from(byAgent, ([id, own]) => [id, countOf(own)]));
   const victims = spareUnits(state, [...places.keys()].flatMap(index.tasksOfAgent));
-  if (countOf(openings) >= count && isCoveredByQuota(state, claim, { count, victims }))
+  const fits = countOf(openings) >= count && admitsCount(state, claim, count);
+  if (fits && isCoveredByQuota(state, claim, { count, victims }))
     return { claim, entitlement, choice: { victims: [], places } };
   claims.passed = new Set();
   return undefined;

@@ -148,11 +148,13 @@ function surplusOf(
     const beyond = quota.surplusAfter(number, freed);
     if (beyond === Infinity && retained === 0) continue;
     const free = quota.freeOf(number) + freed.thousandths;
-    // A team below its guarantee gets back what it frees, even if the headroom is short.
+    // A team within its guarantee gets back what it frees, even if the headroom is short.
     const ofTeam = sum(gone.filter(({ role }) => topRole(role) === top));
     const unmet = quota.unmetOf(top, number);
     const regained =
-      unmet > 0 && ofTeam > 0 ? unmet + ofTeam - keptFrom(state, claim, kind) : -Infinity;
+      !quota.isAboveGuarantee(top, number) && ofTeam > 0
+        ? unmet + ofTeam - keptFrom(state, claim, kind)
+        : -Infinity;
     surplus[kind] = Math.min(Math.max(beyond + own, regained), free) - retained + held - awaited;
   }
   return surplus;
