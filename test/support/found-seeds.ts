@@ -118,6 +118,10 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 57490,
       bug: "tasks were preempted for quota in a loop, while the room was still being freed",
     },
+    {
+      seed: 70527,
+      bug: "a gang could not combine free quota with a sibling's kept quota, and evicted in a loop",
+    },
   ],
   "test/simulator/simulator.slow.test.ts": [
     {

@@ -209,7 +209,7 @@ function wouldStart(now: Moment, work: Work, victims: readonly Placed[], right: 
   const machines = now.machines.filter(({ name }) => victims.some((it) => it.machine === name));
   const collects = (it: Work) =>
     makesClaims(it) &&
-    (now.rank(it, work) > 0 || (now.rank(it, work) === 0 && it.gpus && !work.gpus)) &&
+    isInEarlierTier(now, it, work) &&
     now.isPossible(it) &&
     now.allowance(it, rest) > 0 &&
     slotsFor(it, machines, []) > 0;
@@ -220,6 +220,15 @@ function wouldStart(now: Moment, work: Work, victims: readonly Placed[], right: 
   const equals = now.waiting.filter((it) => now.rank(it, work) >= 0);
   if (!seeksRoom(now, work) || sharesLimit(now, work, equals)) return false;
   return now.keptFrom(work, rest) === 0 && now.allowance(work, rest) >= unitOf(work) * work.cpus;
+}
+
+function isInEarlierTier(now: Moment, other: Work, work: Work): boolean {
+  const rank = now.rank(other, work);
+  if (rank !== 0) return rank > 0;
+  if (other.gpus && !work.gpus) return true;
+  const shareOf = (it: Work, more = 0) => (now.useOf(teamOf(it)) + more) / now.weight(teamOf(it));
+  const isBehind = shareOf(other, unitOf(other) * other.cpus) <= shareOf(work);
+  return isBehind && now.setting("policy").reclaimAfter !== undefined;
 }
 
 /** Between teams. It underestimates the claimant's fair share, and overestimates the victim's. */

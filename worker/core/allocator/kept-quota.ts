@@ -89,7 +89,7 @@ export class KeptQuota {
   }
 }
 
-function unusedOf({ kept, consumed }: ClaimQuota, kind: string): number {
+export function unusedOf({ kept, consumed }: ClaimQuota, kind: string): number {
   return Math.max(0, quantityOf(kept, kind) - quantityOf(consumed, kind));
 }
 

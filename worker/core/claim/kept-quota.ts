@@ -5,6 +5,7 @@ import { addQuantities, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { allocationOf } from "../allocator/allocation.ts";
+import { unusedOf } from "../allocator/kept-quota.ts";
 import { countedSizeOf } from "../facts/gpus.ts";
 import { noticeOf } from "../facts/role.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
@@ -16,15 +17,31 @@ function keptQuotaOf(state: MasterState, claim: ClaimRow): Quantities {
   let sum: Quantities = {};
   const claims = allocationOf(state).keptQuota()?.claims() ?? [];
   for (const { frameworkId, claimId, role, kept } of claims) {
-    if (topRole(role) !== topRole(claim.role)) continue;
     // A restore claims the room of its service under the name of the new volume.
     const isNamed = claimId === claim.id || claim.id.startsWith(VOLUME_CLAIM_PREFIX);
     const isOwn = isNamed && frameworkId === claim.frameworkId && role === claim.role;
-    const isPreemptible = noticeOf(state.tables.role, role) !== undefined;
-    if (isOwn || (isPreemptible && outranks(state, claim.role, role)))
-      sum = addQuantities(sum, kept);
+    if (isOwn || mayPreemptSibling(state, claim, role)) sum = addQuantities(sum, kept);
   }
   return sum;
+}
+
+function mayPreemptSibling(state: MasterState, claim: ClaimRow, role: string): boolean {
+  return (
+    topRole(role) === topRole(claim.role) &&
+    noticeOf(state.tables.role, role) !== undefined &&
+    outranks(state, claim.role, role)
+  );
+}
+
+/** What is withheld for the subroles that the claim may preempt, unless some is for its own. */
+function preemptibleQuotaOf(state: MasterState, claim: ClaimRow): Quantities | undefined {
+  const claims = allocationOf(state).keptQuota()?.claims() ?? [];
+  if (claims.some((it) => it.role === claim.role && it.frameworkId === claim.frameworkId))
+    return undefined;
+  return claims
+    .filter(({ role }) => mayPreemptSibling(state, claim, role))
+    .flatMap((it) => Object.keys(it.kept).map((kind) => ({ [kind]: unusedOf(it, kind) })))
+    .reduce(addQuantities, {});
 }
 
 /** What the claim may still take of the withheld quota. Undefined if none is kept for it. */
@@ -44,7 +61,14 @@ export function creditOf(state: MasterState, claim: ClaimRow): Quantities | unde
 /** During `act`, the ledger also allows what is kept for the claim. */
 export function withKeptQuota<T>(state: MasterState, claim: ClaimRow, act: () => T): T {
   const [quota, credit] = [allocationOf(state).quota(), creditOf(state, claim)];
-  return quota && credit ? quota.withCredit(topRole(claim.role), credit, act) : act();
+  if (!quota || !credit) return act();
+  const [team, taken] = [topRole(claim.role), preemptibleQuotaOf(state, claim)];
+  if (taken === undefined) return quota.withCredit(team, credit, act);
+  // Credit would fall with all that the claim holds, also with what the limit had left anyway.
+  for (const [kind, amount] of Object.entries(taken)) quota.withhold(team, kind, -amount);
+  const result = act();
+  for (const [kind, amount] of Object.entries(taken)) quota.withhold(team, kind, amount);
+  return result;
 }
 
 /**
@@ -58,5 +82,7 @@ export function keptFrom(
   countedFor?: (key: string) => Quantities,
 ): number {
   const sums = allocationOf(state).keptQuota();
-  return sums && !creditOf(state, claim) ? sums.keptFrom(claim, kind, countedFor) : 0;
+  const taken = sums && (creditOf(state, claim) ? preemptibleQuotaOf(state, claim) : {});
+  if (!sums || !taken) return 0;
+  return Math.max(0, sums.keptFrom(claim, kind, countedFor) - quantityOf(taken, kind));
 }
