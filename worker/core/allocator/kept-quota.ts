@@ -20,7 +20,7 @@ import type { Client, OfferRow } from "../state/rows.ts";
 import { claimKey } from "../state/tables.ts";
 import type { QuotaLedger } from "./quota.ts";
 
-type Claimant = Pick<KeptRow, "frameworkId" | "claimId" | "role">;
+export type Claimant = Pick<KeptRow, "frameworkId" | "claimId" | "role">;
 
 interface ClaimQuota extends Claimant {
   readonly kept: Quantities;
@@ -55,9 +55,12 @@ export class KeptQuota {
     { frameworkId, id, role }: Client & { readonly id: string },
     kind: string,
     countedFor: (key: string) => Quantities = () => ({}),
+    mayPreempt: (role: string) => boolean = () => false,
   ): number {
     if (!isEmptyQuantities(this.of({ frameworkId, claimId: id, role }).kept)) return 0;
-    const ofTeam = this.claims().filter((it) => topRole(it.role) === topRole(role));
+    const ofTeam = this.claims().filter(
+      (it) => topRole(it.role) === topRole(role) && !mayPreempt(it.role),
+    );
     const beyondCounted = (it: ClaimQuota): number =>
       unusedOf({ ...it, consumed: countedFor(claimKey(it.frameworkId, it.claimId)) }, kind);
     return ofTeam.reduce((sum, it) => sum + beyondCounted(it), 0);

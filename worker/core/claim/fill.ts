@@ -83,7 +83,9 @@ function review(
   const fitter = new Fitter(state, defined(state.tables.claim.get(key), "a hold has its claim"));
   const mayHold = agent !== undefined && fitter.mayHold(agent, nowMs);
   const hasKept = state.index.keptOfAgent(hold.agentId).some((it) => it.claimId === hold.claimId);
-  const staying = agent && guaranteedSpareOn(state, fitter.claim, agent);
+  // A gang evicts only while its start is due, and the guarantee may stop protecting at any time.
+  const staying =
+    agent && !fitter.claim.together ? guaranteedSpareOn(state, fitter.claim, agent) : undefined;
   const seen =
     hasKept || staying?.size ? occupantsOf(state, hold.agentId, key, staying) : occupants;
   const atMs = mayHold ? fitter.readyMsOf(agent, hold.wanted, seen) : NEVER;

@@ -86,7 +86,7 @@ export function donorsOf(
     (it) => it.agentId !== hold.agentId && !freeing.has(it.agentId) && !isComplete(fitter, it),
   );
   const denied = subtract(target, granted);
-  const search = `${fitter.key} ${denied.map(({ name }) => name)}`;
+  const search = `${fitter.key} ${JSON.stringify(quantitiesOf(denied))}`;
   const donors = [...own, ...(exhausted.has(search) ? [] : laterDonors(state, fitter, denied))];
   const pooled = addQuantities(
     quantitiesOf(granted),

@@ -1,11 +1,11 @@
 /** Lets a claim use, on any agent, the quota that is kept for it while its own agent is away. */
 
 import { VOLUME_CLAIM_PREFIX } from "../../protocol/claim-limits.ts";
-import { addQuantities, quantityOf } from "../../resources/quantities.ts";
+import { addQuantities, containsQuantities, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { allocationOf } from "../allocator/allocation.ts";
-import { unusedOf } from "../allocator/kept-quota.ts";
+import { type Claimant, unusedOf } from "../allocator/kept-quota.ts";
 import { countedSizeOf } from "../facts/gpus.ts";
 import { noticeOf } from "../facts/role.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
@@ -16,13 +16,16 @@ import { outranks } from "./queue.ts";
 function keptQuotaOf(state: MasterState, claim: ClaimRow): Quantities {
   let sum: Quantities = {};
   const claims = allocationOf(state).keptQuota()?.claims() ?? [];
-  for (const { frameworkId, claimId, role, kept } of claims) {
-    // A restore claims the room of its service under the name of the new volume.
-    const isNamed = claimId === claim.id || claim.id.startsWith(VOLUME_CLAIM_PREFIX);
-    const isOwn = isNamed && frameworkId === claim.frameworkId && role === claim.role;
-    if (isOwn || mayPreemptSibling(state, claim, role)) sum = addQuantities(sum, kept);
-  }
+  for (const it of claims)
+    if (isKeptFor(claim, it) || mayPreemptSibling(state, claim, it.role))
+      sum = addQuantities(sum, it.kept);
   return sum;
+}
+
+function isKeptFor(claim: ClaimRow, { frameworkId, claimId, role }: Claimant): boolean {
+  // A restore claims the room of its service under the name of the new volume.
+  const isNamed = claimId === claim.id || claim.id.startsWith(VOLUME_CLAIM_PREFIX);
+  return isNamed && frameworkId === claim.frameworkId && role === claim.role;
 }
 
 function mayPreemptSibling(state: MasterState, claim: ClaimRow, role: string): boolean {
@@ -33,11 +36,10 @@ function mayPreemptSibling(state: MasterState, claim: ClaimRow, role: string): b
   );
 }
 
-/** What is withheld for the subroles that the claim may preempt, unless some is for its own. */
+/** What is withheld for the subroles that the claim may preempt, unless some is for the claim. */
 function preemptibleQuotaOf(state: MasterState, claim: ClaimRow): Quantities | undefined {
   const claims = allocationOf(state).keptQuota()?.claims() ?? [];
-  if (claims.some((it) => it.role === claim.role && it.frameworkId === claim.frameworkId))
-    return undefined;
+  if (claims.some((it) => isKeptFor(claim, it))) return undefined;
   return claims
     .filter(({ role }) => mayPreemptSibling(state, claim, role))
     .flatMap((it) => Object.keys(it.kept).map((kind) => ({ [kind]: unusedOf(it, kind) })))
@@ -58,7 +60,7 @@ export function creditOf(state: MasterState, claim: ClaimRow): Quantities | unde
   return Object.fromEntries(amounts);
 }
 
-/** During `act`, the ledger also allows what is kept for the claim. */
+/** During `act`, which may be repeated, the ledger also allows what is kept for the claim. */
 export function withKeptQuota<T>(state: MasterState, claim: ClaimRow, act: () => T): T {
   const [quota, credit] = [allocationOf(state).quota(), creditOf(state, claim)];
   if (!quota || !credit) return act();
@@ -68,7 +70,9 @@ export function withKeptQuota<T>(state: MasterState, claim: ClaimRow, act: () =>
   for (const [kind, amount] of Object.entries(taken)) quota.withhold(team, kind, -amount);
   const result = act();
   for (const [kind, amount] of Object.entries(taken)) quota.withhold(team, kind, amount);
-  return result;
+  // What `act` has taken from a sibling's hold has been withheld again.
+  const isSettled = containsQuantities(taken, preemptibleQuotaOf(state, claim) ?? {});
+  return isSettled ? result : withKeptQuota(state, claim, act);
 }
 
 /**
@@ -82,7 +86,6 @@ export function keptFrom(
   countedFor?: (key: string) => Quantities,
 ): number {
   const sums = allocationOf(state).keptQuota();
-  const taken = sums && (creditOf(state, claim) ? preemptibleQuotaOf(state, claim) : {});
-  if (!sums || !taken) return 0;
-  return Math.max(0, sums.keptFrom(claim, kind, countedFor) - quantityOf(taken, kind));
+  if (!sums || (creditOf(state, claim) && !preemptibleQuotaOf(state, claim))) return 0;
+  return sums.keptFrom(claim, kind, countedFor, (role) => mayPreemptSibling(state, claim, role));
 }
