@@ -12,6 +12,7 @@ import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { noteFreedQuota } from "./at-limit.ts";
 import { endMsOf, NEVER, noteFinished } from "./blockers.ts";
+import { noteColleague } from "./colleagues.ts";
 import { loseContest, openContest } from "./contest.ts";
 import { deliveryEnded } from "./deliver.ts";
 import { noteKeptChange } from "./kept-offers.ts";
@@ -136,6 +137,7 @@ function taskChanged(turn: Turn, before?: TaskRow, after?: TaskRow): void {
     it && holdsResources(it) ? endMsOf(state, it) : 0,
   );
   if (row === undefined || old === now) return;
+  if (old === 0) noteColleague(state, row);
   // The claim's holds are filled first, or the hold of the victim's successor would get the quota.
   if (now === 0 && before?.preemption?.isForQuota)
     for (const { agentId, resources, wanted } of state.index.holdsOfClaim(preemptorOf(before)))

@@ -121,6 +121,7 @@ function preemptibleNow(
   entitlement: Entitlement,
 ): ReturnType<typeof unitsByAgent> {
   const { state, nowMs } = turn;
+  if (areAllTooYoung(turn, entitlement)) return new Map();
   const byAgent = new Map(unitsByAgent(state, entitlement));
   const mayEnd = (unit: Members): boolean =>
     entitlement.groundOf(unit.role) !== "SHARE" || !isSafe(turn, claim, unit);
@@ -133,6 +134,24 @@ function preemptibleNow(
     } else if (entitlement.reclaim) byAgent.set(id, units.filter(mayEnd));
   }
   return [...byAgent.values()].some((units) => units.length > 0) ? byAgent : new Map();
+}
+
+/** Saves building the units where only short tasks run, which reclaiming never stops. */
+export function areAllTooYoung({ state, nowMs }: Turn, entitlement: Entitlement): boolean {
+  const { tables, claims } = state;
+  const minRunMs = tables.cluster.get("cluster")?.sharing?.minRunMs;
+  if (!minRunMs || !entitlement.reclaim || tables.kept.size + tables.executor.size > 0)
+    return false;
+  let firstMs = Infinity;
+  for (const { role, launchedMs = 0 } of tables.task.values()) {
+    const ground = entitlement.groundOf(role);
+    if (ground === undefined) continue;
+    firstMs = Math.min(firstMs, launchedMs + minRunMs);
+    if (ground !== "SHARE" || firstMs <= nowMs) return false;
+  }
+  claims.work -= tables.task.size;
+  if (firstMs < Infinity) claims.reviewPreemptionAt(firstMs);
+  return true;
 }
 
 /**

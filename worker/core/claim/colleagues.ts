@@ -59,6 +59,7 @@ export class Colleagues {
     const { tables, index, allocation, claims } = this.#state;
     const { principal } = tables.framework.get(claim.frameworkId) ?? {};
     if (builtInOfPrincipal(principal) !== "runs") return NO_LAG;
+    if (claims.withoutColleagues.get(claim.role) === personOf(claim)) return NO_LAG;
     this.#tasks ??= groupBy(
       index.tasksOfFramework(claim.frameworkId).filter(holdsResources),
       ({ role }) => role,
@@ -67,7 +68,10 @@ export class Colleagues {
     claims.work -= tasks.length >> 2;
     const isOwn = ({ author, user }: TaskRow): boolean =>
       author === claim.author && user === claim.user;
-    if (tasks.every(isOwn)) return NO_LAG;
+    if (tasks.every(isOwn)) {
+      claims.withoutColleagues.set(claim.role, personOf(claim));
+      return NO_LAG;
+    }
     const others = groupBy(
       tasks.filter((it) => !isOwn(it)),
       personOf,
@@ -84,6 +88,12 @@ export class Colleagues {
     })).reduce((a, b) => (b.share > a.share ? b : a));
     return { leader: person, with: (extra) => share - shareOf(addQuantities(own, extra)) };
   }
+}
+
+/** Call it when a task begins to hold resources. */
+export function noteColleague({ claims }: MasterState, task: TaskRow): void {
+  const { withoutColleagues } = claims;
+  if (withoutColleagues.get(task.role) !== personOf(task)) withoutColleagues.delete(task.role);
 }
 
 export function personOf({ author, user }: ClaimRow | TaskRow): string {

@@ -107,9 +107,21 @@ function withoutOfferedPorts(it: Occupant): Occupant {
   return it.isOffer ? { ...it, resources: it.resources.filter((each) => !isPorts(each)) } : it;
 }
 
+/** Every scan reads the rank of every hold, and a new key would have to be hashed each time. */
+const claimKeys = new WeakMap<HoldRow, string>();
+
+function claimKeyOf(hold: HoldRow): string {
+  let key = claimKeys.get(hold);
+  if (key === undefined) {
+    key = claimKey(hold.frameworkId, hold.claimId);
+    claimKeys.set(hold, key);
+  }
+  return key;
+}
+
 /** Claims outside the queue come last. */
-export function rankOf({ claims }: MasterState, { frameworkId, claimId }: HoldRow): number {
-  return claims.ranks.get(claimKey(frameworkId, claimId)) ?? claims.ranks.size;
+export function rankOf({ claims }: MasterState, hold: HoldRow): number {
+  return claims.ranks.get(claimKeyOf(hold)) ?? claims.ranks.size;
 }
 
 /** The holds on the agent, in the order of the queue. */
@@ -136,6 +148,23 @@ export function bestOf(openings: readonly Opening[], needed: number): Opening[] 
 
 export function countOf(openings: readonly Pick<Opening, "count">[]): number {
   return openings.reduce((sum, { count }) => sum + count, 0);
+}
+
+const agentLimits = new WeakMap<
+  AgentRow,
+  { readonly isStrict: boolean; readonly limits: ReturnType<typeof limitsLacking> }
+>();
+
+function limitsOf(
+  { tables }: MasterState,
+  agent: AgentRow,
+  isStrict: boolean,
+): ReturnType<typeof limitsLacking> {
+  const known = agentLimits.get(agent);
+  if (known?.isStrict === isStrict) return known.limits;
+  const limits = limitsLacking(lacksIn(tables, agent), agent.networks, agent.allowedCapabilities);
+  agentLimits.set(agent, { isStrict, limits });
+  return limits;
 }
 
 const listedAgents = new WeakMap<readonly string[], ReadonlySet<string>>();
@@ -208,14 +237,7 @@ export class Fitter {
     if (!takesWork(agent.fleet, this.claim) && !isExempt()) return false;
     const master = { domain: settings.domain, isStrict: strictIsolation(tables) !== undefined };
     if (mismatchOf(master, this.#framework, role, agent) !== undefined) return false;
-    if (
-      abilities &&
-      lackOf(
-        limitsLacking(lacksIn(tables, agent), agent.networks, agent.allowedCapabilities),
-        abilities,
-      )
-    )
-      return false;
+    if (abilities && lackOf(limitsOf(this.#state, agent, master.isStrict), abilities)) return false;
     const general = constraintsOf(this.#framework);
     if (general && !admits(general, role, agent)) return false;
     return constraints === undefined || admits(storedConstraints(constraints), role, agent);
@@ -307,10 +329,14 @@ export class Fitter {
   /** Soonest first. */
   openingsOf(agent: AgentRow): Opening[] {
     if (this.capacityOf(agent) === 0) return [];
-    const occupants = this.occupantsOf(agent);
-    const openings: Opening[] = [];
     let room = this.paperOf(agent);
     let count = this.instancesIn(room);
+    if (count < this.#least) {
+      this.#state.claims.work -= AGENT_WORK;
+      return [];
+    }
+    const occupants = this.occupantsOf(agent);
+    const openings: Opening[] = [];
     // Goes back in time: each occupant takes away the instances that have to wait for it.
     for (let at = 0; count >= this.#least; at++) {
       const occupant = occupants[at];
@@ -371,9 +397,9 @@ export class Fitter {
 
   /** What earlier claims leave of the empty agent, without what is being freed for its own role. */
   paperOf(agent: AgentRow): Resources {
-    return this.#leftBy(agent, ({ role, frameworkId, claimId }) => {
-      const key = claimKey(frameworkId, claimId);
-      return role === this.claim.role && key !== this.key && this.#state.index.hasVictims(key);
+    return this.#leftBy(agent, (hold) => {
+      const key = claimKeyOf(hold);
+      return hold.role === this.claim.role && key !== this.key && this.#state.index.hasVictims(key);
     });
   }
 

@@ -19,7 +19,7 @@ import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { UNKNOWN } from "./blockers.ts";
 import { type Candidate, Entitlement } from "./candidates.ts";
-import { choose, type Wish } from "./choice.ts";
+import { areAllTooYoung, choose, type Wish } from "./choice.ts";
 import { isLocal, spans } from "./locality.ts";
 import { bestOf, Fitter } from "./openings.ts";
 import { timesOf } from "./precedence.ts";
@@ -69,7 +69,11 @@ export function resize(
     count: served + units * unit,
     asked: askedOf(claim),
   });
-  if (low > high || !new Entitlement(state, withUnits(low)).hasTargets()) return undefined;
+  if (low > high) return undefined;
+  const entitlement = new Entitlement(state, withUnits(low));
+  if (!entitlement.hasTargets()) return undefined;
+  // Several gangs may have other rivals than one.
+  if (!claim.together && known.length === 0 && areAllTooYoung(turn, entitlement)) return undefined;
   // Most reviews end here, before the walk over all agents.
   if (!propose(turn, withUnits(low), { count: low * unit, known })) return undefined;
   const largest = withUnits(high);

@@ -20,6 +20,8 @@ export interface Branch {
   /** The part of `use` that does not end. */
   lasting: Quantities;
   readonly wanted: Set<string>;
+  /** By kind: the fair shares against other teams that have been computed. */
+  readonly shares: Map<string, FairShare>;
 }
 
 /**
@@ -96,6 +98,9 @@ export class FairShares {
    * fair share. `use` replaces that amount.
    */
   of(branches: readonly Branch[], kind: string, common = 0, use?: number): FairShare {
+    const last = common === 0 ? branches.at(-1) : undefined;
+    const known = last?.shares.get(kind);
+    if (known) return known;
     const shareBy = (isEffective: boolean): number => {
       let [parent, fairShare] = [this.root, quantityOf(this.#demand.total, kind)];
       for (const [at, branch] of branches.entries()) {
@@ -108,12 +113,10 @@ export class FairShares {
     };
     const plain = shareBy(false);
     const effective = this.#demand.pastUse.size > 0 ? shareBy(true) : plain;
-    return {
-      least: Math.min(plain, effective),
-      most: Math.max(plain, effective),
-      plain,
-      effective,
-    };
+    const [least, most] = [Math.min(plain, effective), Math.max(plain, effective)];
+    const share = { least, most, plain, effective };
+    last?.shares.set(kind, share);
+    return share;
   }
 
   #grow(role: string): readonly Branch[] {
@@ -181,5 +184,5 @@ function divide(children: readonly Child[], fairShare: number): Map<Branch, numb
 }
 
 function branchAt(path: string): Branch {
-  return { path, children: new Map(), use: {}, lasting: {}, wanted: new Set() };
+  return { path, children: new Map(), use: {}, lasting: {}, wanted: new Set(), shares: new Map() };
 }

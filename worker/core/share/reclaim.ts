@@ -74,7 +74,10 @@ export function reclaimOf(state: MasterState, claim: Claiming): Reclaim | undefi
  * Undefined unless an instance fits into the fair share, and preemptible work is above another's.
  */
 export function gapOf(state: MasterState, claim: Claiming): Reclaim | undefined {
-  for (const common of partsOf(claim.role).keys()) {
+  const fairShares = fairSharesOf(state);
+  const parents = [fairShares.root, ...fairShares.branchesOf(claim.role)];
+  for (const [common, { children }] of parents.entries()) {
+    if (children.size < 2) continue;
     const reclaim = new Reclaim(state, claim, common);
     if (reclaim.instances >= (claim.together ? claim.count : 1) && reclaim.hasRival())
       return reclaim;

@@ -126,6 +126,8 @@ export class ClaimAgenda {
   toPreemptFor = new Set<string>();
   /** The claims that may preempt, with a level. Within a client, a higher one goes first. */
   entitled = new Map<string, number>();
+  /** By role: the person who is known to own all its running runs, which saves reading them. */
+  withoutColleagues = new Map<string, string>();
   /** The claims that wait for their team's own work to end (`claim/at-limit.ts`). */
   atLimit: ReadonlySet<string> = new Set();
   /** While victims are chosen for a swap: the claims that it will pass (`claim/swap.ts`). */
