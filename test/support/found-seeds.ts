@@ -122,6 +122,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 70527,
       bug: "a gang could not combine free quota with a sibling's kept quota, and evicted in a loop",
     },
+    { seed: 71572, bug: "spare work stayed for a guarantee that its team's hold already met" },
   ],
   "test/simulator/simulator.slow.test.ts": [
     {

@@ -129,7 +129,8 @@ function surplusOf(
     for (const [team, rows] of groupBy(gone, ({ role }) => topRole(role))) {
       const guarantee = tables.role.get(team)?.quota?.guarantees[kind];
       if (!guarantee || team === top || quota.lendsTo(team, claim.role)) continue;
-      const above = Math.max(0, allocation.roleUse().usedBy(team, kind) - guarantee);
+      const collected = sum(tables.hold.rows().filter(({ role }) => topRole(role) === team));
+      const above = Math.max(0, allocation.roleUse().usedBy(team, kind) + collected - guarantee);
       retained += Math.max(0, sum(rows) - above);
     }
     const own = Math.max(0, quota.unmetOf(top, number) - keptFrom(state, claim, kind));
