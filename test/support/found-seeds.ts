@@ -123,6 +123,19 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       bug: "a gang could not combine free quota with a sibling's kept quota, and evicted in a loop",
     },
     { seed: 71572, bug: "spare work stayed for a guarantee that its team's hold already met" },
+    { seed: 82106, bug: "spare work took its room back while another victim was still ending" },
+    {
+      seed: 82739,
+      bug: "a preemptible job got each gap, and lost it at once to a later size of an urgent role",
+    },
+    {
+      seed: 82895,
+      bug: "kept room was offered above the limit, and the planner missed that the offer was rescinded",
+    },
+    {
+      seed: 83249,
+      bug: "a claim for GPUs behind its urgent sibling kept another team from replacing its own tasks",
+    },
   ],
   "test/simulator/simulator.slow.test.ts": [
     {

@@ -146,4 +146,18 @@ export const EXAMPLES = {
       submit(30, "run4", "a", [1, 1]),
     ],
   ),
+  "a run passes its team's larger run if it finds too few victims behind it": example([4, 1], 330, [
+    ...[priority("a"), { ...notice("b"), value: 120 }],
+    submit(5, "run0", "a", [1, 3]),
+    submit(10, "run1", "b", [2, 1], { usesNotice: true }),
+    submit(20, "run2", "a", [1, 4]),
+    submit(30, "run3", "a", [2, 1]),
+  ]),
+  "a claim without quota leaves another the room that it has evicted for": example([4, 4, 3], 150, [
+    ...[quota("b", { limit: 4 }), priority("b")],
+    submit(5, "run0", "b", [1, 3], { host: "m2" }),
+    submit(10, "job1", "b", [1, 4]),
+    submit(20, "job2", "a", [6, 1], spare),
+    submit(30, "run3", "a", [1, 4]),
+  ]),
 };

@@ -40,7 +40,7 @@ export async function play(scenario: Scenario, until = Infinity): Promise<Histor
     const queue = await player.play(until);
     return { ...player.history(), queue };
   } catch (thrown) {
-    return { ...player.history(), error: String(thrown) };
+    return { ...player.history(), error: String(thrown.suppressed ?? thrown) };
   }
 }
 

@@ -22,22 +22,22 @@ const EVICTORS_MAX = 16;
 const STOPPING_MS = 3_000;
 
 /**
- * `quotaTeams` lose tasks for the claim's quota. Its holds can take neither room nor quota before
- * both are free, so spare work must leave alone whichever is freed first.
+ * `quotaTeams` lose tasks for the claim's quota, and are undefined if no team has a quota. Its holds
+ * can take neither room nor quota before both are free, so spare work must leave alone whichever is
+ * freed first.
  */
 export function noteEvictor(
   { state, nowMs }: Turn,
   claim: ClaimRow,
-  quotaTeams: readonly string[],
+  quotaTeams: readonly string[] | undefined,
 ): void {
   const { evictors } = state.claims;
   const { frameworkId, role, resources: size } = claim;
   const key = `${clientKey(claim)} ${JSON.stringify(size)}`;
   const known = evictors.get(key)?.pause;
   const earlier = known && known.endsMs > nowMs ? known.teams : [];
-  const teams = [...new Set([...earlier, ...quotaTeams])];
-  const pause =
-    quotaTeams.length > 0 ? { claimId: claim.id, teams, endsMs: nowMs + STOPPING_MS } : known;
+  const teams = [...new Set([...earlier, ...(quotaTeams ?? [])])];
+  const pause = quotaTeams ? { claimId: claim.id, teams, endsMs: nowMs + STOPPING_MS } : known;
   evictors.delete(key);
   evictors.set(key, { frameworkId, role, size, pause, untilMs: nowMs + REMEMBERED_MS });
   for (const oldest of [...evictors.keys()].slice(0, -EVICTORS_MAX)) evictors.delete(oldest);

@@ -20,6 +20,7 @@ export function reviewEntitled(turn: Turn): void {
   const { claims, index, tables } = state;
   const before = claims.entitled;
   claims.entitled = new Map();
+  const holding = [...claims.starts.keys()].flatMap((key) => tables.claim.get(key)?.role ?? []);
   for (const own of claims.mayPreempt ? groupsOf(tables.claim.values(), clientKey) : []) {
     own.sort((a, b) => a.position - b.position);
     // A claim that has become the first stays ahead of those that it has passed for its victims.
@@ -34,13 +35,16 @@ export function reviewEntitled(turn: Turn): void {
         if (!before.has(key)) continue;
         release(state, key);
         claims.precedences.delete(key);
-      } else if (
-        isUnderWay ||
-        new Entitlement(state, { ...claim, count: unitOf(claim) }).hasTargets()
-      ) {
+        continue;
+      }
+      const entitlement = new Entitlement(state, { ...claim, count: unitOf(claim) });
+      if (isUnderWay || entitlement.hasTargets()) {
         claims.entitled.set(key, before.get(key) ?? 0);
         if (tables.plan.get(key)?.obstacle?.type === "NO_ROOM")
           raiseAbove(state, claim, earlier.filter((it) => isStuck(turn, it)).map(keyOf.claim));
+      } else if (holding.some((role) => entitlement.noticeOf(role) !== undefined)) {
+        // That role would otherwise get the next free room, and be preempted at once.
+        claims.entitled.set(key, 0);
       }
     }
   }

@@ -85,7 +85,8 @@ export function evictFor(turn: Turn, claim: ClaimRow): void {
     if (enough.length > 0) {
       const isForQuota = !isCoveredByQuota(state, claim, { count, horizon: "NOW" });
       keepPrecedence(state, key);
-      noteEvictor(turn, claim, isForQuota ? enough.map(({ role }) => topRole(role)) : []);
+      const teams = isForQuota ? enough.map(({ role }) => topRole(role)) : [];
+      noteEvictor(turn, claim, allocation.hasQuota() ? teams : undefined);
     }
     evicted.push(...enough);
     for (const { members, executors } of enough) {

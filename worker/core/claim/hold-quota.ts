@@ -11,7 +11,7 @@ import {
 import type { Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { allocationOf } from "../allocator/allocation.ts";
-import { isOwed } from "../facts/claim.ts";
+import { isOwed, unitOf } from "../facts/claim.ts";
 import { holdsResources } from "../facts/task.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -20,7 +20,7 @@ import { creditOf } from "./kept-quota.ts";
 import { Fitter } from "./openings.ts";
 import { outranks } from "./queue.ts";
 import { isBefore } from "./quota.ts";
-import { leftByLimit } from "./quota-victims.ts";
+import { isCoveredByQuota, leftByLimit } from "./quota-victims.ts";
 import { holdersOf } from "./slots.ts";
 
 /** With more holds, a claim searches them in vain only once in a turn. */
@@ -98,6 +98,18 @@ export function donorsOf(
   );
   if (!isEnough && state.tables.hold.size > FEW_HOLDS) exhausted.add(search);
   return isEnough ? donors.filter((it) => !isEmpty(common(it.resources, denied))) : [];
+}
+
+/** Whether the claim lacks the quota to start on room that is free for another of these holds. */
+export function displacesInVain(
+  state: MasterState,
+  { claim, key }: Fitter,
+  holds: readonly HoldRow[],
+): boolean {
+  return (
+    holds.some((it) => it.readyMs === 0 && claimKey(it.frameworkId, it.claimId) !== key) &&
+    !isCoveredByQuota(state, claim, { count: unitOf(claim), horizon: "NOW" })
+  );
 }
 
 /** Whether the hold has room for an instance, or for all of its gang's members on the agent. */

@@ -223,7 +223,12 @@ function settledMsOf(state: MasterState, { agentId, role }: KeptRow): number {
 
 /** Whether the row cannot be offered yet, because its role is over its limit. */
 export function awaitsQuota({ state, nowMs }: Turn, row: KeptRow): boolean {
-  return nowMs < settledMsOf(state, row) && !equals(withinLimit(state, row), row.wanted);
+  if (nowMs >= settledMsOf(state, row)) return false;
+  const offered = state.tables.offer
+    .rows()
+    .filter(({ role, delivery }) => delivery?.isKept && topRole(role) === topRole(row.role))
+    .flatMap(({ resources }) => resources);
+  return !equals(withinLimit(state, row, meteredIn(offered)), row.wanted);
 }
 
 /** `room` is undefined on an agent that is overcommitted. */
@@ -231,8 +236,8 @@ function isInTheWay(offered: Resources, wanted: Resources, room: Resources | und
   return room === undefined || !isEmpty(common(offered, without(wanted, room)));
 }
 
-/** Offers and holds do not count, because they give way. Nor do other roles' guarantees. */
-function withinLimit(state: MasterState, row: KeptRow): Resources {
+/** Holds, and offers beyond `offered`, give way and do not count. Nor do others' guarantees. */
+function withinLimit(state: MasterState, row: KeptRow, offered: Quantities = {}): Resources {
   const { tables, allocation } = state;
   const top = topRole(row.role);
   const limits = tables.role.get(top)?.quota?.limits;
@@ -243,7 +248,7 @@ function withinLimit(state: MasterState, row: KeptRow): Resources {
   const left = new Map(
     Object.entries(limits).map(([kind, limit]) => [
       kind,
-      limit - takenOf(kind) + quantityOf(own, kind),
+      limit - takenOf(kind) - quantityOf(offered, kind) + quantityOf(own, kind),
     ]),
   );
   const exempt = row.wanted.filter((it) => !isMetered(it));

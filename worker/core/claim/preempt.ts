@@ -12,7 +12,7 @@ import { topRole } from "../../resources/roles.ts";
 import { defined } from "../../std/assert.ts";
 import { groupBy } from "../../std/groups.ts";
 import type { Change } from "../../std/table.ts";
-import { unitOf } from "../facts/claim.ts";
+import { mostOf, unitOf } from "../facts/claim.ts";
 import { noticeOf } from "../facts/role.ts";
 import { holdsResources } from "../facts/task.ts";
 import { backoffOf } from "../offer/backoff.ts";
@@ -226,56 +226,61 @@ export function keepsDeclining(turn: Turn, claim: ClaimRow): boolean {
   return (turn.state.tables.plan.get(keyOf.claim(claim))?.declines ?? 0) >= DECLINES_MAX;
 }
 
-/** A claim passes its own team's earlier claims only if it finds no victims behind them. */
+/**
+ * A claim passes its own team's earlier claims only if that gains it instances. `claims.passed` stays
+ * set for planning the claim on its victims' room.
+ */
 function bestProposal(turn: Turn, claim: ClaimRow, entitlement: Entitlement): Proposal | undefined {
   const { state } = turn;
+  const passing = (passed: ReadonlySet<string>, propose: () => Proposal | undefined) => {
+    if (passed.size === 0) return undefined;
+    state.claims.passed = passed;
+    const proposal = propose();
+    state.claims.passed = new Set();
+    return proposal && { proposal, passed };
+  };
+  const gainOf = (it?: Proposal): number => (it?.choice.victims.length ? countIn(it.choice) : 0);
+  const gainingOver = (least: number) => (): Proposal | undefined => {
+    const proposal = proposalFor(turn, claim, entitlement);
+    return gainOf(proposal) > least ? proposal : undefined;
+  };
   const swapped = passedBySwap(state, claim);
-  const proposal =
-    proposalPassing(turn, claim, entitlement, swapped) ?? proposalFor(turn, claim, entitlement);
-  if (proposal?.choice.victims.length) return proposal;
-  const stuck = stuckBefore(turn, claim);
-  return (
-    proposalPassing(turn, claim, entitlement, stuck) ??
-    evictionPassing(turn, claim, entitlement, stuck) ??
-    evictionPassing(turn, claim, entitlement, swapped) ??
-    proposal
-  );
+  let best = passing(swapped, gainingOver(0)) ?? {
+    proposal: proposalFor(turn, claim, entitlement),
+    passed: new Set<string>(),
+  };
+  const gain = gainOf(best.proposal);
+  const stuck = gain < mostOf(claim) ? stuckBefore(turn, claim) : new Set<string>();
+  best = passing(stuck, gainingOver(gain)) ?? best;
+  if (gainOf(best.proposal) === 0)
+    best =
+      passing(stuck, () => evictionFor(turn, claim, entitlement)) ??
+      passing(swapped, () => evictionFor(turn, claim, entitlement, topRole(claim.role))) ??
+      best;
+  state.claims.passed = best.passed;
+  return best.proposal;
 }
 
 /**
- * If there is a proposal, `claims.passed` stays set for planning the claim on its victims' room.
+ * The room of spare work on the agents of the passed claims, in this team or in any. Spare work is
+ * no safer than its role's other work.
  */
-function proposalPassing(
-  turn: Turn,
-  claim: ClaimRow,
-  entitlement: Entitlement,
-  passed: ReadonlySet<string>,
-): Proposal | undefined {
-  const { claims } = turn.state;
-  claims.passed = passed;
-  if (claims.passed.size === 0) return undefined;
-  const proposal = proposalFor(turn, claim, entitlement);
-  if (proposal?.choice.victims.length) return proposal;
-  claims.passed = new Set();
-  return undefined;
-}
-
-/** Like `proposalPassing`, for spare work, which is no safer than its team's other work. */
-function evictionPassing(
+function evictionFor(
   { state, nowMs }: Turn,
   claim: ClaimRow,
   entitlement: Entitlement,
-  passed: ReadonlySet<string>,
+  team?: string,
 ): Proposal | undefined {
   const { claims, index, tables } = state;
-  if (passed.size === 0 || index.spareKeys.size === 0) return undefined;
+  if (index.spareKeys.size === 0) return undefined;
   const [fitter, count] = [new Fitter(state, claim), countToFree(state, claim)];
   if (count === 0 || claims.starts.get(fitter.key) !== undefined) return undefined;
   const isBeaten = (task: TaskRow): boolean =>
-    isSpareWork(task) && entitlement.noticeOf(task.role) !== undefined;
-  const holds = [...passed].flatMap((key) => index.holdsOfClaim(key));
+    isSpareWork(task) &&
+    entitlement.noticeOf(task.role) !== undefined &&
+    (team === undefined || topRole(task.role) === team);
+  const holds = [...claims.passed].flatMap((key) => index.holdsOfClaim(key));
   claims.work -= holds.length;
-  claims.passed = passed;
   const openings = [...new Set(holds.map(({ agentId }) => agentId))]
     .flatMap((id) => tables.agent.get(id) ?? [])
     .filter((it) => fitter.mayHold(it, nowMs) && index.tasksOfAgent(it.id).some(isBeaten))
@@ -292,7 +297,6 @@ function evictionPassing(
   const fits = countOf(openings) >= count && admitsCount(state, claim, count);
   if (fits && isCoveredByQuota(state, claim, { count, victims }))
     return { claim, entitlement, choice: { victims: [], places } };
-  claims.passed = new Set();
   return undefined;
 }
 

@@ -44,6 +44,8 @@ interface Entry {
   readonly priorities: readonly number[];
   /** The depth of the siblings from which it takes back its fair share, or Infinity. */
   readonly reclaimsAt: number;
+  /** It is stopping tasks for room within its fair share, which no team could reclaim from it. */
+  readonly isOwedShare: boolean;
   readonly isGpuFirst: number;
   /** Of its client in the policy's order. */
   readonly position: number;
@@ -71,7 +73,8 @@ const TIERS: readonly Rule[] = [
   // 2. The higher priority, under every policy.
   (a, b, depth) => (b.priorities[depth] ?? 0) - (a.priorities[depth] ?? 0),
   // 3. Claims that take back their role's fair share, up to that share.
-  (a, b, depth) => Number(b.reclaimsAt <= depth) - Number(a.reclaimsAt <= depth),
+  (a, b, depth) =>
+    Number(b.isOwedShare || b.reclaimsAt <= depth) - Number(a.isOwedShare || a.reclaimsAt <= depth),
   // 4. Claims for GPUs, while GPU work has less than half of the CPUs and memory.
   (a, b) => b.isGpuFirst - a.isGpuFirst,
 ];
@@ -119,7 +122,7 @@ export function queueOf(state: MasterState, preemptor?: string): readonly ClaimR
       : owed.filter((it) => isRivalSibling(state, it, claim));
     const promised = siblings.map((it) => wanted.get(it) ?? {}).reduce(addQuantities, {});
     const yields = siblings.some((it) => outranks(state, it.role, claim.role));
-    const reclaimsAt = reclaimingOf(state, claim)?.common ?? reclaimed.get(claim) ?? Infinity;
+    const reclaim = reclaimingOf(state, claim);
     const position = claims.positions.get(isFirst ? GPUS + client : client) ?? LAST - 1;
     return {
       claim,
@@ -130,7 +133,8 @@ export function queueOf(state: MasterState, preemptor?: string): readonly ClaimR
       ),
       path: claim.role.split("/"),
       priorities: prioritiesOf(state, claim.role),
-      reclaimsAt: yields ? Infinity : reclaimsAt,
+      reclaimsAt: yields ? Infinity : (reclaim?.common ?? reclaimed.get(claim) ?? Infinity),
+      isOwedShare: reclaim !== undefined && isOwed(state, keyOf.claim(claim)),
       isGpuFirst: Number(isFirst),
       position: isAtBack ? LAST : position,
       passesOwn: (claims.entitled.size > 0 && claims.entitled.get(keyOf.claim(claim))) || 0,
@@ -150,7 +154,7 @@ function withPrecedence({ claims, tables }: MasterState, queue: Entry[]): readon
     let to = from;
     for (let at = from - 1; at >= 0; at--) {
       const other = queue[at] ?? own;
-      if (compare(TIERS, other, own, partingDepth(other.path, own.path)) < 0) break;
+      if (isInEarlierTier(queue, other, own)) break;
       // A claim of its own client may have passed it on the way past another client's.
       if (other.client === own.client ? other.passesOwn < own.passesOwn : !ahead.has(other.client))
         to = at;
@@ -158,6 +162,15 @@ function withPrecedence({ claims, tables }: MasterState, queue: Entry[]): readon
     queue.splice(to, 0, ...queue.splice(from, 1));
   }
   return queue.map(({ claim }) => claim);
+}
+
+/** Against other teams, a claim for GPUs has no better tier than the sibling that it waits behind. */
+function isInEarlierTier(queue: readonly Entry[], other: Entry, own: Entry): boolean {
+  const depth = partingDepth(other.path, own.path);
+  const isEarlier = (it: Entry): boolean => compare(TIERS, it, own, depth) < 0;
+  if (!isEarlier(other)) return false;
+  const before = other.isGpuFirst ? queue.slice(0, queue.indexOf(other)) : [];
+  return before.every((it) => partingDepth(it.path, other.path) <= depth || isEarlier(it));
 }
 
 /** Orders each sibling's claims among themselves, and merges these lists without reordering one. */

@@ -10,6 +10,7 @@ import { isEmpty } from "../../resources/algebra.ts";
 import { topRole } from "../../resources/roles.ts";
 import { prepareAllocation } from "../allocator/allocate.ts";
 import { allocationOf } from "../allocator/allocation.ts";
+import { rescindOverLimits } from "../allocator/rescind.ts";
 import { isOwed } from "../facts/claim.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import { ClaimAgenda } from "../state/claim-agenda.ts";
@@ -29,6 +30,7 @@ import { advanceContest, contestsMove } from "./contest.ts";
 import { deliver, rescindDelivery } from "./deliver.ts";
 import { evictFor, gainsByEvicting } from "./evict.ts";
 import { fill } from "./fill.ts";
+import { displacesInVain } from "./hold-quota.ts";
 import { deliverKept, noteKept } from "./kept-offers.ts";
 import { countOf, Fitter } from "./openings.ts";
 import { Outbox } from "./outbox.ts";
@@ -74,6 +76,9 @@ export function settleClaims(turn: Turn, { mayPlan }: { readonly mayPlan: boolea
   const planner = new Planner(turn);
   do planner.repair();
   while (state.claims.work > 0 && planner.advance());
+  // The planner would never hear of a delivery that the allocator rescinds, and wait for its answer.
+  rescindOverLimits(turn);
+  planner.repair();
   storePrecedence(state);
   const { claims } = state;
   claims.answers.clear();
@@ -397,6 +402,7 @@ class Planner {
         const isSpare =
           soon > Math.max(free, own?.instances ?? 0) && gainsByEvicting(turn, claim, agentId);
         if (free < (own?.instances ?? 0) + (own && own.readyMs !== 0 ? 0 : 1) && !isSpare) continue;
+        if (!isSpare && displacesInVain(state, fitter, holds)) continue;
         if (contestsMove(turn, agent, claim, this.#outbox)) {
           this.#outbox.send();
           return;
