@@ -136,6 +136,10 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 83249,
       bug: "a claim for GPUs behind its urgent sibling kept another team from replacing its own tasks",
     },
+    {
+      seed: 83252,
+      bug: "a subrole reclaimed room again and again that its urgent sibling preempted at once",
+    },
   ],
   "test/simulator/simulator.slow.test.ts": [
     {

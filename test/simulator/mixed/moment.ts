@@ -143,10 +143,14 @@ export class Moment {
   /** The CPUs that the limits of its team and its person leave beside the tasks. */
   allowance(work: Work, tasks = this.occupying): number {
     const { limit = Infinity } = this.setting("quota", teamOf(work));
+    return Math.min(limit - this.useOf(teamOf(work), tasks), this.leftToPerson(work, tasks));
+  }
+
+  leftToPerson(work: Work, tasks = this.occupying): number {
     const isOwn = (it: Work) =>
       ["run", "gang"].includes(it.kind) && it.role === work.role && it.user === work.user;
     const { value = Infinity } = isOwn(work) ? this.setting("personLimit", work.role) : {};
-    return Math.min(limit - this.useOf(teamOf(work), tasks), value - amountOf(tasks.filter(isOwn)));
+    return value - amountOf(tasks.filter(isOwn));
   }
 
   /** The CPUs that guarantees keep for other teams, or for the service of a dead machine. */

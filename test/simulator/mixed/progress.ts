@@ -120,7 +120,8 @@ function mayBeCollected(now: Moment, work: Work, name: string): boolean {
       makesClaims(it) &&
       now.allowance(it, ordinary) > 0 &&
       slotsFor(it, machine, []) > 0 &&
-      slotsFor(it, now.machines, ordinary) < unitOf(it),
+      Math.min(slotsFor(it, now.machines, ordinary), now.allowance(it, ordinary) / it.cpus) <
+        unitOf(it),
   );
 }
 
@@ -201,6 +202,8 @@ function victimsFor(now: Moment, work: Work, tasks: readonly Placed[]): Placed[]
 function wouldStart(now: Moment, work: Work, victims: readonly Placed[], right: string): boolean {
   const rest = [...now.occupying, ...victims.map((it) => ({ ...it, cpus: -it.cpus }))];
   const [team, loser] = [teamOf(work), teamOf(victims[0])];
+  // A run at its person's limit makes no claim.
+  if (now.leftToPerson(work) < unitOf(work) * work.cpus) return false;
   // A guarantee protects its team's ordinary work first.
   const staying = rest.filter((it) => victims[0].spare || !it.spare);
   if (loser !== team && now.useOf(loser, staying) < now.setting("quota", loser).guarantee)

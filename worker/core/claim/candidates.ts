@@ -11,7 +11,7 @@ import {
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { allocationOf } from "../allocator/allocation.ts";
-import { noticeOf } from "../facts/role.ts";
+import { noticeOf, outranks, prioritiesOf } from "../facts/role.ts";
 import { type Holder, holdsResources } from "../facts/task.ts";
 import { healthyMembers } from "../preemption/budgets.ts";
 import { executorsOf, leavingIn, unitsIn } from "../preemption/units.ts";
@@ -24,7 +24,7 @@ import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import { type Fitter, isSpareExecutor } from "./openings.ts";
-import { isWithinGuarantee, outranks, prioritiesOf, reclaimingOf } from "./queue.ts";
+import { isWithinGuarantee, reclaimingOf } from "./queue.ts";
 
 /** What is preempted together. An executor without tasks has no members. */
 export interface Members {

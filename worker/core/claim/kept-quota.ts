@@ -7,10 +7,9 @@ import { topRole } from "../../resources/roles.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { type Claimant, unusedOf } from "../allocator/kept-quota.ts";
 import { countedSizeOf } from "../facts/gpus.ts";
-import { noticeOf } from "../facts/role.ts";
+import { noticeOf, outranks } from "../facts/role.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { outranks } from "./queue.ts";
 
 /** What is kept for the claim, and for the subroles of its team that it may preempt. */
 function keptQuotaOf(state: MasterState, claim: ClaimRow): Quantities {

@@ -19,6 +19,7 @@ import { type Prng, prng } from "../../std/prng.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import type { OrderTerms, Shift } from "../allocator/use-order.ts";
 import { hasBegun } from "../facts/claim.ts";
+import { outranks } from "../facts/role.ts";
 import { holdsResources } from "../facts/task.ts";
 import type { Precedence } from "../state/claim-agenda.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
@@ -29,7 +30,7 @@ import type { Turn } from "../state/turn.ts";
 import { endMsOf, NEVER } from "./blockers.ts";
 import { gpuClaimants, isGpuFirst, mayWantGpus, orderFor } from "./gpus.ts";
 import { STALL_MS, updatePlan } from "./plans.ts";
-import { isWithinGuarantee, outranks } from "./queue.ts";
+import { isWithinGuarantee } from "./queue.ts";
 import { contendersOf, HOLDING_MAX } from "./slots.ts";
 
 /** What reading a client in the policy's order costs, in the allocator's steps. */

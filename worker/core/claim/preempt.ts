@@ -166,7 +166,8 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
   if (spared.size < marked.length) {
     keepPrecedence(state, key, reclaimingOf(state, resized)?.common);
     if (fresh.length > 0) stayAhead(state, key);
-  }
+  } else if (entitlement.reclaim && awaitsOthersVictims(state, key))
+    keepPrecedence(state, key, entitlement.reclaim.common);
   const isOwed = (isPlanned && spared.size < marked.length) || undefined;
   if (marked.length > 0 && isOwed !== state.tables.plan.get(key)?.isOwed)
     updatePlan(state, resized, { isOwed });
@@ -182,6 +183,13 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
     turn,
     marked.filter((task) => isFresh.has(task.seq) && !spared.has(task)),
   );
+}
+
+/** The end of those victims may end the claim's right to reclaim just before it gets their room. */
+function awaitsOthersVictims({ claims, index }: MasterState, key: string): boolean {
+  const isFreed = ({ agentId, readyMs }: HoldRow): boolean =>
+    readyMs === 0 || index.tasksOfAgent(agentId).some((it) => it.preemption?.endsMs === readyMs);
+  return Boolean(claims.starts.get(key)) && index.holdsOfClaim(key).every(isFreed);
 }
 
 function mayPreempt(turn: Turn, claim: ClaimRow): boolean {

@@ -17,7 +17,7 @@ import { allocationOf } from "../allocator/allocation.ts";
 import type { UseOrder } from "../allocator/use-order.ts";
 import { hasBegun, isOwed, unitOf } from "../facts/claim.ts";
 import { wantsGpus } from "../facts/gpus.ts";
-import { noticeOf } from "../facts/role.ts";
+import { noticeOf, outranks, partingDepth, prioritiesOf } from "../facts/role.ts";
 import { type Reclaim, reclaimOf } from "../share/reclaim.ts";
 import type { ClaimObstacle, ClaimRow, PlanRow } from "../state/claim-rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
@@ -287,13 +287,6 @@ function compare(rules: readonly Rule[], a: Entry, b: Entry, depth: number): num
   return 0;
 }
 
-/** Compares the two siblings at which the roles part, so subroles cannot outrank other teams. */
-export function outranks(state: MasterState, role: string, other: string): boolean {
-  if (state.tables.role.size === 0) return false;
-  const depth = partingDepth(role.split("/"), other.split("/"));
-  return (prioritiesOf(state, role)[depth] ?? 0) > (prioritiesOf(state, other)[depth] ?? 0);
-}
-
 /** Whether only an operator can remove the obstacle, by adding agents or changing a quota. */
 export function isFinal(obstacle: ClaimObstacle): boolean {
   if (obstacle.type === "QUOTA_LIMIT") return obstacle.wanted > obstacle.limit;
@@ -387,17 +380,4 @@ export function reclaimingOf(state: MasterState, claim: ClaimRow): Reclaim | und
 export function drawTicket(state: MasterState, claim: ClaimRow): void {
   state.claims.precedences.delete(keyOf.claim(claim));
   state.tables.claim.put({ ...claim, ticket: newSeq(state) });
-}
-
-/** From the top-level role down. */
-export function prioritiesOf({ tables }: MasterState, role: string): readonly number[] {
-  if (tables.role.size === 0) return [];
-  const parts = role.split("/");
-  return parts.map((_, at) => tables.role.get(parts.slice(0, at + 1).join("/"))?.priority ?? 0);
-}
-
-function partingDepth(a: readonly string[], b: readonly string[]): number {
-  let depth = 0;
-  while (depth < a.length && a[depth] === b[depth]) depth++;
-  return depth;
 }

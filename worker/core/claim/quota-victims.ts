@@ -13,6 +13,7 @@ import type { QuotaLedger } from "../allocator/quota.ts";
 import { isInService } from "../facts/agent.ts";
 import { awaitedBeside } from "../facts/claim.ts";
 import { countedSizeOf } from "../facts/gpus.ts";
+import { outranks } from "../facts/role.ts";
 import type { Holder } from "../facts/task.ts";
 import { leavingIn, unitsIn } from "../preemption/units.ts";
 import type { Choice, Shortage } from "../preemption/victims.ts";
@@ -22,7 +23,7 @@ import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
 import { type Candidate, type Members, rowsOf, spareUnits } from "./candidates.ts";
 import { keptFrom } from "./kept-quota.ts";
-import { isWithinGuarantee, outranks } from "./queue.ts";
+import { isWithinGuarantee } from "./queue.ts";
 import { meteredOf } from "./quota.ts";
 import { chooseByTeam, countIn } from "./team-choice.ts";
 

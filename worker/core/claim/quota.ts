@@ -14,7 +14,7 @@ import type { Quantities, Resources } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { isOwed } from "../facts/claim.ts";
-import { noticeOf } from "../facts/role.ts";
+import { noticeOf, outranks } from "../facts/role.ts";
 import { holdsResources, isEndless } from "../facts/task.ts";
 import { isOrdinary, rescindOffer } from "../offer/offer.ts";
 import type { ClaimObstacle, ClaimRow, HoldRow, KeptBack } from "../state/claim-rows.ts";
@@ -23,7 +23,7 @@ import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { hasFinishing } from "./blockers.ts";
 import { keptFrom } from "./kept-quota.ts";
-import { isWithinGuarantee, outranks } from "./queue.ts";
+import { isWithinGuarantee } from "./queue.ts";
 
 const GUARANTEES_NAMED = 3;
 

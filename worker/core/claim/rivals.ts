@@ -9,13 +9,14 @@ import { isEmptyQuantities } from "../../resources/quantities.ts";
 import { prng } from "../../std/prng.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { couldUse } from "../allocator/rules.ts";
+import { outranks } from "../facts/role.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import type { Client } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import { Fitter } from "./openings.ts";
 import { areRelated, clientsAhead, isPrecedenceIdle } from "./precedence.ts";
-import { isWithinGuarantee, outranks } from "./queue.ts";
+import { isWithinGuarantee } from "./queue.ts";
 import { holdersOf } from "./slots.ts";
 
 /** The most pairs of a client and an agent that are examined for one claim. */

@@ -1,4 +1,4 @@
-/** A role's quota consumption (semantics.md#quota), dominant share and preemption notice. */
+/** A role's quota consumption (semantics.md#quota), dominant share, priority and notice. */
 
 import { reservedRole } from "../../resources/algebra.ts";
 import { addQuantities, meteredIn, quantitiesOf, quantityOf } from "../../resources/quantities.ts";
@@ -20,6 +20,29 @@ export function noticeOf(roles: RoleRows, role: string): number | undefined {
     if (noticeMs !== undefined) return noticeMs;
   }
   return undefined;
+}
+
+/** Compares the two siblings at which the roles part, so subroles cannot outrank other teams. */
+export function outranks(state: Pick<MasterState, "tables">, role: string, other: string): boolean {
+  if (state.tables.role.size === 0) return false;
+  const depth = partingDepth(role.split("/"), other.split("/"));
+  return (prioritiesOf(state, role)[depth] ?? 0) > (prioritiesOf(state, other)[depth] ?? 0);
+}
+
+/** From the top-level role down. */
+export function prioritiesOf(
+  { tables }: Pick<MasterState, "tables">,
+  role: string,
+): readonly number[] {
+  if (tables.role.size === 0) return [];
+  const parts = role.split("/");
+  return parts.map((_, at) => tables.role.get(parts.slice(0, at + 1).join("/"))?.priority ?? 0);
+}
+
+export function partingDepth(a: readonly string[], b: readonly string[]): number {
+  let depth = 0;
+  while (depth < a.length && a[depth] === b[depth]) depth++;
+  return depth;
 }
 
 /** The reservations of a top-level role and its descendants. */

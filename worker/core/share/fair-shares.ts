@@ -5,9 +5,11 @@
  */
 
 import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
-import { addQuantities, quantityOf } from "../../resources/quantities.ts";
+import { addQuantities, containsQuantities, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
-import type { RoleRows } from "../facts/role.ts";
+import { topRole } from "../../resources/roles.ts";
+import { groupBy } from "../../std/groups.ts";
+import { noticeOf, outranks, type RoleRows } from "../facts/role.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import { type PastUseRow, pastUseKey } from "../state/share-rows.ts";
 import { keyOf, type Tables } from "../state/tables.ts";
@@ -53,9 +55,26 @@ interface Child {
   readonly floor: number;
 }
 
-/** A claim that no cluster of this size could serve wants nothing. */
-export function feasibleClaims({ claim, plan }: Tables): readonly ClaimRow[] {
-  return claim.rows().filter((it) => plan.get(keyOf.claim(it))?.obstacle?.type !== "TOO_LARGE");
+/**
+ * The claims that count as demand. That leaves out one that no cluster of this size could serve,
+ * and one whose tasks a waiting sibling would preempt at once.
+ */
+export function feasibleClaims(tables: Tables): readonly ClaimRow[] {
+  const obstacleOf = (it: ClaimRow) => tables.plan.get(keyOf.claim(it))?.obstacle?.type;
+  const claims = tables.claim.rows().filter((it) => obstacleOf(it) !== "TOO_LARGE");
+  if (!tables.role.rows().some(({ name, priority }) => priority && name !== topRole(name)))
+    return claims;
+  const anywhere = claims.filter((it) => !it.together && !it.agents && !it.constraints);
+  const byRole = [...groupBy(anywhere, ({ role }) => role)];
+  const byTeam = groupBy(byRole, ([role]) => topRole(role));
+  const isDisplaced = ({ role, resources }: ClaimRow): boolean =>
+    noticeOf(tables.role, role) !== undefined &&
+    (byTeam.get(topRole(role)) ?? []).some(
+      ([sibling, own]) =>
+        outranks({ tables }, sibling, role) &&
+        own.some((it) => containsQuantities(resources, it.resources)),
+    );
+  return claims.filter((it) => !isDisplaced(it));
 }
 
 export function partsOf(role: string): readonly string[] {

@@ -101,6 +101,7 @@ export class Reclaim {
   readonly #size: Quantities;
   /** The claim's role is measured in these kinds. GPU work is measured in GPUs alone. */
   readonly #kinds: readonly string[];
+  readonly #dominants = new Map<Branch | undefined, string>();
 
   constructor(state: MasterState, claim: Claiming, common: number) {
     this.#state = state;
@@ -179,7 +180,9 @@ export class Reclaim {
       if (!preferred.has(key)) preferred.set(key, this.#excessWithinTeam(subrole, count));
       consumes.set(key, used);
     }
-    const kind = isForGpus ? "gpus" : this.#dominantIn(top);
+    const dominant = this.#dominants.get(top.at(-1)) ?? this.#dominantIn(top);
+    this.#dominants.set(top.at(-1), dominant);
+    const kind = isForGpus ? "gpus" : dominant;
     const floor = keyOf(`floor of ${kind}`, top);
     if (!spare.has(floor)) {
       const least =
@@ -260,14 +263,19 @@ export class Reclaim {
   }
 
   /**
-   * Of the kinds that the claim needs, the one in which the branch is furthest above its fair
-   * share.
+   * Of the kinds that the claim needs, the one in which the branch stays above its fair share the
+   * longest, while the subrole that is furthest above its own loses tasks.
    */
   #dominantIn(branches: readonly Branch[]): string {
-    const ratioOf = (kind: string): number =>
-      quantityOf(branches.at(-1)?.use ?? {}, kind) /
-      Math.max(1, this.#fairShares.of(branches, kind, this.#dividedAt).most);
-    return Object.keys(this.#size).reduce((a, b) => (ratioOf(b) > ratioOf(a) ? b : a));
+    const kinds = Object.keys(this.#size);
+    const useOf = (of: readonly Branch[], kind: string) => quantityOf(of.at(-1)?.use ?? {}, kind);
+    const excessOf = (of: readonly Branch[], kind: string, loser = of): number =>
+      (useOf(of, kind) - this.#protectedOf(of, kind)) / Math.max(1, useOf(loser, kind));
+    const [first] = Array.from(branches.at(-1)?.children.values() ?? [], (it) => [...branches, it])
+      .map((loser) => ({ loser, excess: Math.max(...kinds.map((it) => excessOf(loser, it))) }))
+      .sort((a, b) => b.excess - a.excess);
+    const lastsFor = (kind: string): number => excessOf(branches, kind, first?.loser);
+    return kinds.reduce((a, b) => (lastsFor(b) > lastsFor(a) ? b : a));
   }
 
   #idleGpus(): number {

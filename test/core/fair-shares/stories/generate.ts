@@ -71,7 +71,8 @@ function drawPeople({ pick, oneIn, shuffle }: Dice): Story {
     personLimits: rivals.length === 0 && oneIn(4) ? { [role]: pick(4, 5) } : undefined,
     checks: ["people"],
     fromSeconds: 3 * seconds,
-    toSeconds: 9 * seconds,
+    // Over fewer tasks, one late start can cost a person a tenth of the average.
+    toSeconds: 13 * seconds,
   };
 }
 

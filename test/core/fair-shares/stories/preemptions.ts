@@ -167,7 +167,11 @@ function countVictims(story: Story, attempts: readonly Attempt[], { from, to }, 
   outcome.victims += victims.length;
   outcome.fewestVictims += Math.max(...counts);
   const isEndless = story.queues.every(({ seconds }) => seconds === undefined);
-  if (isEndless && victims.some(({ start }) => start > first))
+  // A role above its due has preempted nobody, and may fill the gaps until it has lost a task itself.
+  const fillsGap = ({ queue: { role }, start }: Attempt) =>
+    useOf(within(before, role)).cpus >= dueOf(story, role, start).cpus &&
+    within(victims, role).every(({ preempted }) => preempted > start);
+  if (isEndless && victims.some((it) => it.start > first && !fillsGap(it)))
     outcome.failures.push(`rule 3: after ${from} s, roles take turns at preempting each other`);
   const fitsAgain = (victim: Attempt) => {
     const use = useOf([victim, ...after.filter(({ agent }) => agent === victim.agent)]);
