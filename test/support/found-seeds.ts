@@ -140,6 +140,26 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 83252,
       bug: "a subrole reclaimed room again and again that its urgent sibling preempted at once",
     },
+    {
+      seed: 84881,
+      bug: "an offer that was partly within a guarantee counted as free, so spare work ended in vain",
+    },
+    {
+      seed: 85831,
+      bug: "a subrole took back what its sibling had preempted, while that also held for more",
+    },
+    {
+      seed: 85436,
+      bug: "spare work was evicted for the quota that a restarting service was being offered",
+    },
+    {
+      seed: 86060,
+      bug: "a gang waited for ordinary tasks beside a fleet's machine that ran only spare work",
+    },
+    {
+      seed: 86686,
+      bug: "spare work was evicted for quota that an urgent sibling's hold then took",
+    },
   ],
   "test/simulator/simulator.slow.test.ts": [
     {

@@ -242,6 +242,27 @@ test("a claim ends just enough tasks on spare CPUs, youngest first, and only onc
   });
 });
 
+test("a claim that evicts again and again without a launch waits longer each time", () => {
+  const market = withSpare(3, { owned: 3 });
+  market.start(
+    "batch",
+    [1, 2, 3, 4, 5, 6].map((it) => `launch t${it} spare=0.5 mem=150`).join(" "),
+  );
+  market.say("suppress batch");
+  market.subscribe("lab");
+  const victimsFor = (mem) => {
+    market.claim("lab", { resources: { cpus: 1, mem } });
+    return market.victims().length;
+  };
+  expect([150, 300, 450, 600].map(victimsFor)).toEqual([1, 2, 3, 3]);
+  market.say("tick 1s");
+  expect(victimsFor(750)).toBe(4);
+  market.say("tick 1s");
+  expect(market.victims()).toHaveLength(4);
+  market.say("tick 1s");
+  expect(market.victims()).toHaveLength(5);
+});
+
 test("a claim ends a task on spare CPUs for its port", () => {
   const market = withSpare(3, { owned: 3 });
   market.start("batch", "launch t1 spare=1 mem=32 ports=[31000-31000] launch t2 spare=1 mem=32");

@@ -106,7 +106,7 @@ function knownTo(now: Moment) {
     );
     return crashed && crashed.start < task.start ? startOf(now.placed(crashed)) : task.start;
   };
-  // As in Mesos, a teardown frees its resources before the tasks' grace period has ended.
+  // A teardown frees its resources before the tasks' grace period has ended.
   const isTornDown = (task: Placed) =>
     task.kind === "framework" && now.all("cancel", task).some(({ at }) => now.at < at + 5);
   return now.running.filter(

@@ -29,8 +29,8 @@ const GPU_SHARE = "nvidia.com/gpu.shared";
 const REPORT_TIMES = [300, TIMES.settled, TIMES.release - 1, TIMES.deletion - 1];
 /** The longest pause after a fleet's failed starts is 30 minutes. */
 const END_MAX = TIMES.deletion + 7_200;
-/** A loop in which time passes would otherwise take minutes to play. */
-const LAUNCHES_MAX = 40;
+/** More launches of one instance are a loop, even if the planner has slowed it down. */
+const LAUNCHES_MAX = 16;
 const FORCED = { force: true, anyway: true };
 
 /** With `until`, it ends at that time, with a report and the master's queue. */

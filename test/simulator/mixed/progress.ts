@@ -82,9 +82,12 @@ export function* judgeServices(moments: Moments) {
     );
     const moves = (it) => ["drain", "death", "takeBack"].includes(it.type) && it.at + it.lasts > at;
     if (!after || after.actions.some(moves)) continue;
+    // An instance that was scaled away runs on while its agent is cut off.
+    const cuts = before.actions.filter((it) => it.machine && it.at + it.lasts > at);
+    const since = Math.min(at, ...cuts.map((it) => it.at));
     for (const work of after.works.filter((it) => isService(it) && !isCrashing(it))) {
       if (work.kind === "daemon" || (after.notice(work) && !work.volume)) continue;
-      const scales = after.all("scale", work).filter((it) => it.at >= at);
+      const scales = after.all("scale", work).filter((it) => it.at >= since);
       const had = Math.min(
         before.tasksOf(work).length,
         before.wanted(work),

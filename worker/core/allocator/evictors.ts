@@ -22,9 +22,9 @@ const EVICTORS_MAX = 16;
 const STOPPING_MS = 3_000;
 
 /**
- * `quotaTeams` lose tasks for the claim's quota, and are undefined if no team has a quota. Its holds
- * can take neither room nor quota before both are free, so spare work must leave alone whichever is
- * freed first.
+ * A hold can take neither room nor quota before both are free, so spare work must leave alone
+ * whichever is freed first: on the claim's agents, and in `quotaTeams`, which lose tasks for its
+ * quota. Pass undefined if the cluster has no quota.
  */
 export function noteEvictor(
   { state, nowMs }: Turn,

@@ -251,8 +251,14 @@ export class QuotaLedger {
   }
 
   isAboveGuarantee(top: string, kind: number): boolean {
+    return this.beyondGuarantee(top, kind) > 0;
+  }
+
+  /** How much the role can give up before its guarantee keeps the room. */
+  beyondGuarantee(top: string, kind: number): number {
     const account = this.#accounts.get(top);
-    return account === undefined || (account.consumed[kind] ?? 0) > guaranteeOf(account, kind);
+    if (account === undefined) return UNLIMITED;
+    return Math.max(0, (account.consumed[kind] ?? 0) - guaranteeOf(account, kind));
   }
 
   isAnyOverLimit(): boolean {

@@ -116,7 +116,15 @@ export function deliveryEnded(turn: Turn, offer: OfferRow): void {
   claims.toRecount.add(key);
   if (answer === "USED") {
     const served = plan.served + instances;
-    const fresh = { declines: 0, stalls: 0, pauses: 0, moves: 0, resumesMs: undefined };
+    const fresh = {
+      declines: 0,
+      stalls: 0,
+      pauses: 0,
+      moves: 0,
+      evictions: 0,
+      nextEvictionMs: undefined,
+      resumesMs: undefined,
+    };
     const isOwed = served < claim.count ? plan.isOwed : undefined;
     tables.plan.put({ ...plan, ...fresh, isOwed, offered, served, servedMs: nowMs + SERVED_MS });
     claims.paused.delete(key);
@@ -149,6 +157,7 @@ export function planDue({ state, nowMs }: Turn, plan: PlanRow): void {
     ...(isDue(plan.servedMs) && { served: 0, servedMs: undefined }),
     ...(isDue(plan.pausedMs) && { pausedMs: undefined }),
     ...(isDue(plan.resumesMs) && { resumesMs: undefined }),
+    ...(isDue(plan.nextEvictionMs) && { nextEvictionMs: undefined }),
     ...(isDue(plan.zoneWaitEndsMs) && { zoneWaitEndsMs: undefined, hasAwaitedZone: true }),
     ...(isDue(plan.stalledMs) && { stalledMs: isStalled ? nowMs + STALL_MS : undefined }),
   });

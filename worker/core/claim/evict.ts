@@ -25,6 +25,7 @@ import type { Turn } from "../state/turn.ts";
 import { type Members, spareUnits } from "./candidates.ts";
 import { bestOf, countOf, Fitter, without } from "./openings.ts";
 import { placeResized } from "./place.ts";
+import { updatePlan } from "./plans.ts";
 import { keepPrecedence } from "./precedence.ts";
 import { keepsDeclining } from "./preempt.ts";
 import { ranksAsGuaranteed, reclaimingOf } from "./queue.ts";
@@ -34,6 +35,10 @@ import { waitingOf } from "./standing.ts";
 
 /** Bounds the search for those that use up a quota. */
 const QUOTA_VICTIMS_MAX = 100;
+/** A claim that has evicted so often without a launch waits between evictions, longer each time. */
+const PROMPT_EVICTIONS = 3;
+const FIRST_WAIT_MS = 1_000;
+const WAIT_MAX_MS = 60_000;
 
 export function evictFor(turn: Turn, claim: ClaimRow): void {
   const { state, nowMs } = turn;
@@ -46,8 +51,7 @@ export function evictFor(turn: Turn, claim: ClaimRow): void {
   const blocked = index
     .holdsOfClaim(key)
     .filter(({ agentId, resources, wanted }) => !contains(resources, wanted) && mayHelp(agentId));
-  if (blocked.length === 0 || keepsDeclining(turn, claim)) return;
-  if (tables.framework.get(claim.frameworkId)?.connection.state !== "CONNECTED") return;
+  if (blocked.length === 0 || !mayEvict(turn, claim)) return;
   // If no instance waits, the holds only catch up, and the victims' end could release them.
   const waiting = waitingOf(claim, tables.plan.get(key));
   if (waiting === 0) return;
@@ -85,6 +89,7 @@ export function evictFor(turn: Turn, claim: ClaimRow): void {
     if (enough.length > 0) {
       const isForQuota = !isCoveredByQuota(state, claim, { count, horizon: "NOW" });
       keepPrecedence(state, key);
+      if (evicted.length === 0) countEviction(turn, claim);
       const teams = isForQuota ? enough.map(({ role }) => topRole(role)) : [];
       noteEvictor(turn, claim, allocation.hasQuota() ? teams : undefined);
     }
@@ -95,6 +100,23 @@ export function evictFor(turn: Turn, claim: ClaimRow): void {
     }
   }
   if (!hadVictims && index.hasVictims(key)) grow(turn, claim);
+}
+
+function mayEvict(turn: Turn, claim: ClaimRow): boolean {
+  const { tables } = turn.state;
+  return (
+    tables.plan.get(keyOf.claim(claim))?.nextEvictionMs === undefined &&
+    !keepsDeclining(turn, claim) &&
+    tables.framework.get(claim.frameworkId)?.connection.state === "CONNECTED"
+  );
+}
+
+/** Evicted work restarts at once, so a claim that keeps losing the room would stop it in a loop. */
+function countEviction({ state, nowMs }: Turn, claim: ClaimRow): void {
+  const evictions = (state.tables.plan.get(keyOf.claim(claim))?.evictions ?? 0) + 1;
+  const waitMs = Math.min(WAIT_MAX_MS, FIRST_WAIT_MS * 2 ** (evictions - PROMPT_EVICTIONS));
+  const nextEvictionMs = evictions < PROMPT_EVICTIONS ? undefined : nowMs + waitMs;
+  updatePlan(state, claim, { evictions, nextEvictionMs });
 }
 
 /**

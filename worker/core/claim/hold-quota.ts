@@ -106,10 +106,11 @@ export function displacesInVain(
   { claim, key }: Fitter,
   holds: readonly HoldRow[],
 ): boolean {
-  return (
-    holds.some((it) => it.readyMs === 0 && claimKey(it.frameworkId, it.claimId) !== key) &&
-    !isCoveredByQuota(state, claim, { count: unitOf(claim), horizon: "NOW" })
-  );
+  const isOthers = (it: HoldRow): boolean =>
+    it.readyMs === 0 && claimKey(it.frameworkId, it.claimId) !== key;
+  if (!state.allocation.hasQuota() || !holds.some(isOthers)) return false;
+  state.claims.work -= (state.tables.hold.size + state.tables.offer.size) >> 2;
+  return !isCoveredByQuota(state, claim, { count: unitOf(claim), horizon: "NOW" });
 }
 
 /** Whether the hold has room for an instance, or for all of its gang's members on the agent. */

@@ -185,7 +185,7 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
   );
 }
 
-/** The end of those victims may end the claim's right to reclaim just before it gets their room. */
+/** When other claims' victims end, a claim may lose its right to reclaim, and so their room. */
 function awaitsOthersVictims({ claims, index }: MasterState, key: string): boolean {
   const isFreed = ({ agentId, readyMs }: HoldRow): boolean =>
     readyMs === 0 || index.tasksOfAgent(agentId).some((it) => it.preemption?.endsMs === readyMs);
@@ -270,7 +270,7 @@ function bestProposal(turn: Turn, claim: ClaimRow, entitlement: Entitlement): Pr
 }
 
 /**
- * The room of spare work on the agents of the passed claims, in this team or in any. Spare work is
+ * The room of spare work on the agents of the passed claims, or only that of `team`. Spare work is
  * no safer than its role's other work.
  */
 function evictionFor(

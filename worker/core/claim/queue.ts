@@ -44,7 +44,7 @@ interface Entry {
   readonly priorities: readonly number[];
   /** The depth of the siblings from which it takes back its fair share, or Infinity. */
   readonly reclaimsAt: number;
-  /** It is stopping tasks for room within its fair share, which no team could reclaim from it. */
+  /** It is reclaiming tasks, perhaps a sibling's. A team that reclaims must find other victims. */
   readonly isOwedShare: boolean;
   readonly isGpuFirst: number;
   /** Of its client in the policy's order. */

@@ -17,7 +17,7 @@ import { outranks } from "../facts/role.ts";
 import type { Holder } from "../facts/task.ts";
 import { leavingIn, unitsIn } from "../preemption/units.ts";
 import type { Choice, Shortage } from "../preemption/victims.ts";
-import type { ClaimRow } from "../state/claim-rows.ts";
+import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
 import type { TaskRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { claimKey, keyOf } from "../state/tables.ts";
@@ -78,25 +78,39 @@ export function leftByLimit(
     state,
     gone.filter(({ role }) => isOwn(role)),
   );
-  // Other claims keep what they have collected, unless they are less urgent (`allowedGrowth`).
-  const collected = state.tables.hold.rows().filter(({ role, frameworkId, claimId }) => {
-    const key = isOwn(role) && claimKey(frameworkId, claimId);
-    return (
-      key && key !== keyOf.claim(claim) && !isAwaited(key) && !outranks(state, claim.role, role)
-    );
-  });
+  // A more urgent hold that has or gains room would take the freed quota first.
+  const freedOn = new Set(gone.map(({ agentId }) => agentId));
+  const grown = (hold: HoldRow): HoldRow =>
+    gone.length > 0 &&
+    (freedOn.has(hold.agentId) || state.claims.capped.has(hold.agentId)) &&
+    outranks(state, hold.role, claim.role)
+      ? { ...hold, resources: hold.wanted }
+      : hold;
+  // Other claims keep their deliveries, and their holds unless they are less urgent.
+  const collected = [
+    ...state.tables.hold
+      .rows()
+      .filter(({ role }) => isOwn(role) && !outranks(state, claim.role, role))
+      .map(grown),
+    ...state.tables.offer
+      .rows()
+      .flatMap((it) =>
+        it.delivery && isOwn(it.role) ? { ...it, claimId: it.delivery.claimId } : [],
+      ),
+  ];
+  const byClaim = groupBy(collected, (it) => claimKey(it.frameworkId, it.claimId));
+  const ofOthers = [...byClaim].filter(([key]) => key !== keyOf.claim(claim) && !isAwaited(key));
   const awaited = addQuantities(
     horizon === "NOW" ? {} : awaitedBeside(state, claim, isOwn),
-    countedIn(state, collected),
-  );
-  const countedFor = (key: string): Quantities => {
-    const holds = state.index.holdsOfClaim(key);
-    if (isAwaited(key)) return meteredOf(state, holds);
-    return countedIn(
+    countedIn(
       state,
-      holds.filter((it) => collected.includes(it)),
-    );
-  };
+      ofOthers.flatMap(([, rows]) => rows),
+    ),
+  );
+  const countedFor = (key: string): Quantities =>
+    isAwaited(key)
+      ? meteredOf(state, state.index.holdsOfClaim(key))
+      : countedIn(state, byClaim.get(key) ?? []);
   const limits = state.tables.role.get(top)?.quota?.limits ?? {};
   const byLimit: Record<string, number> = {};
   for (const kind of Object.keys(countedSizeOf(state, claim))) {
@@ -115,7 +129,7 @@ function surplusOf(
   claim: ClaimRow,
   { gone, horizon }: { readonly gone: readonly Holder[]; readonly horizon: Horizon },
 ): Quantities {
-  const { tables, index, allocation } = state;
+  const { tables, index } = state;
   const top = topRole(claim.role);
   const freesHeadroom = ({ agentId }: Holder): boolean => {
     const agent = state.tables.agent.get(agentId);
@@ -125,14 +139,15 @@ function surplusOf(
   for (const kind of Object.keys(countedSizeOf(state, claim))) {
     const sum = (rows: readonly Holder[]): number => quantityOf(countedIn(state, rows), kind);
     const number = quota.kinds.numberOf(kind);
+    const offers = tables.offer
+      .rows()
+      .filter((it) => !it.delivery && quota.isAboveGuarantee(topRole(it.role), number));
     // What a team frees of its own guarantee stays reserved for that team.
     let retained = 0;
-    for (const [team, rows] of groupBy(gone, ({ role }) => topRole(role))) {
+    for (const [team, rows] of groupBy([...gone, ...offers], ({ role }) => topRole(role))) {
       const guarantee = tables.role.get(team)?.quota?.guarantees[kind];
       if (!guarantee || team === top || quota.lendsTo(team, claim.role)) continue;
-      const collected = sum(tables.hold.rows().filter(({ role }) => topRole(role) === team));
-      const above = Math.max(0, allocation.roleUse().usedBy(team, kind) + collected - guarantee);
-      retained += Math.max(0, sum(rows) - above);
+      retained += Math.max(0, sum(rows) - quota.beyondGuarantee(team, number));
     }
     const own = Math.max(0, quota.unmetOf(top, number) - keptFrom(state, claim, kind));
     if (quota.headroomOf(number) - own + retained === 0) continue;
@@ -143,9 +158,6 @@ function surplusOf(
       awaitedBeside(state, claim, () => horizon === "LATER"),
       kind,
     );
-    const offers = tables.offer
-      .rows()
-      .filter((it) => !it.delivery && quota.isAboveGuarantee(topRole(it.role), number));
     const freed = { thousandths: sum(gone.filter(freesHeadroom)) + sum(offers), role: claim.role };
     const beyond = quota.surplusAfter(number, freed);
     if (beyond === Infinity && retained === 0) continue;

@@ -39,6 +39,7 @@ import { instancesOf, neededBy, placeClaim, takesFewer } from "./place.ts";
 import {
   applyBackoff,
   mayHaveRoom,
+  REVIEW_INTERVAL_MS,
   release,
   reorderSoon,
   setObstacle,
@@ -76,9 +77,13 @@ export function settleClaims(turn: Turn, { mayPlan }: { readonly mayPlan: boolea
   const planner = new Planner(turn);
   do planner.repair();
   while (state.claims.work > 0 && planner.advance());
-  // The planner would never hear of a delivery that the allocator rescinds, and wait for its answer.
+  // If the allocator rescinded a delivery, the planner would wait for its answer forever.
+  const offers = state.tables.offer.size;
   rescindOverLimits(turn);
-  planner.repair();
+  if (state.tables.offer.size < offers) {
+    planner.repair();
+    state.claims.retryDueMs ??= turn.nowMs + REVIEW_INTERVAL_MS;
+  }
   storePrecedence(state);
   const { claims } = state;
   claims.answers.clear();

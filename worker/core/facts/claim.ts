@@ -41,10 +41,17 @@ export function hasBegun({ resources, wanted }: HoldRow): boolean {
 
 /**
  * Whether the claim is about to get what it has preempted. That outlasts its last victim, so it is
- * false for a claim that may also wait indefinitely for other tasks.
+ * false if its next instance or gang may also wait indefinitely for other tasks.
  */
-export function isOwed({ tables, claims }: MasterState, key: string): boolean {
-  return tables.plan.get(key)?.isOwed === true && claims.starts.get(key) !== undefined;
+export function isOwed({ tables, index, claims }: MasterState, key: string): boolean {
+  if (!tables.plan.get(key)?.isOwed) return false;
+  if (claims.starts.get(key) !== undefined) return true;
+  return (
+    !tables.claim.get(key)?.together &&
+    index
+      .holdsOfClaim(key)
+      .some(({ readyMs }) => readyMs === 0 || (readyMs && index.hasVictims(key)))
+  );
 }
 
 /** What the other claims of these roles will use once their victims have ended. */

@@ -93,7 +93,16 @@ function cancelMoves(turn: Turn, plan: Plan): boolean {
   const mayStart = ({ work }: Placed): boolean =>
     !work.row.together || all.reduce((sum, it) => sum + work.capacityOf(it), 0) >= work.row.count;
   const buying = plan.placed.filter((it) => it.machines.some(isBought));
-  const unserved = plan.placed.filter((it) => it.limit === "FLEETS" && mayStart(it));
+  // The plan calls a gang served even if other tasks still use its room.
+  const startsSooner = ({ work, machines, startable }: Placed): boolean =>
+    work.row.together === true &&
+    startable.length === 0 &&
+    machines.length > 0 &&
+    machines.every(({ stage }) => stage === "ON") &&
+    moving.reduce((sum, it) => sum + work.capacityOf(it.reopened), 0) >= work.row.count;
+  const unserved = plan.placed.filter((it) =>
+    it.limit === "FLEETS" ? mayStart(it) : startsSooner(it),
+  );
   const needed = moving.filter(
     ({ planned, reopened }) =>
       buying.some(({ work }) => work.capacityOf(planned) > 0) ||

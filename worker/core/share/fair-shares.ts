@@ -8,7 +8,6 @@ import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
 import { addQuantities, containsQuantities, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
-import { groupBy } from "../../std/groups.ts";
 import { noticeOf, outranks, type RoleRows } from "../facts/role.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import { type PastUseRow, pastUseKey } from "../state/share-rows.ts";
@@ -60,19 +59,22 @@ interface Child {
  * and one whose tasks a waiting sibling would preempt at once.
  */
 export function feasibleClaims(tables: Tables): readonly ClaimRow[] {
-  const obstacleOf = (it: ClaimRow) => tables.plan.get(keyOf.claim(it))?.obstacle?.type;
-  const claims = tables.claim.rows().filter((it) => obstacleOf(it) !== "TOO_LARGE");
+  const planOf = (it: ClaimRow) => tables.plan.get(keyOf.claim(it));
+  const claims = tables.claim.rows().filter((it) => planOf(it)?.obstacle?.type !== "TOO_LARGE");
   if (!tables.role.rows().some(({ name, priority }) => priority && name !== topRole(name)))
     return claims;
-  const anywhere = claims.filter((it) => !it.together && !it.agents && !it.constraints);
-  const byRole = [...groupBy(anywhere, ({ role }) => role)];
-  const byTeam = groupBy(byRole, ([role]) => topRole(role));
+  // Only a plan with holds has `stalledMs`. Such claims are few, and none of them is paused.
+  const takers = claims
+    .filter((it) => planOf(it)?.stalledMs !== undefined && !it.together)
+    .filter((it) => !it.agents && !it.constraints && !it.ports?.some(Boolean));
   const isDisplaced = ({ role, resources }: ClaimRow): boolean =>
     noticeOf(tables.role, role) !== undefined &&
-    (byTeam.get(topRole(role)) ?? []).some(
-      ([sibling, own]) =>
-        outranks({ tables }, sibling, role) &&
-        own.some((it) => containsQuantities(resources, it.resources)),
+    takers.some(
+      (it) =>
+        it.role !== role &&
+        topRole(it.role) === topRole(role) &&
+        containsQuantities(resources, it.resources) &&
+        outranks({ tables }, it.role, role),
     );
   return claims.filter((it) => !isDisplaced(it));
 }

@@ -187,6 +187,9 @@ export interface PlanRow extends Row {
   readonly resumesMs?: number | undefined;
   /** Since its last launch: how often `claim/turnover.ts` has moved one of its holds. */
   readonly moves?: number;
+  /** Since its last launch: how often it has evicted spare work, and when it may do so again. */
+  readonly evictions?: number;
+  readonly nextEvictionMs?: number | undefined;
   /** Tasks were preempted for its holds, and it has yet to launch in their place. */
   readonly isOwed?: true | undefined;
   /** While a gang passes over room to stay in one zone, and after that wait. */

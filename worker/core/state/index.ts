@@ -40,7 +40,14 @@ const dueMs: { readonly [T in TableName]?: (row: Rows[T]) => number | undefined 
   stream: (row) => row.heartbeatDueMs ?? row.rescindDueMs,
   offer: (row) => row.timeoutAtMs,
   plan: (row) =>
-    least([row.servedMs, row.pausedMs, row.stalledMs, row.resumesMs, row.zoneWaitEndsMs]),
+    least([
+      row.servedMs,
+      row.pausedMs,
+      row.stalledMs,
+      row.resumesMs,
+      row.zoneWaitEndsMs,
+      row.nextEvictionMs,
+    ]),
   kept: (row) => row.dueMs,
   belowDue: (row) => row.dueMs,
   executor: (row) => row.preemption?.dueMs,
