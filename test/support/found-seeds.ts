@@ -160,6 +160,22 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 86686,
       bug: "spare work was evicted for quota that an urgent sibling's hold then took",
     },
+    {
+      seed: 89310,
+      bug: "a gang waited on an empty cluster, behind its team's run for one busy machine",
+    },
+    {
+      seed: 89567,
+      bug: "a preemptible role got the room that was freed just after each urgent launch",
+    },
+    {
+      seed: 89662,
+      bug: "a claim gave up its victims' room while it still waited for a time limit",
+    },
+    {
+      seed: 89538,
+      bug: "spare work stayed until the notice of the claim's other victim had ended",
+    },
   ],
   "test/simulator/simulator.slow.test.ts": [
     {

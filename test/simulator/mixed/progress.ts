@@ -87,6 +87,9 @@ export function* judgeServices(moments: Moments) {
     const since = Math.min(at, ...cuts.map((it) => it.at));
     for (const work of after.works.filter((it) => isService(it) && !isCrashing(it))) {
       if (work.kind === "daemon" || (after.notice(work) && !work.volume)) continue;
+      // An earlier fault has put the team above its limit, and then the service's machine reboots.
+      const isOver = (it) => it.at >= at && new Moment(history, it.at - 0.001).allowance(work) < 0;
+      if (after.all("reboot").some(isOver)) continue;
       const scales = after.all("scale", work).filter((it) => it.at >= since);
       const had = Math.min(
         before.tasksOf(work).length,
@@ -123,8 +126,7 @@ function mayBeCollected(now: Moment, work: Work, name: string): boolean {
       makesClaims(it) &&
       now.allowance(it, ordinary) > 0 &&
       slotsFor(it, machine, []) > 0 &&
-      Math.min(slotsFor(it, now.machines, ordinary), now.allowance(it, ordinary) / it.cpus) <
-        unitOf(it),
+      !now.fits(it, now.machines, ordinary),
   );
 }
 
@@ -231,7 +233,7 @@ function wouldStart(now: Moment, work: Work, victims: readonly Placed[], right: 
 function isInEarlierTier(now: Moment, other: Work, work: Work): boolean {
   const rank = now.rank(other, work);
   if (rank !== 0) return rank > 0;
-  if (other.gpus && !work.gpus) return true;
+  if ((other.gpus || other.shares) && !(work.gpus || work.shares)) return true;
   const shareOf = (it: Work, more = 0) => (now.useOf(teamOf(it)) + more) / now.weight(teamOf(it));
   const isBehind = shareOf(other, unitOf(other) * other.cpus) <= shareOf(work);
   return isBehind && now.setting("policy").reclaimAfter !== undefined;

@@ -121,6 +121,13 @@ function promisedAhead(state: MasterState, claim: ClaimRow): Quantities {
   return sum;
 }
 
+/** The preemptible roles with a claim. Holds must not matter here, since they follow from this. */
+export function preemptibleClaimants({ tables, claims }: MasterState): readonly string[] {
+  if (!claims.mayPreempt) return [];
+  const roles = new Set(tables.claim.rows().map(({ role }) => role));
+  return [...roles].filter((role) => noticeOf(tables.role, role) !== undefined);
+}
+
 /** The priority of the role's team, and that of its subrole within the team. */
 export function ranksOf(state: MasterState, role: string): readonly [team: number, own: number] {
   const [team = 0, own = 0] = prioritiesOf(state, role);

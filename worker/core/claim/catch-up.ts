@@ -12,11 +12,12 @@ import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { allocationOf } from "../allocator/allocation.ts";
 import { hasBegun, mostOf, unitOf } from "../facts/claim.ts";
+import { outranks } from "../facts/role.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { CatchUp, ClaimObstacle, ClaimRow, PlanRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
-import { Entitlement } from "./candidates.ts";
+import { Entitlement, preemptibleClaimants } from "./candidates.ts";
 import { Colleagues } from "./colleagues.ts";
 import { isGpuFirst } from "./gpus.ts";
 import { mayPreemptForOne } from "./partial.ts";
@@ -36,6 +37,10 @@ export function reviewCatchUps(state: MasterState): void {
   const { claims, tables } = state;
   const colleagues = new Colleagues(state);
   claims.lagging = colleagues.laggingClaims();
+  const preemptible = preemptibleClaimants(state);
+  // Such a role would get what is freed just after the claim's launch, and be preempted at once.
+  const outranksWaiting = ({ role, together }: ClaimRow): boolean =>
+    !together && preemptible.some((other) => outranks(state, role, other));
   let left = REVIEWED_MAX;
   for (const plan of tables.plan.rows()) {
     const key = keyOf.plan(plan);
@@ -54,6 +59,7 @@ export function reviewCatchUps(state: MasterState): void {
       cause !== undefined &&
       (isGpuFirst(state, claim) ||
         (cause === "TOO_LARGE" && mayPreemptForOne(state, claim)) ||
+        (cause === "MORE" && outranksWaiting(claim)) ||
         state.allocation.isBelowShare(claim) ||
         leader !== undefined);
     // Without its cause it would lose its holds although it has precedence.

@@ -10,7 +10,7 @@ import type { ClaimRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
-import { Entitlement } from "./candidates.ts";
+import { Entitlement, preemptibleClaimants } from "./candidates.ts";
 import { release, STALL_MS } from "./plans.ts";
 import { HOLDING_MAX, holdersOf } from "./slots.ts";
 import { passedAmong } from "./swap.ts";
@@ -20,7 +20,7 @@ export function reviewEntitled(turn: Turn): void {
   const { claims, index, tables } = state;
   const before = claims.entitled;
   claims.entitled = new Map();
-  const holding = [...claims.starts.keys()].flatMap((key) => tables.claim.get(key)?.role ?? []);
+  const preemptible = preemptibleClaimants(state);
   for (const own of claims.mayPreempt ? groupsOf(tables.claim.values(), clientKey) : []) {
     own.sort((a, b) => a.position - b.position);
     // A claim that has become the first stays ahead of those that it has passed for its victims.
@@ -42,7 +42,7 @@ export function reviewEntitled(turn: Turn): void {
         claims.entitled.set(key, before.get(key) ?? 0);
         if (tables.plan.get(key)?.obstacle?.type === "NO_ROOM")
           raiseAbove(state, claim, earlier.filter((it) => isStuck(turn, it)).map(keyOf.claim));
-      } else if (holding.some((role) => entitlement.noticeOf(role) !== undefined)) {
+      } else if (preemptible.some((role) => entitlement.groundOf(role))) {
         // That role would otherwise get the next free room, and be preempted at once.
         claims.entitled.set(key, 0);
       }

@@ -60,7 +60,8 @@ export function evictFor(turn: Turn, claim: ClaimRow): void {
   // work.
   const isBounded = !isCoveredByQuota(state, claim, { count: Infinity });
   const leaving = allocation.hasQuota() ? index.victims().filter(holdsResources) : [];
-  if (isBounded && leaving.some((it) => preemptorOf(it) === key)) return;
+  const awaited = leaving.filter((it) => isSpareWork(it) || it.preemption?.isForQuota);
+  if (isBounded && awaited.some((it) => preemptorOf(it) === key)) return;
   const fitter = new Fitter(state, claim);
   // The claim may yet lose what it holds on an agent with a contest.
   const choices = blocked

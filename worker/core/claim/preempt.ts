@@ -235,8 +235,8 @@ export function keepsDeclining(turn: Turn, claim: ClaimRow): boolean {
 }
 
 /**
- * A claim passes its own team's earlier claims only if that gains it instances. `claims.passed` stays
- * set for planning the claim on its victims' room.
+ * A claim passes its own team's earlier claims only if that gains it instances. `claims.passed`
+ * stays set for planning the claim on its victims' room.
  */
 function bestProposal(turn: Turn, claim: ClaimRow, entitlement: Entitlement): Proposal | undefined {
   const { state } = turn;

@@ -164,7 +164,7 @@ function withPrecedence({ claims, tables }: MasterState, queue: Entry[]): readon
   return queue.map(({ claim }) => claim);
 }
 
-/** Against other teams, a claim for GPUs has no better tier than the sibling that it waits behind. */
+/** Against other teams, a claim for GPUs has no better tier than the siblings before it. */
 function isInEarlierTier(queue: readonly Entry[], other: Entry, own: Entry): boolean {
   const depth = partingDepth(other.path, own.path);
   const isEarlier = (it: Entry): boolean => compare(TIERS, it, own, depth) < 0;
@@ -258,6 +258,7 @@ function firstClaims(
         (!fitting ||
           staysBeside(claim, fitting) ||
           mayEvict(claim, fitting) ||
+          (claim.together && fitsFreeRoom(state, claim)) ||
           lagging.has(keyOf.claim(claim)));
       if (!isNext && !(entitled.size > 0 && entitled.has(keyOf.claim(claim)))) continue;
       firsts.push(claim);
@@ -265,6 +266,15 @@ function firstClaims(
     }
   }
   return firsts;
+}
+
+/** Ordinary offers come one agent at a time, so a gang needs its claim even for free room. */
+function fitsFreeRoom(state: MasterState, { count, resources }: ClaimRow): boolean {
+  const { agents, total } = allocationOf(state);
+  return Object.entries(resources).every(
+    ([kind, each]) =>
+      quantityOf(total, kind) > 0 && count * each <= agents.totalFree(agents.kinds.numberOf(kind)),
+  );
 }
 
 /** Hashing a new key for every claim would take most of the time that a long queue takes. */

@@ -110,12 +110,15 @@ export function heldCountOf(
       wanted.filter(({ kind }) => known.together || kind !== "SCALAR"),
     );
   // Claims on one agent get its room in the order of the queue, whoever's victims have freed it.
+  const hasNotices = ({ agentId }: HoldRow): boolean =>
+    [...index.tasksOfAgent(agentId), ...index.executorsOfAgent(agentId)].some(
+      (it) => it.preemption,
+    );
+  // Victims may end early, and leave the hold waiting for a time limit within their notice.
   const isComing = (hold: HoldRow): boolean =>
     fitsOne(hold) ||
     (hold.readyMs !== undefined &&
-      [...index.tasksOfAgent(hold.agentId), ...index.executorsOfAgent(hold.agentId)].some(
-        (it) => it.preemption,
-      ));
+      ((hold.readyMs > 0 && tables.plan.get(key)?.isOwed) || hasNotices(hold)));
   const holds = hasVictims ? [] : index.holdsOfClaim(key);
   const isReady = holds.some(isComing) && (!known.together || holds.every(isComing));
   const left = known.count - (tables.plan.get(key)?.served ?? 0);

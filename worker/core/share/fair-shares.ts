@@ -8,10 +8,14 @@ import { GPU_SHARE } from "../../protocol/gpu-attributes.ts";
 import { addQuantities, containsQuantities, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
+import { groupBy, groupsOf } from "../../std/groups.ts";
 import { noticeOf, outranks, type RoleRows } from "../facts/role.ts";
 import type { ClaimRow } from "../state/claim-rows.ts";
 import { type PastUseRow, pastUseKey } from "../state/share-rows.ts";
 import { keyOf, type Tables } from "../state/tables.ts";
+
+/** Each claim is compared with so many claims of each sibling. */
+const SIZES_COMPARED = 8;
 
 /** A role, or with the path "ROLE/." the work in exactly that role. Amounts are thousandths. */
 export interface Branch {
@@ -63,16 +67,22 @@ export function feasibleClaims(tables: Tables): readonly ClaimRow[] {
   const claims = tables.claim.rows().filter((it) => planOf(it)?.obstacle?.type !== "TOO_LARGE");
   if (!tables.role.rows().some(({ name, priority }) => priority && name !== topRole(name)))
     return claims;
-  // Only a plan with holds has `stalledMs`. Such claims are few, and none of them is paused.
-  const takers = claims
-    .filter((it) => planOf(it)?.stalledMs !== undefined && !it.together)
-    .filter((it) => !it.agents && !it.constraints && !it.ports?.some(Boolean));
+  const takesAnyRoom = (it: ClaimRow): boolean => {
+    const framework = tables.framework.get(it.frameworkId);
+    const isActive =
+      framework?.connection.state === "CONNECTED" && !framework.suppressedRoles.includes(it.role);
+    const isPicky = it.together || it.agents || it.constraints || it.ports?.some(Boolean);
+    return isActive && !isPicky && !planOf(it)?.declines;
+  };
+  const takers = groupsOf(claims.filter(takesAnyRoom), ({ role }) => role).flatMap((own) =>
+    own.slice(0, SIZES_COMPARED),
+  );
+  const byTeam = groupBy(takers, ({ role }) => topRole(role));
   const isDisplaced = ({ role, resources }: ClaimRow): boolean =>
     noticeOf(tables.role, role) !== undefined &&
-    takers.some(
+    (byTeam.get(topRole(role)) ?? []).some(
       (it) =>
         it.role !== role &&
-        topRole(it.role) === topRole(role) &&
         containsQuantities(resources, it.resources) &&
         outranks({ tables }, it.role, role),
     );

@@ -47,7 +47,15 @@ export class Batches {
         deliveries.set(id, [...(deliveries.get(id) ?? []), ...partial.offers]);
       }
     }
-    const usual = { offers: offers.concat(...deliveries.values()), deliveries };
+    // An ordinary offer may be rescinded before the launch, which would drop one member of a gang.
+    const joint = [...deliveries.values()]
+      .flat()
+      .filter((it) => (it.rimrock_terms?.claim_offers ?? 1) > 1);
+    const agents = new Set(joint.map(({ agent_id }) => agent_id.value));
+    const beside = offers.filter(({ agent_id }) => agents.has(agent_id.value));
+    const others = offers.filter(({ agent_id }) => !agents.has(agent_id.value));
+    const usual = { offers: others.concat(...deliveries.values()), deliveries };
+    const rest = beside.length > 0 ? [{ offers: beside, deliveries: new Map() }] : [];
     const timed = [...backfill]
       .sort(([a], [b]) => a - b)
       .map(([seconds, same]) => ({
@@ -58,7 +66,7 @@ export class Batches {
     const own = Array.from(kept, ([id, same]): Batch => {
       return { offers: same, deliveries: new Map([[id, same]]), isKept: true };
     });
-    return [...own, ...(deliveries.size > 0 ? [usual, ...timed] : [...timed, usual])];
+    return [...own, ...(deliveries.size > 0 ? [usual, ...timed] : [...timed, usual]), ...rest];
   }
 
   /** The rest of its delivery is of no use either. */

@@ -167,7 +167,7 @@ function countVictims(story: Story, attempts: readonly Attempt[], { from, to }, 
   outcome.victims += victims.length;
   outcome.fewestVictims += Math.max(...counts);
   const isEndless = story.queues.every(({ seconds }) => seconds === undefined);
-  // A role above its due has preempted nobody, and may fill the gaps until it has lost a task itself.
+  // A role above its due has preempted nobody, and may fill gaps until it loses a task itself.
   const fillsGap = ({ queue: { role }, start }: Attempt) =>
     useOf(within(before, role)).cpus >= dueOf(story, role, start).cpus &&
     within(victims, role).every(({ preempted }) => preempted > start);
