@@ -176,6 +176,14 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 89538,
       bug: "spare work stayed until the notice of the claim's other victim had ended",
     },
+    {
+      seed: 90741,
+      bug: "a run did not preempt where its team's larger run held for further instances",
+    },
+    {
+      seed: 90877,
+      bug: "a service preempted a task at each retry, although its launches were refused",
+    },
   ],
   "test/simulator/simulator.slow.test.ts": [
     {

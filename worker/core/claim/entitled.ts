@@ -86,10 +86,14 @@ export function stuckBefore(turn: Turn, claim: ClaimRow): ReadonlySet<string> {
   return passed;
 }
 
-/** Whether the claim holds room that it cannot free, and has no time at which it will get that. */
-function isStuck({ state: { claims, index } }: Turn, claim: ClaimRow): boolean {
+/** Whether the claim holds room that it cannot free, and need not be waited for. */
+function isStuck({ state: { claims, index, tables }, nowMs }: Turn, claim: ClaimRow): boolean {
   const key = keyOf.claim(claim);
-  return claims.starts.has(key) && claims.starts.get(key) === undefined && !index.hasVictims(key);
+  if (!claims.starts.has(key) || index.hasVictims(key)) return false;
+  const startMs = claims.starts.get(key);
+  // Holds for more than its count would otherwise block every agent that has victims.
+  const holdsForMore = !claim.together && tables.plan.get(key)?.catchUp?.cause === "MORE";
+  return startMs === undefined || (holdsForMore && startMs > nowMs);
 }
 
 /** Later claims take what a large one collects, so they must not pass it forever. */

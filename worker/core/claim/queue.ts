@@ -220,10 +220,11 @@ function firstClaims(
 ): ClaimRow[] {
   const { tables, index } = state;
   const { ranks, starts, precedences, entitled, lagging } = state.claims;
-  // Spare work yields to every claim. Only `entitled.ts` admits one that could take the room which
-  // the first has collected.
-  const mayEvict = (claim: ClaimRow, first: ClaimRow): boolean =>
-    index.spareKeys.size > 0 &&
+  const fitsFreeRoom = freeRoomTest(state);
+  // Spare work yields to every claim, and a gang needs its claim even for free room. Only
+  // `entitled.ts` admits one that could take the room which the first has collected.
+  const mayStartNow = (claim: ClaimRow, first: ClaimRow): boolean =>
+    (index.spareKeys.size > 0 || (claim.together === true && fitsFreeRoom(claim))) &&
     reclaimingOf(state, claim) === undefined &&
     (!ranksAsGuaranteed(state, claim) ||
       ranksAsGuaranteed(state, first) ||
@@ -257,8 +258,7 @@ function firstClaims(
         at < CLIENT_CLAIMS_MAX &&
         (!fitting ||
           staysBeside(claim, fitting) ||
-          mayEvict(claim, fitting) ||
-          (claim.together && fitsFreeRoom(state, claim)) ||
+          mayStartNow(claim, fitting) ||
           lagging.has(keyOf.claim(claim)));
       if (!isNext && !(entitled.size > 0 && entitled.has(keyOf.claim(claim)))) continue;
       firsts.push(claim);
@@ -268,13 +268,23 @@ function firstClaims(
   return firsts;
 }
 
-/** Ordinary offers come one agent at a time, so a gang needs its claim even for free room. */
-function fitsFreeRoom(state: MasterState, { count, resources }: ClaimRow): boolean {
+/** Ordinary offers and the claim's own holds count as free. The test lasts while no row changes. */
+function freeRoomTest(state: MasterState): (claim: ClaimRow) => boolean {
   const { agents, total } = allocationOf(state);
-  return Object.entries(resources).every(
-    ([kind, each]) =>
-      quantityOf(total, kind) > 0 && count * each <= agents.totalFree(agents.kinds.numberOf(kind)),
-  );
+  let offered: Quantities | undefined;
+  return (claim) => {
+    offered ??= meteredIn(
+      state.tables.offer.rows().flatMap((it) => (it.delivery ? [] : it.resources)),
+    );
+    const held = state.index.holdsOfClaim(keyOf.claim(claim)).flatMap((it) => it.resources);
+    const more = addQuantities(offered, meteredIn(held));
+    return Object.entries(claim.resources).every(
+      ([kind, each]) =>
+        quantityOf(total, kind) > 0 &&
+        claim.count * each <=
+          agents.totalFree(agents.kinds.numberOf(kind)) + quantityOf(more, kind),
+    );
+  };
 }
 
 /** Hashing a new key for every claim would take most of the time that a long queue takes. */

@@ -114,7 +114,7 @@ export function heldCountOf(
     [...index.tasksOfAgent(agentId), ...index.executorsOfAgent(agentId)].some(
       (it) => it.preemption,
     );
-  // Victims may end early, and leave the hold waiting for a time limit within their notice.
+  // Victims may end early, and leave the hold waiting only for other tasks' time limits.
   const isComing = (hold: HoldRow): boolean =>
     fitsOne(hold) ||
     (hold.readyMs !== undefined &&

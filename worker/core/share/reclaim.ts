@@ -34,7 +34,16 @@ export interface Bounds {
 }
 
 /** What the changes of these tables can outdate. */
-const INPUTS = new Set(["task", "executor", "kept", "claim", "agent", "role", "pastUse"]);
+const INPUTS = new Set([
+  "task",
+  "executor",
+  "kept",
+  "claim",
+  "framework",
+  "agent",
+  "role",
+  "pastUse",
+]);
 /** A turn has one array of Changes, so an entry lasts for one turn at most. */
 const known = new WeakMap<readonly Change[], { readonly fairShares: FairShares; read: number }>();
 
@@ -58,8 +67,8 @@ export function fairSharesOf({ tables, allocation, changes }: MasterState): Fair
 function isInput({ table, before, after }: Change): boolean {
   if (table !== "plan") return INPUTS.has(table);
   // The table name determines the row type.
-  const [old, now] = [before, after].map((it) => (it as PlanRow | undefined)?.obstacle?.type);
-  return old !== now;
+  const [old, now] = [before as PlanRow | undefined, after as PlanRow | undefined];
+  return old?.obstacle?.type !== now?.obstacle?.type || !old?.declines !== !now?.declines;
 }
 
 /** Undefined unless the claim's role has been below its fair share for long enough. */

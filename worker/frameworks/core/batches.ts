@@ -47,7 +47,8 @@ export class Batches {
         deliveries.set(id, [...(deliveries.get(id) ?? []), ...partial.offers]);
       }
     }
-    // An ordinary offer may be rescinded before the launch, which would drop one member of a gang.
+    // A delivery on several agents may be a gang's. If it were merged with an ordinary offer, which
+    // can be rescinded before the launch, the gang would lose a member.
     const joint = [...deliveries.values()]
       .flat()
       .filter((it) => (it.rimrock_terms?.claim_offers ?? 1) > 1);
