@@ -184,6 +184,11 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 90877,
       bug: "a service preempted a task at each retry, although its launches were refused",
     },
+    { seed: 91766, bug: "a gang that could not start took the room that a job had preempted for" },
+    {
+      seed: 92368,
+      bug: "a launch counted twice once a claim outgrew its guarantee, which cost a second notice",
+    },
   ],
   "test/simulator/simulator.slow.test.ts": [
     {
@@ -208,4 +213,12 @@ export interface OpenSeed extends FoundSeed {
 }
 
 /** Seeds whose bugs are not fixed yet. Their tests fail once they pass, or fail differently. */
-export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {};
+export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {
+  "test/core/fair-shares/fair-shares.slow.test.ts": [
+    {
+      seed: 10072,
+      bug: "a subrole takes the last freed CPU beyond its due, and its sibling later reclaims it",
+      failures: ["rule 3: after 30 s, roles take turns at preempting each other"],
+    },
+  ],
+};

@@ -11,6 +11,7 @@ import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { Entitlement, preemptibleClaimants } from "./candidates.ts";
+import { instancesOf } from "./place.ts";
 import { release, STALL_MS } from "./plans.ts";
 import { HOLDING_MAX, holdersOf } from "./slots.ts";
 import { passedAmong } from "./swap.ts";
@@ -87,12 +88,12 @@ export function stuckBefore(turn: Turn, claim: ClaimRow): ReadonlySet<string> {
 }
 
 /** Whether the claim holds room that it cannot free, and need not be waited for. */
-function isStuck({ state: { claims, index, tables }, nowMs }: Turn, claim: ClaimRow): boolean {
+function isStuck({ state: { claims, index }, nowMs }: Turn, claim: ClaimRow): boolean {
   const key = keyOf.claim(claim);
   if (!claims.starts.has(key) || index.hasVictims(key)) return false;
   const startMs = claims.starts.get(key);
   // Holds for more than its count would otherwise block every agent that has victims.
-  const holdsForMore = !claim.together && tables.plan.get(key)?.catchUp?.cause === "MORE";
+  const holdsForMore = instancesOf(index.holdsOfClaim(key)) > claim.count;
   return startMs === undefined || (holdsForMore && startMs > nowMs);
 }
 

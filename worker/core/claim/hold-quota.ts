@@ -19,6 +19,7 @@ import type { MasterState } from "../state/state.ts";
 import { claimKey } from "../state/tables.ts";
 import { creditOf } from "./kept-quota.ts";
 import { Fitter } from "./openings.ts";
+import { instancesOf } from "./place.ts";
 import { isBefore } from "./quota.ts";
 import { isCoveredByQuota, leftByLimit } from "./quota-victims.ts";
 import { holdersOf } from "./slots.ts";
@@ -100,15 +101,26 @@ export function donorsOf(
   return isEnough ? donors.filter((it) => !isEmpty(common(it.resources, denied))) : [];
 }
 
-/** Whether the claim lacks the quota to start on room that is free for another of these holds. */
+/**
+ * Whether the claim could not start on an agent's room for `free` instances, while another of the
+ * `holds` there could. It may lack quota, or be a gang whose other members would still wait.
+ */
 export function displacesInVain(
   state: MasterState,
   { claim, key }: Fitter,
-  holds: readonly HoldRow[],
+  { holds, free }: { readonly holds: readonly HoldRow[]; readonly free: number },
 ): boolean {
-  const isOthers = (it: HoldRow): boolean =>
-    it.readyMs === 0 && claimKey(it.frameworkId, it.claimId) !== key;
-  if (!state.allocation.hasQuota() || !holds.some(isOthers)) return false;
+  const ready = holds
+    .filter(({ readyMs }) => readyMs === 0)
+    .map(({ frameworkId, claimId }) => claimKey(frameworkId, claimId))
+    .filter((other) => other !== key);
+  const rankOf = (it: string): number => state.claims.ranks.get(it) ?? Infinity;
+  if (claim.together && ready.some((it) => isOwed(state, it) && rankOf(it) > rankOf(key))) {
+    const own = state.index.holdsOfClaim(key);
+    state.claims.work -= own.length >> 2;
+    if (instancesOf(own.filter((it) => it.readyMs !== 0 || holds.includes(it))) > free) return true;
+  }
+  if (ready.length === 0 || !state.allocation.hasQuota()) return false;
   state.claims.work -= (state.tables.hold.size + state.tables.offer.size) >> 2;
   return !isCoveredByQuota(state, claim, { count: unitOf(claim), horizon: "NOW" });
 }

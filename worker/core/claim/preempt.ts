@@ -197,7 +197,8 @@ function mayPreempt(turn: Turn, claim: ClaimRow): boolean {
   if (keepsDeclining(turn, claim)) return false;
   const key = keyOf.claim(claim);
   // If the launch on its kept room is refused, the claim ends, and needs no victims.
-  if (state.index.keptOfClaim(key).some(({ offerId }) => offerId)) return false;
+  if (state.index.keptOfClaim(key).some(({ offerId }) => state.tables.offer.has(offerId ?? "")))
+    return false;
   const { obstacle } = state.tables.plan.get(key) ?? {};
   return (
     state.tables.framework.get(claim.frameworkId)?.connection.state === "CONNECTED" &&

@@ -18,6 +18,7 @@ import type { UseOrder } from "../allocator/use-order.ts";
 import { hasBegun, isOwed, unitOf } from "../facts/claim.ts";
 import { wantsGpus } from "../facts/gpus.ts";
 import { noticeOf, outranks, partingDepth, prioritiesOf } from "../facts/role.ts";
+import { isOrdinary } from "../offer/offer.ts";
 import { type Reclaim, reclaimOf } from "../share/reclaim.ts";
 import type { ClaimObstacle, ClaimRow, PlanRow } from "../state/claim-rows.ts";
 import { type MasterState, newSeq } from "../state/state.ts";
@@ -274,7 +275,7 @@ function freeRoomTest(state: MasterState): (claim: ClaimRow) => boolean {
   let offered: Quantities | undefined;
   return (claim) => {
     offered ??= meteredIn(
-      state.tables.offer.rows().flatMap((it) => (it.delivery ? [] : it.resources)),
+      state.tables.offer.rows().flatMap((it) => (isOrdinary(it) ? it.resources : [])),
     );
     const held = state.index.holdsOfClaim(keyOf.claim(claim)).flatMap((it) => it.resources);
     const more = addQuantities(offered, meteredIn(held));

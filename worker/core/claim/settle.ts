@@ -407,7 +407,7 @@ class Planner {
         const isSpare =
           soon > Math.max(free, own?.instances ?? 0) && gainsByEvicting(turn, claim, agentId);
         if (free < (own?.instances ?? 0) + (own && own.readyMs !== 0 ? 0 : 1) && !isSpare) continue;
-        if (!isSpare && displacesInVain(state, fitter, holds)) continue;
+        if (!isSpare && displacesInVain(state, fitter, { holds, free })) continue;
         if (contestsMove(turn, agent, claim, this.#outbox)) {
           this.#outbox.send();
           return;

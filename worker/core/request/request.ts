@@ -6,6 +6,7 @@ import { RIGHTS_NOTICE } from "../../protocol/claim-limits.ts";
 import type { FrameworkId } from "../../protocol/ids.ts";
 import type * as sharing from "../../protocol/rimrock/sharing.ts";
 import { authorInRole } from "../facts/authors.ts";
+import { askedOf } from "../facts/claim.ts";
 import { strictIsolation } from "../facts/isolation.ts";
 import type { BudgetRow, ClaimRow } from "../state/claim-rows.ts";
 import { countFor } from "../state/counters.ts";
@@ -146,12 +147,14 @@ function replaceClaims(turn: Turn, frameworkId: FrameworkId, asked: readonly Ask
     const row = predecessor ? succeed(turn, predecessor, sent) : sized(state, sent, known);
     if (predecessor) dropClaim(state, predecessor);
     if (known === undefined || !isSameRow(known, row)) state.tables.claim.put(row);
-    if (known !== undefined) countLaunched(state, row, known.count - row.count);
+    if (known !== undefined) countLaunched(state, row, known);
   }
 }
 
 /** A lower count confirms that many of the served instances. */
-function countLaunched({ tables }: MasterState, claim: ClaimRow, fewer: number): void {
+function countLaunched({ tables }: MasterState, claim: ClaimRow, known: ClaimRow): void {
+  // A claim that was cut to a guarantee grows once that is used, although it asks for fewer.
+  const fewer = Math.max(known.count - claim.count, askedOf(known).count - askedOf(claim).count);
   const plan = tables.plan.get(keyOf.claim(claim));
   if (plan === undefined || plan.served === 0 || fewer <= 0) return;
   const served = Math.max(0, plan.served - fewer);
