@@ -189,6 +189,17 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 92368,
       bug: "a launch counted twice once a claim outgrew its guarantee, which cost a second notice",
     },
+    { seed: 93668, bug: "a confirmed launch left a claim with holds for too few instances" },
+    {
+      seed: 94027,
+      bug: "all that a role won in contests went to the person with the smaller tasks",
+    },
+    { seed: 94895, bug: "a hold with room lacked the quota that its claim held beside a victim" },
+    {
+      seed: 94906,
+      bug: "two claims each held half of the headroom, and the first did not move to free room",
+    },
+    { seed: 95617, bug: "a run that had passed a colleague's to preempt once stayed ahead of it" },
   ],
   "test/simulator/simulator.slow.test.ts": [
     {
@@ -213,12 +224,4 @@ export interface OpenSeed extends FoundSeed {
 }
 
 /** Seeds whose bugs are not fixed yet. Their tests fail once they pass, or fail differently. */
-export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {
-  "test/core/fair-shares/fair-shares.slow.test.ts": [
-    {
-      seed: 10072,
-      bug: "a subrole takes the last freed CPU beyond its due, and its sibling later reclaims it",
-      failures: ["rule 3: after 30 s, roles take turns at preempting each other"],
-    },
-  ],
-};
+export const OPEN_SEEDS: Readonly<Record<string, readonly OpenSeed[]>> = {};

@@ -40,6 +40,16 @@ test("a gang moves all its members to spare work on an agent where it holds for 
   expect(judge(await play({ seed: 9123, machines, fleets: [], actions }, 600))).toEqual([]);
 });
 
+test("a gang starts on the CPUs beside GPUs that other work waits for", async () => {
+  const actions = [
+    { at: 5, name: "run0", kind: "run", role: "a", instances: 4, gpus: 1 },
+    { at: 20, name: "gang1", kind: "gang", role: "b", instances: 2, cpus: 3 },
+  ].map((it) => ({ type: "submit", cpus: 1, ...it }));
+  const machines = [{ name: "m0", cpus: 8, gpus: 2 }];
+  const { tasks } = await play({ seed: 1, machines, fleets: [], actions }, 60);
+  expect(tasks.filter(({ name }) => name === "gang1")).toHaveLength(2);
+});
+
 test.each(openSeeds())("open seed $seed still fails", async (open) => {
   expectStillOpen(open, judge(await play(generate(open.seed))));
 });

@@ -146,6 +146,14 @@ export class Moment {
     return Math.min(limit - this.useOf(teamOf(work), tasks), this.leftToPerson(work, tasks));
   }
 
+  /** At its team's limit, a claim holds room only if it may preempt the team's own work. */
+  mayHold(work: Work, tasks = this.occupying): boolean {
+    const isBeaten = (it: Work) =>
+      teamOf(it) === teamOf(work) && this.notice(it) && this.rank(work, it) > 0;
+    const staying = tasks.filter((it) => !isBeaten(it));
+    return this.allowance(work, staying) > 0;
+  }
+
   leftToPerson(work: Work, tasks = this.occupying): number {
     const isOwn = (it: Work) =>
       ["run", "gang"].includes(it.kind) && it.role === work.role && it.user === work.user;

@@ -124,7 +124,7 @@ function mayBeCollected(now: Moment, work: Work, name: string): boolean {
     (it) =>
       it !== work &&
       makesClaims(it) &&
-      now.allowance(it, ordinary) > 0 &&
+      now.mayHold(it, ordinary) &&
       slotsFor(it, machine, []) > 0 &&
       !now.fits(it, now.machines, ordinary),
   );

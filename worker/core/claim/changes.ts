@@ -162,7 +162,7 @@ function taskChanged(turn: Turn, before?: TaskRow, after?: TaskRow): void {
   }
   if (now === 0) openContest(turn, row.agentId, { isFreed: true });
   if (old === 0) {
-    loseContest(state, row.agentId);
+    loseContest(state, row);
     endIdlePrecedence(state, row);
   }
   if (old === 0 || now === 0) reorderSoon(turn);

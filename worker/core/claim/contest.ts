@@ -24,7 +24,7 @@ import type { Turn } from "../state/turn.ts";
 import { gpuClaimants, isGpuFirst } from "./gpus.ts";
 import { holdsInOrder } from "./openings.ts";
 import type { Outbox } from "./outbox.ts";
-import { clientsAhead, ORDER_WORK, winPrecedence } from "./precedence.ts";
+import { clientsAhead, followLeader, ORDER_WORK, winPrecedence } from "./precedence.ts";
 import { isFull } from "./standing.ts";
 
 /** No offer is made later than this in a contest, however many clients are left to ask. */
@@ -69,9 +69,11 @@ export function isAtStake({ claims }: MasterState, hold: HoldRow): boolean {
 }
 
 /** A task has started on the agent, so the holds there have not won what was freed. */
-export function loseContest({ claims }: MasterState, agentId: AgentId): void {
-  const contest = claims.contests.get(agentId);
-  if (contest?.isFreed) claims.contests.set(agentId, { ...contest, isFreed: false });
+export function loseContest(state: MasterState, task: TaskRow): void {
+  const { contests } = state.claims;
+  const contest = contests.get(task.agentId);
+  if (contest?.isFreed) contests.set(task.agentId, { ...contest, isFreed: false });
+  if (contest) followLeader(state, task);
 }
 
 /** Asks the next client, or ends the contest if none is left. */

@@ -18,7 +18,7 @@ import { Fitter } from "./openings.ts";
 import type { Outbox } from "./outbox.ts";
 import { reorderSoon, STALL_MS, updatePlan } from "./plans.ts";
 import { drawTicket } from "./queue.ts";
-import { waitingOf } from "./standing.ts";
+import { isFull, waitingOf } from "./standing.ts";
 
 /** How long launched instances are not claimed again, while the framework lowers its count. */
 const SERVED_MS = 5_000;
@@ -33,8 +33,9 @@ export function deliver(turn: Turn, claim: ClaimRow, outbox: Outbox): void {
   if (framework?.connection.state !== "CONNECTED") return;
   const fitter = new Fitter(state, claim);
   const isWaiting = waitingOf(claim, tables.plan.get(fitter.key)) > 0;
-  if (claim.together && (!isWaiting || claims.starts.get(fitter.key) !== 0)) return;
   const holds = index.holdsOfClaim(fitter.key);
+  // A gang's holds may be full before its start, with CPUs that earlier claims lack the GPUs for.
+  if (claim.together && !(isWaiting && holds.every(isFull))) return;
   const full = holds
     .map((hold) => ({ hold, instances: fitter.instancesHeld(hold) }))
     .filter(({ hold, instances }) => instances >= (claim.together ? hold.instances : 1))
@@ -131,6 +132,11 @@ export function deliveryEnded(turn: Turn, offer: OfferRow): void {
     // What is left of the claim has to win precedence again.
     const isOwedMore = served < claim.count && state.index.hasVictims(key);
     if (!isOwedMore && claims.precedences.delete(key)) claims.queueChanged();
+    // It has passed its client's earlier claims only for these instances.
+    if (served >= claim.count && claims.entitled.get(key)) {
+      claims.entitled.set(key, 0);
+      claims.queueChanged();
+    }
   } else if (answer === "DECLINED" && plan.pausedMs === undefined) {
     const pausedMs = pauseEndMs(offer, { declines: plan.declines, nowMs });
     tables.plan.put({ ...plan, offered, declines: plan.declines + 1, pausedMs });

@@ -83,9 +83,10 @@ export function donorsOf(
   if (completes(granted) || !(completes(target) || freeing.has(hold.agentId))) return [];
   const holds = claim.together ? [] : state.index.holdsOfClaim(fitter.key);
   state.claims.work -= holds.length;
-  const own = holds.filter(
-    (it) => it.agentId !== hold.agentId && !freeing.has(it.agentId) && !isComplete(fitter, it),
-  );
+  // Two holds that both wait for victims would take the quota from each other in turn.
+  const yields = ({ agentId }: HoldRow): boolean =>
+    agentId !== hold.agentId && (completes(target) || !freeing.has(agentId));
+  const own = holds.filter((it) => yields(it) && !isComplete(fitter, it));
   const denied = subtract(target, granted);
   const search = `${fitter.key} ${JSON.stringify(quantitiesOf(denied))}`;
   const donors = [...own, ...(exhausted.has(search) ? [] : laterDonors(state, fitter, denied))];
@@ -121,8 +122,14 @@ export function displacesInVain(
     if (instancesOf(own.filter((it) => it.readyMs !== 0 || holds.includes(it))) > free) return true;
   }
   if (ready.length === 0 || !state.allocation.hasQuota()) return false;
+  // If the others lack quota too, only the move can bring enough of it together.
+  const mayStart = (other: string): boolean => {
+    const theirs = state.tables.claim.get(other);
+    return theirs !== undefined && isCoveredByQuota(state, theirs, { count: unitOf(theirs) });
+  };
   state.claims.work -= (state.tables.hold.size + state.tables.offer.size) >> 2;
-  return !isCoveredByQuota(state, claim, { count: unitOf(claim), horizon: "NOW" });
+  const lacksQuota = !isCoveredByQuota(state, claim, { count: unitOf(claim), horizon: "NOW" });
+  return lacksQuota && ready.some(mayStart);
 }
 
 /** Whether the hold has room for an instance, or for all of its gang's members on the agent. */

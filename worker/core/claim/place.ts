@@ -35,7 +35,7 @@ interface Where {
   readonly agentIds: readonly AgentId[];
   readonly aim: Aim;
   /** The most instances on each agent. Agents that it does not list get none. */
-  readonly caps?: ReadonlyMap<AgentId, number>;
+  readonly caps?: ReadonlyMap<AgentId, number> | undefined;
 }
 
 /** Among equal openings, a claim keeps its own agents and spares those of later claims. */
@@ -252,6 +252,27 @@ export function placeClaim(
   state.claims.holdsChanged(fitter.key);
   updatePlan(state, claim, { obstacle: undefined, stalledMs: turn.nowMs + STALL_MS });
   return undefined;
+}
+
+/**
+ * If claims that preempt took each other's room, what is left might fit neither. So one moves only
+ * to the room that no hold on the agent has. The caps are empty if that is too little.
+ */
+export function capsBesideReclaimers(
+  { allocation, claims, index }: MasterState,
+  fitter: Fitter,
+  agent: AgentRow,
+): Where["caps"] {
+  if (!index.hasVictims(fitter.key)) return undefined;
+  const isShared = index
+    .holdsOfAgent(agent.id)
+    .map(({ frameworkId, claimId }) => claimKey(frameworkId, claimId))
+    .some((key) => key !== fitter.key && claims.precedences.get(key)?.reclaimsAt !== undefined);
+  if (!isShared) return undefined;
+  const more = fitter.instancesIn(common(allocation.free(agent) ?? [], fitter.usableOf(agent)));
+  if (more === 0) return new Map();
+  const caps = new Map(index.holdsOfClaim(fitter.key).map((it) => [it.agentId, it.instances]));
+  return caps.set(agent.id, (caps.get(agent.id) ?? 0) + more);
 }
 
 /** Plans the claim at another size. Changes nothing unless that succeeds. */

@@ -28,6 +28,7 @@ import type { MasterState } from "../state/state.ts";
 import { clientKey, keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { endMsOf, NEVER } from "./blockers.ts";
+import { personOf } from "./colleagues.ts";
 import { gpuClaimants, isGpuFirst, mayWantGpus, orderFor } from "./gpus.ts";
 import { STALL_MS, updatePlan } from "./plans.ts";
 import { isWithinGuarantee } from "./queue.ts";
@@ -210,6 +211,21 @@ export function endIdlePrecedence(state: MasterState, launcher: Client): void {
     const claim = state.tables.claim.get(key);
     if (claim && areRelated(claim, launcher) && isPrecedenceIdle(state, key))
       state.claims.precedences.delete(key);
+  }
+}
+
+/**
+ * The task has won a contest. If a colleague is catching up with its person, that colleague's claim
+ * passes the losers too, or all that the role wins would go to the person with the smaller tasks.
+ */
+export function followLeader({ claims, index, tables }: MasterState, task: TaskRow): void {
+  const losers = new Set(index.holdsOfAgent(task.agentId).map(clientKey));
+  for (const [key, precedence] of claims.precedences) {
+    if (tables.plan.get(key)?.catchUp?.leader !== personOf(task)) continue;
+    const claim = tables.claim.get(key);
+    if (claim === undefined || clientKey(claim) !== clientKey(task)) continue;
+    const ahead = new Set([...precedence.ahead].filter((it) => !losers.has(it)));
+    claims.precedences.set(key, { ...precedence, ahead });
   }
 }
 

@@ -14,11 +14,11 @@ import { rescindOverLimits } from "../allocator/rescind.ts";
 import { isOwed } from "../facts/claim.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import { ClaimAgenda } from "../state/claim-agenda.ts";
-import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
+import type { ClaimRow } from "../state/claim-rows.ts";
 import { ALLOCATION_WORK_PER_TURN } from "../state/constants.ts";
 import type { AgentRow } from "../state/rows.ts";
 import type { MasterState } from "../state/state.ts";
-import { claimKey, keyOf } from "../state/tables.ts";
+import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
 import { reviewLimits } from "./at-limit.ts";
 import { backfill } from "./backfill.ts";
@@ -35,7 +35,7 @@ import { deliverKept, noteKept } from "./kept-offers.ts";
 import { countOf, Fitter } from "./openings.ts";
 import { Outbox } from "./outbox.ts";
 import { reviewPartialPlans } from "./partial.ts";
-import { instancesOf, neededBy, placeClaim, takesFewer } from "./place.ts";
+import { capsBesideReclaimers, instancesOf, neededBy, placeClaim, takesFewer } from "./place.ts";
 import {
   applyBackoff,
   mayHaveRoom,
@@ -396,11 +396,8 @@ class Planner {
         const own = holds.find(
           (it) => it.claimId === claim.id && it.frameworkId === claim.frameworkId,
         );
-        // If claims that preempt took each other's room, what is left might fit neither.
-        const isOthers = (it: HoldRow): boolean =>
-          it !== own &&
-          claims.precedences.get(claimKey(it.frameworkId, it.claimId))?.reclaimsAt !== undefined;
-        if (state.index.hasVictims(fitter.key) && holds.some(isOthers)) continue;
+        const caps = capsBesideReclaimers(state, fitter, agent);
+        if (caps?.size === 0) continue;
         const openings = fitter.openingsOf(agent);
         const free = openings[0]?.readyMs === 0 ? openings[0].count : 0;
         const soon = countOf(openings.filter(({ readyMs }) => readyMs <= turn.nowMs));
@@ -413,7 +410,7 @@ class Planner {
           return;
         }
         const before = state.changes.length;
-        placeClaim(turn, claim, { agentIds: [agentId], aim: isSpare ? "SOONEST" : "NOW" });
+        placeClaim(turn, claim, { agentIds: [agentId], aim: isSpare ? "SOONEST" : "NOW", caps });
         if (!state.changes.slice(before).some(({ table }) => table === "hold")) continue;
         // Later claims may use the rest.
         claims.toMoveTo.add(agentId);

@@ -13,6 +13,7 @@
  */
 
 import { withAuthorLabel } from "../../api/author-label.ts";
+import { builtInOfPrincipal } from "../../api/built-ins.ts";
 import type { Author, Identity } from "../../api/identity.ts";
 import type { OperationType } from "../../operation/operation.ts";
 import type { OfferId } from "../../protocol/ids.ts";
@@ -214,9 +215,12 @@ export function takeOffers(
   }
   const lent = offers.length > 1 && offers.find(({ untilMs }) => untilMs !== undefined);
   if (lent) failures.push(`Offer ${lent.id} is a backfill offer; accept it in a call of its own`);
+  // A claim must not pause because the master has rescinded another offer of the call. Any other
+  // framework could name an invalid offer to keep its held room for good.
+  const isRescinded = failures.length > 0 && builtInOfPrincipal(framework.principal) !== undefined;
   for (const offer of offers) {
     tables.offer.delete(offer.id);
-    noteAnswer(turn, offer, "DECLINED");
+    if (!isRescinded) noteAnswer(turn, offer, "DECLINED");
     countFor(turn, framework.id, "offers", "accepted");
   }
   const agent = first === undefined ? undefined : tables.agent.get(first.agentId);

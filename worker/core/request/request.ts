@@ -152,13 +152,14 @@ function replaceClaims(turn: Turn, frameworkId: FrameworkId, asked: readonly Ask
 }
 
 /** A lower count confirms that many of the served instances. */
-function countLaunched({ tables }: MasterState, claim: ClaimRow, known: ClaimRow): void {
+function countLaunched({ tables, claims }: MasterState, claim: ClaimRow, known: ClaimRow): void {
   // A claim that was cut to a guarantee grows once that is used, although it asks for fewer.
   const fewer = Math.max(known.count - claim.count, askedOf(known).count - askedOf(claim).count);
   const plan = tables.plan.get(keyOf.claim(claim));
   if (plan === undefined || plan.served === 0 || fewer <= 0) return;
   const served = Math.max(0, plan.served - fewer);
   tables.plan.put({ ...plan, served, servedMs: served > 0 ? plan.servedMs : undefined });
+  claims.toRecount.add(keyOf.claim(claim));
 }
 
 function replaceBudgets(
