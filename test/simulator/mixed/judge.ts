@@ -77,7 +77,17 @@ function* judgeLimits(moments: Moments) {
       now.notice(task) &&
       known.some((it) => teamOf(it) === teamOf(task) && now.rank(it, task) > 0) &&
       now.actions.some(({ machine }) => machine === task.machine);
-    const counted = known.filter((it) => !isTaken(it));
+    // Quota is kept for instances that were running. An idle reservation returns like a lost task.
+    const wasIdle = (task: Placed) =>
+      task.volume &&
+      now.actions.some(
+        ({ type, machine, at }) =>
+          machine === task.machine &&
+          ["cut", "agentCrash", "reboot"].includes(type) &&
+          at > task.at &&
+          now.started(task).every(({ start }) => start > at),
+      );
+    const counted = known.filter((it) => !isTaken(it) && !wasIdle(it));
     for (const work of now.isCalm() ? now.works : [])
       if (now.allowance(work, counted) < 0) yield `${work.role} is above a limit at ${now.at} s`;
   }

@@ -102,15 +102,17 @@ export function* judgeServices(moments: Moments) {
   }
 }
 
-/** Each says whether the work may preempt all of these tasks of one role. */
-const RIGHTS: Record<string, (now: Moment, work: Work, victims: readonly Placed[]) => boolean> = {
+/** Whether the work may preempt all of these tasks of one role, after `earlier` other instances. */
+type Right = (now: Moment, work: Work, victims: readonly Placed[], earlier?: number) => boolean;
+
+const RIGHTS: Record<string, Right> = {
   "spare work": (now, work, victims) =>
     victims.every((it) => it.spare && !mayBeCollected(now, work, it.machine)),
   priority: (now, work, [victim]) => now.notice(victim) && now.rank(work, victim) > 0,
-  guarantee(now, work, [victim]) {
+  guarantee(now, work, [victim], earlier = 0) {
     const team = teamOf(work);
     const { guarantee = 0 } = now.setting("quota", team);
-    const isWithin = now.useOf(team) + unitOf(work) * work.cpus <= guarantee;
+    const isWithin = now.useOf(team) + (earlier + unitOf(work)) * work.cpus <= guarantee;
     return isWithin && now.notice(victim) && teamOf(victim) !== team && !work.gpus && !work.shares;
   },
   reclaiming: mayReclaim,
@@ -154,7 +156,7 @@ export function* judgeRights(moments: Moments) {
             old.length > 0 && allows(now, work, [old[0]]) && victimsFor(now, work, old);
           const holds = (it: Moment) =>
             it.version(work) === now.version(work) &&
-            allows(it, work, victims) &&
+            allows(it, work, victims, now.started(work).length - it.started(work).length) &&
             wouldStart(it, work, victims, right);
           if (!victims || !throughout(moments, now, seconds, holds)) continue;
           if (other.spare || !isOvertaken(now, work, seconds))
