@@ -200,6 +200,10 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       bug: "two claims each held half of the headroom, and the first did not move to free room",
     },
     { seed: 95617, bug: "a run that had passed a colleague's to preempt once stayed ahead of it" },
+    {
+      seed: 97575,
+      bug: "a claim chose a victim whose room a guarantee would keep, and then no other",
+    },
   ],
   "test/simulator/simulator.slow.test.ts": [
     {

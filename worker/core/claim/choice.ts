@@ -2,7 +2,7 @@
 
 import { RETURN_WINDOW_MS } from "../../protocol/batch.ts";
 import type { AgentId } from "../../protocol/ids.ts";
-import { quantitiesOf } from "../../resources/quantities.ts";
+import { quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { perAgentOf } from "../facts/claim.ts";
@@ -30,7 +30,7 @@ import {
 import { byDomain, domainOf, fitsOneRegion, isLocal } from "./locality.ts";
 import type { Fitter } from "./openings.ts";
 import { neededBy } from "./place.ts";
-import { chooseWithinQuota, quotaShort } from "./quota-victims.ts";
+import { chooseWithinQuota, isChoiceCovered, quotaShort } from "./quota-victims.ts";
 import { waitingOf } from "./standing.ts";
 import { chooseByTeam } from "./team-choice.ts";
 
@@ -101,7 +101,9 @@ export function choose(
     (stricter && chooseClose(turn, fitter, { ...it, excess: stricter })) ||
     chooseClose(turn, fitter, it);
   const size = countedSizeOf(state, claim);
-  const whole = chooseWithinQuota(state, shortage, { short, size, choose: close });
+  const whole = chooseCovered(state, claim, shortage, (it) =>
+    chooseWithinQuota(state, it, { short, size, choose: close }),
+  );
   if (whole !== undefined) return whole;
   const lapsesMs = entitlement.isGuaranteed ? claim.createdMs + BUDGET_PATIENCE_MS : Infinity;
   if (budgets.size > 0 && nowMs < lapsesMs && lapsesMs < Infinity)
@@ -113,6 +115,32 @@ export function choose(
   if (nowMs >= lapsesMs)
     return chooseClose(turn, fitter, { ...shortage, acceptsFewer, spare: new Map() });
   return acceptsFewer ? chooseByTeam(turn.state, { ...shortage, acceptsFewer }) : undefined;
+}
+
+/**
+ * A victim may lie partly within its team's guarantee, which then keeps that part of its room. If
+ * the claim needs it, only victims wholly above the guarantees will do.
+ */
+function chooseCovered(
+  state: MasterState,
+  claim: ClaimRow,
+  shortage: Shortage<Candidate>,
+  chooseIn: (shortage: Shortage<Candidate>) => Choice<Candidate> | undefined,
+): Choice<Candidate> | undefined {
+  const first = chooseIn(shortage);
+  const excessIn = ({ role }: Candidate) => shortage.excess.get(topRole(role));
+  if (!first?.victims.some(excessIn) || isChoiceCovered(state, claim, first)) return first;
+  const spare = new Map(shortage.spare);
+  const units = shortage.units.map((unit) => {
+    const [team, disrupts] = [topRole(unit.role), new Map(unit.disrupts)];
+    for (const [kind, excess] of Object.entries(excessIn(unit) ?? {})) {
+      const bound = `guarantee of ${kind} ${team}`;
+      spare.set(bound, Math.max(0, excess));
+      disrupts.set(bound, quantityOf(unit.consumes.get(team) ?? {}, kind));
+    }
+    return { ...unit, disrupts };
+  });
+  return chooseIn({ ...shortage, units, spare }) ?? first;
 }
 
 function preemptibleNow(

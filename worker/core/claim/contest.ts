@@ -73,7 +73,9 @@ export function loseContest(state: MasterState, task: TaskRow): void {
   const { contests } = state.claims;
   const contest = contests.get(task.agentId);
   if (contest?.isFreed) contests.set(task.agentId, { ...contest, isFreed: false });
-  if (contest) followLeader(state, task);
+  if (!contest?.asked.includes(clientKey(task))) return;
+  const losers = state.index.holdsOfAgent(task.agentId).filter((it) => isAtStake(state, it));
+  followLeader(state, task, losers);
 }
 
 /** Asks the next client, or ends the contest if none is left. */

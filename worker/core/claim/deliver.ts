@@ -34,7 +34,7 @@ export function deliver(turn: Turn, claim: ClaimRow, outbox: Outbox): void {
   const fitter = new Fitter(state, claim);
   const isWaiting = waitingOf(claim, tables.plan.get(fitter.key)) > 0;
   const holds = index.holdsOfClaim(fitter.key);
-  // A gang's holds may be full before its start, with CPUs that earlier claims lack the GPUs for.
+  // A gang can fill before its start, with room that earlier claims lack the GPUs or quota to use.
   if (claim.together && !(isWaiting && holds.every(isFull))) return;
   const full = holds
     .map((hold) => ({ hold, instances: fitter.instancesHeld(hold) }))
@@ -132,7 +132,7 @@ export function deliveryEnded(turn: Turn, offer: OfferRow): void {
     // What is left of the claim has to win precedence again.
     const isOwedMore = served < claim.count && state.index.hasVictims(key);
     if (!isOwedMore && claims.precedences.delete(key)) claims.queueChanged();
-    // It has passed its client's earlier claims only for these instances.
+    // The claim has passed its client's earlier claims only for these instances.
     if (served >= claim.count && claims.entitled.get(key)) {
       claims.entitled.set(key, 0);
       claims.queueChanged();

@@ -83,7 +83,7 @@ export function donorsOf(
   if (completes(granted) || !(completes(target) || freeing.has(hold.agentId))) return [];
   const holds = claim.together ? [] : state.index.holdsOfClaim(fitter.key);
   state.claims.work -= holds.length;
-  // Two holds that both wait for victims would take the quota from each other in turn.
+  // A hold that waits for victims yields only to one that has room, or the two would take turns.
   const yields = ({ agentId }: HoldRow): boolean =>
     agentId !== hold.agentId && (completes(target) || !freeing.has(agentId));
   const own = holds.filter((it) => yields(it) && !isComplete(fitter, it));
@@ -122,14 +122,14 @@ export function displacesInVain(
     if (instancesOf(own.filter((it) => it.readyMs !== 0 || holds.includes(it))) > free) return true;
   }
   if (ready.length === 0 || !state.allocation.hasQuota()) return false;
-  // If the others lack quota too, only the move can bring enough of it together.
-  const mayStart = (other: string): boolean => {
-    const theirs = state.tables.claim.get(other);
-    return theirs !== undefined && isCoveredByQuota(state, theirs, { count: unitOf(theirs) });
+  const isCovered = (it: ClaimRow, horizon: "NOW" | "LATER"): boolean => {
+    state.claims.work -= (state.tables.hold.size + state.tables.offer.size) >> 2;
+    return isCoveredByQuota(state, it, { count: unitOf(it), horizon });
   };
-  state.claims.work -= (state.tables.hold.size + state.tables.offer.size) >> 2;
-  const lacksQuota = !isCoveredByQuota(state, claim, { count: unitOf(claim), horizon: "NOW" });
-  return lacksQuota && ready.some(mayStart);
+  if (isCovered(claim, "NOW")) return false;
+  // If the others lack quota too, only the move can bring enough of it together.
+  const others = ready.flatMap((it) => state.tables.claim.get(it) ?? []);
+  return others.some((it) => isCovered(it, "NOW") || isCovered(it, "LATER"));
 }
 
 /** Whether the hold has room for an instance, or for all of its gang's members on the agent. */

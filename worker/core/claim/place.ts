@@ -17,7 +17,7 @@ import type { Turn } from "../state/turn.ts";
 import { endMsOf, isDistant, UNKNOWN } from "./blockers.ts";
 import { personOf } from "./colleagues.ts";
 import { isLocal, select, shortlist, ZONE_WAIT_MS } from "./locality.ts";
-import { bestOf, countOf, Fitter, LAST_RESORT, UNKNOWN_SCORE } from "./openings.ts";
+import { bestOf, countOf, Fitter, LAST_RESORT, UNKNOWN_SCORE, without } from "./openings.ts";
 import { STALL_MS, updatePlan } from "./plans.ts";
 import { isPorts } from "./ports.ts";
 import { isSameSizeAs } from "./precedence.ts";
@@ -237,7 +237,7 @@ export function placeClaim(
     // A gang changes its zone or region only as a whole, so it collects the free room there.
     const free = openings.filter(({ agentId, readyMs }) => readyMs === 0 && !counts.has(agentId));
     const kept = shortlist(state, claim, { openings: free, needed }).map((it) => it.agentId);
-    state.claims.openings.set(fitter.key, kept);
+    if (caps === undefined) state.claims.openings.set(fitter.key, kept);
     if (awaits === "ZONE" && state.tables.plan.get(fitter.key)?.zoneWaitEndsMs === undefined)
       updatePlan(state, claim, { zoneWaitEndsMs: turn.nowMs + ZONE_WAIT_MS });
   }
@@ -256,7 +256,8 @@ export function placeClaim(
 
 /**
  * If claims that preempt took each other's room, what is left might fit neither. So one moves only
- * to the room that no hold on the agent has. The caps are empty if that is too little.
+ * to the room that no hold on the agent wants. Returns the caps for that move, which are empty if
+ * the room is too small, or undefined if the claim may move freely.
  */
 export function capsBesideReclaimers(
   { allocation, claims, index }: MasterState,
@@ -269,7 +270,13 @@ export function capsBesideReclaimers(
     .map(({ frameworkId, claimId }) => claimKey(frameworkId, claimId))
     .some((key) => key !== fitter.key && claims.precedences.get(key)?.reclaimsAt !== undefined);
   if (!isShared) return undefined;
-  const more = fitter.instancesIn(common(allocation.free(agent) ?? [], fitter.usableOf(agent)));
+  const unwanted = index
+    .holdsOfAgent(agent.id)
+    .reduce(
+      (rest, it) => without(rest, without(it.wanted, it.resources)),
+      allocation.free(agent) ?? [],
+    );
+  const more = fitter.instancesIn(common(unwanted, fitter.usableOf(agent)));
   if (more === 0) return new Map();
   const caps = new Map(index.holdsOfClaim(fitter.key).map((it) => [it.agentId, it.instances]));
   return caps.set(agent.id, (caps.get(agent.id) ?? 0) + more);

@@ -215,16 +215,17 @@ export function endIdlePrecedence(state: MasterState, launcher: Client): void {
 }
 
 /**
- * The task has won a contest. If a colleague is catching up with its person, that colleague's claim
+ * The task has won a contest. If a colleague is catching up with its owner, that colleague's claim
  * passes the losers too, or all that the role wins would go to the person with the smaller tasks.
  */
-export function followLeader({ claims, index, tables }: MasterState, task: TaskRow): void {
-  const losers = new Set(index.holdsOfAgent(task.agentId).map(clientKey));
+export function followLeader(state: MasterState, task: TaskRow, losers: readonly Client[]): void {
+  const { claims, tables } = state;
+  const passed = losers.filter(({ role }) => !outranks(state, role, task.role)).map(clientKey);
   for (const [key, precedence] of claims.precedences) {
     if (tables.plan.get(key)?.catchUp?.leader !== personOf(task)) continue;
     const claim = tables.claim.get(key);
     if (claim === undefined || clientKey(claim) !== clientKey(task)) continue;
-    const ahead = new Set([...precedence.ahead].filter((it) => !losers.has(it)));
+    const ahead = new Set([...precedence.ahead].filter((it) => !passed.includes(it)));
     claims.precedences.set(key, { ...precedence, ahead });
   }
 }

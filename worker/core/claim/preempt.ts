@@ -10,11 +10,9 @@ import { containsQuantities, quantityOf, subtractQuantities } from "../../resour
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
 import { defined } from "../../std/assert.ts";
-import { groupBy } from "../../std/groups.ts";
 import type { Change } from "../../std/table.ts";
-import { mostOf, unitOf } from "../facts/claim.ts";
+import { unitOf } from "../facts/claim.ts";
 import { noticeOf } from "../facts/role.ts";
-import { holdsResources } from "../facts/task.ts";
 import { backoffOf } from "../offer/backoff.ts";
 import {
   announce,
@@ -28,7 +26,6 @@ import { sized } from "../request/size.ts";
 import type { ClaimRow, HoldRow, PlanRow } from "../state/claim-rows.ts";
 import { preemptorOf } from "../state/index.ts";
 import type { ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
-import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
 import { keyOf } from "../state/tables.ts";
 import type { Turn } from "../state/turn.ts";
@@ -41,26 +38,19 @@ import {
   membersOf,
   ranksOf,
   roomBy,
-  spareUnits,
 } from "./candidates.ts";
-import { choose, countToFree, lastEndOf } from "./choice.ts";
-import { raiseAbove, reviewEntitled, stuckBefore } from "./entitled.ts";
-import { bestOf, countOf, Fitter } from "./openings.ts";
+import { lastEndOf } from "./choice.ts";
+import { raiseAbove, reviewEntitled } from "./entitled.ts";
+import { Fitter } from "./openings.ts";
 import { placeClaim, placeResized } from "./place.ts";
 import { updatePlan } from "./plans.ts";
 import { keepPrecedence } from "./precedence.ts";
+import { bestProposal } from "./proposal.ts";
 import { isFinal, reclaimingOf } from "./queue.ts";
-import { admitsCount } from "./quota.ts";
-import {
-  beyondQuota,
-  freesOnlyQuota,
-  isChoiceCovered,
-  isCoveredByQuota,
-  quotaShort,
-} from "./quota-victims.ts";
-import { type Proposal, resize } from "./resize.ts";
+import { beyondQuota, quotaShort } from "./quota-victims.ts";
+import type { Proposal } from "./resize.ts";
 import { contendersOf, HOLDING_MAX, RoleCounts } from "./slots.ts";
-import { pass, passedBySwap, stayAhead } from "./swap.ts";
+import { pass, stayAhead } from "./swap.ts";
 import { countIn } from "./team-choice.ts";
 
 /** A claim whose framework keeps declining what was freed for it preempts no more. */
@@ -168,6 +158,7 @@ export function preemptFor(turn: Turn, claim: ClaimRow): void {
     if (fresh.length > 0) stayAhead(state, key);
   } else if (entitlement.reclaim && awaitsOthersVictims(state, key))
     keepPrecedence(state, key, entitlement.reclaim.common);
+  state.claims.reclaimTrial = undefined;
   const isOwed = (isPlanned && spared.size < marked.length) || undefined;
   if (marked.length > 0 && isOwed !== state.tables.plan.get(key)?.isOwed)
     updatePlan(state, resized, { isOwed });
@@ -237,107 +228,6 @@ export function keepsDeclining(turn: Turn, claim: ClaimRow): boolean {
   return (turn.state.tables.plan.get(keyOf.claim(claim))?.declines ?? 0) >= DECLINES_MAX;
 }
 
-/**
- * A claim passes its own team's earlier claims only if that gains it instances. `claims.passed`
- * stays set for planning the claim on its victims' room.
- */
-function bestProposal(turn: Turn, claim: ClaimRow, entitlement: Entitlement): Proposal | undefined {
-  const { state } = turn;
-  const passing = (passed: ReadonlySet<string>, propose: () => Proposal | undefined) => {
-    if (passed.size === 0) return undefined;
-    state.claims.passed = passed;
-    const proposal = propose();
-    state.claims.passed = new Set();
-    return proposal && { proposal, passed };
-  };
-  const gainOf = (it?: Proposal): number => (it?.choice.victims.length ? countIn(it.choice) : 0);
-  const gainingOver = (least: number) => (): Proposal | undefined => {
-    const proposal = proposalFor(turn, claim, entitlement);
-    return gainOf(proposal) > least ? proposal : undefined;
-  };
-  const swapped = passedBySwap(state, claim);
-  let best = passing(swapped, gainingOver(0)) ?? {
-    proposal: proposalFor(turn, claim, entitlement),
-    passed: new Set<string>(),
-  };
-  const gain = gainOf(best.proposal);
-  const stuck = gain < mostOf(claim) ? stuckBefore(turn, claim) : new Set<string>();
-  best = passing(stuck, gainingOver(gain)) ?? best;
-  if (gainOf(best.proposal) === 0)
-    best =
-      passing(stuck, () => evictionFor(turn, claim, entitlement)) ??
-      passing(swapped, () => evictionFor(turn, claim, entitlement, topRole(claim.role))) ??
-      best;
-  state.claims.passed = best.passed;
-  return best.proposal;
-}
-
-/**
- * The room of spare work on the agents of the passed claims, or only that of `team`. Spare work is
- * no safer than its role's other work.
- */
-function evictionFor(
-  { state, nowMs }: Turn,
-  claim: ClaimRow,
-  entitlement: Entitlement,
-  team?: string,
-): Proposal | undefined {
-  const { claims, index, tables } = state;
-  if (index.spareKeys.size === 0) return undefined;
-  const [fitter, count] = [new Fitter(state, claim), countToFree(state, claim)];
-  if (count === 0 || claims.starts.get(fitter.key) !== undefined) return undefined;
-  const isBeaten = (task: TaskRow): boolean =>
-    isSpareWork(task) &&
-    entitlement.noticeOf(task.role) !== undefined &&
-    (team === undefined || topRole(task.role) === team);
-  const holds = [...claims.passed].flatMap((key) => index.holdsOfClaim(key));
-  claims.work -= holds.length;
-  const openings = [...new Set(holds.map(({ agentId }) => agentId))]
-    .flatMap((id) => tables.agent.get(id) ?? [])
-    .filter((it) => fitter.mayHold(it, nowMs) && index.tasksOfAgent(it.id).some(isBeaten))
-    .flatMap((agent) => {
-      const soon = fitter.openingsOf(agent).filter(({ readyMs }) => readyMs <= nowMs);
-      const others = index
-        .tasksOfAgent(agent.id)
-        .filter((it) => holdsResources(it) && !isBeaten(it));
-      return bestOf(soon, fitter.instancesBeside(agent, others));
-    });
-  const byAgent = groupBy(bestOf(openings, count), ({ agentId }) => agentId);
-  const places = new Map(Array.from(byAgent, ([id, own]) => [id, countOf(own)]));
-  const victims = spareUnits(state, [...places.keys()].flatMap(index.tasksOfAgent));
-  const fits = countOf(openings) >= count && admitsCount(state, claim, count);
-  if (fits && isCoveredByQuota(state, claim, { count, victims }))
-    return { claim, entitlement, choice: { victims: [], places } };
-  return undefined;
-}
-
-/** Chooses further victims, and the size at which the claim gains the most from them. */
-function proposalFor(turn: Turn, claim: ClaimRow, entitlement: Entitlement): Proposal | undefined {
-  const { state } = turn;
-  const key = keyOf.claim(claim);
-  const wish = { count: countToFree(state, claim), known: state.index.victims(key) };
-  const hasRoom = state.claims.starts.get(key) === 0 && isCoveredByQuota(state, claim, wish);
-  if (wish.count === 0 || hasRoom)
-    return resize(turn, claim, { freeable: wish.count, victims: [] });
-  // The headroom may only have been promised to the claims that this one is about to pass.
-  const lacksHeadroom =
-    state.tables.plan.get(key)?.obstacle?.type === "QUOTA_HEADROOM" &&
-    !(state.claims.passed.size > 0 && admitsCount(state, claim, wish.count));
-  const isPossible = entitlement.isPossible() && !lacksHeadroom;
-  const choice = isPossible ? choose(turn, new Fitter(state, claim), entitlement, wish) : undefined;
-  if (choice === undefined) return resize(turn, claim, { freeable: 0, victims: [] });
-  // Only a hold with room keeps quota. Until then, each victim's successor would take it back.
-  const awaitsRoom = state.claims.starts.get(key) !== 0 && wish.known.some(holdsResources);
-  if (awaitsRoom && freesOnlyQuota(choice)) return undefined;
-  const [count, { victims }] = [countIn(choice), choice];
-  if (count < wish.count && !state.claims.starts.has(key) && narrow(state, claim, count))
-    return undefined;
-  const isUsable =
-    (count === wish.count || state.claims.starts.has(key)) && isChoiceCovered(state, claim, choice);
-  const resized = resize(turn, claim, { freeable: isUsable ? count : 0, victims });
-  return resized ?? (isUsable ? { claim, entitlement, choice } : undefined);
-}
-
 /** Marks the victims and plans the claim on their room. Nobody is told yet. */
 function mark(
   turn: Turn,
@@ -373,20 +263,6 @@ function mark(
   for (const executor of idle)
     if (!holding.has(executor.agentId)) state.tables.executor.put(executor);
   return choice.victims.flatMap(({ members }) => members);
-}
-
-/**
- * The claim cannot have all of its guarantee or fair share now, so it asks for the part that it
- * can.
- */
-function narrow({ tables }: MasterState, claim: ClaimRow, freeable: number): boolean {
-  const { obstacle, offered = 0, served = 0 } = tables.plan.get(keyOf.claim(claim)) ?? {};
-  const count = Math.max(freeable, obstacle?.type === "NO_ROOM" ? obstacle.instances : 0);
-  if (claim.asked === undefined || count === 0 || count >= claim.count || offered + served > 0)
-    return false;
-  const asked = { ...claim.asked, most: count, isNarrowed: true } as const;
-  tables.claim.put({ ...claim, count, asked, similar: undefined });
-  return true;
 }
 
 /** The victims that the claim's holds would be full without, by the end of the last notice. */

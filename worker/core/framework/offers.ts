@@ -215,9 +215,11 @@ export function takeOffers(
   }
   const lent = offers.length > 1 && offers.find(({ untilMs }) => untilMs !== undefined);
   if (lent) failures.push(`Offer ${lent.id} is a backfill offer; accept it in a call of its own`);
-  // A claim must not pause because the master has rescinded another offer of the call. Any other
-  // framework could name an invalid offer to keep its held room for good.
-  const isRescinded = failures.length > 0 && builtInOfPrincipal(framework.principal) !== undefined;
+  // A claim must not pause because the master has rescinded another offer of the call. A framework
+  // that is not built in could name an invalid offer to keep its held room for good.
+  const isRescinded =
+    ids.some(({ value }) => !tables.offer.has(value)) &&
+    builtInOfPrincipal(framework.principal) !== undefined;
   for (const offer of offers) {
     tables.offer.delete(offer.id);
     if (!isRescinded) noteAnswer(turn, offer, "DECLINED");

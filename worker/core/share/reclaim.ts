@@ -19,6 +19,7 @@ import { noticeOf } from "../facts/role.ts";
 import { type Holder, holdsResources } from "../facts/task.ts";
 import type { ClaimRow, PlanRow } from "../state/claim-rows.ts";
 import type { MasterState } from "../state/state.ts";
+import { claimKey } from "../state/tables.ts";
 import { type Branch, FairShares, feasibleClaims, partsOf } from "./fair-shares.ts";
 
 type Claiming = Pick<ClaimRow, "role" | "resources" | "together" | "count"> &
@@ -85,13 +86,24 @@ export function reclaimOf(state: MasterState, claim: Claiming): Reclaim | undefi
 export function gapOf(state: MasterState, claim: Claiming): Reclaim | undefined {
   const fairShares = fairSharesOf(state);
   const parents = [fairShares.root, ...fairShares.branchesOf(claim.role)];
-  for (const [common, { children }] of parents.entries()) {
+  const chosen = chosenDepthOf(state, claim);
+  const levels = [...parents.entries()].sort(
+    ([a], [b]) => Number(b === chosen) - Number(a === chosen),
+  );
+  for (const [common, { children }] of levels) {
     if (children.size < 2) continue;
     const reclaim = new Reclaim(state, claim, common);
     if (reclaim.instances >= (claim.together ? claim.count : 1) && reclaim.hasRival())
       return reclaim;
   }
   return undefined;
+}
+
+/** A claim stays with the rivals among which it has found victims. */
+function chosenDepthOf({ claims }: MasterState, { frameworkId, id }: Claiming): number | undefined {
+  if (frameworkId === undefined || id === undefined) return undefined;
+  const [key, trial] = [claimKey(frameworkId, id), claims.reclaimTrial];
+  return trial?.key === key ? trial.depth : claims.precedences.get(key)?.reclaimsAt;
 }
 
 export class Reclaim {

@@ -132,6 +132,8 @@ export class ClaimAgenda {
   atLimit: ReadonlySet<string> = new Set();
   /** While victims are chosen for a swap: the claims that it will pass (`claim/swap.ts`). */
   passed: ReadonlySet<string> = new Set();
+  /** While a claim's victims are chosen at another depth of the role tree (`claim/proposal.ts`). */
+  reclaimTrial: { readonly key: string; readonly depth: number } | undefined;
   /** By claim that found too little room, or gang that passed some over: where that room is. */
   openings = new Map<string, readonly AgentId[]>();
   /** By claim with holds: when all are full, if that is known. */

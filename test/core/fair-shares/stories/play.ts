@@ -42,7 +42,8 @@ export async function playStory(story: Story, { withoutOptions = false } = {}): 
       if (queue.seconds) chores.push(() => submit(cluster, queue, at));
     }
     const end = Math.ceil(now() + (lengths.get(runId) ?? drawn));
-    attempts.set(task, { queue, agent: cluster.agents.indexOf(task.agent), start: now(), end });
+    const [agent, gang] = [cluster.agents.indexOf(task.agent), queue.members && runId];
+    attempts.set(task, { queue, agent, gang, start: now(), end });
     task.run();
     if (end < toSeconds) clock.at(START_MS + end * 1_000, () => task.end("TASK_FINISHED"));
   };

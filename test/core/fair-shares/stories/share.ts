@@ -69,7 +69,8 @@ function hasRoom(story: Story, attempts: readonly Attempt[], queue: Queue, time:
     const here = () => staying.filter((it) => it.agent === agent);
     const isEnough = () => fits(useOf(here()), queue, story.agents[agent]);
     for (const it of here())
-      if (!isEnough() && mayStop(it, staying)) staying = staying.filter((other) => other !== it);
+      if (!isEnough() && mayStop(it, staying))
+        staying = staying.filter((other) => (it.gang ? other.gang !== it.gang : other !== it));
     return isEnough() ? [...staying, { queue, agent, start: time, end: Infinity }] : undefined;
   };
   let placed: readonly Attempt[] | undefined = running;

@@ -55,6 +55,8 @@ export interface Story {
 export interface Attempt {
   readonly queue: Queue;
   readonly agent: number;
+  /** The run, if it is a gang. */
+  readonly gang?: string;
   readonly start: number;
   end: number;
   /** When the agent was told to stop it, unless its owner had canceled it. */
