@@ -42,6 +42,7 @@ export class Secrets extends RouteGroup {
    * Creates or updates a secret: sets its value, who may use it, or both. With `if_changed`, the
    * value that it already has does not count as a new version. With `keep_old`, the replaced value
    * is kept for the Compose services that were applied with it. Otherwise, no old value is kept.
+   * Unlike `replaceSecret`, it does not check whether backups need the old value.
    */
   set(name: string, secret: rimrock.PutSecret, options: CallOptions = {}): Promise<void> {
     return this.routes.call("PUT /secrets/:name", { ...options, name }, secret);
@@ -55,7 +56,7 @@ export class Secrets extends RouteGroup {
     return this.routes.call("POST /secrets/compare", options, secret);
   }
 
-  /** Deletes a secret. */
+  /** Deletes a secret, even if backups need it as their password. */
   remove(name: string, options: CallOptions = {}): Promise<void> {
     return this.routes.call("DELETE /secrets/:name", { ...options, name });
   }

@@ -326,7 +326,8 @@ test("teams that all claim come to rest: no preemption goes back and forth", () 
       return { role, cpus: 1 + random.below(3), wants_notice: random.below(2) === 0 };
     });
     let lastRound = 0;
-    for (let round = 0; round < 24; round++) {
+    // One team may take all 12 CPUs, one in every second round.
+    for (let round = 0; round < 32; round++) {
       for (const { role, cpus, wants_notice } of teams) {
         // A new id for each launch, so that the claim is pending again at once.
         const id = cluster.tasks().findLast((task) => task.role === role)?.id ?? "first";
@@ -346,7 +347,7 @@ test("teams that all claim come to rest: no preemption goes back and forth", () 
       if (cluster.victims().length > 0) lastRound = round;
       cluster.endVictims();
     }
-    expect(lastRound, `seed ${seed}`).toBeLessThan(20);
+    expect(lastRound, `seed ${seed}`).toBeLessThan(26);
   }
   if (demandsCoverage) expect(victims).toBeGreaterThan(3);
 });

@@ -5,6 +5,7 @@ import type { AgentId } from "../../protocol/ids.ts";
 import { quantitiesOf, quantityOf } from "../../resources/quantities.ts";
 import type { Quantities } from "../../resources/resource.ts";
 import { topRole } from "../../resources/roles.ts";
+import { allocationOf } from "../allocator/allocation.ts";
 import { perAgentOf } from "../facts/claim.ts";
 import { countedSizeOf, isGpu, wantsGpus } from "../facts/gpus.ts";
 import { isEndless } from "../facts/task.ts";
@@ -30,9 +31,9 @@ import {
 import { byDomain, domainOf, fitsOneRegion, isLocal } from "./locality.ts";
 import type { Fitter } from "./openings.ts";
 import { neededBy } from "./place.ts";
-import { chooseWithinQuota, isChoiceCovered, quotaShort } from "./quota-victims.ts";
+import { chooseWithinQuota, quotaShort } from "./quota-victims.ts";
 import { waitingOf } from "./standing.ts";
-import { chooseByTeam } from "./team-choice.ts";
+import { chooseByTeam, countIn } from "./team-choice.ts";
 
 /** How long disruption budgets keep a claim from its role's guarantee. */
 const BUDGET_PATIENCE_MS = 600_000;
@@ -119,7 +120,7 @@ export function choose(
 
 /**
  * A victim may lie partly within its team's guarantee, which then keeps that part of its room. If
- * the claim needs it, only victims wholly above the guarantees will do.
+ * the claim needs it, victims that lie wholly above the guarantees are preferred.
  */
 function chooseCovered(
   state: MasterState,
@@ -129,11 +130,18 @@ function chooseCovered(
 ): Choice<Candidate> | undefined {
   const first = chooseIn(shortage);
   const excessIn = ({ role }: Candidate) => shortage.excess.get(topRole(role));
-  if (!first?.victims.some(excessIn) || isChoiceCovered(state, claim, first)) return first;
+  if (!first?.victims.some(excessIn)) return first;
+  const [count, size] = [countIn(first), countedSizeOf(state, claim)];
+  const lacking = quotaShort(state, claim, { count, victims: first.victims }).flatMap(({ left }) =>
+    Object.keys(left).filter((kind) => quantityOf(left, kind) < count * quantityOf(size, kind)),
+  );
+  if (lacking.length === 0) return first;
   const spare = new Map(shortage.spare);
   const units = shortage.units.map((unit) => {
     const [team, disrupts] = [topRole(unit.role), new Map(unit.disrupts)];
     for (const [kind, excess] of Object.entries(excessIn(unit) ?? {})) {
+      if (!lacking.includes(kind) || allocationOf(state).quota()?.lendsTo(team, claim.role))
+        continue;
       const bound = `guarantee of ${kind} ${team}`;
       spare.set(bound, Math.max(0, excess));
       disrupts.set(bound, quantityOf(unit.consumes.get(team) ?? {}, kind));

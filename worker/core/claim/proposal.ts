@@ -1,3 +1,5 @@
+/** Tries the ways in which a claim may preempt, and finds the one that gains it the most. */
+
 import { topRole } from "../../resources/roles.ts";
 import { groupBy } from "../../std/groups.ts";
 import { mostOf } from "../facts/claim.ts";
@@ -55,7 +57,7 @@ export function bestProposal(
       passing(swapped, () => evictionFor(turn, claim, entitlement, topRole(claim.role))) ??
       best;
   state.claims.passed = best.passed;
-  const isEmpty = gainOf(best.proposal) === 0 && best.passed.size === 0;
+  const isEmpty = best.proposal === undefined || countIn(best.proposal.choice) === 0;
   return (isEmpty && reclaimingElsewhere(turn, claim)) || best.proposal;
 }
 
@@ -141,8 +143,8 @@ function proposalFor(turn: Turn, claim: ClaimRow, entitlement: Entitlement): Pro
   const awaitsRoom = state.claims.starts.get(key) !== 0 && wish.known.some(holdsResources);
   if (awaitsRoom && freesOnlyQuota(choice)) return undefined;
   const [count, { victims }] = [countIn(choice), choice];
-  if (count < wish.count && !state.claims.starts.has(key) && narrow(state, claim, count))
-    return undefined;
+  const mayNarrow = !state.claims.starts.has(key) && state.claims.reclaimTrial === undefined;
+  if (count < wish.count && mayNarrow && narrow(state, claim, count)) return undefined;
   const isUsable =
     (count === wish.count || state.claims.starts.has(key)) && isChoiceCovered(state, claim, choice);
   const resized = resize(turn, claim, { freeable: isUsable ? count : 0, victims });

@@ -99,11 +99,16 @@ export function gapOf(state: MasterState, claim: Claiming): Reclaim | undefined 
   return undefined;
 }
 
-/** A claim stays with the rivals among which it has found victims. */
-function chosenDepthOf({ claims }: MasterState, { frameworkId, id }: Claiming): number | undefined {
+/** A claim stays with the rivals among which it has found victims, until it has their room. */
+function chosenDepthOf(
+  { claims, index, tables }: MasterState,
+  { frameworkId, id }: Claiming,
+): number | undefined {
   if (frameworkId === undefined || id === undefined) return undefined;
   const [key, trial] = [claimKey(frameworkId, id), claims.reclaimTrial];
-  return trial?.key === key ? trial.depth : claims.precedences.get(key)?.reclaimsAt;
+  if (trial?.key === key) return trial.depth;
+  const isUnderWay = index.hasVictims(key) || tables.plan.get(key)?.isOwed;
+  return isUnderWay ? claims.precedences.get(key)?.reclaimsAt : undefined;
 }
 
 export class Reclaim {
