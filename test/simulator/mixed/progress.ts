@@ -143,11 +143,12 @@ export function* judgeRights(moments: Moments) {
           const { reclaimAfter = 0, minRun = 0 } =
             right === "reclaiming" ? now.setting("policy") : {};
           // It may have chosen the tasks of another team, which has a longer notice.
+          const isChosen = (task: Placed) =>
+            task.state === "killed" &&
+            (allows(now, work, [task]) || (right === "reclaiming" && hasNotice(now, work, task)));
           const chosen = now.works.filter(
             (it) =>
-              !other.spare &&
-              now.notice(it) > now.notice(other) &&
-              now.tasksOf(it).some((task) => task.state === "killed" && allows(now, work, [task])),
+              !other.spare && now.notice(it) > now.notice(other) && now.tasksOf(it).some(isChosen),
           );
           const notice = Math.max(...[other, ...chosen].map((it) => now.notice(it) ?? 0));
           const seconds = notice + reclaimAfter + SLACK_SECONDS;
@@ -162,6 +163,12 @@ export function* judgeRights(moments: Moments) {
           if (other.spare || !isOvertaken(now, work, seconds))
             yield `${work.name} has not preempted ${other.name} (${right}) in the ${seconds} s before ${now.at} s`;
         }
+}
+
+/** Whether a rival's killed task is under notice. `mayReclaim` misses many permitted victims. */
+function hasNotice(now: Moment, work: Work, task: Placed): boolean {
+  const isRival = task.role !== work.role && now.rank(work, task) >= 0;
+  return isRival && task.end <= now.at + now.notice(task);
 }
 
 /** Whether work that moved ahead in the queue during a notice has taken the room of a victim. */
