@@ -204,6 +204,7 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 97575,
       bug: "a claim chose a victim whose room a guarantee would keep, and then no other",
     },
+    { seed: 99236, bug: "a service evicted spare work at each refused launch on its kept room" },
   ],
   "test/simulator/simulator.slow.test.ts": [
     {

@@ -115,6 +115,8 @@ export function deliveryEnded(turn: Turn, offer: OfferRow): void {
   const offered = plan.offered - instances;
   const answer = claims.answers.get(offer.id);
   claims.toRecount.add(key);
+  // `evictFor` may have waited for the answer.
+  if (offered === 0 && state.index.spareKeys.size > 0) claims.toDeliver.add(key);
   if (answer === "USED") {
     const served = plan.served + instances;
     const fresh = {

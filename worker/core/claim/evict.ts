@@ -27,7 +27,7 @@ import { bestOf, countOf, Fitter, without } from "./openings.ts";
 import { placeResized } from "./place.ts";
 import { updatePlan } from "./plans.ts";
 import { keepPrecedence } from "./precedence.ts";
-import { keepsDeclining } from "./preempt.ts";
+import { isKeptOffered, keepsDeclining } from "./preempt.ts";
 import { ranksAsGuaranteed, reclaimingOf } from "./queue.ts";
 import { countWithinQuota, isCoveredByQuota } from "./quota-victims.ts";
 import { openingsBy } from "./resize.ts";
@@ -62,6 +62,8 @@ export function evictFor(turn: Turn, claim: ClaimRow): void {
   const leaving = allocation.hasQuota() ? index.victims().filter(holdsResources) : [];
   const awaited = leaving.filter((it) => isSpareWork(it) || it.preemption?.isForQuota);
   if (isBounded && awaited.some((it) => preemptorOf(it) === key)) return;
+  // The claim's own offers count toward its quota only once their tasks are launched.
+  if (isBounded && tables.plan.get(key)?.offered) return;
   const fitter = new Fitter(state, claim);
   // The claim may yet lose what it holds on an agent with a contest.
   const choices = blocked
@@ -108,6 +110,7 @@ function mayEvict(turn: Turn, claim: ClaimRow): boolean {
   return (
     tables.plan.get(keyOf.claim(claim))?.nextEvictionMs === undefined &&
     !keepsDeclining(turn, claim) &&
+    !isKeptOffered(turn.state, keyOf.claim(claim)) &&
     tables.framework.get(claim.frameworkId)?.connection.state === "CONNECTED"
   );
 }

@@ -185,11 +185,8 @@ function awaitsOthersVictims({ claims, index }: MasterState, key: string): boole
 
 function mayPreempt(turn: Turn, claim: ClaimRow): boolean {
   const { state } = turn;
-  if (keepsDeclining(turn, claim)) return false;
   const key = keyOf.claim(claim);
-  // If the launch on its kept room is refused, the claim ends, and needs no victims.
-  if (state.index.keptOfClaim(key).some(({ offerId }) => state.tables.offer.has(offerId ?? "")))
-    return false;
+  if (keepsDeclining(turn, claim) || isKeptOffered(state, key)) return false;
   const { obstacle } = state.tables.plan.get(key) ?? {};
   return (
     state.tables.framework.get(claim.frameworkId)?.connection.state === "CONNECTED" &&
@@ -198,6 +195,11 @@ function mayPreempt(turn: Turn, claim: ClaimRow): boolean {
     !awaitsOwnTeam(state, claim) &&
     [...contendersOf(state)].some(([other]) => other === key)
   );
+}
+
+/** If the launch on its kept room is refused, the claim ends, and needs no victims. */
+export function isKeptOffered({ index, tables }: MasterState, key: string): boolean {
+  return index.keptOfClaim(key).some(({ offerId }) => tables.offer.has(offerId ?? ""));
 }
 
 /** Whether another claim is about to use up a bound that this claim would count on too. */
