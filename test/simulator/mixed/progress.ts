@@ -272,7 +272,7 @@ function mayReclaim(now: Moment, work: Work, victims: readonly Placed[]): boolea
   );
   const left =
     amountOf(
-      now.running.filter((it) => it.role === victim.role),
+      now.running.filter((it) => it.role === victim.role && (victim.spare || !it.spare)),
       resource,
     ) - amountOf(victims, resource);
   return wanted <= part(team) / unique(own.map((it) => it.role)).length && left >= total - others;
