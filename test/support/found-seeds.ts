@@ -205,6 +205,10 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       bug: "a claim chose a victim whose room a guarantee would keep, and then no other",
     },
     { seed: 99236, bug: "a service evicted spare work at each refused launch on its kept room" },
+    {
+      seed: 99713,
+      bug: "gangs gave up their victims' room when a later claim of their role preempted too",
+    },
   ],
   "test/simulator/simulator.slow.test.ts": [
     {

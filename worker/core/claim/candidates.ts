@@ -243,7 +243,7 @@ export function roomBy(
   fitter: Fitter,
   { agent, atMs }: { readonly agent: AgentRow; readonly atMs: number },
 ): Quantities {
-  const room: Record<string, number> = { ...fitter.amountsIn(fitter.paperOf(agent)) };
+  const room: Record<string, number> = { ...fitter.amountsIn(fitter.paperOf(agent, atMs)) };
   for (const { resources, endMs } of fitter.occupantsOf(agent)) {
     if (endMs <= atMs) break;
     const used = fitter.usableIn(agent, resources);

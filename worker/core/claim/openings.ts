@@ -23,6 +23,7 @@ import { holdsResources } from "../facts/task.ts";
 import { CLAIM_AGENTS_MAX } from "../request/validate.ts";
 import type { Opening } from "../state/claim-agenda.ts";
 import type { ClaimRow, HoldRow } from "../state/claim-rows.ts";
+import { preemptorOf } from "../state/index.ts";
 import type { AgentRow, ExecutorRow, FrameworkRow, TaskRow } from "../state/rows.ts";
 import { isSpareWork } from "../state/spare-rows.ts";
 import type { MasterState } from "../state/state.ts";
@@ -395,23 +396,33 @@ export class Fitter {
     return this.instancesIn(room);
   }
 
-  /** What earlier claims leave of the empty agent, without what is being freed for its own role. */
-  paperOf(agent: AgentRow): Resources {
+  /**
+   * What earlier claims leave of the empty agent, without what is being freed for its own role. The
+   * room of victims that outlast `atMs` stays in, for a caller that subtracts those tasks itself.
+   */
+  paperOf(agent: AgentRow, atMs = Infinity): Resources {
+    const { index } = this.#state;
     return this.#leftBy(agent, (hold) => {
       const key = claimKeyOf(hold);
-      return hold.role === this.claim.role && key !== this.key && this.#state.index.hasVictims(key);
+      if (hold.role !== this.claim.role || key === this.key || !index.hasVictims(key))
+        return undefined;
+      return (atMs < Infinity ? index.tasksOfAgent(agent.id) : [])
+        .filter((it) => it.preemption && holdsResources(it) && preemptorOf(it) === key)
+        .filter((it) => endMsOf(this.#state, it) > atMs)
+        .reduce((rest, it) => without(rest, it.resources), hold.wanted);
     });
   }
 
-  #leftBy(agent: AgentRow, isSpared?: (later: HoldRow) => boolean): Resources {
+  #leftBy(agent: AgentRow, sparedOf?: (later: HoldRow) => Resources | undefined): Resources {
     const state = this.#state;
     const rank = state.claims.ranks.get(this.key) ?? state.claims.ranks.size;
     let room = this.usableOf(agent);
     for (const hold of state.index.holdsOfAgent(agent.id)) {
-      if (rankOf(state, hold) >= rank && !isSpared?.(hold)) continue;
+      const wanted = rankOf(state, hold) < rank ? hold.wanted : sparedOf?.(hold);
+      if (wanted === undefined) continue;
       const { passed } = state.claims;
       const isPassed = passed.size > 0 && passed.has(claimKey(hold.frameworkId, hold.claimId));
-      room = this.#without(room, isPassed ? hold.resources : hold.wanted);
+      room = this.#without(room, isPassed ? hold.resources : wanted);
     }
     return room;
   }
