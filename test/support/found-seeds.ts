@@ -209,6 +209,10 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 99713,
       bug: "gangs gave up their victims' room when a later claim of their role preempted too",
     },
+    {
+      seed: 99937,
+      bug: "a subrole that could replace its sibling took back what another team had preempted",
+    },
   ],
   "test/simulator/simulator.slow.test.ts": [
     {

@@ -118,9 +118,8 @@ export function queueOf(state: MasterState, preemptor?: string): readonly ClaimR
     const isFirst = isGpuFirst(state, claim);
     // A subrole must not take back what a sibling has preempted it for, although that loss may have
     // put it within the guarantee, or below its fair share.
-    const siblings = owed.includes(claim)
-      ? []
-      : owed.filter((it) => isRivalSibling(state, it, claim));
+    const others = owed.includes(claim) ? [] : owed;
+    const siblings = others.filter((it) => isRivalSibling(state, it, claim));
     const promised = siblings.map((it) => wanted.get(it) ?? {}).reduce(addQuantities, {});
     const yields = siblings.some((it) => outranks(state, it.role, claim.role));
     const reclaim = reclaimingOf(state, claim);
@@ -130,7 +129,8 @@ export function queueOf(state: MasterState, preemptor?: string): readonly ClaimR
       client,
       isAtLimit: Number(claims.atLimit.size > 0 && claims.atLimit.has(keyOf.claim(claim))),
       isGuaranteed: Number(
-        ranksAsGuaranteed(state, claim, promised) || replacesSibling(state, claim, promised),
+        ranksAsGuaranteed(state, claim, promised) ||
+          replacesSibling(state, claim, { promised, others }),
       ),
       path: claim.role.split("/"),
       priorities: prioritiesOf(state, claim.role),
@@ -362,12 +362,17 @@ function isRivalSibling(state: MasterState, a: ClaimRow, b: ClaimRow): boolean {
 
 /**
  * Whether the team uses no more than its guarantee, and a less urgent subrole can make room.
- * Behind another team's claim, this one would have to preempt its sibling for that claim too.
+ * Behind another team's claim, this one would have to preempt its sibling for that claim too. But it
+ * must not take the room that `others` have preempted instead, which would exceed the guarantee.
  */
-function replacesSibling(state: MasterState, claim: ClaimRow, promised: Quantities): boolean {
+function replacesSibling(
+  state: MasterState,
+  claim: ClaimRow,
+  { promised, others }: { readonly promised: Quantities; readonly others: readonly ClaimRow[] },
+): boolean {
   const top = topRole(claim.role);
   const guarantees = top === claim.role ? undefined : state.tables.role.get(top)?.quota?.guarantees;
-  if (guarantees === undefined) return false;
+  if (guarantees === undefined || others.some(({ role }) => topRole(role) !== top)) return false;
   const kinds = Object.keys(claim.resources).filter((kind) => quantityOf(guarantees, kind) > 0);
   const use = allocationOf(state).roleUse();
   const unusedOf = (kind: string): number => quantityOf(guarantees, kind) - use.usedBy(top, kind);
