@@ -213,6 +213,14 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 99937,
       bug: "a subrole that could replace its sibling took back what another team had preempted",
     },
+    {
+      seed: 100843,
+      bug: "the planner looped on a service that fits nowhere and exceeds its team's limit",
+    },
+    {
+      seed: 99986,
+      bug: "a hold without quota kept room from later holds, and small tasks took it",
+    },
   ],
   "test/simulator/simulator.slow.test.ts": [
     {

@@ -47,13 +47,15 @@ export function reachableOf(
   if (claim === undefined || contains(hold.resources, room)) return room;
   state.claims.work -= tables.hold.size;
   const left = leftByLimit(state, claim, [], "NOW");
-  const members = claim.together ? index.holdsOfClaim(key) : [];
-  const elsewhere = members.filter(({ agentId }) => agentId !== hold.agentId);
+  const elsewhere = index.holdsOfClaim(key).filter(({ agentId }) => agentId !== hold.agentId);
   return room.flatMap((it): Resources => {
     if (it.kind !== "SCALAR" || !isMetered(it) || !Object.hasOwn(left, it.name)) return [it];
     const heldBy = (holds: readonly HoldRow[]): number =>
       quantityOf(meteredIn(holds.flatMap(({ resources }) => resources)), it.name);
-    const most = quantityOf(left, it.name) + heldBy(ofTeam) - heldBy(elsewhere);
+    const pooled = quantityOf(left, it.name) + heldBy(ofTeam);
+    // The claim's other holds give up their quota only for a whole instance (`donorsOf`).
+    const mayPool = !claim.together && pooled >= quantityOf(claim.resources, it.name);
+    const most = mayPool ? pooled : pooled - heldBy(elsewhere);
     const thousandths = Math.min(it.thousandths, Math.max(most, heldBy([hold])));
     return thousandths > 0 ? [{ ...it, thousandths }] : [];
   });

@@ -53,7 +53,8 @@ export function reviewPartialPlans(turn: Turn): void {
     const isOversize = catchUp?.isOversize || (obstacle !== undefined && isFinal(obstacle));
     updatePlan(state, claim, {
       catchUp: instances > 0 ? { cause: "VICTIMS", instances, isOversize } : undefined,
-      obstacle: undefined,
+      // Without this obstacle, the claim would seem stuck again before its next survey.
+      obstacle: fitsNowhere ? obstacle : undefined,
     });
     claims.toRecount.add(key);
     claims.mayFindPlan(key);
