@@ -221,6 +221,10 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 99986,
       bug: "a hold without quota kept room from later holds, and small tasks took it",
     },
+    {
+      seed: 102099,
+      bug: "a claim kept preempting for quota while it waited for a GPU's time limit",
+    },
   ],
   "test/simulator/simulator.slow.test.ts": [
     {

@@ -140,8 +140,7 @@ function proposalFor(turn: Turn, claim: ClaimRow, entitlement: Entitlement): Pro
   const choice = isPossible ? choose(turn, new Fitter(state, claim), entitlement, wish) : undefined;
   if (choice === undefined) return resize(turn, claim, { freeable: 0, victims: [] });
   // Only a hold with room keeps quota. Until then, each victim's successor would take it back.
-  const awaitsRoom = state.claims.starts.get(key) !== 0 && wish.known.some(holdsResources);
-  if (awaitsRoom && freesOnlyQuota(choice)) return undefined;
+  if (freesOnlyQuota(choice) && awaitsRoom(turn, claim)) return undefined;
   const [count, { victims }] = [countIn(choice), choice];
   const mayNarrow = !state.claims.starts.has(key) && state.claims.reclaimTrial === undefined;
   if (count < wish.count && mayNarrow && narrow(state, claim, count)) return undefined;
@@ -163,4 +162,14 @@ function narrow({ tables }: MasterState, claim: ClaimRow, freeable: number): boo
   const asked = { ...claim.asked, most: count, isNarrowed: true } as const;
   tables.claim.put({ ...claim, count, asked, similar: undefined });
   return true;
+}
+
+/** Whether the claim has preempted already, and still waits for victims or for time limits. */
+function awaitsRoom({ state: { claims, index, tables }, nowMs }: Turn, claim: ClaimRow): boolean {
+  const key = keyOf.claim(claim);
+  if (claims.starts.get(key) === 0) return false;
+  if (index.victims(key).some(holdsResources)) return true;
+  if (!tables.plan.get(key)?.isOwed) return false;
+  const waits = index.holdsOfClaim(key).map(({ readyMs = Infinity }) => readyMs > nowMs);
+  return claim.together ? waits.some(Boolean) : waits.every(Boolean);
 }
