@@ -125,6 +125,8 @@ function causeOf(state: MasterState, claim: ClaimRow, plan: PlanRow): CatchUp["c
     const isPlannable = obstacle === undefined || catchUp !== undefined;
     return isPlannable && mostOf(claim) >= 2 * claim.count ? "MORE" : undefined;
   }
+  // The claim must begin anew when its agents return, since only that clears the obstacle.
+  if (obstacle?.type === "TOO_LARGE" && !hasSomeRoom(obstacle)) return undefined;
   if (catchUp !== undefined) {
     const isComplete = instancesOf(state.index.holdsOfClaim(keyOf.claim(claim))) >= claim.count;
     return isComplete || catchUp.cause === "MORE" ? undefined : catchUp.cause;

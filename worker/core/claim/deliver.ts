@@ -116,7 +116,7 @@ export function deliveryEnded(turn: Turn, offer: OfferRow): void {
   const answer = claims.answers.get(offer.id);
   claims.toRecount.add(key);
   // `evictFor` may have waited for the answer.
-  if (offered === 0 && state.index.spareKeys.size > 0) claims.toDeliver.add(key);
+  if (offered === 0 || offer.delivery?.isKept) claims.toDeliver.add(key);
   if (answer === "USED") {
     const served = plan.served + instances;
     const fresh = {

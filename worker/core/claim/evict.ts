@@ -63,7 +63,8 @@ export function evictFor(turn: Turn, claim: ClaimRow): void {
   const awaited = leaving.filter((it) => isSpareWork(it) || it.preemption?.isForQuota);
   if (isBounded && awaited.some((it) => preemptorOf(it) === key)) return;
   // The claim's own offers count toward its quota only once their tasks are launched.
-  if (isBounded && tables.plan.get(key)?.offered) return;
+  const { offered = 0 } = tables.plan.get(key) ?? {};
+  if (offered > 0 && !isCoveredByQuota(state, claim, { count: offered + waiting })) return;
   const fitter = new Fitter(state, claim);
   // The claim may yet lose what it holds on an agent with a contest.
   const choices = blocked

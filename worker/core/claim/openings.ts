@@ -398,7 +398,7 @@ export class Fitter {
 
   /**
    * What earlier claims leave of the empty agent, without what is being freed for its own role. The
-   * room of victims that outlast `atMs` stays in, for a caller that subtracts those tasks itself.
+   * room of that role's victims stays in if they outlast `atMs`, since the caller subtracts them.
    */
   paperOf(agent: AgentRow, atMs = Infinity): Resources {
     const { index } = this.#state;

@@ -362,8 +362,8 @@ function isRivalSibling(state: MasterState, a: ClaimRow, b: ClaimRow): boolean {
 
 /**
  * Whether the team uses no more than its guarantee, and a less urgent subrole can make room.
- * Behind another team's claim, this one would have to preempt its sibling for that claim too. But it
- * must not take the room that `others` have preempted instead, which would exceed the guarantee.
+ * Behind another team's claim, this one would have to preempt its sibling for that claim too.
+ * It waits for `others` of other teams, since their victims' room would exceed the guarantee.
  */
 function replacesSibling(
   state: MasterState,

@@ -66,6 +66,8 @@ export function survey(turn: Turn, { spare }: { readonly spare: number }): void 
   if (obstacle === undefined && !wasUnfit && !mayJoin) return;
   // Agents that have registered during the walk may have given it a plan.
   if (obstacle?.type === "TOO_LARGE" && claims.starts.has(walk.key)) return;
+  // With room for some instances, it may catch up or preempt for those.
+  if (hasSomeRoom(obstacle) && !hasSomeRoom(tables.plan.get(walk.key)?.obstacle)) reorderSoon(turn);
   setObstacle(state, claim, obstacle);
   if (wasUnfit && obstacle !== undefined) return;
   release(state, walk.key);

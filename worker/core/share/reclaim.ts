@@ -100,14 +100,12 @@ export function gapOf(state: MasterState, claim: Claiming): Reclaim | undefined 
 }
 
 /** A claim stays with the rivals among which it has found victims, until it has their room. */
-function chosenDepthOf(
-  { claims, index, tables }: MasterState,
-  { frameworkId, id }: Claiming,
-): number | undefined {
+function chosenDepthOf(state: MasterState, { frameworkId, id }: Claiming): number | undefined {
   if (frameworkId === undefined || id === undefined) return undefined;
+  const { claims, index } = state;
   const [key, trial] = [claimKey(frameworkId, id), claims.reclaimTrial];
   if (trial?.key === key) return trial.depth;
-  const isUnderWay = index.hasVictims(key) || tables.plan.get(key)?.isOwed;
+  const isUnderWay = index.hasVictims(key) || isOwed(state, key);
   return isUnderWay ? claims.precedences.get(key)?.reclaimsAt : undefined;
 }
 
