@@ -225,6 +225,10 @@ export const FOUND_SEEDS: Readonly<Record<string, readonly FoundSeed[]>> = {
       seed: 102099,
       bug: "a claim kept preempting for quota while it waited for a GPU's time limit",
     },
+    {
+      seed: 102973,
+      bug: "a claim lost the tier of reclaiming, and so the room, when its spare victim ended",
+    },
   ],
   "test/simulator/simulator.slow.test.ts": [
     {
