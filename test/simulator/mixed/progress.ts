@@ -155,9 +155,11 @@ export function* judgeRights(moments: Moments) {
           const old = now.tasksOf(other).filter((it) => it.start < now.at - seconds - minRun);
           const victims =
             old.length > 0 && allows(now, work, [old[0]]) && victimsFor(now, work, old);
+          const startedSince = (it: Moment) => now.started(work).length - it.started(work).length;
           const holds = (it: Moment) =>
+            it.lacking(work) > startedSince(it) &&
             it.version(work) === now.version(work) &&
-            allows(it, work, victims, now.started(work).length - it.started(work).length) &&
+            allows(it, work, victims, startedSince(it)) &&
             wouldStart(it, work, victims, right);
           if (!victims || !throughout(moments, now, seconds, holds)) continue;
           if (other.spare || !isOvertaken(now, work, seconds))

@@ -92,10 +92,8 @@ export function evictFor(turn: Turn, claim: ClaimRow): void {
     // Otherwise the policy might give the room back to the queue that was stopped for the claim.
     if (enough.length > 0) {
       const isForQuota = !isCoveredByQuota(state, claim, { count, horizon: "NOW" });
-      if (evicted.length === 0) {
-        keepPrecedence(state, key, reclaimingOf(state, claim)?.common);
-        countEviction(turn, claim);
-      }
+      if (evicted.length === 0) keepPrecedence(state, key, reclaimingOf(state, claim)?.common);
+      if (evicted.length === 0) countEviction(turn, claim);
       const teams = isForQuota ? enough.map(({ role }) => topRole(role)) : [];
       noteEvictor(turn, claim, allocation.hasQuota() ? teams : undefined);
     }
