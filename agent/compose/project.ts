@@ -112,8 +112,11 @@ export async function prepare(draft: Draft, ask: Ask): Promise<Prepared> {
   // Jobs and other services get a stored value at their next start.
   if (plan.secrets.size > 0) {
     requireAccepted((await deploy({ plan: true })).plan, options);
-    for (const [name, value] of plan.secrets)
-      await context.operator.secrets.set(name, { value, if_changed: true, keep_old: true });
+    for (const [name, value] of plan.secrets) {
+      const secret = { value, if_changed: true, keep_old: true };
+      // Planning has refused a changed password of backups.
+      await context.operator.secrets.set(name, secret, { force: true });
+    }
     plan = fillIn(plan, { secretVersions: await secretVersionsOf(context, plan.secrets) }, report);
     deploy = await resolve(draft, plan, { plan: false });
   }

@@ -167,6 +167,29 @@ test("a group's deployments are those of its services, newest first", async () =
   );
 });
 
+test("the SDK replaces or deletes the password of backups only with force", async () => {
+  const shop = await openProject();
+  const { secrets } = shop.operator;
+  const [old, other] = [{ value: bytes("x") }, { value: bytes("y") }];
+  await secrets.set("restic", old);
+  const backup = {
+    repository: "/backups",
+    secrets: { RESTIC_PASSWORD: "restic" },
+    schedule: "0 0 29 2 *",
+  };
+  await shop.apply(app("db", { ...WITH_VOLUME, rimrock: { backup } }));
+  const loss = /backups of \/shop\/db.*pass 'force'/;
+  await expect(secrets.set("restic", other)).rejects.toThrow(loss);
+  await expect(secrets.remove("restic")).rejects.toThrow(loss);
+  expect(await secrets.compare({ name: "restic", ...old })).toMatchObject({ same: true });
+  await secrets.set("restic", old);
+  await secrets.set("restic", { allow: { roles: ["lab"] } });
+  await secrets.set("restic", other, { force: true });
+  expect(await secrets.compare({ name: "restic", ...other })).toMatchObject({ same: true });
+  await secrets.remove("restic", { force: true });
+  expect((await secrets.list()).secrets ?? []).toEqual([]);
+});
+
 test("a group's backup names the volumes that it leaves out, and goes on after a failure", async () => {
   const shop = await openProject();
   const { operator } = shop;

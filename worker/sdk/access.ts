@@ -3,7 +3,8 @@
 import type { AclDocument } from "../protocol/http/access.ts";
 import type * as rimrock from "../protocol/rimrock/operator.ts";
 import type { CallOptions } from "./master-client.ts";
-import { RouteGroup } from "./routes.ts";
+import { fail } from "./operation.ts";
+import { RouteGroup, type Routes } from "./routes.ts";
 
 /** `operator.tokens`: creates, lists and revokes credentials. */
 export class Tokens extends RouteGroup {
@@ -31,8 +32,22 @@ export class Tokens extends RouteGroup {
   }
 }
 
+/** What is lost if a secret gets this value, or without one, is deleted. Undefined if nothing. */
+type LossCheck = (
+  name: string,
+  value: Uint8Array | undefined,
+  options: CallOptions,
+) => Promise<string | undefined>;
+
 /** `operator.secrets`: manages the secrets that tasks can use. */
 export class Secrets extends RouteGroup {
+  readonly #lossOf: LossCheck;
+
+  constructor(routes: Routes, lossOf: LossCheck) {
+    super(routes);
+    this.#lossOf = lossOf;
+  }
+
   /** Lists the secrets. Their values cannot be read back. */
   list(options: CallOptions = {}): Promise<rimrock.Secrets> {
     return this.routes.call("GET /secrets", options);
@@ -42,10 +57,16 @@ export class Secrets extends RouteGroup {
    * Creates or updates a secret: sets its value, who may use it, or both. With `if_changed`, the
    * value that it already has does not count as a new version. With `keep_old`, the replaced value
    * is kept for the Compose services that were applied with it. Otherwise, no old value is kept.
-   * Unlike `replaceSecret`, it does not check whether backups need the old value.
+   * The password of a service's backups is replaced only with `force`.
    */
-  set(name: string, secret: rimrock.PutSecret, options: CallOptions = {}): Promise<void> {
-    return this.routes.call("PUT /secrets/:name", { ...options, name }, secret);
+  async set(
+    name: string,
+    secret: rimrock.PutSecret,
+    options: CallOptions & { force?: boolean } = {},
+  ): Promise<void> {
+    const { force, ...call } = options;
+    if (secret.value && !force) await this.#requireNoLoss(name, secret.value, call);
+    await this.routes.call("PUT /secrets/:name", { ...call, name }, secret);
   }
 
   /** Checks whether a secret has this value, without changing it. */
@@ -56,14 +77,21 @@ export class Secrets extends RouteGroup {
     return this.routes.call("POST /secrets/compare", options, secret);
   }
 
-  /** Deletes a secret, even if backups need it as their password. */
-  remove(name: string, options: CallOptions = {}): Promise<void> {
-    return this.routes.call("DELETE /secrets/:name", { ...options, name });
+  /** Deletes a secret. The password of a service's backups is deleted only with `force`. */
+  async remove(name: string, options: CallOptions & { force?: boolean } = {}): Promise<void> {
+    const { force, ...call } = options;
+    if (!force) await this.#requireNoLoss(name, undefined, call);
+    await this.routes.call("DELETE /secrets/:name", { ...call, name });
   }
 
   /** Re-encrypts all secrets with the newest root secret. Use it after rotating RIMROCK_SECRET. */
   reseal(options: CallOptions = {}): Promise<rimrock.Resealed> {
     return this.routes.call("POST /secrets/reseal", options);
+  }
+
+  async #requireNoLoss(...[name, value, options]: Parameters<LossCheck>): Promise<void> {
+    const loss = await this.#lossOf(name, value, options);
+    if (loss) fail(`secret ${name} was not changed. ${loss} To continue, pass 'force'`);
   }
 }
 

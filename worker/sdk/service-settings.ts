@@ -4,6 +4,7 @@ import type { Changed, ChangeParameters, Service } from "../protocol/services/an
 import { isPod, type RunSpec } from "../protocol/services/run-spec.ts";
 import { secretUsesOf } from "../protocol/services/secret-uses.ts";
 import type { Variables } from "../protocol/services/task-fields.ts";
+import type { CallOptions } from "./master-client.ts";
 import { fail, reasonOf } from "./operation.ts";
 import type { Operator } from "./operator.ts";
 import { allPages, readEach } from "./pages.ts";
@@ -64,7 +65,7 @@ export async function replaceSecret(
   if (options.plan) return { plan };
   // Nothing undoes the next step, so what would stop the restart must stop it first.
   requireAccepted(plan, options);
-  await operator.secrets.set(name, { value });
+  await operator.secrets.set(name, { value }, { force: true });
   return await operator.services
     .restart(ids, options)
     .catch((cause) =>
@@ -90,8 +91,12 @@ export async function secretUsers(
 }
 
 /** The IDs of the services whose backups are encrypted with this secret. */
-export async function backupsEncryptedWith(operator: Operator, name: string): Promise<string[]> {
-  const all = await definitionsWith(operator, { secret: name });
+export async function backupsEncryptedWith(
+  operator: Operator,
+  name: string,
+  options: CallOptions = {},
+): Promise<string[]> {
+  const all = await definitionsWith(operator, { secret: name }, options);
   return all.flatMap(({ id, rimrock }) =>
     rimrock.backup?.secrets.RESTIC_PASSWORD?.split(":")[0] === name ? id : [],
   );
@@ -106,20 +111,24 @@ export async function secretLoss(
   operator: Operator,
   name: string,
   value?: Uint8Array,
+  options: CallOptions = {},
 ): Promise<string | undefined> {
-  const { secrets = [] } = await operator.secrets.list();
+  const { secrets = [] } = await operator.secrets.list(options);
   const ids = secrets.some((it) => it.name === name)
-    ? await backupsEncryptedWith(operator, name)
+    ? await backupsEncryptedWith(operator, name, options)
     : [];
   if (ids.length === 0) return undefined;
-  const isSame = value && (await operator.secrets.compare({ name, value })).same;
+  const isSame = value && (await operator.secrets.compare({ name, value }, options)).same;
   return isSame ? undefined : backupPasswordText(ids);
 }
 
 async function definitionsWith(
   { services }: Operator,
   filter: { readonly secret: string; readonly group?: string },
+  options: CallOptions = {},
 ): Promise<readonly RunSpec[]> {
-  const listed = await allPages("services", (page) => services.list({ ...page, ...filter }));
-  return await readEach(listed, ({ id }) => services.definition(id));
+  const listed = await allPages("services", (page) =>
+    services.list({ ...options, ...page, ...filter }),
+  );
+  return await readEach(listed, ({ id }) => services.definition(id, options));
 }

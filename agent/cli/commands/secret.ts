@@ -168,7 +168,7 @@ const remove = defineCommand({
     const whose = named ? `Tasks of ${named}` : "Tasks that need it";
     await warnOfLoss(context, { name, yes });
     if (!yes) await confirmOrFail(context, `Remove secret ${name}? ${whose} will no longer start.`);
-    await context.operator.secrets.remove(name);
+    await context.operator.secrets.remove(name, { force: true });
     const result =
       named && `; no new task of ${named} can start until you run: rimrock secret set ${name}`;
     return printDone(context, `removed secret ${name}${result}`, { name, used_by });
@@ -232,7 +232,8 @@ async function change(
   name: string,
   message: rimrock.PutSecret,
 ): Promise<number> {
-  await context.operator.secrets.set(name, message);
+  // A new value has passed `warnOfLoss`.
+  await context.operator.secrets.set(name, message, { force: true });
   const secret =
     (await secretsOf(context)).find((each) => each.name === name) ??
     fail(`secret ${name} was removed while this command was running`);

@@ -164,7 +164,7 @@ function narrow({ tables }: MasterState, claim: ClaimRow, freeable: number): boo
   return true;
 }
 
-/** Whether the claim has preempted already, and still waits for victims or for time limits. */
+/** Whether the claim has preempted already, and still waits for victims or other tasks to end. */
 function awaitsRoom({ state: { claims, index, tables }, nowMs }: Turn, claim: ClaimRow): boolean {
   const key = keyOf.claim(claim);
   if (claims.starts.get(key) === 0) return false;
