@@ -220,8 +220,10 @@ function wouldStart(now: Moment, work: Work, victims: readonly Placed[], right: 
   const [team, loser] = [teamOf(work), teamOf(victims[0])];
   // A run at its person's limit makes no claim.
   if (now.leftToPerson(work) < unitOf(work) * work.cpus) return false;
+  // Preemption may have taken what was kept for a crashed service.
+  const mayBeTaken = (it: Placed) => it.end <= now.at && !it.volume && now.notice(it);
   // A guarantee protects its team's ordinary work first.
-  const staying = rest.filter((it) => victims[0].spare || !it.spare);
+  const staying = rest.filter((it) => (victims[0].spare || !it.spare) && !mayBeTaken(it));
   if (loser !== team && now.useOf(loser, staying) < now.setting("quota", loser).guarantee)
     return false;
   // What the victims free would go to work of an earlier tier that is collecting there.
