@@ -4,6 +4,7 @@ import type { Changed, ChangeParameters, Service } from "../protocol/services/an
 import { isPod, type RunSpec } from "../protocol/services/run-spec.ts";
 import { secretUsesOf } from "../protocol/services/secret-uses.ts";
 import type { Variables } from "../protocol/services/task-fields.ts";
+import { SchedulerError } from "./error.ts";
 import type { CallOptions } from "./master-client.ts";
 import { fail, reasonOf } from "./operation.ts";
 import type { Operator } from "./operator.ts";
@@ -130,5 +131,12 @@ async function definitionsWith(
   const listed = await allPages("services", (page) =>
     services.list({ ...options, ...page, ...filter }),
   );
-  return await readEach(listed, ({ id }) => services.definition(id, options));
+  const found = await readEach(listed, ({ id }) =>
+    services.definition(id, options).catch((error: unknown) => {
+      // It was deleted after it was listed.
+      if (SchedulerError.is(error, "NOT_FOUND")) return [];
+      throw error;
+    }),
+  );
+  return found.flat();
 }
